@@ -54,7 +54,10 @@ func as(t *testing.T, h helper, cred *syscall.Credential) (status int, stderr st
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err = os.WriteFile(bin, text, 0o755); err != nil {
+	syscall.ForkLock.RLock() // a child of another test must not inherit it: "text file busy"
+	err = os.WriteFile(bin, text, 0o755)
+	syscall.ForkLock.RUnlock()
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err = os.Chmod(bin, 0o755); err != nil { // whatever the umask

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"go.uber.org/zap"
@@ -37,7 +38,10 @@ func TestEtcdFails(t *testing.T) {
 			n := newLab(t, 1).node(t, "m1")
 			must(t, n.plan(t).Apply(t.Context(), zap.NewNop()))
 			path := filepath.Join(t.TempDir(), "etcd")
-			must(t, os.WriteFile(path, []byte("#!/bin/sh\n"+tt.program+"\n"), 0o700))
+			syscall.ForkLock.RLock() // a child of another test must not inherit it: "text file busy"
+			err := os.WriteFile(path, []byte("#!/bin/sh\n"+tt.program+"\n"), 0o700)
+			syscall.ForkLock.RUnlock()
+			must(t, err)
 			b := &rebirth{Reborn: Reborn{Config: n.config(t), EtcdPath: path}, dataDir: n.data}
 			b.EtcdVersion = tt.version
 			must(t, b.look(n.state(t)))
@@ -46,7 +50,7 @@ func TestEtcdFails(t *testing.T) {
 				db := filepath.Join(n.data, "member", "snap", "db")
 				must(t, os.Truncate(db, int64(2*os.Getpagesize())))
 			}
-			err := b.reopen(t.Context())
+			err = b.reopen(t.Context())
 			wantRefusal(t, err, tt.status, tt.reason, tt.says)
 			if strings.Contains(err.Error(), aside) != tt.damage {
 				t.Error(err)

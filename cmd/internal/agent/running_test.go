@@ -328,8 +328,10 @@ func TestLostSeat(t *testing.T) {
 	list[0].sees("the roster of this seed names disk "+lost+" for m3", "disk "+now+" answers at", "the first disk was lost, or its name now points to another host")
 	third.sees("is bound to a roster with another disk for m3 (" + lost)
 	for _, run := range list {
-		run.refused(exit.Disagree, "roster-lost", "no write can have been acknowledged", "withdraw the seed on each of these nodes", "etcdinit withdraw")
+		run.sees("etcdinit withdraw")
 	}
+	list[0].stop(interrupt()) // the member that ends last still prints the way out
+	list[1].refused(exit.Disagree, "roster-lost", "no write can have been acknowledged", "withdraw the seed on each of these nodes", "etcdinit withdraw")
 	third.stop(interrupt())
 	if _, err := third.end(); exit.Of(err) != exit.Interrupted {
 		t.Error(err)

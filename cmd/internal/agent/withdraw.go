@@ -13,8 +13,13 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// proofTime is the time between the two checks of a proof.
-const proofTime = time.Second
+const (
+	// proofTime is the time between the two checks of a proof.
+	proofTime = time.Second
+	// adviceTime is how long the way out of a roster is still printed after a member has stopped
+	// answering: members with the same --timeout end one after the other.
+	adviceTime = 10 * time.Second
+)
 
 // pendingProof shows that no write can have been acknowledged under a roster: so many of its
 // disks were never released that the others are no quorum, and each member answers. A disk
@@ -23,6 +28,7 @@ type pendingProof struct {
 	members int
 	first   map[string]string // the runs that answered pending at the first check
 	since   time.Duration
+	last    time.Duration // when the last round was added
 	proven  bool
 	missing string // why the proof fails, in words
 	// tooFew: all others answer, and too few disks of the roster are left for a proof, now or
@@ -32,7 +38,7 @@ type pendingProof struct {
 
 // addRound adds a view to the proof.
 func (p *pendingProof) addRound(v *rendezvous.View, now time.Duration) {
-	p.members = len(v.Plan.Members)
+	p.members, p.last = len(v.Plan.Members), now
 	runs := make(map[string]string)
 	p.missing = ""
 	for i := range v.Peers {
@@ -93,9 +99,23 @@ func diskReplaced(v *rendezvous.View) bool {
 	})
 }
 
+// stillAdvises reports that the result of the earlier rounds stays in the messages: members have
+// just stopped answering, and none is known to be released. Withdraw makes its own proof.
+func (p *pendingProof) stillAdvises(v *rendezvous.View, now time.Duration) bool {
+	silent := false
+	for i := range v.Peers {
+		peer := &v.Peers[i]
+		if peer.Now == rendezvous.IsReleased || peer.Now.Etcd() {
+			return false
+		}
+		silent = silent || peer.Now == rendezvous.Silent && !peer.LeftOut
+	}
+	return silent && (p.holds() || p.tooFew) && now-p.last < adviceTime
+}
+
 // updateProof adds the last round to the proof, while a seed waits.
 func (a *agent) updateProof() {
-	if a.disk != DiskPending {
+	if a.disk != DiskPending || a.proof.stillAdvises(&a.view, a.clock()) {
 		return
 	}
 	if !diskReplaced(&a.view) {

@@ -736,6 +736,34 @@ func TestPendingProof(t *testing.T) {
 			}
 		})
 	}
+	t.Run("the advice outlasts a member that has just ended", func(t *testing.T) {
+		enough := peers{"b": pending(run1), "c": pending(run1)}
+		ended := peers{"b": pending(run1), "c": is(rendezvous.Silent)}
+		for name, tt := range map[string]struct {
+			before []peers
+			now    peers
+			after  time.Duration
+			want   bool
+		}{
+			"proven":          {[]peers{enough, enough}, ended, time.Second, true},
+			"too few disks":   {[]peers{{"b": pending(run1)}}, ended, time.Second, true},
+			"not proven yet":  {[]peers{enough}, ended, time.Second, false},
+			"long ago":        {[]peers{enough, enough}, ended, adviceTime, false},
+			"all answer":      {[]peers{enough, enough}, enough, time.Second, false},
+			"one is released": {[]peers{enough, enough}, peers{"b": is(rendezvous.IsReleased), "c": is(rendezvous.Silent)}, time.Second, false},
+			"an etcd runs":    {[]peers{enough, enough}, peers{"b": is(rendezvous.Vague), "c": is(rendezvous.Silent)}, time.Second, false},
+		} {
+			var p pendingProof
+			now := time.Hour
+			for _, l := range tt.before {
+				now += proofTime
+				p.addRound(look(l), now)
+			}
+			if got := p.stillAdvises(look(tt.now), now+tt.after); got != tt.want {
+				t.Errorf("%s: %t", name, got)
+			}
+		}
+	})
 	t.Run("not of the roster", func(t *testing.T) {
 		v := look(peers{"b": pending(run1), "c": is(rendezvous.Silent)})
 		v.Roster = a.seats(map[string]seed.DiskID{"a": "a", "b": "b"})

@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -122,9 +123,13 @@ func (h *Host) ReadJSON(name string, v any) {
 	h.lab.must(json.Unmarshal([]byte(h.Read(name)), v))
 }
 
-// Write writes a file of the host, with its directories.
+// Write writes a file of the host, with its directories. It may be a program.
 func (h *Host) Write(name, content string) {
 	h.lab.t.Helper()
+	// A process that another test starts now would inherit the open file for a moment, and nobody
+	// could run it then: "text file busy" (Go's issue 22315).
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	h.lab.must(os.MkdirAll(filepath.Dir(h.Path(name)), 0o755))
 	h.lab.must(os.WriteFile(h.Path(name), []byte(content), 0o644))
 }
