@@ -426,3 +426,37 @@ func TestRestoreByHTTP(t *testing.T) {
 	go srv.Serve(web)
 	wantEnd(t, lone.hosts[0].Run(etcdinit, lone.initArgs("--restore-snapshot", "http://"+web.Addr().String()+"/missing")...), 40, "404")
 }
+
+// TestRestoreSharesBlocks: on a file system with reflinks, the database shares its blocks with the
+// snapshot. The snapshot stays as it is, whatever etcd writes, and its digest is still checked.
+func TestRestoreSharesBlocks(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 1, family: "4"})
+	h := c.hosts[0]
+	h.MustRun("truncate", "-s", "1G", "volume")
+	h.MustRun(c.Tool("mkfs.xfs"), "-q", "-m", "reflink=1", "volume")
+	c.CoreDNS(c.dns, c.zone)
+	c.init()
+	old := c.start("3.6")[0]
+	last := "key" + strconv.Itoa(c.fill()-1)
+	h.Etcdctl("snapshot", "save", "snap.db")
+	old.Stop()
+	if r := h.Run(c.Tool("mount"), "-o", "loop", "volume", "data"); r.Status != 0 {
+		t.Skipf("skipped: this kernel mounts no XFS from a file: %s", r.Stderr)
+	}
+
+	damaged := []byte(h.Read("snap.db"))
+	damaged[len(damaged)/2] ^= 1
+	h.Write("damaged.db", string(damaged))
+	h.MustRun("cp", "snap.db", "damaged.db", "data")
+	wantEnd(t, h.Run(etcdinit, c.initArgs("--restore-snapshot", "data/damaged.db")...), 40, "its digest is wrong")
+
+	c.init("--restore-snapshot", "data/snap.db")
+	wantAll(t, "the blocks of the database", h.MustRun(c.Tool("filefrag"), "-v", "data/member/snap/db"), "shared")
+	c.start("3.6")
+	c.works()
+	if h.Get(last) == "" {
+		t.Error("the last key is missing")
+	}
+	h.MustRun("cmp", "snap.db", "data/snap.db")
+}

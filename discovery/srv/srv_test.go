@@ -3,8 +3,10 @@ package srv_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,7 +25,13 @@ import (
 	"github.com/etcdinit/etcdinit/discovery/srv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// Most scripts wait, so more of them can run at once than there are CPUs.
+	if err := flag.Set("test.parallel", "12"); err != nil {
+		os.Exit(1)
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // TestScripts runs every testdata/*.txtar: a zone, a source and the result of Await. Sections:
 //

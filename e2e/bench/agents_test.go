@@ -53,26 +53,24 @@ func BenchmarkAgents(b *testing.B) {
 
 	alone := h.WantStatus(0, program, "version").CPU
 	for _, scheme := range []string{"http", "https"} {
-		took, ends, queries, memory, cpu := map[string]samples{}, map[string]samples{}, 0, int64(0), time.Duration(0)
-		for _, quorum := range []string{"none", "all"} {
+		n := clusters * perCluster
+		run := func(quorum string) crowd {
 			before := strings.Count(server.Log(), " IN ")
 			r := agents(b, h, program, clusters, scheme, quorum)
-			took[quorum], ends[quorum] = append(took[quorum], r.ends.worst()), append(ends[quorum], r.ends...)
-			if quorum == "all" {
-				queries, memory, cpu = max(queries, strings.Count(server.Log(), " IN ")-before), max(memory, r.memory), r.cpu
-			}
+			r.queries = float64(strings.Count(server.Log(), " IN ")-before) / float64(n)
+			results.keep(fmt.Sprintf("%d agents by %s, bootstrap-quorum %s: each one's end", n, scheme, quorum), r.ends)
+			return r
 		}
-		n := clusters * perCluster
-		for quorum, s := range ends {
-			results.keep(fmt.Sprintf("%d agents by %s, bootstrap-quorum %s: each one's end", n, scheme, quorum), s)
-		}
+		none, all := run("none"), run("all")
+		against := float64(all.ends.worst()) / float64(none.ends.worst())
 		results.add(fmt.Sprintf("%d agents of %d clusters by %s, all released", n, clusters, scheme), "≤ 1.5 × bootstrap-quorum none",
-			fmt.Sprintf("%.2f ×: %v, none %v", ratio(took["all"], took["none"]), took["all"], took["none"]), ratio(took["all"], took["none"]) <= 1.5)
-		spread := float64(ends["all"].worst()) / float64(ends["all"].median())
+			fmt.Sprintf("%.2f ×: %s, none %s", against, short(all.ends.worst()), short(none.ends.worst())), against <= 1.5)
+		spread := float64(all.ends.worst()) / float64(all.ends.median())
 		results.add("the last of them by "+scheme, "≤ 2 × median", fmt.Sprintf("%.2f ×", spread), spread <= 2)
-		results.add("processor time of each by "+scheme, "≤ start + 8 ms = "+short(alone+8*time.Millisecond), short(cpu), cpu <= alone+8*time.Millisecond)
-		results.add("private memory of each by "+scheme+", most of 20", "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(memory)/1e6), memory <= 12e6)
-		results.add("DNS queries of each by "+scheme, "≤ 2", fmt.Sprintf("%.2f", float64(queries)/float64(n)), queries <= 2*n)
+		limit := alone + 8*time.Millisecond
+		results.add("processor time of each by "+scheme, "≤ start + 8 ms = "+short(limit), short(all.cpu)+", none "+short(none.cpu), all.cpu <= limit)
+		results.add("private memory of each by "+scheme+", most of 20", "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(all.memory)/1e6), all.memory <= 12e6)
+		results.add("DNS queries of each by "+scheme, "≤ 2", fmt.Sprintf("%.2f, none %.2f", all.queries, none.queries), all.queries <= 2)
 	}
 }
 
@@ -80,9 +78,10 @@ func agentAddr(cluster, member int) string { return fmt.Sprintf("198.18.%d.%d", 
 
 // crowd is the result of one run of all agents.
 type crowd struct {
-	ends   samples       // of each agent, from the first one's start
-	cpu    time.Duration // of one agent, on average
-	memory int64         // the most private memory of one of the first twenty
+	ends    samples       // of each agent, from the first one's start
+	cpu     time.Duration // of one agent, on average
+	memory  int64         // the most private memory of one of the first twenty
+	queries float64       // to DNS, of one agent on average
 }
 
 func agents(b *testing.B, h *lab.Host, program string, clusters int, scheme, quorum string) crowd {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 )
 
 // field are hosts that are booted again and again.
@@ -39,16 +40,17 @@ func newField(b *testing.B, size int, version string) *field {
 	f.zone = lab.Records(f.hosts)
 	f.CoreDNS(ns, f.zone)
 	f.UseDNS(f.hosts, ns)
-	peers := make([]string, 0, size)
-	for _, h := range f.hosts {
-		peers = append(peers, "peer="+h.Name+"=http://"+h.Addr4().String()+":2380")
-	}
-	f.list = "static:?" + strings.Join(peers, "&")
+	f.list = staticList(f.hosts)
 	for _, h := range f.hosts {
 		h.Write(usual, config(f.Lab))
 		h.Write(brisk, config(f.Lab)+"heartbeat-interval: 10\nelection-timeout: 100\n")
 	}
 	return f
+}
+
+// staticList is a discovery source with the addresses of hosts.
+func staticList(hosts []*lab.Host) string {
+	return "static:?" + phrase.List(hosts, "&", func(h *lab.Host) string { return "peer=" + h.Name + "=http://" + h.Addr4().String() + ":2380" })
 }
 
 // The random delay in etcd's first election is most of a boot's time: 1 to 10 heartbeats of

@@ -22,7 +22,7 @@ import (
 func BenchmarkFeed(b *testing.B) {
 	results.begin(b)
 	size := megabytes(b)
-	for _, version := range []string{"3.6", "3.7"} {
+	for _, version := range []string{"3.5", "3.6", "3.7"} {
 		f := &field{Lab: lab.New(b), b: b, version: version}
 		ns := f.Host("dns")
 		all := f.Hosts("m1", "m2", "m3", "m4")
@@ -34,7 +34,7 @@ func BenchmarkFeed(b *testing.B) {
 		f.UseDNS(all, ns)
 		one := all[0]
 		one.MustRun(etcdinit, "init", "--data-dir", f.Home+"/made", "--listen-peer-urls", "http://0.0.0.0:2380", "--discovery", "static:?peer=m1=http://"+one.Addr4().String()+":2380")
-		largeSnapshot(b, one.Path("made/member/snap/db"), one.Path("snapshot.db"), size)
+		largeSnapshot(b, one.Path("made/member/snap/db"), one.Path("snapshot.db"), size, version)
 		one.Wipe("made")
 		// taken measures how a fourth member joins, with this many writes a second.
 		taken := func(way string, rate int) taken {

@@ -46,7 +46,7 @@ func BenchmarkRestore(b *testing.B) {
 	size := megabytes(b)
 	source := "static:?peer=m1=http://" + h.Addr4().String() + ":2380"
 	h.MustRun(etcdinit, "init", "--data-dir", l.Home+"/data", "--listen-peer-urls", "http://0.0.0.0:2380", "--discovery", source)
-	largeSnapshot(b, h.Path("data/member/snap/db"), h.Path("snapshot.db"), size)
+	largeSnapshot(b, h.Path("data/member/snap/db"), h.Path("snapshot.db"), size, "3.6")
 	h.Wipe("data")
 	ways := []struct {
 		name, bump string
@@ -103,8 +103,8 @@ func BenchmarkRestore(b *testing.B) {
 
 func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 
-// largeSnapshot fills a seed's database with keys of 10 KB, and writes it as a snapshot.
-func largeSnapshot(b *testing.B, from, to string, megabytes int) {
+// largeSnapshot fills a seed's database with keys of 10 KB, and writes it as a snapshot of a minor.
+func largeSnapshot(b *testing.B, from, to string, megabytes int, version string) {
 	b.Helper()
 	db, err := bolt.Open(from, 0o600, &bolt.Options{NoSync: true, NoFreelistSync: true, FreelistType: bolt.FreelistMapType})
 	must(b, err)
@@ -129,7 +129,11 @@ func largeSnapshot(b *testing.B, from, to string, megabytes int) {
 			return nil
 		}))
 	}
-	must(b, db.Update(func(t *bolt.Tx) error { return t.Bucket([]byte("meta")).Put([]byte("storageVersion"), []byte("3.6.0")) }))
+	if version != "3.5" {
+		must(b, db.Update(func(t *bolt.Tx) error {
+			return t.Bucket([]byte("meta")).Put([]byte("storageVersion"), []byte(version+".0"))
+		}))
+	}
 	must(b, db.Close())
 	in, err := os.Open(filepath.Clean(from))
 	must(b, err)

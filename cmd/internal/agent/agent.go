@@ -285,7 +285,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	ctx, cancel := withTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
 	defer func() { err = a.explainFailedWrite(a.explainDiscovery(a.close(err))) }()
-	for err = a.removeLeftovers(); err != nil; err = a.removeLeftovers() {
+	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
 		if err = a.waitForLock(ctx, err); err != nil {
 			return nil, err
 		}

@@ -429,3 +429,28 @@ func TestClockSteps(t *testing.T) {
 		t.Error("no clock has stepped")
 	}
 }
+
+// TestExaminedOnce: a run examines the directory at its start and after each of its own writes. All
+// other looks only compare it with that.
+func TestExaminedOnce(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	var examined atomic.Int32
+	counted := func(c *Config) {
+		c.dir = thisDisk()
+		c.dir.inspect = func(dataDir, walDir string) (*seed.State, error) {
+			examined.Add(1)
+			return seed.Inspect(dataDir, walDir)
+		}
+	}
+	first := nodes[0].start(t, counted)
+	first.sees("m2")
+	allOK(t, append(startAll(t, nodes[1:]), first))
+	if n := examined.Swap(0); n != 4 {
+		t.Errorf("examined %d times in a first boot, want at the start and after disk ID, seed and release", n)
+	}
+	nodes[0].start(t, counted).ok()
+	if n := examined.Load(); n != 1 {
+		t.Errorf("examined %d times in a restart", n)
+	}
+}

@@ -366,16 +366,21 @@ type givers struct {
 	*fakeCluster
 	at     string
 	images map[string][]byte
+	older  []byte // if set, the very first stream has this
 	asked  *[]string
 }
 
 func (g givers) Snapshot(context.Context) (io.ReadCloser, error) {
 	*g.asked = append(*g.asked, g.at)
+	if g.older != nil && len(*g.asked) == 1 {
+		return io.NopCloser(bytes.NewReader(g.older)), nil
+	}
 	return io.NopCloser(bytes.NewReader(g.images[g.at])), nil
 }
 
 // TestFeedThrowsAway: a database that is incomplete, or has one changed byte, is deleted, and another
-// member is asked. If all members send such a database, the seed stays as it was.
+// member is asked. If all members send such a database, the seed stays as it was. A database that
+// does not have the new member yet is read again from the same member.
 func TestFeedThrowsAway(t *testing.T) {
 	t.Parallel()
 	changed := func(data []byte) []byte {
@@ -389,10 +394,12 @@ func TestFeedThrowsAway(t *testing.T) {
 		name          string
 		first, second func([]byte) []byte
 		asked         []string
+		lags          bool
 	}{
-		{"one byte changed", changed, whole, []string{"m2", "m3"}},
-		{"cut", cut, whole, []string{"m2", "m3"}},
-		{"all of them", cut, changed, []string{"m2", "m3", "m1"}},
+		{"one byte changed", changed, whole, []string{"m2", "m3"}, false},
+		{"cut", cut, whole, []string{"m2", "m3"}, false},
+		{"all of them", cut, changed, []string{"m2", "m3", "m1"}, false},
+		{"from before the add", whole, whole, []string{"m2", "m2"}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -408,6 +415,9 @@ func TestFeedThrowsAway(t *testing.T) {
 			f := newFakeCluster()
 			f.list = admit.List{ClusterID: source.ClusterID, Members: source.Members}
 			g := givers{fakeCluster: f, images: map[string][]byte{}, asked: new([]string)}
+			if tt.lags {
+				g.older = image(t)
+			}
 			for _, m := range source.Members {
 				if m.Name == "m4" {
 					joined.Self = m

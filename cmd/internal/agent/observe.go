@@ -68,7 +68,23 @@ func (a *agent) round(ctx context.Context) rendezvous.View {
 
 func isEmpty(d Disk) bool { return d == DiskEmpty || d == DiskPrepared }
 
-// inspectDisk examines the directory at the start, and again whenever it has changed.
+// inspectFirst examines the directory at the start of a run. If a killed run has left something
+// there, that is removed, and inspectDisk examines the result.
+func (a *agent) inspectFirst() error {
+	defer a.span("inspect")()
+	state, err := a.dir.inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	if len(state.Leftovers)+len(state.Staged) > 0 {
+		return a.removeLeftovers()
+	}
+	a.setState(state)
+	a.reportState(state)
+	return nil
+}
+
+// inspectDisk examines the directory if it is not known yet, or has changed.
 func (a *agent) inspectDisk() error {
 	if !a.silenced.Swap(false) && a.state != nil && a.unchanged() {
 		return nil

@@ -154,7 +154,7 @@ func efforts(t *testing.T) effort {
 	t.Helper()
 	switch how := os.Getenv(simulation); how {
 	case "":
-		return effort{1_000, 500, 10_000, 64}
+		return effort{300, 150, 10_000, 64}
 	case "ci":
 		return effort{600_000, 40_000, 1_000_000, 64}
 	case "full":
@@ -410,6 +410,7 @@ func shorten[W any, M step, P branching[W, M]](start P, trace []M) []M {
 // TestSimulationFindsStockLoss shows that the simulation can find a lost write: etcd's own
 // bootstrap has one.
 func TestSimulationFindsStockLoss(t *testing.T) {
+	t.Parallel()
 	w := writtenTrio(t, shape{plans: trio, hosts: []int8{0, 1, 2}, left: budget{boot: 1, lose: 1, term: 2}})
 	if err := w.startEtcd(2); err != nil {
 		t.Fatal(err)

@@ -30,20 +30,37 @@ const (
 	groupOut  = "handoff to etcd:"
 )
 
-// stringFlag has its names ready: urfave/cli computes them by a regular expression whenever it
-// compares two flags, which took 1 to 2 ms of each start.
-type stringFlag struct {
-	*cli.StringFlag
+// ordinaryFlag is what urfave/cli asks of a flag with one value.
+type ordinaryFlag interface {
+	cli.DocGenerationFlag
+	cli.CategorizableFlag
+	cli.RequiredFlag
+	cli.ActionableFlag
+}
+
+// namedFlag has its names ready: urfave/cli computes them by a regular expression whenever it
+// compares two flags, which took 2 to 3 ms of each start.
+type namedFlag struct {
+	ordinaryFlag
 	names []string
 }
 
-func (f *stringFlag) Names() []string { return f.names }
+func (f *namedFlag) Names() []string { return f.names }
 
 func withNames(f cli.Flag) cli.Flag {
-	if text, ok := f.(*cli.StringFlag); ok {
-		return &stringFlag{text, text.Names()}
+	_, repeated := f.(cli.DocGenerationSliceFlag)
+	if one, ok := f.(ordinaryFlag); ok && !repeated {
+		return &namedFlag{one, f.Names()}
 	}
 	return f
+}
+
+func isDuration(f cli.Flag) bool {
+	if named, ok := f.(*namedFlag); ok {
+		f = named.ordinaryFlag
+	}
+	_, is := f.(*cli.DurationFlag)
+	return is
 }
 
 // configFlag names etcd's own configuration file.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"math/big"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -260,4 +261,29 @@ func TestFilesWin(t *testing.T) {
 	if p := me.Round(t.Context()).Peers[0]; p.Last.Trust != BadCert || !slices.ContainsFunc(p.Last.Certs, func(f string) bool { return strings.Contains(f, "does not cover 127.0.0.1") }) {
 		t.Errorf("%s: %s", p.Word(), p.Last.Detail)
 	}
+}
+
+// TestCheckedOnce: as in etcd, a caller is checked once for each connection. One that is revoked later is
+// refused on its next connection, and on every one after it.
+func TestCheckedOnce(t *testing.T) {
+	ca := newAuthority(t, "the CA")
+	urls := freeURLs(t, "https", 2)
+	here := ca.issue("me", loopback())
+	here.CRLFile = ca.revoke("none.der", false, 7)
+	startAt(t, urls, 0, here)
+	peer := startAt(t, urls, 1, ca.issue("peer", loopback()))
+	want := func(trust Trust) {
+		t.Helper()
+		if p := peer.Round(t.Context()).Peers[0]; p.Last.Trust != trust || p.Now.Agrees() != (trust == Trusted) {
+			t.Errorf("%s: %s", p.Word(), p.Last.Detail)
+		}
+	}
+	want(Trusted)
+	if err := os.Remove(here.CRLFile); err != nil { // without its list, etcd refuses every certificate
+		t.Fatal(err)
+	}
+	want(Trusted)
+	peer.Redial()
+	want(RefusesMine)
+	want(RefusesMine)
 }

@@ -117,6 +117,9 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *material, sna
 		MaxHeaderBytes: maxHeader, ErrorLog: log.New(debugWriter{z}, "", 0), //nolint:forbidigo // net/http wants one; it writes to the zap logger
 		TLSNextProto:                 map[string]func(*http.Server, *tls.Conn, http.Handler){},
 		DisableGeneralOptionsHandler: true, // it would answer "OPTIONS *" with 200
+		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
+			return context.WithValue(ctx, acceptedKey{}, new(bool))
+		},
 	}
 	conns := &connLimit{perHost: make(map[string]int)}
 	for _, u := range urls {
@@ -180,7 +183,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		busy(w)
 		return
 	}
-	if strings.HasPrefix(r.URL.Path, raftPath) && len(s.material.caller(r.Context(), r.TLS, r.RemoteAddr)) == 0 {
+	if strings.HasPrefix(r.URL.Path, raftPath) && len(s.checkCaller(r)) == 0 {
 		s.raft(r.Header)
 	}
 	if r.URL.Path != Path && !content || r.URL.RawQuery != "" || r.Method != http.MethodGet {
@@ -188,7 +191,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c, known := parseCall(r.Header.Get(callHeader))
-	if why := s.material.caller(r.Context(), r.TLS, r.RemoteAddr); len(why) > 0 {
+	if why := s.checkCaller(r); len(why) > 0 {
 		text := cut(printable(strings.Join(why, "; ")), maxRefusal)
 		s.refused(c, known, text)
 		w.Header().Set(refusedHeader, "certificate")
@@ -216,6 +219,22 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err = errors.Join(err, http.NewResponseController(w).Flush()); err == nil {
 		sent() // or the peer is gone; it will ask again
 	}
+}
+
+// acceptedKey is the key of a *bool in a connection's context: its caller was accepted.
+type acceptedKey struct{}
+
+// checkCaller says why etcd would refuse a caller. Like etcd, it checks a connection only once.
+func (s *server) checkCaller(r *http.Request) []string {
+	accepted, known := r.Context().Value(acceptedKey{}).(*bool)
+	if known && *accepted {
+		return nil
+	}
+	why := s.material.caller(r.Context(), r.TLS, r.RemoteAddr)
+	if known {
+		*accepted = len(why) == 0
+	}
+	return why
 }
 
 // busy tells a peer to ask again.

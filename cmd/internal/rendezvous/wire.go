@@ -99,20 +99,17 @@ func parse(r io.Reader) (Answer, error) {
 	if len(data) > maxAnswer {
 		return Answer{}, fmt.Errorf("answer of more than %d bytes", maxAnswer)
 	}
-	var head struct {
+	var a Answer
+	if json.Unmarshal(data, &a) == nil && a.Format == Format {
+		return a, a.check()
+	}
+	var head struct { // in another format, the other fields may have other types
 		Format int `json:"format"`
 	}
-	if err := json.Unmarshal(data, &head); err != nil {
-		return Answer{}, errors.New("answer is not an agent's JSON")
-	}
-	if head.Format != Format {
+	if json.Unmarshal(data, &head) == nil && head.Format != Format {
 		return Answer{}, formatError(head.Format)
 	}
-	var a Answer
-	if err := json.Unmarshal(data, &a); err != nil {
-		return Answer{}, errors.New("answer is not an agent's JSON")
-	}
-	return a, a.check()
+	return Answer{}, errors.New("answer is not an agent's JSON")
 }
 
 // check refuses an answer that no agent would write: a peer may send wrong values, but not in

@@ -15,6 +15,22 @@ import (
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
+// A program that was just written can be run while other tests start processes.
+func TestWrittenProgramRuns(t *testing.T) {
+	l := lab.New(t)
+	program := "#!/bin/sh\nexit\n" + strings.Repeat("#", 1<<20)
+	l.Each(l.Hosts("m1", "m2", "m3", "m4"), func(h *lab.Host) {
+		for range 100 {
+			h.Wipe("program")
+			h.Write("program", program)
+			if err := os.Chmod(h.Path("program"), 0o755); err != nil {
+				t.Error(err)
+			}
+			h.MustRun(l.Home + "/program")
+		}
+	})
+}
+
 // The lab itself is tested with stock etcd and SRV discovery.
 func TestStockCluster(t *testing.T) {
 	l := lab.New(t)

@@ -56,7 +56,7 @@ func (t tools) path(name string) (string, error) {
 					return filepath.Join(dir, name), nil
 				}
 			}
-			return "", fmt.Errorf("%s is not installed (apt-get install iproute2 iptables dnsmasq-base bind9)", name)
+			return "", fmt.Errorf("%s is not installed (bash .ci/run prepare installs it)", name)
 		}
 		return found, nil
 	}

@@ -172,16 +172,9 @@ func (p *pageFile) contents() (*Contents, error) {
 	if !ok {
 		return nil, fmt.Errorf("bucket %q is missing", bucketKey)
 	}
-	pg, err := p.bucketPage(keys)
-	if err != nil {
+	if err = p.readKeys(c, keys); err != nil {
 		return nil, fmt.Errorf("bucket %q: %w", bucketKey, err)
 	}
-	c.HasKeys = pg.count > 0
-	if c.Revision, err = p.lastRevision(pg, 0); err != nil {
-		c.Revision = 0 // it is only for display; Check finds the damage
-	}
-	c.Revision = max(c.Revision, c.compacted)
-	err = nil
 	if value, ok := buckets[bucketCluster]; ok {
 		err = p.eachInBucket(value, func(el element) error {
 			if string(el.key) == keyClusterVersion {
@@ -191,6 +184,22 @@ func (p *pageFile) contents() (*Contents, error) {
 		})
 	}
 	return c, err
+}
+
+// readKeys sets what c says about the key bucket. It reads no values: they may have megabytes.
+func (p *pageFile) readKeys(c *Contents, bucket []byte) error {
+	p.quick = &quick{}
+	defer func() { p.quick = nil }()
+	pg, err := p.bucketPage(bucket)
+	if err != nil {
+		return err
+	}
+	c.HasKeys = pg.count > 0
+	if c.Revision, err = p.lastRevision(pg, 0); err != nil {
+		c.Revision = 0 // it is only for display; Check finds the damage
+	}
+	c.Revision = max(c.Revision, c.compacted)
+	return nil
 }
 
 // lastRevision follows the last entry of each page below pg to the last key. bbolt reads only
