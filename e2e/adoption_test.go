@@ -14,12 +14,14 @@ import (
 
 // TestAdoption: a stock cluster whose members have addresses in their peer URLs gets the
 // records' names by the printed command, one member after the other. Then it works like any
-// other cluster: a lost disk is replaced, and its clients change to TLS.
+// other cluster: a lost disk is replaced, a node joins, and its clients change to TLS.
 func TestAdoption(t *testing.T) {
 	for _, version := range []string{"3.4", "3.7"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, shape{size: 3, family: "4"})
+			c := newCluster(t, shape{size: 4, family: "4"})
+			all := c.hosts
+			c.resize(all[:3])
 			c.CoreDNS(c.dns, c.zone)
 			procs := c.byAddress(version)
 			c.hosts[0].Put("before", "adoption")
@@ -49,6 +51,11 @@ func TestAdoption(t *testing.T) {
 				c.hosts[2].MustRun(etcdinit, "promote", "--wait", "--timeout", "60s", "--config-file", "etcd.yaml")
 				c.Healthy(c.hosts...)
 			}
+			c.resize(all)
+			c.UpdateCoreDNS(c.dns, c.zone)
+			all[3].MustRun(etcdinit, c.joinArgs("join", "--etcd-version", version+".0")...)
+			procs = append(procs, c.comesIn(all[3], version))
+			c.SameHash(all...)
 			c.clientsByTLS(version, procs)
 		})
 	}

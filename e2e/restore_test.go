@@ -5,6 +5,7 @@ package e2e
 import (
 	"bytes"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -425,6 +426,23 @@ func TestRestoreByHTTP(t *testing.T) {
 	web := lone.dns.Listen(lone.dns.Addr4().String() + ":8000")
 	go srv.Serve(web)
 	wantEnd(t, lone.hosts[0].Run(etcdinit, lone.initArgs("--restore-snapshot", "http://"+web.Addr().String()+"/missing")...), 40, "404")
+
+	// By https, with a private CA.
+	ca, h := lone.NewCA("web"), lone.hosts[0]
+	cert, key := ca.Issue([]string{lone.dns.Addr4().String()}, nil)
+	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
+	if err != nil {
+		t.Fatal(err)
+	}
+	secure := tls.NewListener(lone.dns.Listen(lone.dns.Addr4().String()+":8443"), &tls.Config{Certificates: []tls.Certificate{pair}})
+	go srv.Serve(secure)
+	args := lone.initArgs("--restore-snapshot", "https://"+secure.Addr().String()+"/snap.db")
+	if r := h.Run(etcdinit, append(args, "--timeout", "5s")...); r.Status == 0 || !strings.Contains(r.Stderr, "unknown authority") {
+		t.Errorf("without the CA: status %d: %s", r.Status, r.Stderr)
+	}
+	h.Write("ca.crt", ca.PEM())
+	h.Setenv("SSL_CERT_FILE", "ca.crt")
+	wantEnd(t, h.Run(etcdinit, args...), 0, "the content of the snapshot https://", "broke off")
 }
 
 // TestRestoreSharesBlocks: on a file system with reflinks, the database shares its blocks with the

@@ -80,7 +80,7 @@ func script(t *testing.T, a *txtar.Archive) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	if strings.HasPrefix(sections["error"], "retry") || strings.Contains(sections["env"], "short") {
 		cancel()
-		ctx, cancel = context.WithTimeout(t.Context(), 300*time.Millisecond)
+		ctx, cancel = context.WithTimeout(t.Context(), time.Second)
 	}
 	defer cancel()
 	p, err := discovery.Registry{"srv": srv.New}.Open(source, env)

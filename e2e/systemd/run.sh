@@ -212,6 +212,19 @@ printf '[Service]\n%s\n' '$setting' >/run/systemd/system/etcd.service.d/zz.conf;
 	healthy "$1"
 }
 
+# rebirth KEY: two of three disks are lost, and the README's commands make a new cluster from the third.
+rebirth() {
+	local n old newest
+	every systemctl stop etcd
+	for n in "${machines[@]:1}"; do on "$n" rm -rf /var/lib/etcd/default; done
+	every sh -ec "$(block $readme remains)" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the dry run of a rebirth fails"; }
+	read -r _ old _ newest < <(grep -oE -- '--old-cluster [0-9a-f]+ --at-least [0-9/]+' "$dir/last") || { cat "$dir/last" >&2; fail "the dry run names no cluster"; }
+	every env OLD="$old" NEWEST="$newest" timeout 120 sh -ec "$(block $readme rebirth)" || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "the rebirth fails"; }
+	healthy "$1"
+	every systemctl restart etcd
+	healthy "$1"
+}
+
 # advised STATUS: the command that the README's table has for a status.
 advised() { sed -n "s/^| $1 .*\`\([^\`]*\)\` *|\$/\1/p; s/^| $1 .*\`\([^\`]*\)\`, or.*/\1/p" $readme | grep . || fail "$readme has no command for $1"; }
 
@@ -474,6 +487,8 @@ for form in config-file oneshot exec; do
 		step "the lost member is back, by the refusal's own commands"
 		heal_alone $form
 		step "another lost member is back, by itself"
+		rebirth $form
+		step "two disks are lost, and the cluster is back from the third"
 		disaster $form
 		step "all disks are lost, and the cluster is back from a snapshot"
 	fi

@@ -32,8 +32,7 @@ type plant struct {
 // body is the new body of the function.
 type body struct{ file, function, text string }
 
-// plants are the two faults of the first edition that lose writes, and one that makes a loss
-// worse.
+// plants are faults that lose writes, or make a loss worse.
 func plants() []plant {
 	const birth = "internal/birth/birth.go"
 	computed := body{birth, "ClusterID", `{
@@ -64,9 +63,9 @@ func plants() []plant {
 		{
 			// Each of the four alone keeps the member.
 			name: "a member is replaced without a look at the others", bodies: []body{
-				{"cmd/internal/agent/cluster.go", "whyUnwell", `{ return "" }`},
-				{"cmd/internal/agent/cluster.go", "whyMayStillRun", `{ return "" }`},
-				{"cmd/internal/agent/cluster.go", "whoHearsIt", `{ return "" }`},
+				{"cmd/internal/agent/steady.go", "whyUnwell", `{ return "" }`},
+				{"cmd/internal/agent/steady.go", "whyMayStillRun", `{ return "" }`},
+				{"cmd/internal/agent/steady.go", "whoHearsIt", `{ return strings.Join(nil, "") }`}, // its import must stay in use
 				{"cmd/internal/admit/admit.go", "Agreed", `{ return 1 << 20 }`},
 			},
 			kind: "down", want: []string{"removed early"},
@@ -89,7 +88,7 @@ func plants() []plant {
 		{
 			name: "the log of a fed member begins after its database ends", bodies: []body{
 				{"seed/fed.go", "data", `{
-	if err := os.Rename(filepath.Join(f.staged.dir, stagedDB), filepath.Join(dir, dbName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := f.staged.moveTo(filepath.Join(dir, dbName), "database"); err != nil {
 		return err
 	}
 	c := f.staged.contents
@@ -121,6 +120,15 @@ func TestTorturePlanted(t *testing.T) {
 			p.find(t, binary)
 		})
 	}
+}
+
+// TestPlantsBuild: each fault still fits the source. The stage that plays them runs only by name.
+func TestPlantsBuild(t *testing.T) {
+	var all plant
+	for _, p := range plants() {
+		all.bodies = append(all.bodies, p.bodies...)
+	}
+	all.build(t)
 }
 
 // seeds are those of the schedules for this fault.

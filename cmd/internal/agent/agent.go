@@ -176,6 +176,8 @@ type agent struct {
 
 	waiting *lastWait
 	since   map[string]WaitRow // by name: the last state of each peer, and when it entered it
+	// lastSeen has, by member ID, why the run waited for a peer when that last answered.
+	lastSeen map[string]string
 
 	state    *seed.State                // the directory when it was last examined
 	examined atomic.Pointer[seed.State] // state; also read where peers are answered
@@ -331,6 +333,7 @@ func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
 	}
 	if out.Step != StepWait {
 		a.waiting.forget()
+		a.lastSeen = nil
 	}
 	switch out.Step {
 	case StepFind:

@@ -494,6 +494,8 @@ func TestVersionFits(t *testing.T) {
 		{"3.5.9", "3.6.1", "3.6.0", "install etcd of that minor or newer"},
 		{"3.7.0", "3.5.1", "", "one minor at a time"},
 		{"3.6.0", "3.4.1", "", "one minor at a time"},
+		{"", "3.6.1", "3.6.0", ""},
+		{"", "3.4.1", "", "say it with --etcd-version"},
 	} {
 		a, f, _ := consulting(t)
 		a.EtcdVersion = tt.here
@@ -502,6 +504,9 @@ func TestVersionFits(t *testing.T) {
 		}
 		if says := a.mustConsult(t); says.Old != (tt.why != "") || !strings.Contains(a.cluster.why, tt.why) {
 			t.Errorf("%+v: %t, %q", tt, says.Old, a.cluster.why)
+		}
+		if strings.Contains(strings.Join(a.warnings, "\n"), "it is not known which etcd will run here") != (tt.here == "") {
+			t.Errorf("%+v: warnings %q", tt, a.warnings)
 		}
 	}
 }

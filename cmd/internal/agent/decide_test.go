@@ -542,7 +542,6 @@ func (p *product) some(rows []row, first, stride int, used map[Rule]int) (wrong 
 // TestDecideProduct: the table decides as specified, and every row is reachable. There are
 // billions of inputs, so this visits an even sample; a larger one with ETCDINIT_SIMULATION.
 func TestDecideProduct(t *testing.T) {
-	t.Parallel()
 	stride := map[string]int{"": 20011, "ci": 1009, "full": 53}[os.Getenv(simulation)]
 	used := make(map[Rule]int)
 	rows := table()

@@ -228,7 +228,12 @@ func TestReaderOverflow(t *testing.T) {
 	link.image = func() io.Reader { return stream }
 	dir := t.TempDir()
 	r := reader{link: link, giver: Giver{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
+	var progress string
+	r.tell = func(w Wait) { progress = w.Cause }
 	_, err := r.read(t.Context())
+	if !strings.Contains(progress, " of 1074 MB, ") || !strings.HasSuffix(progress, " left") {
+		t.Errorf("the progress was %q", progress)
+	}
 	var none NoGiverError
 	if !errors.As(err, &none) || !strings.Contains(err.Error(), "and the leader keeps 5000") || stream.at < smallDB || stream.at > 2*smallDB {
 		t.Errorf("%v after %d bytes", err, stream.at)
@@ -468,4 +473,30 @@ func readWhole(t *testing.T, dir string) []byte {
 	must(t, err)
 	sum := sha256.Sum256(data)
 	return append(data, sum[:]...)
+}
+
+// TestNotFed: the leader sends everything if that is little, or if the seed cannot be replaced.
+func TestNotFed(t *testing.T) {
+	a, f, _ := consulting(t)
+	a.cluster.link, a.cluster.list = f, f.list
+	for _, tt := range []struct {
+		name           string
+		entries        uint64
+		size, revision int64
+		short          bool
+	}{
+		{"a few small entries", 10, 20 << 10, 3, true},
+		{"many entries", maxTail, 20 << 10, 3, false},
+		{"large entries", 10, shortDB, 3, false},
+		{"restored", 10, 20 << 10, 1e9, false},
+	} {
+		f.set(1, func(s *admit.Status) { s.Committed, s.DBSize, s.Revision = tt.entries, tt.size, tt.revision })
+		if a.hasShortLog(t.Context()) != tt.short {
+			t.Errorf("%s: a short log is %t", tt.name, !tt.short)
+		}
+	}
+	a.Etcd.WALDir = t.TempDir()
+	if _, err := a.readSomeDatabase(t.Context()); !errors.As(err, new(NoGiverError)) || !strings.Contains(err.Error(), "separate wal-dir") {
+		t.Errorf("with a wal-dir: %v", err)
+	}
 }

@@ -50,7 +50,9 @@ func TestEtcdFails(t *testing.T) {
 				db := filepath.Join(n.data, "member", "snap", "db")
 				must(t, os.Truncate(db, int64(2*os.Getpagesize())))
 			}
-			err = b.reopen(t.Context())
+			if err = b.reopen(t.Context()); exit.Reason(err) == "port-taken" { // by another test
+				err = b.reopen(t.Context())
+			}
 			wantRefusal(t, err, tt.status, tt.reason, tt.says)
 			if strings.Contains(err.Error(), aside) != tt.damage {
 				t.Error(err)

@@ -312,7 +312,11 @@ func TestPromote(t *testing.T) {
 			f := newFakeCluster()
 			tt.arrange(f)
 			voted := !f.list.Members[len(f.list.Members)-1].IsLearner
-			changed, err := f.run(t.Context(), t, goneTime+time.Second/2)
+			timeout := labTime
+			if tt.status == exit.Disagree { // these cases wait until their time is over
+				timeout = goneTime + time.Second/2
+			}
+			changed, err := f.run(t.Context(), t, timeout)
 			if got := exit.Of(err); got != tt.status || !strings.Contains(fmt.Sprint(err), tt.words) {
 				t.Fatalf("status %d, %v; want %d, %q", got, err, tt.status, tt.words)
 			}

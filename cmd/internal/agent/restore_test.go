@@ -163,3 +163,24 @@ func TestSlowSnapshot(t *testing.T) {
 		})
 	}
 }
+
+// TestDifferingPeerEnds: the member that ends last still names both snapshots.
+func TestDifferingPeerEnds(t *testing.T) {
+	t.Parallel()
+	list := startAll(t, newLab(t, 2).nodes(t), func(c *Config) { c.Restore = snapshotOf(t, released(t)) })
+	const theirs, mine = "m1 restores the snapshot with SHA-256", "this node the snapshot with SHA-256"
+	list[1].sees(theirs, mine)
+	list[0].stop(interrupt())
+	list[1].sees("m1 is silent", "when it last answered: "+theirs, mine)
+}
+
+// TestPeersSeeProgress: the other members show how much of the snapshot a member has read.
+func TestPeersSeeProgress(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 2).nodes(t)
+	stuck := &Restore{Snapshot: seed.Snapshot{Name: "large.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		return io.NopCloser(io.MultiReader(io.LimitReader(&endless{}, 1<<20), &dripping{ctx: ctx})), 50e6, time.Time{}, nil
+	}}}
+	nodes[0].start(t, func(c *Config) { c.Restore = stuck }).sees("the snapshot large.db", "1 of 50 MB")
+	nodes[1].start(t, func(c *Config) { c.Restore = snapshotOf(t, released(t)) }).sees("m1 restores a snapshot that it is still reading (1 of 50 MB")
+}

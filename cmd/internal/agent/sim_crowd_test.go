@@ -70,7 +70,6 @@ func crowdClusters() int {
 // TestSimulationCrowd: the number of an agent's requests depends only on the size of its own cluster,
 // not on how many other clusters start at the same time.
 func TestSimulationCrowd(t *testing.T) {
-	t.Parallel()
 	for _, clusters := range []int{1, crowdClusters()} {
 		synctest.Test(t, func(t *testing.T) {
 			agents := runCrowd(t, clusters, 0)
@@ -93,7 +92,6 @@ func TestSimulationCrowd(t *testing.T) {
 // TestSimulationDeadDNS: no DNS server answers for an hour. Each agent asks each server once in 5 s,
 // and all members start within 10 s after DNS is back.
 func TestSimulationDeadDNS(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		agents := runCrowd(t, crowdClusters()/5, time.Hour)
 		asked, last := 0, time.Duration(0)

@@ -410,7 +410,6 @@ func shorten[W any, M step, P branching[W, M]](start P, trace []M) []M {
 // TestSimulationFindsStockLoss shows that the simulation can find a lost write: etcd's own
 // bootstrap has one.
 func TestSimulationFindsStockLoss(t *testing.T) {
-	t.Parallel()
 	w := writtenTrio(t, shape{plans: trio, hosts: []int8{0, 1, 2}, left: budget{boot: 1, lose: 1, term: 2}})
 	if err := w.startEtcd(2); err != nil {
 		t.Fatal(err)

@@ -70,6 +70,7 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	}
 	d := a.pause + rand.N(a.pause/2+1)
 	a.updateProof()
+	a.rememberPeers(out)
 	cause := a.why(out)
 	if reason, words, commands := a.wayOut(); reason != "" { // without --timeout, nobody would ever say it
 		cause += "; " + words + ": " + strings.Join(commands, " && ")

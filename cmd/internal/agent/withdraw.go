@@ -28,7 +28,8 @@ type pendingProof struct {
 	members int
 	first   map[string]string // the runs that answered pending at the first check
 	since   time.Duration
-	last    time.Duration // when the last round was added
+	runs    map[string]string // the same at the last check
+	last    time.Duration     // when that was
 	proven  bool
 	missing string // why the proof fails, in words
 	// tooFew: all others answer, and too few disks of the roster are left for a proof, now or
@@ -40,7 +41,7 @@ type pendingProof struct {
 func (p *pendingProof) addRound(v *rendezvous.View, now time.Duration) {
 	p.members, p.last = len(v.Plan.Members), now
 	runs := make(map[string]string)
-	p.missing = ""
+	p.runs, p.missing = runs, ""
 	for i := range v.Peers {
 		peer := &v.Peers[i]
 		if v.Roster.Disk(peer.Member.ID) == "" {
@@ -100,12 +101,15 @@ func diskReplaced(v *rendezvous.View) bool {
 }
 
 // stillAdvises reports that the result of the earlier rounds stays in the messages: members have
-// just stopped answering, and none is known to be released. Withdraw makes its own proof.
+// just stopped answering, none is known to be released, and no disk of the roster has come back.
+// Withdraw makes its own proof.
 func (p *pendingProof) stillAdvises(v *rendezvous.View, now time.Duration) bool {
 	silent := false
 	for i := range v.Peers {
 		peer := &v.Peers[i]
-		if peer.Now == rendezvous.IsReleased || peer.Now.Etcd() {
+		disk := v.Roster.Disk(peer.Member.ID)
+		back := disk != "" && peer.Last.Answer.Disk == disk && p.runs[peer.Member.ID] == ""
+		if back || peer.Now == rendezvous.IsReleased || peer.Now.Etcd() {
 			return false
 		}
 		silent = silent || peer.Now == rendezvous.Silent && !peer.LeftOut

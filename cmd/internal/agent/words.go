@@ -71,9 +71,31 @@ func (a *agent) why(out Outcome) string {
 	return strings.Join(parts, "; ")
 }
 
+// rememberPeers keeps why the run waits for each peer. Members with the same --timeout end one after
+// the other, and the last one must still say what they disagreed about.
+func (a *agent) rememberPeers(out Outcome) {
+	seen := make(map[string]string)
+	for i := range out.Peers {
+		if p := &out.Peers[i]; unreachable(p) {
+			seen[p.Member.ID] = a.lastSeen[p.Member.ID]
+		} else {
+			seen[p.Member.ID] = a.standing(p)
+		}
+	}
+	a.lastSeen = seen
+}
+
+// unreachable reports that a peer does not answer, and TLS is not the reason.
+func unreachable(p *rendezvous.PeerView) bool {
+	return p.Now == rendezvous.Silent && p.Last.Trust == rendezvous.Trusted
+}
+
 // words says what is known about a peer, and why its calls are refused here.
 func (a *agent) words(p *rendezvous.PeerView) string {
 	text := a.standing(p)
+	if before := a.lastSeen[p.Member.ID]; before != "" && unreachable(p) {
+		text += "; when it last answered: " + before
+	}
 	switch {
 	case p.Refused != "" && strings.Contains(text, p.Refused):
 		text += "; its calls get no answer here, for the same reason"

@@ -747,6 +747,7 @@ func TestPendingProof(t *testing.T) {
 		}{
 			"proven":          {[]peers{enough, enough}, ended, time.Second, true},
 			"too few disks":   {[]peers{{"b": pending(run1)}}, ended, time.Second, true},
+			"a disk is back":  {[]peers{{}}, peers{"b": func(p *rendezvous.PeerView) { p.Last.Answer.Disk = roster.Disk(p.Member.ID) }, "c": is(rendezvous.Silent)}, time.Second, false},
 			"not proven yet":  {[]peers{enough}, ended, time.Second, false},
 			"long ago":        {[]peers{enough, enough}, ended, adviceTime, false},
 			"all answer":      {[]peers{enough, enough}, enough, time.Second, false},

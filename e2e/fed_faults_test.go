@@ -1,0 +1,128 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+// TestFedUnderFaults: a member joins with a follower's database twenty times for each minor, while a
+// client writes and something goes wrong. It must have every acknowledged write. Only the stage
+// matrix runs it.
+func TestFedUnderFaults(t *testing.T) {
+	t.Parallel()
+	versions := minors()
+	if len(versions) == 0 {
+		t.Skip("skipped: it runs where ETCDINIT_E2E_MATRIX is set")
+	}
+	for _, version := range versions[1:] { // etcd 3.4 feeds no member
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, shape{size: 4, family: "4"})
+			all, joiner := c.hosts, c.hosts[3]
+			c.resize(all[:3])
+			c.CoreDNS(c.dns, c.zone)
+			c.init()
+			procs := c.start(version)
+			c.fill()
+			c.resize(all)
+			c.UpdateCoreDNS(c.dns, c.zone)
+			faults := c.joinFaults(version, procs)
+			var acked []string
+			const rounds = 20
+			fed := 0
+			for round := range rounds {
+				stop := c.writeSteadily(round)
+				p := joiner.Start(etcdinit, c.joinArgs("join", "--etcd-version", version+".30")...)
+				p.WaitLog("added to the running cluster", time.Minute)
+				faults[round%len(faults)](p)
+				if status := p.Status(); status != 0 {
+					t.Fatalf("round %d: status %d", round, status)
+				}
+				fed += strings.Count(p.Log(), "fed: the database came from another member")
+				etcd := c.comesIn(joiner, version)
+				acked = append(acked, stop()...)
+				c.SameHash(all...)
+				has := written(t, joiner)
+				if i := slices.IndexFunc(acked, func(key string) bool { return !has[key] }); i >= 0 {
+					t.Fatalf("round %d: the acknowledged write %s is missing", round, acked[i])
+				}
+				etcd.Stop()
+				all[0].RemoveMember(strconv.FormatUint(all[0].Members()[3].ID, 16))
+				joiner.Wipe("data", "run.yaml")
+			}
+			t.Logf("%d of %d joins were fed, %d writes were acknowledged", fed, rounds, len(acked))
+			if fed < rounds*3/4 || len(acked) < rounds {
+				t.Error("that proves too little")
+			}
+		})
+	}
+}
+
+// joinFaults are what may happen after the fourth host was added, while its init goes on. procs are
+// the servers of the first three.
+func (c *cluster) joinFaults(version string, procs []*lab.Proc) []func(init *lab.Proc) {
+	voters, ids := c.hosts[:3], c.hosts[0].Members()
+	leader := func() int { // during an election, any voter
+		return max(0, slices.IndexFunc(voters, func(h *lab.Host) bool {
+			return strings.Contains(h.MustRun("curl", "-fsS", h.Endpoint()+"/metrics"), "\netcd_server_is_leader 1\n")
+		}))
+	}
+	return []func(*lab.Proc){
+		func(*lab.Proc) { c.Each(voters, func(h *lab.Host) { h.Etcdctl("defrag") }) },
+		func(*lab.Proc) {
+			_, rest, _ := strings.Cut(voters[0].Etcdctl("get", "none", "-w", "fields"), `"Revision" : `)
+			voters[0].Etcdctl("compact", strings.Fields(rest)[0])
+		},
+		func(*lab.Proc) {
+			i := leader()
+			next := slices.IndexFunc(ids, func(m lab.Member) bool { return m.Name != voters[i].Name })
+			voters[i].Etcdctl("move-leader", strconv.FormatUint(ids[next].ID, 16))
+		},
+		func(*lab.Proc) {
+			i := leader()
+			procs[i].Kill()
+			procs[i] = voters[i].Etcd(version, "--config-file", "run.yaml")
+		},
+		func(init *lab.Proc) { // its etcd is killed while it catches up
+			init.Wait(2 * time.Minute)
+			etcd := c.hosts[3].Etcd(version, "--config-file", "run.yaml")
+			etcd.WaitLog("established TCP streaming connection", time.Minute)
+			etcd.Kill()
+		},
+	}
+}
+
+// writeSteadily writes up to 200 keys a second through the first three hosts. stop returns the
+// acknowledged ones.
+func (c *cluster) writeSteadily(round int) (stop func() []string) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DialContext: c.dns.Dial}}
+	var acked []string
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		defer client.CloseIdleConnections()
+		for n := 0; sleep.For(ctx, 5*time.Millisecond) == nil; n++ {
+			key := fmt.Sprintf("w/%d/%d", round, n)
+			resp, err := post(ctx, client, c.hosts[n%3].Endpoint()+"/v3/kv/put", `{"key":"`+base64.StdEncoding.EncodeToString([]byte(key))+`"}`)
+			if err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK {
+				acked = append(acked, key)
+			}
+		}
+	})
+	stop = func() []string { cancel(); wg.Wait(); return acked }
+	c.t.Cleanup(func() { stop() })
+	return stop
+}
