@@ -511,6 +511,32 @@ func TestVersionFits(t *testing.T) {
 	}
 }
 
+// TestVersionsDiffer: the result does not depend on which voter is asked first.
+func TestVersionsDiffer(t *testing.T) {
+	settled, joined := admit.Status{Version: "3.7.3", StorageVersion: "3.7.0"}, admit.Status{Version: "3.7.3", StorageVersion: "3.5.0"}
+	for _, tt := range []struct {
+		name, here string
+		voters     [2]admit.Status
+		unfit      string
+	}{
+		{"a member has just joined", "3.7.3", [2]admit.Status{joined, settled}, ""},
+		{"a member has just joined, and this etcd is older", "3.6.1", [2]admit.Status{joined, settled}, "etcd-too-old"},
+		{"in the middle of an upgrade", "3.6.1", [2]admit.Status{{Version: "3.5.9"}, {Version: "3.4.30"}}, "etcd-too-new"},
+	} {
+		for first := range tt.voters {
+			a, f, _ := consulting(t)
+			a.EtcdVersion = tt.here
+			for i, id := range []types.ID{1, 2} {
+				v := tt.voters[(first+i)%2]
+				f.set(id, func(s *admit.Status) { s.Version, s.StorageVersion = v.Version, v.StorageVersion })
+			}
+			if says := a.mustConsult(t); says.Old != (tt.unfit != "") || a.cluster.unfit != tt.unfit {
+				t.Errorf("%s, voter %d first: %t, %q", tt.name, first, says.Old, a.cluster.why)
+			}
+		}
+	}
+}
+
 // TestQuota: a new member whose quota is smaller than the database would make the cluster read-only.
 func TestQuota(t *testing.T) {
 	for _, tt := range []struct {

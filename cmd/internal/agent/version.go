@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -32,21 +33,21 @@ func (a *agent) checkVersion(ctx context.Context) {
 		}
 		return
 	}
+	// All voters are asked: in an upgrade they differ, and in its first seconds a member of any
+	// minor says that its data have the format of 3.5.
+	here, known := minorOf(a.EtcdVersion)
 	for m, s := range a.answering(ctx) {
-		stored := s.StorageVersion
-		if stored == "" { // before 3.6, the data have the server's own minor version
-			stored = s.Version
-		}
-		if c.says.Old = older(a.EtcdVersion, stored); c.says.Old {
-			c.unfit = "etcd-too-old"
+		stored := cmp.Or(s.StorageVersion, s.Version) // before 3.6, the data have the server's own minor version
+		if older(a.EtcdVersion, stored) {
+			c.says.Old, c.unfit = true, "etcd-too-old"
 			c.why = fmt.Sprintf("etcd %s will run here, but the cluster's data have the format of %s (%s); install etcd of that minor or newer", a.EtcdVersion, stored, m.Name)
+			return
 		}
-		here, known := minorOf(a.EtcdVersion)
-		if there, ok := minorOf(stored); known && ok && here > there+1 {
+		if there, ok := minorOf(s.Version); known && ok && here > there+1 {
 			c.says.Old, c.unfit = true, "etcd-too-new"
-			c.why = fmt.Sprintf("etcd %s will run here, and the cluster runs %s (%s): it, or the members that run, would end, because a cluster is upgraded by one minor at a time; install etcd of the cluster's minor", a.EtcdVersion, stored, m.Name)
+			c.why = fmt.Sprintf("etcd %s will run here, and the cluster runs %s (%s): it, or the members that run, would end, because a cluster is upgraded by one minor at a time; install etcd of the cluster's minor", a.EtcdVersion, s.Version, m.Name)
+			return
 		}
-		return
 	}
 }
 
