@@ -88,7 +88,7 @@ func (a *agent) idAside() []string {
 func (a *agent) entry(peers []rendezvous.PeerView) []string {
 	for i := range peers {
 		list := peers[i].Last.Members
-		if len(list) > 0 && !slices.ContainsFunc(list, func(l rendezvous.Member) bool { return sameURLs(l.PeerURLs, a.plan.Self.PeerURLs) }) {
+		if !a.partial(list) && !slices.ContainsFunc(list, func(l rendezvous.Member) bool { return sameURLs(l.PeerURLs, a.plan.Self.PeerURLs) }) {
 			return a.addition(peers)
 		}
 	}

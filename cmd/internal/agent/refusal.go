@@ -334,7 +334,8 @@ func (a *agent) runningPeers(out Outcome) []rendezvous.PeerView {
 // runningRefusal is the refusal that this project exists for.
 func (a *agent) runningRefusal(out Outcome) *exit.Error {
 	peers := a.runningPeers(out)
-	last := &peers[0].Last
+	complete := slices.IndexFunc(peers, func(p rendezvous.PeerView) bool { return !a.partial(p.Last.Members) })
+	last := &peers[max(complete, 0)].Last
 	mine := slices.IndexFunc(last.Members, func(l rendezvous.Member) bool { return sameURLs(l.PeerURLs, a.plan.Self.PeerURLs) })
 	e := &exit.Error{Reason: "cluster-runs", Msg: fmt.Sprintf("refusing to seed %s: it is empty while other members are running: etcd %s of cluster %s (%d members) answers at %s; ",
 		a.Etcd.DataDir, last.Version, last.ClusterID, len(last.Members), at(peers))}
@@ -354,7 +355,7 @@ func (a *agent) runningRefusal(out Outcome) *exit.Error {
 			e.Msg += a.downWords()
 		}
 		e.Commands = a.replacement(peers)
-	case len(last.Members) == 0:
+	case complete < 0:
 		e.Msg += "it does not list its members yet: if it lists " + a.plan.Self.Name + ", remove and re-add this member"
 		e.Commands = a.replacement(peers)
 	case a.strange(last.Members):
@@ -381,6 +382,9 @@ func (a *agent) rebirthCommand() string { return "etcdinit rescue --rebirth --dr
 // of them, and the others are in the records, and no etcd answers there; lost: their agents say that
 // their disks are empty, too.
 func (a *agent) withoutQuorum(members []rendezvous.Member) (down, lost bool) {
+	if a.partial(members) {
+		return false, false
+	}
 	voters, runs, kept := 0, 0, 0
 	for _, m := range members {
 		if m.Learner {
@@ -397,6 +401,12 @@ func (a *agent) withoutQuorum(members []rendezvous.Member) (down, lost bool) {
 		}
 	}
 	return runs <= voters/2, kept <= voters/2
+}
+
+// partial reports that a member list may be only the beginning of one. After a restart, etcd 3.4 and
+// 3.5 add the members again one by one, and their client URLs after that.
+func (a *agent) partial(members []rendezvous.Member) bool {
+	return len(members) < len(a.plan.Members) && !slices.ContainsFunc(members, func(m rendezvous.Member) bool { return m.Started || !a.planned(m.PeerURLs) })
 }
 
 // strange reports whether a running cluster has no member of the records.

@@ -156,6 +156,24 @@ func TestMostDisksEmpty(t *testing.T) {
 	nodes[1].start(t).refused(exit.Unsafe, "cluster-runs", "too many of its voters have lost their disks", "etcdinit rescue --rebirth --dry-run")
 }
 
+// TestPartialList: an etcd that has just restarted lists only some of its members. That shows neither
+// a lost quorum, nor that this node is no member.
+func TestPartialList(t *testing.T) {
+	t.Parallel()
+	for size := range 3 {
+		for me := range 3 {
+			l := newLab(t, 3)
+			nodes := l.nodes(t)
+			l.serve(t, nodes[(me+1)%3].ip, fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t)[:size] }))
+			_, err := nodes[me].start(t).end()
+			wantRefusal(t, err, exit.Unsafe, "cluster-runs", "member remove "+nodes[me].id(t), "member add")
+			if strings.Contains(err.Error(), "rebirth") {
+				t.Errorf("with a list of %d: %v", size, err)
+			}
+		}
+	}
+}
+
 // TestStaleRecordsAreNotFinal: two members restart with other addresses, and one has the old address
 // of the other. The data are no copy: a cache has the old records for a moment longer.
 func TestStaleRecordsAreNotFinal(t *testing.T) {
