@@ -62,13 +62,18 @@ func TestTwoAgentsOneURL(t *testing.T) {
 			c, twin, _ := trioWithTwinOf3(t, version, func(c *cluster, _ *lab.Host, _ lab.Query) *lab.Zone { return c.zone })
 			w := c.watchList(c.hosts[0])
 			second := twin.Start(etcdinit, c.joinArgs("replace", atOnce, "--self-name", "m3", "--timeout", "15s")...)
-			c.hosts[2].MustRun(etcdinit, c.joinArgs("replace", atOnce, "--self-name", "m3")...)
+			first := c.hosts[2].WantStatus(0, etcdinit, c.joinArgs("replace", atOnce, "--self-name", "m3")...)
 			c.comesIn(c.hosts[2], version)
 			if status := second.Wait(time.Minute); status != 34 && status != 42 {
 				t.Errorf("the second machine ended with %d, want 34 or 42: %s", status, second.Log())
 			}
-			if added := w.wantNoFault(t); len(added) != 1 {
-				t.Errorf("added: %x, want one", added)
+			// If the answer to its add comes too late, the first one removes that learner and adds again.
+			again := strings.Count(first.Stderr, `"was":"a learner that has not started"`)
+			if added := w.wantNoFault(t); len(added) == 0 || len(added) > 1+again {
+				t.Errorf("added: %x, want one: %s", added, first.Stderr)
+			}
+			if log := second.Log(); strings.Contains(log, "added to the running cluster") || strings.Contains(log, "removed a member") {
+				t.Errorf("the second machine has changed the members: %s", log)
 			}
 			c.wantUntouched(twin)
 			c.Healthy(c.hosts...)
