@@ -55,7 +55,8 @@ func BenchmarkFeed(b *testing.B) {
 		rate := 300
 		fed := taken("fed", rate)
 		if fed.why != "" { // the window that the leader's log leaves does not fit this machine
-			results.add(name(rate)+fedFrom, "yes", "no: "+fed.why+"; it is tried again at 100 writes/s", false)
+			stream := all[(f.leader()+1)%3].WantStatus(0, f.Tool("etcd-3.7/etcdctl"), "snapshot", "save", "data/saved.db").Took
+			results.add(name(rate)+fedFrom, "yes", fmt.Sprintf("no: %s; without writes, etcdctl snapshot save takes %s there; it is tried again at 100 writes/s", fed.why, short(stream)), false)
 			rate = 100
 			fed = taken("fed", rate)
 		}

@@ -111,7 +111,8 @@ func largeSnapshot(b *testing.B, from, to string, megabytes int, version string)
 	value := make([]byte, 10<<10)
 	_, err = rand.Read(value)
 	must(b, err)
-	for tx := range megabytes / 10 {
+	var size int64 // of the pages in use: bbolt fills them only in part, and makes its file longer
+	for tx := 0; size < int64(megabytes)*1e6; tx++ {
 		must(b, db.Update(func(t *bolt.Tx) error {
 			for i := range 1000 {
 				var key [17]byte
@@ -128,6 +129,7 @@ func largeSnapshot(b *testing.B, from, to string, megabytes int, version string)
 			}
 			return nil
 		}))
+		must(b, db.View(func(t *bolt.Tx) error { size = t.Size(); return nil }))
 	}
 	if version != "3.5" {
 		must(b, db.Update(func(t *bolt.Tx) error {
