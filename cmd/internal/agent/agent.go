@@ -333,6 +333,8 @@ func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
 	}
 	if out.Step != StepWait {
 		a.waiting.forget()
+	}
+	if out.Step.writes() { // the run has got further
 		a.lastSeen = nil
 	}
 	switch out.Step {

@@ -521,6 +521,8 @@ func TestVersionsDiffer(t *testing.T) {
 	}{
 		{"a member has just joined", "3.7.3", [2]admit.Status{joined, settled}, ""},
 		{"a member has just joined, and this etcd is older", "3.6.1", [2]admit.Status{joined, settled}, "etcd-too-old"},
+		{"the old minor in the middle of an upgrade", "3.4.30", [2]admit.Status{{Version: "3.5.9"}, {Version: "3.4.30"}}, ""},
+		{"the old minor after it", "3.4.30", [2]admit.Status{{Version: "3.5.9"}, {Version: "3.5.9"}}, "etcd-too-old"},
 		{"in the middle of an upgrade", "3.6.1", [2]admit.Status{{Version: "3.5.9"}, {Version: "3.4.30"}}, "etcd-too-new"},
 	} {
 		for first := range tt.voters {

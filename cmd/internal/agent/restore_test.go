@@ -167,11 +167,11 @@ func TestSlowSnapshot(t *testing.T) {
 // TestDifferingPeerEnds: the member that ends last still names both snapshots.
 func TestDifferingPeerEnds(t *testing.T) {
 	t.Parallel()
-	list := startAll(t, newLab(t, 2).nodes(t), func(c *Config) { c.Restore = snapshotOf(t, released(t)) })
+	list := startAll(t, newLab(t, 2).nodes(t), limit(12*time.Second), func(c *Config) { c.Restore = snapshotOf(t, released(t)) })
 	const theirs, mine = "m1 restores the snapshot with SHA-256", "this node the snapshot with SHA-256"
 	list[1].sees(theirs, mine)
 	list[0].stop(interrupt())
-	list[1].sees("m1 is silent", "when it last answered: "+theirs, mine)
+	list[1].refused(exit.Disagree, "peers-disagree", theirs, mine) // it has asked again by then
 }
 
 // TestPeersSeeProgress: the other members show how much of the snapshot a member has read.

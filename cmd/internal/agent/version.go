@@ -1,12 +1,12 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/cmd/internal/admit"
 	"github.com/etcdinit/etcdinit/cmd/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -33,22 +33,34 @@ func (a *agent) checkVersion(ctx context.Context) {
 		}
 		return
 	}
-	// All voters are asked: in an upgrade they differ, and in its first seconds a member of any
-	// minor says that its data have the format of 3.5.
-	here, known := minorOf(a.EtcdVersion)
+	if reason, why := a.unfitVersion(ctx); reason != "" {
+		c.says.Old, c.unfit, c.why = true, reason, why
+	}
+}
+
+// unfitVersion says why the etcd here cannot join; "" if it can. It asks all voters: in an upgrade
+// they differ, and in its first seconds a member of any minor reports the format of 3.5.
+func (a *agent) unfitVersion(ctx context.Context) (reason, why string) {
+	const tooOld = "etcd %s will run here, but the cluster's data have the format of %s (%s); install etcd of that minor or newer"
+	var name string
+	var oldest admit.Status
 	for m, s := range a.answering(ctx) {
-		stored := cmp.Or(s.StorageVersion, s.Version) // before 3.6, the data have the server's own minor version
-		if older(a.EtcdVersion, stored) {
-			c.says.Old, c.unfit = true, "etcd-too-old"
-			c.why = fmt.Sprintf("etcd %s will run here, but the cluster's data have the format of %s (%s); install etcd of that minor or newer", a.EtcdVersion, stored, m.Name)
-			return
+		if older(a.EtcdVersion, s.StorageVersion) {
+			return "etcd-too-old", fmt.Sprintf(tooOld, a.EtcdVersion, s.StorageVersion, m.Name)
 		}
-		if there, ok := minorOf(s.Version); known && ok && here > there+1 {
-			c.says.Old, c.unfit = true, "etcd-too-new"
-			c.why = fmt.Sprintf("etcd %s will run here, and the cluster runs %s (%s): it, or the members that run, would end, because a cluster is upgraded by one minor at a time; install etcd of the cluster's minor", a.EtcdVersion, s.Version, m.Name)
-			return
+		if oldest.Version == "" || older(s.Version, oldest.Version) {
+			name, oldest = m.Name, s
 		}
 	}
+	here, known := minorOf(a.EtcdVersion)
+	switch there, ok := minorOf(oldest.Version); {
+	case !known || !ok:
+	case here < there && oldest.StorageVersion == "": // before 3.6, the data have the minor of the oldest server
+		return "etcd-too-old", fmt.Sprintf(tooOld, a.EtcdVersion, oldest.Version, name)
+	case here > there+1:
+		return "etcd-too-new", fmt.Sprintf("etcd %s will run here, and the cluster runs %s (%s): it, or the members that run, would end, because a cluster is upgraded by one minor at a time; install etcd of the cluster's minor", a.EtcdVersion, oldest.Version, name)
+	}
+	return "", ""
 }
 
 // older compares the minors of two versions. A version that cannot be read is not older.
