@@ -70,6 +70,16 @@ func Copy(ctx context.Context, w io.Writer, r io.Reader, unchecked bool, progres
 	return sum, cmp.Or(err, c.awaitSync())
 }
 
+type copier struct {
+	w              io.Writer
+	database       hash.Hash
+	tail           []byte // the last bytes: they may be the digest
+	read           int64
+	written, asked int64
+	synced         int64      // how much was written when the last sync began
+	syncing        chan error // gets the result of that sync; nil: it was taken
+}
+
 func (c *copier) copy(ctx context.Context, r io.Reader, unchecked bool, progress func(int64)) (Sum, error) {
 	buf := make([]byte, chunk)
 	for {
@@ -92,16 +102,6 @@ func (c *copier) copy(ctx context.Context, r io.Reader, unchecked bool, progress
 			return Sum{}, err
 		}
 	}
-}
-
-type copier struct {
-	w              io.Writer
-	database       hash.Hash
-	tail           []byte // the last bytes: they may be the digest
-	read           int64
-	written, asked int64
-	synced         int64      // how much was written when the last sync began
-	syncing        chan error // gets the result of that sync; nil: it was taken
 }
 
 // take writes all but the last 32 of the bytes received so far.
