@@ -4,7 +4,6 @@ package snapfile
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -35,9 +34,6 @@ const (
 	// flushEvery is how many bytes are written before the system is asked to start writing
 	// them to the disk, so that little is left for the last sync.
 	flushEvery = 8 << 20
-	// syncEvery is the same for a sync beside the copy: a virtual disk may keep gigabytes in its
-	// own cache until one comes.
-	syncEvery = 64 << 20
 
 	magicAt = 16 // of a bbolt database: after the header of its first page
 	magic   = 0xED0CDAED
@@ -66,21 +62,6 @@ type Sum struct {
 // bytes read so far.
 func Copy(ctx context.Context, w io.Writer, r io.Reader, unchecked bool, progress func(int64)) (Sum, error) {
 	c := copier{w: w, database: sha256.New()}
-	sum, err := c.copy(ctx, r, unchecked, progress)
-	return sum, cmp.Or(err, c.awaitSync())
-}
-
-type copier struct {
-	w              io.Writer
-	database       hash.Hash
-	tail           []byte // the last bytes: they may be the digest
-	read           int64
-	written, asked int64
-	synced         int64      // how much was written when the last sync began
-	syncing        chan error // gets the result of that sync; nil: it was taken
-}
-
-func (c *copier) copy(ctx context.Context, r io.Reader, unchecked bool, progress func(int64)) (Sum, error) {
 	buf := make([]byte, chunk)
 	for {
 		if ctx.Err() != nil {
@@ -102,6 +83,14 @@ func (c *copier) copy(ctx context.Context, r io.Reader, unchecked bool, progress
 			return Sum{}, err
 		}
 	}
+}
+
+type copier struct {
+	w              io.Writer
+	database       hash.Hash
+	tail           []byte // the last bytes: they may be the digest
+	read           int64
+	written, asked int64
 }
 
 // take writes all but the last 32 of the bytes received so far.
@@ -140,35 +129,6 @@ func (c *copier) put(b []byte) error {
 		flush(f, c.asked, c.written-c.asked)
 		c.asked = c.written
 	}
-	if err != nil {
-		return err
-	}
-	return c.syncBeside()
-}
-
-// syncBeside begins a sync of what was written, if one is due and the last one has ended.
-func (c *copier) syncBeside() error {
-	f, ok := c.w.(interface{ Sync() error })
-	if running := c.syncing != nil && len(c.syncing) == 0; !ok || running || c.written-c.synced < syncEvery {
-		return nil
-	}
-	if err := c.awaitSync(); err != nil {
-		return err
-	}
-	result := make(chan error, 1)
-	go func() { result <- f.Sync() }()
-	c.syncing, c.synced = result, c.written
-	return nil
-}
-
-// awaitSync returns the result of the last sync. None may be dropped: Linux reports a failed write
-// to only one sync, and the caller's own would then succeed.
-func (c *copier) awaitSync() error {
-	if c.syncing == nil {
-		return nil
-	}
-	err := <-c.syncing
-	c.syncing = nil
 	return err
 }
 
