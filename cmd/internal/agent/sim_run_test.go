@@ -154,7 +154,7 @@ func efforts(t *testing.T) effort {
 	t.Helper()
 	switch how := os.Getenv(simulation); how {
 	case "":
-		return effort{300, 150, 10_000, 64}
+		return effort{1_000, 500, 10_000, 64}
 	case "ci":
 		return effort{600_000, 40_000, 1_000_000, 64}
 	case "full":
