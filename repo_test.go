@@ -363,6 +363,10 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 	if lines := strings.Count(readme, "\n"); lines > 110 {
 		t.Errorf("README.md has %d lines, want 110 at most: the rest belongs to docs/", lines)
 	}
+	order := []string{"Use it if", "Install", "Quick start: three hosts", "Quick start: Kubernetes", "Try it", "What happens", "Recover", "Exit", "Compatibility", "Limits"}
+	if !slices.EqualFunc(strings.Split(readme, "\n## ")[1:], order, strings.HasPrefix) {
+		t.Errorf("the sections of README.md are not %q", order)
+	}
 	blocks := regexp.MustCompile("(?s)\n([^\n]*)\n```sh\n(.*?\n)```").FindAllStringSubmatch(readme, -1)
 	if len(blocks) < 5 {
 		t.Errorf("README.md has %d blocks of commands", len(blocks))
@@ -414,8 +418,10 @@ var phrases = []struct{ phrase, better string }{
 // Comments, messages and pages are in plain English: short words in their normal order.
 func TestPlainEnglish(t *testing.T) {
 	bad := make([]*regexp.Regexp, len(phrases))
+	quick := make([]*regexp.Regexp, len(phrases)) // finds more, in a fraction of the time
 	for i, p := range phrases {
 		bad[i] = regexp.MustCompile(`(?i)\b(` + p.phrase + `)\b`)
+		quick[i] = regexp.MustCompile(strings.ToLower(regexp.MustCompile(`^\([^)]*\) `).ReplaceAllString(p.phrase, "")))
 	}
 	for _, name := range files(t) {
 		if name == "repo_test.go" || strings.HasPrefix(name, ".git/") {
@@ -427,7 +433,11 @@ func TestPlainEnglish(t *testing.T) {
 			continue
 		}
 		for n, line := range strings.Split(read(t, name), "\n") {
+			lower := strings.ToLower(line)
 			for i, p := range phrases {
+				if !quick[i].MatchString(lower) {
+					continue
+				}
 				if found := bad[i].FindString(line); found != "" {
 					t.Errorf("%s:%d says %q; better: %s", name, n+1, found, p.better)
 				}

@@ -205,6 +205,7 @@ func restoreValues(t *testing.T) string {
 
 // The chart and the kustomizations are one deployment written twice.
 func TestChartEqualsKustomize(t *testing.T) {
+	t.Parallel()
 	restore := restoreValues(t)
 	with := func(components string) string {
 		return "namespace: etcd\nresources: [../base]\ncomponents: [" + components + "]\ntransformers: [../parameters]\n"
@@ -296,6 +297,7 @@ func differ(t *testing.T, path string, chart, kustomize any) {
 // A namespace, a cluster domain and a number of members reach everything that
 // depends on them.
 func TestParametersReachEverything(t *testing.T) {
+	t.Parallel()
 	const domain = "etcd.prod.svc.k8s.example"
 	rendered := map[string]map[string]object{
 		"kustomize": overlay(t, `
@@ -347,6 +349,7 @@ transformers: [../parameters]
 // With each component, alone and before "exec", etcd's configuration is one that
 // etcd could read.
 func TestComponents(t *testing.T) {
+	t.Parallel()
 	entries, err := os.ReadDir("kubernetes/components")
 	if err != nil {
 		t.Fatal(err)
@@ -393,6 +396,7 @@ func TestComponents(t *testing.T) {
 // The sidecar of the component "heal" starts after etcdinit, for that writes the configuration that
 // it reads, and is restricted like it. It has the certificates in whichever order the components come.
 func TestSidecarThatPromotes(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		resources, components string
 		members               int
@@ -436,6 +440,7 @@ func TestSidecarThatPromotes(t *testing.T) {
 
 // etcdinit learns which etcd will run: from the image's tag, or from the literal beside it.
 func TestEtcdVersion(t *testing.T) {
+	t.Parallel()
 	for _, dir := range []string{"base", "named", "overlays/tls", "overlays/members-5"} {
 		all := kustomize(t, "kubernetes/"+dir)
 		version := get(all["ConfigMap etcd/etcd"], "data", "etcd-version")
@@ -464,6 +469,7 @@ func TestEtcdVersion(t *testing.T) {
 
 // A name prefix makes a second cluster in a namespace.
 func TestNamePrefix(t *testing.T) {
+	t.Parallel()
 	all := overlay(t, `
 namespace: prod
 namePrefix: blue-
@@ -491,6 +497,7 @@ transformers: [../parameters]
 
 // The promises that people read the manifests for.
 func TestManifestsAreRestricted(t *testing.T) {
+	t.Parallel()
 	for _, dir := range []string{"base", "named", "overlays/tls", "overlays/ipv6", "overlays/exec", "overlays/members-1", "overlays/members-5"} {
 		t.Run(dir, func(t *testing.T) {
 			pods := 0
@@ -546,6 +553,7 @@ func TestManifestsAreRestricted(t *testing.T) {
 
 // The named members are told as much as those of the StatefulSet.
 func TestNamedMembersKnowTheParameters(t *testing.T) {
+	t.Parallel()
 	env := func(all map[string]object, name string) any {
 		return get(all[name], "spec", "template", "spec", "initContainers", 0, "env")
 	}
@@ -557,6 +565,7 @@ func TestNamedMembersKnowTheParameters(t *testing.T) {
 
 // The members of the named form are apart: a selector, a volume and a name each.
 func TestNamedMembersAreApart(t *testing.T) {
+	t.Parallel()
 	all := kustomize(t, "kubernetes/named")
 	if len(all) != 10 { // a ConfigMap, two Services, a budget, three claims and Deployments
 		t.Errorf("%d objects: %v", len(all), keys(all))
@@ -587,6 +596,7 @@ func TestNamedMembersAreApart(t *testing.T) {
 
 // What a chart is expected to have beside the cluster, each by its value.
 func TestChartOptions(t *testing.T) {
+	t.Parallel()
 	digest := "sha256:" + strings.Repeat("0123456789abcdef", 4)
 	all := chart(t, "--set", "image.registry=mirror.example.org:5000/etcd,image.digest="+digest+",etcdinit.image.registry=mirror.example.org",
 		"--set", "extraVolumes[0].name=ca,extraVolumes[0].secret.secretName=ca,extraVolumeMounts[0].name=ca,extraVolumeMounts[0].mountPath=/ca",
@@ -623,6 +633,7 @@ func TestChartOptions(t *testing.T) {
 
 // The notes say how to try it, warn of an even number, and explain 42.
 func TestChartNotes(t *testing.T) {
+	t.Parallel()
 	helm := tool(t, "helm", "helm/helm")
 	// helm shows notes only with a cluster; here they are a value of a template.
 	dir := filepath.Join(t.TempDir(), "etcd")
@@ -662,6 +673,7 @@ func TestChartNotes(t *testing.T) {
 // Before 1.29, Kubernetes ignores an init container's restartPolicy, and the pod would wait for the
 // sidecar's end.
 func TestChartOnOldKubernetes(t *testing.T) {
+	t.Parallel()
 	helm := tool(t, "helm", "helm/helm")
 	for set, want := range map[string]string{"etcdinit.ifRunning=refuse": "", "etcdinit.ifRunning=join": "from 1.29 on", "etcdinit.ifRunning=join,etcdinit.exec=true,image.repository=both": ""} {
 		_, err := run(helm, "template", "etcd", "helm", "--kube-version", "1.28.9", "--set", set)
@@ -672,6 +684,7 @@ func TestChartOnOldKubernetes(t *testing.T) {
 }
 
 func TestChartLint(t *testing.T) {
+	t.Parallel()
 	helm := tool(t, "helm", "helm/helm")
 	for _, args := range [][]string{nil, {"--set", "tls.enabled=true,tls.existingSecret=x"}, {"--set", "hostNetwork=true,members=1"}, {"--set", "etcdinit.ifRunning=join"}, {"--set", "etcdinit.exec=true,image.repository=both,tls.enabled=true,tls.existingSecret=x"}} {
 		if out, err := run(helm, append([]string{"lint", "--strict", "--kube-version", kubeVersion, "helm"}, args...)...); err != nil {
@@ -682,6 +695,7 @@ func TestChartLint(t *testing.T) {
 
 // What the schema refuses, and what it lets pass.
 func TestChartValues(t *testing.T) {
+	t.Parallel()
 	helm := tool(t, "helm", "helm/helm")
 	tests := []struct {
 		name, set, want string
@@ -724,6 +738,7 @@ func TestChartValues(t *testing.T) {
 
 // A changed configuration changes the pods, so that they restart.
 func TestChangedConfigurationRestarts(t *testing.T) {
+	t.Parallel()
 	sum := func(args ...string) any {
 		return get(chart(t, args...)["StatefulSet etcd/etcd"], "spec", "template", "metadata", "annotations", "checksum/config")
 	}

@@ -150,7 +150,7 @@ func TestLifeOfACluster(t *testing.T) {
 		t.Errorf("the key is %q", got)
 	}
 	for name := range blocks {
-		if !used[name] {
+		if !used[name] && name != "rescue" { // it needs a cluster of one: TestRescue runs it
 			t.Errorf("the block %q was not run", name)
 		}
 	}

@@ -195,13 +195,15 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int
 		err = invalid("%s is not the expected snapshot: its SHA-256 is %s, not %s", s.Name, sum.File, s.SHA256)
 	}
 	if err == nil {
-		err = unsound(s.Name, membersdb.Walkable(db))
+		walked := make(chan error, 1)
+		go func() { walked <- membersdb.Walkable(db) }() // while the disk is busy
+		err = db.Sync()
+		err = cmp.Or(err, unsound(s.Name, <-walked))
 	}
 	if err == nil && !s.Whole {
-		err = unsound(s.Name, membersdb.SkipScan(db))
-	}
-	if err == nil {
-		err = db.Sync()
+		if err = unsound(s.Name, membersdb.SkipScan(db)); err == nil {
+			err = db.Sync()
+		}
 	}
 	if err = errors.Join(err, db.Close()); err != nil {
 		return nil, err

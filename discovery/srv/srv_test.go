@@ -78,7 +78,7 @@ func script(t *testing.T, a *txtar.Archive) {
 		env.ResolvConf = "/nonexistent"
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	if strings.HasPrefix(sections["error"], "retry") || strings.Contains(sections["env"], "short") {
+	if sections["error"] != "" || strings.Contains(sections["env"], "short") {
 		cancel()
 		ctx, cancel = context.WithTimeout(t.Context(), time.Second)
 	}

@@ -69,6 +69,56 @@ transformers: [../parameters]
 	}
 }
 
+// TestNewMachine: a node dies with its volume. On a new node, with another address and an empty volume,
+// its member becomes a voter again by itself.
+func TestNewMachine(t *testing.T) {
+	const ns = "machine"
+	join := func(n string) {
+		t.Cleanup(func() { control(t, "leave", n) })
+		control(t, "join", n)
+	}
+	at := func(address string) string {
+		for name, p := range allReady(t, ns, 3, 3*time.Minute) {
+			if p.Status.PodIP == address {
+				return name
+			}
+		}
+		t.Fatalf("no member is at %s", address)
+		return ""
+	}
+	for _, n := range []string{"4", "5", "6"} {
+		join(n)
+	}
+	must(t, "kubectl cordon node6")
+	namespace(t, ns)
+	must(t, "kubectl label --overwrite namespace machine pod-security.kubernetes.io/enforce=privileged")
+	must(t, "kubectl apply -k %s", kustomization(t, ns, `
+namespace: machine
+resources: [../base]
+components: [../components/hostnetwork, ../components/heal]
+configMapGenerator:
+- {name: etcd, behavior: merge, literals: [replace-after=5s]}
+patches:
+- target: {kind: StatefulSet, name: etcd}
+  patch: '[{"op": "add", "path": "/spec/template/spec/tolerations", "value": [{"key": "etcdinit-e2e", "operator": "Exists"}]}]'
+transformers: [../parameters]
+`))
+	stays, lost := at("10.221.0.2"), at("10.221.0.15")
+	etcdctl(t, ns, stays, "put greeting hello")
+	before := members(t, ns, stays)
+
+	control(t, "leave", "5")
+	must(t, "kubectl uncordon node6")
+	must(t, "kubectl -n machine delete pvc data-%[1]s --wait=false && kubectl -n machine delete pod %[1]s --force --ignore-not-found", lost)
+	eventually(t, 3*time.Minute, lost+" votes again", func() error { return voters(t, ns, stays, 3, lost, before) })
+	if got := at("10.221.0.16"); got != lost {
+		t.Errorf("%s is on the new node, want %s", got, lost)
+	}
+	if got := etcdctl(t, ns, lost, "get greeting --consistency=s --print-value-only"); got != "hello" {
+		t.Errorf("the key is %q on the new node, want hello", got)
+	}
+}
+
 // A load balancer for each member, and their names in an external zone: a pod does not have
 // the address of its name, and reaches itself only through the load balancer.
 func TestLoadBalancer(t *testing.T) {

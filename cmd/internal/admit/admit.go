@@ -345,12 +345,11 @@ func (c *Client) Promote(ctx context.Context, id types.ID, leader Member) error 
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
 	what := "promote member " + id.String()
-	one, err := Open(leader.ClientURLs, c.access) // it has its own deadlines
+	endpoint, _, err := c.reach(ctx, leader)
 	if err != nil {
-		return err
+		return passing(what, err)
 	}
-	_, err = one.v3.MemberPromote(ctx, uint64(id))
-	_ = one.Close() // the call is over
+	_, err = clientv3.NewClusterFromClusterClient(etcdserverpb.NewClusterClient(c.single[endpoint]), c.v3).MemberPromote(ctx, uint64(id))
 	return failure(what, err)
 }
 
@@ -410,18 +409,24 @@ func (c *Client) refuses(ctx context.Context, endpoint string) error {
 }
 
 // StatusOf asks a member at each of its client URLs until it answers.
-func (c *Client) StatusOf(ctx context.Context, m Member) (s Status, err error) {
+func (c *Client) StatusOf(ctx context.Context, m Member) (Status, error) {
+	_, s, err := c.reach(ctx, m)
+	return s, err
+}
+
+// reach is StatusOf. It also returns the endpoint whose connection leads to that member.
+func (c *Client) reach(ctx context.Context, m Member) (at string, s Status, err error) {
 	err = &Error{Unreachable, "ask " + m.Name, errors.New("it has published no client URL")}
 	for _, endpoint := range m.ClientURLs {
 		if s, err = c.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
-			return s, nil
+			return endpoint, s, nil
 		}
 		if err == nil {
 			c.drop(endpoint) // behind a load balancer, the next connection may lead to it
 			err = &Error{Other, "ask " + m.Name, fmt.Errorf("member %s answers at %s, not %s", s.MemberID, endpoint, m.ID)}
 		}
 	}
-	return Status{}, err
+	return "", Status{}, err
 }
 
 func listOf(h *etcdserverpb.ResponseHeader, members []*etcdserverpb.Member) List {

@@ -1,5 +1,8 @@
 // Package agent prepares a node's data directory from etcd's static configuration, so that
 // etcd boots from it.
+//
+// Init is one loop. observe.go looks, decide.go chooses a step, and each step has a file step_*.go.
+// times.go has all pauses and deadlines.
 package agent
 
 import (
@@ -170,6 +173,7 @@ type Span struct {
 type agent struct {
 	Config
 	dry      bool
+	rule     Rule // of the last decision
 	warnings []string
 	spans    []Span
 	told     map[string]bool // warnings that were already given
@@ -195,9 +199,10 @@ type agent struct {
 	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
 	silenced   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
 	records    Records
-	other      error     // RecordsOther: the refusal; RecordsNobody: what discovery said
-	missing    time.Time // until when caches may have records without this node, whose disk has data; zero: they have it
-	messageEnd string    // for the message of a restart
+	other      error         // RecordsOther: the refusal; RecordsNobody: what discovery said
+	missing    time.Time     // until when caches may have records without this node, whose disk has data; zero: they have it
+	cached     time.Duration // the pause before those records are asked again; 0: they are final
+	messageEnd string        // for the message of a restart
 
 	watcher       *recordWatcher      // looks the records up while the agent waits
 	barrier       *rendezvous.Barrier // nil: peers get no answer
@@ -272,9 +277,6 @@ func (a *agent) warnOfConfig() {
 	}
 }
 
-// hasty is a --replace-after that may not outlast a late mount.
-const hasty = 10 * time.Second
-
 // Init prepares this node's data directory and writes the handoff. With dry it decides and
 // writes nothing.
 //
@@ -286,7 +288,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a.whole = ctx
 	ctx, cancel := withTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
-	defer func() { err = a.explainFailedWrite(a.explainDiscovery(a.close(err))) }()
+	defer func() { err = a.withFacts(a.explainFailedWrite(a.explainDiscovery(a.close(err)))) }()
 	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
 		if err = a.waitForLock(ctx, err); err != nil {
 			return nil, err
@@ -314,8 +316,9 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 // step acts. Before the first step, and before each write, it checks that all files can be
 // written.
 func (a *agent) step(ctx context.Context, out Outcome) (done bool, err error) {
+	a.rule = out.Rule
 	if out.Step != StepRefuse && (!a.checked || out.Step.writes()) {
-		if err := a.checkWritable(); err != nil {
+		if err := a.checkWritable(out.Step); err != nil {
 			return false, err
 		}
 		a.checked = true
@@ -344,6 +347,8 @@ func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
 		return false, a.openBarrier(ctx)
 	case StepProbe:
 		return false, a.probeOwn(ctx)
+	case StepAwaitRecords:
+		return false, a.awaitRecords(ctx)
 	case StepWait:
 		return false, a.wait(ctx, out)
 	case StepStage:
@@ -376,18 +381,8 @@ func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
 	case StepRevoke:
 		return true, a.holdingAnswers(func() error { return a.revoke(out) })
 	case StepKeep:
-		a.keepAnswering(ctx)
-		if a.disk == DiskReleased && !a.unchanged() { // a volume that was mounted meanwhile must be examined first
-			return false, nil
-		}
-		if a.rebirth != nil { // while no etcd can listen here
-			return true, a.holdingAnswers(a.rebirth.settle)
-		}
-		return true, nil
+		return a.keep(ctx)
 	case StepRefuse:
-		if out.Rule == RuleNobodyTwice && a.recordsMayBeOld(ctx) {
-			return false, nil
-		}
 		if ctx.Err() != nil && !expired(ctx) {
 			return true, a.stopped(ctx)
 		}
@@ -408,7 +403,7 @@ func (a *agent) holdingAnswers(step func() error) error {
 // input is all that is known, for the decision.
 func (a *agent) input(expired bool) Input {
 	in := Input{
-		Disk: a.disk, Records: a.records, Asked: a.asked, View: a.view, Running: a.cluster.says, Expired: expired, Unmarked: a.unmarked(), Restoring: a.restoring(),
+		Disk: a.disk, Records: a.records, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.says, Expired: expired, Unmarked: a.unmarked(), Restoring: a.restoring(),
 		Policy: Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
 	}
 	in.Running.Welcome = a.cluster.welcome
@@ -460,4 +455,27 @@ func (a *agent) span(step string) func() {
 // settings is the refusal of a flag or of the configuration.
 func settings(reason, msg string, err error) error {
 	return &exit.Error{Status: exit.Config, Reason: reason, Msg: msg, Err: err}
+}
+
+// dryAct is the act of a dry run. It does what needs no write, and only reports the rest.
+func (a *agent) dryAct(ctx context.Context, out Outcome) (done bool, err error) {
+	switch out.Step {
+	case StepFind:
+		return false, a.find(ctx)
+	case StepOpenBarrier:
+		return false, a.openBarrier(ctx)
+	case StepProbe:
+		return false, a.probeOwn(ctx)
+	case StepWait, StepAwaitRecords:
+		a.dryAction, a.messageEnd = WouldWait, a.why(out)
+	case StepConsult:
+		return false, a.consult(ctx)
+	case StepStage, StepPrepare, StepCommit, StepSeedAlone, StepAdmit, StepSetAside, StepClear, StepFeed:
+		a.dryAction = WouldSeed
+	case StepRelease, StepKeep:
+		a.dryAction = WouldKeep
+	case StepRevoke, StepRefuse, StepGiveUp:
+		return true, a.refusal(ctx, out)
+	}
+	return true, nil
 }

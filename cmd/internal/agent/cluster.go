@@ -96,22 +96,8 @@ func (c *connection) close(log *zap.Logger) {
 }
 
 const (
-	// callTime is how long the members of a cluster have to call a new member at its URL. They
-	// do so 20 to 60 ms after the add.
-	callTime = 10 * time.Second
 	// maxLag is how many entries a healthy voter may be behind the leader.
 	maxLag = 500
-	// lateCall is how old the last call to a new or a lost member may be: its peers call
-	// several times a second.
-	lateCall = 5 * time.Second
-	// goneTime is how long the member list must lack this disk's learner before that counts.
-	goneTime = time.Second
-	// recordsTime is how long a member list may have more than the records, which change later
-	// where a resolver keeps them.
-	recordsTime = maxRecheck + time.Second
-	// triedAgain is the pause before this node is added again after another learner has prevented
-	// it and is still listed: each try is an entry in the cluster's log.
-	triedAgain = time.Second
 	// fewVoters: below this number no member is replaced. With two voters, a removal would
 	// leave one copy of the data.
 	fewVoters = 3
@@ -123,7 +109,8 @@ type clusterView struct {
 	list         admit.List
 	mine         admit.Member  // the entry with this node's URLs
 	why          string        // the reason, in words, for Hindered, Denied or not Steady
-	unfit        string        // the reason for Old
+	unfit        string        // the reason for Unfit
+	dbSize       int64         // of the cluster's database, in bytes; 0: unknown
 	refused      error         // why the last attempt to join failed, until the next one
 	tried        time.Duration // since boot: when that was
 	unanswered   int           // member changes without an answer
@@ -171,104 +158,6 @@ func (c *clusterView) forget() {
 // cluster.
 func (a *agent) isJoiner() bool {
 	return a.state != nil && a.state.Record != nil && a.state.Record.Kind == seed.RecordJoin
-}
-
-// consult asks the running cluster for its members and, if it matters, for their health. If
-// that is not possible now, the result is Hindered; only an error in this node's certificates
-// ends the run.
-func (a *agent) consult(ctx context.Context) error {
-	defer a.span("consult")()
-	c := &a.cluster
-	last, since := *c, c.lostSince
-	if a.clock()-c.asked-c.waited > callTime { // the process may have slept since, and no member could call it
-		c.listening = 0
-	}
-	c.says, c.why, c.lostSince, c.asked = Running{Asked: true, Several: a.severalClusters()}, "", 0, a.clock()
-	c.waited, c.silent = 0, make(map[types.ID]error)
-	defer func() { c.answered = a.clock() }()
-	if a.Admit == nil {
-		return settings("if-running", "this command does not change a running cluster", nil)
-	}
-	err := a.connect()
-	if err == nil {
-		c.list, err = c.link.List(ctx)
-	}
-	switch {
-	case err != nil && ctx.Err() != nil && !expired(ctx):
-		return a.stopped(ctx)
-	case err != nil && expired(ctx) && last.why != "": // the last answer still holds
-		c.says, c.why, c.says.Asked = last.says, last.why, true
-		return nil
-	case err != nil:
-		return a.keepHindrance(err)
-	}
-	if other := a.otherCluster(); other != "" {
-		c.says.Several, c.why = true, other
-		return nil
-	}
-	c.mine, c.says.Mine = a.ownEntry(c.list)
-	if c.says.Strangers = len(a.strangers(c.list)) > 0; !c.says.Strangers {
-		c.strange = 0
-	} else if c.strange == 0 {
-		c.strange = c.asked
-	}
-	c.says.Recent = c.asked-c.strange < recordsTime
-	c.says.Few = len(c.list.Voters()) < fewVoters
-	if a.disk == DiskJoining {
-		a.consultAsJoiner(ctx)
-		return nil
-	}
-	a.checkEntry(ctx, since)
-	a.checkVersion(ctx)
-	a.findDeadLearner(ctx)
-	if err := c.refused; err != nil && !a.roomAgain() { // the reason of the last failed attempt counts until it passes
-		if admit.ReasonOf(err) != admit.LearnerLimit || c.asked-c.tried >= triedAgain {
-			c.refused = nil
-		}
-		kept := a.keepHindrance(err)
-		c.why = a.turnWords(admit.ReasonOf(err)) + c.why
-		return kept
-	}
-	return nil
-}
-
-// consultAsJoiner asks what matters to the learner whose seed is on this disk.
-func (a *agent) consultAsJoiner(ctx context.Context) {
-	c := &a.cluster
-	if c.says.Ours = !a.state.Pending; c.says.Ours && c.says.Mine == OldLearner {
-		_, err := a.statusOf(ctx, c.mine)
-		c.says.Answers = err == nil
-	}
-	a.stillListed()
-	a.proveURL(ctx)
-	if c.says.Proved && !a.fed && !a.state.Fed && a.hasShortLog(ctx) {
-		a.fed = true
-		a.Log.Info("not fed: the cluster has few entries, and the leader sends them")
-	}
-	c.says.Feed = !a.fed && !a.state.Fed
-}
-
-// checkEntry checks the entry with this node's URLs: may it be replaced? since is when that was first
-// seen of a lost disk.
-func (a *agent) checkEntry(ctx context.Context, since time.Duration) {
-	c := &a.cluster
-	switch c.says.Mine {
-	case OldVoter:
-		if a.IfRunning == Replace {
-			a.checkSteady(ctx, since)
-		}
-	case OldLearner:
-		_, err := a.statusOf(ctx, c.mine)
-		c.says.Answers = err == nil
-		if why := a.whyOthers(ctx); why != "" && !c.says.Answers && a.IfRunning != Refuse { // its name may lead to another machine only from this node
-			c.says.Hindered, c.why = true, why
-		}
-	case NewLearner: // removed even if no member can be added now: the voter that is down may be a lost disk, which is replaced only when there is no learner
-		if why := a.whyOthers(ctx); why != "" {
-			c.says.Hindered, c.why = true, why
-		}
-	case Absent, NewVoter:
-	}
 }
 
 // turnWords says whose turn it is before this node's, where etcd's own reason does not.
@@ -371,7 +260,7 @@ func (a *agent) stillListed() {
 func (a *agent) turnPause() time.Duration {
 	c := &a.cluster
 	switch since := a.clock() - c.since; {
-	case c.barred == admit.LearnerLimit && since < time.Second: // with a small database, that is enough
+	case c.barred == admit.LearnerLimit && since < quickTurn:
 		return minPause
 	case (c.barred == admit.LearnerLimit || c.barred == admit.Unhealthy) && since < callTime:
 		return soonPause

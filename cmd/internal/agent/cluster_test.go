@@ -502,8 +502,8 @@ func TestVersionFits(t *testing.T) {
 		for _, id := range []types.ID{1, 2} {
 			f.set(id, func(s *admit.Status) { s.Version, s.StorageVersion = tt.server, tt.stored })
 		}
-		if says := a.mustConsult(t); says.Old != (tt.why != "") || !strings.Contains(a.cluster.why, tt.why) {
-			t.Errorf("%+v: %t, %q", tt, says.Old, a.cluster.why)
+		if says := a.mustConsult(t); says.Unfit != (tt.why != "") || !strings.Contains(a.cluster.why, tt.why) {
+			t.Errorf("%+v: %t, %q", tt, says.Unfit, a.cluster.why)
 		}
 		if strings.Contains(strings.Join(a.warnings, "\n"), "it is not known which etcd will run here") != (tt.here == "") {
 			t.Errorf("%+v: warnings %q", tt, a.warnings)
@@ -532,8 +532,8 @@ func TestVersionsDiffer(t *testing.T) {
 				v := tt.voters[(first+i)%2]
 				f.set(id, func(s *admit.Status) { s.Version, s.StorageVersion = v.Version, v.StorageVersion })
 			}
-			if says := a.mustConsult(t); says.Old != (tt.unfit != "") || a.cluster.unfit != tt.unfit {
-				t.Errorf("%s, voter %d first: %t, %q", tt.name, first, says.Old, a.cluster.why)
+			if says := a.mustConsult(t); says.Unfit != (tt.unfit != "") || a.cluster.unfit != tt.unfit {
+				t.Errorf("%s, voter %d first: %t, %q", tt.name, first, says.Unfit, a.cluster.why)
 			}
 		}
 	}
@@ -570,8 +570,8 @@ func TestQuota(t *testing.T) {
 			f.set(id, func(s *admit.Status) { s.DBSize = tt.size })
 		}
 		a.warnings = nil
-		if err := a.quotaForDatabase(tt.size); exit.Of(err) != tt.status && (err != nil || tt.status != 0) || len(a.warnings) != tt.warns {
-			t.Errorf("%+v: %v, %q", tt, err, a.warnings)
+		if says := a.mustConsult(t); says.Unfit != (tt.status == exit.Config) || len(a.warnings) != tt.warns {
+			t.Errorf("%+v: %q, %q", tt, a.cluster.why, a.warnings)
 		}
 	}
 }

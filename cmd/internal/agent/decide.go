@@ -52,7 +52,8 @@ type Policy struct {
 type Input struct {
 	Disk      Disk
 	Records   Records
-	Members   int // of the plan; 0 while it is unknown
+	Cached    bool // records without this node may come from a cache, and there is time to ask again
+	Members   int  // of the plan; 0 while it is unknown
 	Policy    Policy
 	Unmarked  bool // its volume lacks the file that --require-mark names, and may not be mounted yet
 	Restoring bool // the new cluster starts with a snapshot that was not read here yet
@@ -67,28 +68,29 @@ type Step int
 
 // The steps.
 const (
-	StepWait        Step = iota // waits a moment and looks again
-	StepFind                    // asks discovery
-	StepOpenBarrier             // starts to answer the peers, and to ask them
-	StepProbe                   // asks which process answers at this member's own URL
-	StepStage                   // reads the snapshot that the new cluster starts with
-	StepPrepare                 // gives the disk its ID
-	StepCommit                  // writes the seed, bound to the roster and marked as pending
-	StepSeedAlone               // writes the seed without the mark and waits for no other member
-	StepRelease                 // removes the mark
-	StepConsult                 // asks the running cluster on its client port
-	StepAdmit                   // adds this node as a learner, in place of the member that has its URLs if there is one, and writes its seed
-	StepFeed                    // reads another member's database and puts it into the seed
-	StepClear                   // removes a dead learner that keeps this node out
-	StepSetAside                // moves the seed of a learner aside if the cluster does not list it
-	StepGiveUp                  // removes the learner, moves its seed aside, and refuses
-	StepRevoke                  // puts the mark back, and refuses
-	StepKeep                    // hands over the directory as it is: etcd may start
-	StepRefuse                  // changes nothing and exits with Outcome.Status
+	StepWait         Step = iota // waits a moment and looks again
+	StepFind                     // asks discovery
+	StepOpenBarrier              // starts to answer the peers, and to ask them
+	StepProbe                    // asks which process answers at this member's own URL
+	StepAwaitRecords             // waits until caches may have newer records
+	StepStage                    // reads the snapshot that the new cluster starts with
+	StepPrepare                  // gives the disk its ID
+	StepCommit                   // writes the seed, bound to the roster and marked as pending
+	StepSeedAlone                // writes the seed without the mark and waits for no other member
+	StepRelease                  // removes the mark
+	StepConsult                  // asks the running cluster on its client port
+	StepAdmit                    // adds this node as a learner, in place of the member that has its URLs if there is one, and writes its seed
+	StepFeed                     // reads another member's database and puts it into the seed
+	StepClear                    // removes a dead learner that keeps this node out
+	StepSetAside                 // moves the seed of a learner aside if the cluster does not list it
+	StepGiveUp                   // removes the learner, moves its seed aside, and refuses
+	StepRevoke                   // puts the mark back, and refuses
+	StepKeep                     // hands over the directory as it is: etcd may start
+	StepRefuse                   // changes nothing and exits with Outcome.Status
 )
 
 func (s Step) String() string {
-	return [...]string{"wait", "find", "open barrier", "probe", "stage", "prepare", "commit", "seed alone", "release", "consult", "admit", "feed", "clear", "set aside", "give up", "revoke", "keep", "refuse"}[s]
+	return [...]string{"wait", "find", "open barrier", "probe", "await records", "stage", "prepare", "commit", "seed alone", "release", "consult", "admit", "feed", "clear", "set aside", "give up", "revoke", "keep", "refuse"}[s]
 }
 
 // Outcome is the result of Decide.
@@ -116,6 +118,7 @@ const (
 	RuleRecords      Rule = "records not asked"
 	RuleForeignDisk  Rule = "another member's data"
 	RuleNobodyProbe  Rule = "not in the records, own URL not asked"
+	RuleNobodyCached Rule = "not in the records, which may be old"
 	RuleNobodyTwice  Rule = "not in the records, own URL taken"
 	RuleKeep         Rule = "ours"
 	RuleContradicted Rule = "released, contradicted"
@@ -222,6 +225,8 @@ func dataRows() []row {
 			all(on(DiskPending, DiskFirst, DiskJoining, DiskUsed, DiskOurs), records(RecordsOther)), StepRefuse, exit.Foreign),
 		rowOf(RuleNobodyProbe, "data; discovery is complete and does not have this node", "not asked", "this member's own URL is asked",
 			all(on(DiskUsed, DiskOurs), records(RecordsNobody), not(asked)), StepProbe, 0),
+		rowOf(RuleNobodyCached, "data; discovery is complete and does not have this node, for less than the records' TTL", "at this member's own URL: an etcd of its cluster, or another run of this member", "a cache may have old records: they are asked again",
+			all(on(DiskUsed, DiskOurs), records(RecordsNobody), taken, func(in *Input) bool { return in.Cached && !in.Expired }), StepAwaitRecords, 0),
 		rowOf(RuleNobodyTwice, "data; discovery is complete and does not have this node", "at this member's own URL: an etcd of its cluster, or another run of this member", "a copy of the disk, or two machines",
 			all(on(DiskUsed, DiskOurs), records(RecordsNobody), taken), StepRefuse, exit.Foreign),
 		rowOf(RuleKeep, "data (with a warning if the seed was pending: etcd was started before the release)", "not asked", "etcd starts with it as it is",

@@ -46,7 +46,7 @@ type Running struct {
 	Strangers bool  // it lists members that the records do not have
 	Recent    bool  // and that was first seen a moment ago
 	Ours      bool  // the seed here was released, so an etcd that has started as its member was this disk's
-	Old       bool  // the etcd here is too old for the cluster's data
+	Unfit     bool  // the version or the quota of the etcd here does not fit the cluster's data
 	Few       bool  // it has fewer than three voters
 	Feed      bool  // a member that is not the leader can give the database, and this was not tried yet
 	Proved    bool  // a quorum of the members reaches this very process at my URL
@@ -74,7 +74,7 @@ const (
 	RuleDead          Rule = "a dead learner in the way"
 	RuleHindered      Rule = "a cluster runs, not now"
 	RuleSeveral       Rule = "several clusters run"
-	RuleOld           Rule = "etcd too old"
+	RuleUnfit         Rule = "the etcd here does not fit"
 	RuleNewVoter      Rule = "a voter was added for me"
 	RuleOldRecords    Rule = "members that no record has yet"
 	RuleStrangers     Rule = "members that no record has"
@@ -139,8 +139,8 @@ func runningRows() []row {
 			says(func(r *Running) bool { return r.Strangers && r.Recent }), StepWait, exit.Unusable),
 		seen(RuleStrangers, "it lists members that the records do not have", "nothing is added",
 			says(func(r *Running) bool { return r.Strangers }), StepRefuse, exit.Unusable),
-		seen(RuleOld, "the etcd here cannot read the cluster's data", "refused as a setting",
-			says(func(r *Running) bool { return r.Old }), StepRefuse, exit.Config),
+		seen(RuleUnfit, "the version or the quota of the etcd here does not fit the cluster's data", "refused as a setting",
+			says(func(r *Running) bool { return r.Unfit }), StepRefuse, exit.Config),
 		seen(RuleFew, "my URL belongs to a voter that has started, one of fewer than three", "nothing is removed",
 			all(mine(OldVoter), says(func(r *Running) bool { return r.Few })), StepRefuse, exit.Unsafe),
 		seen(RuleUnsteady, "my URL belongs to a voter that has started; it still answers, or another voter is not healthy, lags behind or does not call this process for it, or there is an alarm or a learner", "nothing is removed: wait",

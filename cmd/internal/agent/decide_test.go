@@ -113,8 +113,8 @@ func runnings() []Running {
 		{Asked: true, Mine: OldLearner, OnDisk: true, Ours: true},
 		{Asked: true, Mine: OldLearner, OnDisk: true, Ours: true, Answers: true},
 		{Asked: true, Mine: OldVoter, OnDisk: true, Ours: true},
-		{Asked: true, Old: true},
-		{Asked: true, Strangers: true, Old: true, Mine: OldVoter, Few: true},
+		{Asked: true, Unfit: true},
+		{Asked: true, Strangers: true, Unfit: true, Mine: OldVoter, Few: true},
 		{Asked: true, Mine: OldVoter, Few: true, Steady: true, Ripe: true},
 		{Asked: true, Mine: OldVoter},
 		{Asked: true, Mine: OldVoter, Ripe: true},
@@ -249,6 +249,9 @@ func (e *expectation) data() (Step, exit.Status, Rule) {
 		}
 		s := e.in.View.Self
 		if s == rendezvous.Double || s > rendezvous.Runs && s <= rendezvous.Removed {
+			if e.in.Cached && !e.in.Expired {
+				return StepAwaitRecords, 0, RuleNobodyCached
+			}
 			return StepRefuse, 43, RuleNobodyTwice
 		}
 	case RecordsSilent, RecordsMine:
@@ -370,8 +373,8 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		return e.wait(40, RuleOldRecords)
 	case r.Strangers:
 		return StepRefuse, 40, RuleStrangers
-	case r.Old:
-		return StepRefuse, 20, RuleOld
+	case r.Unfit:
+		return StepRefuse, 20, RuleUnfit
 	}
 	switch r.Mine {
 	case OldVoter:
@@ -479,7 +482,7 @@ func joinProduct() *product {
 }
 
 func (p *product) size() int {
-	return len(p.peers) * len(p.peers) * len(p.owns) * len(p.policies) * len(p.rosters) * len(p.members) * len(p.running) * len(p.unmarked) * len(p.restoring) * 2 * 2 * 5 * int(DiskDamaged+1)
+	return len(p.peers) * len(p.peers) * len(p.owns) * len(p.policies) * len(p.rosters) * len(p.members) * len(p.running) * len(p.unmarked) * len(p.restoring) * 2 * 2 * 6 * int(DiskDamaged+1)
 }
 
 // at returns input n; it is valid until the next call.
@@ -493,7 +496,10 @@ func (p *product) at(n int) *Input {
 		return d
 	}
 	in := &p.in
-	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Records: Records(digit(5)), Asked: digit(2) == 0, Expired: digit(2) == 0}
+	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Records: Records(digit(6)), Asked: digit(2) == 0, Expired: digit(2) == 0}
+	if in.Records > RecordsNobody {
+		in.Records, in.Cached = RecordsNobody, true
+	}
 	for i := range p.two {
 		p.two[i] = p.peers[digit(len(p.peers))]
 		p.two[i].Member = p.plan.Members[i+1]
@@ -723,7 +729,7 @@ func markdown() string {
 			status = "(continues as joining)"
 		case StepSetAside:
 			status = "(continues as empty)"
-		case StepFind, StepOpenBarrier, StepProbe, StepStage, StepConsult, StepClear, StepFeed:
+		case StepFind, StepOpenBarrier, StepProbe, StepAwaitRecords, StepStage, StepConsult, StepClear, StepFeed:
 			status = "(continues)"
 		}
 		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, r.disk, r.peers, r.out, status)

@@ -30,51 +30,6 @@ type Found struct {
 // Peer returns this node's own entry.
 func (f Found) Peer() discovery.Peer { return f.Peers[f.Self] }
 
-const (
-	// restartBudget is how long a restart with data waits for an answer of DNS that
-	// contradicts the data. If no name server answers, a restart takes less than two seconds.
-	restartBudget = 1500 * time.Millisecond
-	// othersStart is how long the other members may take to answer if all are started at once.
-	othersStart = 10 * time.Second
-	// minRecheck is the shortest time until the records are asked again after a mismatch, so
-	// that a TTL of a few milliseconds does not cause a busy loop.
-	minRecheck = 200 * time.Millisecond
-	// maxRecheck is the longest such time, whatever the records' TTL is: the server may be the
-	// authoritative one, which shows a change at once.
-	maxRecheck = 5 * time.Second
-	// recheckAddresses is how often this host's own addresses are read: that asks no server.
-	recheckAddresses = time.Second
-)
-
-// find asks discovery: until the answer is complete if a plan is needed, or only briefly if
-// the directory already names its member.
-func (a *agent) find(ctx context.Context) error {
-	if isEmpty(a.disk) {
-		return a.findPlan(ctx)
-	}
-	return a.findContradiction(ctx)
-}
-
-// findPlan finds the peers and makes the plan for this member's directory.
-func (a *agent) findPlan(ctx context.Context) error {
-	provider, err := a.Registry.Open(a.Source, a.env())
-	if err != nil {
-		return err
-	}
-	found, err := a.findSelf(ctx, provider)
-	if err != nil {
-		return err
-	}
-	plan, err := a.planFor(found)
-	if err != nil {
-		return err
-	}
-	a.found, a.plan, a.stored = &found, plan, false
-	a.adviseOn(found, plan)
-	a.checkOwnCert()
-	return nil
-}
-
 // planFor is the plan for this member's directory. It refuses settings with which etcd would
 // not start.
 func (a *agent) planFor(found Found) (*seed.Plan, error) {
@@ -265,87 +220,6 @@ func (a *agent) awaitPeers(ctx context.Context, provider discovery.Provider, sho
 	})
 }
 
-// findContradiction briefly asks discovery whether the data belong to this node. No answer or
-// a partial answer is no contradiction: a restart never depends on DNS. A different entry is
-// final only if it is still there after the records' TTL, because caches may have the old
-// addresses, or at the deadline. Until then the records are asked again and again.
-func (a *agent) findContradiction(ctx context.Context) error {
-	provider, err := a.Registry.Open(a.Source, a.env())
-	if err != nil {
-		return err
-	}
-	a.plan = a.planOf(a.state)
-	before := a.other
-	a.stored, a.other = true, nil
-	a.otherTokenUsed()
-	// Other members may be waiting for a pending seed, so this does not wait.
-	patient := a.disk == DiskOurs
-	var final time.Time // when a mismatch becomes final; zero: none seen yet
-	for {
-		found, err := a.findOnce(ctx, provider, patient)
-		switch {
-		case ctx.Err() != nil && !expired(ctx):
-			return a.interrupted(context.Cause(ctx))
-		case err != nil && ctx.Err() != nil && a.other != nil:
-			a.records = RecordsOther
-			return nil // the last look was cut off: what was seen before it stands
-		case err != nil:
-			a.other = nil
-			a.noContradiction(found, err)
-			if !a.missing.IsZero() && a.records == RecordsSilent { // what was seen before this look stands
-				a.records, a.other = RecordsNobody, before
-			}
-			if words := a.otherScheme(); words != "" {
-				a.warn(words + " unless the cluster has a new URL for it")
-			}
-			return nil
-		}
-		plan, err := seed.New(a.spec(found))
-		if err != nil { // a restart never depends on discovery
-			a.records, a.other = RecordsSilent, nil
-			a.warn("the data that are here are kept, and not compared with discovery: " + err.Error())
-			return nil
-		}
-		c := a.state.Compare(plan)
-		if c.SameMember {
-			a.found, a.records, a.other = &found, RecordsMine, nil
-			a.warnOfDifferences(c, plan)
-			return nil
-		}
-		running, moved := a.listing(ctx, found, plan)
-		if moved {
-			a.found, a.records, a.other = &found, RecordsMine, nil
-			a.Log.Info("this member's peer URL was changed in the running cluster while it was down", zap.Strings("peer_urls", plan.Self.PeerURLs))
-			return nil
-		}
-		if a.listedElsewhere(c, found) {
-			a.found, a.records, a.other = &found, RecordsMine, nil
-			a.warn(fmt.Sprintf("the data that are here have this member's peer URL %s, which is %s now; tell the cluster when it runs: %s",
-				strings.Join(c.StoredSelf.PeerURLs, ","), strings.Join(plan.Self.PeerURLs, ","), update(a.etcdctlAt(a.localClientURLs()), a.state.MemberID.String(), plan.Self.PeerURLs)))
-			return nil
-		}
-		d := a.doubt(c, plan, found, running)
-		a.other = d.refusal
-		now := time.Now()
-		if final.IsZero() {
-			final = now.Add(max(d.lasts, minRecheck))
-			a.Log.Info("the data that are here may be another member's, or its URL has changed: asking again", zap.String("seen", d.wait.Cause), zap.Duration("for_at_most", d.lasts))
-		}
-		if d.lasts > 0 && now.Before(final) {
-			next := discovery.BeforeDeadline(ctx, min(recheck(d.lasts), max(final.Sub(now), minRecheck)))
-			err := a.sleep(ctx, next, d.wait)
-			if err != nil && !errors.Is(err, context.DeadlineExceeded) {
-				return a.interrupted(err)
-			}
-			if err == nil {
-				continue
-			}
-		}
-		a.records = RecordsOther
-		return nil
-	}
-}
-
 // listedElsewhere reports whether the data are this member's, and only its peer URL is an old one: with its
 // address instead of its name, or, in a cluster of one, with http instead of https.
 func (a *agent) listedElsewhere(c seed.Comparison, found Found) bool {
@@ -399,25 +273,6 @@ func (a *agent) listing(ctx context.Context, found Found, plan *seed.Plan) (runn
 		}
 	}
 	return running, moved
-}
-
-// recordsMayBeOld waits if caches may still have old records, in which another member has this node's
-// name or address. It reports whether the records must be asked again.
-func (a *agent) recordsMayBeOld(ctx context.Context) bool {
-	ttl := discovery.MaxTTL(a.found.Peers)
-	if a.missing.IsZero() {
-		a.missing = time.Now().Add(ttl) // later answers of a cache have a shorter one
-	}
-	left := time.Until(a.missing)
-	pause := min(recheck(ttl), max(left, minRecheck))
-	if deadline, limited := ctx.Deadline(); limited { // a last look that is cut off would hide what is known now
-		pause = min(pause, time.Until(deadline)-restartBudget)
-	}
-	if left <= 0 || pause <= 0 || a.sleep(ctx, pause, Wait{For: "stale records to expire", Cause: a.other.Error()}) != nil {
-		return false
-	}
-	a.records, a.asked = RecordsUnasked, false
-	return true
 }
 
 // otherTokenUsed warns if the token is not the one that the data were made for. It needs no

@@ -18,9 +18,6 @@ import (
 )
 
 const (
-	// forcedGrace is how long that etcd may take to stop.
-	forcedGrace = 30 * time.Second
-	forcedLook  = 20 * time.Millisecond
 	// socket is where that etcd serves clients; etcd 3.4 requires a port in the name.
 	socket    = "client:0"
 	forcedURL = "http://" + socket

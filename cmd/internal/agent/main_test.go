@@ -3,6 +3,7 @@ package agent
 import (
 	"flag"
 	"os"
+	"runtime/debug"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -13,6 +14,7 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "16"); err != nil {
 		os.Exit(1)
 	}
+	debug.SetGCPercent(800) // the simulations keep little and allocate much: a third of their time was the collector's
 	// If no server answers, a lookup by the system's resolver outlives the dial that needed
 	// it; it ends on its own.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net.(*Resolver).lookupIPAddr.func1"), goleak.IgnoreAnyFunction("net.(*Resolver).lookupIPAddr.func2"),

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -291,10 +290,6 @@ func (a *agent) warnOfCertificates() {
 	}
 }
 
-// oldRound is the age at which a round is too old to act on: a round takes
-// rendezvous.RoundTime if a peer does not answer.
-const oldRound = rendezvous.RoundTime + time.Second
-
 // roundIsOld reports that the last round began too long ago to act on: the process may have
 // slept since. Then there is a new round.
 func (a *agent) roundIsOld() bool {
@@ -338,4 +333,17 @@ func broken(s *seed.State) error {
 		e.Commands = moveAside(s.DataDir, "", "not-etcd")
 	}
 	return e
+}
+
+// unmarked reports whether the volume of the data directory, or that of a separate wal-dir, lacks
+// the file that --require-mark names.
+func (a *agent) unmarked() bool { return a.unmarkedDir() != "" }
+
+func (a *agent) unmarkedDir() string {
+	for _, dir := range []string{a.Etcd.DataDir, a.Etcd.WALDir} {
+		if a.RequireMark != "" && dir != "" && !seed.OnVolume(dir, a.RequireMark) {
+			return dir
+		}
+	}
+	return ""
 }

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// progressEvery is how often the progress of a long read is reported.
-const progressEvery = 500 * time.Millisecond
-
 // Pace measures the speed of a read.
 type Pace struct {
 	began, told time.Time

@@ -39,18 +39,6 @@ type Hasher interface {
 	Close()
 }
 
-const (
-	// muteTime: if a new member has not answered on its client port for this long while the
-	// cluster has a leader, the cluster gets a new entry, which wakes the member. After a
-	// snapshot on an idle cluster, etcd 3.6 and 3.7 hang without it.
-	muteTime = 3 * time.Second
-	// maxNudges is the number of such entries after which the time between them no longer
-	// grows.
-	maxNudges = 4
-	// hashTime limits a comparison; 1.25 GB take 0.8 s.
-	hashTime = time.Minute
-)
-
 // Gate has the conditions for a promotion: a learner that votes before it has all data could
 // form a quorum without them. etcd itself requires only nine tenths of the leader's log, so it
 // promotes an empty learner.
@@ -148,7 +136,7 @@ func PromoteMember(ctx context.Context, cfg Promotion) (changed bool, id seed.Id
 		if !cfg.Wait {
 			return false, p.id, p.notYet("")
 		}
-		pause = min(2*pause, time.Second)
+		pause = min(2*pause, promotePause)
 		if time.Since(start) < callTime {
 			pause = min(pause, soonPause)
 		}

@@ -18,28 +18,6 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// refusal is the data of a decision that ends the run: reason, message, commands.
-func (a *agent) refusal(ctx context.Context, out Outcome) error {
-	e := a.refuse(out)
-	if out.Rule != RuleForeignDisk || e.Status == 0 {
-		e.Status = out.Status
-	}
-	switch out.Rule {
-	case RuleRemovedDisk:
-		e.Commands = a.comeback(ctx)
-	case RuleStrangers, RuleOldRecords:
-		e.Commands = a.removals(ctx, out)
-	default: // the others need no member for their commands
-	}
-	if e.Status == exit.Disagree {
-		e.Msg += "; " + a.place()
-	}
-	if expired(ctx) && (e.Status == exit.Disagree || out.Rule == RuleOtherRuns) {
-		e.Msg = context.Cause(ctx).Error() + ": " + e.Msg
-	}
-	return e
-}
-
 func (a *agent) refuse(out Outcome) *exit.Error {
 	dir := a.Etcd.DataDir
 	switch out.Rule {
@@ -155,7 +133,7 @@ func (a *agent) tooLate(ctx context.Context, step Step) error {
 	}
 	what := "release the seed"
 	switch step {
-	case StepFind:
+	case StepFind, StepAwaitRecords:
 		what = "ask discovery"
 	case StepOpenBarrier, StepProbe:
 		what = "ask the other members"

@@ -1,19 +1,14 @@
 package agent
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/cmd/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -57,95 +52,6 @@ func contentWords(plan *seed.Plan) string {
 		text += " and " + strconv.FormatUint(r.Bump, 10) + " more revisions"
 	}
 	return text
-}
-
-// stageSnapshot reads the snapshot into a staging directory beside the data. Peers get answers
-// meanwhile, but none agrees to a plan whose snapshot is unknown.
-func (a *agent) stageSnapshot(ctx context.Context) error {
-	defer a.span("snapshot")()
-	a.staging.Store(true)
-	defer a.staging.Store(false)
-	s := a.Restore.Snapshot
-	pace := NewPace()
-	ctx, moved, end := a.unhurried(ctx)
-	defer end()
-	open := s.Open
-	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
-		r, size, modified, err := open(ctx)
-		if _, isFile := r.(*os.File); err == nil && !isFile { // a file may be cloned, and its reads are large
-			r = movingReader{r, moved}
-		}
-		return r, size, modified, err
-	}
-	s.Progress = func(read, size int64) {
-		moved()
-		text, due := pace.Words(read, size)
-		if !due {
-			return
-		}
-		a.tellWait(ctx, progressEvery, Wait{For: "the snapshot " + s.Name, Cause: text})
-		if a.barrier != nil {
-			a.barrier.Tell("a snapshot that it is still reading (" + text + ")")
-		}
-	}
-	spec := seed.Spec{DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, Owner: a.Owner}
-	staged, err := seed.Stage(ctx, spec, s, a.Log)
-	if err != nil {
-		return a.notStaged(ctx, err, pace.last)
-	}
-	if err = a.checkSnapshotVersion(staged); err != nil {
-		return err
-	}
-	if a.rebirth != nil {
-		staged.Rebirth = &seed.Rebirth{Of: a.rebirth.newest, Here: a.rebirth.here}
-	}
-	a.staged, a.reading = staged, time.Since(pace.began)
-	if err = a.reinspect(); err != nil { // the directory itself may be new
-		return err
-	}
-	if !isEmpty(a.disk) {
-		return a.restart()
-	}
-	plan, err := a.planFor(*a.found)
-	if err != nil {
-		return err
-	}
-	a.Log.Info("the snapshot was read: waiting until all members have the same one", zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256),
-		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version), zap.Duration("took", time.Since(pace.began).Round(time.Millisecond)))
-	a.plan, a.asked, a.pause = plan, false, 0
-	if a.barrier != nil {
-		a.barrier.Replan(barrierPlan(plan))
-	}
-	return nil
-}
-
-// notStaged is what follows from an error while the snapshot was read; read says how far it came.
-func (a *agent) notStaged(ctx context.Context, err error, read string) error {
-	name := a.Restore.Snapshot.Name
-	failed, known := errors.AsType[*seed.Error](err)
-	switch {
-	case ctx.Err() != nil && exit.Refusal(err) == nil && expired(ctx):
-		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: context.Cause(ctx).Error() + " while the snapshot " + name + " was read (" + read + "); nothing was seeded in " + a.Etcd.DataDir}
-	case ctx.Err() != nil && exit.Refusal(err) == nil:
-		return a.interrupted(context.Cause(ctx))
-	case errors.Is(err, errMoved):
-		return a.chooseAgain(err.Error())
-	case changedMeanwhile(err):
-		if err = a.reinspect(); err != nil {
-			return err
-		}
-		return a.restart()
-	case known && failed.Kind == seed.Invalid:
-		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: failed.Msg + "; nothing was seeded in " + a.Etcd.DataDir, Err: failed.Err}
-	case exit.Refusal(err) != nil: // the error of the source
-		refused := *exit.Refusal(err)
-		refused.Err = fmt.Errorf("%w; nothing was seeded in %s", cmp.Or(refused.Err, errors.New(name)), a.Etcd.DataDir)
-		return &refused
-	case known:
-		return err
-	default: // a disk or a network mount has failed
-		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "the snapshot could not be read to its end, and nothing was seeded in " + a.Etcd.DataDir + ": check the disk or the network mount that it is on, or restore another copy of it", Err: err}
-	}
 }
 
 // movingReader reports each part that it reads.
@@ -196,7 +102,7 @@ func (a *agent) tellRestored() {
 	case a.seeded && r != nil && r.Restored != nil:
 		text := "the cluster starts with the content of the snapshot " + r.Restored.String()
 		if !r.Restored.Modified.IsZero() {
-			text += " (" + age(time.Since(r.Restored.Modified)) + " old)"
+			text += " (" + Age(time.Since(r.Restored.Modified)) + " old)"
 		}
 		a.warn(text)
 	case a.Restore != nil && !a.seeded:
@@ -204,8 +110,8 @@ func (a *agent) tellRestored() {
 	}
 }
 
-// age formats a duration for humans.
-func age(d time.Duration) string {
+// Age formats a duration for humans.
+func Age(d time.Duration) string {
 	switch {
 	case d >= 48*time.Hour:
 		return strconv.Itoa(int(d.Hours()/24)) + " days"

@@ -408,7 +408,7 @@ func (w *live) round(i int8) (err error) {
 		case StepKeep:
 			w.startEtcd(i)
 			return nil
-		case StepPrepare, StepCommit, StepSeedAlone, StepStage, StepRevoke, StepProbe:
+		case StepPrepare, StepCommit, StepSeedAlone, StepStage, StepRevoke, StepProbe, StepAwaitRecords:
 			if w.dataLeft() {
 				w.broken("S3: host %d goes on to a birth by %q, while a quorum has its data", i, out.Rule)
 			}

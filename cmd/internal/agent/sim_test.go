@@ -307,7 +307,7 @@ func (w *world) begin(i int8) error {
 		return w.startEtcd(i)
 	case StepRefuse:
 		w.refuse(h)
-	case StepWait, StepFind, StepProbe, StepStage, StepPrepare, StepCommit, StepSeedAlone, StepRelease, StepRevoke, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
+	case StepWait, StepFind, StepProbe, StepAwaitRecords, StepStage, StepPrepare, StepCommit, StepSeedAlone, StepRelease, StepRevoke, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
 		return fmt.Errorf("host %d: without asking, %v by %q", i, out.Step, out.Rule)
 	}
 	return nil
@@ -534,7 +534,7 @@ func (w *world) decideFor(i int8) error {
 		}
 		h.leaving = true
 	case StepWait:
-	case StepFind, StepOpenBarrier, StepProbe, StepSeedAlone, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
+	case StepFind, StepOpenBarrier, StepProbe, StepAwaitRecords, StepSeedAlone, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
 		return fmt.Errorf("host %d: after a round, %v by %q", i, out.Step, out.Rule)
 	}
 	return nil
@@ -599,7 +599,7 @@ func (w *world) do(i, vol int8) error {
 	case StepRevoke:
 		w.unfree(h, gen)
 		w.refuse(h)
-	case StepWait, StepFind, StepOpenBarrier, StepProbe, StepSeedAlone, StepKeep, StepRefuse, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
+	case StepWait, StepFind, StepOpenBarrier, StepProbe, StepAwaitRecords, StepSeedAlone, StepKeep, StepRefuse, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
 		return fmt.Errorf("host %d has no act for %v", i, step)
 	}
 	return nil
@@ -646,7 +646,7 @@ func (w *world) thaw(i int8) error {
 		return err
 	case StepRevoke:
 		w.unfree(&ghost, z.run.gen)
-	case StepWait, StepFind, StepOpenBarrier, StepProbe, StepStage, StepSeedAlone, StepKeep, StepRefuse, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
+	case StepWait, StepFind, StepOpenBarrier, StepProbe, StepAwaitRecords, StepStage, StepSeedAlone, StepKeep, StepRefuse, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
 	}
 	return nil
 }

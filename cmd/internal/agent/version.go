@@ -26,7 +26,7 @@ func (a *agent) checkVersion(ctx context.Context) {
 		a.warn("it is not known which etcd will run here, and it may be too old for the cluster's data; --etcd-version says it")
 		for m, s := range a.answering(ctx) { // 3.6 writes an entry with which every etcd 3.4 ends, at each start
 			if older(s.Version, "3.5.0") {
-				c.says.Old, c.unfit = true, "etcd-unknown"
+				c.says.Unfit, c.unfit = true, "etcd-unknown"
 				c.why = fmt.Sprintf("%s runs etcd %s, and it is not known which etcd will run here: one of 3.6 or newer would end the whole cluster for good; say it with --etcd-version", m.Name, s.Version)
 				return
 			}
@@ -34,7 +34,7 @@ func (a *agent) checkVersion(ctx context.Context) {
 		return
 	}
 	if reason, why := a.unfitVersion(ctx); reason != "" {
-		c.says.Old, c.unfit, c.why = true, reason, why
+		c.says.Unfit, c.unfit, c.why = true, reason, why
 	}
 }
 

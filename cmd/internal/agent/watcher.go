@@ -17,21 +17,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/dial"
 )
 
-const (
-	// recheckRecords is how soon the records are looked up again while a peer does not answer
-	// as expected; after failures, the time grows up to recheckSeldom.
-	recheckRecords = time.Second
-	recheckSeldom  = 5 * time.Second
-	// recheckSilent is the same time for a peer that has never called: it will when it starts,
-	// unless both have moved, and neither has the other's new address yet.
-	recheckSilent = 2 * time.Second
-	// recheckSoon is the same time for a peer that has called this node but does not answer.
-	recheckSoon = 250 * time.Millisecond
-	// busyFactor: if a lookup takes long, because hundreds of agents share a machine or a server,
-	// the next one comes only after that many times its duration, or after recheckSeldom.
-	busyFactor = 10
-)
-
 // recordWatcher looks up the records again while an agent waits. It has its own goroutine, so
 // that a dead DNS server does not slow down a round. New addresses are dialled at once.
 type recordWatcher struct {

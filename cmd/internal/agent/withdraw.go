@@ -13,14 +13,6 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-const (
-	// proofTime is the time between the two checks of a proof.
-	proofTime = time.Second
-	// adviceTime is how long the way out of a roster is still printed after a member has stopped
-	// answering: members with the same --timeout end one after the other.
-	adviceTime = 10 * time.Second
-)
-
 // pendingProof shows that no write can have been acknowledged under a roster: so many of its
 // disks were never released that the others are no quorum, and each member answers. A disk
 // whose seed was withdrawn counts as pending. The proof takes two checks with the same runs.

@@ -374,10 +374,6 @@ func (a *agent) recordsDiffer() string {
 	return memberDiff(a.state.Compare(plan))
 }
 
-// uncalledTime is how long no peer has to call before that is reported: each agent asks every
-// other one at least once in a few seconds.
-const uncalledTime = 5 * time.Second
-
 // uncalledWords says that other nodes answer but none calls; "" if that is not so.
 func (a *agent) uncalledWords() string {
 	if a.barrierOpened.IsZero() || time.Since(a.barrierOpened) < uncalledTime || a.dry || a.disk == DiskFirst || a.reached() {

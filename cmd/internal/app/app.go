@@ -103,13 +103,16 @@ func (a *app) noCommand(name string) error {
 func (a *app) fail(err error, status exit.Status) {
 	o := outcome{Message: oneLine(err), Status: status}
 	o.Reason, o.Commands = a.explained(err)
+	if e := exit.Refusal(err); e != nil {
+		o.Facts = e.Facts
+	}
 	if a.report != "" && o.Reason != "report" { // the report cannot describe its own failure
 		if rerr := agent.WriteReport(a.report, encodeReport(o)); rerr != nil {
 			a.log.Warn("the report could not be written", zap.Error(rerr))
 		}
 	}
 	if a.json {
-		a.log.Error(o.Message, zap.Int("status", int(status)), zap.String("reason", o.Reason), zap.Strings("commands", o.Commands))
+		a.log.Error(o.Message, zap.Int("status", int(status)), zap.String("reason", o.Reason), zap.Strings("commands", o.Commands), zap.Reflect("facts", o.Facts))
 		return
 	}
 	prefix := "etcdinit: "

@@ -17,13 +17,14 @@ import (
 // TestFail: a refusal is a line and numbered commands for a human, and the same as fields for
 // machines.
 func TestFail(t *testing.T) {
-	refusal := fmt.Errorf("init: %w", &exit.Error{Status: exit.Unsafe, Reason: "cluster-runs", Msg: "refusing to seed", Commands: []string{"etcdctl member remove 1", "etcdctl member add m"}})
+	refusal := fmt.Errorf("init: %w", &exit.Error{Status: exit.Unsafe, Reason: "cluster-runs", Msg: "refusing to seed", Facts: &exit.Facts{DataDir: "/d"}, Commands: []string{"etcdctl member remove 1", "etcdctl member add m"}})
 	type fields struct {
-		Msg      string   `json:"msg"`
-		Message  string   `json:"message"`
-		Status   int      `json:"status"`
-		Reason   string   `json:"reason"`
-		Commands []string `json:"commands"`
+		Msg      string     `json:"msg"`
+		Message  string     `json:"message"`
+		Status   int        `json:"status"`
+		Reason   string     `json:"reason"`
+		Commands []string   `json:"commands"`
+		Facts    exit.Facts `json:"facts"`
 	}
 	want := func(t *testing.T, text string) {
 		t.Helper()
@@ -31,7 +32,7 @@ func TestFail(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &got); err != nil {
 			t.Fatalf("%v in %s", err, text)
 		}
-		if got.Msg+got.Message != "init: refusing to seed" || got.Status != 42 || got.Reason != "cluster-runs" || len(got.Commands) != 2 {
+		if got.Msg+got.Message != "init: refusing to seed" || got.Status != 42 || got.Reason != "cluster-runs" || len(got.Commands) != 2 || got.Facts.DataDir != "/d" {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -92,7 +93,7 @@ func TestReportKeepsCommands(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			data := encodeReport(outcome{Message: "m", Status: exit.Unsafe, Commands: commands, Result: &tt.result})
+			data := encodeReport(outcome{Message: "m", Status: exit.Unsafe, Commands: commands, Facts: &exit.Facts{DataDir: bulk[0]}, Result: &tt.result})
 			var got outcome
 			if err := json.Unmarshal(data, &got); err != nil || len(data) > reportLimit || !slices.Equal(got.Commands, commands) {
 				t.Errorf("%d bytes, %v, %d commands", len(data), err, len(got.Commands))

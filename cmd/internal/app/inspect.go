@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -137,6 +138,9 @@ func (a *app) printState(s *seed.State) error {
 		t.row("token", r.Token)
 		if r.Restored != nil {
 			t.row("born with", r.Restored.String())
+			if taken := r.Restored.Modified; !taken.IsZero() {
+				t.row("", "that snapshot is "+agent.Age(time.Since(taken))+" old")
+			}
 		}
 		if r.PlanDigest != "" {
 			t.row("plan digest", r.PlanDigest)

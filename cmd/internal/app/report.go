@@ -21,6 +21,7 @@ type outcome struct {
 	Status   exit.Status `json:"status"`
 	Reason   string      `json:"reason,omitempty"`
 	Commands []string    `json:"commands,omitempty"`
+	Facts    *exit.Facts `json:"facts,omitempty"`
 	*agent.Result
 }
 
@@ -36,7 +37,7 @@ func (a *app) writeReport(r *agent.Result) error {
 }
 
 // encodeReport fits the report into reportLimit bytes. It drops the timeline, the member list,
-// the warnings and the commands, in this order and only if needed, and cuts the message last.
+// the warnings, the facts and the commands, in this order and only if needed, and cuts the message last.
 func encodeReport(o outcome) []byte {
 	data := encode(o)
 	if o.Result != nil {
@@ -50,9 +51,11 @@ func encodeReport(o outcome) []byte {
 			data = encode(o)
 		}
 	}
-	if len(data) > reportLimit {
-		o.Commands = nil
-		data = encode(o)
+	for _, drop := range []func(){func() { o.Facts = nil }, func() { o.Commands = nil }} {
+		if len(data) > reportLimit {
+			drop()
+			data = encode(o)
+		}
 	}
 	for msg := []rune(o.Message); len(data) > reportLimit && len(msg) > 0; data = encode(o) {
 		msg = msg[:len(msg)-min(len(msg), (len(data)-reportLimit)/4+1)] // no rune is longer than 4 bytes, some are escaped

@@ -47,7 +47,27 @@ type Error struct {
 	Msg string
 	// Commands are the next steps for a human, in order. Each works as printed.
 	Commands []string
-	Err      error // the cause, or nil
+	Facts    *Facts // nil: the run has ended before it had looked at its directory
+	Err      error  // the cause, or nil
+}
+
+// Facts are what a run had seen when it ended, for machines.
+type Facts struct {
+	Rule    string   `json:"rule,omitempty"` // the row of the decision table that matched last
+	DataDir string   `json:"dataDir"`
+	Source  string   `json:"source,omitempty"` // of discovery, without parameters and password
+	Self    Member   `json:"self"`
+	Peers   []Member `json:"peers,omitempty"`
+}
+
+// Member is what is known of this node or of a peer.
+type Member struct {
+	Name      string      `json:"name,omitempty"`
+	PeerURLs  []string    `json:"peerURLs,omitempty"`
+	Address   string      `json:"address,omitempty"` // at which it was reached
+	State     string      `json:"state"`
+	ClusterID string      `json:"clusterID,omitempty"`
+	DiskID    seed.DiskID `json:"diskID,omitempty"`
 }
 
 func (e *Error) Error() string {

@@ -13,6 +13,7 @@ import (
 	"hash"
 	"io"
 	"os"
+	"sync"
 
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -30,7 +31,11 @@ const (
 	digestSize = sha256.Size
 	sector     = 512
 
-	chunk = 1 << 20
+	// chunk is the size of one write. With 1 MiB, Linux takes large blocks of memory for its cache, and in a
+	// virtual machine that gives free memory back to its host, a copy then took five times as long.
+	chunk = 128 << 10
+	// buffers lets the reader be ahead of the hash, which takes as long as the read and the write together.
+	buffers = 32
 	// flushEvery is how many bytes are written before the system is asked to start writing
 	// them to the disk, so that little is left for the last sync.
 	flushEvery = 8 << 20
@@ -62,8 +67,17 @@ type Sum struct {
 // bytes read so far.
 func Copy(ctx context.Context, w io.Writer, r io.Reader, unchecked bool, progress func(int64)) (Sum, error) {
 	c := copier{w: w, database: sha256.New()}
-	buf := make([]byte, chunk)
-	for {
+	c.unhashed = make(chan []byte, buffers-2) // one more is being read, and one hashed
+	defer close(c.unhashed)
+	go func() {
+		for b := range c.unhashed {
+			_, _ = c.database.Write(b) // a hash never fails
+			c.hashing.Done()
+		}
+	}()
+	ring := make([]byte, buffers*chunk)
+	for i := 0; ; i = (i + 1) % buffers {
+		buf := ring[i*chunk:][:chunk]
 		if ctx.Err() != nil {
 			return Sum{}, context.Cause(ctx)
 		}
@@ -88,7 +102,9 @@ func Copy(ctx context.Context, w io.Writer, r io.Reader, unchecked bool, progres
 type copier struct {
 	w              io.Writer
 	database       hash.Hash
-	tail           []byte // the last bytes: they may be the digest
+	unhashed       chan []byte
+	hashing        sync.WaitGroup // counts the parts that are not hashed yet
+	tail           []byte         // the last bytes: they may be the digest
 	read           int64
 	written, asked int64
 }
@@ -105,31 +121,33 @@ func (c *copier) take(b []byte) error {
 		if err := c.put(c.tail); err != nil {
 			return err
 		}
-		c.tail = append(c.tail[:0], b[len(b)-digestSize:]...)
+		c.tail = bytes.Clone(b[len(b)-digestSize:])
 		return c.put(b[:len(b)-digestSize])
 	}
 	c.tail = append(c.tail, b...)
 	n := max(len(c.tail)-digestSize, 0)
 	err := c.put(c.tail[:n])
-	c.tail = append(c.tail[:0], c.tail[n:]...)
+	c.tail = c.tail[n:]
 	return err
 }
 
-// put writes a part, and hashes it at the same time.
+// put writes a part, and hashes it at the same time. The hash may still read b after the return.
 func (c *copier) put(b []byte) error {
-	hashed := make(chan struct{})
-	go func() {
-		_, _ = c.database.Write(b) // a hash never fails
-		close(hashed)
-	}()
+	c.hashing.Add(1)
+	c.unhashed <- b
 	n, err := c.w.Write(b)
-	<-hashed
 	c.written += int64(n)
 	if f, ok := c.w.(*os.File); ok && err == nil && c.written-c.asked >= flushEvery {
 		flush(f, c.asked, c.written-c.asked)
 		c.asked = c.written
 	}
 	return err
+}
+
+// sum is the hash of all parts so far, in hexadecimal.
+func (c *copier) sum() string {
+	c.hashing.Wait()
+	return hex.EncodeToString(c.database.Sum(nil))
 }
 
 func (c *copier) end(unchecked bool) (Sum, error) {
@@ -148,17 +166,17 @@ func (c *copier) end(unchecked bool) (Sum, error) {
 		return s, unusable("it is %d bytes long, which is not a whole number of pages, with or without a digest: it was cut off", c.read)
 	default:
 		want := hex.EncodeToString(c.tail)
-		got := hex.EncodeToString(c.database.Sum(nil))
+		got := c.sum()
 		s.Verified = want == got
 		if !s.Verified && !unchecked {
 			return s, unusable("its digest is wrong: the one at its end is SHA-256 %s, but its %d bytes have %s", want, c.written, got)
 		}
 	}
-	s.Size, s.SHA256 = c.written, hex.EncodeToString(c.database.Sum(nil))
+	s.Size, s.SHA256 = c.written, c.sum()
 	if c.read > c.written {
 		_, _ = c.database.Write(c.tail) // the file is the database and its digest
 	}
-	s.File = hex.EncodeToString(c.database.Sum(nil))
+	s.File = c.sum()
 	return s, nil
 }
 

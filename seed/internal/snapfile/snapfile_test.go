@@ -14,6 +14,9 @@ import (
 // database has a first page that Copy accepts, with bbolt's magic number.
 func database(pages int) []byte {
 	b := bytes.Repeat([]byte("0123456789abcdef"), pages*sector/16)
+	for i := range pages { // no two chunks are alike
+		binary.NativeEndian.PutUint32(b[i*sector:], uint32(i))
+	}
 	binary.NativeEndian.PutUint32(b[magicAt:], magic)
 	return b
 }
@@ -27,7 +30,7 @@ func withDigest(b []byte) []byte {
 // sums are those of sha256sum.
 func TestCopyPieces(t *testing.T) {
 	t.Parallel()
-	for _, pages := range []int{1, 2, 2048, 2049, 4096} { // around the size of one read
+	for _, pages := range []int{1, 2, 2048, 2049, 4096, 3 * buffers * chunk / sector} { // around the size of one read, and each buffer several times
 		data := withDigest(database(pages))
 		for name, r := range map[string]*bytes.Reader{"at once": bytes.NewReader(data), "half by half": bytes.NewReader(data)} {
 			var w bytes.Buffer

@@ -3,10 +3,8 @@ package agent
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/coreos/go-semver/semver"
@@ -36,13 +34,6 @@ const (
 	maxTail = 4000
 	// lateTail is the same limit once the database is here.
 	lateTail = 4500
-	// bootTimeGB is the time that etcd takes to open a database, per gigabyte.
-	bootTimeGB = 3 * time.Second
-	// stallTime is how long a database may send nothing. A dead host is noticed earlier by the
-	// connection itself, a member with a hanging disk is not.
-	stallTime = 30 * time.Second
-	// catchUpTime is how long a member has to apply what its cluster has committed.
-	catchUpTime = 10 * time.Second
 )
 
 // Giver is a member that may give its database to a joining one.
@@ -105,128 +96,6 @@ func predictEntries(rate float64, size, read int64, took time.Duration) float64 
 	return rate * (whole + time.Duration(float64(bootTimeGB)*float64(size)/1e9)).Seconds()
 }
 
-// feed reads a follower's database and puts it into the seed, so that the leader sends only
-// what came after it. If anything goes wrong, the seed stays as it is, one line says why, and
-// the leader sends everything. Only a disk without room for the database is refused: it would
-// not have room for the leader's either.
-func (a *agent) feed(ctx context.Context) error {
-	if !a.mayAct() {
-		return nil
-	}
-	defer a.span("feed")()
-	a.fed = true
-	began := time.Now()
-	giver, err := a.readSomeDatabase(ctx)
-	if _, uerr := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); uerr != nil {
-		a.Log.Debug("the copy is still there", zap.Error(uerr))
-	}
-	switch {
-	case err == nil:
-		a.Log.Info("fed: the database came from another member than the leader", zap.String("from", giver.ID.String()), zap.String("at", giver.Endpoint),
-			zap.Int64("bytes", giver.Status.DBSize), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
-	case ctx.Err() != nil && !expired(ctx):
-		return a.stopped(ctx)
-	case isSeedError(err, seed.Write):
-		return err
-	case changedMeanwhile(err):
-	default:
-		a.Log.Info("not fed: the leader sends the whole database", zap.String("why", err.Error()))
-	}
-	return a.reinspect()
-}
-
-// readSomeDatabase chooses a member and reads its database; if that breaks off or is damaged,
-// it reads another member's. It returns when the seed has the database.
-func (a *agent) readSomeDatabase(ctx context.Context) (Giver, error) {
-	switch {
-	case a.NoFeed:
-		return Giver{}, NoGiverError("--feed=off")
-	case a.Etcd.WALDir != "":
-		return Giver{}, NoGiverError("with a separate wal-dir, a seed cannot be replaced in one step")
-	}
-	givers, need := a.givers(ctx)
-	var failed error
-	for range feedTries {
-		giver, err := chooseGiver(givers, a.EtcdVersion)
-		if err != nil {
-			return giver, cmp.Or(failed, err)
-		}
-		if err = a.readDatabaseOf(ctx, giver, need); err == nil || !othersMayDoBetter(ctx, err) {
-			return giver, err
-		}
-		failed = err
-		a.Log.Warn("a member's database was not usable and is deleted: asking another member", zap.String("from", giver.ID.String()), zap.String("at", giver.Endpoint), zap.Error(err))
-		givers = slices.DeleteFunc(givers, func(g Giver) bool { return g.ID == giver.ID })
-	}
-	return Giver{}, failed
-}
-
-// othersMayDoBetter reports whether only that member was the problem, so that another one may
-// do better.
-func othersMayDoBetter(ctx context.Context, err error) bool {
-	if _, none := errors.AsType[NoGiverError](err); none || ctx.Err() != nil || exit.Refusal(err) != nil || errors.Is(err, errors.ErrUnsupported) {
-		return false
-	}
-	e, ok := errors.AsType[*seed.Error](err)
-	return !ok || e.Kind == seed.Invalid
-}
-
-// givers asks each voter at each of its client URLs. need is the last entry that any of them
-// knows as committed: a database that has it also has this member.
-func (a *agent) givers(ctx context.Context) (givers []Giver, need uint64) {
-	for _, m := range a.cluster.list.Voters() {
-		for _, endpoint := range m.ClientURLs {
-			// localhost or a load balancer may lead to another member
-			if s, err := a.cluster.link.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
-				givers, need = append(givers, Giver{m.ID, endpoint, s}), max(need, s.Committed)
-				break
-			}
-		}
-	}
-	return givers, need
-}
-
-// readDatabaseOf reads one member's database into the seed.
-func (a *agent) readDatabaseOf(ctx context.Context, giver Giver, need uint64) error {
-	link, err := a.Admit([]string{giver.Endpoint}, a.watcher.addrs.dial)
-	if err != nil {
-		return err
-	}
-	defer link.Close()
-	spec := seed.Spec{DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, Token: a.Etcd.Token(), Owner: a.Owner}
-	r := reader{link: link, giver: giver, spec: spec, log: a.Log, tell: func(w Wait) { a.tellWait(ctx, progressEvery, w) }, over: true, need: need}
-	for range feedTries {
-		var staged *seed.Staged
-		if staged, err = r.read(ctx); err != nil {
-			return err
-		}
-		var plan *seed.Plan
-		if plan, err = a.fedPlan(spec, staged); err == nil {
-			return plan.Replace(ctx, a.Log)
-		}
-		if !changedMeanwhile(err) { // otherwise it does not have this member yet; a later copy will
-			return err
-		}
-		err = errors.New(err.Error()) // this directory has not changed
-		if cause := a.sleep(ctx, minRecheck, Wait{For: "a member that knows this one", Cause: err.Error()}); cause != nil {
-			return cause
-		}
-	}
-	return err
-}
-
-// fedPlan is the plan of the seed that is here, plus the database that was read.
-func (a *agent) fedPlan(spec seed.Spec, staged *seed.Staged) (*seed.Plan, error) {
-	r := a.state.Record
-	plan, err := seed.NewJoiner(spec, seed.Joined{ClusterID: r.ClusterID, Members: r.Members, Self: seed.Member{
-		ID: r.MemberID, Name: r.Name, PeerURLs: r.PeerURLs, ClientURLs: r.ClientURLs, IsLearner: true,
-	}})
-	if err != nil {
-		return nil, err
-	}
-	return plan.Fed(staged)
-}
-
 // reader reads the database of one member.
 type reader struct {
 	link  Cluster
@@ -260,7 +129,7 @@ func (r *reader) caughtUp(ctx context.Context) (admit.Status, error) {
 		case time.Since(began) > catchUpTime:
 			return s, fmt.Errorf("member %s at %s has applied entry %d of %d", r.giver.ID, r.giver.Endpoint, s.Applied, r.need)
 		}
-		if err := sleep.For(ctx, 100*time.Millisecond); err != nil {
+		if err := sleep.For(ctx, catchUpPause); err != nil {
 			return s, err
 		}
 	}
@@ -308,7 +177,7 @@ func (r *reader) pace(ctx context.Context) (admit.Status, float64, error) {
 		return first, 0, err
 	}
 	began := time.Now()
-	if err := sleep.For(ctx, time.Second); err != nil {
+	if err := sleep.For(ctx, rateTime); err != nil {
 		return first, 0, err
 	}
 	second, err := r.status(ctx)

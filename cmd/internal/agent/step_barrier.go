@@ -18,12 +18,6 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// watchBudget is how long a source may take to answer while a node waits for its peers.
-const watchBudget = 30 * time.Second
-
-// retryBind is the time between two tries to bind a listen address that is in use or missing.
-const retryBind = time.Second
-
 // openBarrier opens this node's end of the barrier: from now on it answers its peers, and each
 // round asks them. A dry run only asks. So does a run with a seed of the first edition,
 // because agents of this edition do not understand its answers.
@@ -231,54 +225,4 @@ func (a *agent) peerTLS() rendezvous.TLS {
 		AllowedCN: t.AllowedCN, AllowedHostname: t.AllowedHostname, CRLFile: t.CRLFile, SkipClientSAN: t.SkipClientSAN,
 		CipherSuites: a.Etcd.CipherSuites, MinVersion: a.Etcd.TLSMinVersion, MaxVersion: a.Etcd.TLSMaxVersion, EtcdMinor: minor,
 	}
-}
-
-// probeOwn asks which process answers at this member's own URL. The records do not have this
-// node, so its disk may be a copy.
-func (a *agent) probeOwn(ctx context.Context) error {
-	view, err := a.askPeersOnce(ctx)
-	if err != nil {
-		return err
-	}
-	a.view, a.asked = view, true
-	if view.Self == rendezvous.Silent {
-		a.warn("discovery does not agree with the data that are here, which are kept: " + a.other.Error())
-	} else {
-		a.warn("discovery does not agree with the data that are here: " + a.other.Error() + "; at this member's own URL: " + view.Self.String())
-	}
-	return nil
-}
-
-// askPeersOnce asks all members once and answers none: for a run that changes nothing.
-func (a *agent) askPeersOnce(ctx context.Context) (rendezvous.View, error) {
-	if a.watcher == nil {
-		a.watcher = newRecordWatcher(ctx, a.Log, func(context.Context) (Found, error) { return Found{}, errors.New("asked once only") })
-	}
-	if a.found != nil {
-		a.watcher.addrs.update(a.found.Peers)
-	}
-	b, err := rendezvous.New(a.barrierConfig())
-	if err != nil {
-		return rendezvous.View{}, settings("peer-tls", "cannot ask the peers", err)
-	}
-	defer b.Close()
-	return b.Round(ctx), nil
-}
-
-// Probe is Discover, plus what each peer says about itself now.
-func Probe(ctx context.Context, cfg Config) (*Found, *rendezvous.View, error) {
-	a := newAgent(cfg)
-	ctx, cancel := withTimeout(ctx, a.Timeout)
-	defer cancel()
-	found, err := Discover(ctx, cfg)
-	if err != nil {
-		return found, nil, err
-	}
-	defer func() { _ = a.close(nil) }() // only a goroutine was started
-	a.found = found
-	if a.plan, err = seed.New(a.spec(*found)); err != nil {
-		return found, nil, err
-	}
-	view, err := a.askPeersOnce(ctx)
-	return found, &view, err
 }

@@ -1,0 +1,24 @@
+package agent
+
+import "context"
+
+// keep ends the run with the directory as it is.
+func (a *agent) keep(ctx context.Context) (done bool, err error) {
+	a.keepAnswering(ctx)
+	if a.disk == DiskReleased && !a.unchanged() { // a volume that was mounted meanwhile must be examined first
+		return false, nil
+	}
+	if a.rebirth != nil { // while no etcd can listen here
+		return true, a.holdingAnswers(a.rebirth.settle)
+	}
+	return true, nil
+}
+
+// keepAnswering answers for a moment longer, for peers that still need this agent.
+func (a *agent) keepAnswering(ctx context.Context) {
+	if a.barrier == nil || a.disk != DiskReleased || a.isJoiner() {
+		return
+	}
+	defer a.span("farewell")()
+	a.barrier.Farewell(ctx, farewellTime)
+}
