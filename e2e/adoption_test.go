@@ -43,14 +43,12 @@ func TestAdoption(t *testing.T) {
 			if got := c.hosts[2].Get("before"); got != "adoption" {
 				t.Errorf("the key is %q", got)
 			}
-			if version != "3.4" { // some followers have replaced disks
-				procs[2].Kill()
-				c.hosts[2].Wipe("data", "run.yaml")
-				c.hosts[2].MustRun(etcdinit, c.joinArgs("replace", "--replace-after", "0s")...)
-				procs[2] = c.hosts[2].Etcd(version, "--config-file", "run.yaml")
-				c.hosts[2].MustRun(etcdinit, "promote", "--wait", "--timeout", "60s", "--config-file", "etcd.yaml")
-				c.Healthy(c.hosts...)
-			}
+			procs[2].Kill()
+			c.hosts[2].Wipe("data", "run.yaml")
+			c.hosts[2].MustRun(etcdinit, c.joinArgs("replace", "--replace-after", "0s", "--etcd-version", version+".0")...)
+			procs[2] = c.hosts[2].Etcd(version, "--config-file", "run.yaml")
+			c.hosts[2].MustRun(etcdinit, "promote", "--wait", "--timeout", "60s", "--config-file", "etcd.yaml")
+			c.Healthy(c.hosts...)
 			c.resize(all)
 			c.UpdateCoreDNS(c.dns, c.zone)
 			all[3].MustRun(etcdinit, c.joinArgs("join", "--etcd-version", version+".0")...)

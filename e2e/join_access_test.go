@@ -34,6 +34,7 @@ func TestReplaceWithAuth(t *testing.T) {
 			procs := c.start(version)
 			other, lost := c.hosts[0], c.hosts[2]
 			other.Put("before", "locked")
+			c.fill()
 			for _, args := range [][]string{
 				{"user", "add", "root:secret"},
 				{"role", "add", "root"},
@@ -96,7 +97,10 @@ func TestReplaceWithAuth(t *testing.T) {
 			} {
 				set(vars)
 				old := c.idOf(other, lost)
-				lost.MustRun(etcdinit, c.joinArgs("replace", atOnce)...)
+				joined := lost.WantStatus(0, etcdinit, c.joinArgs("replace", atOnce)...)
+				if version != "3.4" {
+					wantAll(t, "the join", output(joined), "fed: the database came")
+				}
 				procs[2] = lost.Etcd(version, "--config-file", "run.yaml")
 				lost.MustRun(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml")
 				c.Healthy(c.hosts...)

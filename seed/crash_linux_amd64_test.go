@@ -64,6 +64,8 @@ func scenarios() []scenario {
 		{layout: 1, do: stepRestore, sparse: true},
 		{layout: 3, do: stepRestore, sparse: true},
 		{layout: 0, do: stepFeed},
+		{layout: 0, do: stepRescue, sparse: true},
+		{layout: 1, do: stepRescue, sparse: true},
 		{layout: 0, do: stepSettle},
 		{layout: 1, do: stepSettle},
 		{layout: 1, do: stepRelease},
@@ -126,7 +128,7 @@ func (sc scenario) arrange(t *testing.T) *attempt {
 	if sc.do == "" || sc.do == stepPrepare {
 		return run
 	}
-	if sc.do == stepRestore || sc.do == stepFeed {
+	if sc.do == stepRestore || sc.do == stepRescue || sc.do == stepFeed {
 		snapshotBeside(t, spec, sc.do)
 		return run
 	}
@@ -315,6 +317,11 @@ func (a *attempt) goOn(t *testing.T, before []string) {
 		if st = a.wantSeed(t, seed.RecordComputed, ""); st.Record.Restored == nil {
 			t.Errorf("nothing was restored: %+v", st.Record)
 		}
+	case stepRescue:
+		if st.Kind == seed.Empty {
+			mustStagedStep(t, a.Spec, a.Do)
+		}
+		a.wantSeed(t, seed.RecordRescue, "")
 	case stepFeed:
 		if st.Kind != seed.Valid || st.Record.Kind != seed.RecordJoin {
 			t.Fatalf("neither the seed that was there nor the one in its place: %+v", st)
@@ -381,7 +388,7 @@ func (a *attempt) wantSeed(t *testing.T, kind string, d seed.DiskID) *seed.State
 		t.Fatalf("after the second run: %v", err)
 	}
 	if st.Kind != seed.Valid || !st.Pristine || !st.Compare(mustPlan(t, a.Spec)).SameMember || len(st.Leftovers) > 0 ||
-		st.Record == nil || st.Record.Kind != kind || st.Record.DiskID != d || a.Do != stepRelease && st.Pending == (kind == seed.RecordComputed) {
+		st.Record == nil || st.Record.Kind != kind || st.Record.DiskID != d || a.Do != stepRelease && st.Pending == (kind == seed.RecordComputed || kind == seed.RecordRescue) {
 		t.Fatalf("after the second run: %+v, record %+v", st, st.Record)
 	}
 	if err := seed.Confirm(st); err != nil {
@@ -409,7 +416,7 @@ func (a *attempt) done(t *testing.T) {
 		return !stagingName.MatchString(path)
 	})
 	switch a.Do {
-	case "", stepRestore, stepSettle:
+	case "", stepRestore, stepRescue, stepSettle:
 	case stepPrepare:
 		ok = st.Kind == seed.Empty && st.DiskID != ""
 	case stepWithdraw:

@@ -1,12 +1,17 @@
 package seed_test
 
 import (
+	"crypto/sha256"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -114,6 +119,37 @@ func TestFedRefuses(t *testing.T) {
 	}
 	if _, err := mustPlan(t, trio(t.TempDir(), "m1")).Fed(mustStage(t, spec, whole(data))); kindOf(err) != seed.Invalid {
 		t.Errorf("a birth is fed: %v", err)
+	}
+}
+
+// TestFedRefusesMeta: a member that starts from a database without its index or term, or with other members
+// than its raft has (etcd's issue 19557), would accept no entry, or count the wrong votes.
+func TestFedRefusesMeta(t *testing.T) {
+	t.Parallel()
+	e, _, joined := host(t, freeURL(t), true)
+	data := snapshotOf(t, e)
+	for _, tt := range []struct{ key, value, want string }{
+		{"term", string(make([]byte, 8)), "which entry it has applied"},
+		{"consistent_index", string(make([]byte, 8)), "which entry it has applied"},
+		{"confState", `{"voters":[1]}`, "not those that its raft had"},
+	} {
+		path := filepath.Join(t.TempDir(), "db")
+		write(t, path, string(data[:len(data)-sha256.Size]))
+		db, err := bolt.Open(path, 0o600, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = db.Update(func(tx *bolt.Tx) error { return tx.Bucket([]byte("meta")).Put([]byte(tt.key), []byte(tt.value)) })
+		changed, rerr := os.ReadFile(path)
+		spec := seed.Spec{DataDir: filepath.Join(t.TempDir(), "data"), Token: "fed"}
+		plan, perr := seed.NewJoiner(spec, joined)
+		if err = errors.Join(err, db.Close(), rerr, perr); err != nil {
+			t.Fatal(err)
+		}
+		sum := sha256.Sum256(changed)
+		if _, err := plan.Fed(mustStage(t, spec, whole(append(changed, sum[:]...)))); kindOf(err) != seed.Invalid || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: %v, want %q", tt.key, err, tt.want)
+		}
 	}
 }
 

@@ -44,6 +44,7 @@ const (
 	stepWithdraw = "withdraw"
 	stepJoin     = "join"    // Apply of a plan for a member that a running cluster has added
 	stepRestore  = "restore" // Stage of a snapshot, and Apply of a plan with its content
+	stepRescue   = "rescue"  // Stage of another member's database, and Apply in an empty directory
 	stepFeed     = "feed"    // Stage of another member's database, and its exchange for the joining seed that is there
 	stepSettle   = "settle"  // Settle of a new birth that is made beside old data
 )
@@ -60,7 +61,7 @@ func (h helper) run(ctx context.Context) error {
 			return jerr
 		}
 		return j.Apply(ctx, zap.NewNop())
-	case stepRestore, stepFeed:
+	case stepRestore, stepRescue, stepFeed:
 		return stagedStep(ctx, h.Spec, h.Do)
 	case stepSettle:
 		_, err = seed.Settle(h.Spec.DataDir, h.Spec.WALDir, zap.NewNop())

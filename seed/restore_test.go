@@ -482,3 +482,37 @@ func TestReadSnapshot(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// FuzzReadSnapshot: a database with any damage, under a correct digest, is read or refused. It never
+// causes a panic or a write.
+func FuzzReadSnapshot(f *testing.F) {
+	spec := trio(f.TempDir(), "m1")
+	plan, err := seed.New(spec)
+	if err == nil {
+		err = plan.Apply(f.Context(), nop)
+	}
+	sound, rerr := os.ReadFile(filepath.Join(spec.DataDir, "member", "snap", "db"))
+	if err != nil || rerr != nil {
+		f.Fatal(err, rerr)
+	}
+	for at := 0; at < len(sound); at += 4096 {
+		f.Add(uint16(at+10), []byte{0xff, 0x7f}) // the number of entries of each page
+	}
+	f.Fuzz(func(t *testing.T, at uint16, damage []byte) {
+		data := bytes.Clone(sound)
+		copy(data[int(at)%len(data):], damage)
+		sum := sha256.Sum256(data)
+		data = append(data, sum[:]...)
+		dir := t.TempDir()
+		path := filepath.Join(dir, "snap.db")
+		write(t, path, string(data))
+		if _, err := seed.ReadSnapshot(t.Context(), path, false, nil); err != nil && kindOf(err) != seed.Invalid {
+			t.Error(err)
+		}
+		got, err := os.ReadFile(path)
+		entries, derr := os.ReadDir(dir)
+		if err != nil || derr != nil || !bytes.Equal(got, data) || len(entries) != 1 {
+			t.Error("something was written", err, derr)
+		}
+	})
+}

@@ -79,7 +79,7 @@ type State struct {
 	// Identity, from the WAL's metadata and the members bucket (Valid only).
 	MemberID  types.ID   `json:"memberID,omitempty"`
 	ClusterID types.ID   `json:"clusterID,omitempty"`
-	Self      *Member    `json:"self,omitempty"`
+	Self      *Member    `json:"self,omitempty"` // nil only for a member that joined without etcdinit and has no name yet
 	Members   []Member   `json:"members,omitempty"`
 	Removed   []types.ID `json:"removed,omitempty"` // members_removed
 

@@ -24,7 +24,7 @@ func snapshotPath(spec seed.Spec) string { return filepath.Join(filepath.Dir(spe
 
 // stagedStep does one of the steps with a snapshot.
 func stagedStep(ctx context.Context, spec seed.Spec, do string) error {
-	s := seed.Snapshot{Name: "snap.db", Unchecked: true, Whole: do == stepFeed, Over: do == stepFeed, Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+	s := seed.Snapshot{Name: "snap.db", Unchecked: true, Whole: do != stepRestore, Over: do == stepFeed, Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
 		f, err := os.Open(snapshotPath(spec))
 		if err != nil {
 			return nil, 0, time.Time{}, &seed.Error{Kind: seed.Write, Msg: "the snapshot", Err: err}
@@ -49,14 +49,18 @@ func stagedStep(ctx context.Context, spec seed.Spec, do string) error {
 		}
 		return p.Apply(ctx, zap.NewNop())
 	}
-	j, err := seed.NewJoiner(spec, joinedAs(p))
+	plan, put := seed.NewJoiner, (*seed.Plan).Replace
+	if do == stepRescue {
+		plan, put = seed.NewRescue, (*seed.Plan).Apply
+	}
+	j, err := plan(spec, joinedAs(p))
 	if err != nil {
 		return err
 	}
 	if j, err = j.Fed(staged); err != nil {
 		return err
 	}
-	return j.Replace(ctx, zap.NewNop())
+	return put(j, ctx, zap.NewNop())
 }
 
 func mustStagedStep(t *testing.T, spec seed.Spec, do string) {
@@ -73,8 +77,10 @@ func snapshotBeside(t *testing.T, spec seed.Spec, do string) {
 	old := trio(filepath.Join(t.TempDir(), "old"), "m1")
 	mustApply(t, old)
 	path := filepath.Join(old.DataDir, "member", "snap", "db")
-	if do == stepFeed {
+	if do != stepRestore {
 		knows(t, path, spec)
+	}
+	if do == stepFeed {
 		mustJoin(t, spec)
 	}
 	data, err := os.ReadFile(path)

@@ -167,8 +167,21 @@ life() {
 	ETCDINIT_IF_RUNNING=replace ETCDINIT_REPLACE_AFTER=5s docker-compose up -d --no-recreate >"$work/last" 2>&1 || fail "the new machine does not start"
 	voters 5
 	healthy 5
+
+	# Without exec, a member stays a learner until a second container promotes it.
+	docker-compose rm -s -f etcd-1 >"$work/last" 2>&1
+	docker volume rm compose_etcd-1 >/dev/null
+	echo 'services: {etcd-1: {restart: "no", command: [init, --config-file=/etc/etcd/etcd.yaml, --config-out=/var/lib/etcd/run.yaml, --if-running=replace, --replace-after=2s]}}' >docker-compose.override.yml
+	docker-compose up -d --no-deps etcd-1 >"$work/last" 2>&1
+	[ "$(docker wait "$(docker-compose ps -a -q etcd-1)")" = 0 ] || fail "init fails"
+	echo 'services: {etcd-1: {entrypoint: [/usr/local/bin/etcd], command: [--config-file=/var/lib/etcd/run.yaml]}}' >docker-compose.override.yml
+	docker-compose up -d --no-deps etcd-1 >"$work/last" 2>&1
+	docker-compose exec -T etcd-2 etcdctl member list >"$work/last" 2>&1
+	grep -q 'true$' "$work/last" || fail "there is no learner"
+	run promote || fail "a second container does not promote it"
+	voters 5
 	docker-compose down -v -t 1 >"$work/last" 2>&1 || fail "down fails"
-	rm .env
+	rm .env docker-compose.override.yml
 	mv docker-compose.yml.old docker-compose.yml
 	mv dns/members-3.old dns/members-3
 	echo "e2e/compose: $SECONDS s  a new machine has the place of an old one"

@@ -570,7 +570,7 @@ func TestQuota(t *testing.T) {
 			f.set(id, func(s *admit.Status) { s.DBSize = tt.size })
 		}
 		a.warnings = nil
-		if says := a.mustConsult(t); says.Unfit != (tt.status == exit.Config) || len(a.warnings) != tt.warns {
+		if says := a.mustConsult(t); says.Full != (tt.status == exit.Config) || len(a.warnings) != tt.warns {
 			t.Errorf("%+v: %q, %q", tt, a.cluster.why, a.warnings)
 		}
 	}

@@ -46,7 +46,8 @@ type Running struct {
 	Strangers bool  // it lists members that the records do not have
 	Recent    bool  // and that was first seen a moment ago
 	Ours      bool  // the seed here was released, so an etcd that has started as its member was this disk's
-	Unfit     bool  // the version or the quota of the etcd here does not fit the cluster's data
+	Unfit     bool  // the version of the etcd here does not fit the cluster's data
+	Full      bool  // the cluster's database is larger than the quota here
 	Few       bool  // it has fewer than three voters
 	Feed      bool  // a member that is not the leader can give the database, and this was not tried yet
 	Proved    bool  // a quorum of the members reaches this very process at my URL
@@ -82,6 +83,7 @@ const (
 	RuleFew           Rule = "too few voters to replace one"
 	RuleUnsteady      Rule = "lost, the others are not steady"
 	RuleUnripe        Rule = "lost, seen for too short a time"
+	RuleQuota         Rule = "the quota here is too small"
 	RuleReplace       Rule = "lost, replaced"
 	RuleLearnerRuns   Rule = "my learner runs elsewhere"
 	RuleLearnerLost   Rule = "my learner's disk is lost"
@@ -139,7 +141,7 @@ func runningRows() []row {
 			says(func(r *Running) bool { return r.Strangers && r.Recent }), StepWait, exit.Unusable),
 		seen(RuleStrangers, "it lists members that the records do not have", "nothing is added",
 			says(func(r *Running) bool { return r.Strangers }), StepRefuse, exit.Unusable),
-		seen(RuleUnfit, "the version or the quota of the etcd here does not fit the cluster's data", "refused as a setting",
+		seen(RuleUnfit, "the version of the etcd here does not fit the cluster's data", "refused as a setting",
 			says(func(r *Running) bool { return r.Unfit }), StepRefuse, exit.Config),
 		seen(RuleFew, "my URL belongs to a voter that has started, one of fewer than three", "nothing is removed",
 			all(mine(OldVoter), says(func(r *Running) bool { return r.Few })), StepRefuse, exit.Unsafe),
@@ -147,18 +149,20 @@ func runningRows() []row {
 			all(mine(OldVoter), not(says(func(r *Running) bool { return r.Steady }))), StepWait, exit.Disagree),
 		seen(RuleUnripe, "my URL belongs to a voter that has started, all others are healthy; for less than `--replace-after`", "nothing is removed: wait",
 			all(mine(OldVoter), not(says(func(r *Running) bool { return r.Ripe }))), StepWait, exit.Disagree),
-		seen(RuleReplace, "the same, at two checks that were `--replace-after` apart", "the old member is removed, a learner added and seeded",
-			mine(OldVoter), StepAdmit, 0),
 		seen(RuleLearnerRuns, "my URL belongs to a learner that has started and answers", "it runs on another host",
 			all(mine(OldLearner), says(func(r *Running) bool { return r.Answers })), StepRefuse, exit.Unsafe),
 		seen(RuleLearnerRefuse, "my URL belongs to a learner that has started; `--if-running=refuse`", "the disk of that learner is lost",
 			all(mine(OldLearner), not(may(Join, Replace))), StepRefuse, exit.Unsafe),
+		seen(RuleUnlisted, "my URL is not in the member list; `--if-running=refuse`", "this disk does not belong to that cluster",
+			all(mine(Absent), not(welcome)), StepRefuse, exit.Unsafe),
+		seen(RuleQuota, "its database is larger than `quota-backend-bytes` here", "refused as a setting",
+			says(func(r *Running) bool { return r.Full }), StepRefuse, exit.Config),
+		seen(RuleReplace, "my URL belongs to a voter that has started, all others are healthy; at two checks that were `--replace-after` apart", "the old member is removed, a learner added and seeded",
+			mine(OldVoter), StepAdmit, 0),
 		seen(RuleLearnerLost, "my URL belongs to a learner that has started and does not answer", "it has no vote: it is removed, added again and seeded",
 			mine(OldLearner), StepAdmit, 0),
 		seen(RuleTaken, "my URL belongs to a learner that has not started, and its ID is not on this disk", "it is removed, even while a voter is down (it has no vote, and a lost disk may wait for its removal), added again and seeded",
 			mine(NewLearner), StepAdmit, 0),
-		seen(RuleUnlisted, "my URL is not in the member list; `--if-running=refuse`", "this disk does not belong to that cluster",
-			not(welcome), StepRefuse, exit.Unsafe),
 		seen(RuleAdmit, "my URL is not in the member list", "added as a learner and seeded",
 			always, StepAdmit, 0),
 	}

@@ -120,6 +120,7 @@ func runnings() []Running {
 		{Asked: true, Mine: OldVoter, Ripe: true},
 		{Asked: true, Mine: OldVoter, Steady: true},
 		{Asked: true, Mine: OldVoter, Steady: true, Ripe: true},
+		{Asked: true, Mine: OldVoter, Steady: true, Ripe: true, Full: true},
 		{Asked: true, Mine: OldLearner, Answers: true},
 		{Asked: true, Mine: NewLearner, OnDisk: true, Localhost: true, Proved: true},
 		{Asked: true, Mine: NewLearner, OnDisk: true, Proved: true, Late: true},
@@ -128,7 +129,7 @@ func runnings() []Running {
 		{Asked: true, Mine: NewLearner, OnDisk: true, Late: true},
 	}
 	for mine := Absent; mine <= OldVoter; mine++ {
-		list = append(list, Running{Asked: true, Mine: mine}, Running{Asked: true, Mine: mine, OnDisk: true})
+		list = append(list, Running{Asked: true, Mine: mine}, Running{Asked: true, Mine: mine, OnDisk: true}, Running{Asked: true, Mine: mine, Full: true})
 	}
 	return list
 }
@@ -386,7 +387,7 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		case !r.Ripe:
 			return e.wait(34, RuleUnripe)
 		}
-		return StepAdmit, 0, RuleReplace
+		return e.admit(RuleReplace)
 	case OldLearner:
 		switch {
 		case r.Answers:
@@ -394,15 +395,22 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		case !join:
 			return StepRefuse, 42, RuleLearnerRefuse
 		}
-		return StepAdmit, 0, RuleLearnerLost
+		return e.admit(RuleLearnerLost)
 	case NewLearner:
-		return StepAdmit, 0, RuleTaken
+		return e.admit(RuleTaken)
 	case Absent, NewVoter:
 	}
 	if !join && !r.Welcome {
 		return StepRefuse, 42, RuleUnlisted
 	}
-	return StepAdmit, 0, RuleAdmit
+	return e.admit(RuleAdmit)
+}
+
+func (e *expectation) admit(rule Rule) (Step, exit.Status, Rule) {
+	if e.in.Running.Full {
+		return StepRefuse, 20, RuleQuota
+	}
+	return StepAdmit, 0, rule
 }
 
 // joining: the seed of an added learner, on which no etcd has run.

@@ -148,12 +148,12 @@ func bodyMutants() []bodyMutant {
 		{"no step on another directory", here, "agent.mayAct", `return !a.roundIsOld()`, "TestStill"},
 		{"no step on an old round", here, "agent.roundIsOld", `return false`, "TestStale"},
 		{"peers that ask wait for the step", here, "agent.holdingAnswers", `return step()`, "TestHushed"},
-		{"a disk ID is durable before it is said", here, "agent.prepare", `a.barrier.Prepared(birth.NewDiskID())
-			return seed.Prepare(a.spec(*a.found), a.Log)`, "TestSaidOnceDone"},
+		{"a disk ID is durable before it is said", here, "agent.prepare", `a.barrier.Prepared("0123456789abcdef0123456789abcdef")
+			return a.dir.prepare(a.spec(*a.found), a.Log)`, "TestSaidOnceDone"},
 		{"a seed is durable before it is said", here, "agent.commit", `a.barrier.Committed(a.view.Roster)
 			return a.write(ctx, a.plan.Born(a.view.Roster, true))`, "TestSaidOnceDone"},
 		{"a release is durable before it is said", here, "agent.release", `a.barrier.Released()
-			return seed.Release(a.state)`, "TestSaidOnceDone"},
+			return a.dir.release(a.state)`, "TestSaidOnceDone"},
 		{"what is found is confirmed before it is said", here, "agent.openBarrier", `b, err := rendezvous.Open(ctx, a.barrierConfig())
 			a.barrier = b
 			return err`, "TestFoundIsConfirmed"},

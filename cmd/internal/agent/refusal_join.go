@@ -13,6 +13,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/phrase"
 )
 
+const quotaWords = "quota-backend-bytes is %d here, and the cluster's database has %v bytes: with it, the new member would make the whole cluster read-only; give it the quota of the other members"
+
 // joinRefusal is refuse for the rows about a running cluster.
 func (a *agent) joinRefusal(out Outcome) *exit.Error {
 	c, dir := &a.cluster, a.Etcd.DataDir
@@ -48,6 +50,9 @@ func (a *agent) joinRefusal(out Outcome) *exit.Error {
 		return fail("members-without-records", "not adding %s: %s and has members that the records do not have: %s (the records: %s)%s", me, runs, strings.Join(strangers, "; "), strings.Join(a.planURLs(), ", "), way)
 	case RuleUnfit:
 		return fail(cmp.Or(c.unfit, "etcd-too-old"), "not adding %s: %s", me, c.why)
+	case RuleQuota:
+		quota, _ := a.Etcd.Quota()
+		return fail("quota", quotaWords, quota, c.dbSize)
 	case RuleFew:
 		e := fail("too-few-members", "not replacing %s: %s with %d voters: etcdinit removes a member only if the cluster has three voters or more", me, runs, len(c.list.Voters()))
 		e.Commands = a.readdition(out)

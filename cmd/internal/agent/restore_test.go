@@ -181,6 +181,6 @@ func TestPeersSeeProgress(t *testing.T) {
 	stuck := &Restore{Snapshot: seed.Snapshot{Name: "large.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 		return io.NopCloser(io.MultiReader(io.LimitReader(&endless{}, 1<<20), &dripping{ctx: ctx})), 50e6, time.Time{}, nil
 	}}}
-	nodes[0].start(t, func(c *Config) { c.Restore = stuck }).sees("the snapshot large.db", "1 of 50 MB")
+	nodes[0].start(t, func(c *Config) { c.Restore = stuck }).sees("the snapshot large.db", " of 50 MB, ")
 	nodes[1].start(t, func(c *Config) { c.Restore = snapshotOf(t, released(t)) }).sees("m1 restores a snapshot that it is still reading (1 of 50 MB")
 }

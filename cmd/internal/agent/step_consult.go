@@ -135,10 +135,9 @@ func (a *agent) checkQuota() {
 	if c.dbSize < quota {
 		return
 	}
-	const text = "quota-backend-bytes is %d here, and the cluster's database has %v bytes: with it, the new member would make the whole cluster read-only; give it the quota of the other members"
 	if set || a.CheckHandoff != nil {
-		c.says.Unfit, c.unfit, c.why = true, "quota", fmt.Sprintf(text, quota, c.dbSize)
+		c.says.Full = true
 	} else {
-		a.warn(fmt.Sprintf(text, quota, "more")) // the same words while it grows, so that it is said once
+		a.warn(fmt.Sprintf(quotaWords, quota, "more")) // the same words while it grows, so that it is said once
 	}
 }

@@ -37,7 +37,7 @@ func (a *agent) withFacts(err error) error {
 		return err
 	}
 	f := &exit.Facts{Rule: string(a.rule), DataDir: a.state.DataDir, Self: exit.Member{State: a.disk.String(), DiskID: a.state.DiskID}}
-	if a.found != nil {
+	if a.Source != "" {
 		f.Source = sourceWords(a.Source)
 	}
 	if a.plan != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // This file has every pause and deadline of a run. Those of a single exchange with a peer or a
-// running cluster are in the packages rendezvous and admit.
+// running cluster are in rendezvous/times.go, and at the top of package admit.
 
 // The loop.
 const (

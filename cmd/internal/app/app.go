@@ -103,8 +103,9 @@ func (a *app) noCommand(name string) error {
 func (a *app) fail(err error, status exit.Status) {
 	o := outcome{Message: oneLine(err), Status: status}
 	o.Reason, o.Commands = a.explained(err)
-	if e := exit.Refusal(err); e != nil {
-		o.Facts = e.Facts
+	facts := zap.Skip()
+	if e := exit.Refusal(err); e != nil && e.Facts != nil {
+		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
 	}
 	if a.report != "" && o.Reason != "report" { // the report cannot describe its own failure
 		if rerr := agent.WriteReport(a.report, encodeReport(o)); rerr != nil {
@@ -112,7 +113,7 @@ func (a *app) fail(err error, status exit.Status) {
 		}
 	}
 	if a.json {
-		a.log.Error(o.Message, zap.Int("status", int(status)), zap.String("reason", o.Reason), zap.Strings("commands", o.Commands), zap.Reflect("facts", o.Facts))
+		a.log.Error(o.Message, zap.Int("status", int(status)), zap.String("reason", o.Reason), zap.Strings("commands", o.Commands), facts)
 		return
 	}
 	prefix := "etcdinit: "

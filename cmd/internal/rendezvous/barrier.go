@@ -73,23 +73,6 @@ type Barrier struct {
 	came     chan struct{}
 }
 
-const (
-	wakeBurst = 20
-	wakeEvery = 250 * time.Millisecond
-	// lately is how long a call counts if the peer does not answer.
-	lately = 10 * time.Second
-	// awhile is how long a call counts for messages: an agent calls at least once in that
-	// time, even if each round takes all of RoundTime.
-	awhile = 15 * time.Second
-	// ownTime is how long this agent's answer at its own URL counts.
-	ownTime = 15 * time.Second
-	// farewellRounds: on an overloaded machine, where peers need longer to ask, a released agent
-	// answers for this many times its last round, even if that is longer than its caller has said.
-	farewellRounds = 5
-	// comeTime is how long a released agent waits for its peers to ask by themselves.
-	comeTime = 50 * time.Millisecond
-)
-
 // refusal says why a peer's call got no answer, and when.
 type refusal struct {
 	why string

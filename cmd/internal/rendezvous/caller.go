@@ -15,14 +15,7 @@ import (
 	"time"
 )
 
-const (
-	// sourceTime limits the lookups for one caller: the answer must be sent in time.
-	sourceTime = 1500 * time.Millisecond
-	// sourceGood and sourceBad are how long the result for a caller's address is kept: agents
-	// call many times a second.
-	sourceGood, sourceBad = 5 * time.Second, time.Second
-	maxSources            = 1024
-)
+const maxSources = 1024
 
 // ComesFrom is in each finding about the address that a call came from.
 const ComesFrom = ", and the call comes from "

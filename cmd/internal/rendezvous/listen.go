@@ -29,10 +29,7 @@ const (
 	// later.
 	maxContent = 16
 	maxHeader  = 4 << 10
-	ioTimeout  = 2 * time.Second
-	// contentTimeout is how long a peer may take for each part of a snapshot.
-	contentTimeout = 30 * time.Second
-	callHeader     = "Etcdinit-Call"
+	callHeader = "Etcdinit-Call"
 	// refusedHeader marks the answer to a caller whose certificate etcd would refuse. It gives
 	// the reason, and nothing about this agent.
 	refusedHeader = "Etcdinit-Refused"

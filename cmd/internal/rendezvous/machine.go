@@ -208,10 +208,6 @@ type View struct {
 	Peers     []PeerView
 }
 
-// settled is the time between two equal lists of an etcd: after a restart, etcd 3.4 and 3.5
-// show an empty or unpublished list for 3 to 33 ms.
-const settled = time.Second
-
 // Start is the state with which a run begins.
 type Start struct {
 	Nonce     string // new in every run

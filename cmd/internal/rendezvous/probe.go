@@ -20,9 +20,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
-// RoundTime limits a round of probes.
-const RoundTime = 2 * time.Second
-
 // NoAnswerWithin begins the message about a peer whose host sends nothing.
 const NoAnswerWithin = "no answer within "
 
@@ -45,16 +42,6 @@ type prober struct {
 	mu   sync.Mutex
 	kept map[string]*line // by URL: to agents that have answered
 }
-
-// selfTime is that time for an agent that makes many rounds: if the network does not route
-// packets back to their sender (NAT without hairpin), each round would otherwise take all of
-// RoundTime.
-const selfTime = 20 * time.Millisecond
-
-// lastSelfTime is the patience after a disk was released, since this member's URL may lead to a
-// copy of it, and where an etcd runs: it may be this very member, on another machine, and must
-// not be called lost.
-const lastSelfTime = 250 * time.Millisecond
 
 // round asks every other member at the same time, and this member's own URL if last is nil.
 // Otherwise, last is what answered there before.
@@ -88,10 +75,6 @@ func (p *prober) round(ctx context.Context, plan Plan, c call, last *Sighting) R
 	}
 	return r
 }
-
-// nextURLTime is how long a member's peer URL may take until its next one is asked as well: the
-// network of the first may drop packets.
-const nextURLTime = RoundTime / 8
 
 // member asks at the member's peer URLs, in their order, until one answers.
 func (p *prober) member(ctx context.Context, m Member, c call, again bool) Sighting {
@@ -174,23 +157,6 @@ func (p *prober) ask(ctx context.Context, id, raw string, c call, again bool) Si
 	}
 	return s
 }
-
-const (
-	// lineTime is how long a connection is used once this disk has an ID: a name may lead to
-	// another host by then, and the members agree on what answers where the names lead.
-	lineTime = time.Second
-	// Where opening one takes long, because hundreds of agents share a machine, it is used for
-	// lineFactor times that, but not longer than slowLineTime.
-	lineFactor   = 20
-	slowLineTime = 5 * time.Second
-	// waitingLineTime is for a waiting agent, which only wants to know who is there.
-	waitingLineTime = time.Minute
-	// tlsTime is how long two agents may take to agree on TLS. That goes on after the end of a
-	// round: otherwise, agents that are too slow for a round would never get further.
-	tlsTime = 20 * time.Second
-	// answerTime is the part of a round that must be left for an answer after the handshake.
-	answerTime = RoundTime / 4
-)
 
 // line is a connection to a peer.
 type line struct {

@@ -67,7 +67,7 @@ type Sum struct {
 // bytes read so far.
 func Copy(ctx context.Context, w io.Writer, r io.Reader, unchecked bool, progress func(int64)) (Sum, error) {
 	c := copier{w: w, database: sha256.New()}
-	c.unhashed = make(chan []byte, buffers-2) // one more is being read, and one hashed
+	c.unhashed = make(chan []byte, buffers-2) // so a buffer is hashed before it is used again
 	defer close(c.unhashed)
 	go func() {
 		for b := range c.unhashed {
