@@ -179,8 +179,17 @@ func TestPeersSeeProgress(t *testing.T) {
 	t.Parallel()
 	nodes := newLab(t, 2).nodes(t)
 	stuck := &Restore{Snapshot: seed.Snapshot{Name: "large.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
-		return io.NopCloser(io.MultiReader(io.LimitReader(&endless{}, 1<<20), &dripping{ctx: ctx})), 50e6, time.Time{}, nil
+		data := &endless{}
+		return io.NopCloser(io.MultiReader(io.LimitReader(data, 1<<20-1), untilDue{}, io.LimitReader(data, 1), &dripping{ctx: ctx})), 50e6, time.Time{}, nil
 	}}}
-	nodes[0].start(t, func(c *Config) { c.Restore = stuck }).sees("the snapshot large.db", " of 50 MB, ")
+	nodes[0].start(t, func(c *Config) { c.Restore = stuck }).sees("the snapshot large.db", "1 of 50 MB")
 	nodes[1].start(t, func(c *Config) { c.Restore = snapshotOf(t, released(t)) }).sees("m1 restores a snapshot that it is still reading (1 of 50 MB")
+}
+
+// untilDue is an empty reader that ends when the next report of progress is due.
+type untilDue struct{}
+
+func (untilDue) Read([]byte) (int, error) {
+	time.Sleep(progressEvery)
+	return 0, io.EOF
 }
