@@ -180,6 +180,29 @@ func TestReadme(t *testing.T) {
 		t.Errorf("after the restore, the second machine reads %q", got)
 	}
 
+	// A node is removed.
+	for _, p := range running[all[2]] {
+		p.Kill()
+	}
+	c.hosts = all[:2]
+	c.zone = c.records()
+	c.UpdateCoreDNS(c.dns, c.zone)
+	var removal string
+	c.Eventually("the removal is printed", 30*time.Second, func() error {
+		got := all[0].Run("sh", "-ec", r.span("etcdinit members"))
+		if removal = regexp.MustCompile(`.*member remove.*`).FindString(got.Stdout); removal == "" {
+			return errors.New(got.Stdout + got.Stderr)
+		}
+		return nil
+	})
+	all[0].MustRun("sh", "-ec", removal)
+	c.Eventually("two members", 10*time.Second, func() error {
+		if list := all[0].Run("sh", "-ec", "etcdctl member list").Stdout; strings.Count(list, "\n") != 2 {
+			return errors.New(list)
+		}
+		return nil
+	})
+
 	for _, m := range regexp.MustCompile(`(?m)^<!-- run: (\S+) -->$`).FindAllStringSubmatch(r.text, -1) {
 		if !r.known[m[1]] {
 			t.Errorf("nobody runs the block %s of README.md", m[1])

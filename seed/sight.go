@@ -56,7 +56,7 @@ func look(dirs layout) (s Sight, err error) {
 	sum := sha256.New()
 	for _, p := range places {
 		var names []string
-		if *p.id, names, err = glance(p.path, p.stat); err != nil {
+		if *p.id, names, err = listDir(p.path, p.stat); err != nil {
 			return Sight{}, readError(err)
 		}
 		for _, name := range names {
@@ -75,9 +75,9 @@ func look(dirs layout) (s Sight, err error) {
 	return s, nil
 }
 
-// glance is a directory's identity, and its names in ascending order. Both are empty if it
+// listDir is a directory's identity, and its names in ascending order. Both are empty if it
 // does not exist.
-func glance(path string, stat func(string) (fs.FileInfo, error)) (id stage.ID, names []string, err error) {
+func listDir(path string, stat func(string) (fs.FileInfo, error)) (id stage.ID, names []string, err error) {
 	info, err := stat(path)
 	if err == nil {
 		id = stage.IDOf(info)

@@ -23,6 +23,15 @@ groups:
       summary: "{{ $labels.namespace }}/{{ $labels.pod }}: {{ $labels.container }} fails again and again"
       description: "kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} -c {{ $labels.container }} --previous says why; 20 and 40 to 45 need a human."
   # One container per member (the component exec, etcdinit.exec in the chart).
+  - alert: EtcdinitPodNotReady
+    expr: |
+      max by (namespace, pod) (kube_pod_container_status_ready{container="etcd"}) == 0
+      unless on (namespace, pod) kube_pod_init_container_status_ready{container="etcdinit"}
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.pod }}: etcd has not been ready for more than 10 minutes"
+      description: "kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} says whether etcdinit waits, and for which member."
   - alert: EtcdinitPodRefuses
     expr: |
       (max by (namespace, pod) (kube_pod_container_status_last_terminated_exitcode{container="etcd"}) == 20

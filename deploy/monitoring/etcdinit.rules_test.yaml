@@ -53,6 +53,21 @@ tests:
       exp_annotations:
         summary: "etcd/etcd-0: etcdinit exits with 42"
         description: "kubectl -n etcd get pod etcd-0 -o jsonpath='{.status.containerStatuses[0].lastState.terminated.message}' says what to do."
+- name: one container that waits, and a pod whose init container has its own alert
+  interval: 1m
+  input_series:
+  - {series: 'kube_pod_container_status_ready{namespace="etcd",pod="etcd-0",container="etcd"}', values: 0x20}
+  - {series: 'kube_pod_container_status_ready{namespace="etcd",pod="etcd-1",container="etcd"}', values: 0x20}
+  - {series: 'kube_pod_init_container_status_ready{namespace="etcd",pod="etcd-1",container="etcdinit"}', values: 0x20}
+  alert_rule_test:
+  - {alertname: EtcdinitPodNotReady, eval_time: 9m, exp_alerts: []}
+  - alertname: EtcdinitPodNotReady
+    eval_time: 11m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: etcd, pod: etcd-0}
+      exp_annotations:
+        summary: "etcd/etcd-0: etcd has not been ready for more than 10 minutes"
+        description: "kubectl -n etcd logs etcd-0 says whether etcdinit waits, and for which member."
 - name: hosts
   interval: 1m
   input_series:

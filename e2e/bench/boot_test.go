@@ -86,7 +86,7 @@ func BenchmarkStock(b *testing.B) {
 			f.Require("coredns", "etcd-"+version)
 			results.begin(b)
 			f.byAddress = true
-			took := f.inTurn(4*runs(b), map[string]func() time.Duration{
+			took := f.inTurn(max(40, 4*runs(b)), map[string]func() time.Duration{
 				"names, etcdinit": func() time.Duration { return f.healthy(func() { f.seeded(usual) }) },
 				"names, stock": func() time.Duration {
 					f.byAddress = false
@@ -156,6 +156,29 @@ func BenchmarkBarrier(b *testing.B) {
 			}
 			cost := took["all"].median() - took["none"].median()
 			results.add(fmt.Sprintf("what the barrier adds, %d members", size), "≤ "+short(limit), fmt.Sprintf("%s: %v, none %v", short(cost), took["all"], took["none"]), cost <= limit)
+		})
+	}
+}
+
+// BenchmarkMembers measures the memory of an agent in clusters up to the largest size.
+func BenchmarkMembers(b *testing.B) {
+	lab.New(b).Require("coredns")
+	results.begin(b)
+	for _, size := range []int{3, 9, 64} {
+		b.Run(strconv.Itoa(size), func(b *testing.B) {
+			f := newField(b, size, "")
+			began := time.Now()
+			for _, h := range f.hosts {
+				f.procs = append(f.procs, h.Start(etcdinit, append(initArgs(usual, size, "all"), "--timeout", "3m")...))
+			}
+			memory := mostPrivate(f.procs[0])
+			for _, p := range f.procs {
+				if status := p.Status(); status != 0 {
+					b.Fatalf("status %d: %s", status, p.Log())
+				}
+			}
+			results.add(fmt.Sprintf("private memory of one agent of %d, one run", size), "≤ 12 MB",
+				fmt.Sprintf("%.1f MB; all are released after %s", float64(memory)/1e6, short(time.Since(began))), memory <= 12e6)
 		})
 	}
 }

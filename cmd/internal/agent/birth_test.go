@@ -454,3 +454,9 @@ func TestExaminedOnce(t *testing.T) {
 		t.Errorf("examined %d times in a restart", n)
 	}
 }
+
+// TestTooManyMembers: above the protocol's limit, a birth is refused instead of waiting without end.
+func TestTooManyMembers(t *testing.T) {
+	t.Parallel()
+	newLab(t, 65).node(t, "m1").start(t).refused(exit.Config, "too-many-members", "65 members", "at most 64")
+}

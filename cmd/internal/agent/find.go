@@ -33,6 +33,9 @@ func (f Found) Peer() discovery.Peer { return f.Peers[f.Self] }
 // planFor is the plan for this member's directory. It refuses settings with which etcd would
 // not start.
 func (a *agent) planFor(found Found) (*seed.Plan, error) {
+	if n := len(found.Peers); n > rendezvous.MaxMembers && a.Quorum != QuorumNone { // no peer would accept its answers
+		return nil, settings("too-many-members", fmt.Sprintf("%s has %d members, and etcdinit starts at most %d; etcd works best with 3, 5 or 7", sourceWords(a.Source), n, rendezvous.MaxMembers), nil)
+	}
 	self := found.Peer()
 	if err := a.clientPorts(found); err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ func TestEtcdFails(t *testing.T) {
 			must(t, err)
 			b := &rebirth{Reborn: Reborn{Config: n.config(t), EtcdPath: path}, dataDir: n.data}
 			b.EtcdVersion = tt.version
-			must(t, b.look(n.state(t)))
+			must(t, b.readPast(n.state(t)))
 			b.version = "3.7.0"
 			if tt.damage {
 				db := filepath.Join(n.data, "member", "snap", "db")

@@ -51,7 +51,7 @@ func bodyMutants() []bodyMutant {
 		{"an ID has a form", meeting, "validID", `return id != ""`, "TestParse"},
 		{"strings are printable", meeting, "unprintable", `return false`, "TestParse"},
 		{"strings are bounded", meeting, "maxText", `1 << 20`, "TestParse"},
-		{"members are bounded", meeting, "maxMembers", `1 << 20`, "TestParse"},
+		{"members are bounded", meeting, "MaxMembers", `1 << 20`, "TestParse"},
 		{"a stranger's text is cleaned", meeting, "clean", `return s`, "TestClean"},
 
 		// What the machine knows.

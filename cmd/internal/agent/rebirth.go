@@ -113,7 +113,7 @@ func Rebirth(ctx context.Context, r Reborn) (*Result, error) {
 		_, err = seed.Clean(b.dataDir, b.walDir)
 		return b.result(err)
 	default:
-		if err = b.look(state); err != nil {
+		if err = b.readPast(state); err != nil {
 			return nil, err
 		}
 	}
@@ -149,7 +149,7 @@ func (b *rebirth) goOn(old *seed.State, within, wal string) (settled bool, err e
 			state, err = seed.Inspect(within, wal)
 		}
 		if err != nil || state.Kind == seed.Empty {
-			return false, errors.Join(err, b.look(old))
+			return false, errors.Join(err, b.readPast(old))
 		}
 	}
 	made := rebornFrom(state)
@@ -160,11 +160,11 @@ func (b *rebirth) goOn(old *seed.State, within, wal string) (settled bool, err e
 		return true, b.settle()
 	}
 	b.newest, b.chosen = made.Of, true
-	return false, b.look(old)
+	return false, b.readPast(old)
 }
 
-// look reads what the data directory has, for the answers to the other members.
-func (b *rebirth) look(state *seed.State) (err error) {
+// readPast reads what the data directory has, for the answers to the other members.
+func (b *rebirth) readPast(state *seed.State) (err error) {
 	if err = Sound(state); err != nil {
 		return err
 	}

@@ -70,13 +70,13 @@ func crowdClusters() int {
 // TestSimulationCrowd: the number of an agent's requests depends only on the size of its own cluster,
 // not on how many other clusters start at the same time.
 func TestSimulationCrowd(t *testing.T) {
-	for _, clusters := range []int{1, crowdClusters()} {
+	for _, tt := range []struct{ clusters, size int }{{1, 3}, {1, crowdSize}, {1, 9}, {1, 17}, {crowdClusters(), crowdSize}} {
 		synctest.Test(t, func(t *testing.T) {
-			agents := runCrowd(t, clusters, 0)
+			agents := runCrowd(t, tt.clusters, tt.size, 0)
 			calls, last := 0, time.Duration(0)
 			for _, a := range agents {
 				n := int(a.calls.Load())
-				if n > 12*crowdSize || a.questions.Load() > 2 {
+				if n > 12*tt.size || a.questions.Load() > 2 {
 					t.Errorf("an agent of %d made %d calls, and asked DNS %d times", len(agents), n, a.questions.Load())
 				}
 				calls, last = calls+n, max(last, a.up)
@@ -93,7 +93,7 @@ func TestSimulationCrowd(t *testing.T) {
 // and all members start within 10 s after DNS is back.
 func TestSimulationDeadDNS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		agents := runCrowd(t, crowdClusters()/5, time.Hour)
+		agents := runCrowd(t, crowdClusters()/5, crowdSize, time.Hour)
 		asked, last := 0, time.Duration(0)
 		for _, a := range agents {
 			n := int(a.questions.Load())
@@ -110,14 +110,14 @@ func TestSimulationDeadDNS(t *testing.T) {
 }
 
 // runCrowd starts all agents within a second, and returns them when all are released.
-func runCrowd(t *testing.T, clusters int, dead time.Duration) []*crowdAgent {
+func runCrowd(t *testing.T, clusters, size int, dead time.Duration) []*crowdAgent {
 	t.Helper()
 	c := &crowd{dead: time.Now().Add(dead), listening: make(map[string]*memoryListener)}
 	path, began := t.TempDir()+"/data", time.Now()
-	agents := make([]*crowdAgent, 0, clusters*crowdSize)
+	agents := make([]*crowdAgent, 0, clusters*size)
 	var all sync.WaitGroup
 	for n := range clusters {
-		peers := make([]discovery.Peer, crowdSize)
+		peers := make([]discovery.Peer, size)
 		for i := range peers {
 			ip := netip.AddrFrom4([4]byte{10, byte(n >> 8), byte(n), byte(i + 1)})
 			peers[i] = discovery.Peer{Name: "m" + strconv.Itoa(i), Host: ip.String(), Port: 2380, Addrs: []netip.Addr{ip}, PeerURLs: []string{"http://" + ip.String() + ":2380"}, TTL: time.Minute, AsIs: true}
@@ -154,7 +154,7 @@ func (a *crowdAgent) config(t *testing.T, token, path string) Config {
 	}
 	began := time.Now()
 	return Config{
-		Etcd: etcd, Source: "memory:", Size: crowdSize, SelfIP: me.Addrs[0], Quorum: QuorumAll, Log: zap.NewNop(),
+		Etcd: etcd, Source: "memory:", Size: len(a.peers), SelfIP: me.Addrs[0], Quorum: QuorumAll, Log: zap.NewNop(),
 		Registry:   discovery.Registry{"memory": func(*url.URL, discovery.Env) (discovery.Provider, error) { return a, nil }},
 		localAddrs: func(string) ([]netip.Addr, error) { return me.Addrs, nil },
 		hostname:   func() (string, error) { return me.Name, nil },

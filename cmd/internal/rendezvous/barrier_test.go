@@ -1012,7 +1012,7 @@ func TestWithdrawn(t *testing.T) {
 		t.Errorf("heard of %v", got)
 	}
 	bad := a.machine.Answer()
-	for _, list := range [][]string{{"no ID"}, make([]string, maxMembers+1)} {
+	for _, list := range [][]string{{"no ID"}, make([]string, MaxMembers+1)} {
 		if bad.Withdrawn = list; bad.check() == nil {
 			t.Errorf("%d withdrawn clusters, the first %q, pass", len(list), list[0])
 		}

@@ -12,7 +12,7 @@ import (
 const raftPath = "/raft"
 
 // maxCallers limits what strangers can make this agent remember.
-const maxCallers = 4 * maxMembers
+const maxCallers = 4 * MaxMembers
 
 // Caller is an etcd that calls here for a member: it reaches this very process at that
 // member's URL.

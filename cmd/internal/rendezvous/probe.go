@@ -408,7 +408,7 @@ func (s *Sighting) etcd(get func(string) (*http.Response, error)) {
 		ClientURLs []string `json:"clientURLs"`
 		IsLearner  bool     `json:"isLearner"`
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&list); err != nil || len(list) > maxMembers {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&list); err != nil || len(list) > MaxMembers {
 		s.Detail = "no list of members at /members"
 		return
 	}

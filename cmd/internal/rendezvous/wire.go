@@ -25,8 +25,8 @@ const (
 	maxAnswer = 64 << 10
 	// maxText limits each string of an answer.
 	maxText = 512
-	// maxMembers limits a plan.
-	maxMembers = 64
+	// MaxMembers limits a plan.
+	MaxMembers = 64
 )
 
 // Answer is the JSON of an agent's answer.
@@ -77,7 +77,7 @@ func (p *Past) check() error {
 		return nil
 	case p.Of != "" && !validID(p.Of), (p.ClusterID == "") != (p.MemberID == ""), p.ClusterID != "" && (!validID(p.ClusterID) || !validID(p.MemberID)):
 		return errors.New("answer with a past that has no ID")
-	case len(p.Voters) > maxMembers:
+	case len(p.Voters) > MaxMembers:
 		return fmt.Errorf("answer with a past of %d voters", len(p.Voters))
 	}
 	return nil
@@ -132,8 +132,8 @@ func (a Answer) check() error {
 		return errors.New("answer with a roster that names another disk for its sender")
 	case bound && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID:
 		return errors.New("answer with a cluster ID that is not its roster's")
-	case len(a.Members) > maxMembers, len(a.Roster) > maxMembers, len(a.Proposal) > maxMembers, len(a.Without) > maxMembers, len(a.Withdrawn) > maxMembers:
-		return fmt.Errorf("answer with more than %d members", maxMembers)
+	case len(a.Members) > MaxMembers, len(a.Roster) > MaxMembers, len(a.Proposal) > MaxMembers, len(a.Without) > MaxMembers, len(a.Withdrawn) > MaxMembers:
+		return fmt.Errorf("answer with more than %d members", MaxMembers)
 	}
 	if err := a.Past.check(); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (a Answer) check() error {
 	}
 	texts := append([]string{a.Digest, a.Nonce, a.Content}, a.Without...)
 	for _, m := range a.Members {
-		if !validID(m.ID) || len(m.PeerURLs) > maxMembers {
+		if !validID(m.ID) || len(m.PeerURLs) > MaxMembers {
 			return errors.New("answer with a member that has no ID")
 		}
 		texts = append(append(texts, m.Name), m.PeerURLs...)
@@ -193,8 +193,8 @@ func printable(s string) string {
 func cut(s string, limit int) string { return s[:min(len(s), limit)] }
 
 func cleanAll(list []string) []string {
-	out := make([]string, 0, min(len(list), maxMembers))
-	for _, s := range list[:min(len(list), maxMembers)] {
+	out := make([]string, 0, min(len(list), MaxMembers))
+	for _, s := range list[:min(len(list), MaxMembers)] {
 		out = append(out, clean(s))
 	}
 	return out

@@ -100,7 +100,7 @@ func TestClean(t *testing.T) {
 	if got := len(clean(strings.Repeat("a", 600))); got != maxText {
 		t.Errorf("%d bytes", got)
 	}
-	if got := len(cleanAll(make([]string, 100))); got != maxMembers {
+	if got := len(cleanAll(make([]string, 100))); got != MaxMembers {
 		t.Errorf("%d texts", got)
 	}
 }
@@ -119,7 +119,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		bound := a.State == Committed || a.State == Released
-		if !validID(a.MemberID) || a.Digest == "" || a.Nonce == "" || len(a.Members) > maxMembers || bound && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID {
+		if !validID(a.MemberID) || a.Digest == "" || a.Nonce == "" || len(a.Members) > MaxMembers || bound && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID {
 			t.Fatalf("accepted %+v", a)
 		}
 		out, err := json.Marshal(a)
