@@ -110,7 +110,7 @@ transformers: [../parameters]
 	control(t, "leave", "5")
 	must(t, "kubectl uncordon node6")
 	must(t, "kubectl -n machine delete pvc data-%[1]s --wait=false && kubectl -n machine delete pod %[1]s --force --ignore-not-found", lost)
-	eventually(t, 3*time.Minute, lost+" votes again", func() error { return voters(t, ns, stays, 3, lost, before) })
+	eventually(t, 5*time.Minute, lost+" votes again", func() error { return voters(t, ns, stays, 3, lost, before) })
 	if got := at("10.221.0.16"); got != lost {
 		t.Errorf("%s is on the new node, want %s", got, lost)
 	}

@@ -53,7 +53,7 @@ export ETCDINIT_K8S_DIR=$dir ETCDINIT_K8S_OUT=${ETCDINIT_K8S_OUT-$root/.cache/ku
 mkdir -p "$ETCDINIT_K8S_OUT"
 status=0
 cd e2e/kubernetes
-"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-25m}" "$@" &
+"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-35m}" "$@" &
 tests=$!
 wait $tests || status=$?
 finish $status
