@@ -478,3 +478,39 @@ func TestRestoreSharesBlocks(t *testing.T) {
 	}
 	h.MustRun("cmp", "snap.db", "data/snap.db")
 }
+
+// TestRestoreUndecidedVersion: a cluster with a member that has never started stores the version 3.0.
+// Its snapshot is restored like any other.
+func TestRestoreUndecidedVersion(t *testing.T) {
+	t.Parallel()
+	for _, version := range minors("3.5") {
+		t.Run(version, func(t *testing.T) {
+			c := newCluster(t, shape{size: 3, family: "4"})
+			c.CoreDNS(c.dns, c.zone)
+			two, first := c.hosts[:2], c.hosts[0]
+			c.init()
+			procs := []*lab.Proc{two[0].Etcd(version, "--config-file", "run.yaml"), two[1].Etcd(version, "--config-file", "run.yaml")}
+			c.Healthy(two...)
+			first.Put("before", "kept")
+			c.Eventually("a snapshot with the version 3.0", 20*time.Second, func() error {
+				first.Etcdctl("snapshot", "save", "saved.db")
+				if out := first.MustRun(etcdinit, "snapshot", "status", "saved.db"); !strings.Contains(out, "3.0.0") {
+					return errors.New(out)
+				}
+				return nil
+			})
+			for _, p := range procs {
+				p.Kill()
+			}
+			for _, h := range c.hosts {
+				h.Wipe("data", "run.yaml")
+				h.Write("snap.db", first.Read("saved.db"))
+			}
+			c.init("--restore-snapshot", "snap.db", "--etcd-version", version+".0")
+			c.start(version)
+			if got := c.hosts[2].Get("before"); got != "kept" {
+				t.Errorf("the key is %q", got)
+			}
+		})
+	}
+}

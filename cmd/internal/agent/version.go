@@ -87,7 +87,7 @@ func (a *agent) checkSnapshotVersion(s *seed.Staged) error {
 	minor, known := minorOf(a.EtcdVersion)
 	have, ok := minorOf(s.Version)
 	switch {
-	case !ok:
+	case !ok || have == 0: // a cluster says 3.0 until its leader has heard the version of every member
 		a.warn(s.Source + " does not say which version of etcd it comes from: the etcd here must be able to read it")
 		return nil
 	case !known:
