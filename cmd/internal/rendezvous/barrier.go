@@ -143,7 +143,11 @@ func (b *Barrier) Round(ctx context.Context) View {
 	}
 	b.began, b.asking = b.clock(), true
 	var own *Sighting
-	if !b.machine.AsksOwn() && b.began-b.askedOwn < ownTime {
+	counts := ownTime
+	if b.prober.missedOwn {
+		counts = missedOwnTime
+	}
+	if !b.machine.AsksOwn() && b.began-b.askedOwn < counts {
 		last := b.machine.self
 		own = &last
 	} else {

@@ -908,6 +908,29 @@ func TestHairpin(t *testing.T) {
 	}
 }
 
+// TestDistantOwnURL: an answer at this member's own URL that comes late for a round is seen later, while
+// the agent waits for a peer.
+func TestDistantOwnURL(t *testing.T) {
+	urls := freeURLs(t, "http", 2)
+	var now atomic.Int64
+	a := openAt(t, Config{
+		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Clock: func() time.Duration { return time.Duration(now.Load()) },
+		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if "http://"+addr == urls[0] {
+				time.Sleep(4 * selfTime)
+			}
+			return (&net.Dialer{}).DialContext(ctx, network, addr)
+		},
+	})
+	for range 10 {
+		if a.Round(t.Context()).Self == Mine {
+			return
+		}
+		now.Add(int64(missedOwnTime))
+	}
+	t.Error("it is never seen")
+}
+
 // TestBarrierReplan: peers get a new plan at once, and a round of the old plan says nothing
 // about it.
 func TestBarrierReplan(t *testing.T) {

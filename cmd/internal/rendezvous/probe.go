@@ -34,8 +34,9 @@ type prober struct {
 	material *material
 	dial     DialFunc
 	// patience is how long a complete round still waits for the answer at my own URL.
-	patience time.Duration
-	clock    func() time.Duration // since boot
+	patience  time.Duration
+	missedOwn bool                 // that was too short the last time
+	clock     func() time.Duration // since boot
 	// late is called when a handshake has ended that its round did not wait for. The peer closes
 	// the connection soon if no request comes.
 	late func()
@@ -69,10 +70,14 @@ func (p *prober) round(ctx context.Context, plan Plan, c call, last *Sighting) R
 			go func() { own <- p.member(ctx, plan.Me(), c, false) }()
 		}
 	}
+	if p.missedOwn && slices.ContainsFunc(r.Peers, func(s Sighting) bool { return s.Kind == NoAnswer }) {
+		patience = max(patience, lastSelfTime) // it may lead to a distant machine, and there is time to find out
+	}
 	select {
 	case r.Self = <-own:
 	case <-time.After(patience):
 	}
+	p.missedOwn = r.Self.Detail == tooSlow
 	return r
 }
 

@@ -60,6 +60,8 @@ const (
 	awhile = 15 * time.Second
 	// ownTime is how long this agent's answer at its own URL counts.
 	ownTime = 15 * time.Second
+	// missedOwnTime is the same time if no answer came soon enough.
+	missedOwnTime = 5 * time.Second
 	// farewellRounds: on an overloaded machine, where peers need longer to ask, a released agent
 	// answers for this many times its last round, even if that is longer than its caller has said.
 	farewellRounds = 5
