@@ -101,8 +101,7 @@ func (a *app) noCommand(name string) error {
 // fail reports an error once: as a log line for machines, or as one plain line followed by
 // numbered commands.
 func (a *app) fail(err error, status exit.Status) {
-	o := outcome{Message: oneLine(err), Status: status}
-	o.Reason, o.Commands = a.explained(err)
+	o := outcome{Message: oneLine(err), Status: status, Reason: exit.Reason(err), Commands: a.nextSteps(err)}
 	facts := zap.Skip()
 	if e := exit.Refusal(err); e != nil && e.Facts != nil {
 		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
@@ -295,19 +294,6 @@ func isTerminal(w io.Writer) bool {
 
 // rich: a terminal that understands escape sequences.
 func (a *app) rich() bool { return isTerminal(a.Err) && a.lookupEnv("TERM") != "dumb" }
-
-// size is that of the terminal, in characters; 0: unknown.
-func size(w io.Writer) (width, height int) {
-	f, ok := w.(*os.File)
-	if !ok {
-		return 0, 0
-	}
-	width, height, err := term.GetSize(int(f.Fd()))
-	if err != nil {
-		return 0, 0
-	}
-	return width, height
-}
 
 // lookupEnv reads from the given environment.
 func (a *app) lookupEnv(name string) string {

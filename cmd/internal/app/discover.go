@@ -1,8 +1,8 @@
 package app
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -46,10 +46,7 @@ func (a *app) runDiscover(c *cli.Context) error {
 		return selfErr
 	}
 	if a.asJSON {
-		if err := a.printJSON(found); err != nil {
-			return err
-		}
-		return selfErr
+		return cmp.Or(a.printJSON(found), selfErr)
 	}
 	t := a.table("SELF", "NAME", "ADDRESSES", "PEER URLS", "CLIENT URLS")
 	for i, p := range found.Peers {
@@ -63,10 +60,7 @@ func (a *app) runDiscover(c *cli.Context) error {
 		}
 		t.row(mark, p.Name, strings.Join(addrs, ","), strings.Join(p.PeerURLs, ","), strings.Join(p.ClientURLs, ","))
 	}
-	if err := t.print(); err != nil {
-		return err
-	}
-	return selfErr
+	return cmp.Or(t.print(), selfErr)
 }
 
 // namesNoData reports that neither a configuration file nor a data directory is given.
@@ -95,12 +89,11 @@ func (a *app) probe(ctx context.Context, cfg agent.Config) error {
 		p := &view.Peers[i]
 		peers = append(peers, probed{Name: p.Member.Name, ID: p.Member.ID, State: p.Word(), URL: p.Last.URL, Detail: agent.Seen(p)})
 	}
+	if len(peers) == 0 {
+		return a.print(peers, "there is no other member to ask")
+	}
 	if a.asJSON {
 		return a.printJSON(peers)
-	}
-	if len(peers) == 0 {
-		_, err = fmt.Fprintln(a.Out, "there is no other member to ask")
-		return unprinted(err)
 	}
 	t := a.table("NAME", "MEMBER ID", "STATE", "PEER URL", "SEEN")
 	for _, p := range peers {

@@ -49,10 +49,7 @@ func (a *app) runInspect(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := a.printState(state); err != nil {
-		return err
-	}
-	return agent.Sound(state)
+	return cmp.Or(a.printState(state), agent.Sound(state))
 }
 
 func (a *app) verifyCommand() *cli.Command {

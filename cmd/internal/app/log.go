@@ -3,6 +3,7 @@ package app
 import (
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/logutil"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"golang.org/x/term"
 
 	"github.com/etcdinit/etcdinit/cmd/internal/agent"
 )
@@ -76,9 +78,7 @@ func (p *progress) wait(w agent.Wait) {
 		p.began = now
 	}
 	if p.live {
-		if width, height := size(p.out); width > 0 {
-			p.width, p.height = width, height
-		}
+		p.measure()
 		p.draw(p.table(w, now))
 		return
 	}
@@ -114,19 +114,19 @@ func left(w agent.Wait) string {
 // table is the text for a terminal: what the run waits for, and a row for each missing peer.
 func (p *progress) table(w agent.Wait, now time.Time) []string {
 	since := func(t time.Time) string { return now.Sub(t).Round(time.Second).String() }
-	next := "next check in " + max(w.Next, 0).Round(100*time.Millisecond).String()
+	times := " for " + since(p.began) + left(w) + ", next check in " + max(w.Next, 0).Round(100*time.Millisecond).String()
 	if len(w.Rows) == 0 {
-		lines := []string{p.fit("waiting: "+w.For, " for "+since(p.began)+left(w)+", "+next)}
+		lines := []string{p.fit("waiting: "+w.For, times)}
 		if w.Cause != "" {
 			lines = append(lines, p.fit("  "+w.Cause, ""))
 		}
 		return lines
 	}
 	what, _, _ := strings.Cut(w.For, ", awaiting ") // the rows have it
-	lines := []string{p.fit("waiting: "+what, " for "+since(p.began)+left(w)+", "+next)}
+	lines := []string{p.fit("waiting: "+what, times)}
 	rows := w.Rows
-	if room := p.height - 3; p.height > 0 && len(rows) > max(room, 1) {
-		rows = rows[:max(room, 1)]
+	if room := max(p.height-3, 1); p.height > 0 && len(rows) > room {
+		rows = rows[:room]
 	}
 	name, url := 0, 0
 	for _, r := range rows {
@@ -139,6 +139,15 @@ func (p *progress) table(w agent.Wait, now time.Time) []string {
 		lines = append(lines, p.fit(fmt.Sprintf("  and %d more", more), ""))
 	}
 	return lines
+}
+
+// measure reads the terminal's size. If that fails, the last known size stays.
+func (p *progress) measure() {
+	if f, ok := p.out.(*os.File); ok {
+		if width, height, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			p.width, p.height = width, height
+		}
+	}
 }
 
 // draw replaces the last table by this one.

@@ -47,18 +47,13 @@ func (a *app) runMembers(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if a.asJSON {
-		err = a.printJSON(report)
-	} else {
-		err = a.printMembers(report)
-	}
-	if err != nil {
-		return err
-	}
-	return agent.MembersDiffer(report)
+	return cmp.Or(a.printMembers(report), agent.MembersDiffer(report))
 }
 
 func (a *app) printMembers(r *agent.MembersReport) error {
+	if a.asJSON {
+		return a.printJSON(r)
+	}
 	if r.ClusterID != "" {
 		fmt.Fprintf(a.Out, "cluster %s, %d of %d voters are healthy\n", r.ClusterID, r.Healthy, r.Voters)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/execplugin"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/plugins"
 	"github.com/etcdinit/etcdinit/plugins/plugintest"
 )
@@ -135,18 +136,13 @@ func parameters(info plugins.Info) string {
 	if info.Parameters == nil {
 		return "any"
 	}
-	var list []string
-	for _, p := range info.Parameters {
+	return phrase.List(info.Parameters, " ", func(p plugins.Parameter) string {
 		s := p.Name + "=" + cmp.Or(p.Default, "…")
 		if !p.Required {
 			s = "[" + s + "]"
 		}
-		list = append(list, plugins.OneLine(s, 60))
-	}
-	if len(list) == 0 {
-		return "none"
-	}
-	return strings.Join(list, " ")
+		return plugins.OneLine(s, 60)
+	})
 }
 
 // pluginArgs reads NAME key=value...
@@ -179,10 +175,7 @@ func (a *app) runPluginsCall(c *cli.Context) error {
 		return callErr
 	}
 	if a.asJSON {
-		if err := a.printJSON(x); err != nil {
-			return err
-		}
-		return callErr
+		return cmp.Or(a.printJSON(x), callErr)
 	}
 	t := a.table()
 	t.row("plugin", x.Path)
@@ -190,10 +183,7 @@ func (a *app) runPluginsCall(c *cli.Context) error {
 	t.row("response", plugins.OneLine(x.Response, plugins.MaxResponse))
 	t.row("status", strconv.Itoa(x.Status))
 	t.row("time", x.Took.Round(100*time.Microsecond).String())
-	if err := t.print(); err != nil {
-		return err
-	}
-	return callErr
+	return cmp.Or(t.print(), callErr)
 }
 
 func (a *app) runPluginsTest(c *cli.Context) error {

@@ -39,19 +39,19 @@ func (a *app) writeReport(r *agent.Result) error {
 // encodeReport fits the report into reportLimit bytes. It drops the timeline, the member list,
 // the warnings, the facts and the commands, in this order and only if needed, and cuts the message last.
 func encodeReport(o outcome) []byte {
-	data := encode(o)
+	var short agent.Result // a copy: the caller's result stays complete
 	if o.Result != nil {
-		short := *o.Result
-		for _, drop := range []func(){func() { short.Spans = nil }, func() { short.Members = nil }, func() { short.Warnings = nil }} {
-			if len(data) <= reportLimit {
-				return data
-			}
-			drop()
-			o.Result = &short
-			data = encode(o)
-		}
+		short = *o.Result
+		o.Result = &short
 	}
-	for _, drop := range []func(){func() { o.Facts = nil }, func() { o.Commands = nil }} {
+	data := encode(o)
+	for _, drop := range []func(){
+		func() { short.Spans = nil },
+		func() { short.Members = nil },
+		func() { short.Warnings = nil },
+		func() { o.Facts = nil },
+		func() { o.Commands = nil },
+	} {
 		if len(data) > reportLimit {
 			drop()
 			data = encode(o)

@@ -15,43 +15,43 @@ import (
 // pod reports whether this runs in a pod of Kubernetes.
 func (a *app) pod() bool { return a.lookupEnv("KUBERNETES_SERVICE_HOST") != "" }
 
-// explained adds to the error of a run the commands for a human: a refusal may have its own;
-// if a directory cannot be used, they show the reason. They change nothing. In a pod there are
-// none, because the image has no shell.
-func (a *app) explained(err error) (reason string, commands []string) {
-	reason = exit.Reason(err)
+// nextSteps lists the commands that a human can run after an error. A refusal may bring its own.
+// The others change nothing: they show why a snapshot or a directory cannot be used. In a pod
+// they are left out, because the image has no shell.
+func (a *app) nextSteps(err error) []string {
 	if e := exit.Refusal(err); e != nil && len(e.Commands) > 0 {
-		return reason, e.Commands
+		return e.Commands
 	}
-	if err == nil || a.pod() {
-		return reason, nil
+	if a.pod() {
+		return nil
 	}
+	reason := exit.Reason(err)
 	if strings.HasPrefix(reason, "snapshot-") && a.snapshot != "" {
 		switch {
 		case strings.Contains(a.snapshot, "://"): // the commands read only files
-			return reason, nil
+			return nil
 		case reason == "snapshot-missing":
-			return reason, []string{"ls -la " + shell.Word(nearest(filepath.Dir(a.snapshot)))}
+			return []string{"ls -la " + shell.Word(nearest(filepath.Dir(a.snapshot)))}
 		}
-		return reason, []string{"etcdinit snapshot status " + shell.Word(a.snapshot)}
+		return []string{"etcdinit snapshot status " + shell.Word(a.snapshot)}
 	}
 	if reason == "no-mark" && a.dataDir != "" {
 		list := []string{"findmnt -T " + shell.Word(nearest(a.dataDir))}
 		if a.walDir != "" { // its volume needs the file, too
 			list = append(list, "findmnt -T "+shell.Word(nearest(a.walDir)))
 		}
-		return reason, list
+		return list
 	}
 	switch exit.Of(err) {
 	case exit.Write:
-		return reason, lookAtPath(err, a.dataDir)
+		return lookAtPath(err, a.dataDir)
 	case exit.Config:
 		if errors.Is(err, fs.ErrPermission) {
-			return reason, lookAtPath(err, "")
+			return lookAtPath(err, "")
 		}
 	case exit.Busy:
 		if dir, aerr := filepath.Abs(a.dataDir); aerr == nil && a.dataDir != "" {
-			return reason, []string{"find /proc/[0-9]*/fd -lname " + shell.Word(dir+"*") + " 2>/dev/null"}
+			return []string{"find /proc/[0-9]*/fd -lname " + shell.Word(dir+"*") + " 2>/dev/null"}
 		}
 	case exit.Foreign, exit.Damaged:
 		if a.dataDir != "" {
@@ -59,11 +59,11 @@ func (a *app) explained(err error) (reason string, commands []string) {
 			if a.walDir != "" {
 				line += " --wal-dir " + shell.Word(a.walDir)
 			}
-			return reason, []string{line}
+			return []string{line}
 		}
 	default: // all others are about no directory
 	}
-	return reason, nil
+	return nil
 }
 
 // lookAtPath lists the commands that show why a path cannot be written: the path in the error,
