@@ -72,7 +72,7 @@ func secret(value string) bool {
 
 // reference is the variable of a flag, for a shell.
 func reference(flag string) string {
-	return `"${ETCDINIT_` + strings.ToUpper(strings.ReplaceAll(strings.TrimLeft(flag, "-"), "-", "_")) + `:?set it to the URL of this run}"`
+	return `"${ETCDINIT_` + envName(strings.TrimLeft(flag, "-")) + `:?set it to the URL of this run}"`
 }
 
 // variables are those of etcd and of this program, in the form of env, for a human whose shell

@@ -158,7 +158,7 @@ ETCDINIT_* variable.`,
 			}
 			return cli.ShowAppHelp(c)
 		},
-		Commands: a.commands(a.wanted()...),
+		Commands: a.commands(a.wanted()),
 	}
 }
 
@@ -214,7 +214,7 @@ func logFlags(level, format string) []cli.Flag {
 }
 
 // commands gives every command the log flags, and the usage error that ends in status 20.
-func (a *app) commands(list ...*cli.Command) []*cli.Command {
+func (a *app) commands(list []*cli.Command) []*cli.Command {
 	for _, c := range list {
 		for _, each := range slices.Concat(c.Subcommands, []*cli.Command{c}) {
 			each.Flags = append(each.Flags, logFlags("", "")...)
@@ -298,8 +298,8 @@ func (a *app) rich() bool { return isTerminal(a.Err) && a.lookupEnv("TERM") != "
 // lookupEnv reads from the given environment.
 func (a *app) lookupEnv(name string) string {
 	for _, kv := range a.Environ {
-		if k, v, ok := strings.Cut(kv, "="); ok && k == name {
-			return v
+		if value, ok := strings.CutPrefix(kv, name+"="); ok {
+			return value
 		}
 	}
 	return ""

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -96,8 +95,8 @@ func (a *app) runExec(c *cli.Context) error {
 func misplaced(args []string) string {
 	ours := slices.Concat(discoveryFlags(), seedFlags())
 	for _, arg := range args {
-		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		if strings.HasPrefix(arg, "-") && name != "discovery" && slices.ContainsFunc(ours, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) }) {
+		name := flagName(arg)
+		if name != "discovery" && slices.ContainsFunc(ours, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) }) {
 			return name
 		}
 	}

@@ -63,15 +63,24 @@ func isDuration(f cli.Flag) bool {
 	return is
 }
 
-// configFlag names etcd's own configuration file.
-func configFlag() cli.Flag {
-	return &cli.StringFlag{Name: "config-file", Usage: "etcd's own configuration `FILE` (YAML), the same on every node (ETCD_CONFIG_FILE)", Category: groupEtcd}
+// flagName is the flag in a word of a command line: "size" for --size=3, "" if it is not a flag.
+func flagName(word string) string {
+	if !strings.HasPrefix(word, "-") {
+		return ""
+	}
+	name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
+	return name
 }
+
+// envName spells a flag's name as its variable does, without the prefix: SELF_IP for self-ip.
+func envName(flag string) string { return strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) }
 
 // etcdFlags are etcd's flags under their own names. etcdconf reads their variables, because it
 // knows which of them etcd would ignore.
 func etcdFlags() []cli.Flag {
-	flags := []cli.Flag{configFlag()}
+	flags := []cli.Flag{
+		&cli.StringFlag{Name: "config-file", Usage: "etcd's own configuration `FILE` (YAML), the same on every node (ETCD_CONFIG_FILE)", Category: groupEtcd},
+	}
 	for _, f := range etcdconf.Flags() {
 		if f.Bool {
 			flags = append(flags, &cli.BoolFlag{Name: f.Name, Usage: f.Usage, Category: groupEtcd})
@@ -128,27 +137,17 @@ func (a *app) etcdConfig(c *cli.Context, command []string) (*etcdconf.Config, er
 	if err := a.checkVariables(c); err != nil {
 		return nil, err
 	}
-	file := c.String("config-file")
-	var flags []etcdconf.Flag
-	if len(command) > 0 {
-		theirs, given, err := etcdconf.ExecFlags(command)
-		if err != nil {
-			return nil, err
-		}
-		file, flags = cmp.Or(file, theirs), given
+	file, flags, err := etcdconf.ExecFlags(command)
+	if err != nil {
+		return nil, err
 	}
 	given := c.LocalFlagNames() // IsSet would search all flags for each of them
 	for _, f := range etcdconf.Flags() {
-		if !slices.Contains(given, f.Name) {
-			continue
+		if slices.Contains(given, f.Name) {
+			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)}) // a boolean reads as "true" or "false"
 		}
-		value := c.String(f.Name)
-		if f.Bool {
-			value = strconv.FormatBool(c.Bool(f.Name))
-		}
-		flags = append(flags, etcdconf.Flag{Name: f.Name, Value: value})
 	}
-	etcd, err := etcdconf.Load(file, flags, a.Environ)
+	etcd, err := etcdconf.Load(cmp.Or(c.String("config-file"), file), flags, a.Environ)
 	if err == nil {
 		a.dataDir, a.walDir = etcd.DataDir, etcd.WALDir
 	}
@@ -172,7 +171,7 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 		Etcd: etcd, Registry: a.registry, Source: c.String("discovery"), Size: c.Int("size"),
 		Timeout: c.Duration("timeout"), ResolvConf: c.String("resolv-conf"), PluginDirs: c.StringSlice("plugin-dir"),
 		SelfName: c.String("self-name"), Interface: c.String("interface"),
-		Quorum: c.String("bootstrap-quorum"), Without: c.StringSlice("without"), EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self"), Report: a.report,
+		Quorum: cmp.Or(c.String("bootstrap-quorum"), agent.QuorumAll), Without: c.StringSlice("without"), EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self"), Report: a.report,
 		Log: a.log, OnWait: a.progress.wait, Pod: a.pod(),
 	}
 	cfg.Again, cfg.Flags = a.again(c, etcd, command), givenFlags(c, etcd)
@@ -181,7 +180,7 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 			return agent.Config{}, err
 		}
 	}
-	if err = a.check(c, &cfg); err != nil {
+	if err = checkConfig(c, &cfg); err != nil {
 		return cfg, err
 	}
 	if err = a.joinConfig(c, &cfg); err != nil {
@@ -191,8 +190,8 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 	return cfg, err
 }
 
-// check reads the remaining values; each error names its flag.
-func (a *app) check(c *cli.Context, cfg *agent.Config) error {
+// checkConfig reads and checks the remaining values; each error names its flag.
+func checkConfig(c *cli.Context, cfg *agent.Config) error {
 	var errs []error
 	switch {
 	case cfg.Source == "" && cfg.Etcd.DiscoverySRV == "" && cfg.Etcd.File != "":
@@ -211,11 +210,7 @@ func (a *app) check(c *cli.Context, cfg *agent.Config) error {
 	if cfg.Timeout < 0 {
 		errs = append(errs, fmt.Errorf("--timeout %s is negative; 0 = no limit", cfg.Timeout))
 	}
-	switch cfg.Quorum {
-	case "":
-		cfg.Quorum = agent.QuorumAll
-	case agent.QuorumAll, agent.QuorumNone:
-	default:
+	if cfg.Quorum != agent.QuorumAll && cfg.Quorum != agent.QuorumNone {
 		errs = append(errs, fmt.Errorf("--bootstrap-quorum %q is not all or none", cfg.Quorum))
 	}
 	if cfg.Quorum == agent.QuorumNone && len(cfg.Without) > 0 {
@@ -298,36 +293,27 @@ func sameFile(a, b string) bool {
 // without one. Without a group, it is the user's own.
 func parseOwner(s string) (*seed.Owner, error) {
 	name, group, hasGroup := strings.Cut(s, ":")
-	owner := &seed.Owner{UID: -1, GID: -1}
-	if uid, err := strconv.Atoi(name); err == nil {
-		owner.UID, owner.GID = uid, uid
-	} else {
+	uid, gid := name, name
+	if _, err := strconv.Atoi(name); err != nil {
 		u, err := user.Lookup(name)
 		if err != nil {
 			return nil, err
 		}
-		if owner.UID, err = strconv.Atoi(u.Uid); err != nil {
-			return nil, err
-		}
-		if owner.GID, err = strconv.Atoi(u.Gid); err != nil {
-			return nil, err
-		}
+		uid, gid = u.Uid, u.Gid
 	}
-	if hasGroup {
-		gid, err := strconv.Atoi(group)
+	if _, err := strconv.Atoi(group); err == nil {
+		gid = group
+	} else if hasGroup {
+		g, err := user.LookupGroup(group)
 		if err != nil {
-			g, err := user.LookupGroup(group)
-			if err != nil {
-				return nil, err
-			}
-			if gid, err = strconv.Atoi(g.Gid); err != nil {
-				return nil, err
-			}
+			return nil, err
 		}
-		owner.GID = gid
+		gid = g.Gid
 	}
-	if owner.UID < 0 || owner.GID < 0 {
+	userID, userErr := strconv.Atoi(uid)
+	groupID, groupErr := strconv.Atoi(gid)
+	if userID < 0 || groupID < 0 {
 		return nil, errors.New("a user or group number must not be negative")
 	}
-	return owner, nil
+	return &seed.Owner{UID: userID, GID: groupID}, cmp.Or(userErr, groupErr)
 }

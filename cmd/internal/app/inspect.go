@@ -16,13 +16,9 @@ import (
 
 // dirFlags are the flags that reading a directory needs.
 func dirFlags() []cli.Flag {
-	flags := []cli.Flag{configFlag()}
-	for _, f := range etcdFlags() {
-		if name := f.Names()[0]; name == "data-dir" || name == "wal-dir" || name == "name" {
-			flags = append(flags, f)
-		}
-	}
-	return flags
+	return slices.DeleteFunc(etcdFlags(), func(f cli.Flag) bool {
+		return !slices.Contains([]string{"config-file", "name", "data-dir", "wal-dir"}, f.Names()[0])
+	})
 }
 
 func (a *app) inspectCommand() *cli.Command {

@@ -67,7 +67,7 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 // TLS section.
 func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (admit.Access, error) {
 	given := func(name string) string {
-		variable := strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+		variable := envName(name)
 		return cmp.Or(c.String(name), a.lookupEnv("ETCDINIT_"+variable), a.lookupEnv("ETCDCTL_"+variable))
 	}
 	tls := etcd.ClientTLS

@@ -85,7 +85,7 @@ func (a *app) checkVariables(c *cli.Context) error {
 		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && !slices.Contains(names, strings.ToLower(strings.ReplaceAll(given, "_", "-"))) && a.lookupEnv(theirs) == "" {
 			return usage(fmt.Errorf("no such variable: %s, did you mean %s?", name, theirs))
 		}
-		right := prefix + strings.ToUpper(strings.ReplaceAll(meant.Closest(given, names), "-", "_"))
+		right := prefix + envName(meant.Closest(given, names))
 		if right != prefix && right != name && a.lookupEnv(right) == "" {
 			return usage(fmt.Errorf("no such variable: %s, did you mean %s?", name, right))
 		}

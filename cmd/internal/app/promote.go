@@ -39,7 +39,7 @@ Exit statuses: 0 the member votes; 34 not yet; 42 it was removed from the cluste
 			&cli.BoolFlag{Name: "stay", Usage: "like --wait, then keep running until stopped (for a sidecar)"},
 			&cli.BoolFlag{Name: "no-verify", Usage: "do not compare the data with another member's"},
 			&cli.IntFlag{Name: "beside", Usage: "`PID` of the etcd that started this: it is ended if its member was removed", Hidden: true},
-			&cli.DurationFlag{Name: "timeout", Usage: "with --wait: give up after `DURATION`; 0 = no limit", Value: 0},
+			&cli.DurationFlag{Name: "timeout", Usage: "with --wait: give up after `DURATION`; 0 = no limit"},
 			outputFlag(),
 		}),
 		Action: a.runPromote,

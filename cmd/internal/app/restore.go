@@ -59,7 +59,7 @@ func (a *app) onCommandLine(name string) bool {
 		if arg == "--" {
 			return false
 		}
-		if text := strings.TrimLeft(arg, "-"); text != arg && (text == name || strings.HasPrefix(text, name+"=")) {
+		if flagName(arg) == name {
 			return true
 		}
 	}
