@@ -1,6 +1,7 @@
 package etcdconf
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/netip"
@@ -45,14 +46,17 @@ func (c *Config) check() error {
 	if _, err := c.InitialMembers(); err != nil {
 		return err
 	}
-	if err := c.checkTiming(); err != nil {
-		return err
-	}
-	if err := c.checkTLS(); err != nil {
-		return err
-	}
+	return cmp.Or(c.checkTiming(), c.checkTLS(), c.checkDirs())
+}
+
+// checkDirs refuses a missing data-dir, and a path that a shell should have expanded.
+func (c *Config) checkDirs() error {
 	if c.DataDir == "" {
-		return c.noDataDir()
+		const why = ": etcd would use NAME.etcd in its working directory, and the name is not known yet"
+		if c.File != "" {
+			return invalid(c.File+" has no data-dir"+why+"; add data-dir", nil)
+		}
+		return invalid("no data directory given"+why+"; give --data-dir, ETCD_DATA_DIR or --config-file", nil)
 	}
 	for _, dir := range []struct{ flag, path string }{{"data-dir", c.DataDir}, {"wal-dir", c.WALDir}} {
 		if what := unexpanded(dir.path); what != "" {
@@ -121,14 +125,6 @@ func unexpanded(path string) string {
 		return "a blank at its end or beginning"
 	}
 	return ""
-}
-
-func (c *Config) noDataDir() error {
-	const why = ": etcd would use NAME.etcd in its working directory, and the name is not known yet"
-	if c.File != "" {
-		return invalid(c.File+" has no data-dir"+why+"; add data-dir", nil)
-	}
-	return invalid("no data directory given"+why+"; give --data-dir, ETCD_DATA_DIR or --config-file", nil)
 }
 
 // checkTLS compares the URLs' schemes with the TLS sections: etcd ignores a certificate if the
@@ -288,11 +284,10 @@ func (c *Config) InitialMembers() ([]seed.Member, error) {
 		byName[name] = append(byName[name], u)
 	}
 	members := make([]seed.Member, 0, len(byName))
-	for name, us := range byName {
-		slices.Sort(us)
-		members = append(members, seed.Member{Name: name, PeerURLs: us})
+	for _, name := range sortedKeys(byName) {
+		slices.Sort(byName[name])
+		members = append(members, seed.Member{Name: name, PeerURLs: byName[name]})
 	}
-	slices.SortFunc(members, func(a, b seed.Member) int { return strings.Compare(a.Name, b.Name) })
 	return members, nil
 }
 
@@ -330,24 +325,21 @@ func (c *Config) CheckInitialAlone(size int) error {
 // on a name.
 func (c *Config) CheckInitialCluster(discovered []seed.Member) error {
 	members, err := c.InitialMembers()
-	if err != nil || len(members) == 0 {
+	if err != nil || len(members) == 0 || samePeers(members, discovered) {
 		return err
-	}
-	if samePeers(members, discovered) {
-		return nil
 	}
 	return invalid(fmt.Sprintf("%s lists %s, but discovery found %s: remove initial-cluster, which is not needed here, or correct the records",
 		c.place("initial-cluster"), describePeers(members), describePeers(discovered)), nil)
 }
 
-// peerURLs are the URLs of each peer, in an order that does not depend on names.
-func peerURLs(peers []seed.Member) []string {
+// peerURLs lists the URLs of all peers, in an order that does not depend on names.
+func peerURLs(peers []seed.Member) string {
 	all := make([]string, 0, len(peers))
 	for _, p := range peers {
 		all = append(all, strings.Join(normalURLs(p.PeerURLs), ","))
 	}
 	slices.Sort(all)
-	return all
+	return strings.Join(all, " ")
 }
 
 // Differences are warnings about configured values that etcd no longer uses, because the data
@@ -371,11 +363,11 @@ func (c *Config) Differences(self seed.Member, members []seed.Member) []string {
 }
 
 func samePeers(a, b []seed.Member) bool {
-	return strings.Join(peerURLs(a), " ") == strings.Join(peerURLs(b), " ")
+	return peerURLs(a) == peerURLs(b)
 }
 
 func describePeers(peers []seed.Member) string {
-	return fmt.Sprintf("%d members (%s)", len(peers), strings.Join(peerURLs(peers), " "))
+	return fmt.Sprintf("%d members (%s)", len(peers), peerURLs(peers))
 }
 
 // refused says why a setting of refusedKeys cannot be used.

@@ -87,8 +87,8 @@ func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
 		return nil, err
 	}
 	want := h.settled()
-	drop := make([]bool, len(args))
 	end := min(1, len(args))
+	out := slices.Clone(args[:end])
 	for _, a := range all {
 		end = a.last
 		value, ours := want[a.Name]
@@ -96,6 +96,7 @@ func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
 			ours, value, a.Value = resolved != "", "", ""
 		}
 		if !ours && !strings.HasPrefix(a.Name, "discovery-") {
+			out = append(out, args[a.first:a.last]...)
 			continue
 		}
 		replaced := a.Name == "name" || a.Name == "initial-cluster-state"          // as in a file; there is a warning for the name
@@ -104,15 +105,6 @@ func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
 			return nil, err
 		} else if !same && ours && !narrowed && !replaced {
 			return nil, contradiction(a.Flag, value)
-		}
-		for i := a.first; i < a.last; i++ {
-			drop[i] = true
-		}
-	}
-	out := make([]string, 0, len(args)+1)
-	for i, word := range args[:end] {
-		if !drop[i] {
-			out = append(out, word)
 		}
 	}
 	if resolved != "" {
@@ -134,7 +126,7 @@ func sameSetting(f Flag, value string) (bool, error) {
 		have = ""
 	}
 	want, err := k.canonical(value)
-	return have == want || have == "" && value == "", err
+	return have == want, err
 }
 
 func contradiction(f Flag, value string) error {
@@ -262,7 +254,7 @@ func (c *Config) CheckEnvFile() error {
 // quoteEnv quotes only if necessary, because not every reader of such files knows quotes.
 // systemd and shells agree on these escapes.
 func quoteEnv(value string) string {
-	const plainChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/,@%+=[]"
+	const plainChars = letters + digits + "._-:/,@%+=[]"
 	if value != "" && strings.Trim(value, plainChars) == "" {
 		return value
 	}

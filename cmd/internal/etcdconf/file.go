@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
-	"os"
 	"regexp"
-	"slices"
 	"strings"
 
 	yamlv3 "go.yaml.in/yaml/v3"
@@ -20,8 +17,6 @@ func anyText(value any) string {
 	switch v := value.(type) {
 	case nil:
 		return ""
-	case string:
-		return v
 	case []any:
 		parts := make([]string, 0, len(v))
 		for _, e := range v {
@@ -29,9 +24,7 @@ func anyText(value any) string {
 		}
 		return strings.Join(parts, ",")
 	case map[string]any:
-		return strings.Join(slices.Sorted(maps.Keys(v)), ",")
-	case json.Number:
-		return v.String()
+		return strings.Join(sortedKeys(v), ",")
 	default:
 		return fmt.Sprint(v)
 	}
@@ -50,16 +43,7 @@ type document struct {
 	warnings []string
 }
 
-// readFile reads etcd's configuration file.
-func readFile(path string) (*document, []byte, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, nil, invalid("read etcd's configuration file", err)
-	}
-	doc, err := parseFile(path, data)
-	return doc, data, err
-}
-
+// parseFile parses etcd's configuration file and checks its keys. path is only for messages.
 func parseFile(path string, data []byte) (*document, error) {
 	d := &document{
 		path: path, root: new(yamlv3.Node), lines: map[string]int{}, null: map[string]bool{},
@@ -70,7 +54,11 @@ func parseFile(path string, data []byte) (*document, error) {
 	}
 	if top := d.mapping(); top != nil {
 		if top.Kind != yamlv3.MappingNode {
-			return nil, invalid(fmt.Sprintf("%s:%d: etcd's configuration is a list of \"key: value\" lines, this is %s", path, top.Line, nodeKind(top)), nil)
+			what := "a single value"
+			if top.Kind == yamlv3.SequenceNode {
+				what = "a sequence"
+			}
+			return nil, invalid(fmt.Sprintf("%s:%d: etcd's configuration is a list of \"key: value\" lines, this is %s", path, top.Line, what), nil)
 		}
 		if err := d.index("", top); err != nil {
 			return nil, err
@@ -187,6 +175,10 @@ func (d *document) place(name string) string {
 	return d.path + ": " + called
 }
 
+// leaf is the last part of a path: "inner" for "outer.inner".
+func leaf(path string) string { return path[strings.LastIndex(path, ".")+1:] }
+
+// parent is the section of a path; "" at the top level.
 func parent(path string) string {
 	i := strings.LastIndex(path, ".")
 	return path[:max(i, 0)]
@@ -203,17 +195,4 @@ func (d *document) yamlError(err error) error {
 		return invalid(fmt.Sprintf("%s:%s: not YAML: %s", d.path, m[1], m[2]), nil)
 	}
 	return invalid(d.path+": not YAML: "+msg, nil)
-}
-
-func nodeKind(n *yamlv3.Node) string {
-	switch n.Kind {
-	case yamlv3.SequenceNode:
-		return "a sequence"
-	case yamlv3.ScalarNode:
-		return "a single value"
-	case yamlv3.AliasNode:
-		return "an alias"
-	case yamlv3.DocumentNode, yamlv3.MappingNode:
-	}
-	return "something else"
 }

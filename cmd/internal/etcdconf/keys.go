@@ -36,10 +36,9 @@ type key struct {
 	path    string // "" if the file uses the flag's name, "-" if the file does not have it
 	// since and until are the first and the last minor of 3.x whose configuration file has it.
 	since, until int
-	// usage is set for the settings that matter before etcd's first start.
-	usage   string
-	value   func(*Config) any // the field of Config: *string, *bool, *int, *[]string
-	refused bool              // it does not work with a seeded directory
+	// value returns its field of Config: *string, *bool, *int or *[]string. It is set only for the
+	// settings that matter before etcd's first start.
+	value func(*Config) any
 }
 
 // yamlPath is its place in the file; "outer.inner" in a section.
@@ -97,15 +96,12 @@ func parseKeys() map[string]key {
 	}
 	for _, u := range used() {
 		k := all[u.flag]
-		k.usage, k.value = u.usage, u.value
+		k.value = u.value
 		all[u.flag] = k
 	}
-	for _, flag := range []string{"discovery", "discovery-endpoints", "discovery-token", "discovery-config", "force-new-cluster"} {
+	for _, flag := range []string{"discovery-endpoints", "discovery-token"} {
 		k := all[flag]
-		k.refused = true
-		if k.path == "-" {
-			k.path = "" // refused in the file, too, under the flag's name
-		}
+		k.path = "" // refused in the file, too, under the flag's name
 		all[flag] = k
 	}
 	return all
@@ -124,13 +120,7 @@ func ownKeys() []key {
 // refusedKeys are the settings that do not work with a seeded directory.
 func refusedKeys() []key {
 	all := allKeys()
-	var keys []key
-	for _, flag := range sortedKeys(all) {
-		if all[flag].refused {
-			keys = append(keys, all[flag])
-		}
-	}
-	return keys
+	return []key{all["discovery"], all["discovery-config"], all["discovery-endpoints"], all["discovery-token"], all["force-new-cluster"]}
 }
 
 // readKeys are the settings that etcdinit reads.
@@ -197,10 +187,9 @@ type FlagInfo struct {
 
 // Flags lists etcd's flags that matter before its first start.
 func Flags() []FlagInfo {
-	keys := ownKeys()
-	flags := make([]FlagInfo, 0, len(keys))
-	for _, k := range keys {
-		flags = append(flags, FlagInfo{Name: k.flag, Usage: k.usage, Bool: k.kind == boolean})
+	var flags []FlagInfo
+	for _, u := range used() {
+		flags = append(flags, FlagInfo{Name: u.flag, Usage: u.usage, Bool: allKeys()[u.flag].kind == boolean})
 	}
 	return flags
 }
@@ -263,10 +252,7 @@ func (k key) canonical(value string) (string, error) {
 		}
 	case urls:
 		us, err := parseURLs(value)
-		if err != nil {
-			return "", err
-		}
-		return strings.Join(us, ","), nil
+		return strings.Join(us, ","), err
 	case text:
 		return value, k.checkText(value)
 	case list:

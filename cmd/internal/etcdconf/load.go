@@ -3,7 +3,7 @@ package etcdconf
 import (
 	"cmp"
 	"fmt"
-	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -101,7 +101,7 @@ func misspelt(env map[string]string) error {
 
 // fromSettings reads flags and variables: a flag overrides its variable.
 func (c *Config) fromSettings(given map[string][]setting) error {
-	for _, name := range slices.Sorted(maps.Keys(given)) {
+	for _, name := range sortedKeys(given) {
 		s := given[name][0]
 		if s.value == "" && name != "initial-cluster-token" {
 			continue // an empty flag is etcd's default
@@ -133,7 +133,11 @@ func (c *Config) fromSettings(given map[string][]setting) error {
 
 // fromFile reads only the file's keys, and refuses different values in flags and variables.
 func (c *Config) fromFile(given map[string][]setting) error {
-	d, data, err := readFile(c.File)
+	data, err := os.ReadFile(c.File)
+	if err != nil {
+		return invalid("read etcd's configuration file", err)
+	}
+	d, err := parseFile(c.File, data)
 	if err != nil {
 		return err
 	}
@@ -177,8 +181,7 @@ func (c *Config) compare(given map[string][]setting) error {
 			}
 			s, inFile := c.settings[k.flag]
 			if !inFile || s.value == "" && k.flag != "initial-cluster-token" {
-				fallback := k.fallback()
-				if want == fallback || want == "" {
+				if want == k.fallback() || want == "" {
 					continue
 				}
 				if k.path == "-" {

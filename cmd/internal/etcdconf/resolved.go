@@ -41,11 +41,11 @@ func (c *Config) Resolved(h Handoff) ([]byte, error) {
 	if err != nil {
 		return nil, invalid(d.path+": write the resolved configuration", err)
 	}
-	return out, c.checkResolved(d.path, h, out)
+	return out, checkResolved(d.path, h, out)
 }
 
 // checkResolved reads the result like etcd. A merge key ("<<") can bring back removed keys.
-func (c *Config) checkResolved(path string, h Handoff, out []byte) error {
+func checkResolved(path string, h Handoff, out []byte) error {
 	d, err := parseFile(path+" (resolved)", out)
 	if err != nil {
 		return err
@@ -75,14 +75,13 @@ func (c *Config) document() (*document, error) {
 		return parseFile(c.File, c.doc)
 	}
 	top := &yamlv3.Node{Kind: yamlv3.MappingNode, Tag: "!!map"}
-	known := allKeys()
 	for _, k := range ownKeys() {
 		if s := c.settings[k.flag]; s.value != "" && k.path != "-" {
 			k.put(top, s.value)
 		}
 	}
 	for _, flag := range sortedKeys(c.settings) {
-		k, s := known[flag], c.settings[flag]
+		k, s := allKeys()[flag], c.settings[flag]
 		if k.path == "-" && s.value != "" {
 			return nil, invalid(s.place+": etcd's configuration file has no key for it; use --env-file or exec instead", nil)
 		}

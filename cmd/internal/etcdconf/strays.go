@@ -111,16 +111,13 @@ func (k kind) wants(raw json.RawMessage) string {
 		return "etcd reads a whole number of 32 bits here, not " + string(raw)
 	case is == "number":
 		return "etcd reads a whole number here, not " + string(raw)
-	case k == unsigned || k == short || k == integer:
-		return "etcd reads a whole number here, not a " + is
 	}
-	return "etcd does not read a " + is + " here"
+	return "etcd reads a whole number here, not a " + is
 }
 
 // stray says which key an unknown key was probably meant to be; "" if it resembles none.
 func (d *document) stray(known map[string]key, path string) string {
-	within, name := parent(path), path[len(parent(path)):]
-	name = strings.TrimPrefix(name, ".")
+	within, name := parent(path), leaf(path)
 	const ignored = "etcd does not know this key here and ignores it"
 	if right := nearest(known, within, d.spelled[path]); right != "" {
 		return ignored + "; did you mean " + right + "?"
@@ -146,11 +143,10 @@ func (d *document) stray(known map[string]key, path string) string {
 // buried finds a known key of etcd in an unknown section.
 func (d *document) buried(known map[string]key, section string) string {
 	for _, path := range sortedKeys(d.raw) {
-		inner, inside := strings.CutPrefix(path, section+".")
-		if !inside || empty(d.raw[path]) {
+		if !strings.HasPrefix(path, section+".") || empty(d.raw[path]) {
 			continue
 		}
-		name := inner[strings.LastIndex(inner, ".")+1:]
+		name := leaf(path)
 		switch _, top := known[name]; {
 		case !strings.Contains(name, "-"):
 			// A word like name can mean anything.
@@ -167,12 +163,10 @@ func (d *document) buried(known map[string]key, section string) string {
 func places(known map[string]key, within, name string) []string {
 	var all []string
 	for _, path := range sortedKeys(known) {
-		k := known[path]
-		inner := strings.TrimPrefix(path[len(parent(path)):], ".")
 		switch {
-		case k.flag == name:
+		case known[path].flag == name:
 			return []string{spot(path)}
-		case inner == name && parent(path) != within:
+		case leaf(path) == name && parent(path) != within:
 			all = append(all, spot(path))
 		}
 	}
@@ -181,7 +175,7 @@ func places(known map[string]key, within, name string) []string {
 
 func spot(path string) string {
 	if outer := parent(path); outer != "" {
-		return outer + ", as " + path[len(outer)+1:]
+		return outer + ", as " + leaf(path)
 	}
 	return "the top level"
 }
@@ -196,7 +190,7 @@ func nearest(known map[string]key, within, spelled string) string {
 	var names []string
 	for _, path := range sortedKeys(known) {
 		if parent(path) == within {
-			names = append(names, strings.TrimPrefix(path[len(within):], "."))
+			names = append(names, leaf(path))
 		}
 	}
 	for _, s := range []string{plain, plain + "-file", plain + "-dir", plain + "-urls", "initial-" + plain, strings.TrimPrefix(plain, "initial-")} {
