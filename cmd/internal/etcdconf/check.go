@@ -41,7 +41,7 @@ func (c *Config) check() error {
 		}
 	}
 	if s := c.InitialClusterState; s != "" && s != "new" && s != "existing" {
-		return invalid(fmt.Sprintf("%s: %q is neither new nor existing", c.place("initial-cluster-state"), s), nil)
+		return invalidf("%s: %q is neither new nor existing", c.place("initial-cluster-state"), s)
 	}
 	if _, err := c.InitialMembers(); err != nil {
 		return err
@@ -54,13 +54,13 @@ func (c *Config) checkDirs() error {
 	if c.DataDir == "" {
 		const why = ": etcd would use NAME.etcd in its working directory, and the name is not known yet"
 		if c.File != "" {
-			return invalid(c.File+" has no data-dir"+why+"; add data-dir", nil)
+			return invalidf("%s has no data-dir%s; add data-dir", c.File, why)
 		}
-		return invalid("no data directory given"+why+"; give --data-dir, ETCD_DATA_DIR or --config-file", nil)
+		return invalidf("no data directory given%s; give --data-dir, ETCD_DATA_DIR or --config-file", why)
 	}
 	for _, dir := range []struct{ flag, path string }{{"data-dir", c.DataDir}, {"wal-dir", c.WALDir}} {
 		if what := unexpanded(dir.path); what != "" {
-			return invalid(fmt.Sprintf("%s is %s, with %s that no shell expands: etcd would make a directory with exactly this name; write the final path", c.place(dir.flag), dir.path, what), nil)
+			return invalidf("%s is %s, with %s that no shell expands: etcd would make a directory with exactly this name; write the final path", c.place(dir.flag), dir.path, what)
 		}
 	}
 	return nil
@@ -90,13 +90,13 @@ func (c *Config) checkTiming() error {
 		if s, given := c.settings[flag]; given {
 			n, err := strconv.ParseInt(s.value, 0, 64)
 			if err != nil || n == 0 {
-				return invalid(fmt.Sprintf("%s is %s, etcd reads milliseconds here", s.place, s.value), nil)
+				return invalidf("%s is %s, etcd reads milliseconds here", s.place, s.value)
 			}
 			ms[flag] = n
 		}
 	}
 	if ms[election] > 50000 || ms[election] < 5*ms[heartbeat] {
-		return invalid(fmt.Sprintf("%s is %d, %s is %d: the election timeout must be at least five heartbeats, and at most 50000", c.place(heartbeat), ms[heartbeat], c.place(election), ms[election]), nil)
+		return invalidf("%s is %d, %s is %d: the election timeout must be at least five heartbeats, and at most 50000", c.place(heartbeat), ms[heartbeat], c.place(election), ms[election])
 	}
 	return nil
 }
@@ -145,14 +145,14 @@ func (c *Config) checkTLS() error {
 			if side.tls.CertFile == "" {
 				have, missing = keyFile, cert
 			}
-			return invalid(fmt.Sprintf("%s is given, but %s is not: TLS needs both", c.place(have), c.called(missing)), nil)
+			return invalidf("%s is given, but %s is not: TLS needs both", c.place(have), c.called(missing))
 		}
 		for _, u := range side.listen {
 			if secure(u) && !side.tls.Enabled() {
-				return invalid(fmt.Sprintf("%s: %q is https, but there is no %s and %s (nor %s)", c.place(side.flag), u, c.called(cert), c.called(keyFile), c.called(side.prefix+"auto-tls")), nil)
+				return invalidf("%s: %q is https, but there is no %s and %s (nor %s)", c.place(side.flag), u, c.called(cert), c.called(keyFile), c.called(side.prefix+"auto-tls"))
 			}
 			if side.flag == "listen-peer-urls" && plain(u) && side.tls.Enabled() {
-				return invalid(fmt.Sprintf("%s: %q is http, but %s configures TLS for peers: etcd would ignore the certificate; make it https", c.place(side.flag), u, c.tlsPlace()), nil)
+				return invalidf("%s: %q is http, but %s configures TLS for peers: etcd would ignore the certificate; make it https", c.place(side.flag), u, c.tlsPlace())
 			}
 		}
 	}
@@ -171,9 +171,9 @@ func (c *Config) checkAdvertisedScheme() error {
 	for _, u := range c.AdvertisePeerURLs {
 		switch {
 		case secure(u) && !c.PeerTLS.Enabled():
-			return invalid(fmt.Sprintf("%s: %q is https, but without %s and %s the peers use http, and discovery-srv searches them under _etcd-server; make them agree", c.place("initial-advertise-peer-urls"), u, c.called("peer-cert-file"), c.called("peer-key-file")), nil)
+			return invalidf("%s: %q is https, but without %s and %s the peers use http, and discovery-srv searches them under _etcd-server; make them agree", c.place("initial-advertise-peer-urls"), u, c.called("peer-cert-file"), c.called("peer-key-file"))
 		case plain(u) && c.PeerTLS.Enabled():
-			return invalid(fmt.Sprintf("%s: %q is http, but %s configures TLS for peers, and discovery-srv searches them under _etcd-server-ssl; make them agree", c.place("initial-advertise-peer-urls"), u, c.tlsPlace()), nil)
+			return invalidf("%s: %q is http, but %s configures TLS for peers, and discovery-srv searches them under _etcd-server-ssl; make them agree", c.place("initial-advertise-peer-urls"), u, c.tlsPlace())
 		}
 	}
 	if len(c.ListenClientURLs) == 0 || slices.ContainsFunc(c.ListenClientURLs, func(u string) bool { return !secure(u) }) {
@@ -181,7 +181,7 @@ func (c *Config) checkAdvertisedScheme() error {
 	}
 	for _, u := range c.AdvertiseClients {
 		if plain(u) {
-			return invalid(fmt.Sprintf("%s: %q is http, but %s is https alone (%s)", c.place("advertise-client-urls"), u, c.place("listen-client-urls"), strings.Join(c.ListenClientURLs, ",")), nil)
+			return invalidf("%s: %q is http, but %s is https alone (%s)", c.place("advertise-client-urls"), u, c.place("listen-client-urls"), strings.Join(c.ListenClientURLs, ","))
 		}
 	}
 	return nil
@@ -198,7 +198,7 @@ func (c *Config) CheckListen(size int, self ...netip.Addr) error {
 		return nil
 	}
 	if len(c.ListenPeerURLs) == 0 {
-		return invalid(fmt.Sprintf("listen-peer-urls is absent, so etcd listens on %s, where the other %d members cannot reach it; set it, for example to %s", defaultPeerURL, size-1, c.exampleListen()), nil)
+		return invalidf("listen-peer-urls is absent, so etcd listens on %s, where the other %d members cannot reach it; set it, for example to %s", defaultPeerURL, size-1, c.exampleListen())
 	}
 	for _, l := range c.PeerListeners() {
 		ip, err := netip.ParseAddr(l.Host)
@@ -207,8 +207,8 @@ func (c *Config) CheckListen(size int, self ...netip.Addr) error {
 			return nil
 		}
 	}
-	return invalid(fmt.Sprintf("%s is %q, where the other %d members cannot reach it; set it, for example to %s",
-		c.place("listen-peer-urls"), strings.Join(c.ListenPeerURLs, ","), size-1, c.exampleListen()), nil)
+	return invalidf("%s is %q, where the other %d members cannot reach it; set it, for example to %s",
+		c.place("listen-peer-urls"), strings.Join(c.ListenPeerURLs, ","), size-1, c.exampleListen())
 }
 
 func (c *Config) exampleListen() string { return c.PeerTLS.Scheme() + "://0.0.0.0:2380" }
@@ -234,13 +234,13 @@ func (c *Config) checkAdvertise(flag string, size int, configured, discovered []
 	value := strings.Join(configured, ",")
 	for _, u := range configured {
 		if l, ok := listener(u); size > 1 && ok && !l.Unix() && hosturl.Loopback(l.Host) && !slices.ContainsFunc(discovered, onLocalhost) {
-			return invalid(fmt.Sprintf("%s is %q, which no other of the %d members can use; %s: remove the key, and etcdinit fills it in", c.place(flag), value, size, says), nil)
+			return invalidf("%s is %q, which no other of the %d members can use; %s: remove the key, and etcdinit fills it in", c.place(flag), value, size, says)
 		}
 	}
 	if len(discovered) == 0 || flag == "advertise-client-urls" {
 		return nil
 	}
-	return invalid(fmt.Sprintf("%s is %q, but %s: remove the key, and etcdinit fills it in, or correct the records", c.place(flag), value, says), nil)
+	return invalidf("%s is %q, but %s: remove the key, and etcdinit fills it in, or correct the records", c.place(flag), value, says)
 }
 
 func onLocalhost(u string) bool {
@@ -275,7 +275,7 @@ func (c *Config) InitialMembers() ([]seed.Member, error) {
 	for part := range strings.SplitSeq(c.InitialCluster, ",") {
 		name, raw, ok := strings.Cut(strings.TrimSpace(part), "=")
 		if !ok || name == "" {
-			return nil, invalid(fmt.Sprintf("%s: %q is not of the form NAME=http://host:port", c.place("initial-cluster"), part), nil)
+			return nil, invalidf("%s: %q is not of the form NAME=http://host:port", c.place("initial-cluster"), part)
 		}
 		u, err := parseURL(raw)
 		if err != nil {
@@ -300,22 +300,22 @@ func (c *Config) CheckInitialAlone(size int) error {
 	}
 	place, seen := c.place("initial-cluster"), map[string]string{}
 	if size > 0 && size != len(members) {
-		return invalid(fmt.Sprintf("%s lists %d members, but the size is %d: remove initial-cluster, which is not needed here, or make them agree", place, len(members), size), nil)
+		return invalidf("%s lists %d members, but the size is %d: remove initial-cluster, which is not needed here, or make them agree", place, len(members), size)
 	}
 	for _, m := range members {
 		for _, u := range normalURLs(m.PeerURLs) {
 			if other, twice := seen[u]; twice {
-				return invalid(fmt.Sprintf("%s: %s belongs to member %s and to member %s", place, u, other, m.Name), nil)
+				return invalidf("%s: %s belongs to member %s and to member %s", place, u, other, m.Name)
 			}
 			seen[u] = m.Name
 			if secure(u) && !c.PeerTLS.Enabled() || plain(u) && c.PeerTLS.Enabled() {
-				return invalid(fmt.Sprintf("%s: %q of member %s does not match the rest of the configuration, where peers use %s", place, u, m.Name, c.PeerTLS.Scheme()), nil)
+				return invalidf("%s: %q of member %s does not match the rest of the configuration, where peers use %s", place, u, m.Name, c.PeerTLS.Scheme())
 			}
 		}
 	}
 	own := c.AdvertisePeerURLs
 	if len(own) > 0 && !slices.ContainsFunc(members, func(m seed.Member) bool { return sameURLs(m.PeerURLs, own) }) {
-		return invalid(fmt.Sprintf("%s lists no member with the URLs of %s (%s): it lists %s", place, c.place("initial-advertise-peer-urls"), strings.Join(own, ","), describePeers(members)), nil)
+		return invalidf("%s lists no member with the URLs of %s (%s): it lists %s", place, c.place("initial-advertise-peer-urls"), strings.Join(own, ","), describePeers(members))
 	}
 	return nil
 }
@@ -328,8 +328,8 @@ func (c *Config) CheckInitialCluster(discovered []seed.Member) error {
 	if err != nil || len(members) == 0 || samePeers(members, discovered) {
 		return err
 	}
-	return invalid(fmt.Sprintf("%s lists %s, but discovery found %s: remove initial-cluster, which is not needed here, or correct the records",
-		c.place("initial-cluster"), describePeers(members), describePeers(discovered)), nil)
+	return invalidf("%s lists %s, but discovery found %s: remove initial-cluster, which is not needed here, or correct the records",
+		c.place("initial-cluster"), describePeers(members), describePeers(discovered))
 }
 
 // peerURLs lists the URLs of all peers, in an order that does not depend on names.
@@ -373,7 +373,7 @@ func describePeers(peers []seed.Member) string {
 // refused says why a setting of refusedKeys cannot be used.
 func refused(flag string, s setting) error {
 	if flag == "force-new-cluster" {
-		return invalid(s.place+": it makes each member a separate cluster, whatever was seeded; remove it", nil)
+		return invalidf("%s: it makes each member a separate cluster, whatever was seeded; remove it", s.place)
 	}
-	return invalid(fmt.Sprintf("%s is %q: etcd's discovery service makes the member list when etcd starts, but etcdinit writes it before that; remove the keys of the discovery service and use discovery-srv, or --discovery with another source", s.place, s.value), nil)
+	return invalidf("%s is %q: etcd's discovery service makes the member list when etcd starts, but etcdinit writes it before that; remove the keys of the discovery service and use discovery-srv, or --discovery with another source", s.place, s.value)
 }

@@ -8,7 +8,11 @@
 // different value, Load refuses it and names both places.
 package etcdconf
 
-import "github.com/etcdinit/etcdinit/cmd/internal/exit"
+import (
+	"fmt"
+
+	"github.com/etcdinit/etcdinit/cmd/internal/exit"
+)
 
 // TLS is one of etcd's two TLS sections.
 type TLS struct {
@@ -77,6 +81,9 @@ func (f Flag) Variable() string { return variable(f.Name) }
 func invalid(msg string, cause error) *exit.Error {
 	return &exit.Error{Status: exit.Config, Reason: "configuration", Msg: msg, Err: cause}
 }
+
+// invalidf is invalid with a formatted message and no cause.
+func invalidf(format string, args ...any) error { return invalid(fmt.Sprintf(format, args...), nil) }
 
 // setting is one value and where it comes from.
 type setting struct{ value, place string }

@@ -3,7 +3,6 @@ package etcdconf
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -33,7 +32,7 @@ func arguments(args []string) ([]argument, error) {
 		case i+1 < len(args):
 			a.Value, a.last = args[i+1], i+2
 		default:
-			return nil, invalid("etcd's command line: flag --"+name+" has no value", nil)
+			return nil, invalidf("etcd's command line: flag --%s has no value", name)
 		}
 		all = append(all, a)
 		i = a.last
@@ -59,7 +58,7 @@ func CheckCommand(args []string) error {
 	if err != nil || strange == "" {
 		return err
 	}
-	return invalid(fmt.Sprintf("the command after -- must be etcd with its flags, and %q has %q; if %s starts etcd, put it in front of etcdinit", strings.Join(args, " "), strange, args[0]), nil)
+	return invalidf("the command after -- must be etcd with its flags, and %q has %q; if %s starts etcd, put it in front of etcdinit", strings.Join(args, " "), strange, args[0])
 }
 
 // ExecFlags reads an etcd command line (args[0] is etcd itself): its configuration file, and
@@ -133,11 +132,11 @@ func contradiction(f Flag, value string) error {
 	const where = "etcd's command line: flag --"
 	switch {
 	case f.Name == "initial-cluster", strings.HasPrefix(f.Name, "discovery"):
-		return invalid(fmt.Sprintf("%s%s is %q: the member list is in the seeded directory, and with this flag an etcd that does not find it would start its own cluster; remove it", where, f.Name, f.Value), nil)
+		return invalidf("%s%s is %q: the member list is in the seeded directory, and with this flag an etcd that does not find it would start its own cluster; remove it", where, f.Name, f.Value)
 	case f.Name == "force-new-cluster":
 		return refused(f.Name, setting{f.Value, where + f.Name})
 	default:
-		return invalid(fmt.Sprintf("%s%s is %q, but this member is %q: remove it, etcdinit sets it", where, f.Name, f.Value, value), nil)
+		return invalidf("%s%s is %q, but this member is %q: remove it, etcdinit sets it", where, f.Name, f.Value, value)
 	}
 }
 
@@ -151,9 +150,9 @@ func (c *Config) Exec(h Handoff, args, environ []string, resolved string) (argv,
 	case err != nil:
 		return nil, nil, err
 	case named != "" && named != c.File:
-		return nil, nil, invalid(fmt.Sprintf("etcd would read the configuration file %s, but %s was read here: name the same one, or none, in etcd's command line and in ETCD_CONFIG_FILE", named, cmp.Or(c.File, "none")), nil)
+		return nil, nil, invalidf("etcd would read the configuration file %s, but %s was read here: name the same one, or none, in etcd's command line and in ETCD_CONFIG_FILE", named, cmp.Or(c.File, "none"))
 	case c.File != "" && resolved == "":
-		return nil, nil, invalid("etcd reads a configuration file ("+c.File+") and so ignores variables and flags: the resolved file must be written first (--config-out)", nil)
+		return nil, nil, invalidf("etcd reads a configuration file (%s) and so ignores variables and flags: the resolved file must be written first (--config-out)", c.File)
 	case c.File == "":
 		resolved = ""
 	}
@@ -248,7 +247,7 @@ func (c *Config) CheckEnvFile() error {
 	if c.File == "" {
 		return nil
 	}
-	return invalid("etcd ignores ETCD_* variables if it has a configuration file ("+c.File+"): use --config-out instead, and start etcd with that file", nil)
+	return invalidf("etcd ignores ETCD_* variables if it has a configuration file (%s): use --config-out instead, and start etcd with that file", c.File)
 }
 
 // quoteEnv quotes only if necessary, because not every reader of such files knows quotes.

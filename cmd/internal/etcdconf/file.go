@@ -58,7 +58,7 @@ func parseFile(path string, data []byte) (*document, error) {
 			if top.Kind == yamlv3.SequenceNode {
 				what = "a sequence"
 			}
-			return nil, invalid(fmt.Sprintf("%s:%d: etcd's configuration is a list of \"key: value\" lines, this is %s", path, top.Line, what), nil)
+			return nil, invalidf("%s:%d: etcd's configuration is a list of \"key: value\" lines, this is %s", path, top.Line, what)
 		}
 		if err := d.index("", top); err != nil {
 			return nil, err
@@ -139,9 +139,9 @@ func (d *document) index(prefix string, m *yamlv3.Node) error {
 		name := prefix + strings.ToLower(k.Value)
 		if first, twice := d.lines[name]; twice && k.Tag != "!!merge" {
 			if spelled[name] != k.Value {
-				return invalid(fmt.Sprintf("%s:%d: key %q is the same as %q in line %d: etcd ignores upper and lower case", d.path, k.Line, k.Value, spelled[name], first), nil)
+				return invalidf("%s:%d: key %q is the same as %q in line %d: etcd ignores upper and lower case", d.path, k.Line, k.Value, spelled[name], first)
 			}
-			return invalid(fmt.Sprintf("%s:%d: key %q occurs twice, first in line %d", d.path, k.Line, k.Value, first), nil)
+			return invalidf("%s:%d: key %q occurs twice, first in line %d", d.path, k.Line, k.Value, first)
 		}
 		d.lines[name], spelled[name] = k.Line, k.Value
 		d.null[name], d.anchored[name] = v.ShortTag() == "!!null", v.Anchor != ""
@@ -192,7 +192,7 @@ func (d *document) yamlError(err error) error {
 		msg += " (YAML is indented with spaces, not with tabs)"
 	}
 	if m := regexp.MustCompile(`^line (\d+): (.*)$`).FindStringSubmatch(msg); m != nil {
-		return invalid(fmt.Sprintf("%s:%s: not YAML: %s", d.path, m[1], m[2]), nil)
+		return invalidf("%s:%s: not YAML: %s", d.path, m[1], m[2])
 	}
-	return invalid(d.path+": not YAML: "+msg, nil)
+	return invalidf("%s: not YAML: %s", d.path, msg)
 }

@@ -237,18 +237,18 @@ func (k key) canonical(value string) (string, error) {
 	case boolean:
 		b, err := strconv.ParseBool(value)
 		if err != nil {
-			return "", invalid(strconv.Quote(value)+" is neither true nor false", nil)
+			return "", invalidf("%q is neither true nor false", value)
 		}
 		return strconv.FormatBool(b), nil
 	case integer, unsigned, short:
 		n, err := strconv.ParseInt(value, 0, strconv.IntSize)
 		if err != nil || n < 0 && k.kind != integer {
-			return "", invalid(strconv.Quote(value)+" is not a whole number", nil)
+			return "", invalidf("%q is not a whole number", value)
 		}
 		return strconv.FormatInt(n, 10), nil
 	case duration:
 		if _, err := time.ParseDuration(value); err != nil {
-			return "", invalid(strconv.Quote(value)+" is not a duration such as 5m", nil)
+			return "", invalidf("%q is not a duration such as 5m", value)
 		}
 	case urls:
 		us, err := parseURLs(value)
@@ -271,17 +271,17 @@ func (k key) checkText(value string) error {
 	_, noTime := time.ParseDuration(value)
 	switch {
 	case len(k.choices) > 0 && !slices.Contains(k.choices, value) && (k.flag != "log-level" || !slices.Contains(k.choices, strings.ToLower(value))):
-		return invalid(strconv.Quote(value)+" must be one of "+strings.Join(k.choices, ", "), nil)
+		return invalidf("%q must be one of %s", value, strings.Join(k.choices, ", "))
 	case k.flag == "auto-compaction-retention" && (err != nil || number < 0) && noTime != nil:
-		return invalid(strconv.Quote(value)+" is neither a whole number nor a duration such as 12h", nil)
+		return invalidf("%q is neither a whole number nor a duration such as 12h", value)
 	case k.flag == "cors":
 		for origin := range strings.SplitSeq(value, ",") {
 			if _, err := parseURLs(origin); err != nil && origin != "*" {
-				return invalid(strconv.Quote(origin)+": every etcd wants * or an origin with its port, such as https://app.example.org:443", nil)
+				return invalidf("%q: every etcd wants * or an origin with its port, such as https://app.example.org:443", origin)
 			}
 		}
 	case k.flag == "auth-token" && value != "simple" && !strings.HasPrefix(value, "jwt,"):
-		return invalid(strconv.Quote(value)+" is neither simple nor jwt,sign-method=…,pub-key=…", nil)
+		return invalidf("%q is neither simple nor jwt,sign-method=…,pub-key=…", value)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package etcdconf
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,7 +56,7 @@ func givenSettings(flags []Flag, env map[string]string) (map[string][]setting, e
 	for _, f := range flags {
 		k, ok := known[f.Name]
 		if !ok {
-			return nil, invalid("flag --"+f.Name+": etcd has no such flag", nil)
+			return nil, invalidf("flag --%s: etcd has no such flag", f.Name)
 		}
 		if k.kind == boolean && f.Value == "" {
 			f.Value = "true"
@@ -85,7 +84,7 @@ func misspelt(env map[string]string) error {
 		flag := strings.ToLower(strings.ReplaceAll(given, "_", "-"))
 		if flag == "ca-file" || flag == "peer-ca-file" { // their names in etcd 2
 			if right := strings.Replace(flag, "ca-file", "trusted-ca-file", 1); env[variable(right)] == "" {
-				return invalid("variable "+name+": etcd 3 does not know it and ignores it; its name is "+variable(right)+" now", nil)
+				return invalidf("variable %s: etcd 3 does not know it and ignores it; its name is %s now", name, variable(right))
 			}
 			continue
 		}
@@ -93,7 +92,7 @@ func misspelt(env map[string]string) error {
 			continue
 		}
 		if right := meant.Closest(flag, names); right != "" && env[variable(right)] == "" {
-			return invalid("variable "+name+": etcd does not know it and ignores it; did you mean "+variable(right)+"?", nil)
+			return invalidf("variable %s: etcd does not know it and ignores it; did you mean %s?", name, variable(right))
 		}
 	}
 	return nil
@@ -185,18 +184,18 @@ func (c *Config) compare(given map[string][]setting) error {
 					continue
 				}
 				if k.path == "-" {
-					return invalid(fmt.Sprintf("%s is %q, but etcd reads its configuration file %s, which has no key for that, and ignores flags and ETCD_* variables: remove it, or configure etcd without a file", g.place, g.value, c.File), nil)
+					return invalidf("%s is %q, but etcd reads its configuration file %s, which has no key for that, and ignores flags and ETCD_* variables: remove it, or configure etcd without a file", g.place, g.value, c.File)
 				}
-				return invalid(fmt.Sprintf("%s is %q, but etcd's configuration file %s has no %s, and with a configuration file etcd ignores flags and ETCD_* variables: put it into the file, or remove it",
-					g.place, g.value, c.File, k.yamlPath()), nil)
+				return invalidf("%s is %q, but etcd's configuration file %s has no %s, and with a configuration file etcd ignores flags and ETCD_* variables: put it into the file, or remove it",
+					g.place, g.value, c.File, k.yamlPath())
 			}
 			have, err := k.canonical(s.value)
 			if err != nil {
 				return invalid(s.place, err)
 			}
 			if want != have && (!k.isPath() || filepath.Clean(want) != filepath.Clean(have)) {
-				return invalid(fmt.Sprintf("%s is %q, but %s is %q, and with a configuration file etcd ignores flags and ETCD_* variables: make them equal, or remove one",
-					g.place, g.value, s.place, s.value), nil)
+				return invalidf("%s is %q, but %s is %q, and with a configuration file etcd ignores flags and ETCD_* variables: make them equal, or remove one",
+					g.place, g.value, s.place, s.value)
 			}
 		}
 	}

@@ -53,12 +53,12 @@ func checkResolved(path string, h Handoff, out []byte) error {
 	got := d.values()
 	for _, f := range h.flags() {
 		if !saysSame(f.Name, got[f.Name], f.Value) {
-			return invalid(path+": "+f.Name+" cannot be written as "+strconv.Quote(f.Value)+": the file says "+strconv.Quote(got[f.Name])+" in a way that cannot be changed", nil)
+			return invalidf("%s: %s cannot be written as %q: the file says %q in a way that cannot be changed", path, f.Name, f.Value, got[f.Name])
 		}
 	}
 	for _, flag := range []string{"initial-cluster", "discovery", "discovery-srv", "discovery-srv-name", "discovery-endpoints", "discovery-token", "discovery-config"} {
 		if got[flag] != "" {
-			return invalid(path+": "+flag+" comes from a merge key (<<), so it cannot be removed: write the keys without a merge", nil)
+			return invalidf("%s: %s comes from a merge key (<<), so it cannot be removed: write the keys without a merge", path, flag)
 		}
 	}
 	return nil
@@ -83,7 +83,7 @@ func (c *Config) document() (*document, error) {
 	for _, flag := range sortedKeys(c.settings) {
 		k, s := allKeys()[flag], c.settings[flag]
 		if k.path == "-" && s.value != "" {
-			return nil, invalid(s.place+": etcd's configuration file has no key for it; use --env-file or exec instead", nil)
+			return nil, invalidf("%s: etcd's configuration file has no key for it; use --env-file or exec instead", s.place)
 		}
 		if k.value != nil || strings.HasPrefix(flag, "discovery") || s.value == "" {
 			continue

@@ -35,7 +35,7 @@ func (d *document) checkKeys() error {
 		case empty(d.raw[path]), path == "discovery-endpoints", path == "discovery-token":
 		case parent(path) == "" && !d.anchored[path], outer.kind == section && outer.flag == "":
 			if advice := d.stray(known, path); advice != "" {
-				return invalid(d.place(path)+": "+advice, nil)
+				return invalidf("%s: %s", d.place(path), advice)
 			}
 		}
 	}
@@ -65,7 +65,7 @@ func (d *document) checkValue(k key, path string) error {
 	msg = d.place(path) + ": " + msg
 	oneText := k.kind == list && bytes.HasPrefix(raw, []byte(`"`)) // etcd 3.4 ignores allowed-cn, whatever its value is
 	if k.everywhere() || k.value != nil && !oneText {
-		return invalid(msg, nil)
+		return invalidf("%s", msg)
 	}
 	d.warnings = append(d.warnings, msg+k.refusedBy())
 	return nil

@@ -116,10 +116,10 @@ func parseURLs(value string) ([]string, error) {
 
 func parseURL(raw string) (string, error) {
 	bad := func(format string, args ...any) (string, error) {
-		return "", invalid(fmt.Sprintf("%q: ", raw)+fmt.Sprintf(format, args...), nil)
+		return "", invalidf("%q: %s", raw, fmt.Sprintf(format, args...))
 	}
 	if raw == "" {
-		return "", invalid("an empty URL (remove the extra comma)", nil)
+		return "", invalidf("an empty URL (remove the extra comma)")
 	}
 	scheme, rest, ok := strings.Cut(raw, "://")
 	if !ok {
@@ -163,9 +163,9 @@ func checkBind(raw []string) error {
 			continue
 		}
 		if l.Host == "" {
-			return invalid(fmt.Sprintf("%q: the address to listen on is missing; use %s to listen on all", r, l.URL("0.0.0.0")), nil)
+			return invalidf("%q: the address to listen on is missing; use %s to listen on all", r, l.URL("0.0.0.0"))
 		}
-		return invalid(fmt.Sprintf("%q: etcd listens on IP addresses only, not on the name %q; use %s to listen on all", r, l.Host, l.URL("0.0.0.0")), nil)
+		return invalidf("%q: etcd listens on IP addresses only, not on the name %q; use %s to listen on all", r, l.Host, l.URL("0.0.0.0"))
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func checkBind(raw []string) error {
 func checkHost(raw []string) error {
 	for _, r := range raw {
 		if l, ok := listener(r); ok && !l.Unix() && l.Host == "" {
-			return invalid(fmt.Sprintf("%q: the host is missing", r), nil)
+			return invalidf("%q: the host is missing", r)
 		}
 	}
 	return nil
