@@ -59,8 +59,7 @@ type cluster struct {
 	dir                  string
 	peerPort, clientPort int
 	members              []*member
-	dns                  netip.AddrPort
-	server               *nameserver.Server
+	dns                  *nameserver.Server
 	config               string
 	start                time.Time
 }
@@ -80,7 +79,7 @@ func (c *cluster) checkAddressesOf(m *member) error {
 	for _, port := range []int{c.peerPort, c.clientPort} {
 		l, err := net.Listen("tcp4", net.JoinHostPort(m.addr.String(), strconv.Itoa(port)))
 		if err != nil {
-			return c.explain(m, port, err)
+			return explain(m, port, err)
 		}
 		if err := l.Close(); err != nil {
 			return err
@@ -89,7 +88,7 @@ func (c *cluster) checkAddressesOf(m *member) error {
 	return nil
 }
 
-func (c *cluster) explain(m *member, port int, err error) error {
+func explain(m *member, port int, err error) error {
 	if runtime.GOOS == "darwin" && m.addr != netip.AddrFrom4([4]byte{127, 0, 0, 1}) {
 		return fmt.Errorf("%s cannot be bound (%w): this system has no loopback alias for it; add one: sudo ifconfig lo0 alias %s up", m.addr, err, m.addr)
 	}
@@ -105,7 +104,7 @@ listen-client-urls: http://0.0.0.0:%d
 initial-cluster-token: demo-%s
 discovery-srv: %s
 log-level: error
-`, c.peerPort, c.clientPort, strconv.FormatInt(c.start.UnixNano(), 36), strings.TrimSuffix(domain, "."))
+`, c.peerPort, c.clientPort, strconv.FormatInt(time.Now().UnixNano(), 36), strings.TrimSuffix(domain, "."))
 	return os.WriteFile(c.configPath(), []byte(c.config), 0o600)
 }
 
@@ -156,7 +155,7 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 		Registry: discovery.Registry{"srv": srv.New},
 		Source:   "srv://" + conf.DiscoverySRV, Size: len(c.members),
 		Timeout:    patience,
-		DNSServers: []netip.AddrPort{c.dns},
+		DNSServers: []netip.AddrPort{c.dns.Addr()},
 		SelfIP:     m.addr, // on separate machines this needs no flag
 		ListenSelf: true,
 		ConfigOut:  resolved,
@@ -175,11 +174,11 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 		}
 		m.spans = append(m.spans, span{s.Step, s.Start, s.Start.Add(time.Duration(s.Ms * float64(time.Millisecond)))})
 	}
-	return c.startEtcd(ctx, m, resolved)
+	return m.startEtcd(ctx, resolved)
 }
 
 // startEtcd starts a real etcd with only the resolved configuration.
-func (c *cluster) startEtcd(ctx context.Context, m *member, resolved string) error {
+func (m *member) startEtcd(ctx context.Context, resolved string) error {
 	cfg, err := embed.ConfigFromFile(resolved)
 	if err != nil {
 		return err
@@ -230,7 +229,7 @@ func (m *member) stop() {
 // on the members' machines.
 func (c *cluster) resolveHere() {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, network, c.dns.String())
+		return (&net.Dialer{}).DialContext(ctx, network, c.dns.Addr().String())
 	}}
 }
 

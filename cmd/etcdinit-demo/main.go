@@ -20,10 +20,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:], os.Stdout)
 	stop()
-	if errors.Is(err, flag.ErrHelp) {
-		os.Exit(0)
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "etcdinit-demo: "+err.Error())
 		os.Exit(1)
 	}
@@ -52,25 +49,24 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	c := &cluster{dir: dir, peerPort: *peerPort, clientPort: *clientPort, start: time.Now()}
+	c := &cluster{dir: dir, peerPort: *peerPort, clientPort: *clientPort}
 	for i := range *members {
 		c.members = append(c.members, newMember(i+1, dir))
 	}
 	if err = c.checkAddresses(); err != nil {
 		return err
 	}
-	dns, err := nameserver.Start(c.zone(), nameserver.Faults{})
+	c.dns, err = nameserver.Start(c.zone(), nameserver.Faults{})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, dns.Close()) }()
-	c.dns, c.server = dns.Addr(), dns
+	defer func() { err = errors.Join(err, c.dns.Close()) }()
 	c.resolveHere()
 
 	if err = c.writeConfig(); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "DNS server on %s answers %s with %d records.\nOne configuration for all %d members:\n\n%s\n", dns.Addr(), serverName, *members, *members, indent(c.config))
+	fmt.Fprintf(out, "DNS server on %s answers %s with %d records.\nOne configuration for all %d members:\n\n%s\n", c.dns.Addr(), serverName, *members, *members, indent(c.config))
 	if err = c.boot(ctx, nil); err != nil {
 		return err
 	}
@@ -79,12 +75,12 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		return err
 	}
 	c.timeline(out)
-	fmt.Fprintf(out, "\n%s\n", summary(dns))
+	fmt.Fprintf(out, "\n%s\n", summary(c.dns))
 	for _, story := range []struct {
-		told bool
-		tell func(context.Context, io.Writer) error
+		wanted bool
+		tell   func(context.Context, io.Writer) error
 	}{{*lose, c.loseDisk}, {*grow, c.grow}, {*restore, c.restore}} {
-		if !story.told {
+		if !story.wanted {
 			continue
 		}
 		begin := time.Now()

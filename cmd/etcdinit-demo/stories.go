@@ -27,17 +27,6 @@ func heading(out io.Writer, format string, args ...any) {
 	fmt.Fprintf(out, "\n=== "+format+"\n\n", args...)
 }
 
-// open reaches the running members' client ports.
-func (c *cluster) open() (*admit.Client, error) {
-	var urls []string
-	for _, m := range c.members {
-		if m.etcd != nil {
-			urls = append(urls, m.clientURL(c.clientPort))
-		}
-	}
-	return admit.Open(urls, admit.Access{})
-}
-
 // settled waits until etcd allows a change of its members.
 func (c *cluster) settled(ctx context.Context, out io.Writer) error {
 	left := time.Until(c.start.Add(young + time.Second))
@@ -55,8 +44,11 @@ func joining(how agent.IfRunning) func(*agent.Config) {
 	}
 }
 
-// admitted boots an empty member into the running cluster and makes it a voter.
-func (c *cluster) admitted(ctx context.Context, m *member, how agent.IfRunning, out io.Writer) error {
+// join boots an empty member into the running cluster and makes it a voter.
+func (c *cluster) join(ctx context.Context, m *member, how agent.IfRunning, out io.Writer) error {
+	if err := c.settled(ctx, out); err != nil {
+		return err
+	}
 	begin := time.Now()
 	if err := c.bootMember(ctx, m, joining(how)); err != nil {
 		return fmt.Errorf("%s: %w", m.name, err)
@@ -106,10 +98,7 @@ func (c *cluster) loseDisk(ctx context.Context, out io.Writer) error {
 	}
 	fmt.Fprintf(out, "Exit status %d, and nothing was written.\n", refusal.Status)
 	heading(out, "The same start with --if-running=replace")
-	if err := c.settled(ctx, out); err != nil {
-		return err
-	}
-	return c.admitted(ctx, m, agent.Replace, out)
+	return c.join(ctx, m, agent.Replace, out)
 }
 
 // grow adds a member, with the same configuration.
@@ -120,13 +109,10 @@ func (c *cluster) grow(ctx context.Context, out io.Writer) error {
 	if err := c.checkAddressesOf(m); err != nil {
 		return err
 	}
-	if err := c.server.SetZone(c.zone()); err != nil {
+	if err := c.dns.SetZone(c.zone()); err != nil {
 		return err
 	}
-	if err := c.settled(ctx, out); err != nil {
-		return err
-	}
-	return c.admitted(ctx, m, agent.Join, out)
+	return c.join(ctx, m, agent.Join, out)
 }
 
 // restore: every disk is lost, and the same start with a snapshot restores the keys in a new
@@ -161,7 +147,7 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 
 // snapshot saves the cluster's content.
 func (c *cluster) snapshot(ctx context.Context, file string) (err error) {
-	client, err := c.open()
+	client, err := admit.Open([]string{c.members[0].clientURL(c.clientPort)}, admit.Access{})
 	if err != nil {
 		return err
 	}
