@@ -10,9 +10,10 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"sort"
 	"strings"
 	"time"
+
+	"github.com/etcdinit/etcdinit/internal/phrase"
 )
 
 // Etcd starts the server of a minor version ("3.6").
@@ -47,11 +48,7 @@ func (h *Host) TryEtcdctl(args ...string) Result {
 }
 
 func (h *Host) clientFlags(servers ...*Host) []string {
-	endpoints := make([]string, 0, len(servers))
-	for _, server := range servers {
-		endpoints = append(endpoints, server.Endpoint())
-	}
-	flags := []string{"--endpoints=" + strings.Join(endpoints, ","), "--command-timeout=10s"}
+	flags := []string{"--endpoints=" + phrase.List(servers, ",", (*Host).Endpoint), "--command-timeout=10s"}
 	if h.lab.authority() != nil {
 		pki := h.lab.Home + "/pki/"
 		flags = append(flags, "--cacert="+pki+"ca.crt", "--cert="+pki+"member.crt", "--key="+pki+"member.key")
@@ -159,7 +156,7 @@ func (h *Host) Members() []Member {
 		Members []Member `json:"members"`
 	}
 	h.lab.must(json.Unmarshal([]byte(h.Etcdctl("member", "list", "-w", "json")), &list))
-	sort.Slice(list.Members, func(i, j int) bool { return list.Members[i].Name < list.Members[j].Name })
+	slices.SortFunc(list.Members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return list.Members
 }
 
@@ -187,7 +184,7 @@ func (l *Lab) SameHash(hosts ...*Host) int64 {
 			return fmt.Errorf("%d of %d servers answered", len(answers), len(hosts))
 		}
 		for _, a := range answers {
-			if a.HashKV.Hash != answers[0].HashKV.Hash || a.HashKV.Header.Revision != answers[0].HashKV.Header.Revision {
+			if a.HashKV != answers[0].HashKV {
 				return fmt.Errorf("%+v", answers)
 			}
 		}

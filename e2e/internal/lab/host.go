@@ -244,11 +244,7 @@ func (h *Host) iptables(family netip.Addr, args ...string) {
 	if family.Is6() {
 		tool = "ip6tables"
 	}
-	path, err := h.lab.tools.path(tool)
-	if err != nil {
-		Skip(h.lab.t, "%v", err)
-	}
-	if out, err := h.ns.output(h.ns.command(h.lab.ctx, path, append([]string{"-w"}, args...)...)); err != nil {
+	if out, err := h.ns.output(h.ns.command(h.lab.ctx, h.lab.Tool(tool), append([]string{"-w"}, args...)...)); err != nil {
 		h.lab.t.Fatalf("lab: %s: %s %v: %v: %s", h.Name, tool, args, err, strings.TrimSpace(out))
 	}
 }
@@ -270,11 +266,11 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (conn net.Conn, e
 	if _, parseErr := netip.ParseAddrPort(addr); parseErr != nil {
 		return nil, parseErr // names would be resolved outside the host
 	}
-	doErr := h.ns.do(func() error {
+	err = h.ns.do(func() (err error) {
 		conn, err = (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, network, addr)
-		return nil
+		return err
 	})
-	return conn, errors.Join(doErr, err)
+	return conn, err
 }
 
 // HTTP is a client on this host that asks literal addresses.

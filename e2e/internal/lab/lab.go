@@ -70,7 +70,7 @@ func New(tb testing.TB) *Lab {
 	if err != nil {
 		Skip(tb, "hosts in network namespaces: %v", err)
 	}
-	l := &Lab{t: tb, ctx: tb.Context(), dir: tb.TempDir(), hub: hub, tools: found, Home: home(found.dirs()...)}
+	l := &Lab{t: tb, ctx: tb.Context(), dir: tb.TempDir(), hub: hub, tools: found, Home: home(found.root, found.dir, os.TempDir())}
 	tb.Cleanup(func() {
 		l.printLogs()
 		for _, h := range l.allHosts() {
@@ -100,9 +100,7 @@ func Check() error {
 func (l *Lab) Require(names ...string) {
 	l.t.Helper()
 	for _, name := range names {
-		if _, err := l.tools.path(name); err != nil {
-			Skip(l.t, "%v", err)
-		}
+		l.Tool(name)
 	}
 }
 
@@ -166,12 +164,11 @@ func (l *Lab) HostAt(name string, addrs ...netip.Addr) *Host {
 	h.ns = ns
 	l.mu.Lock()
 	l.hosts = append(l.hosts, h)
-	port := fmt.Sprintf("p%d", len(l.hosts))
+	h.port = fmt.Sprintf("p%d", len(l.hosts))
 	l.mu.Unlock()
-	l.ip(l.hub, fmt.Sprintf("link add %s type veth peer name eth0 netns %s", port, ns.path),
-		fmt.Sprintf("link set %s master br0 up", port))
+	l.ip(l.hub, fmt.Sprintf("link add %s type veth peer name eth0 netns %s", h.port, ns.path),
+		fmt.Sprintf("link set %s master br0 up", h.port))
 	l.ip(ns, "link set lo up", "link set eth0 up")
-	h.port = port
 	h.SetAddrs(addrs...)
 	return h
 }

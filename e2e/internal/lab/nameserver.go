@@ -22,13 +22,10 @@ import (
 // 30"). UpdateCoreDNS changes the zone.
 func (l *Lab) CoreDNS(h *Host, zone *Zone, extra ...string) *Proc {
 	l.t.Helper()
-	h.Write("zone.1", zone.file(1))
 	h.Write("zone", zone.file(1))
 	h.Write("Corefile", fmt.Sprintf(".:53 {\n\tbind %s\n\terrors\n\tlog\n\t%s\n\tfile %s/zone %s {\n\t\treload 200ms\n\t}\n}\n",
 		phrase.List(h.Addrs(), " ", netip.Addr.String), strings.Join(extra, "\n\t"), l.Home, zone.Origin))
-	p := h.Start(l.Tool("coredns"), "-conf", "Corefile")
-	l.answers(h, p, zone)
-	return p
+	return l.startDNS(h, zone, l.Tool("coredns"), "-conf", "Corefile")
 }
 
 // UpdateCoreDNS changes the zone of the CoreDNS on the host, and returns when it is served;
@@ -81,9 +78,7 @@ func (l *Lab) Dnsmasq(h *Host, zone *Zone) *Proc {
 	for _, r := range zone.addr {
 		args = append(args, fmt.Sprintf("--host-record=%s,%s", r.name, r.addr))
 	}
-	p := h.Start(l.Tool("dnsmasq"), args...)
-	l.answers(h, p, zone)
-	return p
+	return l.startDNS(h, zone, l.Tool("dnsmasq"), args...)
 }
 
 // Bind serves the zone on a host with BIND's named.
@@ -107,21 +102,16 @@ zone %[5]q { type primary; file "zone"; };
 `, l.Home, l.Home+"/session.key", v4, v6, zone.Origin))
 	// A copy: where AppArmor is on, it lets /usr/sbin/named read only its own directories.
 	program, err := os.ReadFile(l.Tool("named"))
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	l.must(err)
 	h.Write("named", string(program))
-	if err := os.Chmod(h.Path("named"), 0o755); err != nil {
-		l.t.Fatal(err)
-	}
-	p := h.Start(l.Home+"/named", "-g", "-n", "1", "-c", l.Home+"/named.conf")
-	l.answers(h, p, zone)
-	return p
+	l.must(os.Chmod(h.Path("named"), 0o755))
+	return l.startDNS(h, zone, l.Home+"/named", "-g", "-n", "1", "-c", l.Home+"/named.conf")
 }
 
-// answers waits until a server answers for the zone.
-func (l *Lab) answers(h *Host, p *Proc, zone *Zone) {
+// startDNS starts a DNS server and waits until it answers for the zone.
+func (l *Lab) startDNS(h *Host, zone *Zone, program string, args ...string) *Proc {
 	l.t.Helper()
+	p := h.Start(program, args...)
 	l.Eventually("a DNS answer from "+h.Name, 20*time.Second, func() error {
 		if !p.Running() {
 			l.t.Fatalf("%s: %s ended\n%s", h.Name, p.line, lastLines(p.Log(), 20))
@@ -132,6 +122,7 @@ func (l *Lab) answers(h *Host, p *Proc, zone *Zone) {
 		}
 		return err
 	})
+	return p
 }
 
 // Query is one question that a scripted server was asked.
@@ -141,7 +132,6 @@ type Query struct {
 	Type uint16
 	TCP  bool
 	From *Host // nil if it did not come from a host of the lab
-	Nth  int   // how often this name and type were asked, including this time
 	At   time.Time
 }
 
@@ -199,17 +189,12 @@ func (s *Script) handle(w dns.ResponseWriter, msg *dns.Msg) {
 	if len(msg.Question) != 1 {
 		return
 	}
-	q := Query{Msg: msg, Name: msg.Question[0].Name, Type: msg.Question[0].Qtype, At: time.Now(), Nth: 1}
+	q := Query{Msg: msg, Name: msg.Question[0].Name, Type: msg.Question[0].Qtype, At: time.Now()}
 	q.TCP = w.RemoteAddr().Network() == "tcp"
 	if from, err := netip.ParseAddrPort(w.RemoteAddr().String()); err == nil {
 		q.From = s.lab.hostOf(from.Addr().Unmap())
 	}
 	s.mu.Lock()
-	for _, before := range s.asked {
-		if before.Name == q.Name && before.Type == q.Type {
-			q.Nth++
-		}
-	}
 	s.asked = append(s.asked, q)
 	answer := s.answer
 	s.mu.Unlock()

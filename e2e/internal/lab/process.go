@@ -9,7 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -106,7 +106,7 @@ func (h *Host) command(program string, args ...string) *exec.Cmd {
 	for key, value := range h.env {
 		cmd.Env = append(cmd.Env, key+"="+value)
 	}
-	sort.Strings(cmd.Env)
+	slices.Sort(cmd.Env)
 	return cmd
 }
 

@@ -49,16 +49,12 @@ func (t tools) path(name string) (string, error) {
 	case strings.HasPrefix(name, "etcd-"):
 		path = filepath.Join(t.dir, name, "etcd")
 	default:
-		found, err := exec.LookPath(name)
-		if err != nil {
-			for _, dir := range []string{"/usr/sbin", "/sbin"} {
-				if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-					return filepath.Join(dir, name), nil
-				}
+		for _, candidate := range []string{name, "/usr/sbin/" + name, "/sbin/" + name} {
+			if found, err := exec.LookPath(candidate); err == nil {
+				return found, nil
 			}
-			return "", fmt.Errorf("%s is not installed (bash .ci/run prepare installs it)", name)
 		}
-		return found, nil
+		return "", fmt.Errorf("%s is not installed (bash .ci/run prepare installs it)", name)
 	}
 	if _, err := os.Stat(path); err != nil {
 		tool, _, _ := strings.Cut(name, "/")
@@ -66,8 +62,6 @@ func (t tools) path(name string) (string, error) {
 	}
 	return path, nil
 }
-
-func (t tools) dirs() []string { return []string{t.root, t.dir, os.TempDir()} }
 
 // Tool is the path of a tool, for Start and Run.
 func (l *Lab) Tool(name string) string {

@@ -48,7 +48,7 @@ func Records(hosts []*Host) *Zone {
 // SRV adds a record of a service for each host, for example "_etcd-server".
 func (z *Zone) SRV(service string, port int, hosts ...*Host) *Zone {
 	for _, h := range hosts {
-		z.srv = append(z.srv, srvRecord{service + "._tcp." + z.Origin, h.Name + "." + z.Origin, port})
+		z.srv = append(z.srv, srvRecord{service + "._tcp." + z.Origin, z.FQDN(h), port})
 	}
 	return z
 }
