@@ -42,7 +42,7 @@ func (a *app) again(c *cli.Context, etcd *etcdconf.Config, command []string) []s
 	return []string{again}
 }
 
-// words are this command line, in the form of a shell's. A URL with parameters or a password may be
+// words is this command line, quoted for a shell. A URL with parameters or a password may be
 // secret, so its variable stands in its place.
 func (a *app) words() []string {
 	words, flag := make([]string, 0, len(a.args)), ""
@@ -75,8 +75,8 @@ func reference(flag string) string {
 	return `"${ETCDINIT_` + envName(strings.TrimLeft(flag, "-")) + `:?set it to the URL of this run}"`
 }
 
-// variables are those of etcd and of this program, in the form of env, for a human whose shell
-// lacks them, and etcd's flags as variables. Passwords and secret URLs are left out.
+// variables is an env command that sets this run's ETCD_* and ETCDINIT_* variables, which a human's
+// shell lacks, and a variable for each of the flags. Passwords and secret URLs are left out.
 func (a *app) variables(flags ...etcdconf.Flag) []string {
 	set := map[string]string{}
 	for _, kv := range a.Environ {
@@ -98,8 +98,8 @@ func (a *app) variables(flags ...etcdconf.Flag) []string {
 	return words
 }
 
-// givenFlags are the flags for the same etcd, the same source and the same node as in this run,
-// which may have them from variables that a human's shell lacks.
+// givenFlags are the flags that select the same etcd, source and node as this run does. This run
+// may have read them from variables that a human's shell lacks.
 func givenFlags(c *cli.Context, etcd *etcdconf.Config) string {
 	var flags strings.Builder
 	if etcd.File != "" {

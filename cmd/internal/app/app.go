@@ -77,7 +77,7 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 			fmt.Fprintf(a.Err, "etcdinit: bug: %v; please report it with these lines\n%s", bug, debug.Stack())
 		}
 	}()
-	// Behind "--", urfave/cli completes nothing, and would run the command instead.
+	// After "--", urfave/cli completes nothing, and would run the command instead.
 	if n := len(args); n > 0 && args[n-1] == "--generate-bash-completion" && slices.Contains(args, "--") {
 		return exit.Done
 	}
@@ -224,7 +224,7 @@ func (a *app) commands(list []*cli.Command) []*cli.Command {
 			}
 			for i, f := range each.Flags {
 				if yes, ok := f.(*cli.BoolFlag); ok {
-					yes.DisableDefaultText = true // the error is about a flag that is not set, which needs no message
+					yes.DisableDefaultText = true // the help does not need to say "(default: false)"
 				}
 				each.Flags[i] = withNames(f)
 			}
@@ -292,7 +292,7 @@ func isTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// rich: a terminal that understands escape sequences.
+// rich reports whether standard error is a terminal that understands escape sequences.
 func (a *app) rich() bool { return isTerminal(a.Err) && a.lookupEnv("TERM") != "dumb" }
 
 // lookupEnv reads from the given environment.

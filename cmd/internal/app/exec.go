@@ -91,7 +91,8 @@ func (a *app) runExec(c *cli.Context) error {
 	return a.become(c.Context, cfg, r, path, command)
 }
 
-// misplaced is a flag of this program among etcd's, which has only one of the same name.
+// misplaced returns the first flag of this program among etcd's arguments, or "". It skips
+// --discovery, which etcd has, too.
 func misplaced(args []string) string {
 	ours := slices.Concat(discoveryFlags(), seedFlags())
 	for _, arg := range args {
@@ -121,8 +122,8 @@ func (a *app) become(ctx context.Context, cfg agent.Config, r *agent.Result, pat
 		return err
 	}
 	a.log.Info("starting "+path, zap.Strings("args", argv[1:]))
-	// etcd gets the signals from now on; one that has come before ends this run.
-	if os.Getpid() != 1 { // to which the kernel sends no signal without a handler
+	// etcd gets the signals from now on; a signal that came earlier ends this run.
+	if os.Getpid() != 1 { // process 1 gets no signal unless it has a handler
 		signal.Reset(os.Interrupt, syscall.SIGTERM)
 	}
 	if err := sleep.For(ctx, time.Millisecond); err != nil { // the handler of a signal is another goroutine

@@ -54,7 +54,7 @@ func (a *app) shortHelp(c *cli.Command) {
 	c.CustomHelpTemplate = quoted(helpHead(c) + "\nFLAGS:\n" + flagTable(append(short, every)))
 }
 
-// asksHelp: urfave/cli prints a command's help after one of these words.
+// asksHelp reports whether a word of the command line asks for help.
 func asksHelp(word string) bool {
 	return slices.Contains([]string{"help", "h", helpAll}, strings.TrimLeft(word, "-"))
 }
@@ -100,7 +100,7 @@ func flagTable(flags []cli.Flag) string {
 		fmt.Fprintln(w, "   "+nothing.ReplaceAllString(f.String(), ""))
 	}
 	if err := w.Flush(); err != nil {
-		return err.Error() // a strings.Builder returns none
+		return err.Error() // writing to a strings.Builder never fails
 	}
 	return text.String()
 }

@@ -42,7 +42,7 @@ func meantDuration(err error, c *cli.Command) string {
 	return ""
 }
 
-// meantCommand is the same for a command.
+// meantCommand adds a similar command to the error of an unknown one.
 func (a *app) meantCommand(given string) string {
 	var names []string
 	for _, c := range a.cli().Commands {

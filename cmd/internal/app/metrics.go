@@ -83,7 +83,7 @@ func (m metrics) encode(v versions, o *outcome) []byte {
 	return buf.Bytes()
 }
 
-// seconds formats a time in milliseconds precision, without an exponent.
+// seconds formats a time to the millisecond, without an exponent.
 func seconds(t time.Time) string { return fmt.Sprintf("%.3f", float64(t.UnixMilli())/1000) }
 
 // label is a label's value in quotes.

@@ -87,14 +87,14 @@ func (a *app) runPromote(c *cli.Context) error {
 	return nil
 }
 
-// endRemoved ends the etcd beside which this runs if its member was removed: an etcd that was added and
-// removed before it has started never hears of that, and its supervisor would not start it again.
+// endRemoved ends the parent etcd if its member was removed. An etcd that was removed before it
+// started never finds that out: it would keep running, and its supervisor would not restart it.
 func (a *app) endRemoved(pid int, err error) {
 	if pid == 0 || pid != os.Getppid() || exit.Reason(err) != "removed" {
 		return
 	}
 	end := os.Kill
-	if pid == 1 { // which the kernel protects; after SIGTERM its status would be 0, and restart: on-failure would not start it
+	if pid == 1 { // process 1 ignores SIGKILL; after SIGTERM its status would be 0, and "restart: on-failure" would not restart it
 		end = syscall.SIGQUIT
 	}
 	etcd, perr := os.FindProcess(pid)
@@ -156,7 +156,7 @@ func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
 	a.log.Info("promoting this learner beside etcd", zap.Strings("args", args))
 }
 
-// versionTime limits the question for etcd's version.
+// versionTime is the time limit for etcd --version.
 const versionTime = 10 * time.Second
 
 // etcdVersion asks the etcd that will run for its version; "" if it gives none.

@@ -70,7 +70,7 @@ func unitOf(cgroup string) string {
 	return ""
 }
 
-// unitTime limits the question to systemd about the unit of this process.
+// unitTime is the time limit for asking systemd about the unit of this process.
 const unitTime = 2 * time.Second
 
 // checkUnit refuses a unit that systemd stops before a lost disk is replaced: each start would

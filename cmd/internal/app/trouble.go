@@ -12,7 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/shell"
 )
 
-// pod reports whether this runs in a pod of Kubernetes.
+// pod reports whether this runs in a Kubernetes pod.
 func (a *app) pod() bool { return a.lookupEnv("KUBERNETES_SERVICE_HOST") != "" }
 
 // nextSteps lists the commands that a human can run after an error. A refusal may bring its own.
@@ -61,7 +61,7 @@ func (a *app) nextSteps(err error) []string {
 			}
 			return []string{line}
 		}
-	default: // all others are about no directory
+	default: // the other statuses are not about a directory
 	}
 	return nil
 }

@@ -70,14 +70,14 @@ func (c *Config) checkDirs() error {
 // base, as Go writes numbers; in a file they are decimal by now.
 const heartbeat, election, quota = "heartbeat-interval", "election-timeout", "quota-backend-bytes"
 
-// Quota is how large the database may become, in bytes; set: the configuration says so, and it is not
-// etcd's default. An etcd whose database is larger makes its whole cluster read-only.
+// Quota is how large the database may become, in bytes. set is false if etcd's default
+// applies. An etcd whose database is larger makes its whole cluster read-only.
 func (c *Config) Quota() (bytes int64, set bool) {
 	n, err := strconv.ParseInt(c.settings[quota].value, 0, 64)
 	switch {
 	case err != nil || n == 0:
 		return 2 << 30, false
-	case n < 0: // none
+	case n < 0: // no limit
 		return math.MaxInt64, true
 	}
 	return n, true

@@ -40,9 +40,9 @@ func arguments(args []string) ([]argument, error) {
 	return all, nil
 }
 
-// CheckCommand refuses a command line that is not etcd's but that of a program which starts etcd in
-// its turn: the settings for etcd would go to that program. It has words that are not flags, or
-// flags of one letter, which etcd does not have.
+// CheckCommand refuses the command line of a wrapper that starts etcd: the settings for etcd would
+// go to the wrapper. Such a command line has words that are not flags, or one-letter
+// flags, which etcd does not have.
 func CheckCommand(args []string) error {
 	all, err := arguments(args)
 	end, strange := min(1, len(args)), ""

@@ -16,7 +16,7 @@ import (
 )
 
 // CheckFiles refuses TLS files with which etcd does not start: files that are missing, do not
-// match, or are no certificates. If etcd runs as another user (user is not negative), it also
+// match, or are not certificates. If etcd runs as another user (user is not negative), it also
 // refuses files that this user cannot read.
 func (c *Config) CheckFiles(user int) error {
 	for _, side := range []struct {

@@ -17,9 +17,9 @@ type kind int
 const (
 	text     kind = iota
 	boolean       // a Go flag without a value means true
-	integer       // a whole number, in the file of 64 bits
-	unsigned      // one that is not negative
-	short         // one of 32 bits that is not negative
+	integer       // a whole number; it has 64 bits in the file
+	unsigned      // a whole number that is not negative
+	short         // a 32-bit number that is not negative
 	duration      // "5m" as a flag, nanoseconds in the file
 	list          // comma separated as a flag, a sequence in the file
 	urls          // comma separated in both
@@ -57,7 +57,7 @@ func (k key) isPath() bool {
 // The minors of etcd in the table.
 const oldestMinor, newestMinor = 4, 7
 
-// keyTable has every setting of etcd 3.4 to 3.7, one a line: the flag, or "!" and the path in
+// keyTable has every setting of etcd 3.4 to 3.7, one per line: the flag, or "!" and the path in
 // the file if there is no flag; the kind, or the allowed texts; the minors whose file has it,
 // "-" for none; the path in the file if it is not the flag. The tests compare it with etcd's
 // own parser and the four servers.
@@ -195,7 +195,7 @@ func Flags() []FlagInfo {
 }
 
 // Given are the settings that came as flags or variables, in the order of their names.
-// From a configuration file there are none.
+// With a configuration file, there are none.
 func (c *Config) Given() []Flag {
 	if c.File != "" {
 		return nil

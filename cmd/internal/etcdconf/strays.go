@@ -42,7 +42,7 @@ func (d *document) checkKeys() error {
 	return nil
 }
 
-// An empty value does not matter anywhere.
+// empty reports whether a value is empty. Such a value is harmless under any key.
 func empty(raw json.RawMessage) bool {
 	return slices.Contains([]string{"null", `""`, "false", "{}", "[]"}, string(bytes.TrimSpace(raw)))
 }

@@ -47,7 +47,7 @@ type Error struct {
 	Msg string
 	// Commands are the next steps for a human, in order. Each works as printed.
 	Commands []string
-	Facts    *Facts // nil: the run has ended before it had looked at its directory
+	Facts    *Facts // nil: the run ended before it looked at its directory
 	Err      error  // the cause, or nil
 }
 
@@ -96,8 +96,8 @@ func Reason(err error) string {
 	return reason
 }
 
-// judge returns the status and the reason for err. A signal comes first, then a refusal; if
-// that has no reason, it is the one of its cause.
+// judge returns the status and the reason for err. A signal comes first, then a refusal; a
+// refusal without a reason takes the reason of its cause.
 func judge(err error) (status Status, reason string) {
 	if err == nil {
 		return Done, ""
@@ -123,7 +123,7 @@ func judge(err error) (status Status, reason string) {
 	return status, reason
 }
 
-// ofSeed is about a data directory that cannot be used.
+// ofSeed returns the status and the reason for a data directory that cannot be used.
 func ofSeed(e *seed.Error) (status Status, reason string) {
 	switch e.Kind {
 	case seed.Invalid:
@@ -150,7 +150,7 @@ func ofSeed(e *seed.Error) (status Status, reason string) {
 	return Bug, "bug"
 }
 
-// ofDiscovery is about discovery that gave no usable answer.
+// ofDiscovery returns the status and the reason when discovery gave no usable answer.
 func ofDiscovery(kind discovery.Kind) (status Status, reason string) {
 	switch kind {
 	case discovery.Config:

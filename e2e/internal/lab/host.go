@@ -38,7 +38,7 @@ type Host struct {
 	addrs []netip.Addr
 	env   map[string]string
 
-	updates int // of the zone that it serves
+	updates int // how often its zone was changed
 }
 
 // Addrs are the host's addresses, IPv4 first.
@@ -230,7 +230,7 @@ func (h *Host) drop(others []*Host, match ...string) {
 	}
 }
 
-// Heal ends all that Drop and DropCalls do on this host.
+// Heal undoes Drop and DropCalls on this host.
 func (h *Host) Heal() {
 	h.lab.t.Helper()
 	for _, addr := range h.Addrs() {

@@ -9,8 +9,8 @@ import (
 	"os/exec"
 )
 
-// namespace is an operating-system thread with its own network and mounts. Functions that do
-// runs there use them, and so does every process started there; a socket opened there stays
+// namespace is an operating-system thread with its own network and mounts. A function passed
+// to do uses them, and so does every process started there; a socket opened there stays
 // there. It has no name: when the thread and its processes end, the kernel removes it.
 type namespace struct {
 	calls chan func()

@@ -49,7 +49,7 @@ func (ca *CA) PEM() string {
 }
 
 // Issue makes a certificate and key (PEM) for DNS names and IP addresses, for server and
-// client; change may add errors.
+// client; change, if not nil, edits the certificate before it is signed.
 func (ca *CA) Issue(names []string, change func(*x509.Certificate)) (cert, key string) {
 	ca.lab.t.Helper()
 	private := ca.lab.newKey()

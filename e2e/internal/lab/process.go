@@ -50,7 +50,7 @@ func (h *Host) Start(program string, args ...string) *Proc {
 		h.lab.t.Fatalf("lab: %s: %s: %v", h.Name, p.line, err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // the state says it
+		_ = p.cmd.Wait() // ProcessState has the result
 		p.end = time.Now()
 		_ = out.Close() // nothing is buffered
 		close(p.done)
