@@ -1,15 +1,3 @@
-// Package plugintest checks a plugin against the contract in plugins/README.md. The command
-// etcdinit plugins test runs the same checks.
-//
-//	func TestConformance(t *testing.T) {
-//		hosts, err := filepath.Abs("testdata/hosts") // plugins run in another directory
-//		if err != nil {
-//			t.Fatal(err)
-//		}
-//		plugintest.Test(t, "/opt/etcdinit/plugins/hosts", plugintest.Options{
-//			Parameters: map[string]string{"file": hosts}, Size: 3,
-//		})
-//	}
 package plugintest
 
 import (
