@@ -17,7 +17,7 @@ import (
 
 const (
 	// backoffMin and backoffMax limit the wait between two tries. The longest one, with jitter,
-	// means one try every 6 s. That is the load on servers that are down for long, per node.
+	// means one try every 6 s. That is the load per node during a long outage.
 	backoffMin = 100 * time.Millisecond
 	backoffMax = 7 * time.Second
 	// seenMax is the longest wait while some members are in the answers, whatever their TTL is.
@@ -26,7 +26,7 @@ const (
 	// server, and another one at veryLast.
 	lastTry  = 2 * time.Second
 	veryLast = 300 * time.Millisecond
-	// staleMax limits how long an answer is asked for again that is final unless a cache has it.
+	// staleMax limits how long Await retries a final error that may come from a cache.
 	staleMax = 30 * time.Second
 	// hintsAfter is how long a wait may take before it says what to check.
 	hintsAfter = 30 * time.Second
@@ -92,7 +92,7 @@ func Await(ctx context.Context, p Provider, opts AwaitOptions) ([]Peer, error) {
 			w.warn(peers)
 			return peers, nil
 		}
-		if err = w.passing(err); err.Kind != Retry {
+		if err = w.retryIfStale(err); err.Kind != Retry {
 			return nil, err
 		}
 		done := sleep.Over(ctx)
@@ -102,11 +102,7 @@ func Await(ctx context.Context, p Provider, opts AwaitOptions) ([]Peer, error) {
 		if done {
 			return nil, w.giveUp(ctx)
 		}
-		pause := w.backoff()
-		if len(err.Seen) > 0 {
-			pause = min(pause, seenMax)
-		}
-		next := w.next(ctx, jitter(pause), err.After)
+		next := w.nextWait(ctx, err)
 		w.progress(ctx, Progress{Got: len(err.Seen), Peers: err.Seen, Err: w.shown(err), Next: next})
 		_ = sleep.For(ctx, next) // the next turn sees that ctx is done
 	}
@@ -118,11 +114,11 @@ type wait struct {
 	start   time.Time
 	attempt int
 	last    *Error
-	stale   time.Time // when an answer becomes final that caches may have
+	stale   time.Time // when an error that may come from a cache becomes final
 }
 
-// passing makes a Retry of an error that may be due to a cache.
-func (w *wait) passing(err *Error) *Error {
+// retryIfStale turns an error that may come from a cache into a Retry.
+func (w *wait) retryIfStale(err *Error) *Error {
 	if err.Kind == Retry || err.Stale == 0 || w.AsSeen {
 		return err
 	}
@@ -199,17 +195,17 @@ func (w *wait) progress(ctx context.Context, p Progress) {
 	w.OnProgress(p)
 }
 
-// backoff is an eighth of the time waited so far, so that long waits ask less often.
-func (w *wait) backoff() time.Duration {
-	return min(max(time.Since(w.start)/8, backoffMin), backoffMax)
-}
-
-// next is the wait before the next try. If asking sooner cannot change the answer, it waits,
-// but never past the last try that can still succeed.
-func (w *wait) next(ctx context.Context, backoff, after time.Duration) time.Duration {
-	d := max(backoff, after)
-	if left, ok := remaining(ctx); ok && left <= lastTry {
-		d = backoff // ask, even if that cannot change the answer
+// nextWait is the wait before the next try. It waits as long as the source asked for, except
+// shortly before the deadline.
+func (w *wait) nextWait(ctx context.Context, err *Error) time.Duration {
+	// An eighth of the time waited so far, so that long waits ask less often.
+	d := min(max(time.Since(w.start)/8, backoffMin), backoffMax)
+	if len(err.Seen) > 0 {
+		d = min(d, seenMax)
+	}
+	d = jitter(d)
+	if left, ok := remaining(ctx); !ok || left > lastTry {
+		d = max(d, err.After)
 	}
 	return BeforeDeadline(ctx, d)
 }
@@ -230,7 +226,7 @@ func BeforeDeadline(ctx context.Context, d time.Duration) time.Duration {
 }
 
 func (w *wait) giveUp(ctx context.Context) error {
-	<-ctx.Done() // over
+	<-ctx.Done() // the deadline may pass just before ctx is done
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return context.Cause(ctx)
 	}

@@ -25,7 +25,7 @@ import (
 func Check(peers []Peer, size int) error {
 	if size > 0 && len(peers) > size {
 		return &Error{
-			Kind: Unusable, Stale: MaxTTL(peers), // a member may just be replaced
+			Kind: Unusable, Stale: MaxTTL(peers), // a member may have just been replaced
 			Msg: fmt.Sprintf("got %d of %d peers: %s", len(peers), size, hosts(peers)),
 			Hints: []string{
 				"if two clusters share one name, give each a service name suffix (discovery-srv-name), or set --size to the total number of members",
@@ -77,23 +77,18 @@ func checkPeer(p Peer) error {
 	if len(p.PeerURLs) == 0 {
 		return unusable("peer %s has no peer URL", label(p))
 	}
-	for _, list := range [][]string{p.PeerURLs, p.ClientURLs} {
-		for _, raw := range list {
-			u, err := hosturl.Parse(raw)
-			if err != nil {
-				return unusable("peer %s: URL %q: %v", label(p), raw, err)
-			}
-			if u.String() != raw {
-				return unusable("peer %s: URL %q must be written %q", label(p), raw, u)
-			}
+	for _, raw := range slices.Concat(p.PeerURLs, p.ClientURLs) {
+		u, err := hosturl.Parse(raw)
+		if err != nil {
+			return unusable("peer %s: URL %q: %v", label(p), raw, err)
+		}
+		if u.String() != raw {
+			return unusable("peer %s: URL %q must be written %q", label(p), raw, u)
 		}
 	}
-	own := false
-	for _, raw := range p.PeerURLs {
-		own = own || strings.HasSuffix(raw, "://"+hosturl.Join(p.Host, p.Port))
-	}
-	if !own {
-		return unusable("peer %s: none of its peer URLs %s is on %s", label(p), strings.Join(p.PeerURLs, ", "), hosturl.Join(p.Host, p.Port))
+	site := hosturl.Join(p.Host, p.Port)
+	if !slices.ContainsFunc(p.PeerURLs, func(u string) bool { return strings.HasSuffix(u, "://"+site) }) {
+		return unusable("peer %s: none of its peer URLs %s is on %s", label(p), strings.Join(p.PeerURLs, ", "), site)
 	}
 	return nil
 }
@@ -131,16 +126,14 @@ func checkUnique(peers []Peer) error {
 				p.Name, hosturl.Join(q.Host, q.Port), site)
 		}
 		names[strings.ToLower(p.Name)] = p
-		for _, list := range [][]string{p.PeerURLs, p.ClientURLs} {
-			for _, u := range list {
-				if q, ok := urls[u]; ok {
-					if q.Name == p.Name {
-						return unusable("peer %s has the same URL, %s, for peers and for clients: a peer's record needs the port of listen-peer-urls, a client's record the port of listen-client-urls", label(p), u)
-					}
-					return unusable("peers %s and %s have the same URL %s", q.Name, p.Name, u)
+		for _, u := range slices.Concat(p.PeerURLs, p.ClientURLs) {
+			if q, ok := urls[u]; ok {
+				if q.Name == p.Name {
+					return unusable("peer %s has the same URL, %s, for peers and for clients: a peer's record needs the port of listen-peer-urls, a client's record the port of listen-client-urls", label(p), u)
 				}
-				urls[u] = p
+				return unusable("peers %s and %s have the same URL %s", q.Name, p.Name, u)
 			}
+			urls[u] = p
 		}
 	}
 	return nil
@@ -209,8 +202,7 @@ func checkShared(peers []Peer) error {
 	if len(shared) == 0 {
 		return nil
 	}
-	slices.SortFunc(shared, netip.AddrPort.Compare)
-	at := shared[0]
+	at := slices.MinFunc(shared, netip.AddrPort.Compare)
 	if n := len(peers); n > 2 && len(owners[at]) == n {
 		if !slices.ContainsFunc(peers, func(p Peer) bool { return len(p.Addrs) < 2 }) {
 			return unusable("all %d members also have the address %s: if it is a virtual address, or that of a bridge on every host, remove it from the records; all peers: %s", n, at.Addr(), table(peers))

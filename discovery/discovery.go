@@ -116,7 +116,7 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 	}
 	known := strings.Join(slices.Sorted(maps.Keys(r)), ", ")
 	scheme, _, ok := strings.Cut(source, ":")
-	if source == "" || !ok {
+	if !ok {
 		example := "srv://example.org"
 		switch {
 		case strings.HasPrefix(source, "/"):
@@ -134,7 +134,7 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 	if err != nil {
 		return bad("%v", hosturl.Cause(err))
 	}
-	if u.Fragment != "" || strings.Contains(source, "#") {
+	if strings.Contains(source, "#") {
 		return bad("'#' starts a fragment, and no source has one; write %%23")
 	}
 	if u.User != nil {
@@ -155,7 +155,7 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 	return bad("%v", err)
 }
 
-// shown is a source for messages, without its query, which may have secrets.
+// shown formats a source for a message, without its user and query, which may contain secrets.
 func shown(source string) string {
 	s, _, cut := strings.Cut(source, "?")
 	if at := strings.LastIndex(s, "@"); at >= 0 {

@@ -15,13 +15,13 @@
 //  1. The whole peer set, every host with its addresses.
 //  2. Not yet: an *Error of kind Retry. The name does not exist, a record or
 //     an address is missing, a server does not answer, a file is half written.
-//     All these can pass, because names are often published while the nodes boot.
+//     All these can be temporary, because names are often published while the nodes boot.
 //     Error.After says how long the answer cannot change; Await waits that long.
 //  3. Never: an *Error of another kind. The source is wrong (Config), the
 //     answer is complete and cannot be used (Unusable), a plugin broke its
 //     contract (Plugin). Await returns it at once.
 //
-// No answer is never reported as an empty set, and entries that do not resolve are never left
+// A missing answer is never reported as an empty set, and entries that do not resolve are never left
 // out: a node that continues with two of three peers would start a second cluster.
 //
 // A provider asks once for each call of Discover, leaves no goroutine behind and

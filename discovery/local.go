@@ -30,10 +30,7 @@ func LocalAddrs(which string) ([]netip.Addr, error) {
 // LocalInterfaces returns the interface of each address, for messages.
 func LocalInterfaces() map[netip.Addr]string {
 	names := map[netip.Addr]string{}
-	hosts, err := hostInterfaces()
-	if err != nil {
-		return names
-	}
+	hosts, _ := hostInterfaces() // after an error, messages show only the addresses
 	for _, i := range hosts {
 		for _, a := range i.addrs {
 			names[a] = i.name
@@ -109,7 +106,7 @@ func parseChoice(text string) (choice, error) {
 	return c, nil
 }
 
-// of chooses from the addresses of a host.
+// of returns the addresses that c selects from the interfaces.
 func (c choice) of(all []hostInterface) ([]netip.Addr, error) {
 	inside := func(networks []netip.Prefix, a netip.Addr) bool {
 		return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a) })

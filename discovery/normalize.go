@@ -9,7 +9,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
-// normalize gives a peer set its one spelling: whatever the order, the case or the duplicates
+// normalize puts a peer set in canonical form: whatever the order, the case or the duplicates
 // of the answer are, every node gets the same slice.
 func normalize(peers []Peer, env Env) []Peer {
 	out := make([]Peer, 0, len(peers))
@@ -108,16 +108,12 @@ func merge(sorted []Peer) []Peer {
 	return out
 }
 
-// name names peers without a name: the first label of the host if it is unique, else the
+// name gives each unnamed peer the first label of the host if it is unique, else the
 // complete host name.
 func name(peers []Peer) {
 	taken := map[string]int{}
 	for _, p := range peers {
-		if p.Name != "" {
-			taken[p.Name]++
-		} else {
-			taken[firstLabel(p.Host)]++
-		}
+		taken[cmp.Or(p.Name, firstLabel(p.Host))]++
 	}
 	for i := range peers {
 		if p := &peers[i]; p.Name == "" {
@@ -131,7 +127,7 @@ func name(peers []Peer) {
 
 // firstLabel is the first label of a host name, or a complete address.
 func firstLabel(host string) string {
-	if _, err := netip.ParseAddr(host); err == nil {
+	if hosturl.IsIP(host) {
 		return host
 	}
 	label, _, _ := strings.Cut(host, ".")

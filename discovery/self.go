@@ -34,21 +34,20 @@ type Local struct {
 // matches, or several do, or etcd's name belongs to another peer, the result is an *Error
 // of kind NotSelf.
 func MatchSelf(peers []Peer, local Local) (int, error) {
-	m := matcher{peers: peers, local: local}
+	m := newMatcher(peers, local)
 	if local.Name != "" {
 		return m.byName()
 	}
-	mine := m.mine()
-	matches := m.byAddr(mine)
+	matches := m.byAddr()
 	if len(matches) == 0 {
-		return 0, m.fail("no peer has a local address", mine, "; set the member name explicitly with --self-name, or its address with --self-ip")
+		return 0, m.fail("no peer has a local address", "; set the member name explicitly with --self-name, or its address with --self-ip")
 	}
-	matches = m.breakTies(matches, mine)
+	matches = m.breakTies(matches)
 	if len(matches) > 1 {
 		list := phrase.List(matches, " and ", func(i int) string {
-			return fmt.Sprintf("%s (%s)", peers[i].Name, m.where(common(peers[i].Addrs, mine)))
+			return fmt.Sprintf("%s (%s)", peers[i].Name, m.where(common(peers[i].Addrs, m.mine)))
 		})
-		return 0, m.fail("ambiguous: this host is "+list, mine,
+		return 0, m.fail("ambiguous: this host is "+list,
 			"; set the member name explicitly with --self-name, or its address with --self-ip, or exclude an interface or address with --interface")
 	}
 	return matches[0], m.contradiction(matches[0])
@@ -59,7 +58,7 @@ func MatchSelf(peers []Peer, local Local) (int, error) {
 // is no error if Local.Name, Local.Explicit or etcd's name confirms the match, or if both
 // peers share the address.
 func Swapped(peers []Peer, self int, local Local) error {
-	m := matcher{peers: peers, local: local}
+	m := newMatcher(peers, local)
 	if local.Name != "" || local.Explicit.IsValid() || slices.Contains(m.named(local.NameHint), self) {
 		return nil
 	}
@@ -70,14 +69,13 @@ func Swapped(peers []Peer, self int, local Local) error {
 	if is(peers[self]) {
 		return nil
 	}
-	mine := m.mine()
 	for _, p := range peers {
-		if !is(p) || len(common(p.Addrs, mine)) > 0 {
+		if !is(p) || len(common(p.Addrs, m.mine)) > 0 {
 			continue
 		}
 		q := peers[self]
 		return m.fail(fmt.Sprintf("this host's name is %q, which is %s=%s, but by its addresses it is %s=%s: the records may be old, or the two addresses are swapped",
-			local.Hostname, plain(p.Name), addrList(p.Addrs), plain(q.Name), addrList(q.Addrs)), mine,
+			local.Hostname, plain(p.Name), addrList(p.Addrs), plain(q.Name), addrList(q.Addrs)),
 			"; correct the records or the host name, or set --self-name or --self-ip")
 	}
 	return nil
@@ -95,6 +93,27 @@ func MaxTTL(peers []Peer) time.Duration {
 type matcher struct {
 	peers []Peer
 	local Local
+	mine  []netip.Addr // the local addresses that a member can have, sorted
+}
+
+func newMatcher(peers []Peer, local Local) matcher {
+	all := local.Addrs
+	if local.Explicit.IsValid() {
+		all = []netip.Addr{local.Explicit}
+	}
+	onlyLoopback := len(peers) > 0
+	for _, p := range peers {
+		for _, a := range p.Addrs {
+			onlyLoopback = onlyLoopback && a.IsLoopback()
+		}
+	}
+	var mine []netip.Addr
+	for _, a := range all {
+		if !a.IsLinkLocalUnicast() && (onlyLoopback || !a.IsLoopback()) {
+			mine = append(mine, a.Unmap().WithZone(""))
+		}
+	}
+	return matcher{peers: peers, local: local, mine: sortedAddrs(mine)}
 }
 
 func (m matcher) byName() (int, error) {
@@ -103,9 +122,9 @@ func (m matcher) byName() (int, error) {
 	case 1:
 		return found[0], m.contradiction(found[0])
 	case 0:
-		return 0, m.fail(fmt.Sprintf("no peer has the name %q (--self-name)", m.local.Name), m.mine(), "")
+		return 0, m.fail(fmt.Sprintf("no peer has the name %q (--self-name)", m.local.Name), "")
 	}
-	return 0, m.fail(fmt.Sprintf("ambiguous: %d peers have the name %q (--self-name), give the complete host name", len(found), m.local.Name), m.mine(), "")
+	return 0, m.fail(fmt.Sprintf("ambiguous: %d peers have the name %q (--self-name), give the complete host name", len(found), m.local.Name), "")
 }
 
 // contradiction refuses etcd's name if it is another peer's.
@@ -120,58 +139,32 @@ func (m matcher) contradiction(self int) error {
 		by = "by --self-name"
 	}
 	return m.fail(fmt.Sprintf("etcd's name is %q, which is %s=%s, but %s this host is %s=%s",
-		m.local.NameHint, q.Name, addrList(q.Addrs), by, p.Name, addrList(p.Addrs)), m.mine(),
+		m.local.NameHint, q.Name, addrList(q.Addrs), by, p.Name, addrList(p.Addrs)),
 		"; remove the name from etcd's configuration, or start this volume on its own host")
 }
 
-// mine are all local addresses that can be a member's.
-func (m matcher) mine() []netip.Addr {
-	all := m.local.Addrs
-	if m.local.Explicit.IsValid() {
-		all = []netip.Addr{m.local.Explicit}
-	}
-	loopback := len(m.peers) > 0
-	for _, p := range m.peers {
-		for _, a := range p.Addrs {
-			loopback = loopback && a.Unmap().IsLoopback()
-		}
-	}
-	var out []netip.Addr
-	for _, a := range all {
-		a = a.Unmap().WithZone("")
-		if a.IsLinkLocalUnicast() || a.IsLoopback() && !loopback {
-			continue
-		}
-		out = append(out, a)
-	}
-	return sortedAddrs(out)
-}
-
-func (m matcher) byAddr(mine []netip.Addr) []int {
+func (m matcher) byAddr() []int {
 	var out []int
 	for i, p := range m.peers {
-		if len(common(p.Addrs, mine)) > 0 {
+		if len(common(p.Addrs, m.mine)) > 0 {
 			out = append(out, i)
 		}
 	}
 	return out
 }
 
-func (m matcher) breakTies(matches []int, mine []netip.Addr) []int {
+func (m matcher) breakTies(matches []int) []int {
 	narrow := func(keep func(i int) bool) {
-		if len(matches) < 2 {
-			return
-		}
 		if left := slices.DeleteFunc(slices.Clone(matches), func(i int) bool { return !keep(i) }); len(left) > 0 {
 			matches = left
 		}
 	}
 	narrow(func(i int) bool { return slices.Contains(m.local.Ports, m.peers[i].Port) })
 	narrow(func(i int) bool { return slices.Contains(m.named(m.local.NameHint), i) })
-	// If peers match by different addresses, the records are swapped, or several hosts are
-	// one. Then the host name proves nothing, because no operator has set it for that.
+	// If the peers match by different addresses, the records are swapped or several names belong
+	// to one host. The host name cannot decide between them.
 	for _, i := range matches {
-		if !slices.Equal(common(m.peers[i].Addrs, mine), common(m.peers[matches[0]].Addrs, mine)) {
+		if !slices.Equal(common(m.peers[i].Addrs, m.mine), common(m.peers[matches[0]].Addrs, m.mine)) {
 			return matches
 		}
 	}
@@ -184,7 +177,7 @@ func (m matcher) breakTies(matches []int, mine []netip.Addr) []int {
 	return matches
 }
 
-// named are the peers that s names: by name or host, else by the host's first label.
+// named returns the peers whose name or host is s or, failing that, whose first label is s.
 func (m matcher) named(s string) []int {
 	if s == "" {
 		return nil
@@ -205,12 +198,12 @@ func (m matcher) named(s string) []int {
 	return first
 }
 
-func (m matcher) fail(what string, mine []netip.Addr, advice string) error {
-	local := addrList(mine)
+func (m matcher) fail(what string, advice string) error {
+	local := addrList(m.mine)
 	if m.local.Explicit.IsValid() {
 		local += " (--self-ip)"
-	} else if skipped := len(m.local.Addrs) - len(mine); skipped > 0 {
-		local += fmt.Sprintf(" (and %s, which do not count)", addrList(without(m.local.Addrs, mine)))
+	} else if len(m.local.Addrs) > len(m.mine) {
+		local += fmt.Sprintf(" (and %s, which do not count)", addrList(without(m.local.Addrs, m.mine)))
 	}
 	return &Error{Kind: NotSelf, Msg: fmt.Sprintf("%s: local %s; peers %s%s", what, local, table(m.peers), advice)}
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
 // CheckStable refuses names that are made from an address or a random ID: they change with the
@@ -19,7 +21,7 @@ import (
 func CheckStable(peers []Peer) error {
 	shared := sharedLabels(peers)
 	for _, p := range peers {
-		if _, err := netip.ParseAddr(p.Host); p.AsIs || err == nil && (p.Name == "" || p.Name == p.Host) {
+		if p.AsIs || hosturl.IsIP(p.Host) && (p.Name == "" || p.Name == p.Host) {
 			continue
 		}
 		if why := unstable(strings.ToLower(named(p)), p, peers, shared); why != "" {
@@ -42,31 +44,23 @@ func named(p Peer) string {
 // sharedLabels is how many labels at the end all hosts have in common: they are not part of a
 // member's name.
 func sharedLabels(peers []Peer) int {
-	var first []string
-	n := 0
-	for i, p := range peers {
-		labels := strings.Split(p.Host, ".")
-		alone := len(peers) == 1 && swarm(labels)
-		slices.Reverse(labels)
-		if i == 0 {
-			first, n = labels, len(labels)-1
-			if alone {
-				n = 1
-			}
-			continue
-		}
-		n = min(n, len(labels)-1)
-		for j := range n {
-			if labels[j] != first[j] {
-				n = j
-				break
-			}
+	if len(peers) == 0 {
+		return 0
+	}
+	first := strings.Split(peers[0].Host, ".")
+	if len(peers) == 1 && swarm(first) {
+		return 1
+	}
+	domain := first[1:]
+	for _, p := range peers {
+		for len(domain) > 0 && !strings.HasSuffix(p.Host, "."+strings.Join(domain, ".")) {
+			domain = domain[1:]
 		}
 	}
-	return n
+	return len(domain)
 }
 
-// unstable says from which changing value a name is made; "" if it seems stable.
+// unstable says which changing value a name is made from; "" if it seems stable.
 func unstable(name string, p Peer, peers []Peer, shared int) string {
 	for _, a := range p.Addrs {
 		if slices.ContainsFunc(spellings(a), func(s string) bool { return holds(name, s) }) {
@@ -137,7 +131,7 @@ func PodHash(host string) bool { return isHash(firstLabel(host)) }
 // a hash, each as the code of its character.
 func isHash(label string) bool {
 	raw, err := hex.DecodeString(label)
-	return err == nil && len(raw) == 8 && strings.Trim(string(raw), "0123456789abcdef") == ""
+	return err == nil && len(raw) == 8 && strings.Trim(string(raw), hexDigits) == ""
 }
 
 // spellings are the ways to write an address in a name: 192-0-2-10, 192-000-002-010,

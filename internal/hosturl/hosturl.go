@@ -53,7 +53,7 @@ func lower(s string) string {
 	}, s)
 }
 
-// Parse reads scheme://host:port. The error says what is missing or too much.
+// Parse reads scheme://host:port. The error says what is missing or not allowed.
 func Parse(raw string) (URL, error) {
 	scheme, rest, ok := strings.Cut(raw, "://")
 	if !ok {
@@ -114,7 +114,13 @@ func Host(raw string) string {
 	return u.Host
 }
 
-// Loopback reports whether a host is reached only from itself: localhost or an address of the
+// IsIP reports whether a host is an IP address and not a name.
+func IsIP(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err == nil
+}
+
+// Loopback reports whether a host can be reached only from itself: localhost or an address of the
 // loopback interface.
 func Loopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
@@ -134,15 +140,15 @@ func Unbracketed(hostPort string) (meant string, found bool) {
 	return "[" + strings.TrimSuffix(hostPort, ":") + "]:PORT", true
 }
 
-// Shown is any URL as a message may show it: without its password and its parameters, which may be
+// Shown formats a URL for a message, without its password and its parameters, which may be
 // secret.
 func Shown(u url.URL) string {
 	u.RawQuery, u.ForceQuery, u.Fragment = "", false, ""
 	return u.Redacted()
 }
 
-// Cause is an error of net/url or net/http without the URL in it, which the message names anyway,
-// or which has secrets.
+// Cause removes the URL from an error of net/url or net/http. The URL may contain secrets, and
+// the caller's message already names it.
 func Cause(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err
@@ -159,7 +165,7 @@ func Port(digits string) (uint16, error) {
 	return uint16(n), nil
 }
 
-// Address reads an IP address with or without a port; port is that of one without. An IPv6
+// Address reads an IP address with or without a port; port is the default. An IPv6
 // address with a port needs brackets.
 func Address(s string, port uint16) (netip.AddrPort, error) {
 	if at, err := netip.ParseAddrPort(s); err == nil && at.Port() != 0 {
