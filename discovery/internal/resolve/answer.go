@@ -41,12 +41,9 @@ type Answer struct {
 
 // Dig is the question as a dig command, to be pasted into a shell.
 func Dig(name string, qtype uint16, server netip.AddrPort) string {
-	s := "dig " + dns.TypeToString[qtype] + " " + name
-	if server.IsValid() {
-		s += " @" + server.Addr().String()
-		if server.Port() != 53 {
-			s += fmt.Sprintf(" -p %d", server.Port())
-		}
+	s := "dig " + dns.TypeToString[qtype] + " " + name + " @" + server.Addr().String()
+	if server.Port() != 53 {
+		s += fmt.Sprintf(" -p %d", server.Port())
 	}
 	return s
 }
@@ -67,9 +64,9 @@ func (a Answer) Said() string {
 	return s + " from " + a.Server.String()
 }
 
-// Negative is the error for an answer without records: not yet. How long caches keep it does not
-// count: the server is often the authoritative one, where a new record shows at once. Kubernetes
-// says 30 s and publishes a pod within one.
+// Negative is the Retry for an answer without records. It does not wait for the negative TTL: the
+// server is often authoritative, and shows a new record at once. Kubernetes, for example, has a TTL
+// of 30 s but publishes a pod within a second.
 func (a Answer) Negative() *discovery.Error {
 	e := &discovery.Error{Kind: discovery.Retry}
 	if a.Alias != "" {
@@ -87,7 +84,7 @@ func (p *Pass) Ask(ctx context.Context, name string, qtype uint16) (Answer, erro
 	chain := []string{a.Name}
 	for {
 		at := chain[len(chain)-1]
-		msg, server, err := p.any(ctx, at, qtype)
+		msg, server, err := p.firstAnswer(ctx, at, qtype)
 		if err != nil {
 			return a, err
 		}
@@ -134,14 +131,15 @@ func withheld(msg *dns.Msg, r reading) bool {
 	return msg.RecursionAvailable && !msg.Authoritative && len(msg.Answer) == 0 && len(msg.Ns) == 0
 }
 
-// any is the answer of the first server that gives one.
-func (p *Pass) any(ctx context.Context, name string, qtype uint16) (*dns.Msg, netip.AddrPort, error) {
+// firstAnswer is the answer of the first server that gives one.
+func (p *Pass) firstAnswer(ctx context.Context, name string, qtype uint16) (*dns.Msg, netip.AddrPort, error) {
 	failures := map[netip.AddrPort]*failure{}
 	var asked []netip.AddrPort
 	attempts := p.attempts
 	if p.mute.Load() {
 		attempts = 1
 	}
+rounds:
 	for range attempts {
 		order := p.order()
 		for i, server := range order {
@@ -164,15 +162,12 @@ func (p *Pass) any(ctx context.Context, name string, qtype uint16) (*dns.Msg, ne
 			}
 			failures[server] = f
 			if sleep.Over(ctx) {
-				break
+				break rounds
 			}
-		}
-		if sleep.Over(ctx) {
-			break
 		}
 	}
 	p.mute.Store(true)
-	if !sleep.Over(ctx) { // a question that was cut short does not tell
+	if !sleep.Over(ctx) { // a question that was cut short says nothing about the servers
 		p.late.Store(!slices.ContainsFunc(asked, func(s netip.AddrPort) bool { return !failures[s].silent }))
 	}
 	return nil, netip.AddrPort{}, unanswered(p.pod, name, qtype, asked, failures)
@@ -226,7 +221,8 @@ type reading struct {
 func read(msg *dns.Msg, name string, qtype uint16) reading {
 	var r reading
 	seen := map[string]bool{name: true}
-	for at := name; ; {
+	at := name // the end of the aliases so far
+	for {
 		var next string
 		for _, rr := range msg.Answer {
 			h := rr.Header()
@@ -256,13 +252,9 @@ func read(msg *dns.Msg, name string, qtype uint16) reading {
 		seen[next] = true
 		at = next
 	}
-	last := name
-	if n := len(r.aliases); n > 0 {
-		last = r.aliases[n-1]
-	}
 	covered := len(r.aliases) == 0
 	for _, rr := range msg.Ns {
-		if soa, ok := rr.(*dns.SOA); ok && dns.IsSubDomain(soa.Hdr.Name, dns.Fqdn(last)) {
+		if soa, ok := rr.(*dns.SOA); ok && dns.IsSubDomain(soa.Hdr.Name, dns.Fqdn(at)) {
 			covered = true
 			r.minimum = seconds(min(soa.Minttl, soa.Hdr.Ttl))
 		}
@@ -276,5 +268,6 @@ func read(msg *dns.Msg, name string, qtype uint16) reading {
 	return r
 }
 
-// seconds is a TTL. Even one of 0 gets old on its way, and 0 would mean that there are no caches.
+// seconds converts a TTL. The result is at least one second: any answer can be out of date when
+// it arrives, and 0 would mean that the source has no caches.
 func seconds(n uint32) time.Duration { return time.Duration(max(n, 1)) * time.Second }

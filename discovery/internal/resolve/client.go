@@ -16,7 +16,7 @@
 // Errors are *discovery.Error of kind Retry. Only an alias without a target becomes Unusable
 // at the deadline.
 //
-// # Which server's word counts
+// # Order of the servers
 //
 // Servers are asked in the order of resolv.conf (or --dns-server). The first one that answers
 // decides: a record, NXDOMAIN and "no such record" are all answers. After a failure (SERVFAIL,
@@ -33,7 +33,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -66,9 +65,9 @@ type Client struct {
 	port       uint16 // of the servers in resolvConf
 	local      []netip.Addr
 	log        *zap.Logger
-	told       *sync.Map        // warnings that were already given
-	noEDNS     *sync.Map        // servers that answer only without EDNS0
-	heard      *sync.Map        // servers that have answered, with the last Pass in which they did
+	told       sync.Map         // warnings that were already given
+	noEDNS     sync.Map         // servers that answer only without EDNS0
+	heard      sync.Map         // servers that have answered, with the last Pass in which they did
 	family     int              // 4 or 6: ask only for addresses of that family; 0: both
 	pod        bool             // this is a Kubernetes container: only for hints
 	own        string           // this host's name
@@ -81,8 +80,8 @@ type Client struct {
 	late atomic.Bool
 }
 
-// New is a client for the servers of o, else those of env: its DNSServers, else those of its
-// ResolvConf.
+// New returns a client for the first of these that is set: o.Servers, env.DNSServers,
+// env.ResolvConf.
 func New(env discovery.Env, o Options) *Client {
 	servers := o.Servers
 	if len(servers) == 0 {
@@ -90,9 +89,10 @@ func New(env discovery.Env, o Options) *Client {
 	}
 	own, _ := os.Hostname() // without it, no name is this host's
 	return &Client{
-		own: hosturl.Canonical(own), stubs: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.53:53"), netip.MustParseAddrPort("127.0.0.54:53")}, upstream: "/run/systemd/resolve/resolv.conf",
 		servers: servers, resolvConf: env.ResolvConf, port: 53, local: env.LocalAddrs, log: env.Log,
-		told: &sync.Map{}, noEDNS: &sync.Map{}, heard: &sync.Map{}, family: o.Family, pod: env.Pod,
+		family: o.Family, pod: env.Pod, own: hosturl.Canonical(own),
+		stubs:    []netip.AddrPort{netip.MustParseAddrPort("127.0.0.53:53"), netip.MustParseAddrPort("127.0.0.54:53")},
+		upstream: "/run/systemd/resolve/resolv.conf",
 	}
 }
 
@@ -106,17 +106,15 @@ type Pass struct {
 	// has4 and has6: this host has a global address of the family, so a peer's address of that
 	// family may be its own.
 	has4, has6 bool
-	tcp        bool // UDP is not used
-
-	mu     sync.Mutex
-	silent map[netip.AddrPort]bool // asked last: each costs a timeout
+	tcp        bool     // UDP is not used
+	silent     sync.Map // servers that are asked last, because each costs a timeout
 }
 
 // Pass reads resolv.conf again, because it may have been empty at boot.
 func (c *Client) Pass() (*Pass, error) {
-	p := &Pass{Client: c, servers: c.servers, timeout: maxTimeout, longest: maxPatience, attempts: 2, silent: map[netip.AddrPort]bool{}}
+	p := &Pass{Client: c, servers: c.servers, timeout: maxTimeout, longest: maxPatience, attempts: 2}
 	if len(p.servers) == 0 {
-		if err := p.read(c.resolvConf, c.port); err != nil {
+		if err := p.read(c.resolvConf); err != nil {
 			return nil, err
 		}
 	}
@@ -136,22 +134,22 @@ func (c *Client) Pass() (*Pass, error) {
 	return p, nil
 }
 
-// past is a Pass for this host's own name that leaves out the stub of systemd-resolved, which answers with all
-// local addresses instead of the records: those of bridges and link-local ones, too. It is nil if that
-// is not so, or if no other server is known.
-func (p *Pass) past(name string) *Pass {
+// bypassStub returns a Pass that asks the servers behind systemd-resolved. For this host's own
+// name, its stub returns all local addresses instead of the records, even bridge and link-local ones.
+// The result is nil for any other name, if no stub is in use, or if no other server is known.
+func (p *Pass) bypassStub(name string) *Pass {
 	isStub := func(s netip.AddrPort) bool { return slices.Contains(p.stubs, s) }
 	if name != p.own || !slices.ContainsFunc(p.servers, isStub) {
 		return nil
 	}
-	beyond := &Pass{Client: p.Client, has4: p.has4, has6: p.has6, silent: map[netip.AddrPort]bool{}}
-	if beyond.read(p.upstream, p.port) != nil || slices.ContainsFunc(beyond.servers, isStub) {
+	beyond := &Pass{Client: p.Client, has4: p.has4, has6: p.has6}
+	if beyond.read(p.upstream) != nil || slices.ContainsFunc(beyond.servers, isStub) {
 		return nil
 	}
 	return beyond
 }
 
-func (p *Pass) read(path string, port uint16) error {
+func (p *Pass) read(path string) error {
 	none := func(err error) error {
 		return &discovery.Error{
 			Kind:  discovery.Retry,
@@ -179,24 +177,19 @@ func (p *Pass) read(path string, port uint16) error {
 	}
 	if len(conf.Servers) == 0 && len(bytes.TrimSpace(text)) > 0 { // an empty file is still being written
 		conf.Servers = []string{"127.0.0.1"}
-		p.tell(zap.InfoLevel, path, "no nameserver in "+path+": asking 127.0.0.1, as other programs do")
+		p.LogOnce(zap.InfoLevel, path, "no nameserver in "+path+": asking 127.0.0.1, as other programs do")
 	}
-	var bad []string
+	if len(conf.Servers) == 0 {
+		return none(nil)
+	}
 	for _, s := range conf.Servers {
 		addr, err := netip.ParseAddr(s)
-		if err != nil {
-			bad = append(bad, s)
-			continue
-		}
-		if at := netip.AddrPortFrom(addr, port); !slices.Contains(p.servers, at) {
+		if at := netip.AddrPortFrom(addr, p.port); err == nil && !slices.Contains(p.servers, at) {
 			p.servers = append(p.servers, at)
 		}
 	}
 	if len(p.servers) == 0 {
-		if len(bad) > 0 {
-			return none(fmt.Errorf("%q is not an IP address", bad[0]))
-		}
-		return none(nil)
+		return none(fmt.Errorf("%q is not an IP address", conf.Servers[0]))
 	}
 	p.longest = min(time.Duration(conf.Timeout)*time.Second, maxPatience)
 	p.timeout = min(p.longest, maxTimeout)
@@ -233,11 +226,9 @@ func plainConf(text []byte) []byte {
 
 // order is the order of the servers; those that did not answer in this pass come last.
 func (p *Pass) order() []netip.AddrPort {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	var out, last []netip.AddrPort
 	for _, s := range p.servers {
-		if p.silent[s] {
+		if _, silent := p.silent.Load(s); silent {
 			last = append(last, s)
 		} else {
 			out = append(out, s)
@@ -249,12 +240,9 @@ func (p *Pass) order() []netip.AddrPort {
 // setSilent puts a server last, unless it has answered another question in this pass: some
 // servers drop only questions for AAAA records, and the next server may not know the zone.
 func (p *Pass) setSilent(s netip.AddrPort) {
-	if last, _ := p.heard.Load(s); last == p {
-		return
+	if last, _ := p.heard.Load(s); last != p {
+		p.silent.Store(s, true)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.silent[s] = true
 }
 
 // patience is how long to wait for a server if others can be asked after it. One that has never
@@ -279,24 +267,9 @@ func (p *Pass) wants(qtype uint16) bool {
 // Servers are the servers to ask.
 func (p *Pass) Servers() []netip.AddrPort { return slices.Clone(p.servers) }
 
-func (p *Pass) withoutEDNS(s netip.AddrPort) bool {
-	_, there := p.noEDNS.Load(s)
-	return there
-}
-
-func (p *Pass) setWithoutEDNS(s netip.AddrPort) {
-	p.noEDNS.Store(s, true)
-	p.tell(zap.InfoLevel, "EDNS0 "+s.String(), s.String()+" did not answer a question with EDNS0, but the same one without it: asking without it (dig +noedns)")
-}
-
-// tell logs something once.
-func (p *Pass) tell(level zapcore.Level, what, msg string) {
-	if _, told := p.told.LoadOrStore(what, true); !told {
-		p.log.Log(level, msg)
+// LogOnce logs only the first message with that key, because every try sees the same problems.
+func (c *Client) LogOnce(level zapcore.Level, key, msg string) {
+	if _, told := c.told.LoadOrStore(key, true); !told {
+		c.log.Log(level, msg)
 	}
-}
-
-func isTimeout(err error) bool {
-	t, ok := errors.AsType[net.Error](err)
-	return ok && t.Timeout()
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
-// udpSize is what we accept in one datagram: it passes every path unfragmented.
+// udpSize is what we accept in one datagram: it needs no fragmentation on any path.
 const udpSize = 1232
 
 // ednsPatience is how long a question with EDNS0 may stay without an answer before it is also
@@ -49,13 +49,13 @@ func (p *Pass) exchange(ctx context.Context, server nameserver, name string, qty
 	plain.SetQuestion(dns.Fqdn(name), qtype)
 	var msg *dns.Msg
 	var f *failure
-	if p.withoutEDNS(server.AddrPort) {
+	if _, noEDNS := p.noEDNS.Load(server.AddrPort); noEDNS {
 		msg, f = p.ask(ctx, server, plain, nil)
 	} else {
 		q := plain.Copy()
 		q.SetEdns0(udpSize, false)
 		msg, f = p.ask(ctx, server, q, plain)
-		if why := mistaken(msg, f); why != "" && (msg == nil || msg.Id == q.Id) {
+		if why := ednsProblem(msg, f); why != "" && (msg == nil || msg.Id == q.Id) {
 			p.log.Debug("asking without EDNS0", zap.Stringer("server", server), zap.String("seen", why))
 			msg, f = p.ask(ctx, server, plain, nil)
 		}
@@ -73,8 +73,8 @@ func (p *Pass) exchange(ctx context.Context, server nameserver, name string, qty
 	return msg, nil
 }
 
-// mistaken says why a server seems not to support EDNS0; "" if it does.
-func mistaken(msg *dns.Msg, f *failure) string {
+// ednsProblem says why a server seems not to support EDNS0; "" if it does.
+func ednsProblem(msg *dns.Msg, f *failure) string {
 	switch {
 	case f != nil && f.malformed:
 		return f.text
@@ -94,8 +94,11 @@ func mistaken(msg *dns.Msg, f *failure) string {
 // misplacedOPT reports whether a server has copied the question's OPT record to a wrong place:
 // then the sections are shifted, and no record counts.
 func misplacedOPT(msg *dns.Msg) bool {
-	isOPT := func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeOPT }
-	return slices.ContainsFunc(msg.Answer, isOPT) || slices.ContainsFunc(msg.Ns, isOPT)
+	return hasType(msg.Answer, dns.TypeOPT) || hasType(msg.Ns, dns.TypeOPT)
+}
+
+func hasType(section []dns.RR, rrtype uint16) bool {
+	return slices.ContainsFunc(section, func(rr dns.RR) bool { return rr.Header().Rrtype == rrtype })
 }
 
 func rcode(code int) string {
@@ -111,16 +114,7 @@ func referral(msg *dns.Msg) bool {
 	if msg.Rcode != dns.RcodeSuccess || len(msg.Answer) > 0 || msg.Authoritative {
 		return false
 	}
-	ns := false
-	for _, rr := range msg.Ns {
-		switch rr.(type) {
-		case *dns.SOA:
-			return false
-		case *dns.NS:
-			ns = true
-		}
-	}
-	return ns
+	return hasType(msg.Ns, dns.TypeNS) && !hasType(msg.Ns, dns.TypeSOA)
 }
 
 // ask sends q over UDP, and over TCP if the answer does not fit or cannot be read. The
@@ -130,13 +124,14 @@ func (p *Pass) ask(ctx context.Context, server nameserver, q, plain *dns.Msg) (*
 	if p.tcp {
 		msg, err := p.roundTrip(ctx, server, q, nil, "tcp")
 		if err != nil {
-			return nil, p.failed(ctx, server, err, "")
+			return nil, networkFailure(ctx, server, err, "")
 		}
 		return msg, nil
 	}
 	msg, err := p.roundTrip(ctx, server, q, plain, "udp")
 	if plain != nil && msg != nil && msg.Id == plain.Id {
-		p.setWithoutEDNS(server.AddrPort)
+		p.noEDNS.Store(server.AddrPort, true)
+		p.LogOnce(zap.InfoLevel, "EDNS0 "+server.String(), server.String()+" did not answer a question with EDNS0, but the same one without it: asking without it (dig +noedns)")
 		q = plain
 	}
 	if err == nil && !msg.Truncated {
@@ -147,25 +142,25 @@ func (p *Pass) ask(ctx context.Context, server nameserver, q, plain *dns.Msg) (*
 	if isBad {
 		why = bad.Error()
 	} else if err != nil {
-		return nil, p.failed(ctx, server, err, "")
+		return nil, networkFailure(ctx, server, err, "")
 	}
 	msg, err = p.roundTrip(ctx, server, q, nil, "tcp")
 	if err != nil {
 		p.noEDNS.Delete(server.AddrPort) // perhaps only a packet was lost, and the answer fits with EDNS0
-		f := p.failed(ctx, server, err, fmt.Sprintf("%s, TCP to %s failed: ", why, server))
+		f := networkFailure(ctx, server, err, fmt.Sprintf("%s, TCP to %s failed: ", why, server))
 		f.malformed = isBad
 		return nil, f
 	}
 	return msg, nil
 }
 
-// failed describes a network error.
-func (p *Pass) failed(ctx context.Context, server nameserver, err error, prefix string) *failure {
+// networkFailure describes a network error.
+func networkFailure(ctx context.Context, server nameserver, err error, prefix string) *failure {
 	f := &failure{rcode: -1}
 	cause := err.Error()
 	var sys *os.SyscallError
 	switch {
-	case isTimeout(err) || errors.Is(err, context.DeadlineExceeded):
+	case os.IsTimeout(err) || errors.Is(err, context.DeadlineExceeded):
 		f.silent = prefix == ""
 		cause = fmt.Sprintf("no answer within %s", server.patience.Round(time.Millisecond))
 		if sleep.Over(ctx) {
@@ -177,13 +172,13 @@ func (p *Pass) failed(ctx context.Context, server nameserver, err error, prefix 
 	case errors.As(err, &sys):
 		cause = sys.Err.Error()
 	}
-	if prefix != "" {
+	switch {
+	case prefix != "":
 		f.text = prefix + cause
-	} else {
+	case f.silent:
 		f.text = fmt.Sprintf("%s from %s", cause, server)
-		if !f.silent {
-			f.text = fmt.Sprintf("%s: %s", server, cause)
-		}
+	default:
+		f.text = fmt.Sprintf("%s: %s", server, cause)
 	}
 	return f
 }
@@ -194,8 +189,6 @@ type malformed struct{ err error }
 func (m *malformed) Error() string {
 	return "malformed answer (" + strings.TrimPrefix(m.err.Error(), "dns: ") + ")"
 }
-
-func (m *malformed) Unwrap() error { return m.err }
 
 // roundTrip sends q and waits for its answer. Over UDP, plain is sent as well if q has no
 // answer after half of the time for EDNS0, and the first answer counts: a firewall may
@@ -210,11 +203,7 @@ func (p *Pass) roundTrip(ctx context.Context, server nameserver, q, plain *dns.M
 		return nil, err
 	}
 	conn := &dns.Conn{Conn: c, UDPSize: dns.DefaultMsgSize}
-	defer func() {
-		if cause := conn.Close(); cause != nil {
-			p.log.Debug("closed a DNS connection", zap.NamedError("cause", cause))
-		}
-	}()
+	defer conn.Close()
 	// The end of the context ends the read.
 	stop := context.AfterFunc(ctx, func() {
 		if cause := c.SetDeadline(time.Unix(1, 0)); cause != nil {

@@ -19,7 +19,7 @@ func (c *Client) Fill(ctx context.Context, peers []discovery.Peer) ([]discovery.
 	for _, p := range out {
 		names = append(names, hostsOf(p)...)
 	}
-	isName := func(s string) bool { _, err := netip.ParseAddr(s); return err != nil && s != localhost }
+	isName := func(s string) bool { return !hosturl.IsIP(s) && s != localhost }
 	pass := &Pass{}
 	if slices.ContainsFunc(names, isName) {
 		var err error

@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -16,9 +17,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
-// Host is a host name with all its addresses.
+// Host is what DNS says about a host name.
 type Host struct {
-	Name  string
 	Addrs []netip.Addr // sorted
 	Alias string       // the name behind aliases, "" where there are none
 	TTL   time.Duration
@@ -67,9 +67,7 @@ func together(names []string, hosts []Host, errs []*discovery.Error) (map[string
 		hints := err.Hints
 		err.Hints = nil
 		bad = append(bad, err.Error())
-		if err.AtDeadline != 0 {
-			all.AtDeadline = err.AtDeadline
-		}
+		all.AtDeadline = cmp.Or(err.AtDeadline, all.AtDeadline)
 		if doubled(names[i]) {
 			all.Hints = append(all.Hints, names[i]+" repeats its domain: add the missing trailing dot in the zone file")
 		}
@@ -89,15 +87,15 @@ func together(names []string, hosts []Host, errs []*discovery.Error) (map[string
 	return nil, all
 }
 
-// pastTime is how long to wait for the servers behind systemd-resolved: they may answer only to it.
-const pastTime = 400 * time.Millisecond
+// bypassTime is how long to wait for the servers behind systemd-resolved: they may answer only to it.
+const bypassTime = 400 * time.Millisecond
 
 // localhost always has the loopback addresses, and servers are not asked for it (RFC 6761, section 6.3).
 const localhost = "localhost"
 
 // host asks for both families at once.
 func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
-	h := Host{Name: name}
+	var h Host
 	if ip, err := netip.ParseAddr(name); err == nil {
 		h.Addrs = []netip.Addr{ip}
 		return h, nil
@@ -106,8 +104,8 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 		h.Addrs = []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
 		return h, nil
 	}
-	if beyond := p.past(name); beyond != nil {
-		soon, cancel := context.WithTimeout(ctx, pastTime)
+	if beyond := p.bypassStub(name); beyond != nil {
+		soon, cancel := context.WithTimeout(ctx, bypassTime)
 		found, err := beyond.host(soon, name)
 		cancel()
 		if err == nil {
@@ -115,24 +113,19 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 		}
 	}
 	types := slices.DeleteFunc([]uint16{dns.TypeA, dns.TypeAAAA}, func(t uint16) bool { return !p.wants(t) })
-	answers, errs, grace := make([]Answer, len(types)), make([]error, len(types)), make([]*time.Timer, len(types))
+	answers, errs := make([]Answer, len(types)), make([]error, len(types))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, t := range types {
 		wg.Go(func() {
 			answers[i], errs[i] = p.Ask(ctx, name, t)
-			if answers[i].Outcome == Found { // the other family gets as long again as one exchange may take
-				grace[i] = time.AfterFunc(p.timeout, cancel)
+			if answers[i].Outcome == Found { // the other family gets the time of one more exchange
+				time.AfterFunc(p.timeout, cancel)
 			}
 		})
 	}
 	wg.Wait()
-	for _, timer := range grace {
-		if timer != nil {
-			timer.Stop()
-		}
-	}
 	for _, a := range answers {
 		h.add(a)
 	}
@@ -151,7 +144,7 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 		default:
 			known := discovery.Named(name, err)
 			known.Hints = nil
-			p.tell(zap.WarnLevel, name+dns.TypeToString[types[i]], fmt.Sprintf("the %s records of %s are unknown, using only its other addresses: %v", dns.TypeToString[types[i]], name, known))
+			p.LogOnce(zap.WarnLevel, name+dns.TypeToString[types[i]], fmt.Sprintf("the %s records of %s are unknown, using only its other addresses: %v", dns.TypeToString[types[i]], name, known))
 			h.TTL = max(h.TTL, time.Second) // the answer may change soon
 		}
 	}
@@ -161,7 +154,7 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 	if len(h.Addrs) > 0 {
 		return h, nil
 	}
-	a := answers[0] // all are negative; the longest time decides when to ask again
+	a := answers[0] // all are negative; the message shows the longest SOA minimum
 	var asked []string
 	for i, other := range answers {
 		a.Minimum = max(a.Minimum, other.Minimum)
@@ -221,25 +214,26 @@ func Addr(rr dns.RR) netip.Addr {
 func (p *Pass) Complete(a Answer, names []string) (map[string]Host, bool) {
 	out := map[string]Host{}
 	for _, name := range names {
-		out[hosturl.Canonical(name)] = Host{Name: hosturl.Canonical(name)}
+		out[hosturl.Canonical(name)] = Host{}
 	}
 	for _, rr := range a.Additional {
-		h, ok := out[hosturl.Canonical(rr.Header().Name)]
+		name := hosturl.Canonical(rr.Header().Name)
+		h, ok := out[name]
 		if ok && rr.Header().Class == dns.ClassINET && Addr(rr).IsValid() && p.wants(rr.Header().Rrtype) {
 			h.add(Answer{Records: []dns.RR{rr}, TTL: seconds(rr.Header().Ttl)})
-			out[h.Name] = h
+			out[name] = h
 		}
+	}
+	need4, need6 := p.has4, p.has6
+	for _, h := range out {
+		need4 = need4 || slices.ContainsFunc(h.Addrs, netip.Addr.Is4)
+		need6 = need6 || slices.ContainsFunc(h.Addrs, netip.Addr.Is6)
 	}
 	for _, h := range out {
 		has4 := slices.ContainsFunc(h.Addrs, netip.Addr.Is4)
 		has6 := slices.ContainsFunc(h.Addrs, netip.Addr.Is6)
-		if !has4 && !has6 || p.has4 && !has4 || p.has6 && !has6 {
+		if len(h.Addrs) == 0 || need4 && !has4 || need6 && !has6 {
 			return nil, false
-		}
-		for _, other := range out {
-			if has4 != slices.ContainsFunc(other.Addrs, netip.Addr.Is4) || has6 != slices.ContainsFunc(other.Addrs, netip.Addr.Is6) {
-				return nil, false
-			}
 		}
 	}
 	return out, true
