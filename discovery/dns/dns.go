@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -29,14 +30,16 @@ const (
 	byAddress = "address"
 )
 
+const byAddressHint = "names=address makes all names from the addresses"
+
 // provider asks for the addresses of one host name.
 type provider struct {
-	host      string
-	port      uint16
-	names     string // one of the values above
-	hashNames bool
-	env       discovery.Env
-	dns       *resolve.Client
+	host    string
+	port    uint16
+	names   string // one of the values above
+	options resolve.Options
+	env     discovery.Env
+	dns     *resolve.Client
 }
 
 // New is the discovery.Factory of
@@ -53,7 +56,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if err := hosturl.CheckHost(p.host); err != nil {
 		return nil, fmt.Errorf("%w; want a host name, such as dns://etcd.example.org:2380", err)
 	}
-	if isAddress(p.host) {
+	if hosturl.IsIP(p.host) {
 		return nil, fmt.Errorf("%s is an address, want a host name with the addresses of all members; static: takes a fixed list", p.host)
 	}
 	if len(env.PeerPorts) == 1 {
@@ -74,13 +77,8 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.hashNames, p.dns = o.HashNames, resolve.New(env, o)
+	p.options, p.dns = o, resolve.New(env, o)
 	return p, nil
-}
-
-func isAddress(host string) bool {
-	_, err := netip.ParseAddr(host)
-	return err == nil
 }
 
 // Discover asks once. There are three possible answers.
@@ -96,7 +94,10 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	}
 	hosts, err := pass.Hosts(ctx, []string{p.host})
 	if err != nil {
-		return nil, p.missing(err)
+		if e, ok := errors.AsType[*discovery.Error](err); ok && p.env.Pod {
+			e.Hints = append(e.Hints, "on Kubernetes, a headless service needs publishNotReadyAddresses: true, otherwise its records appear only when the pods are ready")
+		}
+		return nil, err
 	}
 	name := hosts[p.host]
 	addrs := name.Addrs
@@ -112,7 +113,7 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 		return nil, e
 	}
 	if p.names == byAddress {
-		return p.alone(addrs, name.TTL, "names=address cannot tell which two belong to one member", "add family=4 or family=6, or remove names=address")
+		return p.oneFamily(addrs, name.TTL, "names=address cannot tell which two belong to one member", "add family=4 or family=6, or remove names=address")
 	}
 	found, err := p.reverse(ctx, pass, addrs)
 	if err != nil {
@@ -124,31 +125,18 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	return p.byName(ctx, pass, addrs, found, name.TTL)
 }
 
-// missing adds the usual cause to the resolver's error.
-func (p *provider) missing(err error) error {
-	e, ok := errors.AsType[*discovery.Error](err)
-	if !ok {
-		return discovery.Named(p.host, err)
-	}
-	c := *e
-	if p.env.Pod {
-		c.Hints = append(slices.Clone(c.Hints), "on Kubernetes, a headless service needs publishNotReadyAddresses: true, otherwise its records appear only when the pods are ready")
-	}
-	return &c
-}
-
 func join(addrs []netip.Addr) string { return phrase.List(addrs, ", ", netip.Addr.String) }
 
-// maxAddrs limits the reverse lookups of one try: no etcd cluster has so many members.
+// maxAddrs limits the reverse lookups of one try: no etcd cluster has that many members.
 const maxAddrs = 64
 
 // reverse asks for the names of all addresses, in parallel. There are three possible answers.
 //  1. The names of each address: at least one for every address.
-//  2. nil: servers said of every address that it has none.
-//  3. An error: some have and some have not, or a server did not answer.
+//  2. nil: no address has a name.
+//  3. An error: only some addresses have a name, or a server did not answer.
 func (p *provider) reverse(ctx context.Context, pass *resolve.Pass, addrs []netip.Addr) (map[netip.Addr]resolve.Answer, error) {
 	if len(addrs) > maxAddrs {
-		return nil, p.unusable("%s has %d addresses, more than an etcd cluster has members", p.host, len(addrs))
+		return nil, unusable("%s has %d addresses, more than an etcd cluster has members", p.host, len(addrs))
 	}
 	answers := make([]resolve.Answer, len(addrs))
 	errs := make([]error, len(addrs))
@@ -187,7 +175,7 @@ func (p *provider) reverse(ctx context.Context, pass *resolve.Pass, addrs []neti
 	}
 	return nil, &discovery.Error{
 		Kind: discovery.Retry, Msg: msg,
-		Hints: []string{"if some members never get a PTR record, names=address makes all names from the addresses"},
+		Hints: []string{"if some members never get a PTR record, " + byAddressHint},
 	}
 }
 
@@ -209,15 +197,17 @@ func (p *provider) byName(ctx context.Context, pass *resolve.Pass, addrs []netip
 	var ask []string
 	for _, a := range addrs {
 		for _, name := range targets(found[a]) {
-			if err := hosturl.CheckHost(name); err != nil || isAddress(name) {
-				return nil, p.unusable("the PTR record of %s has %q, which is not a host name", a, name)
+			if err := hosturl.CheckHost(name); err != nil || hosturl.IsIP(name) {
+				return nil, unusable("the PTR record of %s has %q, which is not a host name", a, name)
 			}
 			ask = append(ask, name)
 		}
 	}
 	hosts, err := pass.Hosts(ctx, ask)
 	if err != nil {
-		return nil, p.leadsNowhere(err)
+		e := discovery.Named("the reverse names of "+p.host+"'s addresses", err)
+		e.Hints = append(e.Hints, byAddressHint)
+		return nil, e
 	}
 	byHost := map[string]discovery.Peer{}
 	for _, a := range addrs {
@@ -235,19 +225,18 @@ func (p *provider) byName(ctx context.Context, pass *resolve.Pass, addrs []netip
 		peer.Addrs = append(peer.Addrs, a)
 		byHost[name] = peer
 	}
-	peers := make([]discovery.Peer, 0, len(byHost))
-	for _, peer := range byHost {
-		peers = append(peers, peer)
-	}
-	slices.SortFunc(peers, func(a, b discovery.Peer) int { return strings.Compare(a.Host, b.Host) })
+	peers := slices.SortedFunc(maps.Values(byHost), func(a, b discovery.Peer) int { return strings.Compare(a.Host, b.Host) })
 	if len(peers) == 1 && p.env.Size != 1 && (peers[0].Host == p.host || len(addrs) == 1) {
 		advice := "each member's address must be among its addresses"
 		if p.env.Kubernetes(p.host) {
 			advice = "the service is not headless, it needs clusterIP: None"
 		}
-		return nil, p.unusable("%s has only the address %s, whose name is %s: %s", p.host, join(addrs), peers[0].Host, advice)
+		return nil, unusable("%s has only the address %s, whose name is %s: %s", p.host, join(addrs), peers[0].Host, advice)
 	}
-	return peers, p.stable(peers)
+	if err := p.options.CheckStable(peers); err != nil {
+		return peers, unusable("the PTR records of %s's addresses: %v", p.host, err)
+	}
+	return peers, nil
 }
 
 // choose takes the name that leads back to the address; if there are several, the one below
@@ -268,21 +257,15 @@ func (p *provider) choose(a netip.Addr, names []string, hosts map[string]resolve
 		return "", &discovery.Error{
 			Kind:  discovery.Retry,
 			Msg:   fmt.Sprintf("the reverse name of %s does not lead back to it: %s", a, list),
-			Hints: []string{"names=address makes all names from the addresses"},
+			Hints: []string{byAddressHint},
 		}
 	}
-	return "", p.unusable("%s has several names that lead back to it, %s, and none of them alone is below %s; leave one PTR record", a, strings.Join(back, ", "), p.host)
-}
-
-func (p *provider) leadsNowhere(err error) error {
-	e := discovery.Named("the reverse names of "+p.host+"'s addresses", err)
-	e.Hints = append(slices.Clone(e.Hints), "names=address makes all names from the addresses")
-	return e
+	return "", unusable("%s has several names that lead back to it, %s, and none of them alone is below %s; leave one PTR record", a, strings.Join(back, ", "), p.host)
 }
 
 // unnamed is the set if no address has a name.
 func (p *provider) unnamed(addrs []netip.Addr, ttl time.Duration) ([]discovery.Peer, error) {
-	peers, err := p.alone(addrs, ttl, "none has a name, so it is unknown which two belong to one member", "add family=4 or family=6, or publish PTR records")
+	peers, err := p.oneFamily(addrs, ttl, "none has a name, so it is unknown which two belong to one member", "add family=4 or family=6, or publish PTR records")
 	if err != nil {
 		return nil, err
 	}
@@ -291,10 +274,11 @@ func (p *provider) unnamed(addrs []netip.Addr, ttl time.Duration) ([]discovery.P
 	return peers, nil
 }
 
-// alone makes a peer from each address, if each can be a member's only one.
-func (p *provider) alone(addrs []netip.Addr, ttl time.Duration, why, way string) ([]discovery.Peer, error) {
+// oneFamily makes a peer from each address. It refuses a mix of IPv4 and IPv6, where two
+// addresses may belong to one member.
+func (p *provider) oneFamily(addrs []netip.Addr, ttl time.Duration, why, way string) ([]discovery.Peer, error) {
 	if slices.ContainsFunc(addrs, netip.Addr.Is4) && slices.ContainsFunc(addrs, netip.Addr.Is6) {
-		return nil, p.unusable("%s has addresses of both families, and %s: %s; %s", p.host, why, join(addrs), way)
+		return nil, unusable("%s has addresses of both families, and %s: %s; %s", p.host, why, join(addrs), way)
 	}
 	return p.byAddress(addrs, ttl), nil
 }
@@ -315,18 +299,6 @@ func (p *provider) peer(host string, ttl time.Duration) discovery.Peer {
 	return discovery.Peer{Host: host, Port: p.port, PeerURLs: []string{u.String()}, TTL: ttl}
 }
 
-// stable refuses names like 192-0-2-10, which Kubernetes makes from the address of a pod
-// without a host name, unless they are allowed.
-func (p *provider) stable(peers []discovery.Peer) error {
-	for i := range peers {
-		peers[i].AsIs = p.hashNames
-	}
-	if err := discovery.CheckStable(peers); err != nil {
-		return p.unusable("the PTR records of %s's addresses: %v (the option hash-names=allow accepts it)", p.host, err)
-	}
-	return nil
-}
-
-func (p *provider) unusable(format string, args ...any) error {
+func unusable(format string, args ...any) error {
 	return &discovery.Error{Kind: discovery.Unusable, Msg: fmt.Sprintf(format, args...)}
 }

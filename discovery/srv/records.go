@@ -3,7 +3,6 @@ package srv
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 )
 
 // peers reads the records: each host and port once, in the records' order. Errors that waiting
@@ -52,7 +52,7 @@ func (p *provider) target(a resolve.Answer, r *dns.SRV, host string) error {
 	if host == "" {
 		return p.unusable(a, "the SRV target is '.', which means that the domain does not have this service")
 	}
-	if _, err := netip.ParseAddr(host); err == nil {
+	if hosturl.IsIP(host) {
 		return p.unusable(a, "SRV target is an IP address, %s, but it must be a host name", host)
 	}
 	if r.Port == 0 {
@@ -65,7 +65,7 @@ func (p *provider) target(a resolve.Answer, r *dns.SRV, host string) error {
 	return nil
 }
 
-// headless returns the advice for Kubernetes if this is one, else the other text.
+// headless chooses between the general advice and the advice for Kubernetes.
 func (p *provider) headless(host, elsewhere, kubernetes string) string {
 	if p.env.Kubernetes(p.domain) || discovery.PodHash(host) {
 		return kubernetes
@@ -87,10 +87,7 @@ func (p *provider) ports(a resolve.Answer, records []*dns.SRV) error {
 		}
 		hint = cmp.Or(hint, p.swapped(r))
 	}
-	var want []string
-	for _, port := range p.env.PeerPorts {
-		want = append(want, strconv.Itoa(int(port)))
-	}
+	want := phrase.List(p.env.PeerPorts, " or ", func(port uint16) string { return strconv.Itoa(int(port)) })
 	got := records[0].Port
 	switch {
 	case hint != "":
@@ -103,18 +100,17 @@ func (p *provider) ports(a resolve.Answer, records []*dns.SRV) error {
 	default:
 		hint = "; if that port is mapped to it (docker -p, Nomad, NAT), set --self-name, or --self-ip with this node's address in the records"
 	}
-	return p.unusable(a, "SRV port %d, configured peer port %s (target %s)%s", got, strings.Join(want, " or "), hosturl.Canonical(records[0].Target), hint)
+	return p.unusable(a, "SRV port %d, configured peer port %s (target %s)%s", got, want, hosturl.Canonical(records[0].Target), hint)
 }
 
 // swapped is a hint if another field of a record has the peer port.
 func (p *provider) swapped(r *dns.SRV) string {
-	for _, field := range []struct {
-		name  string
-		value uint16
-	}{{"priority", r.Priority}, {"weight", r.Weight}} {
-		if slices.Contains(p.env.PeerPorts, field.value) {
-			return fmt.Sprintf("; %s %d, port %d: the fields may be swapped (SRV is: priority weight port target)", field.name, field.value, r.Port)
-		}
+	const hint = "; %s %d, port %d: the fields may be swapped (SRV is: priority weight port target)"
+	switch {
+	case slices.Contains(p.env.PeerPorts, r.Priority):
+		return fmt.Sprintf(hint, "priority", r.Priority, r.Port)
+	case slices.Contains(p.env.PeerPorts, r.Weight):
+		return fmt.Sprintf(hint, "weight", r.Weight, r.Port)
 	}
 	return ""
 }
@@ -133,7 +129,7 @@ func (p *provider) count(a resolve.Answer, peers []discovery.Peer) error {
 	if len(peers) > n {
 		e := p.unusable(a, "got %d of %d records: %s; if the cluster has grown, set --size to %d; if two clusters share the name, give each a service name suffix (discovery-srv-name)",
 			len(peers), n, list, len(peers))
-		e.Stale = a.TTL // a member may just be replaced
+		e.Stale = a.TTL // a member may have just been replaced
 		return e
 	}
 	return &discovery.Error{
@@ -142,17 +138,6 @@ func (p *provider) count(a resolve.Answer, peers []discovery.Peer) error {
 			len(peers), n, a.Name, a.Server, list, resolve.Dig(a.Name, a.Type, a.Server)),
 		Seen: peers,
 	}
-}
-
-// stable refuses names that change with the address, unless they are allowed.
-func (p *provider) stable(a resolve.Answer, peers []discovery.Peer) error {
-	for i := range peers {
-		peers[i].AsIs = p.hashNames
-	}
-	if err := discovery.CheckStable(peers); err != nil {
-		return p.unusable(a, "%v (the option hash-names=allow accepts it)", err)
-	}
-	return nil
 }
 
 func (p *provider) unusable(a resolve.Answer, format string, args ...any) *discovery.Error {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/miekg/dns"
@@ -23,14 +22,13 @@ import (
 
 // provider asks for the records of one service in one domain.
 type provider struct {
-	domain    string
-	service   string // the peers' complete label, without underscore
-	other     string // the label of the other scheme; "" if the label was set
-	client    string // the clients' complete label; "" if not needed
-	hashNames bool   // names that change with the address are allowed
-	env       discovery.Env
-	dns       *resolve.Client
-	told      sync.Map // warnings that were already given
+	domain  string
+	service string // the peers' complete label, without underscore
+	other   string // the label of the other scheme; "" if the label was set
+	client  string // the clients' complete label; "" if not needed
+	options resolve.Options
+	env     discovery.Env
+	dns     *resolve.Client
 }
 
 // clientTime limits the question for client records, which are optional.
@@ -52,7 +50,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if err := hosturl.CheckHost(p.domain); err != nil {
 		return nil, fmt.Errorf("%w; want a domain, such as srv://example.org", err)
 	}
-	if _, err := netip.ParseAddr(p.domain); err == nil {
+	if hosturl.IsIP(p.domain) {
 		return nil, fmt.Errorf("%s is an address, want a domain, such as srv://example.org", p.domain)
 	}
 	if label, domain, found := strings.Cut(p.domain, "._tcp."); found && strings.HasPrefix(label, "_") {
@@ -80,7 +78,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 			return nil, fmt.Errorf("the name %s is longer than 253 characters", p.owner(name))
 		}
 	}
-	p.hashNames, p.dns = o.HashNames, resolve.New(env, o)
+	p.options, p.dns = o, resolve.New(env, o)
 	return p, nil
 }
 
@@ -149,34 +147,31 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	clients := p.askClients(ctx, pass)
-	err = p.addresses(ctx, pass, a, peers)
-	found := <-clients
+	if p.client == "" {
+		err = p.addresses(ctx, pass, a, peers)
+	} else {
+		err = p.addressesAndClients(ctx, pass, a, peers)
+	}
 	if err != nil {
 		return nil, err
 	}
-	p.clients(found, peers)
 	return peers, nil
 }
 
 // docker adds advice if Docker's own DNS was asked, which has no SRV records for its
 // containers.
-func docker(pass *resolve.Pass, err error) error {
+func docker(pass *resolve.Pass, e *discovery.Error) error {
 	own := netip.AddrFrom4([4]byte{127, 0, 0, 11})
-	e, ok := errors.AsType[*discovery.Error](err)
-	if !ok || !slices.ContainsFunc(pass.Servers(), func(s netip.AddrPort) bool { return s.Addr() == own }) {
-		return err
+	if slices.ContainsFunc(pass.Servers(), func(s netip.AddrPort) bool { return s.Addr() == own }) {
+		e.Hints = slices.Insert(e.Hints, 0, "127.0.0.11 is Docker's own DNS, which has no SRV records for containers: give them one network alias and use dns://ALIAS:2380, or list them (static:)")
 	}
-	c := *e
-	c.Hints = append([]string{"127.0.0.11 is Docker's own DNS, which has no SRV records for containers: give them one network alias and use dns://ALIAS:2380, or list them (static:)"}, e.Hints...)
-	return &c
+	return e
 }
 
 // negative is the error for a label without records. If the label of the other scheme has
 // some, the two configurations contradict each other.
-func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.Answer) error {
-	e := a.Negative()
-	e.Msg = "no SRV records: " + e.Msg
+func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.Answer) *discovery.Error {
+	e := discovery.Named("no SRV records", a.Negative())
 	if a.Outcome == resolve.NXDomain && a.Alias == "" {
 		e.Hints = append(e.Hints, fmt.Sprintf("check that %q is the right domain", p.domain))
 	}
@@ -220,42 +215,34 @@ func (p *provider) addresses(ctx context.Context, pass *resolve.Pass, a resolve.
 		peers[i].Addrs, peers[i].Alias = h.Addrs, h.Alias
 		peers[i].TTL = max(peers[i].TTL, h.TTL)
 	}
-	return p.stable(a, peers)
-}
-
-// published is the answer about the client records; without records if they are not needed.
-type published struct {
-	answer resolve.Answer
-	err    error
-}
-
-// askClients asks for the client records while the addresses are looked up.
-func (p *provider) askClients(ctx context.Context, pass *resolve.Pass) <-chan published {
-	answer := make(chan published, 1)
-	if p.client == "" {
-		answer <- published{}
-		return answer
+	if err := p.options.CheckStable(peers); err != nil {
+		return p.unusable(a, "%v", err)
 	}
-	go func() {
-		soon, cancel := context.WithTimeout(ctx, clientTime)
-		defer cancel()
-		a, err := pass.Ask(soon, p.owner(p.client), dns.TypeSRV)
-		answer <- published{a, err}
-	}()
-	return answer
+	return nil
 }
 
-// clients adds the published client URLs of the peers. For the others, Await uses
-// listen-client-urls: client records are optional, and no failure here makes discovery fail.
-func (p *provider) clients(found published, peers []discovery.Peer) {
-	a := found.answer
-	switch {
-	case p.client == "":
-		return
-	case found.err != nil:
-		p.warn("client records", fmt.Sprintf("no client records: %v; client URLs are taken from listen-client-urls; client=off, or advertise-client-urls in etcd's configuration, avoids this question", found.err))
-		return
+// addressesAndClients asks for the client records while it looks up the addresses. Client records
+// are optional, so a failure to get them is only a warning.
+func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, a resolve.Answer, peers []discovery.Peer) error {
+	resolved := make(chan error, 1)
+	go func() { resolved <- p.addresses(ctx, pass, a, peers) }()
+	soon, cancel := context.WithTimeout(ctx, clientTime)
+	defer cancel()
+	clients, clientErr := pass.Ask(soon, p.owner(p.client), dns.TypeSRV)
+	if err := <-resolved; err != nil {
+		return err
 	}
+	if clientErr != nil {
+		p.dns.LogOnce(zap.WarnLevel, "client records", fmt.Sprintf("no client records: %v; client URLs are taken from listen-client-urls; client=off, or advertise-client-urls in etcd's configuration, avoids this question", clientErr))
+		return nil
+	}
+	p.clients(clients, peers)
+	return nil
+}
+
+// clients adds the published client URLs of the peers. For the other peers, Await uses
+// listen-client-urls.
+func (p *provider) clients(a resolve.Answer, peers []discovery.Peer) {
 	p.env.Log.Debug("asked for client URLs", zap.String("name", a.Name), zap.String("said", a.Said()))
 	for _, rr := range a.Records {
 		r, ok := rr.(*dns.SRV)
@@ -268,11 +255,11 @@ func (p *provider) clients(found published, peers []discovery.Peer) {
 			}
 			where := fmt.Sprintf("the client record %s leads to %s", a.Name, hosturl.Join(peers[i].Host, r.Port))
 			if r.Port == peers[i].Port || slices.Contains(p.env.PeerPorts, r.Port) {
-				p.warn("peer port "+strconv.Itoa(int(r.Port)), where+", which is the peer port: ignoring such records")
+				p.dns.LogOnce(zap.WarnLevel, "peer port "+strconv.Itoa(int(r.Port)), where+", which is the peer port: ignoring such records")
 				continue
 			}
 			if !p.listens(r.Port) {
-				p.warn("client port "+strconv.Itoa(int(r.Port)), where+", but listen-client-urls has only port "+p.clientPorts()+": this is correct only if that port is mapped to it")
+				p.dns.LogOnce(zap.WarnLevel, "client port "+strconv.Itoa(int(r.Port)), where+", but listen-client-urls has only port "+p.clientPorts()+": this is correct only if that port is mapped to it")
 			}
 			u := hosturl.URL{Scheme: p.env.ClientScheme, Host: peers[i].Host, Port: r.Port}
 			peers[i].ClientURLs = append(peers[i].ClientURLs, u.String())
@@ -293,11 +280,4 @@ func (p *provider) clientPorts() string {
 	}
 	slices.Sort(ports)
 	return strings.Join(slices.Compact(ports), ", ")
-}
-
-// warn warns once, although the records are asked for again and again.
-func (p *provider) warn(what, msg string) {
-	if _, told := p.told.LoadOrStore(what, true); !told {
-		p.env.Log.Warn(msg)
-	}
 }

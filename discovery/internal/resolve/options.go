@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
@@ -17,6 +18,18 @@ type Options struct {
 	Servers   []netip.AddrPort // server=IP[:PORT], may be repeated
 	Family    int              // family=4|6: ask only for addresses of that family; 0: both
 	HashNames bool             // hash-names=allow: allow names that change with the address
+}
+
+// CheckStable refuses names that change with the address. With hash-names=allow, it marks the
+// peers AsIs instead.
+func (o *Options) CheckStable(peers []discovery.Peer) error {
+	for i := range peers {
+		peers[i].AsIs = o.HashNames
+	}
+	if err := discovery.CheckStable(peers); err != nil {
+		return fmt.Errorf("%w (the option hash-names=allow accepts it)", err)
+	}
+	return nil
 }
 
 // ReadOptions reads the query of a source. own has a reader for each option that only this
