@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/netip"
 	"os"
-	"strconv"
 	"time"
 
 	"go.uber.org/zap"
@@ -29,7 +28,7 @@ func (p *provider) node() plugins.Node {
 	if len(addrs) == 0 {
 		var err error
 		if addrs, err = discovery.LocalAddrs(""); err != nil {
-			p.log.Debug("the addresses of this host are not known to the plugin", zap.Error(err))
+			p.env.Log.Debug("the addresses of this host are not known to the plugin", zap.Error(err))
 		}
 	}
 	for _, a := range addrs {
@@ -51,10 +50,7 @@ func (p *provider) peers(ctx context.Context, answer plugins.Response) ([]discov
 			PeerURLs: w.PeerURLs, ClientURLs: w.ClientURLs, TTL: seconds(answer.TTL, maxTTL),
 		}
 		for _, a := range w.Addrs {
-			ip, err := netip.ParseAddr(a)
-			if err != nil {
-				return nil, p.failure(discovery.Plugin, "gave "+strconv.Quote(a)+", which is not an IP address")
-			}
+			ip, _ := netip.ParseAddr(a) // plugins.ReadResponse has checked it
 			peer.Addrs = append(peer.Addrs, ip)
 		}
 		if len(w.Addrs) == 0 {
@@ -89,7 +85,7 @@ func (p *provider) peers(ctx context.Context, answer plugins.Response) ([]discov
 // port is the peer's port: its own, or that of its URL, or that of etcd's configuration, or
 // etcd's default.
 func (p *provider) port(w plugins.Peer) uint16 {
-	if w.Port > 0 && w.Port <= 65535 {
+	if w.Port != 0 {
 		return uint16(w.Port)
 	}
 	for _, raw := range w.PeerURLs {

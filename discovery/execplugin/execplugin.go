@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/run"
 	"github.com/etcdinit/etcdinit/plugins"
 )
@@ -30,15 +32,14 @@ type provider struct {
 	envs    []string // names of variables
 	timeout time.Duration
 	env     discovery.Env
-	log     *zap.Logger
 	dns     *resolve.Client
 	call    func(context.Context, run.Call) (run.Result, error)
 
-	asking chan struct{} // has one place, for the goroutine that uses info
+	asking chan struct{} // a lock for info; a context can end the wait for it
 	info   *plugins.Info // of the first Discover
 }
 
-// New makes the provider of exec:NAME?key=value. The first Discover searches the plugin and
+// New makes the provider of exec:NAME?key=value. The first Discover finds the plugin and
 // asks it for its info.
 func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	name := source.Opaque
@@ -54,15 +55,16 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	}
 	p := &provider{
 		name: name, params: map[string]string{}, timeout: DefaultTimeout,
-		env: env, log: env.Log, dns: resolve.New(env, resolve.Options{}), call: run.Do,
+		env: env, dns: resolve.New(env, resolve.Options{}), call: run.Do,
 		asking: make(chan struct{}, 1),
 	}
 	for _, key := range slices.Sorted(maps.Keys(query)) {
 		values := query[key]
 		switch {
 		case key == "env":
+			variable := regexp.MustCompile(`^[A-Za-z_]\w*$`)
 			for _, v := range values {
-				if !validVariable(v) {
+				if !variable.MatchString(v) {
 					return nil, fmt.Errorf("env=%s names no environment variable", v)
 				}
 			}
@@ -80,13 +82,6 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 		}
 	}
 	return p, nil
-}
-
-func validVariable(name string) bool {
-	return name != "" && strings.Trim(name[:1], "0123456789") != "" &&
-		!strings.ContainsFunc(name, func(r rune) bool {
-			return r != '_' && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') && (r < '0' || r > '9')
-		})
 }
 
 // Discover asks the plugin once. Before the first call it asks for its info.
@@ -125,7 +120,7 @@ func (p *provider) introduce(ctx context.Context) (plugins.Info, error) {
 	if !slices.Contains(info.ContractVersions, plugins.Version) {
 		return info, p.failure(discovery.Plugin, fmt.Sprintf("speaks versions %v of the plugin contract, this etcdinit only %d; install one that fits", info.ContractVersions, plugins.Version))
 	}
-	p.log.Debug("plugin introduced itself", zap.String("plugin", p.name), zap.String("version", info.Version))
+	p.env.Log.Debug("plugin introduced itself", zap.String("plugin", p.name), zap.String("version", info.Version))
 	p.info = &info
 	return info, nil
 }
@@ -135,19 +130,14 @@ func (p *provider) checkParameters(known []plugins.Parameter) error {
 	if known == nil {
 		return nil
 	}
-	names := make([]string, 0, len(known))
 	for _, k := range known {
-		names = append(names, k.Name)
 		if _, ok := p.params[k.Name]; k.Required && !ok {
 			return p.failure(discovery.Config, fmt.Sprintf("needs the parameter %s (%s): exec:%s?%[1]s=…", k.Name, plugins.OneLine(k.Description, 120), p.name))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.params)) {
-		if !slices.Contains(names, key) {
-			has := "none"
-			if len(names) > 0 {
-				has = strings.Join(names, ", ")
-			}
+		if !slices.ContainsFunc(known, func(k plugins.Parameter) bool { return k.Name == key }) {
+			has := phrase.List(known, ", ", func(k plugins.Parameter) string { return k.Name })
 			return p.failure(discovery.Config, fmt.Sprintf("has no parameter %q; it has: %s", key, plugins.OneLine(has, 300)))
 		}
 	}
@@ -171,7 +161,7 @@ type Exchange struct {
 	Answer   plugins.Response `json:"-"`
 }
 
-// exchange calls the plugin with req. The error is always a *discovery.Error, also if the
+// exchange calls the plugin with req. The error is always a *discovery.Error, even if the
 // plugin itself answered with an error.
 func (p *provider) exchange(ctx context.Context, req plugins.Request) (Exchange, error) {
 	path, err := Find(p.env.PluginDirs, p.name)
@@ -180,12 +170,8 @@ func (p *provider) exchange(ctx context.Context, req plugins.Request) (Exchange,
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	req.Timeout = p.timeout.Seconds()
-	if t, ok := ctx.Deadline(); ok {
+	if t, ok := ctx.Deadline(); ok && req.Verb != plugins.VerbInfo {
 		req.Timeout = time.Until(t).Round(time.Millisecond).Seconds()
-	}
-	if req.Verb == plugins.VerbInfo {
-		req.Timeout = 0
 	}
 	x := Exchange{Path: path}
 	if x.Request, err = run.Encode(req); err != nil {
@@ -218,7 +204,7 @@ func environ(names []string) []string {
 	return env
 }
 
-func (p *provider) stderr(line string) { p.log.Info(line, zap.String("plugin", p.name)) }
+func (p *provider) stderr(line string) { p.env.Log.Info(line, zap.String("plugin", p.name)) }
 
 func (p *provider) failure(kind discovery.Kind, msg string) *discovery.Error {
 	return &discovery.Error{Kind: kind, Msg: "plugin " + p.name + " " + msg}

@@ -81,7 +81,7 @@ func List(dirs []string) []Found {
 	for _, dir := range orDefault(dirs) {
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			list = append(list, Found{Name: "", Path: dir, Err: err})
+			list = append(list, Found{Path: dir, Err: err})
 		}
 		for _, e := range entries {
 			if !plugins.ValidName(e.Name()) || e.IsDir() {
@@ -111,7 +111,7 @@ func Info(ctx context.Context, name string, env discovery.Env) (plugins.Info, er
 }
 
 // Call asks the plugin of a source for the peers once, and returns the request and the output
-// so far, also with an error. It does not check the parameters against the plugin's info.
+// so far, even after an error. It does not check the parameters against the plugin's info.
 func Call(ctx context.Context, source *url.URL, env discovery.Env) (Exchange, error) {
 	p, err := opened(source, env)
 	if err != nil {
@@ -120,7 +120,7 @@ func Call(ctx context.Context, source *url.URL, env discovery.Env) (Exchange, er
 	return p.exchange(ctx, p.request())
 }
 
-// opened is a source like the registry opens it.
+// opened opens a source with the checks and defaults of a registry.
 func opened(source *url.URL, env discovery.Env) (*provider, error) {
 	found, err := discovery.Registry{"exec": New}.Open(source.String(), env)
 	p, _ := found.(*provider) // nil with an error

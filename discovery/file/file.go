@@ -32,7 +32,7 @@ type provider struct {
 	path string
 	env  discovery.Env
 	dns  *resolve.Client
-	// last is the file's content at the last try, and since when it is the same.
+	// last is the file's content at the last try, and since is when that content was first seen.
 	last  []byte
 	since time.Time
 }
@@ -54,22 +54,22 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 //  1. All its peers with their addresses.
 //  2. A Retry: the file is absent, empty, half written or was written a
 //     moment ago, has fewer peers than the size, or a host does not resolve.
-//  3. A Config error with the line: the file is malformed. One that ends in
-//     the middle of a line turns into this at the deadline only.
+//  3. A Config error with the line: the file is malformed. A file that ends in
+//     the middle of a line is a Retry until the deadline.
 func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	text, err := p.read()
 	if err != nil {
 		return nil, err
 	}
-	peers, err := parse(text)
-	if err != nil {
-		if half, ok := errors.AsType[*halfError](err); ok {
-			e := p.error(discovery.Retry, "half written? %v", err)
-			if !half.empty {
-				e.AtDeadline = discovery.Config
-			}
-			return nil, e
+	peers, unfinished, err := Parse(text)
+	switch {
+	case unfinished:
+		e := p.error(discovery.Retry, "half written? %v", err)
+		if !errors.Is(err, ErrEmpty) {
+			e.AtDeadline = discovery.Config
 		}
+		return nil, e
+	case err != nil:
 		return nil, p.error(discovery.Config, "%v", err)
 	}
 	for i := range peers {
@@ -78,7 +78,7 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	return p.dns.FillFrom(ctx, p.path, peers, p.env.Size)
 }
 
-// read returns the complete file, when no process writes to it.
+// read returns the complete file, once it has stopped changing.
 func (p *provider) read() ([]byte, error) {
 	info, err := os.Stat(p.path)
 	if err == nil && !info.Mode().IsRegular() {
@@ -104,7 +104,7 @@ func (p *provider) read() ([]byte, error) {
 	if p.last == nil || !bytes.Equal(p.last, text) {
 		p.last, p.since = text, time.Now()
 	}
-	// The writer's clock may be ahead of ours: then the changes that we saw count.
+	// The writer's clock may be ahead of ours: then use the time of the last change that we saw.
 	age := max(time.Since(info.ModTime()), time.Since(p.since))
 	if age < quiet {
 		e := p.error(discovery.Retry, "it was written just now, reading it again")
@@ -154,11 +154,8 @@ func (e *entry) UnmarshalYAML(n *yaml.Node) error {
 			}
 		}
 	}
-	if err := n.Decode((*plain)(e)); err != nil {
-		return err
-	}
 	e.line = n.Line
-	return nil
+	return n.Decode((*plain)(e))
 }
 
 // halfError is the error of a file that ends too early: its writer may still be writing.
@@ -292,7 +289,7 @@ func (e entry) peer() (discovery.Peer, error) {
 		return p, nil
 	case e.Host == "":
 		return p, errors.New("no host, and no peerURLs")
-	case strings.Contains(e.Host, "[") || strings.Contains(e.Host, "/"):
+	case strings.ContainsAny(e.Host, "[/"):
 		return p, fmt.Errorf("host %q: want only a host name or an address; a URL belongs in peerURLs", e.Host)
 	case e.Port == 0:
 		return p, errors.New("no port, want 1 to 65535 (etcd's is 2380)")

@@ -83,11 +83,11 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 
 // Discover asks once. There are three possible answers.
 //  1. All peers of the document with their addresses.
-//  2. A Retry: the server does not answer, or says that it cannot now or that
-//     there is nothing there (404), or the document names too few peers, or a
+//  2. A Retry: the server does not answer, or is temporarily unavailable, or
+//     has no such document (404), or the document names too few peers, or a
 //     host does not resolve.
 //  3. A Config or Unusable error: credentials that are refused, an answer that
-//     is no peers document.
+//     is not a peers document.
 func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -131,18 +131,9 @@ func (p *provider) judge(resp *http.Response) error {
 func retryAfter(value string) time.Duration {
 	s, err := strconv.Atoi(value)
 	if err != nil || s < 0 {
-		return 0 // without it, or with a date, our own waiting time counts
+		return 0 // the header is missing or is a date: use the normal backoff
 	}
 	return min(time.Duration(min(s, 1<<20))*time.Second, maxAfter)
-}
-
-// html refuses the pages that portals and login forms return with status 200.
-func (p *provider) html(resp *http.Response) error {
-	kind, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
-	if err == nil && (kind == "text/html" || kind == "application/xhtml+xml") {
-		return p.error(discovery.Unusable, "the answer is a page (%s), not a peers document", kind)
-	}
-	return nil
 }
 
 func (p *provider) error(kind discovery.Kind, format string, args ...any) *discovery.Error {
@@ -152,7 +143,7 @@ func (p *provider) error(kind discovery.Kind, format string, args ...any) *disco
 // get returns the body of a 200 answer. The token and the certificates are read at every try,
 // because they may appear late, and change.
 //
-// If only the end of the connection ends the body, it may be cut, and a part of a YAML document
+// A body that ends only when the connection closes may be truncated, and a part of a YAML document
 // is often a valid one. Then get asks twice, and both answers must be the same: before is the
 // first one, or nil.
 func (p *provider) get(ctx context.Context, before []byte) ([]byte, error) {
@@ -182,9 +173,10 @@ func (p *provider) get(ctx context.Context, before []byte) ([]byte, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, p.judge(resp)
 	}
-	err = p.html(resp)
-	if err != nil {
-		return nil, err
+	// Portals and login forms return their pages with status 200.
+	kind, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	if err == nil && (kind == "text/html" || kind == "application/xhtml+xml") {
+		return nil, p.error(discovery.Unusable, "the answer is a page (%s), not a peers document", kind)
 	}
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxSize+1))
 	if err != nil {
@@ -266,9 +258,6 @@ func (p *provider) dial(ctx context.Context, network, addr string) (net.Conn, er
 	for _, ip := range found[hosturl.Canonical(host)].Addrs {
 		addrs = append(addrs, net.JoinHostPort(ip.String(), port))
 	}
-	if len(addrs) == 0 {
-		return nil, errors.New("no address")
-	}
 	return dial.InTurn(ctx, network, addrs)
 }
 
@@ -297,7 +286,7 @@ func (p *provider) failed(err error) error {
 	}
 	e := p.error(discovery.Retry, "no answer")
 	e.Err = hosturl.Cause(err)
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok { // a clock that is not set yet will be corrected
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok { // this host's clock may not be set yet
 		e.AtDeadline = discovery.Unusable
 	}
 	return e
@@ -320,7 +309,6 @@ type options struct {
 // readOptions removes our options from a query and leaves the rest unchanged.
 func readOptions(query string) (o options, rest string, err error) {
 	var others []string
-	seen := map[string]bool{}
 	for part := range strings.SplitSeq(query, "&") {
 		if !strings.HasPrefix(part, prefix) {
 			if part != "" {
@@ -337,12 +325,12 @@ func readOptions(query string) (o options, rest string, err error) {
 		switch {
 		case field == nil:
 			return o, "", fmt.Errorf("option %s: unknown; known are %s, %s, %s, %s", key, optCA, optToken, optCert, optKey)
-		case seen[key]:
+		case *field != "":
 			return o, "", fmt.Errorf("option %s is given twice", key)
 		case !filepath.IsAbs(value):
 			return o, "", fmt.Errorf("option %s: %q is not an absolute path", key, value)
 		}
-		seen[key], *field = true, value
+		*field = value
 	}
 	if (o.cert == "") != (o.key == "") {
 		return o, "", fmt.Errorf("options %s and %s must be used together", optCert, optKey)
