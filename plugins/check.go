@@ -1,6 +1,7 @@
 package plugins
 
 import (
+	"cmp"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -14,10 +15,16 @@ func ValidName(name string) bool {
 	if name == "" || len(name) > 64 || strings.ContainsAny(name[:1], "._-") {
 		return false
 	}
-	return !strings.ContainsFunc(name, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && !strings.ContainsRune("._-", r)
-	})
+	return consistsOf(name, lowerCase+digits+"._-")
 }
+
+const (
+	lowerCase = "abcdefghijklmnopqrstuvwxyz"
+	upperCase = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	digits    = "0123456789"
+)
+
+func consistsOf(s, chars string) bool { return strings.Trim(s, chars) == "" }
 
 func (e *Error) check() error {
 	switch {
@@ -132,7 +139,7 @@ func (p Peer) check(at string, scheme *string) error {
 		return breach("4", "%s: the host is neither a host name nor an address without brackets", at)
 	case p.Port < 0 || p.Port > 65535:
 		return breach("4", "%s: port %d is not in 1 to 65535", at, p.Port)
-	case strings.Trim(strings.ToLower(p.Name), "abcdefghijklmnopqrstuvwxyz0123456789-_.:") != "":
+	case !consistsOf(strings.ToLower(p.Name), lowerCase+digits+"-_.:"):
 		return breach("4", "%s: the name %q has a character that is not a letter, a digit, '-', '_', '.' or ':'", at, OneLine(p.Name, 80))
 	case len(p.Name) > 253:
 		return breach("4", "%s: the name has %d bytes", at, len(p.Name))
@@ -161,9 +168,7 @@ func (p Peer) check(at string, scheme *string) error {
 	}
 	for _, raw := range p.PeerURLs {
 		s, _, _ := strings.Cut(raw, ":")
-		if *scheme == "" {
-			*scheme = s
-		}
+		*scheme = cmp.Or(*scheme, s)
 		if s != *scheme {
 			return breach("4", "%s: the peer URL %s is %s, others are %s", at, raw, s, *scheme)
 		}
@@ -178,20 +183,15 @@ func validHost(host string) bool {
 		return ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast()
 	}
 	host = strings.TrimSuffix(host, ".")
-	if len(host) > 253 {
+	if len(host) > 253 || !consistsOf(host, lowerCase+upperCase+digits+"-_.") {
 		return false
 	}
 	for label := range strings.SplitSeq(host, ".") {
 		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
 			return false
 		}
-		if strings.ContainsFunc(label, func(r rune) bool {
-			return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '_'
-		}) {
-			return false
-		}
 	}
 	// Only digits: a mistyped address, 192.0.2 or 192.0.2.300.
 	last := host[strings.LastIndex(host, ".")+1:]
-	return strings.Trim(last, "0123456789") != ""
+	return !consistsOf(last, digits)
 }

@@ -29,13 +29,13 @@ func Retryf(after time.Duration, format string, args ...any) error {
 	return &Error{Code: CodeRetry, Message: fmt.Sprintf(format, args...), RetryAfter: after.Seconds()}
 }
 
-// Configf is an error of code config: the parameters cannot be right.
+// Configf is an error of code config: the parameters are wrong.
 func Configf(format string, args ...any) error {
 	return &Error{Code: CodeConfig, Message: fmt.Sprintf(format, args...)}
 }
 
 // asError is err in the form of the contract: an *Error in err's chain keeps its code, a
-// deadline is retry, everything else is internal. The result keeps the contract.
+// deadline is retry, everything else is internal. The result follows the contract.
 func asError(err error) *Error {
 	e := &Error{Code: CodeInternal, Message: err.Error()}
 	if coded, ok := errors.AsType[*Error](err); ok {

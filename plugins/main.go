@@ -23,8 +23,8 @@ func Main(discover func(context.Context, Request) ([]Peer, error)) {
 	Info{}.Main(discover)
 }
 
-// Main is Main for a plugin with a name, a version and parameters. The default Name is the
-// executable's, the default Version that of the build.
+// Main is like the function Main, for a plugin with a name, a version and parameters.
+// Name defaults to the name of the executable, and Version to the version of the build.
 func (i Info) Main(discover func(context.Context, Request) ([]Peer, error)) {
 	i.Name = cmp.Or(i.Name, filepath.Base(os.Args[0]))
 	if i.Version == "" {

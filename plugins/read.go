@@ -26,8 +26,8 @@ func breach(rule, format string, args ...any) error {
 
 // ReadResponse reads the output of a plugin that was asked req and exited with status. There
 // are three possible answers.
-//  1. A Response that keeps the contract, with the answer to req.Verb.
-//  2. A Response that keeps the contract, with its Error set.
+//  1. A Response that follows the contract, with the answer to req.Verb.
+//  2. A Response that follows the contract, with its Error set.
 //  3. An error, a *BreachError that names the rule.
 func ReadResponse(req Request, doc []byte, status int) (Response, error) {
 	resp, err := decode(doc)
@@ -137,49 +137,37 @@ func responseShape() shape {
 }
 
 // walk reads one value and finds fields that occur twice, and fields that only encoding/json
-// would accept for a known one (it ignores case).
+// would accept for a known one (it ignores case). The caller has checked the syntax.
 func walk(dec *json.Decoder, known shape, at string) error {
 	tok, err := dec.Token()
 	if err != nil {
 		return breach("2.3", "stdout is not JSON: %v", err)
 	}
-	switch tok {
-	case json.Delim('['):
-		for dec.More() {
-			err = walk(dec, known, at)
-			if err != nil {
-				return err
-			}
-		}
-		_, err = dec.Token()
-	case json.Delim('{'):
-		seen := map[string]bool{}
-		for dec.More() {
-			key, kerr := dec.Token()
-			if kerr != nil {
-				return breach("2.3", "stdout is not JSON: %v", kerr)
-			}
+	if tok != json.Delim('[') && tok != json.Delim('{') {
+		return nil
+	}
+	seen := map[string]bool{}
+	for dec.More() {
+		inner, path := known, at // the elements of an array have the array's shape
+		if tok == json.Delim('{') {
+			key, _ := dec.Token()
 			name := fmt.Sprint(key)
 			if seen[name] {
 				return breach("4.5", "field %s%s occurs twice", at, name)
 			}
 			seen[name] = true
-			inner, ok := known[name]
 			for exact := range known {
-				if !ok && strings.EqualFold(exact, name) {
+				if name != exact && strings.EqualFold(exact, name) {
 					return breach("4.5", "field %s%s must be spelt %s", at, name, exact)
 				}
 			}
-			err = walk(dec, inner, at+name+".")
-			if err != nil {
-				return err
-			}
+			inner, path = known[name], at+name+"."
 		}
-		_, err = dec.Token()
+		if err := walk(dec, inner, path); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return breach("2.3", "stdout is not JSON: %v", err)
-	}
+	_, _ = dec.Token() // the closing bracket
 	return nil
 }
 

@@ -41,13 +41,8 @@ func discover(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
 	defer f.Close()
 
 	var peers []plugins.Peer
-	for lines := bufio.NewScanner(f); ; {
-		if !lines.Scan() {
-			if err := lines.Err(); err != nil {
-				return nil, err
-			}
-			break
-		}
+	lines := bufio.NewScanner(f)
+	for lines.Scan() {
 		text, _, _ := strings.Cut(lines.Text(), "#")
 		fields := strings.Fields(text)
 		if len(fields) == 0 {
@@ -60,6 +55,9 @@ func discover(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
 		if at >= 0 {
 			peers = add(peers, fields[1+at], fields[0])
 		}
+	}
+	if err := lines.Err(); err != nil {
+		return nil, err
 	}
 	if len(peers) < req.Size {
 		return nil, plugins.Retryf(5*time.Second, "%s has %d of %d names that match %s", file, len(peers), req.Size, match)

@@ -36,12 +36,9 @@ func (s *suite) afterPeers(do action) action {
 func (s *suite) file(context.Context) (string, error) { return "", run.Check(s.path) }
 
 func (s *suite) getInfo(ctx context.Context) (string, error) {
-	resp, err := s.call(ctx, infoRequest(), nil)
-	switch {
-	case err != nil:
+	resp, err := s.answer(ctx, "info", infoRequest(), nil)
+	if err != nil {
 		return "", err
-	case resp.Error != nil:
-		return "", fmt.Errorf("info was answered with an error (%s): %s", resp.Error.Code, resp.Error.Message)
 	}
 	s.info = resp.Info
 	return plugins.OneLine(resp.Info.Name+" "+resp.Info.Version, 200), nil
@@ -63,12 +60,10 @@ func unknown() map[string]any {
 }
 
 func (s *suite) infoUnknownFields(ctx context.Context) (string, error) {
-	resp, err := s.call(ctx, infoRequest(), unknown())
+	resp, err := s.answer(ctx, "info with fields of a later version", infoRequest(), unknown())
 	switch {
 	case err != nil:
 		return "", err
-	case resp.Error != nil:
-		return "", fmt.Errorf("info with fields of a later version was answered with an error (%s): %s", resp.Error.Code, resp.Error.Message)
 	case resp.Info.Name != s.info.Name || resp.Info.Version != s.info.Version:
 		return "", fmt.Errorf("info with fields of a later version says %s %s, before it said %s %s", resp.Info.Name, resp.Info.Version, s.info.Name, s.info.Version)
 	}
@@ -186,12 +181,9 @@ func hosts(peers []plugins.Peer) string {
 
 // same asks again and compares the result with the first answer.
 func (s *suite) same(ctx context.Context, what string, req plugins.Request, extra map[string]any) error {
-	resp, err := s.call(ctx, req, extra)
-	switch {
-	case err != nil:
+	resp, err := s.answer(ctx, what+", discover", req, extra)
+	if err != nil {
 		return err
-	case resp.Error != nil:
-		return fmt.Errorf("%s, discover was answered with an error (%s): %s", what, resp.Error.Code, resp.Error.Message)
 	}
 	if was, is := spell(s.peers), spell(resp.Peers); !slices.Equal(was, is) {
 		return fmt.Errorf("%s, discover gave %s, before it gave %s", what, strings.Join(is, " "), strings.Join(was, " "))
@@ -223,17 +215,11 @@ func (s *suite) sameEverywhere(ctx context.Context) (string, error) {
 func (s *suite) parallel(ctx context.Context) (string, error) {
 	const calls = 4
 	errs := make([]error, calls)
-	suites := make([]suite, calls)
 	var wg sync.WaitGroup
 	for i := range calls {
-		suites[i] = *s
-		suites[i].left = nil
-		wg.Go(func() { errs[i] = suites[i].same(ctx, "called several times at once", s.request(), nil) })
+		wg.Go(func() { errs[i] = s.same(ctx, "called several times at once", s.request(), nil) })
 	}
 	wg.Wait()
-	for i := range suites {
-		s.left = append(s.left, suites[i].left...)
-	}
 	return "", errors.Join(errs...)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/run"
@@ -44,7 +45,7 @@ type Check struct {
 	Name   string        `json:"name"`
 	Rule   string        `json:"rule"` // number in plugins/README.md
 	Status Status        `json:"status"`
-	Reason string        `json:"reason,omitempty"` // for a failure or a skip the reason, otherwise what was seen
+	Reason string        `json:"reason,omitempty"` // why it failed or was skipped; otherwise, what was seen
 	Took   time.Duration `json:"took"`
 }
 
@@ -57,12 +58,7 @@ type Report struct {
 
 // OK reports whether no check failed.
 func (r Report) OK() bool {
-	for _, c := range r.Checks {
-		if c.Status == Fail {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Status == Fail })
 }
 
 // TB is the part of *testing.T that Test needs.
@@ -94,10 +90,12 @@ type suite struct {
 	Options
 	info  *plugins.Info
 	peers []plugins.Peer // the first successful answer to discover
-	left  []string
+
+	mu   sync.Mutex
+	left []string // files that the plugin left in its working directories
 }
 
-// action makes a check and returns what was seen.
+// action runs a check and returns what was seen.
 type action func(context.Context) (seen string, err error)
 
 type check struct {
@@ -105,7 +103,7 @@ type check struct {
 	do         action
 }
 
-// Run makes all checks, each with its own calls. A check that needs the result of a failed one
+// Run runs all checks, each with its own calls. A check that needs the result of a failed one
 // is skipped.
 func Run(ctx context.Context, path string, opts Options) Report {
 	if opts.Timeout <= 0 {
@@ -164,7 +162,9 @@ func (s *suite) ask(ctx context.Context, raw []byte) (run.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	res, err := run.Do(ctx, run.Call{Path: s.path, Env: s.Env, Request: raw})
+	s.mu.Lock()
 	s.left = append(s.left, res.Left...)
+	s.mu.Unlock()
 	if err != nil {
 		return res, fmt.Errorf("the plugin %w%s", err, res.Said())
 	}
@@ -186,6 +186,15 @@ func (s *suite) call(ctx context.Context, req plugins.Request, extra map[string]
 		return resp, fmt.Errorf("the plugin %w%s", err, res.Said())
 	}
 	return resp, nil
+}
+
+// answer is call for a request that must succeed. what names the request in the error.
+func (s *suite) answer(ctx context.Context, what string, req plugins.Request, extra map[string]any) (plugins.Response, error) {
+	resp, err := s.call(ctx, req, extra)
+	if err == nil && resp.Error != nil {
+		err = fmt.Errorf("%s was answered with an error (%s): %s", what, resp.Error.Code, resp.Error.Message)
+	}
+	return resp, err
 }
 
 // encode writes the request on one line (rule 2.2), with the extra fields after the known
