@@ -52,7 +52,7 @@ func File(path string, inPlace bool) error {
 func Planted(path string) error {
 	link, err := os.Lstat(path)
 	if err != nil || link.Mode()&fs.ModeSymlink == 0 {
-		return nil // what is not there is no link
+		return nil // a missing file is not a link
 	}
 	dir, err := os.Stat(filepath.Dir(path))
 	if err != nil || dir.Mode().Perm()&0o002 == 0 {
@@ -72,7 +72,7 @@ func nearest(path string) (string, fs.FileInfo, error) {
 	}
 	for {
 		info, err := os.Stat(path)
-		if err == nil || !errors.Is(err, fs.ErrNotExist) {
+		if !errors.Is(err, fs.ErrNotExist) {
 			return path, info, err
 		}
 		if _, lerr := os.Lstat(path); lerr == nil {

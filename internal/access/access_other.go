@@ -4,11 +4,11 @@ package access
 
 import "io/fs"
 
-// writable is only known after a write here.
+// writable cannot be checked on this system without writing.
 func writable(string, bool) error { return nil }
 
-// trusted is not known here.
+// trusted cannot be checked on this system.
 func trusted(fs.FileInfo, fs.FileInfo) bool { return true }
 
-// ClosedTo is not known here.
+// ClosedTo cannot be checked on this system.
 func ClosedTo(string, int) error { return nil }

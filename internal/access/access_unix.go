@@ -51,7 +51,7 @@ func ClosedTo(path string, user int) error {
 	}
 }
 
-// trusted: the link belongs to this user, or to the owner of its directory.
+// trusted reports whether the link belongs to this user, or to the owner of its directory.
 func trusted(link, dir fs.FileInfo) bool {
 	l, ok := link.Sys().(*syscall.Stat_t)
 	d, also := dir.Sys().(*syscall.Stat_t)

@@ -12,12 +12,11 @@ import (
 // next one. Without addresses, both results are nil.
 func InTurn(ctx context.Context, network string, addrs []string) (conn net.Conn, err error) {
 	for i, addr := range addrs {
-		part, cancel := ctx, context.CancelFunc(func() {})
+		var d net.Dialer
 		if deadline, ok := ctx.Deadline(); ok {
-			part, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(len(addrs)-i))
+			d.Timeout = time.Until(deadline) / time.Duration(len(addrs)-i)
 		}
-		conn, err = (&net.Dialer{}).DialContext(part, network, addr)
-		cancel()
+		conn, err = d.DialContext(ctx, network, addr)
 		if err == nil {
 			return conn, nil
 		}

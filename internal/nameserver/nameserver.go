@@ -184,7 +184,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	if faults.Raw != nil {
 		raw = faults.Raw(raw)
 	}
-	_, _ = w.Write(raw) // the client may be gone, then its own test notices
+	_, _ = w.Write(raw) // if the client is gone, its test reports that
 }
 
 // Answer is the answer of a server that has the records rrs.
@@ -253,7 +253,7 @@ func additional(m *dns.Msg, rrs []dns.RR, onlyA bool) {
 		done[srv.Target] = true
 		found, _ := lookup(rrs, srv.Target)
 		for _, a := range found {
-			if t := a.Header().Rrtype; t == dns.TypeA || t == dns.TypeTXT || t == dns.TypeAAAA && !onlyA { // Consul adds texts
+			if t := a.Header().Rrtype; t == dns.TypeA || t == dns.TypeTXT || t == dns.TypeAAAA && !onlyA { // Consul adds TXT records
 				m.Extra = append(m.Extra, a)
 			}
 		}

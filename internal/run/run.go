@@ -14,7 +14,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -38,7 +37,6 @@ type Call struct {
 type Result struct {
 	Stdout   []byte
 	Status   int    // exit status; -1 if a signal killed it
-	Signal   string // the signal's name
 	LastLine string // the last line on stderr that was not empty
 	Took     time.Duration
 	// Left names what the plugin left in its working directory (rule 2.6).
@@ -71,7 +69,7 @@ const (
 	TimedOut                     // it was killed at the deadline
 	Flooded                      // it printed more than plugins.MaxResponse, and was killed
 	HeldOpen                     // it exited, but a process it left behind held its stdout open
-	Killed                       // a signal killed it that did not come from us
+	Killed                       // it was killed by a signal that we did not send
 )
 
 // Error says why a call has no usable output. Its text continues "plugin X".
@@ -95,17 +93,12 @@ func (e *Error) Unwrap() error { return e.Err }
 // has everything that is known.
 func Do(ctx context.Context, c Call) (Result, error) {
 	dir, remove := workDir(os.TempDir(), "/dev/shm", "/run")
-	res, err := tries(ctx, c, dir)
-	res.Left = remove()
-	return res, err
-}
-
-func tries(ctx context.Context, c Call, dir string) (Result, error) {
 	// A file that was just written may still be open for writing in a child process of another
 	// thread: wait for that, with a new Cmd each time.
 	for try := 1; ; try++ {
 		res, err := do(ctx, c, dir)
 		if !errors.Is(err, syscall.ETXTBSY) || try == 5 || sleep.For(ctx, time.Duration(try)*10*time.Millisecond) != nil {
+			res.Left = remove()
 			return res, err
 		}
 	}
@@ -124,7 +117,7 @@ func do(parent context.Context, c Call, dir string) (Result, error) {
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.WaitDelay = Grace
 	cmd.SysProcAttr = ownGroup()
-	killed := false // Wait returns only after Cancel has
+	killed := false // Wait returns only after Cancel has returned
 	cmd.Cancel = func() error {
 		killed = true
 		return killGroup(cmd.Process)
@@ -138,15 +131,16 @@ func do(parent context.Context, c Call, dir string) (Result, error) {
 		return Result{Status: -1}, notStarted(c.Path, err)
 	}
 	err := cmd.Wait()
-	// What it left behind in its group is killed, too.
+	// Kill any processes that it left in its group.
 	if kerr := killGroup(cmd.Process); kerr != nil && !errors.Is(kerr, os.ErrProcessDone) {
 		err = errors.Join(err, kerr)
 	}
 	stderr.flush()
 	res := Result{
 		Stdout: stdout.buf.Bytes(), LastLine: stderr.last, Took: time.Since(start),
-		Status: cmd.ProcessState.ExitCode(), Signal: signalOf(cmd.ProcessState),
+		Status: cmd.ProcessState.ExitCode(),
 	}
+	signal := signalOf(cmd.ProcessState)
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
@@ -159,8 +153,8 @@ func do(parent context.Context, c Call, dir string) (Result, error) {
 		return res, context.Cause(parent)
 	case errors.Is(err, exec.ErrWaitDelay):
 		return res, &Error{Reason: HeldOpen, Msg: fmt.Sprintf("exited with status %d, but a process it left behind held its stdout or stderr open for another %s", res.Status, Grace)}
-	case res.Signal != "":
-		return res, &Error{Reason: Killed, Msg: "was killed by signal " + res.Signal}
+	case signal != "":
+		return res, &Error{Reason: Killed, Msg: "was killed by signal " + signal}
 	case errors.As(err, &exit):
 		return res, nil
 	}
@@ -206,10 +200,11 @@ func Check(path string) error {
 	if !st.Mode().IsRegular() {
 		return refuse("%s is refused: it is not a regular file (%s)", path, st.Mode())
 	}
-	if st.Mode().Perm()&0o002 != 0 && ownerKnown {
+	uid, unix := ownerOf(st)
+	if unix && st.Mode().Perm()&0o002 != 0 {
 		return refuse("%s is refused: everybody may write to it (mode %04o); chmod o-w %[1]s", path, st.Mode().Perm())
 	}
-	if uid, ok := ownerOf(st); ok && uid != 0 && uid != os.Geteuid() {
+	if unix && uid != 0 && uid != os.Geteuid() {
 		return refuse("%s is refused: it belongs to uid %d, not to root or to uid %d that etcdinit runs as; chown root %[1]s", path, uid, os.Geteuid())
 	}
 	if err := executable(path, st); err != nil {
@@ -225,7 +220,7 @@ const (
 
 var errFull = errors.New("too much output")
 
-// capped keeps at most limit bytes; at the first byte more it calls full. The buffer is not
+// capped keeps at most limit bytes, and calls full if it gets more. The buffer is not
 // embedded, because its ReadFrom would ignore the limit.
 type capped struct {
 	buf   bytes.Buffer
@@ -264,7 +259,7 @@ func (l *lines) Write(p []byte) (int, error) {
 
 // flush ends an incomplete line.
 func (l *lines) flush() {
-	line := strings.TrimSpace(plugins.OneLine(string(l.part), maxLine))
+	line := plugins.OneLine(string(l.part), maxLine)
 	l.part = l.part[:0]
 	if line == "" {
 		return
@@ -281,7 +276,7 @@ func (l *lines) flush() {
 	}
 }
 
-// workDir makes an empty directory in the first place with enough space, and returns a
+// workDir makes an empty directory in the first place where that works, and returns a
 // function that removes it. If there is none, as on a read-only root without /tmp, it is "/".
 // Files that a plugin has written there as root stay, and remove names them.
 func workDir(places ...string) (dir string, remove func() (left []string)) {

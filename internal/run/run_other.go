@@ -7,8 +7,6 @@ import (
 	"syscall"
 )
 
-const ownerKnown = false
-
 func ownGroup() *syscall.SysProcAttr { return nil }
 
 func killGroup(p *os.Process) error { return p.Kill() }

@@ -8,8 +8,6 @@ import (
 	"syscall"
 )
 
-const ownerKnown = true
-
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 // killGroup kills the process group that p leads.

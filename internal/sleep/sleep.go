@@ -8,17 +8,15 @@ import (
 
 // For waits for d, or until ctx is done: then it returns the cause.
 func For(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// Over reports whether ctx is done, or will be in this instant: a deadline may pass shortly
+// Over reports whether ctx is done, or is about to be: a deadline may pass shortly
 // before the context's timer fires.
 func Over(ctx context.Context) bool {
 	t, ok := ctx.Deadline()
