@@ -131,6 +131,9 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 		return bad("unknown scheme %q; known schemes: %s", scheme, known)
 	}
 	u, err := url.Parse(source)
+	if err != nil && strings.Contains(source, "@") { // source and err may show a part of a password
+		return nil, &Error{Kind: Config, Msg: "the discovery source " + scheme + ":… is not a valid URL; user and password are not allowed in a source"}
+	}
 	if err != nil {
 		return bad("%v", hosturl.Cause(err))
 	}

@@ -61,6 +61,8 @@ func TestOpen(t *testing.T) {
 		{"example.org:2380", []string{`unknown scheme "example.org"`, known}},
 		{"srv://example.org#x", []string{"%23"}},
 		{"srv://user:secret@example.org", []string{"password"}},
+		{"srv://user:secret?x@example.org", []string{"password"}},
+		{"srv://user:secret/x@example.org", []string{"password"}},
 		{"srv://exa mple.org", []string{"invalid character"}},
 		{"srv://", []string{"host is empty"}},
 		{"srv:example.org", []string{"srv://DOMAIN"}},

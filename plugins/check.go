@@ -107,15 +107,9 @@ func (r *Response) checkPeers() error {
 }
 
 // listsItself reports whether one of the peer URLs, if there are any, is on the peer's host and port.
-// Without a port, that of the first URL counts.
 func (p Peer) listsItself() bool {
-	port := strconv.Itoa(p.Port)
-	for i, raw := range p.PeerURLs {
-		u, err := url.Parse(raw)
-		if i == 0 && p.Port == 0 && err == nil {
-			port = u.Port()
-		}
-		if err == nil && u.Port() == port && p.site(u.Hostname()) == p.site(p.Host) {
+	for _, raw := range p.PeerURLs {
+		if u, err := url.Parse(raw); err == nil && u.Port() == p.port() && p.site(u.Hostname()) == p.site(p.Host) {
 			return true
 		}
 	}
@@ -128,7 +122,17 @@ func (p Peer) site(host string) string {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		host = ip.Unmap().String()
 	}
-	return host + " " + strconv.Itoa(p.Port)
+	return host + " " + p.port()
+}
+
+// port is the peer's port: Port, or else that of its first peer URL.
+func (p Peer) port() string {
+	if p.Port == 0 && len(p.PeerURLs) > 0 {
+		if u, err := url.Parse(p.PeerURLs[0]); err == nil {
+			return u.Port()
+		}
+	}
+	return strconv.Itoa(p.Port)
 }
 
 func (p Peer) check(at string, scheme *string) error {

@@ -85,7 +85,9 @@ func decode(doc []byte) (Response, error) {
 	if rest := bytes.TrimSpace(doc[dec.InputOffset():]); len(rest) > 0 {
 		return Response{}, breach("2.3", "stdout has more than one document, after the first comes %q", head(rest))
 	}
-	if err := walk(json.NewDecoder(bytes.NewReader(doc)), responseShape(), ""); err != nil {
+	dec = json.NewDecoder(bytes.NewReader(doc))
+	dec.UseNumber() // an unknown field may have any number
+	if err := walk(dec, responseShape(), ""); err != nil {
 		return Response{}, err
 	}
 	return *resp, nil

@@ -198,6 +198,8 @@ func TestResponses(t *testing.T) {
 		{name: "peers", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a"},{"host":"2001:db8::1"},{"host":"_x.a-b.example.org."}]}`},
 		{name: "nobody", verb: VerbDiscover, doc: `{"version":1,"peers":[]}`},
 		{name: "one host, two ports", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","port":1,"addrs":["192.0.2.1"]},{"host":"a","port":2,"addrs":["192.0.2.1"]}]}`},
+		{name: "one host, two ports in URLs", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a:1"]},{"host":"a","peerURLs":["http://a:2"]}]}`},
+		{name: "unknown large number", verb: VerbDiscover, doc: `{"version":1,"peers":[],"x":1e999}`, beyond: true},
 		{name: "error", verb: VerbDiscover, status: 1, doc: `{"version":1,"error":{"code":"retry","message":"m","retryAfter":0.5}}`},
 		{name: "error in another version", verb: VerbDiscover, status: 1, doc: `{"version":7,"error":{"code":"internal","message":"m"}}`},
 		{name: "new code", verb: VerbDiscover, status: 1, doc: `{"version":1,"error":{"code":"moved","message":"m"}}`},

@@ -43,6 +43,9 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	if *members < 1 || *members > 9 {
 		return fmt.Errorf("--members %d: from 1 to 9", *members)
 	}
+	if *lose && *members < 3 {
+		return errors.New("--lose-disk needs 3 members or more: otherwise the rest has no quorum")
+	}
 	dir, err := os.MkdirTemp("", "etcdinit-demo-")
 	if err != nil {
 		return err

@@ -138,3 +138,10 @@ func TestDemoPortTaken(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestLoseOnlyDisk(t *testing.T) {
+	err := run(t.Context(), []string{"--members", "1", "--lose-disk"}, &strings.Builder{})
+	if err == nil || !strings.Contains(err.Error(), "needs 3 members") {
+		t.Errorf("got %v", err)
+	}
+}

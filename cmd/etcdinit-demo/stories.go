@@ -80,9 +80,6 @@ func (c *cluster) join(ctx context.Context, m *member, how agent.IfRunning, out 
 func (c *cluster) loseDisk(ctx context.Context, out io.Writer) error {
 	m := c.members[len(c.members)-2]
 	heading(out, "A disk is lost: %s stops, and its data directory is gone.", m.name)
-	if len(c.members) < 3 {
-		return fmt.Errorf("--lose-disk needs 3 members or more: without %s there is no quorum", m.name)
-	}
 	m.stop()
 	if err := os.RemoveAll(m.dir); err != nil { // this is the disk that is lost
 		return err

@@ -270,11 +270,11 @@ func (p *provider) redirect(req *http.Request, via []*http.Request) error {
 	first := via[0]
 	switch {
 	case len(via) > maxRedirects:
-		return &redirectError{fmt.Sprintf("more than %d redirects, the last to %s", maxRedirects, req.URL.Redacted())}
+		return &redirectError{fmt.Sprintf("more than %d redirects, the last to %s", maxRedirects, hosturl.Shown(*req.URL))}
 	case first.URL.Scheme == "https" && req.URL.Scheme != "https":
-		return &redirectError{"the server redirects from https to " + req.URL.Redacted()}
+		return &redirectError{"the server redirects from https to " + hosturl.Shown(*req.URL)}
 	case (p.options.token != "" || p.options.cert != "") && req.URL.Host != first.URL.Host:
-		return &redirectError{"the server redirects to another host, " + req.URL.Redacted() + ", which does not get our credentials"}
+		return &redirectError{"the server redirects to another host, " + hosturl.Shown(*req.URL) + ", which does not get our credentials"}
 	}
 	return nil
 }

@@ -229,7 +229,7 @@ func TestRedirectsKeepCredentials(t *testing.T) {
 		fmt.Fprintf(w, "%s", asYAML)
 	}))
 	defer other.Close()
-	send := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, other.URL, http.StatusFound) })
+	send := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, other.URL+"?secret", http.StatusFound) })
 	plain := httptest.NewServer(send)
 	defer plain.Close()
 	secure := httptest.NewTLSServer(send)
@@ -248,7 +248,7 @@ func TestRedirectsKeepCredentials(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := open(t, tt.source, discovery.Env{}).Discover(t.Context())
 			var e *discovery.Error
-			if !errors.As(err, &e) || e.Kind != discovery.Unusable || !strings.Contains(err.Error(), tt.want) || asked {
+			if !errors.As(err, &e) || e.Kind != discovery.Unusable || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "secret") || asked {
 				t.Errorf("asked %v, got %v", asked, err)
 			}
 		})

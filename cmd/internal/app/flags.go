@@ -156,7 +156,9 @@ func (a *app) etcdConfig(c *cli.Context, command []string) (*etcdconf.Config, er
 
 // agentConfig makes the agent's settings from the command line and the etcd command after it.
 func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error) {
-	a.report = c.String("report")
+	if path := c.String("report"); !a.isInput(path, c, command) { // a refusal is reported, too
+		a.report = path
+	}
 	if path := c.String("metrics-file"); !c.Bool("dry-run") && !a.isInput(path, c, command) {
 		a.startMetrics(path)
 		if path != "" && !strings.HasSuffix(path, ".prom") {
@@ -236,24 +238,17 @@ func checkConfig(c *cli.Context, cfg *agent.Config) error {
 		}
 		cfg.SelfIP, cfg.SelfPort = at.Addr().Unmap(), at.Port()
 	}
-	if s := c.String("owner"); s != "" {
-		owner, err := parseOwner(s)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("--owner %q: %w", s, err))
-		}
-		cfg.Owner = owner
-	}
-	if err := errors.Join(append(errs, outputsApart(c, cfg.Etcd.File))...); err != nil {
+	if err := errors.Join(append(errs, readOwner(c, cfg), outputsApart(c, cfg.Etcd.File))...); err != nil {
 		return usage(err)
 	}
 	return nil
 }
 
 // outputsApart refuses to write two outputs to one file, or to overwrite the static
-// configuration.
+// configuration or the snapshot.
 func outputsApart(c *cli.Context, configFile string) error {
 	type place struct{ flag, path string }
-	places := []place{{"--config-file", configFile}}
+	places := []place{{"--config-file", configFile}, {"--restore-snapshot", c.String("restore-snapshot")}}
 	for _, flag := range []string{"config-out", "env-file", "report", "metrics-file"} {
 		here := place{"--" + flag, c.String(flag)}
 		for _, p := range places {
@@ -266,10 +261,10 @@ func outputsApart(c *cli.Context, configFile string) error {
 	return nil
 }
 
-// isInput reports whether the command line reads this file: etcd's configuration, or a word of
-// etcd's own command.
+// isInput reports whether the command line reads this file: etcd's configuration, the snapshot,
+// or a word of etcd's own command.
 func (a *app) isInput(path string, c *cli.Context, command []string) bool {
-	for _, word := range append([]string{c.String("config-file"), a.lookupEnv("ETCD_CONFIG_FILE")}, command...) {
+	for _, word := range append([]string{c.String("config-file"), a.lookupEnv("ETCD_CONFIG_FILE"), c.String("restore-snapshot")}, command...) {
 		if _, value, ok := strings.Cut(word, "="); ok && strings.HasPrefix(word, "-") {
 			word = value
 		}
@@ -287,6 +282,15 @@ func sameFile(a, b string) bool {
 		return filepath.Clean(a) == filepath.Clean(b)
 	}
 	return os.SameFile(x, y) && x.Mode().IsRegular()
+}
+
+func readOwner(c *cli.Context, cfg *agent.Config) (err error) {
+	if s := c.String("owner"); s != "" {
+		if cfg.Owner, err = parseOwner(s); err != nil {
+			return fmt.Errorf("--owner %q: %w", s, err)
+		}
+	}
+	return nil
 }
 
 // parseOwner reads USER[:GROUP]. Numbers need no user database, so they work in an image

@@ -74,7 +74,7 @@ func (a *app) runRescue(c *cli.Context) error {
 		return err
 	}
 	access, err := a.access(c, cfg.Etcd)
-	if err != nil {
+	if err = errors.Join(err, readOwner(c, &cfg)); err != nil {
 		return usage(err)
 	}
 	cfg.Use(access)

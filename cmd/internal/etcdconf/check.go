@@ -86,7 +86,7 @@ func (c *Config) Quota() (bytes int64, set bool) {
 // checkTiming refuses times with which no etcd starts.
 func (c *Config) checkTiming() error {
 	ms := map[string]int64{heartbeat: 100, election: 1000}
-	for flag := range ms {
+	for _, flag := range []string{heartbeat, election} {
 		if s, given := c.settings[flag]; given {
 			n, err := strconv.ParseInt(s.value, 0, 64)
 			if err != nil || n == 0 {

@@ -163,10 +163,8 @@ func (d *document) has(name string) bool {
 
 // place is "FILE:LINE: key", with the key as written in the file.
 func (d *document) place(name string) string {
-	called := name
-	if last := d.spelled[name]; last != "" {
-		called = name[:len(name)-len(last)] + last
-	}
+	last := d.spelled[name]
+	called := strings.TrimSuffix(name, strings.ToLower(last)) + last
 	for at := name; at != ""; at = parent(at) {
 		if line, ok := d.lines[at]; ok {
 			return fmt.Sprintf("%s:%d: %s", d.path, line, called)

@@ -170,8 +170,9 @@ func (p *Pass) read(path string) error {
 	if err != nil {
 		return none(err)
 	}
+	text = plainConf(text)
 	p.tcp = wantsTCP(text)
-	conf, err := dns.ClientConfigFromReader(bytes.NewReader(plainConf(text)))
+	conf, err := dns.ClientConfigFromReader(bytes.NewReader(text))
 	if err != nil {
 		return none(err)
 	}
@@ -201,7 +202,7 @@ func (p *Pass) read(path string) error {
 func wantsTCP(text []byte) bool {
 	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
-		if len(words) > 0 && strings.EqualFold(words[0], "options") && slices.ContainsFunc(words[1:], func(w string) bool { return w == "use-vc" || w == "usevc" || w == "tcp" }) {
+		if len(words) > 0 && words[0] == "options" && slices.ContainsFunc(words[1:], func(w string) bool { return w == "use-vc" || w == "usevc" || w == "tcp" }) {
 			return true
 		}
 	}

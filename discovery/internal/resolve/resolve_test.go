@@ -326,7 +326,7 @@ func TestUseVC(t *testing.T) {
 			}
 		}})
 		path := filepath.Join(t.TempDir(), "resolv.conf")
-		if err := os.WriteFile(path, []byte("nameserver 127.0.0.1\noptions timeout:1 "+option+"\n"), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte("\ufeffoptions timeout:1 "+option+"\nnameserver 127.0.0.1\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		c := New(discovery.Env{Log: zap.NewNop(), ResolvConf: path}, Options{})
