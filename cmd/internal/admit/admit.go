@@ -233,11 +233,8 @@ func (c *Client) drop(endpoint string) {
 // a second before it dials again.
 func (c *Client) only(ctx context.Context, endpoint string) (clientv3.Maintenance, error) {
 	conn := c.single[endpoint]
-	if conn != nil && conn.GetState() != connectivity.Ready {
+	if conn == nil || conn.GetState() != connectivity.Ready {
 		c.drop(endpoint)
-		conn = nil
-	}
-	if conn == nil {
 		err := c.refuses(ctx, endpoint)
 		if err == nil {
 			conn, err = c.v3.Dial(endpoint)
@@ -333,7 +330,7 @@ func (c *Client) Remove(ctx context.Context, id types.ID) error {
 	defer cancel()
 	_, err := c.v3.MemberRemove(ctx, uint64(id))
 	err = failure("remove member "+id.String(), err)
-	if err != nil && ReasonOf(err) == NoMember {
+	if ReasonOf(err) == NoMember {
 		return nil
 	}
 	return err
@@ -376,12 +373,11 @@ func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
 		c.drop(endpoint)
 		return Status{}, failure("ask "+endpoint+" for its status", err)
 	}
-	s := Status{
+	return Status{
 		MemberID: types.ID(r.Header.GetMemberId()), Leader: types.ID(r.Leader), Version: r.Version, StorageVersion: r.StorageVersion,
 		Term: r.RaftTerm, Committed: r.RaftIndex, Applied: r.RaftAppliedIndex, Revision: r.Header.GetRevision(), DBSize: r.DbSize,
 		IsLearner: r.IsLearner, Errors: r.Errors,
-	}
-	return s, nil
+	}, nil
 }
 
 // refuses is the error if no process listens at an endpoint: gRPC would try again, a second

@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -20,7 +21,7 @@ const greeting = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x
 // certificates if each reachable endpoint refuses them, or is refused.
 func explained(ctx context.Context, what string, err error, endpoints []string, a Access) error {
 	err = failure(what, err)
-	if err == nil || ReasonOf(err) != Unreachable {
+	if ReasonOf(err) != Unreachable {
 		return err
 	}
 	ctx = context.WithoutCancel(ctx) // its time is over
@@ -35,10 +36,7 @@ func explained(ctx context.Context, what string, err error, endpoints []string, 
 			refused = &Error{Denied, what, herr}
 		}
 	}
-	if refused != nil {
-		return refused
-	}
-	return err
+	return cmp.Or(refused, err)
 }
 
 // handshake tries a connection to an endpoint, and over https the greetings of TLS and HTTP/2.

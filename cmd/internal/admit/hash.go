@@ -61,12 +61,7 @@ func passing(what string, err error) *Error {
 }
 
 func (p *Peers) hash(ctx context.Context, url string, revision int64) (h Hash, err error) {
-	body, err := json.Marshal(struct {
-		Revision int64 `json:"revision"`
-	}{revision})
-	if err != nil {
-		return h, err
-	}
+	body := fmt.Appendf(nil, `{"revision":%d}`, revision)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+hashPath, bytes.NewReader(body))
 	if err != nil {
 		return h, err
