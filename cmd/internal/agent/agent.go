@@ -447,9 +447,11 @@ func (a *agent) warn(msg string) {
 // span measures a step: defer a.span("discover")().
 func (a *agent) span(step string) func() {
 	start := time.Now()
-	return func() {
-		a.spans = append(a.spans, Span{Step: step, Start: start, Ms: float64(time.Since(start).Microseconds()) / 1000})
-	}
+	return func() { a.endSpan(step, start) }
+}
+
+func (a *agent) endSpan(step string, start time.Time) {
+	a.spans = append(a.spans, Span{Step: step, Start: start, Ms: float64(time.Since(start).Microseconds()) / 1000})
 }
 
 // settings is the refusal of a flag or of the configuration.

@@ -78,7 +78,7 @@ func (a *agent) checkWritable(step Step) error {
 			return &exit.Error{Status: exit.Write, Reason: out.reason, Msg: fmt.Sprintf("%s %s cannot be written", out.flag, out.path), Err: err}
 		}
 	}
-	spec := seed.Spec{DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, Owner: a.Owner}
+	spec := a.dirSpec()
 	if step == StepAdmit {
 		spec.Room = a.cluster.dbSize
 	}

@@ -69,11 +69,14 @@ func (a *agent) clientPorts(found Found) error {
 	return nil
 }
 
+// dirSpec is the part of a seed's spec that does not depend on the members.
+func (c *Config) dirSpec() seed.Spec {
+	return seed.Spec{DataDir: c.Etcd.DataDir, WALDir: c.Etcd.WALDir, Token: c.Etcd.Token(), Owner: c.Owner}
+}
+
 func (a *agent) spec(f Found) seed.Spec {
-	spec := seed.Spec{
-		DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, Token: a.Etcd.Token(),
-		Self: f.Peer().Name, MaxLearners: a.Etcd.MaxLearners, Owner: a.Owner,
-	}
+	spec := a.dirSpec()
+	spec.Self, spec.MaxLearners = f.Peer().Name, a.Etcd.MaxLearners
 	for i, p := range f.Peers {
 		m := seed.Member{Name: p.Name, PeerURLs: p.PeerURLs, ClientURLs: p.ClientURLs}
 		if i == f.Self && len(a.Etcd.AdvertiseClients) > 0 {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/etcdinit/etcdinit/cmd/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/cmd/internal/exit"
@@ -17,7 +16,7 @@ import (
 // result ends a run that was not refused. It writes the handoff, except in a dry run.
 func (a *agent) result() (*Result, error) {
 	if !a.barrierOpened.IsZero() {
-		a.spans = append(a.spans, Span{Step: "rendezvous", Start: a.barrierOpened, Ms: float64(time.Since(a.barrierOpened).Microseconds()) / 1000})
+		a.endSpan("rendezvous", a.barrierOpened)
 	}
 	r := a.outcome()
 	if !a.dry {
@@ -116,10 +115,7 @@ func (a *agent) writeHandoff(r *Result) error {
 
 func (a *agent) handoff(self *seed.Member) Handoff {
 	h := Handoff{Name: self.Name, AdvertisePeerURLs: self.PeerURLs}
-	host := ""
-	if len(self.PeerURLs) > 0 {
-		host = hosturl.Host(self.PeerURLs[0])
-	}
+	host := firstHost(self.PeerURLs)
 	h.AdvertiseClientURLs = a.advertised(host, self.ClientURLs)
 	if a.ListenSelf {
 		addr := a.listenSelfAddr(host)

@@ -203,10 +203,9 @@ func (a *agent) diskOf(s *seed.State) Disk {
 // madeForToken reports whether a seed of the first edition was made for this token: it has no
 // record, but its cluster ID is the one that etcd computes.
 func (a *agent) madeForToken(s *seed.State) bool {
-	plan, err := seed.New(seed.Spec{
-		DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, Token: a.Etcd.Token(), Members: s.Members,
-		Self: s.Self.Name, MaxLearners: a.Etcd.MaxLearners, Owner: a.Owner,
-	})
+	spec := a.dirSpec()
+	spec.Members, spec.Self, spec.MaxLearners = s.Members, s.Self.Name, a.Etcd.MaxLearners
+	plan, err := seed.New(spec)
 	return err == nil && plan.ClusterID == s.ClusterID
 }
 

@@ -155,7 +155,7 @@ func PromoteMember(ctx context.Context, cfg Promotion) (changed bool, id seed.Id
 func (p *promotion) identify(ctx context.Context) (err error) {
 	for {
 		p.id, err = seed.Identify(p.Etcd.DataDir, p.Etcd.WALDir)
-		if e, ok := errors.AsType[*seed.Error](err); !ok || e.Kind != seed.Foreign || !p.Wait {
+		if !isSeedError(err, seed.Foreign) || !p.Wait {
 			return err
 		}
 		p.OnWait(Wait{For: "this node to have a member's data", Next: soonPause, Cause: err.Error()})

@@ -537,10 +537,9 @@ func (a *agent) openOwn(ctx context.Context) (io.ReadCloser, int64, time.Time, e
 
 // reopen lets a real etcd apply the whole log, on a copy.
 func (b *rebirth) reopen(ctx context.Context) (err error) {
-	if have, known := minorOf(b.version); known {
-		if minor, ok := minorOf(b.EtcdVersion); ok && have > minor {
-			return &exit.Error{Status: exit.Config, Reason: "etcd-version", Msg: fmt.Sprintf("the newest data are here and belong to etcd 3.%d, and %s is etcd %s, which cannot read newer data: --etcd must be an etcd 3.%d", have, b.EtcdPath, b.EtcdVersion, have)}
-		}
+	if older(b.EtcdVersion, b.version) {
+		have, _ := minorOf(b.version)
+		return &exit.Error{Status: exit.Config, Reason: "etcd-version", Msg: fmt.Sprintf("the newest data are here and belong to etcd 3.%d, and %s is etcd %s, which cannot read newer data: --etcd must be an etcd 3.%d", have, b.EtcdPath, b.EtcdVersion, have)}
 	}
 	began := time.Now()
 	c, err := seed.NewCopy(ctx, b.dataDir, b.walDir, *b.here, b.past.Learner)

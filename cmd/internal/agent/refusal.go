@@ -82,7 +82,7 @@ func (a *agent) refuse(out Outcome) *exit.Error {
 	case RulePendingWait:
 		return a.pendingRefusal(out)
 	case RuleWait:
-		return &exit.Error{Reason: "peers-disagree", Msg: fmt.Sprintf("not all %d members agree to start: %s; %s", len(a.plan.Members), a.why(out), a.committedWords())}
+		return a.disagreement(out)
 	default:
 		return a.joinRefusal(out)
 	}

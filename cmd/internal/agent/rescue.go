@@ -81,7 +81,7 @@ func RescueMember(ctx context.Context, cfg Rescue, dry bool) (*seed.Plan, error)
 	if err != nil {
 		return nil, err
 	}
-	spec := seed.Spec{DataDir: cfg.Etcd.DataDir, WALDir: cfg.Etcd.WALDir, Token: cfg.Etcd.Token(), Owner: cfg.Owner}
+	spec := cfg.dirSpec()
 	joined := seed.Joined{ClusterID: list.ClusterID, Members: list.Members, Self: seed.Member{ID: cfg.As, Name: cfg.Name, PeerURLs: cfg.PeerURLs}}
 	plan, err := seed.NewRescue(spec, joined)
 	if err != nil || dry {

@@ -14,7 +14,6 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/cmd/internal/exit"
 	"github.com/etcdinit/etcdinit/cmd/internal/rendezvous"
-	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -183,7 +182,7 @@ func (a *agent) barrierConfig() rendezvous.Config {
 		}
 	}
 	if a.ListenSelf && len(a.plan.Self.PeerURLs) > 0 {
-		if addr := a.listenSelfAddr(hosturl.Host(a.plan.Self.PeerURLs[0])); addr.IsValid() {
+		if addr := a.listenSelfAddr(firstHost(a.plan.Self.PeerURLs)); addr.IsValid() {
 			cfg.Listen = etcdconf.ListenSelf(cfg.Listen, addr)
 		}
 	}
@@ -201,10 +200,7 @@ func barrierPlan(plan *seed.Plan) rendezvous.Plan {
 
 // checkOwnCert reports at once what is wrong with this member's own certificate.
 func (a *agent) checkOwnCert() {
-	host := ""
-	if urls := a.plan.Self.PeerURLs; len(urls) > 0 {
-		host = hosturl.Host(urls[0])
-	}
+	host := firstHost(a.plan.Self.PeerURLs)
 	for _, finding := range rendezvous.CheckOwnCert(a.peerTLS(), host, time.Now()) {
 		a.warn("this member's own peer certificate: " + finding)
 	}

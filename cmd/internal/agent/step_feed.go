@@ -101,7 +101,7 @@ func (a *agent) readDatabaseOf(ctx context.Context, giver Giver, need uint64) er
 		return err
 	}
 	defer link.Close()
-	spec := seed.Spec{DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, Token: a.Etcd.Token(), Owner: a.Owner}
+	spec := a.dirSpec()
 	r := reader{link: link, giver: giver, spec: spec, log: a.Log, tell: func(w Wait) { a.tellWait(ctx, progressEvery, w) }, over: true, need: need}
 	for range feedTries {
 		var staged *seed.Staged

@@ -44,8 +44,7 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 			a.barrier.Tell("a snapshot that it is still reading (" + text + ")")
 		}
 	}
-	spec := seed.Spec{DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, Owner: a.Owner}
-	staged, err := seed.Stage(ctx, spec, s, a.Log)
+	staged, err := seed.Stage(ctx, a.dirSpec(), s, a.Log)
 	if err != nil {
 		return a.notStaged(ctx, err, pace.last)
 	}

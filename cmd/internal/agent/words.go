@@ -315,10 +315,15 @@ func (a *agent) contradictionWords(out Outcome) string {
 	return fmt.Sprintf("another run that is bound to the same roster (at %s) answers at this member's own URL %s", a.view.SelfLast.Addr, a.view.SelfLast.URL)
 }
 
+// disagreement is the refusal when the members have not agreed in time.
+func (a *agent) disagreement(out Outcome) *exit.Error {
+	return &exit.Error{Reason: "peers-disagree", Msg: fmt.Sprintf("not all %d members agree to start: %s; %s", len(a.plan.Members), a.why(out), a.committedWords())}
+}
+
 // pendingRefusal is the error of a pending seed whose time is over: what is missing, and the
 // way out if there is one.
 func (a *agent) pendingRefusal(out Outcome) *exit.Error {
-	e := &exit.Error{Reason: "peers-disagree", Msg: fmt.Sprintf("not all %d members agree to start: %s; %s", len(a.plan.Members), a.why(out), a.committedWords())}
+	e := a.disagreement(out)
 	if a.disk == DiskFirst {
 		e.Reason = "first-edition-seed"
 		e.Msg += "; it was made by an earlier version of etcdinit: if none of its members was started, move it aside on every node"
@@ -404,7 +409,7 @@ func (a *agent) hint(peers []rendezvous.PeerView) string {
 	later, cut, source := len(peers) > 0, false, false
 	for i := range peers {
 		p := &peers[i]
-		later = later && p.Now == rendezvous.Silent && p.Last.Trust == rendezvous.Trusted && ordinal(p.Member.Name) > ordinal(a.plan.Self.Name) && ordinal(a.plan.Self.Name) >= 0
+		later = later && unreachable(p) && ordinal(p.Member.Name) > ordinal(a.plan.Self.Name) && ordinal(a.plan.Self.Name) >= 0
 		source = source || strings.Contains(p.Last.Detail+p.Refused, rendezvous.ComesFrom)
 		cut = cut || strings.Contains(p.Last.Detail, "closed the connection") || strings.Contains(p.Last.Detail, "reset by peer")
 	}
@@ -438,7 +443,12 @@ func hostOf(p *rendezvous.PeerView) string {
 	if p.Last.URL != "" {
 		return hosturl.Host(p.Last.URL)
 	}
-	if urls := p.Member.PeerURLs; len(urls) > 0 {
+	return firstHost(p.Member.PeerURLs)
+}
+
+// firstHost is the host of the first URL; "" if there is none.
+func firstHost(urls []string) string {
+	if len(urls) > 0 {
 		return hosturl.Host(urls[0])
 	}
 	return ""
