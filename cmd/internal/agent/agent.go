@@ -383,7 +383,7 @@ func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
 	case StepKeep:
 		return a.keep(ctx)
 	case StepRefuse:
-		if ctx.Err() != nil && !expired(ctx) {
+		if canceled(ctx) {
 			return true, a.stopped(ctx)
 		}
 		return true, a.refusal(ctx, out)

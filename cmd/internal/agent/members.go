@@ -108,7 +108,7 @@ func Members(ctx context.Context, cfg Config, endpoints []string) (*MembersRepor
 	if lerr != nil {
 		report.Cluster = lerr.Error()
 	}
-	if ctx.Err() != nil && !expired(ctx) {
+	if canceled(ctx) {
 		return nil, fmt.Errorf("%w while asking for the members", context.Cause(ctx))
 	}
 	if err != nil && lerr != nil {

@@ -32,7 +32,7 @@ func (a *agent) observe(ctx context.Context) error {
 	}
 	view := a.round(ctx)
 	switch {
-	case ctx.Err() != nil && !expired(ctx):
+	case canceled(ctx):
 		return a.stopped(ctx)
 	case ctx.Err() != nil:
 		return nil // the time is up: a round that was cut off says nothing
@@ -163,6 +163,13 @@ func (a *agent) reinspect() error {
 	a.setState(state)
 	a.asked, a.cluster.says.Asked = false, false
 	return nil
+}
+
+func (a *agent) reinspectAndRestart() error {
+	if err := a.reinspect(); err != nil {
+		return err
+	}
+	return a.restart()
 }
 
 // diskOf turns the state of a directory into its kind for the decision.

@@ -215,7 +215,7 @@ func (p *promotion) keepPassing(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	if ctx.Err() != nil && !expired(ctx) {
+	if canceled(ctx) {
 		return fmt.Errorf("%w while waiting for a promotion: %s", context.Cause(ctx), err.Error())
 	}
 	e, known := errors.AsType[*admit.Error](err)

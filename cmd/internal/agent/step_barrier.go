@@ -106,10 +106,7 @@ func (a *agent) inspectAfterRest(ctx context.Context) error {
 	if err := a.removeLeftovers(); err != nil {
 		return err
 	}
-	if err := a.reinspect(); err != nil {
-		return err
-	}
-	return a.restart()
+	return a.reinspectAndRestart()
 }
 
 // waitForListenAddress waits while a listen address is in use or missing. If an etcd uses it,

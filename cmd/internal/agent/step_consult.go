@@ -31,7 +31,7 @@ func (a *agent) consult(ctx context.Context) error {
 		c.list, err = c.link.List(ctx)
 	}
 	switch {
-	case err != nil && ctx.Err() != nil && !expired(ctx):
+	case err != nil && canceled(ctx):
 		return a.stopped(ctx)
 	case err != nil && expired(ctx) && last.why != "": // the last answer still holds
 		c.says, c.why, c.says.Asked = last.says, last.why, true

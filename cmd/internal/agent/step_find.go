@@ -61,7 +61,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 	for {
 		found, err := a.findOnce(ctx, provider, patient)
 		switch {
-		case ctx.Err() != nil && !expired(ctx):
+		case canceled(ctx):
 			return a.interrupted(context.Cause(ctx))
 		case err != nil && ctx.Err() != nil && a.other != nil:
 			a.records = RecordsOther

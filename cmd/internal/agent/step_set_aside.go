@@ -20,8 +20,5 @@ func (a *agent) setAside() error {
 	}
 	a.Log.Warn("the running cluster no longer lists this member, and it never ran: its seed is moved aside", zap.String("member_id", id.String()), zap.Strings("to", aside))
 	a.cluster.listening, a.cluster.welcome = 0, false // the learner that this node was invited as is gone
-	if err := a.reinspect(); err != nil {
-		return err
-	}
-	return a.restart()
+	return a.reinspectAndRestart()
 }

@@ -86,10 +86,7 @@ func (a *agent) notStaged(ctx context.Context, err error, read string) error {
 	case errors.Is(err, errMoved):
 		return a.chooseAgain(err.Error())
 	case changedMeanwhile(err):
-		if err = a.reinspect(); err != nil {
-			return err
-		}
-		return a.restart()
+		return a.reinspectAndRestart()
 	case known && failed.Kind == seed.Invalid:
 		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: failed.Msg + "; nothing was seeded in " + a.Etcd.DataDir, Err: failed.Err}
 	case exit.Refusal(err) != nil: // the error of the source

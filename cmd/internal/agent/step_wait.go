@@ -116,6 +116,9 @@ func expired(ctx context.Context) bool {
 	return errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 }
 
+// canceled reports whether ctx has ended for another reason than --timeout, such as a signal.
+func canceled(ctx context.Context) bool { return ctx.Err() != nil && !expired(ctx) }
+
 // withTimeout limits ctx by --timeout; 0 is no limit.
 func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if timeout <= 0 {
