@@ -403,7 +403,7 @@ func (a *agent) holdingAnswers(step func() error) error {
 // input is all that is known, for the decision.
 func (a *agent) input(expired bool) Input {
 	in := Input{
-		Disk: a.disk, Records: a.records, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.says, Expired: expired, Unmarked: a.unmarked(), Restoring: a.restoring(),
+		Disk: a.disk, Records: a.records, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.says, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
 		Policy: Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
 	}
 	in.Running.Welcome = a.cluster.welcome

@@ -331,20 +331,21 @@ func (a *agent) endpoints() []string {
 func (a *agent) keepHindrance(err error) error {
 	a.cluster.why = err.Error()
 	e, known := errors.AsType[*admit.Error](err)
-	if known && (e.Reason != a.cluster.barred || a.cluster.since == 0) {
+	if !known {
+		return err
+	}
+	if e.Reason != a.cluster.barred || a.cluster.since == 0 {
 		a.cluster.barred, a.cluster.since = e.Reason, a.clock()
 	}
 	switch {
-	case known && e.Reason == admit.Denied:
+	case e.Reason == admit.Denied:
 		a.cluster.says.Denied = true
-	case known && e.Passes():
+	case e.Passes():
 		a.cluster.says.Hindered = true
-	case known:
-		return &exit.Error{Status: exit.Unsafe, Reason: "cluster-refused", Msg: "the running cluster does not accept this node", Err: err}
 	default:
-		return err
+		return &exit.Error{Status: exit.Unsafe, Reason: "cluster-refused", Msg: "the running cluster does not accept this node", Err: err}
 	}
-	if known && (e.Reason == admit.Unreachable || e.Reason == admit.NoQuorum) {
+	if e.Reason == admit.Unreachable || e.Reason == admit.NoQuorum {
 		a.cluster.close(a.Log) // the next connection may use other ports
 		for i := range a.view.Peers {
 			if down, _ := a.withoutQuorum(a.view.Peers[i].Last.Members); down && a.view.Peers[i].Now.Etcd() {
@@ -395,7 +396,7 @@ func (a *agent) strangers(list admit.List) (names []string) {
 // removed by a human.
 func (a *agent) findDeadLearner(ctx context.Context) {
 	c := &a.cluster
-	blocked := admit.ReasonOf(c.refused) == admit.LearnerLimit && c.refused != nil || c.says.Mine == OldVoter && a.IfRunning == Replace
+	blocked := admit.ReasonOf(c.refused) == admit.LearnerLimit || c.says.Mine == OldVoter && a.IfRunning == Replace
 	var dead *admit.Member
 	for i := range c.list.Members {
 		if m := &c.list.Members[i]; m.IsLearner && m.ID != c.mine.ID && a.answersNowhere(ctx, m) {
@@ -504,7 +505,7 @@ func (a *agent) statusOf(ctx context.Context, m admit.Member) (admit.Status, err
 	}
 	began := a.clock()
 	s, err := c.link.StatusOf(ctx, m)
-	if err != nil && admit.ReasonOf(err) == admit.Unreachable && c.silent != nil {
+	if admit.ReasonOf(err) == admit.Unreachable && c.silent != nil {
 		c.silent[m.ID] = err
 		a.waitedFor(began, len(m.ClientURLs))
 	}

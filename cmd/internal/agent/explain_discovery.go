@@ -70,7 +70,7 @@ func (a *agent) nodeWords() string {
 			list = append(list, addr.String())
 		}
 	}
-	return strings.TrimSpace("this node is " + name + " (" + strings.Join(list, ", ") + ")")
+	return "this node is " + name + " (" + strings.Join(list, ", ") + ")"
 }
 
 // hostNetwork adds a hint to the discovery error of a pod that uses the node's resolver:

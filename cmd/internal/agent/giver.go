@@ -52,8 +52,7 @@ func (n NoGiverError) Error() string { return string(n) }
 // chooseGiver takes the follower that has applied most, among the healthy ones with the same
 // leader. It takes the leader only if there is no follower and the database is small.
 func chooseGiver(givers []Giver, etcdHere string) (Giver, error) {
-	var best *Giver
-	var leader *Giver
+	var best, leader *Giver
 	for i := range givers {
 		g := &givers[i]
 		switch {
@@ -66,7 +65,7 @@ func chooseGiver(givers []Giver, etcdHere string) (Giver, error) {
 			best = g
 		}
 	}
-	if minor, known := minorOf(etcdHere); known && minor < 5 {
+	if older(etcdHere, "3.5.0") {
 		return Giver{}, NoGiverError("etcd " + etcdHere + " will run here: only 3.5 and newer start from another member's database")
 	}
 	switch {

@@ -19,6 +19,9 @@ func (a *agent) result() (*Result, error) {
 		a.endSpan("rendezvous", a.barrierOpened)
 	}
 	r := a.outcome()
+	if a.dryAction == WouldWait {
+		r.Message = "would wait: " + a.messageEnd
+	}
 	if !a.dry {
 		a.tellRestored()
 		if a.disk == DiskOurs && !a.seeded && len(a.Without) > 0 {
@@ -57,9 +60,6 @@ func (a *agent) outcome() *Result {
 			r.ClusterID = a.plan.ClusterID.String()
 		}
 		r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") in " + r.DataDir
-		if a.dryAction == WouldWait {
-			r.Message = "would wait: " + a.messageEnd
-		}
 		return r
 	}
 	if s.Record != nil {
@@ -68,10 +68,7 @@ func (a *agent) outcome() *Result {
 	r.ClusterID, r.MemberID, r.Name, r.Members = s.ClusterID.String(), s.MemberID.String(), s.Self.Name, s.Members
 	r.Learner = s.Self.IsLearner
 	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
-	switch {
-	case a.dryAction == WouldWait:
-		r.Message = "would wait: " + a.messageEnd
-	case !a.seeded:
+	if !a.seeded {
 		r.Message = "already initialised as " + describe(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID + a.messageEnd
 		if s.Self.IsLearner {
 			r.Message += ", a learner"

@@ -107,15 +107,14 @@ func Members(ctx context.Context, cfg Config, endpoints []string) (*MembersRepor
 	list, seen, lerr := a.askCluster(ctx, endpoints, found.dial)
 	if lerr != nil {
 		report.Cluster = lerr.Error()
+	} else {
+		report.ClusterID = list.ClusterID.String()
 	}
 	if canceled(ctx) {
 		return nil, fmt.Errorf("%w while asking for the members", context.Cause(ctx))
 	}
 	if err != nil && lerr != nil {
 		return report, &exit.Error{Status: exit.Disagree, Reason: "nothing-known", Msg: "neither the records nor a running cluster are known: " + report.Records, Err: lerr}
-	}
-	if lerr == nil {
-		report.ClusterID = list.ClusterID.String()
 	}
 	side := sides{peers: peers, known: err == nil, list: list, asked: lerr == nil, seen: seen, ctl: a.etcdctlAt(healthyEndpoints(list, seen, endpoints)), promote: a.promotion()}
 	report.Members = side.rows()
@@ -228,8 +227,7 @@ func (s *sides) rows() []MemberRow {
 	var rows []MemberRow
 	taken := make(map[types.ID]bool)
 	for _, p := range s.peers {
-		m, ok := s.list.Of(p.PeerURLs)
-		if ok {
+		if m, ok := s.list.Of(p.PeerURLs); ok {
 			taken[m.ID] = true
 			rows = append(rows, s.both(p, m))
 			continue
@@ -334,11 +332,9 @@ func (s *sides) missing(p discovery.Peer) MemberRow {
 
 func (s *sides) stranger(m admit.Member) MemberRow {
 	row := s.row(m)
-	if row.Name == "" {
-		row.Name = "(" + row.ID + ")"
-	}
+	row.Name = cmp.Or(row.Name, "("+row.ID+")")
 	if !s.known {
-		row.Standing, row.Why = StandingSame, ""
+		row.Standing = StandingSame
 		if s.seen[m.ID].Err != nil {
 			row.Standing, row.Why = StandingDown, s.seen[m.ID].Err.Error()
 		}

@@ -341,10 +341,8 @@ func broken(s *seed.State) error {
 	return e
 }
 
-// unmarked reports whether the volume of the data directory, or that of a separate wal-dir, lacks
-// the file that --require-mark names.
-func (a *agent) unmarked() bool { return a.unmarkedDir() != "" }
-
+// unmarkedDir is the data directory, or a separate wal-dir, if its volume lacks the file that
+// --require-mark names; "" if neither does.
 func (a *agent) unmarkedDir() string {
 	for _, dir := range []string{a.Etcd.DataDir, a.Etcd.WALDir} {
 		if a.RequireMark != "" && dir != "" && !seed.OnVolume(dir, a.RequireMark) {

@@ -493,12 +493,13 @@ func (a *agent) noneElsewhere(ctx context.Context) error {
 	defer b.Close()
 	view := b.Round(ctx)
 	for i := range view.Peers {
-		if p := &view.Peers[i]; p.Now.Etcd() {
+		p := &view.Peers[i]
+		if p.Now.Etcd() {
 			e := a.etcdRuns(Outcome{Peers: []rendezvous.PeerView{*p}})
 			e.Status = exit.Unsafe
 			return e
 		}
-		a.warn(view.Peers[i].Member.Name + " (" + strings.Join(view.Peers[i].Member.PeerURLs, ",") + ") was a member of the old cluster and is not in the records: it is unknown what its disk has")
+		a.warn(p.Member.Name + " (" + strings.Join(p.Member.PeerURLs, ",") + ") was a member of the old cluster and is not in the records: it is unknown what its disk has")
 	}
 	return nil
 }

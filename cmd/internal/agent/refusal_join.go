@@ -154,8 +154,8 @@ func (a *agent) joinWhy(out Outcome) string {
 	case RuleOldRecords:
 		return "the cluster has members that the records do not have: " + strings.Join(a.strangers(a.cluster.list), "; ")
 	default: // the others do not wait for a running cluster
+		return ""
 	}
-	return ""
 }
 
 // joinAwaited is the short form, for the progress line.
@@ -176,6 +176,6 @@ func (a *agent) joinAwaited(out Outcome) string {
 	case RuleOldRecords:
 		return "newer records"
 	default: // the others do not wait for a running cluster
+		return ""
 	}
-	return ""
 }

@@ -80,7 +80,7 @@ func (a *agent) unhurried(ctx context.Context) (reading context.Context, moved, 
 		}
 		cancel(context.Cause(ctx))
 	})
-	return reading, func() { now := time.Now(); last.Store(&now) }, func() { stop(); cancel(nil) }
+	return reading, func() { last.Store(new(time.Now())) }, func() { stop(); cancel(nil) }
 }
 
 // extended gives a run the time again in which it has read a snapshot.

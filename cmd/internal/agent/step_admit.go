@@ -68,10 +68,10 @@ func (a *agent) admit(ctx context.Context, out Outcome) error {
 // lists it as it was at the decision.
 func (a *agent) removeOwnEntry(ctx context.Context, out Outcome) (bool, error) {
 	c := &a.cluster
-	others := c.list.Voters()
-	need := len(others)/2 + 1
+	voters := c.list.Voters()
+	need := len(voters)/2 + 1
 	if c.says.Mine == OldVoter {
-		need = len(others) - 1 // the lost one does not answer
+		need = len(voters) - 1 // the lost one does not answer
 	}
 	if err := a.connect(); err != nil { // all members in the list
 		return false, a.keepRefusedChange(ctx, err)
@@ -133,18 +133,12 @@ func (a *agent) unfinishedRemoval() *seed.Removal {
 		return nil
 	}
 	r := a.state.Removal
-	listed := false
 	for i := range a.view.Peers {
 		p := &a.view.Peers[i]
-		if p.Now.Etcd() && !p.Counted {
-			listed = listed || slices.ContainsFunc(p.Last.Members, func(l rendezvous.Member) bool { return l.ID == r.MemberID.String() })
-			if p.Last.ClusterID != r.ClusterID.String() {
-				return nil
-			}
+		listed := slices.ContainsFunc(p.Last.Members, func(l rendezvous.Member) bool { return l.ID == r.MemberID.String() })
+		if p.Now.Etcd() && !p.Counted && (listed || p.Last.ClusterID != r.ClusterID.String()) {
+			return nil
 		}
-	}
-	if listed {
-		return nil
 	}
 	return r
 }
@@ -156,7 +150,7 @@ func (a *agent) addLearner(ctx context.Context) (admit.Member, admit.List, error
 		change, cancel := changing(ctx, a.cluster.unanswered)
 		m, list, err := a.cluster.link.AddLearner(change, a.plan.Self.PeerURLs)
 		cancel()
-		if err == nil || admit.ReasonOf(err) != admit.URLTaken || tries == 3 {
+		if admit.ReasonOf(err) != admit.URLTaken || tries == 3 {
 			return m, list, err
 		}
 		if sleep.For(ctx, minRecheck) != nil {

@@ -48,9 +48,9 @@ func (a *agent) openBarrier(ctx context.Context) error {
 		open = func(_ context.Context, cfg rendezvous.Config) (*rendezvous.Barrier, error) {
 			return rendezvous.New(cfg)
 		}
-	} else if !isEmpty(a.disk) || a.disk == DiskPrepared {
+	} else if a.disk != DiskEmpty {
 		err := seed.Confirm(a.state) // durable before any peer hears of it
-		if err != nil && changedMeanwhile(err) {
+		if changedMeanwhile(err) {
 			return a.inspectAfterRest(ctx)
 		}
 		if err != nil {
@@ -58,7 +58,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 		}
 	}
 	b, err := open(ctx, cfg)
-	if taken := (*rendezvous.TakenError)(nil); errors.As(err, &taken) {
+	if taken, ok := errors.AsType[*rendezvous.TakenError](err); ok {
 		return a.waitForListenAddress(ctx, taken)
 	}
 	if err != nil {

@@ -24,7 +24,6 @@ func (a *agent) release(out Outcome) error {
 		a.setState(a.state)
 		return a.restart()
 	}
-	a.cluster.says.Asked = false
 	a.Log.Info("released: etcd may start", zap.String("rule", string(out.Rule)), zap.String("dir", a.state.DataDir))
 	for _, name := range a.leftOut() {
 		a.warn("released without " + name + ", which the roster leaves out: it must join by etcdctl member remove and member add --learner")

@@ -290,29 +290,21 @@ func race(ctx context.Context, network string, families [2][]string) (net.Conn, 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan dialled, len(families))
-	running := 0
 	for _, addrs := range families {
-		running++
 		go func() {
 			conn, err := dial.InTurn(ctx, network, addrs)
 			results <- dialled{conn, err}
 		}()
 	}
-	var last error
-	for ; running > 0; running-- {
-		r := <-results
-		if r.err != nil {
-			last = r.err
-			continue
-		}
-		if running > 1 {
-			go func() { // the slower connection is not needed
-				if slow := <-results; slow.conn != nil {
-					_ = slow.conn.Close() // nothing was sent on it
-				}
-			}()
-		}
-		return r.conn, nil
+	first := <-results
+	if first.err != nil {
+		second := <-results
+		return second.conn, second.err
 	}
-	return nil, last
+	go func() { // the slower connection is not needed
+		if slow := <-results; slow.conn != nil {
+			_ = slow.conn.Close() // nothing was sent on it
+		}
+	}()
+	return first.conn, nil
 }

@@ -17,7 +17,6 @@ import (
 // disks were never released that the others are no quorum, and each member answers. A disk
 // whose seed was withdrawn counts as pending. The proof takes two checks with the same runs.
 type pendingProof struct {
-	members int
 	first   map[string]string // the runs that answered pending at the first check
 	since   time.Duration
 	runs    map[string]string // the same at the last check
@@ -31,7 +30,7 @@ type pendingProof struct {
 
 // addRound adds a view to the proof.
 func (p *pendingProof) addRound(v *rendezvous.View, now time.Duration) {
-	p.members, p.last = len(v.Plan.Members), now
+	p.last = now
 	runs := make(map[string]string)
 	p.runs, p.missing = runs, ""
 	for i := range v.Peers {
@@ -40,11 +39,11 @@ func (p *pendingProof) addRound(v *rendezvous.View, now time.Duration) {
 			continue
 		}
 		answer := &peer.Last.Answer
-		now := peer.Now
+		standing := peer.Now
 		if plansAnew(peer) {
-			now = rendezvous.IsWaiting
+			standing = rendezvous.IsWaiting
 		}
-		switch now {
+		switch standing {
 		case rendezvous.IsWaiting, rendezvous.IsPrepared, rendezvous.IsCommitted:
 			unbound := answer.State == rendezvous.Prepared && answer.Disk == v.Roster.Disk(peer.Member.ID)
 			if unbound || answer.Roster.Equal(v.Roster) || slices.Contains(answer.Withdrawn, v.ClusterID) {
@@ -58,20 +57,19 @@ func (p *pendingProof) addRound(v *rendezvous.View, now time.Duration) {
 	// The disks that may have been released without this node's knowledge must be fewer than a
 	// quorum of the members, Q: of R disks in the roster, R-Q+1 pending ones, this one included,
 	// leave Q-1.
-	need := max(len(v.Roster)-(p.members/2+1)+1, 1)
+	need := max(len(v.Roster)-(len(v.Plan.Members)/2+1)+1, 1)
 	pending := len(runs) + 1
 	p.tooFew = p.missing == "" && pending < need
 	if p.tooFew {
 		p.missing = fmt.Sprintf("only %d of its disks answer as pending or withdrawn, %d are needed", pending, need)
 	}
 	switch {
-	case p.missing != "" || p.first == nil || !maps.Equal(p.first, runs):
+	case p.missing != "":
+		p.first, p.since, p.proven = nil, now, false
+	case p.first == nil || !maps.Equal(p.first, runs):
 		p.first, p.since, p.proven = runs, now, false
 	case now-p.since >= proofTime:
 		p.proven = true
-	}
-	if p.missing != "" {
-		p.first = nil
 	}
 }
 
