@@ -33,7 +33,7 @@ import (
 const (
 	// CallTime limits one call. Without a quorum, etcd itself gives up after 7 s and says so.
 	CallTime = 8 * time.Second
-	// DialTime limits a connection, and the question for a status.
+	// DialTime limits a connection attempt and a status request.
 	DialTime = 2 * time.Second
 	// pingTime and pongTime detect a member that hangs in the middle of a long stream, which
 	// has no deadline. etcd accepts a ping every five seconds.
@@ -134,7 +134,7 @@ func (e *Error) Error() string { return e.What + ": " + e.Err.Error() }
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Passes reports that the same call may succeed later, although nobody fixes anything.
+// Passes reports that the same call may succeed later, without anybody fixing anything.
 func (e *Error) Passes() bool { return e.Reason != Denied && e.Reason != Other }
 
 // ReasonOf is the reason of a failed call; Other if the error is not an *Error.
@@ -300,7 +300,7 @@ func (c *Client) Agreed(ctx context.Context, m Member) int {
 			}
 		}
 		cancel()
-		_ = one.Close() // it counts whether it has answered or not
+		_ = one.Close() // an error here does not change the count
 	}
 	return len(agreed)
 }
@@ -351,12 +351,12 @@ func (c *Client) Promote(ctx context.Context, id types.ID, leader Member) error 
 }
 
 // Touch adds an entry to the log, and changes nothing. A new member on an idle cluster needs one to
-// become ready. It must be no update of the member itself: many releases of etcd then forget that it
+// become ready. It must not be an update of the member itself: many releases of etcd then forget that it
 // is a learner, and after a restart it has no vote, although the list says so (etcd's issue 21694).
 func (c *Client) Touch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
-	_, err := c.v3.Txn(ctx).Else(clientv3.OpPut("etcdinit", "")).Commit() // without a condition, Else is never done
+	_, err := c.v3.Txn(ctx).Else(clientv3.OpPut("etcdinit", "")).Commit() // without a condition, Else never runs
 	return failure("write an empty transaction", err)
 }
 
@@ -380,7 +380,7 @@ func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
 	}, nil
 }
 
-// refuses is the error if no process listens at an endpoint: gRPC would try again, a second
+// refuses returns an error if no process listens at an endpoint: gRPC would try again, a second
 // apart, until the time is up. gRPC finds any other error itself.
 func (c *Client) refuses(ctx context.Context, endpoint string) error {
 	u, ok := hosturl.Split(endpoint)

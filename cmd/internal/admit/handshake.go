@@ -16,7 +16,8 @@ import (
 // before it has read this.
 const greeting = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
-// explained is failure if no endpoint has answered: gRPC repeats a failed handshake until the
+// explained is like failure, but finds out why no endpoint has answered.
+// gRPC repeats a failed handshake until the
 // time is up, and then reports only the timeout. This reports what is wrong with the
 // certificates if each reachable endpoint refuses them, or is refused.
 func explained(ctx context.Context, what string, err error, endpoints []string, a Access) error {

@@ -50,7 +50,7 @@ func (p *Peers) Hash(ctx context.Context, m Member, revision int64) (h Hash, err
 	return h, passing("ask "+m.Name+" for the hash of its keys", err)
 }
 
-// passing marks a failure on a peer port as one that passes, unless it is about certificates.
+// passing marks a failure on a peer port as temporary, unless it is about certificates.
 // That includes a revision that was compacted meanwhile.
 func passing(what string, err error) *Error {
 	reason := reasonFor(err)

@@ -142,7 +142,7 @@ type Result struct {
 	Plan     *seed.Plan    `json:"-"`
 }
 
-// Handoff is etcdconf's, named here for callers that only know the agent.
+// Handoff is an alias for callers that import only this package.
 type Handoff = etcdconf.Handoff
 
 // Action is what was done with a data directory.
@@ -195,7 +195,7 @@ type agent struct {
 	fed        bool            // this run has tried to feed this joining member, or need not
 	staged     *seed.Staged    // the snapshot, read and checked; nil: not yet
 	staging    atomic.Bool     // the snapshot is being read
-	whole      context.Context // of the run without --timeout, for that read
+	whole      context.Context // the run's context without --timeout, for that read
 	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
 	silenced   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
 	records    Records
@@ -337,7 +337,7 @@ func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
 	if out.Step != StepWait {
 		a.waiting.forget()
 	}
-	if out.Step.writes() { // the run has got further
+	if out.Step.writes() { // the run has made progress
 		a.lastSeen = nil
 	}
 	switch out.Step {
@@ -408,7 +408,7 @@ func (a *agent) input(expired bool) Input {
 	}
 	in.Running.Welcome = a.cluster.welcome
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
-		in.Running.Welcome = true // the same, by a run that was killed
+		in.Running.Welcome = true // a run that was killed had taken the learner over
 	}
 	if a.plan != nil {
 		in.Members = len(a.plan.Members)

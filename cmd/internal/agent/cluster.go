@@ -427,7 +427,7 @@ func (a *agent) connectedToVoter(ctx context.Context, id types.ID) bool {
 }
 
 // contacts has, for each other voter, its traffic with a member on its peer port, wherever that
-// member runs. A voter that does not say so is missing.
+// member runs. A voter that does not report it is left out.
 func (a *agent) contacts(ctx context.Context, id types.ID) map[types.ID]admit.Contact {
 	told := make(map[types.ID]admit.Contact)
 	for _, m := range a.cluster.list.Voters() {
@@ -484,13 +484,13 @@ func (a *agent) proveURL(ctx context.Context) {
 	}
 	c.says.Localhost = c.says.Localhost && !loopback(a.plan.Self.PeerURLs[0]) // otherwise it is a cluster on one host
 	if c.says.Proved = c.proved > len(voters)/2 && a.leaderCalls(ctx); c.says.Proved {
-		c.listening = now // they have the same time again from here on
+		c.listening = now // callTime starts again
 	}
 	c.says.Late = now-c.listening >= callTime
 }
 
 // tooOld reports whether the consultation is too old to act on: the process may have slept since, or in
-// the middle of it. Members that do not answer take their time, and that counts for nothing.
+// the middle of it. Time spent waiting for members that do not answer is not counted.
 func (a *agent) tooOld() bool {
 	c := &a.cluster
 	return a.clock()-c.answered > oldRound || c.answered-c.asked-c.waited > oldRound

@@ -135,8 +135,8 @@ func (a *agent) addition(peers []rendezvous.PeerView) []string {
 	return a.additionOf(a.plan.Self.Name, a.plan.Self.PeerURLs, a.etcdctl(peers), a.againBeside(peers))
 }
 
-// againBeside lists the commands that start this run again, beside a running cluster. One of etcd 3.4
-// takes in only a node that says which etcd it runs; a systemd unit does.
+// againBeside lists the commands that start this run again, beside a running cluster. A node joins a
+// cluster of etcd 3.4 only if it says which etcd it runs; a systemd unit does.
 func (a *agent) againBeside(peers []rendezvous.PeerView) []string {
 	if a.EtcdVersion != "" || a.AskVersion != nil || len(a.Again) == 0 || strings.HasPrefix(a.Again[0], "systemctl ") ||
 		!slices.ContainsFunc(peers, func(p rendezvous.PeerView) bool { return older(p.Last.Version, "3.5.0") }) {

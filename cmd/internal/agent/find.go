@@ -233,10 +233,10 @@ func (a *agent) listedElsewhere(c seed.Comparison, found Found) bool {
 		(addressOf(c.StoredSelf.PeerURLs, found.Peer()) || a.disk == DiskOurs && otherScheme(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
 }
 
-// doubt is what speaks against the data that are here.
+// doubt is a reason to think that the data here do not belong to this node.
 type doubt struct {
 	refusal error
-	lasts   time.Duration // how long it may pass by itself; 0: it does not
+	lasts   time.Duration // how long it may take to go away by itself; 0: it is final
 	wait    Wait
 }
 

@@ -89,7 +89,7 @@ type earlyError struct {
 	err   error  // nil: it ended as if all was well
 	said  string // its last line
 	peer  string // its peer URL
-	taken bool   // by another program
+	taken bool   // another program listens at that URL
 }
 
 func (e *earlyError) Error() string {
@@ -101,7 +101,7 @@ func (e *earlyError) Error() string {
 
 func (e *earlyError) Unwrap() error { return e.err }
 
-// killed: a signal has ended it. A shell around it says that with a status above 128.
+// killed reports whether a signal ended it. A wrapping shell reports that with a status above 128.
 func (e *earlyError) killed() bool {
 	ended, ok := errors.AsType[*exec.ExitError](e.err)
 	return ok && (ended.ExitCode() < 0 || ended.ExitCode() > 128)

@@ -27,7 +27,7 @@ const (
 	// that made it. An empty one has 20 kB.
 	shortDB = 1 << 20
 	// leaderDB is the size up to which the leader is asked for its database if no other member
-	// can give it. A larger one it can just as well send as it does to any joining member.
+	// can give it. The leader sends a larger one in the usual way.
 	leaderDB = 100 << 20
 	// maxTail is how many entries may come while a database is read and opened. etcd 3.6 keeps
 	// 5000 in the leader's log.
@@ -187,7 +187,7 @@ func (r *reader) stage(ctx context.Context, status admit.Status, rate float64) (
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	pace, began, patience := NewPace(), time.Now(), cmp.Or(r.stall, stallTime)
-	// if the member is gone, its client asks again without end
+	// if the member is gone, its client retries forever
 	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing came for %s", patience)) })
 	defer stalled.Stop()
 	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{

@@ -119,7 +119,7 @@ func Members(ctx context.Context, cfg Config, endpoints []string) (*MembersRepor
 	side := sides{peers: peers, known: err == nil, list: list, asked: lerr == nil, seen: seen, ctl: a.etcdctlAt(healthyEndpoints(list, seen, endpoints)), promote: a.promotion()}
 	report.Members = side.rows()
 	report.Healthy, report.led, report.Voters = side.healthy()
-	if report.noQuorum() { // which every command needs
+	if report.noQuorum() { // every command needs a quorum
 		for i := range report.Members {
 			report.Members[i].Commands = nil
 		}
@@ -199,9 +199,9 @@ func healthyEndpoints(list admit.List, seen map[types.ID]MemberStatus, otherwise
 // sides are the records and the cluster.
 type sides struct {
 	peers []discovery.Peer
-	known bool // the records are
+	known bool // the records are known
 	list  admit.List
-	asked bool // the cluster was
+	asked bool // the cluster has answered
 	seen  map[types.ID]MemberStatus
 	ctl   string // etcdctl with its endpoints and certificates
 
@@ -222,7 +222,7 @@ func (s *sides) healthy() (well, led, voters int) {
 	return well, led, voters
 }
 
-// rows are the members in the records in their order, then the members without a record.
+// rows are the members of the records and of the cluster, sorted by name.
 func (s *sides) rows() []MemberRow {
 	var rows []MemberRow
 	taken := make(map[types.ID]bool)

@@ -210,7 +210,7 @@ func (p *promotion) step(ctx context.Context) (done, changed bool, err error) {
 	return false, false, nil
 }
 
-// keepPassing keeps an error that passes as the reason to wait.
+// keepPassing keeps a temporary error as the reason to wait.
 func (p *promotion) keepPassing(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -396,7 +396,7 @@ func (p *promotion) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The learner's database may be a copy of one voter's, with its faults. So there are others, too.
+	// The learner's database may be a copy of one voter's, with its faults. So several voters are asked.
 	var seen []string
 	hashes := map[uint32]bool{}
 	for _, m := range same {

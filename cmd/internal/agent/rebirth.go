@@ -275,7 +275,7 @@ func (a *agent) untold(p *rendezvous.PeerView) string {
 	return name + " has said what data it has, but has not called this node yet"
 }
 
-// outdated: a member says that it has newer data than the chosen ones. The lost cluster was
+// outdated reports whether a member says that it has newer data than the chosen ones. The lost cluster was
 // started once more while this run was waiting.
 func (a *agent) outdated() bool {
 	b := a.rebirth
@@ -384,7 +384,7 @@ type keeper struct {
 	past          rendezvous.Past
 }
 
-// errMoved: the data that are being read will never come.
+// errMoved means that the data that are being read will never arrive.
 var errMoved = errors.New("the member with the chosen data has lost them, or they were moved aside")
 
 // stillThere asks the member whose data were chosen. If it runs again without them, it waits for

@@ -219,7 +219,7 @@ func (cfg *Rescue) take(ctx context.Context, spec seed.Spec, plan *seed.Plan, so
 	return fed, nil
 }
 
-// stillUnused: neither the survivors nor the database say that an etcd has run as the member.
+// stillUnused refuses if the survivors or the database say that an etcd has run as the member.
 func (cfg *Rescue) stillUnused(ctx context.Context, staged *seed.Staged) error {
 	if m, _ := (admit.List{Members: staged.Members}).ByID(cfg.As); m.Started() {
 		return cfg.refused("it has never run: it published itself while the database was read, so its disk exists somewhere")

@@ -69,8 +69,8 @@ func (r movingReader) Read(p []byte) (int, error) {
 }
 
 // unhurried is a context for the read of a snapshot. When ctx ends because --timeout has passed,
-// the read goes on as long as something comes: otherwise a slow download would begin again in each
-// run, and never end. moved must be called whenever something came.
+// the read goes on as long as data arrive: otherwise a slow download would begin again in each
+// run, and never end. moved must be called whenever data arrive.
 func (a *agent) unhurried(ctx context.Context) (reading context.Context, moved, end func()) {
 	reading, cancel := context.WithCancelCause(a.whole)
 	var last atomic.Pointer[time.Time]
@@ -83,7 +83,7 @@ func (a *agent) unhurried(ctx context.Context) (reading context.Context, moved, 
 	return reading, func() { last.Store(new(time.Now())) }, func() { stop(); cancel(nil) }
 }
 
-// extended gives a run the time again in which it has read a snapshot.
+// extended moves the run's deadline by the time that it spent reading a snapshot.
 func (a *agent) extended(ctx context.Context, cancel context.CancelFunc) (context.Context, context.CancelFunc) {
 	at, limited := ctx.Deadline()
 	if a.reading == 0 || !limited {

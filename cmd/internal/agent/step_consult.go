@@ -86,8 +86,8 @@ func (a *agent) consultAsJoiner(ctx context.Context) {
 	c.says.Feed = !a.fed && !a.state.Fed
 }
 
-// checkEntry checks the entry with this node's URLs: may it be replaced? since is when that was first
-// seen of a lost disk.
+// checkEntry checks the entry with this node's URLs: may it be replaced? For a lost disk, since is when
+// the answer first was yes.
 func (a *agent) checkEntry(ctx context.Context, since time.Duration) {
 	c := &a.cluster
 	switch c.says.Mine {

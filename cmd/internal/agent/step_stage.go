@@ -74,7 +74,7 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 	return nil
 }
 
-// notStaged is what follows from an error while the snapshot was read; read says how far it came.
+// notStaged handles an error in reading the snapshot; read says how much was read.
 func (a *agent) notStaged(ctx context.Context, err error, read string) error {
 	name := a.Restore.Snapshot.Name
 	failed, known := errors.AsType[*seed.Error](err)

@@ -22,7 +22,7 @@ import (
 type recordWatcher struct {
 	addrs  addressBook
 	moved  chan struct{} // signals that a host has other addresses, which starts a round
-	wake   chan struct{} // every has changed
+	wake   chan struct{} // signals that the interval has changed
 	cancel context.CancelFunc
 	done   chan struct{}
 
@@ -164,7 +164,7 @@ func (a *agent) askRecords() {
 			every = recheckSilent
 		}
 	}
-	if len(a.view.Peers) > 0 && present == len(a.view.Peers) { // all wait, and for nobody in the records
+	if len(a.view.Peers) > 0 && present == len(a.view.Peers) { // all are here and still wait: the records may lack a member
 		every = recheckRecords
 	}
 	a.watcher.askEvery(every)

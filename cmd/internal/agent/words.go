@@ -339,7 +339,7 @@ func (a *agent) pendingRefusal(out Outcome) *exit.Error {
 	return e
 }
 
-// wayOut is how a roster is given up that cannot be completed, as far as the answers and the records
+// wayOut says how to give up a roster that cannot be completed, as far as the answers and the records
 // show that. A seed that was never released has no vote, so it can always be moved aside.
 func (a *agent) wayOut() (reason, words string, commands []string) {
 	const everywhere = "move this seed aside on each node that is bound to this roster"
