@@ -32,6 +32,8 @@ func BenchmarkAgents(b *testing.B) {
 	b.Setenv("TAGS", "smallwal")
 	program, err := lab.Build(b.Context(), b.TempDir(), "./cmd/etcdinit")
 	must(b, err)
+	exchange, err := lab.Build(b.Context(), b.TempDir(), "./e2e/bench/exchange", "-tags", "e2e")
+	must(b, err)
 	ns, h := l.Host("dns"), l.Host("agents")
 	h.MustRun("ip", "route", "add", "local", "198.18.0.0/16", "dev", "lo") // each of its addresses is the host's
 	zone, ca := lab.NewZone("example.org", time.Minute), l.NewCA("bench")
@@ -61,17 +63,43 @@ func BenchmarkAgents(b *testing.B) {
 			results.keep(fmt.Sprintf("%d agents by %s, bootstrap-quorum %s: each one's end", n, scheme, quorum), r.ends)
 			return r
 		}
+		calls := callsAlone(b, h, exchange, scheme)
 		none, all := run("none"), run("all")
 		against := float64(all.ends.worst()) / float64(none.ends.worst())
 		results.add(fmt.Sprintf("%d agents of %d clusters by %s, all released", n, clusters, scheme), "≤ 1.5 × bootstrap-quorum none",
-			fmt.Sprintf("%.2f ×: %s, none %s", against, short(all.ends.worst()), short(none.ends.worst())), against <= 1.5)
+			fmt.Sprintf("%.2f ×: %s, none %s; the barrier's calls alone would make it %.2f × in processor time",
+				against, short(all.ends.worst()), short(none.ends.worst()), float64(none.cpu+calls)/float64(none.cpu)), against <= 1.5)
 		spread := float64(all.ends.worst()) / float64(all.ends.median())
 		results.add("the last of them by "+scheme, "≤ 2 × median", fmt.Sprintf("%.2f ×", spread), spread <= 2)
 		limit := alone + 8*time.Millisecond
-		results.add("processor time of each by "+scheme, "≤ start + 8 ms = "+short(limit), short(all.cpu)+", none "+short(none.cpu), all.cpu <= limit)
+		results.add("processor time of each by "+scheme, "≤ start + 8 ms = "+short(limit), short(all.cpu)+", none "+short(none.cpu)+", the calls alone "+short(calls), all.cpu <= limit)
 		results.add("private memory of each by "+scheme+", most of 20", "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(all.memory)/1e6), all.memory <= 12e6)
 		results.add("DNS queries of each by "+scheme, "≤ 2", fmt.Sprintf("%.2f, none %.2f", all.queries, none.queries), all.queries <= 2)
 	}
+}
+
+// callsAlone is the processor time that one member needs for the calls of a barrier, and nothing else.
+func callsAlone(b *testing.B, h *lab.Host, exchange, scheme string) time.Duration {
+	b.Helper()
+	var addrs []string
+	for m := range perCluster {
+		addrs = append(addrs, agentAddr(0, m)+":2380")
+	}
+	var start, whole samples
+	for range runs(b) {
+		start = append(start, h.WantStatus(0, exchange).CPU)
+		var procs []*lab.Proc
+		for m := range perCluster {
+			procs = append(procs, h.Start(exchange, slices.Concat([]string{scheme, "ca.crt", "c0.crt", "c0.key"}, addrs[m:], addrs[:m])...))
+		}
+		for _, p := range procs {
+			if status := p.Status(); status != 0 {
+				b.Fatalf("status %d: %s", status, p.Log())
+			}
+			whole = append(whole, p.CPU())
+		}
+	}
+	return whole.median() - start.median()
 }
 
 func agentAddr(cluster, member int) string { return fmt.Sprintf("198.18.%d.%d", cluster, member+1) }
