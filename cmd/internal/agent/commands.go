@@ -60,15 +60,21 @@ func (a *agent) aside(suffix string) []string {
 }
 
 func moveAside(dir, wal, suffix string) []string {
-	to := dir + "/member." + suffix
-	for n := 2; isThere(to); n++ { // what was moved aside before stays
-		to = fmt.Sprintf("%s/member.%s-%d", dir, suffix, n)
-	}
+	to := asidePath(dir, suffix)
 	list := []string{"mv " + shell.Word(dir+"/member") + " " + shell.Word(to)}
 	if wal != "" && filepath.Clean(wal) != filepath.Join(dir, "member", "wal") {
 		list = append(list, "mv "+shell.Word(wal)+"/*.wal "+shell.Word(to+"/"))
 	}
 	return list
+}
+
+// asidePath is a free name for member/: what was moved aside before stays.
+func asidePath(dir, suffix string) string {
+	to := dir + "/member." + suffix
+	for n := 2; isThere(to); n++ {
+		to = fmt.Sprintf("%s/member.%s-%d", dir, suffix, n)
+	}
+	return to
 }
 
 func isThere(path string) bool {
@@ -149,13 +155,13 @@ func (a *agent) againBeside(peers []rendezvous.PeerView) []string {
 
 func (a *agent) additionOf(name string, peerURLs []string, ctl string, again []string) []string {
 	urls := strings.Join(peerURLs, ",")
-	add := "until etcdctl member list | grep -F " + shell.Word(peerURLs[0]) + "; do etcdctl member add " + shell.Word(name) + " --learner --peer-urls=" + shell.Word(urls) + " || sleep 2; done"
+	add := "until etcdctl member list | grep -Fw " + shell.Word(peerURLs[0]) + "; do etcdctl member add " + shell.Word(name) + " --learner --peer-urls=" + shell.Word(urls) + " || sleep 2; done"
 	list := append([]string{repeated(ctl, add)}, again...)
 	if len(again) == 0 { // the container restarts automatically, and has no shell
 		if a.CheckHandoff != nil { // exec promotes it, and compares its data first
 			return list
 		}
-		mine := "etcdctl member list | grep -F " + shell.Word(peerURLs[0])
+		mine := "etcdctl member list | grep -Fw " + shell.Word(peerURLs[0])
 		return append(list, repeated(ctl, "until "+mine+" | grep false$; do etcdctl member promote $("+mine+" | cut -d, -f1) || sleep 2; done"))
 	}
 	return append(list, a.promotion())

@@ -55,6 +55,9 @@ func (a *agent) outcome() *Result {
 		r.Action = Seeded
 	}
 	if s.Kind != seed.Valid {
+		if a.plan == nil { // it would wait for its volume first
+			return r
+		}
 		r.Plan, r.MemberID, r.Name, r.Members = a.plan, a.plan.MemberID.String(), a.plan.Self.Name, a.plan.Members
 		if a.Quorum == QuorumNone {
 			r.ClusterID = a.plan.ClusterID.String()

@@ -210,7 +210,7 @@ func (b *rebirth) settle() error {
 	if err != nil {
 		return errors.Join(e, err)
 	}
-	to := b.dataDir + "/member." + suffix + "/"
+	to := asidePath(b.dataDir, suffix) + "/"
 	e.Commands = append(moveAside(b.dataDir, b.walDir, suffix), "mv "+shell.Word(filepath.Dir(within))+" "+shell.Word(to))
 	if b.walDir != "" {
 		e.Commands = append(e.Commands, "mv "+shell.Word(wal)+" "+shell.Word(to+"rebirth-wal"))

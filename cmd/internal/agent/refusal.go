@@ -141,9 +141,9 @@ func (a *agent) tooLate(ctx context.Context, step Step) error {
 		what = "read the snapshot"
 	case StepPrepare, StepCommit, StepSeedAlone:
 		what = "write the seed"
-	case StepConsult, StepAdmit, StepClear, StepFeed:
+	case StepConsult, StepAdmit, StepClear, StepFeed, StepSetAside, StepGiveUp:
 		what = "join the running cluster"
-	case StepWait, StepRelease, StepSetAside, StepGiveUp, StepRevoke, StepKeep, StepRefuse:
+	case StepWait, StepRelease, StepRevoke, StepKeep, StepRefuse:
 	}
 	return &exit.Error{Status: exit.Disagree, Reason: "timeout", Msg: context.Cause(ctx).Error() + " before there was time to " + what + "; " + a.committedWords()}
 }

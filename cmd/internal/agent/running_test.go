@@ -424,6 +424,12 @@ func TestWithdraw(t *testing.T) {
 			t.Error(err)
 		}
 	})
+	t.Run("the directory changes", func(t *testing.T) {
+		t.Parallel()
+		_, nodes, _ := pendingTrio(t, 1)
+		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(Wait) { nodes[0].lose(t) } }))
+		wantRefusal(t, err, exit.Disagree, "not-proven", "has changed meanwhile")
+	})
 	t.Run("nothing to withdraw", func(t *testing.T) {
 		t.Parallel()
 		n := newLab(t, 3).node(t, "m1")

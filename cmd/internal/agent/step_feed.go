@@ -30,7 +30,7 @@ func (a *agent) feed(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
-		a.Log.Info("fed: the database came from another member than the leader", zap.String("from", giver.ID.String()), zap.String("at", giver.Endpoint),
+		a.Log.Info("fed: the database came from another member", zap.String("from", giver.ID.String()), zap.String("at", giver.Endpoint),
 			zap.Int64("bytes", giver.Status.DBSize), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
 	case canceled(ctx):
 		return a.stopped(ctx)

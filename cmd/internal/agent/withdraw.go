@@ -157,6 +157,9 @@ func Withdraw(ctx context.Context, cfg Config) ([]string, error) {
 		if ctx.Err() != nil {
 			return nil, a.unproven(ctx)
 		}
+		if !a.unchanged() {
+			return nil, &exit.Error{Status: exit.Disagree, Reason: "not-proven", Msg: "nothing is withdrawn: " + a.Etcd.DataDir + " has changed meanwhile; run this again"}
+		}
 		a.proof.addRound(&a.view, a.clock())
 		if a.proof.holds() && a.mayAct() {
 			return a.dir.withdraw(a.state, a.Log)

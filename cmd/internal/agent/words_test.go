@@ -604,7 +604,7 @@ func TestCommands(t *testing.T) {
 	got := a.replacement(peers)
 	const with = "(export ETCDCTL_ENDPOINTS=http://b.example.org:2379; "
 	if len(got) != 4 || got[0] != with+`until L=$(etcdctl member list) && ! echo "$L" | grep ^5; do etcdctl member remove 5 || sleep 2; done)` ||
-		got[1] != with+"until etcdctl member list | grep -F http://a.example.org:2380; do etcdctl member add a --learner --peer-urls=http://a.example.org:2380 || sleep 2; done)" ||
+		got[1] != with+"until etcdctl member list | grep -Fw http://a.example.org:2380; do etcdctl member add a --learner --peer-urls=http://a.example.org:2380 || sleep 2; done)" ||
 		got[2] != "systemctl restart etcd.service" || got[3] != "etcdinit promote --wait --data-dir "+a.Etcd.DataDir+" --wal-dir /wal" {
 		t.Errorf("commands:\n%s", strings.Join(got, "\n"))
 	}
