@@ -151,7 +151,7 @@ func removeHalf(dirs layout) error {
 		err = errors.Join(&Error{Kind: Busy, Msg: "another etcdinit is working in " + dirs.data}, stage.Rename(dir.Path(memberDir), member))
 	}
 	if err == nil {
-		err = stage.SyncDir(dirs.data)
+		err = stage.Sync(dirs.data)
 	}
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func discard(dir, path string) error {
 	}
 	err = stage.Rename(path, to.Path("discarded"))
 	if err == nil {
-		err = stage.SyncDir(filepath.Dir(path))
+		err = stage.Sync(filepath.Dir(path))
 	}
 	return errors.Join(err, to.Remove())
 }
@@ -207,7 +207,7 @@ func moveAside(dirs layout, member string) (aside string, err error) {
 	if hasSegments(filepath.Join(aside, "wal")) || dirs.separate && hasSegments(dirs.wal) {
 		return "", errors.Join(&Error{Kind: Changed, Msg: "a log has appeared in " + dirs.wal + " meanwhile: run again"}, stage.Rename(aside, member))
 	}
-	return aside, stage.SyncDir(dirs.data)
+	return aside, stage.Sync(dirs.data)
 }
 
 // removeDurably removes a file and syncs its directory, even if the file was already gone: an
@@ -216,7 +216,7 @@ func removeDurably(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := stage.SyncDir(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := stage.Sync(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -140,7 +140,7 @@ func (a *apply) rename(m move) error {
 	if !m.settle {
 		return nil
 	}
-	return stage.SyncDir(filepath.Dir(m.to))
+	return stage.Sync(filepath.Dir(m.to))
 }
 
 // lost: another run was faster.

@@ -124,5 +124,5 @@ func (p *Plan) Replace(ctx context.Context, log *zap.Logger) (err error) {
 		}
 		return a.explain(err)
 	}
-	return a.explain(stage.SyncDir(a.dirs.data))
+	return a.explain(stage.Sync(a.dirs.data))
 }

@@ -280,7 +280,7 @@ func (c *Copy) Snapshot() (_ string, err error) {
 	if err = stage.Rename(path, c.target); err != nil {
 		return "", err
 	}
-	return c.target, stage.SyncDir(filepath.Dir(c.target))
+	return c.target, stage.Sync(filepath.Dir(c.target))
 }
 
 // Remove removes the copy. The snapshot stays.
@@ -388,7 +388,7 @@ func (s *settling) begin() error {
 	if err := stage.MakeDir(filepath.Join(notes, s.old), nil); err != nil {
 		return err
 	}
-	return errors.Join(stage.SyncDir(notes), stage.SyncDir(filepath.Dir(notes)))
+	return errors.Join(stage.Sync(notes), stage.Sync(filepath.Dir(notes)))
 }
 
 // unchanged: the data are the same as when the birth was bound, and no etcd uses them.
@@ -448,7 +448,7 @@ func (s *settling) away(dir, path string) error {
 		if err := stage.MakeDir(target, inherited(info)); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		if err := stage.SyncDir(dir); err != nil {
+		if err := stage.Sync(dir); err != nil {
 			return err
 		}
 		err := s.move(path, filepath.Join(target, filepath.Base(path)))
@@ -466,7 +466,7 @@ func (s *settling) move(from, to string) error {
 	if err := stage.Rename(from, to); err != nil {
 		return err
 	}
-	return errors.Join(stage.SyncDir(filepath.Dir(to)), stage.SyncDir(filepath.Dir(from)))
+	return errors.Join(stage.Sync(filepath.Dir(to)), stage.Sync(filepath.Dir(from)))
 }
 
 // present is exists without following a link.

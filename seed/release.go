@@ -46,12 +46,7 @@ func confirm(dirs layout, st *State) error {
 		if t.same() != st.DiskID || t.bound() {
 			return otherNow(st, nil)
 		}
-		for _, side := range t.sides() {
-			if err := side.sync(st.DiskID); err != nil {
-				return err
-			}
-		}
-		return nil
+		return t.sync(st.DiskID)
 	case st.Kind == Valid:
 		// A disk ID that is still there could be bound again.
 		t, err := readTokens(dirs)
@@ -85,15 +80,11 @@ func confirmSeed(dirs layout, st *State) error {
 	for _, name := range l.markNames() {
 		files = append(files, filepath.Join(member, name))
 	}
-	for _, path := range files {
-		if err := stage.SyncFile(path); err != nil {
-			return err
-		}
+	if err := stage.Sync(files...); err != nil {
+		return err
 	}
-	for _, dir := range []string{filepath.Join(dirs.data, snapDir), dirs.wal, member, dirs.data} {
-		if err := stage.SyncDir(dir); err != nil {
-			return err
-		}
+	if err := stage.Sync(filepath.Join(dirs.data, snapDir), dirs.wal, member, dirs.data); err != nil {
+		return err
 	}
 	if dirs.separate {
 		if err := stage.SyncParent(dirs.wal); err != nil {

@@ -67,7 +67,7 @@ func (a *apply) noteRemoval(r Removal) (err error) {
 	if err = os.Rename(a.data.Path(removalName), filepath.Join(a.dirs.data, removalName)); err != nil {
 		return err
 	}
-	return stage.SyncDir(a.dirs.data)
+	return stage.Sync(a.dirs.data)
 }
 
 // readRemoval reads the note; nil if there is none that can be used.

@@ -223,10 +223,7 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int
 	if err := dir.WriteFile(stagedInfo, string(text)+"\n"); err != nil {
 		return nil, err
 	}
-	if err := stage.SyncFile(dir.Path(stagedInfo)); err != nil {
-		return nil, err
-	}
-	return staged, stage.SyncDir(dir.Path(""))
+	return staged, stage.Sync(dir.Path(stagedInfo), dir.Path(""))
 }
 
 // unsound turns the error of a database's reader into one about the snapshot, unless the disk

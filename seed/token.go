@@ -166,26 +166,26 @@ func (t *token) useUp(dir *stage.Dir) error {
 			return err
 		}
 	}
-	if err := stage.SyncDir(t.root()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := stage.Sync(t.root()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := os.Remove(t.root()); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) { // the latter: it is not empty
 		return err
 	}
-	return stage.SyncDir(t.side)
+	return stage.Sync(t.side)
 }
 
-// sync makes one side durable.
-func (t *token) sync(id DiskID) error {
-	if err := stage.SyncFile(filepath.Join(t.path(id), diskFile)); err != nil {
-		return err
-	}
-	for _, dir := range []string{t.path(id), t.root(), t.side} {
-		if err := stage.SyncDir(dir); err != nil {
+// sync makes the ID durable on all sides.
+func (t *tokens) sync(id DiskID) error {
+	for _, side := range t.sides() {
+		if err := stage.Sync(filepath.Join(side.path(id), diskFile), side.path(id), side.root(), side.side); err != nil {
+			return err
+		}
+		if err := stage.SyncParent(side.side); err != nil {
 			return err
 		}
 	}
-	return stage.SyncParent(t.side)
+	return nil
 }
 
 // disks evaluates the .etcdinit-disk directories of an Empty directory; in a Valid one they
@@ -249,12 +249,7 @@ func (a *apply) identify() (DiskID, error) {
 			return "", err
 		}
 		if id := t.same(); id != "" && !t.bound() {
-			for _, side := range t.sides() {
-				if err = side.sync(id); err != nil {
-					return "", err
-				}
-			}
-			return id, nil
+			return id, t.sync(id)
 		}
 		if tries == 0 {
 			err = a.openStages()
@@ -382,7 +377,7 @@ func settleBound(dirs layout, t *tokens, id DiskID, half bool) error {
 		if err := stage.Rename(t.data.member(id), filepath.Join(dirs.data, memberDir)); err != nil {
 			return err
 		}
-		if err := stage.SyncDir(dirs.data); err != nil {
+		if err := stage.Sync(dirs.data); err != nil {
 			return err
 		}
 	}
@@ -390,7 +385,7 @@ func settleBound(dirs layout, t *tokens, id DiskID, half bool) error {
 		if err := stage.Rename(filepath.Join(t.wal.wal(id), raftlog.FirstSegment), filepath.Join(dirs.wal, raftlog.FirstSegment)); err != nil {
 			return err
 		}
-		if err := stage.SyncDir(dirs.wal); err != nil {
+		if err := stage.Sync(dirs.wal); err != nil {
 			return err
 		}
 	}
@@ -405,7 +400,7 @@ func settleBound(dirs layout, t *tokens, id DiskID, half bool) error {
 func spend(t *tokens) error {
 	// The seed in its final place is made durable first: the database, then its log.
 	for _, side := range slices.Backward(t.sides()) {
-		if err := stage.SyncDir(side.side); err != nil {
+		if err := stage.Sync(side.side); err != nil {
 			return err
 		}
 	}

@@ -164,7 +164,7 @@ func (w *withdrawal) move(dir, path string, own func(moved string) bool) error {
 			return err
 		}
 	}
-	if err := stage.SyncDir(dir); err != nil {
+	if err := stage.Sync(dir); err != nil {
 		return err
 	}
 	moved := filepath.Join(target, filepath.Base(path))
@@ -175,5 +175,5 @@ func (w *withdrawal) move(dir, path string, own func(moved string) bool) error {
 		return errors.Join(otherNow(w.st, nil), stage.Rename(moved, path))
 	}
 	w.aside = append(w.aside, target)
-	return errors.Join(stage.SyncDir(target), stage.SyncDir(dir))
+	return errors.Join(stage.Sync(target), stage.Sync(dir))
 }

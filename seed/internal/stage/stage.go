@@ -49,7 +49,7 @@ func New(parent string) (*Dir, error) {
 	d := &Dir{path, h}
 	err = d.WriteFile(Mark, "etcdinit: this directory is being built; a later run removes it\n")
 	if err == nil {
-		err = SyncDir(d.path)
+		err = Sync(d.path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.Remove())
@@ -281,21 +281,24 @@ func Ours(path string) bool {
 	return err == nil && len(entries) == 0
 }
 
-// SyncDir makes a directory's entries durable.
-func SyncDir(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
+// Sync makes the content of files and the entries of directories durable, in the given order.
+// It opens them for reading only, and stops at the first error.
+func Sync(paths ...string) error {
+	for _, path := range paths {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(f.Sync(), f.Close()); err != nil {
+			return err
+		}
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return nil
 }
-
-// SyncFile makes a file's content durable. It opens it for reading only.
-func SyncFile(path string) error { return SyncDir(path) }
 
 // SyncParent makes the entry of path in its parent durable, if this user may open the parent.
 func SyncParent(path string) error {
-	if err := SyncDir(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrPermission) {
+	if err := Sync(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	return nil
@@ -348,7 +351,7 @@ func MkdirAll(path string, owner func(existing fs.FileInfo) *Owner) (made []stri
 			err = nil // another process was faster; the lock decides
 		}
 		if err == nil {
-			err = SyncDir(filepath.Dir(dir))
+			err = Sync(filepath.Dir(dir))
 		}
 		if err != nil {
 			return made, err
