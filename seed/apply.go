@@ -171,10 +171,9 @@ func (a *apply) look() error {
 func (a *apply) refuse(st *State) error {
 	switch st.Kind {
 	case Empty:
-		if a.over {
-			break
+		if !a.over {
+			return nil
 		}
-		return nil
 	case Broken:
 		return damaged(st)
 	case Valid:
@@ -378,7 +377,7 @@ func (a *apply) explain(err error) error {
 	}
 	msg := a.act + " " + a.DataDir + " failed"
 	if a.done {
-		msg = a.act + " " + a.DataDir + " failed at the last step"
+		msg += " at the last step"
 	}
 	path := a.DataDir
 	if pe, ok := errors.AsType[*fs.PathError](err); ok {

@@ -97,7 +97,7 @@ func cleanFound(dirs layout) (removed []string, err error) {
 	case len(disks) > 0 && st.Kind == Valid:
 		err = spend(&fd.tokens)
 	case st.Unfinished:
-		err = unfinished(dirs, fd)
+		err = unfinished(dirs, st, fd)
 	default:
 		disks = nil // Prepare replaces an ID that is on one side only
 	}
@@ -197,7 +197,7 @@ func moveAside(dirs layout, member string) (aside string, err error) {
 	for n := 1; ; n++ {
 		aside = filepath.Join(dirs.data, unusedPrefix+strconv.Itoa(n))
 		err = stage.Rename(member, aside)
-		if err == nil || !errors.Is(err, fs.ErrExist) {
+		if !errors.Is(err, fs.ErrExist) {
 			break
 		}
 	}

@@ -48,9 +48,7 @@ type found struct {
 	log     *raftlog.Log
 	db      *membersdb.Contents
 	// half: our own database whose log never appeared; it may be removed.
-	half bool
-	// bare: a member directory that an etcd has made but never used.
-	bare   bool
+	half   bool
 	tokens tokens
 }
 
@@ -153,7 +151,7 @@ func judge(dirs layout, st *State, fd *found) error {
 		return broken("%s is a symbolic link, and the seed in it is not released yet: name its target's parent as data-dir", fd.listing.linked)
 	}
 	if !st.LogAlone {
-		err = together(dirs, st, log, db)
+		err = together(dirs, log, db)
 	}
 	if err == nil {
 		err = recorded(dirs, st, fd)
@@ -299,16 +297,14 @@ func halves(dirs layout, st *State, fd *found) error {
 			filepath.Join(dirs.data, innerWALDir), len(l.innerSegments), dirs.wal, len(l.segments))
 	case len(l.segments) == 0 && !l.db && len(l.snaps) == 0:
 		st.Kind, st.Pending = Empty, false
-		err := l.nothing(dirs, st)
-		fd.bare = st.Unused != ""
-		return err
+		return l.nothing(dirs, st)
 	case len(l.segments) == 0 && l.db:
 		if l.half && fd.ownHalf(dirs, st) {
 			st.Kind = Empty
 			return nil
 		}
 		if bare, err := l.bareDB(db); err != nil || bare {
-			st.Kind, st.Pending, fd.bare = Empty, false, true
+			st.Kind, st.Pending = Empty, false
 			st.Unused = filepath.Join(dirs.data, memberDir)
 			return err
 		}
@@ -388,11 +384,11 @@ func (l *listing) hint(dirs layout) string {
 // ownHalf: the mark is ours, and no etcd has changed the database next to it.
 func (fd *found) ownHalf(dirs layout, st *State) bool {
 	l := fd.listing
-	if !dirs.separate || len(l.snaps) > 0 && !fd.restores(dirs) || len(l.ignored) > 0 || l.memberForeign {
+	if !dirs.separate || len(l.snaps) > 0 && !restores(dirs) || len(l.ignored) > 0 || l.memberForeign {
 		return false
 	}
 	db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
-	if err != nil || !db.Untouched() && !db.Seeded() && (!fd.restores(dirs) || !l.snapshotAt(db.ConsistentIndex)) {
+	if err != nil || !db.Untouched() && !db.Seeded() && (!restores(dirs) || !l.snapshotAt(db.ConsistentIndex)) {
 		return false
 	}
 	fd.half = true
@@ -410,7 +406,7 @@ func (l *listing) snapshotAt(index uint64) bool {
 }
 
 // restores: according to the record, the seed's database came from another place.
-func (fd *found) restores(dirs layout) bool {
+func restores(dirs layout) bool {
 	rec, err := openRecord(filepath.Join(dirs.data, recordFileName))
 	return err == nil && (rec.Restored != nil || rec.Kind == RecordJoin || rec.Kind == RecordRescue)
 }
@@ -423,7 +419,7 @@ func isJoinersLog(dirs layout, log *raftlog.Log) bool {
 }
 
 // together checks that a log and a database belong to the same member.
-func together(dirs layout, st *State, log *raftlog.Log, db *membersdb.Contents) error {
+func together(dirs layout, log *raftlog.Log, db *membersdb.Contents) error {
 	path := filepath.Join(dirs.data, dbFile)
 	inDB := slices.ContainsFunc(db.Members, func(m *membership.Member) bool { return m.ID == log.Member })
 	switch {
@@ -436,7 +432,6 @@ func together(dirs layout, st *State, log *raftlog.Log, db *membersdb.Contents) 
 	case log.Pristine && len(db.Members) > 0 && !sameIDs(log.Bootstrap, db.Members):
 		return lost("%s was written for the members %s, %s for %s: they do not belong together", dirs.wal, idList(log.Bootstrap), path, idList(db.Members))
 	}
-	st.Kind = Valid
 	return nil
 }
 

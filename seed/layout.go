@@ -137,7 +137,7 @@ func dbSize(members []*membership.Member) int64 {
 	need := int64(24 << 10)
 	for _, m := range members {
 		need += 256 + int64(len(m.Name))
-		for _, u := range append(m.PeerURLs[:len(m.PeerURLs):len(m.PeerURLs)], m.ClientURLs...) {
+		for _, u := range slices.Concat(m.PeerURLs, m.ClientURLs) {
 			need += int64(len(u)) + 8
 		}
 	}

@@ -53,12 +53,9 @@ func list(dirs layout) (*listing, error) {
 	}
 }
 
-// appeared lists the existing directories that a commit renames.
-func appeared(dirs layout) (there [2]bool) {
-	for i, dir := range []string{filepath.Join(dirs.data, memberDir), dirs.wal} {
-		there[i] = present(dir)
-	}
-	return there
+// appeared reports whether member/ and the WAL directory exist: a commit renames them into place.
+func appeared(dirs layout) [2]bool {
+	return [2]bool{present(filepath.Join(dirs.data, memberDir)), present(dirs.wal)}
 }
 
 func listOnce(dirs layout) (*listing, error) {

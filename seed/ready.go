@@ -33,12 +33,13 @@ func Ready(st *State, spec Spec) error {
 			return err
 		}
 	}
-	for _, check := range []func() error{func() error { return dirs.space(max(a.content.room(), spec.Room)) }, func() error { return ownable(dirs, spec.Owner) }, func() error { return unlocked(dirs) }} {
-		if err := a.explain(check()); err != nil {
-			return err
-		}
+	if err := dirs.space(max(a.content.room(), spec.Room)); err != nil {
+		return a.explain(err)
 	}
-	return nil
+	if err := ownable(dirs, spec.Owner); err != nil {
+		return err
+	}
+	return a.explain(unlocked(dirs))
 }
 
 // ownable checks that files can be given to the owner, and that the owner can work in the

@@ -455,7 +455,7 @@ func (s *settling) away(dir, path string) error {
 		if err == nil && (len(s.aside) == 0 || s.aside[len(s.aside)-1] != target) {
 			s.aside = append(s.aside, target)
 		}
-		if err == nil || !errors.Is(err, fs.ErrExist) {
+		if !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}

@@ -98,8 +98,7 @@ func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Stag
 	if s.Open == nil {
 		return nil, invalid("the snapshot %q has no function Open", s.Name)
 	}
-	log = cmp.Or(log, zap.NewNop())
-	a := &apply{Plan: bare(spec, dirs), log: log, act: "staging a snapshot in", bare: true, over: s.Over}
+	a := &apply{Plan: bare(spec, dirs), log: cmp.Or(log, zap.NewNop()), act: "staging a snapshot in", bare: true, over: s.Over}
 	defer func() {
 		a.done = err == nil // the directories stay, with the staged database
 		err = errors.Join(err, a.end())
@@ -265,9 +264,6 @@ func contentOf(source string, modified time.Time, sum snapfile.Sum, c *membersdb
 		Source: source, Modified: modified.UTC().Truncate(time.Second), SHA256: sum.SHA256, File: sum.File, Size: sum.Size, Verified: sum.Verified,
 		Revision: c.Revision, Version: versionOf(c), Keys: c.Keys,
 	}
-	if modified.IsZero() {
-		out.Modified = time.Time{}
-	}
 	for _, m := range c.Members {
 		out.Members = append(out.Members, fromEtcd(m))
 	}
@@ -382,7 +378,7 @@ func (s *Staged) There() bool { return keepsSnapshot(s.dir) }
 // cancelled; if the database is gone, the error is of kind Changed.
 func (p *Plan) Restoring(s *Staged, bump uint64) (*Plan, error) {
 	seeds, ok := p.content.(bootstrap)
-	if !ok || p.kind == RecordJoin {
+	if !ok {
 		return nil, invalid("only a birth restores a snapshot")
 	}
 	if s.dir == "" {

@@ -325,14 +325,14 @@ func (a *apply) replaceTokens(t *tokens) error {
 
 // unfinished completes or undoes a commit that was interrupted between its two renames. It was
 // not reported to any other member. If it is undone, the disk has its ID again.
-func unfinished(dirs layout, fd *found) (err error) {
+func unfinished(dirs layout, st *State, fd *found) error {
 	t := &fd.tokens
 	if id := t.same(); id != "" {
 		if ok, err := sound(dirs, fd, id); err != nil {
 			return err
 		} else if ok {
-			if fd.bare {
-				if _, err := moveAside(dirs, filepath.Join(dirs.data, memberDir)); err != nil {
+			if st.Unused != "" {
+				if _, err := moveAside(dirs, st.Unused); err != nil {
 					return err
 				}
 			}

@@ -177,23 +177,12 @@ func settleFile(f *os.File, mode fs.FileMode, owner *Owner) error {
 			return err
 		}
 	}
-	if owner != nil {
-		if err := chown(f, info, owner); err != nil {
-			return err
+	if now, known := OwnerOf(info); owner != nil && (!known || now != *owner) {
+		if err := f.Chown(owner.UID, owner.GID); err != nil {
+			return fmt.Errorf("owner of %s is %d:%d, etcd user is %d:%d: %w", f.Name(), now.UID, now.GID, owner.UID, owner.GID, err)
 		}
 	}
 	return f.Sync()
-}
-
-func chown(f *os.File, info fs.FileInfo, owner *Owner) error {
-	now, known := OwnerOf(info)
-	if known && now == *owner {
-		return nil
-	}
-	if err := f.Chown(owner.UID, owner.GID); err != nil {
-		return fmt.Errorf("owner of %s is %d:%d, etcd user is %d:%d: %w", f.Name(), now.UID, now.GID, owner.UID, owner.GID, err)
-	}
-	return nil
 }
 
 // Remove removes the staging directory with all its files. The mark is removed last, so that
