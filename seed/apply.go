@@ -203,7 +203,7 @@ func (a *apply) lock(path string) error {
 	held, err := a.locks.acquire(path)
 	a.shared = a.shared || err != nil || !held
 	if errors.Is(err, fs.ErrNotExist) { // it was there a moment ago
-		return &Error{Kind: Busy, Msg: "another etcdinit is working in " + path, Err: err}
+		return busyIn(path, err)
 	}
 	if err == nil && !held {
 		a.log.Warn("the file system has no directory locks: let only one etcdinit run at a time", zap.String("dir", path))

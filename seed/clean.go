@@ -42,7 +42,7 @@ type locks []*stage.Lock
 func (l *locks) acquire(path string) (held bool, err error) {
 	lock, held, err := stage.Acquire(path)
 	if errors.Is(err, stage.ErrBusy) {
-		return false, &Error{Kind: Busy, Msg: "another etcdinit is working in " + path, Err: stage.ErrBusy}
+		return false, busyIn(path, stage.ErrBusy)
 	}
 	if err != nil {
 		return false, err
@@ -69,6 +69,10 @@ func (l *locks) release() error {
 	return errors.Join(errs...)
 }
 
+func busyIn(dir string, cause error) error {
+	return &Error{Kind: Busy, Msg: "another etcdinit is working in " + dir, Err: cause}
+}
+
 func explainClean(dirs layout, err error) error {
 	return failed("cannot remove what an earlier run left in "+dirs.data, err)
 }
@@ -81,7 +85,7 @@ func clean(dirs layout) ([]string, error) {
 		return removed, e
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
-		err = &Error{Kind: Busy, Msg: "another etcdinit is working in " + dirs.data, Err: err}
+		err = busyIn(dirs.data, err)
 	}
 	return removed, err
 }
@@ -148,7 +152,7 @@ func removeHalf(dirs layout) error {
 	member := filepath.Join(dirs.data, memberDir)
 	err = stage.Rename(member, dir.Path(memberDir))
 	if err == nil && hasSegments(dirs.wal) { // without locks, the run that made it may still be working
-		err = errors.Join(&Error{Kind: Busy, Msg: "another etcdinit is working in " + dirs.data}, stage.Rename(dir.Path(memberDir), member))
+		err = errors.Join(busyIn(dirs.data, nil), stage.Rename(dir.Path(memberDir), member))
 	}
 	if err == nil {
 		err = stage.Sync(dirs.data)

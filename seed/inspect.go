@@ -137,9 +137,7 @@ func judge(dirs layout, st *State, fd *found) error {
 	if len(stored) == 0 {
 		stored = log.Bootstrap // an etcd that was stopped before it had applied its first entries
 	}
-	for _, m := range stored {
-		st.Members = append(st.Members, fromEtcd(m))
-	}
+	st.Members = fromEtcd(stored)
 	for i := range st.Members {
 		if st.Members[i].ID == st.MemberID {
 			st.Self = &st.Members[i]

@@ -68,28 +68,24 @@ func New(spec Spec) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{
+	self := slices.IndexFunc(members, func(m *membership.Member) bool { return m.Name == spec.Self })
+	if self < 0 {
+		return nil, invalid("the member to seed, %q, is not among the %d members %s", spec.Self, len(members), names(members))
+	}
+	all := fromEtcd(members)
+	return &Plan{
 		ClusterID: cluster,
+		MemberID:  all[self].ID,
+		Self:      all[self],
+		Members:   all,
 		Token:     spec.Token,
 		DataDir:   dirs.data,
 		WALDir:    dirs.wal,
 		kind:      RecordComputed,
 		owner:     spec.Owner,
 		dirs:      dirs,
-	}
-	seeds := bootstrap{members: members}
-	for _, m := range members {
-		member := fromEtcd(m)
-		p.Members = append(p.Members, member)
-		if m.Name == spec.Self {
-			p.Self, p.MemberID, seeds.self = member, m.ID, m
-		}
-	}
-	p.content = seeds
-	if seeds.self == nil {
-		return nil, invalid("the member to seed, %q, is not among the %d members %s", spec.Self, len(members), names(members))
-	}
-	return p, nil
+		content:   bootstrap{members: members, self: members[self]},
+	}, nil
 }
 
 // Files are the files that Apply will write.
@@ -250,14 +246,17 @@ func role(m Member) string {
 	return "voter"
 }
 
-func fromEtcd(m *membership.Member) Member {
-	return Member{
-		ID:         m.ID,
-		Name:       m.Name,
-		PeerURLs:   slices.Clone(m.PeerURLs),
-		ClientURLs: slices.Clone(m.ClientURLs),
-		IsLearner:  m.IsLearner,
+func fromEtcd(members []*membership.Member) (list []Member) {
+	for _, m := range members {
+		list = append(list, Member{
+			ID:         m.ID,
+			Name:       m.Name,
+			PeerURLs:   slices.Clone(m.PeerURLs),
+			ClientURLs: slices.Clone(m.ClientURLs),
+			IsLearner:  m.IsLearner,
+		})
 	}
+	return list
 }
 
 func toEtcd(m *Member) *membership.Member {

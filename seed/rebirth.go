@@ -139,10 +139,7 @@ func PastOf(st *State) (*Past, error) {
 		}
 		return nil, err
 	}
-	st.Members = nil
-	for _, m := range log.Members {
-		st.Members = append(st.Members, fromEtcd(m))
-	}
+	st.Members = fromEtcd(log.Members)
 	if i := slices.IndexFunc(st.Members, func(m Member) bool { return m.ID == st.MemberID }); i >= 0 {
 		st.Self = &st.Members[i]
 	}

@@ -260,14 +260,10 @@ func copyInto(ctx context.Context, db *os.File, r io.Reader, s Snapshot, size in
 }
 
 func contentOf(source string, modified time.Time, sum snapfile.Sum, c *membersdb.Contents) Content {
-	out := Content{
+	return Content{
 		Source: source, Modified: modified.UTC().Truncate(time.Second), SHA256: sum.SHA256, File: sum.File, Size: sum.Size, Verified: sum.Verified,
-		Revision: c.Revision, Version: versionOf(c), Keys: c.Keys,
+		Revision: c.Revision, Version: versionOf(c), Keys: c.Keys, Members: fromEtcd(c.Members),
 	}
-	for _, m := range c.Members {
-		out.Members = append(out.Members, fromEtcd(m))
-	}
-	return out
 }
 
 // versionOf is the version of etcd that a database belongs to; "" if it does not say it.

@@ -150,19 +150,15 @@ func (w *withdrawal) move(dir, path string, own func(moved string) bool) error {
 	if err != nil {
 		return err
 	}
-	target := ""
-	for n := 1; target == ""; n++ {
-		try := filepath.Join(dir, w.prefix()+w.st.ClusterID.String())
-		if n > 1 {
-			try += fmt.Sprintf("-%d", n)
-		}
-		err := stage.MakeDir(try, inherited(info))
-		switch {
-		case err == nil:
-			target = try
-		case !errors.Is(err, fs.ErrExist):
-			return err
-		}
+	first := filepath.Join(dir, w.prefix()+w.st.ClusterID.String())
+	target := first
+	err = stage.MakeDir(target, inherited(info))
+	for n := 2; errors.Is(err, fs.ErrExist); n++ {
+		target = fmt.Sprintf("%s-%d", first, n)
+		err = stage.MakeDir(target, inherited(info))
+	}
+	if err != nil {
+		return err
 	}
 	if err := stage.Sync(dir); err != nil {
 		return err

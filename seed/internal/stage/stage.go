@@ -23,6 +23,9 @@ const (
 	fileMode = 0o600
 )
 
+// ErrBusy means that another process has locked the directory.
+var ErrBusy = errors.New("locked by another process")
+
 // Owner is the owner of written files; nil: the running user.
 type Owner struct{ UID, GID int }
 

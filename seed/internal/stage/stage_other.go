@@ -10,9 +10,6 @@ import (
 // Supported reports whether directories can be locked, synced and renamed as seeding needs it.
 const Supported = false
 
-// ErrBusy means that another process has locked the directory.
-var ErrBusy = errors.New("locked by another process")
-
 // Lock is the lock on a directory while a run works in it.
 type Lock struct{}
 

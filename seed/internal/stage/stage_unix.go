@@ -15,9 +15,6 @@ import (
 // Supported reports whether directories can be locked, synced and renamed as seeding needs it.
 const Supported = true
 
-// ErrBusy means that another process has locked the directory.
-var ErrBusy = errors.New("locked by another process")
-
 // Lock is the lock on a directory while a run works in it. It ends with the process.
 type Lock struct{ f *os.File }
 
