@@ -141,10 +141,7 @@ func readMeta(f io.ReaderAt, size, off int64) (*pageFile, error) {
 		return nil, errors.New("is not a page of bbolt")
 	case order.Uint32(m[4:]) != formatVersion:
 		return nil, fmt.Errorf("has format version %d, known is %d", order.Uint32(m[4:]), formatVersion)
-	}
-	sum := fnv.New64a()
-	_, _ = sum.Write(m[:56])
-	if sum.Sum64() != order.Uint64(m[56:]) {
+	case order.Uint64(m[56:]) != checksum(m):
 		return nil, errors.New("has a wrong checksum")
 	}
 	p := &pageFile{
@@ -271,17 +268,8 @@ func (pg *page) element(i int) (el element, err error) {
 	return el, err
 }
 
-// each calls fn for every leaf entry under page id, in order of the keys.
-func (p *pageFile) each(id uint64, fn func(element) error) error {
-	pg, err := p.page(id)
-	if err != nil {
-		return err
-	}
-	return p.eachIn(pg, fn)
-}
-
-// eachIn does the same for a page that was read.
-func (p *pageFile) eachIn(pg *page, fn func(element) error) error {
+// each calls fn for every leaf entry under pg, in order of the keys.
+func (p *pageFile) each(pg *page, fn func(element) error) error {
 	return (&tree{file: p, fn: fn}).visit(pg, 0)
 }
 
@@ -416,10 +404,15 @@ func (p *pageFile) metaWith(freelist, pages uint64) ([]byte, error) {
 	order := binary.NativeEndian
 	order.PutUint64(meta[32:], freelist)
 	order.PutUint64(meta[40:], pages)
+	order.PutUint64(meta[56:], checksum(meta))
+	return meta, nil
+}
+
+// checksum is the value that belongs in the last eight bytes of a meta page's content.
+func checksum(meta []byte) uint64 {
 	sum := fnv.New64a()
 	_, _ = sum.Write(meta[:56]) // a hash never fails
-	order.PutUint64(meta[56:], sum.Sum64())
-	return meta, nil
+	return sum.Sum64()
 }
 
 // Unskipped reads the first size bytes of a database as they were before SkipScan.

@@ -99,8 +99,12 @@ func Bare(path string, wait time.Duration) (bool, error) {
 
 // buckets returns the entries of the database's buckets by their names, see eachInBucket.
 func (p *pageFile) buckets() (map[string][]byte, error) {
+	root, err := p.page(p.root)
+	if err != nil {
+		return nil, err
+	}
 	buckets := map[string][]byte{}
-	return buckets, p.each(p.root, func(el element) error {
+	return buckets, p.each(root, func(el element) error {
 		if !el.bucket {
 			return fmt.Errorf("root: %q is no bucket", el.key)
 		}
@@ -264,7 +268,7 @@ func (p *pageFile) eachInBucket(value []byte, fn func(element) error) error {
 	if err != nil {
 		return err
 	}
-	return p.eachIn(pg, fn)
+	return p.each(pg, fn)
 }
 
 func (c *Contents) meta(el element) error {
@@ -347,7 +351,7 @@ func (p *pageFile) walk() (keys int64, err error) {
 		n := int64(0)
 		pg, err := p.bucketPage(buckets[name])
 		if err == nil {
-			err = p.eachIn(pg, func(el element) error {
+			err = p.each(pg, func(el element) error {
 				n++
 				if el.bucket {
 					return fmt.Errorf("its entry %q is a bucket", el.key)
@@ -395,9 +399,7 @@ func boltCheck(path string) (err error) {
 	return errors.Join(db.View(func(tx *bolt.Tx) error {
 		var first error
 		for err := range tx.Check() {
-			if first == nil {
-				first = err
-			}
+			first = cmp.Or(first, err)
 		}
 		return first
 	}), db.Close())

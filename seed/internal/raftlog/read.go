@@ -142,7 +142,7 @@ func newLog(dir string, names []string) (*Log, error) {
 
 // head reads a segment's checksum and metadata records; in the first segment also what
 // follows, up to headLimit.
-func (l *Log) head(path string, first, only bool) (err error) {
+func (l *Log) head(path string, first, only bool) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -200,7 +200,6 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 		err := dec.Decode(rec)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			if only {
-				l.Whole = true
 				t.finish(l)
 				untouched := l.FirstIndex == 0 && errors.Is(err, io.EOF)
 				l.Pristine, l.Bare, l.Fed = untouched && t.pristine(), untouched && t.bare(), untouched && t.fed()
@@ -256,7 +255,6 @@ func (l *Log) body(dir string, names []string, replayed *replay) (err error) {
 			return fmt.Errorf("%s: %w", dir, err)
 		}
 	}
-	l.Whole = true
 	t.finish(l)
 	return nil
 }
@@ -370,7 +368,9 @@ func (t *track) bare() bool {
 	return t.records == 1 && len(t.snapshots) == 1 && t.snapshots[0].GetIndex() == 0
 }
 
+// finish gives l the result after the last record.
 func (t *track) finish(l *Log) {
+	l.Whole = true
 	l.Last, l.LastTerm = t.last, t.lastTerm
 	l.Behind = t.behind()
 	l.Commit = t.state.GetCommit()

@@ -54,9 +54,32 @@ func WriteBehind(dir string, id Identity, members []*membership.Member) error {
 
 // bootstrap adds the configuration changes and the state after them.
 func bootstrap(w *wal.WAL, members []*membership.Member) error {
-	entries, err := bootstrapEntries(members)
-	if err != nil {
-		return err
+	entries := make([]*raftpb.Entry, 0, len(members))
+	for i, m := range members {
+		// In the log, members have no client URLs: those are published later.
+		inLog := membership.Member{
+			ID:             m.ID,
+			RaftAttributes: m.RaftAttributes,
+			Attributes:     membership.Attributes{Name: m.Name},
+		}
+		ctx, err := json.Marshal(inLog)
+		if err != nil {
+			return fmt.Errorf("member %s: %w", m.Name, err)
+		}
+		change := raftpb.ConfChangeAddNode
+		if m.IsLearner {
+			change = raftpb.ConfChangeAddLearnerNode
+		}
+		data, err := proto.Marshal(&raftpb.ConfChange{Type: change.Enum(), NodeId: new(uint64(m.ID)), Context: ctx})
+		if err != nil {
+			return fmt.Errorf("member %s: %w", m.Name, err)
+		}
+		entries = append(entries, &raftpb.Entry{
+			Type:  raftpb.EntryConfChange.Enum(),
+			Term:  new(uint64(1)),
+			Index: new(uint64(i + 1)),
+			Data:  data,
+		})
 	}
 	return w.Save(&raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(0)), Commit: new(uint64(len(members)))}, entries)
 }
@@ -203,35 +226,4 @@ func openAll(dir string) (*wal.WAL, *raftpb.HardState, []*raftpb.Entry, error) {
 		return nil, nil, nil, errors.Join(err, w.Close())
 	}
 	return w, state, entries, nil
-}
-
-func bootstrapEntries(members []*membership.Member) ([]*raftpb.Entry, error) {
-	entries := make([]*raftpb.Entry, 0, len(members))
-	for i, m := range members {
-		// In the log, members have no client URLs: those are published later.
-		inLog := membership.Member{
-			ID:             m.ID,
-			RaftAttributes: m.RaftAttributes,
-			Attributes:     membership.Attributes{Name: m.Name},
-		}
-		ctx, err := json.Marshal(inLog)
-		if err != nil {
-			return nil, fmt.Errorf("member %s: %w", m.Name, err)
-		}
-		change := raftpb.ConfChangeAddNode
-		if m.IsLearner {
-			change = raftpb.ConfChangeAddLearnerNode
-		}
-		data, err := proto.Marshal(&raftpb.ConfChange{Type: change.Enum(), NodeId: new(uint64(m.ID)), Context: ctx})
-		if err != nil {
-			return nil, fmt.Errorf("member %s: %w", m.Name, err)
-		}
-		entries = append(entries, &raftpb.Entry{
-			Type:  raftpb.EntryConfChange.Enum(),
-			Term:  new(uint64(1)),
-			Index: new(uint64(i + 1)),
-			Data:  data,
-		})
-	}
-	return entries, nil
 }
