@@ -38,8 +38,8 @@ type Source struct {
 	stall  time.Duration
 	// longest is the longest wait before the next try.
 	longest time.Duration
-	// OnRetry, if not nil, is called with the reason before a stream is requested again. Its own
-	// error ends the read.
+	// OnRetry, if not nil, is called with the reason before a stream is requested again. If it
+	// returns an error, the read ends.
 	OnRetry func(error) error
 }
 
@@ -74,7 +74,7 @@ func (s *Source) Open(ctx context.Context) (r io.ReadCloser, size int64, modifie
 		return s.openFile()
 	}
 	w := &web{Source: s, ctx: ctx, size: -1}
-	if err := w.again(nil); err != nil { // a stream keeps its own
+	if err := w.again(nil); err != nil {
 		return nil, 0, time.Time{}, err
 	}
 	return w, w.size, w.modified, nil
@@ -82,7 +82,7 @@ func (s *Source) Open(ctx context.Context) (r io.ReadCloser, size int64, modifie
 
 func (s *Source) openFile() (io.ReadCloser, int64, time.Time, error) {
 	info, err := os.Stat(s.place)
-	if err == nil && !info.Mode().IsRegular() { // to open a pipe would wait for its writer
+	if err == nil && !info.Mode().IsRegular() { // opening a pipe would wait for its writer
 		return nil, 0, time.Time{}, &exit.Error{Status: exit.Config, Reason: "snapshot-missing", Msg: "the snapshot to restore cannot be read (--restore-snapshot)", Err: fmt.Errorf("%s is not a file (%s)", s.place, info.Mode())}
 	}
 	var f *os.File
@@ -119,12 +119,10 @@ func (w *web) Read(p []byte) (int, error) {
 		w.stalled.Reset(w.stall)
 		n, err := w.body.Read(p)
 		w.read += int64(n)
-		if n > 0 {
-			w.pause = 0
-		}
 		switch {
 		case n > 0:
-			return n, nil // the error comes again
+			w.pause = 0
+			return n, nil // the next Read returns the error, if there is one
 		case err == nil:
 			continue
 		case errors.Is(err, io.EOF) && (w.size < 0 || w.read == w.size):
@@ -173,7 +171,7 @@ func (w *web) again(broke error) error {
 	}
 }
 
-// ask asks once. An error that is not an *exit.Error may pass.
+// ask sends one request. An error that is not an *exit.Error may be temporary.
 func (w *web) ask() error {
 	ctx, end := context.WithCancel(w.ctx)
 	stalled := time.AfterFunc(w.stall, end)
@@ -210,11 +208,9 @@ func (w *web) ask() error {
 }
 
 func (w *web) accept(resp *http.Response) error {
-	etag, modified := resp.Header.Get("ETag"), time.Time{}
-	if t, err := http.ParseTime(resp.Header.Get("Last-Modified")); err == nil {
-		modified = t
-	}
-	// the next run begins at the first byte again
+	etag := resp.Header.Get("ETag")
+	modified, _ := http.ParseTime(resp.Header.Get("Last-Modified")) // zero if it is missing or invalid
+	// cut gives up the download. The next run starts again at the first byte.
 	cut := func(msg string) error {
 		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: w.Name + " could not be read to its end", Err: fmt.Errorf("it broke off after %d of %d bytes, and %s", w.read, w.size, msg)}
 	}
