@@ -164,7 +164,7 @@ func removeHalf(dirs layout) error {
 }
 
 // discard removes path: it moves it by one rename into a staging directory of dir, so that an
-// interrupted removal is recognised. Something that is not there is no error.
+// interrupted removal is recognised. A missing path is not an error.
 func discard(dir, path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -123,7 +123,7 @@ func judge(dirs layout, st *State, fd *found) error {
 	var db *membersdb.Contents
 	if fd.listing.db {
 		db, err = membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
-		err = beside(dirs, st, fd.listing, log, dbError(err))
+		err = explainDB(dirs, st, fd.listing, log, dbError(err))
 	} else {
 		db, err = replayed(dirs, st, fd.listing, log)
 	}
@@ -182,9 +182,9 @@ func replayed(dirs layout, st *State, l *listing, log *raftlog.Log) (*membersdb.
 	return &membersdb.Contents{Members: whole.Members, Removed: whole.Removed}, nil
 }
 
-// beside is what a damaged database means if the log can be read: the log has this member's
+// explainDB describes a damaged database next to a readable log: the log has this member's
 // votes, so none is lost. A log that reaches back to the first entry has everything else, too.
-func beside(dirs layout, st *State, l *listing, log *raftlog.Log, err error) error {
+func explainDB(dirs layout, st *State, l *listing, log *raftlog.Log, err error) error {
 	d, ok := errors.AsType[*damage](err)
 	if !ok {
 		return err
@@ -198,7 +198,7 @@ func beside(dirs layout, st *State, l *listing, log *raftlog.Log, err error) err
 	return broken("%s; the log in %s is readable, so no vote is lost, but it does not have everything that was in the database: move the data aside, then remove this member and add it again", d.reason, dirs.wal)
 }
 
-// recorded reads the record. It is only a hint, and the log counts. But a pending seed is
+// recorded reads the record. It is only a hint; the log decides. But a pending seed is
 // useless without it, and the record of another seed shows that log and database do not belong
 // together.
 func recorded(dirs layout, st *State, fd *found) error {
@@ -322,10 +322,11 @@ func halves(dirs layout, st *State, fd *found) error {
 // The same database stays if etcd was killed, or had no space, before its log was in place.
 // There never was a log, so there were no votes.
 func (l *listing) bareDB(path string) (bool, error) {
-	died := func(path string) bool { // otherwise a first start did not get as far as its log
+	// A first start that ends before it has a log leaves only .touch and wal.tmp.
+	showsUse := func(path string) bool {
 		return filepath.Base(path) != touchFile && filepath.Base(path) != "wal.tmp"
 	}
-	if l.record || l.pending || l.half || len(l.marks) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored, died) || l.memberForeign || l.linked != "" {
+	if l.record || l.pending || l.half || len(l.marks) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored, showsUse) || l.memberForeign || l.linked != "" {
 		return false, nil
 	}
 	bare, err := membersdb.Bare(path, lockWait)
@@ -397,8 +398,8 @@ func (fd *found) ownHalf(dirs layout, st *State) bool {
 	return true
 }
 
-// snapshotAt: the only .snap file, TERM-INDEX.snap, is at this index. So it is with a seed; an etcd that
-// runs applies more.
+// snapshotAt: the only .snap file, TERM-INDEX.snap, is at this index. That is true of a seed;
+// an etcd that has run has applied more entries.
 func (l *listing) snapshotAt(index uint64) bool {
 	return len(l.snaps) == 1 && strings.HasSuffix(l.snaps[0], fmt.Sprintf("-%016x.snap", index))
 }

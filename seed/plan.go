@@ -32,7 +32,7 @@ type Plan struct {
 	DiskID DiskID
 	Roster Roster
 
-	// Restored is the snapshot with whose content the members start; nil for none.
+	// Restored is the snapshot that the members start from; nil for none.
 	Restored *Content
 
 	kind    string // of the record

@@ -36,7 +36,7 @@ func (p Past) Newer(than Past) bool {
 	return p.Term > than.Term || p.Term == than.Term && p.Index > than.Index
 }
 
-// Rebirth says with which data the members of a birth started, and which data this one had.
+// Rebirth says which data the new cluster started from, and which data this member had.
 type Rebirth struct {
 	Of Past `json:"of"`
 	// Here is the previous content of this directory; nil for none.
@@ -171,7 +171,7 @@ func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner boo
 	}
 	a := &apply{Plan: &Plan{DataDir: dirs.data}, act: "copying the data in"}
 	snap, wal := filepath.Join("etcd", snapDir), filepath.Join("etcd", innerWALDir)
-	files, size, err := living(map[string]string{filepath.Join(dirs.data, snapDir): snap, dirs.wal: wal})
+	files, size, err := filesToCopy(map[string]string{filepath.Join(dirs.data, snapDir): snap, dirs.wal: wal})
 	if err != nil {
 		return nil, a.explain(err)
 	}
@@ -206,9 +206,9 @@ func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner boo
 	return c, raftlog.CommitAll(filepath.Join(c.Dir, innerWALDir), past.MemberID, learner)
 }
 
-// living finds the files that an etcd starts from, and how large they are together. The keys of
-// dirs are directories, and the values are those of the copy; files has the same for each file.
-func living(dirs map[string]string) (files map[string]string, size int64, err error) {
+// filesToCopy finds the files that an etcd starts from, and how large they are together.
+// dirs maps each directory to its place in the copy; files does the same for each file.
+func filesToCopy(dirs map[string]string) (files map[string]string, size int64, err error) {
 	files = map[string]string{}
 	for dir, to := range dirs {
 		entries, err := os.ReadDir(dir)
@@ -431,7 +431,7 @@ func (s *settling) oldLog() error {
 	return nil
 }
 
-// away moves path into a directory of dir with a name that explains it.
+// away moves path into a subdirectory of dir that is named after the old cluster.
 func (s *settling) away(dir, path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {

@@ -89,7 +89,7 @@ type Staged struct {
 // it hashes the data while it writes them. If an earlier run has staged a snapshot from the
 // same source, it is hashed again and used. The error says what is wrong with the snapshot
 // (Invalid), or what could not be written (Write). If the source itself fails, the error has
-// its name and the position, and is no *Error. After an error the staging directory is removed.
+// its name and the position, and is not an *Error. After an error the staging directory is removed.
 func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Staged, err error) {
 	dirs, err := newLayout(spec.DataDir, spec.WALDir)
 	if err != nil {
@@ -234,8 +234,8 @@ func unsound(name string, err error) error {
 	return invalid("%s cannot be restored: the database in it is damaged: %v", name, err)
 }
 
-// of calls progress, if there is one, with the size that is read.
-func of(size int64, progress func(read, size int64)) func(int64) {
+// withTotal adds the total size to each call of progress, which may be nil.
+func withTotal(size int64, progress func(read, size int64)) func(int64) {
 	return func(read int64) {
 		if progress != nil {
 			progress(read, size)
@@ -246,12 +246,12 @@ func of(size int64, progress func(read, size int64)) func(int64) {
 // copyInto copies the data, or shares the blocks of a file if the file system can; then they
 // are only read.
 func copyInto(ctx context.Context, db *os.File, r io.Reader, s Snapshot, size int64) (snapfile.Sum, error) {
-	progress := of(size, s.Progress)
+	progress := withTotal(size, s.Progress)
 	src, isFile := r.(*os.File)
 	if !isFile || !snapfile.Clone(db, src) {
 		return snapfile.Copy(ctx, db, &source{Reader: r, name: s.Name}, s.Unchecked, progress)
 	}
-	// The copy here counts: the source may change meanwhile.
+	// Hash the clone, because the source may change meanwhile.
 	sum, err := snapfile.Copy(ctx, io.Discard, &source{Reader: db, name: s.Name}, s.Unchecked, progress)
 	if err != nil {
 		return sum, err
@@ -279,7 +279,7 @@ func reuse(ctx context.Context, dirs layout, s Snapshot, size int64, modified ti
 			size >= 0 && size != staged.Size && size != staged.Size+sha256.Size {
 			continue
 		}
-		sum, err := hashOf(ctx, filepath.Join(dir, stagedDB), staged.Size, of(staged.Size, s.Progress))
+		sum, err := hashOf(ctx, filepath.Join(dir, stagedDB), staged.Size, withTotal(staged.Size, s.Progress))
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -400,7 +400,7 @@ func (p *Plan) Staging(source string) *Plan {
 	return &b
 }
 
-// moveTo moves the staged database to its place. what it is called in an error.
+// moveTo moves the staged database to its place. The argument what names it in an error.
 func (s *Staged) moveTo(path, what string) error {
 	err := os.Rename(filepath.Join(s.dir, stagedDB), path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -449,7 +449,7 @@ func inUse(path string) error {
 // kind Invalid, unless unchecked is set.
 func ReadSnapshot(ctx context.Context, path string, unchecked bool, progress func(read, size int64)) (*Content, error) {
 	info, err := os.Stat(path)
-	if err == nil && !info.Mode().IsRegular() { // to open a pipe would wait for its writer
+	if err == nil && !info.Mode().IsRegular() { // opening a pipe would wait for its writer
 		return nil, invalid("%s is not a file (%s)", path, info.Mode())
 	}
 	var f *os.File
@@ -460,7 +460,7 @@ func ReadSnapshot(ctx context.Context, path string, unchecked bool, progress fun
 		return nil, &Error{Kind: Invalid, Msg: "cannot read the snapshot", Err: err}
 	}
 	defer f.Close()
-	sum, err := snapfile.Copy(ctx, io.Discard, &source{Reader: f, name: path}, unchecked, of(info.Size(), progress))
+	sum, err := snapfile.Copy(ctx, io.Discard, &source{Reader: f, name: path}, unchecked, withTotal(info.Size(), progress))
 	if bad, ok := errors.AsType[*snapfile.Error](err); ok {
 		return nil, invalid("%s cannot be used: %s", path, bad.Msg)
 	}

@@ -165,7 +165,7 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// failed is err if it is a line for a human already; otherwise it says which write has failed.
+// failed returns the *Error in err if there is one; otherwise a Write error with msg.
 func failed(msg string, err error) error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
@@ -174,5 +174,5 @@ func failed(msg string, err error) error {
 }
 
 // Locked reports whether err says that another etcdinit is working in the directory. That
-// passes soon, unlike a running etcd, which is also of kind Busy.
+// ends soon, unlike a running etcd, which is also of kind Busy.
 func Locked(err error) bool { return errors.Is(err, stage.ErrBusy) }

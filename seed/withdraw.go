@@ -134,7 +134,7 @@ func (w *withdrawal) run() (err error) {
 	return err
 }
 
-// prefix begins the name of what is moved aside. A join has another one, because it says
+// prefix begins the name of what is moved aside. A join has its own prefix, because it says
 // nothing about a birth.
 func (w *withdrawal) prefix() string {
 	if w.st.Record != nil && w.st.Record.Kind == RecordJoin {

@@ -12,7 +12,7 @@ import (
 
 // lockShared takes the lock of bbolt's read-only mode: it excludes only a running etcd.
 // Closing the file releases it. On a file system without locks a running etcd cannot be
-// noticed; that is no damage.
+// noticed; that is not reported as damage.
 func lockShared(f *os.File, wait time.Duration) error {
 	return lock(f, wait, unix.Flock)
 }

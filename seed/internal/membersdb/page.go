@@ -50,7 +50,7 @@ type pageFile struct {
 type quick struct {
 	ahead []byte // what was read last: the next page is often near
 	at    int64
-	key   []byte // one that was further away
+	key   []byte // buffer for a key beyond the part of its page that was read
 }
 
 const readAhead = 64 << 10
@@ -65,7 +65,7 @@ func (q *quick) page(p *pageFile, at, n int64) ([]byte, error) {
 	return q.ahead[:n], err
 }
 
-// pageSet has a bit for each page. nil takes none.
+// pageSet has a bit for each page. A nil set ignores add.
 type pageSet []uint64
 
 func (s pageSet) has(id uint64) bool { return s != nil && s[id/64]&(1<<(id%64)) != 0 }
@@ -76,8 +76,8 @@ func (s pageSet) add(id uint64) {
 	}
 }
 
-// look begins a walk that visits no page twice.
-func (p *pageFile) look() { p.seen = make(pageSet, p.pages/64+1) }
+// beginWalk begins a walk that visits no page twice.
+func (p *pageFile) beginWalk() { p.seen = make(pageSet, p.pages/64+1) }
 
 func pagesOf(f *os.File) (*pageFile, error) {
 	info, err := f.Stat()
@@ -277,8 +277,8 @@ func (p *pageFile) each(pg *page, fn func(element) error) error {
 type tree struct {
 	file *pageFile
 	fn   func(element) error
-	last []byte // the key before
-	leaf bool   // which was in a leaf; a branch has the first key of its child, too
+	last []byte // the previous key
+	leaf bool   // last was in a leaf; a branch repeats the first key of its child
 }
 
 func (t *tree) visit(pg *page, depth int) error {
@@ -362,9 +362,9 @@ func (p *pageFile) freePages() ([]uint64, error) {
 
 // SkipScan adds an empty freelist page at the end of the database in f, so that bbolt need not
 // walk every page to find the free ones when it opens it for writing: etcd saves no freelist.
-// Then the next transaction only does not use the free pages; etcd finds them itself when it
-// starts. bbolt's walk would end the process at a damaged page. So without an error there is
-// none.
+// The only cost is that the next transaction does not reuse free pages; etcd finds them itself
+// when it starts. bbolt's walk would end the process at a damaged page. If SkipScan succeeds,
+// bbolt skips that walk.
 func SkipScan(f *os.File) error {
 	p, err := pagesOf(f)
 	if err != nil {

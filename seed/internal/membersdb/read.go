@@ -262,7 +262,7 @@ func Walkable(f *os.File) error {
 
 // eachInBucket calls fn for every entry of the bucket whose entry holds value.
 func (p *pageFile) eachInBucket(value []byte, fn func(element) error) error {
-	p.look()
+	p.beginWalk()
 	defer func() { p.seen = nil }()
 	pg, err := p.bucketPage(value)
 	if err != nil {
@@ -336,7 +336,7 @@ func (c *Contents) removed(el element) error {
 
 // walk visits every page in use once, and counts the entries of the key bucket.
 func (p *pageFile) walk() (keys int64, err error) {
-	p.look()
+	p.beginWalk()
 	free, err := p.freePages()
 	if err != nil {
 		return 0, err

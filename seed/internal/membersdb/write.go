@@ -107,7 +107,7 @@ func update(path string, freelist bolt.FreelistType, change func(*bolt.Tx) error
 	return errors.Join(db.Update(change), db.Close())
 }
 
-// buckets makes those that are missing.
+// buckets creates the buckets that are missing.
 func buckets(tx *bolt.Tx) error {
 	for _, b := range allBuckets() {
 		if _, err := tx.CreateBucketIfNotExists([]byte(b)); err != nil {

@@ -183,8 +183,8 @@ func CommitAll(dir string, self types.ID, learner bool) (err error) {
 	return errors.Join(err, w.Close())
 }
 
-// withoutRemoval returns what a log must have instead of its end if that removes self: the
-// entries from there on, because an entry replaces all that come after its index.
+// withoutRemoval returns the entries that turn an uncommitted removal of self into an empty entry.
+// They include all later entries, because writing an entry drops those after its index.
 func withoutRemoval(entries []*raftpb.Entry, self types.ID, commit uint64) (end []*raftpb.Entry) {
 	for _, e := range entries {
 		var cc raftpb.ConfChange
