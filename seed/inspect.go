@@ -171,7 +171,7 @@ func replayed(dirs layout, st *State, l *listing, log *raftlog.Log) (*membersdb.
 	case st.Misplaced:
 		return nil, broken("%s%s", missing, l.hint(dirs))
 	}
-	whole, err := raftlog.Replay(dirs.wal, l.segments, nil, nil)
+	whole, err := raftlog.Replay(dirs.wal, l.segments, nil, nil, 0)
 	if err != nil {
 		return nil, readable(err)
 	}
@@ -190,7 +190,7 @@ func explainDB(dirs layout, st *State, l *listing, log *raftlog.Log, err error) 
 		return err
 	}
 	if log.FirstIndex == 0 && len(l.snaps) == 0 && (!st.Pending || !log.Pristine) {
-		if whole, rerr := raftlog.Replay(dirs.wal, l.segments, nil, nil); rerr == nil && !whole.Behind {
+		if whole, rerr := raftlog.Replay(dirs.wal, l.segments, nil, nil, 0); rerr == nil && !whole.Behind {
 			st.Rebuildable = true
 			return broken("%s; the log in %s is complete from its first entry to %d", d.reason, dirs.wal, log.Last)
 		}

@@ -131,7 +131,11 @@ func PastOf(st *State) (*Past, error) {
 	for i := range st.Members {
 		known = append(known, toEtcd(&st.Members[i]))
 	}
-	log, err := raftlog.Replay(dirs.wal, l.segments, known, slices.Clone(st.Removed))
+	var applied uint64
+	if db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait); err == nil { // otherwise the whole log counts
+		applied = db.ConsistentIndex
+	}
+	log, err := raftlog.Replay(dirs.wal, l.segments, known, slices.Clone(st.Removed), applied)
 	if err != nil {
 		err = readable(err)
 		if d, ok := errors.AsType[*damage](err); ok {
@@ -220,7 +224,7 @@ func filesToCopy(dirs map[string]string) (files map[string]string, size int64, e
 			if !raftlog.IsSegment(name) && name != dbName && !strings.HasSuffix(name, ".snap") && !strings.HasSuffix(name, ".snap.db") {
 				continue
 			}
-			info, err := entry.Info()
+			info, err := os.Stat(filepath.Join(dir, name)) // etcd follows a link
 			if err != nil {
 				return nil, 0, err
 			}
@@ -361,7 +365,9 @@ func (s *settling) begin() error {
 	notes := filepath.Join(s.dirs.data, rebirthDir, settlingDir)
 	if entries, err := os.ReadDir(notes); err == nil && len(entries) == 1 {
 		s.old = entries[0].Name()
-		return nil
+		if s.renamed() { // otherwise the old etcd may have run since the note
+			return nil
+		}
 	}
 	st, _, err := examine(s.in)
 	if err != nil {
@@ -382,10 +388,16 @@ func (s *settling) begin() error {
 	if err := stage.MakeDir(notes, nil); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := stage.MakeDir(filepath.Join(notes, s.old), nil); err != nil {
+	if err := stage.MakeDir(filepath.Join(notes, s.old), nil); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return errors.Join(stage.Sync(notes), stage.Sync(filepath.Dir(notes)))
+}
+
+// renamed reports whether an earlier run may have made its first rename.
+func (s *settling) renamed() bool {
+	return !present(filepath.Join(s.dirs.data, memberDir)) || !exists(filepath.Join(s.in.data, memberDir)) ||
+		present(filepath.Join(s.dirs.data, beforePrefix+s.old, memberDir))
 }
 
 // unchanged: the data are the same as when the birth was bound, and no etcd uses them.

@@ -152,6 +152,12 @@ func TestSettle(t *testing.T) {
 			if !slices.Equal(before, tree(t, spec.DataDir)) {
 				t.Errorf("%s: refused, and something was written", name)
 			}
+			if err := os.MkdirAll(filepath.Join(spec.DataDir, rebirthDir, "settling", past.ClusterID.String()), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := seed.Settle(spec.DataDir, spec.WALDir, nop); kindOf(err) != seed.Foreign {
+				t.Fatalf("%s: after a run that was killed before its first rename, the data are moved: %v", name, err)
+			}
 			remove(t, filepath.Join(spec.DataDir, rebirthDir))
 			if spec.WALDir != "" {
 				remove(t, filepath.Join(spec.WALDir, rebirthDir))
@@ -249,8 +255,14 @@ func TestDatabaseLags(t *testing.T) {
 	if _, err := e.Server.AddMember(t.Context(), added); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := e.Server.AddMember(t.Context(), membership.Member{ID: 0x78, RaftAttributes: membership.RaftAttributes{PeerURLs: []string{peer}, IsLearner: true}}); err == nil {
+		t.Fatal("etcd accepts one peer URL twice")
+	}
 	e.Close()
 	edit(t, dir, func(tx *bolt.Tx) error { return tx.Bucket([]byte("members")).Delete([]byte(added.ID.String())) })
+	edit(t, dir, func(tx *bolt.Tx) error {
+		return tx.Bucket([]byte("meta")).Put([]byte("consistent_index"), []byte{7: 1})
+	})
 	s := mustInspect(t, seed.Spec{DataDir: dir})
 	if len(s.Members) != 1 {
 		t.Fatalf("the database has %+v", s.Members)
@@ -273,6 +285,45 @@ func TestDatabaseLags(t *testing.T) {
 	s = mustInspect(t, seed.Spec{DataDir: dir})
 	if _, err := seed.PastOf(s); err != nil || len(s.Members) != 1 {
 		t.Errorf("a removed member is back: %+v, %v", s.Members, err)
+	}
+}
+
+// TestRefusedLearner: etcd refuses a second learner only when it applies the entry, so the log has it.
+func TestRefusedLearner(t *testing.T) {
+	t.Parallel()
+	peer, client := freeURL(t), freeURL(t)
+	dir := t.TempDir()
+	mustApply(t, seed.Spec{DataDir: dir, Token: "refused", Self: "solo", Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}}}})
+	e := start(t, dir, "", "solo", peer, client)
+	learner := membership.Member{RaftAttributes: membership.RaftAttributes{IsLearner: true}}
+	for i, url := range []string{"http://192.0.2.1:2380", "http://192.0.2.2:2380"} {
+		learner.ID, learner.PeerURLs = learner.ID+1, []string{url}
+		if _, err := e.Server.AddMember(t.Context(), learner); (err == nil) != (i == 0) {
+			t.Fatalf("learner %d: %v", i+1, err)
+		}
+	}
+	e.Close()
+	s := mustInspect(t, seed.Spec{DataDir: dir})
+	if _, err := seed.PastOf(s); err != nil || len(s.Members) != 2 {
+		t.Errorf("members %+v, %v", s.Members, err)
+	}
+}
+
+// TestCopyLinked: a database behind a symbolic link is copied, too.
+func TestCopyLinked(t *testing.T) {
+	spec := trio(t.TempDir(), "m1")
+	past := oldData(t, spec)
+	db, elsewhere := filepath.Join(spec.DataDir, "member", "snap", "db"), filepath.Join(t.TempDir(), "db")
+	rename(t, db, elsewhere)
+	if err := os.Symlink(elsewhere, db); err != nil {
+		t.Fatal(err)
+	}
+	c, err := seed.NewCopy(t.Context(), spec.DataDir, "", *past, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(readAll(t, filepath.Join(c.Dir, "member", "snap", "db")), readAll(t, elsewhere)) {
+		t.Error("the copy differs")
 	}
 }
 

@@ -38,7 +38,7 @@ func verify(dirs layout, deep bool) (*State, error) {
 	}
 	err = verifyDeep(st, fd)
 	if d, ok := errors.AsType[*damage](err); ok {
-		st.Kind, st.Reason, st.Pristine = Broken, d.reason, false
+		st.Kind, st.Reason, st.Pristine, st.LogLost = Broken, d.reason, false, d.lost
 		return st, nil
 	}
 	return st, err

@@ -128,7 +128,7 @@ func (w *withdrawal) run() (err error) {
 	}
 	// If the database is where it was, it was released meanwhile: its log goes back too.
 	if info, lerr := os.Lstat(member); lerr == nil && stage.IDOf(info) == h.ID() {
-		err = errors.Join(err, stage.Rename(filepath.Join(w.aside[0], filepath.Base(segment)), segment))
+		err = errors.Join(err, stage.Rename(filepath.Join(w.aside[0], filepath.Base(segment)), segment), stage.Sync(w.dirs.wal))
 		w.aside = nil
 	}
 	return err
@@ -168,7 +168,7 @@ func (w *withdrawal) move(dir, path string, own func(moved string) bool) error {
 		return err
 	}
 	if !own(moved) {
-		return errors.Join(otherNow(w.st, nil), stage.Rename(moved, path))
+		return errors.Join(otherNow(w.st, nil), stage.Rename(moved, path), stage.Sync(dir))
 	}
 	w.aside = append(w.aside, target)
 	return errors.Join(stage.Sync(target), stage.Sync(dir))

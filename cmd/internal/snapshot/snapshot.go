@@ -47,6 +47,9 @@ type Source struct {
 // It opens nothing.
 func Parse(place string) (*Source, error) {
 	u, err := url.Parse(place)
+	if err != nil && (strings.HasPrefix(place, "http://") || strings.HasPrefix(place, "https://")) { // err may show a password
+		return nil, errors.New("--restore-snapshot is not a valid URL; in a password, write % as %25, / as %2F and ? as %3F")
+	}
 	if err != nil || !strings.Contains(place, "://") {
 		return &Source{Name: place, place: place}, nil // a path may have any character
 	}
@@ -57,7 +60,7 @@ func Parse(place string) (*Source, error) {
 		transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // it is one, as net/http documents
 		return &Source{Name: hosturl.Shown(*u), place: place, client: &http.Client{Transport: transport}, stall: stallTime, longest: pauseMax}, nil
 	}
-	return nil, fmt.Errorf("--restore-snapshot %s: want a path, or a URL with file, http or https", place)
+	return nil, fmt.Errorf("--restore-snapshot %s: want a path, or a URL with file, http or https", hosturl.Shown(*u))
 }
 
 // At is a snapshot that another member has or is making, with its own transport.

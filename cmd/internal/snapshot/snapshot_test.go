@@ -31,9 +31,9 @@ func TestParse(t *testing.T) {
 			t.Errorf("%s: %+v, %v", place, s, err)
 		}
 	}
-	for _, place := range []string{"ftp://example.org/x", "file://host/x", "https:///x", "s3://bucket/x"} {
-		if s, err := Parse(place); err == nil {
-			t.Errorf("%s: %+v", place, s)
+	for _, place := range []string{"ftp://example.org/x", "file://host/x", "https:///x", "s3://key:secret@bucket/x?secret", "https://user:secret%@example.org/x"} {
+		if s, err := Parse(place); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %+v, %v", place, s, err)
 		}
 	}
 }

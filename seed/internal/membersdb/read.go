@@ -199,10 +199,9 @@ func (p *pageFile) readKeys(c *Contents, bucket []byte) error {
 		return err
 	}
 	c.HasKeys = pg.count > 0
-	if c.Revision, err = p.lastRevision(pg, 0); err != nil {
-		c.Revision = 0 // it is only for display; Check finds the damage
+	if last, err := p.lastRevision(pg, 0); err == nil { // otherwise it stays 0; Check finds the damage
+		c.Revision = max(last, c.compacted)
 	}
-	c.Revision = max(c.Revision, c.compacted)
 	return nil
 }
 

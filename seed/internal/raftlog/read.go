@@ -370,7 +370,7 @@ func (t *track) bare() bool {
 
 // finish gives l the result after the last record.
 func (t *track) finish(l *Log) {
-	l.Whole = true
+	l.Whole, l.Snapshots = true, nil
 	l.Last, l.LastTerm = t.last, t.lastTerm
 	l.Behind = t.behind()
 	l.Commit = t.state.GetCommit()

@@ -15,16 +15,17 @@ import (
 )
 
 // Replay is Check, and also returns the members that result from the committed entries. known and
-// removed are those of the database. It may lag behind the log, or be ahead of the commit index
-// there. Without them, the result is that of an etcd that starts with a log and no database.
-func Replay(dir string, names []string, known []*membership.Member, removed []types.ID) (*Log, error) {
+// removed are those of the database, and applied is its consistent index. It may lag behind the log,
+// or be ahead of the commit index there. Without them, the result is that of an etcd that starts with
+// a log and no database, and has no limit of learners.
+func Replay(dir string, names []string, known []*membership.Member, removed []types.ID, applied uint64) (*Log, error) {
 	r := &replay{}
 	l, err := check(dir, names, r)
 	if err != nil {
 		return nil, err
 	}
 	l.Members, l.Removed = known, removed
-	r.apply(l)
+	r.apply(l, applied)
 	return l, nil
 }
 
@@ -53,9 +54,9 @@ func (r *replay) add(e *raftpb.Entry) {
 	}
 }
 
-func (r *replay) apply(l *Log) {
+func (r *replay) apply(l *Log, applied uint64) {
 	for _, c := range r.changes {
-		if c.index <= l.Commit {
+		if c.index > applied && c.index <= l.Commit {
 			c.do(l)
 		}
 	}
@@ -69,6 +70,13 @@ func (l *Log) member(id types.ID) *membership.Member {
 		}
 	}
 	return nil
+}
+
+// urlTaken reports whether another member has one of m's peer URLs.
+func (l *Log) urlTaken(m *membership.Member) bool {
+	return slices.ContainsFunc(l.Members, func(other *membership.Member) bool {
+		return other.ID != m.ID && slices.ContainsFunc(other.PeerURLs, func(u string) bool { return slices.Contains(m.PeerURLs, u) })
+	})
 }
 
 func configurationOf(data []byte) func(*Log) {
@@ -90,7 +98,9 @@ func configurationOf(data []byte) func(*Log) {
 	return func(l *Log) {
 		known := l.member(id)
 		switch {
-		case slices.Contains(l.Removed, id):
+		case slices.Contains(l.Removed, id), l.urlTaken(&context.Member),
+			known == nil && (context.IsPromote || cc.GetType() == raftpb.ConfChangeUpdateNode):
+			// etcd commits such a change, and refuses it when it applies it
 		case known == nil:
 			m := context.Member
 			l.Members = append(l.Members, &m)

@@ -8,7 +8,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"hash"
 	"io"
@@ -90,7 +89,7 @@ func Copy(ctx context.Context, w io.Writer, r io.Reader, unchecked bool, progres
 				progress(c.read)
 			}
 		}
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		if err == io.EOF || err == io.ErrUnexpectedEOF { // a wrapped one is a failure of the source
 			return c.end(unchecked)
 		}
 		if err != nil {

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
+	"io"
 	"slices"
 	"testing"
 	"testing/iotest"
@@ -93,4 +95,13 @@ func FuzzCopy(f *testing.F) {
 			t.Fatalf("accepted without its digest: %+v", sum)
 		}
 	})
+}
+
+// TestCopySourceFails: a download that breaks off says nothing about the snapshot.
+func TestCopySourceFails(t *testing.T) {
+	broke := fmt.Errorf("download: %w", io.ErrUnexpectedEOF)
+	source := io.MultiReader(bytes.NewReader(database(4)), iotest.ErrReader(broke))
+	if _, err := Copy(t.Context(), io.Discard, source, true, nil); !errors.Is(err, broke) {
+		t.Errorf("got %v", err)
+	}
 }
