@@ -143,6 +143,7 @@ func TestUsesFindsFlags(t *testing.T) {
 // Every flag and every variable that a manifest, a unit, a script or a page
 // names exists in the command line.
 func TestFlagsAndVariablesExist(t *testing.T) {
+	t.Parallel()
 	flags, variables := commandLine(t)
 	files, checked := 0, 0
 	check := func(path string) {

@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// Most scripts wait, so more of them can run at once than there are CPUs.
-	if err := flag.Set("test.parallel", "4"); err != nil {
+	if err := flag.Set("test.parallel", "8"); err != nil {
 		os.Exit(1)
 	}
 	testscript.Main(m, map[string]func(){"etcdinit": main})

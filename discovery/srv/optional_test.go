@@ -18,6 +18,7 @@ import (
 // TestOptional: if client records, or addresses of the second family, are missing, discovery
 // still succeeds. Each failure is reported once.
 func TestOptional(t *testing.T) {
+	t.Parallel()
 	isClient := func(q dns.Question) bool { return strings.HasPrefix(q.Name, "_etcd-client.") }
 	isAAAA := func(q dns.Question) bool { return q.Qtype == dns.TypeAAAA }
 	isA := func(q dns.Question) bool { return q.Qtype == dns.TypeA }

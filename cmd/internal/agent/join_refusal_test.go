@@ -182,6 +182,7 @@ func TestOldRecords(t *testing.T) {
 // TestInvitedLate: the answer to the removal of the learner that was added for this node comes too
 // late. The node is still welcome.
 func TestInvitedLate(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	nodes := newLab(t, 3).nodes(t)
 	f := clusterOf(t, nodes, true) // the peer ports keep the old list

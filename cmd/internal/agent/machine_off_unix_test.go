@@ -62,6 +62,7 @@ func (o *offCluster) AddLearner(ctx context.Context, urls []string) (admit.Membe
 // TestMachineOff: the machine of a member is off, so each question to it takes its whole time. That must not
 // make the answers of the others too old to act on.
 func TestMachineOff(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name    string

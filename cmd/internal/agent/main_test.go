@@ -20,3 +20,11 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net.(*Resolver).lookupIPAddr.func1"), goleak.IgnoreAnyFunction("net.(*Resolver).lookupIPAddr.func2"),
 		goleak.IgnoreAnyFunction("net.(*Resolver).goLookupIPCNAMEOrder.func3"), goleak.IgnoreAnyFunction("net.(*Resolver).tryOneName"))
 }
+
+// slow marks a test that waits for a timer of ten seconds or more.
+func slow(t *testing.T) {
+	t.Helper()
+	if os.Getenv("ETCDINIT_SLOW") == "" {
+		t.Skip("it waits for long; ETCDINIT_SLOW=1 runs it, as .ci/run does")
+	}
+}

@@ -287,8 +287,7 @@ func liveMutants() []liveMutant {
 // TestMutantsLive breaks every rule for running clusters, one at a time.
 func TestMutantsLive(t *testing.T) {
 	for _, m := range liveMutants() {
-		t.Run(m.rule, func(t *testing.T) {
-			t.Parallel()
+		t.Run(m.rule, sleepless(func(t *testing.T) {
 			i := slices.IndexFunc(liveStarts(), func(s liveStart) bool { return s.name == m.killer })
 			if i < 0 {
 				t.Fatalf("there is no start %q", m.killer)
@@ -299,7 +298,7 @@ func TestMutantsLive(t *testing.T) {
 			}
 			first, _, _ := strings.Cut(r.err.Error(), "\n")
 			t.Logf("%s: %s, in %d worlds", m.killer, first, r.states)
-		})
+		}))
 	}
 }
 

@@ -166,6 +166,7 @@ func TestSlowSnapshot(t *testing.T) {
 
 // TestDifferingPeerEnds: the member that ends last still names both snapshots.
 func TestDifferingPeerEnds(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	list := startAll(t, newLab(t, 2).nodes(t), limit(12*time.Second), func(c *Config) { c.Restore = snapshotOf(t, released(t)) })
 	const theirs, mine = "m1 restores the snapshot with SHA-256", "this node the snapshot with SHA-256"

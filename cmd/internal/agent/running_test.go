@@ -318,6 +318,7 @@ func TestContradicted(t *testing.T) {
 // TestLostSeat: the message about a roster with a lost disk names both disks, and shows the
 // way out once it is proven that no write was acknowledged.
 func TestLostSeat(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	_, nodes, r := pendingTrio(t, 2)
 	lost := string(r.Disk(nodes[2].id(t)))

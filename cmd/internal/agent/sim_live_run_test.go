@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 )
 
 // livePlaces is where the names point when all is calm: the host of each member.
@@ -255,8 +256,7 @@ func liveStarts() []liveStart {
 func TestSimulationLive(t *testing.T) {
 	e := efforts(t)
 	for _, s := range liveStarts() {
-		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(s.name, sleepless(func(t *testing.T) {
 			limit := e.capped
 			if s.whole {
 				limit = e.whole
@@ -270,7 +270,7 @@ func TestSimulationLive(t *testing.T) {
 				t.Errorf("not whole")
 			}
 			t.Log(s.name+":", r)
-		})
+		}))
 	}
 }
 
@@ -280,8 +280,7 @@ func TestSimulationLiveWalks(t *testing.T) {
 	const workers = 4
 	total := efforts(t).steps / workers / 5
 	for worker := range workers {
-		t.Run(fmt.Sprint("part ", worker+1), func(t *testing.T) {
-			t.Parallel()
+		t.Run(fmt.Sprint("part ", worker+1), sleepless(func(t *testing.T) {
 			walks, classes := 0, make(map[string]int)
 			for steps := 0; steps < total; walks++ {
 				seed := uint64(walks*workers + worker)
@@ -304,7 +303,7 @@ func TestSimulationLiveWalks(t *testing.T) {
 			}
 			r := explored[liveMove]{classes: classes}
 			t.Logf("%d walks, %d steps, %s", walks, total, r.ends())
-		})
+		}))
 	}
 }
 
@@ -340,4 +339,13 @@ func liveWalk(rng *rand.Rand) liveShape {
 	default:
 	}
 	return s
+}
+
+// sleepless makes a parallel test in which the pauses within a step of the agent take no time.
+func sleepless(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) {
+		t.Helper()
+		t.Parallel()
+		synctest.Test(t, test)
+	}
 }

@@ -1204,6 +1204,7 @@ func TestOverload(t *testing.T) {
 // TestSlowLoris: connections that send nothing are closed, and while one host uses all its
 // connections, others still get answers.
 func TestSlowLoris(t *testing.T) {
+	t.Parallel()
 	l := listenOn(t, "0.0.0.0:0")
 	_, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {
@@ -1323,6 +1324,7 @@ func TestLyingNeighbours(t *testing.T) {
 // TestRoundIsBounded: a peer that accepts the connection and sends nothing does not make a
 // round longer.
 func TestRoundIsBounded(t *testing.T) {
+	t.Parallel()
 	l := listenOn(t, "127.0.0.1:0")
 	defer closeIt(t, l)
 	b := startAt(t, append(freeURLs(t, "http", 1), "http://"+l.Addr().String()), 0, TLS{})
