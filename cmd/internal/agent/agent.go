@@ -8,6 +8,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"os"
 	"sync"
@@ -92,6 +93,7 @@ type Config struct {
 	clock      func() time.Duration                     // since boot; nil: bootTime
 	dir        *dataDisk                                // nil: this host's
 	dial       rendezvous.DialFunc                      // nil: where discovery found the peers
+	root       fs.FS                                    // has proc and sys; nil: this host's
 	bind       rendezvous.BindFunc                      // nil: this host's
 }
 
@@ -260,6 +262,9 @@ func newAgent(cfg Config) *agent {
 	}
 	if cfg.dir == nil {
 		cfg.dir = thisDisk()
+	}
+	if cfg.root == nil {
+		cfg.root = os.DirFS("/")
 	}
 	if cfg.clock == nil {
 		cfg.clock = bootTime

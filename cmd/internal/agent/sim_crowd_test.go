@@ -159,7 +159,7 @@ func (a *crowdAgent) config(t *testing.T, token, path string) Config {
 		localAddrs: func(string) ([]netip.Addr, error) { return me.Addrs, nil },
 		hostname:   func() (string, error) { return me.Name, nil },
 		clock:      func() time.Duration { return time.Since(began) + time.Minute },
-		dir:        a.disk(), dial: a.dialPeer, bind: a.listen,
+		dir:        a.disk(), dial: a.dialPeer, bind: a.listen, root: machineWith("1", "0"),
 	}
 }
 

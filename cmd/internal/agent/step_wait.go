@@ -58,9 +58,26 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 		cause += "; " + words + ": " + strings.Join(commands, " && ")
 	}
 	a.tellWait(ctx, d, Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)})
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	a.forgetLoss(out)
+	began := time.Now()
+	if isEmpty(a.disk) && a.clock()-a.began >= rendezvous.RoundTime {
+		_ = sleep.For(ctx, a.putOff(began)) // a call after a round that took too long is no sign of progress
+	}
+	incomplete := slices.ContainsFunc(a.view.Peers, func(p rendezvous.PeerView) bool { return p.Now == rendezvous.Silent && !p.LeftOut })
+	if a.noNews(ctx, d) && incomplete { // a complete cluster goes on, and soon frees the machine
+		a.waitForRoom(ctx, began)
+	}
+	if canceled(ctx) {
+		return a.stopped(ctx)
+	}
+	if !expired(ctx) { // at the end, the last reported cause is the reason
+		a.cluster.says.Asked = false
+	}
+	return nil
+}
+
+// noNews waits for news, and reports whether d has passed without any.
+func (a *agent) noNews(ctx context.Context, d time.Duration) bool {
 	var news, moved <-chan struct{}
 	if a.barrier != nil {
 		news = a.barrier.News()
@@ -76,16 +93,11 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 		if a.barrier != nil {
 			a.barrier.Redial()
 		}
-	case <-timer.C:
+	case <-time.After(d):
+		return true
 	case <-ctx.Done():
-		if !expired(ctx) {
-			return a.stopped(ctx)
-		}
 	}
-	if !expired(ctx) { // at the end, the last reported cause is the reason
-		a.cluster.says.Asked = false
-	}
-	return nil
+	return false
 }
 
 // forgetLoss forgets since when a lost disk was seen, unless the agent waits for exactly that:

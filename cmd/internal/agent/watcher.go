@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/internal/rendezvous"
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/dial"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // recordWatcher looks up the records again while an agent waits. It has its own goroutine, so
@@ -35,8 +36,8 @@ type recordWatcher struct {
 	failures int
 }
 
-// newRecordWatcher starts a watcher that asks with look.
-func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Context) (Found, error)) *recordWatcher {
+// newRecordWatcher starts a watcher that asks with look, unless putOff says to wait.
+func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Context) (Found, error), putOff func(asked time.Time) time.Duration) *recordWatcher {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &recordWatcher{moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}), asked: time.Now()}
 	go func() {
@@ -48,6 +49,12 @@ func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Co
 			case <-l.wake:
 				continue
 			case <-time.After(l.due()):
+			}
+			if more := putOff(l.asked); more > 0 {
+				if sleep.For(ctx, more) != nil {
+					return
+				}
+				continue
 			}
 			l.mu.Lock()
 			l.asked = time.Now()

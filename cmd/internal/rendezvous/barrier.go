@@ -162,8 +162,8 @@ func (b *Barrier) Round(ctx context.Context) View {
 	if plan.Digest == b.machine.Plan.Digest {
 		b.machine = b.machine.Observe(r, b.clock())
 	}
-	if b.mute {
-		signal(b.news)
+	if p := b.machine.proposal(); b.mute || p != nil && key(p) != c.key && b.wakes.Allow() {
+		signal(b.news) // the peers learn of a new proposal only by the next round
 	}
 	b.consider()
 	for _, s := range r.Peers {
@@ -322,7 +322,8 @@ func (b *Barrier) answer(c call, known bool) (said *Answer, sent func()) {
 
 // consider sends news if a peer has called whose state has changed since it was last dialled,
 // and if every peer was seen, or has called, with at least this agent's state. Before that, a
-// round decides nothing, and with many members rounds add up. One released peer is enough.
+// round decides nothing, and with many members rounds add up. One released peer is enough, and for
+// a waiting agent one prepared peer: that has seen all members.
 func (b *Barrier) consider() {
 	if b.machine.State == Released || b.asking {
 		return
@@ -337,7 +338,7 @@ func (b *Barrier) consider() {
 		all = all && (b.seenAt(k) >= mine || called && level(c.state, c.key) >= mine)
 		if called && (!seen || last.Nonce != c.nonce || last.State != c.state || key(last.Proposal) != c.key) {
 			news = true
-			if c.state == Released {
+			if c.state == Released || c.state == Prepared && b.machine.State == Waiting {
 				all = true
 				break
 			}

@@ -312,6 +312,9 @@ func TestBarrierProposal(t *testing.T) {
 	a, b := startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{})
 	prepare(a, b)
 	a.Round(t.Context()) // b has no proposal yet
+	if !woken(a) {
+		t.Error("a has a proposal now, and would pause before it tells b")
+	}
 	b.Round(t.Context()) // and gets it here
 	woken(a)
 	b.Round(t.Context()) // now it says so
