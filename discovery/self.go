@@ -198,7 +198,7 @@ func (m matcher) named(s string) []int {
 	return first
 }
 
-func (m matcher) fail(what string, advice string) error {
+func (m matcher) fail(what, advice string) error {
 	local := addrList(m.mine)
 	if m.local.Explicit.IsValid() {
 		local += " (--self-ip)"

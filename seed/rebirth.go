@@ -365,7 +365,7 @@ func (s *settling) begin() error {
 	notes := filepath.Join(s.dirs.data, rebirthDir, settlingDir)
 	if entries, err := os.ReadDir(notes); err == nil && len(entries) == 1 {
 		s.old = entries[0].Name()
-		if s.renamed() { // otherwise the old etcd may have run since the note
+		if !s.oldInPlace() { // otherwise an etcd may have run since the note
 			return nil
 		}
 	}
@@ -394,10 +394,9 @@ func (s *settling) begin() error {
 	return errors.Join(stage.Sync(notes), stage.Sync(filepath.Dir(notes)))
 }
 
-// renamed reports whether an earlier run may have made its first rename.
-func (s *settling) renamed() bool {
-	return !present(filepath.Join(s.dirs.data, memberDir)) || !exists(filepath.Join(s.in.data, memberDir)) ||
-		present(filepath.Join(s.dirs.data, beforePrefix+s.old, memberDir))
+// oldInPlace reports whether etcd would find a member and its log that are not the new ones.
+func (s *settling) oldInPlace() bool {
+	return present(filepath.Join(s.dirs.data, memberDir)) && hasSegments(s.dirs.wal) && exists(filepath.Join(s.in.data, memberDir))
 }
 
 // unchanged: the data are the same as when the birth was bound, and no etcd uses them.

@@ -3,6 +3,7 @@ package seed_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -21,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdinit/etcdinit/seed"
+	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 )
 
 const rebirthDir = ".etcdinit-rebirth"
@@ -305,6 +307,29 @@ func TestRefusedLearner(t *testing.T) {
 	e.Close()
 	s := mustInspect(t, seed.Spec{DataDir: dir})
 	if _, err := seed.PastOf(s); err != nil || len(s.Members) != 2 {
+		t.Errorf("members %+v, %v", s.Members, err)
+	}
+}
+
+// TestPromotionNotStored: etcd 3.5.1 to 3.5.19 apply a promotion, and keep a learner in the database.
+func TestPromotionNotStored(t *testing.T) {
+	spec := trio(t.TempDir(), "m1")
+	past := oldData(t, spec)
+	promotion, err := proto.Marshal(&raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(uint64(1)), Context: []byte(`{"id":1,"isPromote":true}`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(spec.DataDir, "member", "wal")
+	accept(t, dir, *past, raftpb.EntryConfChange, promotion)
+	if err := raftlog.CommitAll(dir, past.MemberID, false); err != nil {
+		t.Fatal(err)
+	}
+	edit(t, spec.DataDir, func(tx *bolt.Tx) error {
+		return errors.Join(tx.Bucket([]byte("members")).Put([]byte("1"), []byte(`{"id":1,"peerURLs":["http://192.0.2.9:2380"],"isLearner":true}`)),
+			tx.Bucket([]byte("meta")).Put([]byte("consistent_index"), []byte{7: byte(past.Index + 1)}))
+	})
+	s := mustInspect(t, spec)
+	if _, err := seed.PastOf(s); err != nil || len(s.Members) != 4 || s.Members[0].IsLearner {
 		t.Errorf("members %+v, %v", s.Members, err)
 	}
 }

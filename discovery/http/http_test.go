@@ -229,7 +229,9 @@ func TestRedirectsKeepCredentials(t *testing.T) {
 		fmt.Fprintf(w, "%s", asYAML)
 	}))
 	defer other.Close()
-	send := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, other.URL+"?secret", http.StatusFound) })
+	send := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, other.URL+"?secret", http.StatusFound)
+	})
 	plain := httptest.NewServer(send)
 	defer plain.Close()
 	secure := httptest.NewTLSServer(send)

@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/etcdinit/etcdinit/cmd/internal/rendezvous"
 )
 
 // maxRunnable is the number of threads for each processor above which a machine is overloaded.
@@ -29,26 +32,34 @@ func overloaded(root fs.FS) bool {
 	return err == nil && runnable > maxRunnable*(last+1)
 }
 
-// putOff is how much longer a repeated question waits that was last asked at the given time; 0: ask
-// now. Where hundreds of agents share a machine, their repeated questions alone can use it up: then
-// every call ends by its timeout, is made again, and no cluster ever starts.
-func (c *Config) putOff(asked time.Time) time.Duration {
+// putOff is how much longer a question waits that has waited since the given time; 0: ask now. Where
+// hundreds of agents share a machine, their repeated questions alone can use it up: then every call
+// ends by its timeout, is made again, and no cluster ever starts.
+func (c *Config) putOff(ctx context.Context, since time.Time) time.Duration {
 	limit := maxPutOff
-	if c.Timeout > 0 {
-		limit = min(limit, c.Timeout/4)
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, end.Sub(since)/4)
 	}
-	left := limit - time.Since(asked)
+	left := limit - time.Since(since)
 	if left <= 0 || !overloaded(c.root) {
 		return 0
 	}
 	return min(left, putOffPause+rand.N(putOffPause))
 }
 
-// waitForRoom puts off the next round while the machine is overloaded. Peers still get answers, and
-// news end the wait: so the members of one cluster go on together.
-func (a *agent) waitForRoom(ctx context.Context, since time.Time) {
-	for d := a.putOff(since); d > 0; d = a.putOff(since) {
+// mayPutOff reports whether this disk only waits for a birth. A bound disk and a running cluster
+// may need this member for their quorum.
+func (a *agent) mayPutOff() bool {
+	return a.barrier != nil && !a.dry && isEmpty(a.disk) && !slices.ContainsFunc(a.view.Peers, func(p rendezvous.PeerView) bool { return p.Now.Etcd() })
+}
+
+// waitForRoom puts off the next round while the machine is overloaded, and reports w meanwhile. Peers
+// still get answers, and news end the wait: so the members of one cluster go on together.
+func (a *agent) waitForRoom(ctx context.Context, w Wait) {
+	since := time.Now()
+	for d := a.putOff(ctx, since); d > 0; d = a.putOff(ctx, since) {
 		a.warn("this machine is overloaded (see uptime): the other members are asked later and less often")
+		a.tellWait(ctx, d, w)
 		if !a.noNews(ctx, d) {
 			return
 		}

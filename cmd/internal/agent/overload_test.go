@@ -59,7 +59,8 @@ func TestOverloadedMachines(t *testing.T) {
 		}
 	}
 	list := startAll(t, nodes[:2], overload, counted)
-	time.Sleep(time.Second)
+	list[0].sees("less load")
+	list[1].sees("less load")
 	if n := dials.Load(); n > 0 {
 		t.Errorf("%d calls from overloaded machines", n)
 	}

@@ -257,6 +257,7 @@ func TestSimulationLive(t *testing.T) {
 	e := efforts(t)
 	for _, s := range liveStarts() {
 		t.Run(s.name, sleepless(func(t *testing.T) {
+			t.Helper()
 			limit := e.capped
 			if s.whole {
 				limit = e.whole
@@ -281,6 +282,7 @@ func TestSimulationLiveWalks(t *testing.T) {
 	total := efforts(t).steps / workers / 5
 	for worker := range workers {
 		t.Run(fmt.Sprint("part ", worker+1), sleepless(func(t *testing.T) {
+			t.Helper()
 			walks, classes := 0, make(map[string]int)
 			for steps := 0; steps < total; walks++ {
 				seed := uint64(walks*workers + worker)

@@ -67,8 +67,8 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	a.barrier, a.callers, a.blocked, a.authority = b, b.Callers, nil, stamp
 	if a.barrierOpened.IsZero() {
 		a.barrierOpened = time.Now()
-		if a.disk == DiskEmpty && !a.dry {
-			a.waitForRoom(ctx, a.barrierOpened)
+		if a.disk == DiskEmpty && a.mayPutOff() {
+			a.waitForRoom(ctx, Wait{For: "less load", Cause: "this machine is overloaded"})
 		}
 	}
 	return nil

@@ -57,15 +57,15 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	if reason, words, commands := a.wayOut(); reason != "" { // without --timeout, nobody would ever say it
 		cause += "; " + words + ": " + strings.Join(commands, " && ")
 	}
-	a.tellWait(ctx, d, Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)})
+	w := Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)}
+	a.tellWait(ctx, d, w)
 	a.forgetLoss(out)
-	began := time.Now()
-	if isEmpty(a.disk) && a.clock()-a.began >= rendezvous.RoundTime {
-		_ = sleep.For(ctx, a.putOff(began)) // a call after a round that took too long is no sign of progress
+	if a.mayPutOff() && a.clock()-a.began >= rendezvous.RoundTime {
+		_ = sleep.For(ctx, a.putOff(ctx, time.Now())) // a call after a round that took too long is no sign of progress
 	}
 	incomplete := slices.ContainsFunc(a.view.Peers, func(p rendezvous.PeerView) bool { return p.Now == rendezvous.Silent && !p.LeftOut })
-	if a.noNews(ctx, d) && incomplete { // a complete cluster goes on, and soon frees the machine
-		a.waitForRoom(ctx, began)
+	if a.noNews(ctx, d) && incomplete && a.mayPutOff() { // a complete cluster goes on, and soon frees the machine
+		a.waitForRoom(ctx, w)
 	}
 	if canceled(ctx) {
 		return a.stopped(ctx)

@@ -29,7 +29,7 @@ const (
 	// rendezvous.RoundTime if a peer does not answer.
 	oldRound = rendezvous.RoundTime + time.Second
 	// On an overloaded machine, a repeated question is put off by one or two putOffPause at a time,
-	// until maxPutOff or a quarter of --timeout has passed.
+	// until maxPutOff or a quarter of the time that was left has passed.
 	putOffPause = 2 * time.Second
 	maxPutOff   = 2 * time.Minute
 	// progressEvery is how often the progress of a long read is reported.

@@ -37,7 +37,7 @@ type recordWatcher struct {
 }
 
 // newRecordWatcher starts a watcher that asks with look, unless putOff says to wait.
-func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Context) (Found, error), putOff func(asked time.Time) time.Duration) *recordWatcher {
+func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Context) (Found, error), putOff func(context.Context, time.Time) time.Duration) *recordWatcher {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &recordWatcher{moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}), asked: time.Now()}
 	go func() {
@@ -50,7 +50,7 @@ func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Co
 				continue
 			case <-time.After(l.due()):
 			}
-			if more := putOff(l.asked); more > 0 {
+			if more := putOff(ctx, l.asked); more > 0 {
 				if sleep.For(ctx, more) != nil {
 					return
 				}

@@ -54,7 +54,7 @@ func TestLookout(t *testing.T) {
 		case <-ctx.Done():
 			return Found{}, ctx.Err()
 		}
-	}, func(time.Time) time.Duration { return time.Duration(putOff.Load()) })
+	}, func(context.Context, time.Time) time.Duration { return time.Duration(putOff.Load()) })
 	l.addrs.update(peersAt("192.0.2.1", "192.0.2.2"))
 	l.askEvery(time.Hour)
 	time.Sleep(10 * time.Millisecond)

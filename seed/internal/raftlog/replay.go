@@ -19,18 +19,21 @@ import (
 // or be ahead of the commit index there. Without them, the result is that of an etcd that starts with
 // a log and no database, and has no limit of learners.
 func Replay(dir string, names []string, known []*membership.Member, removed []types.ID, applied uint64) (*Log, error) {
-	r := &replay{}
+	r := &replay{applied: applied}
 	l, err := check(dir, names, r)
 	if err != nil {
 		return nil, err
 	}
 	l.Members, l.Removed = known, removed
-	r.apply(l, applied)
+	r.apply(l)
 	return l, nil
 }
 
 // replay keeps the entries that change the members.
-type replay struct{ changes []change }
+type replay struct {
+	changes []change
+	applied uint64 // by the database
+}
 
 type change struct {
 	index uint64
@@ -44,7 +47,7 @@ func (r *replay) add(e *raftpb.Entry) {
 	var do func(*Log)
 	switch e.GetType() {
 	case raftpb.EntryConfChange:
-		do = configurationOf(e.GetData())
+		do = configurationOf(e.GetData(), e.GetIndex() <= r.applied)
 	case raftpb.EntryNormal:
 		do = attributesOf(e.GetData())
 	case raftpb.EntryConfChangeV2: // etcd writes none
@@ -54,9 +57,9 @@ func (r *replay) add(e *raftpb.Entry) {
 	}
 }
 
-func (r *replay) apply(l *Log, applied uint64) {
+func (r *replay) apply(l *Log) {
 	for _, c := range r.changes {
-		if c.index > applied && c.index <= l.Commit {
+		if c.index <= l.Commit {
 			c.do(l)
 		}
 	}
@@ -79,7 +82,9 @@ func (l *Log) urlTaken(m *membership.Member) bool {
 	})
 }
 
-func configurationOf(data []byte) func(*Log) {
+// configurationOf reads a change of the members. If the database has applied it and lacks the member, it
+// was refused. Other changes are applied again: etcd 3.5.1 to 3.5.19 do not store a promotion (etcd's issue 19557).
+func configurationOf(data []byte, applied bool) func(*Log) {
 	var cc raftpb.ConfChange
 	if proto.Unmarshal(data, &cc) != nil {
 		return nil
@@ -99,7 +104,7 @@ func configurationOf(data []byte) func(*Log) {
 		known := l.member(id)
 		switch {
 		case slices.Contains(l.Removed, id), l.urlTaken(&context.Member),
-			known == nil && (context.IsPromote || cc.GetType() == raftpb.ConfChangeUpdateNode):
+			known == nil && (applied || context.IsPromote || cc.GetType() == raftpb.ConfChangeUpdateNode):
 			// etcd commits such a change, and refuses it when it applies it
 		case known == nil:
 			m := context.Member
