@@ -177,7 +177,7 @@ func bodyMutants() []bodyMutant {
 		// What the disk allows.
 		{"a mark is removed from the seed that was looked at", disks, "sameSeed", `return nil`, "TestReleaseRefuses"},
 		{"what is found is synced", disks, "confirmSeed", `return nil`, "TestConfirmReads"},
-		{"a disk ID is synced before it is said", disks, "token.sync", `return nil`, "TestConfirmReads"},
+		{"a disk ID is synced before it is said", disks, "tokens.sync", `return nil`, "TestConfirmReads"},
 		{"a disk ID is used up", disks, "token.useUp", `return nil`, "TestBorn"},
 		{"only the agreed disk ID is bound", disks, "apply.choose", `a.disk = a.tokens.same()
 			return nil`, "TestBornOn"},

@@ -795,7 +795,7 @@ func TestBarrierAct(t *testing.T) {
 		select {
 		case body := <-answered:
 			t.Errorf("answered in the middle of a step: %s", body)
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(500 * time.Millisecond): // also on a busy machine, the request has arrived by then
 		}
 		prepare(a)
 		return failed
