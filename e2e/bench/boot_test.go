@@ -164,21 +164,27 @@ func BenchmarkBarrier(b *testing.B) {
 func BenchmarkMembers(b *testing.B) {
 	lab.New(b).Require("coredns")
 	results.begin(b)
-	for _, size := range []int{3, 9, 64} {
+	for _, size := range []int{3, 9, 17, 64} {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
 			f := newField(b, size, "")
 			began := time.Now()
 			for _, h := range f.hosts {
-				f.procs = append(f.procs, h.Start(etcdinit, append(initArgs(usual, size, "all"), "--timeout", "3m")...))
+				f.procs = append(f.procs, h.Start(etcdinit, append(initArgs(usual, size, "all"), "--timeout", "1m")...))
 			}
 			memory := mostPrivate(f.procs[0])
+			released := 0
 			for _, p := range f.procs {
-				if status := p.Status(); status != 0 {
+				switch status := p.Status(); status {
+				case 0:
+					released++
+				case 34: // --timeout has passed: a missed goal
+				default:
 					b.Fatalf("status %d: %s", status, p.Log())
 				}
 			}
-			results.add(fmt.Sprintf("private memory of one agent of %d, one run", size), "≤ 12 MB",
-				fmt.Sprintf("%.1f MB; all are released after %s", float64(memory)/1e6, short(time.Since(began))), memory <= 12e6)
+			results.add(fmt.Sprintf("%d members on this one machine", size), "all are released",
+				fmt.Sprintf("%d are released after %s", released, short(time.Since(began))), released == size)
+			results.add(fmt.Sprintf("private memory of one agent of %d, one run", size), "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(memory)/1e6), memory <= 12e6)
 		})
 	}
 }
