@@ -359,8 +359,8 @@ func (s *settling) run() error {
 	return nil
 }
 
-// begin checks the data, and notes that the renames begin: from then on they can no longer be
-// compared.
+// begin checks the data, and notes that the renames begin: after the first rename, the data can no
+// longer be compared.
 func (s *settling) begin() error {
 	notes := filepath.Join(s.dirs.data, rebirthDir, settlingDir)
 	if entries, err := os.ReadDir(notes); err == nil && len(entries) == 1 {

@@ -78,7 +78,7 @@ func BenchmarkAgents(b *testing.B) {
 	}
 }
 
-// callsAlone is the processor time that one member needs for the calls of a barrier, and nothing else.
+// callsAlone measures the processor time of a member that only makes and answers the barrier's calls.
 func callsAlone(b *testing.B, h *lab.Host, exchange, scheme string) time.Duration {
 	b.Helper()
 	var addrs []string

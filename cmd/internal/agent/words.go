@@ -446,7 +446,7 @@ func hostOf(p *rendezvous.PeerView) string {
 	return firstHost(p.Member.PeerURLs)
 }
 
-// firstHost is the host of the first URL; "" if there is none.
+// firstHost returns the host of the first URL, or "" for an empty list.
 func firstHost(urls []string) string {
 	if len(urls) > 0 {
 		return hosturl.Host(urls[0])

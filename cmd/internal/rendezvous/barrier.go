@@ -269,8 +269,8 @@ func (b *Barrier) Act(step func() error) error {
 }
 
 // News gets a value when a peer has called whose state has changed since it was last dialled,
-// if another round may decide something now; or when the directory has changed. It is only a
-// reason to look.
+// if another round may decide something now; when this agent has a new proposal; or when the
+// directory has changed. It is only a reason to look.
 func (b *Barrier) News() <-chan struct{} { return b.news }
 
 // refuse records a call whose certificate etcd would refuse.
