@@ -55,6 +55,27 @@ func TestAPI(t *testing.T) {
 	}
 }
 
+// The code in the package comments of the library is taken from examples that run.
+func TestDocCodeRuns(t *testing.T) {
+	for _, dir := range public {
+		if strings.HasPrefix(dir, "plugins") { // they show whole functions
+			continue
+		}
+		example, shown := read(t, dir+"/example_test.go"), 0
+		for line := range strings.Lines(read(t, dir+"/doc.go")) {
+			if code, ok := strings.CutPrefix(strings.TrimSpace(line), "//\t"); ok && strings.Contains(code, "= ") {
+				shown++
+				if !strings.Contains(example, code) {
+					t.Errorf("%s/doc.go shows %s, which its example does not run", dir, code)
+				}
+			}
+		}
+		if shown == 0 {
+			t.Errorf("%s/doc.go shows no code", dir)
+		}
+	}
+}
+
 // exported prints the exported declarations of a package, one a paragraph, in their order by name.
 func exported(t *testing.T, dir string) string {
 	t.Helper()

@@ -20,6 +20,9 @@ const (
 	// means one try every 6 s. That is the load per node during a long outage.
 	backoffMin = 100 * time.Millisecond
 	backoffMax = 7 * time.Second
+	// podBackoffMin is the shortest wait in a pod: its record appears some tenths of a second after
+	// its start, and the member that learns of it last delays all others.
+	podBackoffMin = 20 * time.Millisecond
 	// seenMax is the longest wait while some members are in the answers, whatever their TTL is.
 	seenMax = 5 * time.Second
 	// There is always a try at lastTry before the deadline, which leaves time for a slow
@@ -198,8 +201,12 @@ func (w *wait) progress(ctx context.Context, p Progress) {
 // nextWait is the wait before the next try. It waits as long as the source asked for, except
 // shortly before the deadline.
 func (w *wait) nextWait(ctx context.Context, err *Error) time.Duration {
+	least := backoffMin
+	if w.Env.Pod {
+		least = podBackoffMin
+	}
 	// An eighth of the time waited so far, so that long waits ask less often.
-	d := min(max(time.Since(w.start)/8, backoffMin), backoffMax)
+	d := min(max(time.Since(w.start)/8, least), backoffMax)
 	if len(err.Seen) > 0 {
 		d = min(d, seenMax)
 	}

@@ -242,6 +242,26 @@ func TestAwaitSeen(t *testing.T) {
 	})
 }
 
+// TestAwaitInPod: a record that comes 0.3 s after the start of its pod is seen within 40 ms.
+func TestAwaitInPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		p := &fake{answers: []answer{{peers: zone3(2)}}}
+		if _, err := discovery.Await(ctx, p, discovery.AwaitOptions{Size: 3, Env: discovery.Env{Pod: true}}); err == nil {
+			t.Fatal("no error")
+		}
+		for i, at := range p.asked[1:] {
+			if d := at.Sub(p.asked[i]); d > 40*time.Millisecond && p.asked[i].Sub(p.asked[0]) <= 300*time.Millisecond {
+				t.Fatalf("asked again after %v", d)
+			}
+		}
+		if len(p.asked) > 90 {
+			t.Errorf("%d questions in a minute", len(p.asked))
+		}
+	})
+}
+
 // TestBeforeDeadline: two tries before the end, whatever the planned wait was.
 func TestBeforeDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

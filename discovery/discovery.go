@@ -79,7 +79,7 @@ type Env struct {
 	ResolvConf      string           // "": "/etc/resolv.conf"
 	Token           string           // initial-cluster-token
 	PluginDirs      []string         // where exec: looks for plugins
-	Pod             bool             // this process runs in a pod; only for hints
+	Pod             bool             // this process runs in a pod; for hints, and for shorter first waits
 	LocalAddrs      []netip.Addr     // this node's addresses; empty: all addresses of this host
 	Log             *zap.Logger
 }

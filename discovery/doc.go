@@ -4,9 +4,10 @@
 // Registry turns it into a Provider, Await asks the provider until the answer
 // is complete, and MatchSelf finds this host in the answer.
 //
-//	p, err := registry.Open("srv://example.org", env)
-//	peers, err := discovery.Await(ctx, p, discovery.AwaitOptions{Size: 3, Env: env})
-//	self, err := discovery.MatchSelf(peers, local)
+//	registry := discovery.Registry{"srv": srv.New, "static": static.New}
+//	provider, err := registry.Open("static:?peer=b=https://192.0.2.11:2380&peer=a=https://192.0.2.10:2380", env)
+//	peers, err := discovery.Await(ctx, provider, discovery.AwaitOptions{Size: 2, Env: env})
+//	self, err := discovery.MatchSelf(peers, discovery.Local{Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.11")}})
 //
 // # The contract of a provider
 //

@@ -40,7 +40,7 @@ func (c *cluster) votes(at *lab.Host, name, before string, limit time.Duration) 
 // TestNewMachine: a member's host is gone for good. Its DNS record gets the address of another host, which
 // has an empty disk and the same configuration. There the command of every start makes it a voter.
 //
-// A host that was switched off has closed its connections. One that lost its power has not, and the other
+// A host that was switched off has closed its connections. A host that lost its power has not, and the other
 // members call its name again only when TCP gives up, after almost three minutes.
 func TestNewMachine(t *testing.T) {
 	t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -105,6 +106,12 @@ func TestRebirth(t *testing.T) {
 				c.works()
 				if got := c.hosts[0].Get("last"); got != "written" {
 					t.Errorf("the last write that was acknowledged is %q", got)
+				}
+				if revision := c.SameHash(c.hosts...); revision <= 1e9 {
+					t.Errorf("the revision was not raised: %d", revision)
+				}
+				if res := c.hosts[0].TryEtcdctl("get", "key1", "--rev", "10"); !strings.Contains(res.Stderr, "required revision has been compacted") {
+					t.Errorf("a read of an old revision: %+v", res)
 				}
 				for i, h := range c.hosts {
 					_, err := h.Stat("data/etcdinit-before-rebirth-" + old + "/member/snap/db")
@@ -252,6 +259,8 @@ func TestRebirthRefuses(t *testing.T) {
 		wantEnd(t, h.Run(etcdinit, args(old)...), 34, "m3 is silent", "nothing was changed")
 	})
 	untouched("a member that does not come")
+	wantEnd(t, c.hosts[2].Run(etcdinit, append(args(old), "--require-mark", "mounted")...), 42, "mounted")
+	untouched("a volume that is not mounted")
 	wantEnd(t, c.hosts[0].Run(etcdinit, c.rebirthArgs(version)...), 20, "--dry-run")
 
 	runs := c.hosts[1].Etcd(version, "--config-file", "run.yaml")
@@ -265,6 +274,27 @@ func TestRebirthRefuses(t *testing.T) {
 	}
 	runs.Kill()
 	c.rebear(version, old)
+}
+
+// TestRebirthNothingLeft: if no disk has data, a rebirth makes no empty cluster.
+func TestRebirthNothingLeft(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 3, family: "4"})
+	c.CoreDNS(c.dns, c.zone)
+	var refused atomic.Int32
+	c.Each(c.hosts, func(h *lab.Host) {
+		res := h.Run(etcdinit, c.rebirthArgs("3.7", "--old-cluster", "abc123", "--timeout", "3s")...)
+		if res.Status != 34 { // the others may have ended before it has asked them
+			wantEnd(t, res, 42, "no member has data of cluster abc123", "--restore-snapshot")
+			refused.Add(1)
+		}
+		if _, err := h.Stat("data/member"); err == nil {
+			t.Errorf("%s is seeded", h.Name)
+		}
+	})
+	if refused.Load() == 0 {
+		t.Error("no member says that nothing is left")
+	}
 }
 
 // TestRebirthElsewhere: the records have only one member left, but the two others of its

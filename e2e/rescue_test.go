@@ -15,9 +15,6 @@ import (
 func TestRescue(t *testing.T) {
 	t.Parallel()
 	for _, version := range minors("3.7") {
-		if version == "3.4" { // its database does not have its term
-			continue
-		}
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 2, family: "4"})
 			all := c.hosts
@@ -39,6 +36,10 @@ func TestRescue(t *testing.T) {
 			// that has run is never taken.
 			ids := list(t, one)
 			wantEnd(t, rescue(strconv.FormatUint(ids[0].ID, 16)), 42, "NO  the cluster has no quorum", "NO  it has never run")
+			if version == "3.4" { // its database does not have its term
+				wantEnd(t, rescue("abcdef"), 42, "NO  all members that answer run etcd 3.5.6 or newer", "use rescue --rebirth")
+				return
+			}
 
 			one.Etcdctl("member", "add", "m2", "--peer-urls", "http://wrong.example.org:2380")
 			res := one.TryEtcdctl("put", "quorum", "gone", "--command-timeout", "3s")

@@ -180,7 +180,11 @@ func restores(t *testing.T, s taken, version string, bump int64) {
 	c.resize(all)
 	c.UpdateCoreDNS(c.dns, c.zone)
 	joiner := all[3]
-	joiner.MustRun(etcdinit, c.initArgs(args...)...)
+	fed := "fed: the database came from another member"
+	if version == "3.4" {
+		fed = "not fed: the leader sends the whole database"
+	}
+	wantEnd(t, joiner.Run(etcdinit, c.initArgs(args...)...), 0, fed)
 	joiner.Etcd(version, "--config-file", "run.yaml")
 	joiner.MustRun(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml")
 	c.Healthy(all...)

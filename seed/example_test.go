@@ -24,14 +24,8 @@ func Example() {
 		}
 	}()
 
-	plan, err := seed.New(seed.Spec{
-		DataDir: dir,
-		Token:   "t1",
-		Self:    "etcd-0",
-		Members: []seed.Member{
-			{Name: "etcd-0", PeerURLs: []string{"http://etcd-0.example.com:2380"}, ClientURLs: []string{"http://etcd-0.example.com:2379"}},
-		},
-	})
+	member := seed.Member{Name: "etcd-0", PeerURLs: []string{"http://etcd-0.example.com:2380"}}
+	plan, err := seed.New(seed.Spec{DataDir: dir, Token: "t1", Self: "etcd-0", Members: []seed.Member{member}})
 	if err != nil {
 		fmt.Println(err)
 		return

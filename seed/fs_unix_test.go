@@ -363,10 +363,11 @@ func TestFedRoom(t *testing.T) {
 	opened := false
 	s.Over = false
 	s.Open = func(context.Context) (io.ReadCloser, int64, time.Time, error) {
-		return io.NopCloser(readerFunc(func([]byte) (int, error) { opened = true; return 0, io.EOF })), -1, time.Time{}, nil
+		opened = true
+		return nil, -1, time.Time{}, io.EOF
 	}
 	if _, err := seed.Stage(t.Context(), seed.Spec{DataDir: small}, s, nop); kindOf(err) != seed.Write || opened || !strings.Contains(err.Error(), "MiB free") {
-		t.Errorf("%v; read: %v", err, opened)
+		t.Errorf("%v; opened: %v", err, opened)
 	}
 }
 

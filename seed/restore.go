@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -113,6 +114,11 @@ func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Stag
 			return nil, a.explain(err)
 		}
 	}
+	if s.Whole { // the member that gives it must not begin in vain
+		if err = a.makeRoom(s.Room); err != nil {
+			return nil, err
+		}
+	}
 	r, size, modified, err := s.Open(ctx)
 	if err != nil {
 		return nil, err
@@ -121,15 +127,12 @@ func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Stag
 	if f, isFile := r.(*os.File); isFile && membersdb.InUse(f, lockWait) { // the lock ends with the file
 		return nil, inUse(s.Name)
 	}
-	again, err := reuse(ctx, a.dirs, s, size, modified)
+	again, err := reuse(ctx, a.dirs, s, r, size, modified)
 	if err != nil || again != nil {
 		return again, err
 	}
-	if err = unstage(a.dirs); err != nil {
-		return nil, a.explain(err)
-	}
-	if err = a.dirs.space(max(size, s.Room) + rewriteRoom); err != nil {
-		return nil, a.explain(err)
+	if err = a.makeRoom(max(size, s.Room)); err != nil {
+		return nil, err
 	}
 	dir, err := stage.New(a.dirs.data)
 	if err != nil {
@@ -140,6 +143,14 @@ func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Stag
 		return nil, errors.Join(a.explainCopy(ctx, s, err), dir.Remove())
 	}
 	return staged, dir.Close() // otherwise it keeps the volume busy
+}
+
+// makeRoom removes what was staged before, and checks that a database of size bytes fits.
+func (a *apply) makeRoom(size int64) error {
+	if err := unstage(a.dirs); err != nil {
+		return a.explain(err)
+	}
+	return a.explain(a.dirs.space(size + rewriteRoom))
 }
 
 // explainCopy distinguishes a bad snapshot and a failed read from a failed write.
@@ -271,12 +282,12 @@ func versionOf(c *membersdb.Contents) string { return cmp.Or(c.StorageVersion, c
 
 // reuse finds a snapshot that an earlier run has staged from the same source, and hashes it
 // again.
-func reuse(ctx context.Context, dirs layout, s Snapshot, size int64, modified time.Time) (*Staged, error) {
+func reuse(ctx context.Context, dirs layout, s Snapshot, r io.Reader, size int64, modified time.Time) (*Staged, error) {
 	for _, dir := range stagedIn(dirs) {
 		staged, err := openStaged(dir)
 		if err != nil || staged.Source != s.Name || modified.IsZero() || !staged.Modified.Equal(modified.UTC().Truncate(time.Second)) ||
 			!staged.Verified && !s.Unchecked || s.SHA256 != "" && s.SHA256 != staged.File && s.SHA256 != staged.SHA256 ||
-			size >= 0 && size != staged.Size && size != staged.Size+sha256.Size {
+			size >= 0 && size != staged.Size && size != staged.Size+sha256.Size || !staged.mayBe(r) {
 			continue
 		}
 		sum, err := hashOf(ctx, filepath.Join(dir, stagedDB), staged.Size, withTotal(staged.Size, s.Progress))
@@ -288,6 +299,19 @@ func reuse(ctx context.Context, dirs layout, s Snapshot, size int64, modified ti
 		}
 	}
 	return nil, nil // nothing was staged
+}
+
+// mayBe reports whether a source with the same name, size and time may still have this content. Two
+// backups of one second can differ in nothing else, so a file must also end with the same digest. A
+// stream cannot be checked without reading it.
+func (s *Staged) mayBe(source io.Reader) bool {
+	f, isFile := source.(*os.File)
+	if !isFile {
+		return true
+	}
+	digest := make([]byte, sha256.Size)
+	_, err := f.ReadAt(digest, s.Size)
+	return err == nil && s.Verified && hex.EncodeToString(digest) == s.SHA256
 }
 
 // hashOf is the hash of a staged database as it was received. The empty freelist that was

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -421,6 +422,32 @@ func TestStageAgain(t *testing.T) {
 	mustStage(t, spec, source(data))
 	if removed, err := seed.Unstage(spec.DataDir, ""); err != nil || len(removed) != 1 || len(staged()) > 0 {
 		t.Errorf("unstaged %v, %v", removed, err)
+	}
+}
+
+// TestStageOtherFile: a file is replaced by another one of the same size and time, as by scp -p. What
+// was staged from the first one is not used.
+func TestStageOtherFile(t *testing.T) {
+	t.Parallel()
+	data, _ := aSnapshot(t)
+	spec, path := trio(t.TempDir(), "m1"), filepath.Join(t.TempDir(), "etcd.db")
+	stage := func(last byte) (staged *seed.Staged, want string) {
+		db := append(slices.Clone(data[:len(data)-sha256.Size]), bytes.Repeat([]byte{last}, 512)...)
+		sum := sha256.Sum256(db)
+		if err := os.WriteFile(path, append(db, sum[:]...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return mustStage(t, spec, seed.Snapshot{Name: path, Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+			f, err := os.Open(path)
+			return f, int64(len(db) + len(sum)), time.Unix(1e9, 0), err
+		}}), hex.EncodeToString(sum[:])
+	}
+	first, _ := stage(1)
+	if again, _ := stage(1); !first.There() || again.SHA256 != first.SHA256 {
+		t.Error("the same file was staged again")
+	}
+	if other, want := stage(2); other.SHA256 != want {
+		t.Errorf("staged %s, but the file has %s", other.SHA256, want)
 	}
 }
 

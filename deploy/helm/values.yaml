@@ -78,7 +78,7 @@ hostNetwork: false
 
 persistence:
   size: 8Gi
-  # By default the cluster's default class; "-" is none.
+  # By default the cluster's default class; "-" means no class.
   storageClass: ""
   accessModes: [ReadWriteOnce]
   # What happens to the volumes: Retain or Delete.

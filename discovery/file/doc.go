@@ -2,5 +2,10 @@
 //
 //	file:///etc/etcdinit/peers.yaml
 //
+// A program asks it like this (the example has the rest):
+//
+//	provider, err := discovery.Registry{"file": file.New}.Open("file://"+f.Name(), discovery.Env{})
+//	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{Size: 2})
+//
 // README.md has the format and the errors.
 package file

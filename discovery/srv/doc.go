@@ -3,5 +3,11 @@
 //
 //	srv://example.org
 //
+// A program asks it like this (the example has the rest):
+//
+//	env := discovery.Env{Size: 2, DNSServers: []netip.AddrPort{server.Addr()}}
+//	provider, err := discovery.Registry{"srv": srv.New}.Open("srv://example.org", env)
+//	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{Env: env})
+//
 // README.md has the options and the errors.
 package srv

@@ -21,7 +21,7 @@ const perCluster = 5
 // ETCDINIT_BENCH_CLUSTERS sets another number of clusters.
 func BenchmarkAgents(b *testing.B) {
 	l := lab.New(b)
-	l.Require("coredns")
+	l.Require("coredns", "strace")
 	results.begin(b)
 	clusters := 200
 	if text := os.Getenv("ETCDINIT_BENCH_CLUSTERS"); text != "" {
@@ -54,6 +54,7 @@ func BenchmarkAgents(b *testing.B) {
 	l.UseDNS([]*lab.Host{h}, ns)
 
 	alone := h.WantStatus(0, program, "version").CPU
+	disk := diskAlone(b, l, h, program, "all") - diskAlone(b, l, h, program, "none")
 	for _, scheme := range []string{"http", "https"} {
 		n := clusters * perCluster
 		run := func(quorum string) crowd {
@@ -67,15 +68,43 @@ func BenchmarkAgents(b *testing.B) {
 		none, all := run("none"), run("all")
 		against := float64(all.ends.worst()) / float64(none.ends.worst())
 		results.add(fmt.Sprintf("%d agents of %d clusters by %s, all released", n, clusters, scheme), "≤ 1.5 × bootstrap-quorum none",
-			fmt.Sprintf("%.2f ×: %s, none %s; the barrier's calls alone would make it %.2f × in processor time",
-				against, short(all.ends.worst()), short(none.ends.worst()), float64(none.cpu+calls)/float64(none.cpu)), against <= 1.5)
+			fmt.Sprintf("%.2f ×: %s, none %s; the barrier's calls and its file-system calls alone would make it %.2f × in processor time",
+				against, short(all.ends.worst()), short(none.ends.worst()), float64(none.cpu+calls+disk)/float64(none.cpu)), against <= 1.5)
 		spread := float64(all.ends.worst()) / float64(all.ends.median())
 		results.add("the last of them by "+scheme, "≤ 2 × median", fmt.Sprintf("%.2f ×", spread), spread <= 2)
 		limit := alone + 8*time.Millisecond
-		results.add("processor time of each by "+scheme, "≤ start + 8 ms = "+short(limit), short(all.cpu)+", none "+short(none.cpu)+", the calls alone "+short(calls), all.cpu <= limit)
+		results.add("processor time of each by "+scheme, "≤ start + 8 ms = "+short(limit), short(all.cpu)+", none "+short(none.cpu)+"; the barrier's calls alone "+short(calls)+", its file-system calls "+short(disk), all.cpu <= limit)
 		results.add("private memory of each by "+scheme+", most of 20", "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(all.memory)/1e6), all.memory <= 12e6)
 		results.add("DNS queries of each by "+scheme, "≤ 2", fmt.Sprintf("%.2f, none %.2f", all.queries, none.queries), all.queries <= 2)
 	}
+}
+
+// diskAlone measures the processor time of a program that only repeats the writes and syncs of one agent.
+func diskAlone(b *testing.B, l *lab.Lab, h *lab.Host, program, quorum string) time.Duration {
+	b.Helper()
+	var procs []*lab.Proc
+	h.MustRun("mkdir", "-p", "traced")
+	for m := range perCluster {
+		args := agentArgs(fmt.Sprintf("%s/traced/%d", l.Home, m), 0, m, "http", quorum)
+		if m == 0 {
+			procs = append(procs, h.Start(l.Tool("strace"), append([]string{"-f", "-y", "-s", "0", "-o", "trace", "-e", traced, program}, args...)...))
+		} else {
+			procs = append(procs, h.Start(program, args...))
+		}
+	}
+	for _, p := range procs {
+		if status := p.Status(); status != 0 {
+			b.Fatalf("status %d: %s", status, p.Log())
+		}
+	}
+	calls, _ := script(b, h.Read("trace"), l.Home+"/traced/0")
+	var took samples
+	for i := range 3 * runs(b) {
+		h.Write("floor.script", strings.ReplaceAll(calls, "/traced/0", fmt.Sprintf("/traced/floor-%d", i)))
+		took = append(took, h.WantStatus(0, floor, "floor.script").CPU)
+	}
+	h.MustRun("mv", "traced", "traced-"+quorum)
+	return took.median()
 }
 
 // callsAlone measures the processor time of a member that only makes and answers the barrier's calls.
@@ -104,6 +133,19 @@ func callsAlone(b *testing.B, h *lab.Host, exchange, scheme string) time.Duratio
 
 func agentAddr(cluster, member int) string { return fmt.Sprintf("198.18.%d.%d", cluster, member+1) }
 
+// agentArgs are the arguments of one member of one cluster.
+func agentArgs(dir string, cluster, member int, scheme, quorum string) []string {
+	name, at := fmt.Sprintf("c%d", cluster), agentAddr(cluster, member)
+	args := []string{
+		"init", "--data-dir", dir, "--discovery-srv", name + ".example.org", "--size", strconv.Itoa(perCluster),
+		"--self-ip", at, "--initial-cluster-token", name, "--listen-peer-urls", scheme + "://" + at + ":2380", "--bootstrap-quorum", quorum, "--timeout", "10m",
+	}
+	if scheme == "https" {
+		args = append(args, "--peer-trusted-ca-file", "ca.crt", "--peer-cert-file", name+".crt", "--peer-key-file", name+".key", "--peer-client-cert-auth")
+	}
+	return args
+}
+
 // crowd is the result of one run of all agents.
 type crowd struct {
 	ends    samples       // of each agent, from the first one's start
@@ -119,15 +161,8 @@ func agents(b *testing.B, h *lab.Host, program string, clusters int, scheme, quo
 	procs := make([]*lab.Proc, 0, clusters*perCluster)
 	for m := range perCluster {
 		for c := range clusters {
-			name := fmt.Sprintf("c%d", c)
-			at := agentAddr(c, m)
-			args := []string{ // new directories: for 5 s, ext4 passes over the inodes of deleted files one by one
-				"init", "--data-dir", fmt.Sprintf("data/%s-%s/%s-%d", scheme, quorum, name, m), "--discovery-srv", name + ".example.org", "--size", strconv.Itoa(perCluster),
-				"--self-ip", at, "--initial-cluster-token", name, "--listen-peer-urls", scheme + "://" + at + ":2380", "--bootstrap-quorum", quorum, "--timeout", "10m", // with TLS, a thousand need minutes of two cores
-			}
-			if scheme == "https" {
-				args = append(args, "--peer-trusted-ca-file", "ca.crt", "--peer-cert-file", name+".crt", "--peer-key-file", name+".key", "--peer-client-cert-auth")
-			}
+			// New directories: for 5 s, ext4 passes over the inodes of deleted files one by one.
+			args := agentArgs(fmt.Sprintf("data/%s-%s/c%d-%d", scheme, quorum, c, m), c, m, scheme, quorum)
 			procs = append(procs, h.Start(program, args...))
 		}
 	}

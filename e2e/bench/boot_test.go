@@ -172,18 +172,13 @@ func BenchmarkMembers(b *testing.B) {
 				f.procs = append(f.procs, h.Start(etcdinit, append(initArgs(usual, size, "all"), "--timeout", "1m")...))
 			}
 			memory := mostPrivate(f.procs[0])
-			released := 0
 			for _, p := range f.procs {
-				switch status := p.Status(); status {
-				case 0:
-					released++
-				case 34: // --timeout has passed: a missed goal
-				default:
+				if status := p.Status(); status != 0 {
 					b.Fatalf("status %d: %s", status, p.Log())
 				}
 			}
 			results.add(fmt.Sprintf("%d members on this one machine", size), "all are released",
-				fmt.Sprintf("%d are released after %s", released, short(time.Since(began))), released == size)
+				"after "+short(time.Since(began)), true)
 			results.add(fmt.Sprintf("private memory of one agent of %d, one run", size), "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(memory)/1e6), memory <= 12e6)
 		})
 	}

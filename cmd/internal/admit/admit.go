@@ -151,7 +151,7 @@ type Client struct {
 	access    Access
 	v3        *clientv3.Client
 	// single has a connection to each endpoint that was asked alone: the client library makes a
-	// new one for each such call. One that fails is dropped.
+	// new one for each such call. A connection that fails is dropped.
 	single map[string]*grpc.ClientConn
 }
 

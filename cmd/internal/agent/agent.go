@@ -79,7 +79,7 @@ type Config struct {
 	ListenSelf bool
 	Report     string // where the caller will write its report; only checked here
 
-	// Pod means that this is a Kubernetes container. Only hints depend on it.
+	// Pod means that this is a Kubernetes container. Only hints and the first pauses depend on it.
 	Pod bool
 
 	Log *zap.Logger
@@ -269,7 +269,7 @@ func newAgent(cfg Config) *agent {
 	if cfg.clock == nil {
 		cfg.clock = bootTime
 	}
-	return &agent{Config: cfg, told: make(map[string]bool), waiting: last, since: make(map[string]WaitRow)}
+	return &agent{Config: cfg, whole: context.Background(), told: make(map[string]bool), waiting: last, since: make(map[string]WaitRow)}
 }
 
 // warnOfConfig warns of settings that not every etcd reads in the same way, or that may cost a disk.

@@ -145,7 +145,7 @@ func TestSeatConditions(t *testing.T) {
 	}
 	for name, change := range map[string]func(*Seat){
 		"data here": func(s *Seat) { s.Empty = false }, "nobody": func(s *Seat) { s.Answer = 0 }, "two clusters": func(s *Seat) { s.SameID = false },
-		"a quorum": func(s *Seat) { s.Quorum = true }, "not listed": func(s *Seat) { s.Listed = false }, "a learner": func(s *Seat) { s.Voter = false },
+		"an old etcd": func(s *Seat) { s.TooOld = true }, "a quorum": func(s *Seat) { s.Quorum = true }, "not listed": func(s *Seat) { s.Listed = false }, "a learner": func(s *Seat) { s.Voter = false },
 		"has run": func(s *Seat) { s.Never = false }, "not known who called": func(s *Seat) { s.Peers = false }, "it was connected": func(s *Seat) { s.Unseen = false }, "not enough": func(s *Seat) { s.Suffices = false },
 	} {
 		s := whole
@@ -320,7 +320,7 @@ func (s *askedMember) List(ctx context.Context) (admit.List, error) {
 }
 
 func (s *askedMember) Status(context.Context, string) (admit.Status, error) {
-	return admit.Status{MemberID: 1, Leader: s.leader, Applied: 10}, nil
+	return admit.Status{Version: "3.7.1", MemberID: 1, Leader: s.leader, Applied: 10}, nil
 }
 
 func (s *askedMember) Peers(context.Context, string) (map[types.ID]admit.Contact, error) {
@@ -372,11 +372,15 @@ type givers struct {
 	at     string
 	images map[string][]byte
 	older  []byte // if set, the very first stream has this
+	slow   bool   // a stream takes 1.4 s
 	asked  *[]string
 }
 
-func (g givers) Snapshot(context.Context) (io.ReadCloser, error) {
+func (g givers) Snapshot(ctx context.Context) (io.ReadCloser, error) {
 	*g.asked = append(*g.asked, g.at)
+	if g.slow {
+		return io.NopCloser(&dripping{ctx, bytes.NewReader(g.images[g.at]), 20}), nil
+	}
 	if g.older != nil && len(*g.asked) == 1 {
 		return io.NopCloser(bytes.NewReader(g.older)), nil
 	}
@@ -385,7 +389,7 @@ func (g givers) Snapshot(context.Context) (io.ReadCloser, error) {
 
 // TestFeedThrowsAway: a database that is incomplete, or has one changed byte, is deleted, and another
 // member is asked. If all members send such a database, the seed stays as it was. A database that
-// does not have the new member yet is read again from the same member.
+// does not have the new member yet is read again from the same member. --timeout ends no read that makes progress.
 func TestFeedThrowsAway(t *testing.T) {
 	t.Parallel()
 	changed := func(data []byte) []byte {
@@ -405,6 +409,7 @@ func TestFeedThrowsAway(t *testing.T) {
 		{"cut", cut, whole, []string{"m2", "m3"}, false},
 		{"all of them", cut, changed, []string{"m2", "m3", "m1"}, false},
 		{"from before the add", whole, whole, []string{"m2", "m2"}, true},
+		{"slow", whole, whole, []string{"m2"}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -419,7 +424,7 @@ func TestFeedThrowsAway(t *testing.T) {
 			joined := seed.Joined{ClusterID: source.ClusterID, Members: source.Members}
 			f := newFakeCluster()
 			f.list = admit.List{ClusterID: source.ClusterID, Members: source.Members}
-			g := givers{fakeCluster: f, images: map[string][]byte{}, asked: new([]string)}
+			g := givers{fakeCluster: f, images: map[string][]byte{}, asked: new([]string), slow: tt.name == "slow"}
 			if tt.lags {
 				g.older = image(t)
 			}
@@ -450,7 +455,14 @@ func TestFeedThrowsAway(t *testing.T) {
 			a.watcher = &recordWatcher{}
 			must(t, a.inspectDisk())
 			a.cluster.link, a.cluster.list = g, f.list
-			must(t, a.feed(t.Context()))
+			if g.slow {
+				a.Timeout = time.Second
+			}
+			ctx, cancel := withTimeout(t.Context(), a.Timeout)
+			must(t, a.feed(ctx))
+			ctx, cancel = a.extended(ctx, cancel)
+			defer cancel()
+			must(t, ctx.Err())
 			var names []string
 			for _, url := range *g.asked {
 				names = append(names, strings.TrimPrefix(strings.TrimSuffix(url, ".example.org:2379"), "http://"))
@@ -496,7 +508,7 @@ func TestNotFed(t *testing.T) {
 		}
 	}
 	a.Etcd.WALDir = t.TempDir()
-	if _, err := a.readSomeDatabase(t.Context()); !errors.As(err, new(NoGiverError)) || !strings.Contains(err.Error(), "separate wal-dir") {
+	if _, err := a.readSomeDatabase(t.Context(), func() {}); !errors.As(err, new(NoGiverError)) || !strings.Contains(err.Error(), "separate wal-dir") {
 		t.Errorf("with a wal-dir: %v", err)
 	}
 }

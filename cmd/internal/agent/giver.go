@@ -102,6 +102,7 @@ type reader struct {
 	spec  seed.Spec
 	log   *zap.Logger
 	tell  func(Wait)
+	moved func()        // is called whenever data arrive; may be nil
 	over  bool          // beside the pending seed of a joining member
 	slow  bool          // it may take as long as it needs: nothing else is written meanwhile
 	need  uint64        // the entry that the database must have applied
@@ -165,7 +166,11 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 			return nil, err
 		}
 	}
-	return nil, &exit.Error{Status: exit.Disagree, Reason: "term-changes", Msg: "the term of " + r.giver.Endpoint + " changed in each of three reads of its database (" + seen + ")"}
+	msg := "the term of " + r.giver.Endpoint + " changed in each of three reads of its database (" + seen + ")"
+	if r.slow {
+		msg += "; nothing was changed; with pre-vote: false, a member without a quorum starts new terms all the time: then use rescue --rebirth"
+	}
+	return nil, &exit.Error{Status: exit.Disagree, Reason: "term-changes", Msg: msg}
 }
 
 // pace measures how many entries come per second. It asks the member twice if its database is
@@ -194,6 +199,9 @@ func (r *reader) stage(ctx context.Context, status admit.Status, rate float64) (
 		Name: "the database of " + r.giver.ID.String() + " at " + r.giver.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 			body, err := r.link.Snapshot(ctx)
+			if err == nil && r.moved != nil {
+				body = movingReader{body, r.moved}
+			}
 			return body, -1, time.Time{}, err
 		},
 		Progress: func(read, _ int64) {

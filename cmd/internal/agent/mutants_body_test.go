@@ -187,6 +187,8 @@ func bodyMutants() []bodyMutant {
 		{"only a pending seed is withdrawn", disks, "withdrawable", `st, _, err := examine(dirs)
 			return st, err`, "TestWithdrawRefuses"},
 		{"a look tells another directory", disks, "look", `return Sight{}, nil`, "TestSight"},
+		{"a restored log has the snapshot record", disks, "restored.log", `return raftlog.Write(dir, id, r.members)`, "TestRestoreBoots"},
+		{"another file is read again", disks, "Staged.mayBe", `return true`, "TestStageOtherFile"},
 
 		// A cluster's ID.
 		{"the ID names the disks", "internal/birth", "Roster.ClusterID", `sum := sha256.Sum256([]byte(planDigest))

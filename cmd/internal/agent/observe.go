@@ -299,7 +299,7 @@ func (a *agent) warnOfCertificates() {
 // roundIsOld reports that the last round began too long ago to act on: the process may have
 // slept since. Then there is a new round.
 func (a *agent) roundIsOld() bool {
-	return a.began > 0 && a.clock()-a.began > oldRound
+	return a.began > 0 && a.clock()-a.began > a.view.Plan.RoundTime()+actTime
 }
 
 // mayAct reports whether a step may be made now: the directory has not changed since the

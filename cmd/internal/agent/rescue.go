@@ -38,6 +38,7 @@ type Seat struct {
 	Empty    bool // this node's data directory
 	Answer   int  // survivors that answer
 	SameID   bool // they all have the same cluster ID
+	TooOld   bool // at least one of them runs an etcd whose database cannot be used, see feedsFrom
 	Quorum   bool // at least one of them has a quorum
 	Listed   bool // all list the member
 	Voter    bool // as a voter
@@ -55,6 +56,7 @@ func (s Seat) Conditions() []Condition {
 		{"the data directory here is empty", yes(s.Empty, "it is", "it has data"), s.Empty},
 		{"a member of the cluster answers", fmt.Sprintf("%d do", s.Answer), s.Answer > 0},
 		{"all members that answer belong to one cluster", yes(s.SameID, "they do", "they belong to several"), s.SameID},
+		{"all members that answer run etcd 3.5.6 or newer", yes(!s.TooOld, "they do", "an older one may send a wrong database: use rescue --rebirth"), !s.TooOld},
 		{"the cluster has no quorum (otherwise the member can be removed)", yes(!s.Quorum, "it has none", "it has one"), !s.Quorum},
 		{"all members that answer list this member", yes(s.Listed, "they do", "they do not"), s.Listed},
 		{"it is a voter (a learner has no vote)", yes(s.Voter, "it is one", "it is a learner"), s.Voter},
@@ -135,6 +137,7 @@ func (cfg *Rescue) ask(ctx context.Context, seat *Seat) (list admit.List, source
 		}
 		answered[s.MemberID] = true
 		seat.Answer++
+		seat.TooOld = seat.TooOld || !feedsFrom(s.Version)
 		if list.ClusterID != 0 && l.ClusterID != list.ClusterID {
 			seat.SameID = false
 		}

@@ -41,7 +41,7 @@ func (s *lastMember) List(context.Context) (admit.List, error) {
 }
 
 func (s *lastMember) Status(context.Context, string) (admit.Status, error) {
-	return admit.Status{MemberID: s.me, Leader: s.leader, Term: s.term, Applied: 2}, nil
+	return admit.Status{Version: "3.7.1", MemberID: s.me, Leader: s.leader, Term: s.term, Applied: 2}, nil
 }
 
 func (s *lastMember) Peers(context.Context, string) (map[types.ID]admit.Contact, error) {

@@ -68,7 +68,7 @@ func (r movingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// unhurried is a context for the read of a snapshot. When ctx ends because --timeout has passed,
+// unhurried is a context for the read of a snapshot or of a member's database. When ctx ends because --timeout has passed,
 // the read goes on as long as data arrive: otherwise a slow download would begin again in each
 // run, and never end. moved must be called whenever data arrive.
 func (a *agent) unhurried(ctx context.Context) (reading context.Context, moved, end func()) {

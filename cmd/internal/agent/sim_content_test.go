@@ -11,8 +11,8 @@ import (
 // remaining data of a lost cluster (a rebirth). A rebirth is made next to those data. Until it is
 // bound, a normal start of the service still uses them. These rules hold in addition to S1 to S3:
 //
-//	S4 all members of a new cluster start with the same data, and with those in their settings
-//	S5 a new cluster has all writes that the lost one acknowledged, unless a majority of its
+//	C1 all members of a new cluster start with the same data, and with those in their settings
+//	C2 a new cluster has all writes that the lost one acknowledged, unless a majority of its
 //	   disks is lost; and the lost cluster acknowledges no more writes
 
 const (
@@ -112,7 +112,7 @@ func (w *world) newest(h *simHost) int8 {
 	return 0
 }
 
-// checkContent is S4.
+// checkContent is C1.
 func (w *world) checkContent(h *simHost, l *simLife) error {
 	has := w.contentOf(h)
 	if l.file == noFile {
@@ -120,9 +120,9 @@ func (w *world) checkContent(h *simHost, l *simLife) error {
 	}
 	switch {
 	case w.begins(h) && has == 0:
-		return fmt.Errorf("S4: member %d starts without the data in its settings", h.member)
+		return fmt.Errorf("C1: member %d starts without the data in its settings", h.member)
 	case l.file != has:
-		return fmt.Errorf("S4: member %d starts with data %d under %s, and another one with %d", h.member, has, l.cluster, l.file)
+		return fmt.Errorf("C1: member %d starts with data %d under %s, and another one with %d", h.member, has, l.cluster, l.file)
 	}
 	return nil
 }
@@ -131,10 +131,10 @@ func (w *world) checkContent(h *simHost, l *simLife) error {
 // cluster was made.
 func (w *world) fewLost() bool { return int(w.lost.disks) <= (len(w.members[0])-1)/2 }
 
-// checkNewest is S5.
+// checkNewest is C2.
 func (w *world) checkNewest(l *simLife) error {
 	if w.lost.reborn && w.fewLost() && l.file < w.lost.acked {
-		return fmt.Errorf("S5: %s is released with %d entries, but %d were acknowledged", l.cluster, l.file, w.lost.acked)
+		return fmt.Errorf("C2: %s is released with %d entries, but %d were acknowledged", l.cluster, l.file, w.lost.acked)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (w *world) oldWrite() error {
 	w.lost.acked = newest + 1
 	for i := range w.nLives {
 		if l := &w.lives[i]; l.released != 0 {
-			return fmt.Errorf("S5: the lost cluster acknowledges a write, but %s is released", l.cluster)
+			return fmt.Errorf("C2: the lost cluster acknowledges a write, but %s is released", l.cluster)
 		}
 	}
 	return nil

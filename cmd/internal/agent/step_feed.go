@@ -24,7 +24,10 @@ func (a *agent) feed(ctx context.Context) error {
 	defer a.span("feed")()
 	a.fed = true
 	began := time.Now()
-	giver, err := a.readSomeDatabase(ctx)
+	reading, moved, end := a.unhurried(ctx)
+	defer end()
+	giver, err := a.readSomeDatabase(reading, moved)
+	a.reading = time.Since(began)
 	if _, uerr := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); uerr != nil {
 		a.Log.Debug("the copy is still there", zap.Error(uerr))
 	}
@@ -44,8 +47,8 @@ func (a *agent) feed(ctx context.Context) error {
 }
 
 // readSomeDatabase chooses a member and reads its database; if that breaks off or is damaged,
-// it reads another member's. It returns when the seed has the database.
-func (a *agent) readSomeDatabase(ctx context.Context) (Giver, error) {
+// it reads another member's. It returns when the seed has the database. It calls moved whenever data arrive.
+func (a *agent) readSomeDatabase(ctx context.Context, moved func()) (Giver, error) {
 	switch {
 	case a.NoFeed:
 		return Giver{}, NoGiverError("--feed=off")
@@ -59,7 +62,7 @@ func (a *agent) readSomeDatabase(ctx context.Context) (Giver, error) {
 		if err != nil {
 			return giver, cmp.Or(failed, err)
 		}
-		if err = a.readDatabaseOf(ctx, giver, need); err == nil || !othersMayDoBetter(ctx, err) {
+		if err = a.readDatabaseOf(ctx, giver, need, moved); err == nil || !othersMayDoBetter(ctx, err) {
 			return giver, err
 		}
 		failed = err
@@ -95,14 +98,14 @@ func (a *agent) givers(ctx context.Context) (givers []Giver, need uint64) {
 }
 
 // readDatabaseOf reads one member's database into the seed.
-func (a *agent) readDatabaseOf(ctx context.Context, giver Giver, need uint64) error {
+func (a *agent) readDatabaseOf(ctx context.Context, giver Giver, need uint64, moved func()) error {
 	link, err := a.Admit([]string{giver.Endpoint}, a.watcher.addrs.dial)
 	if err != nil {
 		return err
 	}
 	defer link.Close()
 	spec := a.dirSpec()
-	r := reader{link: link, giver: giver, spec: spec, log: a.Log, tell: func(w Wait) { a.tellWait(ctx, progressEvery, w) }, over: true, need: need}
+	r := reader{link: link, giver: giver, spec: spec, log: a.Log, tell: func(w Wait) { a.tellWait(ctx, progressEvery, w) }, moved: moved, over: true, need: need}
 	for range feedTries {
 		var staged *seed.Staged
 		if staged, err = r.read(ctx); err != nil {

@@ -46,7 +46,7 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)
 	}
-	a.pause = min(a.pause, a.turnPause())
+	a.pause = min(max(a.pause, crowdPause(len(a.view.Peers))), a.turnPause())
 	if slices.ContainsFunc(a.view.Peers, func(p rendezvous.PeerView) bool { return p.Now == rendezvous.Unstarted && !p.Firm }) {
 		a.pause = min(a.pause, settlePause)
 	}
@@ -60,7 +60,7 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	w := Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)}
 	a.tellWait(ctx, d, w)
 	a.forgetLoss(out)
-	if a.mayPutOff() && a.clock()-a.began >= rendezvous.RoundTime {
+	if a.mayPutOff() && a.clock()-a.began >= a.view.Plan.RoundTime() {
 		_ = sleep.For(ctx, a.putOff(ctx, time.Now())) // a call after a round that took too long is no sign of progress
 	}
 	incomplete := slices.ContainsFunc(a.view.Peers, func(p rendezvous.PeerView) bool { return p.Now == rendezvous.Silent && !p.LeftOut })
@@ -75,6 +75,11 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	}
 	return nil
 }
+
+// crowdPause is the shortest pause of a member with that many peers. All members ask each other, and
+// they may share a machine. If their repeated rounds used it up, answers would come too late, and
+// one late answer keeps all members from agreeing.
+func crowdPause(peers int) time.Duration { return time.Duration(peers*peers) * exchangeTime }
 
 // noNews waits for news, and reports whether d has passed without any.
 func (a *agent) noNews(ctx context.Context, d time.Duration) bool {

@@ -15,6 +15,8 @@ const (
 	maxPause = 2 * time.Second
 	// patientPause is the longest pause while members are missing: when they start, they call.
 	patientPause = 5 * time.Second
+	// exchangeTime is the processor time that one call and its answer may take, see crowdPause.
+	exchangeTime = 500 * time.Microsecond
 	// settlePause is the longest pause while a list of members must be the same in two checks
 	// that are a second apart.
 	settlePause = 500 * time.Millisecond
@@ -25,9 +27,10 @@ const (
 	// only this node can know must be reported within the first second.
 	lockTime      = 5 * time.Second
 	firstLockTime = 800 * time.Millisecond
-	// oldRound is the age at which a round is too old to act on: a round takes
-	// rendezvous.RoundTime if a peer does not answer.
-	oldRound = rendezvous.RoundTime + time.Second
+	// A round is too old to act on when actTime more than its limit has passed: it takes all of its
+	// limit if a peer does not answer. oldRound is that age for a cluster of the usual size.
+	actTime  = time.Second
+	oldRound = rendezvous.RoundTime + actTime
 	// On an overloaded machine, a repeated question is put off by one or two putOffPause at a time,
 	// until maxPutOff or a quarter of the time that was left has passed.
 	putOffPause = 2 * time.Second

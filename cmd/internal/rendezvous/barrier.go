@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"hash/fnv"
 	"net"
 	"net/http"
@@ -200,11 +199,11 @@ func (b *Barrier) view() View {
 	return v
 }
 
-// call is what this agent says about itself when it asks. One that gives no answers does not say who
+// call is what this agent says about itself when it asks. An agent that gives no answers does not say who
 // it is: a call would make the peer look here.
 func (b *Barrier) call() call {
 	m := &b.machine
-	c := call{m.Plan.Self, m.Nonce, m.State, key(m.proposal())}
+	c := call{id: m.Plan.Self, nonce: m.Nonce, state: m.State, key: key(m.proposal()), digest: m.Plan.Digest}
 	if b.server == nil {
 		c.id = ""
 	}
@@ -219,7 +218,7 @@ func key(p []Seat) string {
 	}
 	h := fnv.New64a()
 	for _, s := range p {
-		fmt.Fprintf(h, "%s %s %s\n", s.Member, s.Disk, s.Nonce)
+		_, _ = h.Write([]byte(s.Member + " " + string(s.Disk) + " " + s.Nonce + "\n")) // a hash never fails
 	}
 	return text(h.Sum64())
 }
@@ -336,7 +335,7 @@ func (b *Barrier) consider() {
 		seen := k.last.Kind == Agent
 		c, called := b.called[k.member.ID]
 		all = all && (b.seenAt(k) >= mine || called && level(c.state, c.key) >= mine)
-		if called && (!seen || last.Nonce != c.nonce || last.State != c.state || key(last.Proposal) != c.key) {
+		if called && (!seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key) {
 			news = true
 			if c.state == Released || c.state == Prepared && b.machine.State == Waiting {
 				all = true
@@ -375,7 +374,7 @@ func (b *Barrier) seenAt(k *knowledge) int {
 	case k.last.Kind == Etcd, k.bound, slices.Contains(b.machine.Without, k.member.Name):
 		return level(Released, "-")
 	case k.last.Kind == Agent:
-		return level(k.last.Answer.State, key(k.last.Answer.Proposal))
+		return level(k.last.Answer.State, k.last.key)
 	}
 	return 0
 }
@@ -393,7 +392,7 @@ func signal(c chan struct{}) {
 // may have missed it, a last round finds out who is still there.
 func (b *Barrier) Farewell(ctx context.Context, limit time.Duration) {
 	b.mu.Lock()
-	limit = max(limit, farewellRounds*min(b.took, RoundTime))
+	limit = max(limit, farewellRounds*min(b.took, b.machine.Plan.RoundTime()))
 	b.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

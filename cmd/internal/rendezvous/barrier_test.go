@@ -253,6 +253,46 @@ func TestBarrierBirth(t *testing.T) {
 	}
 }
 
+// TestLargestPlan: a member reaches all others of the largest plan, and is reached by all, although they
+// call from one address and keep their connections.
+func TestLargestPlan(t *testing.T) {
+	urls := freeURLs(t, "http", MaxMembers)
+	var all []*Barrier
+	for i := range urls {
+		all = append(all, startAt(t, urls, i, TLS{}))
+	}
+	for _, b := range all[1:] {
+		if s := b.prober.member(t.Context(), all[0].machine.Plan.Me(), callOf(b), true); s.Kind != Agent {
+			t.Fatalf("%s gets no answer: %s", b.machine.Plan.Self, s.Detail)
+		}
+	}
+	if got := standings(all[0].Round(t.Context())); strings.Count(got, "waiting") != MaxMembers-1 {
+		t.Errorf("it sees %s", got)
+	}
+}
+
+func TestRoundTime(t *testing.T) {
+	for members, want := range map[int]time.Duration{0: RoundTime, 9: RoundTime, 16: RoundTime, 17: 2 * RoundTime, MaxMembers: 4 * RoundTime} {
+		if got := (Plan{Members: make([]Member, members)}).RoundTime(); got != want {
+			t.Errorf("%d members: %v, want %v", members, got, want)
+		}
+	}
+}
+
+// TestMembersLeftOut: only a caller with another plan is sent the members. A sighting always has them.
+func TestMembersLeftOut(t *testing.T) {
+	urls := freeURLs(t, "http", 2)
+	a, b := startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{})
+	for digest, want := range map[string]int{"d": 0, "another": 2, "": 2} {
+		if s := a.prober.ask(t.Context(), "a1", urls[1], call{digest: digest}, false); s.Kind != Agent || len(s.Answer.Members) != want {
+			t.Errorf("plan %q: %+v", digest, s)
+		}
+	}
+	if got := b.Round(t.Context()).Peers[0].Last.Answer.Members; len(got) != 2 {
+		t.Errorf("the sighting has %v", got)
+	}
+}
+
 // TestBarrierPatient: a call is news only when the round that it causes could decide
 // something, and a call during a round is not forgotten.
 func TestBarrierPatient(t *testing.T) {
@@ -518,7 +558,7 @@ func TestBarrierStranger(t *testing.T) {
 	a := startAt(t, urls, 0, TLS{})
 	a.Round(t.Context())
 	for _, id := range []string{"beef", a.machine.Plan.Self} {
-		if answer, _ := a.answer(call{id, "n", Released, "-"}, true); answer == nil || answer.State != Waiting {
+		if answer, _ := a.answer(call{id: id, nonce: "n", state: Released, key: "-"}, true); answer == nil || answer.State != Waiting {
 			t.Errorf("%s gets no answer", id)
 		}
 	}
@@ -692,7 +732,7 @@ func TestBarrierWakes(t *testing.T) {
 	a := startAt(t, freeURLs(t, "http", 2), 0, TLS{})
 	taken, start := 0, time.Now()
 	for i := range 1000 {
-		a.answer(call{"a1", strconv.Itoa(i), Waiting, "-"}, true)
+		a.answer(call{id: "a1", nonce: strconv.Itoa(i), state: Waiting, key: "-"}, true)
 		if woken(a) {
 			taken++
 		}
@@ -717,7 +757,7 @@ func TestLevels(t *testing.T) {
 		t.Fatal(err)
 	}
 	agent := func(s State, proposal ...Seat) knowledge {
-		return knowledge{last: Sighting{Kind: Agent, Answer: Answer{State: s, Proposal: proposal}}}
+		return knowledge{last: Sighting{Kind: Agent, key: key(proposal), Answer: Answer{State: s, Proposal: proposal}}}
 	}
 	for _, tt := range []struct {
 		name string
@@ -757,7 +797,7 @@ func TestKey(t *testing.T) {
 	if len(keys) != 6 || !keys["-"] {
 		t.Errorf("not six keys: %v", keys)
 	}
-	if c, ok := parseCall(call{"a1", "n", Prepared, key(base)}.String()); !ok || c.key != key(base) {
+	if c, ok := parseCall(call{id: "a1", nonce: "n", state: Prepared, key: key(base)}.String()); !ok || c.key != key(base) {
 		t.Errorf("a call does not survive: %v", c)
 	}
 }

@@ -263,7 +263,7 @@ func TestFilesWin(t *testing.T) {
 	}
 }
 
-// TestCheckedOnce: as in etcd, a caller is checked once for each connection. One that is revoked later is
+// TestCheckedOnce: as in etcd, a caller is checked once for each connection. A caller that is revoked later is
 // refused on its next connection, and on every one after it.
 func TestCheckedOnce(t *testing.T) {
 	ca := newAuthority(t, "the CA")

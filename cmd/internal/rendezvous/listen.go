@@ -22,14 +22,19 @@ import (
 )
 
 const (
-	maxConns    = 256
-	maxPerHost  = 32
-	maxRequests = 64
+	maxConns = 4 * maxPerHost
+	// maxPerHost: behind NAT or a proxy, all peers call from one address. Each keeps a connection, and
+	// may open the next before the last one has ended here.
+	maxPerHost  = 2 * MaxMembers
+	maxRequests = MaxMembers
 	// maxContent is how many peers may read a snapshot at the same time; others try again
 	// later.
 	maxContent = 16
 	maxHeader  = 4 << 10
 	callHeader = "Etcdinit-Call"
+	// planHeader has the digest of the caller's plan. A caller with this agent's plan gets no list of the
+	// members: it has the same list, and each round would otherwise carry N³ members in all.
+	planHeader = "Etcdinit-Plan"
 	// refusedHeader marks the answer to a caller whose certificate etcd would refuse. It gives
 	// the reason, and nothing about this agent.
 	refusedHeader = "Etcdinit-Refused"
@@ -71,10 +76,11 @@ func (e *TakenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVA
 // call is what a probe says about its sender: its identity, its state, and a short hash of its
 // proposal. It is only a reason to look there, never a fact.
 type call struct {
-	id    string
-	nonce string
-	state State
-	key   string
+	id     string
+	nonce  string
+	state  State
+	key    string
+	digest string // of its plan; it is sent in planHeader
 }
 
 func (c call) String() string {
@@ -86,7 +92,7 @@ func parseCall(s string) (call, bool) {
 	if len(s) > maxText || len(f) != 4 || !validID(f[0]) {
 		return call{}, false
 	}
-	return call{f[0], f[1], State(f[2]), f[3]}, true
+	return call{id: f[0], nonce: f[1], state: State(f[2]), key: f[3]}, true
 }
 
 // answerFunc returns the answer for a peer, and a function that records that it was sent. If the
@@ -203,6 +209,9 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if answer == nil {
 		busy(w)
 		return
+	}
+	if r.Header.Get(planHeader) == answer.Digest {
+		answer.Members = nil
 	}
 	body, err := json.Marshal(answer)
 	if err != nil {

@@ -99,6 +99,8 @@ type Sighting struct {
 	Certs     []string // findings about its certificate, in words
 	Trust     Trust    // NoAnswer: whether certificates or TLS prevented an answer
 	Busy      bool     // NoAnswer: an agent runs there that tells nothing now; it may be joining
+
+	key string // of an Agent's proposal: each incoming call compares all peers, so it is computed only once
 }
 
 // Trust says why TLS failed with a peer.
@@ -122,7 +124,7 @@ type Round struct {
 // Standing is what a sighting means for this agent.
 type Standing int
 
-// Who answers at that member's URL.
+// The kinds of answer at a member's URL.
 const (
 	Silent      Standing = iota // nobody
 	Unknown                     // something without meaning: garbage, or another format

@@ -47,19 +47,29 @@ type prober struct {
 // round asks every other member at the same time, and this member's own URL if last is nil.
 // Otherwise, last is what answered there before.
 func (p *prober) round(ctx context.Context, plan Plan, c call, last *Sighting) Round {
-	ctx, cancel := context.WithTimeout(ctx, RoundTime)
+	ctx, cancel := context.WithTimeout(ctx, plan.RoundTime())
 	defer cancel()
 	others := plan.Others()
 	r := Round{Peers: make([]Sighting, len(others)), Self: Sighting{Peer: plan.Self, Detail: tooSlow}}
+	ask := func(m Member) Sighting {
+		s := p.member(ctx, m, c, m.ID != plan.Self)
+		switch {
+		case s.Detail == NoAnswerWithin:
+			s.Detail += plan.RoundTime().String()
+		case s.Kind == Agent && s.Answer.Digest == plan.Digest:
+			s.Answer.Members = plan.Members // the peer has left them out, see planHeader
+		}
+		return s
+	}
 	own := make(chan Sighting, 1)
 	if last != nil {
 		own <- *last
 	} else {
-		go func() { own <- p.member(ctx, plan.Me(), c, false) }()
+		go func() { own <- ask(plan.Me()) }()
 	}
 	var wg sync.WaitGroup
 	for i, m := range others {
-		wg.Go(func() { r.Peers[i] = p.member(ctx, m, c, true) })
+		wg.Go(func() { r.Peers[i] = ask(m) })
 	}
 	wg.Wait()
 	patience := p.patience
@@ -67,7 +77,7 @@ func (p *prober) round(ctx context.Context, plan Plan, c call, last *Sighting) R
 		patience = max(patience, lastSelfTime)
 		if last != nil { // that may be this very member, at my URL since a moment ago
 			<-own
-			go func() { own <- p.member(ctx, plan.Me(), c, false) }()
+			go func() { own <- ask(plan.Me()) }()
 		}
 	}
 	if p.missedOwn && slices.ContainsFunc(r.Peers, func(s Sighting) bool { return s.Kind == NoAnswer }) {
@@ -151,7 +161,7 @@ func (p *prober) ask(ctx context.Context, id, raw string, c call, again bool) Si
 			s.Kind, s.Detail = Garbage, err.Error()
 			return s
 		}
-		s.Kind = Agent
+		s.Kind, s.key = Agent, key(s.Answer.Proposal)
 	case resp.StatusCode >= http.StatusInternalServerError || resp.StatusCode == http.StatusTooManyRequests:
 		s.Detail, s.Busy = "it is busy: HTTP "+strconv.Itoa(resp.StatusCode), resp.Header.Get(busyHeader) != ""
 	default:
@@ -169,7 +179,7 @@ type line struct {
 	raw     net.Conn   // without TLS
 	tls     *agreement // while the two sides agree on TLS; otherwise nil
 	dialled time.Duration
-	took    time.Duration // to open it
+	took    time.Duration // to open it and get the first answer
 	from    *io.LimitedReader
 	in      *bufio.Reader
 	stop    func() bool // ends the watch over the round's context
@@ -279,6 +289,7 @@ func (p *prober) get(ctx context.Context, u hosturl.URL, path string, c call, s 
 	if c.id != "" {
 		req.Header.Set(callHeader, c.String())
 	}
+	req.Header.Set(planHeader, c.digest)
 	if l.conn != nil {
 		s.Addr = l.raw.RemoteAddr().String()
 	}
@@ -290,7 +301,11 @@ func (p *prober) get(ctx context.Context, u hosturl.URL, path string, c call, s 
 		}
 		l.from.N = maxResponse
 		_ = req.Write(l.conn) // if this fails, the peer may still have sent a reason, which is read next
+		asked := p.clock()
 		if l.last, err = http.ReadResponse(l.in, req); err == nil {
+			if !kept {
+				l.took += p.clock() - asked // the system accepts a connection before a busy agent does
+			}
 			return l.last, nil
 		}
 		l.end()
@@ -447,7 +462,7 @@ func plain(err error) string {
 	text := err.Error()
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return NoAnswerWithin + RoundTime.String()
+		return NoAnswerWithin // the round adds its limit
 	case errors.As(err, &dns):
 		return dns.Error()
 	case errors.As(err, &sys):

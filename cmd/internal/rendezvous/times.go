@@ -2,8 +2,17 @@ package rendezvous
 
 import "time"
 
-// RoundTime limits a round of probes.
-const RoundTime = 2 * time.Second
+// RoundTime limits a round of probes of up to roundSize members.
+const (
+	RoundTime = 2 * time.Second
+	roundSize = 16
+)
+
+// RoundTime limits a round of this plan. All members ask each other at the same time, and they may share
+// a machine: the 4032 calls of 64 members take two seconds of a processor.
+func (p Plan) RoundTime() time.Duration {
+	return RoundTime * time.Duration(1+max(len(p.Members)-1, 0)/roundSize)
+}
 
 // Asking.
 const (
@@ -21,7 +30,7 @@ const (
 	// lineTime is how long a connection is used once this disk has an ID: a name may lead to
 	// another host by then, and the members agree on what answers where the names lead.
 	lineTime = time.Second
-	// Where opening one takes long, because hundreds of agents share a machine, it is used for
+	// Where its first answer takes long, because hundreds of agents share a machine, it is used for
 	// lineFactor times that, but not longer than slowLineTime.
 	lineFactor   = 20
 	slowLineTime = 5 * time.Second
@@ -46,7 +55,7 @@ const (
 	sourceGood, sourceBad = 5 * time.Second, time.Second
 )
 
-// What answers and calls count for.
+// How long answers and calls stay valid, and how often calls start a round.
 const (
 	// settled is the time between two equal lists of an etcd: after a restart, etcd 3.4 and 3.5
 	// show an empty or unpublished list for 3 to 33 ms.

@@ -47,7 +47,7 @@ type Answer struct {
 	// Withdrawn are the clusters whose seed was taken back on this disk: it was never released
 	// under them, and never will be.
 	Withdrawn []string `json:"withdrawn,omitempty"`
-	Members   []Member `json:"members"` // the plan, only to show a difference
+	Members   []Member `json:"members,omitempty"` // the plan, only to show a difference
 	// Content describes the data that the sender's members start with. It is part of the
 	// digest, and here only to show a difference.
 	Content string `json:"content,omitempty"`

@@ -106,12 +106,34 @@ listen-metrics-urls: http://{{ include "etcd.listenHost" . }}:2381
 {{- if and (has .Values.etcdinit.ifRunning (list "join" "replace")) (not .Values.etcdinit.exec) -}}true{{- end -}}
 {{- end -}}
 
-{{- /* Errors for values that contradict etcdinit; values.schema.json checks the types. */ -}}
+{{- /* Checks the form of a value: (list NAME VALUE REGEXP WORDS). The schema would only print the regular expression. */ -}}
+{{- define "etcd.form" -}}
+{{- if and (not (kindIs "invalid" (index . 1))) (not (regexMatch (printf "^(%s)$" (index . 2)) (toString (index . 1)))) -}}
+{{- fail (printf "%s: %q must be %s" (index . 0) (toString (index . 1)) (index . 3)) -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Errors for values of the wrong form, and for those that contradict etcdinit; values.schema.json checks the types. */ -}}
 {{- define "etcd.validate" -}}
+{{- $label := "[a-z0-9]([-a-z0-9]*[a-z0-9])?" -}}
+{{- $time := "([0-9]+([.][0-9]+)?(ms|s|m|h))+" -}}
+{{- include "etcd.form" (list "clusterDomain" .Values.clusterDomain (printf "%s([.]%s)*" $label $label) "a DNS name in lower case, without a dot at the end, such as cluster.local") -}}
+{{- include "etcd.form" (list "fullnameOverride" .Values.fullnameOverride "([a-z]([-a-z0-9]*[a-z0-9])?)?" "lower-case letters, digits and dashes, with a letter first and no dash last") -}}
+{{- range $name, $image := dict "image" .Values.image "etcdinit.image" .Values.etcdinit.image -}}
+{{- include "etcd.form" (list (print $name ".registry") $image.registry "[^/]*(/.*[^/])?" "a host, or a host and a path, without a slash at the end") -}}
+{{- include "etcd.form" (list (print $name ".digest") $image.digest "(sha256:[0-9a-f]{64})?" "sha256: and 64 hexadecimal digits") -}}
+{{- end -}}
+{{- include "etcd.form" (list "image.command" .Values.image.command "/.*" "an absolute path") -}}
+{{- include "etcd.form" (list "etcdinit.command" .Values.etcdinit.command "/.*" "an absolute path") -}}
+{{- include "etcd.form" (list "etcdinit.timeout" .Values.etcdinit.timeout (print "0|" $time) "a time with its unit, such as 10m, or 0 for no limit") -}}
+{{- include "etcd.form" (list "etcdinit.replaceAfter" .Values.etcdinit.replaceAfter (printf "(%s)?" $time) "a time with its unit, such as 5m") -}}
+{{- include "etcd.form" (list "persistence.size" .Values.persistence.size "[0-9]+([.][0-9]+)?(Ki|Mi|Gi|Ti|k|M|G|T)?" "a size such as 8Gi") -}}
+{{- include "etcd.form" (list "podMonitor.interval" .Values.podMonitor.interval "[0-9]+(ms|s|m|h)" "a time with its unit, such as 30s") -}}
 {{- if not (kindIs "invalid" .Values.replicaCount) -}}
 {{- fail "replicaCount: this chart calls it members, because it is the number of members of a new cluster: set members instead" -}}
 {{- end -}}
 {{- range $key, $value := .Values.config -}}
+{{- include "etcd.form" (list "config" $key "[a-z0-9-]+" "a key of etcd's configuration file: lower-case letters, digits and dashes") -}}
 {{- if has $key (list "peer-transport-security" "client-transport-security") -}}
 {{- fail (printf "config.%s: TLS is set with tls.enabled and tls.existingSecret or tls.issuerRef" $key) -}}
 {{- else if or (hasPrefix "initial-" $key) (hasPrefix "listen-" $key) (has $key (list "name" "data-dir" "wal-dir" "discovery-srv" "discovery-srv-name" "discovery" "force-new-cluster" "advertise-client-urls")) -}}

@@ -246,7 +246,7 @@ func (p *Pass) setSilent(s netip.AddrPort) {
 	}
 }
 
-// patience is how long to wait for a server if others can be asked after it. One that has never
+// patience is how long to wait for a server if others can be asked after it. A server that has never
 // answered may be dead, so it leaves them most of the time until the deadline.
 func (p *Pass) patience(ctx context.Context, s netip.AddrPort, others int) time.Duration {
 	d := p.timeout

@@ -341,7 +341,7 @@ func (p *pageFile) freePages() ([]uint64, error) {
 		return nil, fmt.Errorf("freelist: %w", err)
 	}
 	if pg.flags != flagFreelist {
-		return nil, fmt.Errorf("freelist: page %d is none (flags %#x)", pg.id, pg.flags)
+		return nil, fmt.Errorf("freelist: page %d is of another kind (flags %#x)", pg.id, pg.flags)
 	}
 	order, body, n := binary.NativeEndian, pg.data[pageHeader:], uint64(pg.count)
 	if n == 0xFFFF {

@@ -196,7 +196,7 @@ func (l *Log) header(dec wal.Decoder, path string, first bool) error {
 func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 	var t track
 	rec := &walpb.Record{}
-	for dec.LastOffset() < headLimit {
+	for dec.LastOffset() < headLimit && (only || t.states == 0) { // of a long log, only the bootstrap is needed
 		err := dec.Decode(rec)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			if only {
