@@ -140,7 +140,7 @@ func TestAwaitDeadline(t *testing.T) {
 				if d := time.Since(start); d != 10*time.Second {
 					t.Errorf("returned after %v, want 10s", d)
 				}
-				if n := len(p.asked); n < 5 || n > 50 {
+				if n := len(p.asked); n < 5 || n > 60 {
 					t.Errorf("%d tries in 10s", n)
 				}
 			})

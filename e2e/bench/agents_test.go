@@ -16,6 +16,12 @@ import (
 
 const perCluster = 5
 
+// The orders in which the processes are started. Two cores need ten seconds to start them all.
+const (
+	together = "cluster by cluster"
+	apart    = "first members first" // each agent waits for the last member of its cluster for seconds
+)
+
 // BenchmarkAgents starts a thousand agents of 200 clusters at the same time, with one DNS
 // server, and compares them with the same processes with --bootstrap-quorum=none.
 // ETCDINIT_BENCH_CLUSTERS sets another number of clusters.
@@ -57,25 +63,29 @@ func BenchmarkAgents(b *testing.B) {
 	disk := diskAlone(b, l, h, program, "all") - diskAlone(b, l, h, program, "none")
 	for _, scheme := range []string{"http", "https"} {
 		n := clusters * perCluster
-		run := func(quorum string) crowd {
+		run := func(quorum, order string) crowd {
 			before := strings.Count(server.Log(), " IN ")
-			r := agents(b, h, program, clusters, scheme, quorum)
+			r := agents(b, h, program, clusters, scheme, quorum, order)
 			r.queries = float64(strings.Count(server.Log(), " IN ")-before) / float64(n)
-			results.keep(fmt.Sprintf("%d agents by %s, bootstrap-quorum %s: each one's end", n, scheme, quorum), r.ends)
+			results.keep(fmt.Sprintf("%d agents by %s, %s, bootstrap-quorum %s: each one's end", n, scheme, order, quorum), r.ends)
 			return r
 		}
 		calls := callsAlone(b, h, exchange, scheme)
-		none, all := run("none"), run("all")
-		against := float64(all.ends.worst()) / float64(none.ends.worst())
-		results.add(fmt.Sprintf("%d agents of %d clusters by %s, all released", n, clusters, scheme), "≤ 1.5 × bootstrap-quorum none",
-			fmt.Sprintf("%.2f ×: %s, none %s; the barrier's calls and its file-system calls alone would make it %.2f × in processor time",
-				against, short(all.ends.worst()), short(none.ends.worst()), float64(none.cpu+calls+disk)/float64(none.cpu)), against <= 1.5)
-		spread := float64(all.ends.worst()) / float64(all.ends.median())
-		results.add("the last of them by "+scheme, "≤ 2 × median", fmt.Sprintf("%.2f ×", spread), spread <= 2)
-		limit := alone + 8*time.Millisecond
-		results.add("processor time of each by "+scheme, "≤ start + 8 ms = "+short(limit), short(all.cpu)+", none "+short(none.cpu)+"; the barrier's calls alone "+short(calls)+", its file-system calls "+short(disk), all.cpu <= limit)
-		results.add("private memory of each by "+scheme+", most of 20", "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(all.memory)/1e6), all.memory <= 12e6)
-		results.add("DNS queries of each by "+scheme, "≤ 2", fmt.Sprintf("%.2f, none %.2f", all.queries, none.queries), all.queries <= 2)
+		none := run("none", together)
+		for _, order := range []string{together, apart} {
+			all, how := run("all", order), " by "+scheme+", "+order
+			against := float64(all.ends.worst()) / float64(none.ends.worst())
+			results.add(fmt.Sprintf("%d agents of %d clusters%s: all released", n, clusters, how), "≤ 1.5 × bootstrap-quorum none",
+				fmt.Sprintf("%.2f ×: %s, none %s; the barrier's calls and its file-system calls alone would make it %.2f × in processor time",
+					against, short(all.ends.worst()), short(none.ends.worst()), float64(none.cpu+calls+disk)/float64(none.cpu)), against <= 1.5)
+			spread := float64(all.ends.worst()) / float64(all.ends.median())
+			results.add("the last of them"+how, "≤ 2 × median", fmt.Sprintf("%.2f ×", spread), spread <= 2)
+			limit := alone + 8*time.Millisecond
+			results.add("processor time of each"+how, "≤ start + 8 ms = "+short(limit),
+				short(all.cpu)+", none "+short(none.cpu)+"; the barrier's calls alone "+short(calls)+", its file-system calls "+short(disk), all.cpu <= limit)
+			results.add("private memory of each"+how+", most of 20", "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(all.memory)/1e6), all.memory <= 12e6)
+			results.add("DNS queries of each"+how, "≤ 2", fmt.Sprintf("%.2f, none %.2f", all.queries, none.queries), all.queries <= 2)
+		}
 	}
 }
 
@@ -150,21 +160,22 @@ func agentArgs(dir string, cluster, member int, scheme, quorum string) []string 
 type crowd struct {
 	ends    samples       // of each agent, from the first one's start
 	cpu     time.Duration // of one agent, on average
-	memory  int64         // the most private memory of one of the first twenty
+	memory  int64         // the most private memory of one of the first and the last ten
 	queries float64       // to DNS, of one agent on average
 }
 
-func agents(b *testing.B, h *lab.Host, program string, clusters int, scheme, quorum string) crowd {
+func agents(b *testing.B, h *lab.Host, program string, clusters int, scheme, quorum, order string) crowd {
 	b.Helper()
 	var r crowd
 	began := time.Now()
 	procs := make([]*lab.Proc, 0, clusters*perCluster)
-	for m := range perCluster {
-		for c := range clusters {
-			// New directories: for 5 s, ext4 passes over the inodes of deleted files one by one.
-			args := agentArgs(fmt.Sprintf("data/%s-%s/c%d-%d", scheme, quorum, c, m), c, m, scheme, quorum)
-			procs = append(procs, h.Start(program, args...))
+	for i := range clusters * perCluster {
+		c, m := i/perCluster, i%perCluster
+		if order == apart {
+			c, m = i%clusters, i/clusters
 		}
+		// New directories: for 5 s, ext4 passes over the inodes of deleted files one by one.
+		procs = append(procs, h.Start(program, agentArgs(fmt.Sprintf("data/%s-%s-%s/c%d-%d", scheme, quorum, order, c, m), c, m, scheme, quorum)...))
 	}
 	done := make(chan struct{})
 	peak := make(chan int64)
@@ -176,7 +187,7 @@ func agents(b *testing.B, h *lab.Host, program string, clusters int, scheme, quo
 				peak <- most
 				return
 			case <-time.After(20 * time.Millisecond):
-				for _, p := range procs[:20] {
+				for _, p := range slices.Concat(procs[:10], procs[len(procs)-10:]) { // the first may have ended by now
 					most = max(most, private(p.PID()))
 				}
 			}

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -68,7 +69,8 @@ func BenchmarkRestore(b *testing.B) {
 		took[name] = append(took[name], h.WantStatus(0, program, args...).Took)
 	}
 	versions := []string{"3.6", "3.7"}
-	for range max(3, runs(b)/3) {
+	for range max(5, runs(b)/2) {
+		took["floor: SHA-256 alone"] = append(took["floor: SHA-256 alone"], hashAlone(size))
 		timed("cp and sync", "/bin/sh", "-c", "mkdir restored && cp snapshot.db restored/db && sync restored/db")
 		for _, version := range versions {
 			for _, w := range ways {
@@ -89,7 +91,9 @@ func BenchmarkRestore(b *testing.B) {
 			against(w.name+", against etcdutl "+version, w.name+", etcdinit for etcd "+version, w.name+", etcdutl "+version, w.goal)
 		}
 	}
-	against("restore, against cp and sync", "restore, etcdinit for etcd 3.7", "cp and sync", 1.1)
+	restore, cp, hash := took["restore, etcdinit for etcd 3.7"], took["cp and sync"], took["floor: SHA-256 alone"]
+	results.add(fmt.Sprintf("%d MB: restore, against cp and sync", size), "≤ 1.1 ×",
+		fmt.Sprintf("%.2f × (%v against %v); the snapshot's SHA-256 alone, which only one core can compute, takes %.2f × (%v)", ratio(restore, cp), restore, cp, ratio(hash, cp), hash), ratio(restore, cp) <= 1.1)
 	for _, w := range ways {
 		h.Wipe("restored")
 		p := h.Start(etcdinit, ours("3.7", w.bump)...)
@@ -99,6 +103,15 @@ func BenchmarkRestore(b *testing.B) {
 		}
 		results.add(fmt.Sprintf("%d MB: %s, most anonymous memory", size, w.name), "≤ 32 MiB", mebibytes(most), most <= 32<<20)
 	}
+}
+
+// hashAlone is how long the SHA-256 of that many megabytes takes, if they need not be read.
+func hashAlone(megabytes int) time.Duration {
+	sum, part, began := sha256.New(), make([]byte, 1e5), time.Now()
+	for range 10 * megabytes {
+		sum.Write(part)
+	}
+	return time.Since(began)
 }
 
 func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }

@@ -31,8 +31,9 @@ type recordWatcher struct {
 	latest   *Found             // not fetched yet
 	cut      context.CancelFunc // ends the round that dials old addresses
 	every    time.Duration      // between two lookups; 0: none is needed
-	asked    time.Time
-	took     time.Duration // the last lookup
+	asked    time.Time          // the last lookup, or the last progress
+	progress int                // the most that advanced was told
+	took     time.Duration      // the last lookup
 	failures int
 }
 
@@ -50,21 +51,22 @@ func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Co
 				continue
 			case <-time.After(l.due()):
 			}
-			if more := putOff(ctx, l.asked); more > 0 {
+			l.mu.Lock()
+			since := l.asked
+			l.mu.Unlock()
+			if more := putOff(ctx, since); more > 0 || l.due() > 0 { // there may have been progress
 				if sleep.For(ctx, more) != nil {
 					return
 				}
 				continue
 			}
-			l.mu.Lock()
-			l.asked = time.Now()
-			l.mu.Unlock()
+			began := time.Now()
 			found, err := look(ctx)
 			if err != nil {
 				log.Debug("records looked up again", zap.Error(err))
 			}
 			l.mu.Lock()
-			l.took = time.Since(l.asked)
+			l.asked, l.took = began, time.Since(began)
 			l.mu.Unlock()
 			l.store(found)
 		}
@@ -121,6 +123,16 @@ func (l *recordWatcher) askEvery(d time.Duration) {
 	}
 }
 
+// advanced starts the interval again if the birth has come further than ever: then the records are good
+// enough for now.
+func (l *recordWatcher) advanced(progress int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if progress > l.progress {
+		l.progress, l.asked = progress, time.Now()
+	}
+}
+
 // due is the time until the next lookup.
 func (l *recordWatcher) due() time.Duration {
 	l.mu.Lock()
@@ -151,6 +163,7 @@ func (l *recordWatcher) stop() {
 // member has moved: then two machines can be one member, each for the nodes whose resolver
 // names it.
 func (a *agent) askRecords() {
+	a.watcher.advanced(progressOf(&a.view))
 	var every time.Duration
 	if a.view.Self != rendezvous.Mine {
 		every = recheckRecords
@@ -175,6 +188,16 @@ func (a *agent) askRecords() {
 		every = recheckRecords
 	}
 	a.watcher.askEvery(every)
+}
+
+// progressOf grows with each member that appears, and with each step of a member.
+func progressOf(v *rendezvous.View) (sum int) {
+	for i := range v.Peers {
+		if p := &v.Peers[i]; p.Now.Agrees() {
+			sum += 1 + int(p.Now-rendezvous.IsWaiting)
+		}
+	}
+	return sum
 }
 
 // takeRecords uses what the watcher has found. While the disk is not bound, it also takes a

@@ -150,6 +150,27 @@ func TestAskRecords(t *testing.T) {
 	}
 }
 
+// TestProgressPutsOffLookup: while members appear and make steps, the records are not asked. A member
+// that comes and goes does not keep them from being asked.
+func TestProgressPutsOffLookup(t *testing.T) {
+	a := wordsAgent(t, "a", "a", "b")
+	a.watcher = &recordWatcher{}
+	for _, step := range []struct {
+		now      rendezvous.Standing
+		progress bool
+	}{
+		{rendezvous.Silent, false}, {rendezvous.Differs, false}, {rendezvous.IsWaiting, true}, {rendezvous.IsWaiting, false},
+		{rendezvous.IsPrepared, true}, {rendezvous.Silent, false}, {rendezvous.IsPrepared, false}, {rendezvous.IsCommitted, true},
+	} {
+		a.watcher.asked = time.Now().Add(-time.Minute)
+		a.view = rendezvous.View{Self: rendezvous.Mine, Peers: []rendezvous.PeerView{{Now: step.now}}}
+		a.askRecords()
+		if got := a.watcher.due() > 0; got != step.progress {
+			t.Errorf("%s: the lookup is put off: %t", step.now, got)
+		}
+	}
+}
+
 func TestBook(t *testing.T) {
 	var b addressBook
 	if got := b.lookUp("m0.example.org"); got != nil {

@@ -102,7 +102,10 @@ func (d *document) flatten(prefix string, text json.RawMessage) error {
 func (d *document) values() map[string]string {
 	values := map[string]string{}
 	for _, k := range readKeys() {
-		values[k.flag] = textOf(d.raw[k.yamlPath()])
+		values[k.flag] = ""
+		if raw, ok := d.raw[k.yamlPath()]; ok {
+			values[k.flag] = textOf(raw)
+		}
 	}
 	return values
 }

@@ -69,12 +69,23 @@ var keyTable string
 // run needs them a dozen times, so the table is parsed once; the map is never changed.
 var allKeys = sync.OnceValue(parseKeys) //nolint:gochecknoglobals // a table that never changes
 
+// fileKeys are the settings that a configuration file can have, by their path there.
+var fileKeys = sync.OnceValue(func() map[string]key { //nolint:gochecknoglobals // a table that never changes
+	known := make(map[string]key, len(allKeys()))
+	for _, k := range allKeys() {
+		if k.path != "-" && k.since > 0 {
+			known[k.yamlPath()] = k
+		}
+	}
+	return known
+})
+
 func parseKeys() map[string]key {
 	kinds := map[string]kind{
 		"text": text, "bool": boolean, "int": integer, "uint": unsigned, "uint32": short, "duration": duration, "list": list,
 		"urls": urls, "section": section, "any": anything,
 	}
-	all := map[string]key{}
+	all := make(map[string]key, strings.Count(keyTable, "\n"))
 	for line := range strings.Lines(keyTable) {
 		words := strings.Fields(line)
 		k := key{flag: words[0], kind: kinds[words[1]]}

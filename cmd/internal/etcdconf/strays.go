@@ -16,12 +16,7 @@ import (
 // read, a key in the wrong place, and a key that is one letter off. etcd silently ignores the
 // last two. An unknown key is left alone: a newer etcd may know it.
 func (d *document) checkKeys() error {
-	known := map[string]key{}
-	for _, k := range allKeys() {
-		if k.path != "-" && k.since > 0 {
-			known[k.yamlPath()] = k
-		}
-	}
+	known := fileKeys()
 	paths := sortedKeys(d.raw)
 	slices.SortStableFunc(paths, func(a, b string) int { return d.lines[a] - d.lines[b] })
 	for _, path := range paths {

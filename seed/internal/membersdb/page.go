@@ -55,12 +55,17 @@ type quick struct {
 
 const readAhead = 64 << 10
 
-// page returns the n bytes of a page, until the next call.
+// page returns the n bytes of a page, until the next call. It reads ahead only where one page follows
+// the other: elsewhere it would copy values that nobody needs.
 func (q *quick) page(p *pageFile, at, n int64) ([]byte, error) {
 	if i := at - q.at; i >= 0 && i+n <= int64(len(q.ahead)) {
 		return q.ahead[i : i+n], nil
 	}
-	q.at, q.ahead = at, slices.Grow(q.ahead[:0], int(max(n, readAhead)))[:max(n, min(readAhead, p.size-at))]
+	size := n
+	if at == q.at+int64(len(q.ahead)) {
+		size = max(n, min(readAhead, p.size-at))
+	}
+	q.at, q.ahead = at, slices.Grow(q.ahead[:0], int(size))[:size]
 	_, err := p.f.ReadAt(q.ahead, at)
 	return q.ahead[:n], err
 }
