@@ -717,6 +717,7 @@ func TestChartValues(t *testing.T) {
 		{"a command without a path", "image.command=etcd", "must be an absolute path"},
 		{"a size in GB", "persistence.size=8GB", "must be a size such as 8Gi"},
 		{"a time without a unit", "etcdinit.timeout=30", "must be a time with its unit"},
+		{"exec needs no second image", "etcdinit.exec=true,image.repository=both,etcdinit.image=null", ""},
 		{"no limit", "etcdinit.timeout=0", ""},
 		{"TLS with nothing", "tls.enabled=true", "tls.existingSecret"},
 		{"shared volumes", "persistence.accessModes={ReadWriteMany}", "accessModes"},

@@ -88,7 +88,7 @@ type Staged struct {
 
 // Stage reads a snapshot into a staging directory in the data directory of spec, in one pass:
 // it hashes the data while it writes them. If an earlier run has staged a snapshot from the
-// same source, it is hashed again and used. The error says what is wrong with the snapshot
+// same source, it is hashed again and used; a file without a digest only if SHA256 names it. The error says what is wrong with the snapshot
 // (Invalid), or what could not be written (Write). If the source itself fails, the error has
 // its name and the position, and is not an *Error. After an error the staging directory is removed.
 func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Staged, err error) {
@@ -287,7 +287,7 @@ func reuse(ctx context.Context, dirs layout, s Snapshot, r io.Reader, size int64
 		staged, err := openStaged(dir)
 		if err != nil || staged.Source != s.Name || modified.IsZero() || !staged.Modified.Equal(modified.UTC().Truncate(time.Second)) ||
 			!staged.Verified && !s.Unchecked || s.SHA256 != "" && s.SHA256 != staged.File && s.SHA256 != staged.SHA256 ||
-			size >= 0 && size != staged.Size && size != staged.Size+sha256.Size || !staged.mayBe(r) {
+			size >= 0 && size != staged.Size && size != staged.Size+sha256.Size || s.SHA256 == "" && !staged.mayBe(r) {
 			continue
 		}
 		sum, err := hashOf(ctx, filepath.Join(dir, stagedDB), staged.Size, withTotal(staged.Size, s.Progress))

@@ -82,6 +82,7 @@ func TestRestoreBoots(t *testing.T) {
 	data, revision := aSnapshot(t)
 	for bump, separate := range map[uint64]bool{0: false, 1_000_000_000: true} {
 		t.Run(fmt.Sprint(bump, separate), func(t *testing.T) {
+			t.Parallel()
 			restoreBoots(t, data, revision, bump, separate)
 		})
 	}
@@ -200,6 +201,7 @@ func withoutContent(t *testing.T, p *seed.Plan) {
 // TestStageRefuses: the error says what is wrong with an incomplete snapshot, and nothing
 // stays behind.
 func TestStageRefuses(t *testing.T) {
+	t.Parallel()
 	data, _ := aSnapshot(t)
 	change := func(at int) []byte {
 		b := slices.Clone(data)
@@ -377,6 +379,7 @@ func (broken) Read([]byte) (int, error) {
 // source, if it still has its hash; otherwise it is removed. A killed run leaves nothing that
 // counts.
 func TestStageAgain(t *testing.T) {
+	t.Parallel()
 	data, _ := aSnapshot(t)
 	spec := trio(t.TempDir(), "m1")
 	first := mustStage(t, spec, source(data))

@@ -67,6 +67,7 @@ const want3 = "192.0.2.11 192.0.2.11:2380 [192.0.2.11] [http://192.0.2.11:2380] 
 	"c 192.0.2.12:2380 [192.0.2.12] [http://192.0.2.12:2380] []\n"
 
 func TestDiscover(t *testing.T) {
+	t.Parallel()
 	const entry = "peers:\n- {name: a, host: 192.0.2.10, port: 2380}\n"
 	want3 := strings.Replace(want3, "a 192.0.2.10:2380 ", "a 2001:db8::10:2380 ", 1)
 	tests := []struct {
@@ -180,6 +181,7 @@ func TestReread(t *testing.T) {
 // TestClockAhead: the file of a host whose clock is ahead is read when it has not changed for
 // a while.
 func TestClockAhead(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "peers.yaml")
 	write(t, path, yaml3, -time.Hour)
 	p := open(t, path, discovery.Env{})

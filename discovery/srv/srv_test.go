@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// Most scripts wait, so more of them can run at once than there are CPUs.
-	if err := flag.Set("test.parallel", "12"); err != nil {
+	if err := flag.Set("test.parallel", "24"); err != nil {
 		os.Exit(1)
 	}
 	goleak.VerifyTestMain(m)

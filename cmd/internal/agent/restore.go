@@ -70,11 +70,11 @@ func (r movingReader) Read(p []byte) (int, error) {
 
 // unhurried is a context for the read of a snapshot or of a member's database. When ctx ends because --timeout has passed,
 // the read goes on as long as data arrive: otherwise a slow download would begin again in each
-// run, and never end. moved must be called whenever data arrive.
-func (a *agent) unhurried(ctx context.Context) (reading context.Context, moved, end func()) {
+// run, and never end. moved must be called whenever data arrive, and patience is the longest
+// time between two such calls.
+func (a *agent) unhurried(ctx context.Context, patience time.Duration) (reading context.Context, moved, end func()) {
 	reading, cancel := context.WithCancelCause(a.whole)
 	var last atomic.Pointer[time.Time]
-	patience := min(a.Timeout, 2*stallTime) // a broken download is noticed after stallTime, and goes on
 	stop := context.AfterFunc(ctx, func() {
 		for at := last.Load(); at != nil && sleep.For(reading, time.Until(at.Add(patience))) == nil && last.Load() != at; at = last.Load() {
 		}

@@ -24,7 +24,7 @@ func (a *agent) feed(ctx context.Context) error {
 	defer a.span("feed")()
 	a.fed = true
 	began := time.Now()
-	reading, moved, end := a.unhurried(ctx)
+	reading, moved, end := a.unhurried(ctx, 2*stallTime) // the reader notices a stall itself; the rest is for the last sync
 	defer end()
 	giver, err := a.readSomeDatabase(reading, moved)
 	a.reading = time.Since(began)
@@ -35,8 +35,8 @@ func (a *agent) feed(ctx context.Context) error {
 	case err == nil:
 		a.Log.Info("fed: the database came from another member", zap.String("from", giver.ID.String()), zap.String("at", giver.Endpoint),
 			zap.Int64("bytes", giver.Status.DBSize), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
-	case canceled(ctx):
-		return a.stopped(ctx)
+	case canceled(reading):
+		return a.stopped(reading)
 	case isSeedError(err, seed.Write):
 		return err
 	case changedMeanwhile(err):

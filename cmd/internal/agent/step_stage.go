@@ -23,7 +23,7 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 	defer a.staging.Store(false)
 	s := a.Restore.Snapshot
 	pace := NewPace()
-	ctx, moved, end := a.unhurried(ctx)
+	ctx, moved, end := a.unhurried(ctx, min(a.Timeout, 2*stallTime)) // a broken download is noticed after stallTime, and goes on
 	defer end()
 	open := s.Open
 	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {

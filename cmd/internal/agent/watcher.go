@@ -43,6 +43,7 @@ func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Co
 	l := &recordWatcher{moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}), asked: time.Now()}
 	go func() {
 		defer close(l.done)
+		looked := time.Now() // progress does not extend the time for which a lookup is put off
 		for {
 			select {
 			case <-ctx.Done():
@@ -51,22 +52,19 @@ func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Co
 				continue
 			case <-time.After(l.due()):
 			}
-			l.mu.Lock()
-			since := l.asked
-			l.mu.Unlock()
-			if more := putOff(ctx, since); more > 0 || l.due() > 0 { // there may have been progress
+			if more := putOff(ctx, looked); more > 0 || l.due() > 0 { // there may have been progress
 				if sleep.For(ctx, more) != nil {
 					return
 				}
 				continue
 			}
-			began := time.Now()
+			looked = time.Now()
 			found, err := look(ctx)
 			if err != nil {
 				log.Debug("records looked up again", zap.Error(err))
 			}
 			l.mu.Lock()
-			l.asked, l.took = began, time.Since(began)
+			l.asked, l.took = looked, time.Since(looked)
 			l.mu.Unlock()
 			l.store(found)
 		}

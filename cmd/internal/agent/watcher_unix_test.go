@@ -159,8 +159,14 @@ func TestProgressPutsOffLookup(t *testing.T) {
 		now      rendezvous.Standing
 		progress bool
 	}{
-		{rendezvous.Silent, false}, {rendezvous.Differs, false}, {rendezvous.IsWaiting, true}, {rendezvous.IsWaiting, false},
-		{rendezvous.IsPrepared, true}, {rendezvous.Silent, false}, {rendezvous.IsPrepared, false}, {rendezvous.IsCommitted, true},
+		{rendezvous.Silent, false},
+		{rendezvous.Differs, false},
+		{rendezvous.IsWaiting, true},
+		{rendezvous.IsWaiting, false},
+		{rendezvous.IsPrepared, true},
+		{rendezvous.Silent, false},
+		{rendezvous.IsPrepared, false},
+		{rendezvous.IsCommitted, true},
 	} {
 		a.watcher.asked = time.Now().Add(-time.Minute)
 		a.view = rendezvous.View{Self: rendezvous.Mine, Peers: []rendezvous.PeerView{{Now: step.now}}}

@@ -65,8 +65,8 @@ const (
 	// lately is how long a call counts if the peer does not answer.
 	lately = 10 * time.Second
 	// awhile is how long a call counts for messages: an agent calls at least once in that
-	// time, even if each round takes all of RoundTime.
-	awhile = 15 * time.Second
+	// time, even if each round takes all of its limit.
+	awhile = 16 * time.Second
 	// ownTime is how long this agent's answer at its own URL counts.
 	ownTime = 15 * time.Second
 	// missedOwnTime is the same time if no answer came soon enough.

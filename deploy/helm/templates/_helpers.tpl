@@ -120,6 +120,7 @@ listen-metrics-urls: http://{{ include "etcd.listenHost" . }}:2381
 {{- include "etcd.form" (list "clusterDomain" .Values.clusterDomain (printf "%s([.]%s)*" $label $label) "a DNS name in lower case, without a dot at the end, such as cluster.local") -}}
 {{- include "etcd.form" (list "fullnameOverride" .Values.fullnameOverride "([a-z]([-a-z0-9]*[a-z0-9])?)?" "lower-case letters, digits and dashes, with a letter first and no dash last") -}}
 {{- range $name, $image := dict "image" .Values.image "etcdinit.image" .Values.etcdinit.image -}}
+{{- $image = default dict $image -}}
 {{- include "etcd.form" (list (print $name ".registry") $image.registry "[^/]*(/.*[^/])?" "a host, or a host and a path, without a slash at the end") -}}
 {{- include "etcd.form" (list (print $name ".digest") $image.digest "(sha256:[0-9a-f]{64})?" "sha256: and 64 hexadecimal digits") -}}
 {{- end -}}

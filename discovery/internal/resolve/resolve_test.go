@@ -101,6 +101,7 @@ func TestServersInTurn(t *testing.T) {
 }
 
 func TestNoServerAnswers(t *testing.T) {
+	t.Parallel()
 	silent := dnstest.New(t, zone, dnstest.Faults{Silent: true})
 	servfail := dnstest.New(t, zone, dnstest.Faults{Rcode: dns.RcodeServerFailure})
 	dead := closed(t)
@@ -177,6 +178,7 @@ func TestSilentToOneType(t *testing.T) {
 // TestLittleTime: if the first servers are dead, the last one is still asked before the deadline.
 // Once a server has answered, it has all the time.
 func TestLittleTime(t *testing.T) {
+	t.Parallel()
 	dead := dnstest.New(t, zone, dnstest.Faults{Silent: true}).Addr()
 	good := dnstest.New(t, zone, dnstest.Faults{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -197,6 +199,7 @@ func TestLittleTime(t *testing.T) {
 // TestSlowServer: after a question without an answer, a server may take longer, and it gets the
 // question again, in case it has just started.
 func TestSlowServer(t *testing.T) {
+	t.Parallel()
 	slow := dnstest.Faults{Before: func(*dns.Msg, string) { time.Sleep(300 * time.Millisecond) }}
 	s := dnstest.New(t, zone, slow)
 	p := pass(t, 100*time.Millisecond, s.Addr())
