@@ -60,6 +60,7 @@ func BenchmarkFeed(b *testing.B) {
 			rate = 100
 			fed = taken("fed", rate)
 		}
+		fed.hash = all[(f.leader()+1)%3].WantStatus(0, f.Tool("etcd-3.7/etcdctl"), "endpoint", "hashkv", "--command-timeout", "1m").Took
 		stock := taken("stock", rate)
 		f.clear()
 		one.Wipe("snapshot.db")
@@ -95,6 +96,9 @@ func compare(name string, size int, p99 float64, fed, stock taken) {
 	}
 	latency("worst latency", 1, 0.35)
 	latency("p99", 0.99, p99)
+	results.add(name+"worst latency without the start of etcd and the promotion", "≤ 0.35 ×",
+		fmt.Sprintf("%.2f × (%s); before a promotion the followers compute a hash and answer no write meanwhile: etcdctl endpoint hashkv takes %s",
+			float64(fed.copying)/float64(stock.latency.worst()), short(fed.copying), short(fed.hash)), float64(fed.copying) <= 0.35*float64(stock.latency.worst()))
 	results.add(name+"most anonymous memory of its agent", "≤ 64 MiB", mebibytes(fed.memory), fed.memory <= 64<<20)
 }
 
@@ -106,6 +110,9 @@ type taken struct {
 	sent    int     // databases, by the leader
 	memory  int64   // the most private memory of the agent
 	why     string  // it was not fed
+
+	copying time.Duration // the worst latency until init had ended
+	hash    time.Duration // of a follower's keys
 }
 
 // takeIn lets the last host join while a client writes through a follower, with this many
@@ -119,6 +126,8 @@ func (f *field) takeIn(way string, rate int) taken {
 	defer end()
 	var wg sync.WaitGroup
 	var mu sync.Mutex
+	var ends []time.Time // of the requests in t.latency
+	var seeded time.Time
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: through.Dial, MaxIdleConnsPerHost: 64}}
 	wg.Go(func() {
 		tick := time.NewTicker(time.Second / time.Duration(rate))
@@ -129,7 +138,7 @@ func (f *field) takeIn(way string, rate int) taken {
 				took, tries := persist(func() bool { return f.write(client, through) })
 				mu.Lock()
 				defer mu.Unlock()
-				t.latency = append(t.latency, took)
+				t.latency, ends = append(t.latency, took), append(ends, time.Now())
 				if tries > 1 {
 					t.failed++
 				}
@@ -139,7 +148,7 @@ func (f *field) takeIn(way string, rate int) taken {
 	before := f.writtenBy(leader)
 	if way == "fed" {
 		j := f.joins(f.hosts[3], "join")
-		f.procs, t.memory = append(f.procs, j.etcd), j.memory
+		f.procs, t.memory, seeded = append(f.procs, j.etcd), j.memory, j.seeded
 		if m := regexp.MustCompile(`"not fed: .*"why":"([^"]*)"`).FindStringSubmatch(j.output); m != nil {
 			t.why = m[1]
 		}
@@ -148,6 +157,11 @@ func (f *field) takeIn(way string, rate int) taken {
 	}
 	end()
 	wg.Wait()
+	for i, took := range t.latency {
+		if ends[i].Add(-took).Before(seeded) {
+			t.copying = max(t.copying, took)
+		}
+	}
 	t.written, t.sent = f.writtenBy(leader)-before, f.sentBy(f.hosts[leader])
 	return t
 }

@@ -146,6 +146,7 @@ const changes = 5200 * time.Millisecond
 
 // joined is a host that has joined.
 type joined struct {
+	seeded time.Time // when init ended
 	etcd   *lab.Proc
 	output string // of init
 	memory int64  // the most private memory of init
@@ -159,7 +160,7 @@ func (f *field) joins(h *lab.Host, how string) joined {
 		args = append(args, "--replace-after", "0s") // the two checks are over
 	}
 	p := h.Start(etcdinit, args...)
-	j := joined{memory: mostPrivate(p), output: p.Log()}
+	j := joined{memory: mostPrivate(p), output: p.Log(), seeded: time.Now()}
 	if status := p.Status(); status != 0 {
 		f.b.Fatalf("%s: status %d: %s", h.Name, status, j.output)
 	}
