@@ -197,7 +197,7 @@ type agent struct {
 	fed        bool            // this run has tried to feed this joining member, or need not
 	staged     *seed.Staged    // the snapshot, read and checked; nil: not yet
 	staging    atomic.Bool     // the snapshot is being read
-	whole      context.Context // the run's context without --timeout, for that read
+	whole      context.Context // the run's context without --timeout, for that read and for a feed
 	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
 	silenced   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
 	records    Records

@@ -83,7 +83,7 @@ func (a *agent) unhurried(ctx context.Context, patience time.Duration) (reading 
 	return reading, func() { last.Store(new(time.Now())) }, func() { stop(); cancel(nil) }
 }
 
-// extended moves the run's deadline by the time that it spent reading a snapshot.
+// extended moves the run's deadline by the time that it spent reading a snapshot or a member's database.
 func (a *agent) extended(ctx context.Context, cancel context.CancelFunc) (context.Context, context.CancelFunc) {
 	at, limited := ctx.Deadline()
 	if a.reading == 0 || !limited {

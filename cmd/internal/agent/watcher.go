@@ -32,7 +32,7 @@ type recordWatcher struct {
 	cut      context.CancelFunc // ends the round that dials old addresses
 	every    time.Duration      // between two lookups; 0: none is needed
 	asked    time.Time          // the last lookup, or the last progress
-	progress int                // the most that advanced was told
+	progress int                // the highest so far, see progressOf
 	took     time.Duration      // the last lookup
 	failures int
 }

@@ -141,7 +141,7 @@ func newLog(dir string, names []string) (*Log, error) {
 }
 
 // head reads a segment's checksum and metadata records; in the first segment also what
-// follows, up to headLimit.
+// follows, up to headLimit, and only up to the first state record if there are more segments.
 func (l *Log) head(path string, first, only bool) error {
 	f, err := os.Open(path)
 	if err != nil {
