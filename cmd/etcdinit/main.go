@@ -8,7 +8,6 @@ import (
 	"context"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"syscall"
 
 	"github.com/etcdinit/etcdinit/cmd/internal/app"
@@ -22,11 +21,6 @@ var version string
 var revision string //nolint:gochecknoglobals // the linker sets it
 
 func main() {
-	if os.Getenv("GOGC") == "" {
-		// A run that does not wait makes less than 8 MB of garbage. Collecting that takes
-		// longer than leaving it, and the collector needs more memory than it frees.
-		debug.SetGCPercent(200)
-	}
 	ctx, stop := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

@@ -38,8 +38,6 @@ func BenchmarkAgents(b *testing.B) {
 	b.Setenv("TAGS", "smallwal")
 	program, err := lab.Build(b.Context(), b.TempDir(), "./cmd/etcdinit")
 	must(b, err)
-	exchange, err := lab.Build(b.Context(), b.TempDir(), "./e2e/bench/exchange", "-tags", "e2e")
-	must(b, err)
 	ns, h := l.Host("dns"), l.Host("agents")
 	h.MustRun("ip", "route", "add", "local", "198.18.0.0/16", "dev", "lo") // each of its addresses is the host's
 	zone, ca := lab.NewZone("example.org", time.Minute), l.NewCA("bench")
@@ -60,85 +58,71 @@ func BenchmarkAgents(b *testing.B) {
 	l.UseDNS([]*lab.Host{h}, ns)
 
 	alone := h.WantStatus(0, program, "version").CPU
-	disk := diskAlone(b, l, h, program, "all") - diskAlone(b, l, h, program, "none")
+	traceAgent(b, l, h, program, "all")
+	traceAgent(b, l, h, program, "none")
 	for _, scheme := range []string{"http", "https"} {
 		n := clusters * perCluster
 		run := func(quorum, order string) crowd {
 			before := strings.Count(server.Log(), " IN ")
-			r := agents(b, h, program, clusters, scheme, quorum, order)
+			r := agents(b, h, clusters, order, func(dir string, c, m int) *lab.Proc { return h.Start(program, agentArgs(dir, c, m, scheme, quorum)...) })
 			r.queries = float64(strings.Count(server.Log(), " IN ")-before) / float64(n)
 			results.keep(fmt.Sprintf("%d agents by %s, %s, bootstrap-quorum %s: each one's end", n, scheme, order, quorum), r.ends)
 			return r
 		}
-		calls := callsAlone(b, h, exchange, scheme)
+		bare := agents(b, h, clusters, together, func(dir string, _, _ int) *lab.Proc { return h.Start(least, "none.script", dir) })
 		none := run("none", together)
+		met := agents(b, h, clusters, together, func(dir string, c, m int) *lab.Proc { return h.Start(least, leastArgs(dir, c, m, scheme)...) })
+		added := met.ends.worst() - bare.ends.worst()
 		for _, order := range []string{together, apart} {
 			all, how := run("all", order), " by "+scheme+", "+order
 			against := float64(all.ends.worst()) / float64(none.ends.worst())
-			results.add(fmt.Sprintf("%d agents of %d clusters%s: all released", n, clusters, how), "≤ 1.5 × bootstrap-quorum none",
-				fmt.Sprintf("%.2f ×: %s, none %s; the barrier's calls and its file-system calls alone would make it %.2f × in processor time",
-					against, short(all.ends.worst()), short(none.ends.worst()), float64(none.cpu+calls+disk)/float64(none.cpu)), against <= 1.5)
+			results.add(fmt.Sprintf("%d agents of %d clusters%s: all released", n, clusters, how), "≤ 1.5 × bootstrap-quorum none (goal 5 s)",
+				fmt.Sprintf("%.2f ×: %s, none %s; floor %.2f ×: `least` takes %s with the barrier's calls and syncs, and %s without",
+					against, short(all.ends.worst()), short(none.ends.worst()), 1+float64(added)/float64(none.ends.worst()), short(met.ends.worst()), short(bare.ends.worst())), against <= 1.5)
 			spread := float64(all.ends.worst()) / float64(all.ends.median())
 			results.add("the last of them"+how, "≤ 2 × median", fmt.Sprintf("%.2f ×", spread), spread <= 2)
 			limit := alone + 8*time.Millisecond
 			results.add("processor time of each"+how, "≤ start + 8 ms = "+short(limit),
-				short(all.cpu)+", none "+short(none.cpu)+"; the barrier's calls alone "+short(calls)+", its file-system calls "+short(disk), all.cpu <= limit)
+				short(all.cpu)+", none "+short(none.cpu)+"; floor "+short(met.cpu)+" (`least`)", all.cpu <= limit)
 			results.add("private memory of each"+how+", most of 20", "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(all.memory)/1e6), all.memory <= 12e6)
-			results.add("DNS queries of each"+how, "≤ 2", fmt.Sprintf("%.2f, none %.2f", all.queries, none.queries), all.queries <= 2)
+			results.add("DNS queries of each"+how, "≤ 2", fmt.Sprintf("%.2f, none %.2f; the last member of its cluster is started %s after it, and a moved member must be found within 2 s",
+				all.queries, none.queries, short(all.waited)), all.queries <= 2)
 		}
 	}
 }
 
-// diskAlone measures the processor time of a program that only repeats the writes and syncs of one agent.
-func diskAlone(b *testing.B, l *lab.Lab, h *lab.Host, program, quorum string) time.Duration {
+// traceAgent writes the file-system calls of one agent to QUORUM.script.
+func traceAgent(b *testing.B, l *lab.Lab, h *lab.Host, program, quorum string) {
 	b.Helper()
-	var procs []*lab.Proc
-	h.MustRun("mkdir", "-p", "traced")
-	for m := range perCluster {
-		args := agentArgs(fmt.Sprintf("%s/traced/%d", l.Home, m), 0, m, "http", quorum)
-		if m == 0 {
-			procs = append(procs, h.Start(l.Tool("strace"), append([]string{"-f", "-y", "-s", "0", "-o", "trace", "-e", traced, program}, args...)...))
-		} else {
-			procs = append(procs, h.Start(program, args...))
-		}
+	dir := l.Home + "/traced-" + quorum
+	h.MustRun("mkdir", dir)
+	procs := []*lab.Proc{h.Start(l.Tool("strace"), underStrace(program, agentArgs(dir+"/0", 0, 0, "http", quorum))...)}
+	for m := 1; m < perCluster; m++ {
+		procs = append(procs, h.Start(program, agentArgs(dir+"/"+strconv.Itoa(m), 0, m, "http", quorum)...))
 	}
+	succeed(b, procs)
+	calls, _ := script(b, h.Read("trace"), dir+"/0")
+	h.Write(quorum+".script", calls)
+}
+
+// succeed waits for processes that must end with status 0.
+func succeed(b *testing.B, procs []*lab.Proc) {
+	b.Helper()
 	for _, p := range procs {
 		if status := p.Status(); status != 0 {
 			b.Fatalf("status %d: %s", status, p.Log())
 		}
 	}
-	calls, _ := script(b, h.Read("trace"), l.Home+"/traced/0")
-	var took samples
-	for i := range 3 * runs(b) {
-		h.Write("floor.script", strings.ReplaceAll(calls, "/traced/0", fmt.Sprintf("/traced/floor-%d", i)))
-		took = append(took, h.WantStatus(0, floor, "floor.script").CPU)
-	}
-	h.MustRun("mv", "traced", "traced-"+quorum)
-	return took.median()
 }
 
-// callsAlone measures the processor time of a member that only makes and answers the barrier's calls.
-func callsAlone(b *testing.B, h *lab.Host, exchange, scheme string) time.Duration {
-	b.Helper()
-	var addrs []string
+// leastArgs are the arguments of least as one member of one cluster.
+func leastArgs(dir string, cluster, member int, scheme string) []string {
+	name := fmt.Sprintf("c%d", cluster)
+	args := []string{"all.script", dir, scheme, "ca.crt", name + ".crt", name + ".key"}
 	for m := range perCluster {
-		addrs = append(addrs, agentAddr(0, m)+":2380")
+		args = append(args, agentAddr(cluster, (member+m)%perCluster)+":2380")
 	}
-	var start, whole samples
-	for range runs(b) {
-		start = append(start, h.WantStatus(0, exchange).CPU)
-		var procs []*lab.Proc
-		for m := range perCluster {
-			procs = append(procs, h.Start(exchange, slices.Concat([]string{scheme, "ca.crt", "c0.crt", "c0.key"}, addrs[m:], addrs[:m])...))
-		}
-		for _, p := range procs {
-			if status := p.Status(); status != 0 {
-				b.Fatalf("status %d: %s", status, p.Log())
-			}
-			whole = append(whole, p.CPU())
-		}
-	}
-	return whole.median() - start.median()
+	return args
 }
 
 func agentAddr(cluster, member int) string { return fmt.Sprintf("198.18.%d.%d", cluster, member+1) }
@@ -161,12 +145,16 @@ type crowd struct {
 	ends    samples       // of each agent, from the first one's start
 	cpu     time.Duration // of one agent, on average
 	memory  int64         // the most private memory of one of the first and the last ten
+	waited  time.Duration // until the last member of its cluster was started, on average
 	queries float64       // to DNS, of one agent on average
 }
 
-func agents(b *testing.B, h *lab.Host, program string, clusters int, scheme, quorum, order string) crowd {
+// agents starts one process for each member of each cluster, and waits for all.
+func agents(b *testing.B, h *lab.Host, clusters int, order string, start func(dir string, cluster, member int) *lab.Proc) crowd {
 	b.Helper()
 	var r crowd
+	// New directories: for 5 s, ext4 passes over the inodes of deleted files one by one.
+	dir := strings.TrimSpace(h.MustRun("mktemp", "-d", "data.XXXXXX"))
 	began := time.Now()
 	procs := make([]*lab.Proc, 0, clusters*perCluster)
 	for i := range clusters * perCluster {
@@ -174,8 +162,11 @@ func agents(b *testing.B, h *lab.Host, program string, clusters int, scheme, quo
 		if order == apart {
 			c, m = i%clusters, i/clusters
 		}
-		// New directories: for 5 s, ext4 passes over the inodes of deleted files one by one.
-		procs = append(procs, h.Start(program, agentArgs(fmt.Sprintf("data/%s-%s-%s/c%d-%d", scheme, quorum, order, c, m), c, m, scheme, quorum)...))
+		procs = append(procs, start(fmt.Sprintf("%s/c%d-%d", dir, c, m), c, m))
+		at := time.Since(began) / time.Duration(clusters*perCluster)
+		if r.waited -= at; m == perCluster-1 {
+			r.waited += perCluster * at
+		}
 	}
 	done := make(chan struct{})
 	peak := make(chan int64)
@@ -193,10 +184,8 @@ func agents(b *testing.B, h *lab.Host, program string, clusters int, scheme, quo
 			}
 		}
 	}()
+	succeed(b, procs)
 	for _, p := range procs {
-		if status := p.Status(); status != 0 {
-			b.Fatalf("status %d: %s", status, p.Log())
-		}
 		r.ends = append(r.ends, p.Ended().Sub(began))
 		r.cpu += p.CPU() / time.Duration(len(procs))
 	}

@@ -22,8 +22,8 @@ import (
 )
 
 var (
-	etcdinit, floor, linked, peak string
-	results                       report
+	etcdinit, floor, least, peak string
+	results                      report
 )
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
@@ -44,7 +44,7 @@ func run(m *testing.M) int {
 		floor, err = lab.Build(context.Background(), dir, "./e2e/bench/floor", "-tags", "e2e")
 	}
 	if err == nil {
-		linked, err = lab.Build(context.Background(), dir, "./e2e/bench/linked", "-tags", "e2e")
+		least, err = lab.Build(context.Background(), dir, "./e2e/bench/least", "-tags", "e2e")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -107,20 +107,19 @@ func BenchmarkInit(b *testing.B) {
 	n := 3 * runs(b)
 	replay, syncs := traceInit(b, l, h)
 	h.Write("floor.script", replay)
-	h.Write("floor.data/keep", "") // as many directories as init finds
 	exchanges(b, h, script)
 	snapshot(b, l, h)
 
-	var first, least, restore, again, start, libraries samples
+	var first, calls, restore, again, start, libraries samples
 	timed := func(into *samples, program string, args ...string) {
 		*into = append(*into, h.WantStatus(0, program, args...).Took)
 	}
 	for range n {
-		h.Wipe("data", "floor.data", "restored")
+		h.Wipe("data", "restored")
 		h.MustRun("mkdir", "data")
 		timed(&start, etcdinit, "version")
-		timed(&libraries, linked)
-		timed(&least, floor, "floor.script")
+		timed(&libraries, least)
+		timed(&calls, floor, "floor.script", "data")
 		h.Wipe("data")
 		h.MustRun("mkdir", "data")
 		timed(&first, etcdinit, initArgs(usual, 3, "none")...)
@@ -129,15 +128,15 @@ func BenchmarkInit(b *testing.B) {
 			"--initial-cluster", "m1=http://192.0.2.12:2380", "--initial-advertise-peer-urls", "http://192.0.2.12:2380")
 	}
 	results.keep("init, first seed", first)
-	results.keep("floor: init's file-system calls alone", least)
+	results.keep("floor: init's file-system calls alone", calls)
 	results.keep("init, seeded directory", again)
 	results.keep("etcdutl snapshot restore", restore)
 	results.keep("etcdinit version", start)
 	results.keep("floor: a program that only links etcd's client and log", libraries)
 	results.add("start of the process (`version`)", "≤ 4 ms", fmt.Sprintf("%v; a program that only links etcd's client and log takes %v", start, libraries), start.median() <= 4*time.Millisecond)
-	limit := start.median() + least.median()*6/5 + 3*time.Millisecond
+	limit := start.median() + calls.median()*6/5 + 3*time.Millisecond
 	results.add("first seed, against its own file-system calls", "≤ start + 1.2 × floor + 3 ms = "+short(limit),
-		fmt.Sprintf("%v; floor %v with the same %d syncs", first, least, syncs), first.median() <= limit)
+		fmt.Sprintf("%v; floor %v with the same %d syncs", first, calls, syncs), first.median() <= limit)
 	results.add("first seed, against `etcdutl snapshot restore` of an empty snapshot", "≤ 0.5 ×",
 		fmt.Sprintf("%.2f × of %v", ratio(first, restore), restore), ratio(first, restore) <= 0.5)
 	results.add("init on a seeded directory, DNS answering, peers silent", "≤ 20 ms", again.String(), again.median() <= 20*time.Millisecond)
@@ -167,7 +166,7 @@ func traceInit(b *testing.B, l *lab.Lab, h *lab.Host) (calls string, syncs int) 
 	b.Helper()
 	h.Wipe("data")
 	h.MustRun("mkdir", "data")
-	h.MustRun(l.Tool("strace"), append([]string{"-f", "-y", "-s", "0", "-o", "trace", "-e", traced, etcdinit}, initArgs(usual, 3, "none")...)...)
+	h.MustRun(l.Tool("strace"), underStrace(etcdinit, initArgs(usual, 3, "none"))...)
 	calls, syncs = script(b, h.Read("trace"), l.Home+"/data")
 	if syncs == 0 || !strings.Contains(calls, "rename\t") {
 		b.Fatalf("the trace of init shows no sync or no rename:\n%s", calls)

@@ -112,14 +112,17 @@ func BenchmarkStock(b *testing.B) {
 // long it takes to add members one by one.
 func BenchmarkBoot(b *testing.B) {
 	l := lab.New(b)
-	l.Require("coredns", "etcd-3.7")
+	l.Require("coredns", "etcd-3.7", "strace")
 	results.begin(b)
 	for _, size := range []int{3, 5} {
 		limit := map[int]time.Duration{3: 60 * time.Millisecond, 5: 100 * time.Millisecond}[size]
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
 			f := newField(b, size, "3.7")
 			const whole, alone, serial = "from nothing, heartbeat 10 ms", "etcd alone on seeded disks, heartbeat 10 ms", "member add --learner and promote"
-			took := f.inTurn(2*runs(b), map[string]func() time.Duration{
+			const bare = "least before etcd, heartbeat 10 ms"
+			syncs := f.trace()
+			took := f.inTurn(6*runs(b), map[string]func() time.Duration{
+				bare:  func() time.Duration { f.init(brisk, "all"); return f.healthy(func() { f.before(f.least) }) },
 				whole: func() time.Duration { return f.healthy(func() { f.seeded(brisk) }) },
 				alone: func() time.Duration { f.init(brisk, "all"); return f.healthy(f.start) },
 			})
@@ -129,7 +132,8 @@ func BenchmarkBoot(b *testing.B) {
 			}
 			cost := took[whole].median() - took[alone].median()
 			results.add(fmt.Sprintf("%d members healthy from nothing, against etcd's own start and election", size), "≤ "+short(limit)+" more",
-				fmt.Sprintf("%s more: %v, etcd alone %v", short(cost), took[whole], took[alone]), cost <= limit)
+				fmt.Sprintf("%s more: %v, etcd alone %v; floor %s more (`least`, with the same %d syncs)",
+					short(cost), took[whole], took[alone], short(took[bare].median()-took[alone].median()), syncs), cost <= limit)
 		})
 	}
 }
@@ -172,14 +176,18 @@ func BenchmarkMembers(b *testing.B) {
 				f.procs = append(f.procs, h.Start(etcdinit, append(initArgs(usual, size, "all"), "--timeout", "1m")...))
 			}
 			memory := mostPrivate(f.procs[0])
-			for _, p := range f.procs {
-				if status := p.Status(); status != 0 {
-					b.Fatalf("status %d: %s", status, p.Log())
-				}
-			}
+			succeed(b, f.procs)
 			results.add(fmt.Sprintf("%d members on this one machine", size), "all are released",
 				"after "+short(time.Since(began)), true)
-			results.add(fmt.Sprintf("private memory of one agent of %d, one run", size), "≤ 12 MB", fmt.Sprintf("%.1f MB", float64(memory)/1e6), memory <= 12e6)
+			f.clear()
+			for _, h := range f.hosts {
+				h.Write("all.script", "")
+				f.procs = append(f.procs, f.least(h))
+			}
+			needed := mostPrivate(f.procs[0])
+			succeed(b, f.procs)
+			results.add(fmt.Sprintf("private memory of one agent of %d, one run", size), "≤ 12 MB",
+				fmt.Sprintf("%.1f MB; floor %.1f MB (`least`)", float64(memory)/1e6, float64(needed)/1e6), memory <= 12e6)
 		})
 	}
 }
@@ -201,7 +209,7 @@ func (f *field) clear() {
 	}
 	f.procs = nil
 	for _, h := range f.hosts {
-		h.Wipe("data", "run.yaml")
+		h.Wipe("data", "least.data", "run.yaml")
 	}
 }
 
@@ -225,11 +233,41 @@ func (f *field) start() {
 // seeded runs init and then etcd on all hosts at the same time.
 func (f *field) seeded(config string, flags ...string) {
 	f.b.Helper()
+	f.before(func(h *lab.Host) *lab.Proc {
+		return h.Start(etcdinit, append(initArgs(config, len(f.hosts), "all"), flags...)...)
+	})
+}
+
+// before runs a program and then etcd on all hosts at the same time.
+func (f *field) before(start func(*lab.Host) *lab.Proc) {
+	f.b.Helper()
 	f.procs = make([]*lab.Proc, len(f.hosts))
 	f.Each(f.hosts, func(h *lab.Host) {
-		h.MustRun(etcdinit, append(initArgs(config, len(f.hosts), "all"), flags...)...)
+		succeed(f.b, []*lab.Proc{start(h)})
 		f.procs[slices.Index(f.hosts, h)] = h.Etcd(f.version, "--config-file", "run.yaml")
 	})
+}
+
+// trace writes the file-system calls of a birth to all.script on each host, and returns how many are syncs.
+func (f *field) trace() int {
+	f.b.Helper()
+	args := initArgs(usual, len(f.hosts), "all")
+	f.Each(f.hosts, func(h *lab.Host) { h.MustRun(f.Tool("strace"), underStrace(etcdinit, args)...) })
+	calls, syncs := script(f.b, f.hosts[0].Read("trace"), f.Home+"/data")
+	for _, h := range f.hosts {
+		h.Write("all.script", calls)
+	}
+	return syncs
+}
+
+// least starts that program as the member on a host.
+func (f *field) least(h *lab.Host) *lab.Proc {
+	args := []string{"all.script", "least.data", "http", "", "", ""}
+	first := slices.Index(f.hosts, h)
+	for i := range f.hosts {
+		args = append(args, f.hosts[(first+i)%len(f.hosts)].Addr4().String()+":2380")
+	}
+	return h.Start(least, args...)
 }
 
 // static starts stock etcd on all hosts at the same time, each with the complete list.

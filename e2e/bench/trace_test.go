@@ -24,7 +24,7 @@ var (
 )
 
 // script converts the output of "strace -f -y -s 0" for floor: the successful calls below dir,
-// in order.
+// in order, with dir cut from their paths.
 func script(tb testing.TB, trace, dir string) (text string, syncs int) {
 	tb.Helper()
 	var out strings.Builder
@@ -83,7 +83,12 @@ func script(tb testing.TB, trace, dir string) (text string, syncs int) {
 			fmt.Fprintf(&out, "unlink\t%s\n", path)
 		}
 	}
-	return out.String(), syncs
+	return strings.ReplaceAll(out.String(), "\t"+dir, "\t"), syncs
+}
+
+// underStrace is the arguments of strace that trace a program into the file "trace".
+func underStrace(program string, args []string) []string {
+	return append([]string{"-f", "-y", "-s", "0", "-o", "trace", "-e", traced, program}, args...)
 }
 
 // pathsOf are the paths of a call. A name that is relative to an open directory is appended to

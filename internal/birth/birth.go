@@ -84,12 +84,15 @@ func (r Roster) Shared() (a, b string, found bool) {
 // Every line ends in a newline. If the ID would be 0, which etcd forbids, the
 // sum is hashed once more.
 func (r Roster) ClusterID(planDigest string) uint64 {
-	var b strings.Builder
-	b.WriteString("etcdinit birth 1\nplan " + planDigest + "\n")
+	h := sha256.New()
+	line := []byte("etcdinit birth 1\nplan " + planDigest + "\n")
+	_, _ = h.Write(line) // a hash never fails
 	for _, s := range r {
-		b.WriteString("member " + s.Member + " disk " + string(s.Disk) + "\n")
+		line = append(append(line[:0], "member "...), s.Member...)
+		line = append(append(append(line, " disk "...), s.Disk...), '\n')
+		_, _ = h.Write(line)
 	}
-	sum := sha256.Sum256([]byte(b.String()))
+	sum := [sha256.Size]byte(h.Sum(nil))
 	id := binary.BigEndian.Uint64(sum[:8])
 	for id == 0 {
 		sum = sha256.Sum256(sum[:])

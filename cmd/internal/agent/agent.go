@@ -86,6 +86,8 @@ type Config struct {
 	// OnWait, if set, is called with what the agent waits for. There is only one call at a
 	// time.
 	OnWait func(Wait)
+	// OnBarrier, if set, is called with the number of members before they are asked.
+	OnBarrier func(members int)
 
 	rebirth    *rebirth                                 // nil: the node's own data directory
 	localAddrs func(iface string) ([]netip.Addr, error) // nil: discovery.LocalAddrs

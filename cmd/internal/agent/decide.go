@@ -2,6 +2,7 @@ package agent
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/etcdinit/etcdinit/cmd/internal/exit"
 	"github.com/etcdinit/etcdinit/cmd/internal/rendezvous"
@@ -170,7 +171,9 @@ func rowOf(rule Rule, disk, peers, out string,
 }
 
 // Decide is the whole decision: the first matching row.
-func Decide(in Input) Outcome { return decide(table(), &in) }
+func Decide(in Input) Outcome { return decide(allRows(), &in) }
+
+var allRows = sync.OnceValue(table) //nolint:gochecknoglobals // a table that never changes
 
 func decide(rows []row, in *Input) Outcome {
 	for i := range rows {

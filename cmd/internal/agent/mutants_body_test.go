@@ -46,7 +46,13 @@ func bodyMutants() []bodyMutant {
 		return a, a.check()`
 	return []bodyMutant{
 		// What answers are accepted.
-		{"a newer format is unknown, and an answer is bounded", meeting, "parse", parseAnything, "TestParse"},
+		{"a newer format is unknown, and an answer is bounded", meeting, "parser.parse", parseAnything, "TestParse"},
+		{"only equal lists are shared", meeting, "sharedList.UnmarshalJSON", `if s.last.text == nil {
+				s.last.text = bytes.Clone(text)
+				_ = json.Unmarshal(text, &s.last.list)
+			}
+			s.list = s.last.list
+			return nil`, "TestSharedSeats"},
 		{"an answer is checked", meeting, "Answer.check", `return nil`, "TestParse"},
 		{"an ID has a form", meeting, "validID", `return id != ""`, "TestParse"},
 		{"strings are printable", meeting, "unprintable", `return false`, "TestParse"},
@@ -147,6 +153,8 @@ func bodyMutants() []bodyMutant {
 		{"the directory is looked at again", here, "agent.unchanged", `return true`, "TestStill"},
 		{"no step on another directory", here, "agent.mayAct", `return !a.roundIsOld()`, "TestStill"},
 		{"no step on an old round", here, "agent.roundIsOld", `return false`, "TestStale"},
+		{"a large cluster has more time to act", here, "agent.roundIsOld", `return a.began > 0 && a.clock()-a.began > oldRound`, "TestOldRound"},
+		{"a large cluster pauses longer", here, "crowdPause", `return 0`, "TestPauseEnds"},
 		{"peers that ask wait for the step", here, "agent.holdingAnswers", `return step()`, "TestHushed"},
 		{"a disk ID is durable before it is said", here, "agent.prepare", `a.barrier.Prepared("0123456789abcdef0123456789abcdef")
 			return a.dir.prepare(a.spec(*a.found), a.Log)`, "TestSaidOnceDone"},
@@ -241,6 +249,9 @@ func declared(tree *ast.File, name string) (from, to token.Pos) {
 				t := d.Recv.List[0].Type
 				if star, ok := t.(*ast.StarExpr); ok {
 					t = star.X
+				}
+				if generic, ok := t.(*ast.IndexExpr); ok {
+					t = generic.X
 				}
 				if id, ok := t.(*ast.Ident); ok {
 					full = id.Name + "." + full

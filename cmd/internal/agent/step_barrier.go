@@ -41,6 +41,9 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	if a.found != nil {
 		a.watcher.addrs.update(a.found.Peers)
 	}
+	if a.OnBarrier != nil {
+		a.OnBarrier(len(a.plan.Members))
+	}
 	stamp := a.authorityStamp()
 	cfg := a.barrierConfig()
 	open := rendezvous.Open

@@ -337,6 +337,26 @@ func TestPauseEnds(t *testing.T) {
 	if err := a.wait(t.Context(), Outcome{}); err != nil || told.Next > 2*settlePause {
 		t.Errorf("%v, a pause of %v", err, told.Next)
 	}
+	a.view.Peers = make([]rendezvous.PeerView, rendezvous.MaxMembers-1)
+	a.watcher.moved <- struct{}{}
+	if err := a.wait(t.Context(), Outcome{}); err != nil || told.Next < time.Second {
+		t.Errorf("%v, the first pause of the largest cluster is %v", err, told.Next)
+	}
+}
+
+// TestOldRound: a round is too old to act on one second after its limit, which grows with the cluster.
+func TestOldRound(t *testing.T) {
+	t.Parallel()
+	for members, limit := range map[int]time.Duration{3: 3 * time.Second, 17: 5 * time.Second, 64: 9 * time.Second} {
+		a := &agent{began: time.Hour}
+		a.view.Plan.Members = make([]rendezvous.Member, members)
+		for age, want := range map[time.Duration]bool{limit: false, limit + 1: true} {
+			a.clock = func() time.Duration { return a.began + age }
+			if got := a.roundIsOld(); got != want {
+				t.Errorf("%d members, after %v: old is %v", members, age, got)
+			}
+		}
+	}
 }
 
 // TestBusy: a server that is slow to answer is asked less often.

@@ -68,6 +68,7 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 			"exec":   execplugin.New,
 		},
 	}
+	a.collect(rarely)
 	if len(args) > 0 {
 		a.args[0] = filepath.Base(args[0])
 	}

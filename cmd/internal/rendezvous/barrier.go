@@ -217,8 +217,12 @@ func key(p []Seat) string {
 		return "-"
 	}
 	h := fnv.New64a()
+	var line []byte
 	for _, s := range p {
-		_, _ = h.Write([]byte(s.Member + " " + string(s.Disk) + " " + s.Nonce + "\n")) // a hash never fails
+		line = append(append(line[:0], s.Member...), ' ')
+		line = append(append(line, s.Disk...), ' ')
+		line = append(append(line, s.Nonce...), '\n')
+		_, _ = h.Write(line) // a hash never fails
 	}
 	return text(h.Sum64())
 }

@@ -109,6 +109,7 @@ type server struct {
 	answer    answerFunc
 	refused   func(c call, known bool, why string)
 	raft      func(http.Header) // is called for each call of an etcd
+	buffers   buffers
 	listeners []net.Listener
 	done      sync.WaitGroup
 }
@@ -213,15 +214,16 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get(planHeader) == answer.Digest {
 		answer.Members = nil
 	}
-	body, err := json.Marshal(answer)
-	if err != nil {
+	body := s.buffers.take()
+	defer s.buffers.Put(body)
+	if json.NewEncoder(body).Encode(answer) != nil {
 		busy(w)
 		return
 	}
 	w.Header().Del("Connection") // an agent asks again soon
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-	_, err = w.Write(body)
+	w.Header().Set("Content-Length", strconv.Itoa(body.Len()))
+	_, err := body.WriteTo(w)
 	if err = errors.Join(err, http.NewResponseController(w).Flush()); err == nil {
 		sent() // or the peer is gone; it will ask again
 	}

@@ -31,6 +31,7 @@ type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // prober asks members for their state.
 type prober struct {
+	parser
 	material *material
 	dial     DialFunc
 	// patience is how long a complete round still waits for the answer at my own URL.
@@ -157,7 +158,7 @@ func (p *prober) ask(ctx context.Context, id, raw string, c call, again bool) Si
 	case resp.Header.Get(refusedHeader) != "":
 		s.Trust, s.Detail = RefusesMine, refusedWords(resp.Body)
 	case resp.StatusCode == http.StatusOK:
-		if s.Answer, err = parse(resp.Body); err != nil {
+		if s.Answer, err = p.parse(resp.Body); err != nil {
 			s.Kind, s.Detail = Garbage, err.Error()
 			return s
 		}
@@ -282,7 +283,7 @@ func (p *prober) close() {
 // get makes one request. The answer is valid until the next one. http.Transport would do the same
 // with four more goroutines, which is a third of what a round costs.
 func (p *prober) get(ctx context.Context, u hosturl.URL, path string, c call, s *Sighting, l *line) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String()+path, http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String()+path, nil) //nolint:gocritic // NoBody is copied through a buffer of 32 KiB
 	if err != nil {
 		return nil, err
 	}
@@ -300,7 +301,7 @@ func (p *prober) get(ctx context.Context, u hosturl.URL, path string, c call, s 
 			}
 		}
 		l.from.N = maxResponse
-		_ = req.Write(l.conn) // if this fails, the peer may still have sent a reason, which is read next
+		_ = p.send(req, l.conn) // if this fails, the peer may still have sent a reason, which is read next
 		asked := p.clock()
 		if l.last, err = http.ReadResponse(l.in, req); err == nil {
 			if !kept {
@@ -313,6 +314,17 @@ func (p *prober) get(ctx context.Context, u hosturl.URL, path string, c call, s 
 			return nil, cmp.Or(ctx.Err(), err)
 		}
 	}
+}
+
+// send writes a request. Request.Write would make a new buffer for each.
+func (p *prober) send(req *http.Request, to io.Writer) error {
+	buf := p.buffers.take()
+	defer p.buffers.Put(buf)
+	if err := req.Write(buf); err != nil {
+		return err
+	}
+	_, err := buf.WriteTo(to)
+	return err
 }
 
 // open dials the peer, or waits for a handshake that an earlier round has begun.

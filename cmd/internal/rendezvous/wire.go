@@ -1,6 +1,7 @@
 package rendezvous
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/etcdinit/etcdinit/internal/birth"
@@ -90,17 +92,61 @@ func (e formatError) Error() string {
 	return fmt.Sprintf("an etcdinit of format %d answered, this one knows format %d: run the same version on every node", int(e), Format)
 }
 
+// parser reads answers. Members that agree send the same seats, so their answers share one
+// list: otherwise an agent would keep N lists of N seats. Nobody may change these lists.
+type parser struct {
+	buffers  buffers
+	proposal lastList[[]Seat]
+	roster   lastList[birth.Roster]
+}
+
+// lastList is the list that was decoded last, with its JSON.
+type lastList[T any] struct {
+	mu   sync.Mutex
+	text []byte
+	list T
+}
+
+// sharedList decodes one list, unless the last one had the same bytes.
+type sharedList[T any] struct {
+	last *lastList[T]
+	list T
+}
+
+func (s *sharedList[T]) UnmarshalJSON(text []byte) error {
+	s.last.mu.Lock()
+	defer s.last.mu.Unlock()
+	if !bytes.Equal(text, s.last.text) {
+		var list T
+		if err := json.Unmarshal(text, &list); err != nil {
+			return err
+		}
+		s.last.text, s.last.list = bytes.Clone(text), list
+	}
+	s.list = s.last.list
+	return nil
+}
+
 // parse reads an answer, and accepts only values within the limits.
-func parse(r io.Reader) (Answer, error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxAnswer+1))
-	if err != nil {
+func (p *parser) parse(r io.Reader) (Answer, error) {
+	buf := p.buffers.take()
+	defer p.buffers.Put(buf)
+	if _, err := buf.ReadFrom(io.LimitReader(r, maxAnswer+1)); err != nil {
 		return Answer{}, fmt.Errorf("answer broken off: %w", err)
 	}
+	data := buf.Bytes()
 	if len(data) > maxAnswer {
 		return Answer{}, fmt.Errorf("answer of more than %d bytes", maxAnswer)
 	}
-	var a Answer
-	if json.Unmarshal(data, &a) == nil && a.Format == Format {
+	var got struct {
+		Answer
+		Proposal sharedList[[]Seat]       `json:"proposal"`
+		Roster   sharedList[birth.Roster] `json:"roster"`
+	}
+	got.Proposal.last, got.Roster.last = &p.proposal, &p.roster
+	if json.Unmarshal(data, &got) == nil && got.Format == Format {
+		a := got.Answer
+		a.Proposal, a.Roster = got.Proposal.list, got.Roster.list
 		return a, a.check()
 	}
 	var head struct { // in another format, the other fields may have other types
@@ -110,6 +156,19 @@ func parse(r io.Reader) (Answer, error) {
 		return Answer{}, formatError(head.Format)
 	}
 	return Answer{}, errors.New("answer is not an agent's JSON")
+}
+
+// buffers has the buffers of earlier messages.
+type buffers struct{ sync.Pool }
+
+// take returns an empty buffer.
+func (b *buffers) take() *bytes.Buffer {
+	buf, ok := b.Get().(*bytes.Buffer)
+	if !ok {
+		return new(bytes.Buffer)
+	}
+	buf.Reset()
+	return buf
 }
 
 // check refuses an answer that no agent would write: a peer may send wrong values, but not in
@@ -150,23 +209,18 @@ func (a Answer) check() error {
 		}
 		texts = append(append(texts, m.Name), m.PeerURLs...)
 	}
-	seats := slices.Clone(a.Roster)
-	for _, s := range a.Proposal {
-		seats = append(seats, s.Seat)
-		texts = append(texts, s.Nonce)
+	if slices.ContainsFunc(a.Roster, badSeat) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badSeat(s.Seat) }) {
+		return errors.New("answer with a seat that has no member or disk ID")
 	}
-	for _, s := range seats {
-		if !validID(s.Member) || !s.Disk.Valid() {
-			return errors.New("answer with a seat that has no member or disk ID")
-		}
-	}
-	for _, t := range texts {
-		if len(t) > maxText || strings.ContainsFunc(t, unprintable) {
-			return errors.New("answer with an overlong or unprintable string")
-		}
+	if slices.ContainsFunc(texts, badText) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badText(s.Nonce) }) {
+		return errors.New("answer with an overlong or unprintable string")
 	}
 	return nil
 }
+
+func badSeat(s birth.Seat) bool { return !validID(s.Member) || !s.Disk.Valid() }
+
+func badText(s string) bool { return len(s) > maxText || strings.ContainsFunc(s, unprintable) }
 
 // text is an ID in etcd's text form.
 func text(id uint64) string { return strconv.FormatUint(id, 16) }

@@ -80,15 +80,54 @@ func TestParse(t *testing.T) {
 		{"an escape in a run", in(Prepared, func(a *Answer) { a.Proposal[1].Nonce = "\x1b" }), "unprintable"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			_, err := parse(strings.NewReader(tt.in))
+			_, err := new(parser).parse(strings.NewReader(tt.in))
 			if tt.err == "" && err != nil || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
 				t.Errorf("got %v, want %q", err, tt.err)
 			}
 		})
 	}
 	var format formatError
-	if _, err := parse(strings.NewReader(`{"format":3}`)); !errors.As(err, &format) || int(format) != 3 {
+	if _, err := new(parser).parse(strings.NewReader(`{"format":3}`)); !errors.As(err, &format) || int(format) != 3 {
 		t.Errorf("a newer format: %v", err)
+	}
+}
+
+// TestSharedSeats: equal lists of seats are kept once, and no answer gets or changes the list of another.
+func TestSharedSeats(t *testing.T) {
+	texts := []string{
+		goodIn(t, Prepared, nil),
+		goodIn(t, Prepared, func(a *Answer) { a.Proposal[1].Disk = diskX }),
+		goodIn(t, Prepared, func(a *Answer) { a.Proposal = nil }),
+		goodIn(t, Committed, nil),
+		goodIn(t, Committed, func(a *Answer) {
+			a.Roster[1].Disk = diskX
+			a.ClusterID = text(a.Roster.ClusterID(a.Digest))
+		}),
+	}
+	var p parser
+	read := func(text string) Answer {
+		a, err := p.parse(strings.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
+	for _, first := range texts {
+		for _, second := range texts {
+			a := read(first)
+			if _, err := p.parse(strings.NewReader(`{"format":2,"proposal":[{"member":7}],"roster":[{"member":7}]}`)); err == nil {
+				t.Fatal("a seat of another type is accepted")
+			}
+			b := read(second)
+			for want, got := range map[string]Answer{first: a, second: b} {
+				if again, err := json.Marshal(got); err != nil || string(again) != want {
+					t.Errorf("%v, got\n%s\nwant\n%s", err, again, want)
+				}
+			}
+			if first == second && (a.Proposal != nil && &a.Proposal[0] != &b.Proposal[0] || a.Roster != nil && &a.Roster[0] != &b.Roster[0]) {
+				t.Errorf("kept twice: %s", first)
+			}
+		}
 	}
 }
 
@@ -114,7 +153,7 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(goodIn(f, state, nil)))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		a, err := parse(bytes.NewReader(data))
+		a, err := new(parser).parse(bytes.NewReader(data))
 		if err != nil {
 			return
 		}
@@ -127,7 +166,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatal(err)
 		}
 		if len(out) <= maxAnswer {
-			if _, err := parse(bytes.NewReader(out)); err != nil {
+			if _, err := new(parser).parse(bytes.NewReader(out)); err != nil {
 				t.Fatalf("does not go round: %v", err)
 			}
 		}
