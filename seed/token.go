@@ -178,7 +178,7 @@ func (t *token) useUp(dir *stage.Dir) error {
 // sync makes the ID durable on all sides.
 func (t *tokens) sync(id DiskID) error {
 	for _, side := range t.sides() {
-		if err := stage.Sync(filepath.Join(side.path(id), diskFile), side.path(id), side.root(), side.side); err != nil {
+		if err := stage.SyncAll(filepath.Join(side.path(id), diskFile), side.path(id), side.root(), side.side); err != nil {
 			return err
 		}
 		if err := stage.SyncParent(side.side); err != nil {

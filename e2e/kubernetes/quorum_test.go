@@ -29,7 +29,7 @@ import (
 func TestTimeToQuorum(t *testing.T) {
 	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("ETCDINIT_K8S_BENCH"), "0"))
 	if err != nil || rounds == 0 {
-		t.Skip("ETCDINIT_K8S_BENCH=5 measures each way five times")
+		t.Skip("ETCDINIT_K8S_BENCH=5 measures each way five times, and those that are close to each other ten times")
 	}
 	api := newAPI(t)
 	ways := []struct {
@@ -60,8 +60,11 @@ func TestTimeToQuorum(t *testing.T) {
 	for i, way := range ways {
 		results[i], order[i] = result{Name: way.name, Note: way.note}, i
 	}
-	for round := range rounds {
+	for round := range 2 * rounds {
 		for _, i := range order {
+			if i >= closeWays && round >= rounds {
+				continue
+			}
 			way, r := ways[i], &results[i]
 			t.Run(fmt.Sprintf("%s/%d", way.name, round), func(t *testing.T) {
 				ns := "quorum"
@@ -94,6 +97,9 @@ func TestTimeToQuorum(t *testing.T) {
 	report(t, results)
 	results[0].median().keep(t, "timeline")
 }
+
+// closeWays: the first ways differ by less than their runs do, so they are run more often.
+const closeWays = 4
 
 // applyBase applies the base in a namespace, with a patch of the StatefulSet.
 func applyBase(t *testing.T, ns, patch string) {
@@ -335,14 +341,59 @@ type result struct {
 	runs    []*timeline
 }
 
-// spread returns the fastest, the median and the slowest run.
-func (r result) spread() (low, median, high float64) {
-	s := slices.Clone(r.Seconds)
-	slices.Sort(s)
-	if len(s) == 0 {
-		return 0, 0, 0
+// quantile is the value below which the part q of a list is; 0 for an empty list.
+func quantile(list []float64, q float64) float64 {
+	if len(list) == 0 {
+		return 0
 	}
-	return s[0], s[len(s)/2], s[len(s)-1]
+	return slices.Sorted(slices.Values(list))[int(q*float64(len(list)-1)+0.5)]
+}
+
+// steps is a table of the median time that a pod spends in each step, by way. The steps of the seed are
+// part of the barrier.
+func steps(results []result) string {
+	var order []string
+	took := make([]map[string][]float64, len(results))
+	head, rule := "| step, ms |", "|---|"
+	for i, r := range results {
+		head, rule = head+" "+r.Name+" |", rule+"---:|"
+		took[i] = map[string][]float64{}
+		for _, run := range r.runs {
+			for _, s := range run.Spans {
+				step := s.Who + ": " + s.What
+				if s.Who == "etcdinit" {
+					continue
+				}
+				if !slices.Contains(order, step) {
+					order = append(order, step)
+				}
+				took[i][step] = append(took[i][step], s.To-s.From)
+			}
+		}
+	}
+	table := head + "\n" + rule + "\n"
+	for _, step := range order {
+		cells := []string{step}
+		for i := range results {
+			cell := ""
+			if list := took[i][step]; len(list) > 0 {
+				cell = fmt.Sprintf("%.0f", quantile(list, 0.5))
+			}
+			cells = append(cells, cell)
+		}
+		table += "| " + strings.Join(cells, " | ") + " |\n"
+	}
+	return table
+}
+
+// TestSteps needs no cluster.
+func TestSteps(t *testing.T) {
+	with := &timeline{Spans: []span{{"a", "DNS", "discover", 0, 10}, {"a", "etcdinit", "seed", 10, 20}, {"b", "DNS", "discover", 5, 35}, {"c", "DNS", "discover", 0, 900}}}
+	without := &timeline{Spans: []span{{"a", "etcd", "start", 100, 300}}}
+	want := "| step, ms | with | without |\n|---|---:|---:|\n| DNS: discover | 30 |  |\n| etcd: start |  | 200 |\n"
+	if got := steps([]result{{Name: "with", runs: []*timeline{with}}, {Name: "without", runs: []*timeline{without}}}); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
 }
 
 // median is the timeline of the median run.
@@ -355,17 +406,17 @@ func (r result) median() *timeline {
 func report(t *testing.T, results []result) {
 	t.Helper()
 	var table strings.Builder
-	table.WriteString("| way | median | fastest | slowest | what it is |\n|---|---:|---:|---:|---|\n")
+	table.WriteString("| way | median | runs | fastest | quartiles | slowest | what it is |\n|---|---:|---:|---:|---:|---:|---|\n")
 	for _, r := range results {
-		low, median, high := r.spread()
-		fmt.Fprintf(&table, "| %s | %.1f s | %.1f s | %.1f s | %s |\n", r.Name, median, low, high, r.Note)
+		at := func(q float64) float64 { return quantile(r.Seconds, q) }
+		fmt.Fprintf(&table, "| %s | %.2f s | %d | %.2f s | %.2f to %.2f s | %.2f s | %s |\n", r.Name, at(0.5), len(r.Seconds), at(0), at(0.25), at(0.75), at(1), r.Note)
 	}
 	t.Logf("from apply to the first write of three members:\n%s", table.String())
 	out := os.Getenv("ETCDINIT_K8S_OUT")
 	if out == "" {
 		return
 	}
-	for name, text := range map[string]string{"time-to-quorum.md": table.String(), "time-to-quorum.svg": plot(results)} {
+	for name, text := range map[string]string{"time-to-quorum.md": table.String(), "time-to-quorum.svg": plot(results), "steps.md": steps(results[:closeWays])} {
 		if err := os.WriteFile(filepath.Join(out, name), []byte(text), 0o644); err != nil {
 			t.Error(err)
 		}
@@ -377,8 +428,7 @@ func plot(results []result) string {
 	const left, width, row = 240.0, 420.0, 44
 	most := 1.0
 	for _, r := range results {
-		_, _, high := r.spread()
-		most = max(most, high)
+		most = max(most, quantile(r.Seconds, 1))
 	}
 	step := 1.0
 	for most/step > 8 {
@@ -396,7 +446,7 @@ func plot(results []result) string {
 		fmt.Fprintf(&b, `<line x1="%.1f" y1="34" x2="%.1f" y2="%d" stroke="#ddd"/><text x="%.1f" y="%d" text-anchor="middle" fill="#555">%g s</text>`+"\n", x(s), x(s), bottom, x(s), bottom+18, s)
 	}
 	for i, r := range results {
-		_, median, _ := r.spread()
+		median := quantile(r.Seconds, 0.5)
 		y := 42 + row*i
 		color := "#9aa5b1"
 		if strings.HasPrefix(r.Name, "etcdinit") {

@@ -102,32 +102,34 @@ func (d *Dir) WriteFile(name, content string) error {
 	return errors.Join(err, f.Close())
 }
 
-// Finish gives everything under name its mode and owner, and makes it durable: files first,
-// then the directories that name them, finally the staging directory itself.
-func (d *Dir) Finish(name string, owner *Owner) error {
+// Finish gives everything under name its mode and owner, and makes it durable, with the staging
+// directory itself. The order of the syncs does not matter: nothing here counts before it is renamed.
+func (d *Dir) Finish(name string, owner *Owner) (err error) {
 	if err := d.still(); err != nil {
 		return err
 	}
-	var dirs []string
-	err := fs.WalkDir(d.open.root.FS(), filepath.ToSlash(name), func(path string, entry fs.DirEntry, err error) error {
+	var all batch
+	defer func() { err = errors.Join(err, all.close()) }()
+	if _, err := all.add(d.open.root.Open(".")); err != nil {
+		return err
+	}
+	err = fs.WalkDir(d.open.root.FS(), filepath.ToSlash(name), func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		f, err := all.add(d.open.root.Open(path))
 		if err != nil {
 			return err
 		}
 		if entry.IsDir() {
-			dirs = append(dirs, path)
-			return nil
+			return d.adjust(f, path, dirMode, owner)
 		}
-		return d.settle(path, fileMode, owner)
+		return d.adjust(f, path, fileMode, owner)
 	})
 	if err != nil {
 		return err
 	}
-	for _, dir := range slices.Backward(dirs) {
-		if err = d.settle(dir, dirMode, owner); err != nil {
-			return err
-		}
-	}
-	return d.open.Sync()
+	return all.sync()
 }
 
 // still: the directory is still in its place.
@@ -138,14 +140,9 @@ func (d *Dir) still() error {
 	return nil
 }
 
-// settle handles one file or directory in the staging directory. A link in it, of either kind,
-// does not come from this run.
-func (d *Dir) settle(name string, mode fs.FileMode, owner *Owner) (err error) {
-	f, err := d.open.root.Open(name)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
+// adjust sets mode and owner of f, which was opened as name in the staging directory. A link in it,
+// of either kind, does not come from this run.
+func (d *Dir) adjust(f *os.File, name string, mode fs.FileMode, owner *Owner) error {
 	named, err := d.open.root.Lstat(name)
 	if err != nil {
 		return err
@@ -157,7 +154,7 @@ func (d *Dir) settle(name string, mode fs.FileMode, owner *Owner) (err error) {
 	if !os.SameFile(named, info) || links(info) > 1 {
 		return fmt.Errorf("%s is a link that this run has not made", d.Path(name))
 	}
-	return settleFile(f, mode, owner)
+	return adjust(f, mode, owner)
 }
 
 // settle sets mode and owner of one file or directory, and syncs it.
@@ -167,10 +164,13 @@ func settle(path string, mode fs.FileMode, owner *Owner) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	return settleFile(f, mode, owner)
+	if err := adjust(f, mode, owner); err != nil {
+		return err
+	}
+	return f.Sync()
 }
 
-func settleFile(f *os.File, mode fs.FileMode, owner *Owner) error {
+func adjust(f *os.File, mode fs.FileMode, owner *Owner) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func settleFile(f *os.File, mode fs.FileMode, owner *Owner) error {
 			return fmt.Errorf("owner of %s is %d:%d, etcd user is %d:%d: %w", f.Name(), now.UID, now.GID, owner.UID, owner.GID, err)
 		}
 	}
-	return f.Sync()
+	return nil
 }
 
 // Remove removes the staging directory with all its files. The mark is removed last, so that
@@ -271,29 +271,6 @@ func Ours(path string) bool {
 	}
 	entries, err := os.ReadDir(path)
 	return err == nil && len(entries) == 0
-}
-
-// Sync makes the content of files and the entries of directories durable, in the given order.
-// It opens them for reading only, and stops at the first error.
-func Sync(paths ...string) error {
-	for _, path := range paths {
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// SyncParent makes the entry of path in its parent durable, if this user may open the parent.
-func SyncParent(path string) error {
-	if err := Sync(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrPermission) {
-		return err
-	}
-	return nil
 }
 
 // MakeDir makes one directory with its owner. It fails if path exists.

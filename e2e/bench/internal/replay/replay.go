@@ -11,11 +11,13 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
 
-// Run makes the calls of a script, one per line. Its paths are appended to dir.
+// Run makes the calls of a script, one per line. Its paths are appended to dir. Syncs that follow each
+// other are made at the same time.
 func Run(script, dir string) (err error) {
 	content, err := os.ReadFile(script)
 	if err != nil {
@@ -23,6 +25,7 @@ func Run(script, dir string) (err error) {
 	}
 	r := replayer{dir: dir, open: map[string]*os.File{}}
 	defer func() {
+		err = errors.Join(err, r.sync())
 		for _, f := range r.open {
 			err = errors.Join(err, f.Close())
 		}
@@ -38,6 +41,22 @@ func Run(script, dir string) (err error) {
 type replayer struct {
 	dir  string
 	open map[string]*os.File
+	due  []*os.File // to be synced before the next other call
+}
+
+func (r *replayer) sync() error {
+	errs := make([]error, len(r.due))
+	var wg sync.WaitGroup
+	for i, f := range r.due {
+		if i < len(r.due)-1 {
+			wg.Go(func() { errs[i] = f.Sync() })
+		} else {
+			errs[i] = f.Sync()
+		}
+	}
+	wg.Wait()
+	r.due = nil
+	return errors.Join(errs...)
 }
 
 // call makes one call: its name, a path, and its other arguments.
@@ -49,6 +68,11 @@ func (r *replayer) call(words []string) error {
 			return 0
 		}
 		return n
+	}
+	if words[0] != "sync" {
+		if err := r.sync(); err != nil {
+			return err
+		}
 	}
 	switch words[0] {
 	case "mkdir":
@@ -80,7 +104,7 @@ func (r *replayer) call(words []string) error {
 	case "fallocate":
 		err = unix.Fallocate(int(f.Fd()), 0, number(2), number(3))
 	case "sync":
-		err = f.Sync()
+		r.due = append(r.due, f)
 	default:
 		err = errors.New("no such call")
 	}
