@@ -124,7 +124,7 @@ func TestSharedSeats(t *testing.T) {
 					t.Errorf("%v, got\n%s\nwant\n%s", err, again, want)
 				}
 			}
-			if first == second && (a.Proposal != nil && &a.Proposal[0] != &b.Proposal[0] || a.Roster != nil && &a.Roster[0] != &b.Roster[0]) {
+			if first == second && (len(a.Proposal) > 0 && &a.Proposal[0] != &b.Proposal[0] || len(a.Roster) > 0 && &a.Roster[0] != &b.Roster[0]) {
 				t.Errorf("kept twice: %s", first)
 			}
 		}

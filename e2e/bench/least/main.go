@@ -64,10 +64,12 @@ func meet(scheme string, files []string, own string, peers []string, write func(
 		ReadHeaderTimeout: time.Hour,
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "%*s", answerSize, "") }),
 		ConnState: func(_ net.Conn, state http.ConnState) {
-			if state == http.StateNew {
+			switch state {
+			case http.StateNew:
 				called <- struct{}{}
-			} else if state == http.StateClosed {
+			case http.StateClosed:
 				callers.Done()
+			default: // one request follows the other
 			}
 		},
 	}
