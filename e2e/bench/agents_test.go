@@ -35,8 +35,7 @@ func BenchmarkAgents(b *testing.B) {
 		clusters, err = strconv.Atoi(text)
 		must(b, err)
 	}
-	b.Setenv("TAGS", "smallwal")
-	program, err := lab.Build(b.Context(), b.TempDir(), "./cmd/etcdinit")
+	program, err := lab.BuildTagged(b.Context(), b.TempDir(), "./cmd/etcdinit", "smallwal")
 	must(b, err)
 	ns, h := l.Host("dns"), l.Host("agents")
 	h.MustRun("ip", "route", "add", "local", "198.18.0.0/16", "dev", "lo") // each of its addresses is the host's
@@ -60,6 +59,13 @@ func BenchmarkAgents(b *testing.B) {
 	alone := h.WantStatus(0, program, "version").CPU
 	traceAgent(b, l, h, program, "all")
 	traceAgent(b, l, h, program, "none")
+	best := func(start func(dir string, cluster, member int) *lab.Proc) crowd { // of two runs
+		one, other := agents(b, h, clusters, together, start), agents(b, h, clusters, together, start)
+		if other.ends.worst() < one.ends.worst() {
+			return other
+		}
+		return one
+	}
 	for _, scheme := range []string{"http", "https"} {
 		n := clusters * perCluster
 		run := func(quorum, order string) crowd {
@@ -69,15 +75,15 @@ func BenchmarkAgents(b *testing.B) {
 			results.keep(fmt.Sprintf("%d agents by %s, %s, bootstrap-quorum %s: each one's end", n, scheme, order, quorum), r.ends)
 			return r
 		}
-		bare := agents(b, h, clusters, together, func(dir string, _, _ int) *lab.Proc { return h.Start(least, "none.script", dir) })
 		none := run("none", together)
-		met := agents(b, h, clusters, together, func(dir string, c, m int) *lab.Proc { return h.Start(least, leastArgs(dir, c, m, scheme)...) })
+		bare := best(func(dir string, _, _ int) *lab.Proc { return h.Start(least, "none.script", dir) })
+		met := best(func(dir string, c, m int) *lab.Proc { return h.Start(least, leastArgs(dir, c, m, scheme)...) })
 		added := met.ends.worst() - bare.ends.worst()
 		for _, order := range []string{together, apart} {
 			all, how := run("all", order), " by "+scheme+", "+order
 			against := float64(all.ends.worst()) / float64(none.ends.worst())
 			results.add(fmt.Sprintf("%d agents of %d clusters%s: all released", n, clusters, how), "≤ 1.5 × bootstrap-quorum none (goal 5 s)",
-				fmt.Sprintf("%.2f ×: %s, none %s; floor %.2f ×: `least` takes %s with the barrier's calls and syncs, and %s without",
+				fmt.Sprintf("%.2f ×: %s, none %s; the floor is about %.1f ×: `least` takes %s with the barrier's calls and syncs, and %s without",
 					against, short(all.ends.worst()), short(none.ends.worst()), 1+float64(added)/float64(none.ends.worst()), short(met.ends.worst()), short(bare.ends.worst())), against <= 1.5)
 			spread := float64(all.ends.worst()) / float64(all.ends.median())
 			results.add("the last of them"+how, "≤ 2 × median", fmt.Sprintf("%.2f ×", spread), spread <= 2)

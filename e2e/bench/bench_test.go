@@ -38,13 +38,13 @@ func run(m *testing.M) int {
 		etcdinit, err = lab.Build(context.Background(), dir, "./cmd/etcdinit")
 	}
 	if err == nil {
-		peak, err = lab.Build(context.Background(), dir, "./e2e/bench/peak", "-tags", "e2e")
+		peak, err = lab.BuildTagged(context.Background(), dir, "./e2e/bench/peak", "e2e")
 	}
 	if err == nil {
-		floor, err = lab.Build(context.Background(), dir, "./e2e/bench/floor", "-tags", "e2e")
+		floor, err = lab.BuildTagged(context.Background(), dir, "./e2e/bench/floor", "e2e")
 	}
 	if err == nil {
-		least, err = lab.Build(context.Background(), dir, "./e2e/bench/least", "-tags", "e2e")
+		least, err = lab.BuildTagged(context.Background(), dir, "./e2e/bench/least", "e2e")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -132,8 +132,8 @@ func BenchmarkInit(b *testing.B) {
 	results.keep("init, seeded directory", again)
 	results.keep("etcdutl snapshot restore", restore)
 	results.keep("etcdinit version", start)
-	results.keep("floor: a program that only links etcd's client and log", libraries)
-	results.add("start of the process (`version`)", "≤ 4 ms", fmt.Sprintf("%v; a program that only links etcd's client and log takes %v", start, libraries), start.median() <= 4*time.Millisecond)
+	results.keep("floor: the start of `least`, which links etcd's client and log", libraries)
+	results.add("start of the process (`version`)", "≤ 4 ms", fmt.Sprintf("%v; floor %v (`least`, which links etcd's client and log)", start, libraries), start.median() <= 4*time.Millisecond)
 	limit := start.median() + calls.median()*6/5 + 3*time.Millisecond
 	results.add("first seed, against its own file-system calls", "≤ start + 1.2 × floor + 3 ms = "+short(limit),
 		fmt.Sprintf("%v; floor %v with the same %d syncs", first, calls, syncs), first.median() <= limit)

@@ -1,6 +1,6 @@
 //go:build e2e && linux
 
-// Command least does only what no agent can leave out. It links etcd's client and etcd's log, makes the
+// Command least is the floor for this protocol and these writes. It links etcd's client and etcd's log, makes the
 // file-system calls of a script, and asks each peer five times over one connection: for its plan, its
 // disk ID, its proposal, its commit, and once after the release. It reads no configuration, asks no DNS
 // server, examines no directory and decides nothing.
@@ -18,6 +18,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime/debug"
 	"sync"
 	"syscall"
 	"time"
@@ -46,6 +47,9 @@ func main() {
 
 // meet makes the rounds with the writes between them, and ends when all peers have made theirs.
 func meet(scheme string, files []string, own string, peers []string, write func() error) error {
+	if len(peers) >= 9 {
+		debug.SetGCPercent(50) // like etcdinit
+	}
 	l, err := net.Listen("tcp", own)
 	if err != nil {
 		return err
