@@ -119,10 +119,20 @@ func BenchmarkBoot(b *testing.B) {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
 			f := newField(b, size, "3.7")
 			const whole, alone, serial = "from nothing, heartbeat 10 ms", "etcd alone on seeded disks, heartbeat 10 ms", "member add --learner and promote"
-			const bare = "least before etcd, heartbeat 10 ms"
-			syncs := f.trace()
+			const none, bare, bareNone = "from nothing, without the barrier", "least before etcd", "least before etcd, without the barrier"
+			f.trace("none")
+			syncs := f.trace("all")
+			instead := func(start func(*lab.Host) *lab.Proc) func() time.Duration {
+				return func() time.Duration { f.init(brisk, "all"); return f.healthy(func() { f.before(start) }) }
+			}
 			took := f.inTurn(6*runs(b), map[string]func() time.Duration{
-				bare:  func() time.Duration { f.init(brisk, "all"); return f.healthy(func() { f.before(f.least) }) },
+				bare:     instead(f.least),
+				bareNone: instead(func(h *lab.Host) *lab.Proc { return h.Start(least, "none.script", "least.data") }),
+				none: func() time.Duration {
+					return f.healthy(func() {
+						f.before(func(h *lab.Host) *lab.Proc { return h.Start(etcdinit, initArgs(brisk, size, "none")...) })
+					})
+				},
 				whole: func() time.Duration { return f.healthy(func() { f.seeded(brisk) }) },
 				alone: func() time.Duration { f.init(brisk, "all"); return f.healthy(f.start) },
 			})
@@ -130,10 +140,11 @@ func BenchmarkBoot(b *testing.B) {
 			for name, s := range took {
 				results.keep(fmt.Sprintf("%d members, %s", size, name), s)
 			}
-			cost := took[whole].median() - took[alone].median()
+			more := func(variant string) time.Duration { return took[variant].median() - took[alone].median() }
+			cost := more(whole)
 			results.add(fmt.Sprintf("%d members healthy from nothing, against etcd's own start and election", size), "≤ "+short(limit)+" more",
-				fmt.Sprintf("%s more: %v, etcd alone %v; floor %s more (`least`, with the same %d syncs)",
-					short(cost), took[whole], took[alone], short(took[bare].median()-took[alone].median()), syncs), cost <= limit)
+				fmt.Sprintf("%s more: %v, etcd alone %v; floor %s more (`least`, with the same %d syncs); without the barrier %s more, floor %s more",
+					short(cost), took[whole], took[alone], short(more(bare)), syncs, short(more(none)), short(more(bareNone))), cost <= limit)
 		})
 	}
 }
@@ -248,14 +259,15 @@ func (f *field) before(start func(*lab.Host) *lab.Proc) {
 	})
 }
 
-// trace writes the file-system calls of a birth to all.script on each host, and returns how many are syncs.
-func (f *field) trace() int {
+// trace writes the file-system calls of a birth to QUORUM.script on each host, and returns how many are syncs.
+func (f *field) trace(quorum string) int {
 	f.b.Helper()
-	args := initArgs(usual, len(f.hosts), "all")
+	f.clear()
+	args := initArgs(usual, len(f.hosts), quorum)
 	f.Each(f.hosts, func(h *lab.Host) { h.MustRun(f.Tool("strace"), underStrace(etcdinit, args)...) })
 	calls, syncs := script(f.b, f.hosts[0].Read("trace"), f.Home+"/data")
 	for _, h := range f.hosts {
-		h.Write("all.script", calls)
+		h.Write(quorum+".script", calls)
 	}
 	return syncs
 }
