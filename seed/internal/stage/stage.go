@@ -113,21 +113,31 @@ func (d *Dir) Finish(name string, owner *Owner) (err error) {
 	if _, err := all.add(d.open.root.Open(".")); err != nil {
 		return err
 	}
-	err = fs.WalkDir(d.open.root.FS(), filepath.ToSlash(name), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
+	take := func(path string, mode fs.FileMode) error {
 		f, err := all.add(d.open.root.Open(path))
 		if err != nil {
 			return err
 		}
-		if entry.IsDir() {
-			return d.adjust(f, path, dirMode, owner)
+		return d.adjust(f, path, mode, owner)
+	}
+	var dirs []string
+	err = fs.WalkDir(d.open.root.FS(), filepath.ToSlash(name), func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
 		}
-		return d.adjust(f, path, fileMode, owner)
+		if entry.IsDir() {
+			dirs = append(dirs, path)
+			return nil
+		}
+		return take(path, fileMode)
 	})
 	if err != nil {
 		return err
+	}
+	for _, dir := range slices.Backward(dirs) { // this process may be unable to enter one that it has given away
+		if err = take(dir, dirMode); err != nil {
+			return err
+		}
 	}
 	return all.sync()
 }
