@@ -167,11 +167,7 @@ func traceInit(b *testing.B, l *lab.Lab, h *lab.Host) (calls string, syncs int) 
 	h.Wipe("data")
 	h.MustRun("mkdir", "data")
 	h.MustRun(l.Tool("strace"), underStrace(etcdinit, initArgs(usual, 3, "none"))...)
-	calls, syncs = script(b, h.Read("trace"), l.Home+"/data")
-	if syncs == 0 || !strings.Contains(calls, "rename\t") {
-		b.Fatalf("the trace of init shows no sync or no rename:\n%s", calls)
-	}
-	return calls, syncs
+	return script(b, h.Read("trace"), l.Home+"/data")
 }
 
 // exchanges counts the DNS questions of a first run.

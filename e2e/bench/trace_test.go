@@ -83,6 +83,9 @@ func script(tb testing.TB, trace, dir string) (text string, syncs int) {
 			fmt.Fprintf(&out, "unlink\t%s\n", path)
 		}
 	}
+	if syncs == 0 || !strings.Contains(out.String(), "rename\t") {
+		tb.Fatalf("the trace of init shows no sync or no rename:\n%s", out.String())
+	}
 	return strings.ReplaceAll(out.String(), "\t"+dir, "\t"), syncs
 }
 

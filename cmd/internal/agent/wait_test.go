@@ -344,6 +344,24 @@ func TestPauseEnds(t *testing.T) {
 	}
 }
 
+// TestOnBarrier: the caller learns the size of the cluster when the barrier is opened.
+func TestOnBarrier(t *testing.T) {
+	t.Parallel()
+	_, nodes, _ := pendingTrio(t, 1)
+	a := newAgent(nodes[0].config(t))
+	told := 0
+	a.OnBarrier = func(members int) { told = members }
+	if err := a.inspectDisk(); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.findContradiction(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.close(a.openBarrier(t.Context())); err != nil || told != 3 {
+		t.Errorf("%v, told of %d members", err, told)
+	}
+}
+
 // TestOldRound: a round is too old to act on one second after its limit, which grows with the cluster.
 func TestOldRound(t *testing.T) {
 	t.Parallel()
