@@ -8,7 +8,6 @@ package agent
 import (
 	"context"
 	"fmt"
-	"io/fs"
 	"net/netip"
 	"os"
 	"sync"
@@ -86,8 +85,6 @@ type Config struct {
 	// OnWait, if set, is called with what the agent waits for. There is only one call at a
 	// time.
 	OnWait func(Wait)
-	// OnBarrier, if set, is called with the number of members before they are asked.
-	OnBarrier func(members int)
 
 	rebirth    *rebirth                                 // nil: the node's own data directory
 	localAddrs func(iface string) ([]netip.Addr, error) // nil: discovery.LocalAddrs
@@ -95,7 +92,6 @@ type Config struct {
 	clock      func() time.Duration                     // since boot; nil: bootTime
 	dir        *dataDisk                                // nil: this host's
 	dial       rendezvous.DialFunc                      // nil: where discovery found the peers
-	root       fs.FS                                    // has proc and sys; nil: this host's
 	bind       rendezvous.BindFunc                      // nil: this host's
 }
 
@@ -264,9 +260,6 @@ func newAgent(cfg Config) *agent {
 	}
 	if cfg.dir == nil {
 		cfg.dir = thisDisk()
-	}
-	if cfg.root == nil {
-		cfg.root = os.DirFS("/")
 	}
 	if cfg.clock == nil {
 		cfg.clock = bootTime

@@ -302,7 +302,6 @@ func (n *node) config(t *testing.T, change ...func(*Config)) Config {
 		}},
 		Again: []string{"systemctl restart etcd.service"},
 		Log:   zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel)),
-		root:  machineWith("1", "0"),
 	}
 	for _, c := range change {
 		c(&cfg)

@@ -36,13 +36,10 @@ func (a *agent) openBarrier(ctx context.Context) error {
 				return a.findNow(ctx, provider, false)
 			}
 		}
-		a.watcher = newRecordWatcher(context.WithoutCancel(ctx), a.Log, look, a.putOff) // until it is stopped: --timeout may be extended
+		a.watcher = newRecordWatcher(context.WithoutCancel(ctx), a.Log, look) // until it is stopped: --timeout may be extended
 	}
 	if a.found != nil {
 		a.watcher.addrs.update(a.found.Peers)
-	}
-	if a.OnBarrier != nil {
-		a.OnBarrier(len(a.plan.Members))
 	}
 	stamp := a.authorityStamp()
 	cfg := a.barrierConfig()
@@ -70,9 +67,6 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	a.barrier, a.callers, a.blocked, a.authority = b, b.Callers, nil, stamp
 	if a.barrierOpened.IsZero() {
 		a.barrierOpened = time.Now()
-		if a.disk == DiskEmpty && a.mayPutOff() {
-			a.waitForRoom(ctx, Wait{For: "less load", Cause: "this machine is overloaded"})
-		}
 	}
 	return nil
 }

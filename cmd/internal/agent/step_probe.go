@@ -27,7 +27,7 @@ func (a *agent) probeOwn(ctx context.Context) error {
 // askPeersOnce asks all members once and answers none: for a run that changes nothing.
 func (a *agent) askPeersOnce(ctx context.Context) (rendezvous.View, error) {
 	if a.watcher == nil {
-		a.watcher = newRecordWatcher(ctx, a.Log, func(context.Context) (Found, error) { return Found{}, errors.New("asked once only") }, a.putOff)
+		a.watcher = newRecordWatcher(ctx, a.Log, func(context.Context) (Found, error) { return Found{}, errors.New("asked once only") })
 	}
 	if a.found != nil {
 		a.watcher.addrs.update(a.found.Peers)

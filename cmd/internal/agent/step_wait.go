@@ -46,7 +46,7 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)
 	}
-	a.pause = min(max(a.pause, crowdPause(len(a.view.Peers))), a.turnPause())
+	a.pause = min(a.pause, a.turnPause())
 	if slices.ContainsFunc(a.view.Peers, func(p rendezvous.PeerView) bool { return p.Now == rendezvous.Unstarted && !p.Firm }) {
 		a.pause = min(a.pause, settlePause)
 	}
@@ -60,13 +60,7 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	w := Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)}
 	a.tellWait(ctx, d, w)
 	a.forgetLoss(out)
-	if a.mayPutOff() && a.clock()-a.began >= a.view.Plan.RoundTime() {
-		_ = sleep.For(ctx, a.putOff(ctx, time.Now())) // a call after a round that took too long is no sign of progress
-	}
-	incomplete := slices.ContainsFunc(a.view.Peers, func(p rendezvous.PeerView) bool { return p.Now == rendezvous.Silent && !p.LeftOut })
-	if a.noNews(ctx, d) && incomplete && a.mayPutOff() { // a complete cluster goes on, and soon frees the machine
-		a.waitForRoom(ctx, w)
-	}
+	a.awaitNews(ctx, d)
 	if canceled(ctx) {
 		return a.stopped(ctx)
 	}
@@ -76,13 +70,8 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	return nil
 }
 
-// crowdPause is the shortest pause of a member with that many peers. All members ask each other, and
-// they may share a machine. If their repeated rounds used it up, answers would come too late, and
-// one late answer keeps all members from agreeing.
-func crowdPause(peers int) time.Duration { return time.Duration(peers*peers) * exchangeTime }
-
-// noNews waits for news, and reports whether d has passed without any.
-func (a *agent) noNews(ctx context.Context, d time.Duration) bool {
+// awaitNews waits for d, or until a peer or discovery reports a change.
+func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
 	var news, moved <-chan struct{}
 	if a.barrier != nil {
 		news = a.barrier.News()
@@ -99,10 +88,8 @@ func (a *agent) noNews(ctx context.Context, d time.Duration) bool {
 			a.barrier.Redial()
 		}
 	case <-time.After(d):
-		return true
 	case <-ctx.Done():
 	}
-	return false
 }
 
 // forgetLoss forgets since when a lost disk was seen, unless the agent waits for exactly that:

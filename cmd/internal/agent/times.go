@@ -15,8 +15,6 @@ const (
 	maxPause = 2 * time.Second
 	// patientPause is the longest pause while members are missing: when they start, they call.
 	patientPause = 5 * time.Second
-	// exchangeTime is the processor time that one call and its answer may take, see crowdPause.
-	exchangeTime = 500 * time.Microsecond
 	// settlePause is the longest pause while a list of members must be the same in two checks
 	// that are a second apart.
 	settlePause = 500 * time.Millisecond
@@ -31,10 +29,6 @@ const (
 	// limit if a peer does not answer. oldRound is that age for a cluster of the usual size.
 	actTime  = time.Second
 	oldRound = rendezvous.RoundTime + actTime
-	// On an overloaded machine, a repeated question is put off by one or two putOffPause at a time,
-	// until maxPutOff or a quarter of the time that was left has passed.
-	putOffPause = 2 * time.Second
-	maxPutOff   = 2 * time.Minute
 	// progressEvery is how often the progress of a long read is reported.
 	progressEvery = 500 * time.Millisecond
 )
@@ -65,9 +59,6 @@ const (
 	recheckSilent = 2 * time.Second
 	// recheckSoon is the same time for a peer that has called this node but does not answer.
 	recheckSoon = 250 * time.Millisecond
-	// busyFactor: if a lookup takes long, because hundreds of agents share a machine or a server,
-	// the next one comes only after that many times its duration, or after recheckSeldom.
-	busyFactor = 10
 )
 
 // A birth.

@@ -337,29 +337,6 @@ func TestPauseEnds(t *testing.T) {
 	if err := a.wait(t.Context(), Outcome{}); err != nil || told.Next > 2*settlePause {
 		t.Errorf("%v, a pause of %v", err, told.Next)
 	}
-	a.view.Peers = make([]rendezvous.PeerView, rendezvous.MaxMembers-1)
-	a.watcher.moved <- struct{}{}
-	if err := a.wait(t.Context(), Outcome{}); err != nil || told.Next < time.Second {
-		t.Errorf("%v, the first pause of the largest cluster is %v", err, told.Next)
-	}
-}
-
-// TestOnBarrier: the caller learns the size of the cluster when the barrier is opened.
-func TestOnBarrier(t *testing.T) {
-	t.Parallel()
-	_, nodes, _ := pendingTrio(t, 1)
-	a := newAgent(nodes[0].config(t))
-	told := 0
-	a.OnBarrier = func(members int) { told = members }
-	if err := a.inspectDisk(); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.findContradiction(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.close(a.openBarrier(t.Context())); err != nil || told != 3 {
-		t.Errorf("%v, told of %d members", err, told)
-	}
 }
 
 // TestOldRound: a round is too old to act on one second after its limit, which grows with the cluster.
@@ -373,19 +350,6 @@ func TestOldRound(t *testing.T) {
 			if got := a.roundIsOld(); got != want {
 				t.Errorf("%d members, after %v: old is %v", members, age, got)
 			}
-		}
-	}
-}
-
-// TestBusy: a server that is slow to answer is asked less often.
-func TestBusy(t *testing.T) {
-	t.Parallel()
-	for took, want := range map[time.Duration]time.Duration{
-		0: recheckRecords, 10 * time.Millisecond: recheckRecords, 300 * time.Millisecond: 3 * time.Second, time.Minute: recheckSeldom,
-	} {
-		l := &recordWatcher{every: recheckRecords, asked: time.Now(), took: took}
-		if due := l.due(); due > want || due < want-500*time.Millisecond {
-			t.Errorf("a lookup took %v: the next one comes after %v, want %v", took, due, want)
 		}
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/internal/rendezvous"
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/dial"
-	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // recordWatcher looks up the records again while an agent waits. It has its own goroutine, so
@@ -33,17 +32,15 @@ type recordWatcher struct {
 	every    time.Duration      // between two lookups; 0: none is needed
 	asked    time.Time          // the last lookup, or the last progress
 	progress int                // the highest so far, see progressOf
-	took     time.Duration      // the last lookup
 	failures int
 }
 
-// newRecordWatcher starts a watcher that asks with look, unless putOff says to wait.
-func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Context) (Found, error), putOff func(context.Context, time.Time) time.Duration) *recordWatcher {
+// newRecordWatcher starts a watcher that asks with look.
+func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Context) (Found, error)) *recordWatcher {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &recordWatcher{moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}), asked: time.Now()}
 	go func() {
 		defer close(l.done)
-		looked := time.Now() // progress does not extend the time for which a lookup is put off
 		for {
 			select {
 			case <-ctx.Done():
@@ -52,19 +49,16 @@ func newRecordWatcher(ctx context.Context, log *zap.Logger, look func(context.Co
 				continue
 			case <-time.After(l.due()):
 			}
-			if more := putOff(ctx, looked); more > 0 || l.due() > 0 { // there may have been progress
-				if sleep.For(ctx, more) != nil {
-					return
-				}
+			if l.due() > 0 { // there was progress meanwhile
 				continue
 			}
-			looked = time.Now()
+			looked := time.Now()
 			found, err := look(ctx)
 			if err != nil {
 				log.Debug("records looked up again", zap.Error(err))
 			}
 			l.mu.Lock()
-			l.asked, l.took = looked, time.Since(looked)
+			l.asked = looked
 			l.mu.Unlock()
 			l.store(found)
 		}
@@ -138,7 +132,7 @@ func (l *recordWatcher) due() time.Duration {
 	if l.every == 0 {
 		return math.MaxInt64
 	}
-	return time.Until(l.asked.Add(min(max(l.every<<min(l.failures, 8), busyFactor*l.took), max(l.every, recheckSeldom))))
+	return time.Until(l.asked.Add(min(l.every<<min(l.failures, 8), max(l.every, recheckSeldom))))
 }
 
 // roundContext is a context for one round: it ends when the addresses that the round dials

@@ -41,7 +41,7 @@ func until(t *testing.T, what string, ok func() bool) {
 // TestLookout: the records are looked up when it is time, new addresses are dialled at once,
 // and a round that dials the old ones ends.
 func TestLookout(t *testing.T) {
-	var looks, putOff atomic.Int32
+	var looks atomic.Int32
 	answer := make(chan Found)
 	l := newRecordWatcher(t.Context(), zap.NewNop(), func(ctx context.Context) (Found, error) {
 		looks.Add(1)
@@ -54,7 +54,7 @@ func TestLookout(t *testing.T) {
 		case <-ctx.Done():
 			return Found{}, ctx.Err()
 		}
-	}, func(context.Context, time.Time) time.Duration { return time.Duration(putOff.Load()) })
+	})
 	l.addrs.update(peersAt("192.0.2.1", "192.0.2.2"))
 	l.askEvery(time.Hour)
 	time.Sleep(10 * time.Millisecond)
@@ -62,13 +62,7 @@ func TestLookout(t *testing.T) {
 		t.Error("asked again at once")
 	}
 	const often = 20 * time.Millisecond
-	putOff.Store(int32(often))
 	l.askEvery(often)
-	time.Sleep(5 * often)
-	if looks.Load() != 0 {
-		t.Error("asked on an overloaded machine")
-	}
-	putOff.Store(0)
 	until(t, "not asked", func() bool { return looks.Load() == 1 })
 
 	round, cancel := l.roundContext(t.Context())

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -55,22 +54,9 @@ const (
 	deadServer = 2 * time.Second
 )
 
-// crowdClusters is how many clusters start at once: 10,000 agents in the stage walks, and
-// 1,000 in the stage simulation.
-func crowdClusters() int {
-	switch os.Getenv(simulation) {
-	case "full":
-		return 2000
-	case "ci":
-		return 200
-	}
-	return 40
-}
-
-// TestSimulationCrowd: the number of an agent's requests depends only on the size of its own cluster,
-// not on how many other clusters start at the same time.
-func TestSimulationCrowd(t *testing.T) {
-	for _, tt := range []struct{ clusters, size int }{{1, 3}, {1, crowdSize}, {1, 9}, {1, 17}, {crowdClusters(), crowdSize}} {
+// TestSimulationRequests checks that an agent's requests grow only linearly with the cluster's size.
+func TestSimulationRequests(t *testing.T) {
+	for _, tt := range []struct{ clusters, size int }{{1, 3}, {1, crowdSize}, {1, 9}, {1, 17}} {
 		synctest.Test(t, func(t *testing.T) {
 			agents := runCrowd(t, tt.clusters, tt.size, 0)
 			calls, last := 0, time.Duration(0)
@@ -93,7 +79,7 @@ func TestSimulationCrowd(t *testing.T) {
 // and all members start within 10 s after DNS is back.
 func TestSimulationDeadDNS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		agents := runCrowd(t, crowdClusters()/5, crowdSize, time.Hour)
+		agents := runCrowd(t, 8, crowdSize, time.Hour)
 		asked, last := 0, time.Duration(0)
 		for _, a := range agents {
 			n := int(a.questions.Load())
@@ -159,7 +145,7 @@ func (a *crowdAgent) config(t *testing.T, token, path string) Config {
 		localAddrs: func(string) ([]netip.Addr, error) { return me.Addrs, nil },
 		hostname:   func() (string, error) { return me.Name, nil },
 		clock:      func() time.Duration { return time.Since(began) + time.Minute },
-		dir:        a.disk(), dial: a.dialPeer, bind: a.listen, root: machineWith("1", "0"),
+		dir:        a.disk(), dial: a.dialPeer, bind: a.listen,
 	}
 }
 
