@@ -68,7 +68,6 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 			"exec":   execplugin.New,
 		},
 	}
-	a.collect(rarely)
 	if len(args) > 0 {
 		a.args[0] = filepath.Base(args[0])
 	}
@@ -159,44 +158,22 @@ ETCDINIT_* variable.`,
 			}
 			return cli.ShowAppHelp(c)
 		},
-		Commands: a.commands(a.wanted()),
+		Commands: a.commands([]*cli.Command{
+			a.initCommand(),
+			a.discoverCommand(),
+			a.inspectCommand(),
+			a.verifyCommand(),
+			a.execCommand(),
+			a.membersCommand(),
+			a.promoteCommand(),
+			a.withdrawCommand(),
+			a.rescueCommand(),
+			a.snapshotCommand(),
+			a.pluginsCommand(),
+			a.completionCommand(),
+			a.versionCommand(),
+		}),
 	}
-}
-
-// wanted are the commands to build: the one that the command line begins with, or all, if it
-// begins with none of them or if help is requested. Building the flags of all commands takes
-// longer than running one.
-func (a *app) wanted() []*cli.Command {
-	every := []struct {
-		name string
-		make func() *cli.Command
-	}{
-		{"init", a.initCommand},
-		{"discover", a.discoverCommand},
-		{"inspect", a.inspectCommand},
-		{"verify", a.verifyCommand},
-		{"exec", a.execCommand},
-		{"members", a.membersCommand},
-		{"promote", a.promoteCommand},
-		{"withdraw", a.withdrawCommand},
-		{"rescue", a.rescueCommand},
-		{"snapshot", a.snapshotCommand},
-		{"plugins", a.pluginsCommand},
-		{"completion", a.completionCommand},
-		{"version", a.versionCommand},
-	}
-	if len(a.args) > 1 && !slices.ContainsFunc(a.args, asksHelp) {
-		for _, c := range every {
-			if c.name == a.args[1] {
-				return []*cli.Command{c.make()}
-			}
-		}
-	}
-	list := make([]*cli.Command, len(every))
-	for i, c := range every {
-		list[i] = c.make()
-	}
-	return list
 }
 
 // logFlags are allowed before the command, where they have variables, and after it.
@@ -223,11 +200,10 @@ func (a *app) commands(list []*cli.Command) []*cli.Command {
 			each.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
 				return usage(fmt.Errorf("%w%s; see etcdinit %s --help", err, cmp.Or(meantFlag(err, each), meantDuration(err, each)), c.Name))
 			}
-			for i, f := range each.Flags {
+			for _, f := range each.Flags {
 				if yes, ok := f.(*cli.BoolFlag); ok {
 					yes.DisableDefaultText = true // the help does not need to say "(default: false)"
 				}
-				each.Flags[i] = withNames(f)
 			}
 			if each.Action != nil {
 				a.shortHelp(each)

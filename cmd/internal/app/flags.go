@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,39 +28,6 @@ const (
 	groupBack = "restore a snapshot (used only while all disks are empty and no etcd runs, so these may stay set):"
 	groupOut  = "handoff to etcd:"
 )
-
-// ordinaryFlag is what urfave/cli asks of a flag with one value.
-type ordinaryFlag interface {
-	cli.DocGenerationFlag
-	cli.CategorizableFlag
-	cli.RequiredFlag
-	cli.ActionableFlag
-}
-
-// namedFlag has its names ready: urfave/cli computes them by a regular expression whenever it
-// compares two flags, which took 2 to 3 ms of each start.
-type namedFlag struct {
-	ordinaryFlag
-	names []string
-}
-
-func (f *namedFlag) Names() []string { return f.names }
-
-func withNames(f cli.Flag) cli.Flag {
-	_, repeated := f.(cli.DocGenerationSliceFlag)
-	if one, ok := f.(ordinaryFlag); ok && !repeated {
-		return &namedFlag{one, f.Names()}
-	}
-	return f
-}
-
-func isDuration(f cli.Flag) bool {
-	if named, ok := f.(*namedFlag); ok {
-		f = named.ordinaryFlag
-	}
-	_, is := f.(*cli.DurationFlag)
-	return is
-}
 
 // flagName is the flag in a word of a command line: "size" for --size=3, "" if it is not a flag.
 func flagName(word string) string {
@@ -141,9 +107,8 @@ func (a *app) etcdConfig(c *cli.Context, command []string) (*etcdconf.Config, er
 	if err != nil {
 		return nil, err
 	}
-	given := c.LocalFlagNames() // IsSet would search all flags for each of them
 	for _, f := range etcdconf.Flags() {
-		if slices.Contains(given, f.Name) {
+		if c.IsSet(f.Name) {
 			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)}) // a boolean reads as "true" or "false"
 		}
 	}
@@ -174,7 +139,7 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 		Timeout: c.Duration("timeout"), ResolvConf: c.String("resolv-conf"), PluginDirs: c.StringSlice("plugin-dir"),
 		SelfName: c.String("self-name"), Interface: c.String("interface"),
 		Quorum: cmp.Or(c.String("bootstrap-quorum"), agent.QuorumAll), Without: c.StringSlice("without"), EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self"), Report: a.report,
-		Log: a.log, OnWait: a.progress.wait, OnBarrier: a.meeting, Pod: a.pod(),
+		Log: a.log, OnWait: a.progress.wait, Pod: a.pod(),
 	}
 	cfg.Again, cfg.Flags = a.again(c, etcd, command), givenFlags(c, etcd)
 	if cfg.EnvFile != "" && cfg.ConfigOut == "" {

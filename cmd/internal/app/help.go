@@ -21,9 +21,7 @@ func mainFlags() []string {
 	return []string{"config-file", "wait", "stay", "endpoints", "no-verify", "user", "size", "discovery", "as-member", "rebirth", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run", "data-dir", "report", "probe", "deep", "output"}
 }
 
-// shortHelp gives a command --help-all, and one with many flags a short --help. The text is
-// made only if the command line asks for help: making it for all commands takes longer than
-// the rest of a start.
+// shortHelp gives a command --help-all, and one with many flags a short --help.
 func (a *app) shortHelp(c *cli.Command) {
 	flags := slices.Clone(c.Flags)
 	every := &cli.BoolFlag{Name: helpAll, Usage: "show every flag", Hidden: true}
@@ -41,7 +39,7 @@ func (a *app) shortHelp(c *cli.Command) {
 		_, err := fmt.Fprint(a.Out, text.String())
 		return unprinted(err)
 	}
-	if len(flags) <= fewFlags || !slices.ContainsFunc(a.args, asksHelp) {
+	if len(flags) <= fewFlags {
 		return
 	}
 	var short []cli.Flag
@@ -52,11 +50,6 @@ func (a *app) shortHelp(c *cli.Command) {
 		}
 	}
 	c.CustomHelpTemplate = quoted(helpHead(c) + "\nFLAGS:\n" + flagTable(append(short, every)))
-}
-
-// asksHelp reports whether a word of the command line asks for help.
-func asksHelp(word string) bool {
-	return slices.Contains([]string{"help", "h", helpAll}, strings.TrimLeft(word, "-"))
 }
 
 // helpHead is the text above the flags.

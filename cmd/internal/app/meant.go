@@ -35,7 +35,7 @@ func meantDuration(err error, c *cli.Command) string {
 	}
 	flag = strings.TrimSuffix(flag, ":")
 	for _, f := range c.Flags {
-		if isDuration(f) && slices.Contains(f.Names(), flag) && strings.Trim(value, "0123456789") == "" {
+		if _, isDuration := f.(*cli.DurationFlag); isDuration && slices.Contains(f.Names(), flag) && strings.Trim(value, "0123456789") == "" {
 			return fmt.Sprintf(", did you mean --%s=%ss?", flag, value)
 		}
 	}
