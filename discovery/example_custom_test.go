@@ -32,7 +32,7 @@ func newInventory(*url.URL, discovery.Env) (discovery.Provider, error) {
 }
 
 // agent seeds dir for the member that this host is. A cluster with more members also needs the
-// barrier of package rendezvous before the first etcd starts: without it, a member that lost
+// barrier of package barrier before the first etcd starts: without it, a member that lost
 // its disk may come back under its old name.
 func agent(ctx context.Context, dir string, local []netip.Addr) (*seed.Plan, error) {
 	env := discovery.Env{Size: 1, ClientListeners: []discovery.Listener{{Scheme: "http", Port: 2379}}}

@@ -20,7 +20,7 @@ import (
 )
 
 // answer is what an agent says about itself, in the format of
-// cmd/internal/rendezvous/README.md.
+// internal/barrier/README.md.
 type answer struct {
 	Digest    string `json:"digest"`
 	MemberID  string `json:"memberID"`

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/etcdinit/etcdinit/internal/birth"
+	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -152,10 +152,10 @@ func TestBootTrio(t *testing.T) {
 		plans = append(plans, p)
 		seats = append(seats, seed.Seat{Member: p.MemberID.String(), Disk: mustPrepare(t, spec)})
 	}
-	roster := birth.Sort(seats)
+	disks := roster.Sort(seats)
 	for i, m := range members {
 		dir := plans[i].DataDir
-		if err := plans[i].Born(roster, true).Apply(t.Context(), nop); err != nil {
+		if err := plans[i].Born(disks, true).Apply(t.Context(), nop); err != nil {
 			t.Fatal(err)
 		}
 		st, err := seed.Inspect(dir, "")
@@ -199,7 +199,7 @@ func TestBootTrio(t *testing.T) {
 		if err != nil || len(got.Kvs) != 1 {
 			t.Errorf("%s: %v, %v", e.Config().Name, got, err)
 		}
-		if id := e.Server.Cluster().ID(); uint64(id) != roster.ClusterID(plans[0].Digest()) || id == plans[0].ClusterID {
+		if id := e.Server.Cluster().ID(); uint64(id) != disks.ClusterID(plans[0].Digest()) || id == plans[0].ClusterID {
 			t.Errorf("%s is of cluster %s", e.Config().Name, id)
 		}
 		if n := len(e.Server.Cluster().Members()); n != 3 {

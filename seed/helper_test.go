@@ -19,7 +19,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/birth"
+	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -191,7 +191,7 @@ func rosterOf(tb testing.TB, spec seed.Spec, d seed.DiskID, fill string) seed.Ro
 		}
 		seats = append(seats, seed.Seat{Member: m.ID.String(), Disk: disk})
 	}
-	return birth.Sort(seats)
+	return roster.Sort(seats)
 }
 
 // mustBear prepares a spec's directories, and commits a pending birth on them.

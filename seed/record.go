@@ -9,17 +9,17 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"github.com/etcdinit/etcdinit/internal/birth"
+	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
 // DiskID identifies an empty directory before a cluster starts with it.
-type DiskID = birth.DiskID
+type DiskID = roster.DiskID
 
 // Seat is one member of a roster with its disk.
-type Seat = birth.Seat
+type Seat = roster.Seat
 
 // Roster is the set of disks with which one cluster starts.
-type Roster = birth.Roster
+type Roster = roster.Roster
 
 // The kinds of seeds.
 const (

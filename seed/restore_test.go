@@ -22,7 +22,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/etcdinit/etcdinit/internal/birth"
+	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -119,11 +119,11 @@ func restoreBoots(t *testing.T, data []byte, revision int64, bump uint64, separa
 	if plans[0].Digest() != plans[1].Digest() {
 		t.Error("two members that restore one snapshot have different digests")
 	}
-	roster := birth.Sort(seats)
+	disks := roster.Sort(seats)
 	booted := make(chan *embed.Etcd)
 	for i, m := range members {
 		p := plans[i]
-		if err := p.Born(roster, true).Apply(t.Context(), nop); err != nil {
+		if err := p.Born(disks, true).Apply(t.Context(), nop); err != nil {
 			t.Fatal(err)
 		}
 		st, err := seed.Verify(p.DataDir, p.WALDir, true)

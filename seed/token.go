@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/birth"
+	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
@@ -285,7 +285,7 @@ func (a *apply) stageOf(side *token) *stage.Dir {
 // replaceTokens makes a new ID on all sides. It counts, and is durable, only when identify has
 // found it on all of them.
 func (a *apply) replaceTokens(t *tokens) error {
-	text := diskText{Version: 1, DiskID: birth.NewDiskID()}
+	text := diskText{Version: 1, DiskID: roster.NewDiskID()}
 	if a.dirs.separate {
 		text.WALDir = a.dirs.wal
 	}

@@ -19,10 +19,10 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/cmd/internal/agent"
-	"github.com/etcdinit/etcdinit/cmd/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/srv"
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/nameserver"
 )
 

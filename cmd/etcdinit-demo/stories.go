@@ -11,11 +11,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/cmd/internal/admit"
-	"github.com/etcdinit/etcdinit/cmd/internal/agent"
-	"github.com/etcdinit/etcdinit/cmd/internal/exit"
-	"github.com/etcdinit/etcdinit/cmd/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -40,7 +40,7 @@ func (c *cluster) settled(ctx context.Context, out io.Writer) error {
 // joining has the settings of an empty member that joins the running cluster.
 func joining(how agent.IfRunning) func(*agent.Config) {
 	return func(cfg *agent.Config) {
-		cfg.IfRunning, cfg.ReplaceAfter, cfg.Admit = how, time.Second, agent.With(admit.Access{})
+		cfg.IfRunning, cfg.ReplaceAfter, cfg.Admit = how, time.Second, agent.With(etcdclient.Access{})
 	}
 }
 
@@ -60,8 +60,8 @@ func (c *cluster) join(ctx context.Context, m *member, how agent.IfRunning, out 
 	}
 	_, id, err := agent.PromoteMember(ctx, agent.Promotion{
 		Etcd: conf, Wait: true, Timeout: patience, Log: zap.NewNop(), OnWait: func(agent.Wait) {},
-		Admit: agent.With(admit.Access{}),
-		Peers: func() (agent.Hasher, error) { return admit.NewPeers(admit.Access{}) },
+		Admit: agent.With(etcdclient.Access{}),
+		Peers: func() (agent.Hasher, error) { return etcdclient.NewPeers(etcdclient.Access{}) },
 	})
 	if err != nil {
 		return fmt.Errorf("promoting %s: %w", m.name, err)
@@ -144,7 +144,7 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 
 // snapshot saves the cluster's content.
 func (c *cluster) snapshot(ctx context.Context, file string) (err error) {
-	client, err := admit.Open([]string{c.members[0].clientURL(c.clientPort)}, admit.Access{})
+	client, err := etcdclient.Open([]string{c.members[0].clientURL(c.clientPort)}, etcdclient.Access{})
 	if err != nil {
 		return err
 	}

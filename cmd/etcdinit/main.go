@@ -10,8 +10,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/etcdinit/etcdinit/cmd/internal/app"
-	"github.com/etcdinit/etcdinit/cmd/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/app"
+	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
 // version is the release, set by the linker: -ldflags "-X main.version=v1.2.3".

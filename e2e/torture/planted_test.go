@@ -34,7 +34,7 @@ type body struct{ file, function, text string }
 
 // plants are faults that lose writes, or make a loss worse.
 func plants() []plant {
-	const birth = "internal/birth/birth.go"
+	const birth = "internal/roster/birth.go"
 	computed := body{birth, "ClusterID", `{
 	var b strings.Builder
 	b.WriteString(planDigest)
@@ -54,8 +54,8 @@ func plants() []plant {
 			// fault alone loses nothing.
 			name: "and an etcd that lists nobody yet lets a member go", bodies: []body{
 				computed,
-				{"cmd/internal/agent/decide.go", "waitsForMe", `{
-	return v.Now == rendezvous.Unstarted || v.Now == rendezvous.Vague
+				{"internal/agent/decide.go", "waitsForMe", `{
+	return v.Now == barrier.Unstarted || v.Now == barrier.Vague
 }`},
 			},
 			kind: "late", versions: []string{"3.4", "3.5"}, want: []string{"contradiction", "two disks"},
@@ -63,22 +63,22 @@ func plants() []plant {
 		{
 			// Each of the four alone keeps the member.
 			name: "a member is replaced without a look at the others", bodies: []body{
-				{"cmd/internal/agent/steady.go", "whyUnwell", `{ return "" }`},
-				{"cmd/internal/agent/steady.go", "whyMayStillRun", `{ return "" }`},
-				{"cmd/internal/agent/steady.go", "whoHearsIt", `{ return strings.Join(nil, "") }`}, // its import must stay in use
-				{"cmd/internal/admit/admit.go", "Agreed", `{ return 1 << 20 }`},
+				{"internal/agent/steady.go", "whyUnwell", `{ return "" }`},
+				{"internal/agent/steady.go", "whyMayStillRun", `{ return "" }`},
+				{"internal/agent/steady.go", "whoHearsIt", `{ return strings.Join(nil, "") }`}, // its import must stay in use
+				{"internal/etcdclient/client.go", "Agreed", `{ return 1 << 20 }`},
 			},
 			kind: "down", want: []string{"removed early"},
 		},
 		{
-			name: "a new cluster without the snapshot in its settings", bodies: []body{{"cmd/internal/agent/restore.go", "withContent", `{ return plan, nil }`}},
+			name: "a new cluster without the snapshot in its settings", bodies: []body{{"internal/agent/restore.go", "withContent", `{ return plan, nil }`}},
 			kind: "restored", want: []string{"contradiction"},
 		},
 		{
 			// Either of the two alone takes the newest data, or none.
 			name: "a new cluster from the oldest remaining data", bodies: []body{
-				{"cmd/internal/agent/rebirth.go", "outdated", `{ return false }`},
-				{"cmd/internal/agent/rebirth.go", "newer", `{
+				{"internal/agent/rebirth.go", "outdated", `{ return false }`},
+				{"internal/agent/rebirth.go", "newer", `{
 	x, y := seed.Past{Term: s.past.Term, Index: s.past.Index}, seed.Past{Term: than.past.Term, Index: than.past.Index}
 	return y.Newer(x) || x == y && s.name < than.name
 }`},

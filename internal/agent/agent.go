@@ -1,0 +1,483 @@
+// Package agent prepares a node's data directory from etcd's static configuration, so that
+// etcd boots from it.
+//
+// Init is one loop. observe.go looks, decide.go chooses a step, and each step has a file step_*.go.
+// times.go has all pauses and deadlines.
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Config has all settings of an agent. The agent itself reads no flag and no environment
+// variable.
+type Config struct {
+	Etcd     *etcdconf.Config
+	Registry discovery.Registry
+	Source   string // discovery source URL
+	Size     int    // members expected; 0 if the source knows the number
+
+	Timeout    time.Duration // 0: no limit
+	DNSServers []netip.AddrPort
+	ResolvConf string
+	PluginDirs []string
+
+	SelfIP    netip.Addr
+	SelfPort  uint16 // the port that the records have for SelfIP; 0: not given
+	SelfName  string
+	Interface string // see discovery.LocalAddrs
+	// WaitForSelf makes Discover wait for this node's entry, as Init does.
+	WaitForSelf bool
+
+	Quorum  string   // QuorumAll or QuorumNone
+	Without []string // members that the roster leaves out
+	Owner   *seed.Owner
+
+	IfRunning    IfRunning     // what a node with an empty disk does if its cluster already runs
+	ReplaceAfter time.Duration // how long a lost disk must be seen before its member is replaced
+	RequireMark  string        // a file that the volume must have before anything is written, see seed.OnVolume
+	EtcdVersion  string        // of the etcd that will run here; "": unknown
+	// AskVersion finds out EtcdVersion when it is first needed, because that takes time; may be nil.
+	AskVersion func(context.Context) string
+	Admit      Connect // to a running cluster
+	// Access has the credentials that Admit uses, for the printed commands.
+	Access etcdclient.Access
+
+	Restore *Restore // the snapshot that a new cluster starts with; nil: none
+	// NoFeed means that the leader sends a joining member all data.
+	NoFeed bool
+
+	// Again has the commands that start etcdinit and etcd again, for error messages; empty if
+	// a supervisor starts them.
+	Again []string
+	// Flags has this run's flags for etcd and for discovery, also those from variables, in the
+	// form for a printed etcdinit command.
+	Flags string
+
+	// CheckHandoff refuses a handoff with which etcd cannot be started. It is called before anything
+	// is written, here or in a running cluster; may be nil.
+	CheckHandoff func(Handoff) error
+
+	EnvFile    string // the file for the handoff; empty: none
+	ConfigOut  string
+	ListenSelf bool
+	Report     string // where the caller will write its report; only checked here
+
+	// Pod means that this is a Kubernetes container. Only hints and the first pauses depend on it.
+	Pod bool
+
+	Log *zap.Logger
+	// OnWait, if set, is called with what the agent waits for. There is only one call at a
+	// time.
+	OnWait func(Wait)
+
+	rebirth    *rebirth                                 // nil: the node's own data directory
+	localAddrs func(iface string) ([]netip.Addr, error) // nil: discovery.LocalAddrs
+	hostname   func() (string, error)                   // nil: os.Hostname
+	clock      func() time.Duration                     // since boot; nil: bootTime
+	dir        *dataDisk                                // nil: this host's
+	dial       barrier.DialFunc                         // nil: where discovery found the peers
+	bind       barrier.BindFunc                         // nil: this host's
+}
+
+// Values of Config.Quorum.
+const (
+	QuorumAll  = "all"
+	QuorumNone = "none"
+)
+
+// Wait describes what an agent is waiting for.
+type Wait struct {
+	For     string        // one phrase, "2 of 3 peers"
+	Left    time.Duration // until the deadline; 0: there is none
+	Next    time.Duration // until the next try
+	Attempt int
+	Cause   string // why the last try was not enough
+	Rows    []WaitRow
+}
+
+// WaitRow is a peer that the agent is waiting for.
+type WaitRow struct {
+	Name, URL string
+	State     string // in a word or two
+	Why       string
+	Since     time.Time // when it entered that state
+}
+
+// Result is what an agent did, or would do on a dry run. Its JSON form is the
+// machine-readable report.
+type Result struct {
+	Message   string        `json:"message"`
+	Action    Action        `json:"action"`
+	ClusterID string        `json:"clusterID"` // empty until the members have agreed on a birth
+	MemberID  string        `json:"memberID"`
+	DiskID    seed.DiskID   `json:"diskID,omitempty"`
+	Name      string        `json:"name"`
+	Learner   bool          `json:"learner,omitempty"`
+	DataDir   string        `json:"dataDir"`
+	WALDir    string        `json:"walDir,omitempty"`
+	EnvFile   string        `json:"envFile,omitempty"`
+	ConfigOut string        `json:"configOut,omitempty"`
+	Members   []seed.Member `json:"members,omitempty"`
+	// Restored is the snapshot that the member started with.
+	Restored *seed.Content `json:"restored,omitempty"`
+	Warnings []string      `json:"warnings,omitempty"`
+	Spans    []Span        `json:"spans,omitempty"`
+	Handoff  Handoff       `json:"-"`
+	Plan     *seed.Plan    `json:"-"`
+}
+
+// Handoff is an alias for callers that import only this package.
+type Handoff = etcdconf.Handoff
+
+// Action is what was done with a data directory.
+type Action string
+
+const (
+	// Seeded means that an empty directory now has a complete member.
+	Seeded Action = "seeded"
+	// Kept means that no byte of the directory changed; only its mark may have been removed.
+	Kept Action = "kept"
+	// WouldSeed is the result of a dry run with an empty directory.
+	WouldSeed Action = "would seed"
+	// WouldKeep is the result of a dry run with a valid directory.
+	WouldKeep Action = "would keep"
+	// WouldWait is the result of a dry run while peers are missing or disagree.
+	WouldWait Action = "would wait"
+)
+
+// Span is one step of a run, for the report's timeline.
+type Span struct {
+	Step  string    `json:"step"`
+	Start time.Time `json:"start"`
+	Ms    float64   `json:"ms"`
+}
+
+// agent is one run. Its fields are what was observed and done so far; only the goroutine of
+// the loop uses them.
+type agent struct {
+	Config
+	dry      bool
+	rule     Rule // of the last decision
+	warnings []string
+	spans    []Span
+	told     map[string]bool // warnings that were already given
+
+	waiting *lastWait
+	since   map[string]WaitRow // by name: the last state of each peer, and when it entered it
+	// lastSeen has, by member ID, why the run waited for a peer when that last answered.
+	lastSeen map[string]string
+
+	state    *seed.State                // the directory when it was last examined
+	examined atomic.Pointer[seed.State] // state; also read where peers are answered
+	disk     Disk                       // what state means
+	released bool                       // this run has removed the mark
+	seeded   bool                       // this run has written the seed
+
+	found      *Found          // the last complete answer of discovery that has this node; nil: none
+	plan       *seed.Plan      // of an empty directory: what it would hold; of a pending one: what it holds
+	stored     bool            // plan comes from the directory, not from discovery
+	fed        bool            // this run has tried to feed this joining member, or need not
+	staged     *seed.Staged    // the snapshot, read and checked; nil: not yet
+	staging    atomic.Bool     // the snapshot is being read
+	whole      context.Context // the run's context without --timeout, for that read and for a feed
+	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
+	silenced   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
+	records    Records
+	other      error         // RecordsOther: the refusal; RecordsNobody: what discovery said
+	missing    time.Time     // until when caches may have records without this node, whose disk has data; zero: they have it
+	cached     time.Duration // the pause before those records are asked again; 0: they are final
+	messageEnd string        // for the message of a restart
+
+	watcher       *recordWatcher   // looks the records up while the agent waits
+	barrier       *barrier.Barrier // nil: peers get no answer
+	callers       func(member, cluster string) []barrier.Caller
+	dryAction     Action    // the result of a dry run
+	barrierOpened time.Time // when the barrier was opened
+	authority     string    // the peer trusted CA that it has read, see authorityStamp
+	view          barrier.View
+	asked         bool          // view comes from a round after the last step
+	began         time.Duration // when that round began, since boot
+	pause         time.Duration // the last wait for news
+	cluster       clusterView   // what a running cluster has said
+	proof         pendingProof  // for the message about a roster that cannot be completed
+	locked        time.Time     // when this run first saw another etcdinit work in the directory
+	// blocked is why this node could not answer its peers at the last try; nil: it can.
+	blocked *barrier.TakenError
+	checked bool // this run may write all files that it has to write
+}
+
+// lastWait is the last wait that was reported; empty after a step.
+type lastWait struct {
+	sync.Mutex
+	wait Wait
+}
+
+func (l *lastWait) forget() {
+	l.Lock()
+	defer l.Unlock()
+	l.wait = Wait{}
+}
+
+// last returns what the agent waited for, and why.
+func (l *lastWait) last() (what, why string) {
+	l.Lock()
+	defer l.Unlock()
+	return l.wait.For, l.wait.Cause
+}
+
+func newAgent(cfg Config) *agent {
+	onWait := cfg.OnWait
+	last := &lastWait{}
+	cfg.OnWait = func(w Wait) {
+		last.Lock()
+		defer last.Unlock()
+		last.wait = w
+		if onWait != nil {
+			onWait(w)
+		}
+	}
+	if cfg.localAddrs == nil {
+		cfg.localAddrs = discovery.LocalAddrs
+	}
+	if cfg.hostname == nil {
+		cfg.hostname = os.Hostname
+	}
+	if cfg.dir == nil {
+		cfg.dir = thisDisk()
+	}
+	if cfg.clock == nil {
+		cfg.clock = bootTime
+	}
+	return &agent{Config: cfg, whole: context.Background(), told: make(map[string]bool), waiting: last, since: make(map[string]WaitRow)}
+}
+
+// warnOfConfig warns of settings that not every etcd reads in the same way, or that may cost a disk.
+func (a *agent) warnOfConfig() {
+	for _, w := range a.Etcd.Warnings {
+		a.warn(w)
+	}
+	if a.IfRunning == Replace && a.ReplaceAfter < hasty {
+		a.warn("--replace-after " + a.ReplaceAfter.String() + ": a volume that is mounted a moment later can be taken for a lost disk")
+	}
+}
+
+// Init prepares this node's data directory and writes the handoff. With dry it decides and
+// writes nothing.
+//
+// It is a loop: observe, decide, act, until one act ends it.
+func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
+	a := newAgent(cfg)
+	a.dry = dry
+	a.warnOfConfig()
+	a.whole = ctx
+	ctx, cancel := withTimeout(ctx, a.Timeout)
+	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
+	defer func() { err = a.withFacts(a.explainFailedWrite(a.explainDiscovery(a.close(err)))) }()
+	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
+		if err = a.waitForLock(ctx, err); err != nil {
+			return nil, err
+		}
+	}
+	for done := false; !done; {
+		ctx, cancel = a.extended(ctx, cancel) //nolint:fatcontext // made from that of the whole run: it does not grow
+		if err = a.observe(ctx); err != nil {
+			return nil, err
+		}
+		done, err = a.step(ctx, Decide(a.input(expired(ctx))))
+		switch {
+		case err == nil:
+			a.locked = time.Time{}
+		case seed.Locked(err):
+			done, err = false, a.waitForLock(ctx, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return a.result()
+}
+
+// step acts. Before the first step, and before each write, it checks that all files can be
+// written.
+func (a *agent) step(ctx context.Context, out Outcome) (done bool, err error) {
+	a.rule = out.Rule
+	if out.Step != StepRefuse && (!a.checked || out.Step.writes()) {
+		if err := a.checkWritable(out.Step); err != nil {
+			return false, err
+		}
+		a.checked = true
+	}
+	return a.act(ctx, out)
+}
+
+// act does one step. It reports whether the run is done.
+func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
+	if a.dry {
+		return a.dryAct(ctx, out)
+	}
+	if expired(ctx) && out.Step != StepRefuse && out.Step != StepKeep && out.Step != StepRevoke {
+		return true, a.tooLate(ctx, out.Step)
+	}
+	if out.Step != StepWait {
+		a.waiting.forget()
+	}
+	if out.Step.writes() { // the run has made progress
+		a.lastSeen = nil
+	}
+	switch out.Step {
+	case StepFind:
+		return false, a.find(ctx)
+	case StepOpenBarrier:
+		return false, a.openBarrier(ctx)
+	case StepProbe:
+		return false, a.probeOwn(ctx)
+	case StepAwaitRecords:
+		return false, a.awaitRecords(ctx)
+	case StepWait:
+		return false, a.wait(ctx, out)
+	case StepStage:
+		if a.rebirth != nil {
+			if ready, err := a.choose(ctx, out); !ready || err != nil {
+				return a.dry, err
+			}
+		}
+		return false, a.stageSnapshot(ctx)
+	case StepPrepare:
+		return false, a.holdingAnswers(a.prepare)
+	case StepCommit:
+		return false, a.holdingAnswers(func() error { return a.commit(ctx) })
+	case StepSeedAlone:
+		return false, a.seedAlone(ctx, out)
+	case StepRelease:
+		return false, a.holdingAnswers(func() error { return a.release(out) })
+	case StepConsult:
+		return false, a.consult(ctx)
+	case StepAdmit:
+		return false, a.admit(ctx, out)
+	case StepFeed:
+		return false, a.feed(ctx)
+	case StepClear:
+		return false, a.removeDeadLearner(ctx)
+	case StepSetAside:
+		return false, a.setAside()
+	case StepGiveUp:
+		return a.giveUp(ctx, out)
+	case StepRevoke:
+		return true, a.holdingAnswers(func() error { return a.revoke(out) })
+	case StepKeep:
+		return a.keep(ctx)
+	case StepRefuse:
+		if canceled(ctx) {
+			return true, a.stopped(ctx)
+		}
+		return true, a.refusal(ctx, out)
+	}
+	return true, fmt.Errorf("no act for the step %q", out.Step)
+}
+
+// holdingAnswers runs a step that changes the directory. Peers that ask meanwhile get the
+// state after the step.
+func (a *agent) holdingAnswers(step func() error) error {
+	if a.barrier == nil {
+		return step()
+	}
+	return a.barrier.Act(step)
+}
+
+// input is all that is known, for the decision.
+func (a *agent) input(expired bool) Input {
+	in := Input{
+		Disk: a.disk, Records: a.records, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.says, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
+		Policy: Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
+	}
+	in.Running.Welcome = a.cluster.welcome
+	if r := a.unfinishedRemoval(); r != nil && r.Invited {
+		in.Running.Welcome = true // a run that was killed had taken the learner over
+	}
+	if a.plan != nil {
+		in.Members = len(a.plan.Members)
+		if !a.asked {
+			in.View.Plan = barrierPlan(a.plan)
+		}
+	}
+	return in
+}
+
+// close frees what the run holds.
+func (a *agent) close(err error) error {
+	if a.watcher != nil {
+		a.watcher.stop()
+	}
+	a.cluster.close(a.Log)
+	if a.barrier == nil {
+		return err
+	}
+	if cerr := a.barrier.Close(); err == nil && cerr != nil {
+		return fmt.Errorf("free the listen addresses: %w", cerr)
+	}
+	return err
+}
+
+// warn gives a warning once, in the log and in the report.
+func (a *agent) warn(msg string) {
+	if a.told[msg] {
+		return
+	}
+	a.told[msg] = true
+	a.Log.Warn(msg)
+	a.warnings = append(a.warnings, msg)
+}
+
+// span measures a step: defer a.span("discover")().
+func (a *agent) span(step string) func() {
+	start := time.Now()
+	return func() { a.endSpan(step, start) }
+}
+
+func (a *agent) endSpan(step string, start time.Time) {
+	a.spans = append(a.spans, Span{Step: step, Start: start, Ms: float64(time.Since(start).Microseconds()) / 1000})
+}
+
+// settings is the refusal of a flag or of the configuration.
+func settings(reason, msg string, err error) error {
+	return &exit.Error{Status: exit.Config, Reason: reason, Msg: msg, Err: err}
+}
+
+// dryAct is the act of a dry run. It does what needs no write, and only reports the rest.
+func (a *agent) dryAct(ctx context.Context, out Outcome) (done bool, err error) {
+	switch out.Step {
+	case StepFind:
+		return false, a.find(ctx)
+	case StepOpenBarrier:
+		return false, a.openBarrier(ctx)
+	case StepProbe:
+		return false, a.probeOwn(ctx)
+	case StepWait, StepAwaitRecords:
+		a.dryAction, a.messageEnd = WouldWait, a.why(out)
+	case StepConsult:
+		return false, a.consult(ctx)
+	case StepStage, StepPrepare, StepCommit, StepSeedAlone, StepAdmit, StepSetAside, StepClear, StepFeed:
+		a.dryAction = WouldSeed
+	case StepRelease, StepKeep:
+		a.dryAction = WouldKeep
+	case StepRevoke, StepRefuse, StepGiveUp:
+		return true, a.refusal(ctx, out)
+	}
+	return true, nil
+}

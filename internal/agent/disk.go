@@ -1,0 +1,146 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/access"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// write writes the directory of a plan, then reads it back.
+func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
+	defer a.span("seed")()
+	err := a.dir.apply(plan, ctx, a.Log)
+	switch {
+	case err == nil:
+		a.plan, a.seeded = plan, true
+	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
+		if expired(ctx) {
+			return a.tooLate(ctx, StepCommit)
+		}
+		return a.interrupted(err) // once it commits, it must finish
+	case !changedMeanwhile(err):
+		return err
+	}
+	if err := a.reinspect(); err != nil {
+		return err
+	}
+	if a.seeded && a.state.Kind != seed.Valid {
+		return fmt.Errorf("the seed was written but cannot be read back: %s", a.state.Reason)
+	}
+	return nil
+}
+
+// changedMeanwhile reports an error that says that the directory has changed: then the loop
+// looks again and decides again.
+func changedMeanwhile(err error) bool { return isSeedError(err, seed.Changed) }
+
+func isSeedError(err error, kind seed.ErrorKind) bool {
+	e, ok := errors.AsType[*seed.Error](err)
+	return ok && e.Kind == kind
+}
+
+// writes reports whether a step writes to the directory.
+func (s Step) writes() bool {
+	return s == StepPrepare || s == StepCommit || s == StepSeedAlone || s == StepAdmit || s == StepRelease
+}
+
+// checkWritable checks that this node lets the run write all files that it will write. It does
+// so before DNS and the peers are asked, and again before each write: a file that cannot be
+// written must not fail a run for which other members wait.
+func (a *agent) checkWritable(step Step) error {
+	if isEmpty(a.disk) {
+		user := -1
+		if a.Owner != nil {
+			user = a.Owner.UID
+		}
+		if err := cmp.Or(a.Etcd.CheckInitialAlone(a.Size), a.Etcd.CheckFiles(user)); err != nil {
+			return err
+		}
+		if err := a.checkHandoff(); err != nil {
+			return err
+		}
+	}
+	for _, out := range []struct {
+		flag, path, reason string
+		inPlace            bool
+	}{{"--env-file", a.EnvFile, "output", false}, {"--config-out", a.ConfigOut, "output", false}, {"--report", a.Report, "report", true}} {
+		if out.path == "" {
+			continue
+		}
+		if err := access.File(out.path, out.inPlace); err != nil {
+			return &exit.Error{Status: exit.Write, Reason: out.reason, Msg: fmt.Sprintf("%s %s cannot be written", out.flag, out.path), Err: err}
+		}
+	}
+	spec := a.dirSpec()
+	if step == StepAdmit {
+		spec.Room = a.cluster.dbSize
+	}
+	return seed.Ready(a.state, spec)
+}
+
+// explainFailedWrite adds to the error of a failed write what is committed, and that nothing
+// is lost.
+func (a *agent) explainFailedWrite(err error) error {
+	if err == nil || exit.Of(err) != exit.Write || a.dry {
+		return err
+	}
+	return fmt.Errorf("%w; %s: the next run continues from there", err, a.onDiskWords())
+}
+
+// onDiskWords says what the directory has now, so that a human knows whether anything was
+// written.
+func (a *agent) onDiskWords() string {
+	dir := a.Etcd.DataDir
+	state, err := seed.Inspect(dir, a.Etcd.WALDir)
+	switch {
+	case err != nil:
+		return "the committed state cannot be read"
+	case state.Kind == seed.Empty && state.DiskID != "":
+		return "nothing is committed but the disk ID in " + dir
+	case state.Kind == seed.Empty:
+		return "nothing is committed"
+	case state.Kind != seed.Valid:
+		return "the committed state is incomplete (etcdinit inspect says why)"
+	case state.Pending:
+		return "the seed in " + dir + " is committed, not released"
+	case a.released:
+		return "the seed in " + dir + " is committed and released"
+	case a.seeded:
+		return "the seed in " + dir + " is committed"
+	}
+	return "the data in " + dir + " are unchanged"
+}
+
+// dataDisk is the data directory as a run reads and changes it once it knows its members. The
+// simulation of running clusters has its own.
+type dataDisk struct {
+	unchanged func(*seed.State) bool
+	inspect   func(dataDir, walDir string) (*seed.State, error)
+	prepare   func(seed.Spec, *zap.Logger) error
+	apply     func(*seed.Plan, context.Context, *zap.Logger) error
+	note      func(seed.Spec, seed.Removal, *zap.Logger) error
+	release   func(*seed.State) error
+	unrelease func(*seed.State) error
+	withdraw  func(*seed.State, *zap.Logger) ([]string, error)
+}
+
+func thisDisk() *dataDisk {
+	return &dataDisk{
+		unchanged: sameSight, inspect: seed.Inspect, prepare: seed.Prepare, apply: (*seed.Plan).Apply, note: seed.NoteRemoval,
+		release: seed.Release, unrelease: seed.Unrelease, withdraw: seed.Withdraw,
+	}
+}
+
+// sameSight reports whether a directory is unchanged since it was examined. It costs a few
+// system calls.
+func sameSight(s *seed.State) bool {
+	sight, err := seed.Look(s.DataDir, s.WALDir)
+	return err == nil && sight == s.Sight
+}

@@ -1,0 +1,221 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/coreos/go-semver/semver"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// feedTries is how often a database is read again if its term may not belong to its index,
+	// or if it does not have this member yet.
+	feedTries = 3
+	// smallDB is the size in bytes of a database that is read before anything can change.
+	smallDB = 64 << 20
+	// shortDB is the size in bytes of a database that takes longer to copy than the few entries
+	// that made it. An empty one has 20 kB.
+	shortDB = 1 << 20
+	// leaderDB is the size up to which the leader is asked for its database if no other member
+	// can give it. The leader sends a larger one in the usual way.
+	leaderDB = 100 << 20
+	// maxTail is how many entries may come while a database is read and opened. etcd 3.6 keeps
+	// 5000 in the leader's log.
+	maxTail = 4000
+	// lateTail is the same limit once the database is here.
+	lateTail = 4500
+)
+
+// Giver is a member that may give its database to a joining one.
+type Giver struct {
+	ID       types.ID
+	Endpoint string
+	Status   etcdclient.Status
+}
+
+// NoGiverError says why no member gives its database to a joining one. The node still joins,
+// and the leader sends it all data.
+type NoGiverError string
+
+func (n NoGiverError) Error() string { return string(n) }
+
+// chooseGiver takes the follower that has applied most, among the healthy ones with the same
+// leader. It takes the leader only if there is no follower and the database is small.
+func chooseGiver(givers []Giver, etcdHere string) (Giver, error) {
+	var best, leader *Giver
+	for i := range givers {
+		g := &givers[i]
+		switch {
+		case len(g.Status.Errors) > 0 || g.Status.IsLearner || g.Status.Leader == 0:
+		case !feedsFrom(g.Status.Version):
+			return Giver{}, NoGiverError("etcd " + g.Status.Version + " runs at " + g.Endpoint + ": only 3.5.6 and newer send a complete database")
+		case g.Status.Leader == g.ID:
+			leader = g
+		case best == nil || g.Status.Applied > best.Status.Applied:
+			best = g
+		}
+	}
+	if older(etcdHere, "3.5.0") {
+		return Giver{}, NoGiverError("etcd " + etcdHere + " will run here: only 3.5 and newer start from another member's database")
+	}
+	switch {
+	case best != nil:
+		return *best, nil
+	case leader == nil:
+		return Giver{}, NoGiverError("no member is healthy enough to give its database")
+	case leader.Status.DBSize > leaderDB:
+		return Giver{}, NoGiverError(fmt.Sprintf("only the leader could give its database of %d MB, and it sends that to a joining member anyway", leader.Status.DBSize/1e6))
+	}
+	return *leader, nil
+}
+
+// feedsFrom reports whether this version of etcd sends a database that can be used: before 3.5.6
+// its index may be wrong, and in 3.4 it has no term.
+func feedsFrom(version string) bool {
+	v, err := semver.NewVersion(version)
+	return err == nil && v.Major == 3 && !v.LessThan(semver.Version{Major: 3, Minor: 5, Patch: 6})
+}
+
+// predictEntries predicts how many entries come while the rest of a database is read and opened.
+func predictEntries(rate float64, size, read int64, took time.Duration) float64 {
+	if read <= 0 || took <= 0 {
+		return 0
+	}
+	whole := time.Duration(float64(took) * float64(max(size, read)) / float64(read))
+	return rate * (whole + time.Duration(float64(bootTimeGB)*float64(size)/1e9)).Seconds()
+}
+
+// reader reads the database of one member.
+type reader struct {
+	link  Cluster
+	giver Giver
+	spec  seed.Spec
+	log   *zap.Logger
+	tell  func(Wait)
+	moved func()        // is called whenever data arrive; may be nil
+	over  bool          // beside the pending seed of a joining member
+	slow  bool          // it may take as long as it needs: nothing else is written meanwhile
+	need  uint64        // the entry that the database must have applied
+	stall time.Duration // 0: stallTime
+}
+
+// status asks the member and checks that it is still the same one: behind a load balancer
+// another member may answer, and its term says nothing about this member's database.
+func (r *reader) status(ctx context.Context) (etcdclient.Status, error) {
+	s, err := r.link.Status(ctx, r.giver.Endpoint)
+	if err == nil && s.MemberID != r.giver.ID {
+		err = fmt.Errorf("member %s answers at %s, where member %s answered before", s.MemberID, r.giver.Endpoint, r.giver.ID)
+	}
+	return s, err
+}
+
+// caughtUp waits until the member has applied what its cluster had committed before.
+func (r *reader) caughtUp(ctx context.Context) (etcdclient.Status, error) {
+	for began := time.Now(); ; {
+		s, err := r.status(ctx)
+		switch {
+		case err != nil || s.Applied >= r.need:
+			return s, err
+		case time.Since(began) > catchUpTime:
+			return s, fmt.Errorf("member %s at %s has applied entry %d of %d", r.giver.ID, r.giver.Endpoint, s.Applied, r.need)
+		}
+		if err := sleep.For(ctx, catchUpPause); err != nil {
+			return s, err
+		}
+	}
+}
+
+// read stages the member's database. etcd stores index and term one after the other, so a copy
+// may have a new index with an old term, and a member that starts from it accepts nothing.
+// Terms only rise along the log. So if the member's own term was the same before and after the
+// read, it is the right one.
+func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
+	var seen string
+	for range feedTries {
+		before, rate, err := r.pace(ctx)
+		if err != nil {
+			return nil, err
+		}
+		staged, err := r.stage(ctx, before, rate)
+		if err != nil {
+			return nil, err
+		}
+		after, err := r.status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if before.Term == after.Term && staged.Term == after.Term {
+			if behind := after.Applied - min(after.Applied, staged.Index); !r.slow && behind > lateTail {
+				return nil, NoGiverError(fmt.Sprintf("%d entries came while the database was read: the leader would send it again", behind))
+			}
+			return staged, nil
+		}
+		seen = fmt.Sprintf("term %d before, %d in the image, %d after", before.Term, staged.Term, after.Term)
+		r.log.Info("the leader changed while the database was read: reading it again", zap.String("seen", seen))
+		if _, err := seed.Unstage(r.spec.DataDir, r.spec.WALDir); err != nil {
+			return nil, err
+		}
+	}
+	msg := "the term of " + r.giver.Endpoint + " changed in each of three reads of its database (" + seen + ")"
+	if r.slow {
+		msg += "; nothing was changed; with pre-vote: false, a member without a quorum starts new terms all the time: then use rescue --rebirth"
+	}
+	return nil, &exit.Error{Status: exit.Disagree, Reason: "term-changes", Msg: msg}
+}
+
+// pace measures how many entries come per second. It asks the member twice if its database is
+// large.
+func (r *reader) pace(ctx context.Context) (etcdclient.Status, float64, error) {
+	first, err := r.caughtUp(ctx)
+	if err != nil || r.slow || first.DBSize <= smallDB {
+		return first, 0, err
+	}
+	began := time.Now()
+	if err := sleep.For(ctx, rateTime); err != nil {
+		return first, 0, err
+	}
+	second, err := r.status(ctx)
+	return second, float64(second.Applied-min(second.Applied, first.Applied)) / time.Since(began).Seconds(), err
+}
+
+func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float64) (*seed.Staged, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	pace, began, patience := NewPace(), time.Now(), cmp.Or(r.stall, stallTime)
+	// if the member is gone, its client retries forever
+	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing came for %s", patience)) })
+	defer stalled.Stop()
+	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
+		Name: "the database of " + r.giver.ID.String() + " at " + r.giver.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
+		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+			body, err := r.link.Snapshot(ctx)
+			if err == nil && r.moved != nil {
+				body = movingReader{body, r.moved}
+			}
+			return body, -1, time.Time{}, err
+		},
+		Progress: func(read, _ int64) {
+			stalled.Reset(patience)
+			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail && read >= smallDB {
+				cancel(NoGiverError(fmt.Sprintf("about %.0f entries would come while %d MB are read and opened (%.0f a second), and the leader keeps 5000", n, status.DBSize/1e6, rate)))
+			}
+			if text, due := pace.Words(read, status.DBSize); due && r.tell != nil {
+				r.tell(Wait{For: "the database of a member", Cause: text})
+			}
+		},
+	}, r.log)
+	if err != nil && ctx.Err() != nil && !isSeedError(err, seed.Write) { // the error of the broken read does not matter
+		err = context.Cause(ctx)
+	}
+	return staged, err
+}

@@ -1,0 +1,353 @@
+package agent
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/shell"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// observe looks at everything that may have changed: the directory, the records, the peers. It
+// writes nothing.
+func (a *agent) observe(ctx context.Context) error {
+	if err := a.inspectDisk(); err != nil {
+		return err
+	}
+	if err := a.takeRecords(); err != nil {
+		return err
+	}
+	if a.barrier == nil || a.records == RecordsUnasked && a.disk != DiskReleased && !isEmpty(a.disk) {
+		return nil
+	}
+	if again, err := a.trustAgain(); again || err != nil {
+		return err
+	}
+	view := a.round(ctx)
+	switch {
+	case canceled(ctx):
+		return a.stopped(ctx)
+	case ctx.Err() != nil:
+		return nil // the time is up: a round that was cut off says nothing
+	}
+	a.view, a.asked = view, view.Fresh
+	a.warnOfCertificates()
+	a.askRecords()
+	return nil
+}
+
+// maxCuts is how often a round that was cut off is repeated: addresses may change at each lookup.
+const maxCuts = 2
+
+// round asks the peers, and asks again if the addresses that it dials turn out to be old.
+func (a *agent) round(ctx context.Context) barrier.View {
+	for cuts := 0; ; cuts++ {
+		select {
+		case <-a.watcher.moved:
+			a.barrier.Redial()
+		default:
+		}
+		a.began = a.clock()
+		round, cancel := a.watcher.roundContext(ctx)
+		view := a.barrier.Round(round)
+		cut := round.Err() != nil
+		cancel()
+		if !cut || ctx.Err() != nil || cuts == maxCuts {
+			return view
+		}
+	}
+}
+
+func isEmpty(d Disk) bool { return d == DiskEmpty || d == DiskPrepared }
+
+// inspectFirst examines the directory at the start of a run. If a killed run has left something
+// there, that is removed, and inspectDisk examines the result.
+func (a *agent) inspectFirst() error {
+	defer a.span("inspect")()
+	state, err := a.dir.inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	if len(state.Leftovers)+len(state.Staged) > 0 {
+		return a.removeLeftovers()
+	}
+	a.setState(state)
+	a.reportState(state)
+	return nil
+}
+
+// inspectDisk examines the directory if it is not known yet, or has changed.
+func (a *agent) inspectDisk() error {
+	if !a.silenced.Swap(false) && a.state != nil && a.unchanged() {
+		return nil
+	}
+	defer a.span("inspect")()
+	state, err := a.dir.inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	first := a.state == nil
+	return a.holdingAnswers(func() error { // otherwise a peer could still get the old state in an answer
+		a.released = false // the seed that this run has released is gone
+		a.setState(state)
+		a.reportState(state)
+		if first {
+			return nil
+		}
+		a.Log.Warn("the data directory has changed: deciding again", zap.String("dir", state.DataDir), zap.String("now", a.disk.String()))
+		return a.restart()
+	})
+}
+
+// restart forgets every decision about another directory, and answers no peer until there is a
+// new answer.
+func (a *agent) restart() error {
+	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
+	a.asked, a.view, a.records, a.messageEnd, a.proof = false, barrier.View{}, RecordsUnasked, "", pendingProof{}
+	a.cluster.forget()
+	a.began = 0
+	if a.stored || !isEmpty(a.disk) {
+		a.plan = nil
+	}
+	if a.barrier == nil {
+		return nil
+	}
+	err := a.barrier.Close()
+	a.barrier = nil
+	return err
+}
+
+// unchanged reports whether the directory is the same as at the last examination. It costs a
+// few system calls and runs before each answer and each step.
+func (a *agent) unchanged() bool {
+	last := a.examined.Load()
+	return last != nil && a.dir.unchanged(last)
+}
+
+// sayable reports whether the last answer may be given again. While a snapshot is read, the
+// directory itself may appear, which does not change its content.
+func (a *agent) sayable() bool {
+	if a.unchanged() {
+		return true
+	}
+	if last := a.examined.Load(); last != nil && a.staging.Load() {
+		now, err := a.dir.inspect(last.DataDir, last.WALDir)
+		if err == nil && now.Kind == last.Kind && now.ClusterID == last.ClusterID && now.MemberID == last.MemberID {
+			a.examined.Store(now)
+			return true
+		}
+	}
+	a.silenced.Store(true)
+	return false
+}
+
+// setState makes a state of the directory the one to compare with.
+func (a *agent) setState(state *seed.State) {
+	a.state, a.disk = state, a.diskOf(state)
+	a.examined.Store(state)
+}
+
+// reinspect reads the directory again after this agent has changed it.
+func (a *agent) reinspect() error {
+	state, err := a.dir.inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	a.setState(state)
+	a.asked, a.cluster.says.Asked = false, false
+	return nil
+}
+
+func (a *agent) reinspectAndRestart() error {
+	if err := a.reinspect(); err != nil {
+		return err
+	}
+	return a.restart()
+}
+
+// diskOf turns the state of a directory into its kind for the decision.
+func (a *agent) diskOf(s *seed.State) Disk {
+	switch {
+	case s.Rebirth != "":
+		return DiskReborn
+	case s.Kind == seed.Empty && s.DiskID != "":
+		return DiskPrepared
+	case s.Kind == seed.Empty:
+		return DiskEmpty
+	case s.Kind != seed.Valid:
+		return DiskDamaged
+	case slices.Contains(s.Removed, s.MemberID):
+		return DiskRemoved
+	case s.Self == nil:
+		return DiskUnnamed
+	case s.PackageDefault && a.Size > 1:
+		return DiskPackage
+	case !s.Pending && a.released:
+		return DiskReleased
+	case s.Pristine && s.Record != nil && s.Record.Kind == seed.RecordJoin: // also released, and never started
+		return DiskJoining
+	case !s.Pending:
+		return DiskOurs
+	case !s.Pristine:
+		return DiskUsed
+	case s.Record == nil && !a.madeForToken(s):
+		return DiskOtherToken
+	case s.Record == nil:
+		return DiskFirst
+	case s.Record.Token != a.Etcd.Token():
+		return DiskOtherToken
+	}
+	return DiskPending
+}
+
+// madeForToken reports whether a seed of the first edition was made for this token: it has no
+// record, but its cluster ID is the one that etcd computes.
+func (a *agent) madeForToken(s *seed.State) bool {
+	spec := a.dirSpec()
+	spec.Members, spec.Self, spec.MaxLearners = s.Members, s.Self.Name, a.Etcd.MaxLearners
+	plan, err := seed.New(spec)
+	return err == nil && plan.ClusterID == s.ClusterID
+}
+
+// planOf makes a plan from a directory with data. Nothing is checked: the data of a stock etcd
+// need not follow the rules of a birth.
+func (a *agent) planOf(s *seed.State) *seed.Plan {
+	return &seed.Plan{
+		ClusterID: s.ClusterID, MemberID: s.MemberID, Self: *s.Self, Members: s.Members, Token: a.storedToken(),
+		DataDir: s.DataDir, WALDir: s.WALDir,
+	}
+}
+
+func (d Disk) String() string {
+	return [...]string{
+		"empty", "empty, with a disk ID", "seeded and not released", "seeded by an earlier version and not released", "seeded to join a running cluster", "released",
+		"not released, but an etcd has run on it", "a member's data", "a member's data without its name", "data of a removed member",
+		"a cluster that a package started", "seeded for another token and not released", "an unfinished rebirth of the cluster", "damaged",
+	}[d]
+}
+
+// removeLeftovers removes or finishes what a killed run of etcdinit left behind.
+func (a *agent) removeLeftovers() error {
+	if a.dry || a.rebirth != nil && a.rebirth.Of == 0 {
+		return nil
+	}
+	removed, err := seed.Clean(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	if a.Restore == nil {
+		staged, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir)
+		if err != nil {
+			return err
+		}
+		removed = append(removed, staged...)
+	}
+	for _, path := range removed {
+		a.Log.Info("removed incomplete staging directory "+path+" from an earlier run", zap.String("path", path))
+	}
+	return nil
+}
+
+func (a *agent) reportState(s *seed.State) {
+	if len(s.Ignored) > 0 {
+		a.Log.Info("leftovers beside the data are ignored", zap.Strings("paths", s.Ignored))
+	}
+	if foreign := slices.DeleteFunc(slices.Clone(s.Foreign), func(p string) bool { return strings.HasSuffix(p, "lost+found") }); len(foreign) > 0 {
+		a.Log.Info("files that are not etcd's are left alone", zap.Strings("paths", foreign))
+	}
+	if s.Kind == seed.Empty {
+		for _, other := range s.Foreign {
+			if _, err := os.Stat(filepath.Join(other, "member", "snap", "db")); err == nil {
+				a.warn(s.DataDir + " is empty, and " + other + " has the data of an etcd: check data-dir")
+			}
+		}
+	}
+	if s.LogAlone {
+		a.warn(s.DataDir + " has a complete log and no database: it is kept, and etcd makes a new database from the log")
+	}
+	if s.Unused != "" {
+		a.warn(s.Unused + " was made by an etcd that was started too early, and was never used: it counts as empty, and is moved aside before the seed is written")
+	}
+	if s.RecordProblem != "" {
+		a.warn(s.RecordProblem)
+	}
+}
+
+// warnOfCertificates reports each finding about a peer's certificate once.
+func (a *agent) warnOfCertificates() {
+	for i := range a.view.Peers {
+		p := &a.view.Peers[i]
+		for _, finding := range p.Last.Certs {
+			a.warn("peer " + p.Member.Name + " at " + p.Last.URL + ": " + finding)
+		}
+		if p.Last.Trust == barrier.RefusesMine {
+			a.warn("peer " + p.Member.Name + " at " + p.Last.URL + " refuses this node's certificate: " + p.Last.Detail)
+		}
+		if p.Refused != "" {
+			a.warn("peer " + p.Member.Name + " calls with a certificate that etcd refuses: " + p.Refused)
+		}
+	}
+}
+
+// roundIsOld reports that the last round began too long ago to act on: the process may have
+// slept since. Then there is a new round.
+func (a *agent) roundIsOld() bool {
+	return a.began > 0 && a.clock()-a.began > a.view.Plan.RoundTime()+actTime
+}
+
+// mayAct reports whether a step may be made now: the directory has not changed since the
+// decision, and the round is not too old. If not, the loop looks again.
+func (a *agent) mayAct() bool { return !a.roundIsOld() && a.unchanged() }
+
+// committedWords says what an interrupted run leaves behind.
+func (a *agent) committedWords() string {
+	switch {
+	case a.disk == DiskPending || a.disk == DiskFirst || a.disk == DiskJoining:
+		return "the seed in " + a.Etcd.DataDir + " stays, not released: the next run continues from there"
+	case a.seeded:
+		return "the seed in " + a.Etcd.DataDir + " is complete"
+	case a.disk == DiskPrepared:
+		return "no member data was written"
+	}
+	return "nothing was written"
+}
+
+// broken is the refusal for a directory that is not valid.
+func broken(s *seed.State) error {
+	if s.Misplaced {
+		e := &exit.Error{Status: exit.Damaged, Reason: "misplaced", Msg: s.Reason + "; nothing was changed: check that the volume is mounted, and that data-dir and wal-dir are the right paths"}
+		if s.LogLost {
+			e.Msg += "; if that volume is lost, move the rest aside, then remove and re-add this member"
+		}
+		return e
+	}
+	e := &exit.Error{Status: exit.Damaged, Reason: "damaged", Msg: "data directory is not valid: " + s.Reason + "; nothing was changed"}
+	switch db := filepath.Join(s.DataDir, "member", "snap", "db"); {
+	case s.Rebuildable:
+		e.Msg += ": move the database aside, and the next start of etcd makes a new one from the log"
+		e.Commands = []string{"mv " + shell.Word(db) + " " + shell.Word(db+".damaged")}
+	case s.LogLost:
+		e.Msg += ": move it aside and keep it for analysis, then remove and re-add this member (a member that lost its log must not come back under its old ID)"
+	case s.ForeignOnly:
+		e.Commands = moveAside(s.DataDir, "", "not-etcd")
+	}
+	return e
+}
+
+// unmarkedDir is the data directory, or a separate wal-dir, if its volume lacks the file that
+// --require-mark names; "" if neither does.
+func (a *agent) unmarkedDir() string {
+	for _, dir := range []string{a.Etcd.DataDir, a.Etcd.WALDir} {
+		if a.RequireMark != "" && dir != "" && !seed.OnVolume(dir, a.RequireMark) {
+			return dir
+		}
+	}
+	return ""
+}

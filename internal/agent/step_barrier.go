@@ -1,0 +1,221 @@
+package agent
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// openBarrier opens this node's end of the barrier: from now on it answers its peers, and each
+// round asks them. A dry run only asks. So does a run with a seed of the first edition,
+// because agents of this edition do not understand its answers.
+func (a *agent) openBarrier(ctx context.Context) error {
+	if a.barrier != nil {
+		return nil
+	}
+	if !isEmpty(a.disk) {
+		a.checkOwnCert()
+	}
+	if a.watcher == nil {
+		look := func(context.Context) (Found, error) { return Found{}, errors.New("no discovery source") }
+		if provider, err := a.Registry.Open(a.Source, a.env()); err == nil {
+			look = func(ctx context.Context) (Found, error) {
+				ctx, cancel := context.WithTimeout(ctx, watchBudget)
+				defer cancel()
+				return a.findNow(ctx, provider, false)
+			}
+		}
+		a.watcher = newRecordWatcher(context.WithoutCancel(ctx), a.Log, look) // until it is stopped: --timeout may be extended
+	}
+	if a.found != nil {
+		a.watcher.addrs.update(a.found.Peers)
+	}
+	stamp := a.authorityStamp()
+	cfg := a.barrierConfig()
+	open := barrier.Open
+	if a.dry || a.disk == DiskFirst {
+		open = func(_ context.Context, cfg barrier.Config) (*barrier.Barrier, error) {
+			return barrier.New(cfg)
+		}
+	} else if a.disk != DiskEmpty {
+		err := seed.Confirm(a.state) // durable before any peer hears of it
+		if changedMeanwhile(err) {
+			return a.inspectAfterRest(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	b, err := open(ctx, cfg)
+	if taken, ok := errors.AsType[*barrier.TakenError](err); ok {
+		return a.waitForListenAddress(ctx, taken)
+	}
+	if err != nil {
+		return settings("listen-peer-urls", "cannot answer the peers on this member's listen-peer-urls", err)
+	}
+	a.barrier, a.callers, a.blocked, a.authority = b, b.Callers, nil, stamp
+	if a.barrierOpened.IsZero() {
+		a.barrierOpened = time.Now()
+	}
+	return nil
+}
+
+// authorityStamp changes when the file of the peer trusted CA does.
+func (a *agent) authorityStamp() string {
+	info, err := os.Stat(a.Etcd.PeerTLS.TrustedCAFile)
+	if err != nil {
+		return ""
+	}
+	return info.ModTime().String() + " " + strconv.FormatInt(info.Size(), 10)
+}
+
+// trustAgain closes the barrier, so that it is opened with the peer trusted CA that is there now, if a
+// certificate was refused. Certificates and keys are read for each connection anyway.
+func (a *agent) trustAgain() (again bool, err error) {
+	refused := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Trust != barrier.Trusted || p.Refused != "" })
+	if !refused || a.released || a.authorityStamp() == a.authority {
+		return false, nil
+	}
+	if _, err := barrier.New(a.barrierConfig()); err != nil {
+		return false, nil // it is being written
+	}
+	a.Log.Info("the peer trusted CA has changed: it is read again", zap.String("path", a.Etcd.PeerTLS.TrustedCAFile))
+	a.asked, a.view = false, barrier.View{}
+	err = a.barrier.Close()
+	a.barrier = nil
+	return true, err
+}
+
+// inspectAfterRest examines a directory again while another process changes it. What that
+// process leaves unfinished is then finished or removed.
+func (a *agent) inspectAfterRest(ctx context.Context) error {
+	if err := a.sleep(ctx, minRecheck, Wait{For: "the other process to finish", Cause: "another process changes it"}); err != nil && !expired(ctx) {
+		return a.interrupted(err)
+	}
+	if err := a.removeLeftovers(); err != nil {
+		return err
+	}
+	return a.reinspectAndRestart()
+}
+
+// waitForListenAddress waits while a listen address is in use or missing. If an etcd uses it,
+// that is an error.
+func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.TakenError) error {
+	if taken.By.Kind == barrier.Etcd {
+		return &exit.Error{
+			Status: exit.Unsafe, Reason: "etcd-runs-here",
+			Msg: taken.Error() + ", while " + a.Etcd.DataDir + " is " + a.disk.String() + "; stop it, or give this run the data-dir that it uses",
+		}
+	}
+	a.blocked = taken
+	cause := a.sleep(ctx, retryBind, Wait{For: "the peer listen address", Cause: taken.Error()})
+	switch {
+	case cause == nil:
+		return nil
+	case errors.Is(cause, context.DeadlineExceeded):
+		return a.noListenAddress(cause)
+	}
+	return a.interrupted(cause)
+}
+
+// noListenAddress is the error of a run that did not get its listen address in time.
+func (a *agent) noListenAddress(cause error) error {
+	e := &exit.Error{Status: exit.Disagree, Reason: "listen-address-taken", Msg: cause.Error() + ": " + a.blocked.Error() + "; " + a.committedWords()}
+	if a.blocked.Absent() {
+		e.Reason = "listen-address-absent"
+		e.Msg += "; etcd cannot listen there either: bring the address up, or correct listen-peer-urls"
+	}
+	return e
+}
+
+// barrierConfig is the barrier's start state, from what the disk has.
+func (a *agent) barrierConfig() barrier.Config {
+	cfg := barrier.Config{
+		Start: barrier.Start{
+			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(),
+		},
+		TLS: a.peerTLS(), Dial: a.dial, Bind: a.bind, Still: a.sayable, Clock: a.clock, Log: a.Log,
+	}
+	if cfg.Dial == nil {
+		cfg.Dial = a.watcher.addrs.dial
+	}
+	if a.rebirth != nil {
+		cfg.Past, cfg.Snapshot = &a.rebirth.past, a.rebirth.snapshot
+	}
+	if a.state != nil {
+		for _, id := range a.state.Withdrawn {
+			cfg.Withdrawn = append(cfg.Withdrawn, id.String())
+		}
+	}
+	switch a.disk {
+	case DiskPrepared:
+		cfg.State, cfg.Disk = barrier.Prepared, a.state.DiskID
+	case DiskPending:
+		cfg.State, cfg.Disk, cfg.Roster = barrier.Committed, a.state.Record.DiskID, a.state.Record.Roster
+		cfg.Plan.Digest, cfg.Plan.Content = a.state.Record.PlanDigest, contentWords(&seed.Plan{Restored: a.state.Record.Restored})
+	case DiskJoining:
+		cfg.Mute = true
+		if a.callers != nil { // the members call a new one at once, and try again 100 ms later
+			cfg.Callers = a.callers(a.state.MemberID.String(), a.state.ClusterID.String())
+		}
+	case DiskFirst, DiskUsed, DiskOurs:
+		cfg.State, cfg.ClusterID = barrier.Committed, a.state.ClusterID.String()
+	case DiskEmpty, DiskReleased, DiskUnnamed, DiskRemoved, DiskPackage, DiskOtherToken, DiskReborn, DiskDamaged:
+	}
+	for _, l := range a.Etcd.PeerListeners() {
+		if !l.Unix() {
+			cfg.Listen = append(cfg.Listen, l.String())
+		}
+	}
+	if a.ListenSelf && len(a.plan.Self.PeerURLs) > 0 {
+		if addr := a.listenSelfAddr(firstHost(a.plan.Self.PeerURLs)); addr.IsValid() {
+			cfg.Listen = etcdconf.ListenSelf(cfg.Listen, addr)
+		}
+	}
+	return cfg
+}
+
+// barrierPlan is the barrier's view of a plan.
+func barrierPlan(plan *seed.Plan) barrier.Plan {
+	p := barrier.Plan{Digest: plan.Digest(), Self: plan.MemberID.String(), Content: contentWords(plan)}
+	for _, m := range plan.Members {
+		p.Members = append(p.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.IsLearner})
+	}
+	return p
+}
+
+// checkOwnCert reports at once what is wrong with this member's own certificate.
+func (a *agent) checkOwnCert() {
+	host := firstHost(a.plan.Self.PeerURLs)
+	for _, finding := range barrier.CheckOwnCert(a.peerTLS(), host, time.Now()) {
+		a.warn("this member's own peer certificate: " + finding)
+	}
+	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && barrier.PEMList(list) {
+		a.warn("peer-crl-file " + list + " is in PEM: etcd before 3.6 reads it, and a newer one refuses every peer (openssl crl -outform DER makes the other form; --etcd-version says which etcd will run)")
+	}
+	if a.peerTLS().Unchecked() {
+		a.warn("auto-tls for peers: no certificate is checked, so every host that reaches the peer port can claim to be a peer")
+	}
+}
+
+func (a *agent) peerTLS() barrier.TLS {
+	t := a.Etcd.PeerTLS
+	minor, _ := minorOf(a.EtcdVersion)
+	return barrier.TLS{
+		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
+		CAFile: t.TrustedCAFile, ClientCertAuth: t.ClientCertAuth, Auto: t.AutoTLS,
+		AllowedCN: t.AllowedCN, AllowedHostname: t.AllowedHostname, CRLFile: t.CRLFile, SkipClientSAN: t.SkipClientSAN,
+		CipherSuites: a.Etcd.CipherSuites, MinVersion: a.Etcd.TLSMinVersion, MaxVersion: a.Etcd.TLSMaxVersion, EtcdMinor: minor,
+	}
+}

@@ -1,0 +1,101 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// stageSnapshot reads the snapshot into a staging directory beside the data. Peers get answers
+// meanwhile, but none agrees to a plan whose snapshot is unknown.
+func (a *agent) stageSnapshot(ctx context.Context) error {
+	defer a.span("snapshot")()
+	a.staging.Store(true)
+	defer a.staging.Store(false)
+	s := a.Restore.Snapshot
+	pace := NewPace()
+	ctx, moved, end := a.unhurried(ctx, min(a.Timeout, 2*stallTime)) // a broken download is noticed after stallTime, and goes on
+	defer end()
+	open := s.Open
+	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		r, size, modified, err := open(ctx)
+		if _, isFile := r.(*os.File); err == nil && !isFile { // a file may be cloned, and its reads are large
+			r = movingReader{r, moved}
+		}
+		return r, size, modified, err
+	}
+	s.Progress = func(read, size int64) {
+		moved()
+		text, due := pace.Words(read, size)
+		if !due {
+			return
+		}
+		a.tellWait(ctx, progressEvery, Wait{For: "the snapshot " + s.Name, Cause: text})
+		if a.barrier != nil {
+			a.barrier.Tell("a snapshot that it is still reading (" + text + ")")
+		}
+	}
+	staged, err := seed.Stage(ctx, a.dirSpec(), s, a.Log)
+	if err != nil {
+		return a.notStaged(ctx, err, pace.last)
+	}
+	if err = a.checkSnapshotVersion(staged); err != nil {
+		return err
+	}
+	if a.rebirth != nil {
+		staged.Rebirth = &seed.Rebirth{Of: a.rebirth.newest, Here: a.rebirth.here}
+	}
+	a.staged, a.reading = staged, time.Since(pace.began)
+	if err = a.reinspect(); err != nil { // the directory itself may be new
+		return err
+	}
+	if !isEmpty(a.disk) {
+		return a.restart()
+	}
+	plan, err := a.planFor(*a.found)
+	if err != nil {
+		return err
+	}
+	a.Log.Info("the snapshot was read: waiting until all members have the same one", zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256),
+		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version), zap.Duration("took", time.Since(pace.began).Round(time.Millisecond)))
+	a.plan, a.asked, a.pause = plan, false, 0
+	if a.barrier != nil {
+		a.barrier.Replan(barrierPlan(plan))
+	}
+	return nil
+}
+
+// notStaged handles an error in reading the snapshot; read says how much was read.
+func (a *agent) notStaged(ctx context.Context, err error, read string) error {
+	name := a.Restore.Snapshot.Name
+	failed, known := errors.AsType[*seed.Error](err)
+	switch {
+	case ctx.Err() != nil && exit.Refusal(err) == nil && expired(ctx):
+		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: context.Cause(ctx).Error() + " while the snapshot " + name + " was read (" + read + "); nothing was seeded in " + a.Etcd.DataDir}
+	case ctx.Err() != nil && exit.Refusal(err) == nil:
+		return a.interrupted(context.Cause(ctx))
+	case errors.Is(err, errMoved):
+		return a.chooseAgain(err.Error())
+	case changedMeanwhile(err):
+		return a.reinspectAndRestart()
+	case known && failed.Kind == seed.Invalid:
+		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: failed.Msg + "; nothing was seeded in " + a.Etcd.DataDir, Err: failed.Err}
+	case exit.Refusal(err) != nil: // the error of the source
+		refused := *exit.Refusal(err)
+		refused.Err = fmt.Errorf("%w; nothing was seeded in %s", cmp.Or(refused.Err, errors.New(name)), a.Etcd.DataDir)
+		return &refused
+	case known:
+		return err
+	default: // a disk or a network mount has failed
+		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "the snapshot could not be read to its end, and nothing was seeded in " + a.Etcd.DataDir + ": check the disk or the network mount that it is on, or restore another copy of it", Err: err}
+	}
+}

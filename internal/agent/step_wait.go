@@ -1,0 +1,139 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// waitForLock waits a moment if err says that another etcdinit works in the data directory;
+// then the loop looks at the directory again. It returns any other error.
+func (a *agent) waitForLock(ctx context.Context, err error) error {
+	if !seed.Locked(err) {
+		return err
+	}
+	if a.locked.IsZero() {
+		a.locked = time.Now()
+	}
+	limit := lockTime
+	if !a.checked {
+		limit = firstLockTime
+	}
+	if time.Since(a.locked) > limit {
+		return err
+	}
+	cause := a.sleep(ctx, minPause, Wait{For: "the data directory", Cause: err.Error()})
+	switch {
+	case cause == nil:
+		return nil
+	case expired(ctx):
+		return err
+	}
+	return a.interrupted(cause)
+}
+
+// wait reports what is missing, then waits for news, or for a time that grows.
+func (a *agent) wait(ctx context.Context, out Outcome) error {
+	if out.Rule == RuleWait && a.disk == DiskEmpty {
+		a.pause = min(max(4*a.pause, minPause), patientPause)
+	} else {
+		a.pause = min(max(2*a.pause, minPause), maxPause)
+	}
+	a.pause = min(a.pause, a.turnPause())
+	if slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Now == barrier.Unstarted && !p.Firm }) {
+		a.pause = min(a.pause, settlePause)
+	}
+	d := a.pause + rand.N(a.pause/2+1)
+	a.updateProof()
+	a.rememberPeers(out)
+	cause := a.why(out)
+	if reason, words, commands := a.wayOut(); reason != "" { // without --timeout, nobody would ever say it
+		cause += "; " + words + ": " + strings.Join(commands, " && ")
+	}
+	w := Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)}
+	a.tellWait(ctx, d, w)
+	a.forgetLoss(out)
+	a.awaitNews(ctx, d)
+	if canceled(ctx) {
+		return a.stopped(ctx)
+	}
+	if !expired(ctx) { // at the end, the last reported cause is the reason
+		a.cluster.says.Asked = false
+	}
+	return nil
+}
+
+// awaitNews waits for d, or until a peer or discovery reports a change.
+func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
+	var news, moved <-chan struct{}
+	if a.barrier != nil {
+		news = a.barrier.News()
+	}
+	if a.watcher != nil {
+		moved = a.watcher.moved
+	}
+	select {
+	case <-news:
+		a.pause = 0
+	case <-moved:
+		a.pause = 0
+		if a.barrier != nil {
+			a.barrier.Redial()
+		}
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// forgetLoss forgets since when a lost disk was seen, unless the agent waits for exactly that:
+// each check must confirm it.
+func (a *agent) forgetLoss(out Outcome) {
+	if out.Rule != RuleUnripe {
+		a.cluster.lostSince = 0
+	}
+}
+
+// sleep waits for d, or until ctx is done: then it returns the cause.
+func (a *agent) sleep(ctx context.Context, d time.Duration, w Wait) error {
+	a.tellWait(ctx, d, w)
+	return sleep.For(ctx, d)
+}
+
+// tellWait reports what the agent waits for, and for how long.
+func (a *agent) tellWait(ctx context.Context, next time.Duration, w Wait) {
+	w.Next = next
+	if deadline, ok := ctx.Deadline(); ok {
+		w.Left = max(time.Until(deadline), 1) // 0 means that there is no deadline
+	}
+	a.OnWait(w)
+}
+
+// expired reports whether --timeout has passed.
+func expired(ctx context.Context) bool {
+	return errors.Is(context.Cause(ctx), context.DeadlineExceeded)
+}
+
+// canceled reports whether ctx has ended for another reason than --timeout, such as a signal.
+func canceled(ctx context.Context) bool { return ctx.Err() != nil && !expired(ctx) }
+
+// withTimeout limits ctx by --timeout; 0 is no limit.
+func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout <= 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeoutCause(ctx, timeout, timeoutError{timeout})
+}
+
+// timeoutError is the cause of a context whose --timeout has passed.
+type timeoutError struct{ after time.Duration }
+
+func (e timeoutError) Error() string { return "timeout of " + e.after.String() + " has passed" }
+
+func (timeoutError) Unwrap() error { return context.DeadlineExceeded }

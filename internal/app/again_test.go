@@ -1,0 +1,60 @@
+package app
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+)
+
+func TestUnitOf(t *testing.T) {
+	for _, tt := range []struct{ cgroup, want string }{
+		{"0::/system.slice/etcd.service\n", "etcd.service"},
+		{"0::/system.slice/etcd.service/payload\n", "etcd.service"},
+		{"12:pids:/system.slice/etcd@a.service\n1:name=systemd:/system.slice/etcd@a.service\n", "etcd@a.service"},
+		{"0::/user.slice/user-0.slice/session-1.scope\n", ""},
+		{"0::/user.slice/user-1.slice/user@1.service/app.slice/etcd.service\n", "etcd.service"},
+		{"0::/\n", ""},
+		{"", ""},
+	} {
+		if got := unitOf(tt.cgroup); got != tt.want {
+			t.Errorf("%q: %q, want %q", tt.cgroup, got, tt.want)
+		}
+	}
+}
+
+// TestVariables: variables that a human's shell lacks are set again, without passwords.
+func TestVariables(t *testing.T) {
+	a := &app{IO: IO{Environ: []string{"PATH=/bin", "ETCDINIT_SIZE=3", "ETCDINIT_USER=root:secret", "ETCDINIT_PASSWORD=secret", "ETCD_DATA_DIR=/my data"}}}
+	if got := strings.Join(a.variables(), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR='/my data'" {
+		t.Errorf("got %s", got)
+	}
+	if got := strings.Join(a.variables(etcdconf.Flag{Name: "data-dir", Value: "/flag"}, etcdconf.Flag{Name: "wal-dir", Value: "/wal"}), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR=/flag ETCD_WAL_DIR=/wal" {
+		t.Errorf("with flags: %s", got)
+	}
+	if got := (&app{}).variables(); got != nil {
+		t.Errorf("got %q", got)
+	}
+}
+
+// TestSecretURLs: a signed URL is in no command that is printed, logged or reported.
+func TestSecretURLs(t *testing.T) {
+	const signed, plain = "https://backup.example.org/etcd.db?signature=secret", "https://backup.example.org/etcd.db"
+	for _, tt := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"etcdinit", "init", "--restore-snapshot", signed, "--size", "3"}, `etcdinit init --restore-snapshot "${ETCDINIT_RESTORE_SNAPSHOT:?set it to the URL of this run}" --size 3`},
+		{[]string{"etcdinit", "init", "--restore-snapshot=" + signed}, `etcdinit init --restore-snapshot="${ETCDINIT_RESTORE_SNAPSHOT:?set it to the URL of this run}"`},
+		{[]string{"etcdinit", "init", "--discovery=http://user:secret@registry/peers"}, `etcdinit init --discovery="${ETCDINIT_DISCOVERY:?set it to the URL of this run}"`},
+		{[]string{"etcdinit", "init", "--restore-snapshot=" + plain, "--discovery=exec:a?b=c"}, "etcdinit init --restore-snapshot=" + plain + " '--discovery=exec:a?b=c'"},
+	} {
+		if got := strings.Join((&app{args: tt.args}).words(), " "); got != tt.want {
+			t.Errorf("%s, want %s", got, tt.want)
+		}
+	}
+	a := &app{IO: IO{Environ: []string{"ETCDINIT_SIZE=3", "ETCDINIT_RESTORE_SNAPSHOT=" + signed}}}
+	if got := strings.Join(a.variables(), " "); got != "env ETCDINIT_SIZE=3" {
+		t.Errorf("got %s", got)
+	}
+}

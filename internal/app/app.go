@@ -1,0 +1,293 @@
+// Package app is the command line: it reads flags and variables, and returns one exit status.
+package app
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+	"go.uber.org/zap"
+	"golang.org/x/term"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/discovery/dns"
+	"github.com/etcdinit/etcdinit/discovery/execplugin"
+	"github.com/etcdinit/etcdinit/discovery/file"
+	"github.com/etcdinit/etcdinit/discovery/http"
+	"github.com/etcdinit/etcdinit/discovery/srv"
+	"github.com/etcdinit/etcdinit/discovery/static"
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/exit"
+)
+
+// IO has the streams and the environment of a run.
+type IO struct {
+	Out, Err io.Writer
+	Environ  []string
+	Version  string // set by the linker; "": use the build information
+	Revision string // the same for the commit
+}
+
+// app is one run of the program.
+type app struct {
+	IO
+	args     []string // the command line, with the program's base name
+	log      *zap.Logger
+	json     bool   // log as JSON lines
+	asJSON   bool   // print the result as JSON
+	unknown  string // a command that does not exist and for which help was requested
+	report   string // file for the JSON report, also for errors
+	dataDir  string // the data directory of this run; "" while it is unknown
+	walDir   string
+	snapshot string // the snapshot to start with
+	registry discovery.Registry
+	progress *progress
+	metrics  metrics
+}
+
+// Run runs one command line to its end and returns the exit status.
+func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
+	a := &app{
+		IO:   world,
+		args: slices.Clone(args),
+		log:  zap.NewNop(),
+		registry: discovery.Registry{
+			"srv":    srv.New,
+			"dns":    dns.New,
+			"static": static.New,
+			"file":   file.New,
+			"http":   http.New,
+			"https":  http.New,
+			"exec":   execplugin.New,
+		},
+	}
+	if len(args) > 0 {
+		a.args[0] = filepath.Base(args[0])
+	}
+	defer func() {
+		if bug := recover(); bug != nil {
+			status = exit.Bug
+			fmt.Fprintf(a.Err, "etcdinit: bug: %v; please report it with these lines\n%s", bug, debug.Stack())
+		}
+	}()
+	// After "--", urfave/cli completes nothing, and would run the command instead.
+	if n := len(args); n > 0 && args[n-1] == "--generate-bash-completion" && slices.Contains(args, "--") {
+		return exit.Done
+	}
+	err := a.cli().RunContext(ctx, args)
+	if err == nil && a.unknown != "" {
+		err = a.noCommand(a.unknown)
+	}
+	a.progress.clear()
+	status = exit.Of(err)
+	a.endMetrics(status, exit.Reason(err))
+	if err != nil {
+		a.fail(err, status)
+	}
+	return status
+}
+
+func (a *app) noCommand(name string) error {
+	return usage(fmt.Errorf("no such command: %s%s; see etcdinit --help", name, a.meantCommand(name)))
+}
+
+// fail reports an error once: as a log line for machines, or as one plain line followed by
+// numbered commands.
+func (a *app) fail(err error, status exit.Status) {
+	o := outcome{Message: oneLine(err), Status: status, Reason: exit.Reason(err), Commands: a.nextSteps(err)}
+	facts := zap.Skip()
+	if e := exit.Refusal(err); e != nil && e.Facts != nil {
+		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
+	}
+	if a.report != "" && o.Reason != "report" { // the report cannot describe its own failure
+		if rerr := agent.WriteReport(a.report, encodeReport(o)); rerr != nil {
+			a.log.Warn("the report could not be written", zap.Error(rerr))
+		}
+	}
+	if a.json {
+		a.log.Error(o.Message, zap.Int("status", int(status)), zap.String("reason", o.Reason), zap.Strings("commands", o.Commands), facts)
+		return
+	}
+	prefix := "etcdinit: "
+	if a.rich() && a.lookupEnv("NO_COLOR") == "" {
+		prefix = "\x1b[31metcdinit:\x1b[0m "
+	}
+	fmt.Fprintln(a.Err, prefix+o.Message)
+	numbered(a.Err, o.Commands)
+}
+
+func (a *app) cli() *cli.App {
+	return &cli.App{
+		Name:      "etcdinit",
+		Usage:     "prepare an etcd member's data directory before etcd starts",
+		UsageText: "etcdinit COMMAND [flags]",
+		Description: `All nodes have the same etcd configuration. etcdinit finds the members in DNS,
+works out by IP address which of them this node is, and prepares its data
+directory. Then etcd starts as that member, without --name or --initial-cluster.
+
+   # the same two commands on every node
+   etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --config-out /run/etcd/etcd.yaml
+   etcd --config-file /run/etcd/etcd.yaml
+
+Flags and ETCD_* variables of etcd mean the same here. Most other flags have an
+ETCDINIT_* variable.`,
+		Version:              readVersions(a.Version, a.Revision).Version,
+		EnableBashCompletion: true,
+		Writer:               a.Out,
+		ErrWriter:            a.Err,
+		ExitErrHandler:       func(*cli.Context, error) {},
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
+			if _, flag, unknown := strings.Cut(err.Error(), "flag provided but not defined: "); unknown {
+				err = fmt.Errorf("flag -%s: flags come after the command: etcdinit COMMAND -%[1]s", flag)
+			}
+			return usage(err)
+		},
+		Flags:           logFlags("ETCDINIT_LOG_LEVEL", "ETCDINIT_LOG_FORMAT"),
+		Before:          a.prepare,
+		CommandNotFound: func(_ *cli.Context, name string) { a.unknown = name },
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return a.noCommand(c.Args().First())
+			}
+			return cli.ShowAppHelp(c)
+		},
+		Commands: a.commands([]*cli.Command{
+			a.initCommand(),
+			a.discoverCommand(),
+			a.inspectCommand(),
+			a.verifyCommand(),
+			a.execCommand(),
+			a.membersCommand(),
+			a.promoteCommand(),
+			a.withdrawCommand(),
+			a.rescueCommand(),
+			a.snapshotCommand(),
+			a.pluginsCommand(),
+			a.completionCommand(),
+			a.versionCommand(),
+		}),
+	}
+}
+
+// logFlags are allowed before the command, where they have variables, and after it.
+func logFlags(level, format string) []cli.Flag {
+	flag := func(name, usage, env string) cli.Flag {
+		f := &cli.StringFlag{Name: name, Usage: usage, Category: "logging:"}
+		if env != "" {
+			f.EnvVars = []string{env}
+		}
+		return f
+	}
+	return []cli.Flag{
+		flag("log-level", "debug, info, warn or error (default: info)", level),
+		flag("log-format", "console or json (default: console; json for init and exec without a terminal)", format),
+	}
+}
+
+// commands gives every command the log flags, and the usage error that ends in status 20.
+func (a *app) commands(list []*cli.Command) []*cli.Command {
+	for _, c := range list {
+		for _, each := range slices.Concat(c.Subcommands, []*cli.Command{c}) {
+			each.Flags = append(each.Flags, logFlags("", "")...)
+			each.Before = a.prepare
+			each.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
+				return usage(fmt.Errorf("%w%s; see etcdinit %s --help", err, cmp.Or(meantFlag(err, each), meantDuration(err, each)), c.Name))
+			}
+			for _, f := range each.Flags {
+				if yes, ok := f.(*cli.BoolFlag); ok {
+					yes.DisableDefaultText = true // the help does not need to say "(default: false)"
+				}
+			}
+			if each.Action != nil {
+				a.shortHelp(each)
+			}
+		}
+		c.HideHelpCommand = len(c.Subcommands) == 0
+		if run := c.Action; run != nil && c.ArgsUsage == "" {
+			c.Action = func(ctx *cli.Context) error {
+				if ctx.Args().Present() {
+					return usage(fmt.Errorf("unexpected argument %q; see etcdinit %s --help", ctx.Args().First(), c.Name))
+				}
+				return run(ctx)
+			}
+		}
+	}
+	return list
+}
+
+// prepare makes the logger, and reads -o, before any command runs.
+func (a *app) prepare(c *cli.Context) error {
+	said := func(name string) string {
+		for _, at := range c.Lineage() {
+			if value := at.String(name); value != "" {
+				return value
+			}
+		}
+		return ""
+	}
+	format := said("log-format")
+	if format == "" {
+		format = "console"
+		if forMachines(c) && !isTerminal(a.Err) {
+			format = "json"
+		}
+	}
+	a.progress = &progress{out: a.Err, live: a.rich()}
+	log, err := newLogger(cmp.Or(said("log-level"), "info"), format, a.progress)
+	if err != nil {
+		return usage(err)
+	}
+	a.log, a.progress.log, a.json = log, log, format == "json"
+	output := c.String("output")
+	if a.asJSON = output == "json"; !a.asJSON && output != "table" && output != "" {
+		return usage(fmt.Errorf("-o %q is not table or json", output))
+	}
+	return nil
+}
+
+// forMachines reports whether a command's output normally ends in a log, unless a terminal
+// starts it. Listings are for a human, or for a script that reads standard output.
+func forMachines(c *cli.Context) bool {
+	names := []string{c.Args().First()} // before the command is known
+	for _, at := range c.Lineage() {
+		if at.Command != nil {
+			names = append(names, at.Command.Name)
+		}
+	}
+	return slices.Contains(names, "init") || slices.Contains(names, "exec")
+}
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// rich reports whether standard error is a terminal that understands escape sequences.
+func (a *app) rich() bool { return isTerminal(a.Err) && a.lookupEnv("TERM") != "dumb" }
+
+// lookupEnv reads from the given environment.
+func (a *app) lookupEnv(name string) string {
+	for _, kv := range a.Environ {
+		if value, ok := strings.CutPrefix(kv, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// usage is the error for a command line that cannot be run.
+func usage(err error) error {
+	return &exit.Error{Status: exit.Config, Reason: "usage", Msg: err.Error()}
+}
+
+// oneLine keeps an error on one line.
+func oneLine(err error) string {
+	return strings.Join(strings.FieldsFunc(err.Error(), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+}

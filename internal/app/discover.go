@@ -1,0 +1,103 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+)
+
+func (a *app) discoverCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "discover",
+		Usage: "print the members, and which of them this node is",
+		Description: `Finds the members as init does, and prints them. Reads no data directory and
+writes nothing. If this node is not among them, it waits only with --timeout.
+
+   etcdinit discover --discovery-srv example.org --size 3
+   etcdinit discover --discovery 'static:?peer=a=http://192.0.2.10:2380' --self-ip 192.0.2.10 -o json`,
+		Flags:  slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{outputFlag(), &cli.BoolFlag{Name: "probe", Usage: "also ask each peer what runs there now: etcdinit, etcd or nothing"}}),
+		Action: a.runDiscover,
+	}
+}
+
+func (a *app) runDiscover(c *cli.Context) error {
+	if a.namesNoData(c) { // the loader requires a data-dir, discovery does not
+		if err := c.Set("data-dir", "."); err != nil {
+			return err
+		}
+	}
+	cfg, err := a.agentConfig(c, nil)
+	if err != nil {
+		return err
+	}
+	cfg.WaitForSelf = c.IsSet("timeout") && cfg.Timeout > 0
+	cfg.Flags = "" // the error would recommend this same command
+	if c.Bool("probe") {
+		return a.probe(c.Context, cfg)
+	}
+	found, selfErr := agent.Discover(c.Context, cfg)
+	a.progress.clear()
+	if found == nil {
+		return selfErr
+	}
+	if a.asJSON {
+		return cmp.Or(a.printJSON(found), selfErr)
+	}
+	t := a.table("SELF", "NAME", "ADDRESSES", "PEER URLS", "CLIENT URLS")
+	for i, p := range found.Peers {
+		mark := ""
+		if i == found.Self {
+			mark = "*"
+		}
+		addrs := make([]string, len(p.Addrs))
+		for j, addr := range p.Addrs {
+			addrs[j] = addr.String()
+		}
+		t.row(mark, p.Name, strings.Join(addrs, ","), strings.Join(p.PeerURLs, ","), strings.Join(p.ClientURLs, ","))
+	}
+	return cmp.Or(t.print(), selfErr)
+}
+
+// namesNoData reports that neither a configuration file nor a data directory is given.
+func (a *app) namesNoData(c *cli.Context) bool {
+	return c.String("config-file")+c.String("data-dir")+a.lookupEnv("ETCD_CONFIG_FILE")+a.lookupEnv("ETCD_DATA_DIR") == ""
+}
+
+// probed is what one peer just answered.
+type probed struct {
+	Name   string `json:"name"`
+	ID     string `json:"memberID"`
+	State  string `json:"state"`
+	URL    string `json:"url,omitempty"`
+	Detail string `json:"detail,omitempty"`
+}
+
+// probe prints the state of each other member.
+func (a *app) probe(ctx context.Context, cfg agent.Config) error {
+	found, view, err := agent.Probe(ctx, cfg)
+	a.progress.clear()
+	if err != nil || found == nil {
+		return err
+	}
+	peers := make([]probed, 0, len(view.Peers))
+	for i := range view.Peers {
+		p := &view.Peers[i]
+		peers = append(peers, probed{Name: p.Member.Name, ID: p.Member.ID, State: p.Word(), URL: p.Last.URL, Detail: agent.Seen(p)})
+	}
+	if len(peers) == 0 {
+		return a.print(peers, "there is no other member to ask")
+	}
+	if a.asJSON {
+		return a.printJSON(peers)
+	}
+	t := a.table("NAME", "MEMBER ID", "STATE", "PEER URL", "SEEN")
+	for _, p := range peers {
+		t.row(p.Name, p.ID, p.State, p.URL, p.Detail)
+	}
+	return t.print()
+}

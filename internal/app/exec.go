@@ -1,0 +1,134 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+func (a *app) execCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "exec",
+		Usage:     "run init, then etcd",
+		ArgsUsage: "-- etcd [etcd flags]",
+		Description: `Does what init does, then replaces itself by the command after --. etcd gets its
+missing settings as variables or, if it has a config file, in a copy of that file.
+exec reads etcd's own flags and config file from that command, so you give them
+only once. With --report, only errors of etcdinit are written, not those of etcd.
+
+   etcdinit exec --size 3 -- etcd --config-file /etc/etcd/etcd.yaml
+   etcdinit exec --size 3 --discovery-srv example.org -- etcd --data-dir /var/lib/etcd --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379`,
+		Flags:  slices.Concat(etcdFlags(), discoveryFlags(), seedFlags()),
+		Action: a.runExec,
+	}
+}
+
+func (a *app) runExec(c *cli.Context) error {
+	command := c.Args().Slice()
+	if len(command) == 0 {
+		return usage(errors.New("exec needs the command to run: etcdinit exec [flags] -- etcd [etcd flags]"))
+	}
+	path, err := exec.LookPath(command[0])
+	if err != nil {
+		return usage(fmt.Errorf("exec: %w", err))
+	}
+	if err := etcdconf.CheckCommand(command); err != nil {
+		return err
+	}
+	if flag := misplaced(command[1:]); flag != "" {
+		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
+	}
+	cfg, err := a.agentConfig(c, command)
+	if err != nil {
+		return err
+	}
+	ask := func(ctx context.Context) string { return a.etcdVersion(ctx, path) }
+	switch {
+	case cfg.EtcdVersion != "":
+	case cfg.IfRunning != agent.Refuse || cfg.Restore != nil:
+		cfg.EtcdVersion = ask(c.Context)
+	default: // most runs do not need it
+		cfg.AskVersion = ask
+	}
+	cfg.CheckHandoff = func(h agent.Handoff) error {
+		_, _, err := cfg.Etcd.Exec(h, command, a.Environ, "/dev/null") // the name of the resolved file does not matter here
+		return err
+	}
+	cfg.Report = "" // an error while writing the report does not keep etcd from starting
+	r, err := agent.Init(c.Context, cfg, false)
+	if err != nil {
+		return err
+	}
+	a.progress.clear()
+	a.log.Info(r.Message, zap.String("member_id", r.MemberID), zap.String("cluster_id", r.ClusterID), zap.String("dir", r.DataDir))
+	// A report in a container's termination log would hide the reason if etcd ends one day,
+	// because Kubernetes would not look at its last lines.
+	if a.report == terminationLog {
+		a.report = ""
+	}
+	if err := a.writeReport(r); err != nil {
+		a.log.Warn("etcd starts without a report", zap.Error(err))
+	}
+	if c.Err() != nil {
+		return context.Cause(c.Context)
+	}
+	a.metrics.result = r
+	a.endMetrics(exit.Done, "")
+	return a.become(c.Context, cfg, r, path, command)
+}
+
+// misplaced returns the first flag of this program among etcd's arguments, or "". It skips
+// --discovery, which etcd has, too.
+func misplaced(args []string) string {
+	ours := slices.Concat(discoveryFlags(), seedFlags())
+	for _, arg := range args {
+		name := flagName(arg)
+		if name != "discovery" && slices.ContainsFunc(ours, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) }) {
+			return name
+		}
+	}
+	return ""
+}
+
+// become replaces this process by etcd. The resolved configuration needs no file: etcd gets it
+// from memory, unless --config-out names a file.
+func (a *app) become(ctx context.Context, cfg agent.Config, r *agent.Result, path string, command []string) error {
+	resolved := cfg.ConfigOut
+	if resolved == "" && cfg.Etcd.File != "" {
+		data, err := cfg.Etcd.Resolved(r.Handoff)
+		if err != nil {
+			return err
+		}
+		if resolved, err = inMemory(data); err != nil {
+			return err
+		}
+	}
+	argv, env, err := cfg.Etcd.Exec(r.Handoff, command, a.Environ, resolved)
+	if err != nil {
+		return err
+	}
+	a.log.Info("starting "+path, zap.Strings("args", argv[1:]))
+	// etcd gets the signals from now on; a signal that came earlier ends this run.
+	if os.Getpid() != 1 { // process 1 gets no signal unless it has a handler
+		signal.Reset(os.Interrupt, syscall.SIGTERM)
+	}
+	if err := sleep.For(ctx, time.Millisecond); err != nil { // the handler of a signal is another goroutine
+		return err
+	}
+	a.promoteBeside(cfg, r)
+	return fmt.Errorf("exec %s: %w", path, syscall.Exec(path, argv, env))
+}

@@ -1,0 +1,206 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// dirFlags are the flags that reading a directory needs.
+func dirFlags() []cli.Flag {
+	return slices.DeleteFunc(etcdFlags(), func(f cli.Flag) bool {
+		return !slices.Contains([]string{"config-file", "name", "data-dir", "wal-dir"}, f.Names()[0])
+	})
+}
+
+func (a *app) inspectCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "inspect",
+		Usage: "print what a data directory holds",
+		Description: `Prints which member and cluster the data belong to, and their state. Writes
+nothing. The exit status is 32 if etcd is running on the directory, and 44 if the
+data are damaged.
+
+   etcdinit inspect --data-dir /var/lib/etcd
+   etcdinit inspect --config-file /etc/etcd/etcd.yaml -o json`,
+		Flags:  append(dirFlags(), outputFlag()),
+		Action: a.runInspect,
+	}
+}
+
+func (a *app) runInspect(c *cli.Context) error {
+	etcd, err := a.etcdConfig(c, nil)
+	if err != nil {
+		return err
+	}
+	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(a.printState(state), agent.Sound(state))
+}
+
+func (a *app) verifyCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "verify",
+		Usage: "check a data directory, and whether it is this node's",
+		Description: `Makes the checks that init makes on a directory with data, and writes nothing.
+It also asks the other members whether the cluster still lists this one. Without a
+discovery source, it checks only the directory itself.
+
+   etcdinit verify --config-file /etc/etcd/etcd.yaml --size 3
+   etcdinit verify --data-dir /var/lib/etcd --deep`,
+		Flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{
+			&cli.BoolFlag{Name: "deep", Usage: "read every WAL record and every database page"},
+			outputFlag(),
+		}),
+		Action: a.runVerify,
+	}
+}
+
+func (a *app) runVerify(c *cli.Context) error {
+	etcd, err := a.etcdConfig(c, nil)
+	if err != nil {
+		return err
+	}
+	state, err := seed.Verify(etcd.DataDir, etcd.WALDir, c.Bool("deep"))
+	if err != nil {
+		return err
+	}
+	switch {
+	case state.Kind != seed.Valid:
+	case c.String("discovery") == "" && etcd.DiscoverySRV == "":
+		err = agent.Startable(state)
+	default:
+		var cfg agent.Config
+		if cfg, err = a.agentConfig(c, nil); err == nil {
+			cfg.Again = nil // it is unknown here how the service is started
+			_, err = agent.Check(c.Context, cfg, state)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	a.progress.clear()
+	if err := a.printState(state); err != nil {
+		return err
+	}
+	if state.Kind == seed.Empty {
+		return &exit.Error{Status: exit.Damaged, Reason: "empty", Msg: "nothing to verify: " + state.DataDir + " has no member's data, and etcd must not be started on it; check that the volume is mounted; etcdinit init seeds a new member"}
+	}
+	return nil
+}
+
+// printState prints a State for a human or a machine.
+func (a *app) printState(s *seed.State) error {
+	if a.asJSON {
+		return a.printJSON(s)
+	}
+	t := a.table()
+	t.row("data dir", s.DataDir)
+	if s.WALDir != "" {
+		t.row("wal dir", s.WALDir)
+	}
+	t.row("state", stateWords(s))
+	if s.MemberID != 0 {
+		t.row("member", member(s))
+		t.row("cluster ID", s.ClusterID.String())
+		for _, m := range s.Members {
+			t.row("", memberWords(m))
+		}
+	}
+	if s.DiskID != "" {
+		t.row("disk ID", string(s.DiskID))
+	}
+	if r := s.Removal; r != nil {
+		t.row("cut short", fmt.Sprintf("a run that was removing member %s (%s) of cluster %s, to add this node again", r.MemberID, cmp.Or(r.Name, "never started"), r.ClusterID))
+	}
+	if r := s.Record; r != nil {
+		t.row("seeded as", recordWords(r))
+		for _, seat := range r.Roster {
+			t.row("", seat.Member+" disk "+string(seat.Disk))
+		}
+		t.row("token", r.Token)
+		if r.Restored != nil {
+			t.row("born with", r.Restored.String())
+			if taken := r.Restored.Modified; !taken.IsZero() {
+				t.row("", "that snapshot is "+agent.Age(time.Since(taken))+" old")
+			}
+		}
+		if r.PlanDigest != "" {
+			t.row("plan digest", r.PlanDigest)
+		}
+	}
+	if s.RecordProblem != "" {
+		t.row("record", s.RecordProblem)
+	}
+	for _, l := range []struct {
+		name  string
+		paths []string
+	}{{"ignored", s.Ignored}, {"leftovers", s.Leftovers}, {"staged", s.Staged}, {"foreign", s.Foreign}} {
+		if len(l.paths) > 0 {
+			t.row(l.name, strings.Join(l.paths, " "))
+		}
+	}
+	return t.print()
+}
+
+// recordWords says how a directory was seeded.
+func recordWords(r *seed.Record) string {
+	switch r.Kind {
+	case seed.RecordJoin:
+		return fmt.Sprintf("%s, which joins a running cluster of %d", r.Name, len(r.Members))
+	case seed.RecordComputed:
+		return r.Name + ", with the cluster ID that etcd computes (--bootstrap-quorum=none)"
+	}
+	return fmt.Sprintf("%s, in a birth of %d", r.Name, len(r.Roster))
+}
+
+func member(s *seed.State) string {
+	name := "(no entry of its own)"
+	if s.Self != nil {
+		name = s.Self.Name
+	}
+	return name + " (ID " + s.MemberID.String() + ")"
+}
+
+func stateWords(s *seed.State) string {
+	words := string(s.Kind)
+	switch {
+	case s.Kind == seed.Empty && s.DiskID != "":
+		words += ", with a disk ID: a birth was prepared (prepared)"
+	case s.Kind == seed.Broken:
+		words += ": " + s.Reason
+	case slices.Contains(s.Removed, s.MemberID):
+		words += ", removed from its cluster: etcd does not start from it"
+	case s.Pending && s.Record != nil && s.Record.Kind == seed.RecordJoin:
+		words += ", seeded to join a running cluster that has not reached this node yet (pending)"
+	case s.Pending:
+		words += ", seeded, waiting for the other members (pending)"
+	case s.Kind == seed.Valid && s.Pristine:
+		words += ", seeded, etcd has not run yet"
+	}
+	if s.Self != nil && s.Self.IsLearner {
+		words += ", learner"
+	}
+	return words
+}
+
+func memberWords(m seed.Member) string {
+	words := m.ID.String() + " " + m.Name + " " + strings.Join(m.PeerURLs, ",")
+	if len(m.ClientURLs) > 0 {
+		words += " clients " + strings.Join(m.ClientURLs, ",")
+	}
+	if m.IsLearner {
+		words += " learner"
+	}
+	return words
+}

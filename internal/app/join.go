@@ -1,0 +1,93 @@
+package app
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+)
+
+// Values of --feed.
+const (
+	feedAuto = "auto"
+	feedOff  = "off"
+)
+
+// skipVerify is etcdctl's flag that accepts any server certificate.
+const skipVerify = "insecure-skip-tls-verify"
+
+// joinConfig reads the settings for a cluster that already runs.
+func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
+	cfg.IfRunning, cfg.ReplaceAfter = agent.IfRunning(cmp.Or(c.String("if-running"), string(agent.Refuse))), c.Duration("replace-after")
+	cfg.RequireMark, cfg.EtcdVersion = c.String("require-mark"), c.String("etcd-version")
+	var errs []error
+	switch cfg.IfRunning {
+	case agent.Refuse, agent.Join, agent.Replace:
+	default:
+		errs = append(errs, fmt.Errorf("--if-running %q is not refuse, join or replace", cfg.IfRunning))
+	}
+	switch feed := c.String("feed"); feed {
+	case "", feedAuto:
+	case feedOff:
+		cfg.NoFeed = true
+	default:
+		errs = append(errs, fmt.Errorf("--feed %q is not auto or off", feed))
+	}
+	if cfg.ReplaceAfter < 0 {
+		errs = append(errs, fmt.Errorf("--replace-after %s is negative", cfg.ReplaceAfter))
+	}
+	if cfg.IfRunning == agent.Replace && cfg.Timeout > 0 && cfg.Timeout <= cfg.ReplaceAfter {
+		errs = append(errs, fmt.Errorf("--timeout %s ends before --replace-after %s has passed: nothing would ever be replaced (0 = no limit)", cfg.Timeout, cfg.ReplaceAfter))
+	}
+	if cfg.RequireMark != "" && filepath.Base(cfg.RequireMark) != cfg.RequireMark {
+		errs = append(errs, fmt.Errorf("--require-mark %q must be the name of a file, without a path", cfg.RequireMark))
+	}
+	access, err := a.access(c, cfg.Etcd)
+	errs = append(errs, err)
+	cfg.Use(access)
+	if err := errors.Join(errs...); err != nil {
+		return usage(err)
+	}
+	if cfg.IfRunning == agent.Replace {
+		return a.checkUnit(c.Context, a.unit(), cfg.ReplaceAfter)
+	}
+	return nil
+}
+
+// access says how to reach the client ports of a running cluster: by the command's own flags,
+// if it has them, then by ETCDINIT_*, then by etcdctl's ETCDCTL_*, then by etcd's own client
+// TLS section.
+func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
+	given := func(name string) string {
+		variable := envName(name)
+		return cmp.Or(c.String(name), a.lookupEnv("ETCDINIT_"+variable), a.lookupEnv("ETCDCTL_"+variable))
+	}
+	tls := etcd.ClientTLS
+	access := etcdclient.Access{CertFile: given("cert"), KeyFile: given("key"), CAFile: cmp.Or(given("cacert"), tls.TrustedCAFile), User: given("user"), Password: given("password")}
+	if access.CertFile == "" && access.KeyFile == "" {
+		access.CertFile, access.KeyFile = tls.CertFile, tls.KeyFile
+	}
+	if (access.CertFile == "") != (access.KeyFile == "") {
+		return access, errors.New("ETCDINIT_CERT and ETCDINIT_KEY (or ETCDCTL_CERT and ETCDCTL_KEY) belong together")
+	}
+	unchecked, err := strconv.ParseBool(cmp.Or(given(skipVerify), "false"))
+	if err != nil {
+		return access, fmt.Errorf("ETCDINIT_INSECURE_SKIP_TLS_VERIFY or ETCDCTL_INSECURE_SKIP_TLS_VERIFY is %q: it must be true or false", given(skipVerify))
+	}
+	access.Insecure = unchecked || tls.AutoTLS && tls.CertFile == ""
+	if access.User != "" && access.Password == "" {
+		var found bool
+		if access.User, access.Password, found = strings.Cut(access.User, ":"); !found {
+			return access, fmt.Errorf("user %q has no password: write NAME:PASSWORD, or set ETCDINIT_PASSWORD", access.User)
+		}
+	}
+	return access, nil
+}

@@ -1,0 +1,94 @@
+package app
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/suggest"
+)
+
+// meantFlag adds a similar flag to the error of an unknown one: ", did you mean --size?".
+func meantFlag(err error, c *cli.Command) string {
+	_, flag, unknown := strings.Cut(err.Error(), "flag provided but not defined: ")
+	if !unknown {
+		return ""
+	}
+	var names []string
+	for _, f := range c.Flags {
+		names = append(names, f.Names()...)
+	}
+	if name := suggest.Closest(strings.TrimLeft(flag, "-"), names); name != "" {
+		return ", did you mean --" + name + "?"
+	}
+	return ""
+}
+
+// meantDuration adds a unit to the error of a duration without one.
+func meantDuration(err error, c *cli.Command) string {
+	var value, flag string
+	if _, serr := fmt.Sscanf(err.Error(), "invalid value %q for flag -%s parse error", &value, &flag); serr != nil {
+		return ""
+	}
+	flag = strings.TrimSuffix(flag, ":")
+	for _, f := range c.Flags {
+		if _, isDuration := f.(*cli.DurationFlag); isDuration && slices.Contains(f.Names(), flag) && strings.Trim(value, "0123456789") == "" {
+			return fmt.Sprintf(", did you mean --%s=%ss?", flag, value)
+		}
+	}
+	return ""
+}
+
+// meantCommand adds a similar command to the error of an unknown one.
+func (a *app) meantCommand(given string) string {
+	var names []string
+	for _, c := range a.cli().Commands {
+		names = append(names, c.Name)
+	}
+	if name := suggest.Closest(given, names); name != "" {
+		return ", did you mean " + name + "?"
+	}
+	return ""
+}
+
+// checkVariables refuses a variable whose value includes quotes, and an unknown variable of
+// this program that is one letter off a known one.
+func (a *app) checkVariables(c *cli.Context) error {
+	const prefix = "ETCDINIT_"
+	var names []string
+	for _, f := range c.Command.Flags {
+		if doc, ok := f.(cli.DocGenerationFlag); ok {
+			for _, v := range doc.GetEnvVars() {
+				names = append(names, strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(v, prefix), "_", "-")))
+			}
+		}
+	}
+	ofEtcd := []string{"ETCD_CONFIG_FILE"}
+	for _, f := range etcdconf.Flags() {
+		ofEtcd = append(ofEtcd, etcdconf.Flag{Name: f.Name}.Variable())
+	}
+	for _, kv := range a.Environ {
+		name, value, _ := strings.Cut(kv, "=")
+		given, ours := strings.CutPrefix(name, prefix)
+		if value == "" || !ours && !strings.HasPrefix(name, "ETCD_") {
+			continue
+		}
+		if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
+			return usage(fmt.Errorf("variable %s is %s, and the quotes are part of the value (docker run --env-file keeps them): remove them", name, value))
+		}
+		if !ours {
+			continue
+		}
+		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && !slices.Contains(names, strings.ToLower(strings.ReplaceAll(given, "_", "-"))) && a.lookupEnv(theirs) == "" {
+			return usage(fmt.Errorf("no such variable: %s, did you mean %s?", name, theirs))
+		}
+		right := prefix + envName(suggest.Closest(given, names))
+		if right != prefix && right != name && a.lookupEnv(right) == "" {
+			return usage(fmt.Errorf("no such variable: %s, did you mean %s?", name, right))
+		}
+	}
+	return nil
+}

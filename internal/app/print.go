@@ -1,0 +1,64 @@
+package app
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
+)
+
+func outputFlag() cli.Flag {
+	return &cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "table", Usage: "table or json"}
+}
+
+// printJSON prints an indented document.
+func (a *app) printJSON(v any) error {
+	enc := json.NewEncoder(a.Out)
+	enc.SetIndent("", "  ")
+	enc.SetEscapeHTML(false)
+	return unprinted(enc.Encode(v))
+}
+
+// print prints a result: as JSON, if that was requested, or as text.
+func (a *app) print(v any, text string) error {
+	if a.asJSON {
+		return a.printJSON(v)
+	}
+	_, err := fmt.Fprintln(a.Out, text)
+	return unprinted(err)
+}
+
+// unprinted is the error of a standard output that cannot be written to.
+func unprinted(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &exit.Error{Status: exit.Write, Reason: "output", Msg: "print the result", Err: err}
+}
+
+// table aligns its columns; print writes it to standard output.
+type table struct{ w *tabwriter.Writer }
+
+func (a *app) table(heads ...string) table {
+	t := table{tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)}
+	if len(heads) > 0 {
+		t.row(heads...)
+	}
+	return t
+}
+
+func (t table) row(cells ...string) { fmt.Fprintln(t.w, strings.Join(cells, "\t")) }
+
+func (t table) print() error { return unprinted(t.w.Flush()) }
+
+// numbered prints the next steps for a human.
+func numbered(w io.Writer, commands []string) {
+	for i, command := range commands {
+		fmt.Fprintf(w, "  %d. %s\n", i+1, command)
+	}
+}

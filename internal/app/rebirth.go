@@ -1,0 +1,135 @@
+package app
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+func (a *app) runRebirth(c *cli.Context) error {
+	cfg, err := a.agentConfig(c, nil)
+	if err != nil {
+		return err
+	}
+	r := agent.Reborn{Config: cfg, Bump: c.Uint64("bump-revision")}
+	if !c.Bool("dry-run") {
+		if r.Of, err = types.IDFromString(c.String("old-cluster")); err != nil || r.Of == 0 {
+			return usage(errors.New("rescue --rebirth needs --old-cluster ID: run it with --dry-run on all nodes first, which prints the data of each member, what may be missing, and that ID"))
+		}
+		if r.AtLeast, err = parseAtLeast(c.String("at-least")); err != nil {
+			return usage(err)
+		}
+		if r.EtcdPath, err = exec.LookPath(c.String("etcd")); err == nil {
+			r.EtcdPath, err = filepath.Abs(r.EtcdPath) // it runs in another directory
+		}
+		if err != nil {
+			return usage(fmt.Errorf("--etcd: %w", err))
+		}
+		r.EtcdVersion = a.etcdVersion(c.Context, r.EtcdPath)
+	}
+	var remains agent.Remains
+	r.Said = func(left agent.Remains) {
+		a.progress.clear()
+		if remains = left; !a.asJSON {
+			a.printRemains(&left)
+		}
+	}
+	result, err := agent.Rebirth(c.Context, r)
+	a.progress.clear()
+	if err != nil {
+		return err
+	}
+	next := a.restartOf()
+	if result == nil {
+		next = a.confirmation(&remains)
+	}
+	if a.asJSON {
+		return a.printJSON(struct {
+			Remains  agent.Remains `json:"remains"`
+			Result   *agent.Result `json:"result,omitempty"`
+			Commands []string      `json:"commands"`
+		}{remains, result, next})
+	}
+	if result != nil {
+		fmt.Fprintln(a.Out, result.Message)
+		fmt.Fprintln(a.Out, "now start etcd here, with the same service as before")
+	} else if len(next) > 0 {
+		fmt.Fprintln(a.Out, "to continue, run on every node:")
+	}
+	numbered(a.Out, next)
+	return nil
+}
+
+// parseAtLeast reads TERM/ENTRY, the end of a log; "" is its beginning.
+func parseAtLeast(text string) (p seed.Past, err error) {
+	if text == "" {
+		return p, nil
+	}
+	term, index, _ := strings.Cut(text, "/")
+	if p.Term, err = strconv.ParseUint(term, 10, 64); err == nil {
+		p.Index, err = strconv.ParseUint(index, 10, 64)
+	}
+	if err != nil {
+		return p, fmt.Errorf("--at-least %q is not TERM/ENTRY, such as 3/1200", text)
+	}
+	return p, nil
+}
+
+// confirmation is the command that names the old cluster; none if there is no single cluster to
+// continue from, or if it still has its quorum.
+func (a *app) confirmation(r *agent.Remains) []string {
+	if r.Newest == "" || r.Whole && r.Found > r.Voters/2 {
+		return nil
+	}
+	i := slices.IndexFunc(r.Members, func(m agent.Remain) bool { return m.Name == r.Newest })
+	var line []string
+	for _, word := range a.words() {
+		if name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "="); name != "dry-run" {
+			line = append(line, word)
+		}
+	}
+	newest := &r.Members[i]
+	return []string{strings.Join(append(line, "--old-cluster", newest.ClusterID, "--at-least", fmt.Sprintf("%d/%d", newest.Term, newest.Index)), " ")}
+}
+
+// printRemains says what data each member has, and what cannot be known.
+func (a *app) printRemains(r *agent.Remains) {
+	t := a.table()
+	for _, m := range r.Members {
+		text := cmp.Or(m.Unknown, "no data")
+		if m.ClusterID != "" {
+			text = fmt.Sprintf("cluster %s, to entry %d of term %d", m.ClusterID, m.Index, m.Term)
+		}
+		if m.Learner {
+			text += ", a learner"
+		}
+		if m.Name == r.Newest {
+			text += "  <- the newest"
+		}
+		t.row(m.Name, text)
+	}
+	if err := t.print(); err != nil {
+		return // the last lines say it
+	}
+	switch lost := r.Voters - r.Found; {
+	case r.Newest == "":
+		fmt.Fprintln(a.Out, "there is no single cluster to continue from")
+	case r.Whole && r.Found > r.Voters/2:
+		fmt.Fprintf(a.Out, "%d of the cluster's %d voters have their disks, which is a quorum: nothing is lost, so just start etcd there (then replace the lost members)\n", r.Found, r.Voters)
+	case r.Whole:
+		fmt.Fprintf(a.Out, "%d of the cluster's %d voters have their disks: no acknowledged write is lost\n", r.Found, r.Voters)
+	default:
+		fmt.Fprintf(a.Out, "%d of the cluster's %d voters have their disks: writes that only the other %d had acknowledged are lost, and it is impossible to know whether there are any\n", r.Found, r.Voters, lost)
+	}
+}

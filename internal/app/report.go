@@ -1,0 +1,75 @@
+package app
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/exit"
+)
+
+// terminationLog is where Kubernetes looks for the reason why a container ended, and
+// reportLimit is how many bytes of it are kept.
+const (
+	terminationLog = "/dev/termination-log"
+	reportLimit    = 4096
+)
+
+// outcome is the report: the agent's result and the exit status.
+type outcome struct {
+	Message  string      `json:"message"`
+	Status   exit.Status `json:"status"`
+	Reason   string      `json:"reason,omitempty"`
+	Commands []string    `json:"commands,omitempty"`
+	Facts    *exit.Facts `json:"facts,omitempty"`
+	*agent.Result
+}
+
+func (a *app) writeReport(r *agent.Result) error {
+	if a.report == "" {
+		return nil
+	}
+	err := agent.WriteReport(a.report, encodeReport(outcome{Message: r.Message, Result: r}))
+	if err != nil {
+		a.report = "" // the report cannot describe its own failure
+	}
+	return err
+}
+
+// encodeReport fits the report into reportLimit bytes. It drops the timeline, the member list,
+// the warnings, the facts and the commands, in this order and only if needed, and cuts the message last.
+func encodeReport(o outcome) []byte {
+	var short agent.Result // a copy: the caller's result stays complete
+	if o.Result != nil {
+		short = *o.Result
+		o.Result = &short
+	}
+	data := encode(o)
+	for _, drop := range []func(){
+		func() { short.Spans = nil },
+		func() { short.Members = nil },
+		func() { short.Warnings = nil },
+		func() { o.Facts = nil },
+		func() { o.Commands = nil },
+	} {
+		if len(data) > reportLimit {
+			drop()
+			data = encode(o)
+		}
+	}
+	for msg := []rune(o.Message); len(data) > reportLimit && len(msg) > 0; data = encode(o) {
+		msg = msg[:len(msg)-min(len(msg), (len(data)-reportLimit)/4+1)] // no rune is longer than 4 bytes, some are escaped
+		o.Message = string(msg) + "…"
+	}
+	return data
+}
+
+func encode(o outcome) []byte {
+	var buf bytes.Buffer
+	enc := json.NewEncoder(&buf)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(o); err != nil {
+		return []byte(`{"message":"the report could not be encoded"}`)
+	}
+	return buf.Bytes()
+}

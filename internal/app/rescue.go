@@ -1,0 +1,129 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+func (a *app) rescueCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "rescue",
+		Usage: "restore a cluster that lost its quorum: after a wrong member add, or with most disks gone",
+		Description: `--as-member ID is for a member that was added as a voter with a wrong URL, or whose
+machine never started: the cluster now lacks the quorum to remove it. Run it on a node with
+an empty data directory: the node takes that member's place, with a copy of the
+data of a member that still runs. Then start etcd there as usual.
+
+This is safe only if no etcd has ever run as that member. All conditions are
+checked and printed first; --dry-run stops there. It takes as long as it needs:
+--timeout limits only discovery, because members without a quorum answer slowly.
+
+   etcdctl member list                       # the ID of the member that never started
+   etcdinit rescue --as-member 8211f1d0f64f3269 --endpoints http://etcd-1.example.org:2379 \
+     --config-file /etc/etcd/etcd.yaml --size 3 --dry-run
+
+--rebirth: most disks are lost for good, and the newest one of the rest is newer
+than any snapshot. Stop etcd everywhere, and run this on all nodes at once. The
+members compare their data; a real etcd applies the newest log to its
+end, on a copy; all members of the new cluster start with the result.
+Old data are moved aside only when the new cluster is bound to all disks.
+
+   etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 --dry-run
+   etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 --old-cluster ID --at-least TERM/ENTRY
+
+Exit statuses: 0 done; 34 a member does not answer; 42 a condition does not hold, or
+an etcd runs; 43 the data are another cluster's; 44 they cannot be read.`,
+		Flags: slices.Concat(etcdFlags(), discoveryFlags(), accessFlags("client `URL`s of the members that still run (default: those of the records)"), []cli.Flag{
+			&cli.StringFlag{Name: "as-member", Usage: "take the place of the member with this `ID`"},
+			&cli.BoolFlag{Name: "rebirth", Usage: "make a new cluster from the newest data that are left; run it on all nodes"},
+			&cli.StringFlag{Name: "old-cluster", Usage: "with --rebirth: the `ID` of the lost cluster, as printed by --dry-run"},
+			&cli.StringFlag{Name: "at-least", Usage: "with --rebirth: refuse data that end before `TERM/ENTRY` (--dry-run prints it), because a newer disk is missing now"},
+			&cli.StringFlag{Name: "etcd", Value: "etcd", Usage: "with --rebirth: `PATH` of the etcd that opens a copy of the newest data"},
+			&cli.Uint64Flag{Name: "bump-revision", Value: 1_000_000_000, Usage: "with --rebirth: add `N` to the revision and mark everything before it as compacted, so that clients notice; 0 = off"},
+			&cli.StringFlag{Name: "require-mark", Usage: "with --rebirth: wait unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the directory or above it, so that an unmounted volume is not taken for a lost disk", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}},
+			ownerFlag(),
+			&cli.BoolFlag{Name: "dry-run", Usage: "only check and print the conditions"},
+			outputFlag(),
+		}),
+		Action: a.runRescue,
+	}
+}
+
+func (a *app) runRescue(c *cli.Context) error {
+	if c.Bool("rebirth") {
+		return a.runRebirth(c)
+	}
+	id, err := types.IDFromString(c.String("as-member"))
+	if err != nil || id == 0 {
+		return usage(errors.New("rescue needs --rebirth, or --as-member ID as etcdctl member list shows it"))
+	}
+	etcd, err := a.etcdConfig(c, nil)
+	cfg := agent.Config{Etcd: etcd, Log: a.log, OnWait: a.progress.wait}
+	if err == nil && (c.String("discovery") != "" || etcd.DiscoverySRV != "") {
+		cfg, err = a.agentConfig(c, nil)
+	}
+	if err != nil {
+		return err
+	}
+	access, err := a.access(c, cfg.Etcd)
+	if err = errors.Join(err, readOwner(c, &cfg)); err != nil {
+		return usage(err)
+	}
+	cfg.Use(access)
+	r := agent.Rescue{Config: cfg, As: id, Endpoints: endpoints(c)}
+	r.Again = a.restartOf()
+	var checked []agent.Condition
+	r.Said = func(cond agent.Condition) {
+		checked = append(checked, cond)
+		if !a.asJSON {
+			mark := "ok"
+			if !cond.OK {
+				mark = "NO"
+			}
+			fmt.Fprintf(a.Out, "%s  %s: %s\n", mark, cond.What, cond.Seen)
+		}
+	}
+	err = agent.RescueNode(c.Context, &r)
+	var plan *seed.Plan
+	if err == nil {
+		plan, err = agent.RescueMember(c.Context, r, c.Bool("dry-run"))
+	}
+	a.progress.clear()
+	if c.Err() != nil && err != nil { // a signal
+		return fmt.Errorf("%w: nothing was changed", context.Cause(c.Context))
+	}
+	if err != nil {
+		return err
+	}
+	next := agent.AfterRescue(&r, plan)
+	if a.asJSON {
+		return a.printJSON(struct {
+			DryRun     bool              `json:"dryRun"`
+			MemberID   string            `json:"memberID"`
+			ClusterID  string            `json:"clusterID"`
+			DataDir    string            `json:"dataDir"`
+			Conditions []agent.Condition `json:"conditions"`
+			Commands   []string          `json:"commands"`
+		}{c.Bool("dry-run"), plan.MemberID.String(), plan.ClusterID.String(), plan.DataDir, checked, next})
+	}
+	what := "seeded"
+	if c.Bool("dry-run") {
+		what = "would seed"
+	}
+	if _, err := fmt.Fprintf(a.Out, "%s %s as member %s of cluster %s, at %v\n", what, plan.DataDir, plan.MemberID, plan.ClusterID, r.PeerURLs); err != nil {
+		return unprinted(err)
+	}
+	if !c.Bool("dry-run") {
+		fmt.Fprintln(a.Out, "now start etcd here, with the same service as before; then correct this member's URL in the cluster:")
+	}
+	numbered(a.Out, next)
+	return nil
+}

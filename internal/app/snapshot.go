@@ -1,0 +1,83 @@
+package app
+
+import (
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+func (a *app) snapshotCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "snapshot",
+		Usage: "check a snapshot before a restore",
+		Subcommands: []*cli.Command{{
+			Name:      "status",
+			Usage:     "check a snapshot and print what it has",
+			ArgsUsage: "FILE",
+			Description: `Reads the whole file and checks it against the checksum at its end. Writes
+nothing. If the file is cut off, damaged, compressed or not a snapshot, the
+exit status is 40.
+
+   etcdctl snapshot save backup.db
+   etcdinit snapshot status backup.db
+   etcdinit snapshot status -o json backup.db`,
+			Flags: []cli.Flag{
+				&cli.BoolFlag{Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"}, Usage: "accept a copy of a database file, which has no checksum at its end"},
+				outputFlag(),
+			},
+			Action: a.runSnapshotStatus,
+		}},
+	}
+}
+
+func (a *app) runSnapshotStatus(c *cli.Context) error {
+	if c.NArg() != 1 {
+		return usage(errors.New("snapshot status needs one file, after the flags: etcdinit snapshot status FILE"))
+	}
+	path := c.Args().First()
+	pace := agent.NewPace()
+	content, err := seed.ReadSnapshot(c.Context, path, c.Bool("skip-hash-check"), func(read, size int64) {
+		if text, due := pace.Words(read, size); due {
+			a.progress.wait(agent.Wait{For: "the snapshot " + path, Cause: text, Next: time.Second})
+		}
+	})
+	a.progress.clear()
+	if e, ok := errors.AsType[*seed.Error](err); ok && e.Kind == seed.Invalid && e.Err == nil {
+		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: e.Msg}
+	}
+	if err != nil {
+		return err
+	}
+	if a.asJSON {
+		return a.printJSON(content)
+	}
+	t := a.table()
+	t.row("snapshot", content.Source)
+	t.row("taken", content.Modified.Format(time.RFC3339)+" (its file's time)")
+	t.row("revision", strconv.FormatInt(content.Revision, 10))
+	t.row("keys", strconv.FormatInt(content.Keys, 10)+" (old revisions too)")
+	t.row("size", strconv.FormatInt(content.Size, 10)+" bytes")
+	if content.Version != "" {
+		t.row("etcd", content.Version)
+	}
+	digest := "right"
+	if !content.Verified {
+		digest = "missing or wrong (--skip-hash-check)"
+	}
+	t.row("digest", digest)
+	t.row("SHA-256", content.File+" (of the file, for --restore-sha256)")
+	for i, m := range content.Members {
+		name := ""
+		if i == 0 {
+			name = "members"
+		}
+		t.row(name, memberWords(m))
+	}
+	return t.print()
+}

@@ -1,0 +1,116 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/shell"
+)
+
+// grace is added to the time until the next try when a wait asks systemd for more time,
+// because a try with servers that do not answer takes a while.
+const grace = 2 * time.Minute
+
+// notifyWait tells systemd, if it started this process and listens, what the run waits for,
+// and that the start takes longer. If the message gets lost, the wait still continues.
+func notifyWait(w agent.Wait) (told bool) {
+	return notify(
+		"EXTEND_TIMEOUT_USEC="+strconv.FormatInt((w.Next+grace).Microseconds(), 10),
+		"STATUS=etcdinit: waiting: "+strings.ReplaceAll(w.For, "\n", "; "),
+	)
+}
+
+// notifyEnd resets the status, so that the next program is not shown as waiting.
+func notifyEnd() { notify("STATUS=") }
+
+func notify(states ...string) bool {
+	told, err := daemon.SdNotify(false, strings.Join(states, "\n"))
+	return told && err == nil
+}
+
+// unit is the systemd unit that this process runs in, or "".
+func (a *app) unit() string {
+	if a.lookupEnv("INVOCATION_ID") == "" {
+		return ""
+	}
+	text, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return ""
+	}
+	return unitOf(string(text))
+}
+
+// restartOf has the commands that start the service again; none if this program does not know
+// it.
+func (a *app) restartOf() []string {
+	if unit := a.unit(); unit != "" {
+		return []string{"systemctl restart " + unit}
+	}
+	return nil
+}
+
+// unitOf reads a service's unit from /proc/PID/cgroup, for both versions of cgroups.
+func unitOf(cgroup string) string {
+	for line := range strings.Lines(cgroup) {
+		for part := range strings.SplitSeq(strings.TrimSpace(line), "/") {
+			if strings.HasSuffix(part, ".service") && !strings.HasPrefix(part, "user@") {
+				return part
+			}
+		}
+	}
+	return ""
+}
+
+// unitTime is the time limit for asking systemd about the unit of this process.
+const unitTime = 2 * time.Second
+
+// checkUnit refuses a unit that systemd stops before a lost disk is replaced: each start would
+// wait in vain.
+func (a *app) checkUnit(ctx context.Context, unit string, replaceAfter time.Duration) error {
+	// systemd gives this variable only to a process whose requests for more time it accepts.
+	if unit == "" || a.lookupEnv("NOTIFY_SOCKET") != "" {
+		return nil
+	}
+	limit := startLimit(ctx, unit)
+	if limit == 0 || limit > replaceAfter {
+		return nil
+	}
+	dir := "/etc/systemd/system/" + unit + ".d"
+	return &exit.Error{
+		Status: exit.Config, Reason: "usage",
+		Msg: fmt.Sprintf("systemd ends each start of %s after %s (TimeoutStartSec), before --replace-after %s has passed: nothing would ever be replaced; set a longer limit", unit, limit, replaceAfter),
+		Commands: []string{
+			"mkdir -p " + shell.Word(dir),
+			`printf '[Service]\nTimeoutStartSec=infinity\n' >` + shell.Word(dir+"/timeout.conf"),
+			"systemctl daemon-reload",
+			"systemctl restart " + shell.Word(unit),
+		},
+	}
+}
+
+// startLimit is how long systemd lets the unit start; 0 if there is no limit, if the start is
+// over, or if systemd does not say.
+func startLimit(ctx context.Context, unit string) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, unitTime)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "systemctl", "show", "--property=SubState,TimeoutStartUSec", unit).Output()
+	if err != nil || !strings.Contains(string(out), "SubState=start") { // start-pre, start or start-post
+		return 0
+	}
+	_, text, _ := strings.Cut(string(out), "TimeoutStartUSec=")
+	text, _, _ = strings.Cut(text, "\n")
+	limit, err := time.ParseDuration(strings.NewReplacer("min", "m", " ", "").Replace(text)) // "1min 30s", "infinity"
+	if err != nil {
+		return 0
+	}
+	return limit
+}

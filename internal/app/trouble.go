@@ -1,0 +1,100 @@
+package app
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/shell"
+)
+
+// pod reports whether this runs in a Kubernetes pod.
+func (a *app) pod() bool { return a.lookupEnv("KUBERNETES_SERVICE_HOST") != "" }
+
+// nextSteps lists the commands that a human can run after an error. A refusal may bring its own.
+// The others change nothing: they show why a snapshot or a directory cannot be used. In a pod
+// they are left out, because the image has no shell.
+func (a *app) nextSteps(err error) []string {
+	if e := exit.Refusal(err); e != nil && len(e.Commands) > 0 {
+		return e.Commands
+	}
+	if a.pod() {
+		return nil
+	}
+	reason := exit.Reason(err)
+	if strings.HasPrefix(reason, "snapshot-") && a.snapshot != "" {
+		switch {
+		case strings.Contains(a.snapshot, "://"): // the commands read only files
+			return nil
+		case reason == "snapshot-missing":
+			return []string{"ls -la " + shell.Word(nearest(filepath.Dir(a.snapshot)))}
+		}
+		return []string{"etcdinit snapshot status " + shell.Word(a.snapshot)}
+	}
+	if reason == "no-mark" && a.dataDir != "" {
+		list := []string{"findmnt -T " + shell.Word(nearest(a.dataDir))}
+		if a.walDir != "" { // its volume needs the file, too
+			list = append(list, "findmnt -T "+shell.Word(nearest(a.walDir)))
+		}
+		return list
+	}
+	switch exit.Of(err) {
+	case exit.Write:
+		return lookAtPath(err, a.dataDir)
+	case exit.Config:
+		if errors.Is(err, fs.ErrPermission) {
+			return lookAtPath(err, "")
+		}
+	case exit.Busy:
+		if dir, aerr := filepath.Abs(a.dataDir); aerr == nil && a.dataDir != "" {
+			return []string{"find /proc/[0-9]*/fd -lname " + shell.Word(dir+"*") + " 2>/dev/null"}
+		}
+	case exit.Foreign, exit.Damaged:
+		if a.dataDir != "" {
+			line := "etcdinit inspect --data-dir " + shell.Word(a.dataDir)
+			if a.walDir != "" {
+				line += " --wal-dir " + shell.Word(a.walDir)
+			}
+			return []string{line}
+		}
+	default: // the other statuses are not about a directory
+	}
+	return nil
+}
+
+// lookAtPath lists the commands that show why a path cannot be written: the path in the error,
+// or else the data directory.
+func lookAtPath(err error, dataDir string) []string {
+	path := dataDir
+	if in, ok := errors.AsType[*fs.PathError](err); ok && in.Path != "" {
+		path = in.Path
+	}
+	if path == "" {
+		return nil
+	}
+	at := shell.Word(nearest(path))
+	switch {
+	case errors.Is(err, syscall.EROFS):
+		return []string{"findmnt -T " + at}
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return []string{"df -h " + at, "df -i " + at}
+	case errors.Is(err, fs.ErrPermission):
+		return []string{"id", "namei -l " + at}
+	}
+	return []string{"ls -lad " + at}
+}
+
+// nearest is path, or its nearest existing parent.
+func nearest(path string) string {
+	for path != filepath.Dir(path) {
+		if _, err := os.Lstat(path); err == nil {
+			break
+		}
+		path = filepath.Dir(path)
+	}
+	return path
+}

@@ -1,0 +1,468 @@
+package barrier
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"hash/fnv"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/etcdinit/etcdinit/internal/roster"
+)
+
+// Config is the start state of a Barrier.
+type Config struct {
+	Start
+	// Listen are the member's listen-peer-urls. Without any, no peer gets an answer.
+	Listen []string
+	TLS    TLS
+	Dial   DialFunc // nil: the system's resolver and dialer
+	Bind   BindFunc // nil: this host's addresses
+	// Mute: agents are only told to ask again. It is for a node that is joining a running
+	// cluster: what the others need to know comes from etcd.
+	Mute bool
+	// Callers are the calls that an earlier Barrier of this process has got at the same URL.
+	Callers []Caller
+	// Snapshot opens the snapshot for the other members; nil if this node has none for them.
+	// An error says that it is not ready yet.
+	Snapshot func() (*os.File, error)
+	// Still reports whether the directory is unchanged since the last step. It is called
+	// before each answer; after a no, peers get no more answers.
+	Still func() bool
+	// Clock is the time since boot, including the time that the machine slept.
+	Clock func() time.Duration
+	Log   *zap.Logger
+}
+
+// Barrier is one agent's end of the rendezvous. Its methods are called from one goroutine.
+type Barrier struct {
+	prober prober
+	server *server
+	log    *zap.Logger
+	still  func() bool
+	clock  func() time.Duration
+	news   chan struct{}
+	wakes  *rate.Limiter // limits how often strangers can make this agent look
+
+	acting chan struct{} // full while the directory changes: peers then wait for the new state
+
+	mu       sync.Mutex
+	machine  Machine
+	mute     bool // the directory has changed: peers get no answer about it
+	hushed   bool // Config.Mute
+	callers  callers
+	called   map[string]call          // what came in since the last round began
+	heard    map[string]time.Duration // when a peer has called
+	waits    map[string]time.Duration // when a peer called first since it was last reached
+	refused  map[string]refusal       // the calls with a certificate that etcd would refuse
+	began    time.Duration            // when the last round began
+	took     time.Duration            // the last round
+	askedOwn time.Duration            // when a round last asked at this member's own URL
+	asking   bool                     // a round has begun, and will see the news
+	told     map[string]bool          // the peers that got an answer since this agent is committed, or is released
+	answered map[string]bool          // the peers that ever got an answer
+	came     chan struct{}
+}
+
+// refusal says why a peer's call got no answer, and when.
+type refusal struct {
+	why string
+	at  time.Duration
+}
+
+// New makes a Barrier that answers no peer: for a command that only looks. It may look only
+// once, so it waits as long as its own URL needs to answer.
+func New(cfg Config) (*Barrier, error) {
+	m, err := cfg.TLS.load()
+	if err != nil {
+		return nil, err
+	}
+	b := &Barrier{
+		prober: prober{material: m, dial: cfg.Dial, patience: RoundTime}, log: cfg.Log, still: cfg.Still, clock: cfg.Clock,
+		acting: make(chan struct{}, 1), news: make(chan struct{}, 1), wakes: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
+		hushed: cfg.Mute, callers: make(callers),
+		called: make(map[string]call), heard: make(map[string]time.Duration), waits: make(map[string]time.Duration), refused: make(map[string]refusal), told: make(map[string]bool), answered: make(map[string]bool), came: make(chan struct{}, 1),
+	}
+	for _, c := range cfg.Callers {
+		b.callers[[3]string{c.From, c.To, c.Cluster}] = c
+	}
+	if b.prober.dial == nil {
+		b.prober.dial = (&net.Dialer{}).DialContext
+	}
+	if b.still == nil {
+		b.still = func() bool { return true }
+	}
+	if b.clock == nil {
+		began := time.Now()
+		b.clock = func() time.Duration { return time.Since(began) }
+	}
+	b.prober.clock, b.prober.late = b.clock, func() { signal(b.news) }
+	start := cfg.Start
+	if start.Nonce == "" {
+		start.Nonce = rand.Text()
+	}
+	b.machine = NewMachine(start)
+	return b, nil
+}
+
+// Open makes a Barrier that answers its peers from now on. If a listen address is in use or
+// missing, the error is a *TakenError.
+func Open(ctx context.Context, cfg Config) (*Barrier, error) {
+	b, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	b.prober.patience = selfTime
+	if cfg.Bind == nil {
+		cfg.Bind = (&net.ListenConfig{}).Listen
+	}
+	b.server, err = serve(ctx, cfg.Listen, cfg.Bind, b.prober.material, cfg.Snapshot, b.answer, b.refuse, b.raft, b.log)
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// Round asks every peer and returns the new view.
+func (b *Barrier) Round(ctx context.Context) View {
+	b.mu.Lock()
+	plan, c := b.machine.Plan, b.call()
+	clear(b.called) // the round has their answers
+	select {
+	case <-b.news: // the round sees it
+	default:
+	}
+	b.began, b.asking = b.clock(), true
+	var own *Sighting
+	counts := ownTime
+	if b.prober.missedOwn {
+		counts = missedOwnTime
+	}
+	if !b.machine.AsksOwn() && b.began-b.askedOwn < counts {
+		last := b.machine.self
+		own = &last
+	} else {
+		b.askedOwn = b.began
+	}
+	b.mu.Unlock()
+	r := b.prober.round(ctx, plan, c, own)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.asking, r.Took = false, b.clock()-b.began
+	b.took = r.Took
+	if plan.Digest == b.machine.Plan.Digest {
+		b.machine = b.machine.Observe(r, b.clock())
+	}
+	if p := b.machine.proposal(); b.mute || p != nil && key(p) != c.key && b.wakes.Allow() {
+		signal(b.news) // the peers learn of a new proposal only by the next round
+	}
+	b.consider()
+	for _, s := range r.Peers {
+		if s.Answer.State == Released {
+			b.told[s.Peer] = true // it waits for no peer
+		}
+		if s.Kind != NoAnswer {
+			delete(b.waits, s.Peer)
+		}
+	}
+	return b.view()
+}
+
+// View returns the current view. Only tests call it; a run takes the view of its last Round.
+func (b *Barrier) View() View {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.view()
+}
+
+func (b *Barrier) view() View {
+	v := b.machine.View()
+	for i := range v.Peers {
+		at, heard := b.heard[v.Peers[i].Member.ID]
+		v.Peers[i].Heard = heard && b.clock()-at < awhile
+		v.Peers[i].Answered = b.answered[v.Peers[i].Member.ID]
+		if r, ok := b.refused[v.Peers[i].Member.ID]; ok && b.clock()-r.at < awhile {
+			v.Peers[i].Refused = r.why
+			v.Peers[i].Heard = true
+		}
+		first, waits := b.waits[v.Peers[i].Member.ID]
+		v.Peers[i].Called = v.Peers[i].Now == Silent && heard && b.clock()-at < lately && waits && first < b.began
+	}
+	return v
+}
+
+// call is what this agent says about itself when it asks. An agent that gives no answers does not say who
+// it is: a call would make the peer look here.
+func (b *Barrier) call() call {
+	m := &b.machine
+	c := call{id: m.Plan.Self, nonce: m.Nonce, state: m.State, key: key(m.proposal()), digest: m.Plan.Digest}
+	if b.server == nil {
+		c.id = ""
+	}
+	return c
+}
+
+// key is a short hash of a proposal, so that a peer can tell a new proposal from the one that
+// it knows.
+func key(p []Seat) string {
+	if p == nil {
+		return "-"
+	}
+	h := fnv.New64a()
+	var line []byte
+	for _, s := range p {
+		line = append(append(line[:0], s.Member...), ' ')
+		line = append(append(line, s.Disk...), ' ')
+		line = append(append(line, s.Nonce...), '\n')
+		_, _ = h.Write(line) // a hash never fails
+	}
+	return text(h.Sum64())
+}
+
+// Tell changes the description of the data with which this agent's plan begins.
+func (b *Barrier) Tell(content string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.machine.Plan.Content = content
+}
+
+// Replan sets another plan; only before the disk is bound.
+func (b *Barrier) Replan(p Plan) {
+	b.step(func(m Machine) Machine { return m.Replan(p) })
+}
+
+// Prepared tells peers that the disk has an ID. Call it after that is durable.
+func (b *Barrier) Prepared(disk roster.DiskID) {
+	b.step(func(m Machine) Machine { return m.Prepare(disk) })
+}
+
+// Committed tells peers that the disk is bound. Call it after that is durable.
+func (b *Barrier) Committed(r roster.Roster) {
+	b.step(func(m Machine) Machine { return m.Commit(r) })
+}
+
+// Released tells peers that etcd may start. Call it when that is durable. The next round is the
+// last one, so it waits longer for this member's own URL.
+func (b *Barrier) Released() {
+	b.prober.patience = max(b.prober.patience, lastSelfTime)
+	b.step(Machine.Release)
+}
+
+func (b *Barrier) step(next func(Machine) Machine) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.machine = next(b.machine)
+	b.mute = false
+}
+
+// Act makes a step. Peers that ask meanwhile get their answer after it, with the new state of
+// the directory.
+func (b *Barrier) Act(step func() error) error {
+	b.acting <- struct{}{}
+	defer func() { <-b.acting }()
+	return step()
+}
+
+// News gets a value when a peer has called whose state has changed since it was last dialled,
+// if another round may decide something now; when this agent has a new proposal; or when the
+// directory has changed. It is only a reason to look.
+func (b *Barrier) News() <-chan struct{} { return b.news }
+
+// refuse records a call whose certificate etcd would refuse.
+func (b *Barrier) refuse(c call, known bool, why string) {
+	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", why))
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if known && slices.ContainsFunc(b.machine.peers, func(k knowledge) bool { return k.member.ID == c.id }) {
+		b.refused[c.id] = refusal{why, b.clock()}
+	}
+}
+
+// answer tells a peer the state of this agent, and remembers the call.
+func (b *Barrier) answer(c call, known bool) (said *Answer, sent func()) {
+	b.acting <- struct{}{}
+	defer func() { <-b.acting }()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.mute || b.hushed {
+		return nil, nil
+	}
+	if !b.still() {
+		b.mute = true
+		signal(b.news)
+		return nil, nil
+	}
+	if known = known && slices.ContainsFunc(b.machine.peers, func(k knowledge) bool { return k.member.ID == c.id }); known {
+		b.called[c.id], b.heard[c.id] = c, b.clock()
+		if _, waits := b.waits[c.id]; !waits {
+			b.waits[c.id] = b.clock()
+		}
+		delete(b.refused, c.id)
+		b.consider()
+	}
+	a, tells := b.machine.Answer(), b.machine.bound()
+	return &a, func() { // later, without the locks
+		if !known {
+			return
+		}
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.answered[c.id] = true
+		if tells {
+			b.told[c.id] = true
+			signal(b.came)
+		}
+	}
+}
+
+// consider sends news if a peer has called whose state has changed since it was last dialled,
+// and if every peer was seen, or has called, with at least this agent's state. Before that, a
+// round decides nothing, and with many members rounds add up. One released peer is enough, and for
+// a waiting agent one prepared peer: that has seen all members.
+func (b *Barrier) consider() {
+	if b.machine.State == Released || b.asking {
+		return
+	}
+	mine := level(b.machine.State, key(b.machine.proposal()))
+	news, all := false, true
+	for i := range b.machine.peers {
+		k := &b.machine.peers[i]
+		last := &k.last.Answer
+		seen := k.last.Kind == Agent
+		c, called := b.called[k.member.ID]
+		all = all && (b.seenAt(k) >= mine || called && level(c.state, c.key) >= mine)
+		if called && (!seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key) {
+			news = true
+			if c.state == Released || c.state == Prepared && b.machine.State == Waiting {
+				all = true
+				break
+			}
+		}
+	}
+	if news && all && b.wakes.Allow() {
+		signal(b.news)
+	}
+}
+
+// level orders how far an agent is: waiting, prepared, with a complete proposal, committed,
+// released.
+func level(s State, key string) int {
+	switch s {
+	case Waiting:
+		return 1
+	case Prepared:
+		if key == "-" {
+			return 2
+		}
+		return 3
+	case Committed:
+		return 4
+	case Released:
+		return 5
+	}
+	return 0
+}
+
+// seenAt is the level of a peer, as far as known; a peer that is not awaited has the highest
+// level.
+func (b *Barrier) seenAt(k *knowledge) int {
+	switch {
+	case k.last.Kind == Etcd, k.bound, slices.Contains(b.machine.Without, k.member.Name):
+		return level(Released, "-")
+	case k.last.Kind == Agent:
+		return level(k.last.Answer.State, k.last.key)
+	}
+	return 0
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Farewell keeps answering until each peer that waits for this agent has asked it since it is
+// committed, or until limit has passed. The peers only need to know that it is committed, and
+// they remember it. A peer that misses this finds etcd running, which says the same. If a peer
+// may have missed it, a last round finds out who is still there.
+func (b *Barrier) Farewell(ctx context.Context, limit time.Duration) {
+	b.mu.Lock()
+	limit = max(limit, farewellRounds*min(b.took, b.machine.Plan.RoundTime()))
+	b.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	soon, stop := context.WithTimeout(ctx, comeTime)
+	defer stop()
+	if _, silent := b.allTold(); silent || !b.waitTold(soon) {
+		b.Round(ctx)
+	}
+	b.waitTold(ctx)
+}
+
+// waitTold waits until every peer that needs this agent has asked it. It reports whether that is so.
+func (b *Barrier) waitTold(ctx context.Context) bool {
+	for {
+		if told, _ := b.allTold(); told {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-b.came:
+		}
+	}
+}
+
+func (b *Barrier) allTold() (told, silent bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	told = true
+	for _, p := range b.machine.View().Peers {
+		told = told && (b.told[p.Member.ID] || p.Now != IsWaiting && p.Now != IsPrepared && p.Now != IsCommitted)
+		silent = silent || p.Now == Silent && !p.LeftOut && !b.told[p.Member.ID]
+	}
+	return told, silent
+}
+
+// Transport reaches one host like the rounds do, for an answer of any length.
+func (b *Barrier) Transport(host string) *http.Transport {
+	return &http.Transport{
+		DialContext: b.prober.dial, DisableKeepAlives: true, DisableCompression: true,
+		TLSClientConfig: b.prober.material.clientConfig(host, func(finding string) {
+			b.log.Warn("the certificate of " + host + ": " + finding)
+		}),
+	}
+}
+
+// Redial makes the next round dial every member: one of them has moved.
+func (b *Barrier) Redial() {
+	b.prober.close()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.askedOwn = -ownTime
+}
+
+// Close stops answering and frees the listen addresses.
+func (b *Barrier) Close() error {
+	b.prober.close()
+	if b.server == nil {
+		return nil
+	}
+	b.mu.Lock()
+	b.mute = true // the callers wait for a step that Act makes
+	b.mu.Unlock()
+	err := b.server.close()
+	if errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,200 @@
+package barrier
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const maxSources = 1024
+
+// ComesFrom is in each finding about the address that a call came from.
+const ComesFrom = ", and the call comes from "
+
+// caller is what etcd would say about a caller, in words: nothing if etcd would accept it.
+// etcd checks the chain and the allowed names during the handshake, then the address that the
+// call comes from, then the revocation list.
+func (m *material) caller(ctx context.Context, state *tls.ConnectionState, remote string) []string {
+	if state == nil || !m.demand {
+		return nil
+	}
+	chain := state.PeerCertificates
+	findings := m.judge(chain, side{m.listen.ClientCAs, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}, time.Now())
+	if len(findings) > 0 {
+		return findings
+	}
+	if !m.tls.SkipClientSAN {
+		if f := m.sources.check(ctx, chain[0], remote); f != "" {
+			findings = append(findings, f)
+		}
+	}
+	if m.tls.CRLFile != "" {
+		if f := revoked(m.tls.CRLFile, chain, m.tls.EtcdMinor); f != "" {
+			findings = append(findings, f)
+		}
+	}
+	return findings
+}
+
+// derOnly is the first minor of etcd that does not read a revocation list in PEM.
+const derOnly = 6
+
+// PEMList reports that a revocation list is in PEM: etcd before 3.6 reads it, and a
+// newer one refuses every certificate.
+func PEMList(path string) bool {
+	data, err := os.ReadFile(path)
+	block, _ := pem.Decode(data)
+	return err == nil && block != nil && block.Type == "X509 CRL"
+}
+
+// revoked says which certificate of a chain is on a revocation list. As in etcd, a list that
+// cannot be read refuses every certificate: from 3.6 on, that includes a list in PEM.
+func revoked(path string, chain []*x509.Certificate, etcdMinor int) string {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Sprintf("peer-crl-file cannot be read, so etcd refuses every certificate: %v", err)
+	}
+	if block, _ := pem.Decode(data); block != nil && block.Type == "X509 CRL" {
+		if etcdMinor >= derOnly {
+			return fmt.Sprintf("peer-crl-file %s is in PEM, and etcd 3.%d reads DER only, so it refuses every certificate (openssl crl -in %s -outform DER -out …)", path, etcdMinor, path)
+		}
+		data = block.Bytes
+	}
+	crl, err := x509.ParseRevocationList(data)
+	if err != nil {
+		return fmt.Sprintf("peer-crl-file %s is not a revocation list, so etcd refuses every certificate: %v", path, err)
+	}
+	for _, c := range chain {
+		if slices.ContainsFunc(crl.RevokedCertificateEntries, func(r x509.RevocationListEntry) bool { return r.SerialNumber.Cmp(c.SerialNumber) == 0 }) {
+			return fmt.Sprintf("the certificate of %s is revoked: peer-crl-file %s names its serial number %x", c.Subject.String(), path, c.SerialNumber)
+		}
+	}
+	return ""
+}
+
+// resolver looks up a caller's address: etcd uses the system's resolver.
+type resolver interface {
+	LookupAddr(ctx context.Context, addr string) ([]string, error)
+	LookupHost(ctx context.Context, host string) ([]string, error)
+}
+
+// sources compares callers' addresses with their certificates.
+type sources struct {
+	resolver resolver
+	mu       sync.Mutex
+	seen     map[source]verdict
+}
+
+type source struct {
+	cert [sha256.Size]byte
+	host string
+}
+
+type verdict struct {
+	finding string
+	until   time.Time
+}
+
+func newSources(r resolver) *sources {
+	return &sources{resolver: r, seen: make(map[source]verdict)}
+}
+
+// check says what is wrong with a caller's address; "" if nothing is.
+func (s *sources) check(ctx context.Context, leaf *x509.Certificate, remote string) string {
+	host, _, err := net.SplitHostPort(remote)
+	if err != nil {
+		return err.Error()
+	}
+	key := source{sha256.Sum256(leaf.Raw), host}
+	s.mu.Lock()
+	v, ok := s.seen[key]
+	s.mu.Unlock()
+	if ok && time.Now().Before(v.until) {
+		return v.finding
+	}
+	ctx, cancel := context.WithTimeout(ctx, sourceTime)
+	defer cancel()
+	keep := sourceGood
+	if v.finding = s.ask(ctx, leaf, host); v.finding != "" {
+		keep = sourceBad
+	}
+	v.until = time.Now().Add(keep)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.seen) >= maxSources {
+		clear(s.seen)
+	}
+	s.seen[key] = v
+	return v.finding
+}
+
+// ask checks a caller's certificate like etcd's listener. A certificate without names passes.
+// One with addresses may have the caller's address. One with DNS names needs a name that
+// belongs to the address, by PTR (also under a wildcard) or because it resolves to it. etcd
+// looks them up one after the other, without a time limit; this does it all at the same time.
+func (s *sources) ask(ctx context.Context, leaf *x509.Certificate, host string) string {
+	if len(leaf.IPAddresses) == 0 && len(leaf.DNSNames) == 0 || len(leaf.IPAddresses) > 0 && leaf.VerifyHostname(host) == nil {
+		return ""
+	}
+	refused := fmt.Sprintf("the certificate of %s is for %s%s%s", leaf.Subject.String(), names(leaf), ComesFrom, host)
+	if len(leaf.DNSNames) == 0 {
+		return refused
+	}
+	var exact, wild []string
+	for _, name := range leaf.DNSNames {
+		if suffix, ok := strings.CutPrefix(name, "*"); ok && strings.HasPrefix(suffix, ".") {
+			wild = append(wild, suffix)
+		} else {
+			exact = append(exact, name)
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	seen := make([]string, 1+len(exact))
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	good := false
+	note := func(i int, ok bool, text string) {
+		mu.Lock()
+		defer mu.Unlock()
+		seen[i] = text
+		if good = good || ok; good {
+			cancel()
+		}
+	}
+	wg.Go(func() {
+		ptr, err := s.resolver.LookupAddr(ctx, host)
+		ok := slices.ContainsFunc(ptr, func(name string) bool {
+			name = strings.TrimSuffix(name, ".")
+			return slices.Contains(exact, name) || slices.ContainsFunc(wild, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+		})
+		note(0, ok, looked("PTR of "+host, ptr, err))
+	})
+	for i, name := range exact {
+		wg.Go(func() {
+			addrs, err := s.resolver.LookupHost(ctx, name)
+			note(i+1, slices.Contains(addrs, host), looked(name, addrs, err))
+		})
+	}
+	wg.Wait()
+	if good {
+		return ""
+	}
+	return refused + " (" + strings.Join(seen, "; ") + ")"
+}
+
+func looked(what string, found []string, err error) string {
+	if err != nil {
+		return what + ": " + err.Error()
+	}
+	return what + ": " + strings.Join(found, ", ")
+}

@@ -1,0 +1,71 @@
+package barrier
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+// raftPath begins the paths that an etcd calls on a member's peer port as soon as it knows the
+// member: https://github.com/etcd-io/etcd, server/etcdserver/api/rafthttp.
+const raftPath = "/raft"
+
+// maxCallers limits what strangers can make this agent remember.
+const maxCallers = 4 * MaxMembers
+
+// Caller is an etcd that calls here for a member: it reaches this very process at that
+// member's URL.
+type Caller struct {
+	From, To, Cluster string
+	// PeerURLs are the caller's own URLs, as it gives them: a joining etcd with an empty
+	// database knows its peers only by them.
+	PeerURLs []string
+	// At is when it called last, since boot.
+	At time.Duration
+}
+
+// callers are the etcds that have called, by caller and called member.
+type callers map[[3]string]Caller
+
+// raft records the caller. Every answer to it is 404.
+func (b *Barrier) raft(h http.Header) {
+	c := Caller{From: headerID(h, "X-Server-From"), To: headerID(h, "X-Raft-To"), Cluster: headerID(h, "X-Etcd-Cluster-Id")}
+	if !validID(c.From) || !validID(c.To) || !validID(c.Cluster) {
+		return
+	}
+	if urls := h.Get("X-PeerURLs"); urls != "" {
+		c.PeerURLs = cleanAll(strings.Split(urls, ","))
+	}
+	c.At = b.clock()
+	key := [3]string{c.From, c.To, c.Cluster}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	_, known := b.callers[key]
+	if !known && len(b.callers) >= maxCallers {
+		return
+	}
+	b.callers[key] = c
+	if !known {
+		signal(b.news)
+	}
+}
+
+// headerID is an ID in a header, as etcd writes it.
+func headerID(h http.Header, name string) string {
+	return strings.TrimLeft(strings.ToLower(h.Get(name)), "0")
+}
+
+// Callers lists the etcds of a cluster that have called here for one of its
+// members, in ascending order.
+func (b *Barrier) Callers(member, cluster string) (list []Caller) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.callers {
+		if c.To == member && c.Cluster == cluster {
+			list = append(list, c)
+		}
+	}
+	slices.SortFunc(list, func(x, y Caller) int { return strings.Compare(x.From, y.From) })
+	return list
+}

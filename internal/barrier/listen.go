@@ -1,0 +1,356 @@
+package barrier
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/hosturl"
+)
+
+const (
+	maxConns = 4 * maxPerHost
+	// maxPerHost: behind NAT or a proxy, all peers call from one address. Each keeps a connection, and
+	// may open the next before the last one has ended here.
+	maxPerHost  = 2 * MaxMembers
+	maxRequests = MaxMembers
+	// maxContent is how many peers may read a snapshot at the same time; others try again
+	// later.
+	maxContent = 16
+	maxHeader  = 4 << 10
+	callHeader = "Etcdinit-Call"
+	// planHeader has the digest of the caller's plan. A caller with this agent's plan gets no list of the
+	// members: it has the same list, and each round would otherwise carry N³ members in all.
+	planHeader = "Etcdinit-Plan"
+	// refusedHeader marks the answer to a caller whose certificate etcd would refuse. It gives
+	// the reason, and nothing about this agent.
+	refusedHeader = "Etcdinit-Refused"
+	// busyHeader tells the 503 of an agent from that of a proxy whose host is dead.
+	busyHeader = "Etcdinit-Busy"
+	maxRefusal = 2 << 10
+)
+
+// TakenError says that a listen address cannot be used now: another process uses it, or this
+// host does not have it yet. Both can pass.
+type TakenError struct {
+	Addr string
+	// By names that process, if it is known.
+	By Sighting
+	// Err is the cause.
+	Err error
+}
+
+func (e *TakenError) Error() string {
+	switch e.By.Kind {
+	case Etcd:
+		return fmt.Sprintf("etcd already runs here: the listen address %s belongs to an etcd %s of cluster %s", e.Addr, e.By.Version, e.By.ClusterID)
+	case Agent:
+		return fmt.Sprintf("another etcdinit already runs here: the listen address %s belongs to the agent of member %s (%s)", e.Addr, e.By.Answer.MemberID, e.By.Answer.State)
+	case NoAnswer, Garbage:
+	}
+	if e.Absent() {
+		return "the listen address " + e.Addr + " is on no interface of this host yet (ip address lists them)"
+	}
+	return "the listen address " + e.Addr + " is in use by another program (ss -ltnp shows which)"
+}
+
+func (e *TakenError) Unwrap() error { return e.Err }
+
+// Absent reports whether this host does not have the address: an interface that comes up late,
+// or a virtual address that another host still has.
+func (e *TakenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVAIL) }
+
+// call is what a probe says about its sender: its identity, its state, and a short hash of its
+// proposal. It is only a reason to look there, never a fact.
+type call struct {
+	id     string
+	nonce  string
+	state  State
+	key    string
+	digest string // of its plan; it is sent in planHeader
+}
+
+func (c call) String() string {
+	return strings.Join([]string{c.id, c.nonce, string(c.state), c.key}, " ")
+}
+
+func parseCall(s string) (call, bool) {
+	f := strings.Split(s, " ")
+	if len(s) > maxText || len(f) != 4 || !validID(f[0]) {
+		return call{}, false
+	}
+	return call{id: f[0], nonce: f[1], state: State(f[2]), key: f[3]}, true
+}
+
+// answerFunc returns the answer for a peer, and a function that records that it was sent. If the
+// answer is nil, the peer must ask again later.
+type answerFunc func(c call, known bool) (a *Answer, sent func())
+
+// server answers peers on the member's listen-peer-urls.
+type server struct {
+	http      http.Server
+	busy      chan struct{} // one token for each request in progress
+	reading   chan struct{} // and one for each snapshot that is being read
+	material  *material
+	snapshot  func() (*os.File, error) // nil: this agent serves no snapshot
+	answer    answerFunc
+	refused   func(c call, known bool, why string)
+	raft      func(http.Header) // is called for each call of an etcd
+	buffers   buffers
+	listeners []net.Listener
+	done      sync.WaitGroup
+}
+
+func serve(ctx context.Context, urls []string, listen BindFunc, m *material, snapshot func() (*os.File, error), answer answerFunc, refused func(c call, known bool, why string), raft func(http.Header), z *zap.Logger) (*server, error) {
+	s := &server{busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent), material: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft}
+	s.http = http.Server{
+		Handler: s, ReadHeaderTimeout: ioTimeout, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, IdleTimeout: waitingLineTime,
+		MaxHeaderBytes: maxHeader, ErrorLog: log.New(debugWriter{z}, "", 0), //nolint:forbidigo // net/http wants one; it writes to the zap logger
+		TLSNextProto:                 map[string]func(*http.Server, *tls.Conn, http.Handler){},
+		DisableGeneralOptionsHandler: true, // it would answer "OPTIONS *" with 200
+		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
+			return context.WithValue(ctx, acceptedKey{}, new(bool))
+		},
+	}
+	conns := &connLimit{perHost: make(map[string]int)}
+	for _, u := range urls {
+		l, err := bind(ctx, u, listen, m)
+		if err != nil {
+			return nil, errors.Join(err, s.close())
+		}
+		l = &limited{Listener: l, limit: conns}
+		if strings.HasPrefix(u, "https:") {
+			l = tls.NewListener(l, m.serverConfig())
+		}
+		s.listeners = append(s.listeners, l)
+	}
+	for _, l := range s.listeners {
+		s.done.Go(func() {
+			if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+				z.Warn("stopped answering peers on "+l.Addr().String(), zap.Error(err))
+			}
+		})
+	}
+	return s, nil
+}
+
+// BindFunc listens on an address of the form host:port.
+type BindFunc func(ctx context.Context, network, addr string) (net.Listener, error)
+
+func bind(ctx context.Context, raw string, listen BindFunc, m *material) (net.Listener, error) {
+	u, ok := hosturl.Split(raw)
+	switch {
+	case u.Scheme == "https" && m.listen == nil:
+		return nil, fmt.Errorf("listen-peer-urls: %s without a peer certificate (peer-transport-security)", raw)
+	case !ok || u.Scheme != "http" && u.Scheme != "https":
+		return nil, fmt.Errorf("listen-peer-urls: %s: only http and https are supported", raw)
+	}
+	l, err := listen(ctx, "tcp", u.Addr())
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return nil, &TakenError{Addr: u.Addr(), By: whoListens(ctx, u, m), Err: err}
+	}
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return nil, &TakenError{Addr: u.Addr(), Err: err}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("listen for peers on %s: %w", u.Addr(), err)
+	}
+	return l, nil
+}
+
+// ServeHTTP knows only these paths. It never answers anything else with 200, 403 or 410:
+// running etcds of the cluster call this address too, and a 403 makes them stop.
+func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Connection", "close") // an etcd must dial for each call, which shows where its name leads
+	content := r.URL.Path == ContentPath && s.snapshot != nil
+	work := s.busy
+	if content { // a slow reader does not keep others from asking
+		work = s.reading
+	}
+	select {
+	case work <- struct{}{}:
+		defer func() { <-work }()
+	default:
+		busy(w)
+		return
+	}
+	if strings.HasPrefix(r.URL.Path, raftPath) && len(s.checkCaller(r)) == 0 {
+		s.raft(r.Header)
+	}
+	if r.URL.Path != Path && !content || r.URL.RawQuery != "" || r.Method != http.MethodGet {
+		http.NotFound(w, r)
+		return
+	}
+	c, known := parseCall(r.Header.Get(callHeader))
+	if why := s.checkCaller(r); len(why) > 0 {
+		text := cut(printable(strings.Join(why, "; ")), maxRefusal)
+		s.refused(c, known, text)
+		w.Header().Set(refusedHeader, "certificate")
+		http.Error(w, text, http.StatusServiceUnavailable)
+		return
+	}
+	if content {
+		s.content(w, r)
+		return
+	}
+	answer, sent := s.answer(c, known)
+	if answer == nil {
+		busy(w)
+		return
+	}
+	if r.Header.Get(planHeader) == answer.Digest {
+		answer.Members = nil
+	}
+	body := s.buffers.take()
+	defer s.buffers.Put(body)
+	if json.NewEncoder(body).Encode(answer) != nil {
+		busy(w)
+		return
+	}
+	w.Header().Del("Connection") // an agent asks again soon
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(body.Len()))
+	_, err := body.WriteTo(w)
+	if err = errors.Join(err, http.NewResponseController(w).Flush()); err == nil {
+		sent() // or the peer is gone; it will ask again
+	}
+}
+
+// acceptedKey is the key of a *bool in a connection's context: its caller was accepted.
+type acceptedKey struct{}
+
+// checkCaller says why etcd would refuse a caller. Like etcd, it checks a connection only once.
+func (s *server) checkCaller(r *http.Request) []string {
+	accepted, known := r.Context().Value(acceptedKey{}).(*bool)
+	if known && *accepted {
+		return nil
+	}
+	why := s.material.caller(r.Context(), r.TLS, r.RemoteAddr)
+	if known {
+		*accepted = len(why) == 0
+	}
+	return why
+}
+
+// busy tells a peer to ask again.
+func busy(w http.ResponseWriter) {
+	w.Header().Set(busyHeader, "yes")
+	http.Error(w, "busy", http.StatusServiceUnavailable)
+}
+
+// content sends the snapshot, or the requested part of it.
+func (s *server) content(w http.ResponseWriter, r *http.Request) {
+	f, err := s.snapshot()
+	if err != nil {
+		http.Error(w, "not ready yet", http.StatusServiceUnavailable)
+		return
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		http.Error(w, "not ready yet", http.StatusServiceUnavailable)
+		return
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	http.ServeContent(patient{w}, r, "", info.ModTime(), f)
+}
+
+// patient gives each part of a long answer as much time as a short answer has in total.
+type patient struct{ http.ResponseWriter }
+
+func (p patient) Write(b []byte) (int, error) {
+	if err := http.NewResponseController(p.ResponseWriter).SetWriteDeadline(time.Now().Add(contentTimeout)); err != nil {
+		return 0, err
+	}
+	return p.ResponseWriter.Write(b)
+}
+
+func (s *server) close() error {
+	err := s.http.Close()
+	for _, l := range s.listeners {
+		if cerr := l.Close(); cerr != nil && !errors.Is(cerr, net.ErrClosed) {
+			err = errors.Join(err, cerr)
+		}
+	}
+	s.done.Wait()
+	return err
+}
+
+// connLimit counts the connections, in total and per remote host.
+type connLimit struct {
+	mu      sync.Mutex
+	all     int
+	perHost map[string]int
+}
+
+func (c *connLimit) enter(host string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.all >= maxConns || c.perHost[host] >= maxPerHost {
+		return false
+	}
+	c.all++
+	c.perHost[host]++
+	return true
+}
+
+func (c *connLimit) leave(host string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.all--
+	c.perHost[host]--
+	if c.perHost[host] == 0 {
+		delete(c.perHost, host)
+	}
+}
+
+// limited closes connections beyond the limit, so that one host with many open connections
+// does not keep the peers out.
+type limited struct {
+	net.Listener
+	limit *connLimit
+}
+
+func (l *limited) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		host, _, err := net.SplitHostPort(c.RemoteAddr().String())
+		if err == nil && l.limit.enter(host) {
+			return &counted{Conn: c, leave: sync.OnceFunc(func() { l.limit.leave(host) })}, nil
+		}
+		_ = c.Close() // nothing was sent
+	}
+}
+
+type counted struct {
+	net.Conn
+	leave func()
+}
+
+func (c *counted) Close() error {
+	c.leave()
+	return c.Conn.Close()
+}
+
+type debugWriter struct{ z *zap.Logger }
+
+func (w debugWriter) Write(p []byte) (int, error) {
+	w.z.Debug("peer connection", zap.String("seen", strings.TrimSpace(string(p))))
+	return len(p), nil
+}

@@ -1,0 +1,600 @@
+package barrier
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/roster"
+)
+
+// State is what an agent says about its own disk. During a run it only advances, unless the
+// directory itself changes.
+type State string
+
+// The states, in their order.
+const (
+	Waiting   State = "waiting"   // the disk is empty, the plan is known, nothing is written
+	Prepared  State = "prepared"  // the disk has an ID and nothing more
+	Committed State = "committed" // the seed is bound to a roster and marked as pending
+	Released  State = "released"  // the seed no longer has a mark, and etcd may start
+)
+
+// Member is one member of a plan, or of a running etcd's /members. Its ID is in etcd's text
+// form: lower hex, not padded.
+type Member struct {
+	ID       string   `json:"id"`
+	Name     string   `json:"name"`
+	PeerURLs []string `json:"peerURLs"`
+	Learner  bool     `json:"learner,omitempty"`
+
+	// Only of an etcd's list. Started: it has client URLs, so it has published itself.
+	ClientURLs []string `json:"-"`
+	Started    bool     `json:"-"`
+}
+
+// Plan is what all agents must have in common before they can agree.
+type Plan struct {
+	Digest  string
+	Self    string
+	Members []Member // ascending by ID
+	// Content describes the data that the members start with; "" for none.
+	Content string
+}
+
+// Others returns the members of the plan that are not this agent's.
+func (p Plan) Others() []Member {
+	return slices.DeleteFunc(slices.Clone(p.Members), func(m Member) bool { return m.ID == p.Self })
+}
+
+// Me returns this agent's member.
+func (p Plan) Me() Member {
+	for _, m := range p.Members {
+		if m.ID == p.Self {
+			return m
+		}
+	}
+	return Member{ID: p.Self}
+}
+
+// Seat is one line of a proposal: the disk and the run that an agent reached itself at a
+// member's URL.
+type Seat struct {
+	roster.Seat
+	Nonce string `json:"nonce,omitempty"`
+}
+
+// rosterOf is a proposal without the runs.
+func rosterOf(proposal []Seat) roster.Roster {
+	r := make(roster.Roster, 0, len(proposal))
+	for _, s := range proposal {
+		r = append(r, s.Seat)
+	}
+	return r
+}
+
+// Kind is the kind of process that answered at a member's peer URL.
+type Kind int
+
+// The kinds.
+const (
+	NoAnswer Kind = iota // no answer, or a listener that is too busy
+	Agent                // an etcdinit
+	Etcd                 // an etcd that gave its cluster's ID
+	Garbage              // anything else, or an agent with another format
+)
+
+// Sighting is the result of dialling one member's own peer URL.
+type Sighting struct {
+	Peer string
+	Kind Kind
+	URL  string // the URL that answered, or the last one that did not
+	Addr string // remote address of the connection, if there was one
+
+	Answer    Answer   // the answer of an Agent
+	ClusterID string   // of an Etcd
+	Members   []Member // an Etcd's /members, as far as it has them
+	Version   string   // an Etcd's server version, if known
+	Detail    string   // NoAnswer, Garbage: what was seen, in words
+	Certs     []string // findings about its certificate, in words
+	Trust     Trust    // NoAnswer: whether certificates or TLS prevented an answer
+	Busy      bool     // NoAnswer: an agent runs there that tells nothing now; it may be joining
+
+	key string // of an Agent's proposal: each incoming call compares all peers, so it is computed only once
+}
+
+// Trust says why TLS failed with a peer.
+type Trust int
+
+// The reasons.
+const (
+	Trusted     Trust = iota // TLS was not the reason
+	BadCert                  // etcd here would refuse the peer's certificate
+	RefusesMine              // the peer refuses this node's certificate
+	NoCommonTLS              // the peer has no TLS version or cipher suite in common with this node
+)
+
+// Round is one round of probes: a sighting of every other member, and of this agent's own URL.
+type Round struct {
+	Peers []Sighting
+	Self  Sighting
+	Took  time.Duration // an answer may be as old as that
+}
+
+// Standing is what a sighting means for this agent.
+type Standing int
+
+// The kinds of answer at a member's URL.
+const (
+	Silent      Standing = iota // nobody
+	Unknown                     // something without meaning: garbage, or another format
+	Astray                      // the agent of another member
+	Differs                     // an agent with another plan
+	IsWaiting                   // an agent with my plan whose disk is empty
+	IsPrepared                  // an agent whose disk has an ID
+	IsCommitted                 // an agent whose disk is bound to a roster, not always mine
+	IsReleased                  // an agent whose etcd may start
+	Runs                        // an etcd of another cluster than the one that my disk is bound to
+	Vague                       // an etcd of my cluster whose list proves nothing yet
+	Unstarted                   // an etcd of my cluster that lists me as not started
+	Started                     // an etcd of my cluster that lists me as started
+	Removed                     // an etcd of my cluster that lists members which have published themselves, and does not list me
+	Mine                        // this very run; only at my own URL
+	Double                      // another run with my member ID; only at my own URL
+)
+
+func (s Standing) String() string {
+	return [...]string{
+		"silent", "unknown", "astray", "another plan", "waiting", "prepared", "committed", "released",
+		"running", "running, lists no members yet", "running, lists this member as not started", "running, lists this member as started",
+		"running, does not list this member", "this run", "another run of this member",
+	}[s]
+}
+
+// Agrees reports whether an agent with my plan answered.
+func (s Standing) Agrees() bool { return s >= IsWaiting && s <= IsReleased }
+
+// Etcd reports whether an etcd answered.
+func (s Standing) Etcd() bool { return s >= Runs && s <= Removed }
+
+// PeerView is what is known about one peer.
+type PeerView struct {
+	Member   Member
+	Now      Standing // in the last round
+	Last     Sighting
+	LeftOut  bool // my --without names it
+	Agreed   bool // its answer in the last round is what rule 1 requires
+	Bound    bool // its disk is known to be bound to my roster; later answers do not change that
+	Called   bool // it has called this agent, but did not answer when it was dialled after that
+	Answered bool // it has called and got an answer
+	// Counted: it is an etcd of a roster that I propose or that a peer is bound to, because
+	// etcd was started on a pending seed.
+	Counted bool
+	// Firm: an etcd of my cluster gave the same list twice, at least a second apart, or a list
+	// in which all others have published.
+	Firm bool
+	// Heard: it has called this agent a short while ago, even if the call was refused. The
+	// caller's identity is not verified, and an agent that gives no answers hears no calls.
+	Heard bool
+	// Refused says why its last calls got no answer, if etcd would refuse their certificate.
+	// The caller's identity is not verified, so this is only for messages.
+	Refused string
+}
+
+// Word is its standing in the last round, in a word or two.
+func (p *PeerView) Word() string {
+	if p.Now == Silent {
+		switch p.Last.Trust {
+		case BadCert:
+			return "bad certificate"
+		case RefusesMine:
+			return "refuses this node's certificate"
+		case NoCommonTLS:
+			return "no TLS in common"
+		case Trusted:
+		}
+	}
+	return p.Now.String()
+}
+
+// View is the input of a decision.
+type View struct {
+	Plan      Plan
+	State     State
+	Disk      roster.DiskID
+	Roster    roster.Roster // bound to, or else proposed; nil while a seat is missing
+	ClusterID string        // of Roster
+	Fresh     bool          // there was a complete round since the last change of state or plan
+	Self      Standing
+	SelfLast  Sighting // of this agent's own URL
+	Peers     []PeerView
+}
+
+// Start is the state with which a run begins.
+type Start struct {
+	Nonce     string // new in every run
+	Plan      Plan
+	State     State
+	Disk      roster.DiskID // from Prepared on
+	Roster    roster.Roster // that the disk is bound to, from Committed on
+	ClusterID string        // of a seed without a roster, of the first edition
+	Without   []string      // the names of the members that the roster leaves out
+	// Withdrawn are the clusters whose seed was taken back on this disk. This run only reports
+	// them: other members need them to take theirs back.
+	Withdrawn []string
+	// Past is what this disk has of a cluster that a rebirth restores. This run only reports
+	// it.
+	Past *Past
+}
+
+// Machine has what an agent knows. It is a value: no method changes its receiver. It does no
+// I/O and has no clock.
+type Machine struct {
+	Start
+	fresh bool // there was a round since the last change of state or plan
+	peers []knowledge
+	self  Sighting
+	// proposed is the last complete proposal. By it, an etcd of that birth is recognised when
+	// its agent is gone.
+	proposed roster.Roster
+}
+
+type knowledge struct {
+	member Member
+	last   Sighting
+	bound  bool
+	list   string        // what an etcd of my cluster lists
+	since  time.Duration // when that list was first seen
+	firm   bool
+}
+
+// NewMachine starts in the state of the disk.
+func NewMachine(s Start) Machine {
+	m := Machine{Start: s}
+	if s.Roster != nil {
+		m.ClusterID = text(s.Roster.ClusterID(s.Plan.Digest))
+	}
+	return m.Replan(s.Plan)
+}
+
+// Replan sets another plan. Everything known about the peers belonged to the old one and is
+// dropped.
+func (m Machine) Replan(plan Plan) Machine {
+	m.Plan, m.fresh, m.self, m.proposed = plan, false, Sighting{}, nil
+	m.peers = nil
+	for _, p := range plan.Others() {
+		m.peers = append(m.peers, knowledge{member: p, last: Sighting{Peer: p.ID}})
+	}
+	return m
+}
+
+// Prepare records that the disk has an ID now.
+func (m Machine) Prepare(disk roster.DiskID) Machine {
+	m.State, m.Disk, m.fresh = Prepared, disk, false
+	if p := m.proposal(); p != nil {
+		m.proposed = rosterOf(p) // peers get it from now on, and may bind to it
+	}
+	return m
+}
+
+// Commit records that the disk is bound to a roster now.
+func (m Machine) Commit(r roster.Roster) Machine {
+	m.State, m.Roster, m.fresh = Committed, r, false
+	m.ClusterID = text(r.ClusterID(m.Plan.Digest))
+	m.peers = slices.Clone(m.peers)
+	for i := range m.peers {
+		m.peers[i].bound = m.binds(&m.peers[i].last)
+	}
+	return m
+}
+
+// Release records that etcd may start on the disk now.
+func (m Machine) Release() Machine {
+	m.State, m.fresh = Released, false
+	return m
+}
+
+// Observe adds a complete round of probes. now is the time since boot, including the time that
+// the machine slept, when the round ended.
+func (m Machine) Observe(r Round, now time.Duration) Machine {
+	m.fresh, m.self = true, r.Self
+	m.peers = slices.Clone(m.peers)
+	for i := range m.peers {
+		for j := range r.Peers {
+			if s := &r.Peers[j]; s.Peer == m.peers[i].member.ID {
+				m.observe(&m.peers[i], s, now, r.Took)
+			}
+		}
+	}
+	if p := m.proposal(); p != nil {
+		m.proposed = rosterOf(p)
+	}
+	return m
+}
+
+func (m Machine) observe(k *knowledge, s *Sighting, now, took time.Duration) {
+	k.last = *s
+	k.bound = k.bound || m.binds(s)
+	list := ""
+	if m.bound() && s.Kind == Etcd && s.ClusterID == m.ClusterID {
+		list = lists(s.Members)
+	}
+	if list != k.list {
+		k.list, k.since = list, now
+	}
+	k.firm = list != "" && (now-took-k.since >= settled || m.full(s.Members))
+}
+
+// bound reports whether my disk is bound to a roster.
+func (m Machine) bound() bool { return m.State == Committed || m.State == Released }
+
+// binds reports whether a sighting proves that the member's disk is bound to my roster.
+func (m Machine) binds(s *Sighting) bool {
+	if !m.bound() || m.Roster == nil {
+		return false
+	}
+	now := m.standing(s)
+	return (now == IsCommitted || now == IsReleased) && s.Answer.Roster.Equal(m.Roster)
+}
+
+// full reports whether a list names all members of my roster, and all but me as started: an
+// etcd that has just restarted does not have such a list.
+func (m Machine) full(list []Member) bool {
+	for _, p := range m.Plan.Members {
+		i := slices.IndexFunc(list, func(l Member) bool { return l.ID == p.ID })
+		born := m.Roster == nil || m.Roster.Disk(p.ID) != ""
+		if i < 0 || born && p.ID != m.Plan.Self && !list[i].Started {
+			return false
+		}
+	}
+	return true
+}
+
+// lists is a list of members as text; never empty.
+func lists(list []Member) string {
+	var b strings.Builder
+	b.WriteString("list")
+	for _, l := range list {
+		b.WriteString(" " + l.ID + mark(l.Started))
+	}
+	return b.String()
+}
+
+// standing returns what a sighting of a member means.
+func (m Machine) standing(s *Sighting) Standing {
+	switch s.Kind {
+	case Agent:
+		return m.agent(s.Peer, &s.Answer)
+	case Etcd:
+		return m.etcd(s)
+	case Garbage:
+		return Unknown
+	case NoAnswer:
+	}
+	return Silent
+}
+
+func (m Machine) agent(asked string, a *Answer) Standing {
+	switch {
+	case a.MemberID != asked && !m.otherID(asked, a):
+		return Astray
+	case a.Digest != m.Plan.Digest:
+		return Differs
+	case a.State == Waiting:
+		return IsWaiting
+	case a.State == Prepared:
+		return IsPrepared
+	case a.State == Committed:
+		return IsCommitted
+	case a.State == Released:
+		return IsReleased
+	}
+	return Unknown
+}
+
+// otherID reports whether the agent belongs to the right member but with another ID: with
+// another token, all IDs are different.
+func (m Machine) otherID(asked string, a *Answer) bool {
+	if a.Digest == m.Plan.Digest {
+		return false
+	}
+	want := slices.IndexFunc(m.Plan.Members, func(x Member) bool { return x.ID == asked })
+	got := slices.IndexFunc(a.Members, func(x Member) bool { return x.ID == a.MemberID })
+	return want >= 0 && got >= 0 && slices.Equal(m.Plan.Members[want].PeerURLs, a.Members[got].PeerURLs)
+}
+
+// etcd uses positive evidence only: a member that is listed as not started may still have run.
+func (m Machine) etcd(s *Sighting) Standing {
+	if !m.bound() || s.ClusterID != m.ClusterID {
+		return Runs
+	}
+	published, listed := false, false
+	for _, l := range s.Members {
+		if l.ID != m.Plan.Self {
+			published = published || l.Started
+			continue
+		}
+		if l.Started {
+			return Started
+		}
+		listed = true
+	}
+	switch {
+	case listed:
+		return Unstarted
+	case published:
+		return Removed
+	}
+	return Vague
+}
+
+// own returns what answers at my own URL. It is only for messages: the proposals of the others
+// prove that they reach me there.
+func (m Machine) own() Standing {
+	s := &m.self
+	if s.Kind == Agent && s.Answer.MemberID == m.Plan.Self {
+		if s.Answer.Nonce == m.Nonce {
+			return Mine
+		}
+		return Double
+	}
+	own := *s
+	own.Peer = m.Plan.Self
+	return m.standing(&own)
+}
+
+// AsksOwn reports whether each round must ask at this member's own URL. Before the release, this
+// is not needed while this run answers there, or nobody did in time: the others' proposals prove
+// who answers there. After it, a copy of the disk must not be missed. A running etcd may be this
+// very member.
+func (m Machine) AsksOwn() bool {
+	known := m.own() == Mine || m.self.Detail == tooSlow
+	return !known || m.State == Released || slices.ContainsFunc(m.peers, func(k knowledge) bool { return k.last.Kind == Etcd })
+}
+
+// proposal is the roster that this agent would commit to, with the runs: for each member that
+// is not left out, the result of dialling its URL. It is nil while one is missing.
+func (m Machine) proposal() []Seat {
+	if m.State != Prepared {
+		return nil
+	}
+	p := make([]Seat, 0, len(m.Plan.Members))
+	for _, member := range m.Plan.Members {
+		if slices.Contains(m.Without, member.Name) {
+			continue
+		}
+		seat := Seat{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
+		if member.ID != m.Plan.Self {
+			seat.Disk, seat.Nonce = m.reached(member.ID)
+		}
+		if seat.Disk == "" {
+			return nil
+		}
+		p = append(p, seat)
+	}
+	return p
+}
+
+// reached returns the disk and the run at a member's URL; "" if there is none to
+// propose.
+func (m Machine) reached(id string) (disk roster.DiskID, nonce string) {
+	for i := range m.peers {
+		k := &m.peers[i]
+		if k.member.ID != id {
+			continue
+		}
+		a := &k.last.Answer
+		switch m.standing(&k.last) {
+		case IsPrepared:
+			return a.Disk, a.Nonce
+		case IsCommitted:
+			return a.Roster.Disk(id), a.Nonce
+		case Runs:
+			return m.bornOn(id, k.last.ClusterID), ""
+		case Silent, Unknown, Astray, Differs, IsWaiting, IsReleased, Vague, Unstarted, Started, Removed, Mine, Double:
+		}
+	}
+	return "", ""
+}
+
+// bornOn returns the disk of a member whose etcd runs under a known cluster ID: that of a
+// roster to which a peer is bound, or which I have proposed. That etcd was started on a
+// pending seed.
+func (m Machine) bornOn(id, cluster string) roster.DiskID {
+	if m.proposed != nil && text(m.proposed.ClusterID(m.Plan.Digest)) == cluster {
+		return m.proposed.Disk(id)
+	}
+	for i := range m.peers {
+		s := &m.peers[i].last
+		if m.standing(s) == IsCommitted && text(s.Answer.Roster.ClusterID(m.Plan.Digest)) == cluster {
+			return s.Answer.Roster.Disk(id)
+		}
+	}
+	return ""
+}
+
+// agreed is rule 1 for one peer: it is prepared and proposes what I propose, or it is bound to
+// that.
+func (m Machine) agreed(k *knowledge, p []Seat, r roster.Roster) bool {
+	switch m.standing(&k.last) {
+	case IsPrepared:
+		return slices.Equal(k.last.Answer.Proposal, p)
+	case IsCommitted:
+		return k.last.Answer.Roster.Equal(r)
+	case Runs:
+		return k.last.ClusterID == text(r.ClusterID(m.Plan.Digest))
+	case Silent, Unknown, Astray, Differs, IsWaiting, IsReleased, Vague, Unstarted, Started, Removed, Mine, Double:
+	}
+	return false
+}
+
+// View returns the current view.
+func (m Machine) View() View {
+	v := View{
+		Plan: m.Plan, State: m.State, Disk: m.Disk, Roster: m.Roster, ClusterID: m.ClusterID,
+		Fresh: m.fresh, Self: m.own(), SelfLast: m.self, Peers: make([]PeerView, len(m.peers)),
+	}
+	p := m.proposal()
+	if p != nil {
+		v.Roster = rosterOf(p)
+		v.ClusterID = text(v.Roster.ClusterID(m.Plan.Digest))
+	}
+	for i := range m.peers {
+		k := &m.peers[i]
+		v.Peers[i] = PeerView{
+			Member: k.member, Now: m.standing(&k.last), LeftOut: slices.Contains(m.Without, k.member.Name),
+			Agreed: p != nil && m.agreed(k, p, v.Roster), Bound: k.bound, Firm: k.firm, Last: k.last,
+		}
+		if v.Peers[i].Now == Runs && m.State == Prepared {
+			v.Peers[i].Counted = m.bornOn(k.member.ID, k.last.ClusterID) != ""
+		}
+	}
+	return v
+}
+
+// Answer is what this agent tells a peer that asks.
+func (m Machine) Answer() Answer {
+	a := Answer{
+		Format: Format, Digest: m.Plan.Digest, MemberID: m.Plan.Self, Nonce: m.Nonce, State: m.State,
+		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn, Members: m.Plan.Members, Content: m.Plan.Content, Past: m.Past,
+	}
+	if m.bound() {
+		a.ClusterID, a.Roster = m.ClusterID, m.Roster
+	}
+	return a
+}
+
+// String lists everything that the machine knows. Equal machines have equal text. Only tests call it.
+func (m Machine) String() string {
+	var b strings.Builder
+	put := func(words ...string) {
+		for _, w := range words {
+			b.WriteString(w)
+			b.WriteByte(' ')
+		}
+	}
+	put(m.Nonce, m.Plan.Digest, string(m.State), string(m.Disk), m.ClusterID, mark(m.fresh), m.own().String())
+	for _, s := range m.proposed {
+		put(string(s.Disk))
+	}
+	for i := range m.peers {
+		k := &m.peers[i]
+		a := &k.last.Answer
+		put("/", k.member.ID, m.standing(&k.last).String(), mark(k.bound), mark(k.firm), k.list, k.since.String(), k.last.ClusterID)
+		put(a.Nonce, string(a.Disk), a.ClusterID)
+		for _, s := range a.Proposal {
+			put(s.Member, string(s.Disk), s.Nonce)
+		}
+		for _, s := range a.Roster {
+			put(string(s.Disk))
+		}
+	}
+	return b.String()
+}
+
+func mark(yes bool) string {
+	if yes {
+		return "+"
+	}
+	return "-"
+}

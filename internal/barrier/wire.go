@@ -1,0 +1,255 @@
+package barrier
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode"
+
+	"github.com/etcdinit/etcdinit/internal/roster"
+)
+
+const (
+	// Path is the path that an agent answers. All others get 404, also the first edition's
+	// path, so that old agents wait and no mixed birth is possible.
+	Path = "/etcdinit/v2/state"
+	// ContentPath has the snapshot for the members of a new birth.
+	ContentPath = "/etcdinit/v2/content"
+	// Format is the format version of an Answer.
+	Format = 2
+	// maxAnswer limits an answer's body.
+	maxAnswer = 64 << 10
+	// maxText limits each string of an answer.
+	maxText = 512
+	// MaxMembers limits a plan.
+	MaxMembers = 64
+)
+
+// Answer is the JSON of an agent's answer.
+type Answer struct {
+	Format   int    `json:"format"`
+	Digest   string `json:"digest"`
+	MemberID string `json:"memberID"`
+	Nonce    string `json:"nonce"` // of this run
+	State    State  `json:"state"`
+	// Disk is set from Prepared on.
+	Disk roster.DiskID `json:"disk,omitempty"`
+	// Proposal is set in Prepared, unless a seat is missing.
+	Proposal []Seat   `json:"proposal,omitempty"`
+	Without  []string `json:"without,omitempty"` // names
+	// ClusterID and Roster are set from Committed on.
+	ClusterID string        `json:"clusterID,omitempty"`
+	Roster    roster.Roster `json:"roster,omitempty"`
+	// Withdrawn are the clusters whose seed was taken back on this disk: it was never released
+	// under them, and never will be.
+	Withdrawn []string `json:"withdrawn,omitempty"`
+	Members   []Member `json:"members,omitempty"` // the plan, only to show a difference
+	// Content describes the data that the sender's members start with. It is part of the
+	// digest, and here only to show a difference.
+	Content string `json:"content,omitempty"`
+	// Past is set if the run restores a cluster that has lost its quorum.
+	Past *Past `json:"past,omitempty"`
+}
+
+// Past is what the sender's disk has of an earlier cluster.
+type Past struct {
+	// Of is the cluster that the sender must restore; "" if it only looks.
+	Of string `json:"of,omitempty"`
+	// ClusterID and MemberID are the owners of the data on the disk; "" if there are none.
+	ClusterID string `json:"clusterID,omitempty"`
+	MemberID  string `json:"memberID,omitempty"`
+	// Term and Index are those of the last entry in its log.
+	Term  uint64 `json:"term,omitempty"`
+	Index uint64 `json:"index,omitempty"`
+	// Learner: the member did not vote. Voters are the voters of that cluster, as this disk
+	// knows them.
+	Learner bool     `json:"learner,omitempty"`
+	Voters  []string `json:"voters,omitempty"`
+}
+
+func (p *Past) check() error {
+	switch {
+	case p == nil:
+		return nil
+	case p.Of != "" && !validID(p.Of), (p.ClusterID == "") != (p.MemberID == ""), p.ClusterID != "" && (!validID(p.ClusterID) || !validID(p.MemberID)):
+		return errors.New("answer with a past that has no ID")
+	case len(p.Voters) > MaxMembers:
+		return fmt.Errorf("answer with a past of %d voters", len(p.Voters))
+	}
+	return nil
+}
+
+// formatError: the answer comes from an agent, in a format that this version does not know.
+type formatError int
+
+func (e formatError) Error() string {
+	return fmt.Sprintf("an etcdinit of format %d answered, this one knows format %d: run the same version on every node", int(e), Format)
+}
+
+// parser reads answers. Members that agree send the same seats, so their answers share one
+// list: otherwise an agent would keep N lists of N seats. Nobody may change these lists.
+type parser struct {
+	buffers  buffers
+	proposal lastList[[]Seat]
+	roster   lastList[roster.Roster]
+}
+
+// lastList is the list that was decoded last, with its JSON.
+type lastList[T any] struct {
+	mu   sync.Mutex
+	text []byte
+	list T
+}
+
+// sharedList decodes one list, unless the last one had the same bytes.
+type sharedList[T any] struct {
+	last *lastList[T]
+	list T
+}
+
+func (s *sharedList[T]) UnmarshalJSON(text []byte) error {
+	s.last.mu.Lock()
+	defer s.last.mu.Unlock()
+	if !bytes.Equal(text, s.last.text) {
+		var list T
+		if err := json.Unmarshal(text, &list); err != nil {
+			return err
+		}
+		s.last.text, s.last.list = bytes.Clone(text), list
+	}
+	s.list = s.last.list
+	return nil
+}
+
+// parse reads an answer, and accepts only values within the limits.
+func (p *parser) parse(r io.Reader) (Answer, error) {
+	buf := p.buffers.take()
+	defer p.buffers.Put(buf)
+	if _, err := buf.ReadFrom(io.LimitReader(r, maxAnswer+1)); err != nil {
+		return Answer{}, fmt.Errorf("answer broken off: %w", err)
+	}
+	data := buf.Bytes()
+	if len(data) > maxAnswer {
+		return Answer{}, fmt.Errorf("answer of more than %d bytes", maxAnswer)
+	}
+	var got struct {
+		Answer
+		Proposal sharedList[[]Seat]        `json:"proposal"`
+		Roster   sharedList[roster.Roster] `json:"roster"`
+	}
+	got.Proposal.last, got.Roster.last = &p.proposal, &p.roster
+	if json.Unmarshal(data, &got) == nil && got.Format == Format {
+		a := got.Answer
+		a.Proposal, a.Roster = got.Proposal.list, got.Roster.list
+		return a, a.check()
+	}
+	var head struct { // in another format, the other fields may have other types
+		Format int `json:"format"`
+	}
+	if json.Unmarshal(data, &head) == nil && head.Format != Format {
+		return Answer{}, formatError(head.Format)
+	}
+	return Answer{}, errors.New("answer is not an agent's JSON")
+}
+
+// buffers has the buffers of earlier messages.
+type buffers struct{ sync.Pool }
+
+// take returns an empty buffer.
+func (b *buffers) take() *bytes.Buffer {
+	buf, ok := b.Get().(*bytes.Buffer)
+	if !ok {
+		return new(bytes.Buffer)
+	}
+	buf.Reset()
+	return buf
+}
+
+// check refuses an answer that no agent would write: a peer may send wrong values, but not in
+// an invalid form.
+func (a Answer) check() error {
+	if !slices.Contains([]State{Waiting, Prepared, Committed, Released}, a.State) {
+		return fmt.Errorf("answer has state %.20q", string(a.State))
+	}
+	bound := a.State == Committed || a.State == Released
+	switch {
+	case !validID(a.MemberID):
+		return errors.New("answer without a member ID")
+	case a.Digest == "" || a.Nonce == "":
+		return errors.New("answer without a digest or nonce")
+	case (a.State == Waiting) != (a.Disk == ""), a.Disk != "" && !a.Disk.Valid():
+		return fmt.Errorf("answer of state %s with disk ID %.40q", a.State, string(a.Disk))
+	case bound != (len(a.Roster) > 0), a.Proposal != nil && a.State != Prepared:
+		return fmt.Errorf("answer of state %s with %d seats in its roster and %d in its proposal", a.State, len(a.Roster), len(a.Proposal))
+	case bound && a.Roster.Disk(a.MemberID) != a.Disk:
+		return errors.New("answer with a roster that names another disk for its sender")
+	case bound && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID:
+		return errors.New("answer with a cluster ID that is not its roster's")
+	case len(a.Members) > MaxMembers, len(a.Roster) > MaxMembers, len(a.Proposal) > MaxMembers, len(a.Without) > MaxMembers, len(a.Withdrawn) > MaxMembers:
+		return fmt.Errorf("answer with more than %d members", MaxMembers)
+	}
+	if err := a.Past.check(); err != nil {
+		return err
+	}
+	for _, id := range a.Withdrawn {
+		if !validID(id) {
+			return errors.New("answer with a withdrawn cluster that has no ID")
+		}
+	}
+	texts := append([]string{a.Digest, a.Nonce, a.Content}, a.Without...)
+	for _, m := range a.Members {
+		if !validID(m.ID) || len(m.PeerURLs) > MaxMembers {
+			return errors.New("answer with a member that has no ID")
+		}
+		texts = append(append(texts, m.Name), m.PeerURLs...)
+	}
+	if slices.ContainsFunc(a.Roster, badSeat) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badSeat(s.Seat) }) {
+		return errors.New("answer with a seat that has no member or disk ID")
+	}
+	if slices.ContainsFunc(texts, badText) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badText(s.Nonce) }) {
+		return errors.New("answer with an overlong or unprintable string")
+	}
+	return nil
+}
+
+func badSeat(s roster.Seat) bool { return !validID(s.Member) || !s.Disk.Valid() }
+
+func badText(s string) bool { return len(s) > maxText || strings.ContainsFunc(s, unprintable) }
+
+// text is an ID in etcd's text form.
+func text(id uint64) string { return strconv.FormatUint(id, 16) }
+
+// validID reports whether id has 1 to 16 digits of lower hex, not zero-padded.
+func validID(id string) bool {
+	return id != "" && len(id) <= 16 && id[0] != '0' && strings.Trim(id, "0123456789abcdef") == ""
+}
+
+func unprintable(r rune) bool { return !unicode.IsPrint(r) }
+
+// clean makes a foreign string safe to show.
+func clean(s string) string { return cut(printable(s), maxText) }
+
+func printable(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unprintable(r) {
+			return '?'
+		}
+		return r
+	}, s)
+}
+
+func cut(s string, limit int) string { return s[:min(len(s), limit)] }
+
+func cleanAll(list []string) []string {
+	out := make([]string, 0, min(len(list), MaxMembers))
+	for _, s := range list[:min(len(list), MaxMembers)] {
+		out = append(out, clean(s))
+	}
+	return out
+}

@@ -1,0 +1,491 @@
+// Package etcdclient is the client of a running cluster that adds members.
+package etcdclient
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/status"
+
+	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// CallTime limits one call. Without a quorum, etcd itself gives up after 7 s and says so.
+	CallTime = 8 * time.Second
+	// DialTime limits a connection attempt and a status request.
+	DialTime = 2 * time.Second
+	// pingTime and pongTime detect a member that hangs in the middle of a long stream, which
+	// has no deadline. etcd accepts a ping every five seconds.
+	pingTime = 10 * time.Second
+	pongTime = 5 * time.Second
+)
+
+// Access says how to reach a cluster's client ports, or its peer ports.
+type Access struct {
+	CertFile, KeyFile, CAFile string
+	User, Password            string
+	// Insecure accepts any server certificate: only if the user asks for that, or if the
+	// configuration lets etcd make its own (auto-tls).
+	Insecure bool
+	// Dial connects to host:port; nil: with the system's resolver and dialer.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// Member is a member in the list of a running cluster.
+type Member = seed.Member
+
+// List is the member list of a running cluster.
+type List struct {
+	ClusterID types.ID
+	Members   []Member
+}
+
+// Voters lists the members that vote.
+func (l List) Voters() []Member {
+	return slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return m.IsLearner })
+}
+
+// Of is the member with exactly these peer URLs, in any order. A URL can be in etcd's list
+// only once, so there is at most one.
+func (l List) Of(peerURLs []string) (Member, bool) {
+	want := slices.Sorted(slices.Values(peerURLs))
+	for _, m := range l.Members {
+		if slices.Equal(slices.Sorted(slices.Values(m.PeerURLs)), want) {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+// ByID is the member with this ID.
+func (l List) ByID(id types.ID) (Member, bool) {
+	for _, m := range l.Members {
+		if m.ID == id {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+// Status is what one member says about itself.
+type Status struct {
+	MemberID, Leader types.ID
+	Version          string // "3.7.3"
+	StorageVersion   string // "3.7.0"; "" before etcd 3.6
+	Term             uint64
+	Committed        uint64 // index of the last committed entry that it knows
+	Applied          uint64
+	Revision         int64
+	DBSize           int64
+	IsLearner        bool
+	Errors           []string // alarms, "no leader"
+}
+
+// Reason is why a call to a running cluster failed.
+type Reason int
+
+// The reasons.
+const (
+	Unreachable  Reason = iota // no endpoint answered
+	NoQuorum                   // an endpoint answered, but the cluster has no quorum now
+	Unhealthy                  // etcd changes no members, because one of them is down or has been up for less than five seconds
+	LearnerLimit               // the cluster already has as many learners as it allows
+	NotInSync                  // a learner is too far behind the leader
+	Denied                     // a user, a password or a certificate is missing or wrong
+	NotLearner                 // it has already become a voter
+	NoMember                   // the member is not in the list, or no longer
+	URLTaken                   // a member with this peer URL is listed
+	Other                      // an unknown failure
+)
+
+func (r Reason) String() string {
+	return [...]string{"unreachable", "no quorum", "unhealthy", "too many learners", "not in sync", "denied", "not a learner", "no such member", "peer URL taken", "refused"}[r]
+}
+
+// Error is a failed call.
+type Error struct {
+	Reason Reason
+	What   string // "add http://… as a learner"
+	Err    error
+}
+
+func (e *Error) Error() string { return e.What + ": " + e.Err.Error() }
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// Passes reports that the same call may succeed later, without a repair.
+func (e *Error) Passes() bool { return e.Reason != Denied && e.Reason != Other }
+
+// ReasonOf is the reason of a failed call; Other if the error is not an *Error.
+func ReasonOf(err error) Reason {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Reason
+	}
+	return Other
+}
+
+// Client talks to one running cluster.
+type Client struct {
+	endpoints []string
+	access    Access
+	v3        *clientv3.Client
+	// single has a connection to each endpoint that was asked alone: the client library makes a
+	// new one for each such call. A connection that fails is dropped.
+	single map[string]*grpc.ClientConn
+}
+
+// Open makes a client for the endpoints, which are URLs. It does not dial yet, so an error is
+// about the certificates.
+func Open(endpoints []string, access Access) (*Client, error) {
+	if len(endpoints) == 0 {
+		return nil, &Error{Unreachable, "reach the cluster", errors.New("no client URL of a member is known")}
+	}
+	endpoints = access.alike(slices.Compact(slices.Sorted(slices.Values(endpoints))))
+	cfg := clientv3.Config{
+		Endpoints: endpoints, DialTimeout: DialTime, DialKeepAliveTime: pingTime, DialKeepAliveTimeout: pongTime, Logger: zap.NewNop(),
+		Username: access.User, Password: access.Password,
+	}
+	if access.Dial != nil {
+		cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return access.Dial(ctx, "tcp", addr) })}
+	}
+	if slices.ContainsFunc(endpoints, overTLS) {
+		var err error
+		if cfg.TLS, err = access.tls(); err != nil {
+			return nil, &Error{Denied, "reach the cluster", err}
+		}
+	}
+	c, err := clientv3.New(cfg)
+	if err != nil {
+		return nil, explained(context.Background(), "reach the cluster", err, endpoints, access)
+	}
+	return &Client{endpoints, access, c, make(map[string]*grpc.ClientConn)}, nil
+}
+
+// alike leaves out the URLs of the other scheme if there are both: a client uses TLS with all
+// members or with none. The others may be old, or come from a variable for another cluster.
+func (a Access) alike(endpoints []string) []string {
+	secure := a.CAFile != "" || a.CertFile != "" || a.Insecure
+	same := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return strings.Contains(e, "://") && overTLS(e) != secure })
+	if len(same) == 0 {
+		return endpoints
+	}
+	return same
+}
+
+func overTLS(endpoint string) bool {
+	return strings.HasPrefix(endpoint, "https:") || strings.HasPrefix(endpoint, "unixs:")
+}
+
+func (a Access) info() transport.TLSInfo {
+	return transport.TLSInfo{CertFile: a.CertFile, KeyFile: a.KeyFile, TrustedCAFile: a.CAFile, InsecureSkipVerify: a.Insecure, Logger: zap.NewNop()}
+}
+
+// dialSoon connects within DialTime, or not at all.
+func (a Access) dialSoon(ctx context.Context, network, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
+	if a.Dial != nil {
+		return a.Dial(ctx, network, addr)
+	}
+	return (&net.Dialer{}).DialContext(ctx, network, addr)
+}
+
+func (a Access) tls() (*tls.Config, error) { return a.info().ClientConfig() }
+
+// Close ends all connections.
+func (c *Client) Close() error {
+	for endpoint := range c.single {
+		c.drop(endpoint)
+	}
+	return c.v3.Close()
+}
+
+// drop ends the connection to one endpoint, if there is one.
+func (c *Client) drop(endpoint string) {
+	if conn := c.single[endpoint]; conn != nil {
+		_ = conn.Close() // it only fails if it is closed
+	}
+	delete(c.single, endpoint)
+}
+
+// only returns a client of one endpoint. A connection that is broken is replaced: gRPC would wait
+// a second before it dials again.
+func (c *Client) only(ctx context.Context, endpoint string) (clientv3.Maintenance, error) {
+	conn := c.single[endpoint]
+	if conn == nil || conn.GetState() != connectivity.Ready {
+		c.drop(endpoint)
+		err := c.refuses(ctx, endpoint)
+		if err == nil {
+			conn, err = c.v3.Dial(endpoint)
+		}
+		if err != nil {
+			return nil, err
+		}
+		c.single[endpoint] = conn
+	}
+	return clientv3.NewMaintenanceFromMaintenanceClient(etcdserverpb.NewMaintenanceClient(conn), c.v3), nil
+}
+
+// List asks for the members; from etcd 3.5 on the answer is linearizable.
+func (c *Client) List(ctx context.Context) (List, error) {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	resp, err := c.v3.MemberList(ctx)
+	if err != nil {
+		return List{}, explained(ctx, "list the members at "+strings.Join(c.endpoints, ","), err, c.endpoints, c.access)
+	}
+	return listOf(resp.Header, resp.Members), nil
+}
+
+// LocalList is the member list of the one endpoint, with or without a quorum. It may be old.
+func (c *Client) LocalList(ctx context.Context) (List, error) {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	resp, err := c.v3.MemberList(ctx, clientv3.WithSerializable())
+	if err != nil {
+		return List{}, failure("list the members at "+strings.Join(c.endpoints, ","), err)
+	}
+	return listOf(resp.Header, resp.Members), nil
+}
+
+// Snapshot begins to read the database of the one endpoint, followed by its digest. It needs
+// no quorum. The length is unknown.
+func (c *Client) Snapshot(ctx context.Context) (io.ReadCloser, error) {
+	m, err := c.only(ctx, c.endpoints[0]) // the member that gives its status, also behind a load balancer
+	if err != nil {
+		return nil, failure("read the database at "+c.endpoints[0], err)
+	}
+	resp, err := m.SnapshotWithVersion(ctx)
+	if err != nil {
+		return nil, failure("read the database at "+strings.Join(c.endpoints, ","), err)
+	}
+	return resp.Snapshot, nil
+}
+
+// Agreed counts the endpoints whose lists have exactly this member. In etcd 3.4 a list is not
+// linearizable, and etcd also accepts a removal that is based on an old one.
+func (c *Client) Agreed(ctx context.Context, m Member) int {
+	agreed := make(map[uint64]bool)
+	for _, endpoint := range c.endpoints {
+		one, err := Open([]string{endpoint}, c.access) // it has its own deadlines
+		if err != nil {
+			continue
+		}
+		callCtx, cancel := context.WithTimeout(ctx, CallTime)
+		if resp, err := one.v3.MemberList(callCtx); err == nil {
+			seen, ok := listOf(resp.Header, resp.Members).ByID(m.ID)
+			if ok && seen.IsLearner == m.IsLearner && seen.Started() == m.Started() && slices.Equal(seen.PeerURLs, m.PeerURLs) {
+				agreed[resp.Header.GetMemberId()] = true
+			}
+		}
+		cancel()
+		_ = one.Close() // an error here does not change the count
+	}
+	return len(agreed)
+}
+
+// AddLearner adds a member without a vote. Its ID is a hash that includes the time, so it was
+// never used before. An etcd refuses while its own connections to the others are younger than five
+// seconds, so each endpoint is asked; the client library takes them in turn.
+func (c *Client) AddLearner(ctx context.Context, peerURLs []string) (Member, List, error) {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	var err error
+	for range c.endpoints {
+		var resp *clientv3.MemberAddResponse
+		if resp, err = c.v3.MemberAddAsLearner(ctx, peerURLs); err == nil {
+			return memberOf(resp.Member), listOf(resp.Header, resp.Members), nil
+		}
+		if err = failure("add "+strings.Join(peerURLs, ",")+" as a learner", err); ReasonOf(err) != Unhealthy {
+			break
+		}
+	}
+	return Member{}, List{}, err
+}
+
+// Remove removes a member. If it is already gone, that is a success.
+func (c *Client) Remove(ctx context.Context, id types.ID) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	_, err := c.v3.MemberRemove(ctx, uint64(id))
+	err = failure("remove member "+id.String(), err)
+	if ReasonOf(err) == NoMember {
+		return nil
+	}
+	return err
+}
+
+// Promote makes a learner a voter. It asks the leader itself: another member forwards the
+// call, and etcd 3.4 loses the user then, so that it fails if authentication is on.
+func (c *Client) Promote(ctx context.Context, id types.ID, leader Member) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	what := "promote member " + id.String()
+	endpoint, _, err := c.reach(ctx, leader)
+	if err != nil {
+		return passing(what, err)
+	}
+	_, err = clientv3.NewClusterFromClusterClient(etcdserverpb.NewClusterClient(c.single[endpoint]), c.v3).MemberPromote(ctx, uint64(id))
+	return failure(what, err)
+}
+
+// Touch adds an entry to the log, and changes nothing. A new member on an idle cluster needs one to
+// become ready. It must not be an update of the member itself: many releases of etcd then forget that it
+// is a learner, and after a restart it has no vote, although the list says so (etcd's issue 21694).
+func (c *Client) Touch(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	_, err := c.v3.Txn(ctx).Else(clientv3.OpPut("etcdinit", "")).Commit() // without a condition, Else never runs
+	return failure("write an empty transaction", err)
+}
+
+// Status asks the member at one endpoint.
+func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
+	m, err := c.only(ctx, endpoint)
+	if err != nil {
+		return Status{}, failure("ask "+endpoint+" for its status", err)
+	}
+	r, err := m.Status(ctx, endpoint)
+	if err != nil {
+		c.drop(endpoint)
+		return Status{}, failure("ask "+endpoint+" for its status", err)
+	}
+	return Status{
+		MemberID: types.ID(r.Header.GetMemberId()), Leader: types.ID(r.Leader), Version: r.Version, StorageVersion: r.StorageVersion,
+		Term: r.RaftTerm, Committed: r.RaftIndex, Applied: r.RaftAppliedIndex, Revision: r.Header.GetRevision(), DBSize: r.DbSize,
+		IsLearner: r.IsLearner, Errors: r.Errors,
+	}, nil
+}
+
+// refuses returns an error if no process listens at an endpoint: gRPC would try again, a second
+// apart, until the time is up. gRPC finds any other error itself.
+func (c *Client) refuses(ctx context.Context, endpoint string) error {
+	u, ok := hosturl.Split(endpoint)
+	if !ok || !strings.HasPrefix(u.Scheme, "http") {
+		return nil // gRPC says what is wrong with it
+	}
+	dial := c.access.Dial
+	if dial == nil {
+		if proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: u.Scheme, Host: u.Addr()}}); err != nil || proxy != nil {
+			return nil // gRPC reaches it in another way
+		}
+		dial = (&net.Dialer{}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", u.Addr())
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return err
+	}
+	if err == nil {
+		_ = conn.Close() // it was only a test
+	}
+	return nil
+}
+
+// StatusOf asks a member at each of its client URLs until it answers.
+func (c *Client) StatusOf(ctx context.Context, m Member) (Status, error) {
+	_, s, err := c.reach(ctx, m)
+	return s, err
+}
+
+// reach is StatusOf. It also returns the endpoint whose connection leads to that member.
+func (c *Client) reach(ctx context.Context, m Member) (at string, s Status, err error) {
+	err = &Error{Unreachable, "ask " + m.Name, errors.New("it has published no client URL")}
+	for _, endpoint := range m.ClientURLs {
+		if s, err = c.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
+			return endpoint, s, nil
+		}
+		if err == nil {
+			c.drop(endpoint) // behind a load balancer, the next connection may lead to it
+			err = &Error{Other, "ask " + m.Name, fmt.Errorf("member %s answers at %s, not %s", s.MemberID, endpoint, m.ID)}
+		}
+	}
+	return "", Status{}, err
+}
+
+func listOf(h *etcdserverpb.ResponseHeader, members []*etcdserverpb.Member) List {
+	l := List{ClusterID: types.ID(h.GetClusterId())}
+	for _, m := range members {
+		l.Members = append(l.Members, memberOf(m))
+	}
+	return l
+}
+
+func memberOf(m *etcdserverpb.Member) Member {
+	return Member{ID: types.ID(m.GetID()), Name: m.GetName(), PeerURLs: m.GetPeerURLs(), ClientURLs: m.GetClientURLs(), IsLearner: m.GetIsLearner()}
+}
+
+// failure adds the reason to an error of the client.
+func failure(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	reason := reasonFor(err)
+	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
+		err = fmt.Errorf("no answer in time (%w)", err)
+	}
+	return &Error{reason, what, err}
+}
+
+// reasonFor reads the error's text, because unrelated errors share codes, and versions before
+// 3.6 have other codes.
+func reasonFor(err error) Reason {
+	text := err.Error()
+	for _, known := range []struct {
+		reason Reason
+		texts  []string
+	}{
+		{Unhealthy, []string{desc(rpctypes.ErrGRPCUnhealthy), desc(rpctypes.ErrGRPCMemberNotEnoughStarted)}},
+		{LearnerLimit, []string{desc(rpctypes.ErrGRPCTooManyLearners)}},
+		{NotInSync, []string{desc(rpctypes.ErrGRPCLearnerNotReady)}},
+		{NotLearner, []string{desc(rpctypes.ErrGRPCMemberNotLearner)}}, // the text above begins with this one
+		{NoMember, []string{desc(rpctypes.ErrGRPCMemberNotFound)}},
+		{URLTaken, []string{desc(rpctypes.ErrGRPCPeerURLExist), desc(rpctypes.ErrGRPCMemberExist)}},
+		{Denied, []string{
+			desc(rpctypes.ErrGRPCUserEmpty), desc(rpctypes.ErrGRPCUserNotFound), desc(rpctypes.ErrGRPCAuthFailed), desc(rpctypes.ErrGRPCPermissionDenied), desc(rpctypes.ErrGRPCInvalidAuthToken),
+			"certificate", "tls: ",
+		}},
+		{NoQuorum, []string{
+			desc(rpctypes.ErrGRPCNoLeader), desc(rpctypes.ErrGRPCTimeout), desc(rpctypes.ErrGRPCLeaderChanged),
+			desc(rpctypes.ErrGRPCNotLeader), desc(rpctypes.ErrGRPCRequestTooManyRequests),
+		}},
+		{Unreachable, []string{desc(rpctypes.ErrGRPCNotSupportedForLearner)}}, // another endpoint is needed
+	} {
+		if slices.ContainsFunc(known.texts, func(part string) bool { return strings.Contains(text, part) }) {
+			return known.reason
+		}
+	}
+	code := status.Code(err)
+	if e, ok := errors.AsType[rpctypes.EtcdError](err); ok { // the client's own text for the server's error
+		code = e.Code()
+	}
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), code == codes.DeadlineExceeded, code == codes.Unavailable, code == codes.Canceled:
+		return Unreachable
+	}
+	return Other
+}
+
+func desc(err error) string { return status.Convert(err).Message() }

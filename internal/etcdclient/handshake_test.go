@@ -1,0 +1,53 @@
+package etcdclient
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// TestExplained: a problem with certificates is reported, not only the timeout; if one
+// endpoint accepts this node, certificates are not the problem.
+func TestExplained(t *testing.T) {
+	serve := func(auth tls.ClientAuthType) *httptest.Server {
+		s := httptest.NewUnstartedServer(http.NotFoundHandler())
+		s.EnableHTTP2, s.TLS = true, &tls.Config{ClientAuth: auth, MinVersion: tls.VersionTLS12}
+		s.StartTLS()
+		t.Cleanup(s.Close)
+		return s
+	}
+	open, strict := serve(tls.NoClientCert), serve(tls.RequireAndVerifyClientCert)
+	ca := filepath.Join(t.TempDir(), "ca.crt") // the same for both
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: open.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	trusts := Access{CAFile: ca}
+	for name, tt := range map[string]struct {
+		endpoints []string
+		access    Access
+		want      Reason
+	}{
+		"let in":                       {[]string{open.URL}, trusts, Unreachable},
+		"an authority that is unknown": {[]string{open.URL}, Access{}, Denied},
+		"no client certificate":        {[]string{strict.URL}, trusts, Denied},
+		"one of two refuses":           {[]string{strict.URL, open.URL}, trusts, Unreachable},
+		"the other is away":            {[]string{strict.URL, "https://127.0.0.1:1"}, trusts, Denied},
+		"all are away":                 {[]string{"https://127.0.0.1:1"}, trusts, Unreachable},
+		"no TLS":                       {[]string{"http://127.0.0.1:1"}, trusts, Unreachable},
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // the time is up
+		err := explained(ctx, "try", context.DeadlineExceeded, tt.endpoints, tt.access)
+		if ReasonOf(err) != tt.want {
+			t.Errorf("%s: %v, want %v", name, err, tt.want)
+		}
+	}
+	if err := explained(t.Context(), "try", nil, []string{strict.URL}, trusts); err != nil {
+		t.Errorf("no error: %v", err)
+	}
+}

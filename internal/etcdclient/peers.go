@@ -1,0 +1,132 @@
+package etcdclient
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+)
+
+// peersLimit limits how much of a member's metrics is read, in bytes.
+const peersLimit = 16 << 20
+
+// Contact is the traffic between a member and another one on the peer port.
+type Contact struct {
+	// Connected: the other member answered its last call (etcd_network_active_peers). If the
+	// other one's name points to another host, this is false, although that member may still
+	// call here.
+	Connected bool
+	// Received is the number of bytes from the other member since this one started
+	// (etcd_network_peer_received_bytes_total).
+	Received uint64
+}
+
+// Peers reads from the metrics which other members the one at endpoint has been in contact
+// with since it started. A member that is missing has not run since then. It needs no quorum
+// and no user.
+func (c *Client) Peers(ctx context.Context, endpoint string) (peers map[types.ID]Contact, err error) {
+	err = c.metrics(ctx, endpoint, func(r io.Reader) (err error) {
+		peers, err = activePeers(r)
+		return err
+	})
+	return peers, err
+}
+
+// Applied reads from the metrics how far the member at endpoint has applied its log:
+// etcd_server_proposals_applied_total. It needs no user, while Status does if authentication
+// is on.
+func (c *Client) Applied(ctx context.Context, endpoint string) (index uint64, err error) {
+	err = c.metrics(ctx, endpoint, func(r io.Reader) error {
+		for lines := bufio.NewScanner(r); lines.Scan(); {
+			if text, ok := strings.CutPrefix(lines.Text(), "etcd_server_proposals_applied_total "); ok {
+				value, err := strconv.ParseFloat(text, 64) // exact up to 2^53
+				index = uint64(value)
+				return err
+			}
+		}
+		return errors.New("these are not the metrics of an etcd")
+	})
+	return index, err
+}
+
+// metrics reads the metrics of the member at endpoint.
+func (c *Client) metrics(ctx context.Context, endpoint string, read func(io.Reader) error) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	what := "read the metrics of " + endpoint
+	url := strings.TrimSuffix(endpoint, "/") + "/metrics"
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+	if err != nil {
+		return &Error{Other, what, err}
+	}
+	transport := &http.Transport{DialContext: c.access.dialSoon, TLSHandshakeTimeout: DialTime, DisableKeepAlives: true}
+	if strings.HasPrefix(endpoint, "https:") {
+		if transport.TLSClientConfig, err = c.access.tls(); err != nil {
+			return &Error{Denied, what, err}
+		}
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return &Error{Unreachable, what, err}
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return &Error{Other, what, fmt.Errorf("it says %s", resp.Status)}
+	}
+	if err := read(io.LimitReader(resp.Body, peersLimit)); err != nil {
+		return &Error{Other, what, err}
+	}
+	return nil
+}
+
+// activePeers reads the lines of two metrics in Prometheus' text format:
+//
+//	etcd_network_active_peers{Local="8e9e05c52164694d",Remote="91bc3c398fb3c146"} 1
+//	etcd_network_peer_received_bytes_total{From="91bc3c398fb3c146"} 1.0386e+07
+func activePeers(r io.Reader) (map[types.ID]Contact, error) {
+	const active, received = "etcd_network_active_peers{", "etcd_network_peer_received_bytes_total{"
+	line := regexp.MustCompile(`^[a-z_]+\{(?:Local="[0-9a-f]+",Remote|From)="([0-9a-f]+)"\} ([0-9.e+]+)$`)
+	peers, etcd := make(map[types.ID]Contact), false
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, 1<<20)
+	for lines.Scan() {
+		etcd = etcd || strings.HasPrefix(lines.Text(), "etcd_server_has_leader ")
+		isActive := strings.HasPrefix(lines.Text(), active)
+		if !isActive && !strings.HasPrefix(lines.Text(), received) {
+			continue
+		}
+		m := line.FindStringSubmatch(lines.Text())
+		if m == nil {
+			return nil, fmt.Errorf("not in etcd's form: %q", lines.Text())
+		}
+		id, err := types.IDFromString(m[1])
+		value, verr := strconv.ParseFloat(m[2], 64)
+		if err = errors.Join(err, verr); err != nil {
+			return nil, err
+		}
+		if id == 0 { // from an unknown member
+			continue
+		}
+		contact := peers[id]
+		if isActive {
+			contact.Connected = value > 0
+		} else {
+			contact.Received = uint64(value)
+		}
+		peers[id] = contact
+	}
+	if err := lines.Err(); err != nil {
+		return nil, err
+	}
+	if !etcd {
+		return nil, errors.New("these are not the metrics of an etcd")
+	}
+	return peers, nil
+}
