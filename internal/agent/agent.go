@@ -18,9 +18,12 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -84,12 +87,12 @@ type Config struct {
 	Log *zap.Logger
 	// OnWait, if set, is called with what the agent waits for. There is only one call at a
 	// time.
-	OnWait func(Wait)
+	OnWait func(progress.Wait)
 
 	rebirth    *rebirth                                 // nil: the node's own data directory
 	localAddrs func(iface string) ([]netip.Addr, error) // nil: discovery.LocalAddrs
 	hostname   func() (string, error)                   // nil: os.Hostname
-	clock      func() time.Duration                     // since boot; nil: bootTime
+	clock      func() time.Duration                     // since boot; nil: boottime.Now
 	dir        *dataDisk                                // nil: this host's
 	dial       barrier.DialFunc                         // nil: where discovery found the peers
 	bind       barrier.BindFunc                         // nil: this host's
@@ -100,24 +103,6 @@ const (
 	QuorumAll  = "all"
 	QuorumNone = "none"
 )
-
-// Wait describes what an agent is waiting for.
-type Wait struct {
-	For     string        // one phrase, "2 of 3 peers"
-	Left    time.Duration // until the deadline; 0: there is none
-	Next    time.Duration // until the next try
-	Attempt int
-	Cause   string // why the last try was not enough
-	Rows    []WaitRow
-}
-
-// WaitRow is a peer that the agent is waiting for.
-type WaitRow struct {
-	Name, URL string
-	State     string // in a word or two
-	Why       string
-	Since     time.Time // when it entered that state
-}
 
 // Result is what an agent did, or would do on a dry run. Its JSON form is the
 // machine-readable report.
@@ -179,7 +164,7 @@ type agent struct {
 	told     map[string]bool // warnings that were already given
 
 	waiting *lastWait
-	since   map[string]WaitRow // by name: the last state of each peer, and when it entered it
+	since   map[string]progress.Row // by name: the last state of each peer, and when it entered it
 	// lastSeen has, by member ID, why the run waited for a peer when that last answered.
 	lastSeen map[string]string
 
@@ -225,13 +210,13 @@ type agent struct {
 // lastWait is the last wait that was reported; empty after a step.
 type lastWait struct {
 	sync.Mutex
-	wait Wait
+	wait progress.Wait
 }
 
 func (l *lastWait) forget() {
 	l.Lock()
 	defer l.Unlock()
-	l.wait = Wait{}
+	l.wait = progress.Wait{}
 }
 
 // last returns what the agent waited for, and why.
@@ -244,7 +229,7 @@ func (l *lastWait) last() (what, why string) {
 func newAgent(cfg Config) *agent {
 	onWait := cfg.OnWait
 	last := &lastWait{}
-	cfg.OnWait = func(w Wait) {
+	cfg.OnWait = func(w progress.Wait) {
 		last.Lock()
 		defer last.Unlock()
 		last.wait = w
@@ -262,9 +247,9 @@ func newAgent(cfg Config) *agent {
 		cfg.dir = thisDisk()
 	}
 	if cfg.clock == nil {
-		cfg.clock = bootTime
+		cfg.clock = boottime.Now
 	}
-	return &agent{Config: cfg, whole: context.Background(), told: make(map[string]bool), waiting: last, since: make(map[string]WaitRow)}
+	return &agent{Config: cfg, whole: context.Background(), told: make(map[string]bool), waiting: last, since: make(map[string]progress.Row)}
 }
 
 // warnOfConfig warns of settings that not every etcd reads in the same way, or that may cost a disk.
@@ -286,7 +271,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a.dry = dry
 	a.warnOfConfig()
 	a.whole = ctx
-	ctx, cancel := withTimeout(ctx, a.Timeout)
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
 	defer func() { err = a.withFacts(a.explainFailedWrite(a.explainDiscovery(a.close(err)))) }()
 	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
@@ -299,7 +284,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 		if err = a.observe(ctx); err != nil {
 			return nil, err
 		}
-		done, err = a.step(ctx, Decide(a.input(expired(ctx))))
+		done, err = a.step(ctx, Decide(a.input(sleep.Expired(ctx))))
 		switch {
 		case err == nil:
 			a.locked = time.Time{}
@@ -331,7 +316,7 @@ func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
 	if a.dry {
 		return a.dryAct(ctx, out)
 	}
-	if expired(ctx) && out.Step != StepRefuse && out.Step != StepKeep && out.Step != StepRevoke {
+	if sleep.Expired(ctx) && out.Step != StepRefuse && out.Step != StepKeep && out.Step != StepRevoke {
 		return true, a.tooLate(ctx, out.Step)
 	}
 	if out.Step != StepWait {
@@ -383,7 +368,7 @@ func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
 	case StepKeep:
 		return a.keep(ctx)
 	case StepRefuse:
-		if canceled(ctx) {
+		if sleep.Canceled(ctx) {
 			return true, a.stopped(ctx)
 		}
 		return true, a.refusal(ctx, out)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -47,13 +48,13 @@ func Startable(s *seed.State) error {
 func Check(ctx context.Context, cfg Config, state *seed.State) ([]string, error) {
 	a := newAgent(cfg)
 	a.dry = true
-	ctx, cancel := withTimeout(ctx, a.Timeout)
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	a.warnOfConfig()
 	defer func() { _ = a.close(nil) }() // only a goroutine was started
 	a.setState(state)
 	for {
-		out := Decide(a.input(expired(ctx)))
+		out := Decide(a.input(sleep.Expired(ctx)))
 		if out.Step == StepOpenBarrier {
 			return a.warnings, nil
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -38,7 +39,7 @@ func consulting(t *testing.T) (a *agent, f *fakeCluster, url string) {
 	url = freeURL(t)
 	var err error
 	a.barrier, err = barrier.Open(t.Context(), barrier.Config{
-		Start: barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}, Listen: []string{url}, Clock: bootTime, Log: a.Log,
+		Start: barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}, Listen: []string{url}, Clock: boottime.Now, Log: a.Log,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -438,7 +439,7 @@ func TestLearnerCopies(t *testing.T) {
 	a, learner, now := behindLearner(t, time.Minute)
 	url := freeURL(t)
 	joining, err := barrier.Open(t.Context(), barrier.Config{
-		Start: barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}, Mute: true, Listen: []string{url}, Clock: bootTime, Log: a.Log,
+		Start: barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}, Mute: true, Listen: []string{url}, Clock: boottime.Now, Log: a.Log,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/access"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -21,7 +22,7 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 	case err == nil:
 		a.plan, a.seeded = plan, true
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
-		if expired(ctx) {
+		if sleep.Expired(ctx) {
 			return a.tooLate(ctx, StepCommit)
 		}
 		return a.interrupted(err) // once it commits, it must finish

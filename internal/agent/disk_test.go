@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -380,14 +381,14 @@ func TestStale(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	a.began = bootTime() - 3*time.Second // the process has slept since
+	a.began = boottime.Now() - 3*time.Second // the process has slept since
 	if err := a.release(Outcome{}); err != nil {
 		t.Fatal(err)
 	}
 	if !nodes[0].state(t).Pending {
 		t.Error("released on an old round")
 	}
-	a.began = bootTime()
+	a.began = boottime.Now()
 	if err := a.release(Outcome{}); err != nil {
 		t.Fatal(err)
 	}

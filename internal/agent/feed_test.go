@@ -20,6 +20,8 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -229,7 +231,7 @@ func TestReaderOverflow(t *testing.T) {
 	dir := t.TempDir()
 	r := reader{link: link, giver: Giver{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
 	var progress string
-	r.tell = func(w Wait) { progress = w.Cause }
+	r.tell = func(w progress.Wait) { progress = w.Cause }
 	_, err := r.read(t.Context())
 	if !strings.Contains(progress, " of 1074 MB, ") || !strings.HasSuffix(progress, " left") {
 		t.Errorf("the progress was %q", progress)
@@ -458,7 +460,7 @@ func TestFeedThrowsAway(t *testing.T) {
 			if g.slow {
 				a.Timeout = time.Second
 			}
-			ctx, cancel := withTimeout(t.Context(), a.Timeout)
+			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 			must(t, a.feed(ctx))
 			ctx, cancel = a.extended(ctx, cancel)
 			defer cancel()

@@ -16,6 +16,8 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -161,7 +163,7 @@ func (a *agent) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, m
 	again := time.Now().Add(discovery.BeforeDeadline(ctx, recheck(discovery.MaxTTL(peers))))
 	for time.Now().Before(again) {
 		d := min(recheckAddresses, max(time.Until(again), time.Millisecond))
-		if err := a.sleep(ctx, d, Wait{For: "this node's own record", Cause: mismatch.Error()}); err != nil {
+		if err := a.sleep(ctx, d, progress.Wait{For: "this node's own record", Cause: mismatch.Error()}); err != nil {
 			return Found{}, mismatch, err
 		}
 		var err error
@@ -221,7 +223,7 @@ func (a *agent) awaitPeers(ctx context.Context, provider discovery.Provider, sho
 			if p.Want > 0 {
 				want = strconv.Itoa(p.Got) + " of " + strconv.Itoa(p.Want)
 			}
-			a.OnWait(Wait{For: want + " peers", Left: p.Left, Next: p.Next, Attempt: p.Attempt, Cause: p.Err.Error()})
+			a.OnWait(progress.Wait{For: want + " peers", Left: p.Left, Next: p.Next, Attempt: p.Attempt, Cause: p.Err.Error()})
 		},
 	})
 }
@@ -237,12 +239,12 @@ func (a *agent) listedElsewhere(c seed.Comparison, found Found) bool {
 type doubt struct {
 	refusal error
 	lasts   time.Duration // how long it may take to go away by itself; 0: it is final
-	wait    Wait
+	wait    progress.Wait
 }
 
 func (a *agent) doubt(c seed.Comparison, plan *seed.Plan, found Found, running []barrier.PeerView) doubt {
 	if words := a.otherScheme(); words != "" {
-		d := doubt{refusal: schemeRefusal(words, running), wait: Wait{For: "the running cluster", Cause: words}}
+		d := doubt{refusal: schemeRefusal(words, running), wait: progress.Wait{For: "the running cluster", Cause: words}}
 		if len(running) == 0 { // the others may be starting, too
 			d.lasts = othersStart
 		}
@@ -250,7 +252,7 @@ func (a *agent) doubt(c seed.Comparison, plan *seed.Plan, found Found, running [
 	}
 	return doubt{
 		refusal: a.foreignRefusal(c, plan, found.Peer(), running), lasts: discovery.MaxTTL(found.Peers), // caches may have the old addresses
-		wait: Wait{For: "stale records to expire", Cause: "the records name " + c.Wanted.Name + " for this address, the data are " + c.StoredSelf.Name + "'s"},
+		wait: progress.Wait{For: "stale records to expire", Cause: "the records name " + c.Wanted.Name + " for this address, the data are " + c.StoredSelf.Name + "'s"},
 	}
 }
 
@@ -490,7 +492,7 @@ func (a *agent) peerPorts() []uint16 {
 func Discover(ctx context.Context, cfg Config) (_ *Found, err error) {
 	a := newAgent(cfg)
 	defer func() { err = a.explainDiscovery(err) }()
-	ctx, cancel := withTimeout(ctx, a.Timeout)
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	provider, err := a.Registry.Open(a.Source, a.env())
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -101,7 +102,7 @@ type reader struct {
 	giver Giver
 	spec  seed.Spec
 	log   *zap.Logger
-	tell  func(Wait)
+	tell  func(progress.Wait)
 	moved func()        // is called whenever data arrive; may be nil
 	over  bool          // beside the pending seed of a joining member
 	slow  bool          // it may take as long as it needs: nothing else is written meanwhile
@@ -191,7 +192,7 @@ func (r *reader) pace(ctx context.Context) (etcdclient.Status, float64, error) {
 func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float64) (*seed.Staged, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	pace, began, patience := NewPace(), time.Now(), cmp.Or(r.stall, stallTime)
+	pace, began, patience := progress.NewPace(), time.Now(), cmp.Or(r.stall, stallTime)
 	// if the member is gone, its client retries forever
 	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing came for %s", patience)) })
 	defer stalled.Stop()
@@ -209,8 +210,8 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float
 			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail && read >= smallDB {
 				cancel(NoGiverError(fmt.Sprintf("about %.0f entries would come while %d MB are read and opened (%.0f a second), and the leader keeps 5000", n, status.DBSize/1e6, rate)))
 			}
-			if text, due := pace.Words(read, status.DBSize); due && r.tell != nil {
-				r.tell(Wait{For: "the database of a member", Cause: text})
+			if text, due := pace.Text(read, status.DBSize); due && r.tell != nil {
+				r.tell(progress.Wait{For: "the database of a member", Cause: text})
 			}
 		},
 	}, r.log)

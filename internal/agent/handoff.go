@@ -3,10 +3,12 @@ package agent
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/atomicfile"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
@@ -95,7 +97,7 @@ func (a *agent) writeHandoff(r *Result) error {
 		if a.Etcd.DiscoverySRV != "" && a.Etcd.DiscoverySRVName == "" { // the file empties etcd's own setting, and the next run may read it
 			env = append(env, "ETCDINIT_DISCOVERY="+a.Source+"\n"...)
 		}
-		if err := writeFile(a.EnvFile, env, 0o644); err != nil {
+		if err := atomicfile.Write(a.EnvFile, env, 0o644); err != nil {
 			return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "write the handoff (--env-file)", Err: err}
 		}
 		r.EnvFile = a.EnvFile
@@ -105,7 +107,7 @@ func (a *agent) writeHandoff(r *Result) error {
 		if err != nil {
 			return err
 		}
-		if err := writeFile(a.ConfigOut, data, a.modeOfConfig()); err != nil {
+		if err := atomicfile.Write(a.ConfigOut, data, a.modeOfConfig()); err != nil {
 			return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "write the resolved configuration (--config-out)", Err: err}
 		}
 		r.ConfigOut = a.ConfigOut
@@ -265,4 +267,12 @@ func memberDiff(c seed.Comparison) string {
 		parts = append(parts, "+"+m.Name+"="+strings.Join(m.PeerURLs, ","))
 	}
 	return strings.Join(parts, " ")
+}
+
+// modeOfConfig keeps the permissions of the static configuration file.
+func (a *agent) modeOfConfig() os.FileMode {
+	if info, err := os.Stat(a.Etcd.File); a.Etcd.File != "" && err == nil {
+		return info.Mode().Perm()
+	}
+	return 0o644
 }

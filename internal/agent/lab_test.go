@@ -29,6 +29,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -324,7 +325,7 @@ type running struct {
 	err  error
 
 	mu    sync.Mutex
-	waits []Wait
+	waits []progress.Wait
 }
 
 // start runs an agent until it ends or the test does.
@@ -338,7 +339,7 @@ func (n *node) startAs(t *testing.T, dry bool, change ...func(*Config)) *running
 	r := &running{t: t, n: n, done: make(chan struct{})}
 	cfg := n.config(t, change...)
 	var inside atomic.Bool
-	cfg.OnWait = func(w Wait) {
+	cfg.OnWait = func(w progress.Wait) {
 		if inside.Swap(true) {
 			t.Error("progress is told by two goroutines at once")
 		}
@@ -413,25 +414,25 @@ func (r *running) refused(status exit.Status, reason string, words ...string) {
 	wantRefusal(r.t, err, status, reason, words...)
 }
 
-func (r *running) last() Wait {
+func (r *running) last() progress.Wait {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.waits) == 0 {
-		return Wait{}
+		return progress.Wait{}
 	}
 	return r.waits[len(r.waits)-1]
 }
 
 // sees waits until the agent reports that it waits for this.
-func (r *running) sees(words ...string) Wait {
+func (r *running) sees(words ...string) progress.Wait {
 	r.t.Helper()
-	all := func(w Wait) bool {
+	all := func(w progress.Wait) bool {
 		return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(w.For+"; "+w.Cause, word) })
 	}
 	for deadline := time.Now().Add(labTime); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		r.mu.Lock()
 		i := slices.IndexFunc(r.waits, all)
-		var w Wait
+		var w progress.Wait
 		if i >= 0 {
 			w = r.waits[i]
 			r.waits = r.waits[i:] // a later call looks only at later reports
@@ -447,7 +448,7 @@ func (r *running) sees(words ...string) Wait {
 		}
 	}
 	r.t.Fatalf("%s does not wait for %q, but: %+v", r.n.name, words, r.last())
-	return Wait{}
+	return progress.Wait{}
 }
 
 func wantRefusal(t *testing.T, err error, status exit.Status, reason string, words ...string) {

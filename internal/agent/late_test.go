@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // day is the TTL of a zone that nobody expects to change.
@@ -110,7 +111,7 @@ func TestLateAddress(t *testing.T) {
 		asked := make(chan time.Time, 100)
 		provider := counted{labSource{l, "m1"}, asked}
 		a := newAgent(n.config(t, limit(4*time.Second)))
-		ctx, cancel := withTimeout(t.Context(), a.Timeout)
+		ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 		defer cancel()
 		deadline, _ := ctx.Deadline()
 		if _, err := a.findSelf(ctx, provider); err == nil {

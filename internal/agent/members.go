@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/shell"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // Standing compares a member's record with the running cluster.
@@ -92,7 +93,7 @@ type MemberStatus struct {
 // so; if both are, that is an error.
 func Members(ctx context.Context, cfg Config, endpoints []string) (*MembersReport, error) {
 	a := newAgent(cfg)
-	ctx, cancel := withTimeout(ctx, a.Timeout)
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	report := &MembersReport{}
 	peers, err := a.recordsNow(ctx)
@@ -110,7 +111,7 @@ func Members(ctx context.Context, cfg Config, endpoints []string) (*MembersRepor
 	} else {
 		report.ClusterID = list.ClusterID.String()
 	}
-	if canceled(ctx) {
+	if sleep.Canceled(ctx) {
 		return nil, fmt.Errorf("%w while asking for the members", context.Cause(ctx))
 	}
 	if err != nil && lerr != nil {

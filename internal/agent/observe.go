@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/shell"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -32,7 +33,7 @@ func (a *agent) observe(ctx context.Context) error {
 	}
 	view := a.round(ctx)
 	switch {
-	case canceled(ctx):
+	case sleep.Canceled(ctx):
 		return a.stopped(ctx)
 	case ctx.Err() != nil:
 		return nil // the time is up: a round that was cut off says nothing

@@ -11,9 +11,11 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -28,9 +30,9 @@ type Promotion struct {
 	Admit     Connect
 	Peers     func() (Hasher, error)
 	Log       *zap.Logger
-	OnWait    func(Wait)
+	OnWait    func(progress.Wait)
 
-	clock func() time.Duration // nil: bootTime
+	clock func() time.Duration // nil: boottime.Now
 }
 
 // Hasher asks members for the hash of their keys.
@@ -113,10 +115,10 @@ type promotion struct {
 // PromoteMember makes the learner of a data directory a voter as soon as that is safe. If the
 // member votes already, that is a success. It reports whether it changed anything.
 func PromoteMember(ctx context.Context, cfg Promotion) (changed bool, id seed.Identity, err error) {
-	ctx, cancel := withTimeout(ctx, cfg.Timeout)
+	ctx, cancel := sleep.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()
 	if cfg.clock == nil {
-		cfg.clock = bootTime
+		cfg.clock = boottime.Now
 	}
 	p := &promotion{Promotion: cfg}
 	if err = p.identify(ctx); err != nil {
@@ -140,9 +142,9 @@ func PromoteMember(ctx context.Context, cfg Promotion) (changed bool, id seed.Id
 		if time.Since(start) < callTime {
 			pause = min(pause, soonPause)
 		}
-		p.OnWait(Wait{For: "the learner to have all data", Next: pause, Cause: p.why})
+		p.OnWait(progress.Wait{For: "the learner to have all data", Next: pause, Cause: p.why})
 		switch err := sleep.For(ctx, pause); {
-		case err != nil && expired(ctx):
+		case err != nil && sleep.Expired(ctx):
 			return false, p.id, p.notYet(err.Error() + ": ")
 		case err != nil:
 			return false, p.id, fmt.Errorf("%w while waiting for a promotion: %s", err, p.why)
@@ -158,9 +160,9 @@ func (p *promotion) identify(ctx context.Context) (err error) {
 		if !isSeedError(err, seed.Foreign) || !p.Wait {
 			return err
 		}
-		p.OnWait(Wait{For: "this node to have a member's data", Next: soonPause, Cause: err.Error()})
+		p.OnWait(progress.Wait{For: "this node to have a member's data", Next: soonPause, Cause: err.Error()})
 		switch serr := sleep.For(ctx, soonPause); {
-		case serr != nil && expired(ctx):
+		case serr != nil && sleep.Expired(ctx):
 			return &exit.Error{Status: exit.Disagree, Reason: "not-yet", Msg: serr.Error() + ": " + err.Error()}
 		case serr != nil:
 			return fmt.Errorf("%w while waiting for a promotion: %s", serr, err.Error())
@@ -215,7 +217,7 @@ func (p *promotion) keepPassing(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	if canceled(ctx) {
+	if sleep.Canceled(ctx) {
 		return fmt.Errorf("%w while waiting for a promotion: %s", context.Cause(ctx), err.Error())
 	}
 	e, known := errors.AsType[*etcdclient.Error](err)

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -218,7 +219,7 @@ func (f *fakeCluster) run(ctx context.Context, t *testing.T, timeout time.Durati
 		t.Fatal(err)
 	}
 	changed, _, err := PromoteMember(ctx, Promotion{
-		Etcd: &etcdconf.Config{DataDir: dir, ListenClientURLs: []string{"http://c:2379"}}, Wait: true, Timeout: timeout, Log: zap.NewNop(), OnWait: func(Wait) {},
+		Etcd: &etcdconf.Config{DataDir: dir, ListenClientURLs: []string{"http://c:2379"}}, Wait: true, Timeout: timeout, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 		Admit: func([]string, barrier.DialFunc) (Cluster, error) { return f, nil },
 		Peers: func() (Hasher, error) { return hasher{f}, nil },
 		clock: f.clock,

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	snapshots "github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
@@ -372,7 +373,7 @@ func (a *agent) restoreFrom(ctx context.Context, newest *keeper) {
 	}
 	source := snapshots.At(s.Name, strings.TrimSuffix(newest.url, "/")+barrier.ContentPath, a.barrier.Transport(hosturl.Host(newest.url)))
 	source.OnRetry = func(err error) error {
-		a.tellWait(ctx, progressEvery, Wait{For: s.Name, Cause: newest.name + " is opening them: " + err.Error()})
+		a.tellWait(ctx, progress.Interval, progress.Wait{For: s.Name, Cause: newest.name + " is opening them: " + err.Error()})
 		return a.stillThere(ctx, newest)
 	}
 	s.Open = source.Open

@@ -91,7 +91,7 @@ func (a *agent) extended(ctx context.Context, cancel context.CancelFunc) (contex
 	}
 	cancel()
 	at, a.reading = at.Add(a.reading), 0
-	return context.WithDeadlineCause(a.whole, at, timeoutError{a.Timeout})
+	return context.WithDeadlineCause(a.whole, at, sleep.TimeoutError{After: a.Timeout})
 }
 
 // tellRestored reports, once, that the cluster started with a snapshot's content: if the

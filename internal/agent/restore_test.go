@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -144,9 +146,9 @@ func TestSlowSnapshot(t *testing.T) {
 			}}}
 			must(t, a.inspectDisk())
 			must(t, a.find(t.Context()))
-			ctx, cancel := withTimeout(t.Context(), a.Timeout)
+			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 			err := a.stageSnapshot(ctx)
-			if !expired(ctx) {
+			if !sleep.Expired(ctx) {
 				t.Error("the read has ended before its time")
 			}
 			if parts < 10 {
@@ -191,6 +193,6 @@ func TestPeersSeeProgress(t *testing.T) {
 type untilDue struct{}
 
 func (untilDue) Read([]byte) (int, error) {
-	time.Sleep(progressEvery)
+	time.Sleep(progress.Interval)
 	return 0, io.EOF
 }

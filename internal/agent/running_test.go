@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -412,7 +413,7 @@ func TestWithdraw(t *testing.T) {
 		ctx, stop := withSignal(t)
 		waits := make(chan Wait, 100)
 		done := make(chan error, 1)
-		cfg := nodes[0].config(t, func(c *Config) { c.OnWait = func(w Wait) { waits <- w } })
+		cfg := nodes[0].config(t, func(c *Config) { c.OnWait = func(w progress.Wait) { waits <- w } })
 		go func() {
 			_, err := Withdraw(ctx, cfg)
 			done <- err
@@ -428,7 +429,7 @@ func TestWithdraw(t *testing.T) {
 	t.Run("the directory changes", func(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 1)
-		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(Wait) { nodes[0].lose(t) } }))
+		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(progress.Wait) { nodes[0].lose(t) } }))
 		wantRefusal(t, err, exit.Disagree, "not-proven", "has changed meanwhile")
 	})
 	t.Run("nothing to withdraw", func(t *testing.T) {

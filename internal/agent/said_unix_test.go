@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -41,7 +42,7 @@ func (n *node) meeting(t *testing.T) *agent {
 			t.Error(err)
 		}
 	})
-	a.began = bootTime()
+	a.began = boottime.Now()
 	return a
 }
 

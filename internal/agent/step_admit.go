@@ -169,7 +169,7 @@ func changing(ctx context.Context, unanswered int) (context.Context, context.Can
 // keepRefusedChange keeps the cluster's answer to a change, for the next decision: to wait or
 // to refuse.
 func (a *agent) keepRefusedChange(ctx context.Context, err error) error {
-	if canceled(ctx) {
+	if sleep.Canceled(ctx) {
 		return a.stopped(ctx)
 	}
 	a.cluster.refused, a.cluster.tried = err, a.clock()

@@ -6,15 +6,17 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // awaitRecords waits while caches may still have old records, in which another member has this node's
 // name or address. Then the loop asks for them again.
 func (a *agent) awaitRecords(ctx context.Context) error {
 	a.missing = a.cachedUntil()
-	if a.sleep(ctx, a.cached, Wait{For: "stale records to expire", Cause: a.other.Error()}) == nil {
+	if a.sleep(ctx, a.cached, progress.Wait{For: "stale records to expire", Cause: a.other.Error()}) == nil {
 		a.records, a.asked = RecordsUnasked, false
-	} else if !expired(ctx) {
+	} else if !sleep.Expired(ctx) {
 		return a.stopped(ctx)
 	}
 	return nil

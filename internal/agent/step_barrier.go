@@ -14,6 +14,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -100,7 +102,7 @@ func (a *agent) trustAgain() (again bool, err error) {
 // inspectAfterRest examines a directory again while another process changes it. What that
 // process leaves unfinished is then finished or removed.
 func (a *agent) inspectAfterRest(ctx context.Context) error {
-	if err := a.sleep(ctx, minRecheck, Wait{For: "the other process to finish", Cause: "another process changes it"}); err != nil && !expired(ctx) {
+	if err := a.sleep(ctx, minRecheck, progress.Wait{For: "the other process to finish", Cause: "another process changes it"}); err != nil && !sleep.Expired(ctx) {
 		return a.interrupted(err)
 	}
 	if err := a.removeLeftovers(); err != nil {
@@ -119,7 +121,7 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.TakenEr
 		}
 	}
 	a.blocked = taken
-	cause := a.sleep(ctx, retryBind, Wait{For: "the peer listen address", Cause: taken.Error()})
+	cause := a.sleep(ctx, retryBind, progress.Wait{For: "the peer listen address", Cause: taken.Error()})
 	switch {
 	case cause == nil:
 		return nil

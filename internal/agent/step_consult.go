@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // consult asks the running cluster for its members and, if it matters, for their health. If
@@ -31,9 +32,9 @@ func (a *agent) consult(ctx context.Context) error {
 		c.list, err = c.link.List(ctx)
 	}
 	switch {
-	case err != nil && canceled(ctx):
+	case err != nil && sleep.Canceled(ctx):
 		return a.stopped(ctx)
-	case err != nil && expired(ctx) && last.why != "": // the last answer still holds
+	case err != nil && sleep.Expired(ctx) && last.why != "": // the last answer still holds
 		c.says, c.why, c.says.Asked = last.says, last.why, true
 		return nil
 	case err != nil:

@@ -10,6 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -35,7 +37,7 @@ func (a *agent) feed(ctx context.Context) error {
 	case err == nil:
 		a.Log.Info("fed: the database came from another member", zap.String("from", giver.ID.String()), zap.String("at", giver.Endpoint),
 			zap.Int64("bytes", giver.Status.DBSize), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
-	case canceled(reading):
+	case sleep.Canceled(reading):
 		return a.stopped(reading)
 	case isSeedError(err, seed.Write):
 		return err
@@ -105,7 +107,7 @@ func (a *agent) readDatabaseOf(ctx context.Context, giver Giver, need uint64, mo
 	}
 	defer link.Close()
 	spec := a.dirSpec()
-	r := reader{link: link, giver: giver, spec: spec, log: a.Log, tell: func(w Wait) { a.tellWait(ctx, progressEvery, w) }, moved: moved, over: true, need: need}
+	r := reader{link: link, giver: giver, spec: spec, log: a.Log, tell: func(w progress.Wait) { a.tellWait(ctx, progress.Interval, w) }, moved: moved, over: true, need: need}
 	for range feedTries {
 		var staged *seed.Staged
 		if staged, err = r.read(ctx); err != nil {
@@ -119,7 +121,7 @@ func (a *agent) readDatabaseOf(ctx context.Context, giver Giver, need uint64, mo
 			return err
 		}
 		err = errors.New(err.Error()) // this directory has not changed
-		if cause := a.sleep(ctx, minRecheck, Wait{For: "a member that knows this one", Cause: err.Error()}); cause != nil {
+		if cause := a.sleep(ctx, minRecheck, progress.Wait{For: "a member that knows this one", Cause: err.Error()}); cause != nil {
 			return cause
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -61,7 +62,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 	for {
 		found, err := a.findOnce(ctx, provider, patient)
 		switch {
-		case canceled(ctx):
+		case sleep.Canceled(ctx):
 			return a.interrupted(context.Cause(ctx))
 		case err != nil && ctx.Err() != nil && a.other != nil:
 			a.records = RecordsOther

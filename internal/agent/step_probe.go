@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -43,7 +44,7 @@ func (a *agent) askPeersOnce(ctx context.Context) (barrier.View, error) {
 // Probe is Discover, plus what each peer says about itself now.
 func Probe(ctx context.Context, cfg Config) (*Found, *barrier.View, error) {
 	a := newAgent(cfg)
-	ctx, cancel := withTimeout(ctx, a.Timeout)
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	found, err := Discover(ctx, cfg)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -24,7 +25,7 @@ func (a *agent) refusal(ctx context.Context, out Outcome) error {
 	if e.Status == exit.Disagree {
 		e.Msg += "; " + a.place()
 	}
-	if expired(ctx) && (e.Status == exit.Disagree || out.Rule == RuleOtherRuns) {
+	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == RuleOtherRuns) {
 		e.Msg = context.Cause(ctx).Error() + ": " + e.Msg
 	}
 	return e

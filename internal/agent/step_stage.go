@@ -12,6 +12,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -22,7 +24,7 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 	a.staging.Store(true)
 	defer a.staging.Store(false)
 	s := a.Restore.Snapshot
-	pace := NewPace()
+	pace := progress.NewPace()
 	ctx, moved, end := a.unhurried(ctx, min(a.Timeout, 2*stallTime)) // a broken download is noticed after stallTime, and goes on
 	defer end()
 	open := s.Open
@@ -35,18 +37,18 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 	}
 	s.Progress = func(read, size int64) {
 		moved()
-		text, due := pace.Words(read, size)
+		text, due := pace.Text(read, size)
 		if !due {
 			return
 		}
-		a.tellWait(ctx, progressEvery, Wait{For: "the snapshot " + s.Name, Cause: text})
+		a.tellWait(ctx, progress.Interval, progress.Wait{For: "the snapshot " + s.Name, Cause: text})
 		if a.barrier != nil {
 			a.barrier.Tell("a snapshot that it is still reading (" + text + ")")
 		}
 	}
 	staged, err := seed.Stage(ctx, a.dirSpec(), s, a.Log)
 	if err != nil {
-		return a.notStaged(ctx, err, pace.last)
+		return a.notStaged(ctx, err, pace.Last())
 	}
 	if err = a.checkSnapshotVersion(staged); err != nil {
 		return err
@@ -54,7 +56,7 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 	if a.rebirth != nil {
 		staged.Rebirth = &seed.Rebirth{Of: a.rebirth.newest, Here: a.rebirth.here}
 	}
-	a.staged, a.reading = staged, time.Since(pace.began)
+	a.staged, a.reading = staged, pace.Elapsed()
 	if err = a.reinspect(); err != nil { // the directory itself may be new
 		return err
 	}
@@ -66,7 +68,7 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 		return err
 	}
 	a.Log.Info("the snapshot was read: waiting until all members have the same one", zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256),
-		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version), zap.Duration("took", time.Since(pace.began).Round(time.Millisecond)))
+		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version), zap.Duration("took", pace.Elapsed().Round(time.Millisecond)))
 	a.plan, a.asked, a.pause = plan, false, 0
 	if a.barrier != nil {
 		a.barrier.Replan(barrierPlan(plan))
@@ -79,7 +81,7 @@ func (a *agent) notStaged(ctx context.Context, err error, read string) error {
 	name := a.Restore.Snapshot.Name
 	failed, known := errors.AsType[*seed.Error](err)
 	switch {
-	case ctx.Err() != nil && exit.Refusal(err) == nil && expired(ctx):
+	case ctx.Err() != nil && exit.Refusal(err) == nil && sleep.Expired(ctx):
 		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: context.Cause(ctx).Error() + " while the snapshot " + name + " was read (" + read + "); nothing was seeded in " + a.Etcd.DataDir}
 	case ctx.Err() != nil && exit.Refusal(err) == nil:
 		return a.interrupted(context.Cause(ctx))

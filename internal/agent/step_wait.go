@@ -2,13 +2,13 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -29,11 +29,11 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 	if time.Since(a.locked) > limit {
 		return err
 	}
-	cause := a.sleep(ctx, minPause, Wait{For: "the data directory", Cause: err.Error()})
+	cause := a.sleep(ctx, minPause, progress.Wait{For: "the data directory", Cause: err.Error()})
 	switch {
 	case cause == nil:
 		return nil
-	case expired(ctx):
+	case sleep.Expired(ctx):
 		return err
 	}
 	return a.interrupted(cause)
@@ -57,14 +57,14 @@ func (a *agent) wait(ctx context.Context, out Outcome) error {
 	if reason, words, commands := a.wayOut(); reason != "" { // without --timeout, nobody would ever say it
 		cause += "; " + words + ": " + strings.Join(commands, " && ")
 	}
-	w := Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)}
+	w := progress.Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)}
 	a.tellWait(ctx, d, w)
 	a.forgetLoss(out)
 	a.awaitNews(ctx, d)
-	if canceled(ctx) {
+	if sleep.Canceled(ctx) {
 		return a.stopped(ctx)
 	}
-	if !expired(ctx) { // at the end, the last reported cause is the reason
+	if !sleep.Expired(ctx) { // at the end, the last reported cause is the reason
 		a.cluster.says.Asked = false
 	}
 	return nil
@@ -101,39 +101,16 @@ func (a *agent) forgetLoss(out Outcome) {
 }
 
 // sleep waits for d, or until ctx is done: then it returns the cause.
-func (a *agent) sleep(ctx context.Context, d time.Duration, w Wait) error {
+func (a *agent) sleep(ctx context.Context, d time.Duration, w progress.Wait) error {
 	a.tellWait(ctx, d, w)
 	return sleep.For(ctx, d)
 }
 
 // tellWait reports what the agent waits for, and for how long.
-func (a *agent) tellWait(ctx context.Context, next time.Duration, w Wait) {
+func (a *agent) tellWait(ctx context.Context, next time.Duration, w progress.Wait) {
 	w.Next = next
 	if deadline, ok := ctx.Deadline(); ok {
 		w.Left = max(time.Until(deadline), 1) // 0 means that there is no deadline
 	}
 	a.OnWait(w)
 }
-
-// expired reports whether --timeout has passed.
-func expired(ctx context.Context) bool {
-	return errors.Is(context.Cause(ctx), context.DeadlineExceeded)
-}
-
-// canceled reports whether ctx has ended for another reason than --timeout, such as a signal.
-func canceled(ctx context.Context) bool { return ctx.Err() != nil && !expired(ctx) }
-
-// withTimeout limits ctx by --timeout; 0 is no limit.
-func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	if timeout <= 0 {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeoutCause(ctx, timeout, timeoutError{timeout})
-}
-
-// timeoutError is the cause of a context whose --timeout has passed.
-type timeoutError struct{ after time.Duration }
-
-func (e timeoutError) Error() string { return "timeout of " + e.after.String() + " has passed" }
-
-func (timeoutError) Unwrap() error { return context.DeadlineExceeded }

@@ -29,8 +29,6 @@ const (
 	// limit if a peer does not answer. oldRound is that age for a cluster of the usual size.
 	actTime  = time.Second
 	oldRound = barrier.RoundTime + actTime
-	// progressEvery is how often the progress of a long read is reported.
-	progressEvery = 500 * time.Millisecond
 )
 
 // Discovery.

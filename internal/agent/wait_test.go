@@ -18,6 +18,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -89,7 +91,7 @@ func TestTooLate(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 1).node(t, "m1")
 	a := newAgent(n.config(t, limit(time.Nanosecond)))
-	ctx, cancel := withTimeout(t.Context(), a.Timeout)
+	ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 	defer cancel()
 	<-ctx.Done()
 	for step, word := range map[Step]string{
@@ -272,7 +274,7 @@ func (r *running) ok2(other *running) {
 func TestProgressOneAtATime(t *testing.T) {
 	t.Parallel()
 	var inside, told atomic.Int32
-	a := newAgent(Config{Etcd: &etcdconf.Config{}, Log: zap.NewNop(), OnWait: func(Wait) {
+	a := newAgent(Config{Etcd: &etcdconf.Config{}, Log: zap.NewNop(), OnWait: func(progress.Wait) {
 		if inside.Add(1) > 1 {
 			t.Error("told by two goroutines at once")
 		}
@@ -284,7 +286,7 @@ func TestProgressOneAtATime(t *testing.T) {
 	for range 4 {
 		wg.Go(func() {
 			for range 5 {
-				a.OnWait(Wait{})
+				a.OnWait(progress.Wait{})
 			}
 		})
 	}
@@ -292,7 +294,7 @@ func TestProgressOneAtATime(t *testing.T) {
 	if told.Load() != 20 {
 		t.Errorf("told %d times", told.Load())
 	}
-	newAgent(Config{}).OnWait(Wait{}) // nobody listens
+	newAgent(Config{}).OnWait(progress.Wait{}) // nobody listens
 }
 
 // TestPause: the waits grow, and news cause the next check at once.
@@ -317,8 +319,8 @@ func TestPause(t *testing.T) {
 func TestPauseEnds(t *testing.T) {
 	t.Parallel()
 	a := wordsAgent(t, "a", "a", "b")
-	var told Wait
-	a.OnWait = func(w Wait) { told = w }
+	var told progress.Wait
+	a.OnWait = func(w progress.Wait) { told = w }
 	a.watcher, a.pause = &recordWatcher{moved: make(chan struct{}, 1)}, maxPause
 	a.watcher.moved <- struct{}{}
 	if err := a.wait(t.Context(), Outcome{}); err != nil || a.pause != 0 || told.Next < maxPause {

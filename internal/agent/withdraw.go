@@ -10,6 +10,8 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -125,7 +127,7 @@ func (a *agent) updateProof() {
 func Withdraw(ctx context.Context, cfg Config) ([]string, error) {
 	a := newAgent(cfg)
 	a.dry = true // it answers no peer
-	ctx, cancel := withTimeout(ctx, a.Timeout)
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	defer func() { _ = a.close(nil) }() // only a goroutine was started
 	if err := a.inspectDisk(); err != nil {
@@ -165,7 +167,7 @@ func Withdraw(ctx context.Context, cfg Config) ([]string, error) {
 			return a.dir.withdraw(a.state, a.Log)
 		}
 		a.askRecords()
-		if a.sleep(ctx, proofTime/4, Wait{For: "the proof that no write was acknowledged", Cause: a.proof.missing}) != nil {
+		if a.sleep(ctx, proofTime/4, progress.Wait{For: "the proof that no write was acknowledged", Cause: a.proof.missing}) != nil {
 			return nil, a.unproven(ctx)
 		}
 	}
@@ -173,7 +175,7 @@ func Withdraw(ctx context.Context, cfg Config) ([]string, error) {
 
 // unproven is the refusal of a withdrawal.
 func (a *agent) unproven(ctx context.Context) error {
-	if !expired(ctx) {
+	if !sleep.Expired(ctx) {
 		return a.stopped(ctx)
 	}
 	out := Outcome{}

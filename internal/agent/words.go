@@ -11,6 +11,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -28,17 +29,17 @@ func (a *agent) awaited(out Outcome) string {
 }
 
 // rows are the peers that the agent waits for.
-func (a *agent) rows(out Outcome) []WaitRow {
-	list := make([]WaitRow, 0, len(out.Peers))
+func (a *agent) rows(out Outcome) []progress.Row {
+	list := make([]progress.Row, 0, len(out.Peers))
 	for i := range out.Peers {
 		p := &out.Peers[i]
-		row := WaitRow{Name: p.Member.Name, URL: cmp.Or(p.Last.URL, strings.Join(p.Member.PeerURLs, ",")), State: p.Word(), Why: p.Last.Detail}
+		row := progress.Row{Name: p.Member.Name, URL: cmp.Or(p.Last.URL, strings.Join(p.Member.PeerURLs, ",")), State: p.Word(), Why: p.Last.Detail}
 		if row.Why == "" || p.Refused != "" {
 			row.Why = strings.TrimPrefix(a.words(p), row.Name+" ")
 		}
 		was, ok := a.since[row.Name]
 		if !ok || was.State != row.State {
-			was = WaitRow{State: row.State, Since: time.Now()}
+			was = progress.Row{State: row.State, Since: time.Now()}
 			a.since[row.Name] = was
 		}
 		row.Since = was.Since

@@ -21,6 +21,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -155,9 +156,9 @@ func TestPlace(t *testing.T) {
 // TestRows: each missing peer has a row with the time since which it is in its state.
 func TestRows(t *testing.T) {
 	a := wordsAgent(t, "a", "a", "b", "c")
-	look := func(peers map[string]barrier.Sighting) map[string]WaitRow {
+	look := func(peers map[string]barrier.Sighting) map[string]progress.Row {
 		a.sees(peers)
-		rows := map[string]WaitRow{}
+		rows := map[string]progress.Row{}
 		for _, r := range a.rows(Decide(a.input(false))) {
 			rows[r.Name] = r
 		}
@@ -866,42 +867,6 @@ func TestHandoffFaults(t *testing.T) {
 		t.Error(err)
 	}
 	wantRefusal(t, WriteReport(t.TempDir(), nil), exit.Write, "report", "--report")
-}
-
-// TestWriteFile: completely or not at all; a path that is not a regular file is written to.
-func TestWriteFile(t *testing.T) {
-	dir := t.TempDir()
-	target := filepath.Join(dir, "target")
-	link := filepath.Join(dir, "link")
-	if err := os.WriteFile(target, []byte("old"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(target, link); err != nil {
-		t.Fatal(err)
-	}
-	if err := writeFile(link, []byte("new"), 0o640); err != nil {
-		t.Fatal(err)
-	}
-	info, err := os.Lstat(link)
-	data, rerr := os.ReadFile(target)
-	if err != nil || rerr != nil || info.Mode()&os.ModeSymlink == 0 || string(data) != "new" {
-		t.Errorf("%v, %v, %s, %q", err, rerr, info.Mode(), data)
-	}
-	if info, err := os.Stat(target); err != nil || info.Mode().Perm() != 0o640 {
-		t.Errorf("mode %v, %v", info.Mode(), err)
-	}
-	if err := writeFile(os.DevNull, []byte("x"), 0o600); err != nil {
-		t.Error(err)
-	}
-	if info, err := os.Stat(os.DevNull); err != nil || info.Mode().IsRegular() {
-		t.Errorf("%s was replaced: %v", os.DevNull, err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
-		t.Errorf("left behind: %v, %v", left, err)
-	}
-	if err := writeFile(dir, nil, 0o600); err == nil {
-		t.Error("a directory was written to")
-	}
 }
 
 // TestOtherwise: the messages if the agent does not know more.

@@ -23,8 +23,8 @@ import (
 	"github.com/etcdinit/etcdinit/discovery/http"
 	"github.com/etcdinit/etcdinit/discovery/srv"
 	"github.com/etcdinit/etcdinit/discovery/static"
-	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 )
 
 // IO has the streams and the environment of a run.
@@ -48,7 +48,7 @@ type app struct {
 	walDir   string
 	snapshot string // the snapshot to start with
 	registry discovery.Registry
-	progress *progress
+	progress *progress.Display
 	metrics  metrics
 }
 
@@ -85,7 +85,7 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	if err == nil && a.unknown != "" {
 		err = a.noCommand(a.unknown)
 	}
-	a.progress.clear()
+	a.progress.Clear()
 	status = exit.Of(err)
 	a.endMetrics(status, exit.Reason(err))
 	if err != nil {
@@ -107,7 +107,7 @@ func (a *app) fail(err error, status exit.Status) {
 		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
 	}
 	if a.report != "" && o.Reason != "report" { // the report cannot describe its own failure
-		if rerr := agent.WriteReport(a.report, encodeReport(o)); rerr != nil {
+		if rerr := saveReport(a.report, encodeReport(o)); rerr != nil {
 			a.log.Warn("the report could not be written", zap.Error(rerr))
 		}
 	}
@@ -239,12 +239,13 @@ func (a *app) prepare(c *cli.Context) error {
 			format = "json"
 		}
 	}
-	a.progress = &progress{out: a.Err, live: a.rich()}
+	a.progress = progress.NewDisplay(a.Err, a.rich())
 	log, err := newLogger(cmp.Or(said("log-level"), "info"), format, a.progress)
 	if err != nil {
 		return usage(err)
 	}
-	a.log, a.progress.log, a.json = log, log, format == "json"
+	a.log, a.json = log, format == "json"
+	a.progress.SetLogger(log)
 	output := c.String("output")
 	if a.asJSON = output == "json"; !a.asJSON && output != "table" && output != "" {
 		return usage(fmt.Errorf("-o %q is not table or json", output))

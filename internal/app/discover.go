@@ -41,7 +41,7 @@ func (a *app) runDiscover(c *cli.Context) error {
 		return a.probe(c.Context, cfg)
 	}
 	found, selfErr := agent.Discover(c.Context, cfg)
-	a.progress.clear()
+	a.progress.Clear()
 	if found == nil {
 		return selfErr
 	}
@@ -80,7 +80,7 @@ type probed struct {
 // probe prints the state of each other member.
 func (a *app) probe(ctx context.Context, cfg agent.Config) error {
 	found, view, err := agent.Probe(ctx, cfg)
-	a.progress.clear()
+	a.progress.Clear()
 	if err != nil || found == nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func (a *app) runExec(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	a.progress.clear()
+	a.progress.Clear()
 	a.log.Info(r.Message, zap.String("member_id", r.MemberID), zap.String("cluster_id", r.ClusterID), zap.String("dir", r.DataDir))
 	// A report in a container's termination log would hide the reason if etcd ends one day,
 	// because Kubernetes would not look at its last lines.

@@ -139,7 +139,7 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 		Timeout: c.Duration("timeout"), ResolvConf: c.String("resolv-conf"), PluginDirs: c.StringSlice("plugin-dir"),
 		SelfName: c.String("self-name"), Interface: c.String("interface"),
 		Quorum: cmp.Or(c.String("bootstrap-quorum"), agent.QuorumAll), Without: c.StringSlice("without"), EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self"), Report: a.report,
-		Log: a.log, OnWait: a.progress.wait, Pod: a.pod(),
+		Log: a.log, OnWait: a.progress.Show, Pod: a.pod(),
 	}
 	cfg.Again, cfg.Flags = a.again(c, etcd, command), givenFlags(c, etcd)
 	if cfg.EnvFile != "" && cfg.ConfigOut == "" {

@@ -54,7 +54,7 @@ func (a *app) runInit(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	a.progress.clear()
+	a.progress.Clear()
 	a.metrics.result = r
 	if unreported := a.writeReport(r); unreported != nil {
 		return fmt.Errorf("%w; everything else is done (%s): the next run continues from there", unreported, r.Message)

@@ -89,7 +89,7 @@ func (a *app) runVerify(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	a.progress.clear()
+	a.progress.Clear()
 	if err := a.printState(state); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/progress"
 )
 
 func (a *app) membersCommand() *cli.Command {
@@ -39,11 +40,11 @@ func (a *app) runMembers(c *cli.Context) error {
 	if !c.IsSet("timeout") {
 		cfg.Timeout = 30 * time.Second
 	}
-	if a.progress.live {
-		a.progress.wait(agent.Wait{For: "the answers of DNS and of the cluster", Left: cfg.Timeout, Next: cfg.Timeout})
+	if a.progress.Live() {
+		a.progress.Show(progress.Wait{For: "the answers of DNS and of the cluster", Left: cfg.Timeout, Next: cfg.Timeout})
 	}
 	report, err := agent.Members(c.Context, cfg, endpoints(c))
-	a.progress.clear()
+	a.progress.Clear()
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/atomicfile"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -36,7 +37,7 @@ func (a *app) writeMetrics(o *outcome) {
 	if a.metrics.path == "" {
 		return
 	}
-	if err := agent.WriteOutput(a.metrics.path, a.metrics.encode(readVersions(a.Version, a.Revision), o)); err != nil {
+	if err := atomicfile.Write(a.metrics.path, a.metrics.encode(readVersions(a.Version, a.Revision), o), 0o644); err != nil {
 		a.log.Warn("the metrics could not be written (--metrics-file)", zap.Error(err))
 	}
 }

@@ -57,7 +57,7 @@ func (a *app) runPromote(c *cli.Context) error {
 	}
 	cfg := agent.Promotion{
 		Etcd: etcd, Endpoints: endpoints(c), Wait: c.Bool("wait") || c.Bool("stay"), Timeout: c.Duration("timeout"), NoVerify: c.Bool("no-verify"),
-		Log: a.log, OnWait: a.progress.wait,
+		Log: a.log, OnWait: a.progress.Show,
 		Admit: agent.With(access),
 		Peers: func() (agent.Hasher, error) {
 			t := etcd.PeerTLS
@@ -66,7 +66,7 @@ func (a *app) runPromote(c *cli.Context) error {
 	}
 	began := time.Now()
 	changed, id, err := agent.PromoteMember(c.Context, cfg)
-	a.progress.clear()
+	a.progress.Clear()
 	if err != nil {
 		a.endRemoved(c.Int("beside"), err)
 		return err

@@ -40,13 +40,13 @@ func (a *app) runRebirth(c *cli.Context) error {
 	}
 	var remains agent.Remains
 	r.Said = func(left agent.Remains) {
-		a.progress.clear()
+		a.progress.Clear()
 		if remains = left; !a.asJSON {
 			a.printRemains(&left)
 		}
 	}
 	result, err := agent.Rebirth(c.Context, r)
-	a.progress.clear()
+	a.progress.Clear()
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/atomicfile"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -29,7 +30,7 @@ func (a *app) writeReport(r *agent.Result) error {
 	if a.report == "" {
 		return nil
 	}
-	err := agent.WriteReport(a.report, encodeReport(outcome{Message: r.Message, Result: r}))
+	err := saveReport(a.report, encodeReport(outcome{Message: r.Message, Result: r}))
 	if err != nil {
 		a.report = "" // the report cannot describe its own failure
 	}
@@ -72,4 +73,12 @@ func encode(o outcome) []byte {
 		return []byte(`{"message":"the report could not be encoded"}`)
 	}
 	return buf.Bytes()
+}
+
+// saveReport writes the encoded report to the file of --report.
+func saveReport(path string, data []byte) error {
+	if err := atomicfile.Overwrite(path, data); err != nil {
+		return &exit.Error{Status: exit.Write, Reason: "report", Msg: "write the report (--report)", Err: err}
+	}
+	return nil
 }

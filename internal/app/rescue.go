@@ -66,7 +66,7 @@ func (a *app) runRescue(c *cli.Context) error {
 		return usage(errors.New("rescue needs --rebirth, or --as-member ID as etcdctl member list shows it"))
 	}
 	etcd, err := a.etcdConfig(c, nil)
-	cfg := agent.Config{Etcd: etcd, Log: a.log, OnWait: a.progress.wait}
+	cfg := agent.Config{Etcd: etcd, Log: a.log, OnWait: a.progress.Show}
 	if err == nil && (c.String("discovery") != "" || etcd.DiscoverySRV != "") {
 		cfg, err = a.agentConfig(c, nil)
 	}
@@ -96,7 +96,7 @@ func (a *app) runRescue(c *cli.Context) error {
 	if err == nil {
 		plan, err = agent.RescueMember(c.Context, r, c.Bool("dry-run"))
 	}
-	a.progress.clear()
+	a.progress.Clear()
 	if c.Err() != nil && err != nil { // a signal
 		return fmt.Errorf("%w: nothing was changed", context.Cause(c.Context))
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -41,13 +41,13 @@ func (a *app) runSnapshotStatus(c *cli.Context) error {
 		return usage(errors.New("snapshot status needs one file, after the flags: etcdinit snapshot status FILE"))
 	}
 	path := c.Args().First()
-	pace := agent.NewPace()
+	pace := progress.NewPace()
 	content, err := seed.ReadSnapshot(c.Context, path, c.Bool("skip-hash-check"), func(read, size int64) {
-		if text, due := pace.Words(read, size); due {
-			a.progress.wait(agent.Wait{For: "the snapshot " + path, Cause: text, Next: time.Second})
+		if text, due := pace.Text(read, size); due {
+			a.progress.Show(progress.Wait{For: "the snapshot " + path, Cause: text, Next: time.Second})
 		}
 	})
-	a.progress.clear()
+	a.progress.Clear()
 	if e, ok := errors.AsType[*seed.Error](err); ok && e.Kind == seed.Invalid && e.Err == nil {
 		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: e.Msg}
 	}

@@ -36,7 +36,7 @@ func (a *app) runWithdraw(c *cli.Context) error {
 		return err
 	}
 	aside, err := agent.Withdraw(c.Context, cfg)
-	a.progress.clear()
+	a.progress.Clear()
 	if err != nil {
 		return err
 	}

@@ -17,8 +17,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/miekg/dns"
-
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 

@@ -1,4 +1,5 @@
-// Package sleep waits on a context.
+// Package sleep waits on a context. It also tells the two ways apart in which a command's context
+// ends: its --timeout, and a signal.
 package sleep
 
 import (

@@ -1,4 +1,4 @@
-package agent
+package boottime
 
 import (
 	"time"
@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime is the time since boot, with the time that the machine slept.
-func bootTime() time.Duration {
+// Now is the time since boot, with the time that the machine slept.
+func Now() time.Duration {
 	var ts unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) != nil {
 		return time.Duration(time.Now().UnixNano())

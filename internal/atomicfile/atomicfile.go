@@ -1,4 +1,6 @@
-package agent
+// Package atomicfile writes the output files of a command. A reader sees the old content or the
+// new content, never a part.
+package atomicfile
 
 import (
 	"errors"
@@ -7,21 +9,12 @@ import (
 	"path/filepath"
 
 	"github.com/etcdinit/etcdinit/internal/access"
-	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
-// modeOfConfig keeps the permissions of the static configuration file.
-func (a *agent) modeOfConfig() os.FileMode {
-	if info, err := os.Stat(a.Etcd.File); a.Etcd.File != "" && err == nil {
-		return info.Mode().Perm()
-	}
-	return 0o644
-}
-
-// writeFile writes data to path, completely or not at all, whatever the umask is. A symbolic
+// Write writes data to path, completely or not at all, whatever the umask is. A symbolic
 // link stays a link, and a file that is not regular (/dev/stdout, a pipe) is written to, never
 // replaced.
-func writeFile(path string, data []byte, mode os.FileMode) error {
+func Write(path string, data []byte, mode os.FileMode) error {
 	if err := access.Planted(path); err != nil {
 		return err
 	}
@@ -76,21 +69,14 @@ func writeInPlace(path string, data []byte, flags int) error {
 	return errors.Join(err, f.Close())
 }
 
-// WriteOutput writes a file that all users may read, completely or not at all.
-func WriteOutput(path string, data []byte) error { return writeFile(path, data, 0o644) }
-
-// WriteReport writes the JSON report. A termination log is a file that is mounted in place, so
-// it is written to, not replaced.
-func WriteReport(path string, data []byte) error {
-	err := access.Planted(path)
-	if err == nil {
-		err = os.MkdirAll(filepath.Dir(path), 0o755)
+// Overwrite writes to a file without replacing it, for a file that is mounted in place, such as a
+// container's termination log. It creates the file and its directory if needed.
+func Overwrite(path string, data []byte) error {
+	if err := access.Planted(path); err != nil {
+		return err
 	}
-	if err == nil {
-		err = writeInPlace(path, data, os.O_CREATE|os.O_TRUNC)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
 	}
-	if err != nil {
-		return &exit.Error{Status: exit.Write, Reason: "report", Msg: "write the report (--report)", Err: err}
-	}
-	return nil
+	return writeInPlace(path, data, os.O_CREATE|os.O_TRUNC)
 }

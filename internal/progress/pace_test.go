@@ -1,4 +1,4 @@
-package agent
+package progress
 
 import (
 	"testing"
@@ -17,11 +17,11 @@ func TestPace(t *testing.T) {
 			due        bool
 		}{
 			{time.Second, 100e6, 300e6, "100 of 300 MB, 100 MB/s, 2s left", true},
-			{progressEvery / 2, 110e6, 300e6, "100 of 300 MB, 100 MB/s, 2s left", false},
-			{3*time.Second - progressEvery/2, 200e6, -1, "200 MB, 50 MB/s", true},
+			{Interval / 2, 110e6, 300e6, "100 of 300 MB, 100 MB/s, 2s left", false},
+			{3*time.Second - Interval/2, 200e6, -1, "200 MB, 50 MB/s", true},
 		} {
 			time.Sleep(tt.pause)
-			if got, due := p.Words(tt.read, tt.size); got != tt.want || due != tt.due {
+			if got, due := p.Text(tt.read, tt.size); got != tt.want || due != tt.due {
 				t.Errorf("%q, %v, want %q, %v", got, due, tt.want, tt.due)
 			}
 		}

@@ -1,4 +1,4 @@
-package agent
+package progress
 
 import (
 	"fmt"
@@ -14,11 +14,11 @@ type Pace struct {
 // NewPace starts now.
 func NewPace() *Pace { return &Pace{began: time.Now()} }
 
-// Words says how far it is: "120 of 1250 MB, 85 MB/s, 13s left". due is true twice a second. A
+// Text reports the progress: "120 of 1250 MB, 85 MB/s, 13s left". due is true twice a second. A
 // size of -1 means unknown.
-func (p *Pace) Words(read, size int64) (text string, due bool) {
+func (p *Pace) Text(read, size int64) (text string, due bool) {
 	now := time.Now()
-	if now.Sub(p.told) < progressEvery {
+	if now.Sub(p.told) < Interval {
 		return p.last, false
 	}
 	p.told = now
@@ -31,3 +31,9 @@ func (p *Pace) Words(read, size int64) (text string, due bool) {
 	}
 	return p.last, true
 }
+
+// Last is the most recent result of Text.
+func (p *Pace) Last() string { return p.last }
+
+// Elapsed is the time since NewPace.
+func (p *Pace) Elapsed() time.Duration { return time.Since(p.began) }

@@ -1,0 +1,26 @@
+// Package progress shows what a command is waiting for. It draws a table on a terminal, writes
+// log lines otherwise, and keeps systemd's status line current.
+package progress
+
+import "time"
+
+// Wait describes what a command is waiting for.
+type Wait struct {
+	For     string        // one phrase, "2 of 3 peers"
+	Left    time.Duration // until the deadline; 0: there is none
+	Next    time.Duration // until the next try
+	Attempt int
+	Cause   string // why the last try was not enough
+	Rows    []Row
+}
+
+// Row is a peer that a command is waiting for.
+type Row struct {
+	Name, URL string
+	State     string // in a word or two
+	Why       string
+	Since     time.Time // when it entered that state
+}
+
+// Interval is how often a long read reports its progress.
+const Interval = 500 * time.Millisecond
