@@ -1,0 +1,37 @@
+// Package smallfile reads files that must fit in memory, such as configurations and certificates.
+// A wrong path, like that of a snapshot or of /dev/zero, is refused before it uses up the memory.
+package smallfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// Limit is the size in bytes of the largest file that Read accepts.
+const Limit = 4 << 20
+
+// ErrTooLarge is the cause of the error for a file above its limit.
+var ErrTooLarge = errors.New("file is too large")
+
+// Read is os.ReadFile for a file of at most Limit bytes.
+func Read(path string) ([]byte, error) { return ReadUpTo(path, Limit) }
+
+// ReadUpTo is os.ReadFile for a file of at most limit bytes.
+func ReadUpTo(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(data)) > limit {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("%w: the limit is %d KiB", ErrTooLarge, limit>>10)}
+	}
+	return data, nil
+}

@@ -1,0 +1,33 @@
+package smallfile
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestRead(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	if _, err := Read(path); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("a missing file: %v", err)
+	}
+	for size, want := range map[int]error{0: nil, Limit: nil, Limit + 1: ErrTooLarge} {
+		if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if data, err := Read(path); !errors.Is(err, want) || want == nil && len(data) != size {
+			t.Errorf("%d bytes: read %d, error %v, want %v", size, len(data), err, want)
+		}
+	}
+}
+
+func TestReadEndless(t *testing.T) {
+	if _, err := os.Stat("/dev/zero"); err != nil {
+		t.Skip(err)
+	}
+	if _, err := Read("/dev/zero"); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("got %v", err)
+	}
+}
