@@ -14,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
@@ -59,7 +60,7 @@ func (c *cluster) join(ctx context.Context, m *member, how agent.IfRunning, out 
 		return err
 	}
 	_, id, err := agent.PromoteMember(ctx, agent.Promotion{
-		Etcd: conf, Wait: true, Timeout: patience, Log: zap.NewNop(), OnWait: func(agent.Wait) {},
+		Etcd: conf, Wait: true, Timeout: patience, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 		Admit: agent.With(etcdclient.Access{}),
 		Peers: func() (agent.Hasher, error) { return etcdclient.NewPeers(etcdclient.Access{}) },
 	})

@@ -230,11 +230,11 @@ func TestReaderOverflow(t *testing.T) {
 	link.image = func() io.Reader { return stream }
 	dir := t.TempDir()
 	r := reader{link: link, giver: Giver{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
-	var progress string
-	r.tell = func(w progress.Wait) { progress = w.Cause }
+	var shown string
+	r.tell = func(w progress.Wait) { shown = w.Cause }
 	_, err := r.read(t.Context())
-	if !strings.Contains(progress, " of 1074 MB, ") || !strings.HasSuffix(progress, " left") {
-		t.Errorf("the progress was %q", progress)
+	if !strings.Contains(shown, " of 1074 MB, ") || !strings.HasSuffix(shown, " left") {
+		t.Errorf("the progress was %q", shown)
 	}
 	var none NoGiverError
 	if !errors.As(err, &none) || !strings.Contains(err.Error(), "and the leader keeps 5000") || stream.at < smallDB || stream.at > 2*smallDB {

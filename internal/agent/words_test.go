@@ -862,11 +862,6 @@ func TestHandoffFaults(t *testing.T) {
 	if err != nil || res.ConfigOut != out || !strings.Contains(string(data), n.peerURL("m1")) {
 		t.Errorf("%s, %v, %+v", data, err, res)
 	}
-	report := filepath.Join(t.TempDir(), "r", "report.json")
-	if err := WriteReport(report, []byte("{}")); err != nil {
-		t.Error(err)
-	}
-	wantRefusal(t, WriteReport(t.TempDir(), nil), exit.Write, "report", "--report")
 }
 
 // TestOtherwise: the messages if the agent does not know more.

@@ -2,10 +2,12 @@ package app
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -45,5 +47,14 @@ func TestEncodeReport(t *testing.T) {
 				t.Errorf("the name was dropped: %v", back["name"])
 			}
 		})
+	}
+}
+
+func TestSaveReport(t *testing.T) {
+	if err := saveReport(filepath.Join(t.TempDir(), "r", "report.json"), []byte("{}")); err != nil {
+		t.Error(err)
+	}
+	if err := saveReport(t.TempDir(), nil); exit.Of(err) != exit.Write || exit.Reason(err) != "report" {
+		t.Errorf("a directory: %v", err)
 	}
 }

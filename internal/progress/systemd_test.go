@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 )
 
 // systemd's status shows what the run waits for, and no longer than it waits; every try asks
@@ -34,11 +35,7 @@ func TestProgressNotifiesSystemd(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", addr.Name)
 	var out bytes.Buffer
 	p := &Display{out: &out}
-	log, err := newLogger("info", "json", p)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.log = log
+	p.log = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zap.NewProductionEncoderConfig()), zapcore.AddSync(p), zapcore.InfoLevel))
 	wait := Wait{For: "2 of 3 members", Cause: "silent", Next: 3 * time.Second}
 	const want = "EXTEND_TIMEOUT_USEC=123000000\nSTATUS=etcdinit: waiting: 2 of 3 members"
 	p.Show(wait)
