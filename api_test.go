@@ -1,20 +1,16 @@
 package repo_test
 
 import (
-	"bytes"
 	"flag"
-	"go/ast"
-	"go/parser"
-	"go/printer"
-	"go/token"
-	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
-var updateAPI = flag.Bool("update-api", false, "rewrite api/*.txt")
+var updateAPI = flag.Bool("update-api", false, "append new exported names to api/*.txt")
 
 // public are the packages that others may import; all else is internal.
 var public = []string{
@@ -22,37 +18,158 @@ var public = []string{
 	"plugins", "plugins/plugintest", "seed",
 }
 
-// The exported API is written down, so that a change of it is seen in review. After one that is
-// meant: go test . -run TestAPI -update-api.
+func apiFile(dir string) string {
+	return "api/" + strings.ReplaceAll(dir, "/", "-") + ".txt"
+}
+
+// TestAPI keeps the promise that no exported name is removed or changed. The files in api/ only
+// grow. To record an addition, run: go test . -run TestAPI -update-api.
 func TestAPI(t *testing.T) {
 	for _, dir := range public {
 		t.Run(dir, func(t *testing.T) {
-			file := "api/" + strings.ReplaceAll(dir, "/", "-") + ".txt"
-			got := exported(t, dir)
-			if *updateAPI {
-				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-					t.Fatal(err)
-				}
+			file := apiFile(dir)
+			recorded := read(t, file)
+			added, lost, err := diffAPI(recorded, os.DirFS("."), dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(lost) > 0 {
+				t.Fatalf("%s promises what package %s has removed or changed. Restore it, if need be as a deprecated forwarder:\n%s",
+					file, dir, strings.Join(lost, "\n"))
+			}
+			if len(added) == 0 {
 				return
 			}
-			want := read(t, file)
-			if got == want {
-				return
+			lines := strings.Join(added, "\n") + "\n"
+			if !*updateAPI {
+				t.Fatalf("%s lacks these declarations. To promise them for good, run go test . -run TestAPI -update-api:\n%s", file, lines)
 			}
-			have, had := strings.Split(got, "\n"), strings.Split(want, "\n")
-			for _, line := range have {
-				if !slices.Contains(had, line) {
-					t.Errorf("%s: new: %s", file, line)
-				}
+			if err := os.WriteFile(file, []byte(recorded+lines), 0o644); err != nil {
+				t.Fatal(err)
 			}
-			for _, line := range had {
-				if !slices.Contains(have, line) {
-					t.Errorf("%s: gone: %s", file, line)
-				}
-			}
-			t.Error("if that is meant: go test . -run TestAPI -update-api")
 		})
 	}
+}
+
+// A package that was dropped from the list would take its promises with it.
+func TestAPIFilesHavePackages(t *testing.T) {
+	recorded, err := filepath.Glob("api/*.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range recorded {
+		if !slices.ContainsFunc(public, func(dir string) bool { return apiFile(dir) == filepath.ToSlash(file) }) {
+			t.Errorf("%s belongs to no public package", file)
+		}
+	}
+}
+
+func TestAPIComparison(t *testing.T) {
+	const library = `package lib
+import "example.com/m/internal/old"
+const (
+	First Kind = iota + 1
+	Second
+)
+var ErrGone = errors.New("gone")
+type Kind int
+type Row = old.Row
+type Rows = old.Rows
+type Options struct {
+	Min, Max int
+	Name string ` + "`json:\"name\"`" + `
+	OnRow func(row Row)
+	hidden bool
+}
+type Source interface{ Next(ctx context.Context) Row }
+func Open(dir, name string) (n int, err error)
+func (o Options) Check() error
+func (h hidden) Method()
+`
+	const internal = `package old
+type Row struct{ Cell string }
+type Rows []Row
+func (r Rows) Find(cell string) Row
+func Unreachable()
+`
+	module := func(edits ...string) fstest.MapFS {
+		edit := strings.NewReplacer(edits...).Replace
+		return fstest.MapFS{
+			"go.mod":                    {Data: []byte("module example.com/m\n")},
+			"lib/lib.go":                {Data: []byte(edit(library))},
+			"lib/lib_test.go":           {Data: []byte("package lib\nfunc TestOpen()\n")},
+			edit("internal/old/row.go"): {Data: []byte(edit(internal))},
+		}
+	}
+	all, _, err := diffAPI("", module(), "lib")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Older lines name the internal package behind an alias, and have parameter names.
+	recorded := "type Row = older.Row\nfunc Open(a, b string) (c int, d error)\n" + strings.Join(all, "\n")
+
+	for _, tc := range []struct {
+		name        string
+		edits       []string // pairs of old and new text
+		added, lost string
+	}{
+		{name: "no change"},
+		{name: "renamed parameters", edits: []string{"dir, name string", "path string, file string", "(n int, err error)", "(int, error)"}},
+		{name: "renamed parameters in types", edits: []string{"row Row", "r Row", "ctx context", "context", "(o Options)", "(opts Options)"}},
+		{name: "regrouped fields", edits: []string{"Min, Max int", "Max     int\nMin\tint"}},
+		{name: "reworded error", edits: []string{`"gone"`, `"not found"`}},
+		{name: "iota spelled out", edits: []string{"iota + 1", "1", "Second", "Second Kind = 2"}},
+		{name: "renamed internal package", edits: []string{"old", "table"}},
+		{name: "internal name in a signature", edits: []string{"Context) Row", "Context) old.Row"}},
+		{
+			name:  "renamed internal type",
+			edits: []string{"old.Row\n", "old.Line\n", "Row struct", "Line struct", "[]Row", "[]Line", "string) Row", "string) Line"},
+		},
+		{name: "unreachable names", edits: []string{"hidden", "secret", "Unreachable", "Other", "Method", "Other"}},
+		{name: "new field", edits: []string{"hidden bool", "Shown bool"}, added: "type Options struct{ Shown bool }"},
+		{name: "removed function", edits: []string{"func Open", "func open"}, lost: "func Open(string, string) (int, error)"},
+		{name: "removed field", edits: []string{"Min, Max", "Min"}, lost: "type Options struct{ Max int }"},
+		{name: "removed variable", edits: []string{"ErrGone", "errGone"}, lost: "var ErrGone error"},
+		{name: "removed method behind an alias", edits: []string{"Find", "find"}, lost: "func (Rows) Find(string) Row"},
+		{name: "changed type", edits: []string{"Kind int", "Kind uint"}, added: "type Kind uint", lost: "type Kind int"},
+		{
+			name: "changed parameter type", edits: []string{"dir, name string", "dir string, name []byte"},
+			added: "func Open(string, []byte) (int, error)", lost: "func Open(string, string) (int, error)",
+		},
+		{
+			name: "changed receiver", edits: []string{"(o Options)", "(o *Options)"},
+			added: "func (*Options) Check() error", lost: "func (Options) Check() error",
+		},
+		{
+			name: "changed field behind an alias", edits: []string{"Cell string", "Cell int"},
+			added: "type Row struct{ Cell int }", lost: "type Row struct{ Cell string }",
+		},
+		{
+			name: "changed JSON name", edits: []string{`"name"`, `"id"`},
+			added: "type Options struct{ Name string `json:\"id\"` }", lost: "type Options struct{ Name string `json:\"name\"` }",
+		},
+		{name: "shifted constant", edits: []string{"Second", "_\nSecond"}, added: "const Second Kind = 3", lost: "const Second Kind = 2"},
+		{
+			name: "new method in an interface", edits: []string{"interface{", "interface{ Close();"},
+			added: "type Source interface{Close(); Next(context.Context) Row}", lost: "type Source interface{Next(context.Context) Row}",
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			added, lost, err := diffAPI(recorded, module(tc.edits...), "lib")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if strings.Join(added, "\n") != tc.added || strings.Join(lost, "\n") != tc.lost {
+				t.Errorf("added %q and lost %q, want %q and %q", added, lost, tc.added, tc.lost)
+			}
+		})
+	}
+	t.Run("internal type without an alias", func(t *testing.T) {
+		_, _, err := diffAPI(recorded, module("Check() error", "Check() old.Secret"), "lib")
+		if err == nil || !strings.Contains(err.Error(), "old.Secret") {
+			t.Errorf("got %v, want an error about old.Secret", err)
+		}
+	})
 }
 
 // The code in the package comments of the library is taken from examples that run.
@@ -74,59 +191,4 @@ func TestDocCodeRuns(t *testing.T) {
 			t.Errorf("%s/doc.go shows no code", dir)
 		}
 	}
-}
-
-// exported prints the exported declarations of a package, one a paragraph, in their order by name.
-func exported(t *testing.T, dir string) string {
-	t.Helper()
-	set := token.NewFileSet()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var decls []string
-	for _, entry := range entries {
-		if name := entry.Name(); !isSource(entry) || strings.HasSuffix(name, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(set, dir+"/"+entry.Name(), nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !ast.FileExports(file) {
-			continue
-		}
-		for _, decl := range file.Decls {
-			if f, ok := decl.(*ast.FuncDecl); ok {
-				if f.Body = nil; f.Recv != nil && !ast.IsExported(receiver(f.Recv.List[0].Type)) {
-					continue // of a type that nobody can name
-				}
-			}
-			if g, ok := decl.(*ast.GenDecl); ok && g.Tok == token.IMPORT {
-				continue
-			}
-			var text bytes.Buffer
-			if err := printer.Fprint(&text, token.NewFileSet(), decl); err != nil {
-				t.Fatal(err)
-			}
-			decls = append(decls, text.String())
-		}
-	}
-	slices.Sort(decls)
-	return strings.Join(decls, "\n") + "\n"
-}
-
-// receiver is the name of a method's type.
-func receiver(expr ast.Expr) string {
-	if star, ok := expr.(*ast.StarExpr); ok {
-		expr = star.X
-	}
-	if id, ok := expr.(*ast.Ident); ok {
-		return id.Name
-	}
-	return "X" // generic: keep it
-}
-
-func isSource(entry fs.DirEntry) bool {
-	return entry.Type().IsRegular() && strings.HasSuffix(entry.Name(), ".go")
 }
