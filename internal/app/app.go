@@ -98,29 +98,33 @@ func (a *app) noCommand(name string) error {
 	return usage(fmt.Errorf("no such command: %s%s; see etcdinit --help", name, a.meantCommand(name)))
 }
 
-// fail reports an error once: as a log line for machines, or as one plain line followed by
-// numbered commands.
+// fail reports an error once: as a log line for machines, or as text for a human. The report and
+// systemd's status line get it too.
 func (a *app) fail(err error, status exit.Status) {
-	o := outcome{Message: oneLine(err), Status: status, Reason: exit.Reason(err), Commands: a.nextSteps(err)}
+	m := exit.Describe(err)
+	m.Commands = a.nextSteps(err)
+	o := outcome{Message: m.Msg, Status: status, Reason: exit.Reason(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
 	facts := zap.Skip()
 	if e := exit.Refusal(err); e != nil && e.Facts != nil {
 		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
 	}
 	if a.report != "" && o.Reason != "report" { // the report cannot describe its own failure
 		if rerr := saveReport(a.report, encodeReport(o)); rerr != nil {
-			a.log.Warn("the report could not be written", zap.Error(rerr))
+			a.log.Warn("cannot write the report", zap.Error(rerr))
 		}
 	}
+	progress.NotifyFailure(m.Msg)
 	if a.json {
-		a.log.Error(o.Message, zap.Int("status", int(status)), zap.String("reason", o.Reason), zap.Strings("commands", o.Commands), facts)
+		m.Commands = nil // an error always has this field, even if it is empty
+		a.log.Error(m.Msg, zap.Int("status", int(status)), zap.String("reason", o.Reason),
+			zap.Inline(m), zap.Strings("commands", o.Commands), facts)
 		return
 	}
 	prefix := "etcdinit: "
 	if a.rich() && a.lookupEnv("NO_COLOR") == "" {
 		prefix = "\x1b[31metcdinit:\x1b[0m "
 	}
-	fmt.Fprintln(a.Err, prefix+o.Message)
-	numbered(a.Err, o.Commands)
+	fmt.Fprint(a.Err, prefix+m.Text())
 }
 
 func (a *app) cli() *cli.App {
@@ -286,9 +290,4 @@ func (a *app) lookupEnv(name string) string {
 // usage is the error for a command line that cannot be run.
 func usage(err error) error {
 	return &exit.Error{Status: exit.Config, Reason: "usage", Msg: err.Error()}
-}
-
-// oneLine keeps an error on one line.
-func oneLine(err error) string {
-	return strings.Join(strings.FieldsFunc(err.Error(), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

@@ -17,12 +17,18 @@ import (
 // TestFail: a refusal is a line and numbered commands for a human, and the same as fields for
 // machines.
 func TestFail(t *testing.T) {
-	refusal := fmt.Errorf("init: %w", &exit.Error{Status: exit.Unsafe, Reason: "cluster-runs", Msg: "refusing to seed", Facts: &exit.Facts{DataDir: "/d"}, Commands: []string{"etcdctl member remove 1", "etcdctl member add m"}})
+	refusal := fmt.Errorf("init: %w", &exit.Error{
+		Status: exit.Unsafe, Reason: "cluster-runs", Msg: "refusing to seed",
+		Details: []string{exit.Detail("cluster", "e2")}, Note: "Nothing was changed.", Hints: []string{"run:"},
+		Facts: &exit.Facts{DataDir: "/d"}, Commands: []string{"etcdctl member remove 1", "etcdctl member add m"},
+	})
 	type fields struct {
 		Msg      string     `json:"msg"`
 		Message  string     `json:"message"`
 		Status   int        `json:"status"`
 		Reason   string     `json:"reason"`
+		Details  []string   `json:"details"`
+		Hints    []string   `json:"hints"`
 		Commands []string   `json:"commands"`
 		Facts    exit.Facts `json:"facts"`
 	}
@@ -34,6 +40,9 @@ func TestFail(t *testing.T) {
 		}
 		if got.Msg+got.Message != "init: refusing to seed" || got.Status != 42 || got.Reason != "cluster-runs" || len(got.Commands) != 2 || got.Facts.DataDir != "/d" {
 			t.Errorf("%+v", got)
+		}
+		if !slices.Equal(got.Details, []string{"cluster: e2", "Nothing was changed."}) || !slices.Equal(got.Hints, []string{"run:"}) {
+			t.Errorf("details %q, hints %q", got.Details, got.Hints)
 		}
 	}
 	run := func(t *testing.T, report string, args ...string) string {
@@ -49,7 +58,8 @@ func TestFail(t *testing.T) {
 	}
 	t.Run("console", func(t *testing.T) {
 		got := run(t, "", "--log-format", "console", "version")
-		if want := "etcdinit: init: refusing to seed\n  1. etcdctl member remove 1\n  2. etcdctl member add m\n"; got != want {
+		if want := "etcdinit: init: refusing to seed\n\n  cluster  e2\n\nNothing was changed.\n\nhint: run:\n" +
+			"  1. etcdctl member remove 1\n  2. etcdctl member add m\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
@@ -76,6 +86,19 @@ func TestReportIsBounded(t *testing.T) {
 	o.Message = strings.Repeat("é", 5000)
 	if data := encodeReport(o); len(data) > reportLimit {
 		t.Errorf("%d bytes", len(data))
+	}
+}
+
+// TestReportCutsDetails checks that long evidence loses its last lines, and nothing else is lost.
+func TestReportCutsDetails(t *testing.T) {
+	details := slices.Repeat([]string{strings.Repeat("d", 100)}, 64)
+	data := encodeReport(outcome{Message: "m", Details: details, Hints: []string{"h"}, Commands: []string{"c"}})
+	var got outcome
+	if err := json.Unmarshal(data, &got); err != nil || len(data) > reportLimit {
+		t.Fatalf("%d bytes, %v", len(data), err)
+	}
+	if got.Message != "m" || len(got.Details) < 30 || len(got.Hints) != 1 || len(got.Commands) != 1 {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -6,7 +6,10 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/logutil"
 	"go.uber.org/zap"
+	"go.uber.org/zap/buffer"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
 // newLogger logs with etcd's own encoder settings, so that the lines of both programs look the
@@ -22,9 +25,49 @@ func newLogger(level, format string, w io.Writer) (*zap.Logger, error) {
 	case "json":
 		enc = zapcore.NewJSONEncoder(cfg)
 	case "console":
-		enc = zapcore.NewConsoleEncoder(cfg)
+		enc = consoleEncoder{zapcore.NewConsoleEncoder(cfg)}
 	default:
 		return nil, fmt.Errorf("--log-format %q (or ETCDINIT_LOG_FORMAT) is not console or json", format)
 	}
 	return zap.New(zapcore.NewCore(enc, zapcore.Lock(zapcore.AddSync(w)), lvl)), nil
+}
+
+// consoleEncoder prints the details, hints and commands of a warning below its line, in the form
+// of an error.
+type consoleEncoder struct{ zapcore.Encoder }
+
+func (e consoleEncoder) Clone() zapcore.Encoder { return consoleEncoder{e.Encoder.Clone()} }
+
+func (e consoleEncoder) EncodeEntry(entry zapcore.Entry, fields []zapcore.Field) (*buffer.Buffer, error) {
+	var m exit.Message
+	var rest []zapcore.Field
+	for _, f := range fields {
+		switch given, ok := f.Interface.(exit.Message); {
+		case ok:
+			m = given
+		case f.Key == "details" && f.Type == zapcore.ArrayMarshalerType: // from a package that cannot import exit
+			m.Details = stringsOf(f)
+		case f.Key == "hints" && f.Type == zapcore.ArrayMarshalerType:
+			m.Hints = stringsOf(f)
+		default:
+			rest = append(rest, f)
+		}
+	}
+	line, err := e.Encoder.EncodeEntry(entry, rest)
+	if body := m.Body(); err == nil && body != "" {
+		line.AppendString(body + "\n")
+	}
+	return line, err
+}
+
+// stringsOf returns the elements of an array field.
+func stringsOf(f zapcore.Field) []string {
+	enc := zapcore.NewMapObjectEncoder()
+	f.AddTo(enc)
+	values, _ := enc.Fields[f.Key].([]any)
+	list := make([]string, len(values))
+	for i, v := range values {
+		list[i] = fmt.Sprint(v)
+	}
+	return list
 }

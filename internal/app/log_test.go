@@ -2,7 +2,12 @@ package app
 
 import (
 	"io"
+	"strings"
 	"testing"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
 // TestLogLevels: no level silences an error.
@@ -10,6 +15,25 @@ func TestLogLevels(t *testing.T) {
 	for level, ok := range map[string]bool{"debug": true, "info": true, "warn": true, "error": true, "dpanic": false, "panic": false, "fatal": false, "loud": false, "": true} {
 		if _, err := newLogger(level, "json", io.Discard); (err == nil) != ok {
 			t.Errorf("level %q: %v", level, err)
+		}
+	}
+}
+
+// TestWarningForm checks that a warning has the form of an error on the console, and fields in JSON.
+func TestWarningForm(t *testing.T) {
+	warning := exit.Message{Msg: "low quota", Details: []string{exit.Detail("quota", "2 GB")}, Hints: []string{"raise it"}}
+	for format, want := range map[string]string{
+		"console": "low quota\t{\"n\": 1}\n\n  quota  2 GB\n\nhint: raise it\n\n",
+		"json":    `"msg":"low quota","details":["quota: 2 GB"],"hints":["raise it"],"n":1}` + "\n",
+	} {
+		var out strings.Builder
+		log, err := newLogger("info", format, &out)
+		if err != nil {
+			t.Fatal(err)
+		}
+		warning.Warn(log, zap.Int("n", 1))
+		if !strings.HasSuffix(out.String(), want) {
+			t.Errorf("%s: got %q, want the suffix %q", format, out.String(), want)
 		}
 	}
 }

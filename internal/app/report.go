@@ -21,6 +21,8 @@ type outcome struct {
 	Message  string      `json:"message"`
 	Status   exit.Status `json:"status"`
 	Reason   string      `json:"reason,omitempty"`
+	Details  []string    `json:"details,omitempty"`
+	Hints    []string    `json:"hints,omitempty"`
 	Commands []string    `json:"commands,omitempty"`
 	Facts    *exit.Facts `json:"facts,omitempty"`
 	*agent.Result
@@ -38,7 +40,8 @@ func (a *app) writeReport(r *agent.Result) error {
 }
 
 // encodeReport fits the report into reportLimit bytes. It drops the timeline, the member list,
-// the warnings, the facts and the commands, in this order and only if needed, and cuts the message last.
+// the warnings, the facts, the details, the commands and the hints, in this order and only if needed.
+// It cuts the message last.
 func encodeReport(o outcome) []byte {
 	var short agent.Result // a copy: the caller's result stays complete
 	if o.Result != nil {
@@ -51,7 +54,13 @@ func encodeReport(o outcome) []byte {
 		func() { short.Members = nil },
 		func() { short.Warnings = nil },
 		func() { o.Facts = nil },
+		func() {
+			for len(o.Details) > 0 && len(encode(o)) > reportLimit {
+				o.Details = o.Details[:len(o.Details)-1]
+			}
+		},
 		func() { o.Commands = nil },
+		func() { o.Hints = nil },
 	} {
 		if len(data) > reportLimit {
 			drop()

@@ -1,4 +1,6 @@
-// Package exit has the exit statuses, and the error type that ends a run.
+// Package exit defines the exit statuses and the error type that ends a run. It maps every error to
+// a status and a stable reason. It also owns the one form in which errors and warnings are shown:
+// a short cause, evidence, hints and commands.
 package exit
 
 import (
@@ -7,7 +9,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"strings"
 	"syscall"
 
 	"github.com/etcdinit/etcdinit/discovery"
@@ -43,12 +44,22 @@ type Error struct {
 	// Reason is a short name of the cause that never changes, such as "cluster-runs". It is
 	// for machines.
 	Reason string
-	// Msg is one line: what was attempted, what was seen.
+	// Msg is the cause in at most 100 characters, not counting one path or URL.
 	Msg string
+	// Details are the evidence, one fact in a line. Detail makes a line with a label. Empty
+	// lines are not shown.
+	Details []string
+	// Note follows the evidence in full sentences, such as "Nothing was changed."
+	Note string
+	// Hints say what to check or do, the likeliest first, three at most. They start in lower
+	// case. The last one may end in a colon to introduce the commands.
+	Hints []string
 	// Commands are the next steps for a human, in order. Each works as printed.
 	Commands []string
 	Facts    *Facts // nil: the run ended before it looked at its directory
-	Err      error  // the cause, or nil
+	// Err is the underlying error, or nil. It is shown after Msg, or as the last detail if there
+	// are Details.
+	Err error
 }
 
 // Facts are what a run had seen when it ended, for machines.
@@ -70,12 +81,8 @@ type Member struct {
 	DiskID    seed.DiskID `json:"diskID,omitempty"`
 }
 
-func (e *Error) Error() string {
-	if e.Err == nil {
-		return e.Msg
-	}
-	return e.Msg + ": " + strings.ReplaceAll(e.Err.Error(), "\n", "; ")
-}
+// Error returns everything but the commands on one line.
+func (e *Error) Error() string { return oneLine(describe(e).String()) }
 
 func (e *Error) Unwrap() error { return e.Err }
 

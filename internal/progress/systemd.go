@@ -24,6 +24,9 @@ func notifyWait(w Wait) (told bool) {
 // notifyEnd resets the status, so that the next program is not shown as waiting.
 func notifyEnd() { notify("STATUS=") }
 
+// NotifyFailure makes the cause of a failure the status line of the systemd unit, if there is one.
+func NotifyFailure(cause string) { notify("STATUS=etcdinit: " + cause) }
+
 func notify(states ...string) bool {
 	told, err := daemon.SdNotify(false, strings.Join(states, "\n"))
 	return told && err == nil
