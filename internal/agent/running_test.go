@@ -411,7 +411,7 @@ func TestWithdraw(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 1)
 		ctx, stop := withSignal(t)
-		waits := make(chan Wait, 100)
+		waits := make(chan progress.Wait, 100)
 		done := make(chan error, 1)
 		cfg := nodes[0].config(t, func(c *Config) { c.OnWait = func(w progress.Wait) { waits <- w } })
 		go func() {

@@ -22,7 +22,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
