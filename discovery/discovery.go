@@ -184,10 +184,13 @@ const (
 	Plugin                   // a plugin failed for good or broke the contract (33)
 )
 
-// Error says why discovery failed, in one line: what was asked, what was seen, what to do.
+// Error reports why discovery failed: a short cause, the evidence, and hints.
 type Error struct {
 	Kind Kind
-	Msg  string
+	// Msg is the cause in at most 100 characters, not counting one path, URL or DNS name.
+	Msg string
+	// Details are the evidence, one fact in each. Peers with the same problem share an entry.
+	Details []string
 	// After is how long the source asks to be left alone (a plugin's retryAfter, HTTP's
 	// Retry-After); 0: it does not say.
 	After time.Duration
@@ -206,6 +209,7 @@ type Error struct {
 	Hints []string
 }
 
+// Error returns the cause, the details and the hints on one line.
 func (e *Error) Error() string {
 	s := e.Msg
 	if e.Err != nil {
@@ -213,6 +217,9 @@ func (e *Error) Error() string {
 			s += ": "
 		}
 		s += e.Err.Error()
+	}
+	for _, detail := range e.Details {
+		s += "; " + detail
 	}
 	if len(e.Hints) > 0 {
 		s += "; hint: " + strings.Join(e.Hints, "; ")

@@ -19,6 +19,9 @@ type Local struct {
 	NameHint string       // etcd's name: breaks ties; it is an error if another peer has it
 	Hostname string       // breaks ties between peers that share an address
 	Ports    []uint16     // of listen-peer-urls: break ties
+	// PeerURLs are etcd's initial-advertise-peer-urls. They break ties, and they identify a host
+	// that has none of the peers' addresses, such as one behind NAT.
+	PeerURLs []string
 
 	// Interfaces, if not nil, returns the interface of each address, for messages.
 	Interfaces func() map[netip.Addr]string
@@ -30,15 +33,23 @@ type Local struct {
 // With Local.Name, only names are compared. Otherwise a peer matches if it has one of
 // the local addresses. Link-local addresses never count, and loopback addresses only if
 // all peers have nothing else. If several peers match, the listen port decides, then
-// etcd's name, then, between peers with the same address, the host name. If no peer
-// matches, or several do, or etcd's name belongs to another peer, the result is an *Error
-// of kind NotSelf.
+// Local.PeerURLs, then etcd's name, then, between peers with the same address, the host name.
+//
+// If no peer has a local address and Local.Explicit is not set, this host is the peer that has
+// one of Local.PeerURLs, unless its host name is that of another peer. Addresses come first,
+// because a configuration may have been copied from another host.
+//
+// If no peer matches, or several do, or etcd's name belongs to another peer, the result is an
+// *Error of kind NotSelf.
 func MatchSelf(peers []Peer, local Local) (int, error) {
 	m := newMatcher(peers, local)
 	if local.Name != "" {
 		return m.byName()
 	}
 	matches := m.byAddr()
+	if advertised := m.advertised(); len(matches) == 0 && len(advertised) > 0 && !local.Explicit.IsValid() {
+		return m.byURL(advertised)
+	}
 	if len(matches) == 0 {
 		return 0, m.fail("no peer has a local address", "; set the member name explicitly with --self-name, or its address with --self-ip")
 	}
@@ -50,7 +61,7 @@ func MatchSelf(peers []Peer, local Local) (int, error) {
 		return 0, m.fail("ambiguous: this host is "+list,
 			"; set the member name explicitly with --self-name, or its address with --self-ip, or exclude an interface or address with --interface")
 	}
-	return matches[0], m.contradiction(matches[0])
+	return matches[0], m.contradiction(matches[0], "its addresses")
 }
 
 // Swapped returns an *Error of kind NotSelf if this host matched peers[self] by its
@@ -120,7 +131,7 @@ func (m matcher) byName() (int, error) {
 	found := m.named(m.local.Name)
 	switch len(found) {
 	case 1:
-		return found[0], m.contradiction(found[0])
+		return found[0], m.contradiction(found[0], "--self-name")
 	case 0:
 		return 0, m.fail(fmt.Sprintf("no peer has the name %q (--self-name)", m.local.Name), "")
 	}
@@ -128,17 +139,13 @@ func (m matcher) byName() (int, error) {
 }
 
 // contradiction refuses etcd's name if it is another peer's.
-func (m matcher) contradiction(self int) error {
+func (m matcher) contradiction(self int, by string) error {
 	hinted := m.named(m.local.NameHint)
 	if len(hinted) == 0 || slices.Contains(hinted, self) {
 		return nil
 	}
 	p, q := m.peers[self], m.peers[hinted[0]]
-	by := "by its addresses"
-	if m.local.Name != "" {
-		by = "by --self-name"
-	}
-	return m.fail(fmt.Sprintf("etcd's name is %q, which is %s=%s, but %s this host is %s=%s",
+	return m.fail(fmt.Sprintf("etcd's name is %q, which is %s=%s, but by %s this host is %s=%s",
 		m.local.NameHint, q.Name, addrList(q.Addrs), by, p.Name, addrList(p.Addrs)),
 		"; remove the name from etcd's configuration, or start this volume on its own host")
 }
@@ -160,6 +167,7 @@ func (m matcher) breakTies(matches []int) []int {
 		}
 	}
 	narrow(func(i int) bool { return slices.Contains(m.local.Ports, m.peers[i].Port) })
+	narrow(func(i int) bool { return slices.Contains(m.advertised(), i) })
 	narrow(func(i int) bool { return slices.Contains(m.named(m.local.NameHint), i) })
 	// If the peers match by different addresses, the records are swapped or several names belong
 	// to one host. The host name cannot decide between them.
@@ -168,13 +176,46 @@ func (m matcher) breakTies(matches []int) []int {
 			return matches
 		}
 	}
-	hostname := hosturl.Canonical(m.local.Hostname)
-	named := m.named(hostname)
-	if len(named) == 0 {
-		named = m.named(firstLabel(hostname))
-	}
-	narrow(func(i int) bool { return slices.Contains(named, i) })
+	narrow(func(i int) bool { return slices.Contains(m.byHostname(), i) })
 	return matches
+}
+
+// byHostname returns the peers that are named like this host.
+func (m matcher) byHostname() []int {
+	hostname := hosturl.Canonical(m.local.Hostname)
+	if named := m.named(hostname); len(named) > 0 {
+		return named
+	}
+	return m.named(firstLabel(hostname))
+}
+
+// advertised returns the peers that have one of Local.PeerURLs. URLs are compared as text and
+// never resolved, so a name that all members share matches none of them.
+func (m matcher) advertised() []int {
+	urls := normalizeURLs(m.local.PeerURLs)
+	var out []int
+	for i, p := range m.peers {
+		if slices.ContainsFunc(p.PeerURLs, func(u string) bool { return slices.Contains(urls, u) }) {
+			out = append(out, i)
+		}
+	}
+	return out
+}
+
+// byURL identifies this host by its advertised URLs alone. It refuses them if anything suggests
+// that they were written for another host.
+func (m matcher) byURL(advertised []int) (int, error) {
+	const hint = "; set initial-advertise-peer-urls to this member's own URL on each host"
+	if len(advertised) > 1 {
+		names := phrase.List(advertised, " and ", func(i int) string { return m.peers[i].Name })
+		return 0, m.fail("ambiguous: initial-advertise-peer-urls has the URLs of "+names, hint)
+	}
+	self := advertised[0]
+	if named := m.byHostname(); len(named) > 0 && !slices.Contains(named, self) {
+		return 0, m.fail(fmt.Sprintf("initial-advertise-peer-urls is the URL of %s, but this host is named like %s",
+			m.peers[self].Name, m.peers[named[0]].Name), hint)
+	}
+	return self, m.contradiction(self, "initial-advertise-peer-urls")
 }
 
 // named returns the peers whose name or host is s or, failing that, whose first label is s.

@@ -2,6 +2,7 @@ package discovery_test
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -30,6 +31,7 @@ func peersOf(lines ...string) []discovery.Peer {
 			port = netip.MustParseAddrPort("192.0.2.1:" + digits).Port()
 		}
 		out = append(out, discovery.Peer{Name: f[0], Host: host, Port: port, Addrs: addrs(strings.Join(f[2:], " "))})
+		out[len(out)-1].PeerURLs = []string{fmt.Sprintf("http://%s:%d", host, port)}
 	}
 	return out
 }
@@ -41,6 +43,8 @@ func TestMatchSelf(t *testing.T) {
 	shared := []string{"etcd-a etcd-a.example.com:2380 192.0.2.10", "etcd-b etcd-b.example.com:2381 192.0.2.10"}
 	loop := []string{"a a.example.com 127.0.0.1", "b b.example.com 127.0.0.2"}
 	nat := []string{"etcd-0 etcd-0.example.com 203.0.113.10", "etcd-1 etcd-1.example.com 203.0.113.11"}
+	private := addrs("10.0.0.10")
+	url0, url1 := []string{"http://etcd-0.example.com:2380"}, []string{"http://ETCD-1.example.com.:2380"}
 	tests := []struct {
 		name  string
 		peers []string
@@ -57,6 +61,17 @@ func TestMatchSelf(t *testing.T) {
 		{"NAT", nat, discovery.Local{Addrs: addrs("10.0.0.10")}, "", []string{"set the member name explicitly", "--self-name", "--self-ip", "10.0.0.10", "etcd-0=203.0.113.10"}},
 		{"NAT with a name", nat, discovery.Local{Addrs: addrs("10.0.0.10"), Name: "etcd-0"}, "etcd-0", nil},
 		{"NAT with an address", nat, discovery.Local{Addrs: addrs("10.0.0.10"), Explicit: netip.MustParseAddr("203.0.113.11")}, "etcd-1", nil},
+		{"NAT with an advertised URL", nat, discovery.Local{Addrs: private, PeerURLs: url1, Hostname: "vm"}, "etcd-1", nil},
+		{"URL of no peer", nat, discovery.Local{Addrs: private, PeerURLs: []string{"http://etcd.example.com:2380"}}, "", nil},
+		{"URL with another port", nat, discovery.Local{Addrs: private, PeerURLs: []string{"http://etcd-0.example.com:1"}}, "", nil},
+		{"URLs of two peers", nat, discovery.Local{Addrs: private, PeerURLs: slices.Concat(url0, url1)}, "", []string{"ambiguous"}},
+		{"copied URL, own address", zone, discovery.Local{Addrs: addrs("192.0.2.11"), PeerURLs: url0}, "etcd-1", nil},
+		{"copied URL, own name", nat, discovery.Local{Addrs: private, PeerURLs: url0, NameHint: "etcd-1"}, "", []string{"advertise"}},
+		{"copied URL and name, own host name", nat, discovery.Local{
+			Addrs: private, PeerURLs: url0, NameHint: "etcd-0", Hostname: "etcd-1.internal",
+		}, "", []string{"the URL of etcd-0", "named like etcd-1"}},
+		{"URL against --self-ip", nat, discovery.Local{Explicit: private[0], PeerURLs: url0}, "", []string{"--self-ip"}},
+		{"URL breaks a tie", crossed, discovery.Local{Addrs: addrs("192.0.2.10 2001:db8::11"), PeerURLs: url1}, "etcd-1", nil},
 		{"--self-ip that is nobody's", zone, discovery.Local{Addrs: addrs("192.0.2.11"), Explicit: netip.MustParseAddr("192.0.2.99")}, "", []string{"192.0.2.99 (--self-ip)"}},
 		{"--self-ip decides among several", zone, discovery.Local{Addrs: addrs("192.0.2.10 192.0.2.11"), Explicit: netip.MustParseAddr("192.0.2.11")}, "etcd-1", nil},
 		{"--self-name against the address", zone, discovery.Local{Addrs: addrs("192.0.2.10"), Name: "etcd-1"}, "etcd-1", nil},
