@@ -33,3 +33,17 @@ func TestOnVolume(t *testing.T) {
 		t.Error("a file below the mount point counts")
 	}
 }
+
+// TestOnVolumeIgnoresRoot: if the volume is not mounted, the search arrives at /. The files there,
+// such as lost+found, say nothing about the volume.
+func TestOnVolumeIgnoresRoot(t *testing.T) {
+	entries, err := os.ReadDir("/")
+	if err != nil || len(entries) == 0 {
+		t.Fatalf("/ has %d entries: %v", len(entries), err)
+	}
+	for _, entry := range entries {
+		if OnVolume("/etcdinit-not-mounted/data", entry.Name()) {
+			t.Errorf("/%s counts as a volume marker", entry.Name())
+		}
+	}
+}
