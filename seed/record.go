@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/roster"
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
 )
 
 // DiskID identifies an empty directory before a cluster starts with it.
@@ -31,7 +31,7 @@ const (
 
 const (
 	recordVersion = 1
-	recordLimit   = 1 << 20 // how much of a record is read
+	recordLimit   = 1 << 20 // the largest seed metadata, removal note or description of a staged snapshot
 )
 
 // Record says how a directory was seeded. It appears together with the seed and stays for
@@ -151,7 +151,7 @@ func readRecord(f io.Reader) (*Record, error) {
 }
 
 func openRecord(path string) (*Record, error) {
-	f, err := os.Open(path)
+	f, err := regular.Open(path)
 	if err != nil {
 		return nil, err
 	}

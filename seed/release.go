@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
@@ -80,6 +81,10 @@ func confirmSeed(dirs layout, st *State) error {
 	for _, name := range l.markNames() {
 		files = append(files, filepath.Join(member, name))
 	}
+	files = slices.DeleteFunc(files, func(path string) bool { // opening a FIFO would wait for a writer
+		info, err := os.Stat(path)
+		return err == nil && !info.Mode().IsRegular()
+	})
 	if err := stage.Sync(files...); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
@@ -72,7 +73,7 @@ func (a *apply) noteRemoval(r Removal) (err error) {
 
 // readRemoval reads the note; nil if there is none that can be used.
 func readRemoval(dirs layout) (*Removal, error) {
-	text, err := os.ReadFile(filepath.Join(dirs.data, removalName))
+	text, err := regular.Read(filepath.Join(dirs.data, removalName), recordLimit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // there is no note
 	}

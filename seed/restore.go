@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
 	"github.com/etcdinit/etcdinit/seed/internal/snapfile"
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
@@ -318,7 +319,7 @@ func (s *Staged) mayBe(source io.Reader) bool {
 // hashOf is the hash of a staged database as it was received. The empty freelist that was
 // added changed its meta page and follows its end; the hash leaves both out.
 func hashOf(ctx context.Context, path string, size int64, progress func(int64)) (string, error) {
-	f, err := os.Open(path)
+	f, err := regular.Open(path)
 	if err != nil {
 		return "", err
 	}
@@ -351,7 +352,7 @@ func keepsSnapshot(path string) bool {
 }
 
 func openStaged(dir string) (*Staged, error) {
-	text, err := os.ReadFile(filepath.Join(dir, stagedInfo))
+	text, err := regular.Read(filepath.Join(dir, stagedInfo), recordLimit)
 	if err != nil {
 		return nil, err
 	}

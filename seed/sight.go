@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
@@ -68,7 +69,7 @@ func look(dirs layout) (s Sight, err error) {
 	}
 	// Inode numbers are used again when a directory is gone; the record distinguishes two
 	// seeds.
-	if text, err := os.ReadFile(filepath.Join(dirs.data, recordFileName)); err == nil {
+	if text, err := regular.Read(filepath.Join(dirs.data, recordFileName), recordLimit); err == nil {
 		_, _ = sum.Write(text) // a hash never fails
 	}
 	sum.Sum(s.names[:0])

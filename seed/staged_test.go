@@ -2,6 +2,7 @@ package seed_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"io"
@@ -121,4 +122,25 @@ func knows(t *testing.T, path string, spec seed.Spec) {
 	if err = errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// seedAsSnapshot is a snapshot of a fresh seed's database, after change if that is not nil.
+func seedAsSnapshot(t *testing.T, change func(*bolt.Tx) error) seed.Snapshot {
+	t.Helper()
+	return source(seedSnapshotFile(t, change))
+}
+
+func seedSnapshotFile(t *testing.T, change func(*bolt.Tx) error) []byte {
+	t.Helper()
+	dir := t.TempDir()
+	mustApply(t, trio(dir, "m1"))
+	if change != nil {
+		edit(t, dir, change)
+	}
+	data, err := os.ReadFile(filepath.Join(dir, "member", "snap", "db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum := sha256.Sum256(data)
+	return append(data, sum[:]...)
 }

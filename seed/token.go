@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
@@ -142,7 +143,7 @@ func isWhole(path string, id DiskID, separate bool) (bool, error) {
 	if err != nil || !info.Mode().IsRegular() || info.Size() > diskLimit {
 		return false, err
 	}
-	data, err := os.ReadFile(path)
+	data, err := regular.Read(path, diskLimit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

@@ -16,6 +16,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
 )
 
 // ErrLocked means that another process, usually a running etcd, uses the database.
@@ -67,7 +69,7 @@ func Read(path string, wait time.Duration) (*Contents, error) {
 // most wait for a lock.
 func view[T any](path string, wait time.Duration, fn func(*pageFile) (T, error)) (T, error) {
 	var got, none T
-	f, err := os.Open(path)
+	f, err := regular.Open(path)
 	if err != nil {
 		return none, err
 	}

@@ -19,6 +19,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
 )
 
 // headLimit limits how much of the first segment Inspect reads.
@@ -107,7 +109,7 @@ func Identify(dir string, names []string) (Identity, error) {
 		return Identity{}, err
 	}
 	path := filepath.Join(dir, names[len(names)-1])
-	f, err := os.Open(path)
+	f, err := regular.Open(path)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -143,7 +145,7 @@ func newLog(dir string, names []string) (*Log, error) {
 // head reads a segment's checksum and metadata records; in the first segment also what
 // follows, up to headLimit, and only up to the first state record if there are more segments.
 func (l *Log) head(path string, first, only bool) error {
-	f, err := os.Open(path)
+	f, err := regular.Open(path)
 	if err != nil {
 		return err
 	}
@@ -226,7 +228,7 @@ func (l *Log) body(dir string, names []string, replayed *replay) (err error) {
 	}()
 	readers := make([]fileutil.FileReader, 0, len(names))
 	for _, name := range names {
-		f, oerr := os.Open(filepath.Join(dir, name))
+		f, oerr := regular.Open(filepath.Join(dir, name))
 		if oerr != nil {
 			return oerr
 		}

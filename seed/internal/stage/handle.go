@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
 )
 
 // Handle is an open directory. Its methods work in this directory, even if the path leads to
@@ -36,8 +38,17 @@ func OpenHandle(path string) (*Handle, error) {
 // ID is the directory's identity.
 func (h *Handle) ID() ID { return h.id }
 
-// Open opens a file in the directory for reading.
-func (h *Handle) Open(name string) (*os.File, error) { return h.root.Open(name) }
+// Open opens a regular file in the directory for reading.
+func (h *Handle) Open(name string) (*os.File, error) {
+	info, err := h.root.Stat(name)
+	if err == nil {
+		err = regular.Check(name, info)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return h.root.Open(name)
+}
 
 // Has reports whether the directory has an entry with that name.
 func (h *Handle) Has(name string) bool {
