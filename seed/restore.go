@@ -60,11 +60,11 @@ type Snapshot struct {
 
 // Content describes a snapshot.
 type Content struct {
-	Source   string    `json:"source"`            // the file or URL
-	Modified time.Time `json:"modified,omitzero"` // when it was taken, according to its file or server
-	SHA256   string    `json:"sha256"`            // of the database, which is the digest at the snapshot's end
-	File     string    `json:"fileSHA256,omitempty"`
-	Size     int64     `json:"size"` // of the database in bytes
+	Source   string    `json:"source"`               // the file or URL
+	Modified time.Time `json:"modified,omitzero"`    // when it was taken, according to its file or server
+	SHA256   string    `json:"sha256"`               // of the database, which is the digest at the snapshot's end
+	File     string    `json:"fileSHA256,omitempty"` // of the whole file, as sha256sum prints it
+	Size     int64     `json:"size"`                 // of the database in bytes
 	Verified bool      `json:"verified"`
 	Revision int64     `json:"revision"`
 	// Bump is added to the revision of the restored data, and everything before it is marked
@@ -75,6 +75,9 @@ type Content struct {
 	Keys    int64    `json:"keys,omitempty"`    // entries, including old revisions; only from ReadSnapshot
 	// Rebirth says from which data a rebirth made the snapshot; nil for a snapshot file.
 	Rebirth *Rebirth `json:"rebirth,omitempty"`
+	// Alarms are the active alarms in the database (CORRUPT, NOSPACE), sorted. A restored cluster
+	// inherits them and rejects writes until they are disarmed.
+	Alarms []string `json:"alarms,omitempty"`
 }
 
 // Staged is a complete and durable database from a snapshot, next to a data directory, until
@@ -275,7 +278,7 @@ func copyInto(ctx context.Context, db *os.File, r io.Reader, s Snapshot, size in
 func contentOf(source string, modified time.Time, sum snapfile.Sum, c *membersdb.Contents) Content {
 	return Content{
 		Source: source, Modified: modified.UTC().Truncate(time.Second), SHA256: sum.SHA256, File: sum.File, Size: sum.Size, Verified: sum.Verified,
-		Revision: c.Revision, Version: versionOf(c), Keys: c.Keys, Members: fromEtcd(c.Members),
+		Revision: c.Revision, Version: versionOf(c), Keys: c.Keys, Members: fromEtcd(c.Members), Alarms: c.Alarms,
 	}
 }
 
@@ -296,7 +299,12 @@ func reuse(ctx context.Context, dirs layout, s Snapshot, r io.Reader, size int64
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if err == nil && sum == staged.SHA256 {
+		if err != nil || sum != staged.SHA256 {
+			continue
+		}
+		// Earlier releases did not list the alarms in the description.
+		if db, err := membersdb.Read(filepath.Join(dir, stagedDB), lockWait); err == nil {
+			staged.Alarms = db.Alarms
 			return staged, nil
 		}
 	}
@@ -519,8 +527,12 @@ func (c *Content) String() string {
 	if !c.Modified.IsZero() {
 		text += ", of " + c.Modified.Format(time.RFC3339)
 	}
-	if len(c.SHA256) >= 12 {
-		text += ", SHA-256 " + c.SHA256[:12] + "…"
+	if sum := c.FileSum(); len(sum) >= 12 {
+		text += ", SHA-256 " + sum[:12] + "…"
 	}
 	return text
 }
+
+// FileSum is the checksum to show in messages: the one that sha256sum prints for the snapshot. If
+// File is not set, it is the checksum of the database.
+func (c *Content) FileSum() string { return cmp.Or(c.File, c.SHA256) }

@@ -9,6 +9,7 @@ import "go.etcd.io/etcd/client/pkg/v3/types"
 const (
 	bucketKey            = "key"
 	bucketMeta           = "meta"
+	bucketAlarm          = "alarm"
 	bucketCluster        = "cluster"
 	bucketMembers        = "members"
 	bucketMembersRemoved = "members_removed"
@@ -24,7 +25,7 @@ const (
 
 // allBuckets are those that every etcd makes at its first start, in its order.
 func allBuckets() []string {
-	return []string{bucketKey, bucketMeta, "lease", "alarm", bucketCluster, bucketMembers, bucketMembersRemoved, "auth", "authUsers", "authRoles"}
+	return []string{bucketKey, bucketMeta, "lease", bucketAlarm, bucketCluster, bucketMembers, bucketMembersRemoved, "auth", "authUsers", "authRoles"}
 }
 
 // memberKey is a member's key in the buckets of members: its ID as etcd prints it.

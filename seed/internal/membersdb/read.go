@@ -13,9 +13,11 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdinit/etcdinit/seed/internal/regular"
 )
@@ -41,6 +43,7 @@ type Contents struct {
 	ClusterVersion  string            // version of the cluster that wrote it; "" if unknown
 	Revision        int64             // the latest; 1 without keys; 0 if the key bucket is damaged
 	Keys            int64             // entries of the key bucket, including old revisions; only from Count
+	Alarms          []string          // names of the active alarms, sorted, each once
 
 	compacted int64 // revision up to which keys were compacted
 }
@@ -181,6 +184,11 @@ func (p *pageFile) contents() (*Contents, error) {
 	if err = p.readKeys(c, keys); err != nil {
 		return nil, fmt.Errorf("bucket %q: %w", bucketKey, err)
 	}
+	if value, ok := buckets[bucketAlarm]; ok {
+		if err = p.eachInBucket(value, c.alarm); err != nil {
+			return nil, fmt.Errorf("bucket %q: %w", bucketAlarm, err)
+		}
+	}
 	if value, ok := buckets[bucketCluster]; ok {
 		err = p.eachInBucket(value, func(el element) error {
 			if string(el.key) == keyClusterVersion {
@@ -299,6 +307,19 @@ func (c *Contents) meta(el element) error {
 		c.StorageVersion = string(el.value)
 	}
 	return err
+}
+
+// alarm reads one alarm, which etcd stores as the key of its entry.
+func (c *Contents) alarm(el element) error {
+	var alarm etcdserverpb.AlarmMember
+	if err := proto.Unmarshal(el.key, &alarm); err != nil {
+		return fmt.Errorf("key %q is not an alarm: %w", el.key, err)
+	}
+	name := alarm.GetAlarm().String()
+	if i, known := slices.BinarySearch(c.Alarms, name); !known && alarm.GetAlarm() != etcdserverpb.AlarmType_NONE {
+		c.Alarms = slices.Insert(c.Alarms, i, name)
+	}
+	return nil
 }
 
 func (c *Contents) member(el element) error {
