@@ -63,6 +63,12 @@ func TestUnreadableFiles(t *testing.T) {
 				t.Errorf("release: %v", err)
 			}
 		}},
+		".snap file": {seeded("member/snap/0000000000000002-0000000000000009.snap"), func(t *testing.T, spec seed.Spec, path string) {
+			t.Helper()
+			if _, err := seed.HasV2Data(mustInspect(t, spec)); err == nil || !strings.Contains(err.Error(), path) {
+				t.Errorf("v2 data: %v", err)
+			}
+		}},
 		"disk ID": {func(t *testing.T, spec seed.Spec) string {
 			t.Helper()
 			return filepath.Join(spec.DataDir, ".etcdinit-disk", string(mustPrepare(t, spec)), "disk")

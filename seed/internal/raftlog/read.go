@@ -219,7 +219,17 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 	return nil
 }
 
-func (l *Log) body(dir string, names []string, replayed *replay) (err error) {
+func (l *Log) body(dir string, names []string, replayed *replay) error {
+	t := track{replay: replayed}
+	if err := eachRecord(dir, names, t.add); err != nil {
+		return err
+	}
+	t.finish(l)
+	return nil
+}
+
+// eachRecord calls fn for every record of the segments, except for the checksum records.
+func eachRecord(dir string, names []string, fn func(*walpb.Record) error) (err error) {
 	var files []*os.File
 	defer func() {
 		for _, f := range files {
@@ -235,7 +245,6 @@ func (l *Log) body(dir string, names []string, replayed *replay) (err error) {
 		files = append(files, f)
 		readers = append(readers, fileutil.NewFileReader(f))
 	}
-	t := track{replay: replayed}
 	dec := wal.NewDecoder(readers...)
 	rec := &walpb.Record{}
 	for {
@@ -253,11 +262,10 @@ func (l *Log) body(dir string, names []string, replayed *replay) (err error) {
 			dec.UpdateCRC(rec.GetCrc())
 			continue
 		}
-		if err := t.add(rec); err != nil {
+		if err := fn(rec); err != nil {
 			return fmt.Errorf("%s: %w", dir, err)
 		}
 	}
-	t.finish(l)
 	return nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -139,28 +138,12 @@ func attributesOf(data []byte) func(*Log) {
 
 // oldAttributes reads the request PUT /0/members/ID/attributes.
 func oldAttributes(data []byte) (types.ID, membership.Attributes) {
-	const method, where, value = 2, 3, 4
-	fields := map[protowire.Number]string{}
-	for len(data) > 0 {
-		number, kind, n := protowire.ConsumeTag(data)
-		if n < 0 {
-			return 0, membership.Attributes{}
-		}
-		data = data[n:]
-		if kind == protowire.BytesType {
-			text, _ := protowire.ConsumeBytes(data)
-			fields[number] = string(text)
-		}
-		if n = protowire.ConsumeFieldValue(number, kind, data); n < 0 {
-			return 0, membership.Attributes{}
-		}
-		data = data[n:]
-	}
-	dir, last := path.Split(fields[where])
+	fields := textFields(data)
+	dir, last := path.Split(fields[v2Path])
 	id, err := types.IDFromString(path.Base(dir))
 	var attributes membership.Attributes
-	if fields[method] != "PUT" || last != "attributes" || path.Dir(path.Clean(dir)) != "/0/members" || err != nil ||
-		json.Unmarshal([]byte(fields[value]), &attributes) != nil {
+	if fields[v2Method] != "PUT" || last != "attributes" || path.Dir(path.Clean(dir)) != "/0/members" || err != nil ||
+		json.Unmarshal([]byte(fields[v2Value]), &attributes) != nil {
 		return 0, membership.Attributes{}
 	}
 	return id, attributes

@@ -1,0 +1,50 @@
+package snapfile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"strings"
+
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap/snappb"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
+)
+
+// snapLimit is the size of the largest .snap file that is read. Without v2 keys, such a file has
+// less than a megabyte.
+const snapLimit = 256 << 20
+
+// ErrCorrupt is the cause of the error for a .snap file that etcd would skip.
+var ErrCorrupt = errors.New("the snapshot file is corrupt")
+
+// HasV2Keys reports whether the v2 store in the .snap file at path has keys of users. It also
+// returns the index of the last entry that the store has applied.
+func HasV2Keys(path string) (has bool, index uint64, err error) {
+	data, err := regular.Read(path, snapLimit)
+	if err != nil {
+		return false, 0, err
+	}
+	var file snappb.Snapshot
+	var snapshot raftpb.Snapshot
+	if proto.Unmarshal(data, &file) != nil || len(file.GetData()) == 0 ||
+		crc32.Checksum(file.GetData(), crc32.MakeTable(crc32.Castagnoli)) != file.GetCrc() ||
+		proto.Unmarshal(file.GetData(), &snapshot) != nil {
+		return false, 0, fmt.Errorf("%s: %w", path, ErrCorrupt)
+	}
+	var store struct {
+		Root struct {
+			Children map[string]struct{ Children map[string]struct{} }
+		}
+	}
+	if len(snapshot.GetData()) > 0 {
+		if err := json.Unmarshal(snapshot.GetData(), &store); err != nil {
+			return false, 0, fmt.Errorf("%s: v2 store: %w", path, err)
+		}
+	}
+	keys := store.Root.Children[strings.TrimPrefix(keysPrefix, "/")]
+	return len(keys.Children) > 0, snapshot.GetMetadata().GetIndex(), nil
+}

@@ -1,0 +1,43 @@
+package seed
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
+	"github.com/etcdinit/etcdinit/seed/internal/snapfile"
+)
+
+// HasV2Data reports whether the directory that st describes holds keys of etcd's v2 API, which 3.4
+// and 3.5 serve with enable-v2. These keys are not in the database, so a member that is built from
+// the database alone loses them.
+//
+// It looks for keys in the newest intact .snap file, and for v2 writes in the log after that file.
+// A key that the log writes and later deletes still counts. It may read the whole log, and it
+// writes nothing. After an error the answer is unknown.
+func HasV2Data(st *State) (bool, error) {
+	dirs, err := resolvedLayout(st.DataDir, st.WALDir)
+	if err != nil {
+		return false, err
+	}
+	l, err := list(dirs)
+	if err != nil {
+		return false, readError(err)
+	}
+	var has bool
+	var after uint64
+	for _, name := range slices.Backward(l.snaps) {
+		has, after, err = snapfile.HasV2Keys(filepath.Join(dirs.data, snapDir, name))
+		if !errors.Is(err, snapfile.ErrCorrupt) { // etcd also falls back to an older file
+			break
+		}
+	}
+	if err == nil && !has {
+		has, err = raftlog.HasV2Writes(dirs.wal, l.segments, after)
+	}
+	if err != nil {
+		return false, &Error{Kind: Damaged, Msg: "cannot search " + dirs.data + " for v2 keys", Err: err}
+	}
+	return has, nil
+}
