@@ -310,7 +310,7 @@ func TestRecord(t *testing.T) {
 			t.Helper()
 			remove(t, record(p.DataDir))
 			write(t, record(p.DataDir)+"/x", "")
-		}, "is a directory", "cannot be used", false},
+		}, "not a regular file", "cannot be used", false},
 		{"of a later version", func(t *testing.T, p *seed.Plan) {
 			t.Helper()
 			replace(t, record(p.DataDir), `"version": 1`, `"version": 2`)

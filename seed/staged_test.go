@@ -1,6 +1,7 @@
 package seed_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -134,13 +135,21 @@ func seedSnapshotFile(t *testing.T, change func(*bolt.Tx) error) []byte {
 	t.Helper()
 	dir := t.TempDir()
 	mustApply(t, trio(dir, "m1"))
-	if change != nil {
-		edit(t, dir, change)
-	}
-	data, err := os.ReadFile(filepath.Join(dir, "member", "snap", "db"))
+	db, err := bolt.Open(filepath.Join(dir, "member", "snap", "db"), 0o600, &bolt.Options{NoFreelistSync: true}) // as etcd opens it
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum := sha256.Sum256(data)
-	return append(data, sum[:]...)
+	if change != nil {
+		err = db.Update(change)
+	}
+	var data bytes.Buffer
+	err = errors.Join(err, db.View(func(tx *bolt.Tx) error {
+		_, werr := tx.WriteTo(&data)
+		return werr
+	}), db.Close())
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum := sha256.Sum256(data.Bytes())
+	return append(data.Bytes(), sum[:]...)
 }
