@@ -104,3 +104,16 @@ func TestPromotionHasEtcdsSettings(t *testing.T) {
 		t.Errorf("the debian form writes down %q, want %q", got, want)
 	}
 }
+
+// etcd reads its listen backlog from /proc/sys and its start time from /proc/stat.
+func TestProcIsReadable(t *testing.T) {
+	units, err := filepath.Glob("*/etcd*")
+	if err != nil || len(units) == 0 {
+		t.Fatal("no units:", err)
+	}
+	for _, unit := range units {
+		if slices.Contains(lines(t, unit), "ProcSubset=pid") {
+			t.Errorf("%s hides /proc/sys and /proc/stat", unit)
+		}
+	}
+}
