@@ -117,3 +117,25 @@ func TestProcIsReadable(t *testing.T) {
 		}
 	}
 }
+
+// A learner may become ready only through its promotion, so the promotion must not wait for that.
+// It must wait for etcdinit, which writes the data directory and the debian form's settings.
+func TestPromotionStartsBeforeEtcdIsReady(t *testing.T) {
+	var script string
+	for _, line := range lines(t, "promote/etcdinit-promote.service") {
+		if units, ok := strings.CutPrefix(line, "After="); ok && slices.Contains(strings.Fields(units), "etcd.service") {
+			t.Errorf("%s waits until etcd is ready", line)
+		}
+		if command, ok := strings.CutPrefix(line, "ExecStartPre=+/bin/sh -c "); ok {
+			script = strings.Trim(command, "'")
+		}
+	}
+	for state, starts := range map[string]bool{
+		"dead": false, "stop-sigterm": false, "auto-restart": false, "start-pre": false, "start": true, "running": true,
+	} {
+		mocks := "systemctl() { echo " + state + "; }; sleep() { exit 1; }; "
+		if err := exec.CommandContext(t.Context(), "/bin/sh", "-c", mocks+script).Run(); (err == nil) != starts {
+			t.Errorf("etcd.service is in state %s: got %v, want the promotion to start: %t", state, err, starts)
+		}
+	}
+}

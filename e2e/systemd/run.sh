@@ -160,7 +160,7 @@ heal() {
 	[ ${#commands[@]} = 4 ] || fail "not four commands: ${commands[*]}"
 	on "${machines[0]}" timeout 60 sh -ec "${commands[0]}
 ${commands[1]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the member cannot be removed and added"; }
-	[ "${commands[2]}" = "systemctl restart etcd.service" ] || fail "the service is not started again by: ${commands[2]}"
+	[ "${commands[2]/ --no-block/}" = "systemctl restart etcd.service" ] || fail "the service is not started again by: ${commands[2]}"
 	on "$n" timeout 60 sh -ec "systemctl reset-failed etcd
 ${commands[2]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the service does not start"; }
 	on "$n" timeout 60 sh -ec "${commands[3]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the new member is not promoted"; }
@@ -507,10 +507,11 @@ for unit in etcd.service etcdinit.service; do
 	again=$(retried $unit 20 30 31 32 33 34 40 41 42 43 44 45)
 	[ "$again" = "30 31 32 33 34 " ] || fail "$unit is tried again after: $again"
 done
-# The promotion needs an etcd.service that runs.
+# The promotion needs an etcd.service that runs. Like a learner in an idle cluster, this one never gets ready.
 on 21 sh -ec 'mkdir -p /run/systemd/system/etcd.service.d
-printf "[Service]\nType=exec\nExecStart=\nExecStart=/bin/sleep infinity\n" >/run/systemd/system/etcd.service.d/zz.conf
-systemctl daemon-reload; systemctl start etcd'
+printf "[Service]\nType=notify\nTimeoutStartSec=infinity\nExecStart=\nExecStart=/bin/sleep infinity\n" >/run/systemd/system/etcd.service.d/zz.conf
+systemctl daemon-reload; systemctl start --no-block etcd'
+if on 21 systemctl show etcdinit-promote -P After | grep -Fw etcd.service; then fail "the promotion waits until etcd is ready"; fi
 again=$(retried etcdinit-promote.service 20 34 42 43 44 45)
 [ "$again" = "34 " ] || fail "the promotion is tried again after: $again"
 step "30 to 34 are tried again, 20 and 40 to 45 are not"
