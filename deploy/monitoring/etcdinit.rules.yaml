@@ -12,8 +12,18 @@ groups:
     annotations:
       summary: "{{ $labels.namespace }}/{{ $labels.pod }}: etcdinit has been waiting for more than 10 minutes"
       description: "kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} -c etcdinit says for which member."
-  # kube-state-metrics has no exit status for init containers: their restarts show that they fail,
-  # and their log has the reason. The container promote makes a new member a voter.
+  # The container promote makes a new member a voter. This metric needs kube-state-metrics 2.20.
+  - alert: EtcdinitInitContainerRefuses
+    expr: |
+      (max by (namespace, pod, container) (kube_pod_init_container_status_last_terminated_exitcode{container=~"etcdinit|promote"}) == 20
+      or max by (namespace, pod, container) (kube_pod_init_container_status_last_terminated_exitcode{container=~"etcdinit|promote"}) >= 40 <= 45)
+      and max by (namespace, pod, container) (kube_pod_init_container_status_ready{container=~"etcdinit|promote"}) == 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.pod }}: {{ $labels.container }} exits with {{ $value }}"
+      description: "kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} -c {{ $labels.container }} --previous shows the cause and the fix."
+  # Restarts show every kind of failure, with any version of kube-state-metrics.
   - alert: EtcdinitPodFails
     expr: |
       max by (namespace, pod, container) (increase(kube_pod_init_container_status_restarts_total{container=~"etcdinit|promote"}[15m])) >= 2

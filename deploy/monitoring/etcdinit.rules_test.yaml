@@ -38,6 +38,23 @@ tests:
       exp_annotations:
         summary: "etcd/etcd-2: promote fails again and again"
         description: "kubectl -n etcd logs etcd-2 -c promote --previous says why; 20 and 40 to 45 need a human."
+- name: init containers with 42, with 34, and one that was refused and then repaired
+  interval: 1m
+  input_series:
+  - {series: 'kube_pod_init_container_status_last_terminated_exitcode{namespace="etcd",pod="etcd-0",container="etcdinit"}', values: 42x10}
+  - {series: 'kube_pod_init_container_status_last_terminated_exitcode{namespace="etcd",pod="etcd-1",container="etcdinit"}', values: 34x10}
+  - {series: 'kube_pod_init_container_status_last_terminated_exitcode{namespace="etcd",pod="etcd-2",container="etcdinit"}', values: 20x10}
+  - {series: 'kube_pod_init_container_status_ready{namespace="etcd",pod="etcd-0",container="etcdinit"}', values: 0x10}
+  - {series: 'kube_pod_init_container_status_ready{namespace="etcd",pod="etcd-1",container="etcdinit"}', values: 0x10}
+  - {series: 'kube_pod_init_container_status_ready{namespace="etcd",pod="etcd-2",container="etcdinit"}', values: 0x2 1x8}
+  alert_rule_test:
+  - alertname: EtcdinitInitContainerRefuses
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: etcd, pod: etcd-0, container: etcdinit}
+      exp_annotations:
+        summary: "etcd/etcd-0: etcdinit exits with 42"
+        description: "kubectl -n etcd logs etcd-0 -c etcdinit --previous shows the cause and the fix."
 - name: one container, 42 and 30
   interval: 1m
   input_series:
