@@ -14,7 +14,7 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-    - uses: actions/checkout@v4
+    - uses: actions/checkout@v7
     - id: list
       env: {KINDS: "${{ github.event_name == 'schedule' && 'default full' || 'default' }}"}
       run: .github/stages "$KINDS" >>"$GITHUB_OUTPUT"
@@ -28,11 +28,11 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-    - uses: actions/checkout@v4
+    - uses: actions/checkout@v7
       with: {fetch-depth: 0}
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v7
       with: {go-version: 1.26.x, check-latest: true}
-    - uses: actions/cache@v4
+    - uses: actions/cache@v5
       with:
         path: .cache/tools
         key: tools-${{ runner.arch }}-${{ matrix.stage }}-${{ hashFiles('tools/**') }}
@@ -43,8 +43,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-    - uses: actions/checkout@v4
-    - uses: actions/setup-go@v5
+    - uses: actions/checkout@v7
+    - uses: actions/setup-go@v7
       with: {go-version: 1.26.x, check-latest: true}
     - uses: helm/kind-action@v1
       with: {install_only: true}

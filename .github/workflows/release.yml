@@ -1,5 +1,5 @@
-# A signed tag v1.2.3 makes a release: archives, packages, chart, bill of materials, formulas,
-# checksums and provenance on GitHub; the image and the chart on ghcr.io, signed.
+# A tag v1.2.3 makes a release: archives, packages, chart, bill of materials, formulas,
+# checksums and provenance on GitHub; the image and the chart on ghcr.io, signed. The tag's own signature is not checked.
 name: release
 on:
   push: {tags: ["v[0-9]+.[0-9]+.[0-9]+"]}
@@ -13,13 +13,13 @@ jobs:
     runs-on: ubuntu-24.04
     permissions: {contents: write, id-token: write, attestations: write}
     steps:
-    - uses: actions/checkout@v4
+    - uses: actions/checkout@v7
       with: {fetch-depth: 0}
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v7
       with: {go-version: 1.26.x, check-latest: true}
     - run: tools/notes "$VERSION" >notes.md
     - run: make dist
-    - uses: actions/attest-build-provenance@v2
+    - uses: actions/attest-build-provenance@v3
       with: {subject-path: "dist/*"}
     - run: gh release create "$VERSION" --verify-tag --title "$VERSION" --notes-file notes.md dist/*
       env: {GH_TOKEN: "${{ github.token }}"}
@@ -28,10 +28,10 @@ jobs:
     runs-on: ubuntu-24.04
     permissions: {contents: read, packages: write, id-token: write}
     steps:
-    - uses: actions/checkout@v4
-    - uses: docker/setup-qemu-action@v3
-    - uses: docker/setup-buildx-action@v3
-    - uses: docker/login-action@v3
+    - uses: actions/checkout@v7
+    - uses: docker/setup-qemu-action@v4
+    - uses: docker/setup-buildx-action@v4
+    - uses: docker/login-action@v4
       with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
     - uses: sigstore/cosign-installer@v3
     - run: |
@@ -43,10 +43,10 @@ jobs:
     runs-on: ubuntu-24.04
     permissions: {contents: read, packages: write, id-token: write}
     steps:
-    - uses: actions/checkout@v4
-    - uses: actions/setup-go@v5
+    - uses: actions/checkout@v7
+    - uses: actions/setup-go@v7
       with: {go-version: 1.26.x, check-latest: true}
-    - uses: docker/login-action@v3
+    - uses: docker/login-action@v4
       with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
     - uses: sigstore/cosign-installer@v3
     - run: tools/chart
