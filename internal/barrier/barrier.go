@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
@@ -23,7 +24,7 @@ type Config struct {
 	Start
 	// Listen are the member's listen-peer-urls. Without any, no peer gets an answer.
 	Listen []string
-	TLS    TLS
+	TLS    peertls.Config
 	Dial   DialFunc // nil: the system's resolver and dialer
 	Bind   BindFunc // nil: this host's addresses
 	// Mute: agents are only told to ask again. It is for a node that is joining a running
@@ -81,7 +82,7 @@ type refusal struct {
 // New makes a Barrier that answers no peer: for a command that only looks. It may look only
 // once, so it waits as long as its own URL needs to answer.
 func New(cfg Config) (*Barrier, error) {
-	m, err := cfg.TLS.load()
+	m, err := cfg.TLS.Load()
 	if err != nil {
 		return nil, err
 	}
@@ -437,7 +438,7 @@ func (b *Barrier) allTold() (told, silent bool) {
 func (b *Barrier) Transport(host string) *http.Transport {
 	return &http.Transport{
 		DialContext: b.prober.dial, DisableKeepAlives: true, DisableCompression: true,
-		TLSClientConfig: b.prober.material.clientConfig(host, func(finding string) {
+		TLSClientConfig: b.prober.material.ClientConfig(host, func(finding string) {
 			b.log.Warn("the certificate of " + host + ": " + finding)
 		}),
 	}

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
+	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
@@ -127,7 +128,7 @@ func openAt(t *testing.T, cfg Config) *Barrier {
 	return b
 }
 
-func startAt(t *testing.T, urls []string, self int, tls TLS) *Barrier {
+func startAt(t *testing.T, urls []string, self int, tls peertls.Config) *Barrier {
 	t.Helper()
 	return openAt(t, Config{Start: Start{Plan: planAt(urls, self), State: Waiting}, Listen: []string{urls[self]}, TLS: tls})
 }
@@ -177,14 +178,14 @@ func standings(v View) string {
 
 func TestBarrierMeets(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
-	a := startAt(t, urls, 0, TLS{})
+	a := startAt(t, urls, 0, peertls.Config{})
 	if got := standings(a.Round(t.Context())); got != "silent, silent" {
 		t.Errorf("alone: %s", got)
 	}
 	if got := selfSeen(t, a); got != Mine {
 		t.Errorf("my own URL: %s", got)
 	}
-	b, c := startAt(t, urls, 1, TLS{}), startAt(t, urls, 2, TLS{})
+	b, c := startAt(t, urls, 1, peertls.Config{}), startAt(t, urls, 2, peertls.Config{})
 	for _, x := range []*Barrier{a, b, c} {
 		if got := standings(x.Round(t.Context())); got != "waiting, waiting" {
 			t.Errorf("together: %s", got)
@@ -222,7 +223,7 @@ func TestBarrierBirth(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
 	var all []*Barrier
 	for i := range urls {
-		all = append(all, startAt(t, urls, i, TLS{}))
+		all = append(all, startAt(t, urls, i, peertls.Config{}))
 	}
 	prepare(all...)
 	for _, b := range all { // each proposes after its first round
@@ -259,7 +260,7 @@ func TestLargestPlan(t *testing.T) {
 	urls := freeURLs(t, "http", MaxMembers)
 	var all []*Barrier
 	for i := range urls {
-		all = append(all, startAt(t, urls, i, TLS{}))
+		all = append(all, startAt(t, urls, i, peertls.Config{}))
 	}
 	for _, b := range all[1:] {
 		if s := b.prober.member(t.Context(), all[0].machine.Plan.Me(), callOf(b), true); s.Kind != Agent {
@@ -282,7 +283,7 @@ func TestRoundTime(t *testing.T) {
 // TestMembersLeftOut: only a caller with another plan is sent the members. A sighting always has them.
 func TestMembersLeftOut(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	a, b := startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{})
+	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	for digest, want := range map[string]int{"d": 0, "another": 2, "": 2} {
 		if s := a.prober.ask(t.Context(), "a1", urls[1], call{digest: digest}, false); s.Kind != Agent || len(s.Answer.Members) != want {
 			t.Errorf("plan %q: %+v", digest, s)
@@ -307,12 +308,12 @@ func TestBarrierPatient(t *testing.T) {
 	}
 	a := openAt(t, cfg)
 	news := func() bool { return woken(a) }
-	b := startAt(t, urls, 1, TLS{})
+	b := startAt(t, urls, 1, peertls.Config{})
 	b.Round(t.Context())
 	if news() {
 		t.Error("woken by one of two")
 	}
-	c := startAt(t, urls, 2, TLS{})
+	c := startAt(t, urls, 2, peertls.Config{})
 	c.Round(t.Context())
 	if !news() {
 		t.Error("both have called, and no news")
@@ -349,7 +350,7 @@ func TestBarrierPatient(t *testing.T) {
 // TestBarrierProposal: a peer with a new proposal is news, although its state is the same.
 func TestBarrierProposal(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	a, b := startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{})
+	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	prepare(a, b)
 	a.Round(t.Context()) // b has no proposal yet
 	if !woken(a) {
@@ -391,7 +392,7 @@ func TestBarrierConnections(t *testing.T) {
 			t.Errorf("%s after %d dials, want %s after %d", got, dials.Load(), want, dialled)
 		}
 	}
-	b := startAt(t, urls, 1, TLS{})
+	b := startAt(t, urls, 1, peertls.Config{})
 	look("waiting", 1)
 	now.Add(int64(waitingLineTime / 2))
 	look("waiting", 0)
@@ -413,12 +414,12 @@ func TestBarrierConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	look("silent", 1)
-	b = startAt(t, urls, 1, TLS{})
+	b = startAt(t, urls, 1, peertls.Config{})
 	look("waiting", 1)
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	b = startAt(t, urls, 1, TLS{})
+	b = startAt(t, urls, 1, peertls.Config{})
 	prepare(b)
 	look("prepared", 1)
 }
@@ -476,9 +477,9 @@ func TestSlowTLS(t *testing.T) {
 	t.Parallel()
 	urls := freeURLs(t, "https", 2)
 	var dials atomic.Int32
-	startAt(t, urls, 1, TLS{Auto: true})
+	startAt(t, urls, 1, peertls.Config{Auto: true})
 	a := openAt(t, Config{
-		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, TLS: TLS{Auto: true},
+		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, TLS: peertls.Config{Auto: true},
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := (&net.Dialer{}).DialContext(ctx, network, addr)
 			if "https://"+addr == urls[1] && err == nil {
@@ -531,7 +532,7 @@ func TestHandshakeReady(t *testing.T) {
 // committed.
 func TestBarrierTold(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	a, b := startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{})
+	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	a.Round(t.Context())
 	_, sent := a.answer(callOf(b), true)
 	sent()
@@ -555,7 +556,7 @@ func TestBarrierTold(t *testing.T) {
 // TestBarrierStranger: a call of a member that is not in the plan changes nothing.
 func TestBarrierStranger(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	a := startAt(t, urls, 0, TLS{})
+	a := startAt(t, urls, 0, peertls.Config{})
 	a.Round(t.Context())
 	for _, id := range []string{"beef", a.machine.Plan.Self} {
 		if answer, _ := a.answer(call{id: id, nonce: "n", state: Released, key: "-"}, true); answer == nil || answer.State != Waiting {
@@ -572,7 +573,7 @@ func TestBarrierWithout(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
 	a := openAt(t, Config{Start: Start{Plan: planAt(urls, 0), State: Waiting, Without: []string{"m2"}}, Listen: []string{urls[0]}})
 	a.Round(t.Context())
-	b := startAt(t, urls, 1, TLS{})
+	b := startAt(t, urls, 1, peertls.Config{})
 	b.Round(t.Context())
 	if !woken(a) {
 		t.Error("the only one that is waited for has called, and no news")
@@ -596,7 +597,7 @@ func withCommitted(t *testing.T) (a, b, c *Barrier) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{}), c
+	return startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{}), c
 }
 
 // TestBarrierSticks: a peer that was committed and does not answer now need not call again.
@@ -619,7 +620,7 @@ func TestBarrierSticks(t *testing.T) {
 // TestBarrierReleasedCalls: one released peer is enough, even if another peer is missing.
 func TestBarrierReleasedCalls(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
-	a, b := startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{})
+	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	commit(a)
 	a.Round(t.Context())
 	commit(b)
@@ -683,7 +684,7 @@ func TestFarewellReleased(t *testing.T) {
 // the agent waits for it, but never longer than the limit.
 func TestFarewellPrepared(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	a, b := startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{})
+	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	commit(a)
 	prepare(b)
 	a.Round(t.Context())
@@ -712,7 +713,7 @@ func TestFarewellPrepared(t *testing.T) {
 // and again.
 func TestBarrierQuiet(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	a, b := startAt(t, urls, 0, TLS{}), startAt(t, urls, 1, TLS{})
+	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	for range 2 {
 		a.Round(t.Context())
 		b.Round(t.Context())
@@ -729,7 +730,7 @@ func TestBarrierQuiet(t *testing.T) {
 // TestBarrierWakes: calls of strangers with ever new runs can make an agent look only so
 // often.
 func TestBarrierWakes(t *testing.T) {
-	a := startAt(t, freeURLs(t, "http", 2), 0, TLS{})
+	a := startAt(t, freeURLs(t, "http", 2), 0, peertls.Config{})
 	taken, start := 0, time.Now()
 	for i := range 1000 {
 		a.answer(call{id: "a1", nonce: strconv.Itoa(i), state: Waiting, key: "-"}, true)
@@ -824,7 +825,7 @@ func ask(t *testing.T, url string) (status int, body string) {
 // TestBarrierAct: a peer that asks while the directory changes gets the new state.
 func TestBarrierAct(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	a := startAt(t, urls, 0, TLS{})
+	a := startAt(t, urls, 0, peertls.Config{})
 	answered := make(chan string, 1)
 	failed := errors.New("the step's own error")
 	err := a.Act(func() error {
@@ -895,7 +896,7 @@ func TestBarrierCalled(t *testing.T) {
 			return (&net.Dialer{}).DialContext(ctx, network, addr)
 		},
 	})
-	b := startAt(t, urls, 1, TLS{})
+	b := startAt(t, urls, 1, peertls.Config{})
 	called := func() bool {
 		v := a.Round(t.Context())
 		if v.Peers[1].Called {
@@ -930,7 +931,7 @@ func TestBarrierCalled(t *testing.T) {
 // round.
 func TestHairpin(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	startAt(t, urls, 1, TLS{})
+	startAt(t, urls, 1, peertls.Config{})
 	a := openAt(t, Config{
 		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]},
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -1002,7 +1003,7 @@ func TestBarrierReplan(t *testing.T) {
 
 func TestBarrierDouble(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	startAt(t, urls, 0, TLS{})
+	startAt(t, urls, 0, peertls.Config{})
 	other, err := New(Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}})
 	if err != nil {
 		t.Fatal(err)
@@ -1015,8 +1016,8 @@ func TestBarrierDouble(t *testing.T) {
 // TestNew: a Barrier that answers no peer asks, and closes.
 func TestNew(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
-	startAt(t, urls, 1, TLS{})
-	startAt(t, urls, 2, TLS{})
+	startAt(t, urls, 1, peertls.Config{})
+	startAt(t, urls, 2, peertls.Config{})
 	b, err := New(Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}})
 	if err != nil {
 		t.Fatal(err)
@@ -1031,7 +1032,7 @@ func TestNew(t *testing.T) {
 // that is slow.
 func TestNewIsPatient(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	startAt(t, urls, 0, TLS{})
+	startAt(t, urls, 0, peertls.Config{})
 	slow := Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if "http://"+addr == urls[0] {
 			time.Sleep(10 * selfTime)
@@ -1073,7 +1074,7 @@ func TestSlowSelf(t *testing.T) {
 func TestWithdrawn(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	openAt(t, Config{Start: Start{Plan: planAt(urls, 1), State: Waiting, Withdrawn: []string{"c1", "c2"}}, Listen: []string{urls[1]}})
-	a := startAt(t, urls, 0, TLS{})
+	a := startAt(t, urls, 0, peertls.Config{})
 	if got := a.Round(t.Context()).Peers[0].Last.Answer.Withdrawn; !slices.Equal(got, []string{"c1", "c2"}) {
 		t.Errorf("heard of %v", got)
 	}
@@ -1109,7 +1110,7 @@ func TestTaken(t *testing.T) {
 		return err
 	}
 	urls := freeURLs(t, "http", 2)
-	startAt(t, urls, 0, TLS{})
+	startAt(t, urls, 0, peertls.Config{})
 	var taken *TakenError
 	err := start(urls[0])
 	if !errors.As(err, &taken) || taken.By.Kind != Agent || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "another etcdinit already runs here") {
@@ -1146,7 +1147,7 @@ func (deaf) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 // TestSent: an answer that was not sent does not count.
 func TestSent(t *testing.T) {
 	sent := 0
-	s := &server{busy: make(chan struct{}, 1), material: &material{}, answer: func(call, bool) (*Answer, func()) { return &Answer{}, func() { sent++ } }}
+	s := &server{busy: make(chan struct{}, 1), material: &peertls.Checker{}, answer: func(call, bool) (*Answer, func()) { return &Answer{}, func() { sent++ } }}
 	serve := func(w http.ResponseWriter) {
 		s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path, http.NoBody))
 	}
@@ -1173,7 +1174,7 @@ func woken(b *Barrier) bool {
 // TestListener: only the one path is answered, and never with a status that stops an etcd.
 func TestListener(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	startAt(t, urls, 0, TLS{})
+	startAt(t, urls, 0, peertls.Config{})
 	for _, tt := range []struct {
 		name, method, path string
 		want               int
@@ -1213,7 +1214,7 @@ func TestListener(t *testing.T) {
 // TestOptionsOfAll: the built-in answers of net/http are not 200 either.
 func TestOptionsOfAll(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
-	startAt(t, urls, 0, TLS{})
+	startAt(t, urls, 0, peertls.Config{})
 	var d net.Dialer
 	c, err := d.DialContext(t.Context(), "tcp", strings.TrimPrefix(urls[0], "http://"))
 	if err != nil {
@@ -1229,7 +1230,7 @@ func TestOptionsOfAll(t *testing.T) {
 
 // TestOverload: beyond the limit of requests, 503.
 func TestOverload(t *testing.T) {
-	s := &server{busy: make(chan struct{}, 1), material: &material{}, answer: func(call, bool) (*Answer, func()) { return &Answer{}, func() {} }}
+	s := &server{busy: make(chan struct{}, 1), material: &peertls.Checker{}, answer: func(call, bool) (*Answer, func()) { return &Answer{}, func() {} }}
 	s.busy <- struct{}{}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path, http.NoBody))
@@ -1354,7 +1355,7 @@ func TestLyingNeighbours(t *testing.T) {
 			srv := httptest.NewServer(tt.h)
 			defer srv.Close()
 			urls := append(freeURLs(t, "http", 1), srv.URL)
-			b := startAt(t, urls, 0, TLS{})
+			b := startAt(t, urls, 0, peertls.Config{})
 			b.machine.State, b.machine.ClusterID = Committed, "c1"
 			v := b.Round(t.Context())
 			if p := v.Peers[0]; p.Now != tt.want || !strings.Contains(p.Last.Detail, tt.detail) {
@@ -1370,7 +1371,7 @@ func TestRoundIsBounded(t *testing.T) {
 	t.Parallel()
 	l := listenOn(t, "127.0.0.1:0")
 	defer closeIt(t, l)
-	b := startAt(t, append(freeURLs(t, "http", 1), "http://"+l.Addr().String()), 0, TLS{})
+	b := startAt(t, append(freeURLs(t, "http", 1), "http://"+l.Addr().String()), 0, peertls.Config{})
 	start := time.Now()
 	v := b.Round(t.Context())
 	if took := time.Since(start); took > RoundTime+time.Second || v.Peers[0].Now != Silent {
@@ -1386,8 +1387,8 @@ func TestProxyIsNotUsed(t *testing.T) {
 	t.Setenv("HTTP_PROXY", "http://127.0.0.1:1")
 	t.Setenv("http_proxy", "http://127.0.0.1:1")
 	urls := freeURLs(t, "http", 2)
-	a := startAt(t, urls, 0, TLS{})
-	startAt(t, urls, 1, TLS{})
+	a := startAt(t, urls, 0, peertls.Config{})
+	startAt(t, urls, 1, peertls.Config{})
 	if got := standings(a.Round(t.Context())); got != "waiting" {
 		t.Error(got)
 	}

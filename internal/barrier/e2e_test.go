@@ -16,6 +16,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/etcdinit/etcdinit/internal/peertls"
+	"github.com/etcdinit/etcdinit/internal/peertls/certtest"
 )
 
 // realEtcd is the etcd of one minor, from ETCDINIT_TOOLS_DIR or from tools/build.
@@ -39,7 +42,7 @@ func realEtcd(t *testing.T, minor string) string {
 }
 
 // flags are the TLS settings as etcd's flags; nil for a minor that has no such flag.
-func (t TLS) flags(minor string) []string {
+func etcdFlags(t peertls.Config, minor string) []string {
 	old := minor == "3.4" || minor == "3.5"
 	args := []string{"--peer-cert-file=" + t.CertFile, "--peer-key-file=" + t.KeyFile}
 	add := func(flag, value string) {
@@ -155,69 +158,69 @@ func speaks(ctx context.Context, url string, conf *tls.Config) (ok bool, status 
 // TestRehearsalAgainstEtcd: in each case, an agent and a real etcd with the same configuration
 // give the same result for one caller and for one peer that they dial.
 func TestRehearsalAgainstEtcd(t *testing.T) {
-	ca, other := newAuthority(t, "the CA"), newAuthority(t, "another CA")
-	issue := func(name string, change func(*leaf)) TLS {
-		l := loopback()
+	ca, other := certtest.NewAuthority(t, "the CA"), certtest.NewAuthority(t, "another CA")
+	issue := func(name string, change func(*certtest.Leaf)) peertls.Config {
+		l := certtest.Loopback()
 		if change != nil {
 			change(&l)
 		}
-		return ca.issue(name, l)
+		return ca.Issue(name, l)
 	}
-	usage := func(u x509.ExtKeyUsage) func(*leaf) {
-		return func(l *leaf) { l.usage = []x509.ExtKeyUsage{u} }
+	usage := func(u x509.ExtKeyUsage) func(*certtest.Leaf) {
+		return func(l *certtest.Leaf) { l.Usage = []x509.ExtKeyUsage{u} }
 	}
-	names := func(list ...string) func(*leaf) {
-		return func(l *leaf) { l.ips, l.names = nil, list }
+	names := func(list ...string) func(*certtest.Leaf) {
+		return func(l *certtest.Leaf) { l.IPs, l.Names = nil, list }
 	}
 	me, peer := issue("me", nil), issue("peer", nil)
-	far := issue("far", func(l *leaf) { l.ips = []net.IP{net.IPv4(192, 0, 2, 9)} })
-	revoked, listPEM, unrevoked, unrevokedPEM := ca.revoke("crl.der", false, 2), ca.revoke("crl.pem", true, 2), ca.revoke("none.der", false, 7), ca.revoke("unrevoked-list.pem", true, 7)
+	far := issue("far", func(l *certtest.Leaf) { l.IPs = []net.IP{net.IPv4(192, 0, 2, 9)} })
+	revoked, listPEM, unrevoked, unrevokedPEM := ca.Revoke("crl.der", false, 2), ca.Revoke("crl.pem", true, 2), ca.Revoke("none.der", false, 7), ca.Revoke("unrevoked-list.pem", true, 7)
 	upTo12 := func(c *tls.Config) {
 		c.MaxVersion, c.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}
 	}
 	for _, tt := range []struct {
 		name   string
-		config func(*TLS) // of the agent and of etcd
-		peer   TLS        // the caller, and the peer that they call
-		minors []string   // none: all
+		config func(*peertls.Config) // of the agent and of etcd
+		peer   peertls.Config        // the caller, and the peer that they call
+		minors []string              // none: all
 		speaks func(*tls.Config)
 	}{
 		{"good", nil, peer, nil, nil},
-		{"no client certificates asked", func(c *TLS) { c.ClientCertAuth = false }, peer, nil, nil},
-		{"files beside auto-tls", func(c *TLS) { c.Auto = true }, issue("elsewhere", names("etcd.example.org")), nil, nil},
-		{"another CA", nil, other.issue("stranger", loopback()), nil, nil},
-		{"expired", nil, issue("old", func(l *leaf) { l.before, l.after = -2*time.Hour, -time.Hour }), nil, nil},
-		{"not yet valid", nil, issue("early", func(l *leaf) { l.before, l.after = time.Hour, 2*time.Hour }), nil, nil},
+		{"no client certificates asked", func(c *peertls.Config) { c.ClientCertAuth = false }, peer, nil, nil},
+		{"files beside auto-tls", func(c *peertls.Config) { c.Auto = true }, issue("elsewhere", names("etcd.example.org")), nil, nil},
+		{"another CA", nil, other.Issue("stranger", certtest.Loopback()), nil, nil},
+		{"expired", nil, issue("old", func(l *certtest.Leaf) { l.Before, l.After = -2*time.Hour, -time.Hour }), nil, nil},
+		{"not yet valid", nil, issue("early", func(l *certtest.Leaf) { l.Before, l.After = time.Hour, 2*time.Hour }), nil, nil},
 		{"no SAN", nil, issue("nosan", names()), nil, nil},
 		{"another address", nil, far, nil, nil},
-		{"another address, skipped", func(c *TLS) { c.SkipClientSAN = true }, far, nil, nil},
+		{"another address, skipped", func(c *peertls.Config) { c.SkipClientSAN = true }, far, nil, nil},
 		{"localhost by name", nil, issue("local", names("localhost")), nil, nil},
-		{"localhost by name beside another address", nil, issue("local", func(l *leaf) { l.names, l.ips = []string{"localhost"}, []net.IP{net.IPv4(192, 0, 2, 9)} }), nil, nil},
+		{"localhost by name beside another address", nil, issue("local", func(l *certtest.Leaf) { l.Names, l.IPs = []string{"localhost"}, []net.IP{net.IPv4(192, 0, 2, 9)} }), nil, nil},
 		{"a name that leads nowhere", nil, issue("nowhere", names("etcd.invalid")), nil, nil},
 		{"wildcard without PTR", nil, issue("wild", names("*.invalid")), nil, nil},
 		{"server only", nil, issue("server", usage(x509.ExtKeyUsageServerAuth)), nil, nil},
 		{"client only", nil, issue("client", usage(x509.ExtKeyUsageClientAuth)), nil, nil},
 		{"any usage", nil, issue("any", usage(x509.ExtKeyUsageAny)), nil, nil},
-		{"no usage", nil, issue("none", func(l *leaf) { l.usage = nil }), nil, nil},
-		{"allowed CN", func(c *TLS) { c.AllowedCN = "peer" }, peer, nil, nil},
-		{"another CN", func(c *TLS) { c.AllowedCN = "etcd" }, peer, nil, nil},
-		{"list of CNs", func(c *TLS) { c.AllowedCN = "etcd,peer" }, peer, []string{"3.6", "3.7"}, nil},
-		{"list of other CNs", func(c *TLS) { c.AllowedCN = "etcd,peers" }, peer, nil, nil},
-		{"allowed host", func(c *TLS) { c.AllowedHostname = "127.0.0.1" }, peer, nil, nil},
-		{"another host", func(c *TLS) { c.AllowedHostname = "etcd.example.org" }, peer, nil, nil},
-		{"list of hosts", func(c *TLS) { c.AllowedHostname = "etcd.example.org,127.0.0.1" }, peer, []string{"3.6", "3.7"}, nil},
-		{"list of other hosts", func(c *TLS) { c.AllowedHostname = "etcd.example.org,127.0.0.2" }, peer, []string{"3.6", "3.7"}, nil},
-		{"a CN is no host", func(c *TLS) { c.AllowedHostname = "peer" }, peer, nil, nil},
-		{"revoked", func(c *TLS) { c.CRLFile = revoked }, peer, nil, nil},
-		{"revoked, in PEM", func(c *TLS) { c.CRLFile = listPEM }, peer, nil, nil},
-		{"not revoked", func(c *TLS) { c.CRLFile = unrevoked }, peer, nil, nil},
-		{"not revoked, in PEM", func(c *TLS) { c.CRLFile = unrevokedPEM }, peer, nil, nil},
-		{"no revocation list", func(c *TLS) { c.CRLFile = ca.path }, peer, []string{"3.6", "3.7"}, nil},
-		{"1.3 and up to 1.2", func(c *TLS) { c.MinVersion = "TLS1.3" }, peer, []string{"3.5", "3.6", "3.7"}, upTo12},
-		{"up to 1.2", func(c *TLS) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"}, upTo12},
-		{"up to 1.2 and 1.3", func(c *TLS) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"}, func(c *tls.Config) { c.MinVersion = tls.VersionTLS13 }},
-		{"its cipher suite", func(c *TLS) { c.CipherSuites = []string{"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"} }, peer, nil, upTo12},
-		{"another cipher suite", func(c *TLS) { c.CipherSuites = []string{"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"} }, peer, nil, upTo12},
+		{"no usage", nil, issue("none", func(l *certtest.Leaf) { l.Usage = nil }), nil, nil},
+		{"allowed CN", func(c *peertls.Config) { c.AllowedCN = "peer" }, peer, nil, nil},
+		{"another CN", func(c *peertls.Config) { c.AllowedCN = "etcd" }, peer, nil, nil},
+		{"list of CNs", func(c *peertls.Config) { c.AllowedCN = "etcd,peer" }, peer, []string{"3.6", "3.7"}, nil},
+		{"list of other CNs", func(c *peertls.Config) { c.AllowedCN = "etcd,peers" }, peer, nil, nil},
+		{"allowed host", func(c *peertls.Config) { c.AllowedHostname = "127.0.0.1" }, peer, nil, nil},
+		{"another host", func(c *peertls.Config) { c.AllowedHostname = "etcd.example.org" }, peer, nil, nil},
+		{"list of hosts", func(c *peertls.Config) { c.AllowedHostname = "etcd.example.org,127.0.0.1" }, peer, []string{"3.6", "3.7"}, nil},
+		{"list of other hosts", func(c *peertls.Config) { c.AllowedHostname = "etcd.example.org,127.0.0.2" }, peer, []string{"3.6", "3.7"}, nil},
+		{"a CN is no host", func(c *peertls.Config) { c.AllowedHostname = "peer" }, peer, nil, nil},
+		{"revoked", func(c *peertls.Config) { c.CRLFile = revoked }, peer, nil, nil},
+		{"revoked, in PEM", func(c *peertls.Config) { c.CRLFile = listPEM }, peer, nil, nil},
+		{"not revoked", func(c *peertls.Config) { c.CRLFile = unrevoked }, peer, nil, nil},
+		{"not revoked, in PEM", func(c *peertls.Config) { c.CRLFile = unrevokedPEM }, peer, nil, nil},
+		{"no revocation list", func(c *peertls.Config) { c.CRLFile = ca.Path }, peer, []string{"3.6", "3.7"}, nil},
+		{"1.3 and up to 1.2", func(c *peertls.Config) { c.MinVersion = "TLS1.3" }, peer, []string{"3.5", "3.6", "3.7"}, upTo12},
+		{"up to 1.2", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"}, upTo12},
+		{"up to 1.2 and 1.3", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"}, func(c *tls.Config) { c.MinVersion = tls.VersionTLS13 }},
+		{"its cipher suite", func(c *peertls.Config) { c.CipherSuites = []string{"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"} }, peer, nil, upTo12},
+		{"another cipher suite", func(c *peertls.Config) { c.CipherSuites = []string{"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"} }, peer, nil, upTo12},
 	} {
 		minors := tt.minors
 		if minors == nil {
@@ -231,7 +234,7 @@ func TestRehearsalAgainstEtcd(t *testing.T) {
 					tt.config(&config)
 				}
 				config.EtcdMinor = int(minor[2] - '0')
-				args := config.flags(minor)
+				args := etcdFlags(config, minor)
 				if args == nil {
 					t.Fatalf("etcd %s has no flag for this", minor)
 				}

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/peertls"
 )
 
 const (
@@ -104,7 +105,7 @@ type server struct {
 	http      http.Server
 	busy      chan struct{} // one token for each request in progress
 	reading   chan struct{} // and one for each snapshot that is being read
-	material  *material
+	material  *peertls.Checker
 	snapshot  func() (*os.File, error) // nil: this agent serves no snapshot
 	answer    answerFunc
 	refused   func(c call, known bool, why string)
@@ -114,7 +115,7 @@ type server struct {
 	done      sync.WaitGroup
 }
 
-func serve(ctx context.Context, urls []string, listen BindFunc, m *material, snapshot func() (*os.File, error), answer answerFunc, refused func(c call, known bool, why string), raft func(http.Header), z *zap.Logger) (*server, error) {
+func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error), answer answerFunc, refused func(c call, known bool, why string), raft func(http.Header), z *zap.Logger) (*server, error) {
 	s := &server{busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent), material: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft}
 	s.http = http.Server{
 		Handler: s, ReadHeaderTimeout: ioTimeout, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, IdleTimeout: waitingLineTime,
@@ -133,7 +134,7 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *material, sna
 		}
 		l = &limited{Listener: l, limit: conns}
 		if strings.HasPrefix(u, "https:") {
-			l = tls.NewListener(l, m.serverConfig())
+			l = tls.NewListener(l, m.ServerConfig())
 		}
 		s.listeners = append(s.listeners, l)
 	}
@@ -150,10 +151,10 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *material, sna
 // BindFunc listens on an address of the form host:port.
 type BindFunc func(ctx context.Context, network, addr string) (net.Listener, error)
 
-func bind(ctx context.Context, raw string, listen BindFunc, m *material) (net.Listener, error) {
+func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) (net.Listener, error) {
 	u, ok := hosturl.Split(raw)
 	switch {
-	case u.Scheme == "https" && m.listen == nil:
+	case u.Scheme == "https" && !m.CanListen():
 		return nil, fmt.Errorf("listen-peer-urls: %s without a peer certificate (peer-transport-security)", raw)
 	case !ok || u.Scheme != "http" && u.Scheme != "https":
 		return nil, fmt.Errorf("listen-peer-urls: %s: only http and https are supported", raw)
@@ -238,7 +239,7 @@ func (s *server) checkCaller(r *http.Request) []string {
 	if known && *accepted {
 		return nil
 	}
-	why := s.material.caller(r.Context(), r.TLS, r.RemoteAddr)
+	why := s.material.CheckCaller(r.Context(), r.TLS, r.RemoteAddr)
 	if known {
 		*accepted = len(why) == 0
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/peertls"
 )
 
 // NoAnswerWithin begins the message about a peer whose host sends nothing.
@@ -32,7 +33,7 @@ type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 // prober asks members for their state.
 type prober struct {
 	parser
-	material *material
+	material *peertls.Checker
 	dial     DialFunc
 	// patience is how long a complete round still waits for the answer at my own URL.
 	patience  time.Duration
@@ -373,10 +374,10 @@ func (p *prober) open(ctx context.Context, u hosturl.URL, s *Sighting, l *line) 
 
 // agree makes the TLS handshake.
 func (p *prober) agree(ctx context.Context, a *agreement, conn net.Conn, host string) {
-	ctx, cancel := context.WithTimeout(ctx, tlsTime)
+	ctx, cancel := context.WithTimeout(ctx, peertls.HandshakeTimeout)
 	defer cancel()
 	began := p.clock()
-	a.conn = tls.Client(conn, p.material.clientConfig(host, func(f string) { a.certs = append(a.certs, f) }))
+	a.conn = tls.Client(conn, p.material.ClientConfig(host, func(f string) { a.certs = append(a.certs, f) }))
 	a.err = a.conn.HandshakeContext(ctx)
 	a.took = p.clock() - began
 	close(a.done)
@@ -396,7 +397,7 @@ func refusedWords(body io.Reader) string {
 
 // distrust says which side made TLS fail.
 func distrust(err error) Trust {
-	var bad *certError
+	var bad *peertls.CertError
 	var alert tls.AlertError
 	var remote *net.OpError
 	switch {
@@ -493,14 +494,13 @@ func plain(err error) string {
 }
 
 // whoListens asks the process that has the address which could not be bound.
-func whoListens(ctx context.Context, u hosturl.URL, m *material) Sighting {
+func whoListens(ctx context.Context, u hosturl.URL, m *peertls.Checker) Sighting {
 	if ip := net.ParseIP(u.Host); u.Host == "" || ip != nil && ip.IsUnspecified() {
 		u.Host = "localhost"
 	}
-	open := *m
-	open.unchecked = true                     // its certificate does not matter: this is only for a message
+	open := m.WithoutChecks()                 // its certificate does not matter: this is only for a message
 	once := func() time.Duration { return 0 } // each connection is used once
-	p := &prober{material: &open, dial: (&net.Dialer{}).DialContext, clock: once}
+	p := &prober{material: open, dial: (&net.Dialer{}).DialContext, clock: once}
 	ctx, cancel := context.WithTimeout(ctx, RoundTime)
 	defer cancel()
 	return p.ask(ctx, "", u.String(), call{}, false)

@@ -36,9 +36,6 @@ const (
 	slowLineTime = 5 * time.Second
 	// waitingLineTime is for a waiting agent, which only wants to know who is there.
 	waitingLineTime = time.Minute
-	// tlsTime is how long two agents may take to agree on TLS. That goes on after the end of a
-	// round: otherwise, agents that are too slow for a round would never get further.
-	tlsTime = 20 * time.Second
 	// answerTime is the part of a round that must be left for an answer after the handshake.
 	answerTime = RoundTime / 4
 )
@@ -48,11 +45,6 @@ const (
 	ioTimeout = 2 * time.Second
 	// contentTimeout is how long a peer may take for each part of a snapshot.
 	contentTimeout = 30 * time.Second
-	// sourceTime limits the lookups for one caller: the answer must be sent in time.
-	sourceTime = 1500 * time.Millisecond
-	// sourceGood and sourceBad are how long the result for a caller's address is kept: agents
-	// call many times a second.
-	sourceGood, sourceBad = 5 * time.Second, time.Second
 )
 
 // How long answers and calls stay valid, and how often calls start a round.

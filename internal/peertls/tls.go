@@ -1,4 +1,5 @@
-package barrier
+// Package peertls checks peer certificates as etcd does.
+package peertls
 
 import (
 	"cmp"
@@ -21,8 +22,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 )
 
-// TLS is the peer TLS configuration of etcd.
-type TLS struct {
+// Config is the peer TLS configuration of etcd.
+type Config struct {
 	CertFile, KeyFile             string
 	ClientCertFile, ClientKeyFile string // used for dialling, if set
 	CAFile                        string
@@ -40,11 +41,11 @@ type TLS struct {
 }
 
 // Unchecked reports that no certificate is checked.
-func (t TLS) Unchecked() bool { return t.Auto && t.CertFile == "" && t.KeyFile == "" }
+func (t Config) Unchecked() bool { return t.Auto && t.CertFile == "" && t.KeyFile == "" }
 
-// material is the content of the files, and what etcd makes of it.
-type material struct {
-	tls            TLS
+// Checker is the content of the files, and what etcd makes of it.
+type Checker struct {
+	tls            Config
 	server, client *tls.Certificate
 	roots          *x509.CertPool // nil: the system's
 	// listen and dial are etcd's own configurations of both sides, with its checks.
@@ -54,8 +55,9 @@ type material struct {
 	sources      *sources
 }
 
-func (t TLS) load() (*material, error) {
-	m := &material{tls: t, demand: t.ClientCertAuth || t.CAFile != "", unchecked: t.Unchecked(), sources: newSources(net.DefaultResolver)}
+// Load reads the files.
+func (t Config) Load() (*Checker, error) {
+	m := &Checker{tls: t, demand: t.ClientCertAuth || t.CAFile != "", unchecked: t.Unchecked(), sources: newSources(net.DefaultResolver)}
 	info, err := t.info()
 	if err != nil {
 		return nil, err
@@ -85,7 +87,7 @@ func (t TLS) load() (*material, error) {
 }
 
 // pairs reads the files, so that an error names them.
-func (m *material) pairs() error {
+func (m *Checker) pairs() error {
 	t := m.tls
 	server, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
 	if err != nil {
@@ -106,7 +108,7 @@ func (m *material) pairs() error {
 }
 
 // info is the same in etcd's own form.
-func (t TLS) info() (transport.TLSInfo, error) {
+func (t Config) info() (transport.TLSInfo, error) {
 	info := transport.TLSInfo{
 		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
 		TrustedCAFile: t.CAFile, ClientCertAuth: t.ClientCertAuth, CRLFile: t.CRLFile, SkipClientSANVerify: t.SkipClientSAN,
@@ -147,23 +149,23 @@ func pool(path string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// serverConfig accepts a caller whose certificate etcd would refuse: caller checks it, so that
+// ServerConfig accepts a caller whose certificate etcd would refuse: caller checks it, so that
 // the caller can get the reason. It gets no other answer.
-func (m *material) serverConfig() *tls.Config {
+func (m *Checker) ServerConfig() *tls.Config {
 	c := m.listen.Clone()
 	c.NextProtos, c.VerifyPeerCertificate = []string{"http/1.1"}, nil
 	if m.demand {
 		c.ClientAuth = tls.RequireAnyClientCert
 	}
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		return nil, hello.Conn.SetDeadline(time.Now().Add(tlsTime)) // net/http gives only ioTimeout
+		return nil, hello.Conn.SetDeadline(time.Now().Add(HandshakeTimeout)) // net/http gives only ioTimeout
 	}
 	return c
 }
 
-// clientConfig makes the same checks as etcd's, but reports everything that is wrong. A
+// ClientConfig makes the same checks as etcd's, but reports everything that is wrong. A
 // connection that fails them is not used.
-func (m *material) clientConfig(host string, found func(string)) *tls.Config {
+func (m *Checker) ClientConfig(host string, found func(string)) *tls.Config {
 	c := m.dial.Clone()
 	allowed, roots := c.VerifyPeerCertificate, c.RootCAs
 	c.ServerName, c.VerifyPeerCertificate = host, nil
@@ -177,17 +179,17 @@ func (m *material) clientConfig(host string, found func(string)) *tls.Config {
 			found(f)
 		}
 		if len(findings) > 0 {
-			return &certError{strings.Join(findings, "; ")}
+			return &CertError{strings.Join(findings, "; ")}
 		}
 		return nil
 	}
 	return c
 }
 
-// certError: etcd would not accept the certificate of the peer that was dialled.
-type certError struct{ findings string }
+// CertError: etcd would not accept the certificate of the peer that was dialled.
+type CertError struct{ findings string }
 
-func (e *certError) Error() string { return e.findings }
+func (e *CertError) Error() string { return e.findings }
 
 // side is what one side of a connection requires of the other's certificate.
 type side struct {
@@ -198,7 +200,7 @@ type side struct {
 }
 
 // judge is what etcd would say, in words: nothing if etcd accepts it.
-func (m *material) judge(chain []*x509.Certificate, s side, now time.Time) []string {
+func (m *Checker) judge(chain []*x509.Certificate, s side, now time.Time) []string {
 	if len(chain) == 0 {
 		return []string{"no certificate was presented"}
 	}
@@ -289,11 +291,11 @@ func names(c *x509.Certificate) string {
 
 // CheckOwnCert says what is wrong with this member's own peer certificates, before a peer or
 // etcd finds out. host is the name that the others dial.
-func CheckOwnCert(t TLS, host string, now time.Time) []string {
+func CheckOwnCert(t Config, host string, now time.Time) []string {
 	if t.CertFile == "" {
 		return nil
 	}
-	m, err := t.load()
+	m, err := t.Load()
 	if err != nil {
 		return []string{err.Error()}
 	}
@@ -309,7 +311,7 @@ func CheckOwnCert(t TLS, host string, now time.Time) []string {
 	return findings
 }
 
-func (m *material) checkPair(cert *tls.Certificate, s side, now time.Time, path string) []string {
+func (m *Checker) checkPair(cert *tls.Certificate, s side, now time.Time, path string) []string {
 	var chain []*x509.Certificate
 	for _, der := range cert.Certificate {
 		c, err := x509.ParseCertificate(der)
@@ -348,4 +350,25 @@ func selfSigned() (*tls.Certificate, error) {
 		return nil, err
 	}
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+}
+
+const (
+	// HandshakeTimeout is how long two agents may take to agree on TLS. That goes on after the end of a
+	// round: otherwise, agents that are too slow for a round would never get further.
+	HandshakeTimeout = 20 * time.Second
+	// sourceTime limits the lookups for one caller: the answer must be sent in time.
+	sourceTime = 1500 * time.Millisecond
+	// sourceGood and sourceBad are how long the result for a caller's address is kept: agents
+	// call many times a second.
+	sourceGood, sourceBad = 5 * time.Second, time.Second
+)
+
+// CanListen reports whether there is a certificate for an https listener.
+func (m *Checker) CanListen() bool { return m.listen != nil }
+
+// WithoutChecks returns a copy that accepts any server certificate.
+func (m *Checker) WithoutChecks() *Checker {
+	open := *m
+	open.unchecked = true
+	return &open
 }

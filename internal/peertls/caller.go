@@ -1,4 +1,4 @@
-package barrier
+package peertls
 
 import (
 	"context"
@@ -20,10 +20,10 @@ const maxSources = 1024
 // ComesFrom is in each finding about the address that a call came from.
 const ComesFrom = ", and the call comes from "
 
-// caller is what etcd would say about a caller, in words: nothing if etcd would accept it.
+// CheckCaller is what etcd would say about a caller, in words: nothing if etcd would accept it.
 // etcd checks the chain and the allowed names during the handshake, then the address that the
 // call comes from, then the revocation list.
-func (m *material) caller(ctx context.Context, state *tls.ConnectionState, remote string) []string {
+func (m *Checker) CheckCaller(ctx context.Context, state *tls.ConnectionState, remote string) []string {
 	if state == nil || !m.demand {
 		return nil
 	}
