@@ -87,7 +87,7 @@ func plants() []plant {
 		},
 		{
 			name: "the log of a fed member begins after its database ends", bodies: []body{
-				{"seed/fed.go", "data", `{
+				{"seed/dbcopy.go", "data", `{
 	if err := f.staged.moveTo(filepath.Join(dir, dbName), "database"); err != nil {
 		return err
 	}
