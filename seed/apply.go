@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"syscall"
 
 	"go.uber.org/zap"
 
@@ -211,90 +209,6 @@ func (a *apply) lock(path string) error {
 	return err
 }
 
-// inherited is the owner to copy: only root can change the owner of files, other users own
-// what they write.
-func inherited(info fs.FileInfo) *stage.Owner {
-	owner, ok := stage.OwnerOf(info)
-	if !ok || os.Geteuid() != 0 {
-		return nil
-	}
-	return &owner
-}
-
-func (a *apply) chooseOwner() error {
-	info, err := os.Stat(a.dirs.data)
-	if err != nil {
-		return err
-	}
-	if info.Mode().Perm()&0o077 != 0 {
-		a.log.Warn("data directory can be entered by others than its owner; etcd recommends 0700",
-			zap.String("dir", a.dirs.data), zap.String("seen", modeAndOwner(info)))
-	}
-	if a.Plan.owner == nil {
-		a.owner = inherited(info)
-		return nil
-	}
-	a.owner = (*stage.Owner)(a.Plan.owner)
-	if !writableBy(info, *a.owner) {
-		a.log.Warn("etcd may be unable to write in its data directory: chown it",
-			zap.String("dir", a.dirs.data), zap.String("seen", modeAndOwner(info)),
-			zap.String("etcd_user", fmt.Sprintf("%d:%d", a.owner.UID, a.owner.GID)))
-	}
-	return nil
-}
-
-func writableBy(info fs.FileInfo, user stage.Owner) bool {
-	owner, ok := stage.OwnerOf(info)
-	mode := info.Mode().Perm()
-	return !ok || user.UID == 0 || owner.UID == user.UID && mode&0o200 != 0 ||
-		owner.GID == user.GID && mode&0o020 != 0 || mode&0o002 != 0
-}
-
-// space refuses file systems that etcd would fill.
-func (a *apply) space() error { return a.dirs.space(a.content.room()) }
-
-// space refuses file systems that etcd would fill: with a log segment, the one that etcd prepares
-// at its start, and the database, of which db bytes are not there yet.
-func (l layout) space(db int64) error {
-	const what = "two WAL segments of 64 MB and the database"
-	wal := 2 * raftlog.SegmentSize()
-	if !l.separate {
-		return fits(l.data, wal+db, what)
-	}
-	same, err := stage.SameDevice(nearest(l.data), nearest(l.wal))
-	if err != nil {
-		return err
-	}
-	if same {
-		return fits(l.wal, wal+db, what)
-	}
-	return errors.Join(fits(l.data, db, what), fits(l.wal, wal, what))
-}
-
-// filesNeeded is more than the number of files and directories of a seed at any time, plus
-// what etcd adds at its first start.
-const filesNeeded = 32
-
-// fits checks that the file system of path has need bytes left, and enough free inodes.
-func fits(path string, need int64, what string) error {
-	free, known, err := stage.Free(nearest(path))
-	if err != nil {
-		return err
-	}
-	if known && free < need {
-		const mib = 1 << 20
-		return &Error{Kind: Write, Msg: fmt.Sprintf("%s needs %d MiB for %s, %d MiB free: use a larger volume", path, (need+mib-1)/mib, what, free/mib), Err: syscall.ENOSPC}
-	}
-	files, known, err := stage.FreeFiles(nearest(path))
-	if err != nil {
-		return err
-	}
-	if known && files < filesNeeded {
-		return &Error{Kind: Write, Msg: fmt.Sprintf("%s needs %d files, but its file system has only %d free inodes: remove files there, or use another volume", path, filesNeeded, files), Err: syscall.ENOSPC}
-	}
-	return nil
-}
-
 func (a *apply) stageDB() (err error) {
 	if a.data, err = stage.New(a.dirs.data); err != nil {
 		return err
@@ -365,41 +279,4 @@ func (a *apply) end() error {
 		errs = append(errs, f.Close())
 	}
 	return errors.Join(append(errs, a.locks.release())...)
-}
-
-// explain turns the error of a system call into one line for a human.
-func (a *apply) explain(err error) error {
-	if err == nil {
-		return nil
-	}
-	if e, ok := errors.AsType[*Error](err); ok {
-		return e
-	}
-	msg := a.act + " " + a.DataDir + " failed"
-	if a.done {
-		msg += " at the last step"
-	}
-	path := a.DataDir
-	if pe, ok := errors.AsType[*fs.PathError](err); ok {
-		path = nearest(pe.Path)
-	}
-	switch {
-	case errors.Is(err, syscall.EROFS):
-		msg += ": " + path + " is on a read-only file system: mount the volume read-write"
-	case errors.Is(err, fs.ErrPermission):
-		msg += fmt.Sprintf(": %s cannot be written by uid %d, gid %d", describe(path), os.Geteuid(), os.Getegid())
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		msg += ": no space (or quota) left for two WAL segments of 64 MB and the database: use a larger volume"
-	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOLCK):
-		msg += ": the file system of " + path + " has no file locks, and etcd needs them to start: use another volume (NFS: mount it without nolock)"
-	}
-	return &Error{Kind: Write, Msg: msg, Err: err}
-}
-
-// nearest is path or its nearest parent that exists.
-func nearest(path string) string {
-	for !exists(path) && filepath.Dir(path) != path {
-		path = filepath.Dir(path)
-	}
-	return path
 }

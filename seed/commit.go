@@ -167,3 +167,16 @@ func (a *apply) takeBack(moves []move, err error) error {
 	}
 	return err
 }
+
+// choose decides, under the locks, what happens to existing disk IDs: one is bound, or all are
+// used up.
+func (a *apply) choose() error {
+	id := a.tokens.same()
+	switch {
+	case a.born() && id == a.DiskID:
+		a.disk = id
+	case a.born() && a.Pending:
+		return changed(a.DataDir)
+	}
+	return nil
+}

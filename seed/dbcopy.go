@@ -1,15 +1,11 @@
 package seed
 
 import (
-	"cmp"
-	"context"
-	"errors"
 	"path/filepath"
 	"slices"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 	"github.com/etcdinit/etcdinit/seed/internal/snapfile"
@@ -69,60 +65,3 @@ func (f fed) dbSize() int64 { return f.staged.Size }
 
 // room: the database is already there, and is not written to.
 func (f fed) room() int64 { return dbSize(nil) }
-
-// NewRescue makes the plan for a member that was added to a cluster as a voter but has never
-// run: this node takes its place, so that the cluster has its quorum again. joined.Self has
-// the peer URLs that this node really has, whatever the cluster lists. The seed is not
-// pending, because there is no quorum to ask.
-func NewRescue(spec Spec, joined Joined) (*Plan, error) {
-	p, err := NewJoiner(spec, joined)
-	if err != nil {
-		return nil, err
-	}
-	p.kind, p.Pending = RecordRescue, false
-	return p, nil
-}
-
-// joining: the pending seed of an added member on which no etcd has run.
-func (st *State) joining() bool {
-	return st.Kind == Valid && st.Pending && st.Pristine && st.Record != nil && st.Record.Kind == RecordJoin
-}
-
-// Replace exchanges the pending seed of a joining member for the plan's directory in one
-// step, so that one of the two exists at any moment. If the file system cannot do that, or
-// there is a separate wal-dir, the error is errors.ErrUnsupported. After an error the old
-// seed stays.
-func (p *Plan) Replace(ctx context.Context, log *zap.Logger) (err error) {
-	if !stage.Supported || p.dirs.separate {
-		return errors.ErrUnsupported
-	}
-	log = cmp.Or(log, zap.NewNop())
-	if err = p.check(); err != nil {
-		return err
-	}
-	a := &apply{Plan: p, log: log, act: "seeding", over: true}
-	defer func() {
-		a.done = true // the directory was there
-		err = errors.Join(err, a.end())
-	}()
-	if err = a.prepare(); err != nil {
-		return a.explain(err)
-	}
-	st, _, err := examine(a.dirs)
-	if err != nil {
-		return err
-	}
-	if st.MemberID != p.MemberID || st.ClusterID != p.ClusterID {
-		return changed(p.DataDir)
-	}
-	if err := a.build(ctx); err != nil {
-		return err
-	}
-	if err := stage.Exchange(a.data.Path(memberDir), filepath.Join(a.dirs.data, memberDir)); err != nil {
-		if errors.Is(err, errors.ErrUnsupported) {
-			return err
-		}
-		return a.explain(err)
-	}
-	return a.explain(stage.Sync(a.dirs.data))
-}

@@ -3,10 +3,8 @@ package seed
 import (
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
 
 // Names below the data directory.
@@ -112,38 +110,4 @@ func (l layout) withWAL(wal, data, at string) (layout, error) {
 	}
 	l.wal, l.separate = wal, true
 	return l, nil
-}
-
-// resolve follows symbolic links as far as the path exists.
-func resolve(path string) string {
-	if p, err := filepath.EvalSymlinks(path); err == nil {
-		return p
-	}
-	parent := filepath.Dir(path)
-	if parent == path {
-		return path
-	}
-	return filepath.Join(resolve(parent), filepath.Base(path))
-}
-
-// within reports whether path is dir or is below it.
-func within(dir, path string) bool {
-	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+string(filepath.Separator))
-}
-
-// dbSize is an upper limit of the database's size: bbolt grows a file to the size of its
-// memory map, which starts at 32 KiB and doubles.
-func dbSize(members []*membership.Member) int64 {
-	need := int64(24 << 10)
-	for _, m := range members {
-		need += 256 + int64(len(m.Name))
-		for _, u := range slices.Concat(m.PeerURLs, m.ClientURLs) {
-			need += int64(len(u)) + 8
-		}
-	}
-	size := int64(32 << 10)
-	for size < need {
-		size *= 2
-	}
-	return size
 }

@@ -267,20 +267,7 @@ func ignorable(name string) bool {
 // touchFile is made and removed at each start of etcd, to check that it may write.
 const touchFile = ".touch"
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
 func hasSegments(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	return err == nil && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return raftlog.IsSegment(e.Name()) })
-}
-
-func modeAndOwner(info fs.FileInfo) string {
-	text := "mode " + info.Mode().String()
-	if o, ok := stage.OwnerOf(info); ok {
-		text += fmt.Sprintf(", owner %d:%d", o.UID, o.GID)
-	}
-	return text
 }

@@ -1,7 +1,6 @@
 package seed
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -119,41 +118,6 @@ func (p *Plan) Born(r Roster, pending bool) *Plan {
 
 // born reports whether the cluster ID names the disks of a birth.
 func (p *Plan) born() bool { return p.kind == RecordBirth }
-
-// Joined is a running cluster's answer after it has added this node.
-type Joined struct {
-	ClusterID types.ID
-	// Self is the new member with the ID from the cluster, and with the name and the client
-	// URLs that its etcd will publish.
-	Self Member
-	// Members are all members that the cluster lists, including Self.
-	Members []Member
-}
-
-// NewJoiner makes the plan for a member that a running cluster has added. The seed is
-// pending until Release, that is, until the cluster has proved that it reaches this node.
-// Of spec, only the directories, the token and the owner are used. It reads and writes
-// nothing.
-func NewJoiner(spec Spec, joined Joined) (*Plan, error) {
-	dirs, err := newLayout(spec.DataDir, spec.WALDir)
-	if err != nil {
-		return nil, err
-	}
-	self := joined.Self
-	if self.ID == 0 || joined.ClusterID == 0 || self.Name == "" || len(self.PeerURLs) == 0 {
-		return nil, invalid("a joining member needs its ID (%s), its cluster's (%s), a name (%q) and peer URLs (%v)", self.ID, joined.ClusterID, self.Name, self.PeerURLs)
-	}
-	if !slices.ContainsFunc(joined.Members, func(m Member) bool { return m.ID == self.ID }) {
-		return nil, invalid("the members of a joining member's cluster must include the member itself, %s (%s)", self.ID, self.Name)
-	}
-	p := &Plan{
-		ClusterID: joined.ClusterID, MemberID: self.ID, Self: self, Members: slices.Clone(joined.Members), Token: spec.Token,
-		DataDir: dirs.data, WALDir: dirs.wal, Pending: true,
-		kind: RecordJoin, owner: spec.Owner, dirs: dirs, content: joiner{},
-	}
-	slices.SortFunc(p.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
-	return p, nil
-}
 
 // clusterID derives the cluster's ID from the members' IDs, as etcd does.
 func clusterID(token string, members []*membership.Member) (types.ID, error) {

@@ -96,3 +96,17 @@ func (a *apply) forgetRemoval() {
 		a.log.Warn("the note of a removal stays until the next run", zap.String("dir", a.DataDir), zap.Error(err))
 	}
 }
+
+// removal reads the note of a removal if it still counts. A seed has used it up.
+func (fd *found) removal(dirs layout, st *State) (err error) {
+	switch {
+	case !fd.listing.removal || st.Kind == Broken:
+	case st.Kind == Valid:
+		st.Leftovers = append(st.Leftovers, filepath.Join(dirs.data, removalName))
+	default:
+		if st.Removal, err = readRemoval(dirs); err != nil {
+			return readError(err)
+		}
+	}
+	return nil
+}

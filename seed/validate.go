@@ -131,6 +131,37 @@ func checkURL(text string) error {
 	return nil
 }
 
-func invalid(format string, args ...any) error {
-	return &Error{Kind: Invalid, Msg: fmt.Sprintf(format, args...)}
+// check refuses a plan for another member or directory than it was made for, one whose snapshot was
+// not read yet, and one from Born with a roster that does not match.
+func (p *Plan) check() error {
+	switch {
+	case p.content == nil || p.DataDir != p.dirs.data || p.WALDir != p.dirs.wal:
+		return invalid("the plan was made for another directory than %q: make a new plan with New", p.DataDir)
+	case p.Self.ID != p.MemberID:
+		return invalid("the plan was made for member %s, not for %s", p.Self.ID, p.MemberID)
+	case p.Restored != nil && p.Restored.SHA256 == "":
+		return invalid("%s was not read yet: use Stage and Restoring", p.Restored.Source)
+	case p.Pending && p.kind == RecordComputed:
+		return invalid("only a plan from Born can be pending: without a roster, nothing can release it")
+	case !p.born():
+		return nil
+	}
+	if a, b, shared := p.Roster.Shared(); shared {
+		return invalid("members %s and %s have the same disk ID %s: they share a directory, or one is a copy", a, b, p.Roster.Disk(a))
+	}
+	for _, seat := range p.Roster {
+		if !seat.Disk.Valid() {
+			return invalid("%q is not a disk ID (of member %s)", seat.Disk, seat.Member)
+		}
+		if !slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID.String() == seat.Member }) {
+			return invalid("the roster has member %s, which is not in the plan", seat.Member)
+		}
+	}
+	switch {
+	case p.DiskID == "":
+		return invalid("the roster has no disk for member %s", p.MemberID)
+	case !p.Pending && len(p.Roster) != 1:
+		return invalid("only the birth of a single member needs no release, this one has %d", len(p.Roster))
+	}
+	return nil
 }

@@ -1,0 +1,146 @@
+package seed
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
+)
+
+// halves decides from the names only, and sets the kind to Empty or Valid.
+func halves(dirs layout, st *State, fd *found) error {
+	l := fd.listing
+	db := filepath.Join(dirs.data, dbFile)
+	where := dirs.wal
+	if dirs.separate {
+		where = "wal-dir " + dirs.wal
+	}
+	switch {
+	case l.refusal != "":
+		return broken("%s", l.refusal)
+	case dirs.separate && len(l.innerSegments) > 0 && len(l.segments) == 0:
+		inner := filepath.Join(dirs.data, innerWALDir)
+		return broken("%s holds the log (%d WAL segments), but wal-dir is %s, which has none: etcd would begin a new log there; if wal-dir is new, move the log: mv %s/*.wal %s/", inner, len(l.innerSegments), dirs.wal, inner, dirs.wal)
+	case dirs.separate && len(l.innerSegments) > 0:
+		return broken("%s holds %d WAL segments, but wal-dir is %s (%d segments there): two logs, of which etcd would use the second; move the wrong one aside",
+			filepath.Join(dirs.data, innerWALDir), len(l.innerSegments), dirs.wal, len(l.segments))
+	case len(l.segments) == 0 && !l.db && len(l.snaps) == 0:
+		st.Kind, st.Pending = Empty, false
+		return l.nothing(dirs, st)
+	case len(l.segments) == 0 && l.db:
+		if l.half && fd.ownHalf(dirs, st) {
+			st.Kind = Empty
+			return nil
+		}
+		if bare, err := l.bareDB(db); err != nil || bare {
+			st.Kind, st.Pending = Empty, false
+			st.Unused = filepath.Join(dirs.data, memberDir)
+			return err
+		}
+		// With a separate wal-dir, etcd makes no member/wal: perhaps only the setting is missing.
+		st.Misplaced = dirs.separate || !exists(dirs.wal)
+		return lost("%s exists but %s is missing or empty%s: the log is lost, and with it this member's votes", db, where, l.hint(dirs))
+	case len(l.segments) == 0:
+		st.Misplaced = dirs.separate
+		return lost("%s exists but %s is missing or empty%s", filepath.Join(dirs.data, snapDir, l.snaps[0]), where, l.hint(dirs))
+	}
+	st.Kind = Valid
+	return nil
+}
+
+// bareDB recognises the database of an etcd that was started too early, with
+// initial-cluster-state: existing: it makes an empty database, asks for the cluster, and ends.
+// The same database stays if etcd was killed, or had no space, before its log was in place.
+// There never was a log, so there were no votes.
+func (l *listing) bareDB(path string) (bool, error) {
+	// A first start that ends before it has a log leaves only .touch and wal.tmp.
+	showsUse := func(path string) bool {
+		return filepath.Base(path) != touchFile && filepath.Base(path) != "wal.tmp"
+	}
+	if l.record || l.pending || l.half || len(l.marks) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored, showsUse) || l.memberForeign || l.linked != "" {
+		return false, nil
+	}
+	bare, err := membersdb.Bare(path, lockWait)
+	if errors.Is(err, membersdb.ErrLocked) || errors.Is(err, fs.ErrPermission) {
+		return false, dbError(err)
+	}
+	return err == nil && bare, nil // if it cannot be read, it does not count as empty
+}
+
+// nothing: there are no files of an etcd. Other files that an etcd leaves behind still show
+// that one has run here.
+func (l *listing) nothing(dirs layout, st *State) error {
+	member := filepath.Join(dirs.data, memberDir)
+	if l.linked != "" {
+		return broken("%s is a symbolic link in a directory without data: the seed cannot replace it; use its target as data-dir or wal-dir instead", l.linked)
+	}
+	for _, path := range l.foreign {
+		if within(member, path) {
+			st.ForeignOnly = true
+			return broken("%s does not belong to etcd, and there are no other data: move it aside, and the next run seeds %s", path, dirs.data)
+		}
+	}
+	for _, path := range l.ignored {
+		if filepath.Base(path) != touchFile {
+			return lost("%s exists, but neither %s nor a WAL segment in %s: these are remains of an earlier use of this directory",
+				path, filepath.Join(dirs.data, dbFile), dirs.wal)
+		}
+		st.Unused = member
+	}
+	if l.record || len(l.marks) > 0 {
+		return lost("%s belongs to a seed, but neither %s nor a WAL segment in %s exists: these are remains of an earlier use of this directory",
+			member, filepath.Join(dirs.data, dbFile), dirs.wal)
+	}
+	if l.pending {
+		st.Leftovers = append(st.Leftovers, filepath.Join(dirs.data, pendingFile))
+	}
+	return nil
+}
+
+// hint says which of the two directories has data, if there is a separate wal-dir.
+func (l *listing) hint(dirs layout) string {
+	if !dirs.separate {
+		if !exists(dirs.wal) {
+			return " (if this member has a separate wal-dir, it is not configured)"
+		}
+		return ""
+	}
+	if len(l.segments) > 0 {
+		return fmt.Sprintf(" (populated: wal-dir %s, empty: data-dir %s)", dirs.wal, dirs.data)
+	}
+	return fmt.Sprintf(" (populated: data-dir %s, empty: wal-dir %s)", dirs.data, dirs.wal)
+}
+
+// ownHalf: the mark is ours, and no etcd has changed the database next to it.
+func (fd *found) ownHalf(dirs layout, st *State) bool {
+	l := fd.listing
+	if !dirs.separate || len(l.snaps) > 0 && !restores(dirs) || len(l.ignored) > 0 || l.memberForeign {
+		return false
+	}
+	db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
+	if err != nil || !db.Untouched() && !db.Seeded() && (!restores(dirs) || !l.snapshotAt(db.ConsistentIndex)) {
+		return false
+	}
+	fd.half = true
+	st.Pending = false
+	st.Leftovers = append(slices.DeleteFunc(st.Leftovers, func(path string) bool {
+		return path == filepath.Join(dirs.data, halfFile)
+	}), filepath.Join(dirs.data, memberDir))
+	return true
+}
+
+// snapshotAt: the only .snap file, TERM-INDEX.snap, is at this index. That is true of a seed;
+// an etcd that has run has applied more entries.
+func (l *listing) snapshotAt(index uint64) bool {
+	return len(l.snaps) == 1 && strings.HasSuffix(l.snaps[0], fmt.Sprintf("-%016x.snap", index))
+}
+
+// restores: according to the record, the seed's database came from another place.
+func restores(dirs layout) bool {
+	rec, err := openRecord(filepath.Join(dirs.data, recordFileName))
+	return err == nil && (rec.Restored != nil || rec.Kind == RecordJoin || rec.Kind == RecordRescue)
+}

@@ -1,0 +1,100 @@
+package seed
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/etcdinit/etcdinit/seed/internal/stage"
+)
+
+// Confirm syncs what Inspect has found, before it is reported to other members: the run
+// that wrote it may have been killed before its last sync. It opens files only for
+// reading. If the directory has changed since st, the error is of kind Changed.
+func Confirm(st *State) error {
+	if !stage.Supported {
+		return unsupported("making a data directory durable")
+	}
+	dirs, err := resolvedLayout(st.DataDir, st.WALDir)
+	if err == nil {
+		err = confirm(dirs, st)
+	}
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return otherNow(st, err)
+	}
+	if err != nil {
+		return &Error{Kind: Write, Msg: "cannot make " + st.DataDir + " durable", Err: err}
+	}
+	now, err := look(dirs)
+	if err == nil && now != st.Sight {
+		err = otherNow(st, nil)
+	}
+	return err
+}
+
+func confirm(dirs layout, st *State) error {
+	switch {
+	case st.Kind == Empty && st.DiskID != "":
+		t, err := readTokens(dirs)
+		if err != nil {
+			return err
+		}
+		if t.same() != st.DiskID || t.bound() {
+			return otherNow(st, nil)
+		}
+		return t.sync(st.DiskID)
+	case st.Kind == Valid:
+		// A disk ID that is still there could be bound again.
+		t, err := readTokens(dirs)
+		if err != nil {
+			return err
+		}
+		if len(t.paths()) > 0 {
+			return &Error{Kind: Changed, Msg: "the seed in " + st.DataDir + " is not finished: its disk ID is still there"}
+		}
+		return confirmSeed(dirs, st)
+	}
+	return &Error{Kind: Changed, Msg: st.DataDir + " has no data to sync"}
+}
+
+func confirmSeed(dirs layout, st *State) error {
+	l, err := list(dirs)
+	if err != nil {
+		return err
+	}
+	if len(l.segments) == 0 {
+		return otherNow(st, nil)
+	}
+	member := filepath.Join(dirs.data, memberDir)
+	files := []string{filepath.Join(dirs.wal, l.segments[0])}
+	if l.db {
+		files = append(files, filepath.Join(dirs.data, dbFile))
+	}
+	if l.record {
+		files = append(files, filepath.Join(dirs.data, recordFileName))
+	}
+	for _, name := range l.markNames() {
+		files = append(files, filepath.Join(member, name))
+	}
+	files = slices.DeleteFunc(files, func(path string) bool { // opening a FIFO would wait for a writer
+		info, err := os.Stat(path)
+		return err == nil && !info.Mode().IsRegular()
+	})
+	if err := stage.Sync(files...); err != nil {
+		return err
+	}
+	if err := stage.Sync(filepath.Join(dirs.data, snapDir), dirs.wal, member, dirs.data); err != nil {
+		return err
+	}
+	if dirs.separate {
+		if err := stage.SyncParent(dirs.wal); err != nil {
+			return err
+		}
+	}
+	return stage.SyncParent(dirs.data)
+}

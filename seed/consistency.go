@@ -1,0 +1,127 @@
+package seed
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+
+	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
+	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
+)
+
+// together checks that a log and a database belong to the same member.
+func together(dirs layout, log *raftlog.Log, db *membersdb.Contents) error {
+	path := filepath.Join(dirs.data, dbFile)
+	inDB := slices.ContainsFunc(db.Members, func(m *membership.Member) bool { return m.ID == log.Member })
+	switch {
+	case len(db.Members) > 0 && !inDB && !slices.Contains(db.Removed, log.Member) && !isJoinersLog(dirs, log):
+		return lost("%s is the log of member %s, but %s knows only %s: they do not belong together", dirs.wal, log.Member, path, idList(db.Members))
+	case log.Whole && db.ConsistentIndex > log.Last:
+		return lost("%s has applied index %d, but the log in %s ends at %d: they do not belong together", path, db.ConsistentIndex, dirs.wal, log.Last)
+	case db.ConsistentIndex > 0 && log.FirstIndex > db.ConsistentIndex+1:
+		return lost("%s has applied index %d, but the log in %s begins at %d: entries between them are lost", path, db.ConsistentIndex, dirs.wal, log.FirstIndex)
+	case log.Pristine && len(db.Members) > 0 && !sameIDs(log.Bootstrap, db.Members):
+		return lost("%s was written for the members %s, %s for %s: they do not belong together", dirs.wal, idList(log.Bootstrap), path, idList(db.Members))
+	}
+	return nil
+}
+
+// isJoinersLog: according to the record, this log belongs to a joining member. Its etcd learns the
+// members from the log, one by one, and may stop before it has reached its own entry.
+func isJoinersLog(dirs layout, log *raftlog.Log) bool {
+	rec, err := openRecord(filepath.Join(dirs.data, recordFileName))
+	return err == nil && rec.Kind == RecordJoin && rec.MemberID == log.Member && rec.ClusterID == log.Cluster
+}
+
+func sameIDs(a, b []*membership.Member) bool {
+	return slices.EqualFunc(a, b, func(x, y *membership.Member) bool { return x.ID == y.ID })
+}
+
+func idList(members []*membership.Member) string {
+	ids := make(types.IDSlice, 0, len(members))
+	for _, m := range members {
+		ids = append(ids, m.ID)
+	}
+	return ids.String()
+}
+
+// recorded reads the record. It is only a hint; the log decides. But a pending seed is
+// useless without it, and the record of another seed shows that log and database do not belong
+// together.
+func recorded(dirs layout, st *State, fd *found) error {
+	l := fd.listing
+	path := filepath.Join(dirs.data, recordFileName)
+	for _, id := range l.marks {
+		if id != st.ClusterID {
+			return broken("%s is for another cluster than the log in %s, which is of cluster %s: they do not belong together",
+				filepath.Join(dirs.data, memberDir, markName(id)), dirs.wal, st.ClusterID)
+		}
+	}
+	if !l.record {
+		if len(l.marks) > 0 {
+			return broken("the seed is pending, but %s is missing: without it, it is unknown which members it waits for", path)
+		}
+		return nil
+	}
+	rec, err := openRecord(path)
+	if err != nil {
+		st.RecordProblem = fmt.Sprintf("%s cannot be used: %v", path, err)
+		if st.Pending {
+			return broken("the seed is pending, but %s", st.RecordProblem)
+		}
+		return nil
+	}
+	if rec.MemberID != st.MemberID || rec.ClusterID != st.ClusterID {
+		st.RecordProblem = fmt.Sprintf("%s is of member %s of cluster %s, but the log in %s is of %s of %s",
+			path, rec.MemberID, rec.ClusterID, dirs.wal, st.MemberID, st.ClusterID)
+		return broken("%s: they do not belong together", st.RecordProblem)
+	}
+	if st.Pending && rec.Kind == RecordComputed {
+		return broken("the seed is pending, but %s names no roster", path)
+	}
+	st.Record = rec
+	st.joins(fd)
+	if st.Self == nil && !slices.Contains(st.Removed, st.MemberID) { // every seed has this member
+		return lost("the log in %s and the database do not have member %s, which %s has: entries are lost", dirs.wal, st.MemberID, path)
+	}
+	return nil
+}
+
+// joins fills in what the bucket of a joining member cannot have yet: until its etcd has
+// published, it has no entry, or one without a name.
+func (st *State) joins(fd *found) {
+	if st.Record.Kind != RecordJoin && st.Record.Kind != RecordRescue {
+		return
+	}
+	st.Fed = fd.log.Fed && fd.log.Commit == fd.db.ConsistentIndex
+	st.Pristine = fd.log.Bare && fd.db.Untouched() || st.Fed
+	if len(st.Members) == 0 {
+		st.Members = slices.Clone(st.Record.Members)
+		st.Self = nil
+	}
+	self := st.Record.self()
+	for i := range st.Members {
+		m := &st.Members[i]
+		if m.ID != st.MemberID {
+			continue
+		}
+		if m.Name == "" {
+			m.Name, m.ClientURLs = self.Name, self.ClientURLs
+		}
+		if st.Record.Kind == RecordRescue && slices.Equal(m.PeerURLs, self.PeerURLs) {
+			// The cluster lists the wrong URL, until it is corrected.
+			m.PeerURLs = slices.Clone(st.Record.PeerURLs)
+			if !slices.Equal(self.PeerURLs, m.PeerURLs) {
+				st.ListedAt = self.PeerURLs
+			}
+		}
+		st.Self = m
+		return
+	}
+	if !slices.Contains(st.Removed, st.MemberID) {
+		st.Self = self // the log does not reach that far
+	}
+}

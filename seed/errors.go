@@ -1,0 +1,119 @@
+package seed
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/etcdinit/etcdinit/seed/internal/stage"
+)
+
+// ErrorKind tells the caller what an Error means.
+type ErrorKind int
+
+// The kinds of errors, each with the exit status that it leads to.
+const (
+	Invalid ErrorKind = iota + 1 // the Spec cannot be seeded: names, URLs, learners (20)
+	Write                        // a write failed, and nothing was committed (31)
+	Busy                         // another process holds the directory (32)
+	Foreign                      // another member's or cluster's data (43)
+	Damaged                      // corrupt or half-written (44)
+	// Changed: the directory has changed since it was inspected: inspect it again, and decide
+	// again (32 if the caller does not).
+	Changed
+)
+
+// Error is one line: what was attempted, the path, what was seen, what to do.
+type Error struct {
+	Kind ErrorKind
+	Msg  string
+	Err  error // the cause, or nil
+}
+
+func (e *Error) Error() string {
+	if e.Err == nil {
+		return e.Msg
+	}
+	return e.Msg + ": " + strings.ReplaceAll(e.Err.Error(), "\n", "; ")
+}
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// failed returns the *Error in err if there is one; otherwise a Write error with msg.
+func failed(msg string, err error) error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	return &Error{Kind: Write, Msg: msg, Err: err}
+}
+
+// Locked reports whether err says that another etcdinit is working in the directory. That
+// ends soon, unlike a running etcd, which is also of kind Busy.
+func Locked(err error) bool { return errors.Is(err, stage.ErrBusy) }
+
+func invalid(format string, args ...any) error {
+	return &Error{Kind: Invalid, Msg: fmt.Sprintf(format, args...)}
+}
+
+func changed(dir string) error {
+	return &Error{Kind: Changed, Msg: "the disk ID changed meanwhile in " + dir + ": run again"}
+}
+
+func unsupported(what string) error {
+	return &Error{Kind: Write, Msg: what + " is not supported on this operating system", Err: errors.ErrUnsupported}
+}
+
+// otherNow: the caller must inspect and decide again.
+func otherNow(st *State, cause error) error {
+	return &Error{Kind: Changed, Msg: st.DataDir + " has changed since it was inspected: run again", Err: cause}
+}
+
+// readError is the error if the directory cannot be read.
+func readError(err error) error {
+	msg := "cannot read"
+	if pe, ok := errors.AsType[*fs.PathError](err); ok {
+		msg = "cannot read " + describe(pe.Path)
+	}
+	return &Error{Kind: Write, Msg: msg, Err: err}
+}
+
+// describe returns a path with its mode and owner, if they are known.
+func describe(path string) string {
+	info, err := os.Stat(path)
+	if err != nil {
+		return path
+	}
+	return fmt.Sprintf("%s (%s)", path, modeAndOwner(info))
+}
+
+// explain turns the error of a system call into one line for a human.
+func (a *apply) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	msg := a.act + " " + a.DataDir + " failed"
+	if a.done {
+		msg += " at the last step"
+	}
+	path := a.DataDir
+	if pe, ok := errors.AsType[*fs.PathError](err); ok {
+		path = nearest(pe.Path)
+	}
+	switch {
+	case errors.Is(err, syscall.EROFS):
+		msg += ": " + path + " is on a read-only file system: mount the volume read-write"
+	case errors.Is(err, fs.ErrPermission):
+		msg += fmt.Sprintf(": %s cannot be written by uid %d, gid %d", describe(path), os.Geteuid(), os.Getegid())
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		msg += ": no space (or quota) left for two WAL segments of 64 MB and the database: use a larger volume"
+	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOLCK):
+		msg += ": the file system of " + path + " has no file locks, and etcd needs them to start: use another volume (NFS: mount it without nolock)"
+	}
+	return &Error{Kind: Write, Msg: msg, Err: err}
+}

@@ -1,0 +1,106 @@
+package seed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/seed/internal/stage"
+)
+
+// Joined is a running cluster's answer after it has added this node.
+type Joined struct {
+	ClusterID types.ID
+	// Self is the new member with the ID from the cluster, and with the name and the client
+	// URLs that its etcd will publish.
+	Self Member
+	// Members are all members that the cluster lists, including Self.
+	Members []Member
+}
+
+// NewJoiner makes the plan for a member that a running cluster has added. The seed is
+// pending until Release, that is, until the cluster has proved that it reaches this node.
+// Of spec, only the directories, the token and the owner are used. It reads and writes
+// nothing.
+func NewJoiner(spec Spec, joined Joined) (*Plan, error) {
+	dirs, err := newLayout(spec.DataDir, spec.WALDir)
+	if err != nil {
+		return nil, err
+	}
+	self := joined.Self
+	if self.ID == 0 || joined.ClusterID == 0 || self.Name == "" || len(self.PeerURLs) == 0 {
+		return nil, invalid("a joining member needs its ID (%s), its cluster's (%s), a name (%q) and peer URLs (%v)", self.ID, joined.ClusterID, self.Name, self.PeerURLs)
+	}
+	if !slices.ContainsFunc(joined.Members, func(m Member) bool { return m.ID == self.ID }) {
+		return nil, invalid("the members of a joining member's cluster must include the member itself, %s (%s)", self.ID, self.Name)
+	}
+	p := &Plan{
+		ClusterID: joined.ClusterID, MemberID: self.ID, Self: self, Members: slices.Clone(joined.Members), Token: spec.Token,
+		DataDir: dirs.data, WALDir: dirs.wal, Pending: true,
+		kind: RecordJoin, owner: spec.Owner, dirs: dirs, content: joiner{},
+	}
+	slices.SortFunc(p.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	return p, nil
+}
+
+// NewRescue makes the plan for a member that was added to a cluster as a voter but has never
+// run: this node takes its place, so that the cluster has its quorum again. joined.Self has
+// the peer URLs that this node really has, whatever the cluster lists. The seed is not
+// pending, because there is no quorum to ask.
+func NewRescue(spec Spec, joined Joined) (*Plan, error) {
+	p, err := NewJoiner(spec, joined)
+	if err != nil {
+		return nil, err
+	}
+	p.kind, p.Pending = RecordRescue, false
+	return p, nil
+}
+
+// joining: the pending seed of an added member on which no etcd has run.
+func (st *State) joining() bool {
+	return st.Kind == Valid && st.Pending && st.Pristine && st.Record != nil && st.Record.Kind == RecordJoin
+}
+
+// Replace exchanges the pending seed of a joining member for the plan's directory in one
+// step, so that one of the two exists at any moment. If the file system cannot do that, or
+// there is a separate wal-dir, the error is errors.ErrUnsupported. After an error the old
+// seed stays.
+func (p *Plan) Replace(ctx context.Context, log *zap.Logger) (err error) {
+	if !stage.Supported || p.dirs.separate {
+		return errors.ErrUnsupported
+	}
+	log = cmp.Or(log, zap.NewNop())
+	if err = p.check(); err != nil {
+		return err
+	}
+	a := &apply{Plan: p, log: log, act: "seeding", over: true}
+	defer func() {
+		a.done = true // the directory was there
+		err = errors.Join(err, a.end())
+	}()
+	if err = a.prepare(); err != nil {
+		return a.explain(err)
+	}
+	st, _, err := examine(a.dirs)
+	if err != nil {
+		return err
+	}
+	if st.MemberID != p.MemberID || st.ClusterID != p.ClusterID {
+		return changed(p.DataDir)
+	}
+	if err := a.build(ctx); err != nil {
+		return err
+	}
+	if err := stage.Exchange(a.data.Path(memberDir), filepath.Join(a.dirs.data, memberDir)); err != nil {
+		if errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+		return a.explain(err)
+	}
+	return a.explain(stage.Sync(a.dirs.data))
+}

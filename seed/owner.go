@@ -1,0 +1,81 @@
+package seed
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/seed/internal/stage"
+)
+
+// inherited is the owner to copy: only root can change the owner of files, other users own
+// what they write.
+func inherited(info fs.FileInfo) *stage.Owner {
+	owner, ok := stage.OwnerOf(info)
+	if !ok || os.Geteuid() != 0 {
+		return nil
+	}
+	return &owner
+}
+
+func (a *apply) chooseOwner() error {
+	info, err := os.Stat(a.dirs.data)
+	if err != nil {
+		return err
+	}
+	if info.Mode().Perm()&0o077 != 0 {
+		a.log.Warn("data directory can be entered by others than its owner; etcd recommends 0700",
+			zap.String("dir", a.dirs.data), zap.String("seen", modeAndOwner(info)))
+	}
+	if a.Plan.owner == nil {
+		a.owner = inherited(info)
+		return nil
+	}
+	a.owner = (*stage.Owner)(a.Plan.owner)
+	if !writableBy(info, *a.owner) {
+		a.log.Warn("etcd may be unable to write in its data directory: chown it",
+			zap.String("dir", a.dirs.data), zap.String("seen", modeAndOwner(info)),
+			zap.String("etcd_user", fmt.Sprintf("%d:%d", a.owner.UID, a.owner.GID)))
+	}
+	return nil
+}
+
+func writableBy(info fs.FileInfo, user stage.Owner) bool {
+	owner, ok := stage.OwnerOf(info)
+	mode := info.Mode().Perm()
+	return !ok || user.UID == 0 || owner.UID == user.UID && mode&0o200 != 0 ||
+		owner.GID == user.GID && mode&0o020 != 0 || mode&0o002 != 0
+}
+
+// ownable checks that files can be given to the owner, and that the owner can work in the
+// existing directories. If a group or others may write there, the owner may be one of them:
+// then Apply only warns.
+func ownable(dirs layout, owner *Owner) error {
+	if owner == nil {
+		return nil
+	}
+	if euid := os.Geteuid(); euid > 0 && owner.UID != euid {
+		return &Error{Kind: Write, Msg: fmt.Sprintf("cannot give the files in %s to uid %d (--owner): this program runs as uid %d, and only root can change the owner; run it as root, or as uid %d",
+			dirs.data, owner.UID, euid, owner.UID)}
+	}
+	for _, dir := range dirs.all() {
+		info, err := os.Stat(dir)
+		if err != nil {
+			continue // it is made with the right owner
+		}
+		if !writableBy(info, stage.Owner(*owner)) && info.Mode().Perm()&0o022 == 0 {
+			return &Error{Kind: Write, Msg: fmt.Sprintf("etcd's user %d:%d (--owner) cannot write in %s: chown %d:%d %s", owner.UID, owner.GID, describe(dir), owner.UID, owner.GID, dir)}
+		}
+	}
+	return nil
+}
+
+func modeAndOwner(info fs.FileInfo) string {
+	text := "mode " + info.Mode().String()
+	if o, ok := stage.OwnerOf(info); ok {
+		text += fmt.Sprintf(", owner %d:%d", o.UID, o.GID)
+	}
+	return text
+}

@@ -1,0 +1,70 @@
+package seed
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+
+	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
+	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
+)
+
+// Past is the end of the log of a member whose cluster has lost its quorum.
+type Past struct {
+	ClusterID types.ID `json:"clusterID"`
+	MemberID  types.ID `json:"memberID"`
+	Term      uint64   `json:"term"`  // of its last entry
+	Index     uint64   `json:"index"` // of its last entry
+}
+
+// Newer is raft's own order: the last term, then the last index. The newer of two logs has
+// every committed entry of the other one.
+func (p Past) Newer(than Past) bool {
+	return p.Term > than.Term || p.Term == than.Term && p.Index > than.Index
+}
+
+// String says where the log ends.
+func (p *Past) String() string {
+	if p == nil {
+		return "none"
+	}
+	return fmt.Sprintf("cluster %s to entry %d of term %d", p.ClusterID, p.Index, p.Term)
+}
+
+// PastOf reads where the log of a valid directory ends. It reads the whole log, and adds to st the
+// changes of members that etcd had not written to its database yet.
+func PastOf(st *State) (*Past, error) {
+	dirs, err := newLayout(st.DataDir, st.WALDir)
+	if err != nil {
+		return nil, err
+	}
+	l, err := list(dirs)
+	if err != nil {
+		return nil, readError(err)
+	}
+	known := make([]*membership.Member, 0, len(st.Members))
+	for i := range st.Members {
+		known = append(known, toEtcd(&st.Members[i]))
+	}
+	var applied uint64
+	if db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait); err == nil { // otherwise the whole log counts
+		applied = db.ConsistentIndex
+	}
+	log, err := raftlog.Replay(dirs.wal, l.segments, known, slices.Clone(st.Removed), applied)
+	if err != nil {
+		err = readable(err)
+		if d, ok := errors.AsType[*damage](err); ok {
+			err = &Error{Kind: Damaged, Msg: "the log cannot be read to its end: " + d.reason}
+		}
+		return nil, err
+	}
+	st.Members = fromEtcd(log.Members)
+	if i := slices.IndexFunc(st.Members, func(m Member) bool { return m.ID == st.MemberID }); i >= 0 {
+		st.Self = &st.Members[i]
+	}
+	return &Past{ClusterID: log.Cluster, MemberID: log.Member, Term: log.LastTerm, Index: log.Last}, nil
+}

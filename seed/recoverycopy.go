@@ -1,0 +1,153 @@
+package seed
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
+	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
+	"github.com/etcdinit/etcdinit/seed/internal/stage"
+)
+
+// Copy is a copy of a member's data, for an etcd that starts with it as a one-member cluster.
+type Copy struct {
+	// Dir is the data directory for that etcd.
+	Dir    string
+	past   Past
+	stage  *stage.Dir
+	target string
+}
+
+// RebirthSnapshot is the path of the snapshot of past's data, now or later.
+func RebirthSnapshot(dataDir string, past Past) string {
+	return filepath.Join(dataDir, rebirthDir, fmt.Sprintf("snapshot-%016x-%016x.db", past.Term, past.Index))
+}
+
+// NewCopy copies the data of a member, whose log ends at past, into a staging directory next
+// to them. In the copy all entries are committed, as if the member were the leader, and a
+// learner votes. The caller has the lock of the new birth's data directory (see RebirthDirs), as
+// Stage has while it opens its source: if this run is killed, Clean removes the copy there.
+func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner bool) (_ *Copy, err error) {
+	dirs, err := resolvedLayout(dataDir, walDir)
+	if err != nil {
+		return nil, err
+	}
+	a := &apply{Plan: &Plan{DataDir: dirs.data}, act: "copying the data in"}
+	snap, wal := filepath.Join("etcd", snapDir), filepath.Join("etcd", innerWALDir)
+	files, size, err := filesToCopy(map[string]string{filepath.Join(dirs.data, snapDir): snap, dirs.wal: wal})
+	if err != nil {
+		return nil, a.explain(err)
+	}
+	// The copy, the snapshot that is made from it, and what etcd writes.
+	if err = fits(dirs.data, 2*size+2*raftlog.SegmentSize(), "a copy of the data, and the new data"); err != nil {
+		return nil, err
+	}
+	if _, err = stage.MkdirAll(filepath.Join(dirs.data, rebirthDir), inherited); err != nil {
+		return nil, a.explain(err)
+	}
+	c := &Copy{past: past, target: RebirthSnapshot(dirs.data, past)}
+	if c.stage, err = stage.New(filepath.Join(dirs.data, rebirthDir)); err != nil {
+		return nil, a.explain(err)
+	}
+	c.Dir = c.stage.Path("etcd")
+	defer func() {
+		if err != nil {
+			err = errors.Join(a.explain(err), c.Remove())
+		}
+	}()
+	if err = errors.Join(c.stage.Mkdir(snap), c.stage.Mkdir(wal)); err != nil {
+		return nil, err
+	}
+	for from, to := range files {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if err = c.copyFile(from, to); err != nil {
+			return nil, err
+		}
+	}
+	return c, raftlog.CommitAll(filepath.Join(c.Dir, innerWALDir), past.MemberID, learner)
+}
+
+// filesToCopy finds the files that an etcd starts from, and how large they are together.
+// dirs maps each directory to its place in the copy; files does the same for each file.
+func filesToCopy(dirs map[string]string) (files map[string]string, size int64, err error) {
+	files = map[string]string{}
+	for dir, to := range dirs {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, entry := range entries {
+			name := entry.Name()
+			if !raftlog.IsSegment(name) && name != dbName && !strings.HasSuffix(name, ".snap") && !strings.HasSuffix(name, ".snap.db") {
+				continue
+			}
+			info, err := os.Stat(filepath.Join(dir, name)) // etcd follows a link
+			if err != nil {
+				return nil, 0, err
+			}
+			if info.Mode().IsRegular() {
+				files[filepath.Join(dir, name)] = filepath.Join(to, name)
+				size += info.Size()
+			}
+		}
+	}
+	return files, size, nil
+}
+
+// copyFile lets the system copy; some file systems can share the blocks.
+func (c *Copy) copyFile(from, to string) error {
+	src, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	dst, err := c.stage.Create(to)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(dst, src)
+	return errors.Join(err, dst.Close())
+}
+
+// Snapshot makes a snapshot of the copy when its etcd has ended, and returns its path. The
+// database must have all entries of the log.
+func (c *Copy) Snapshot() (_ string, err error) {
+	path := filepath.Join(c.Dir, dbFile)
+	db, err := membersdb.Read(path, lockWait)
+	if err != nil {
+		return "", invalid("the database that etcd made from the copy cannot be read: %v", err)
+	}
+	if db.ConsistentIndex < c.past.Index {
+		return "", invalid("etcd has applied the log to entry %d, and it goes to %d", db.ConsistentIndex, c.past.Index)
+	}
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	sum := sha256.New()
+	if _, err = io.Copy(sum, f); err != nil {
+		return "", err
+	}
+	if _, err = f.Write(sum.Sum(nil)); err != nil { // the digest at the end, as in etcdctl snapshot save
+		return "", err
+	}
+	if err = f.Sync(); err != nil {
+		return "", err
+	}
+	if err = stage.Rename(path, c.target); err != nil {
+		return "", err
+	}
+	return c.target, stage.Sync(filepath.Dir(c.target))
+}
+
+// Remove removes the copy. The snapshot stays.
+func (c *Copy) Remove() error { return c.stage.Remove() }

@@ -1,0 +1,132 @@
+package seed
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
+	"github.com/etcdinit/etcdinit/seed/internal/snapfile"
+	"github.com/etcdinit/etcdinit/seed/internal/stage"
+)
+
+// reuse finds a snapshot that an earlier run has staged from the same source, and hashes it
+// again.
+func reuse(ctx context.Context, dirs layout, s Snapshot, r io.Reader, size int64, modified time.Time) (*Staged, error) {
+	for _, dir := range stagedIn(dirs) {
+		staged, err := openStaged(dir)
+		if err != nil || staged.Source != s.Name || modified.IsZero() || !staged.Modified.Equal(modified.UTC().Truncate(time.Second)) ||
+			!staged.Verified && !s.Unchecked || s.SHA256 != "" && s.SHA256 != staged.File && s.SHA256 != staged.SHA256 ||
+			size >= 0 && size != staged.Size && size != staged.Size+sha256.Size || s.SHA256 == "" && !staged.mayBe(r) {
+			continue
+		}
+		sum, err := hashOf(ctx, filepath.Join(dir, stagedDB), staged.Size, withTotal(staged.Size, s.Progress))
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if err != nil || sum != staged.SHA256 {
+			continue
+		}
+		// Earlier releases did not list the alarms in the description.
+		if db, err := membersdb.Read(filepath.Join(dir, stagedDB), lockWait); err == nil {
+			staged.Alarms = db.Alarms
+			return staged, nil
+		}
+	}
+	return nil, nil // nothing was staged
+}
+
+// mayBe reports whether a source with the same name, size and time may still have this content. Two
+// backups of one second can differ in nothing else, so a file must also end with the same digest. A
+// stream cannot be checked without reading it.
+func (s *Staged) mayBe(source io.Reader) bool {
+	f, isFile := source.(*os.File)
+	if !isFile {
+		return true
+	}
+	digest := make([]byte, sha256.Size)
+	_, err := f.ReadAt(digest, s.Size)
+	return err == nil && s.Verified && hex.EncodeToString(digest) == s.SHA256
+}
+
+// hashOf is the hash of a staged database as it was received. The empty freelist that was
+// added changed its meta page and follows its end; the hash leaves both out.
+func hashOf(ctx context.Context, path string, size int64, progress func(int64)) (string, error) {
+	f, err := regular.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	r, err := membersdb.Unskipped(f, size)
+	if err != nil {
+		return "", err
+	}
+	sum, err := snapfile.Copy(ctx, io.Discard, r, true, progress) // a database of whole pages, without a digest
+	return sum.SHA256, err
+}
+
+// stagedIn lists the staging directories that keep a whole snapshot.
+func stagedIn(dirs layout) (list []string) {
+	entries, err := os.ReadDir(dirs.data)
+	if err != nil {
+		return nil
+	}
+	for _, entry := range entries {
+		if path := filepath.Join(dirs.data, entry.Name()); keepsSnapshot(path) {
+			list = append(list, path)
+		}
+	}
+	return list
+}
+
+// keepsSnapshot: a staging directory with a complete snapshot.
+func keepsSnapshot(path string) bool {
+	return stage.Ours(path) && exists(filepath.Join(path, stagedInfo)) && exists(filepath.Join(path, stagedDB))
+}
+
+func openStaged(dir string) (*Staged, error) {
+	text, err := regular.Read(filepath.Join(dir, stagedInfo), recordLimit)
+	if err != nil {
+		return nil, err
+	}
+	s := &Staged{dir: dir}
+	return s, json.Unmarshal(text, &s.Content)
+}
+
+// Unstage removes the snapshots that earlier runs have staged in a data directory, and returns
+// their paths. It takes the directory's lock.
+func Unstage(dataDir, walDir string) ([]string, error) {
+	dirs, err := resolvedLayout(dataDir, walDir)
+	if err != nil {
+		return nil, err
+	}
+	list := stagedIn(dirs)
+	if len(list) == 0 {
+		return nil, nil
+	}
+	var held locks
+	_, err = held.acquire(dirs.data)
+	if err == nil {
+		err = unstage(dirs)
+	}
+	if err = errors.Join(err, held.release()); err != nil {
+		return nil, explainClean(dirs, err)
+	}
+	return list, nil
+}
+
+func unstage(dirs layout) error {
+	for _, dir := range stagedIn(dirs) {
+		if err := stage.Remove(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}

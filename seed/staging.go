@@ -1,0 +1,198 @@
+package seed
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
+	"github.com/etcdinit/etcdinit/seed/internal/snapfile"
+	"github.com/etcdinit/etcdinit/seed/internal/stage"
+)
+
+const (
+	// stagedDB and stagedInfo are the files of a staging directory with the database of a
+	// snapshot. The second one is written when the first is complete and durable.
+	stagedDB   = dbName
+	stagedInfo = "snapshot.json"
+	// rewriteRoom is the number of bytes that the members of a cluster add to a database.
+	rewriteRoom = 8 << 20
+)
+
+// Staged is a complete and durable database from a snapshot, next to a data directory, until
+// Apply uses it for a seed or Unstage removes it.
+type Staged struct {
+	Content
+	// Index and Term are those of the last entry that the database has applied.
+	Index, Term uint64
+	dir         string
+	contents    *membersdb.Contents // nil if an earlier run has staged it
+}
+
+// Stage reads a snapshot into a staging directory in the data directory of spec, in one pass:
+// it hashes the data while it writes them. If an earlier run has staged a snapshot from the
+// same source, it is hashed again and used; a file without a digest only if SHA256 names it.
+// The error says what is wrong with the snapshot (Invalid), or what could not be written (Write).
+// If the source itself fails, the error has its name and the position, and is not an *Error.
+// After an error the staging directory is removed.
+func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Staged, err error) {
+	dirs, err := newLayout(spec.DataDir, spec.WALDir)
+	if err != nil {
+		return nil, err
+	}
+	if s.Open == nil {
+		return nil, invalid("the snapshot %q has no function Open", s.Name)
+	}
+	a := &apply{Plan: bare(spec, dirs), log: cmp.Or(log, zap.NewNop()), act: "staging a snapshot in", bare: true, over: s.Over}
+	defer func() {
+		a.done = err == nil // the directories stay, with the staged database
+		err = errors.Join(err, a.end())
+	}()
+	if err = a.prepare(); err != nil {
+		return nil, a.explain(err)
+	}
+	if s.Over {
+		if err = stage.TryExchange(a.dirs.data); errors.Is(err, errors.ErrUnsupported) {
+			return nil, fmt.Errorf("the file system of %s cannot exchange two directories in one step: %w", a.dirs.data, err)
+		} else if err != nil {
+			return nil, a.explain(err)
+		}
+	}
+	if s.Whole { // the member that gives it must not begin in vain
+		if err = a.makeRoom(s.Room); err != nil {
+			return nil, err
+		}
+	}
+	r, size, modified, err := s.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	if f, isFile := r.(*os.File); isFile && membersdb.InUse(f, lockWait) { // the lock ends with the file
+		return nil, inUse(s.Name)
+	}
+	again, err := reuse(ctx, a.dirs, s, r, size, modified)
+	if err != nil || again != nil {
+		return again, err
+	}
+	if err = a.makeRoom(max(size, s.Room)); err != nil {
+		return nil, err
+	}
+	dir, err := stage.New(a.dirs.data)
+	if err != nil {
+		return nil, a.explain(err)
+	}
+	staged, err := fill(ctx, dir, r, s, size, modified)
+	if err != nil {
+		return nil, errors.Join(a.explainCopy(ctx, s, err), dir.Remove())
+	}
+	return staged, dir.Close() // otherwise it keeps the volume busy
+}
+
+// makeRoom removes what was staged before, and checks that a database of size bytes fits.
+func (a *apply) makeRoom(size int64) error {
+	if err := unstage(a.dirs); err != nil {
+		return a.explain(err)
+	}
+	return a.explain(a.dirs.space(size + rewriteRoom))
+}
+
+// explainCopy distinguishes a bad snapshot and a failed read from a failed write.
+func (a *apply) explainCopy(ctx context.Context, s Snapshot, err error) error {
+	if bad, ok := errors.AsType[*snapfile.Error](err); ok {
+		return invalid("%s cannot be restored: %s", s.Name, bad.Msg)
+	}
+	if _, read := errors.AsType[*sourceError](err); read || errors.Is(err, context.Cause(ctx)) {
+		return err
+	}
+	return a.explain(err)
+}
+
+// fill copies the database, reads its content, and makes both files durable.
+func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int64, modified time.Time) (*Staged, error) {
+	db, err := dir.Create(stagedDB)
+	if err != nil {
+		return nil, err
+	}
+	sum, err := copyInto(ctx, db, r, s, size)
+	if err == nil && s.SHA256 != "" && s.SHA256 != sum.File && s.SHA256 != sum.SHA256 {
+		err = invalid("%s is not the expected snapshot: its SHA-256 is %s, not %s", s.Name, sum.File, s.SHA256)
+	}
+	if err == nil {
+		walked := make(chan error, 1)
+		go func() { walked <- membersdb.Walkable(db) }() // while the disk is busy
+		err = db.Sync()
+		err = cmp.Or(err, unsound(s.Name, <-walked))
+	}
+	if err == nil && !s.Whole {
+		if err = unsound(s.Name, membersdb.SkipScan(db)); err == nil {
+			err = db.Sync()
+		}
+	}
+	if err = errors.Join(err, db.Close()); err != nil {
+		return nil, err
+	}
+	contents, err := membersdb.Read(dir.Path(stagedDB), lockWait)
+	if err != nil {
+		return nil, unsound(s.Name, err)
+	}
+	if contents.Revision <= 0 { // it must not be opened: bbolt trusts its content
+		return nil, invalid("%s cannot be restored: the database in it is damaged: its last key cannot be read", s.Name)
+	}
+	staged := &Staged{Content: contentOf(s.Name, modified, sum, contents), dir: dir.Path(""), Index: contents.ConsistentIndex, Term: contents.Term, contents: contents}
+	text, err := json.MarshalIndent(staged.Content, "", "  ")
+	if err != nil {
+		return nil, err
+	}
+	if err := dir.WriteFile(stagedInfo, string(text)+"\n"); err != nil {
+		return nil, err
+	}
+	return staged, stage.Sync(dir.Path(stagedInfo), dir.Path(""))
+}
+
+// unsound turns the error of a database's reader into one about the snapshot, unless the disk
+// here has failed.
+func unsound(name string, err error) error {
+	if _, failed := errors.AsType[syscall.Errno](err); failed || err == nil {
+		return err
+	}
+	return invalid("%s cannot be restored: the database in it is damaged: %v", name, err)
+}
+
+// copyInto copies the data, or shares the blocks of a file if the file system can; then they
+// are only read.
+func copyInto(ctx context.Context, db *os.File, r io.Reader, s Snapshot, size int64) (snapfile.Sum, error) {
+	progress := withTotal(size, s.Progress)
+	src, isFile := r.(*os.File)
+	if !isFile || !snapfile.Clone(db, src) {
+		return snapfile.Copy(ctx, db, &source{Reader: r, name: s.Name}, s.Unchecked, progress)
+	}
+	// Hash the clone, because the source may change meanwhile.
+	sum, err := snapfile.Copy(ctx, io.Discard, &source{Reader: db, name: s.Name}, s.Unchecked, progress)
+	if err != nil {
+		return sum, err
+	}
+	return sum, db.Truncate(sum.Size)
+}
+
+// There reports whether the staged database still exists.
+func (s *Staged) There() bool { return keepsSnapshot(s.dir) }
+
+// moveTo moves the staged database to its place. The argument what names it in an error.
+func (s *Staged) moveTo(path, what string) error {
+	err := os.Rename(filepath.Join(s.dir, stagedDB), path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return &Error{Kind: Changed, Msg: "the " + what + " that was staged in " + s.dir + " is gone", Err: err}
+	}
+	return err
+}

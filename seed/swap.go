@@ -1,0 +1,198 @@
+package seed
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
+	"github.com/etcdinit/etcdinit/seed/internal/stage"
+)
+
+// Settle replaces old data by the released new birth that was made next to them. It moves the
+// old data aside by renames, and returns their new paths. It refuses if they have changed
+// since the birth was bound. After a run that was killed, it continues where that one stopped.
+func Settle(dataDir, walDir string, log *zap.Logger) (aside []string, err error) {
+	if !stage.Supported {
+		return nil, unsupported("a rebirth")
+	}
+	log = cmp.Or(log, zap.NewNop())
+	dirs, err := resolvedLayout(dataDir, walDir)
+	if err != nil {
+		return nil, err
+	}
+	var held locks
+	defer func() { err = errors.Join(err, held.release()) }()
+	if err = held.acquireAll(dirs.all()); err != nil {
+		return nil, explainSettle(dirs, err)
+	}
+	s := &settling{dirs: dirs, in: dirs.rebirth()}
+	if err = s.run(); err != nil {
+		return s.aside, explainSettle(dirs, err)
+	}
+	log.Info("the new data have replaced the old ones", zap.String("dir", dirs.data), zap.Strings("aside", s.aside))
+	return s.aside, nil
+}
+
+func explainSettle(dirs layout, err error) error {
+	return failed("cannot replace the old data in "+dirs.data+"; nothing is lost: run again", err)
+}
+
+// settling is one run of Settle under the locks.
+type settling struct {
+	dirs, in layout
+	old      string // the cluster whose data are moved aside
+	aside    []string
+}
+
+func (s *settling) run() error {
+	if err := s.begin(); err != nil {
+		return err
+	}
+	// While the new file is not in its final place, a file there is an old one. The log comes
+	// last: only with a log does etcd start as an existing member.
+	member, born := filepath.Join(s.dirs.data, memberDir), filepath.Join(s.in.data, memberDir)
+	if exists(born) && present(member) {
+		if err := s.away(s.dirs.data, member); err != nil {
+			return err
+		}
+	}
+	segment := filepath.Join(s.in.wal, raftlog.FirstSegment)
+	if s.in.separate && exists(segment) {
+		if err := s.oldLog(); err != nil {
+			return err
+		}
+	}
+	if exists(born) {
+		if err := s.move(born, member); err != nil {
+			return err
+		}
+	}
+	if s.in.separate && exists(segment) {
+		if err := s.move(segment, filepath.Join(s.dirs.wal, raftlog.FirstSegment)); err != nil {
+			return err
+		}
+	}
+	for _, dir := range slices.Backward(s.dirs.all()) { // the one in the data-dir shows that there is another
+		if err := discard(dir, filepath.Join(dir, rebirthDir)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// begin checks the data, and notes that the renames begin: after the first rename, the data can no
+// longer be compared.
+func (s *settling) begin() error {
+	notes := filepath.Join(s.dirs.data, rebirthDir, settlingDir)
+	if entries, err := os.ReadDir(notes); err == nil && len(entries) == 1 {
+		s.old = entries[0].Name()
+		if !s.oldInPlace() { // otherwise an etcd may have run since the note
+			return nil
+		}
+	}
+	st, _, err := examine(s.in)
+	if err != nil {
+		return err
+	}
+	if st.Kind == Broken || st.RecordProblem != "" {
+		st.Reason = cmp.Or(st.Reason, st.RecordProblem)
+		return damaged(st)
+	}
+	if st.Kind != Valid || st.Pending || st.Record == nil || st.Record.Restored == nil || st.Record.Restored.Rebirth == nil {
+		return &Error{Kind: Foreign, Msg: s.in.data + " holds no released rebirth; nothing was changed"}
+	}
+	made := st.Record.Restored.Rebirth
+	if err := unchanged(s.dirs, made.Here); err != nil {
+		return err
+	}
+	s.old = made.Of.ClusterID.String()
+	if err := stage.MakeDir(notes, nil); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := stage.MakeDir(filepath.Join(notes, s.old), nil); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return errors.Join(stage.Sync(notes), stage.Sync(filepath.Dir(notes)))
+}
+
+// oldInPlace reports whether etcd would find a member and its log that are not the new ones.
+func (s *settling) oldInPlace() bool {
+	return present(filepath.Join(s.dirs.data, memberDir)) && hasSegments(s.dirs.wal) && exists(filepath.Join(s.in.data, memberDir))
+}
+
+// oldLog moves all segments in a separate wal-dir aside.
+func (s *settling) oldLog() error {
+	entries, err := os.ReadDir(s.dirs.wal)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if raftlog.IsSegment(entry.Name()) {
+			if err := s.away(s.dirs.wal, filepath.Join(s.dirs.wal, entry.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// away moves path into a subdirectory of dir that is named after the old cluster.
+func (s *settling) away(dir, path string) error {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return err
+	}
+	for n := 1; ; n++ {
+		target := filepath.Join(dir, beforePrefix+s.old)
+		if n > 1 {
+			target += fmt.Sprintf("-%d", n)
+		}
+		if err := stage.MakeDir(target, inherited(info)); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		if err := stage.Sync(dir); err != nil {
+			return err
+		}
+		err := s.move(path, filepath.Join(target, filepath.Base(path)))
+		if err == nil && (len(s.aside) == 0 || s.aside[len(s.aside)-1] != target) {
+			s.aside = append(s.aside, target)
+		}
+		if !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+}
+
+// move renames durably, and never replaces anything.
+func (s *settling) move(from, to string) error {
+	if err := stage.Rename(from, to); err != nil {
+		return err
+	}
+	return errors.Join(stage.Sync(filepath.Dir(to)), stage.Sync(filepath.Dir(from)))
+}
+
+// unchanged: the data are the same as when the birth was bound, and no etcd uses them.
+func unchanged(dirs layout, here *Past) error {
+	st, _, err := examine(dirs)
+	if err != nil {
+		return err
+	}
+	var now *Past
+	if st.Kind != Empty {
+		if now, err = PastOf(st); err != nil {
+			return err
+		}
+	}
+	if (now == nil) != (here == nil) || now != nil && *now != *here {
+		return &Error{Kind: Foreign, Msg: "the data in " + dirs.data + " are " + now.String() + ", and were " + here.String() +
+			" when the new cluster was agreed on: an etcd has run on them since, or another volume is mounted; nothing was changed"}
+	}
+	return nil
+}
