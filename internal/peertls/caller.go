@@ -6,13 +6,15 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
 const maxSources = 1024
@@ -51,7 +53,7 @@ const derOnly = 6
 // PEMList reports that a revocation list is in PEM: etcd before 3.6 reads it, and a
 // newer one refuses every certificate.
 func PEMList(path string) bool {
-	data, err := os.ReadFile(path)
+	data, err := smallfile.Read(path)
 	block, _ := pem.Decode(data)
 	return err == nil && block != nil && block.Type == "X509 CRL"
 }
@@ -59,7 +61,10 @@ func PEMList(path string) bool {
 // revoked says which certificate of a chain is on a revocation list. As in etcd, a list that
 // cannot be read refuses every certificate: from 3.6 on, that includes a list in PEM.
 func revoked(path string, chain []*x509.Certificate, etcdMinor int) string {
-	data, err := os.ReadFile(path)
+	data, err := smallfile.Read(path)
+	if errors.Is(err, smallfile.ErrTooLarge) {
+		return fmt.Sprintf("peer-crl-file cannot be checked: %v", err)
+	}
 	if err != nil {
 		return fmt.Sprintf("peer-crl-file cannot be read, so etcd refuses every certificate: %v", err)
 	}

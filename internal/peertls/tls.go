@@ -13,13 +13,14 @@ import (
 	"fmt"
 	"math/big"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
+
+	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
 // Config is the peer TLS configuration of etcd.
@@ -72,6 +73,9 @@ func (t Config) Load() (*Checker, error) {
 		m.dial = m.listen.Clone()
 		return m, nil
 	}
+	if err = t.checkSizes(); err != nil {
+		return nil, err
+	}
 	if t.CertFile != "" {
 		if err = m.pairs(); err != nil {
 			return nil, err
@@ -79,32 +83,75 @@ func (t Config) Load() (*Checker, error) {
 		if m.listen, err = info.ServerConfig(); err != nil {
 			return nil, fmt.Errorf("peer TLS: %w", err)
 		}
+		m.listen.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.serverPair() }
 	}
 	if m.dial, err = info.ClientConfig(); err != nil {
 		return nil, fmt.Errorf("peer TLS: %w", err)
 	}
+	if t.CertFile != "" {
+		m.dial.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return t.clientPair() }
+	}
 	return m, nil
 }
 
-// pairs reads the files, so that an error names them.
-func (m *Checker) pairs() error {
-	t := m.tls
-	server, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
-	if err != nil {
-		return fmt.Errorf("peer certificate %s with key %s: %w", t.CertFile, t.KeyFile, err)
-	}
-	m.server, m.client = &server, &server
-	if t.ClientCertFile != "" {
-		client, clientErr := tls.LoadX509KeyPair(t.ClientCertFile, t.ClientKeyFile)
-		if clientErr != nil {
-			return fmt.Errorf("peer client certificate %s with key %s: %w", t.ClientCertFile, t.ClientKeyFile, clientErr)
+// checkSizes refuses an oversized file before etcd's library reads it without a limit. The code
+// that uses a file reports all other errors.
+func (t Config) checkSizes() error {
+	for _, path := range []string{t.CertFile, t.KeyFile, t.ClientCertFile, t.ClientKeyFile, t.CAFile, t.CRLFile} {
+		if _, err := smallfile.Read(path); errors.Is(err, smallfile.ErrTooLarge) {
+			return fmt.Errorf("peer TLS: %w", err)
 		}
-		m.client = &client
 	}
-	if t.CAFile != "" {
-		m.roots, err = pool(t.CAFile)
+	return nil
+}
+
+// pairs reads the certificates and the CA. Unlike etcd's library, it names the file in an error.
+func (m *Checker) pairs() (err error) {
+	if m.server, err = m.tls.serverPair(); err != nil {
+		return err
+	}
+	if m.client, err = m.tls.clientPair(); err != nil {
+		return err
+	}
+	if m.tls.CAFile != "" {
+		m.roots, err = pool(m.tls.CAFile)
 	}
 	return err
+}
+
+// serverPair reads the listener's certificate. As in etcd, every handshake reads it again, so a
+// renewed certificate takes effect at once.
+func (t Config) serverPair() (*tls.Certificate, error) {
+	pair, err := readPair(t.CertFile, t.KeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("peer certificate %s with key %s: %w", t.CertFile, t.KeyFile, err)
+	}
+	return &pair, nil
+}
+
+// clientPair reads the certificate for outgoing connections.
+func (t Config) clientPair() (*tls.Certificate, error) {
+	if t.ClientCertFile == "" {
+		return t.serverPair()
+	}
+	pair, err := readPair(t.ClientCertFile, t.ClientKeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("peer client certificate %s with key %s: %w", t.ClientCertFile, t.ClientKeyFile, err)
+	}
+	return &pair, nil
+}
+
+// readPair is tls.LoadX509KeyPair with a size limit.
+func readPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := smallfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := smallfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // info is the same in etcd's own form.
@@ -138,7 +185,7 @@ func list(joined string) []string {
 }
 
 func pool(path string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(path)
+	pem, err := smallfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("peer trusted CA: %w", err)
 	}
