@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"hash/fnv"
 	"net"
 	"net/http"
@@ -65,7 +66,6 @@ type Barrier struct {
 	waits    map[string]time.Duration // when a peer called first since it was last reached
 	refused  map[string]refusal       // the calls with a certificate that etcd would refuse
 	began    time.Duration            // when the last round began
-	took     time.Duration            // the last round
 	askedOwn time.Duration            // when a round last asked at this member's own URL
 	asking   bool                     // a round has begun, and will see the news
 	told     map[string]bool          // the peers that got an answer since this agent is committed, or is released
@@ -158,7 +158,6 @@ func (b *Barrier) Round(ctx context.Context) View {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.asking, r.Took = false, b.clock()-b.began
-	b.took = r.Took
 	if plan.Digest == b.machine.Plan.Digest {
 		b.machine = b.machine.Observe(r, b.clock())
 	}
@@ -218,12 +217,8 @@ func key(p []Seat) string {
 		return "-"
 	}
 	h := fnv.New64a()
-	var line []byte
 	for _, s := range p {
-		line = append(append(line[:0], s.Member...), ' ')
-		line = append(append(line, s.Disk...), ' ')
-		line = append(append(line, s.Nonce...), '\n')
-		_, _ = h.Write(line) // a hash never fails
+		fmt.Fprintf(h, "%s %s %s\n", s.Member, s.Disk, s.Nonce)
 	}
 	return text(h.Sum64())
 }
@@ -396,9 +391,6 @@ func signal(c chan struct{}) {
 // they remember it. A peer that misses this finds etcd running, which says the same. If a peer
 // may have missed it, a last round finds out who is still there.
 func (b *Barrier) Farewell(ctx context.Context, limit time.Duration) {
-	b.mu.Lock()
-	limit = max(limit, farewellRounds*min(b.took, b.machine.Plan.RoundTime()))
-	b.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	soon, stop := context.WithTimeout(ctx, comeTime)

@@ -694,11 +694,6 @@ func TestFarewellPrepared(t *testing.T) {
 	if took := time.Since(start); took < 100*time.Millisecond || took > 5*time.Second {
 		t.Errorf("it left after %v", took)
 	}
-	a.took, start = 100*time.Millisecond, time.Now()
-	a.Farewell(t.Context(), time.Millisecond)
-	if took := time.Since(start); took < 500*time.Millisecond {
-		t.Errorf("its rounds take 100 ms, and it left after %v", took)
-	}
 	done := make(chan struct{})
 	go func() { defer close(done); a.Farewell(t.Context(), time.Minute) }()
 	b.Round(t.Context())

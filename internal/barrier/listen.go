@@ -1,6 +1,7 @@
 package barrier
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -110,7 +111,6 @@ type server struct {
 	answer    answerFunc
 	refused   func(c call, known bool, why string)
 	raft      func(http.Header) // is called for each call of an etcd
-	buffers   buffers
 	listeners []net.Listener
 	done      sync.WaitGroup
 }
@@ -215,9 +215,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get(planHeader) == answer.Digest {
 		answer.Members = nil
 	}
-	body := s.buffers.take()
-	defer s.buffers.Put(body)
-	if json.NewEncoder(body).Encode(answer) != nil {
+	var body bytes.Buffer
+	if json.NewEncoder(&body).Encode(answer) != nil {
 		busy(w)
 		return
 	}

@@ -32,7 +32,6 @@ type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // prober asks members for their state.
 type prober struct {
-	parser
 	material *peertls.Checker
 	dial     DialFunc
 	// patience is how long a complete round still waits for the answer at my own URL.
@@ -159,7 +158,12 @@ func (p *prober) ask(ctx context.Context, id, raw string, c call, again bool) Si
 	case resp.Header.Get(refusedHeader) != "":
 		s.Trust, s.Detail = RefusesMine, refusedWords(resp.Body)
 	case resp.StatusCode == http.StatusOK:
-		if s.Answer, err = p.parse(resp.Body); err != nil {
+		data, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
+		if err != nil {
+			s.Kind, s.Detail = Garbage, "answer broken off: "+err.Error()
+			return s
+		}
+		if s.Answer, err = parseAnswer(data); err != nil {
 			s.Kind, s.Detail = Garbage, err.Error()
 			return s
 		}
@@ -302,7 +306,7 @@ func (p *prober) get(ctx context.Context, u hosturl.URL, path string, c call, s 
 			}
 		}
 		l.from.N = maxResponse
-		_ = p.send(req, l.conn) // if this fails, the peer may still have sent a reason, which is read next
+		_ = req.Write(l.conn) // if this fails, the peer may still have sent a reason, which is read next
 		asked := p.clock()
 		if l.last, err = http.ReadResponse(l.in, req); err == nil {
 			if !kept {
@@ -315,17 +319,6 @@ func (p *prober) get(ctx context.Context, u hosturl.URL, path string, c call, s 
 			return nil, cmp.Or(ctx.Err(), err)
 		}
 	}
-}
-
-// send writes a request. Request.Write would make a new buffer for each.
-func (p *prober) send(req *http.Request, to io.Writer) error {
-	buf := p.buffers.take()
-	defer p.buffers.Put(buf)
-	if err := req.Write(buf); err != nil {
-		return err
-	}
-	_, err := buf.WriteTo(to)
-	return err
 }
 
 // open dials the peer, or waits for a handshake that an earlier round has begun.

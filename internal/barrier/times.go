@@ -63,9 +63,6 @@ const (
 	ownTime = 15 * time.Second
 	// missedOwnTime is the same time if no answer came soon enough.
 	missedOwnTime = 5 * time.Second
-	// farewellRounds: on an overloaded machine, where peers need longer to ask, a released agent
-	// answers for this many times its last round, even if that is longer than its caller has said.
-	farewellRounds = 5
 	// comeTime is how long a released agent waits for its peers to ask by themselves.
 	comeTime = 50 * time.Millisecond
 )

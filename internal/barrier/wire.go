@@ -1,15 +1,12 @@
 package barrier
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"unicode"
 
 	"github.com/etcdinit/etcdinit/internal/roster"
@@ -92,61 +89,13 @@ func (e formatError) Error() string {
 	return fmt.Sprintf("an etcdinit of format %d answered, this one knows format %d: run the same version on every node", int(e), Format)
 }
 
-// parser reads answers. Members that agree send the same seats, so their answers share one
-// list: otherwise an agent would keep N lists of N seats. Nobody may change these lists.
-type parser struct {
-	buffers  buffers
-	proposal lastList[[]Seat]
-	roster   lastList[roster.Roster]
-}
-
-// lastList is the list that was decoded last, with its JSON.
-type lastList[T any] struct {
-	mu   sync.Mutex
-	text []byte
-	list T
-}
-
-// sharedList decodes one list, unless the last one had the same bytes.
-type sharedList[T any] struct {
-	last *lastList[T]
-	list T
-}
-
-func (s *sharedList[T]) UnmarshalJSON(text []byte) error {
-	s.last.mu.Lock()
-	defer s.last.mu.Unlock()
-	if !bytes.Equal(text, s.last.text) {
-		var list T
-		if err := json.Unmarshal(text, &list); err != nil {
-			return err
-		}
-		s.last.text, s.last.list = bytes.Clone(text), list
-	}
-	s.list = s.last.list
-	return nil
-}
-
-// parse reads an answer, and accepts only values within the limits.
-func (p *parser) parse(r io.Reader) (Answer, error) {
-	buf := p.buffers.take()
-	defer p.buffers.Put(buf)
-	if _, err := buf.ReadFrom(io.LimitReader(r, maxAnswer+1)); err != nil {
-		return Answer{}, fmt.Errorf("answer broken off: %w", err)
-	}
-	data := buf.Bytes()
+// parseAnswer decodes an answer and accepts only values within the limits.
+func parseAnswer(data []byte) (Answer, error) {
 	if len(data) > maxAnswer {
 		return Answer{}, fmt.Errorf("answer of more than %d bytes", maxAnswer)
 	}
-	var got struct {
-		Answer
-		Proposal sharedList[[]Seat]        `json:"proposal"`
-		Roster   sharedList[roster.Roster] `json:"roster"`
-	}
-	got.Proposal.last, got.Roster.last = &p.proposal, &p.roster
-	if json.Unmarshal(data, &got) == nil && got.Format == Format {
-		a := got.Answer
-		a.Proposal, a.Roster = got.Proposal.list, got.Roster.list
+	var a Answer
+	if json.Unmarshal(data, &a) == nil && a.Format == Format {
 		return a, a.check()
 	}
 	var head struct { // in another format, the other fields may have other types
@@ -156,19 +105,6 @@ func (p *parser) parse(r io.Reader) (Answer, error) {
 		return Answer{}, formatError(head.Format)
 	}
 	return Answer{}, errors.New("answer is not an agent's JSON")
-}
-
-// buffers has the buffers of earlier messages.
-type buffers struct{ sync.Pool }
-
-// take returns an empty buffer.
-func (b *buffers) take() *bytes.Buffer {
-	buf, ok := b.Get().(*bytes.Buffer)
-	if !ok {
-		return new(bytes.Buffer)
-	}
-	buf.Reset()
-	return buf
 }
 
 // check refuses an answer that no agent would write: a peer may send wrong values, but not in

@@ -1,7 +1,6 @@
 package barrier
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -80,54 +79,15 @@ func TestParse(t *testing.T) {
 		{"an escape in a run", in(Prepared, func(a *Answer) { a.Proposal[1].Nonce = "\x1b" }), "unprintable"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			_, err := new(parser).parse(strings.NewReader(tt.in))
+			_, err := parseAnswer([]byte(tt.in))
 			if tt.err == "" && err != nil || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
 				t.Errorf("got %v, want %q", err, tt.err)
 			}
 		})
 	}
 	var format formatError
-	if _, err := new(parser).parse(strings.NewReader(`{"format":3}`)); !errors.As(err, &format) || int(format) != 3 {
+	if _, err := parseAnswer([]byte(`{"format":3}`)); !errors.As(err, &format) || int(format) != 3 {
 		t.Errorf("a newer format: %v", err)
-	}
-}
-
-// TestSharedSeats: equal lists of seats are kept once, and no answer gets or changes the list of another.
-func TestSharedSeats(t *testing.T) {
-	texts := []string{
-		goodIn(t, Prepared, nil),
-		goodIn(t, Prepared, func(a *Answer) { a.Proposal[1].Disk = diskX }),
-		goodIn(t, Prepared, func(a *Answer) { a.Proposal = nil }),
-		goodIn(t, Committed, nil),
-		goodIn(t, Committed, func(a *Answer) {
-			a.Roster[1].Disk = diskX
-			a.ClusterID = text(a.Roster.ClusterID(a.Digest))
-		}),
-	}
-	var p parser
-	read := func(text string) Answer {
-		a, err := p.parse(strings.NewReader(text))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return a
-	}
-	for _, first := range texts {
-		for _, second := range texts {
-			a := read(first)
-			if _, err := p.parse(strings.NewReader(`{"format":2,"proposal":[{"member":7}],"roster":[{"member":7}]}`)); err == nil {
-				t.Fatal("a seat of another type is accepted")
-			}
-			b := read(second)
-			for want, got := range map[string]Answer{first: a, second: b} {
-				if again, err := json.Marshal(got); err != nil || string(again) != want {
-					t.Errorf("%v, got\n%s\nwant\n%s", err, again, want)
-				}
-			}
-			if first == second && (len(a.Proposal) > 0 && &a.Proposal[0] != &b.Proposal[0] || len(a.Roster) > 0 && &a.Roster[0] != &b.Roster[0]) {
-				t.Errorf("kept twice: %s", first)
-			}
-		}
 	}
 }
 
@@ -153,7 +113,7 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(goodIn(f, state, nil)))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		a, err := new(parser).parse(bytes.NewReader(data))
+		a, err := parseAnswer(data)
 		if err != nil {
 			return
 		}
@@ -166,7 +126,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatal(err)
 		}
 		if len(out) <= maxAnswer {
-			if _, err := new(parser).parse(bytes.NewReader(out)); err != nil {
+			if _, err := parseAnswer(out); err != nil {
 				t.Fatalf("does not go round: %v", err)
 			}
 		}

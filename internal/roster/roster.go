@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -85,12 +86,9 @@ func (r Roster) Shared() (a, b string, found bool) {
 // sum is hashed once more.
 func (r Roster) ClusterID(planDigest string) uint64 {
 	h := sha256.New()
-	line := []byte("etcdinit birth 1\nplan " + planDigest + "\n")
-	_, _ = h.Write(line) // a hash never fails
+	fmt.Fprintf(h, "etcdinit birth 1\nplan %s\n", planDigest)
 	for _, s := range r {
-		line = append(append(line[:0], "member "...), s.Member...)
-		line = append(append(append(line, " disk "...), s.Disk...), '\n')
-		_, _ = h.Write(line)
+		fmt.Fprintf(h, "member %s disk %s\n", s.Member, s.Disk)
 	}
 	sum := [sha256.Size]byte(h.Sum(nil))
 	id := binary.BigEndian.Uint64(sum[:8])
