@@ -3,6 +3,7 @@ package barrier
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -75,8 +76,9 @@ type Barrier struct {
 
 // refusal says why a peer's call got no answer, and when.
 type refusal struct {
-	why string
-	at  time.Duration
+	why   string
+	cause Cause
+	at    time.Duration
 }
 
 // New makes a Barrier that answers no peer: for a command that only looks. It may look only
@@ -87,7 +89,7 @@ func New(cfg Config) (*Barrier, error) {
 		return nil, err
 	}
 	b := &Barrier{
-		prober: prober{material: m, dial: cfg.Dial, patience: RoundTime}, log: cfg.Log, still: cfg.Still, clock: cfg.Clock,
+		prober: prober{client: client{checker: m, dial: cfg.Dial}, patience: RoundTime}, log: cfg.Log, still: cfg.Still, clock: cfg.Clock,
 		acting: make(chan struct{}, 1), news: make(chan struct{}, 1), wakes: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
 		hushed: cfg.Mute, callers: make(callers),
 		called: make(map[string]call), heard: make(map[string]time.Duration), waits: make(map[string]time.Duration), refused: make(map[string]refusal), told: make(map[string]bool), answered: make(map[string]bool), came: make(chan struct{}, 1),
@@ -105,7 +107,7 @@ func New(cfg Config) (*Barrier, error) {
 		began := time.Now()
 		b.clock = func() time.Duration { return time.Since(began) }
 	}
-	b.prober.clock, b.prober.late = b.clock, func() { signal(b.news) }
+	b.prober.clock, b.prober.onLateHandshake = b.clock, func() { signal(b.news) }
 	start := cfg.Start
 	if start.Nonce == "" {
 		start.Nonce = rand.Text()
@@ -125,7 +127,7 @@ func Open(ctx context.Context, cfg Config) (*Barrier, error) {
 	if cfg.Bind == nil {
 		cfg.Bind = (&net.ListenConfig{}).Listen
 	}
-	b.server, err = serve(ctx, cfg.Listen, cfg.Bind, b.prober.material, cfg.Snapshot, b.answer, b.refuse, b.raft, b.log)
+	b.server, err = serve(ctx, cfg.Listen, cfg.Bind, b.prober.checker, cfg.Snapshot, b.answer, b.refuse, b.raft, b.log)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +192,7 @@ func (b *Barrier) view() View {
 		v.Peers[i].Heard = heard && b.clock()-at < awhile
 		v.Peers[i].Answered = b.answered[v.Peers[i].Member.ID]
 		if r, ok := b.refused[v.Peers[i].Member.ID]; ok && b.clock()-r.at < awhile {
-			v.Peers[i].Refused = r.why
+			v.Peers[i].Refused, v.Peers[i].RefusedCause = r.why, r.cause
 			v.Peers[i].Heard = true
 		}
 		first, waits := b.waits[v.Peers[i].Member.ID]
@@ -273,12 +275,13 @@ func (b *Barrier) Act(step func() error) error {
 func (b *Barrier) News() <-chan struct{} { return b.news }
 
 // refuse records a call whose certificate etcd would refuse.
-func (b *Barrier) refuse(c call, known bool, why string) {
-	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", why))
+func (b *Barrier) refuse(c call, known bool, r refusal) {
+	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", r.why))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if known && slices.ContainsFunc(b.machine.peers, func(k knowledge) bool { return k.member.ID == c.id }) {
-		b.refused[c.id] = refusal{why, b.clock()}
+		r.at = b.clock()
+		b.refused[c.id] = r
 	}
 }
 
@@ -428,17 +431,22 @@ func (b *Barrier) allTold() (told, silent bool) {
 
 // Transport reaches one host like the rounds do, for an answer of any length.
 func (b *Barrier) Transport(host string) *http.Transport {
-	return &http.Transport{
-		DialContext: b.prober.dial, DisableKeepAlives: true, DisableCompression: true,
-		TLSClientConfig: b.prober.material.ClientConfig(host, func(finding string) {
-			b.log.Warn("the certificate of " + host + ": " + finding)
-		}),
+	config := b.prober.checker.ClientConfig(host)
+	if verify := config.VerifyConnection; verify != nil {
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			err := verify(state)
+			if err != nil {
+				b.log.Warn("the certificate of " + host + ": " + err.Error())
+			}
+			return err
+		}
 	}
+	return &http.Transport{DialContext: b.prober.dial, DisableKeepAlives: true, DisableCompression: true, TLSClientConfig: config}
 }
 
 // Redial makes the next round dial every member: one of them has moved.
 func (b *Barrier) Redial() {
-	b.prober.close()
+	b.prober.reset()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.askedOwn = -ownTime
@@ -446,7 +454,7 @@ func (b *Barrier) Redial() {
 
 // Close stops answering and frees the listen addresses.
 func (b *Barrier) Close() error {
-	b.prober.close()
+	b.prober.reset()
 	if b.server == nil {
 		return nil
 	}

@@ -263,7 +263,7 @@ func TestLargestPlan(t *testing.T) {
 		all = append(all, startAt(t, urls, i, peertls.Config{}))
 	}
 	for _, b := range all[1:] {
-		if s := b.prober.member(t.Context(), all[0].machine.Plan.Me(), callOf(b), true); s.Kind != Agent {
+		if s := b.prober.member(t.Context(), all[0].machine.Plan.Me(), callOf(b), time.Minute); s.Kind != Agent {
 			t.Fatalf("%s gets no answer: %s", b.machine.Plan.Self, s.Detail)
 		}
 	}
@@ -285,7 +285,7 @@ func TestMembersLeftOut(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	for digest, want := range map[string]int{"d": 0, "another": 2, "": 2} {
-		if s := a.prober.ask(t.Context(), "a1", urls[1], call{digest: digest}, false); s.Kind != Agent || len(s.Answer.Members) != want {
+		if s := a.prober.ask(t.Context(), "a1", urls[1], call{digest: digest}, 0); s.Kind != Agent || len(s.Answer.Members) != want {
 			t.Errorf("plan %q: %+v", digest, s)
 		}
 	}
@@ -338,7 +338,7 @@ func TestBarrierPatient(t *testing.T) {
 			a.answer(said, true)
 		})
 	}
-	a.prober.close() // it dials
+	a.prober.reset() // it dials
 	if got := standings(a.Round(t.Context())); got != "waiting, committed" {
 		t.Errorf("in the round: %s", got)
 	}
@@ -374,11 +374,10 @@ func TestBarrierProposal(t *testing.T) {
 func TestBarrierConnections(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	var dials atomic.Int32
-	var now, dialTime atomic.Int64
+	var now atomic.Int64
 	a := openAt(t, Config{
 		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Clock: func() time.Duration { return time.Duration(now.Load()) },
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			now.Add(dialTime.Load())
 			if "http://"+addr == urls[1] {
 				dials.Add(1)
 			}
@@ -400,15 +399,9 @@ func TestBarrierConnections(t *testing.T) {
 	look("waiting", 1)
 	prepare(a)
 	look("waiting", 0)
-	now.Add(int64(lineTime) + 1)
+	now.Add(int64(RoundTime/2) + 1)
 	look("waiting", 1)
 	a.Redial()
-	dialTime.Store(int64(lineTime))
-	look("waiting", 1)
-	dialTime.Store(0)
-	now.Add(int64(3 * lineTime)) // dialling takes long, so it is done less often
-	look("waiting", 0)
-	now.Add(int64(slowLineTime))
 	look("waiting", 1)
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
@@ -489,7 +482,7 @@ func TestSlowTLS(t *testing.T) {
 			return c, err
 		},
 	})
-	if v := a.Round(t.Context()); standings(v) != "silent" || !strings.Contains(v.Peers[0].Last.Detail, NoAnswerWithin) {
+	if v := a.Round(t.Context()); standings(v) != "silent" || v.Peers[0].Last.Cause != CauseTimeout {
 		t.Errorf("the first round: %s, %s", standings(v), v.Peers[0].Last.Detail)
 	}
 	select {
@@ -499,32 +492,6 @@ func TestSlowTLS(t *testing.T) {
 	}
 	if v := a.Round(t.Context()); standings(v) != "waiting" || dials.Load() != 1 {
 		t.Errorf("the second round: %s, %s, after %d dials", standings(v), v.Peers[0].Last.Detail, dials.Load())
-	}
-}
-
-// TestHandshakeReady: a round uses the result of a handshake if there is still time for an answer.
-func TestHandshakeReady(t *testing.T) {
-	for _, tt := range []struct {
-		name       string
-		took, left time.Duration
-		err        error
-		want       bool
-	}{
-		{"in time", RoundTime * 3 / 4, RoundTime, nil, true},
-		{"at the end of the round", RoundTime * 3 / 4, answerTime / 2, nil, false},
-		{"it has failed, and says why", RoundTime * 3 / 4, answerTime / 2, net.ErrClosed, true},
-		{"fast, and --timeout has almost passed", time.Millisecond, answerTime / 2, nil, true},
-	} {
-		ctx, cancel := context.WithTimeout(t.Context(), tt.left)
-		a := &agreement{done: make(chan struct{}), took: tt.took, err: tt.err}
-		if a.ready(ctx) {
-			t.Errorf("%s: ready before its end", tt.name)
-		}
-		close(a.done)
-		if got := a.ready(ctx); got != tt.want {
-			t.Errorf("%s: %t", tt.name, got)
-		}
-		cancel()
 	}
 }
 

@@ -109,13 +109,13 @@ type server struct {
 	material  *peertls.Checker
 	snapshot  func() (*os.File, error) // nil: this agent serves no snapshot
 	answer    answerFunc
-	refused   func(c call, known bool, why string)
+	refused   func(c call, known bool, why refusal)
 	raft      func(http.Header) // is called for each call of an etcd
 	listeners []net.Listener
 	done      sync.WaitGroup
 }
 
-func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error), answer answerFunc, refused func(c call, known bool, why string), raft func(http.Header), z *zap.Logger) (*server, error) {
+func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error), answer answerFunc, refused func(c call, known bool, why refusal), raft func(http.Header), z *zap.Logger) (*server, error) {
 	s := &server{busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent), material: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft}
 	s.http = http.Server{
 		Handler: s, ReadHeaderTimeout: ioTimeout, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, IdleTimeout: waitingLineTime,
@@ -197,8 +197,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c, known := parseCall(r.Header.Get(callHeader))
 	if why := s.checkCaller(r); len(why) > 0 {
-		text := cut(printable(strings.Join(why, "; ")), maxRefusal)
-		s.refused(c, known, text)
+		text := cut(printable(why.String()), maxRefusal)
+		s.refused(c, known, refusal{why: text, cause: causeOf(why)})
 		w.Header().Set(refusedHeader, "certificate")
 		http.Error(w, text, http.StatusServiceUnavailable)
 		return
@@ -233,7 +233,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 type acceptedKey struct{}
 
 // checkCaller says why etcd would refuse a caller. Like etcd, it checks a connection only once.
-func (s *server) checkCaller(r *http.Request) []string {
+func (s *server) checkCaller(r *http.Request) peertls.Findings {
 	accepted, known := r.Context().Value(acceptedKey{}).(*bool)
 	if known && *accepted {
 		return nil

@@ -95,6 +95,7 @@ type Sighting struct {
 	ClusterID string   // of an Etcd
 	Members   []Member // an Etcd's /members, as far as it has them
 	Version   string   // an Etcd's server version, if known
+	Cause     Cause    // NoAnswer: why
 	Detail    string   // NoAnswer, Garbage: what was seen, in words
 	Certs     []string // findings about its certificate, in words
 	Trust     Trust    // NoAnswer: whether certificates or TLS prevented an answer
@@ -102,17 +103,6 @@ type Sighting struct {
 
 	key string // of an Agent's proposal: each incoming call compares all peers, so it is computed only once
 }
-
-// Trust says why TLS failed with a peer.
-type Trust int
-
-// The reasons.
-const (
-	Trusted     Trust = iota // TLS was not the reason
-	BadCert                  // etcd here would refuse the peer's certificate
-	RefusesMine              // the peer refuses this node's certificate
-	NoCommonTLS              // the peer has no TLS version or cipher suite in common with this node
-)
 
 // Round is one round of probes: a sighting of every other member, and of this agent's own URL.
 type Round struct {
@@ -179,6 +169,8 @@ type PeerView struct {
 	// Refused says why its last calls got no answer, if etcd would refuse their certificate.
 	// The caller's identity is not verified, so this is only for messages.
 	Refused string
+	// RefusedCause classifies Refused.
+	RefusedCause Cause
 }
 
 // Word is its standing in the last round, in a word or two.
@@ -448,7 +440,7 @@ func (m Machine) own() Standing {
 // who answers there. After it, a copy of the disk must not be missed. A running etcd may be this
 // very member.
 func (m Machine) AsksOwn() bool {
-	known := m.own() == Mine || m.self.Detail == tooSlow
+	known := m.own() == Mine || m.self.Cause == CauseNotAwaited
 	return !known || m.State == Released || slices.ContainsFunc(m.peers, func(k knowledge) bool { return k.last.Kind == Etcd })
 }
 

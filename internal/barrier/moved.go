@@ -19,3 +19,6 @@ func CheckOwnCert(c peertls.Config, host string, now time.Time) []string {
 
 // PEMList has moved to package peertls.
 func PEMList(path string) bool { return peertls.PEMList(path) }
+
+// NoAnswerWithin is replaced by CauseTimeout.
+const NoAnswerWithin = "no answer within "

@@ -14,6 +14,21 @@ func (p Plan) RoundTime() time.Duration {
 	return RoundTime * time.Duration(1+max(len(p.Members)-1, 0)/roundSize)
 }
 
+// connectionAge is how long a connection to a member may be reused by an agent in the given state.
+//
+// Once the disk has an ID, the agents must agree on the processes that the names lead to now. The
+// limit is then half a round, which is one second for up to 16 members. This member's own URL is
+// always dialed again.
+func (p Plan) connectionAge(m Member, own State) time.Duration {
+	switch {
+	case m.ID == p.Self:
+		return 0
+	case own == Waiting:
+		return waitingLineTime
+	}
+	return p.RoundTime() / 2
+}
+
 // Asking.
 const (
 	// selfTime is the patience of an agent that makes many rounds: if the network does not route
@@ -27,17 +42,8 @@ const (
 	// nextURLTime is how long a member's peer URL may take until its next one is asked as well: the
 	// network of the first may drop packets.
 	nextURLTime = RoundTime / 8
-	// lineTime is how long a connection is used once this disk has an ID: a name may lead to
-	// another host by then, and the members agree on what answers where the names lead.
-	lineTime = time.Second
-	// Where its first answer takes long, because hundreds of agents share a machine, it is used for
-	// lineFactor times that, but not longer than slowLineTime.
-	lineFactor   = 20
-	slowLineTime = 5 * time.Second
 	// waitingLineTime is for a waiting agent, which only wants to know who is there.
 	waitingLineTime = time.Minute
-	// answerTime is the part of a round that must be left for an answer after the handshake.
-	answerTime = RoundTime / 4
 )
 
 // Answering.

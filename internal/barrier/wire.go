@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
@@ -105,6 +106,19 @@ func parseAnswer(data []byte) (Answer, error) {
 		return Answer{}, formatError(head.Format)
 	}
 	return Answer{}, errors.New("answer is not an agent's JSON")
+}
+
+// parseRefusal decodes the body of a response with refusedHeader. The protocol carries the reason
+// only as text, in which a fixed phrase marks a problem with the source address.
+func parseRefusal(body []byte) (cause Cause, reason string) {
+	reason = printable(strings.TrimSpace(cut(string(body), maxRefusal)))
+	switch {
+	case reason == "":
+		return CauseOther, "it gives no reason"
+	case strings.Contains(reason, peertls.ComesFrom):
+		return CauseSourceAddress, reason
+	}
+	return CauseOther, reason
 }
 
 // check refuses an answer that no agent would write: a peer may send wrong values, but not in

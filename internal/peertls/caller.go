@@ -19,13 +19,14 @@ import (
 
 const maxSources = 1024
 
-// ComesFrom is in each finding about the address that a call came from.
+// ComesFrom is part of every WrongSource message. Agents send that message to the client that they
+// refuse, so the phrase belongs to the peer protocol and must not change.
 const ComesFrom = ", and the call comes from "
 
 // CheckCaller is what etcd would say about a caller, in words: nothing if etcd would accept it.
 // etcd checks the chain and the allowed names during the handshake, then the address that the
 // call comes from, then the revocation list.
-func (m *Checker) CheckCaller(ctx context.Context, state *tls.ConnectionState, remote string) []string {
+func (m *Checker) CheckCaller(ctx context.Context, state *tls.ConnectionState, remote string) Findings {
 	if state == nil || !m.demand {
 		return nil
 	}
@@ -36,12 +37,12 @@ func (m *Checker) CheckCaller(ctx context.Context, state *tls.ConnectionState, r
 	}
 	if !m.tls.SkipClientSAN {
 		if f := m.sources.check(ctx, chain[0], remote); f != "" {
-			findings = append(findings, f)
+			findings = append(findings, Finding{Problem: WrongSource, Message: f})
 		}
 	}
 	if m.tls.CRLFile != "" {
 		if f := revoked(m.tls.CRLFile, chain, m.tls.EtcdMinor); f != "" {
-			findings = append(findings, f)
+			findings = append(findings, Finding{Message: f})
 		}
 	}
 	return findings

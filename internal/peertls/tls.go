@@ -212,7 +212,7 @@ func (m *Checker) ServerConfig() *tls.Config {
 
 // ClientConfig makes the same checks as etcd's, but reports everything that is wrong. A
 // connection that fails them is not used.
-func (m *Checker) ClientConfig(host string, found func(string)) *tls.Config {
+func (m *Checker) ClientConfig(host string) *tls.Config {
 	c := m.dial.Clone()
 	allowed, roots := c.VerifyPeerCertificate, c.RootCAs
 	c.ServerName, c.VerifyPeerCertificate = host, nil
@@ -222,21 +222,13 @@ func (m *Checker) ClientConfig(host string, found func(string)) *tls.Config {
 	}
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		findings := m.judge(s.PeerCertificates, side{roots, host, x509.ExtKeyUsageServerAuth, allowed}, time.Now())
-		for _, f := range findings {
-			found(f)
-		}
 		if len(findings) > 0 {
-			return &CertError{strings.Join(findings, "; ")}
+			return &CertError{Findings: findings}
 		}
 		return nil
 	}
 	return c
 }
-
-// CertError: etcd would not accept the certificate of the peer that was dialled.
-type CertError struct{ findings string }
-
-func (e *CertError) Error() string { return e.findings }
 
 // side is what one side of a connection requires of the other's certificate.
 type side struct {
@@ -247,9 +239,9 @@ type side struct {
 }
 
 // judge is what etcd would say, in words: nothing if etcd accepts it.
-func (m *Checker) judge(chain []*x509.Certificate, s side, now time.Time) []string {
+func (m *Checker) judge(chain []*x509.Certificate, s side, now time.Time) Findings {
 	if len(chain) == 0 {
-		return []string{"no certificate was presented"}
+		return Findings{{Message: "no certificate was presented"}}
 	}
 	chains, err := chain[0].Verify(x509.VerifyOptions{
 		Roots: s.roots, Intermediates: between(chain), DNSName: s.host, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{s.usage},
@@ -258,13 +250,13 @@ func (m *Checker) judge(chain []*x509.Certificate, s side, now time.Time) []stri
 		if findings := checkChain(chain, s.roots, s.host, now, s.usage); len(findings) > 0 {
 			return findings
 		}
-		return []string{fmt.Sprintf("the certificate of %s: %v", chain[0].Subject.String(), err)}
+		return Findings{findingf(OtherProblem, "the certificate of %s: %v", chain[0].Subject.String(), err)}
 	}
 	if s.allowed != nil && s.allowed(nil, chains) != nil {
 		if m.tls.AllowedCN != "" {
-			return []string{fmt.Sprintf("the certificate of %s has the common name %q, and allowed-cn is %s", chain[0].Subject.String(), chain[0].Subject.CommonName, m.tls.AllowedCN)}
+			return Findings{findingf(OtherProblem, "the certificate of %s has the common name %q, and allowed-cn is %s", chain[0].Subject.String(), chain[0].Subject.CommonName, m.tls.AllowedCN)}
 		}
-		return []string{fmt.Sprintf("the certificate of %s is for %s, and allowed-hostname is %s", chain[0].Subject.String(), names(chain[0]), m.tls.AllowedHostname)}
+		return Findings{findingf(OtherProblem, "the certificate of %s is for %s, and allowed-hostname is %s", chain[0].Subject.String(), names(chain[0]), m.tls.AllowedHostname)}
 	}
 	return nil
 }
@@ -279,24 +271,21 @@ func between(chain []*x509.Certificate) *x509.CertPool {
 
 // checkChain says everything that is wrong with a certificate for one use, whatever the
 // configuration allows.
-func checkChain(chain []*x509.Certificate, roots *x509.CertPool, host string, now time.Time, usage x509.ExtKeyUsage) []string {
-	if len(chain) == 0 {
-		return []string{"no certificate was presented"}
-	}
+func checkChain(chain []*x509.Certificate, roots *x509.CertPool, host string, now time.Time, usage x509.ExtKeyUsage) Findings {
 	leaf := chain[0]
-	var findings []string
-	add := func(format string, args ...any) { findings = append(findings, fmt.Sprintf(format, args...)) }
+	var findings Findings
+	add := func(p Problem, format string, args ...any) { findings = append(findings, findingf(p, format, args...)) }
 	if host != "" && leaf.VerifyHostname(host) != nil {
-		add("the certificate of %s does not cover %s: it is for %s", leaf.Subject.String(), host, names(leaf))
+		add(WrongName, "the certificate of %s does not cover %s: it is for %s", leaf.Subject.String(), host, names(leaf))
 	}
 	if now.After(leaf.NotAfter) {
-		add("the certificate of %s expired at %s", leaf.Subject.String(), leaf.NotAfter.UTC().Format(time.RFC3339))
+		add(Expired, "the certificate of %s expired at %s", leaf.Subject.String(), leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
 	if now.Before(leaf.NotBefore) {
-		add("the certificate of %s is valid only from %s on: check this node's clock", leaf.Subject.String(), leaf.NotBefore.UTC().Format(time.RFC3339))
+		add(OtherProblem, "the certificate of %s is valid only from %s on: check this node's clock", leaf.Subject.String(), leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
 	if !usable(leaf, usage) {
-		add("the certificate of %s lacks the extended key usage %s, which etcd needs of a peer certificate (both server and client authentication)", leaf.Subject.String(), usageName(usage))
+		add(OtherProblem, "the certificate of %s lacks the extended key usage %s, which etcd needs of a peer certificate (both server and client authentication)", leaf.Subject.String(), usageName(usage))
 	}
 	// At a time when the leaf is valid: its dates were checked above.
 	at := now
@@ -306,9 +295,9 @@ func checkChain(chain []*x509.Certificate, roots *x509.CertPool, host string, no
 	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between(chain), CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 	switch _, unknown := errors.AsType[x509.UnknownAuthorityError](err); {
 	case unknown:
-		add("the certificate of %s is signed by %s, which the peer trusted CA does not know", leaf.Subject.String(), leaf.Issuer.String())
+		add(UnknownAuthority, "the certificate of %s is signed by %s, which the peer trusted CA does not know", leaf.Subject.String(), leaf.Issuer.String())
 	case err != nil:
-		add("the certificate of %s: %v", leaf.Subject.String(), err)
+		add(OtherProblem, "the certificate of %s: %v", leaf.Subject.String(), err)
 	}
 	return findings
 }
@@ -367,7 +356,7 @@ func (m *Checker) checkPair(cert *tls.Certificate, s side, now time.Time, path s
 		}
 		chain = append(chain, c)
 	}
-	findings := m.judge(chain, s, now)
+	findings := m.judge(chain, s, now).Messages()
 	if s.usage == x509.ExtKeyUsageClientAuth && m.tls.CRLFile != "" {
 		if f := revoked(m.tls.CRLFile, chain, m.tls.EtcdMinor); f != "" {
 			findings = append(findings, f)

@@ -70,7 +70,7 @@ func TestFileLimitInHandshake(t *testing.T) {
 	if _, err := checker.ServerConfig().GetCertificate(nil); !errors.Is(err, smallfile.ErrTooLarge) {
 		t.Errorf("as a server: %v", err)
 	}
-	if _, err := checker.ClientConfig("127.0.0.1", nil).GetClientCertificate(nil); !errors.Is(err, smallfile.ErrTooLarge) {
+	if _, err := checker.ClientConfig("127.0.0.1").GetClientCertificate(nil); !errors.Is(err, smallfile.ErrTooLarge) {
 		t.Errorf("as a client: %v", err)
 	}
 }
