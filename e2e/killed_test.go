@@ -20,7 +20,7 @@ import (
 )
 
 // answer is what an agent says about itself, in the format of
-// internal/barrier/README.md.
+// docs/design/protocol.md.
 type answer struct {
 	Digest    string `json:"digest"`
 	MemberID  string `json:"memberID"`

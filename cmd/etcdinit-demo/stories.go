@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -39,14 +40,14 @@ func (c *cluster) settled(ctx context.Context, out io.Writer) error {
 }
 
 // joining has the settings of an empty member that joins the running cluster.
-func joining(how agent.IfRunning) func(*agent.Config) {
+func joining(how decision.IfRunning) func(*agent.Config) {
 	return func(cfg *agent.Config) {
 		cfg.IfRunning, cfg.ReplaceAfter, cfg.Admit = how, time.Second, agent.With(etcdclient.Access{})
 	}
 }
 
 // join boots an empty member into the running cluster and makes it a voter.
-func (c *cluster) join(ctx context.Context, m *member, how agent.IfRunning, out io.Writer) error {
+func (c *cluster) join(ctx context.Context, m *member, how decision.IfRunning, out io.Writer) error {
 	if err := c.settled(ctx, out); err != nil {
 		return err
 	}
@@ -85,7 +86,7 @@ func (c *cluster) loseDisk(ctx context.Context, out io.Writer) error {
 	if err := os.RemoveAll(m.dir); err != nil { // this is the disk that is lost
 		return err
 	}
-	err := c.bootMember(ctx, m, joining(agent.Refuse))
+	err := c.bootMember(ctx, m, joining(decision.Refuse))
 	refusal := exit.Refusal(err)
 	if refusal == nil || refusal.Status != exit.Unsafe {
 		return fmt.Errorf("an empty %s is not refused: %w", m.name, err)
@@ -96,7 +97,7 @@ func (c *cluster) loseDisk(ctx context.Context, out io.Writer) error {
 	}
 	fmt.Fprintf(out, "Exit status %d, and nothing was written.\n", refusal.Status)
 	heading(out, "The same start with --if-running=replace")
-	return c.join(ctx, m, agent.Replace, out)
+	return c.join(ctx, m, decision.Replace, out)
 }
 
 // grow adds a member, with the same configuration.
@@ -110,7 +111,7 @@ func (c *cluster) grow(ctx context.Context, out io.Writer) error {
 	if err := c.dns.SetZone(c.zone()); err != nil {
 		return err
 	}
-	return c.join(ctx, m, agent.Join, out)
+	return c.join(ctx, m, decision.Join, out)
 }
 
 // restore: every disk is lost, and the same start with a snapshot restores the keys in a new

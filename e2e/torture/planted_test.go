@@ -54,7 +54,7 @@ func plants() []plant {
 			// fault alone loses nothing.
 			name: "and an etcd that lists nobody yet lets a member go", bodies: []body{
 				computed,
-				{"internal/agent/decide.go", "waitsForMe", `{
+				{"internal/decision/conditions.go", "waitsForMe", `{
 	return v.Now == barrier.Unstarted || v.Now == barrier.Vague
 }`},
 			},

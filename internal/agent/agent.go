@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -51,10 +52,10 @@ type Config struct {
 	Without []string // members that the roster leaves out
 	Owner   *seed.Owner
 
-	IfRunning    IfRunning     // what a node with an empty disk does if its cluster already runs
-	ReplaceAfter time.Duration // how long a lost disk must be seen before its member is replaced
-	RequireMark  string        // a file that the volume must have before anything is written, see seed.OnVolume
-	EtcdVersion  string        // of the etcd that will run here; "": unknown
+	IfRunning    decision.IfRunning // what a node with an empty disk does if its cluster already runs
+	ReplaceAfter time.Duration      // how long a lost disk must be seen before its member is replaced
+	RequireMark  string             // a file that the volume must have before anything is written, see seed.OnVolume
+	EtcdVersion  string             // of the etcd that will run here; "": unknown
 	// AskVersion finds out EtcdVersion when it is first needed, because that takes time; may be nil.
 	AskVersion func(context.Context) string
 	Admit      Connect // to a running cluster
@@ -158,7 +159,7 @@ type Span struct {
 type agent struct {
 	Config
 	dry      bool
-	rule     Rule // of the last decision
+	rule     decision.Rule // of the last decision
 	warnings []string
 	spans    []Span
 	told     map[string]bool // warnings that were already given
@@ -170,7 +171,7 @@ type agent struct {
 
 	state    *seed.State                // the directory when it was last examined
 	examined atomic.Pointer[seed.State] // state; also read where peers are answered
-	disk     Disk                       // what state means
+	disk     decision.Disk              // what state means
 	released bool                       // this run has removed the mark
 	seeded   bool                       // this run has written the seed
 
@@ -183,7 +184,7 @@ type agent struct {
 	whole      context.Context // the run's context without --timeout, for that read and for a feed
 	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
 	silenced   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
-	records    Records
+	records    decision.Records
 	other      error         // RecordsOther: the refusal; RecordsNobody: what discovery said
 	missing    time.Time     // until when caches may have records without this node, whose disk has data; zero: they have it
 	cached     time.Duration // the pause before those records are asked again; 0: they are final
@@ -257,7 +258,7 @@ func (a *agent) warnOfConfig() {
 	for _, w := range a.Etcd.Warnings {
 		a.warn(w)
 	}
-	if a.IfRunning == Replace && a.ReplaceAfter < hasty {
+	if a.IfRunning == decision.Replace && a.ReplaceAfter < hasty {
 		a.warn("--replace-after " + a.ReplaceAfter.String() + ": a volume that is mounted a moment later can be taken for a lost disk")
 	}
 }
@@ -284,7 +285,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 		if err = a.observe(ctx); err != nil {
 			return nil, err
 		}
-		done, err = a.step(ctx, Decide(a.input(sleep.Expired(ctx))))
+		done, err = a.step(ctx, decision.Decide(a.input(sleep.Expired(ctx))))
 		switch {
 		case err == nil:
 			a.locked = time.Time{}
@@ -300,9 +301,9 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 
 // step acts. Before the first step, and before each write, it checks that all files can be
 // written.
-func (a *agent) step(ctx context.Context, out Outcome) (done bool, err error) {
+func (a *agent) step(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	a.rule = out.Rule
-	if out.Step != StepRefuse && (!a.checked || out.Step.writes()) {
+	if out.Step != decision.StepRefuse && (!a.checked || out.Step.Writes()) {
 		if err := a.checkWritable(out.Step); err != nil {
 			return false, err
 		}
@@ -312,62 +313,62 @@ func (a *agent) step(ctx context.Context, out Outcome) (done bool, err error) {
 }
 
 // act does one step. It reports whether the run is done.
-func (a *agent) act(ctx context.Context, out Outcome) (done bool, err error) {
+func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	if a.dry {
 		return a.dryAct(ctx, out)
 	}
-	if sleep.Expired(ctx) && out.Step != StepRefuse && out.Step != StepKeep && out.Step != StepRevoke {
+	if sleep.Expired(ctx) && out.Step != decision.StepRefuse && out.Step != decision.StepKeep && out.Step != decision.StepRevoke {
 		return true, a.tooLate(ctx, out.Step)
 	}
-	if out.Step != StepWait {
+	if out.Step != decision.StepWait {
 		a.waiting.forget()
 	}
-	if out.Step.writes() { // the run has made progress
+	if out.Step.Writes() { // the run has made progress
 		a.lastSeen = nil
 	}
 	switch out.Step {
-	case StepFind:
+	case decision.StepFind:
 		return false, a.find(ctx)
-	case StepOpenBarrier:
+	case decision.StepOpenBarrier:
 		return false, a.openBarrier(ctx)
-	case StepProbe:
+	case decision.StepProbe:
 		return false, a.probeOwn(ctx)
-	case StepAwaitRecords:
+	case decision.StepAwaitRecords:
 		return false, a.awaitRecords(ctx)
-	case StepWait:
+	case decision.StepWait:
 		return false, a.wait(ctx, out)
-	case StepStage:
+	case decision.StepStage:
 		if a.rebirth != nil {
 			if ready, err := a.choose(ctx, out); !ready || err != nil {
 				return a.dry, err
 			}
 		}
 		return false, a.stageSnapshot(ctx)
-	case StepPrepare:
+	case decision.StepPrepare:
 		return false, a.holdingAnswers(a.prepare)
-	case StepCommit:
+	case decision.StepCommit:
 		return false, a.holdingAnswers(func() error { return a.commit(ctx) })
-	case StepSeedAlone:
+	case decision.StepSeedAlone:
 		return false, a.seedAlone(ctx, out)
-	case StepRelease:
+	case decision.StepRelease:
 		return false, a.holdingAnswers(func() error { return a.release(out) })
-	case StepConsult:
+	case decision.StepConsult:
 		return false, a.consult(ctx)
-	case StepAdmit:
+	case decision.StepAdmit:
 		return false, a.admit(ctx, out)
-	case StepFeed:
+	case decision.StepFeed:
 		return false, a.feed(ctx)
-	case StepClear:
+	case decision.StepClear:
 		return false, a.removeDeadLearner(ctx)
-	case StepSetAside:
+	case decision.StepSetAside:
 		return false, a.setAside()
-	case StepGiveUp:
+	case decision.StepGiveUp:
 		return a.giveUp(ctx, out)
-	case StepRevoke:
+	case decision.StepRevoke:
 		return true, a.holdingAnswers(func() error { return a.revoke(out) })
-	case StepKeep:
+	case decision.StepKeep:
 		return a.keep(ctx)
-	case StepRefuse:
+	case decision.StepRefuse:
 		if sleep.Canceled(ctx) {
 			return true, a.stopped(ctx)
 		}
@@ -386,10 +387,10 @@ func (a *agent) holdingAnswers(step func() error) error {
 }
 
 // input is all that is known, for the decision.
-func (a *agent) input(expired bool) Input {
-	in := Input{
+func (a *agent) input(expired bool) decision.Input {
+	in := decision.Input{
 		Disk: a.disk, Records: a.records, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.says, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
-		Policy: Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
+		Policy: decision.Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
 	}
 	in.Running.Welcome = a.cluster.welcome
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
@@ -445,23 +446,23 @@ func settings(reason, msg string, err error) error {
 }
 
 // dryAct is the act of a dry run. It does what needs no write, and only reports the rest.
-func (a *agent) dryAct(ctx context.Context, out Outcome) (done bool, err error) {
+func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	switch out.Step {
-	case StepFind:
+	case decision.StepFind:
 		return false, a.find(ctx)
-	case StepOpenBarrier:
+	case decision.StepOpenBarrier:
 		return false, a.openBarrier(ctx)
-	case StepProbe:
+	case decision.StepProbe:
 		return false, a.probeOwn(ctx)
-	case StepWait, StepAwaitRecords:
+	case decision.StepWait, decision.StepAwaitRecords:
 		a.dryAction, a.messageEnd = WouldWait, a.why(out)
-	case StepConsult:
+	case decision.StepConsult:
 		return false, a.consult(ctx)
-	case StepStage, StepPrepare, StepCommit, StepSeedAlone, StepAdmit, StepSetAside, StepClear, StepFeed:
+	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAdmit, decision.StepSetAside, decision.StepClear, decision.StepFeed:
 		a.dryAction = WouldSeed
-	case StepRelease, StepKeep:
+	case decision.StepRelease, decision.StepKeep:
 		a.dryAction = WouldKeep
-	case StepRevoke, StepRefuse, StepGiveUp:
+	case decision.StepRevoke, decision.StepRefuse, decision.StepGiveUp:
 		return true, a.refusal(ctx, out)
 	}
 	return true, nil

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -54,8 +55,8 @@ func Check(ctx context.Context, cfg Config, state *seed.State) ([]string, error)
 	defer func() { _ = a.close(nil) }() // only a goroutine was started
 	a.setState(state)
 	for {
-		out := Decide(a.input(sleep.Expired(ctx)))
-		if out.Step == StepOpenBarrier {
+		out := decision.Decide(a.input(sleep.Expired(ctx)))
+		if out.Step == decision.StepOpenBarrier {
 			return a.warnings, nil
 		}
 		done, err := a.dryAct(ctx, out)
@@ -71,7 +72,7 @@ func Check(ctx context.Context, cfg Config, state *seed.State) ([]string, error)
 // notRemoved refuses the data of a member that was removed while it was down. The data do not say
 // so, and an etcd that starts with them ends at once.
 func (a *agent) notRemoved(ctx context.Context) error {
-	if a.disk != DiskOurs {
+	if a.disk != decision.DiskOurs {
 		return nil
 	}
 	view, err := a.askPeersOnce(ctx)

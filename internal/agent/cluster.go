@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
@@ -105,7 +106,7 @@ const (
 
 // clusterView is what a running cluster has said, and since when.
 type clusterView struct {
-	says         Running
+	says         decision.Running
 	list         etcdclient.List
 	mine         etcdclient.Member // the entry with this node's URLs
 	why          string            // the reason, in words, for Hindered, Denied or not Steady
@@ -151,7 +152,7 @@ type receipt struct {
 // forget drops everything that the cluster said, because it was about another directory or
 // plan.
 func (c *clusterView) forget() {
-	c.says, c.why, c.lost, c.lostSince, c.listening, c.gone, c.proved, c.callers = Running{}, "", 0, 0, 0, 0, 0, nil
+	c.says, c.why, c.lost, c.lostSince, c.listening, c.gone, c.proved, c.callers = decision.Running{}, "", 0, 0, 0, 0, 0, nil
 }
 
 // isJoiner reports whether the directory belongs to a member that was added to a running
@@ -226,7 +227,7 @@ func (a *agent) connectedWith(ctx context.Context, id types.ID) string {
 // than the cluster that this disk was added to; "" if they do not.
 func (a *agent) otherCluster() string {
 	got, at := a.cluster.list.ClusterID, strings.Join(a.cluster.at, ",")
-	if a.isJoiner() && a.disk == DiskJoining && got != a.state.ClusterID {
+	if a.isJoiner() && a.disk == decision.DiskJoining && got != a.state.ClusterID {
 		return fmt.Sprintf("cluster %s answers at %s, and %s was added to %s", got, at, a.plan.Self.Name, a.state.ClusterID)
 	}
 	for i := range a.view.Peers {
@@ -298,13 +299,13 @@ func (a *agent) endpoints() []string {
 	var urls []string
 	for i := range a.view.Peers {
 		for _, l := range a.view.Peers[i].Last.Members {
-			if !l.Learner && !sameURLs(l.PeerURLs, a.plan.Self.PeerURLs) {
+			if !l.Learner && !hosturl.Same(l.PeerURLs, a.plan.Self.PeerURLs) {
 				urls = append(urls, l.ClientURLs...)
 			}
 		}
 	}
 	for _, m := range a.cluster.list.Members {
-		if !m.IsLearner && !sameURLs(m.PeerURLs, a.plan.Self.PeerURLs) {
+		if !m.IsLearner && !hosturl.Same(m.PeerURLs, a.plan.Self.PeerURLs) {
 			urls = append(urls, m.ClientURLs...)
 		}
 	}
@@ -359,27 +360,27 @@ func (a *agent) keepHindrance(err error) error {
 
 // ownEntry reads from the member list what it has at this node's URLs; for a seed that joins,
 // at the ID that is on the disk.
-func (a *agent) ownEntry(list etcdclient.List) (etcdclient.Member, Entry) {
+func (a *agent) ownEntry(list etcdclient.List) (etcdclient.Member, decision.Entry) {
 	m, listed := list.Of(a.plan.Self.PeerURLs)
-	if a.disk == DiskJoining {
+	if a.disk == decision.DiskJoining {
 		m, listed = list.ByID(a.state.MemberID)
 	}
 	switch {
 	case !listed:
-		return m, Absent
+		return m, decision.Absent
 	case m.IsLearner && m.Started():
-		return m, OldLearner
+		return m, decision.OldLearner
 	case m.IsLearner:
-		return m, NewLearner
+		return m, decision.NewLearner
 	case m.Started():
-		return m, OldVoter
+		return m, decision.OldVoter
 	}
-	return m, NewVoter
+	return m, decision.NewVoter
 }
 
 // strangers are the listed members whose URLs are not in the plan.
 func (a *agent) strangers(list etcdclient.List) (names []string) {
-	if a.disk == DiskJoining { // its plan is the list
+	if a.disk == decision.DiskJoining { // its plan is the list
 		return nil
 	}
 	for _, m := range list.Members {
@@ -396,7 +397,7 @@ func (a *agent) strangers(list etcdclient.List) (names []string) {
 // removed by a human.
 func (a *agent) findDeadLearner(ctx context.Context) {
 	c := &a.cluster
-	blocked := etcdclient.ReasonOf(c.refused) == etcdclient.LearnerLimit || c.says.Mine == OldVoter && a.IfRunning == Replace
+	blocked := etcdclient.ReasonOf(c.refused) == etcdclient.LearnerLimit || c.says.Mine == decision.OldVoter && a.IfRunning == decision.Replace
 	var dead *etcdclient.Member
 	for i := range c.list.Members {
 		if m := &c.list.Members[i]; m.IsLearner && m.ID != c.mine.ID && a.answersNowhere(ctx, m) {
@@ -453,7 +454,7 @@ func (a *agent) contacts(ctx context.Context, id types.ID) map[types.ID]etcdclie
 // answersNowhere reports whether a member of the records does not answer at any URL.
 func (a *agent) answersNowhere(ctx context.Context, m *etcdclient.Member) bool {
 	for i := range a.view.Peers {
-		if p := &a.view.Peers[i]; sameURLs(p.Member.PeerURLs, m.PeerURLs) {
+		if p := &a.view.Peers[i]; hosturl.Same(p.Member.PeerURLs, m.PeerURLs) {
 			if p.Now != barrier.Silent || p.Last.Busy || p.Called || p.Heard {
 				return false
 			}

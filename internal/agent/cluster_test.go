@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -50,7 +51,7 @@ func consulting(t *testing.T) (a *agent, f *fakeCluster, url string) {
 		}
 	})
 	a.watcher, a.callers = &recordWatcher{}, a.barrier.Callers
-	a.IfRunning = Replace
+	a.IfRunning = decision.Replace
 	a.Admit = func([]string, barrier.DialFunc) (Cluster, error) { return f, nil }
 	return a, f, url
 }
@@ -96,7 +97,7 @@ func call(ctx context.Context, url, from string, to types.ID, peerURLs string) e
 	return nil
 }
 
-func (a *agent) mustConsult(t *testing.T) Running {
+func (a *agent) mustConsult(t *testing.T) decision.Running {
 	t.Helper()
 	if err := a.consult(t.Context()); err != nil {
 		t.Fatal(err)
@@ -133,7 +134,7 @@ func TestSteady(t *testing.T) {
 			}
 			tt.spoil(a, f)
 			says := a.mustConsult(t)
-			if says.Mine != OldVoter || says.Steady != (tt.why == "") || tt.why != "" && !strings.Contains(a.cluster.why, tt.why) {
+			if says.Mine != decision.OldVoter || says.Steady != (tt.why == "") || tt.why != "" && !strings.Contains(a.cluster.why, tt.why) {
 				t.Errorf("%+v, %q; want %q", says, a.cluster.why, tt.why)
 			}
 		})
@@ -185,7 +186,7 @@ func TestNotDead(t *testing.T) {
 func TestRipe(t *testing.T) {
 	a, f, url := consulting(t)
 	a.ReplaceAfter = 30 * time.Millisecond
-	look := func() Running {
+	look := func() decision.Running {
 		for _, from := range []string{"1", "2"} {
 			calls(t, url, from, learnerID, "http://"+from+":2380")
 		}
@@ -225,7 +226,7 @@ func TestRemoveAgain(t *testing.T) {
 	a, f, _ := consulting(t)
 	a.onDisk(t)
 	a.mustConsult(t)
-	if removed, err := a.removeOwnEntry(t.Context(), Outcome{Rule: RuleReplace}); removed || err != nil || len(f.removed) > 0 {
+	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); removed || err != nil || len(f.removed) > 0 {
 		t.Errorf("removed %v by lists that do not agree: %v", f.removed, err)
 	}
 	if a.cluster.says.Asked {
@@ -233,7 +234,7 @@ func TestRemoveAgain(t *testing.T) {
 	}
 	f.agreed = 2
 	a.mustConsult(t)
-	if removed, err := a.removeOwnEntry(t.Context(), Outcome{Rule: RuleReplace}); !removed || err != nil || len(f.removed) != 1 || f.removed[0] != learnerID {
+	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); !removed || err != nil || len(f.removed) != 1 || f.removed[0] != learnerID {
 		t.Errorf("removed %t, %v: %v", removed, f.removed, err)
 	}
 	if a.cluster.replaced != learnerID {
@@ -315,11 +316,11 @@ func TestConsultRefuses(t *testing.T) {
 // TestJoiningListed: a list without this disk's learner counts only after a while.
 func TestJoiningListed(t *testing.T) {
 	a, f, url := consulting(t)
-	a.disk, a.state.MemberID, a.state.ClusterID = DiskJoining, learnerID, f.list.ClusterID
+	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, learnerID, f.list.ClusterID
 	a.state.Record = &seed.Record{Kind: seed.RecordJoin}
 	f.list.Members[2].IsLearner, f.list.Members[2].Name, f.list.Members[2].ClientURLs = true, "", nil
 	calls(t, url, "1", learnerID, "http://a:2380")
-	if says := a.mustConsult(t); !says.OnDisk || says.Mine != NewLearner || says.Proved {
+	if says := a.mustConsult(t); !says.OnDisk || says.Mine != decision.NewLearner || says.Proved {
 		t.Errorf("one of two has called: %+v", says)
 	}
 	calls(t, url, "2", learnerID, "http://localhost:2380")
@@ -360,7 +361,7 @@ func TestCallsKept(t *testing.T) {
 	a, f, url := consulting(t)
 	calls(t, url, "1", learnerID, "http://a:2380")
 	calls(t, url, "2", 9, "http://b:2380")
-	a.disk, a.state.MemberID, a.state.ClusterID = DiskJoining, learnerID, f.list.ClusterID
+	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, learnerID, f.list.ClusterID
 	b, err := barrier.New(a.barrierConfig())
 	if err != nil {
 		t.Fatal(err)
@@ -475,7 +476,7 @@ func TestLearnerCopies(t *testing.T) {
 func TestLearnerElsewhere(t *testing.T) {
 	for _, name := range []string{"", "c"} { // not started, and started
 		a, f, url := consulting(t)
-		a.IfRunning = Join
+		a.IfRunning = decision.Join
 		f.list.Members[2].IsLearner, f.list.Members[2].Name = true, name
 		if says := a.mustConsult(t); !says.Hindered {
 			t.Errorf("%q: no member calls this node, but %+v", name, says)
@@ -580,7 +581,7 @@ func TestQuota(t *testing.T) {
 // TestLeaderCalls: only the leader sends a new member its data, so it must reach this node, too.
 func TestLeaderCalls(t *testing.T) {
 	a, f, url := consulting(t)
-	a.disk, a.state.MemberID, a.state.ClusterID = DiskJoining, learnerID, f.list.ClusterID
+	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, learnerID, f.list.ClusterID
 	a.state.Record = &seed.Record{Kind: seed.RecordJoin}
 	f.list.Members[2].IsLearner, f.list.Members[2].Name, f.list.Members[2].ClientURLs = true, "", nil
 	f.list.Members = append(f.list.Members, etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})

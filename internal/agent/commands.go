@@ -21,7 +21,7 @@ func (a *agent) etcdctl(peers []barrier.PeerView) string {
 	for i := range peers {
 		for _, l := range peers[i].Last.Members {
 			for _, u := range l.ClientURLs {
-				if !slices.Contains(endpoints, u) && !sameURLs(l.PeerURLs, a.plan.Self.PeerURLs) {
+				if !slices.Contains(endpoints, u) && !hosturl.Same(l.PeerURLs, a.plan.Self.PeerURLs) {
 					endpoints = append(endpoints, u)
 				}
 			}
@@ -94,7 +94,7 @@ func (a *agent) idAside() []string {
 func (a *agent) entry(peers []barrier.PeerView) []string {
 	for i := range peers {
 		list := peers[i].Last.Members
-		if !a.partial(list) && !slices.ContainsFunc(list, func(l barrier.Member) bool { return sameURLs(l.PeerURLs, a.plan.Self.PeerURLs) }) {
+		if !a.partial(list) && !slices.ContainsFunc(list, func(l barrier.Member) bool { return hosturl.Same(l.PeerURLs, a.plan.Self.PeerURLs) }) {
 			return a.addition(peers)
 		}
 	}
@@ -107,7 +107,7 @@ func (a *agent) replacement(peers []barrier.PeerView) []string {
 	id := a.plan.MemberID.String()
 	for i := range peers {
 		for _, l := range peers[i].Last.Members {
-			if sameURLs(l.PeerURLs, a.plan.Self.PeerURLs) {
+			if hosturl.Same(l.PeerURLs, a.plan.Self.PeerURLs) {
 				id = l.ID
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/access"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -23,7 +24,7 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 		a.plan, a.seeded = plan, true
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
 		if sleep.Expired(ctx) {
-			return a.tooLate(ctx, StepCommit)
+			return a.tooLate(ctx, decision.StepCommit)
 		}
 		return a.interrupted(err) // once it commits, it must finish
 	case !changedMeanwhile(err):
@@ -47,16 +48,11 @@ func isSeedError(err error, kind seed.ErrorKind) bool {
 	return ok && e.Kind == kind
 }
 
-// writes reports whether a step writes to the directory.
-func (s Step) writes() bool {
-	return s == StepPrepare || s == StepCommit || s == StepSeedAlone || s == StepAdmit || s == StepRelease
-}
-
 // checkWritable checks that this node lets the run write all files that it will write. It does
 // so before DNS and the peers are asked, and again before each write: a file that cannot be
 // written must not fail a run for which other members wait.
-func (a *agent) checkWritable(step Step) error {
-	if isEmpty(a.disk) {
+func (a *agent) checkWritable(step decision.Step) error {
+	if a.disk.Empty() {
 		user := -1
 		if a.Owner != nil {
 			user = a.Owner.UID
@@ -80,7 +76,7 @@ func (a *agent) checkWritable(step Step) error {
 		}
 	}
 	spec := a.dirSpec()
-	if step == StepAdmit {
+	if step == decision.StepAdmit {
 		spec.Room = a.cluster.dbSize
 	}
 	return seed.Ready(a.state, spec)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/boottime"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -146,21 +147,21 @@ func TestChangesBetweenSteps(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 1).node(t, "m1")
 	a := newAgent(n.config(t))
-	step := func() Outcome {
+	step := func() decision.Outcome {
 		t.Helper()
 		if err := a.observe(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		return Decide(a.input(false))
+		return decision.Decide(a.input(false))
 	}
-	if out := step(); out.Step != StepFind {
+	if out := step(); out.Step != decision.StepFind {
 		t.Fatalf("step %s", out.Step)
 	}
 	if _, err := a.act(t.Context(), step()); err != nil {
 		t.Fatal(err)
 	}
 	out := step()
-	if out.Step != StepSeedAlone {
+	if out.Step != decision.StepSeedAlone {
 		t.Fatalf("step %s", out.Step)
 	}
 	// A volume with data appears now.
@@ -174,7 +175,7 @@ func TestChangesBetweenSteps(t *testing.T) {
 	if n.state(t).ClusterID != want || a.seeded {
 		t.Errorf("the data were replaced, or it says that it has seeded: %t", a.seeded)
 	}
-	if out := step(); out.Step != StepFind {
+	if out := step(); out.Step != decision.StepFind {
 		t.Errorf("data that appeared are not held against the records: %s", out.Rule)
 	}
 }
@@ -189,20 +190,20 @@ func TestReleasedThenOther(t *testing.T) {
 	if err := a.observe(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.release(Outcome{}); err != nil || a.disk != DiskReleased {
+	if err := a.release(decision.Outcome{}); err != nil || a.disk != decision.DiskReleased {
 		t.Fatalf("%v, %s", err, a.disk)
 	}
 	other := newLab(t, 2).node(t, "m1")
 	other.commit(t, labRoster(t, []*node{other}, map[string]seed.DiskID{"m2": someDisk("b")}))
 	other.release(t)
 	n.mount(t, other.data)
-	if done, err := a.act(t.Context(), Outcome{Step: StepKeep}); done || err != nil {
+	if done, err := a.act(t.Context(), decision.Outcome{Step: decision.StepKeep}); done || err != nil {
 		t.Errorf("handed over without a check: %v", err)
 	}
 	if err := a.observe(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if out := Decide(a.input(false)); a.disk != DiskOurs || out.Step != StepFind {
+	if out := decision.Decide(a.input(false)); a.disk != decision.DiskOurs || out.Step != decision.StepFind {
 		t.Errorf("the other data are %s, and the next step is %s", a.disk, out.Step)
 	}
 }
@@ -220,15 +221,15 @@ func TestVanishedWithoutDNS(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	for _, want := range []Step{StepFind, StepOpenBarrier, StepWait} {
+	for _, want := range []decision.Step{decision.StepFind, decision.StepOpenBarrier, decision.StepWait} {
 		if err := a.observe(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		out := Decide(a.input(false))
+		out := decision.Decide(a.input(false))
 		if out.Step != want {
 			t.Fatalf("step %s, want %s", out.Step, want)
 		}
-		if want != StepWait {
+		if want != decision.StepWait {
 			if _, err := a.act(t.Context(), out); err != nil {
 				t.Fatal(err)
 			}
@@ -239,7 +240,7 @@ func TestVanishedWithoutDNS(t *testing.T) {
 	if err := a.observe(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if out := Decide(a.input(false)); out.Step != StepFind {
+	if out := decision.Decide(a.input(false)); out.Step != decision.StepFind {
 		t.Errorf("the next step is %s, with the plan of a directory that has gone", out.Step)
 	}
 }
@@ -382,14 +383,14 @@ func TestStale(t *testing.T) {
 		}
 	}()
 	a.began = boottime.Now() - 3*time.Second // the process has slept since
-	if err := a.release(Outcome{}); err != nil {
+	if err := a.release(decision.Outcome{}); err != nil {
 		t.Fatal(err)
 	}
 	if !nodes[0].state(t).Pending {
 		t.Error("released on an old round")
 	}
 	a.began = boottime.Now()
-	if err := a.release(Outcome{}); err != nil {
+	if err := a.release(decision.Outcome{}); err != nil {
 		t.Fatal(err)
 	}
 	if nodes[0].state(t).Pending {

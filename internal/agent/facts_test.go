@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -18,7 +19,7 @@ func TestFacts(t *testing.T) {
 		t.Fatalf("no facts: %v", err)
 	}
 	f := e.Facts
-	if f.Rule != string(RulePendingWait) || f.DataDir != nodes[0].data || f.Self.Name != "m1" || f.Self.DiskID != r.Disk(nodes[0].id(t)) {
+	if f.Rule != string(decision.RulePendingWait) || f.DataDir != nodes[0].data || f.Self.Name != "m1" || f.Self.DiskID != r.Disk(nodes[0].id(t)) {
 		t.Errorf("this node: %+v", f)
 	}
 	peers := map[string]exit.Member{}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -232,7 +233,7 @@ func (a *agent) awaitPeers(ctx context.Context, provider discovery.Provider, sho
 // address instead of its name, or, in a cluster of one, with http instead of https.
 func (a *agent) listedElsewhere(c seed.Comparison, found Found) bool {
 	return c.StoredSelf.Name == c.Wanted.Name && a.otherScheme() == "" &&
-		(addressOf(c.StoredSelf.PeerURLs, found.Peer()) || a.disk == DiskOurs && otherScheme(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
+		(addressOf(c.StoredSelf.PeerURLs, found.Peer()) || a.disk == decision.DiskOurs && otherScheme(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
 }
 
 // doubt is a reason to think that the data here do not belong to this node.
@@ -259,7 +260,7 @@ func (a *agent) doubt(c seed.Comparison, plan *seed.Plan, found Found, running [
 // listing returns the etcds of this disk's cluster that list its member; moved: at the URLs that the
 // records have for this node. Its own data learn of such a change only when it runs.
 func (a *agent) listing(ctx context.Context, found Found, plan *seed.Plan) (running []barrier.PeerView, moved bool) {
-	if a.disk != DiskOurs {
+	if a.disk != decision.DiskOurs {
 		return nil, false
 	}
 	defer func(plan *seed.Plan, found *Found) { a.plan, a.found = plan, found }(a.plan, a.found)
@@ -273,7 +274,7 @@ func (a *agent) listing(ctx context.Context, found Found, plan *seed.Plan) (runn
 		for _, p := range view.Peers {
 			i := slices.IndexFunc(p.Last.Members, func(l barrier.Member) bool { return l.ID == a.state.MemberID.String() })
 			if p.Last.Kind == barrier.Etcd && p.Last.ClusterID == a.state.ClusterID.String() && i >= 0 {
-				running, moved = append(running, p), moved || sameURLs(p.Last.Members[i].PeerURLs, plan.Self.PeerURLs)
+				running, moved = append(running, p), moved || hosturl.Same(p.Last.Members[i].PeerURLs, plan.Self.PeerURLs)
 			}
 		}
 		if len(running) > 0 {
@@ -303,13 +304,13 @@ func (a *agent) storedToken() string {
 func (a *agent) noContradiction(found Found, err error) {
 	switch e, known := errors.AsType[*discovery.Error](err); {
 	case known && e.Kind == discovery.NotSelf && len(found.Peers) > 0:
-		a.records, a.other = RecordsNobody, err
+		a.records, a.other = decision.RecordsNobody, err
 		a.found = &found
 	case known && e.Kind == discovery.Unusable:
-		a.records = RecordsSilent
+		a.records = decision.RecordsSilent
 		a.warn("discovery does not agree with the data that are here, which are kept: " + err.Error())
 	default:
-		a.records = RecordsSilent
+		a.records = decision.RecordsSilent
 		a.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", err.Error()))
 	}
 	a.messageEnd = ", DNS not used"

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/atomicfile"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
@@ -26,7 +27,7 @@ func (a *agent) result() (*Result, error) {
 	}
 	if !a.dry {
 		a.tellRestored()
-		if a.disk == DiskOurs && !a.seeded && len(a.Without) > 0 {
+		if a.disk == decision.DiskOurs && !a.seeded && len(a.Without) > 0 {
 			a.warn("--without is only for the first start: take it away now; if other disks are lost one day, it could start a new, empty cluster without the disk that still has the data")
 		}
 		if s := a.state; len(s.ListedAt) > 0 {
@@ -85,7 +86,7 @@ func (a *agent) outcome() *Result {
 // writeHandoff writes the settings that etcd still needs, from the members bucket. Before
 // that, it removes the mark of a directory on which an etcd has run.
 func (a *agent) writeHandoff(r *Result) error {
-	if a.disk == DiskUsed {
+	if a.disk == decision.DiskUsed {
 		a.warn(a.state.DataDir + " was not released, but an etcd has run on it. It is kept. Check that etcd starts only after etcdinit has finished")
 		if err := a.dir.release(a.state); err != nil {
 			return err
@@ -117,7 +118,7 @@ func (a *agent) writeHandoff(r *Result) error {
 
 func (a *agent) handoff(self *seed.Member) Handoff {
 	h := Handoff{Name: self.Name, AdvertisePeerURLs: self.PeerURLs}
-	host := firstHost(self.PeerURLs)
+	host := hosturl.FirstHost(self.PeerURLs)
 	h.AdvertiseClientURLs = a.advertised(host, self.ClientURLs)
 	if a.ListenSelf {
 		addr := a.listenSelfAddr(host)

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
@@ -58,7 +59,7 @@ func (c *changingCluster) AddLearner(_ context.Context, urls []string) (etcdclie
 	return m, c.list, nil
 }
 
-func joinsAs(f Cluster, policy IfRunning) func(*Config) {
+func joinsAs(f Cluster, policy decision.IfRunning) func(*Config) {
 	return func(c *Config) {
 		c.IfRunning, c.Admit = policy, func([]string, barrier.DialFunc) (Cluster, error) { return f, nil }
 	}
@@ -71,22 +72,22 @@ func TestClusterRefuses(t *testing.T) {
 	for _, tt := range []struct {
 		name, reason string
 		status       exit.Status
-		policy       IfRunning
+		policy       decision.IfRunning
 		says         func(f *fakeCluster, mine *etcdclient.Member)
 	}{
-		{"a voter was added", "voter-added", exit.Unsafe, Join, func(_ *fakeCluster, m *etcdclient.Member) { m.Name, m.ClientURLs = "", nil }},
-		{"an old etcd", "etcd-too-old", exit.Config, Replace, func(f *fakeCluster, _ *etcdclient.Member) {
+		{"a voter was added", "voter-added", exit.Unsafe, decision.Join, func(_ *fakeCluster, m *etcdclient.Member) { m.Name, m.ClientURLs = "", nil }},
+		{"an old etcd", "etcd-too-old", exit.Config, decision.Replace, func(f *fakeCluster, _ *etcdclient.Member) {
 			f.set(1, func(s *etcdclient.Status) { s.StorageVersion = "3.8" })
 		}},
-		{"one of two", "too-few-members", exit.Unsafe, Replace, func(f *fakeCluster, _ *etcdclient.Member) { f.list.Members = f.list.Members[1:] }},
-		{"a learner that answers", "runs-elsewhere", exit.Unsafe, Replace, func(_ *fakeCluster, m *etcdclient.Member) { m.IsLearner = true }},
-		{"invited, and has started since", "cluster-runs", exit.Unsafe, Refuse, func(f *fakeCluster, m *etcdclient.Member) { m.IsLearner, f.mute[m.ID] = true, 1<<20 }},
-		{"invited, and removed since", "cluster-runs", exit.Unsafe, Refuse, func(f *fakeCluster, _ *etcdclient.Member) { f.list.Members = f.list.Members[:2] }},
+		{"one of two", "too-few-members", exit.Unsafe, decision.Replace, func(f *fakeCluster, _ *etcdclient.Member) { f.list.Members = f.list.Members[1:] }},
+		{"a learner that answers", "runs-elsewhere", exit.Unsafe, decision.Replace, func(_ *fakeCluster, m *etcdclient.Member) { m.IsLearner = true }},
+		{"invited, and has started since", "cluster-runs", exit.Unsafe, decision.Refuse, func(f *fakeCluster, m *etcdclient.Member) { m.IsLearner, f.mute[m.ID] = true, 1<<20 }},
+		{"invited, and removed since", "cluster-runs", exit.Unsafe, decision.Refuse, func(f *fakeCluster, _ *etcdclient.Member) { f.list.Members = f.list.Members[:2] }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			nodes := newLab(t, 3).nodes(t)
-			f := clusterOf(t, nodes, tt.policy == Refuse)
+			f := clusterOf(t, nodes, tt.policy == decision.Refuse)
 			tt.says(f, &f.list.Members[2])
 			n := nodes[2]
 			n.start(t, joinsAs(f, tt.policy), func(c *Config) { c.EtcdVersion = "3.7.1" }).refused(tt.status, tt.reason)
@@ -119,7 +120,7 @@ func TestStrangers(t *testing.T) {
 			f := clusterOf(t, nodes, false)
 			f.list.Members = append(f.list.Members[:tt.known:tt.known], stranger(7, "lives"), stranger(8, "dead"))
 			f.mute[8] = 1 << 20
-			_, err := nodes[2].start(t, joinsAs(f, Join)).end()
+			_, err := nodes[2].start(t, joinsAs(f, decision.Join)).end()
 			wantRefusal(t, err, exit.Unusable, "members-without-records", tt.word)
 			if e := exit.Refusal(err); len(e.Commands) != len(tt.want) || len(tt.want) > 0 && !strings.HasSuffix(e.Commands[0], tt.want[0]) {
 				t.Errorf("commands %q, want %q", e.Commands, tt.want)
@@ -147,7 +148,7 @@ func TestJoiningRefused(t *testing.T) {
 			if !tt.removed {
 				f.listErr = []error{&etcdclient.Error{Reason: etcdclient.Denied, What: "list", Err: errors.New("no such user")}}
 			}
-			r := n.start(t, joinsAs(f, Join), func(c *Config) { c.NoFeed = true })
+			r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoFeed = true })
 			if tt.removed {
 				r.sees("call")
 				for _, m := range f.list.Members[:2] {
@@ -172,7 +173,7 @@ func TestOldRecords(t *testing.T) {
 	f.list.Members = f.list.Members[:2] // m3 is new
 	l.forget("m2")
 	l.dns("m2old", l.ip(2))
-	r := nodes[2].start(t, joinsAs(&changingCluster{f, 0}, Join), func(c *Config) { c.NoFeed = true })
+	r := nodes[2].start(t, joinsAs(&changingCluster{f, 0}, decision.Join), func(c *Config) { c.NoFeed = true })
 	r.sees("the records do not have")
 	l.forget("m2old")
 	l.dns("m2", l.ip(2))
@@ -189,7 +190,7 @@ func TestInvitedLate(t *testing.T) {
 	mine := &f.list.Members[2]
 	mine.Name, mine.ClientURLs, mine.IsLearner = "", nil, true
 	f.agreed = 2
-	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, Refuse), func(c *Config) { c.NoFeed = true }).sees("has not called")
+	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, decision.Refuse), func(c *Config) { c.NoFeed = true }).sees("has not called")
 }
 
 // TestLearnerStartedHere: the etcd of this disk has published itself as a learner, and was killed
@@ -206,7 +207,7 @@ func TestLearnerStartedHere(t *testing.T) {
 		if released {
 			n.release(t)
 		}
-		r := n.start(t, joinsAs(f, Join), func(c *Config) { c.NoFeed = true })
+		r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoFeed = true })
 		if released {
 			r.ok()
 		} else {

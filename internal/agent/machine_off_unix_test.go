@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 )
 
@@ -94,7 +95,7 @@ func TestMachineOff(t *testing.T) {
 			if tt.invited {
 				f.list.Members = append(f.list.Members, etcdclient.Member{ID: 77, PeerURLs: []string{me.peerURL(me.name)}, IsLearner: true})
 			}
-			r := me.start(t, joinsAs(o, Replace), limit(time.Minute), func(c *Config) { c.EtcdVersion, c.ReplaceAfter = "3.7.3", time.Second })
+			r := me.start(t, joinsAs(o, decision.Replace), limit(time.Minute), func(c *Config) { c.EtcdVersion, c.ReplaceAfter = "3.7.3", time.Second })
 			for start := time.Now(); o.removed.Load() == 0; time.Sleep(200 * time.Millisecond) {
 				if time.Since(start) > 40*time.Second {
 					t.Fatalf("nothing was removed; it waits for %+v", r.last())

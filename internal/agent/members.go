@@ -258,7 +258,7 @@ func (s *sides) rows() []MemberRow {
 // movedFrom is the listed member with that name whose URLs are in no record.
 func (s *sides) movedFrom(p discovery.Peer) (etcdclient.Member, bool) {
 	for _, m := range s.list.Members {
-		if m.Name == p.Name && !slices.ContainsFunc(s.peers, func(q discovery.Peer) bool { return sameURLs(q.PeerURLs, m.PeerURLs) }) {
+		if m.Name == p.Name && !slices.ContainsFunc(s.peers, func(q discovery.Peer) bool { return hosturl.Same(q.PeerURLs, m.PeerURLs) }) {
 			return m, true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 )
 
 // mutant breaks one rule of the protocol: it changes the input of the real code, its answers,
@@ -29,14 +30,14 @@ func atPeers(change func(w *world, h *simHost, v *barrier.View, p *barrier.PeerV
 }
 
 // without is the table without some rows.
-func without(names ...Rule) rules {
-	return rules{rows: slices.DeleteFunc(table(), func(r row) bool { return slices.Contains(names, r.rule) })}
+func without(names ...decision.Rule) rules {
+	return rules{rows: slices.DeleteFunc(decision.NewTable(), func(r decision.Row) bool { return slices.Contains(names, r.Rule) })}
 }
 
 // keeps returns the table with the given row changed, so that etcd starts.
-func keeps(name Rule) rules {
-	rows := table()
-	rows[slices.IndexFunc(rows, func(r row) bool { return r.rule == name })].step = StepKeep
+func keeps(name decision.Rule) rules {
+	rows := decision.NewTable()
+	rows[slices.IndexFunc(rows, func(r decision.Row) bool { return r.Rule == name })].Step = decision.StepKeep
 	return rules{rows: rows}
 }
 
@@ -78,14 +79,14 @@ func mutants() []mutant {
 		{"1: only an etcd of my birth counts", "etcd started early, of another birth", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			p.Counted = p.Counted || p.Now == barrier.Runs
 		})},
-		{"1: one disk ID twice", "one disk ID twice", without(RuleShared)},
-		{"1: a copy of my disk was bound", "a copy of a prepared disk", without(RuleCopied)},
-		{"1: released with my disk, beside an etcd", "etcd started early", without(RuleEarly)},
-		{"1: born without this disk", "--without is the same", without(RuleBornWithout)},
+		{"1: one disk ID twice", "one disk ID twice", without(decision.RuleShared)},
+		{"1: a copy of my disk was bound", "a copy of a prepared disk", without(decision.RuleCopied)},
+		{"1: released with my disk, beside an etcd", "etcd started early", without(decision.RuleEarly)},
+		{"1: born without this disk", "--without is the same", without(decision.RuleBornWithout)},
 		{"1: all are there before the disk has its ID", "a late third", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			p.LeftOut = p.LeftOut || p.Now == barrier.Silent
 		})},
-		{"1: without an ID nothing is bound", "first boot", without(RuleAllThere)},
+		{"1: without an ID nothing is bound", "first boot", without(decision.RuleAllThere)},
 		{"1: --without is compared", "--without differs", atPeers(func(_ *world, _ *simHost, v *view, p *peer) {
 			if p.Now != barrier.IsPrepared {
 				return
@@ -100,7 +101,7 @@ func mutants() []mutant {
 		{"1: --without leaves out one that answers", "--without is the same", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			p.LeftOut = p.LeftOut && p.Now == barrier.Silent
 		})},
-		{"1: --without is a minority of others", "--without is wrong", without(RuleWithout)},
+		{"1: --without is a minority of others", "--without is wrong", without(decision.RuleWithout)},
 
 		// Rule 2.
 		{"2: a seed is not bound again", "a commit that was frozen", rules{bindTwice: true}},
@@ -126,18 +127,18 @@ func mutants() []mutant {
 		{"3: what is known stays known", "what is known stays known", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			p.Bound = p.Bound && p.Now != barrier.Silent
 		})},
-		{"3: all bound releases", "first boot", without(RuleAllBound)},
-		{"3: a released peer releases", "a peer is released", without(RuleReleased)},
-		{"3: an etcd that waits for me releases", "my cluster waits for me", without(RuleUnstarted)},
+		{"3: all bound releases", "first boot", without(decision.RuleAllBound)},
+		{"3: a released peer releases", "a peer is released", without(decision.RuleReleased)},
+		{"3: an etcd that waits for me releases", "my cluster waits for me", without(decision.RuleUnstarted)},
 		{"3: one list is not enough", "the boot window", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) { p.Firm = true })},
-		{"3: another etcd ran as me", "the boot window", without(RuleReplaced)},
-		{"3: removed meanwhile", "removed meanwhile", without(RuleRemoved)},
+		{"3: another etcd ran as me", "the boot window", without(decision.RuleReplaced)},
+		{"3: removed meanwhile", "removed meanwhile", without(decision.RuleRemoved)},
 		{"3: another cluster does not release", "another birth runs", rules{sight: func(_ *world, h *simHost, s *sight) {
 			if s.Kind == barrier.Etcd && h.machine.State == barrier.Committed {
 				s.ClusterID = h.machine.ClusterID
 			}
 		}}},
-		{"3: another cluster is told", "a survivor called empty, and a new birth", without(RuleOtherRuns)},
+		{"3: another cluster is told", "a survivor called empty, and a new birth", without(decision.RuleOtherRuns)},
 		{"3: an etcd that lists nobody says nothing", "the boot window", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			if p.Now == barrier.Vague || p.Now == barrier.Unstarted {
 				p.Now, p.Firm = barrier.Unstarted, true
@@ -151,7 +152,7 @@ func mutants() []mutant {
 		{"4: no step on an old round", "a release on an old round", rules{oldRounds: true}},
 		{"4: the mark is removed through a handle", "a release that was frozen, of another directory", rules{releaseByPath: true}},
 		{"4: one more look after the release", "a release that is contradicted", rules{noLastLook: true}},
-		{"4: a contradiction puts the mark back", "a release that is contradicted", without(RuleContradicted)},
+		{"4: a contradiction puts the mark back", "a release that is contradicted", without(decision.RuleContradicted)},
 		{"4: a twin at my own URL is a contradiction", "a twin at my own URL", rules{view: func(_ *world, _ *simHost, v *view) {
 			if v.Self == barrier.Double {
 				v.Self = barrier.Mine
@@ -165,7 +166,7 @@ func mutants() []mutant {
 		}}},
 
 		// Rule 5.
-		{"5: an empty disk and a running cluster", "a disk lost after the birth", without(RuleOwnEtcd, RuleRunning, RuleBornWithout)},
+		{"5: an empty disk and a running cluster", "a disk lost after the birth", without(decision.RuleOwnEtcd, decision.RuleRunning, decision.RuleBornWithout)},
 		{"5: an etcd at my own URL too", "an etcd at my own URL", rules{view: func(_ *world, _ *simHost, v *view) {
 			if v.Self.Etcd() {
 				v.Self = barrier.Silent
@@ -227,18 +228,18 @@ func mutants() []mutant {
 		{"search: prepared counts as bound", "three, a lost message, slow", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			p.Bound = p.Bound || p.Now == barrier.IsPrepared
 		})},
-		{"search: an etcd does not release", "two wrote, a crash, a lost disk", without(RuleUnstarted)},
+		{"search: an etcd does not release", "two wrote, a crash, a lost disk", without(decision.RuleUnstarted)},
 
 		// New clusters with data.
 		{"a snapshot is part of the plan", "three, one with another snapshot", rules{anySnapshot: true}},
-		{"a snapshot is read before the birth", "two, born from a snapshot", without(RuleStage)},
+		{"a snapshot is read before the birth", "two, born from a snapshot", without(decision.RuleStage)},
 		{"a rebirth uses the newest data", "three reborn, a crash", rules{oldestData: true}},
 		{"a rebirth chooses again after the lost cluster has run", "three reborn, with normal starts", rules{chosenOnce: true}},
-		{"the old data are not started after a rebirth is bound", "three reborn and bound, with normal starts", keeps(RuleReborn)},
+		{"the old data are not started after a rebirth is bound", "three reborn and bound, with normal starts", keeps(decision.RuleReborn)},
 
-		{"a pending seed of another token is foreign", "another token", without(RuleOtherToken)},
-		{"a disk with one side lost is damaged", "one side of a separate wal-dir", without(RuleDamaged)},
-		{"a copy of a machine that runs", "a copy of a machine that runs", without(RuleNobodyTwice)},
+		{"a pending seed of another token is foreign", "another token", without(decision.RuleOtherToken)},
+		{"a disk with one side lost is damaged", "one side of a separate wal-dir", without(decision.RuleDamaged)},
+		{"a copy of a machine that runs", "a copy of a machine that runs", without(decision.RuleNobodyTwice)},
 		{"a run that begins again has another nonce", "a copy of a prepared disk", rules{answer: func(_ *world, _ *simHost, a *barrier.Answer) {
 			a.Nonce = "same"
 			for i := range a.Proposal {
@@ -256,26 +257,26 @@ type liveMutant struct {
 }
 
 func liveMutants() []liveMutant {
-	says := func(change func(*Running)) liveRules {
-		return liveRules{input: func(in *Input) { change(&in.Running) }}
+	says := func(change func(*decision.Running)) liveRules {
+		return liveRules{input: func(in *decision.Input) { change(&in.Running) }}
 	}
-	rows := func(names ...Rule) liveRules { return liveRules{rows: without(names...).rows} }
+	rows := func(names ...decision.Rule) liveRules { return liveRules{rows: without(names...).rows} }
 	return []liveMutant{
 		{"only learners are added", "three grow to five", liveRules{addVoter: true}},
-		{"another run at my own URL", "two machines of one meet", rows(RuleTwin)},
+		{"another run at my own URL", "two machines of one meet", rows(decision.RuleTwin)},
 		{"an ID belongs to one disk", "a name moves while its member joins", liveRules{adopt: true}},
-		{"a copy of a joining disk", "a joining disk is cloned", rows(RuleJoinStarted)},
-		{"a voter that was added for me", "a voter that never started", rows(RuleNewVoter)},
-		{"a learner in the way is waited for", "three grow to five", says(func(r *Running) { r.Dead = r.Hindered })},
+		{"a copy of a joining disk", "a joining disk is cloned", rows(decision.RuleJoinStarted)},
+		{"a voter that was added for me", "a voter that never started", rows(decision.RuleNewVoter)},
+		{"a learner in the way is waited for", "three grow to five", says(func(r *decision.Running) { r.Dead = r.Hindered })},
 		{"two looks", "a volume is late", liveRules{atOnce: true}},
 		{"a member that has run is not rescued", "a voter is added that never comes, and its place is taken", liveRules{anySeat: true}},
 		{"the mark of a volume", "volumes that never come, with marks", liveRules{mountsLate: true}},
 		{"a lost member may run elsewhere", "two machines of one", liveRules{anyCaller: true}},
-		{"all others are healthy", "five, a lost disk and a crash", liveRules{anyList: true, input: func(in *Input) { in.Running.Steady, in.Running.Ripe = true, true }}},
+		{"all others are healthy", "five, a lost disk and a crash", liveRules{anyList: true, input: func(in *decision.Input) { in.Running.Steady, in.Running.Ripe = true, true }}},
 		{"what is removed is looked at again", "a learner is promoted while another machine takes its place", liveRules{anyList: true}},
 		{"a removal is noted before", "refused, and changed manually", liveRules{noNote: true}},
-		{"the proof of the URL", "two machines of one meet", says(func(r *Running) { r.Proved = true })},
-		{"members on localhost", "members on localhost", says(func(r *Running) { r.Localhost = false })},
+		{"the proof of the URL", "two machines of one meet", says(func(r *decision.Running) { r.Proved = true })},
+		{"members on localhost", "members on localhost", says(func(r *decision.Running) { r.Localhost = false })},
 		{"promoted with all keys", "a cluster without its old keys", liveRules{noHashes: true}},
 		{"promoted with all entries", "a learner that lags behind", liveRules{looksNear: true, noHashes: true}},
 		{"an idle cluster gets an entry", "an idle cluster", liveRules{noTouch: true}},
@@ -341,27 +342,6 @@ func TestMutants(t *testing.T) {
 				first = first[:i]
 			}
 			t.Logf("%s: %s", m.killer, first)
-		})
-	}
-}
-
-// TestMutantsRows leaves out each row of the table: the product of inputs must detect it, and
-// so must a script, if the simulation reaches that row.
-func TestMutantsRows(t *testing.T) {
-	for _, r := range table() {
-		t.Run(string(r.rule), func(t *testing.T) {
-			t.Parallel()
-			m := without(r.rule)
-			if noticed(m.rows) == "" {
-				t.Error("the product does not notice")
-			}
-			for _, sc := range scripts() {
-				if play(sc.run, &m) != nil {
-					t.Logf("noticed by %q", sc.name)
-					return
-				}
-			}
-			t.Log("only the product notices")
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -25,7 +26,7 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.takeRecords(); err != nil {
 		return err
 	}
-	if a.barrier == nil || a.records == RecordsUnasked && a.disk != DiskReleased && !isEmpty(a.disk) {
+	if a.barrier == nil || a.records == decision.RecordsUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
 		return nil
 	}
 	if again, err := a.trustAgain(); again || err != nil {
@@ -65,8 +66,6 @@ func (a *agent) round(ctx context.Context) barrier.View {
 		}
 	}
 }
-
-func isEmpty(d Disk) bool { return d == DiskEmpty || d == DiskPrepared }
 
 // inspectFirst examines the directory at the start of a run. If a killed run has left something
 // there, that is removed, and inspectDisk examines the result.
@@ -111,10 +110,10 @@ func (a *agent) inspectDisk() error {
 // new answer.
 func (a *agent) restart() error {
 	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
-	a.asked, a.view, a.records, a.messageEnd, a.proof = false, barrier.View{}, RecordsUnasked, "", pendingProof{}
+	a.asked, a.view, a.records, a.messageEnd, a.proof = false, barrier.View{}, decision.RecordsUnasked, "", pendingProof{}
 	a.cluster.forget()
 	a.began = 0
-	if a.stored || !isEmpty(a.disk) {
+	if a.stored || !a.disk.Empty() {
 		a.plan = nil
 	}
 	if a.barrier == nil {
@@ -174,38 +173,38 @@ func (a *agent) reinspectAndRestart() error {
 }
 
 // diskOf turns the state of a directory into its kind for the decision.
-func (a *agent) diskOf(s *seed.State) Disk {
+func (a *agent) diskOf(s *seed.State) decision.Disk {
 	switch {
 	case s.Rebirth != "":
-		return DiskReborn
+		return decision.DiskReborn
 	case s.Kind == seed.Empty && s.DiskID != "":
-		return DiskPrepared
+		return decision.DiskPrepared
 	case s.Kind == seed.Empty:
-		return DiskEmpty
+		return decision.DiskEmpty
 	case s.Kind != seed.Valid:
-		return DiskDamaged
+		return decision.DiskDamaged
 	case slices.Contains(s.Removed, s.MemberID):
-		return DiskRemoved
+		return decision.DiskRemoved
 	case s.Self == nil:
-		return DiskUnnamed
+		return decision.DiskUnnamed
 	case s.PackageDefault && a.Size > 1:
-		return DiskPackage
+		return decision.DiskPackage
 	case !s.Pending && a.released:
-		return DiskReleased
+		return decision.DiskReleased
 	case s.Pristine && s.Record != nil && s.Record.Kind == seed.RecordJoin: // also released, and never started
-		return DiskJoining
+		return decision.DiskJoining
 	case !s.Pending:
-		return DiskOurs
+		return decision.DiskOurs
 	case !s.Pristine:
-		return DiskUsed
+		return decision.DiskUsed
 	case s.Record == nil && !a.madeForToken(s):
-		return DiskOtherToken
+		return decision.DiskOtherToken
 	case s.Record == nil:
-		return DiskFirst
+		return decision.DiskFirst
 	case s.Record.Token != a.Etcd.Token():
-		return DiskOtherToken
+		return decision.DiskOtherToken
 	}
-	return DiskPending
+	return decision.DiskPending
 }
 
 // madeForToken reports whether a seed of the first edition was made for this token: it has no
@@ -224,14 +223,6 @@ func (a *agent) planOf(s *seed.State) *seed.Plan {
 		ClusterID: s.ClusterID, MemberID: s.MemberID, Self: *s.Self, Members: s.Members, Token: a.storedToken(),
 		DataDir: s.DataDir, WALDir: s.WALDir,
 	}
-}
-
-func (d Disk) String() string {
-	return [...]string{
-		"empty", "empty, with a disk ID", "seeded and not released", "seeded by an earlier version and not released", "seeded to join a running cluster", "released",
-		"not released, but an etcd has run on it", "a member's data", "a member's data without its name", "data of a removed member",
-		"a cluster that a package started", "seeded for another token and not released", "an unfinished rebirth of the cluster", "damaged",
-	}[d]
 }
 
 // removeLeftovers removes or finishes what a killed run of etcdinit left behind.
@@ -310,11 +301,11 @@ func (a *agent) mayAct() bool { return !a.roundIsOld() && a.unchanged() }
 // committedWords says what an interrupted run leaves behind.
 func (a *agent) committedWords() string {
 	switch {
-	case a.disk == DiskPending || a.disk == DiskFirst || a.disk == DiskJoining:
+	case a.disk == decision.DiskPending || a.disk == decision.DiskFirst || a.disk == decision.DiskJoining:
 		return "the seed in " + a.Etcd.DataDir + " stays, not released: the next run continues from there"
 	case a.seeded:
 		return "the seed in " + a.Etcd.DataDir + " is complete"
-	case a.disk == DiskPrepared:
+	case a.disk == decision.DiskPrepared:
 		return "no member data was written"
 	}
 	return "nothing was written"

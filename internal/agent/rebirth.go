@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -121,7 +122,7 @@ func Rebirth(ctx context.Context, r Reborn) (*Result, error) {
 	etcd := *r.Etcd
 	etcd.DataDir, etcd.WALDir, etcd.InitialClusterState = within, wal, ""
 	cfg := r.Config
-	cfg.Etcd, cfg.rebirth, cfg.IfRunning, cfg.Quorum, cfg.Without = &etcd, b, Refuse, QuorumAll, nil
+	cfg.Etcd, cfg.rebirth, cfg.IfRunning, cfg.Quorum, cfg.Without = &etcd, b, decision.Refuse, QuorumAll, nil
 	cfg.Restore = &Restore{Snapshot: seed.Snapshot{Name: "the newest data of the lost cluster"}, Bump: r.Bump}
 	if _, err = Init(ctx, cfg, false); err != nil || r.Of == 0 {
 		return nil, err
@@ -300,7 +301,7 @@ func (a *agent) chooseAgain(why string) error {
 }
 
 // choose finds the newest data, once all members have said what they have.
-func (a *agent) choose(ctx context.Context, out Outcome) (ready bool, err error) {
+func (a *agent) choose(ctx context.Context, out decision.Outcome) (ready bool, err error) {
 	b := a.rebirth
 	switch {
 	case a.outdated():
@@ -480,7 +481,7 @@ func (a *agent) untoldInTime(ctx context.Context) error {
 func (a *agent) noneElsewhere(ctx context.Context) error {
 	plan := barrier.Plan{Digest: "members that are not in the records", Self: a.plan.MemberID.String()}
 	for _, m := range a.rebirth.members {
-		if !slices.ContainsFunc(a.plan.Members, func(now seed.Member) bool { return now.ID == m.ID || sameURLs(now.PeerURLs, m.PeerURLs) }) {
+		if !slices.ContainsFunc(a.plan.Members, func(now seed.Member) bool { return now.ID == m.ID || hosturl.Same(now.PeerURLs, m.PeerURLs) }) {
 			plan.Members = append(plan.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs})
 		}
 	}
@@ -496,7 +497,7 @@ func (a *agent) noneElsewhere(ctx context.Context) error {
 	for i := range view.Peers {
 		p := &view.Peers[i]
 		if p.Now.Etcd() {
-			e := a.etcdRuns(Outcome{Peers: []barrier.PeerView{*p}})
+			e := a.etcdRuns(decision.Outcome{Peers: []barrier.PeerView{*p}})
 			e.Status = exit.Unsafe
 			return e
 		}
@@ -506,7 +507,7 @@ func (a *agent) noneElsewhere(ctx context.Context) error {
 }
 
 // etcdRuns is the refusal of a rebirth while an etcd runs.
-func (a *agent) etcdRuns(out Outcome) *exit.Error {
+func (a *agent) etcdRuns(out decision.Outcome) *exit.Error {
 	peers := a.runningPeers(out)
 	b, last := a.rebirth, &peers[0].Last
 	e := &exit.Error{Reason: "etcd-runs", Msg: fmt.Sprintf("not starting a new cluster from the data that are left: an etcd of cluster %s runs at %s; nothing was changed; ", last.ClusterID, at(peers))}

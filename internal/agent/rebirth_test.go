@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -283,14 +284,14 @@ func TestRebirthChoosesAgain(t *testing.T) {
 	if a.restoring() {
 		t.Error("the chosen data are the newest, but are read again")
 	}
-	if ready, err := a.choose(t.Context(), Outcome{}); !ready || err != nil {
+	if ready, err := a.choose(t.Context(), decision.Outcome{}); !ready || err != nil {
 		t.Errorf("%t, %v", ready, err)
 	}
 	says(11)
 	if !a.restoring() {
 		t.Error("there are newer data, but the old ones are used")
 	}
-	ready, err := a.choose(t.Context(), Outcome{})
+	ready, err := a.choose(t.Context(), decision.Outcome{})
 	if ready || err != nil || a.rebirth.chosen || !a.restoring() || a.plan.Restored.SHA256 != "" {
 		t.Errorf("%t, %v: chosen %t, plan %v", ready, err, a.rebirth.chosen, a.plan)
 	}

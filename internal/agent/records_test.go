@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
@@ -399,10 +400,10 @@ func TestExisting(t *testing.T) {
 func TestExistingJoins(t *testing.T) {
 	t.Parallel()
 	nodes := newLab(t, 3).nodes(t)
-	startAll(t, nodes[1:], func(c *Config) { c.IfRunning = Join })
+	startAll(t, nodes[1:], func(c *Config) { c.IfRunning = decision.Join })
 	n := nodes[0]
 	n.flags = append(n.flags, etcdFlag("initial-cluster-state", "existing"))
-	n.start(t, limit(3*time.Second), func(c *Config) { c.IfRunning = Join }).refused(exit.Disagree, "", "nothing was written")
+	n.start(t, limit(3*time.Second), func(c *Config) { c.IfRunning = decision.Join }).refused(exit.Disagree, "", "nothing was written")
 	if s := n.state(t); s.Kind != seed.Empty || s.DiskID != "" {
 		t.Errorf("a node that is to join has %+v", s)
 	}

@@ -12,45 +12,46 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-func (a *agent) refuse(out Outcome) *exit.Error {
+func (a *agent) refuse(out decision.Outcome) *exit.Error {
 	dir := a.Etcd.DataDir
 	switch out.Rule {
-	case RuleDamaged:
+	case decision.RuleDamaged:
 		return asExit(broken(a.state))
-	case RuleReborn, RuleUnnamed, RuleRemovedDisk:
+	case decision.RuleReborn, decision.RuleUnnamed, decision.RuleRemovedDisk:
 		return asExit(Startable(a.state))
-	case RulePackage:
+	case decision.RulePackage:
 		return a.packageDefault(a.Size)
-	case RuleOtherToken:
+	case decision.RuleOtherToken:
 		return a.otherToken()
-	case RulePendingNone:
+	case decision.RulePendingNone:
 		return &exit.Error{Reason: "pending", Msg: fmt.Sprintf("--bootstrap-quorum=none: %s holds a seed that is bound to %d disks and not released; none is for an empty directory", dir, len(a.state.Record.Roster)), Commands: a.withdrawal()}
-	case RuleForeignDisk:
+	case decision.RuleForeignDisk:
 		return asExit(a.other)
-	case RuleNobodyTwice:
+	case decision.RuleNobodyTwice:
 		return a.copiedRefusal()
-	case RuleWithout:
+	case decision.RuleWithout:
 		return &exit.Error{Reason: "without", Msg: a.badWithoutWords()}
-	case RuleExisting:
+	case decision.RuleExisting:
 		return &exit.Error{Reason: "initial-cluster-state-existing", Msg: "refusing to seed " + dir + ": it is empty, and initial-cluster-state is \"existing\", so this member belongs to a running cluster, but none answers (" + cmp.Or(a.why(out), "the records name no other member") +
 			"); start this again when the other members run: it then joins as the learner that was added for this node, or prints the commands; to start a new cluster, set initial-cluster-state to new on every node"}
-	case RuleRunning, RuleOwnEtcd:
+	case decision.RuleRunning, decision.RuleOwnEtcd:
 		if a.rebirth != nil {
 			return a.etcdRuns(out)
 		}
 		return a.runningRefusal(out)
-	case RuleUnmarked:
+	case decision.RuleUnmarked:
 		return &exit.Error{Reason: "no-mark", Msg: fmt.Sprintf("refusing to seed %s: it is empty, and there is no file %s on the volume of %s (--require-mark): is the volume mounted?", dir, a.RequireMark, a.unmarkedDir())}
-	case RuleCopied, RuleEarly:
+	case decision.RuleCopied, decision.RuleEarly:
 		return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("refusing to seed %s: its disk ID %s is bound already: %s, released, counts it among the disks of cluster %s, so a copy of this disk was seeded elsewhere",
 			dir, a.state.DiskID, names(out.Peers), out.Peers[0].Last.Answer.ClusterID)}
-	case RuleBornWithout:
+	case decision.RuleBornWithout:
 		p := &out.Peers[0]
 		if p.Last.Answer.Roster.Disk(a.plan.MemberID.String()) == "" {
 			return &exit.Error{Reason: "cluster-runs", Msg: fmt.Sprintf("refusing to seed %s: cluster %s is released at %s and was born without %s (--without there): remove its entry and add it as a learner, and the next start joins as that learner",
@@ -58,17 +59,17 @@ func (a *agent) refuse(out Outcome) *exit.Error {
 		}
 		return &exit.Error{Reason: "cluster-runs", Msg: fmt.Sprintf("refusing to seed %s: cluster %s is released at %s and was born with %s for %s, not with this disk, so the data of %s are lost (or their volume is not mounted: then mount it and start this again), or another node has taken its place",
 			dir, p.Last.Answer.ClusterID, at(out.Peers), diskWords(p.Last.Answer.Roster.Disk(a.plan.MemberID.String())), a.plan.Self.Name, a.me()), Commands: a.replacement(out.Peers)}
-	case RuleShared:
+	case decision.RuleShared:
 		x, y, _ := a.view.Roster.Shared()
 		return &exit.Error{Reason: "disk-shared", Msg: fmt.Sprintf("%s and %s have one disk ID, %s: they share a directory, or the disk of one was copied from the other; nothing was seeded; give each member its own directory; if this one was copied, move its ID aside, and it gets a new one",
 			a.nameOf(x), a.nameOf(y), a.view.Roster.Disk(x)), Commands: a.idAside()}
-	case RuleReplaced:
+	case decision.RuleReplaced:
 		return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("refusing to release %s: the etcd at %s says that %s has already run and published itself, and it was not on this disk, which was seeded and never started: a copy of it runs elsewhere; "+
 			"if that other disk is gone, replace the member", dir, at(out.Peers), a.me()), Commands: append(a.aside("not-released"), a.replacement(out.Peers)...)}
-	case RuleRemoved:
+	case decision.RuleRemoved:
 		return &exit.Error{Reason: "removed", Msg: fmt.Sprintf("refusing to release %s: the cluster %s runs at %s and does not list %s, or no longer: it was removed before it first started; move %s aside and add it",
 			dir, a.state.ClusterID, at(out.Peers), a.me(), dir), Commands: append(a.aside("not-released"), a.addition(out.Peers)...)}
-	case RuleOtherRuns:
+	case decision.RuleOtherRuns:
 		p := &out.Peers[0]
 		e := &exit.Error{Reason: "another-cluster-runs", Msg: fmt.Sprintf("the seed in %s is bound to cluster %s, and an etcd of cluster %s runs at %s, where %s should run: this roster cannot be completed; %s",
 			dir, a.state.ClusterID, p.Last.ClusterID, p.Last.URL, p.Member.Name, a.committedWords())}
@@ -79,9 +80,9 @@ func (a *agent) refuse(out Outcome) *exit.Error {
 			e.Commands = append(a.aside("not-released"), a.entry(out.Peers)...)
 		}
 		return e
-	case RulePendingWait:
+	case decision.RulePendingWait:
 		return a.pendingRefusal(out)
-	case RuleWait:
+	case decision.RuleWait:
 		return a.disagreement(out)
 	default:
 		return a.joinRefusal(out)
@@ -124,26 +125,26 @@ func (a *agent) stopped(ctx context.Context) error {
 }
 
 // tooLate is the error of a run whose time ran out before a step.
-func (a *agent) tooLate(ctx context.Context, step Step) error {
-	if step == StepOpenBarrier && a.blocked != nil {
+func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
+	if step == decision.StepOpenBarrier && a.blocked != nil {
 		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
 	}
-	if step == StepStage && a.rebirth != nil && !a.rebirth.chosen {
+	if step == decision.StepStage && a.rebirth != nil && !a.rebirth.chosen {
 		return a.untoldInTime(ctx)
 	}
 	what := "release the seed"
 	switch step {
-	case StepFind, StepAwaitRecords:
+	case decision.StepFind, decision.StepAwaitRecords:
 		what = "ask discovery"
-	case StepOpenBarrier, StepProbe:
+	case decision.StepOpenBarrier, decision.StepProbe:
 		what = "ask the other members"
-	case StepStage:
+	case decision.StepStage:
 		what = "read the snapshot"
-	case StepPrepare, StepCommit, StepSeedAlone:
+	case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone:
 		what = "write the seed"
-	case StepConsult, StepAdmit, StepClear, StepFeed, StepSetAside, StepGiveUp:
+	case decision.StepConsult, decision.StepAdmit, decision.StepClear, decision.StepFeed, decision.StepSetAside, decision.StepGiveUp:
 		what = "join the running cluster"
-	case StepWait, StepRelease, StepRevoke, StepKeep, StepRefuse:
+	case decision.StepWait, decision.StepRelease, decision.StepRevoke, decision.StepKeep, decision.StepRefuse:
 	}
 	return &exit.Error{Status: exit.Disagree, Reason: "timeout", Msg: context.Cause(ctx).Error() + " before there was time to " + what + "; " + a.committedWords()}
 }
@@ -226,7 +227,7 @@ func (a *agent) foreignRefusal(c seed.Comparison, plan *seed.Plan, record discov
 // otherScheme says why the peers of this member would call it in vain, because etcd now listens with TLS and
 // its URL is http, or the reverse; "" if that is not so. A cluster of one has no peers.
 func (a *agent) otherScheme() string {
-	if a.disk != DiskOurs || a.state.Self == nil || len(a.state.Members) < 2 {
+	if a.disk != decision.DiskOurs || a.state.Self == nil || len(a.state.Members) < 2 {
 		return ""
 	}
 	stored, scheme := a.state.Self.PeerURLs, a.Etcd.PeerTLS.Scheme()
@@ -252,7 +253,7 @@ func otherScheme(stored, wanted []string) bool {
 	for _, u := range stored {
 		swapped = append(swapped, swap.Replace(u))
 	}
-	return sameURLs(swapped, wanted)
+	return hosturl.Same(swapped, wanted)
 }
 
 // volume names a data directory's storage, in the words of this environment.
@@ -302,7 +303,7 @@ func (a *agent) badWithoutWords() string {
 
 // runningPeers are the peers at which an etcd answers, or this member itself if one answers only at its
 // own URL.
-func (a *agent) runningPeers(out Outcome) []barrier.PeerView {
+func (a *agent) runningPeers(out decision.Outcome) []barrier.PeerView {
 	if len(out.Peers) > 0 {
 		return out.Peers
 	}
@@ -310,15 +311,15 @@ func (a *agent) runningPeers(out Outcome) []barrier.PeerView {
 }
 
 // runningRefusal is the refusal that this project exists for.
-func (a *agent) runningRefusal(out Outcome) *exit.Error {
+func (a *agent) runningRefusal(out decision.Outcome) *exit.Error {
 	peers := a.runningPeers(out)
 	complete := slices.IndexFunc(peers, func(p barrier.PeerView) bool { return !a.partial(p.Last.Members) })
 	last := &peers[max(complete, 0)].Last
-	mine := slices.IndexFunc(last.Members, func(l barrier.Member) bool { return sameURLs(l.PeerURLs, a.plan.Self.PeerURLs) })
+	mine := slices.IndexFunc(last.Members, func(l barrier.Member) bool { return hosturl.Same(l.PeerURLs, a.plan.Self.PeerURLs) })
 	e := &exit.Error{Reason: "cluster-runs", Msg: fmt.Sprintf("refusing to seed %s: it is empty while other members are running: etcd %s of cluster %s (%d members) answers at %s; ",
 		a.Etcd.DataDir, last.Version, last.ClusterID, len(last.Members), at(peers))}
 	switch {
-	case out.Rule == RuleOwnEtcd: // a member that may be alive is never removed
+	case out.Rule == decision.RuleOwnEtcd: // a member that may be alive is never removed
 		e.Msg += fmt.Sprintf("and %s, the URL of this member, is answered by an etcd of cluster %s: %s runs on another machine, or that URL leads to another member; correct the address, or, if this machine is to take its place, stop that etcd and start this again",
 			strings.Join(a.plan.Self.PeerURLs, ","), a.view.SelfLast.ClusterID, a.plan.Self.Name)
 		e.Commands = []string{a.etcdctl(peers) + " member list"}
@@ -343,7 +344,7 @@ func (a *agent) runningRefusal(out Outcome) *exit.Error {
 		e.Msg += fmt.Sprintf("it does not list %s, where this node plans a cluster of %d members: add it as a learner, and the next start joins as that learner (or let --if-running=join do that)", strings.Join(a.plan.Self.PeerURLs, ","), len(a.plan.Members)) + a.unfinishedRemovalWords()
 		e.Commands = a.addition(peers)
 	}
-	if a.disk == DiskPrepared {
+	if a.disk == decision.DiskPrepared {
 		e.Msg += "; if no cluster should run there, etcd was started on a seed that was not released"
 	}
 	return e
@@ -369,9 +370,9 @@ func (a *agent) withoutQuorum(members []barrier.Member) (down, lost bool) {
 			continue
 		}
 		voters++
-		i := slices.IndexFunc(a.view.Peers, func(p barrier.PeerView) bool { return sameURLs(m.PeerURLs, p.Member.PeerURLs) })
+		i := slices.IndexFunc(a.view.Peers, func(p barrier.PeerView) bool { return hosturl.Same(m.PeerURLs, p.Member.PeerURLs) })
 		switch {
-		case sameURLs(m.PeerURLs, a.plan.Self.PeerURLs):
+		case hosturl.Same(m.PeerURLs, a.plan.Self.PeerURLs):
 		case i < 0 || a.view.Peers[i].Now.Etcd():
 			runs, kept = runs+1, kept+1
 		case a.view.Peers[i].Now != barrier.IsWaiting && a.view.Peers[i].Now != barrier.IsPrepared:
@@ -406,7 +407,7 @@ func (a *agent) planned(peerURLs []string) bool { return a.plannedName(peerURLs)
 // plannedName is the plan's name for the member with these URLs; "" if the plan does not have it.
 func (a *agent) plannedName(peerURLs []string) string {
 	for _, m := range a.plan.Members {
-		if sameURLs(m.PeerURLs, peerURLs) {
+		if hosturl.Same(m.PeerURLs, peerURLs) {
 			return cmp.Or(m.Name, unnamed)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
@@ -16,7 +17,7 @@ import (
 const quotaWords = "quota-backend-bytes is %d here, and the cluster's database has %v bytes: with it, the new member would make the whole cluster read-only; give it the quota of the other members"
 
 // joinRefusal is refuse for the rows about a running cluster.
-func (a *agent) joinRefusal(out Outcome) *exit.Error {
+func (a *agent) joinRefusal(out decision.Outcome) *exit.Error {
 	c, dir := &a.cluster, a.Etcd.DataDir
 	me, urls := a.plan.Self.Name, strings.Join(a.plan.Self.PeerURLs, ",")
 	runs := fmt.Sprintf("cluster %s runs (%d members, asked at %s)", c.list.ClusterID, len(c.list.Members), strings.Join(c.at, ","))
@@ -24,60 +25,60 @@ func (a *agent) joinRefusal(out Outcome) *exit.Error {
 		return &exit.Error{Reason: reason, Msg: fmt.Sprintf(format, args...)}
 	}
 	switch out.Rule {
-	case RuleTwin:
+	case decision.RuleTwin:
 		return fail("two-agents", "not adding %s to the running cluster: %s; %s", me, a.ownWords(), a.committedWords())
-	case RuleDenied, RuleJoinDenied:
+	case decision.RuleDenied, decision.RuleJoinDenied:
 		return accessDenied(a.endpoints(), errors.New(c.why))
-	case RuleHindered, RuleJoinHindered:
+	case decision.RuleHindered, decision.RuleJoinHindered:
 		return fail("cluster-not-ready", "the running cluster does not accept %s now: %s; %s", me, c.why, a.committedWords())
-	case RuleSeveral:
+	case decision.RuleSeveral:
 		return fail("several-clusters", "not adding %s: etcds of several clusters answer for the members of the records: %s", me, a.why(out))
-	case RuleNewVoter:
+	case decision.RuleNewVoter:
 		e := fail("voter-added", "refusing to seed %s: %s, and it lists %s as a voter that has not started (ID %s): etcdinit adds learners only, since a voter counts before it has any data; remove it, and add it as a learner", dir, runs, urls, c.mine.ID)
 		e.Commands = a.readdition(out)
 		return e
-	case RuleLost, RuleLearnerRefuse:
+	case decision.RuleLost, decision.RuleLearnerRefuse:
 		e := fail("cluster-runs", "refusing to seed %s: it is empty, and %s and lists %s as %s at %s: the data of %s are gone (or their volume is not mounted: then mount it and start this again), and an empty member under its old ID can destroy acknowledged writes; remove it and add it as a learner (or let --if-running=replace do that)",
 			dir, runs, describe(c.mine.Name, c.mine.ID), c.says.Mine, urls, me)
 		e.Commands = a.readdition(out)
 		return e
-	case RuleStrangers, RuleOldRecords:
+	case decision.RuleStrangers, decision.RuleOldRecords:
 		strangers := a.strangers(c.list)
 		way := "; publish their records, or remove the dead ones"
 		if len(strangers) == len(c.list.Members) {
 			way = strangeCluster
 		}
 		return fail("members-without-records", "not adding %s: %s and has members that the records do not have: %s (the records: %s)%s", me, runs, strings.Join(strangers, "; "), strings.Join(a.planURLs(), ", "), way)
-	case RuleUnfit:
+	case decision.RuleUnfit:
 		return fail(cmp.Or(c.unfit, "etcd-too-old"), "not adding %s: %s", me, c.why)
-	case RuleQuota:
+	case decision.RuleQuota:
 		quota, _ := a.Etcd.Quota()
 		return fail("quota", quotaWords, quota, c.dbSize)
-	case RuleFew:
+	case decision.RuleFew:
 		e := fail("too-few-members", "not replacing %s: %s with %d voters: etcdinit removes a member only if the cluster has three voters or more", me, runs, len(c.list.Voters()))
 		e.Commands = a.readdition(out)
 		return e
-	case RuleUnsteady:
+	case decision.RuleUnsteady:
 		return fail("not-steady", "not replacing %s (ID %s), whose disk is lost: %s; %s", me, c.mine.ID, c.why, a.committedWords())
-	case RuleUnripe:
+	case decision.RuleUnripe:
 		return fail("not-ripe", "not replacing %s yet (ID %s, its disk is lost): %s; %s", me, c.mine.ID, c.why, a.committedWords())
-	case RuleLearnerRuns:
+	case decision.RuleLearnerRuns:
 		return fail("runs-elsewhere", "refusing to seed %s: %s, and %s, a learner at %s, answers: it runs elsewhere, with another disk", dir, runs, describe(c.mine.Name, c.mine.ID), urls)
-	case RuleUnlisted:
+	case decision.RuleUnlisted:
 		e := fail("cluster-runs", "refusing to seed %s: it is empty, and %s and does not list %s; add it as a learner (or let --if-running=join do that)%s", dir, runs, urls, a.unfinishedRemovalWords())
 		e.Commands = a.addition(out.Peers)
 		return e
-	case RuleToJoin:
+	case decision.RuleToJoin:
 		return fail("nobody-runs", "initial-cluster-state is \"existing\", so %s joins a running cluster, and none answers: %s; %s", me, a.why(out), a.committedWords())
-	case RuleJoinStarted:
+	case decision.RuleJoinStarted:
 		return fail("disk-copied", "refusing to release %s: %s and lists %s as %s, and it was not on this disk, which was seeded and never started: a copy of it runs elsewhere", dir, runs, describe(me, a.state.MemberID), c.says.Mine)
-	case RuleLocalhost:
+	case decision.RuleLocalhost:
 		return fail("members-on-localhost", "%s was added to cluster %s as a learner (ID %s), and members give localhost as their own peer URL (%s), so a new one would never find them; set initial-advertise-peer-urls on each of them, and restart them one by one",
 			me, a.state.ClusterID, a.state.MemberID, a.callerWords())
-	case RuleUnreached:
+	case decision.RuleUnreached:
 		return fail("not-reached", "%s was added to cluster %s as a learner (ID %s) at %s, but only %d of its %d voters call this node there within %s (%s): they see another host behind that name, or cannot reach this one",
 			me, a.state.ClusterID, a.state.MemberID, urls, c.proved, len(c.list.Voters()), callTime, a.callerWords())
-	case RuleJoinWait:
+	case decision.RuleJoinWait:
 		return fail("not-reached-yet", "%s was added to cluster %s as a learner (ID %s) at %s, and %d of its %d voters have called this node there (%s); %s",
 			me, a.state.ClusterID, a.state.MemberID, urls, c.proved, len(c.list.Voters()), a.callerWords(), a.committedWords())
 	default: // the others end no run
@@ -87,7 +88,7 @@ func (a *agent) joinRefusal(out Outcome) *exit.Error {
 
 // removals lists the commands that remove members which no record has and which do not answer.
 // There are none for the members of another cluster.
-func (a *agent) removals(ctx context.Context, out Outcome) (commands []string) {
+func (a *agent) removals(ctx context.Context, out decision.Outcome) (commands []string) {
 	c := &a.cluster
 	if len(a.strangers(c.list)) == len(c.list.Members) {
 		return nil
@@ -127,7 +128,7 @@ func (a *agent) callerWords() string {
 }
 
 // readdition is member remove and member add as a learner; the next start does the rest.
-func (a *agent) readdition(out Outcome) []string {
+func (a *agent) readdition(out decision.Outcome) []string {
 	ctl := a.etcdctl(out.Peers)
 	return append([]string{removal(ctl, a.cluster.mine.ID.String())}, a.addition(out.Peers)...)
 }
@@ -143,15 +144,15 @@ func (a *agent) unfinishedRemovalWords() string {
 
 // joinWhy says why a node that is to join a running cluster must wait; "" if the decision was
 // about another wait.
-func (a *agent) joinWhy(out Outcome) string {
+func (a *agent) joinWhy(out decision.Outcome) string {
 	switch out.Rule {
-	case RuleUnmarked:
+	case decision.RuleUnmarked:
 		return a.unmarkedDir() + " is empty, and there is no file " + a.RequireMark + " on its volume (--require-mark): is the volume mounted?"
-	case RuleHindered, RuleJoinHindered, RuleUnsteady, RuleUnripe, RuleSeveral:
+	case decision.RuleHindered, decision.RuleJoinHindered, decision.RuleUnsteady, decision.RuleUnripe, decision.RuleSeveral:
 		return a.cluster.why
-	case RuleJoinWait:
+	case decision.RuleJoinWait:
 		return a.callerWords()
-	case RuleOldRecords:
+	case decision.RuleOldRecords:
 		return "the cluster has members that the records do not have: " + strings.Join(a.strangers(a.cluster.list), "; ")
 	default: // the others do not wait for a running cluster
 		return ""
@@ -159,21 +160,21 @@ func (a *agent) joinWhy(out Outcome) string {
 }
 
 // joinAwaited is the short form, for the progress line.
-func (a *agent) joinAwaited(out Outcome) string {
+func (a *agent) joinAwaited(out decision.Outcome) string {
 	switch out.Rule {
-	case RuleUnmarked:
+	case decision.RuleUnmarked:
 		return "the volume"
-	case RuleTwin:
+	case decision.RuleTwin:
 		return "another run of this member to end"
-	case RuleHindered, RuleJoinHindered, RuleSeveral:
+	case decision.RuleHindered, decision.RuleJoinHindered, decision.RuleSeveral:
 		return "the running cluster"
-	case RuleUnsteady, RuleUnripe:
+	case decision.RuleUnsteady, decision.RuleUnripe:
 		return "the replacement of a lost disk to be safe"
-	case RuleJoinWait:
+	case decision.RuleJoinWait:
 		return fmt.Sprintf("the members to call this node (%d of %d)", a.cluster.proved, len(a.cluster.list.Voters()))
-	case RuleToJoin:
+	case decision.RuleToJoin:
 		return "a running cluster"
-	case RuleOldRecords:
+	case decision.RuleOldRecords:
 		return "newer records"
 	default: // the others do not wait for a running cluster
 		return ""

@@ -23,7 +23,7 @@ type Restore struct {
 
 // restoring reports whether the new cluster here needs the snapshot, and it was not read yet.
 func (a *agent) restoring() bool {
-	return a.Restore != nil && isEmpty(a.disk) && (a.staged == nil || !a.staged.There() || a.outdated())
+	return a.Restore != nil && a.disk.Empty() && (a.staged == nil || !a.staged.There() || a.outdated())
 }
 
 // withContent adds to a plan the data that the members start with.

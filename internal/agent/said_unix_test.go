@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -28,7 +29,7 @@ func (n *node) meeting(t *testing.T) *agent {
 		t.Fatal(err)
 	}
 	find := a.find
-	if a.disk != DiskEmpty && a.disk != DiskPrepared {
+	if a.disk != decision.DiskEmpty && a.disk != decision.DiskPrepared {
 		find = a.findContradiction
 	}
 	if err := find(t.Context()); err != nil {
@@ -87,7 +88,7 @@ func TestSaidOnceDone(t *testing.T) {
 			if err := os.MkdirAll(filepath.Join(marks[0], "full"), 0o700); err != nil {
 				t.Fatal(err)
 			}
-		}, func(_ *testing.T, a *agent, _ seed.Roster) error { return a.release(Outcome{}) }, barrier.Committed},
+		}, func(_ *testing.T, a *agent, _ seed.Roster) error { return a.release(decision.Outcome{}) }, barrier.Committed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -154,7 +155,7 @@ func TestFoundIsConfirmed(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(left, "disk"), []byte(`{"version":1,"diskID":"`+string(id)+`"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.inspectDisk(); err != nil || a.disk != DiskPending {
+	if err := a.inspectDisk(); err != nil || a.disk != decision.DiskPending {
 		t.Fatalf("%s, %v", a.disk, err)
 	}
 	if err := a.findContradiction(t.Context()); err != nil {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/decision"
 )
 
 // calmRounds is the limit of L1.
@@ -31,7 +33,7 @@ func (w *world) calmReason(at places, plan int8) string {
 			return "tokens differ"
 		case !slices.Equal(h.without, w.hosts[at[w.members[plan][0]]].without):
 			return "--without differs"
-		case w.meansOf(h, false) == DiskDamaged && (d.stage != sHalf || d.walLife != d.life):
+		case w.meansOf(h, false) == decision.DiskDamaged && (d.stage != sHalf || d.walLife != d.life):
 			return "one side of a disk is lost"
 		case d.departed != 0:
 			return "a member was removed"
@@ -92,7 +94,7 @@ func (w world) calm(at places, plan int8, backwards bool) (class string, err err
 				return "", err
 			}
 		}
-		if h.intent != StepWait {
+		if h.intent != decision.StepWait {
 			if err := w.act(i); err != nil {
 				return "", err
 			}
@@ -137,13 +139,13 @@ func (w *world) calmRound(i int8) error {
 		return w.boot(i)
 	case h.proc != agentUp:
 		return nil
-	case h.intent != StepWait:
+	case h.intent != decision.StepWait:
 		return w.act(i)
 	case h.leaving:
 		return w.leave(i)
 	}
 	h.drop()
-	if err := w.round(i, -1); err != nil || h.intent == StepWait {
+	if err := w.round(i, -1); err != nil || h.intent == decision.StepWait {
 		return err
 	}
 	return w.act(i)

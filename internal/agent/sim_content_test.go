@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -42,7 +43,7 @@ func (w *world) contentOf(h *simHost) int8 {
 }
 
 func (w *world) restoring(h *simHost) bool {
-	return w.begins(h) && isEmpty(h.disk) && (w.contentOf(h) == 0 || w.outdated(h))
+	return w.begins(h) && h.disk.Empty() && (w.contentOf(h) == 0 || w.outdated(h))
 }
 
 // outdated asks the agent's own code.
@@ -159,11 +160,11 @@ func (w *world) plainBoot(i int8) error {
 	w.left.plain--
 	h := &w.hosts[i]
 	w.stop(h)
-	in := Input{Disk: DiskOurs, Records: RecordsSilent, Members: len(w.members[0])}
+	in := decision.Input{Disk: decision.DiskOurs, Records: decision.RecordsSilent, Members: len(w.members[0])}
 	if w.vols[h.at].stage >= sHalf {
-		in.Disk = DiskReborn
+		in.Disk = decision.DiskReborn
 	}
-	if out := w.decide(&in); out.Step != StepKeep {
+	if out := w.decide(&in); out.Step != decision.StepKeep {
 		w.refuse(h)
 		return nil
 	}

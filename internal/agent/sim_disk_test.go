@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
@@ -119,33 +120,33 @@ func (w *world) sightOf(h *simHost) sight {
 	return sight{h.at, d.life, d.walLife, d.gen, d.stage, d.id, d.walID}
 }
 
-func (w *world) means(h *simHost) Disk { return w.meansOf(h, h.released) }
+func (w *world) means(h *simHost) decision.Disk { return w.meansOf(h, h.released) }
 
 // meansOf is what Inspect and the agent conclude from a directory.
-func (w *world) meansOf(h *simHost, released bool) Disk {
+func (w *world) meansOf(h *simHost, released bool) decision.Disk {
 	d := &w.vols[h.at]
 	split := w.split && !w.rules.dataSideOnly
 	switch {
 	case split && d.stage < sBound && d.walLife != 0, split && d.stage >= sBound && d.walLife != d.life:
-		return DiskDamaged
+		return decision.DiskDamaged
 	case d.stage == sEmpty, d.stage == sPrepared && split && d.walID != d.id:
-		return DiskEmpty
+		return decision.DiskEmpty
 	case d.stage == sPrepared:
-		return DiskPrepared
+		return decision.DiskPrepared
 	case d.stage == sHalf:
-		return DiskDamaged
+		return decision.DiskDamaged
 	case d.stage == sFree && released:
-		return DiskReleased
+		return decision.DiskReleased
 	case d.stage == sFree:
-		return DiskOurs
+		return decision.DiskOurs
 	case !d.pristine():
-		return DiskUsed
+		return decision.DiskUsed
 	case w.token && w.lives[d.life-1].plan != h.view:
-		return DiskOtherToken
+		return decision.DiskOtherToken
 	case d.first:
-		return DiskFirst
+		return decision.DiskFirst
 	}
-	return DiskPending
+	return decision.DiskPending
 }
 
 // sweep finishes a commit that was interrupted, or undoes it.

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 )
 
@@ -548,7 +549,7 @@ func (w *live) mayRemove(i int8, m liveMember) {
 		return
 	}
 	voters, up, _, _ := w.quorum()
-	if _, runs := w.runs(m.id); runs || up < voters-1 || at != me || w.policies[i] != Replace {
+	if _, runs := w.runs(m.id); runs || up < voters-1 || at != me || w.policies[i] != decision.Replace {
 		w.broken("S4: host %d removes voter %d; %d of %d run, it too: %t", i, m.id, up, voters, runs)
 	}
 	if h := &w.hosts[i]; w.disks[h.real].id == m.id {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"github.com/etcdinit/etcdinit/internal/decision"
 )
 
 // livePlaces is where the names point when all is calm: the host of each member.
@@ -54,9 +56,9 @@ func (w *live) calmReason(at livePlaces) string {
 			return "two disks are lost"
 		case i >= 0 && !list[i].learner && voters < fewVoters:
 			return "too few voters"
-		case i >= 0 && !list[i].learner && policy != Replace, i < 0 && policy == Refuse && !w.asked[m], i >= 0 && list[i].started && policy == Refuse:
+		case i >= 0 && !list[i].learner && policy != decision.Replace, i < 0 && policy == decision.Refuse && !w.asked[m], i >= 0 && list[i].started && policy == decision.Refuse:
 			return "refused"
-		case blocked && policy == Refuse:
+		case blocked && policy == decision.Refuse:
 			return "refused, with a dead learner in the way"
 		}
 	}
@@ -182,17 +184,19 @@ func (s *liveStart) world(tb testing.TB, r *liveRules) *live {
 	return w
 }
 
-func same(n int, p IfRunning) []IfRunning { return slices.Repeat([]IfRunning{p}, n) }
+func same(n int, p decision.IfRunning) []decision.IfRunning {
+	return slices.Repeat([]decision.IfRunning{p}, n)
+}
 
 func liveStarts() []liveStart {
-	trio := func(p IfRunning, b liveBudget, change func(*liveShape)) liveShape {
+	trio := func(p decision.IfRunning, b liveBudget, change func(*liveShape)) liveShape {
 		s := liveShape{voters: 3, slots: 3, hosts: []int8{0, 1, 2}, policies: same(3, p), left: b}
 		if change != nil {
 			change(&s)
 		}
 		return s
 	}
-	grown := func(n int8, p IfRunning) func(*liveShape) {
+	grown := func(n int8, p decision.IfRunning) func(*liveShape) {
 		return func(s *liveShape) {
 			s.slots, s.policies = n, same(int(n), p)
 			for m := int8(3); m < n; m++ {
@@ -200,54 +204,54 @@ func liveStarts() []liveStart {
 			}
 		}
 	}
-	twin := func(p IfRunning) func(*liveShape) {
+	twin := func(p decision.IfRunning) func(*liveShape) {
 		return func(s *liveShape) { s.hosts, s.policies = []int8{0, 1, 2, 2}, same(4, p) }
 	}
 	left := []liveMove{{kind: liveLose, a: 2}, {kind: liveExpel, a: 2}}
 	return []liveStart{
-		{name: "a lost disk, killed", whole: true, shape: trio(Replace, liveBudget{boot: 4, lose: 1, cut: 2, tick: 2, long: 2}, nil)},
-		{name: "a lost disk, a crash", whole: true, shape: trio(Replace, liveBudget{boot: 4, crash: 2, lose: 1, long: 2, write: 1}, nil)},
-		{name: "two lost disks", whole: true, shape: trio(Replace, liveBudget{boot: 3, lose: 2, long: 3}, nil)},
-		{name: "a lost disk, one lags behind", whole: true, shape: trio(Replace, liveBudget{boot: 2, lose: 1, long: 2, slow: 2, write: 1}, nil)},
-		{name: "a lost disk, the runs meet", whole: true, shape: trio(Replace, liveBudget{boot: 3, lose: 2, long: 2, meet: 1}, nil)},
-		{name: "five, a lost disk and a crash", whole: true, shape: trio(Replace, liveBudget{boot: 3, lose: 1, crash: 2, long: 2}, func(s *liveShape) {
-			grown(5, Replace)(s)
+		{name: "a lost disk, killed", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, lose: 1, cut: 2, tick: 2, long: 2}, nil)},
+		{name: "a lost disk, a crash", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 2, lose: 1, long: 2, write: 1}, nil)},
+		{name: "two lost disks", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 3}, nil)},
+		{name: "a lost disk, one lags behind", whole: true, shape: trio(decision.Replace, liveBudget{boot: 2, lose: 1, long: 2, slow: 2, write: 1}, nil)},
+		{name: "a lost disk, the runs meet", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 2, meet: 1}, nil)},
+		{name: "five, a lost disk and a crash", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, crash: 2, long: 2}, func(s *liveShape) {
+			grown(5, decision.Replace)(s)
 			s.voters = 5
 		})},
-		{name: "a volume is late", whole: true, shape: trio(Replace, liveBudget{boot: 4, crash: 2, mount: 2, tick: 3, long: 1}, func(s *liveShape) { s.late = []int8{1, 2} })},
-		{name: "volumes that never come, with marks", whole: true, shape: trio(Replace, liveBudget{boot: 4, crash: 3, mount: 4, long: 2}, func(s *liveShape) { s.late, s.marks = []int8{0, 1, 2}, true })},
-		{name: "refused, and changed manually", whole: true, shape: trio(Refuse, liveBudget{boot: 3, lose: 1, op: 3, cut: 2}, nil)},
-		{name: "joins, and members are changed manually", whole: true, shape: trio(Join, liveBudget{boot: 3, lose: 1, op: 2, cut: 1, long: 1}, nil)},
-		{name: "two machines of one", whole: true, shape: trio(Replace, liveBudget{boot: 3, lose: 1, route: 1, long: 2, tick: 1}, twin(Replace))},
-		{name: "two machines of one meet", whole: true, before: left, shape: trio(Join, liveBudget{boot: 3, route: 1, meet: 1, long: 1}, twin(Join))},
-		{name: "a joining disk is cloned", whole: true, before: left, shape: trio(Join, liveBudget{boot: 4, crash: 2, clone: 1, tick: 2}, twin(Join))},
-		{name: "three grow to five", whole: true, shape: trio(Join, liveBudget{boot: 3, crash: 1, cut: 1, long: 1}, grown(5, Join))},
-		{name: "a learner that lags behind", whole: true, shape: trio(Join, liveBudget{boot: 2, slow: 2, write: 2, tick: 1}, grown(4, Join))},
-		{name: "three grow to four, killed", whole: true, shape: trio(Join, liveBudget{boot: 3, cut: 2, crash: 1, long: 1}, grown(4, Join))},
-		{name: "a disk is lost while a node joins", whole: true, shape: trio(Replace, liveBudget{boot: 3, lose: 1, cut: 1, long: 2}, grown(4, Replace))},
-		{name: "a disk is lost while an invited node joins", whole: true, shape: trio(Replace, liveBudget{boot: 3, lose: 1, cut: 1, op: 1, long: 2}, func(s *liveShape) {
-			grown(4, Replace)(s)
-			s.policies[3] = Refuse
+		{name: "a volume is late", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 2, mount: 2, tick: 3, long: 1}, func(s *liveShape) { s.late = []int8{1, 2} })},
+		{name: "volumes that never come, with marks", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 3, mount: 4, long: 2}, func(s *liveShape) { s.late, s.marks = []int8{0, 1, 2}, true })},
+		{name: "refused, and changed manually", whole: true, shape: trio(decision.Refuse, liveBudget{boot: 3, lose: 1, op: 3, cut: 2}, nil)},
+		{name: "joins, and members are changed manually", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, lose: 1, op: 2, cut: 1, long: 1}, nil)},
+		{name: "two machines of one", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, route: 1, long: 2, tick: 1}, twin(decision.Replace))},
+		{name: "two machines of one meet", whole: true, before: left, shape: trio(decision.Join, liveBudget{boot: 3, route: 1, meet: 1, long: 1}, twin(decision.Join))},
+		{name: "a joining disk is cloned", whole: true, before: left, shape: trio(decision.Join, liveBudget{boot: 4, crash: 2, clone: 1, tick: 2}, twin(decision.Join))},
+		{name: "three grow to five", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, cut: 1, long: 1}, grown(5, decision.Join))},
+		{name: "a learner that lags behind", whole: true, shape: trio(decision.Join, liveBudget{boot: 2, slow: 2, write: 2, tick: 1}, grown(4, decision.Join))},
+		{name: "three grow to four, killed", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, cut: 2, crash: 1, long: 1}, grown(4, decision.Join))},
+		{name: "a disk is lost while a node joins", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, long: 2}, grown(4, decision.Replace))},
+		{name: "a disk is lost while an invited node joins", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, op: 1, long: 2}, func(s *liveShape) {
+			grown(4, decision.Replace)(s)
+			s.policies[3] = decision.Refuse
 		})},
-		{name: "a dead learner in the way", whole: true, shape: trio(Join, liveBudget{boot: 2, op: 1, long: 2, crash: 1}, func(s *liveShape) {
-			s.slots, s.hosts, s.policies = 5, []int8{0, 1, 2, 3}, same(4, Join)
+		{name: "a dead learner in the way", whole: true, shape: trio(decision.Join, liveBudget{boot: 2, op: 1, long: 2, crash: 1}, func(s *liveShape) {
+			s.slots, s.hosts, s.policies = 5, []int8{0, 1, 2, 3}, same(4, decision.Join)
 		})},
-		{name: "a voter that never started", whole: true, shape: trio(Replace, liveBudget{boot: 4, lose: 1, crash: 1, mount: 2, long: 2}, func(s *liveShape) { s.asleep, s.late = 3, []int8{2} })},
-		{name: "lists of etcd 3.4", whole: true, shape: trio(Replace, liveBudget{boot: 2, lose: 1, slow: 2, op: 1, long: 2}, func(s *liveShape) { s.old = true })},
+		{name: "a voter that never started", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, lose: 1, crash: 1, mount: 2, long: 2}, func(s *liveShape) { s.asleep, s.late = 3, []int8{2} })},
+		{name: "lists of etcd 3.4", whole: true, shape: trio(decision.Replace, liveBudget{boot: 2, lose: 1, slow: 2, op: 1, long: 2}, func(s *liveShape) { s.old = true })},
 		{
 			name: "a name moves while its member joins", whole: true, before: left,
-			shape: trio(Join, liveBudget{boot: 2, route: 1, crash: 1, tick: 1}, func(s *liveShape) { twin(Join)(s); s.idle = true }),
+			shape: trio(decision.Join, liveBudget{boot: 2, route: 1, crash: 1, tick: 1}, func(s *liveShape) { twin(decision.Join)(s); s.idle = true }),
 		},
 		{
 			name: "a learner is promoted while another machine takes its place", whole: true,
 			before: append(left, liveMove{kind: liveBoot, a: 2}, liveMove{kind: liveMoved, a: 2}, liveMove{kind: livePromote, a: 2}, liveMove{kind: liveTick}, liveMove{kind: liveTick}),
-			shape:  trio(Join, liveBudget{boot: 1, meet: 1, tick: 1, long: 1}, func(s *liveShape) { twin(Join)(s); s.idle, s.hidden = true, true }),
+			shape:  trio(decision.Join, liveBudget{boot: 1, meet: 1, tick: 1, long: 1}, func(s *liveShape) { twin(decision.Join)(s); s.idle, s.hidden = true, true }),
 		},
-		{name: "an idle cluster", whole: true, shape: trio(Join, liveBudget{boot: 3, crash: 1, tick: 4, write: 1}, func(s *liveShape) { grown(4, Join)(s); s.idle = true })},
-		{name: "a cluster without its old keys", whole: true, shape: trio(Replace, liveBudget{boot: 3, lose: 2, long: 2, tick: 1}, func(s *liveShape) { s.hollow = true })},
-		{name: "a cluster without its old keys feeds", whole: true, shape: trio(Replace, liveBudget{boot: 3, lose: 1, cut: 1, long: 2, slow: 1, write: 1}, func(s *liveShape) { s.hollow, s.feeds = true, true })},
-		{name: "a voter is added that never comes, and its place is taken", whole: true, shape: trio(Refuse, liveBudget{boot: 1, crash: 2, lose: 1, op: 1, long: 1, rescue: 1, write: 1}, grown(4, Refuse))},
-		{name: "members on localhost", whole: true, shape: trio(Join, liveBudget{boot: 3, crash: 1, long: 1, tick: 2}, func(s *liveShape) { grown(4, Join)(s); s.local = true })},
+		{name: "an idle cluster", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, tick: 4, write: 1}, func(s *liveShape) { grown(4, decision.Join)(s); s.idle = true })},
+		{name: "a cluster without its old keys", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 2, tick: 1}, func(s *liveShape) { s.hollow = true })},
+		{name: "a cluster without its old keys feeds", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, long: 2, slow: 1, write: 1}, func(s *liveShape) { s.hollow, s.feeds = true, true })},
+		{name: "a voter is added that never comes, and its place is taken", whole: true, shape: trio(decision.Refuse, liveBudget{boot: 1, crash: 2, lose: 1, op: 1, long: 1, rescue: 1, write: 1}, grown(4, decision.Refuse))},
+		{name: "members on localhost", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, long: 1, tick: 2}, func(s *liveShape) { grown(4, decision.Join)(s); s.local = true })},
 	}
 }
 
@@ -320,7 +324,7 @@ func liveWalk(rng *rand.Rand) liveShape {
 	if len(s.hosts) < liveHosts && rng.IntN(2) == 0 {
 		s.hosts = append(s.hosts, few(int(s.slots)-1))
 	}
-	all := []IfRunning{Refuse, Join, Replace}
+	all := []decision.IfRunning{decision.Refuse, decision.Join, decision.Replace}
 	one := all[rng.IntN(3)]
 	for range s.hosts {
 		s.policies = append(s.policies, one)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -57,8 +58,8 @@ const (
 
 // liveRules is what a mutant changes; the zero value is the program as it is.
 type liveRules struct {
-	rows  []row // of the table; nil: all
-	input func(*Input)
+	rows  decision.Table // of the table; nil: all
+	input func(*decision.Input)
 
 	addVoter   bool // adds voters
 	adopt      bool // uses the ID of a learner that has not started
@@ -81,7 +82,7 @@ type liveShape struct {
 	voters   int8   // members 0 to voters-1 run at the beginning
 	slots    int8   // members of the records
 	hosts    []int8 // the member of each host
-	policies []IfRunning
+	policies []decision.IfRunning
 	late     []int8 // hosts whose volume can be late
 	marks    bool   // --require-mark: a volume can be late for any time
 	old      bool   // etcd 3.4: a member list can be old
@@ -121,7 +122,7 @@ type liveHost struct {
 	slow           bool  // its etcd gets no entries
 	hung           bool  // its etcd waits for an entry
 	runs           int8
-	last           Rule
+	last           decision.Rule
 	run            *agent // its last state; it is never changed
 	met, twin      bool   // it answers peers; another run answered at its own URL
 	calls          [liveIDs]liveCall
@@ -380,7 +381,7 @@ func (w *live) round(i int8) (err error) {
 		if len(a.view.Peers) == 0 {
 			h.met = false // it decides again
 		}
-		if h.met && (isEmpty(a.disk) || a.disk == DiskReleased || a.records != RecordsUnasked) {
+		if h.met && (a.disk.Empty() || a.disk == decision.DiskReleased || a.records != decision.RecordsUnasked) {
 			a.began = w.clock()
 			a.view, a.asked = w.see(i, a), true
 		}
@@ -390,35 +391,35 @@ func (w *live) round(i int8) (err error) {
 		h.last = out.Rule
 		w.before(i)
 		switch out.Step {
-		case StepFind:
+		case decision.StepFind:
 			a.found, a.plan, a.stored = &w.found[h.member], w.plans[h.member], false
-			if !isEmpty(a.disk) {
-				a.plan, a.stored, a.records = a.planOf(a.state), true, RecordsMine
+			if !a.disk.Empty() {
+				a.plan, a.stored, a.records = a.planOf(a.state), true, decision.RecordsMine
 			}
 			continue
-		case StepOpenBarrier:
+		case decision.StepOpenBarrier:
 			h.met = true
 			a.view, a.asked, a.began = w.see(i, a), true, w.clock()
 			continue
-		case StepWait:
+		case decision.StepWait:
 			a.forgetLoss(out)
 			a.cluster.says.Asked = false
 			h.run = a
 			return nil
-		case StepKeep:
+		case decision.StepKeep:
 			w.startEtcd(i)
 			return nil
-		case StepPrepare, StepCommit, StepSeedAlone, StepStage, StepRevoke, StepProbe, StepAwaitRecords:
+		case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepStage, decision.StepRevoke, decision.StepProbe, decision.StepAwaitRecords:
 			if w.dataLeft() {
 				w.broken("S3: host %d goes on to a birth by %q, while a quorum has its data", i, out.Rule)
 			}
 			w.stop(i, refused)
 			return nil
-		case StepFeed:
+		case decision.StepFeed:
 			w.feed(i)
 			a.fed, a.cluster.says.Asked = true, false
 			continue
-		case StepConsult, StepAdmit, StepClear, StepSetAside, StepGiveUp, StepRelease, StepRefuse:
+		case decision.StepConsult, decision.StepAdmit, decision.StepClear, decision.StepSetAside, decision.StepGiveUp, decision.StepRelease, decision.StepRefuse:
 		}
 		done, err := a.act(w.ctx, out)
 		e := exit.Refusal(err)
@@ -433,14 +434,14 @@ func (w *live) round(i int8) (err error) {
 	return fmt.Errorf("host %d decides without an end: %q", i, h.last)
 }
 
-func (w *live) decide(in *Input) Outcome {
+func (w *live) decide(in *decision.Input) decision.Outcome {
 	if w.rules.input != nil {
 		w.rules.input(in)
 	}
 	if w.rules.rows != nil {
-		return decide(w.rules.rows, in)
+		return w.rules.rows.Decide(in)
 	}
-	return decide(theTable, in)
+	return theTable.Decide(in)
 }
 
 // see is a round of probes.
@@ -463,7 +464,7 @@ func (w *live) see(i int8, a *agent) barrier.View {
 	for k := range v.Peers {
 		p := &v.Peers[k]
 		j := w.route[i][memberAt(p.Member.PeerURLs[0])]
-		p.Heard = j >= 0 && w.hosts[j].proc == agentUp && w.hosts[j].met && w.route[j][h.member] == i && isEmpty(a.disk)
+		p.Heard = j >= 0 && w.hosts[j].proc == agentUp && w.hosts[j].met && w.route[j][h.member] == i && a.disk.Empty()
 	}
 	return v
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 )
 
 // errTooMany ends a run that needs more births than a world can have. It is not a finding.
@@ -146,7 +147,7 @@ func (w *world) worldMoves(ms []move, i int8, h *simHost) []move {
 		ms = append(ms, move{mMount, i, 0})
 	}
 	ms = w.copyMoves(ms, i, h)
-	if w.left.hand > 0 && d.stage == sBound && h.proc != etcdUp && w.meansOf(h, false) == DiskPending {
+	if w.left.hand > 0 && d.stage == sBound && h.proc != etcdUp && w.meansOf(h, false) == decision.DiskPending {
 		ms = append(ms, move{mHand, i, 0})
 	}
 	if w.left.flip > 0 && len(w.plans) > 1 && h.view == 0 && slices.Contains(w.members[1], h.member) {
@@ -204,12 +205,12 @@ func (w *world) other(m, at int8) int8 {
 }
 
 func (w *world) agentMoves(ms []move, i int8, h *simHost) []move {
-	if h.intent != StepWait {
+	if h.intent != decision.StepWait {
 		ms = append(ms, move{mAct, i, 0})
 		if w.left.freeze > 0 && h.zombie == nil {
 			ms = append(ms, move{mFreeze, i, 0})
 		}
-		if w.left.torn > 0 && h.intent != StepRevoke {
+		if w.left.torn > 0 && h.intent != decision.StepRevoke {
 			ms = append(ms, move{mTorn, i, 0})
 		}
 		return ms
@@ -253,7 +254,7 @@ var moveFuncs = [...]func(*world, move) error{
 		if m.b >= 0 {
 			w.left.drop--
 		}
-		if err := w.round(m.a, m.b); err != nil || w.hosts[m.a].intent == StepWait {
+		if err := w.round(m.a, m.b); err != nil || w.hosts[m.a].intent == decision.StepWait {
 			return err
 		}
 		return w.act(m.a)
@@ -464,7 +465,7 @@ func (w *world) hashHost(out []byte, h *simHost) []byte {
 
 func hashRun(out []byte, r *simRun) []byte {
 	out = append(append(out, r.nonce...), byte(r.plan), byte(r.disk), bit(r.released), bit(r.leaving), bit(r.begun), byte(r.intent), byte(r.gen), bit(r.answer == nil))
-	if r.begun || r.intent != StepWait {
+	if r.begun || r.intent != decision.StepWait {
 		out = append(out, byte(r.began))
 	}
 	out = append(out, byte(r.staged.file), byte(r.staged.vol), byte(r.staged.gen))

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 )
 
 // startEtcd starts an etcd with the data that are there. It also checks S1: under one cluster
@@ -14,7 +15,7 @@ func (w *world) startEtcd(i int8) error {
 	if !w.settleData(h) {
 		return nil
 	}
-	used := h.disk == DiskUsed
+	used := h.disk == decision.DiskUsed
 	w.stop(h)
 	h.proc, h.window = etcdUp, w.minor < 2
 	d := &w.vols[h.at]
@@ -38,7 +39,7 @@ func (w *world) startEtcd(i int8) error {
 func (w *world) hand(i int8) error {
 	h := &w.hosts[i]
 	w.lives[w.vols[h.at].life-1].hand = true
-	h.disk = DiskPending
+	h.disk = decision.DiskPending
 	return w.startEtcd(i)
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
@@ -132,7 +133,7 @@ func (s *script) procs(want proc, hosts ...int8) *script {
 }
 
 // by: the last decision of a host.
-func (s *script) by(i int8, want Rule) *script {
+func (s *script) by(i int8, want decision.Rule) *script {
 	if got := s.w.hosts[i].last; got != want {
 		s.failf("host %d decided by %q, want %q\n%s", i, got, want, s.w.dump())
 	}
@@ -255,7 +256,7 @@ func survivor(s *script) {
 	s.do(move{mMount, 0, 0}, move{mMount, 1, 0})
 	s.rounds(3, 2).stages(sEmpty, 2) // their earlier answers are no longer given
 	s.round(0).procs(etcdUp, 0)
-	s.round(2).procs(refused, 2).by(2, RuleRunning)
+	s.round(2).procs(refused, 2).by(2, decision.RuleRunning)
 	s.round(1).procs(etcdUp, 1)
 	for _, m := range []move{{mCampaign, 1, 0}, {mGrant, 0, 1}} {
 		s.do(m)
@@ -271,7 +272,7 @@ func survivorBound(s *script) {
 	s.boot(0, 1, 2).rounds(2, 0, 1, 2)
 	s.stages(sBound, 2)
 	s.do(move{mMount, 0, 0}, move{mMount, 1, 0}).rounds(2, 0, 1).procs(etcdUp, 0, 1)
-	s.rounds(2, 2).stages(sBound, 2).by(2, RuleOtherRuns)
+	s.rounds(2, 2).stages(sBound, 2).by(2, decision.RuleOtherRuns)
 }
 
 // snapshot: the machines of 0 and 1 are restored to the moment in which they were pending,
@@ -350,7 +351,7 @@ func releasedLate(s *script) {
 	s.do(move{mHold, 0, 0}, move{mTake, 0, 0}, move{mRestore, 3, 0})
 	s.leads(0, 3, 0, 1, 2, 3).boot(3).rounds(3, 3, 1, 2).procs(etcdUp, 3, 1, 2).tick(4)
 	s.do(move{mCampaign, 1, 0}, move{mGrant, 3, 1}, move{mAck, 3, 1}, move{mPublish, 3, 1})
-	s.do(move{mAct, 0, 0}).stages(sBound, 0).round(0).stages(sBound, 0).procs(refused, 0).by(0, RuleReplaced)
+	s.do(move{mAct, 0, 0}).stages(sBound, 0).round(0).stages(sBound, 0).procs(refused, 0).by(0, decision.RuleReplaced)
 }
 
 // contradicted: the check after the release shows that a copy of the disk has run: the mark is
@@ -361,15 +362,15 @@ func contradicted(s *script) {
 	s.do(move{mHold, 0, 0}, move{mTake, 0, 0}, move{mRestore, 3, 0}, move{mFreeze, 0, 0})
 	s.leads(0, 3, 0, 1, 2, 3).boot(3).rounds(3, 3, 1, 2).procs(etcdUp, 3, 1, 2).tick(1)
 	s.do(move{mCampaign, 1, 0}, move{mGrant, 3, 1}, move{mAck, 3, 1}, move{mPublish, 3, 1}, move{mThaw, 0, 0}).stages(sFree, 0)
-	s.round(0).procs(refused, 0).stages(sBound, 0).by(0, RuleContradicted)
-	s.boot(0).round(0).procs(refused, 0).by(0, RuleReplaced)
+	s.round(0).procs(refused, 0).stages(sBound, 0).by(0, decision.RuleContradicted)
+	s.boot(0).round(0).procs(refused, 0).by(0, decision.RuleReplaced)
 }
 
 // twin: at my own URL, another run is bound to my roster: a copy of my disk.
 func twinRuns(s *script) {
 	s.twice().boot(0, 1, 2).bound(0, 1, 2)
 	s.do(move{mTake, 0, 0}, move{mRestore, 3, 0}).boot(3).leads(0, 3, 0, 1, 2, 3)
-	s.round(0).stages(sFree, 0).round(0).procs(refused, 0).by(0, RuleContradicted)
+	s.round(0).stages(sFree, 0).round(0).procs(refused, 0).by(0, decision.RuleContradicted)
 	// A missing answer is no reason to refuse.
 	s.trio().bind().round(0).stages(sFree, 0).do(move{mCrash, 1, 0}, move{mCrash, 2, 0})
 	s.leads(0, -1, 0).round(0).round(0).procs(etcdUp, 0)
@@ -383,13 +384,13 @@ func copyPrepared(s *script) {
 	s.rounds(4, 0, 1, 2, 3).stages(sPrepared, 0, 1, 2, 3)
 	s.leads(0, 0, 2).rounds(3, 1, 2, 0)
 	s.stages(sFree, 0).procs(agentUp, 3).leads(0, 0, 3).leads(1, 1, 3)
-	s.round(3).procs(refused, 3).by(3, RuleCopied)
+	s.round(3).procs(refused, 3).by(3, decision.RuleCopied)
 }
 
 // shared: one directory for two members, or a copy of one: 20.
 func sharedDisk(s *script) {
 	s.trio().boot(0, 1, 2).round(0, 1).do(move{mTake, 0, 0}, move{mRestore, 1, 0}).boot(1)
-	s.rounds(2, 2, 1, 0).procs(refused, 1).by(1, RuleShared)
+	s.rounds(2, 2, 1, 0).procs(refused, 1).by(1, decision.RuleShared)
 	for i := range int8(3) {
 		if s.disk(i).stage > sPrepared {
 			s.failf("host %d is bound\n%s", i, s.w.dump())
@@ -414,19 +415,19 @@ func early(s *script) {
 	}
 	// The third is frozen meanwhile, and wakes when the first is released and still answers.
 	s.trio().boot(0, 1, 2).round(0, 1, 2).round(0, 1).round(0).stages(sBound, 0, 1).stages(sPrepared, 2)
-	s.do(move{mHand, 1, 0}).tick(1).round(0).tick(2).round(0).stages(sFree, 0).by(0, RuleUnstarted)
-	s.round(2).procs(agentUp, 2).by(2, RuleEarly).rounds(2, 0).procs(etcdUp, 0).rounds(2, 2).stages(sBound, 2).tick(2).rounds(2, 2).stages(sFree, 2)
+	s.do(move{mHand, 1, 0}).tick(1).round(0).tick(2).round(0).stages(sFree, 0).by(0, decision.RuleUnstarted)
+	s.round(2).procs(agentUp, 2).by(2, decision.RuleEarly).rounds(2, 0).procs(etcdUp, 0).rounds(2, 2).stages(sBound, 2).tick(2).rounds(2, 2).stages(sFree, 2)
 }
 
 // earlyStranger: the same, but the disk belongs to a birth that I do not propose: 42.
 func earlyStranger(s *script) {
-	s.trio().bind().do(move{mLose, 0, 0}, move{mHand, 1, 0}).boot(0).round(0).procs(refused, 0).by(0, RuleRunning)
+	s.trio().bind().do(move{mLose, 0, 0}, move{mHand, 1, 0}).boot(0).round(0).procs(refused, 0).by(0, decision.RuleRunning)
 }
 
 // ownURL: an etcd at my own URL, and my disk is empty (rule 5).
 func ownURL(s *script) {
 	s.twice().bind().do(move{mHand, 0, 0}).boot(3)
-	s.leads(1, -1, 3).leads(2, -1, 3).round(3).procs(refused, 3).by(3, RuleOwnEtcd)
+	s.leads(1, -1, 3).leads(2, -1, 3).round(3).procs(refused, 3).by(3, decision.RuleOwnEtcd)
 }
 
 // withoutDiffers: members with different --without names wait, and no disk is bound.
@@ -452,7 +453,7 @@ func withoutSame(s *script) {
 		if !there {
 			s.boot(2)
 		}
-		s.round(2).procs(refused, 2).by(2, RuleBornWithout)
+		s.round(2).procs(refused, 2).by(2, decision.RuleBornWithout)
 	}
 }
 
@@ -460,7 +461,7 @@ func withoutSame(s *script) {
 func withoutSettings(s *script) {
 	for _, names := range [][]string{{"m1", "m2"}, {"m0"}, {"m9"}} {
 		s.world(shape{plans: trio, hosts: []int8{0, 1, 2}, without: [][]string{names, nil, nil}})
-		s.boot(0).procs(refused, 0).by(0, RuleWithout)
+		s.boot(0).procs(refused, 0).by(0, decision.RuleWithout)
 	}
 }
 
@@ -474,7 +475,7 @@ func firstEdition(s *script) {
 		s.w.vols[i] = simDisk{stage: sBound, first: true, life: 1, walLife: 1, term: 1}
 	}
 	s.boot(0, 1).rounds(3, 0, 1).stages(sBound, 0, 1)
-	s.do(move{mHand, 2, 0}).round(0).stages(sBound, 0).tick(1).round(0).stages(sFree, 0).by(0, RuleUnstarted)
+	s.do(move{mHand, 2, 0}).round(0).stages(sBound, 0).tick(1).round(0).stages(sFree, 0).by(0, decision.RuleUnstarted)
 }
 
 // deadRoster: a disk of the roster is lost before its owner was known to be bound. The seeds
@@ -574,7 +575,7 @@ func sticky(s *script) {
 	for i := int8(1); i < 5; i++ { // one at a time
 		s.stages(sBound, 0).boot(i).round(0).do(move{mCrash, i, 0})
 	}
-	s.stages(sFree, 0).by(0, RuleAllBound)
+	s.stages(sFree, 0).by(0, decision.RuleAllBound)
 }
 
 // anotherRoster: a peer that is bound to another roster is not bound to mine.
@@ -600,29 +601,29 @@ func bootWindow(s *script) {
 	s.do(move{mTake, 0, 0}, move{mRestore, 3, 0}).leads(0, 3, 1, 2, 3).boot(3).rounds(3, 3, 1, 2).procs(etcdUp, 1, 2, 3).tick(1)
 	s.do(move{mCampaign, 1, 0}, move{mGrant, 3, 1}, move{mAck, 3, 1}, move{mPublish, 3, 1})
 	s.do(move{mCrash, 0, 0}, move{mCrash, 1, 0}, move{mCrash, 2, 0}).boot(1, 0).leads(2, -1, 0)
-	s.round(0).stages(sBound, 0).do(move{mSettle, 1, 0}).round(0).procs(refused, 0).by(0, RuleReplaced)
+	s.round(0).stages(sBound, 0).do(move{mSettle, 1, 0}).round(0).procs(refused, 0).by(0, decision.RuleReplaced)
 }
 
 // unstarted: an etcd of my cluster waits for me: in two equal lists a second apart, or in one
 // in which all others have published.
 func unstarted(s *script) {
 	s.trio().bind().written().do(move{mCrash, 2, 0})
-	s.boot(2).round(2).stages(sBound, 2).round(2).stages(sBound, 2).tick(1).round(2).stages(sFree, 2).by(2, RuleUnstarted)
+	s.boot(2).round(2).stages(sBound, 2).round(2).stages(sBound, 2).tick(1).round(2).stages(sFree, 2).by(2, decision.RuleUnstarted)
 	s.trio().bind().written().do(move{mPublish, 0, 0}, move{mPublish, 1, 0}, move{mCrash, 2, 0})
-	s.boot(2).round(2).stages(sFree, 2).by(2, RuleUnstarted)
+	s.boot(2).round(2).stages(sFree, 2).by(2, decision.RuleUnstarted)
 }
 
 // releasedPeer: one released peer is enough for me, whatever else I know.
 func releasedPeer(s *script) {
 	s.trio().bind().round(0).stages(sFree, 0).do(move{mCrash, 1, 0}, move{mCrash, 2, 0}).boot(2)
-	s.round(2).stages(sFree, 2).by(2, RuleReleased)
+	s.round(2).stages(sFree, 2).by(2, decision.RuleReleased)
 }
 
 // removed: an etcd of my cluster, whose members have published, does not list me.
 func removedMeanwhile(s *script) {
 	s.trio().bind().written().do(move{mPublish, 0, 0}, move{mPublish, 1, 0})
 	s.w.vols[0].departed, s.w.vols[1].departed = 4, 4
-	s.round(2).procs(refused, 2).by(2, RuleRemoved).stages(sBound, 2)
+	s.round(2).procs(refused, 2).by(2, decision.RuleRemoved).stages(sBound, 2)
 }
 
 // anotherBirth: an etcd of another cluster than the one to which my disk is bound does not
@@ -632,14 +633,14 @@ func anotherBirth(s *script) {
 	s.leads(1, -1, 0).leads(0, 3, 1, 2)
 	s.rounds(7, 3, 1, 2).procs(etcdUp, 1, 2)
 	s.round(0)
-	s.leads(1, 1, 0).round(0).procs(refused, 0).by(0, RuleRunning)
+	s.leads(1, 1, 0).round(0).procs(refused, 0).by(0, decision.RuleRunning)
 	s.trio().bind().written().do(move{mCrash, 2, 0})
 	other := roster.Sort([]roster.Seat{{Member: "a0", Disk: "x0"}, {Member: "a1", Disk: "x1"}, {Member: "a2", Disk: "x2"}})
 	n, err := s.w.lifeOf(0, s.w.plans[0].Digest, other)
 	s.check(err)
 	s.w.lives[n-1].bound = 4
 	s.w.vols[2] = simDisk{stage: sBound, id: "x2", walID: "x2", life: n, walLife: n, gen: 9, term: 1}
-	s.boot(2).rounds(2, 2).tick(1).round(2).stages(sBound, 2).by(2, RuleOtherRuns)
+	s.boot(2).rounds(2, 2).tick(1).round(2).stages(sBound, 2).by(2, decision.RuleOtherRuns)
 }
 
 // moves: an address changes before anything is bound, and is dialled at once.
@@ -672,7 +673,7 @@ func foreignPlan(s *script) {
 	s.world(shape{plans: [][]int8{{0, 1, 2}, {0, 1, 2}}, hosts: []int8{0, 1, 2}, views: []int8{0, 0, 1}, token: true})
 	s.boot(0, 1, 2).rounds(4, 0, 1, 2).stages(sEmpty, 0, 1, 2)
 	s.world(shape{plans: [][]int8{{0, 1}, {0, 1}}, hosts: []int8{0, 1}, token: true}).boot(0, 1).rounds(2, 0, 1).stages(sBound, 1)
-	s.do(move{mFlip, 1, 0}, move{mCrash, 1, 0}).boot(1).procs(refused, 1).by(1, RuleOtherToken).stages(sBound, 1)
+	s.do(move{mFlip, 1, 0}, move{mCrash, 1, 0}).boot(1).procs(refused, 1).by(1, decision.RuleOtherToken).stages(sBound, 1)
 }
 
 // wrongHost: another member's agent answers at a member's URL.
@@ -750,9 +751,9 @@ func halves(s *script) {
 		}
 		two()
 		s.rounds(2, 0, 1)
-		s.do(move{mHalf, 0, side}).boot(0).procs(refused, 0).by(0, RuleDamaged)
+		s.do(move{mHalf, 0, side}).boot(0).procs(refused, 0).by(0, decision.RuleDamaged)
 		two()
-		s.do(move{mTake, 0, 0}).bound(0, 1).do(move{mRestore, 0, side + 1}).boot(0).procs(refused, 0).by(0, RuleDamaged)
+		s.do(move{mTake, 0, 0}).bound(0, 1).do(move{mRestore, 0, side + 1}).boot(0).procs(refused, 0).by(0, decision.RuleDamaged)
 	}
 }
 
@@ -761,7 +762,7 @@ func changedBeforeStep(s *script) {
 	s.world(shape{plans: duo, hosts: []int8{0, 1}, late: []int8{0}}).boot(0, 1).round(1)
 	s.w.left.slow = 2
 	s.do(move{mHold, 0, 0})
-	if s.w.hosts[0].intent != StepPrepare {
+	if s.w.hosts[0].intent != decision.StepPrepare {
 		s.failf("nothing is intended\n%s", s.w.dump())
 	}
 	s.do(move{mMount, 0, 0}, move{mAct, 0, 0}).stages(sEmpty, 0)
@@ -791,15 +792,15 @@ func runningCopy(s *script) {
 	l := &s.w.lives[0]
 	m := barrier.NewMachine(barrier.Start{Nonce: "copy", Plan: s.w.planOf(h, 0), State: barrier.Committed, ClusterID: l.cluster})
 	m = m.Observe(barrier.Round{Self: s.w.dial(3, 0).Sighting}, 0)
-	in := Input{Disk: h.disk, Records: RecordsNobody, Members: 3, Asked: true, View: m.View()}
-	if out := s.w.decide(&in); out.Step != StepRefuse || out.Rule != RuleNobodyTwice {
+	in := decision.Input{Disk: h.disk, Records: decision.RecordsNobody, Members: 3, Asked: true, View: m.View()}
+	if out := s.w.decide(&in); out.Step != decision.StepRefuse || out.Rule != decision.RuleNobodyTwice {
 		s.failf("%v by %q", out.Step, out.Rule)
 	}
 }
 
 // lostAfter: a member loses its disk after the birth: it never joins again with that identity.
 func lostAfter(s *script) {
-	s.trio().bind().written().do(move{mLose, 1, 0}).boot(1).round(1).procs(refused, 1).by(1, RuleRunning)
+	s.trio().bind().written().do(move{mLose, 1, 0}).boot(1).round(1).procs(refused, 1).by(1, decision.RuleRunning)
 	// 2 is still an agent: when it is released, it says so.
 	s.trio().bind().round(2).stages(sFree, 2).do(move{mLose, 1, 0}, move{mCrash, 0, 0}).boot(1).round(1).procs(refused, 1)
 }

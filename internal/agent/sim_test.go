@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
@@ -40,7 +41,7 @@ func (p proc) String() string {
 
 // rules is what a mutant changes; the zero value is the real protocol.
 type rules struct {
-	rows   []row // of the table; nil: all
+	rows   decision.Table // of the table; nil: all
 	sight  func(w *world, h *simHost, s *barrier.Sighting)
 	view   func(w *world, h *simHost, v *barrier.View)
 	answer func(w *world, h *simHost, a *barrier.Answer)
@@ -87,17 +88,17 @@ type sight struct {
 type simRun struct {
 	nonce    string
 	machine  *barrier.Machine
-	known    string // machine.String()
-	answer   *said  // its answer for others; nil: it gives none
-	plan     int8   // the machine's
-	sight    sight  // the directory, at the last examination
-	disk     Disk   // what that state means
-	released bool   // this run has removed the mark
-	leaving  bool   // it is about to exit with 0
+	known    string        // machine.String()
+	answer   *said         // its answer for others; nil: it gives none
+	plan     int8          // the machine's
+	sight    sight         // the directory, at the last examination
+	disk     decision.Disk // what that state means
+	released bool          // this run has removed the mark
+	leaving  bool          // it is about to exit with 0
 	got      [maxMembers]*said
 	begun    bool
 	began    int8 // when the round began
-	intent   Step
+	intent   decision.Step
 	roster   roster.Roster
 	gen      int8             // the seed to which the intent belongs
 	routes   [maxMembers]int8 // addresses at the start; only a mutant dials them
@@ -115,10 +116,10 @@ type simHost struct {
 	without      []string
 	zombie       *zombie
 	proof        *pendingProof
-	taking       int8 // a withdrawal that has its proof, and sleeps before it takes this seed back
-	file         int8 // the snapshot that its new clusters start with; 0: none
-	old          bool // its etcd belongs to the cluster that is replaced by a rebirth
-	last         Rule // the rule that decided; for scripts
+	taking       int8          // a withdrawal that has its proof, and sleeps before it takes this seed back
+	file         int8          // the snapshot that its new clusters start with; 0: none
+	old          bool          // its etcd belongs to the cluster that is replaced by a rebirth
+	last         decision.Rule // the rule that decided; for scripts
 	// etcd
 	candidate, leader, window bool
 	votes, match              int8
@@ -251,15 +252,15 @@ func (w *world) planOf(h *simHost, p int8) barrier.Plan {
 
 func (w *world) clock() time.Duration { return time.Duration(w.now) * time.Second }
 
-func (w *world) decide(in *Input) Outcome {
+func (w *world) decide(in *decision.Input) decision.Outcome {
 	if w.rules.rows != nil {
-		return decide(w.rules.rows, in)
+		return w.rules.rows.Decide(in)
 	}
-	return decide(theTable, in)
+	return theTable.Decide(in)
 }
 
 // theTable is the real table, built once.
-var theTable = table()
+var theTable = decision.NewTable()
 
 // boot starts an agent, like a supervisor.
 func (w *world) boot(i int8) error {
@@ -293,21 +294,21 @@ func (w *world) begin(i int8) error {
 	if d.life > 0 {
 		h.plan = w.lives[d.life-1].plan
 	}
-	in := Input{
-		Disk: h.disk, Records: RecordsSilent, Members: len(w.members[h.plan]), Policy: Policy{Without: h.without},
+	in := decision.Input{
+		Disk: h.disk, Records: decision.RecordsSilent, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without},
 		View: barrier.View{Plan: w.planOf(h, h.plan)},
 	}
 	in.Restoring = w.restoring(h)
 	out := w.decide(&in)
 	h.last = out.Rule
 	switch out.Step {
-	case StepOpenBarrier:
+	case decision.StepOpenBarrier:
 		w.openBarrier(h)
-	case StepKeep:
+	case decision.StepKeep:
 		return w.startEtcd(i)
-	case StepRefuse:
+	case decision.StepRefuse:
 		w.refuse(h)
-	case StepWait, StepFind, StepProbe, StepAwaitRecords, StepStage, StepPrepare, StepCommit, StepSeedAlone, StepRelease, StepRevoke, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepProbe, decision.StepAwaitRecords, decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepRelease, decision.StepRevoke, decision.StepConsult, decision.StepAdmit, decision.StepFeed, decision.StepClear, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d: without asking, %v by %q", i, out.Step, out.Rule)
 	}
 	return nil
@@ -328,13 +329,13 @@ func (w *world) openBarrier(h *simHost) {
 		start.Past = w.pastOf(h)
 	}
 	switch h.disk {
-	case DiskPrepared:
+	case decision.DiskPrepared:
 		start.State, start.Disk = barrier.Prepared, d.id
-	case DiskPending:
+	case decision.DiskPending:
 		start.State, start.Disk, start.Roster = barrier.Committed, d.id, w.lives[d.life-1].roster
-	case DiskFirst:
+	case decision.DiskFirst:
 		start.State, start.ClusterID = barrier.Committed, w.lives[d.life-1].cluster
-	case DiskEmpty, DiskJoining, DiskReleased, DiskUsed, DiskOurs, DiskUnnamed, DiskRemoved, DiskPackage, DiskOtherToken, DiskReborn, DiskDamaged:
+	case decision.DiskEmpty, decision.DiskJoining, decision.DiskReleased, decision.DiskUsed, decision.DiskOurs, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskReborn, decision.DiskDamaged:
 	}
 	h.routes = w.route[w.hostOf(h)]
 	w.set(h, barrier.NewMachine(start))
@@ -357,7 +358,7 @@ func (w *world) hush(h *simHost) {
 
 // drop drops a round and its planned act.
 func (h *simRun) drop() {
-	h.got, h.begun, h.intent, h.roster, h.leaving = [maxMembers]*said{}, false, StepWait, nil, false
+	h.got, h.begun, h.intent, h.roster, h.leaving = [maxMembers]*said{}, false, decision.StepWait, nil, false
 }
 
 // stop ends the running process.
@@ -374,7 +375,7 @@ func (w *world) refuse(h *simHost) {
 func (w *world) set(h *simHost, m barrier.Machine) {
 	h.machine, h.known, h.answer = &m, m.String(), nil
 	h.plan = int8(slices.IndexFunc(w.plans, func(p barrier.Plan) bool { return strings.HasPrefix(m.Plan.Digest, p.Digest) }))
-	if h.disk == DiskFirst {
+	if h.disk == decision.DiskFirst {
 		return // it has no answer that this edition understands
 	}
 	a := m.Answer()
@@ -455,7 +456,7 @@ func (w *world) beginRound(i int8) (same bool, err error) {
 	if same, err = w.inspectFirst(i); !same || err != nil {
 		return same, err
 	}
-	if isEmpty(h.disk) && h.plan != h.view && !w.token && !w.rules.noReplan {
+	if h.disk.Empty() && h.plan != h.view && !w.token && !w.rules.noReplan {
 		w.set(h, h.machine.Replan(w.planOf(h, h.view)))
 	}
 	h.begun, h.began = true, w.now
@@ -518,23 +519,23 @@ func (w *world) viewOf(h *simHost) barrier.View {
 func (w *world) decideFor(i int8) error {
 	h := &w.hosts[i]
 	v := w.viewOf(h)
-	in := Input{
-		Disk: h.disk, Records: RecordsSilent, Members: len(w.members[h.plan]), Policy: Policy{Without: h.without}, Asked: v.Fresh, View: v, Restoring: w.restoring(h),
+	in := decision.Input{
+		Disk: h.disk, Records: decision.RecordsSilent, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without}, Asked: v.Fresh, View: v, Restoring: w.restoring(h),
 	}
 	out := w.decide(&in)
 	h.last = out.Rule
 	switch out.Step {
-	case StepStage, StepPrepare, StepCommit, StepRelease, StepRevoke:
+	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepRelease, decision.StepRevoke:
 		h.intent, h.roster, h.gen = out.Step, v.Roster, w.vols[h.at].gen
-	case StepRefuse:
+	case decision.StepRefuse:
 		w.refuse(h)
-	case StepKeep:
-		if h.disk != DiskReleased {
+	case decision.StepKeep:
+		if h.disk != decision.DiskReleased {
 			return w.startEtcd(i)
 		}
 		h.leaving = true
-	case StepWait:
-	case StepFind, StepOpenBarrier, StepProbe, StepAwaitRecords, StepSeedAlone, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
+	case decision.StepWait:
+	case decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitRecords, decision.StepSeedAlone, decision.StepConsult, decision.StepAdmit, decision.StepFeed, decision.StepClear, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d: after a round, %v by %q", i, out.Step, out.Rule)
 	}
 	return nil
@@ -564,49 +565,49 @@ func (w *world) do(i, vol int8) error {
 	step, disks, gen := h.intent, h.roster, h.gen
 	h.drop()
 	switch step {
-	case StepStage:
+	case decision.StepStage:
 		if w.stage(h) {
 			w.set(h, h.machine.Replan(w.planOf(h, h.plan)))
 		}
-	case StepPrepare:
+	case decision.StepPrepare:
 		w.prepareDisk(h)
-		if !w.examine(h, DiskPrepared) {
+		if !w.examine(h, decision.DiskPrepared) {
 			return w.begin(i)
 		}
 		w.set(h, h.machine.Prepare(w.vols[h.at].id))
-	case StepCommit:
+	case decision.StepCommit:
 		err := w.bind(h, h.plan, disks)
-		if d := &w.vols[h.at]; err != nil || !w.examine(h, DiskPending) || !w.lives[d.life-1].roster.Equal(disks) {
+		if d := &w.vols[h.at]; err != nil || !w.examine(h, decision.DiskPending) || !w.lives[d.life-1].roster.Equal(disks) {
 			if err != nil {
 				return err
 			}
 			return w.begin(i)
 		}
 		w.set(h, h.machine.Commit(disks))
-	case StepRelease:
+	case decision.StepRelease:
 		ok, err := w.free(h, vol, gen)
 		if err != nil {
 			return err
 		}
 		h.released = true
-		if !ok || !w.examine(h, DiskReleased) {
+		if !ok || !w.examine(h, decision.DiskReleased) {
 			return w.begin(i)
 		}
 		w.set(h, h.machine.Release())
 		if w.rules.noLastLook {
 			h.leaving = true
 		}
-	case StepRevoke:
+	case decision.StepRevoke:
 		w.unfree(h, gen)
 		w.refuse(h)
-	case StepWait, StepFind, StepOpenBarrier, StepProbe, StepAwaitRecords, StepSeedAlone, StepKeep, StepRefuse, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitRecords, decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepConsult, decision.StepAdmit, decision.StepFeed, decision.StepClear, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d has no act for %v", i, step)
 	}
 	return nil
 }
 
 // examine reads the result of a step, and reports whether it is the expected one.
-func (w *world) examine(h *simHost, want Disk) bool {
+func (w *world) examine(h *simHost, want decision.Disk) bool {
 	h.sight = w.sightOf(h)
 	h.disk = w.means(h)
 	return h.disk == want
@@ -637,16 +638,16 @@ func (w *world) thaw(i int8) error {
 	ghost := *h
 	ghost.simRun = z.run
 	switch z.run.intent {
-	case StepPrepare:
+	case decision.StepPrepare:
 		w.prepareDisk(&ghost)
-	case StepCommit:
+	case decision.StepCommit:
 		return w.bind(&ghost, z.run.plan, z.run.roster)
-	case StepRelease:
+	case decision.StepRelease:
 		_, err := w.free(&ghost, z.vol, z.run.gen)
 		return err
-	case StepRevoke:
+	case decision.StepRevoke:
 		w.unfree(&ghost, z.run.gen)
-	case StepWait, StepFind, StepOpenBarrier, StepProbe, StepAwaitRecords, StepStage, StepSeedAlone, StepKeep, StepRefuse, StepConsult, StepAdmit, StepFeed, StepClear, StepSetAside, StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitRecords, decision.StepStage, decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepConsult, decision.StepAdmit, decision.StepFeed, decision.StepClear, decision.StepSetAside, decision.StepGiveUp:
 	}
 	return nil
 }
@@ -693,7 +694,7 @@ func (w *world) power(i int8) error {
 func (w *world) withdraw(i int8, slow bool) error {
 	h := &w.hosts[i]
 	d := &w.vols[h.at]
-	if w.meansOf(h, false) != DiskPending {
+	if w.meansOf(h, false) != decision.DiskPending {
 		h.proof = nil
 		return nil
 	}
@@ -735,7 +736,7 @@ func (w *world) withdraw(i int8, slow bool) error {
 // takeBack moves a seed aside, if it is still the one from the proof and still pending.
 func (w *world) takeBack(i int8) {
 	h := &w.hosts[i]
-	if d := &w.vols[h.at]; d.gen == h.taking && (w.meansOf(h, false) == DiskPending || w.rules.takeAny) {
+	if d := &w.vols[h.at]; d.gen == h.taking && (w.meansOf(h, false) == decision.DiskPending || w.rules.takeAny) {
 		d.setAside(true)
 		w.blank(h.at)
 	}

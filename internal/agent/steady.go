@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
 // checkSteady checks every other voter: may the member whose disk is lost be removed? The
@@ -158,7 +159,7 @@ func (a *agent) lags(ctx context.Context, id types.ID, committed uint64) bool {
 // the other one.
 func (a *agent) lostToo(m etcdclient.Member) string {
 	if slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool {
-		return sameURLs(p.Member.PeerURLs, m.PeerURLs) && (p.Now == barrier.IsWaiting || p.Now == barrier.IsPrepared)
+		return hosturl.Same(p.Member.PeerURLs, m.PeerURLs) && (p.Now == barrier.IsWaiting || p.Now == barrier.IsPrepared)
 	}) {
 		return "; its disk is lost, too, so a human must replace one of the two: --if-running=refuse prints the commands"
 	}

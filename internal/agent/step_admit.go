@@ -9,7 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -17,7 +19,7 @@ import (
 // admit adds this node as a learner, in place of the entry that has its URLs if there is one,
 // and writes its seed at once. The seed binds the new ID to this disk. It stays pending until
 // the members of the cluster have shown that they reach this node.
-func (a *agent) admit(ctx context.Context, out Outcome) error {
+func (a *agent) admit(ctx context.Context, out decision.Outcome) error {
 	if !a.mayAct() {
 		return nil
 	}
@@ -26,7 +28,7 @@ func (a *agent) admit(ctx context.Context, out Outcome) error {
 		c.says.Asked = false
 		return nil
 	}
-	if c.says.Mine != Absent {
+	if c.says.Mine != decision.Absent {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err
 		}
@@ -57,26 +59,26 @@ func (a *agent) admit(ctx context.Context, out Outcome) error {
 	if err := a.restart(); err != nil { // from now on this node is that member, and gives agents no answer
 		return err
 	}
-	if a.disk != DiskJoining || a.state.MemberID != m.ID {
+	if a.disk != decision.DiskJoining || a.state.MemberID != m.ID {
 		return nil // another run was faster; the loop decides again, and removes what is not used
 	}
-	a.plan, a.stored, a.records, a.pause = a.planOf(a.state), true, RecordsMine, 0
+	a.plan, a.stored, a.records, a.pause = a.planOf(a.state), true, decision.RecordsMine, 0
 	return nil
 }
 
 // removeOwnEntry removes the entry with this node's URLs, if a quorum of the voters still
 // lists it as it was at the decision.
-func (a *agent) removeOwnEntry(ctx context.Context, out Outcome) (bool, error) {
+func (a *agent) removeOwnEntry(ctx context.Context, out decision.Outcome) (bool, error) {
 	c := &a.cluster
 	voters := c.list.Voters()
 	need := len(voters)/2 + 1
-	if c.says.Mine == OldVoter {
+	if c.says.Mine == decision.OldVoter {
 		need = len(voters) - 1 // the lost one does not answer
 	}
 	if err := a.connect(); err != nil { // all members in the list
 		return false, a.keepRefusedChange(ctx, err)
 	}
-	if c.says.Mine != OldVoter { // a learner has no vote: one answer is enough where all members have one client URL
+	if c.says.Mine != decision.OldVoter { // a learner has no vote: one answer is enough where all members have one client URL
 		need = min(need, len(c.at))
 	}
 	if agreed := c.link.Agreed(ctx, c.mine); agreed < need {
@@ -89,16 +91,16 @@ func (a *agent) removeOwnEntry(ctx context.Context, out Outcome) (bool, error) {
 	}
 	change, cancel := changing(ctx, c.unanswered)
 	defer cancel()
-	c.welcome = c.welcome || c.says.Mine == NewLearner // also if the answer to the removal is late
+	c.welcome = c.welcome || c.says.Mine == decision.NewLearner // also if the answer to the removal is late
 	if err := c.link.Remove(change, c.mine.ID); err != nil {
 		return false, a.keepRefusedChange(ctx, err)
 	}
 	a.Log.Warn("removed a member from the running cluster", zap.String("rule", string(out.Rule)), zap.String("member_id", c.mine.ID.String()),
 		zap.String("name", c.mine.Name), zap.String("was", c.says.Mine.String()), zap.Strings("peer_urls", c.mine.PeerURLs))
-	if c.says.Mine == OldVoter {
+	if c.says.Mine == decision.OldVoter {
 		c.replaced = c.mine.ID
 	}
-	c.says.Mine, c.lost, c.lostSince = Absent, 0, 0
+	c.says.Mine, c.lost, c.lostSince = decision.Absent, 0, 0
 	return true, nil
 }
 
@@ -109,7 +111,7 @@ func (a *agent) noteRemoval() (bool, error) {
 	says := c.says
 	err := a.holdingAnswers(func() error {
 		err := a.dir.note(a.spec(*a.found), seed.Removal{
-			MemberID: c.mine.ID, ClusterID: c.list.ClusterID, Name: c.mine.Name, PeerURLs: c.mine.PeerURLs, Invited: says.Mine == NewLearner,
+			MemberID: c.mine.ID, ClusterID: c.list.ClusterID, Name: c.mine.Name, PeerURLs: c.mine.PeerURLs, Invited: says.Mine == decision.NewLearner,
 		}, a.Log)
 		if err != nil && !changedMeanwhile(err) {
 			return err
@@ -119,7 +121,7 @@ func (a *agent) noteRemoval() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if !isEmpty(a.disk) || a.state.Removal == nil || a.state.Removal.MemberID != c.mine.ID {
+	if !a.disk.Empty() || a.state.Removal == nil || a.state.Removal.MemberID != c.mine.ID {
 		return false, a.restart() // another process changed the directory
 	}
 	c.says = says
@@ -129,7 +131,7 @@ func (a *agent) noteRemoval() (bool, error) {
 // unfinishedRemoval is the removal of an earlier run on this disk: it had removed the entry
 // with this node's URLs and was killed before it added this node. nil: there was none.
 func (a *agent) unfinishedRemoval() *seed.Removal {
-	if a.state == nil || a.state.Removal == nil || a.plan == nil || !sameURLs(a.state.Removal.PeerURLs, a.plan.Self.PeerURLs) {
+	if a.state == nil || a.state.Removal == nil || a.plan == nil || !hosturl.Same(a.state.Removal.PeerURLs, a.plan.Self.PeerURLs) {
 		return nil
 	}
 	r := a.state.Removal

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
@@ -15,7 +16,7 @@ import (
 func (a *agent) awaitRecords(ctx context.Context) error {
 	a.missing = a.cachedUntil()
 	if a.sleep(ctx, a.cached, progress.Wait{For: "stale records to expire", Cause: a.other.Error()}) == nil {
-		a.records, a.asked = RecordsUnasked, false
+		a.records, a.asked = decision.RecordsUnasked, false
 	} else if !sleep.Expired(ctx) {
 		return a.stopped(ctx)
 	}

@@ -12,8 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -26,7 +28,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	if a.barrier != nil {
 		return nil
 	}
-	if !isEmpty(a.disk) {
+	if !a.disk.Empty() {
 		a.checkOwnCert()
 	}
 	if a.watcher == nil {
@@ -46,11 +48,11 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	stamp := a.authorityStamp()
 	cfg := a.barrierConfig()
 	open := barrier.Open
-	if a.dry || a.disk == DiskFirst {
+	if a.dry || a.disk == decision.DiskFirst {
 		open = func(_ context.Context, cfg barrier.Config) (*barrier.Barrier, error) {
 			return barrier.New(cfg)
 		}
-	} else if a.disk != DiskEmpty {
+	} else if a.disk != decision.DiskEmpty {
 		err := seed.Confirm(a.state) // durable before any peer hears of it
 		if changedMeanwhile(err) {
 			return a.inspectAfterRest(ctx)
@@ -161,19 +163,19 @@ func (a *agent) barrierConfig() barrier.Config {
 		}
 	}
 	switch a.disk {
-	case DiskPrepared:
+	case decision.DiskPrepared:
 		cfg.State, cfg.Disk = barrier.Prepared, a.state.DiskID
-	case DiskPending:
+	case decision.DiskPending:
 		cfg.State, cfg.Disk, cfg.Roster = barrier.Committed, a.state.Record.DiskID, a.state.Record.Roster
 		cfg.Plan.Digest, cfg.Plan.Content = a.state.Record.PlanDigest, contentWords(&seed.Plan{Restored: a.state.Record.Restored})
-	case DiskJoining:
+	case decision.DiskJoining:
 		cfg.Mute = true
 		if a.callers != nil { // the members call a new one at once, and try again 100 ms later
 			cfg.Callers = a.callers(a.state.MemberID.String(), a.state.ClusterID.String())
 		}
-	case DiskFirst, DiskUsed, DiskOurs:
+	case decision.DiskFirst, decision.DiskUsed, decision.DiskOurs:
 		cfg.State, cfg.ClusterID = barrier.Committed, a.state.ClusterID.String()
-	case DiskEmpty, DiskReleased, DiskUnnamed, DiskRemoved, DiskPackage, DiskOtherToken, DiskReborn, DiskDamaged:
+	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskReborn, decision.DiskDamaged:
 	}
 	for _, l := range a.Etcd.PeerListeners() {
 		if !l.Unix() {
@@ -181,7 +183,7 @@ func (a *agent) barrierConfig() barrier.Config {
 		}
 	}
 	if a.ListenSelf && len(a.plan.Self.PeerURLs) > 0 {
-		if addr := a.listenSelfAddr(firstHost(a.plan.Self.PeerURLs)); addr.IsValid() {
+		if addr := a.listenSelfAddr(hosturl.FirstHost(a.plan.Self.PeerURLs)); addr.IsValid() {
 			cfg.Listen = etcdconf.ListenSelf(cfg.Listen, addr)
 		}
 	}
@@ -199,7 +201,7 @@ func barrierPlan(plan *seed.Plan) barrier.Plan {
 
 // checkOwnCert reports at once what is wrong with this member's own certificate.
 func (a *agent) checkOwnCert() {
-	host := firstHost(a.plan.Self.PeerURLs)
+	host := hosturl.FirstHost(a.plan.Self.PeerURLs)
 	for _, finding := range barrier.CheckOwnCert(a.peerTLS(), host, time.Now()) {
 		a.warn("this member's own peer certificate: " + finding)
 	}

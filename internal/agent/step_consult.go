@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
@@ -21,7 +22,7 @@ func (a *agent) consult(ctx context.Context) error {
 	if a.clock()-c.asked-c.waited > callTime { // the process may have slept since, and no member could call it
 		c.listening = 0
 	}
-	c.says, c.why, c.lostSince, c.asked = Running{Asked: true, Several: a.severalClusters()}, "", 0, a.clock()
+	c.says, c.why, c.lostSince, c.asked = decision.Running{Asked: true, Several: a.severalClusters()}, "", 0, a.clock()
 	c.waited, c.silent = 0, make(map[types.ID]error)
 	defer func() { c.answered = a.clock() }()
 	if a.Admit == nil {
@@ -52,7 +53,7 @@ func (a *agent) consult(ctx context.Context) error {
 	}
 	c.says.Recent = c.asked-c.strange < recordsTime
 	c.says.Few = len(c.list.Voters()) < fewVoters
-	if a.disk == DiskJoining {
+	if a.disk == decision.DiskJoining {
 		a.consultAsJoiner(ctx)
 		return nil
 	}
@@ -74,7 +75,7 @@ func (a *agent) consult(ctx context.Context) error {
 // consultAsJoiner asks what matters to the learner whose seed is on this disk.
 func (a *agent) consultAsJoiner(ctx context.Context) {
 	c := &a.cluster
-	if c.says.Ours = !a.state.Pending; c.says.Ours && c.says.Mine == OldLearner {
+	if c.says.Ours = !a.state.Pending; c.says.Ours && c.says.Mine == decision.OldLearner {
 		_, err := a.statusOf(ctx, c.mine)
 		c.says.Answers = err == nil
 	}
@@ -92,21 +93,21 @@ func (a *agent) consultAsJoiner(ctx context.Context) {
 func (a *agent) checkEntry(ctx context.Context, since time.Duration) {
 	c := &a.cluster
 	switch c.says.Mine {
-	case OldVoter:
-		if a.IfRunning == Replace {
+	case decision.OldVoter:
+		if a.IfRunning == decision.Replace {
 			a.checkSteady(ctx, since)
 		}
-	case OldLearner:
+	case decision.OldLearner:
 		_, err := a.statusOf(ctx, c.mine)
 		c.says.Answers = err == nil
-		if why := a.whyOthers(ctx); why != "" && !c.says.Answers && a.IfRunning != Refuse { // its name may lead to another machine only from this node
+		if why := a.whyOthers(ctx); why != "" && !c.says.Answers && a.IfRunning != decision.Refuse { // its name may lead to another machine only from this node
 			c.says.Hindered, c.why = true, why
 		}
-	case NewLearner: // removed even if no member can be added now: the voter that is down may be a lost disk, which is replaced only when there is no learner
+	case decision.NewLearner: // removed even if no member can be added now: the voter that is down may be a lost disk, which is replaced only when there is no learner
 		if why := a.whyOthers(ctx); why != "" {
 			c.says.Hindered, c.why = true, why
 		}
-	case Absent, NewVoter:
+	case decision.Absent, decision.NewVoter:
 	}
 }
 

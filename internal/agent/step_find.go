@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -17,7 +18,7 @@ import (
 // find asks discovery: until the answer is complete if a plan is needed, or only briefly if
 // the directory already names its member.
 func (a *agent) find(ctx context.Context) error {
-	if isEmpty(a.disk) {
+	if a.disk.Empty() {
 		return a.findPlan(ctx)
 	}
 	return a.findContradiction(ctx)
@@ -57,7 +58,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 	a.stored, a.other = true, nil
 	a.otherTokenUsed()
 	// Other members may be waiting for a pending seed, so this does not wait.
-	patient := a.disk == DiskOurs
+	patient := a.disk == decision.DiskOurs
 	var final time.Time // when a mismatch becomes final; zero: none seen yet
 	for {
 		found, err := a.findOnce(ctx, provider, patient)
@@ -65,13 +66,13 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		case sleep.Canceled(ctx):
 			return a.interrupted(context.Cause(ctx))
 		case err != nil && ctx.Err() != nil && a.other != nil:
-			a.records = RecordsOther
+			a.records = decision.RecordsOther
 			return nil // the last look was cut off: what was seen before it stands
 		case err != nil:
 			a.other = nil
 			a.noContradiction(found, err)
-			if !a.missing.IsZero() && a.records == RecordsSilent { // what was seen before this look stands
-				a.records, a.other = RecordsNobody, before
+			if !a.missing.IsZero() && a.records == decision.RecordsSilent { // what was seen before this look stands
+				a.records, a.other = decision.RecordsNobody, before
 			}
 			if words := a.otherScheme(); words != "" {
 				a.warn(words + " unless the cluster has a new URL for it")
@@ -80,24 +81,24 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		}
 		plan, err := seed.New(a.spec(found))
 		if err != nil { // a restart never depends on discovery
-			a.records, a.other = RecordsSilent, nil
+			a.records, a.other = decision.RecordsSilent, nil
 			a.warn("the data that are here are kept, and not compared with discovery: " + err.Error())
 			return nil
 		}
 		c := a.state.Compare(plan)
 		if c.SameMember {
-			a.found, a.records, a.other = &found, RecordsMine, nil
+			a.found, a.records, a.other = &found, decision.RecordsMine, nil
 			a.warnOfDifferences(c, plan)
 			return nil
 		}
 		running, moved := a.listing(ctx, found, plan)
 		if moved {
-			a.found, a.records, a.other = &found, RecordsMine, nil
+			a.found, a.records, a.other = &found, decision.RecordsMine, nil
 			a.Log.Info("this member's peer URL was changed in the running cluster while it was down", zap.Strings("peer_urls", plan.Self.PeerURLs))
 			return nil
 		}
 		if a.listedElsewhere(c, found) {
-			a.found, a.records, a.other = &found, RecordsMine, nil
+			a.found, a.records, a.other = &found, decision.RecordsMine, nil
 			a.warn(fmt.Sprintf("the data that are here have this member's peer URL %s, which is %s now; tell the cluster when it runs: %s",
 				strings.Join(c.StoredSelf.PeerURLs, ","), strings.Join(plan.Self.PeerURLs, ","), update(a.etcdctlAt(a.localClientURLs()), a.state.MemberID.String(), plan.Self.PeerURLs)))
 			return nil
@@ -119,7 +120,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 				continue
 			}
 		}
-		a.records = RecordsOther
+		a.records = decision.RecordsOther
 		return nil
 	}
 }

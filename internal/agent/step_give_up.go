@@ -5,10 +5,12 @@ import (
 	"errors"
 
 	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/decision"
 )
 
 // giveUp undoes everything: the learner never voted, and etcd never ran on its seed.
-func (a *agent) giveUp(ctx context.Context, out Outcome) (done bool, err error) {
+func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	if !a.mayAct() {
 		return false, nil
 	}

@@ -1,11 +1,15 @@
 package agent
 
-import "context"
+import (
+	"context"
+
+	"github.com/etcdinit/etcdinit/internal/decision"
+)
 
 // keep ends the run with the directory as it is.
 func (a *agent) keep(ctx context.Context) (done bool, err error) {
 	a.keepAnswering(ctx)
-	if a.disk == DiskReleased && !a.unchanged() { // a volume that was mounted meanwhile must be examined first
+	if a.disk == decision.DiskReleased && !a.unchanged() { // a volume that was mounted meanwhile must be examined first
 		return false, nil
 	}
 	if a.rebirth != nil { // while no etcd can listen here
@@ -16,7 +20,7 @@ func (a *agent) keep(ctx context.Context) (done bool, err error) {
 
 // keepAnswering answers for a moment longer, for peers that still need this agent.
 func (a *agent) keepAnswering(ctx context.Context) {
-	if a.barrier == nil || a.disk != DiskReleased || a.isJoiner() {
+	if a.barrier == nil || a.disk != decision.DiskReleased || a.isJoiner() {
 		return
 	}
 	defer a.span("farewell")()

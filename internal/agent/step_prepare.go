@@ -1,6 +1,10 @@
 package agent
 
-import "go.uber.org/zap"
+import (
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/decision"
+)
 
 // prepare gives the disk its ID, durably, before any peer hears of it.
 func (a *agent) prepare() error {
@@ -15,7 +19,7 @@ func (a *agent) prepare() error {
 	if err := a.reinspect(); err != nil {
 		return err
 	}
-	if a.disk != DiskPrepared {
+	if a.disk != decision.DiskPrepared {
 		return a.restart() // another process changed the directory: decide again
 	}
 	a.Log.Info("all members are there: the disk has its ID", zap.String("disk_id", string(a.state.DiskID)), zap.String("dir", a.state.DataDir))

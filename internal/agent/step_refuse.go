@@ -4,28 +4,29 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // refusal is the data of a decision that ends the run: reason, message, commands. Init adds the facts.
-func (a *agent) refusal(ctx context.Context, out Outcome) error {
+func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	e := a.refuse(out)
-	if out.Rule != RuleForeignDisk || e.Status == 0 {
+	if out.Rule != decision.RuleForeignDisk || e.Status == 0 {
 		e.Status = out.Status
 	}
 	switch out.Rule {
-	case RuleRemovedDisk:
+	case decision.RuleRemovedDisk:
 		e.Commands = a.comeback(ctx)
-	case RuleStrangers, RuleOldRecords:
+	case decision.RuleStrangers, decision.RuleOldRecords:
 		e.Commands = a.removals(ctx, out)
 	default: // the others need no member for their commands
 	}
 	if e.Status == exit.Disagree {
 		e.Msg += "; " + a.place()
 	}
-	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == RuleOtherRuns) {
+	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == decision.RuleOtherRuns) {
 		e.Msg = context.Cause(ctx).Error() + ": " + e.Msg
 	}
 	return e

@@ -1,9 +1,13 @@
 package agent
 
-import "go.uber.org/zap"
+import (
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/decision"
+)
 
 // release removes the mark, durably, before any peer hears of it.
-func (a *agent) release(out Outcome) error {
+func (a *agent) release(out decision.Outcome) error {
 	if !a.mayAct() {
 		return nil
 	}
@@ -19,7 +23,7 @@ func (a *agent) release(out Outcome) error {
 	if err := a.reinspect(); err != nil {
 		return err
 	}
-	if a.disk != DiskReleased || a.state.ClusterID != cluster {
+	if a.disk != decision.DiskReleased || a.state.ClusterID != cluster {
 		a.released = false
 		a.setState(a.state)
 		return a.restart()

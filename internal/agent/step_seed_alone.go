@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // seedAlone writes a seed without waiting for other members.
-func (a *agent) seedAlone(ctx context.Context, out Outcome) error {
+func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	plan := a.plan
-	if out.Rule == RuleNone {
+	if out.Rule == decision.RuleNone {
 		a.warn("--bootstrap-quorum=none: no peer is asked; a member that lost its disk is NOT detected, and seeding it again can destroy acknowledged writes")
 	} else {
 		disk := cmp.Or(a.state.DiskID, roster.NewDiskID())
@@ -20,9 +21,9 @@ func (a *agent) seedAlone(ctx context.Context, out Outcome) error {
 	if err := a.write(ctx, plan); err != nil {
 		return err
 	}
-	if a.disk != DiskOurs || a.state.ClusterID != plan.ClusterID {
+	if a.disk != decision.DiskOurs || a.state.ClusterID != plan.ClusterID {
 		return a.restart() // another process changed the directory
 	}
-	a.records = RecordsMine
+	a.records = decision.RecordsMine
 	return nil
 }

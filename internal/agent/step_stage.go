@@ -60,7 +60,7 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 	if err = a.reinspect(); err != nil { // the directory itself may be new
 		return err
 	}
-	if !isEmpty(a.disk) {
+	if !a.disk.Empty() {
 		return a.restart()
 	}
 	plan, err := a.planFor(*a.found)

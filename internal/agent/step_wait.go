@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -40,8 +41,8 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 }
 
 // wait reports what is missing, then waits for news, or for a time that grows.
-func (a *agent) wait(ctx context.Context, out Outcome) error {
-	if out.Rule == RuleWait && a.disk == DiskEmpty {
+func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
+	if out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty {
 		a.pause = min(max(4*a.pause, minPause), patientPause)
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)
@@ -94,8 +95,8 @@ func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
 
 // forgetLoss forgets since when a lost disk was seen, unless the agent waits for exactly that:
 // each check must confirm it.
-func (a *agent) forgetLoss(out Outcome) {
-	if out.Rule != RuleUnripe {
+func (a *agent) forgetLoss(out decision.Outcome) {
+	if out.Rule != decision.RuleUnripe {
 		a.cluster.lostSince = 0
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
@@ -15,7 +16,7 @@ import (
 // cluster's data.
 func (a *agent) checkVersion(ctx context.Context) {
 	c := &a.cluster
-	joins := a.IfRunning != Refuse || c.says.Mine == NewLearner
+	joins := a.IfRunning != decision.Refuse || c.says.Mine == decision.NewLearner
 	if joins && a.EtcdVersion == "" && a.AskVersion != nil {
 		a.EtcdVersion, a.AskVersion = a.AskVersion(ctx), nil
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -94,11 +95,11 @@ func TestTooLate(t *testing.T) {
 	ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 	defer cancel()
 	<-ctx.Done()
-	for step, word := range map[Step]string{
-		StepFind: "ask discovery", StepOpenBarrier: "ask the other members", StepProbe: "ask the other members",
-		StepPrepare: "write the seed", StepCommit: "write the seed", StepSeedAlone: "write the seed", StepRelease: "release",
+	for step, word := range map[decision.Step]string{
+		decision.StepFind: "ask discovery", decision.StepOpenBarrier: "ask the other members", decision.StepProbe: "ask the other members",
+		decision.StepPrepare: "write the seed", decision.StepCommit: "write the seed", decision.StepSeedAlone: "write the seed", decision.StepRelease: "release",
 	} {
-		done, err := a.act(ctx, Outcome{Step: step})
+		done, err := a.act(ctx, decision.Outcome{Step: step})
 		if !done {
 			t.Errorf("%s: it goes on", step)
 		}
@@ -209,7 +210,7 @@ func TestInterrupted(t *testing.T) {
 		a.plan, a.state = n.plan(t), n.state(t)
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(interrupt())
-		err := a.seedAlone(ctx, Outcome{Rule: RuleAlone})
+		err := a.seedAlone(ctx, decision.Outcome{Rule: decision.RuleAlone})
 		if exit.Of(err) != exit.Interrupted || !strings.HasSuffix(err.Error(), ": nothing was written") {
 			t.Errorf("got %v", err)
 		}
@@ -323,20 +324,20 @@ func TestPauseEnds(t *testing.T) {
 	a.OnWait = func(w progress.Wait) { told = w }
 	a.watcher, a.pause = &recordWatcher{moved: make(chan struct{}, 1)}, maxPause
 	a.watcher.moved <- struct{}{}
-	if err := a.wait(t.Context(), Outcome{}); err != nil || a.pause != 0 || told.Next < maxPause {
+	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || a.pause != 0 || told.Next < maxPause {
 		t.Errorf("%v, and the next pause grows from %v", err, a.pause)
 	}
-	for disk, most := range map[Disk]time.Duration{DiskEmpty: patientPause, DiskPrepared: maxPause} {
+	for disk, most := range map[decision.Disk]time.Duration{decision.DiskEmpty: patientPause, decision.DiskPrepared: maxPause} {
 		a.disk, a.pause = disk, patientPause
 		a.watcher.moved <- struct{}{}
-		if err := a.wait(t.Context(), Outcome{Rule: RuleWait}); err != nil || told.Next < most || told.Next > 2*most {
+		if err := a.wait(t.Context(), decision.Outcome{Rule: decision.RuleWait}); err != nil || told.Next < most || told.Next > 2*most {
 			t.Errorf("%v, %s: a pause of %v, want at least %v", err, disk, told.Next, most)
 		}
 	}
 	a.pause = maxPause
 	a.view.Peers = []barrier.PeerView{{Now: barrier.Unstarted}}
 	a.watcher.moved <- struct{}{}
-	if err := a.wait(t.Context(), Outcome{}); err != nil || told.Next > 2*settlePause {
+	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || told.Next > 2*settlePause {
 		t.Errorf("%v, a pause of %v", err, told.Next)
 	}
 }

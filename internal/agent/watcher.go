@@ -14,7 +14,9 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/dial"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
 // recordWatcher looks up the records again while an agent waits. It has its own goroutine, so
@@ -168,7 +170,7 @@ func (a *agent) askRecords() {
 			a.watcher.askEvery(recheckSoon)
 			return
 		case p.Agreed, p.Bound, p.LeftOut:
-		case a.disk == DiskEmpty && there(p, nil):
+		case a.disk == decision.DiskEmpty && p.Now.Agrees() && p.Now != barrier.IsReleased:
 			present++
 		case p.Now != barrier.Silent, p.Heard, time.Since(a.barrierOpened) < recheckSeldom:
 			every = recheckRecords
@@ -203,8 +205,8 @@ func (a *agent) takeRecords() error {
 		return nil
 	}
 	rebind := a.ListenSelf && a.barrier != nil && a.found != nil && found.Addr != a.found.Addr
-	if !isEmpty(a.disk) {
-		if a.disk != DiskPending || !sameURLs(found.Peer().PeerURLs, a.plan.Self.PeerURLs) { // the handoff uses its client URLs
+	if !a.disk.Empty() {
+		if a.disk != decision.DiskPending || !hosturl.Same(found.Peer().PeerURLs, a.plan.Self.PeerURLs) { // the handoff uses its client URLs
 			return nil
 		}
 		if a.found = found; rebind {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -111,7 +112,7 @@ func (p *pendingProof) stillAdvises(v *barrier.View, now time.Duration) bool {
 
 // updateProof adds the last round to the proof, while a seed waits.
 func (a *agent) updateProof() {
-	if a.disk != DiskPending || a.proof.stillAdvises(&a.view, a.clock()) {
+	if a.disk != decision.DiskPending || a.proof.stillAdvises(&a.view, a.clock()) {
 		return
 	}
 	if !diskReplaced(&a.view) {
@@ -133,7 +134,7 @@ func Withdraw(ctx context.Context, cfg Config) ([]string, error) {
 	if err := a.inspectDisk(); err != nil {
 		return nil, err
 	}
-	if a.disk == DiskReborn { // the pending seed is next to the data
+	if a.disk == decision.DiskReborn { // the pending seed is next to the data
 		etcd := *a.Etcd
 		var err error
 		if etcd.DataDir, etcd.WALDir, err = seed.RebirthDirs(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
@@ -144,7 +145,7 @@ func Withdraw(ctx context.Context, cfg Config) ([]string, error) {
 			return nil, err
 		}
 	}
-	if a.disk != DiskPending {
+	if a.disk != decision.DiskPending {
 		return nil, &exit.Error{Status: exit.Foreign, Reason: "not-pending", Msg: fmt.Sprintf("nothing to withdraw: %s is %s; only a seed that is bound to a roster and not released can be withdrawn", a.Etcd.DataDir, a.disk)}
 	}
 	if err := a.findContradiction(ctx); err != nil {
@@ -178,7 +179,7 @@ func (a *agent) unproven(ctx context.Context) error {
 	if !sleep.Expired(ctx) {
 		return a.stopped(ctx)
 	}
-	out := Outcome{}
+	out := decision.Outcome{}
 	for _, p := range a.view.Peers {
 		if !p.Bound {
 			out.Peers = append(out.Peers, p)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -16,7 +17,7 @@ import (
 )
 
 // awaited is the short form for the progress line.
-func (a *agent) awaited(out Outcome) string {
+func (a *agent) awaited(out decision.Outcome) string {
 	if text := a.joinAwaited(out); text != "" {
 		return text
 	}
@@ -29,7 +30,7 @@ func (a *agent) awaited(out Outcome) string {
 }
 
 // rows are the peers that the agent waits for.
-func (a *agent) rows(out Outcome) []progress.Row {
+func (a *agent) rows(out decision.Outcome) []progress.Row {
 	list := make([]progress.Row, 0, len(out.Peers))
 	for i := range out.Peers {
 		p := &out.Peers[i]
@@ -49,7 +50,7 @@ func (a *agent) rows(out Outcome) []progress.Row {
 }
 
 // why says for each peer why the run must wait.
-func (a *agent) why(out Outcome) string {
+func (a *agent) why(out decision.Outcome) string {
 	if text := a.joinWhy(out); text != "" {
 		return text
 	}
@@ -74,7 +75,7 @@ func (a *agent) why(out Outcome) string {
 
 // rememberPeers keeps why the run waits for each peer. Members with the same --timeout end one after
 // the other, and the last one must still say what they disagreed about.
-func (a *agent) rememberPeers(out Outcome) {
+func (a *agent) rememberPeers(out decision.Outcome) {
 	seen := make(map[string]string)
 	for i := range out.Peers {
 		if p := &out.Peers[i]; unreachable(p) {
@@ -146,7 +147,7 @@ func (a *agent) standing(p *barrier.PeerView) string {
 		}
 		return name + " plans another cluster (" + string(last.Answer.State) + ", at " + last.Addr + "): " + a.planDiff(last.Answer.Members)
 	case barrier.IsWaiting:
-		if a.disk == DiskPending {
+		if a.disk == decision.DiskPending {
 			return a.lostSeat(p)
 		}
 		return name + " has not committed yet (it is there, at " + url + ")"
@@ -167,11 +168,11 @@ func (a *agent) preparedWords(p *barrier.PeerView, url string) string {
 	name, theirs := p.Member.Name, p.Last.Answer.Proposal
 	compare := "; compare the addresses that etcdinit discover prints here and on " + name + " (" + url + ")"
 	switch {
-	case a.disk == DiskPending && a.view.Roster.Disk(p.Member.ID) != p.Last.Answer.Disk:
+	case a.disk == decision.DiskPending && a.view.Roster.Disk(p.Member.ID) != p.Last.Answer.Disk:
 		return a.lostSeat(p)
 	case theirs == nil:
 		return name + " has not committed yet (it does not see all members, at " + url + ")"
-	case a.disk == DiskPending || a.disk == DiskFirst:
+	case a.disk == decision.DiskPending || a.disk == decision.DiskFirst:
 		return name + " has not committed yet (it is prepared, at " + url + ")"
 	}
 	mine := a.view.Plan.Me()
@@ -202,7 +203,7 @@ func (a *agent) boundWords(p *barrier.PeerView, url string) string {
 	name, r := p.Member.Name, p.Last.Answer.Roster
 	theirs := r.Disk(a.plan.MemberID.String())
 	switch {
-	case a.disk == DiskPending:
+	case a.disk == decision.DiskPending:
 		return fmt.Sprintf("%s is bound to another roster (cluster %s, disk %s; this seed: cluster %s, with disk %s for %s)", name, p.Last.Answer.ClusterID, p.Last.Answer.Disk, a.view.ClusterID, a.view.Roster.Disk(p.Member.ID), name)
 	case theirs != "" && theirs != a.view.Disk && a.view.Disk != "":
 		return fmt.Sprintf("%s is bound to a roster with another disk for %s (%s, this node's is %s): that disk was lost or moved after %s (%s) had committed", name, a.plan.Self.Name, theirs, a.view.Disk, name, url)
@@ -252,7 +253,7 @@ func (a *agent) ownWords() string {
 	if last.Trust != barrier.Trusted {
 		return "this member's own certificate is refused at its own peer URL " + url + ": " + last.Detail
 	}
-	if a.reached() || a.dry || a.disk == DiskFirst { // the last two do not answer there
+	if a.reached() || a.dry || a.disk == decision.DiskFirst { // the last two do not answer there
 		return ""
 	}
 	return fmt.Sprintf("this member's own peer URL %s does not lead to it: %s (check that its name resolves to this node, and that listen-peer-urls covers it; behind NAT without hairpin this is normal)", url, last.Detail)
@@ -309,7 +310,7 @@ func (a *agent) planDiff(theirs []barrier.Member) string {
 }
 
 // contradictionWords says what a check after the release has shown.
-func (a *agent) contradictionWords(out Outcome) string {
+func (a *agent) contradictionWords(out decision.Outcome) string {
 	if len(out.Peers) > 0 {
 		return fmt.Sprintf("the etcd at %s lists %s as started", at(out.Peers), a.me())
 	}
@@ -317,15 +318,15 @@ func (a *agent) contradictionWords(out Outcome) string {
 }
 
 // disagreement is the refusal when the members have not agreed in time.
-func (a *agent) disagreement(out Outcome) *exit.Error {
+func (a *agent) disagreement(out decision.Outcome) *exit.Error {
 	return &exit.Error{Reason: "peers-disagree", Msg: fmt.Sprintf("not all %d members agree to start: %s; %s", len(a.plan.Members), a.why(out), a.committedWords())}
 }
 
 // pendingRefusal is the error of a pending seed whose time is over: what is missing, and the
 // way out if there is one.
-func (a *agent) pendingRefusal(out Outcome) *exit.Error {
+func (a *agent) pendingRefusal(out decision.Outcome) *exit.Error {
 	e := a.disagreement(out)
-	if a.disk == DiskFirst {
+	if a.disk == decision.DiskFirst {
 		e.Reason = "first-edition-seed"
 		e.Msg += "; it was made by an earlier version of etcdinit: if none of its members was started, move it aside on every node"
 		e.Commands = a.aside("first-edition")
@@ -353,7 +354,7 @@ func (a *agent) wayOut() (reason, words string, commands []string) {
 		}
 	}
 	switch diff := a.recordsDiffer(); {
-	case a.disk != DiskPending:
+	case a.disk != decision.DiskPending:
 		return "", "", nil
 	case a.proof.holds():
 		return "roster-lost", "no write can have been acknowledged: too many of its disks have never been released; withdraw the seed on each of these nodes, while init runs on the others", a.withdrawal()
@@ -370,7 +371,7 @@ func (a *agent) wayOut() (reason, words string, commands []string) {
 // recordsDiffer compares the members of a pending seed with the records; "" if they are the same, or
 // not known.
 func (a *agent) recordsDiffer() string {
-	if a.disk != DiskPending || a.found == nil || a.found.Self < 0 {
+	if a.disk != decision.DiskPending || a.found == nil || a.found.Self < 0 {
 		return ""
 	}
 	plan, err := seed.New(a.spec(*a.found))
@@ -382,7 +383,7 @@ func (a *agent) recordsDiffer() string {
 
 // uncalledWords says that other nodes answer but none calls; "" if that is not so.
 func (a *agent) uncalledWords() string {
-	if a.barrierOpened.IsZero() || time.Since(a.barrierOpened) < uncalledTime || a.dry || a.disk == DiskFirst || a.reached() {
+	if a.barrierOpened.IsZero() || time.Since(a.barrierOpened) < uncalledTime || a.dry || a.disk == decision.DiskFirst || a.reached() {
 		return ""
 	}
 	var answer []string
@@ -444,15 +445,7 @@ func hostOf(p *barrier.PeerView) string {
 	if p.Last.URL != "" {
 		return hosturl.Host(p.Last.URL)
 	}
-	return firstHost(p.Member.PeerURLs)
-}
-
-// firstHost returns the host of the first URL, or "" for an empty list.
-func firstHost(urls []string) string {
-	if len(urls) > 0 {
-		return hosturl.Host(urls[0])
-	}
-	return ""
+	return hosturl.FirstHost(p.Member.PeerURLs)
 }
 
 // Seen says in words what was seen of a peer in addition to its state.

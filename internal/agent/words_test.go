@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -107,15 +108,15 @@ func TestHints(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			a := wordsAgent(t, tt.self, tt.names...)
 			a.sees(tt.peers)
-			if text := a.hint(Decide(a.input(false)).Peers); text != "" {
+			if text := a.hint(decision.Decide(a.input(false)).Peers); text != "" {
 				t.Errorf("a hint about pods outside of a pod: %s", text)
 			}
 			a.Pod = true
-			out := Decide(a.input(false))
-			if out.Step != StepWait {
+			out := decision.Decide(a.input(false))
+			if out.Step != decision.StepWait {
 				t.Fatalf("decided %q, not a wait", out.Rule)
 			}
-			err := a.refusal(t.Context(), Decide(a.input(true)))
+			err := a.refusal(t.Context(), decision.Decide(a.input(true)))
 			wantRefusal(t, err, exit.Disagree, "peers-disagree")
 			for where, text := range map[string]string{"the progress line": a.why(out), "the refusal": err.Error()} {
 				for _, hint := range []string{ordered, sidecar} {
@@ -145,7 +146,7 @@ func TestPlace(t *testing.T) {
 		"static:?peer=a=http://192.0.2.1:2380":     "static:",
 	} {
 		a.Source = source
-		last := a.refusal(t.Context(), Decide(a.input(true))).Error()
+		last := a.refusal(t.Context(), decision.Decide(a.input(true))).Error()
 		if tail := "this node is a (http://a.example.org:2380), its data-dir " + a.Etcd.DataDir + ", the members come from " + want; !strings.HasSuffix(last, tail) {
 			t.Errorf("%s: %s", source, last)
 		}
@@ -158,7 +159,7 @@ func TestRows(t *testing.T) {
 	look := func(peers map[string]barrier.Sighting) map[string]progress.Row {
 		a.sees(peers)
 		rows := map[string]progress.Row{}
-		for _, r := range a.rows(Decide(a.input(false))) {
+		for _, r := range a.rows(decision.Decide(a.input(false))) {
 			rows[r.Name] = r
 		}
 		return rows
@@ -298,11 +299,11 @@ func TestDistrust(t *testing.T) {
 			a.sees(map[string]barrier.Sighting{"b": tt.seen, "c": {Kind: barrier.Garbage}})
 			b := slices.IndexFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Member.Name == "b" })
 			a.view.Peers[b].Refused = tt.refused
-			out := Decide(a.input(false))
+			out := decision.Decide(a.input(false))
 			if short := a.awaited(out); !strings.Contains(short, tt.short) {
 				t.Errorf("%q, want %q", short, tt.short)
 			}
-			last := a.refusal(t.Context(), Decide(a.input(true))).Error()
+			last := a.refusal(t.Context(), decision.Decide(a.input(true))).Error()
 			if strings.Contains(last, "silent") {
 				t.Errorf("called silent: %s", last)
 			}
@@ -336,7 +337,7 @@ func TestWithoutRefusal(t *testing.T) {
 		a := wordsAgent(t, "b", tt.members...)
 		a.Without = tt.left
 		a.sees(nil)
-		wantRefusal(t, a.refusal(t.Context(), Decide(a.input(false))), exit.Config, "without", tt.want...)
+		wantRefusal(t, a.refusal(t.Context(), decision.Decide(a.input(false))), exit.Config, "without", tt.want...)
 	}
 	a := wordsAgent(t, "b", "b")
 	a.Without = []string{"d"}
@@ -347,39 +348,39 @@ func TestWithoutRefusal(t *testing.T) {
 
 // TestEveryRefusalHasWords: each rule that can end a run has its own reason and message.
 func TestEveryRefusalHasWords(t *testing.T) {
-	reasons := make(map[Rule]string)
-	for _, r := range table() {
-		if r.status == exit.Done {
+	reasons := make(map[decision.Rule]string)
+	for _, r := range decision.NewTable() {
+		if r.Status == exit.Done {
 			continue
 		}
 		a := wordsAgent(t, "a", "a", "b", "c")
 		id := func(i int) string { return a.plan.Members[i].ID.String() }
 		self := &seed.Member{ID: a.plan.MemberID, Name: "a", PeerURLs: a.plan.Self.PeerURLs}
 		disk, other := someDisk("a"), someDisk("b")
-		roster := seed.Roster{{Member: id(0), Disk: disk}, {Member: id(1), Disk: disk}, {Member: id(2), Disk: other}}
+		disks := seed.Roster{{Member: id(0), Disk: disk}, {Member: id(1), Disk: disk}, {Member: id(2), Disk: other}}
 		a.state.Self, a.state.MemberID, a.state.ClusterID, a.state.DiskID = self, a.plan.MemberID, 7, disk
-		a.state.Record = &seed.Record{Token: "stored", Roster: roster}
-		special := map[Rule]func(*seed.State){
-			RuleReborn:      func(s *seed.State) { s.Rebirth = "data/.etcdinit-rebirth" },
-			RuleDamaged:     func(s *seed.State) { s.Kind, s.Reason = seed.Broken, "torn" },
-			RuleUnnamed:     func(s *seed.State) { s.Kind, s.Self = seed.Valid, nil },
-			RuleRemovedDisk: func(s *seed.State) { s.Kind, s.Removed = seed.Valid, []types.ID{s.MemberID} },
+		a.state.Record = &seed.Record{Token: "stored", Roster: disks}
+		special := map[decision.Rule]func(*seed.State){
+			decision.RuleReborn:      func(s *seed.State) { s.Rebirth = "data/.etcdinit-rebirth" },
+			decision.RuleDamaged:     func(s *seed.State) { s.Kind, s.Reason = seed.Broken, "torn" },
+			decision.RuleUnnamed:     func(s *seed.State) { s.Kind, s.Self = seed.Valid, nil },
+			decision.RuleRemovedDisk: func(s *seed.State) { s.Kind, s.Removed = seed.Valid, []types.ID{s.MemberID} },
 		}
-		if set := special[r.rule]; set != nil {
+		if set := special[r.Rule]; set != nil {
 			set(a.state)
 		}
 		a.other = &exit.Error{Reason: "foreign-data", Msg: "another member's"}
 		a.Without = []string{"x"}
 		a.sees(map[string]barrier.Sighting{"b": {Kind: barrier.Etcd, ClusterID: "c9", Members: []barrier.Member{{ID: "b", Name: "b"}}}})
-		a.view.Roster = roster
+		a.view.Roster = disks
 		a.cluster.why = "it does not answer"
 		a.view.SelfLast = barrier.Sighting{Addr: "192.0.2.9:2380", Answer: barrier.Answer{State: barrier.Waiting}}
-		if r.rule == RuleTwin {
+		if r.Rule == decision.RuleTwin {
 			a.view.Self = barrier.Double
 		}
-		out := Outcome{Step: StepRefuse, Rule: r.rule, Status: r.status, Peers: a.view.Peers[:1]}
+		out := decision.Outcome{Step: decision.StepRefuse, Rule: r.Rule, Status: r.Status, Peers: a.view.Peers[:1]}
 		var err error
-		if r.step == StepRevoke {
+		if r.Step == decision.StepRevoke {
 			err = a.revoke(out)
 		} else {
 			err = a.refusal(t.Context(), out)
@@ -387,21 +388,21 @@ func TestEveryRefusalHasWords(t *testing.T) {
 		e := exit.Refusal(err)
 		switch {
 		case e == nil || e.Reason == "" || e.Msg == "" || e.Reason == "bug" || strings.Contains(e.Msg, "no words"):
-			t.Errorf("%s: %+v", r.rule, e)
-		case e.Status != r.status:
-			t.Errorf("%s: status %d, want %d", r.rule, e.Status, r.status)
+			t.Errorf("%s: %+v", r.Rule, e)
+		case e.Status != r.Status:
+			t.Errorf("%s: status %d, want %d", r.Rule, e.Status, r.Status)
 		case strings.ContainsAny(e.Msg, "\n\t") || strings.Contains(e.Msg, "%!") || strings.HasSuffix(e.Msg, "; ") || strings.Contains(e.Msg, ": ;"):
-			t.Errorf("%s: %q", r.rule, e.Msg)
+			t.Errorf("%s: %q", r.Rule, e.Msg)
 		}
 		if e != nil {
-			reasons[r.rule] = e.Reason
+			reasons[r.Rule] = e.Reason
 		}
 	}
 	if len(reasons) < 15 {
 		t.Errorf("only %d rules refuse: %v", len(reasons), reasons)
 	}
 	a := wordsAgent(t, "a", "a")
-	if e := exit.Refusal(a.refusal(t.Context(), Outcome{Rule: RuleKeep, Status: exit.Bug})); e == nil || e.Reason != "bug" {
+	if e := exit.Refusal(a.refusal(t.Context(), decision.Outcome{Rule: decision.RuleKeep, Status: exit.Bug})); e == nil || e.Reason != "bug" {
 		t.Errorf("a rule that does not refuse: %+v", e)
 	}
 }
@@ -418,37 +419,37 @@ func TestWordsOfPeers(t *testing.T) {
 	mine := someDisk("a")
 	for _, tt := range []struct {
 		name string
-		disk Disk
+		disk decision.Disk
 		see  func(*agent) barrier.Sighting
 		want []string
 	}{
-		{"silent", DiskEmpty, func(*agent) barrier.Sighting { return barrier.Sighting{Detail: "no route"} }, []string{"b is silent (http://b.example.org:2380: no route)"}},
-		{"garbage", DiskEmpty, func(*agent) barrier.Sighting {
+		{"silent", decision.DiskEmpty, func(*agent) barrier.Sighting { return barrier.Sighting{Detail: "no route"} }, []string{"b is silent (http://b.example.org:2380: no route)"}},
+		{"garbage", decision.DiskEmpty, func(*agent) barrier.Sighting {
 			return barrier.Sighting{Kind: barrier.Garbage, Detail: "HTTP 418"}
 		}, []string{"b cannot be understood (http://b.example.org:2380: HTTP 418)"}},
-		{"waiting", DiskPrepared, func(*agent) barrier.Sighting { return agentIs(barrier.Waiting) }, []string{"b has not committed yet (it is there, at http://b.example.org:2380)"}},
-		{"prepared, sees not all", DiskPrepared, func(*agent) barrier.Sighting {
+		{"waiting", decision.DiskPrepared, func(*agent) barrier.Sighting { return agentIs(barrier.Waiting) }, []string{"b has not committed yet (it is there, at http://b.example.org:2380)"}},
+		{"prepared, sees not all", decision.DiskPrepared, func(*agent) barrier.Sighting {
 			return agentIs(barrier.Prepared, func(a *barrier.Answer) { a.Disk = someDisk("b") })
 		}, []string{"b has not committed yet (it does not see all members"}},
-		{"bound without me", DiskPrepared, func(a *agent) barrier.Sighting {
+		{"bound without me", decision.DiskPrepared, func(a *agent) barrier.Sighting {
 			return agentIs(barrier.Committed, func(x *barrier.Answer) {
 				x.Disk = someDisk("b")
 				x.Roster = a.seats(map[string]seed.DiskID{"b": "b"})
 			})
 		}, []string{"b is bound to a roster that leaves out a (its --without)"}},
-		{"bound with another disk of mine", DiskPrepared, func(a *agent) barrier.Sighting {
+		{"bound with another disk of mine", decision.DiskPrepared, func(a *agent) barrier.Sighting {
 			return agentIs(barrier.Committed, func(x *barrier.Answer) {
 				x.Disk = someDisk("b")
 				x.Roster = a.seats(map[string]seed.DiskID{"a": "f", "b": "b"})
 			})
 		}, []string{"b is bound to a roster with another disk for a (" + string(someDisk("f")), "this node's is " + string(mine), "lost or moved after b (http://b.example.org:2380)"}},
-		{"an etcd", DiskPrepared, func(*agent) barrier.Sighting { return barrier.Sighting{Kind: barrier.Etcd, ClusterID: "c9"} }, []string{"an etcd of another cluster (ID c9) answers for b at http://b.example.org:2380"}},
+		{"an etcd", decision.DiskPrepared, func(*agent) barrier.Sighting { return barrier.Sighting{Kind: barrier.Etcd, ClusterID: "c9"} }, []string{"an etcd of another cluster (ID c9) answers for b at http://b.example.org:2380"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := wordsAgent(t, "a", "a", "b")
 			a.disk = tt.disk
 			start := barrier.Start{State: barrier.Waiting}
-			if tt.disk == DiskPrepared {
+			if tt.disk == decision.DiskPrepared {
 				start = barrier.Start{State: barrier.Prepared, Disk: mine}
 			}
 			a.seesAs(start, map[string]barrier.Sighting{"b": tt.see(a)})
@@ -671,10 +672,10 @@ func TestAside(t *testing.T) {
 func TestPendingProof(t *testing.T) {
 	const run1, run2 = "run 1", "run 2"
 	a := wordsAgent(t, "a", "a", "b", "c", "d", "e")
-	roster := a.seats(map[string]seed.DiskID{"a": "a", "b": "b", "c": "c", "d": "d", "e": "e"})
+	disks := a.seats(map[string]seed.DiskID{"a": "a", "b": "b", "c": "c", "d": "d", "e": "e"})
 	pending := func(run string) func(*barrier.PeerView) {
 		return func(p *barrier.PeerView) {
-			p.Now, p.Last.Answer.Roster, p.Last.Answer.Nonce = barrier.IsCommitted, roster, run
+			p.Now, p.Last.Answer.Roster, p.Last.Answer.Nonce = barrier.IsCommitted, disks, run
 		}
 	}
 	is := func(s barrier.Standing) func(*barrier.PeerView) {
@@ -686,10 +687,10 @@ func TestPendingProof(t *testing.T) {
 		}
 	}
 	bound := func(p *barrier.PeerView) { // to another roster
-		p.Now, p.Last.Answer.Roster, p.Last.Answer.Nonce = barrier.IsCommitted, roster[1:], run1
+		p.Now, p.Last.Answer.Roster, p.Last.Answer.Nonce = barrier.IsCommitted, disks[1:], run1
 	}
 	look := func(peers map[string]func(*barrier.PeerView)) *barrier.View {
-		v := &barrier.View{Plan: barrierPlan(a.plan), Roster: roster, ClusterID: "c0ffee"}
+		v := &barrier.View{Plan: barrierPlan(a.plan), Roster: disks, ClusterID: "c0ffee"}
 		for _, m := range v.Plan.Others() {
 			p := barrier.PeerView{Member: m, Now: barrier.IsWaiting}
 			if set := peers[m.Name]; set != nil {
@@ -748,7 +749,7 @@ func TestPendingProof(t *testing.T) {
 		}{
 			"proven":          {[]peers{enough, enough}, ended, time.Second, true},
 			"too few disks":   {[]peers{{"b": pending(run1)}}, ended, time.Second, true},
-			"a disk is back":  {[]peers{{}}, peers{"b": func(p *barrier.PeerView) { p.Last.Answer.Disk = roster.Disk(p.Member.ID) }, "c": is(barrier.Silent)}, time.Second, false},
+			"a disk is back":  {[]peers{{}}, peers{"b": func(p *barrier.PeerView) { p.Last.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(barrier.Silent)}, time.Second, false},
 			"not proven yet":  {[]peers{enough}, ended, time.Second, false},
 			"long ago":        {[]peers{enough, enough}, ended, adviceTime, false},
 			"all answer":      {[]peers{enough, enough}, enough, time.Second, false},
@@ -870,17 +871,17 @@ func TestOtherwise(t *testing.T) {
 		t.Errorf("%+v", e)
 	}
 	a.noContradiction(Found{Self: -1}, errors.New("odd"))
-	if a.records != RecordsSilent || a.messageEnd != ", DNS not used" || len(a.warnings) > 0 {
+	if a.records != decision.RecordsSilent || a.messageEnd != ", DNS not used" || len(a.warnings) > 0 {
 		t.Errorf("records %d, remark %q, warnings %q", a.records, a.messageEnd, a.warnings)
 	}
 	a.noContradiction(Found{Self: -1}, &discovery.Error{Kind: discovery.NotSelf, Msg: "nobody"})
-	if a.records != RecordsSilent {
+	if a.records != decision.RecordsSilent {
 		t.Errorf("an empty set says that this node is nobody: %d", a.records)
 	}
-	if _, err := a.act(t.Context(), Outcome{Step: Step(99)}); err == nil {
+	if _, err := a.act(t.Context(), decision.Outcome{Step: decision.Step(99)}); err == nil {
 		t.Error("an unknown step passes")
 	}
-	for d := DiskEmpty; d <= DiskDamaged; d++ {
+	for d := decision.DiskEmpty; d <= decision.DiskDamaged; d++ {
 		if d.String() == "" {
 			t.Errorf("no words for disk %d", int(d))
 		}
@@ -959,7 +960,7 @@ func TestRefusalURLOrder(t *testing.T) {
 		{ID: "c", Name: "c", PeerURLs: []string{"http://c:2380"}, ClientURLs: []string{"http://c:2379"}, Started: true},
 	}}
 	a.sees(map[string]barrier.Sighting{"b": s, "c": s})
-	e := a.refuse(Decide(a.input(false)))
+	e := a.refuse(decision.Decide(a.input(false)))
 	if commands := strings.Join(e.Commands, "\n"); strings.Contains(e.Msg, "does not list") || !strings.Contains(commands, "member remove abc") || strings.Contains(commands, "http://10.0.0.1:2379") {
 		t.Errorf("%s\n%s", e.Msg, commands)
 	}

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -59,7 +60,7 @@ func (a *app) runExec(c *cli.Context) error {
 	ask := func(ctx context.Context) string { return a.etcdVersion(ctx, path) }
 	switch {
 	case cfg.EtcdVersion != "":
-	case cfg.IfRunning != agent.Refuse || cfg.Restore != nil:
+	case cfg.IfRunning != decision.Refuse || cfg.Restore != nil:
 		cfg.EtcdVersion = ask(c.Context)
 	default: // most runs do not need it
 		cfg.AskVersion = ask

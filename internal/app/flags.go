@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/seed"
@@ -75,7 +76,7 @@ func seedFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "bootstrap-quorum", Value: agent.QuorumAll, Usage: "`all`: no etcd starts before all members agree; none: do not ask the other members, and use the cluster ID that etcd computes", EnvVars: []string{"ETCDINIT_BOOTSTRAP_QUORUM"}, Category: groupSafe},
 		&cli.StringSliceFlag{Name: "without", Usage: "start the cluster without member `NAME`, even if it answers (at most a minority; give all other members the same); it joins later", Category: groupSafe},
-		&cli.StringFlag{Name: "if-running", Value: string(agent.Refuse), Usage: "if this disk is empty but its cluster already runs: `refuse` (unless this node was already added as a learner), join (add it as a learner), or replace (also remove the member that lost this disk)", EnvVars: []string{"ETCDINIT_IF_RUNNING"}, Category: groupSafe},
+		&cli.StringFlag{Name: "if-running", Value: string(decision.Refuse), Usage: "if this disk is empty but its cluster already runs: `refuse` (unless this node was already added as a learner), join (add it as a learner), or replace (also remove the member that lost this disk)", EnvVars: []string{"ETCDINIT_IF_RUNNING"}, Category: groupSafe},
 		&cli.DurationFlag{Name: "replace-after", Value: 5 * time.Minute, Usage: "with --if-running=replace: replace the member only after `DURATION`, if all others were healthy all that time; with join and replace: remove another learner that blocks this node after that time without an answer", EnvVars: []string{"ETCDINIT_REPLACE_AFTER"}, Category: groupSafe},
 		&cli.StringFlag{Name: "feed", Value: feedAuto, Usage: "`auto`: a joining node copies the database from a follower, which spares the leader; off: the leader sends everything", EnvVars: []string{"ETCDINIT_FEED"}, Category: groupSafe},
 		&cli.StringFlag{Name: "require-mark", Usage: "write nothing unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the directory or above it, so that an unmounted volume is not taken for a lost disk", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Category: groupSafe},

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 )
@@ -26,11 +27,11 @@ const skipVerify = "insecure-skip-tls-verify"
 
 // joinConfig reads the settings for a cluster that already runs.
 func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
-	cfg.IfRunning, cfg.ReplaceAfter = agent.IfRunning(cmp.Or(c.String("if-running"), string(agent.Refuse))), c.Duration("replace-after")
+	cfg.IfRunning, cfg.ReplaceAfter = decision.IfRunning(cmp.Or(c.String("if-running"), string(decision.Refuse))), c.Duration("replace-after")
 	cfg.RequireMark, cfg.EtcdVersion = c.String("require-mark"), c.String("etcd-version")
 	var errs []error
 	switch cfg.IfRunning {
-	case agent.Refuse, agent.Join, agent.Replace:
+	case decision.Refuse, decision.Join, decision.Replace:
 	default:
 		errs = append(errs, fmt.Errorf("--if-running %q is not refuse, join or replace", cfg.IfRunning))
 	}
@@ -44,7 +45,7 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 	if cfg.ReplaceAfter < 0 {
 		errs = append(errs, fmt.Errorf("--replace-after %s is negative", cfg.ReplaceAfter))
 	}
-	if cfg.IfRunning == agent.Replace && cfg.Timeout > 0 && cfg.Timeout <= cfg.ReplaceAfter {
+	if cfg.IfRunning == decision.Replace && cfg.Timeout > 0 && cfg.Timeout <= cfg.ReplaceAfter {
 		errs = append(errs, fmt.Errorf("--timeout %s ends before --replace-after %s has passed: nothing would ever be replaced (0 = no limit)", cfg.Timeout, cfg.ReplaceAfter))
 	}
 	if cfg.RequireMark != "" && filepath.Base(cfg.RequireMark) != cfg.RequireMark {
@@ -56,7 +57,7 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 	if err := errors.Join(errs...); err != nil {
 		return usage(err)
 	}
-	if cfg.IfRunning == agent.Replace {
+	if cfg.IfRunning == decision.Replace {
 		return a.checkUnit(c.Context, a.unit(), cfg.ReplaceAfter)
 	}
 	return nil

@@ -1,10 +1,11 @@
-package agent
+package decision
 
 import (
 	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
 // IfRunning is what a node with an empty disk does if its cluster already runs.
@@ -107,7 +108,7 @@ const (
 )
 
 // runningRows decide about an empty disk if a cluster runs.
-func runningRows() []row {
+func runningRows() []Row {
 	theirs := all(on(DiskEmpty, DiskPrepared), anyPeer(runs))
 	may := func(p ...IfRunning) cond {
 		return func(in *Input) bool { return slices.Contains(p, in.Policy.IfRunning) }
@@ -115,10 +116,10 @@ func runningRows() []row {
 	mine := func(e Entry) cond { return func(in *Input) bool { return in.Running.Mine == e } }
 	welcome := either(may(Join, Replace), says(func(r *Running) bool { return r.Welcome }))
 	wanted := either(welcome, anyPeer(listsMeAsLearner))
-	seen := func(rule Rule, peers, out string, when cond, step Step, status exit.Status) row {
+	seen := func(rule Rule, peers, out string, when cond, step Step, status exit.Status) Row {
 		return rowOf(rule, "empty", peers, out, all(theirs, when), step, status, runs)
 	}
-	return []row{
+	return []Row{
 		seen(RuleRunning, "an etcd outside the roster that I propose; `--if-running=refuse`, and no etcd lists me as a learner that has not started", "this disk does not belong to that cluster",
 			not(wanted), StepRefuse, exit.Unsafe),
 		seen(RuleTwin, "an etcd, and at my own URL another run of this member", "nothing is added: wait",
@@ -171,11 +172,11 @@ func runningRows() []row {
 func says(f func(*Running) bool) cond { return func(in *Input) bool { return f(&in.Running) } }
 
 // joiningRows decide about the seed of an added member on which no etcd has run.
-func joiningRows() []row {
-	seen := func(rule Rule, peers, out string, when cond, step Step, status exit.Status) row {
+func joiningRows() []Row {
+	seen := func(rule Rule, peers, out string, when cond, step Step, status exit.Status) Row {
 		return rowOf(rule, "seeded to join, pending", peers, out, all(on(DiskJoining), when), step, status)
 	}
-	return []row{
+	return []Row{
 		seen(RuleJoinOpenBarrier, "get no answer here yet", "this node starts to answer at this member's URL",
 			not(asked), StepOpenBarrier, 0),
 		seen(RuleJoinConsult, "not asked on their client port yet", "the cluster is asked for its members",
@@ -208,10 +209,6 @@ func joiningRows() []row {
 func listsMeAsLearner(v *barrier.PeerView, in *Input) bool {
 	me := in.View.Plan.Me()
 	return runs(v, in) && slices.ContainsFunc(v.Last.Members, func(l barrier.Member) bool {
-		return l.Learner && !l.Started && l.Name == "" && sameURLs(l.PeerURLs, me.PeerURLs)
+		return l.Learner && !l.Started && l.Name == "" && hosturl.Same(l.PeerURLs, me.PeerURLs)
 	})
-}
-
-func sameURLs(a, b []string) bool {
-	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }

@@ -1,107 +1,11 @@
-package agent
+package decision
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
-
-// Disk is the state of a data directory, for a decision.
-type Disk int
-
-// What a data directory has.
-const (
-	DiskEmpty      Disk = iota // no data of etcd, and no disk ID
-	DiskPrepared               // a disk ID and nothing more
-	DiskPending                // a seed that is bound to a roster and not released; no etcd has run on it
-	DiskFirst                  // the same of the first edition, without a roster
-	DiskJoining                // the pending seed of a member that a running cluster has added; no etcd has run on it
-	DiskReleased               // a seed that this run has released
-	DiskUsed                   // a pending seed, but an etcd has run on it
-	DiskOurs                   // complete data that name their member
-	DiskUnnamed                // complete data without an entry for their own member
-	DiskRemoved                // the data of a member that was removed
-	DiskPackage                // the one-member cluster of a distribution's package, although more members are expected
-	DiskOtherToken             // a pending seed for another initial-cluster-token
-	DiskReborn                 // a bound new birth beside its data, which it will replace (see Reborn)
-	DiskDamaged                // half-written, mixed or corrupt data
-)
-
-// Records is what discovery says about a directory that has data.
-type Records int
-
-// What discovery has said.
-const (
-	RecordsUnasked Records = iota // it was not asked yet
-	RecordsSilent                 // no complete answer; a restart does not need one
-	RecordsMine                   // this node has the name that is in the data
-	RecordsOther                  // this node has another member's name
-	RecordsNobody                 // the answer is complete and does not have this node
-)
-
-// Policy is what the operator has set for births.
-type Policy struct {
-	AskNobody bool      // --bootstrap-quorum=none
-	Without   []string  // the members that a roster leaves out
-	Existing  bool      // initial-cluster-state: existing in etcd's configuration
-	IfRunning IfRunning // what an empty disk does if its cluster runs; "" is Refuse
-}
-
-// Input is everything that a decision is made from.
-type Input struct {
-	Disk      Disk
-	Records   Records
-	Cached    bool // records without this node may come from a cache, and there is time to ask again
-	Members   int  // of the plan; 0 while it is unknown
-	Policy    Policy
-	Unmarked  bool // its volume lacks the file that --require-mark names, and may not be mounted yet
-	Restoring bool // the new cluster starts with a snapshot that was not read here yet
-	Asked     bool // View comes from a round after the last step
-	View      barrier.View
-	Running   Running // what the cluster that is in View says
-	Expired   bool    // --timeout has passed
-}
-
-// Step is what to do next.
-type Step int
-
-// The steps.
-const (
-	StepWait         Step = iota // waits a moment and looks again
-	StepFind                     // asks discovery
-	StepOpenBarrier              // starts to answer the peers, and to ask them
-	StepProbe                    // asks which process answers at this member's own URL
-	StepAwaitRecords             // waits until caches may have newer records
-	StepStage                    // reads the snapshot that the new cluster starts with
-	StepPrepare                  // gives the disk its ID
-	StepCommit                   // writes the seed, bound to the roster and marked as pending
-	StepSeedAlone                // writes the seed without the mark and waits for no other member
-	StepRelease                  // removes the mark
-	StepConsult                  // asks the running cluster on its client port
-	StepAdmit                    // adds this node as a learner, in place of the member that has its URLs if there is one, and writes its seed
-	StepFeed                     // reads another member's database and puts it into the seed
-	StepClear                    // removes a dead learner that keeps this node out
-	StepSetAside                 // moves the seed of a learner aside if the cluster does not list it
-	StepGiveUp                   // removes the learner, moves its seed aside, and refuses
-	StepRevoke                   // puts the mark back, and refuses
-	StepKeep                     // hands over the directory as it is: etcd may start
-	StepRefuse                   // changes nothing and exits with Outcome.Status
-)
-
-func (s Step) String() string {
-	return [...]string{"wait", "find", "open barrier", "probe", "await records", "stage", "prepare", "commit", "seed alone", "release", "consult", "admit", "feed", "clear", "set aside", "give up", "revoke", "keep", "refuse"}[s]
-}
-
-// Outcome is the result of Decide.
-type Outcome struct {
-	Step   Step
-	Status exit.Status // of StepRefuse, StepRevoke and StepGiveUp
-	Rule   Rule        // the row of the table that matched
-	// Peers are the peers that the row is about: those that are missing, or those that run.
-	Peers []barrier.PeerView
-}
 
 // Rule names a row of the decision table.
 type Rule string
@@ -153,59 +57,14 @@ const (
 	RuleWait         Rule = "some are missing"
 )
 
-// row is one row of the decision table: in words, for the documentation, and in code.
-type row struct {
-	rule             Rule
-	disk, peers, out string
-	when             cond
-	step             Step
-	status           exit.Status // of StepRefuse, and of StepWait after the timeout
-	about            []peerCond
-}
-
-// rowOf has the words of a row in its first line and the code in its second.
-func rowOf(rule Rule, disk, peers, out string,
-	when cond, step Step, status exit.Status, about ...peerCond,
-) row {
-	return row{rule, disk, peers, out, when, step, status, about}
-}
-
-// Decide is the whole decision: the first matching row.
-func Decide(in Input) Outcome { return decide(allRows(), &in) }
-
-var allRows = sync.OnceValue(table) //nolint:gochecknoglobals // a table that never changes
-
-func decide(rows []row, in *Input) Outcome {
-	for i := range rows {
-		r := &rows[i]
-		if !r.when(in) {
-			continue
-		}
-		out := Outcome{Step: r.step, Rule: r.rule}
-		switch {
-		case r.step == StepRefuse || r.step == StepRevoke || r.step == StepGiveUp:
-			out.Status = r.status
-		case r.step == StepWait && in.Expired:
-			out.Step, out.Status = StepRefuse, r.status
-		}
-		for j := range in.View.Peers {
-			p := &in.View.Peers[j]
-			if slices.ContainsFunc(r.about, func(about peerCond) bool { return about(p, in) }) {
-				out.Peers = append(out.Peers, *p)
-			}
-		}
-		return out
-	}
-	return Outcome{Step: StepRefuse, Status: exit.Bug}
-}
-
-func table() []row {
+// NewTable returns a new copy of the whole table.
+func NewTable() Table {
 	return slices.Concat(dataRows(), releasedRows(), pendingRows(), joiningRows(), emptyRows())
 }
 
 // dataRows decide without asking a peer.
-func dataRows() []row {
-	return []row{
+func dataRows() []Row {
+	return []Row{
 		rowOf(RuleReborn, "any, with a new birth of the cluster bound beside it (`rescue --rebirth`)", "not asked", "the rebirth must be finished; nothing is touched",
 			on(DiskReborn), StepRefuse, exit.Unsafe),
 		rowOf(RuleDamaged, "half-written, mixed or corrupt", "not asked", "nothing is touched",
@@ -238,8 +97,8 @@ func dataRows() []row {
 }
 
 // releasedRows check once more after the release.
-func releasedRows() []row {
-	return []row{
+func releasedRows() []Row {
+	return []Row{
 		rowOf(RuleContradicted, "just released", "an etcd of my cluster lists me as started, or at my own URL another run is bound to my roster", "the mark is put back: a copy of this disk runs",
 			all(on(DiskReleased), either(anyPeer(is(barrier.Started)), twin)), StepRevoke, exit.Unsafe, is(barrier.Started)),
 		rowOf(RuleHandOver, "just released", "anything else, also no answer", "handed over",
@@ -248,9 +107,9 @@ func releasedRows() []row {
 }
 
 // pendingRows decide whether to release a seed.
-func pendingRows() []row {
+func pendingRows() []Row {
 	pending := on(DiskPending, DiskFirst)
-	return []row{
+	return []Row{
 		rowOf(RulePendingAsk, "pending", "not asked yet", "they are asked",
 			all(pending, not(asked)), StepOpenBarrier, 0),
 		rowOf(RuleReplaced, "pending", "an etcd of my cluster lists **me** as started", "a copy of this disk has run; this one must not",
@@ -271,12 +130,12 @@ func pendingRows() []row {
 }
 
 // emptyRows decide whether to give a disk its ID, and whether to seed it.
-func emptyRows() []row {
+func emptyRows() []Row {
 	empty := on(DiskEmpty, DiskPrepared)
 	single := func(in *Input) bool { return in.Members == 1 }
 	existing := func(in *Input) bool { return in.Policy.Existing }
 	joins := func(in *Input) bool { return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace }
-	return slices.Concat([]row{
+	return slices.Concat([]Row{
 		rowOf(RuleUnmarked, "empty, and without the file that `--require-mark` names", "not asked", "wait: the volume may be mounted later",
 			all(empty, func(in *Input) bool { return in.Unmarked }), StepWait, exit.Unsafe),
 		rowOf(RulePlan, "empty", "not asked; the members are not known", "discovery is asked until it is complete",
@@ -293,7 +152,7 @@ func emptyRows() []row {
 			all(empty, not(asked)), StepOpenBarrier, 0),
 		rowOf(RuleOwnEtcd, "empty", "an etcd at my own URL", "another etcd runs as this member",
 			all(empty, ownEtcd), StepRefuse, exit.Unsafe, runs),
-	}, runningRows(), []row{
+	}, runningRows(), []Row{
 		rowOf(RuleExisting, "empty", "no etcd, and `initial-cluster-state: existing` without `--if-running`", "a new cluster is never started",
 			all(empty, existing, not(joins)), StepRefuse, exit.Unsafe, awaitedEtcd),
 		rowOf(RuleToJoin, "empty", "no etcd, and `initial-cluster-state: existing` with `--if-running`", "wait: a new cluster is never started",
@@ -314,153 +173,5 @@ func emptyRows() []row {
 			all(on(DiskEmpty), eachPeer(eitherPeer(leftOut, there))), StepPrepare, 0),
 		rowOf(RuleWait, "empty", "anything else: no answer, unknown, another plan, another proposal", "wait",
 			empty, StepWait, exit.Disagree, awaited),
-	})
-}
-
-type (
-	cond     = func(*Input) bool
-	peerCond = func(*barrier.PeerView, *Input) bool
-)
-
-func on(disks ...Disk) cond {
-	return func(in *Input) bool { return slices.Contains(disks, in.Disk) }
-}
-
-func records(r Records) cond { return func(in *Input) bool { return in.Records == r } }
-
-func all(conds ...cond) cond {
-	return func(in *Input) bool {
-		for _, c := range conds {
-			if !c(in) {
-				return false
-			}
-		}
-		return true
-	}
-}
-
-func either(a, b cond) cond { return func(in *Input) bool { return a(in) || b(in) } }
-
-func not(c cond) cond { return func(in *Input) bool { return !c(in) } }
-
-func always(*Input) bool { return true }
-
-func asked(in *Input) bool { return in.Asked }
-
-func restoring(in *Input) bool { return in.Restoring }
-
-func askNobody(in *Input) bool { return in.Policy.AskNobody }
-
-// taken reports whether another process answers at this member's own URL as this member.
-func taken(in *Input) bool {
-	return slices.Contains([]barrier.Standing{barrier.Double, barrier.Vague, barrier.Unstarted, barrier.Started, barrier.Removed}, in.View.Self)
-}
-
-// twin reports whether another run that is bound to my roster answers at my own URL.
-func twin(in *Input) bool {
-	return in.View.Self == barrier.Double && in.View.Roster != nil && in.View.SelfLast.Answer.Roster.Equal(in.View.Roster)
-}
-
-// ownEtcd reports whether an etcd answers at my own URL, although none runs here.
-func ownEtcd(in *Input) bool { return in.View.Self.Etcd() }
-
-// complete reports whether my proposal has a disk for every seat.
-func complete(in *Input) bool { return in.View.Roster != nil }
-
-func shared(in *Input) bool {
-	_, _, found := in.View.Roster.Shared()
-	return found
-}
-
-func anyPeer(p peerCond) cond {
-	return func(in *Input) bool {
-		for i := range in.View.Peers {
-			if p(&in.View.Peers[i], in) {
-				return true
-			}
-		}
-		return false
-	}
-}
-
-// eachPeer is true only if the view has every peer of the plan.
-func eachPeer(p peerCond) cond {
-	return func(in *Input) bool {
-		missed := anyPeer(func(v *barrier.PeerView, in *Input) bool { return !p(v, in) })
-		return len(in.View.Peers) == in.Members-1 && !missed(in)
-	}
-}
-
-func eitherPeer(a, b peerCond) peerCond {
-	return func(v *barrier.PeerView, in *Input) bool { return a(v, in) || b(v, in) }
-}
-
-func is(s barrier.Standing) peerCond {
-	return func(v *barrier.PeerView, _ *Input) bool { return v.Now == s }
-}
-
-// runs reports an etcd that does not belong to the roster that I propose.
-func runs(v *barrier.PeerView, _ *Input) bool { return v.Now.Etcd() && !v.Counted }
-
-// there reports an agent with my plan that is not released yet.
-func there(v *barrier.PeerView, _ *Input) bool {
-	return v.Now.Agrees() && v.Now != barrier.IsReleased
-}
-
-// ofMyRoster reports an etcd of the roster that I propose: it was started on a pending seed, or that
-// birth is over.
-func ofMyRoster(v *barrier.PeerView, _ *Input) bool { return v.Counted }
-
-func agreed(v *barrier.PeerView, _ *Input) bool { return v.Agreed }
-
-func leftOut(v *barrier.PeerView, _ *Input) bool { return v.LeftOut }
-
-// outside reports whether my roster has no seat for that peer.
-func outside(v *barrier.PeerView, in *Input) bool {
-	return in.View.Roster.Disk(v.Member.ID) == ""
-}
-
-func bound(v *barrier.PeerView, _ *Input) bool { return v.Bound }
-
-// letsGo reports whether that peer is released under my cluster ID now.
-func letsGo(v *barrier.PeerView, in *Input) bool {
-	return v.Now == barrier.IsReleased && v.Last.Answer.Roster.Equal(in.View.Roster)
-}
-
-func waitsForMe(v *barrier.PeerView, _ *Input) bool {
-	return v.Now == barrier.Unstarted && v.Firm
-}
-
-// releasedWith reports whether that peer is released under a roster that has my disk.
-func releasedWith(v *barrier.PeerView, in *Input) bool {
-	return v.Now == barrier.IsReleased && v.Last.Answer.Roster.Disk(in.View.Plan.Self) == in.View.Disk
-}
-
-// awaitedEtcd reports whether a joining disk waits for that peer.
-func awaitedEtcd(v *barrier.PeerView, _ *Input) bool { return !v.Now.Etcd() }
-
-// awaited reports whether an empty disk waits for that peer.
-func awaited(v *barrier.PeerView, in *Input) bool {
-	if in.Disk == DiskPrepared {
-		return !v.LeftOut && !v.Agreed
-	}
-	return !v.LeftOut && !there(v, in)
-}
-
-// awaitedBound reports whether a pending seed waits for that peer. A seed of the first edition
-// has no roster: it waits for any of its members.
-func awaitedBound(v *barrier.PeerView, in *Input) bool {
-	return !v.Bound && (in.View.Roster == nil || !outside(v, in))
-}
-
-// badWithout reports more than a minority, or a name that is not another member's.
-func badWithout(in *Input) bool {
-	names := in.Policy.Without
-	if len(names) > (in.Members-1)/2 {
-		return true
-	}
-	others := in.View.Plan.Others()
-	return slices.ContainsFunc(names, func(name string) bool {
-		return !slices.ContainsFunc(others, func(m barrier.Member) bool { return m.Name == name })
 	})
 }

@@ -1,4 +1,4 @@
-package agent
+package decision
 
 import (
 	"flag"
@@ -14,7 +14,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
-var updateTable = flag.Bool("update-table", false, "rewrite the decision table in the rendezvous README")
+// simulation is the variable that turns the long tests on.
+const simulation = "ETCDINIT_SIMULATION"
+
+var updateTable = flag.Bool("update-table", false, "rewrite the decision table in docs/design")
 
 func abc() barrier.Plan {
 	return barrier.Plan{Digest: "d", Self: "a1", Members: []barrier.Member{{ID: "a1", Name: "a"}, {ID: "b1", Name: "b"}, {ID: "c1", Name: "c"}}}
@@ -530,9 +533,9 @@ func (p *product) at(n int) *Input {
 }
 
 // wrongAt compares one input; "" means correct.
-func (p *product) wrongAt(rows []row, n int, used map[Rule]int) string {
+func (p *product) wrongAt(rows []Row, n int, used map[Rule]int) string {
 	in := p.at(n)
-	got := decide(rows, in)
+	got := Table(rows).Decide(in)
 	step, status, rule := expected(in)
 	used[got.Rule]++
 	if got.Step == step && got.Status == status && got.Rule == rule {
@@ -543,7 +546,7 @@ func (p *product) wrongAt(rows []row, n int, used map[Rule]int) string {
 
 // some visits every stride'th input. If the stride has no common factor with the size, each
 // value of each digit meets most other values.
-func (p *product) some(rows []row, first, stride int, used map[Rule]int) (wrong string, inputs int) {
+func (p *product) some(rows []Row, first, stride int, used map[Rule]int) (wrong string, inputs int) {
 	for n := first; n < p.size(); n += stride {
 		if wrong := p.wrongAt(rows, n, used); wrong != "" {
 			return wrong, inputs
@@ -558,7 +561,7 @@ func (p *product) some(rows []row, first, stride int, used map[Rule]int) (wrong 
 func TestDecideProduct(t *testing.T) {
 	stride := map[string]int{"": 20011, "ci": 1009, "full": 53}[os.Getenv(simulation)]
 	used := make(map[Rule]int)
-	rows := table()
+	rows := NewTable()
 	wrong, inputs := wholeProduct().some(rows, 0, stride, used)
 	if wrong != "" {
 		t.Fatal(wrong)
@@ -568,8 +571,8 @@ func TestDecideProduct(t *testing.T) {
 		t.Fatal(wrong)
 	}
 	for _, r := range rows {
-		if used[r.rule] == 0 {
-			t.Errorf("no input reaches the row %q", r.rule)
+		if used[r.Rule] == 0 {
+			t.Errorf("no input reaches the row %q", r.Rule)
 		}
 	}
 	t.Logf("%d inputs of %d, about running clusters %d of %d", inputs, wholeProduct().size(), joins, joinProduct().size())
@@ -577,7 +580,7 @@ func TestDecideProduct(t *testing.T) {
 
 // noticed is the first input for which a table decides wrongly, searched in finer and finer
 // samples of both products. It is "" if the table is right for all of them.
-func noticed(rows []row) string {
+func noticed(rows []Row) string {
 	births, joins := wholeProduct(), joinProduct()
 	for _, part := range []struct {
 		of     *product
@@ -596,25 +599,25 @@ func TestDecideMutants(t *testing.T) {
 		t.Skip("it takes a minute: set " + simulation + "=ci, as bash .ci/run simulation does")
 	}
 	t.Parallel()
-	for i, r := range table() {
-		if noticed(slices.Delete(table(), i, i+1)) == "" {
-			t.Errorf("nobody misses the row %q", r.rule)
+	for i, r := range NewTable() {
+		if noticed(slices.Delete(NewTable(), i, i+1)) == "" {
+			t.Errorf("nobody misses the row %q", r.Rule)
 		}
-		rows := table()
-		rows[i].step = StepWait
-		if r.step == StepWait {
-			rows[i].step = StepRelease
+		rows := NewTable()
+		rows[i].Step = StepWait
+		if r.Step == StepWait {
+			rows[i].Step = StepRelease
 		}
 		if noticed(rows) == "" {
-			t.Errorf("nobody sees that the row %q decides %v", r.rule, rows[i].step)
+			t.Errorf("nobody sees that the row %q decides %v", r.Rule, rows[i].Step)
 		}
-		if r.status == 0 {
+		if r.Status == 0 {
 			continue
 		}
-		rows = table()
-		rows[i].status++
+		rows = NewTable()
+		rows[i].Status++
 		if noticed(rows) == "" {
-			t.Errorf("nobody sees the status of the row %q", r.rule)
+			t.Errorf("nobody sees the status of the row %q", r.Rule)
 		}
 	}
 }
@@ -710,21 +713,21 @@ func TestDecideAbout(t *testing.T) {
 }
 
 const (
-	tableFile  = "../barrier/README.md"
-	tableBegin = "<!-- decision table: go test ./internal/agent -run TestDecideTable -update-table -->\n"
+	tableFile  = "../../docs/design/decisions.md"
+	tableBegin = "<!-- decision table: go test ./internal/decision -run TestDecideTable -update-table -->\n"
 	tableEnd   = "<!-- end of decision table -->\n"
 )
 
 func markdown() string {
 	var b strings.Builder
 	b.WriteString("| # | data dir | peers | outcome | exit status |\n|--|--|--|--|--|\n")
-	for i, r := range table() {
+	for i, r := range NewTable() {
 		status := ""
-		switch r.step {
+		switch r.Step {
 		case StepRefuse, StepRevoke, StepGiveUp:
-			status = strconv.Itoa(int(r.status))
+			status = strconv.Itoa(int(r.Status))
 		case StepWait:
-			status = fmt.Sprintf("%d after the timeout", r.status)
+			status = fmt.Sprintf("%d after the timeout", r.Status)
 		case StepKeep, StepSeedAlone:
 			status = "0"
 		case StepRelease:

@@ -1,0 +1,155 @@
+package decision
+
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+)
+
+type (
+	cond     = func(*Input) bool
+	peerCond = func(*barrier.PeerView, *Input) bool
+)
+
+func on(disks ...Disk) cond {
+	return func(in *Input) bool { return slices.Contains(disks, in.Disk) }
+}
+
+func records(r Records) cond { return func(in *Input) bool { return in.Records == r } }
+
+func all(conds ...cond) cond {
+	return func(in *Input) bool {
+		for _, c := range conds {
+			if !c(in) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+func either(a, b cond) cond { return func(in *Input) bool { return a(in) || b(in) } }
+
+func not(c cond) cond { return func(in *Input) bool { return !c(in) } }
+
+func always(*Input) bool { return true }
+
+func asked(in *Input) bool { return in.Asked }
+
+func restoring(in *Input) bool { return in.Restoring }
+
+func askNobody(in *Input) bool { return in.Policy.AskNobody }
+
+// taken reports whether another process answers at this member's own URL as this member.
+func taken(in *Input) bool {
+	return slices.Contains([]barrier.Standing{barrier.Double, barrier.Vague, barrier.Unstarted, barrier.Started, barrier.Removed}, in.View.Self)
+}
+
+// twin reports whether another run that is bound to my roster answers at my own URL.
+func twin(in *Input) bool {
+	return in.View.Self == barrier.Double && in.View.Roster != nil && in.View.SelfLast.Answer.Roster.Equal(in.View.Roster)
+}
+
+// ownEtcd reports whether an etcd answers at my own URL, although none runs here.
+func ownEtcd(in *Input) bool { return in.View.Self.Etcd() }
+
+// complete reports whether my proposal has a disk for every seat.
+func complete(in *Input) bool { return in.View.Roster != nil }
+
+func shared(in *Input) bool {
+	_, _, found := in.View.Roster.Shared()
+	return found
+}
+
+func anyPeer(p peerCond) cond {
+	return func(in *Input) bool {
+		for i := range in.View.Peers {
+			if p(&in.View.Peers[i], in) {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+// eachPeer is true only if the view has every peer of the plan.
+func eachPeer(p peerCond) cond {
+	return func(in *Input) bool {
+		missed := anyPeer(func(v *barrier.PeerView, in *Input) bool { return !p(v, in) })
+		return len(in.View.Peers) == in.Members-1 && !missed(in)
+	}
+}
+
+func eitherPeer(a, b peerCond) peerCond {
+	return func(v *barrier.PeerView, in *Input) bool { return a(v, in) || b(v, in) }
+}
+
+func is(s barrier.Standing) peerCond {
+	return func(v *barrier.PeerView, _ *Input) bool { return v.Now == s }
+}
+
+// runs reports an etcd that does not belong to the roster that I propose.
+func runs(v *barrier.PeerView, _ *Input) bool { return v.Now.Etcd() && !v.Counted }
+
+// there reports an agent with my plan that is not released yet.
+func there(v *barrier.PeerView, _ *Input) bool {
+	return v.Now.Agrees() && v.Now != barrier.IsReleased
+}
+
+// ofMyRoster reports an etcd of the roster that I propose: it was started on a pending seed, or that
+// birth is over.
+func ofMyRoster(v *barrier.PeerView, _ *Input) bool { return v.Counted }
+
+func agreed(v *barrier.PeerView, _ *Input) bool { return v.Agreed }
+
+func leftOut(v *barrier.PeerView, _ *Input) bool { return v.LeftOut }
+
+// outside reports whether my roster has no seat for that peer.
+func outside(v *barrier.PeerView, in *Input) bool {
+	return in.View.Roster.Disk(v.Member.ID) == ""
+}
+
+func bound(v *barrier.PeerView, _ *Input) bool { return v.Bound }
+
+// letsGo reports whether that peer is released under my cluster ID now.
+func letsGo(v *barrier.PeerView, in *Input) bool {
+	return v.Now == barrier.IsReleased && v.Last.Answer.Roster.Equal(in.View.Roster)
+}
+
+func waitsForMe(v *barrier.PeerView, _ *Input) bool {
+	return v.Now == barrier.Unstarted && v.Firm
+}
+
+// releasedWith reports whether that peer is released under a roster that has my disk.
+func releasedWith(v *barrier.PeerView, in *Input) bool {
+	return v.Now == barrier.IsReleased && v.Last.Answer.Roster.Disk(in.View.Plan.Self) == in.View.Disk
+}
+
+// awaitedEtcd reports whether a joining disk waits for that peer.
+func awaitedEtcd(v *barrier.PeerView, _ *Input) bool { return !v.Now.Etcd() }
+
+// awaited reports whether an empty disk waits for that peer.
+func awaited(v *barrier.PeerView, in *Input) bool {
+	if in.Disk == DiskPrepared {
+		return !v.LeftOut && !v.Agreed
+	}
+	return !v.LeftOut && !there(v, in)
+}
+
+// awaitedBound reports whether a pending seed waits for that peer. A seed of the first edition
+// has no roster: it waits for any of its members.
+func awaitedBound(v *barrier.PeerView, in *Input) bool {
+	return !v.Bound && (in.View.Roster == nil || !outside(v, in))
+}
+
+// badWithout reports more than a minority, or a name that is not another member's.
+func badWithout(in *Input) bool {
+	names := in.Policy.Without
+	if len(names) > (in.Members-1)/2 {
+		return true
+	}
+	others := in.View.Plan.Others()
+	return slices.ContainsFunc(names, func(name string) bool {
+		return !slices.ContainsFunc(others, func(m barrier.Member) bool { return m.Name == name })
+	})
+}
