@@ -23,7 +23,9 @@ import (
 	"github.com/etcdinit/etcdinit/discovery/srv"
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/handoff"
 	"github.com/etcdinit/etcdinit/internal/nameserver"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 )
 
 const patience = 30 * time.Second
@@ -151,16 +153,13 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 	}
 	resolved := filepath.Join(m.dir, "etcd.yaml")
 	cfg := agent.Config{
-		Etcd:     conf,
-		Registry: discovery.Registry{"srv": srv.New},
-		Source:   "srv://" + conf.DiscoverySRV, Size: len(c.members),
-		Timeout:    patience,
-		DNSServers: []netip.AddrPort{c.dns.Addr()},
-		SelfIP:     m.addr, // on separate machines this needs no flag
-		ListenSelf: true,
-		ConfigOut:  resolved,
-		Quorum:     agent.QuorumAll,
-		Log:        zap.NewNop(),
+		Node: agent.Node{Etcd: conf, Timeout: patience, Log: zap.NewNop(), Discovery: peerset.Options{
+			Registry: discovery.Registry{"srv": srv.New}, Source: "srv://" + conf.DiscoverySRV, Size: len(c.members),
+			DNSServers: []netip.AddrPort{c.dns.Addr()},
+			SelfIP:     m.addr, // on separate machines this needs no flag
+		}},
+		Handoff: handoff.Options{ListenSelf: true, ConfigOut: resolved},
+		Quorum:  agent.QuorumAll,
 	}
 	if change != nil {
 		change(&cfg)

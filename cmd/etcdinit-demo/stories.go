@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/promotion"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
@@ -42,7 +43,7 @@ func (c *cluster) settled(ctx context.Context, out io.Writer) error {
 // joining has the settings of an empty member that joins the running cluster.
 func joining(how decision.IfRunning) func(*agent.Config) {
 	return func(cfg *agent.Config) {
-		cfg.IfRunning, cfg.ReplaceAfter, cfg.Admit = how, time.Second, agent.With(etcdclient.Access{})
+		cfg.IfRunning, cfg.ReplaceAfter, cfg.Admit = how, time.Second, etcdclient.Access{}.Connect
 	}
 }
 
@@ -60,10 +61,10 @@ func (c *cluster) join(ctx context.Context, m *member, how decision.IfRunning, o
 	if err != nil {
 		return err
 	}
-	_, id, err := agent.PromoteMember(ctx, agent.Promotion{
+	_, id, err := promotion.Run(ctx, promotion.Options{
 		Etcd: conf, Wait: true, Timeout: patience, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
-		Admit: agent.With(etcdclient.Access{}),
-		Peers: func() (agent.Hasher, error) { return etcdclient.NewPeers(etcdclient.Access{}) },
+		Connect: etcdclient.Access{}.Connect,
+		Peers:   func() (promotion.Hasher, error) { return etcdclient.NewPeers(etcdclient.Access{}) },
 	})
 	if err != nil {
 		return fmt.Errorf("promoting %s: %w", m.name, err)

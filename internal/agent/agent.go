@@ -8,101 +8,19 @@ package agent
 import (
 	"context"
 	"fmt"
-	"net/netip"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
-
-	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
-)
-
-// Config has all settings of an agent. The agent itself reads no flag and no environment
-// variable.
-type Config struct {
-	Etcd     *etcdconf.Config
-	Registry discovery.Registry
-	Source   string // discovery source URL
-	Size     int    // members expected; 0 if the source knows the number
-
-	Timeout    time.Duration // 0: no limit
-	DNSServers []netip.AddrPort
-	ResolvConf string
-	PluginDirs []string
-
-	SelfIP    netip.Addr
-	SelfPort  uint16 // the port that the records have for SelfIP; 0: not given
-	SelfName  string
-	Interface string // see discovery.LocalAddrs
-	// WaitForSelf makes Discover wait for this node's entry, as Init does.
-	WaitForSelf bool
-
-	Quorum  string   // QuorumAll or QuorumNone
-	Without []string // members that the roster leaves out
-	Owner   *seed.Owner
-
-	IfRunning    decision.IfRunning // what a node with an empty disk does if its cluster already runs
-	ReplaceAfter time.Duration      // how long a lost disk must be seen before its member is replaced
-	RequireMark  string             // a file that the volume must have before anything is written, see seed.OnVolume
-	EtcdVersion  string             // of the etcd that will run here; "": unknown
-	// AskVersion finds out EtcdVersion when it is first needed, because that takes time; may be nil.
-	AskVersion func(context.Context) string
-	Admit      Connect // to a running cluster
-	// Access has the credentials that Admit uses, for the printed commands.
-	Access etcdclient.Access
-
-	Restore *Restore // the snapshot that a new cluster starts with; nil: none
-	// NoFeed means that the leader sends a joining member all data.
-	NoFeed bool
-
-	// Again has the commands that start etcdinit and etcd again, for error messages; empty if
-	// a supervisor starts them.
-	Again []string
-	// Flags has this run's flags for etcd and for discovery, also those from variables, in the
-	// form for a printed etcdinit command.
-	Flags string
-
-	// CheckHandoff refuses a handoff with which etcd cannot be started. It is called before anything
-	// is written, here or in a running cluster; may be nil.
-	CheckHandoff func(Handoff) error
-
-	EnvFile    string // the file for the handoff; empty: none
-	ConfigOut  string
-	ListenSelf bool
-	Report     string // where the caller will write its report; only checked here
-
-	// Pod means that this is a Kubernetes container. Only hints and the first pauses depend on it.
-	Pod bool
-
-	Log *zap.Logger
-	// OnWait, if set, is called with what the agent waits for. There is only one call at a
-	// time.
-	OnWait func(progress.Wait)
-
-	rebirth    *rebirth                                 // nil: the node's own data directory
-	localAddrs func(iface string) ([]netip.Addr, error) // nil: discovery.LocalAddrs
-	hostname   func() (string, error)                   // nil: os.Hostname
-	clock      func() time.Duration                     // since boot; nil: boottime.Now
-	dir        *dataDisk                                // nil: this host's
-	dial       barrier.DialFunc                         // nil: where discovery found the peers
-	bind       barrier.BindFunc                         // nil: this host's
-}
-
-// Values of Config.Quorum.
-const (
-	QuorumAll  = "all"
-	QuorumNone = "none"
 )
 
 // Result is what an agent did, or would do on a dry run. Its JSON form is the
@@ -121,15 +39,12 @@ type Result struct {
 	ConfigOut string        `json:"configOut,omitempty"`
 	Members   []seed.Member `json:"members,omitempty"`
 	// Restored is the snapshot that the member started with.
-	Restored *seed.Content `json:"restored,omitempty"`
-	Warnings []string      `json:"warnings,omitempty"`
-	Spans    []Span        `json:"spans,omitempty"`
-	Handoff  Handoff       `json:"-"`
-	Plan     *seed.Plan    `json:"-"`
+	Restored *seed.Content    `json:"restored,omitempty"`
+	Warnings []string         `json:"warnings,omitempty"`
+	Spans    []Span           `json:"spans,omitempty"`
+	Handoff  etcdconf.Handoff `json:"-"`
+	Plan     *seed.Plan       `json:"-"`
 }
-
-// Handoff is an alias for callers that import only this package.
-type Handoff = etcdconf.Handoff
 
 // Action is what was done with a data directory.
 type Action string
@@ -175,7 +90,7 @@ type agent struct {
 	released bool                       // this run has removed the mark
 	seeded   bool                       // this run has written the seed
 
-	found      *Found          // the last complete answer of discovery that has this node; nil: none
+	found      *peerset.Set    // the last complete answer of discovery that has this node; nil: none
 	plan       *seed.Plan      // of an empty directory: what it would hold; of a pending one: what it holds
 	stored     bool            // plan comes from the directory, not from discovery
 	fed        bool            // this run has tried to feed this joining member, or need not
@@ -190,7 +105,7 @@ type agent struct {
 	cached     time.Duration // the pause before those records are asked again; 0: they are final
 	messageEnd string        // for the message of a restart
 
-	watcher       *recordWatcher   // looks the records up while the agent waits
+	watcher       *peerset.Watcher // looks the records up while the agent waits
 	barrier       *barrier.Barrier // nil: peers get no answer
 	callers       func(member, cluster string) []barrier.Caller
 	dryAction     Action    // the result of a dry run
@@ -238,12 +153,7 @@ func newAgent(cfg Config) *agent {
 			onWait(w)
 		}
 	}
-	if cfg.localAddrs == nil {
-		cfg.localAddrs = discovery.LocalAddrs
-	}
-	if cfg.hostname == nil {
-		cfg.hostname = os.Hostname
-	}
+	cfg.Commands.Etcd, cfg.Commands.Exec = cfg.Etcd, cfg.Handoff.Check != nil
 	if cfg.dir == nil {
 		cfg.dir = thisDisk()
 	}
@@ -408,9 +318,9 @@ func (a *agent) input(expired bool) decision.Input {
 // close frees what the run holds.
 func (a *agent) close(err error) error {
 	if a.watcher != nil {
-		a.watcher.stop()
+		a.watcher.Stop()
 	}
-	a.cluster.close(a.Log)
+	a.cluster.conn.Close()
 	if a.barrier == nil {
 		return err
 	}

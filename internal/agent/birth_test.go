@@ -31,8 +31,8 @@ func TestFirstBoot(t *testing.T) {
 			results := make(map[string]*Result)
 			core, logged := observer.New(zap.InfoLevel) // of the first node
 			for i, r := range startAll(t, nodes, func(c *Config) {
-				c.EnvFile = filepath.Join(out, c.SelfIP.String())
-				if c.SelfIP.String() == nodes[0].ip {
+				c.Handoff.EnvFile = filepath.Join(out, c.Discovery.SelfIP.String())
+				if c.Discovery.SelfIP.String() == nodes[0].ip {
 					c.Log = zap.New(core)
 				}
 			}) {

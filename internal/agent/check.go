@@ -10,6 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -46,8 +47,8 @@ func Startable(s *seed.State) error {
 
 // Check compares a valid directory with discovery, as a restart does, and with the running
 // members, and writes nothing. It returns the warnings. A seed that is not released is no error.
-func Check(ctx context.Context, cfg Config, state *seed.State) ([]string, error) {
-	a := newAgent(cfg)
+func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) {
+	a := newAgent(Config{Node: node})
 	a.dry = true
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -96,6 +97,6 @@ func (a *agent) notRemoved(ctx context.Context) error {
 	return &exit.Error{
 		Status: exit.Foreign, Reason: "removed", Commands: a.comeback(ctx),
 		Msg: fmt.Sprintf("%s holds %s, which was removed from cluster %s while it was down: the etcd at %s does not list it, and an etcd that starts with these data ends at once; start this node's service again after the member add",
-			s.DataDir, describe(s.Self.Name, s.MemberID), s.ClusterID, at(without)),
+			s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, at(without)),
 	}
 }

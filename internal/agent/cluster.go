@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"slices"
 	"strings"
@@ -15,90 +14,16 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/dbcopy"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// Cluster is the part of *etcdclient.Client that this package uses: the client ports of a running
-// cluster. Each error is an *etcdclient.Error.
-type Cluster interface {
-	clusterList
-	clusterChange
-	clusterMember
-	Close() error
-}
-
-type clusterList interface {
-	List(ctx context.Context) (etcdclient.List, error)
-	LocalList(ctx context.Context) (etcdclient.List, error)
-	Agreed(ctx context.Context, m etcdclient.Member) int
-}
-
-type clusterChange interface {
-	AddLearner(ctx context.Context, peerURLs []string) (etcdclient.Member, etcdclient.List, error)
-	Remove(ctx context.Context, id types.ID) error
-	Promote(ctx context.Context, id types.ID, leader etcdclient.Member) error
-	Touch(ctx context.Context) error
-}
-
-type clusterMember interface {
-	Status(ctx context.Context, endpoint string) (etcdclient.Status, error)
-	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
-	Peers(ctx context.Context, endpoint string) (map[types.ID]etcdclient.Contact, error)
-	Snapshot(ctx context.Context) (io.ReadCloser, error)
-}
-
-// Connect connects to a running cluster on its client ports. Endpoints are URLs; dial reaches
-// a host at the addresses that discovery found, nil at those that this host finds.
-type Connect func(endpoints []string, dial barrier.DialFunc) (Cluster, error)
-
-// Use sets the credentials for the running cluster, also for the commands that are printed.
-func (c *Config) Use(access etcdclient.Access) { c.Access, c.Admit = access, With(access) }
-
-// With connects with these credentials.
-func With(access etcdclient.Access) Connect {
-	return func(endpoints []string, dial barrier.DialFunc) (Cluster, error) {
-		to := access
-		to.Dial = dial
-		return etcdclient.Open(endpoints, to)
-	}
-}
-
-// connection is the open connection to a running cluster, if there is one.
-type connection struct {
-	link Cluster
-	at   []string // the endpoints that link uses
-}
-
-// open opens the connection, or a new one if the endpoints have changed.
-func (c *connection) open(connect Connect, endpoints []string, dial barrier.DialFunc, log *zap.Logger) error {
-	if c.link != nil && slices.Equal(endpoints, c.at) {
-		return nil
-	}
-	c.close(log)
-	link, err := connect(endpoints, dial)
-	if err == nil {
-		c.link, c.at = link, endpoints
-	}
-	return err
-}
-
-func (c *connection) close(log *zap.Logger) {
-	if c.link == nil {
-		return
-	}
-	if err := c.link.Close(); err != nil {
-		log.Debug("connection to the running cluster", zap.Error(err))
-	}
-	c.link = nil
-}
-
 const (
-	// maxLag is how many entries a healthy voter may be behind the leader.
-	maxLag = 500
 	// fewVoters: below this number no member is replaced. With two voters, a removal would
 	// leave one copy of the data.
 	fewVoters = 3
@@ -140,7 +65,7 @@ type clusterView struct {
 	gone      time.Duration // since boot: when the list first lacked this disk's learner
 	strange   time.Duration // since boot: when it first listed members that the records do not have
 
-	connection
+	conn etcdclient.Connection
 }
 
 // receipt is how many bytes a voter had received from another member, and since when.
@@ -168,9 +93,9 @@ func (a *agent) turnWords(reason etcdclient.Reason) string {
 		var before []string
 		for _, m := range a.cluster.list.Members {
 			if m.IsLearner && m.ID != a.cluster.mine.ID {
-				text := describe(cmp.Or(m.Name, a.plannedName(m.PeerURLs)), m.ID)
+				text := phrase.Member(cmp.Or(m.Name, a.plannedName(m.PeerURLs)), m.ID)
 				if m.ID == a.cluster.dead.ID {
-					text += ", which does not answer anywhere (if its machine will not come back: " + a.etcdctlAt(a.cluster.at) + " member remove " + m.ID.String() + "),"
+					text += ", which does not answer anywhere (if its machine will not come back: " + a.Commands.Etcdctl(a.cluster.conn.Endpoints) + " member remove " + m.ID.String() + "),"
 				}
 				before = append(before, text)
 			}
@@ -217,7 +142,7 @@ func (a *agent) connectedWith(ctx context.Context, id types.ID) string {
 	told := a.contacts(ctx, id)
 	for _, m := range a.cluster.list.Voters() {
 		if told[m.ID].Connected {
-			return describe(m.Name, m.ID)
+			return phrase.Member(m.Name, m.ID)
 		}
 	}
 	return ""
@@ -226,7 +151,7 @@ func (a *agent) connectedWith(ctx context.Context, id types.ID) string {
 // otherCluster reports that the client ports belong to another cluster than the peer ports, or
 // than the cluster that this disk was added to; "" if they do not.
 func (a *agent) otherCluster() string {
-	got, at := a.cluster.list.ClusterID, strings.Join(a.cluster.at, ",")
+	got, at := a.cluster.list.ClusterID, strings.Join(a.cluster.conn.Endpoints, ",")
 	if a.isJoiner() && a.disk == decision.DiskJoining && got != a.state.ClusterID {
 		return fmt.Sprintf("cluster %s answers at %s, and %s was added to %s", got, at, a.plan.Self.Name, a.state.ClusterID)
 	}
@@ -290,7 +215,7 @@ func (a *agent) severalClusters() bool {
 
 // connect opens the connection to the members' client ports.
 func (a *agent) connect() error {
-	return a.cluster.open(a.Admit, a.endpoints(), a.watcher.addrs.dial, a.Log)
+	return a.cluster.conn.Open(a.Admit, a.endpoints(), a.watcher.Addrs.Dial)
 }
 
 // endpoints lists the client URLs of the running voters, without this node's own. Learners are
@@ -319,7 +244,7 @@ func (a *agent) endpoints() []string {
 	if len(urls) == 0 { // no member has published: take the client port of this node's own configuration
 		for i := range a.view.Peers {
 			if a.view.Peers[i].Now.Etcd() {
-				urls = append(urls, a.clientURLs(hostOf(&a.view.Peers[i]))...)
+				urls = append(urls, a.Etcd.ClientURLsOn(hostOf(&a.view.Peers[i]))...)
 			}
 		}
 	}
@@ -347,7 +272,7 @@ func (a *agent) keepHindrance(err error) error {
 		return &exit.Error{Status: exit.Unsafe, Reason: "cluster-refused", Msg: "the running cluster does not accept this node", Err: err}
 	}
 	if e.Reason == etcdclient.Unreachable || e.Reason == etcdclient.NoQuorum {
-		a.cluster.close(a.Log) // the next connection may use other ports
+		a.cluster.conn.Close() // the next connection may use other ports
 		for i := range a.view.Peers {
 			if down, _ := a.withoutQuorum(a.view.Peers[i].Last.Members); down && a.view.Peers[i].Now.Etcd() {
 				a.cluster.why += a.downWords()
@@ -385,7 +310,7 @@ func (a *agent) strangers(list etcdclient.List) (names []string) {
 	}
 	for _, m := range list.Members {
 		if !a.planned(m.PeerURLs) {
-			names = append(names, describe(m.Name, m.ID)+" at "+strings.Join(m.PeerURLs, ","))
+			names = append(names, phrase.Member(m.Name, m.ID)+" at "+strings.Join(m.PeerURLs, ","))
 		}
 	}
 	return names
@@ -438,7 +363,7 @@ func (a *agent) contacts(ctx context.Context, id types.ID) map[types.ID]etcdclie
 		for _, endpoint := range m.ClientURLs {
 			began := a.clock()
 			callCtx, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
-			peers, err := a.cluster.link.Peers(callCtx, endpoint)
+			peers, err := a.cluster.conn.Cluster.Peers(callCtx, endpoint)
 			cancel()
 			if err == nil {
 				told[m.ID] = peers[id]
@@ -505,7 +430,7 @@ func (a *agent) statusOf(ctx context.Context, m etcdclient.Member) (etcdclient.S
 		return etcdclient.Status{}, err
 	}
 	began := a.clock()
-	s, err := c.link.StatusOf(ctx, m)
+	s, err := c.conn.Cluster.StatusOf(ctx, m)
 	if etcdclient.ReasonOf(err) == etcdclient.Unreachable && c.silent != nil {
 		c.silent[m.ID] = err
 		a.waitedFor(began, len(m.ClientURLs))
@@ -549,7 +474,7 @@ func (a *agent) leaderCalls(ctx context.Context) bool {
 func (a *agent) hasShortLog(ctx context.Context) bool {
 	for _, s := range a.answering(ctx) {
 		if s.Leader == s.MemberID {
-			return !older(s.Version, a.EtcdVersion) && s.Committed < maxTail && s.DBSize < shortDB && uint64(max(s.Revision, 0)) <= s.Committed
+			return dbcopy.LogIsShort(s, a.EtcdVersion)
 		}
 	}
 	return false

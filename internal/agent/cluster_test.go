@@ -15,28 +15,30 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // consulting is an agent "c" with an empty disk whose member voted in a running
 // cluster of a, b and c, and that answers at its own peer URL.
-func consulting(t *testing.T) (a *agent, f *fakeCluster, url string) {
+func consulting(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
 	t.Helper()
 	a = wordsAgent(t, "c", "a", "b", "c")
-	f = newFakeCluster()
+	f = clustertest.New()
 	for i, m := range a.plan.Members {
-		for j := range f.list.Members {
-			if f.list.Members[j].Name == m.Name {
-				f.list.Members[j].PeerURLs = a.plan.Members[i].PeerURLs
+		for j := range f.Listed.Members {
+			if f.Listed.Members[j].Name == m.Name {
+				f.Listed.Members[j].PeerURLs = a.plan.Members[i].PeerURLs
 			}
 		}
 	}
-	f.list.Members[2].IsLearner = false
-	f.mute[learnerID] = 1 << 20 // it does not run
+	f.Listed.Members[2].IsLearner = false
+	f.Unreachable[clustertest.LearnerID] = 1 << 20 // it does not run
 	url = freeURL(t)
 	var err error
 	a.barrier, err = barrier.Open(t.Context(), barrier.Config{
@@ -50,9 +52,9 @@ func consulting(t *testing.T) (a *agent, f *fakeCluster, url string) {
 			t.Error(err)
 		}
 	})
-	a.watcher, a.callers = &recordWatcher{}, a.barrier.Callers
+	a.watcher, a.callers = &peerset.Watcher{}, a.barrier.Callers
 	a.IfRunning = decision.Replace
-	a.Admit = func([]string, barrier.DialFunc) (Cluster, error) { return f, nil }
+	a.Admit = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
 	return a, f, url
 }
 
@@ -111,26 +113,26 @@ func (a *agent) mustConsult(t *testing.T) decision.Running {
 func TestSteady(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		spoil func(a *agent, f *fakeCluster)
+		spoil func(a *agent, f *clustertest.Fake)
 		why   string
 	}{
-		{"all are healthy", func(*agent, *fakeCluster) {}, ""},
-		{"it runs elsewhere", func(_ *agent, f *fakeCluster) { f.mute[learnerID] = 0 }, "it runs elsewhere"},
-		{"another voter is silent", func(_ *agent, f *fakeCluster) { f.mute[2] = 1 << 20 }, "no answer"},
-		{"another voter lags behind", func(_ *agent, f *fakeCluster) { f.set(2, func(s *etcdclient.Status) { s.Applied = 8000 }) }, "has applied entry 8000 of 9000"},
-		{"an alarm", func(_ *agent, f *fakeCluster) {
-			f.set(1, func(s *etcdclient.Status) { s.Errors = []string{"alarm:CORRUPT"} })
+		{"all are healthy", func(*agent, *clustertest.Fake) {}, ""},
+		{"it runs elsewhere", func(_ *agent, f *clustertest.Fake) { f.Unreachable[clustertest.LearnerID] = 0 }, "it runs elsewhere"},
+		{"another voter is silent", func(_ *agent, f *clustertest.Fake) { f.Unreachable[2] = 1 << 20 }, "no answer"},
+		{"another voter lags behind", func(_ *agent, f *clustertest.Fake) { f.Set(2, func(s *etcdclient.Status) { s.Applied = 8000 }) }, "has applied entry 8000 of 9000"},
+		{"an alarm", func(_ *agent, f *clustertest.Fake) {
+			f.Set(1, func(s *etcdclient.Status) { s.Errors = []string{"alarm:CORRUPT"} })
 		}, "alarm:CORRUPT"},
-		{"no leader", func(_ *agent, f *fakeCluster) { f.set(1, func(s *etcdclient.Status) { s.Leader = 0 }) }, "is the leader"},
-		{"another term", func(_ *agent, f *fakeCluster) { f.set(2, func(s *etcdclient.Status) { s.Term = 5 }) }, "does not follow the leader"},
-		{"a learner", func(_ *agent, f *fakeCluster) {
-			f.list.Members = append(f.list.Members, etcdclient.Member{ID: 9, Name: "d", IsLearner: true, PeerURLs: []string{"http://d:2380"}})
+		{"no leader", func(_ *agent, f *clustertest.Fake) { f.Set(1, func(s *etcdclient.Status) { s.Leader = 0 }) }, "is the leader"},
+		{"another term", func(_ *agent, f *clustertest.Fake) { f.Set(2, func(s *etcdclient.Status) { s.Term = 5 }) }, "does not follow the leader"},
+		{"a learner", func(_ *agent, f *clustertest.Fake) {
+			f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 9, Name: "d", IsLearner: true, PeerURLs: []string{"http://d:2380"}})
 		}, "it has a learner"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a, f, url := consulting(t)
 			for _, from := range []string{"1", "2"} {
-				calls(t, url, from, learnerID, "http://"+from+":2380")
+				calls(t, url, from, clustertest.LearnerID, "http://"+from+":2380")
 			}
 			tt.spoil(a, f)
 			says := a.mustConsult(t)
@@ -145,16 +147,16 @@ func TestSteady(t *testing.T) {
 // removal.
 func TestNotDead(t *testing.T) {
 	a, f, url := consulting(t)
-	calls(t, url, "1", learnerID, "http://a:2380")
+	calls(t, url, "1", clustertest.LearnerID, "http://a:2380")
 	calls(t, url, "2", 77, "http://b:2380") // for another member
 	if says := a.mustConsult(t); says.Steady || !strings.Contains(a.cluster.why, "b (ID 2) does not call this node") {
 		t.Errorf("%+v, %q", says, a.cluster.why)
 	}
-	calls(t, url, "2", learnerID, "http://b:2380")
+	calls(t, url, "2", clustertest.LearnerID, "http://b:2380")
 	if says := a.mustConsult(t); !says.Steady {
 		t.Errorf("%+v, %q", says, a.cluster.why)
 	}
-	f.peers = map[types.ID]etcdclient.Contact{learnerID: {Connected: true}} // its name points here, but it runs
+	f.Contacts = map[types.ID]etcdclient.Contact{clustertest.LearnerID: {Connected: true}} // its name points here, but it runs
 	if says := a.mustConsult(t); says.Steady || !strings.Contains(a.cluster.why, "a (ID 1) hears from member c") {
 		t.Errorf("%+v, %q", says, a.cluster.why)
 	}
@@ -165,18 +167,18 @@ func TestNotDead(t *testing.T) {
 		t.Errorf("it has sent nothing for a while, but counts as connected: %+v, %q", says, a.cluster.why)
 	}
 	a.cluster.lostSince = 0
-	f.peers[learnerID] = etcdclient.Contact{Received: 10}
+	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 10}
 	if says := a.mustConsult(t); !says.Steady || !says.Ripe {
 		t.Errorf("%+v, %q", says, a.cluster.why)
 	}
-	f.peers[learnerID] = etcdclient.Contact{Received: 20} // its name points here, so no voter is connected to it, but it calls them
+	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 20} // its name points here, so no voter is connected to it, but it calls them
 	if says := a.mustConsult(t); says.Steady || says.Ripe || !strings.Contains(a.cluster.why, "a (ID 1) hears from member c") {
 		t.Errorf("%+v, %q", says, a.cluster.why)
 	}
 	if says := a.mustConsult(t); !says.Steady {
 		t.Errorf("it has ended: %+v, %q", says, a.cluster.why)
 	}
-	f.peers = nil
+	f.Contacts = nil
 	if says := a.mustConsult(t); says.Steady || !strings.Contains(a.cluster.why, "does not report its peer traffic") {
 		t.Errorf("%+v, %q", says, a.cluster.why)
 	}
@@ -188,7 +190,7 @@ func TestRipe(t *testing.T) {
 	a.ReplaceAfter = 30 * time.Millisecond
 	look := func() decision.Running {
 		for _, from := range []string{"1", "2"} {
-			calls(t, url, from, learnerID, "http://"+from+":2380")
+			calls(t, url, from, clustertest.LearnerID, "http://"+from+":2380")
 		}
 		return a.mustConsult(t)
 	}
@@ -196,7 +198,7 @@ func TestRipe(t *testing.T) {
 		t.Fatal("ripe at the first look")
 	}
 	time.Sleep(2 * a.ReplaceAfter)
-	f.mute[2] = 1
+	f.Unreachable[2] = 1
 	if says := look(); says.Ripe || says.Steady {
 		t.Errorf("b was silent: %+v", says)
 	}
@@ -204,7 +206,7 @@ func TestRipe(t *testing.T) {
 		t.Errorf("the first steady look after that: %+v", says)
 	}
 	time.Sleep(2 * a.ReplaceAfter)
-	f.listErr = []error{&etcdclient.Error{Reason: etcdclient.NoQuorum, What: "list", Err: errors.New("no leader")}}
+	f.ListErrs = []error{&etcdclient.Error{Reason: etcdclient.NoQuorum, What: "list", Err: errors.New("no leader")}}
 	if says := look(); !says.Hindered {
 		t.Errorf("no quorum: %+v", says)
 	}
@@ -226,21 +228,21 @@ func TestRemoveAgain(t *testing.T) {
 	a, f, _ := consulting(t)
 	a.onDisk(t)
 	a.mustConsult(t)
-	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); removed || err != nil || len(f.removed) > 0 {
-		t.Errorf("removed %v by lists that do not agree: %v", f.removed, err)
+	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); removed || err != nil || len(f.Removed) > 0 {
+		t.Errorf("removed %v by lists that do not agree: %v", f.Removed, err)
 	}
 	if a.cluster.says.Asked {
 		t.Error("the cluster is not asked again")
 	}
-	f.agreed = 2
+	f.Agreeing = 2
 	a.mustConsult(t)
-	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); !removed || err != nil || len(f.removed) != 1 || f.removed[0] != learnerID {
-		t.Errorf("removed %t, %v: %v", removed, f.removed, err)
+	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
+		t.Errorf("removed %t, %v: %v", removed, f.Removed, err)
 	}
-	if a.cluster.replaced != learnerID {
+	if a.cluster.replaced != clustertest.LearnerID {
 		t.Error("what was removed is forgotten")
 	}
-	if st, err := seed.Inspect(a.Etcd.DataDir, ""); err != nil || st.Removal == nil || st.Removal.MemberID != learnerID || st.Removal.Invited {
+	if st, err := seed.Inspect(a.Etcd.DataDir, ""); err != nil || st.Removal == nil || st.Removal.MemberID != clustertest.LearnerID || st.Removal.Invited {
 		t.Errorf("nothing on the disk tells of it: %+v, %v", st, err)
 	}
 }
@@ -248,7 +250,7 @@ func TestRemoveAgain(t *testing.T) {
 // onDisk gives the agent a data directory, which is empty.
 func (a *agent) onDisk(t *testing.T) {
 	t.Helper()
-	a.Etcd.DataDir, a.found = t.TempDir(), &Found{Self: 2}
+	a.Etcd.DataDir, a.found = t.TempDir(), &peerset.Set{Self: 2}
 	for _, m := range a.plan.Members {
 		a.found.Peers = append(a.found.Peers, discovery.Peer{Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
 	}
@@ -261,7 +263,7 @@ func (a *agent) onDisk(t *testing.T) {
 // that runs, and for a member that is no longer listed.
 func TestCutShort(t *testing.T) {
 	a, f, _ := consulting(t)
-	note := seed.Removal{MemberID: learnerID, ClusterID: f.list.ClusterID, Name: "c", PeerURLs: a.plan.Self.PeerURLs}
+	note := seed.Removal{MemberID: clustertest.LearnerID, ClusterID: f.Listed.ClusterID, Name: "c", PeerURLs: a.plan.Self.PeerURLs}
 	lists := func(cluster string, ids ...string) []barrier.PeerView {
 		v := barrier.PeerView{Now: barrier.Runs, Last: barrier.Sighting{Kind: barrier.Etcd, ClusterID: cluster}}
 		for _, id := range ids {
@@ -275,7 +277,7 @@ func TestCutShort(t *testing.T) {
 		want  bool
 	}{
 		"removed":           {lists("c0ffee", "1", "2"), nil, true},
-		"not removed":       {lists("c0ffee", "1", "2", learnerID.String()), nil, false},
+		"not removed":       {lists("c0ffee", "1", "2", clustertest.LearnerID.String()), nil, false},
 		"another cluster":   {lists("bad", "1", "2"), nil, false},
 		"another node's":    {lists("c0ffee", "1", "2"), func(r *seed.Removal) { r.PeerURLs = []string{"http://d:2380"} }, false},
 		"nobody has a note": {lists("c0ffee", "1", "2"), func(r *seed.Removal) { *r = seed.Removal{} }, false},
@@ -303,7 +305,7 @@ func TestCutShort(t *testing.T) {
 // TestConsultRefuses: another cluster answers, or the cluster has members without a record.
 func TestConsultRefuses(t *testing.T) {
 	a, f, _ := consulting(t)
-	f.list.Members = append(f.list.Members, etcdclient.Member{ID: 9, Name: "d", PeerURLs: []string{"http://d:2380"}})
+	f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 9, Name: "d", PeerURLs: []string{"http://d:2380"}})
 	if says := a.mustConsult(t); !says.Strangers {
 		t.Errorf("%+v", says)
 	}
@@ -316,18 +318,18 @@ func TestConsultRefuses(t *testing.T) {
 // TestJoiningListed: a list without this disk's learner counts only after a while.
 func TestJoiningListed(t *testing.T) {
 	a, f, url := consulting(t)
-	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, learnerID, f.list.ClusterID
+	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, clustertest.LearnerID, f.Listed.ClusterID
 	a.state.Record = &seed.Record{Kind: seed.RecordJoin}
-	f.list.Members[2].IsLearner, f.list.Members[2].Name, f.list.Members[2].ClientURLs = true, "", nil
-	calls(t, url, "1", learnerID, "http://a:2380")
+	f.Listed.Members[2].IsLearner, f.Listed.Members[2].Name, f.Listed.Members[2].ClientURLs = true, "", nil
+	calls(t, url, "1", clustertest.LearnerID, "http://a:2380")
 	if says := a.mustConsult(t); !says.OnDisk || says.Mine != decision.NewLearner || says.Proved {
 		t.Errorf("one of two has called: %+v", says)
 	}
-	calls(t, url, "2", learnerID, "http://localhost:2380")
+	calls(t, url, "2", clustertest.LearnerID, "http://localhost:2380")
 	if says := a.mustConsult(t); !says.Proved || !says.Localhost {
 		t.Errorf("both have called, one of them as localhost: %+v", says)
 	}
-	f.list.Members = f.list.Members[:2]
+	f.Listed.Members = f.Listed.Members[:2]
 	if says := a.mustConsult(t); says.OnDisk || !says.Hindered {
 		t.Errorf("not listed, seen once: %+v", says)
 	}
@@ -348,7 +350,7 @@ func TestInTouch(t *testing.T) {
 		"never": {map[types.ID]etcdclient.Contact{}, false}, "not known": {nil, true},
 	} {
 		a, f, _ := consulting(t)
-		a.cluster.link, a.cluster.list, f.peers = f, f.list, tt.peers
+		a.cluster.conn.Cluster, a.cluster.list, f.Contacts = f, f.Listed, tt.peers
 		if got := a.connectedToVoter(t.Context(), 9); got != tt.want {
 			t.Errorf("%s: %v", name, got)
 		}
@@ -359,14 +361,14 @@ func TestInTouch(t *testing.T) {
 // when this node answers again.
 func TestCallsKept(t *testing.T) {
 	a, f, url := consulting(t)
-	calls(t, url, "1", learnerID, "http://a:2380")
+	calls(t, url, "1", clustertest.LearnerID, "http://a:2380")
 	calls(t, url, "2", 9, "http://b:2380")
-	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, learnerID, f.list.ClusterID
+	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, clustertest.LearnerID, f.Listed.ClusterID
 	b, err := barrier.New(a.barrierConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := b.Callers(learnerID.String(), f.list.ClusterID.String()); len(got) != 1 || got[0].From != "1" {
+	if got := b.Callers(clustertest.LearnerID.String(), f.Listed.ClusterID.String()); len(got) != 1 || got[0].From != "1" {
 		t.Errorf("callers for this member: %+v", got)
 	}
 }
@@ -383,9 +385,9 @@ func behindLearner(t *testing.T, replaceAfter time.Duration) (a *agent, learner 
 	a, f, _ := consulting(t)
 	now = new(time.Hour)
 	a.ReplaceAfter, a.clock = replaceAfter, func() time.Duration { return *now }
-	f.list.Members = f.list.Members[:2]
-	learner = &f.list.Members[1]
-	learner.IsLearner, f.mute[learner.ID] = true, 1<<20
+	f.Listed.Members = f.Listed.Members[:2]
+	learner = &f.Listed.Members[1]
+	learner.IsLearner, f.Unreachable[learner.ID] = true, 1<<20
 	return a, learner, now
 }
 
@@ -395,7 +397,7 @@ func TestLearnerInTheWay(t *testing.T) {
 	a, f, _ := consulting(t)
 	now := time.Hour
 	a.clock = func() time.Duration { return now }
-	f.list.Members[2] = etcdclient.Member{ID: 9, Name: "d", IsLearner: true, PeerURLs: []string{"http://d:2380"}}
+	f.Listed.Members[2] = etcdclient.Member{ID: 9, Name: "d", IsLearner: true, PeerURLs: []string{"http://d:2380"}}
 	a.prevented()
 	for _, look := range []struct {
 		after    time.Duration
@@ -408,7 +410,7 @@ func TestLearnerInTheWay(t *testing.T) {
 	}
 	a.prevented()
 	a.mustConsult(t)
-	f.list.Members[2].IsLearner = false
+	f.Listed.Members[2].IsLearner = false
 	if says := a.mustConsult(t); says.Hindered {
 		t.Errorf("it votes: %+v", says)
 	}
@@ -477,11 +479,11 @@ func TestLearnerElsewhere(t *testing.T) {
 	for _, name := range []string{"", "c"} { // not started, and started
 		a, f, url := consulting(t)
 		a.IfRunning = decision.Join
-		f.list.Members[2].IsLearner, f.list.Members[2].Name = true, name
+		f.Listed.Members[2].IsLearner, f.Listed.Members[2].Name = true, name
 		if says := a.mustConsult(t); !says.Hindered {
 			t.Errorf("%q: no member calls this node, but %+v", name, says)
 		}
-		calls(t, url, "1", learnerID, "http://a:2380")
+		calls(t, url, "1", clustertest.LearnerID, "http://a:2380")
 		if says := a.mustConsult(t); says.Hindered || says.Answers {
 			t.Errorf("%q: the members call this node, but %+v: %s", name, says, a.cluster.why)
 		}
@@ -502,7 +504,7 @@ func TestVersionFits(t *testing.T) {
 		a, f, _ := consulting(t)
 		a.EtcdVersion = tt.here
 		for _, id := range []types.ID{1, 2} {
-			f.set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = tt.server, tt.stored })
+			f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = tt.server, tt.stored })
 		}
 		if says := a.mustConsult(t); says.Unfit != (tt.why != "") || !strings.Contains(a.cluster.why, tt.why) {
 			t.Errorf("%+v: %t, %q", tt, says.Unfit, a.cluster.why)
@@ -532,7 +534,7 @@ func TestVersionsDiffer(t *testing.T) {
 			a.EtcdVersion = tt.here
 			for i, id := range []types.ID{1, 2} {
 				v := tt.voters[(first+i)%2]
-				f.set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = v.Version, v.StorageVersion })
+				f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = v.Version, v.StorageVersion })
 			}
 			if says := a.mustConsult(t); says.Unfit != (tt.unfit != "") || a.cluster.unfit != tt.unfit {
 				t.Errorf("%s, voter %d first: %t, %q", tt.name, first, says.Unfit, a.cluster.why)
@@ -566,10 +568,10 @@ func TestQuota(t *testing.T) {
 			t.Fatal(err)
 		}
 		if a.Etcd = etcd; tt.exec {
-			a.CheckHandoff = func(Handoff) error { return nil }
+			a.Handoff.Check = func(etcdconf.Handoff) error { return nil }
 		}
 		for _, id := range []types.ID{1, 2} {
-			f.set(id, func(s *etcdclient.Status) { s.DBSize = tt.size })
+			f.Set(id, func(s *etcdclient.Status) { s.DBSize = tt.size })
 		}
 		a.warnings = nil
 		if says := a.mustConsult(t); says.Full != (tt.status == exit.Config) || len(a.warnings) != tt.warns {
@@ -581,16 +583,16 @@ func TestQuota(t *testing.T) {
 // TestLeaderCalls: only the leader sends a new member its data, so it must reach this node, too.
 func TestLeaderCalls(t *testing.T) {
 	a, f, url := consulting(t)
-	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, learnerID, f.list.ClusterID
+	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, clustertest.LearnerID, f.Listed.ClusterID
 	a.state.Record = &seed.Record{Kind: seed.RecordJoin}
-	f.list.Members[2].IsLearner, f.list.Members[2].Name, f.list.Members[2].ClientURLs = true, "", nil
-	f.list.Members = append(f.list.Members, etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
-	calls(t, url, "2", learnerID, "http://b:2380")
-	calls(t, url, "3", learnerID, "http://d:2380")
+	f.Listed.Members[2].IsLearner, f.Listed.Members[2].Name, f.Listed.Members[2].ClientURLs = true, "", nil
+	f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
+	calls(t, url, "2", clustertest.LearnerID, "http://b:2380")
+	calls(t, url, "3", clustertest.LearnerID, "http://d:2380")
 	if says := a.mustConsult(t); says.Proved {
 		t.Errorf("the leader has not called: %+v", says)
 	}
-	calls(t, url, "1", learnerID, "http://a:2380")
+	calls(t, url, "1", clustertest.LearnerID, "http://a:2380")
 	if says := a.mustConsult(t); !says.Proved {
 		t.Errorf("the leader has called: %+v", says)
 	}

@@ -39,14 +39,9 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 	return nil
 }
 
-// changedMeanwhile reports an error that says that the directory has changed: then the loop
-// looks again and decides again.
-func changedMeanwhile(err error) bool { return isSeedError(err, seed.Changed) }
-
-func isSeedError(err error, kind seed.ErrorKind) bool {
-	e, ok := errors.AsType[*seed.Error](err)
-	return ok && e.Kind == kind
-}
+// changedMeanwhile reports whether a write failed because the directory had changed. The loop then
+// observes and decides again.
+func changedMeanwhile(err error) bool { return exit.IsSeed(err, seed.Changed) }
 
 // checkWritable checks that this node lets the run write all files that it will write. It does
 // so before DNS and the peers are asked, and again before each write: a file that cannot be
@@ -57,17 +52,19 @@ func (a *agent) checkWritable(step decision.Step) error {
 		if a.Owner != nil {
 			user = a.Owner.UID
 		}
-		if err := cmp.Or(a.Etcd.CheckInitialAlone(a.Size), a.Etcd.CheckFiles(user)); err != nil {
+		if err := cmp.Or(a.Etcd.CheckInitialAlone(a.Discovery.Size), a.Etcd.CheckFiles(user)); err != nil {
 			return err
 		}
-		if err := a.checkHandoff(); err != nil {
-			return err
+		if a.plan != nil {
+			if err := a.handoff().Verify(&a.plan.Self); err != nil {
+				return err
+			}
 		}
 	}
 	for _, out := range []struct {
 		flag, path, reason string
 		inPlace            bool
-	}{{"--env-file", a.EnvFile, "output", false}, {"--config-out", a.ConfigOut, "output", false}, {"--report", a.Report, "report", true}} {
+	}{{"--env-file", a.Handoff.EnvFile, "output", false}, {"--config-out", a.Handoff.ConfigOut, "output", false}, {"--report", a.Report, "report", true}} {
 		if out.path == "" {
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -236,7 +237,7 @@ func TestVanishedWithoutDNS(t *testing.T) {
 		}
 	}
 	n.lose(t)
-	a.watcher.store(Found{Peers: []discovery.Peer{{Host: "m1.example.org"}}}) // and discovery answers now
+	a.watcher.Store(peerset.Set{Peers: []discovery.Peer{{Host: "m1.example.org"}}}) // and discovery answers now
 	if err := a.observe(t.Context()); err != nil {
 		t.Fatal(err)
 	}

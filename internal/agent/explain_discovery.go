@@ -2,14 +2,10 @@ package agent
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
-
-	"github.com/miekg/dns"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -27,11 +23,11 @@ func (a *agent) explainDiscovery(err error) error {
 		directory = fmt.Sprintf(", its data-dir %s; %s", a.Etcd.DataDir, a.committedWords())
 	}
 	refusal := &exit.Error{
-		Status: exit.Of(err), Reason: exit.Reason(err), Msg: "finding the members in " + strings.TrimSuffix(sourceWords(a.Source), ":"),
+		Status: exit.Of(err), Reason: exit.Reason(err), Msg: "finding the members in " + strings.TrimSuffix(sourceWords(a.Discovery.Source), ":"),
 		Err: fmt.Errorf("%w%s; %s%s", err, a.ownRecordWords(e), a.nodeWords(), directory),
 	}
-	if e.Kind != discovery.Config && !a.Pod && a.Flags != "" { // in a pod there is no shell
-		refusal.Commands = []string{"etcdinit discover" + a.Flags}
+	if e.Kind != discovery.Config && !a.Discovery.Pod && a.Commands.Flags != "" { // in a pod there is no shell
+		refusal.Commands = []string{"etcdinit discover" + a.Commands.Flags}
 	}
 	return refusal
 }
@@ -43,7 +39,7 @@ func (a *agent) ownRecordWords(e *discovery.Error) string {
 		return ""
 	}
 	const why = "it must exist before etcd starts, so a service that publishes it only when etcd runs or is healthy can never complete the set"
-	_, err := a.match(e.Seen)
+	_, err := a.finder().Match(e.Seen)
 	switch self, ok := errors.AsType[*discovery.Error](err); {
 	case !ok || self.Kind != discovery.NotSelf:
 		return ""
@@ -55,7 +51,7 @@ func (a *agent) ownRecordWords(e *discovery.Error) string {
 
 // nodeWords names this node by its addresses and names, by which it is found.
 func (a *agent) nodeWords() string {
-	local, err := a.local()
+	local, err := a.finder().Local()
 	if err != nil {
 		return "this node (" + err.Error() + ")"
 	}
@@ -71,39 +67,4 @@ func (a *agent) nodeWords() string {
 		}
 	}
 	return "this node is " + name + " (" + strings.Join(list, ", ") + ")"
-}
-
-// hostNetwork adds a hint to the discovery error of a pod that uses the node's resolver:
-// hostNetwork without its dnsPolicy. Names outside the cluster work with that resolver.
-func (a *agent) hostNetwork(p discovery.Provider) discovery.Provider {
-	source, err := url.Parse(a.Source)
-	if !a.Pod || err != nil || !strings.Contains(source.Hostname()+".", ".svc.") {
-		return p
-	}
-	return hinted{p, cmp.Or(a.ResolvConf, "/etc/resolv.conf")}
-}
-
-type hinted struct {
-	discovery.Provider
-	resolvConf string
-}
-
-func (h hinted) Discover(ctx context.Context) ([]discovery.Peer, error) {
-	peers, err := h.Provider.Discover(ctx)
-	e, ok := errors.AsType[*discovery.Error](err)
-	if !ok || e.Kind != discovery.Retry || len(e.Seen) > 0 || !nodesResolver(h.resolvConf) {
-		return peers, err
-	}
-	c := *e
-	c.Hints = append([]string{h.resolvConf + " has no cluster domain in its search list (svc.…): a pod with hostNetwork: true needs dnsPolicy: ClusterFirstWithHostNet"}, e.Hints...)
-	return peers, &c
-}
-
-// nodesResolver reports whether a file has none of the search domains that Kubernetes gives a
-// pod: svc.cluster.local, or svc. and another cluster domain.
-func nodesResolver(path string) bool {
-	config, err := dns.ClientConfigFromFile(path)
-	return err == nil && !slices.ContainsFunc(config.Search, func(domain string) bool {
-		return strings.HasPrefix(domain, "svc.") || strings.Contains(domain, ".svc.")
-	})
 }

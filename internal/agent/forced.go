@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -46,7 +47,7 @@ func forced(ctx context.Context, path, version, dir string, index uint64) (err e
 		"--listen-client-urls", "unix://"+socket, "--advertise-client-urls", peer, "--listen-peer-urls", peer,
 		"--heartbeat-interval", "20", "--election-timeout", "200",
 		"--quota-backend-bytes=-1") // with a quota, the writes at the end of the log would be dropped
-	if minor, _ := minorOf(version); minor == 4 { // it stores its progress only when it writes a key or a snapshot
+	if minor, _ := etcdconf.Minor(version); minor == 4 { // it stores its progress only when it writes a key or a snapshot
 		cmd.Args = append(cmd.Args, "--snapshot-count=1")
 	}
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}

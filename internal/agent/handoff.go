@@ -2,17 +2,13 @@ package agent
 
 import (
 	"fmt"
-	"net/netip"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/etcdinit/etcdinit/internal/atomicfile"
 	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/handoff"
+	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -32,7 +28,7 @@ func (a *agent) result() (*Result, error) {
 		}
 		if s := a.state; len(s.ListedAt) > 0 {
 			a.warn("the cluster still has this member's wrong URL " + strings.Join(s.ListedAt, ",") + "; when it has a quorum again, correct the URL: " +
-				update(a.etcdctlAt(a.localClientURLs()), s.MemberID.String(), s.Self.PeerURLs))
+				repair.Update(a.Commands.Etcdctl(a.Etcd.OwnClientURLs()), s.MemberID.String(), s.Self.PeerURLs))
 		}
 		if len(a.state.Staged) > 0 {
 			if _, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
@@ -75,7 +71,7 @@ func (a *agent) outcome() *Result {
 	r.Learner = s.Self.IsLearner
 	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
 	if !a.seeded {
-		r.Message = "already initialised as " + describe(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID + a.messageEnd
+		r.Message = "already initialised as " + phrase.Member(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID + a.messageEnd
 		if s.Self.IsLearner {
 			r.Message += ", a learner"
 		}
@@ -92,145 +88,13 @@ func (a *agent) writeHandoff(r *Result) error {
 			return err
 		}
 	}
-	r.Handoff = a.handoff(a.state.Self)
-	if a.EnvFile != "" {
-		env := etcdconf.EnvFile(r.Handoff)
-		if a.Etcd.DiscoverySRV != "" && a.Etcd.DiscoverySRVName == "" { // the file empties etcd's own setting, and the next run may read it
-			env = append(env, "ETCDINIT_DISCOVERY="+a.Source+"\n"...)
-		}
-		if err := atomicfile.Write(a.EnvFile, env, 0o644); err != nil {
-			return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "write the handoff (--env-file)", Err: err}
-		}
-		r.EnvFile = a.EnvFile
-	}
-	if a.ConfigOut != "" {
-		data, err := a.Etcd.Resolved(r.Handoff)
-		if err != nil {
-			return err
-		}
-		if err := atomicfile.Write(a.ConfigOut, data, a.modeOfConfig()); err != nil {
-			return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "write the resolved configuration (--config-out)", Err: err}
-		}
-		r.ConfigOut = a.ConfigOut
-	}
-	return nil
+	r.Handoff = a.handoff().For(a.state.Self)
+	r.EnvFile, r.ConfigOut = a.Handoff.EnvFile, a.Handoff.ConfigOut
+	return a.handoff().Write(r.Handoff)
 }
 
-func (a *agent) handoff(self *seed.Member) Handoff {
-	h := Handoff{Name: self.Name, AdvertisePeerURLs: self.PeerURLs}
-	host := hosturl.FirstHost(self.PeerURLs)
-	h.AdvertiseClientURLs = a.advertised(host, self.ClientURLs)
-	if a.ListenSelf {
-		addr := a.listenSelfAddr(host)
-		if !addr.IsValid() {
-			a.warn("--listen-self: this member's address is not known (without discovery, give --self-ip) or is not this host's (NAT): the listen URLs stay as they are")
-			return h
-		}
-		h.ListenPeerURLs = etcdconf.ListenSelf(a.Etcd.ListenPeerURLs, addr)
-		h.ListenClientURLs = etcdconf.ListenSelf(a.Etcd.ListenClientURLs, addr)
-	}
-	return h
-}
-
-// checkHandoff makes the handoff of the plan, if there is one, and refuses it if etcd could not be
-// started with it.
-func (a *agent) checkHandoff() error {
-	if a.plan == nil {
-		return nil
-	}
-	h := a.handoff(&a.plan.Self)
-	if a.ConfigOut != "" || a.CheckHandoff != nil && a.Etcd.File != "" {
-		if _, err := a.Etcd.Resolved(h); err != nil {
-			return err
-		}
-	}
-	if a.CheckHandoff == nil {
-		return nil
-	}
-	return a.CheckHandoff(h)
-}
-
-// listenSelfAddr returns the address for --listen-self: the one that matched, or the one that
-// was set, or the IP in the peer URL. It is not valid if this host does not have that address,
-// as behind NAT.
-func (a *agent) listenSelfAddr(host string) netip.Addr {
-	addr := a.SelfIP
-	if a.found != nil && a.found.Addr.IsValid() {
-		addr = a.found.Addr
-	}
-	if !addr.IsValid() {
-		var err error
-		if addr, err = netip.ParseAddr(host); err != nil {
-			return netip.Addr{}
-		}
-	}
-	if local, err := a.localAddrs(""); err == nil && !addr.IsLoopback() && !slices.Contains(local, addr) {
-		return netip.Addr{}
-	}
-	return addr
-}
-
-// advertised are the client URLs for etcd's start. They are not part of the member's identity.
-// The configuration comes first, then discovery's current answer. The stored URLs come last, and
-// only if they fit what etcd listens on now.
-func (a *agent) advertised(host string, stored []string) []string {
-	if len(a.Etcd.AdvertiseClients) > 0 {
-		return a.Etcd.AdvertiseClients
-	}
-	if a.found != nil && a.found.Self >= 0 && len(a.found.Peer().ClientURLs) > 0 {
-		return a.found.Peer().ClientURLs
-	}
-	now := a.clientURLs(host)
-	if len(stored) > 0 && (len(now) == 0 || a.fits(stored, host)) {
-		return stored
-	}
-	return now
-}
-
-// fits reports whether the stored client URLs match what etcd listens on now: the scheme, and,
-// if they have the member's own host, the port. On another host, the port may be mapped.
-func (a *agent) fits(stored []string, host string) bool {
-	for _, u := range stored {
-		if !slices.ContainsFunc(a.Etcd.PublicListeners(), func(l etcdconf.Listener) bool {
-			return strings.HasPrefix(u, l.Scheme+"://") && (hosturl.Host(u) != host || strings.HasSuffix(u, ":"+strconv.Itoa(int(l.Port))))
-		}) {
-			return false
-		}
-	}
-	return true
-}
-
-// clientURLs are those of a member on the given host, with the ports of this node's own etcd.
-func (a *agent) clientURLs(host string) []string {
-	var urls []string
-	for _, l := range a.Etcd.PublicListeners() {
-		urls = append(urls, l.URL(host))
-	}
-	return urls
-}
-
-// localClientURLs are those of the etcd on this node.
-func (a *agent) localClientURLs() []string {
-	if len(a.Etcd.AdvertiseClients) > 0 {
-		return a.Etcd.AdvertiseClients
-	}
-	return listenersHere(a.Etcd)
-}
-
-// listenersHere lists the client URLs that this node's etcd listens on, as seen from this host.
-func listenersHere(cfg *etcdconf.Config) []string { return urlsHere(cfg.ClientListeners()) }
-
-func urlsHere(listeners []etcdconf.Listener) (urls []string) {
-	for _, l := range listeners {
-		host := l.Host
-		if addr, err := netip.ParseAddr(host); host == "" || err == nil && addr.IsUnspecified() {
-			host = "127.0.0.1"
-		}
-		if !l.Unix() {
-			urls = append(urls, l.URL(host))
-		}
-	}
-	return urls
+func (a *agent) handoff() *handoff.Builder {
+	return &handoff.Builder{Options: a.Handoff, Etcd: a.Etcd, Discovery: a.Discovery, Found: a.found, Warn: a.warn}
 }
 
 // warnOfDifferences reports differences between the data and the records that are no reason to
@@ -268,12 +132,4 @@ func memberDiff(c seed.Comparison) string {
 		parts = append(parts, "+"+m.Name+"="+strings.Join(m.PeerURLs, ","))
 	}
 	return strings.Join(parts, " ")
-}
-
-// modeOfConfig keeps the permissions of the static configuration file.
-func (a *agent) modeOfConfig() os.FileMode {
-	if info, err := os.Stat(a.Etcd.File); a.Etcd.File != "" && err == nil {
-		return info.Mode().Perm()
-	}
-	return 0o644
 }

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -19,12 +19,12 @@ import (
 
 // clusterOf is a running cluster of a lab's three nodes: the last one is learnerID, a voter
 // that has started. Its first two members answer on their peer ports.
-func clusterOf(t *testing.T, nodes []*node, invited bool) *fakeCluster {
+func clusterOf(t *testing.T, nodes []*node, invited bool) *clustertest.Fake {
 	t.Helper()
-	f := newFakeCluster()
+	f := clustertest.New()
 	var on []listed
 	for i, n := range nodes {
-		m := &f.list.Members[i]
+		m := &f.Listed.Members[i]
 		m.Name, m.PeerURLs, m.ClientURLs, m.IsLearner = n.name, []string{n.peerURL(n.name)}, []string{clientURL(n.name)}, false
 		on = append(on, listed{id: m.ID.String(), name: m.Name, urls: m.PeerURLs, started: true})
 	}
@@ -40,28 +40,28 @@ func clusterOf(t *testing.T, nodes []*node, invited bool) *fakeCluster {
 
 // changingCluster takes members out and in.
 type changingCluster struct {
-	*fakeCluster
+	*clustertest.Fake
 	late int // how many removals are done, but not answered in time
 }
 
 func (c *changingCluster) Remove(ctx context.Context, id types.ID) error {
-	c.list.Members = slices.DeleteFunc(slices.Clone(c.list.Members), func(m etcdclient.Member) bool { return m.ID == id })
+	c.Listed.Members = slices.DeleteFunc(slices.Clone(c.Listed.Members), func(m etcdclient.Member) bool { return m.ID == id })
 	if c.late > 0 {
 		c.late--
 		return &etcdclient.Error{Reason: etcdclient.Unreachable, What: "remove", Err: context.DeadlineExceeded}
 	}
-	return c.fakeCluster.Remove(ctx, id)
+	return c.Fake.Remove(ctx, id)
 }
 
 func (c *changingCluster) AddLearner(_ context.Context, urls []string) (etcdclient.Member, etcdclient.List, error) {
-	m := etcdclient.Member{ID: learnerID + 1, PeerURLs: urls, IsLearner: true}
-	c.list.Members = append(slices.Clone(c.list.Members), m)
-	return m, c.list, nil
+	m := etcdclient.Member{ID: clustertest.LearnerID + 1, PeerURLs: urls, IsLearner: true}
+	c.Listed.Members = append(slices.Clone(c.Listed.Members), m)
+	return m, c.Listed, nil
 }
 
-func joinsAs(f Cluster, policy decision.IfRunning) func(*Config) {
+func joinsAs(f etcdclient.Cluster, policy decision.IfRunning) func(*Config) {
 	return func(c *Config) {
-		c.IfRunning, c.Admit = policy, func([]string, barrier.DialFunc) (Cluster, error) { return f, nil }
+		c.IfRunning, c.Admit = policy, func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
 	}
 }
 
@@ -73,26 +73,26 @@ func TestClusterRefuses(t *testing.T) {
 		name, reason string
 		status       exit.Status
 		policy       decision.IfRunning
-		says         func(f *fakeCluster, mine *etcdclient.Member)
+		says         func(f *clustertest.Fake, mine *etcdclient.Member)
 	}{
-		{"a voter was added", "voter-added", exit.Unsafe, decision.Join, func(_ *fakeCluster, m *etcdclient.Member) { m.Name, m.ClientURLs = "", nil }},
-		{"an old etcd", "etcd-too-old", exit.Config, decision.Replace, func(f *fakeCluster, _ *etcdclient.Member) {
-			f.set(1, func(s *etcdclient.Status) { s.StorageVersion = "3.8" })
+		{"a voter was added", "voter-added", exit.Unsafe, decision.Join, func(_ *clustertest.Fake, m *etcdclient.Member) { m.Name, m.ClientURLs = "", nil }},
+		{"an old etcd", "etcd-too-old", exit.Config, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) {
+			f.Set(1, func(s *etcdclient.Status) { s.StorageVersion = "3.8" })
 		}},
-		{"one of two", "too-few-members", exit.Unsafe, decision.Replace, func(f *fakeCluster, _ *etcdclient.Member) { f.list.Members = f.list.Members[1:] }},
-		{"a learner that answers", "runs-elsewhere", exit.Unsafe, decision.Replace, func(_ *fakeCluster, m *etcdclient.Member) { m.IsLearner = true }},
-		{"invited, and has started since", "cluster-runs", exit.Unsafe, decision.Refuse, func(f *fakeCluster, m *etcdclient.Member) { m.IsLearner, f.mute[m.ID] = true, 1<<20 }},
-		{"invited, and removed since", "cluster-runs", exit.Unsafe, decision.Refuse, func(f *fakeCluster, _ *etcdclient.Member) { f.list.Members = f.list.Members[:2] }},
+		{"one of two", "too-few-members", exit.Unsafe, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) { f.Listed.Members = f.Listed.Members[1:] }},
+		{"a learner that answers", "runs-elsewhere", exit.Unsafe, decision.Replace, func(_ *clustertest.Fake, m *etcdclient.Member) { m.IsLearner = true }},
+		{"invited, and has started since", "cluster-runs", exit.Unsafe, decision.Refuse, func(f *clustertest.Fake, m *etcdclient.Member) { m.IsLearner, f.Unreachable[m.ID] = true, 1<<20 }},
+		{"invited, and removed since", "cluster-runs", exit.Unsafe, decision.Refuse, func(f *clustertest.Fake, _ *etcdclient.Member) { f.Listed.Members = f.Listed.Members[:2] }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			nodes := newLab(t, 3).nodes(t)
 			f := clusterOf(t, nodes, tt.policy == decision.Refuse)
-			tt.says(f, &f.list.Members[2])
+			tt.says(f, &f.Listed.Members[2])
 			n := nodes[2]
 			n.start(t, joinsAs(f, tt.policy), func(c *Config) { c.EtcdVersion = "3.7.1" }).refused(tt.status, tt.reason)
-			if s := n.state(t); s.Kind != seed.Empty || s.DiskID != "" || len(f.removed) > 0 {
-				t.Errorf("the disk is %+v, removed members %v", s, f.removed)
+			if s := n.state(t); s.Kind != seed.Empty || s.DiskID != "" || len(f.Removed) > 0 {
+				t.Errorf("the disk is %+v, removed members %v", s, f.Removed)
 			}
 		})
 	}
@@ -118,8 +118,8 @@ func TestStrangers(t *testing.T) {
 			t.Parallel()
 			nodes := newLab(t, 3).nodes(t)
 			f := clusterOf(t, nodes, false)
-			f.list.Members = append(f.list.Members[:tt.known:tt.known], stranger(7, "lives"), stranger(8, "dead"))
-			f.mute[8] = 1 << 20
+			f.Listed.Members = append(f.Listed.Members[:tt.known:tt.known], stranger(7, "lives"), stranger(8, "dead"))
+			f.Unreachable[8] = 1 << 20
 			_, err := nodes[2].start(t, joinsAs(f, decision.Join)).end()
 			wantRefusal(t, err, exit.Unusable, "members-without-records", tt.word)
 			if e := exit.Refusal(err); len(e.Commands) != len(tt.want) || len(tt.want) > 0 && !strings.HasSuffix(e.Commands[0], tt.want[0]) {
@@ -142,22 +142,22 @@ func TestJoiningRefused(t *testing.T) {
 			t.Parallel()
 			nodes := newLab(t, 3).nodes(t)
 			f, n := clusterOf(t, nodes, false), nodes[2]
-			mine := &f.list.Members[2]
+			mine := &f.Listed.Members[2]
 			mine.Name, mine.ClientURLs, mine.IsLearner = "", nil, true
 			n.join(t, f, mine)
 			if !tt.removed {
-				f.listErr = []error{&etcdclient.Error{Reason: etcdclient.Denied, What: "list", Err: errors.New("no such user")}}
+				f.ListErrs = []error{&etcdclient.Error{Reason: etcdclient.Denied, What: "list", Err: errors.New("no such user")}}
 			}
 			r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoFeed = true })
 			if tt.removed {
 				r.sees("call")
-				for _, m := range f.list.Members[:2] {
-					calls(t, "http://"+n.addr(n.ip), m.ID.String(), learnerID, "http://localhost:2380")
+				for _, m := range f.Listed.Members[:2] {
+					calls(t, "http://"+n.addr(n.ip), m.ID.String(), clustertest.LearnerID, "http://localhost:2380")
 				}
 			}
 			r.refused(tt.status, tt.reason)
-			if got := len(f.removed) == 1; got != tt.removed || n.state(t).Kind == seed.Empty != tt.removed {
-				t.Errorf("removed %v, the disk is %s", f.removed, n.state(t).Kind)
+			if got := len(f.Removed) == 1; got != tt.removed || n.state(t).Kind == seed.Empty != tt.removed {
+				t.Errorf("removed %v, the disk is %s", f.Removed, n.state(t).Kind)
 			}
 		})
 	}
@@ -170,7 +170,7 @@ func TestOldRecords(t *testing.T) {
 	l := newLab(t, 3)
 	nodes := l.nodes(t)
 	f := clusterOf(t, nodes, false)
-	f.list.Members = f.list.Members[:2] // m3 is new
+	f.Listed.Members = f.Listed.Members[:2] // m3 is new
 	l.forget("m2")
 	l.dns("m2old", l.ip(2))
 	r := nodes[2].start(t, joinsAs(&changingCluster{f, 0}, decision.Join), func(c *Config) { c.NoFeed = true })
@@ -187,9 +187,9 @@ func TestInvitedLate(t *testing.T) {
 	t.Parallel()
 	nodes := newLab(t, 3).nodes(t)
 	f := clusterOf(t, nodes, true) // the peer ports keep the old list
-	mine := &f.list.Members[2]
+	mine := &f.Listed.Members[2]
 	mine.Name, mine.ClientURLs, mine.IsLearner = "", nil, true
-	f.agreed = 2
+	f.Agreeing = 2
 	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, decision.Refuse), func(c *Config) { c.NoFeed = true }).sees("has not called")
 }
 
@@ -200,9 +200,9 @@ func TestLearnerStartedHere(t *testing.T) {
 	for _, released := range []bool{true, false} {
 		nodes := newLab(t, 3).nodes(t)
 		f, n := clusterOf(t, nodes, false), nodes[2]
-		mine := &f.list.Members[2]
+		mine := &f.Listed.Members[2]
 		mine.IsLearner = true
-		f.mute[mine.ID] = 1 << 20
+		f.Unreachable[mine.ID] = 1 << 20
 		n.join(t, f, mine)
 		if released {
 			n.release(t)
@@ -217,9 +217,9 @@ func TestLearnerStartedHere(t *testing.T) {
 }
 
 // join writes the seed of a learner.
-func (n *node) join(t *testing.T, f *fakeCluster, mine *etcdclient.Member) {
+func (n *node) join(t *testing.T, f *clustertest.Fake, mine *etcdclient.Member) {
 	t.Helper()
-	joined := seed.Joined{ClusterID: f.list.ClusterID, Members: slices.Clone(f.list.Members), Self: seed.Member{ID: mine.ID, Name: n.name, PeerURLs: mine.PeerURLs, IsLearner: true}}
+	joined := seed.Joined{ClusterID: f.Listed.ClusterID, Members: slices.Clone(f.Listed.Members), Self: seed.Member{ID: mine.ID, Name: n.name, PeerURLs: mine.PeerURLs, IsLearner: true}}
 	plan, err := seed.NewJoiner(n.spec(), joined)
 	if err == nil {
 		err = plan.Apply(t.Context(), zap.NewNop())

@@ -29,7 +29,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -296,14 +298,17 @@ func (n *node) config(t *testing.T, change ...func(*Config)) Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := Config{
-		Etcd: etcd, Source: "lab:" + n.asker, Size: len(n.members()), SelfIP: netip.MustParseAddr(n.ip), Quorum: QuorumAll,
-		Registry: discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
-			return labSource{n.lab, u.Opaque}, nil
-		}},
-		Again: []string{"systemctl restart etcd.service"},
-		Log:   zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel)),
-	}
+	cfg := Config{Quorum: QuorumAll, Node: Node{
+		Etcd: etcd,
+		Discovery: peerset.Options{
+			Source: "lab:" + n.asker, Size: len(n.members()), SelfIP: netip.MustParseAddr(n.ip),
+			Registry: discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
+				return labSource{n.lab, u.Opaque}, nil
+			}},
+		},
+		Commands: repair.Commands{Rerun: []string{"systemctl restart etcd.service"}},
+		Log:      zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel)),
+	}}
 	for _, c := range change {
 		c(&cfg)
 	}
@@ -627,3 +632,14 @@ func fixedAnswer(a *barrier.Answer) func() *barrier.Answer {
 }
 
 func etcdFlag(name, value string) etcdconf.Flag { return etcdconf.Flag{Name: name, Value: value} }
+
+// until waits for a condition that another goroutine makes true.
+func until(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(labTime); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if ok() {
+			return
+		}
+	}
+	t.Fatal(what)
+}

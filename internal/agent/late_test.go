@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
@@ -17,7 +18,7 @@ import (
 const day = 24 * time.Hour
 
 // promptly is how soon an agent must see a change.
-const promptly = maxRecheck + 3*time.Second
+var promptly = peerset.RecheckAfter(0) + 3*time.Second
 
 // TestLateAddress: the addresses that identify this node may come after the agent's start, and
 // are seen within seconds, whatever the records' TTL is.
@@ -31,9 +32,9 @@ func TestLateAddress(t *testing.T) {
 			n := l.node(t, "m1")
 			var there atomic.Bool
 			r := n.start(t, limit(labTime), func(c *Config) {
-				ip := c.SelfIP
-				c.SelfIP = netip.Addr{}
-				c.localAddrs = func(string) ([]netip.Addr, error) {
+				ip := c.Discovery.SelfIP
+				c.Discovery.SelfIP = netip.Addr{}
+				c.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) {
 					if there.Load() {
 						return []netip.Addr{ip}, nil
 					}
@@ -44,7 +45,7 @@ func TestLateAddress(t *testing.T) {
 			start := time.Now()
 			there.Store(true)
 			r.ok()
-			if d := time.Since(start); d > recheckAddresses+2*time.Second {
+			if d := time.Since(start); d > time.Second+2*time.Second {
 				t.Errorf("TTL %v: seen after %v", ttl, d)
 			}
 		}
@@ -55,9 +56,9 @@ func TestLateAddress(t *testing.T) {
 		n := l.node(t, "m1")
 		var there atomic.Bool
 		r := n.start(t, limit(labTime), func(c *Config) {
-			ip := c.SelfIP
-			c.SelfIP, c.Interface = netip.Addr{}, "late0"
-			c.localAddrs = func(iface string) ([]netip.Addr, error) {
+			ip := c.Discovery.SelfIP
+			c.Discovery.SelfIP, c.Discovery.Interface = netip.Addr{}, "late0"
+			c.Discovery.LocalAddrs = func(iface string) ([]netip.Addr, error) {
 				if !there.Load() {
 					return discovery.LocalAddrs(iface)
 				}
@@ -72,7 +73,7 @@ func TestLateAddress(t *testing.T) {
 		t.Parallel()
 		n := newLab(t, 1).node(t, "m1")
 		n.start(t, limit(2*time.Second), func(c *Config) {
-			c.SelfIP, c.Interface = netip.Addr{}, "late0"
+			c.Discovery.SelfIP, c.Discovery.Interface = netip.Addr{}, "late0"
 		}).refused(exit.Config, "", `no interface "late0"`)
 	})
 	t.Run("a record", func(t *testing.T) {
@@ -114,7 +115,7 @@ func TestLateAddress(t *testing.T) {
 		ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 		defer cancel()
 		deadline, _ := ctx.Deadline()
-		if _, err := a.findSelf(ctx, provider); err == nil {
+		if _, err := a.finder().AwaitSelf(ctx, provider); err == nil {
 			t.Fatal("found")
 		}
 		close(asked)
@@ -137,10 +138,10 @@ func TestSwapped(t *testing.T) {
 	t.Parallel()
 	called := func(name string) func(*Config) {
 		return func(c *Config) {
-			ip := c.SelfIP
-			c.SelfIP = netip.Addr{}
-			c.localAddrs = func(string) ([]netip.Addr, error) { return []netip.Addr{ip}, nil }
-			c.hostname = func() (string, error) { return name, nil }
+			ip := c.Discovery.SelfIP
+			c.Discovery.SelfIP = netip.Addr{}
+			c.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) { return []netip.Addr{ip}, nil }
+			c.Discovery.Hostname = func() (string, error) { return name, nil }
 		}
 	}
 	alone := func(c *Config) { c.Quorum = QuorumNone }
@@ -174,14 +175,14 @@ func TestSwapped(t *testing.T) {
 	})
 	t.Run("it is told by name", func(t *testing.T) {
 		t.Parallel()
-		if res := swapped(t).start(t, alone, called("m2"), func(c *Config) { c.SelfName = "m1" }, limit(labTime)).ok(); res.Name != "m1" {
+		if res := swapped(t).start(t, alone, called("m2"), func(c *Config) { c.Discovery.SelfName = "m1" }, limit(labTime)).ok(); res.Name != "m1" {
 			t.Errorf("it is %s", res.Name)
 		}
 	})
 	t.Run("it is told by address", func(t *testing.T) {
 		t.Parallel()
 		n := swapped(t)
-		res := n.start(t, alone, called("m2"), func(c *Config) { c.SelfIP = netip.MustParseAddr(n.ip) }, limit(labTime)).ok()
+		res := n.start(t, alone, called("m2"), func(c *Config) { c.Discovery.SelfIP = netip.MustParseAddr(n.ip) }, limit(labTime)).ok()
 		if res.Name != "m1" {
 			t.Errorf("it is %s", res.Name)
 		}
@@ -220,7 +221,7 @@ func TestDiscoverWaits(t *testing.T) {
 	l.dns("m1", l.ip(9))
 	for _, wait := range []bool{false, true} {
 		start := time.Now()
-		found, err := Discover(t.Context(), n.config(t, limit(2*time.Second), func(c *Config) { c.WaitForSelf = wait }))
+		found, err := Discover(t.Context(), n.config(t, limit(2*time.Second)).Node, wait)
 		if found == nil || len(found.Peers) != 1 || found.Self != -1 {
 			t.Fatalf("got %+v, %v", found, err)
 		}
@@ -230,7 +231,7 @@ func TestDiscoverWaits(t *testing.T) {
 		}
 	}
 	time.AfterFunc(time.Second, func() { l.dns("m1", n.ip) })
-	found, err := Discover(t.Context(), n.config(t, limit(labTime), func(c *Config) { c.WaitForSelf = true }))
+	found, err := Discover(t.Context(), n.config(t, limit(labTime)).Node, true)
 	if err != nil || found.Self != 0 {
 		t.Errorf("got %+v, %v", found, err)
 	}
@@ -279,7 +280,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 		n := swapped(t)
 		ctx, cancel := context.WithTimeout(t.Context(), labTime)
 		defer cancel()
-		_, err := Check(ctx, n.config(t, limit(2*time.Second)), n.state(t))
+		_, err := Check(ctx, n.config(t, limit(2*time.Second)).Node, n.state(t))
 		wantRefusal(t, err, exit.Foreign, "foreign-data", "belongs to m1")
 		if ctx.Err() != nil {
 			t.Error("--timeout is not obeyed")

@@ -16,7 +16,7 @@ func TestWritableAgain(t *testing.T) {
 	l := newLab(t, 2)
 	n := l.node(t, "m1")
 	out := filepath.Join(t.TempDir(), "env")
-	r := n.start(t, func(c *Config) { c.EnvFile = out })
+	r := n.start(t, func(c *Config) { c.Handoff.EnvFile = out })
 	r.sees("m2")
 	if err := os.Mkdir(out, 0o700); err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func TestWritableAgain(t *testing.T) {
 	if err := os.Remove(out); err != nil {
 		t.Fatal(err)
 	}
-	again := n.start(t, func(c *Config) { c.EnvFile = out })
+	again := n.start(t, func(c *Config) { c.Handoff.EnvFile = out })
 	again.ok()
 	other.ok()
 }

@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 )
@@ -36,14 +37,14 @@ func reallyAsk[T any](endpoints []string, ask func(*etcdclient.Client) (T, error
 
 func (o *offCluster) StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error) {
 	if m.ID != o.off.ID {
-		return o.fakeCluster.StatusOf(ctx, m)
+		return o.Fake.StatusOf(ctx, m)
 	}
 	return reallyAsk(m.ClientURLs, func(c *etcdclient.Client) (etcdclient.Status, error) { return c.StatusOf(ctx, m) })
 }
 
 func (o *offCluster) Peers(ctx context.Context, endpoint string) (map[types.ID]etcdclient.Contact, error) {
 	if !slices.Contains(o.off.ClientURLs, endpoint) {
-		return o.fakeCluster.Peers(ctx, endpoint)
+		return o.Fake.Peers(ctx, endpoint)
 	}
 	return reallyAsk([]string{endpoint}, func(c *etcdclient.Client) (map[types.ID]etcdclient.Contact, error) { return c.Peers(ctx, endpoint) })
 }
@@ -54,7 +55,7 @@ func (o *offCluster) Remove(ctx context.Context, id types.ID) error {
 }
 
 func (o *offCluster) AddLearner(ctx context.Context, urls []string) (etcdclient.Member, etcdclient.List, error) {
-	if slices.ContainsFunc(o.list.Members, func(m etcdclient.Member) bool { return m.IsLearner }) {
+	if slices.ContainsFunc(o.Listed.Members, func(m etcdclient.Member) bool { return m.IsLearner }) {
 		return etcdclient.Member{}, etcdclient.List{}, &etcdclient.Error{Reason: etcdclient.LearnerLimit, What: "add", Err: context.DeadlineExceeded}
 	}
 	return o.changingCluster.AddLearner(ctx, urls)
@@ -82,18 +83,18 @@ func TestMachineOff(t *testing.T) {
 			nodes := l.nodes(t)
 			me, old := nodes[tt.size-1], netip.MustParseAddr(l.ip(99))
 			f := clusterOf(t, nodes[:3], false)
-			f.agreed = 2
-			m := &f.list.Members[2]
+			f.Agreeing = 2
+			m := &f.Listed.Members[2]
 			m.IsLearner, m.ClientURLs = tt.learner, nil
 			for range tt.urls {
-				m.ClientURLs = append(m.ClientURLs, "http://"+old.String()+":"+strconv.Itoa(blackhole(t, old, 0)))
+				m.ClientURLs = append(m.ClientURLs, "http://"+old.String()+":"+strconv.Itoa(clustertest.Blackhole(t, old, 0)))
 			}
 			if me != nodes[2] {
-				blackhole(t, netip.MustParseAddr(nodes[2].ip), int(l.port))
+				clustertest.Blackhole(t, netip.MustParseAddr(nodes[2].ip), int(l.port))
 			}
-			o := &offCluster{changingCluster: changingCluster{fakeCluster: f}, off: *m}
+			o := &offCluster{changingCluster: changingCluster{Fake: f}, off: *m}
 			if tt.invited {
-				f.list.Members = append(f.list.Members, etcdclient.Member{ID: 77, PeerURLs: []string{me.peerURL(me.name)}, IsLearner: true})
+				f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 77, PeerURLs: []string{me.peerURL(me.name)}, IsLearner: true})
 			}
 			r := me.start(t, joinsAs(o, decision.Replace), limit(time.Minute), func(c *Config) { c.EtcdVersion, c.ReplaceAfter = "3.7.3", time.Second })
 			for start := time.Now(); o.removed.Load() == 0; time.Sleep(200 * time.Millisecond) {
@@ -101,7 +102,7 @@ func TestMachineOff(t *testing.T) {
 					t.Fatalf("nothing was removed; it waits for %+v", r.last())
 				}
 				for _, from := range []string{"1", "2"} { // before it listens, nobody reaches it
-					_ = call(t.Context(), "http://"+l.addr(me.ip), from, learnerID, "http://a:2380")
+					_ = call(t.Context(), "http://"+l.addr(me.ip), from, clustertest.LearnerID, "http://a:2380")
 				}
 			}
 		})

@@ -20,9 +20,9 @@ import (
 // byAddr means that this host is recognised by its address only: its host name is no member's.
 func byAddr(ip func() string) func(*Config) {
 	return func(c *Config) {
-		c.SelfIP = netip.Addr{}
-		c.localAddrs = func(string) ([]netip.Addr, error) { return []netip.Addr{netip.MustParseAddr(ip())}, nil }
-		c.hostname = func() (string, error) { return "host-x", nil }
+		c.Discovery.SelfIP = netip.Addr{}
+		c.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) { return []netip.Addr{netip.MustParseAddr(ip())}, nil }
+		c.Discovery.Hostname = func() (string, error) { return "host-x", nil }
 	}
 }
 
@@ -65,7 +65,7 @@ func TestListenSelfMoves(t *testing.T) {
 		var ip atomic.Pointer[string]
 		ip.Store(&x.ip)
 		x.flags = append(x.flags, etcdFlag("listen-peer-urls", strings.Replace(l.peerURL("m1"), "m1.example.org", "0.0.0.0", 1)))
-		list := []*running{x.start(t, byAddr(func() string { return *ip.Load() }), func(c *Config) { c.ListenSelf = true })}
+		list := []*running{x.start(t, byAddr(func() string { return *ip.Load() }), func(c *Config) { c.Handoff.ListenSelf = true })}
 		list[0].sees("m2")
 		moved := l.ip(9)
 		ip.Store(&moved)
@@ -95,7 +95,7 @@ func TestSecondPeerURL(t *testing.T) {
 	l := newLab(t, 3)
 	nodes := l.nodes(t)
 	allOK(t, startAll(t, nodes, func(c *Config) {
-		c.Registry = discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
+		c.Discovery.Registry = discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
 			return twoURLs{labSource{l, u.Opaque}}, nil
 		}}
 		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -201,7 +201,7 @@ func TestDomainChanges(t *testing.T) {
 	t.Parallel()
 	l, nodes, _ := pendingTrio(t, 2)
 	changed := func(c *Config) {
-		c.Registry = discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
+		c.Discovery.Registry = discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
 			return otherDomain{labSource{l, u.Opaque}}, nil
 		}}
 	}

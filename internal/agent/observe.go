@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -52,12 +53,12 @@ const maxCuts = 2
 func (a *agent) round(ctx context.Context) barrier.View {
 	for cuts := 0; ; cuts++ {
 		select {
-		case <-a.watcher.moved:
+		case <-a.watcher.Moved:
 			a.barrier.Redial()
 		default:
 		}
 		a.began = a.clock()
-		round, cancel := a.watcher.roundContext(ctx)
+		round, cancel := a.watcher.RoundContext(ctx)
 		view := a.barrier.Round(round)
 		cut := round.Err() != nil
 		cancel()
@@ -187,7 +188,7 @@ func (a *agent) diskOf(s *seed.State) decision.Disk {
 		return decision.DiskRemoved
 	case s.Self == nil:
 		return decision.DiskUnnamed
-	case s.PackageDefault && a.Size > 1:
+	case s.PackageDefault && a.Discovery.Size > 1:
 		return decision.DiskPackage
 	case !s.Pending && a.released:
 		return decision.DiskReleased
@@ -328,7 +329,7 @@ func broken(s *seed.State) error {
 	case s.LogLost:
 		e.Msg += ": move it aside and keep it for analysis, then remove and re-add this member (a member that lost its log must not come back under its old ID)"
 	case s.ForeignOnly:
-		e.Commands = moveAside(s.DataDir, "", "not-etcd")
+		e.Commands = repair.MoveAside(s, "", "not-etcd")
 	}
 	return e
 }

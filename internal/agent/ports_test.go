@@ -20,18 +20,18 @@ func TestMappedPorts(t *testing.T) {
 		set  func(*Config)
 		want string // empty: ambiguous
 	}{
-		{"nothing but the address that they share", func(c *Config) { c.SelfIP = ip }, ""},
-		{"--self-ip with the port", func(c *Config) { c.SelfIP, c.SelfPort = ip, 23101 }, "m2"},
-		{"--self-name", func(c *Config) { c.SelfIP, c.SelfName = netip.Addr{}, "m2" }, "m2"},
+		{"nothing but the address that they share", func(c *Config) { c.Discovery.SelfIP = ip }, ""},
+		{"--self-ip with the port", func(c *Config) { c.Discovery.SelfIP, c.Discovery.SelfPort = ip, 23101 }, "m2"},
+		{"--self-name", func(c *Config) { c.Discovery.SelfIP, c.Discovery.SelfName = netip.Addr{}, "m2" }, "m2"},
 		{"initial-advertise-peer-urls", func(c *Config) {
-			c.SelfIP, c.Etcd.AdvertisePeerURLs = ip, []string{"http://203.0.113.1:23101"}
+			c.Discovery.SelfIP, c.Etcd.AdvertisePeerURLs = ip, []string{"http://203.0.113.1:23101"}
 		}, "m2"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			n := newLab(t, 2).node(t, "m1")
 			r := n.start(t, limit(labTime), tt.set, func(c *Config) {
-				c.Source, c.Registry, c.Quorum = nat, discovery.Registry{"static": static.New}, QuorumNone
+				c.Discovery.Source, c.Discovery.Registry, c.Quorum = nat, discovery.Registry{"static": static.New}, QuorumNone
 				c.Etcd.ListenPeerURLs = []string{"http://0.0.0.0:2380"}
 			})
 			if tt.want == "" {
@@ -55,17 +55,17 @@ func TestEnvPorts(t *testing.T) {
 		mapped bool
 		ports  []uint16
 	}{
-		{"found by address", func(c *Config) { c.SelfIP = netip.Addr{} }, false, []uint16{n.port}},
+		{"found by address", func(c *Config) { c.Discovery.SelfIP = netip.Addr{} }, false, []uint16{n.port}},
 		{"--self-ip", func(*Config) {}, true, []uint16{n.port}},
-		{"--self-ip with a port", func(c *Config) { c.SelfPort = 7 }, true, []uint16{7}},
-		{"--self-name", func(c *Config) { c.SelfIP, c.SelfName = netip.Addr{}, "m1" }, true, []uint16{n.port}},
+		{"--self-ip with a port", func(c *Config) { c.Discovery.SelfPort = 7 }, true, []uint16{7}},
+		{"--self-name", func(c *Config) { c.Discovery.SelfIP, c.Discovery.SelfName = netip.Addr{}, "m1" }, true, []uint16{n.port}},
 		{"advertised", func(c *Config) {
-			c.SelfIP, c.Etcd.AdvertisePeerURLs = netip.Addr{}, []string{"http://m1.example.org:9"}
+			c.Discovery.SelfIP, c.Etcd.AdvertisePeerURLs = netip.Addr{}, []string{"http://m1.example.org:9"}
 		}, false, []uint16{9}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			env := newAgent(n.config(t, tt.set)).env()
+			env := newAgent(n.config(t, tt.set)).finder().Env()
 			if env.MappedPorts != tt.mapped || !slices.Equal(env.PeerPorts, tt.ports) {
 				t.Errorf("got %v, mapped %t; want %v, %t", env.PeerPorts, env.MappedPorts, tt.ports, tt.mapped)
 			}

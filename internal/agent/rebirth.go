@@ -16,9 +16,12 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	snapshots "github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
@@ -212,8 +215,12 @@ func (b *rebirth) settle() error {
 	if err != nil {
 		return errors.Join(e, err)
 	}
-	to := asidePath(b.dataDir, suffix) + "/"
-	e.Commands = append(moveAside(b.dataDir, b.walDir, suffix), "mv "+shell.Word(filepath.Dir(within))+" "+shell.Word(to))
+	state, err := seed.Inspect(b.dataDir, b.walDir)
+	if err != nil {
+		return errors.Join(e, err)
+	}
+	to := repair.AsidePath(state, suffix) + "/"
+	e.Commands = append(repair.MoveAside(state, b.walDir, suffix), "mv "+shell.Word(filepath.Dir(within))+" "+shell.Word(to))
 	if b.walDir != "" {
 		e.Commands = append(e.Commands, "mv "+shell.Word(wal)+" "+shell.Word(to+"rebirth-wal"))
 	}
@@ -234,7 +241,7 @@ func (b *rebirth) result(err error) (*Result, error) {
 	}
 	return &Result{
 		Action: Seeded, DataDir: s.DataDir, WALDir: b.walDir, ClusterID: s.ClusterID.String(), MemberID: s.MemberID.String(), Name: s.Self.Name, Members: s.Members,
-		Restored: s.Record.Restored, Message: fmt.Sprintf("%s has %s of the new cluster %s, with the data of cluster %s", s.DataDir, describe(s.Self.Name, s.MemberID), s.ClusterID, b.Of),
+		Restored: s.Record.Restored, Message: fmt.Sprintf("%s has %s of the new cluster %s, with the data of cluster %s", s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, b.Of),
 	}, nil
 }
 
@@ -540,8 +547,8 @@ func (a *agent) openOwn(ctx context.Context) (io.ReadCloser, int64, time.Time, e
 
 // reopen lets a real etcd apply the whole log, on a copy.
 func (b *rebirth) reopen(ctx context.Context) (err error) {
-	if older(b.EtcdVersion, b.version) {
-		have, _ := minorOf(b.version)
+	if etcdconf.Older(b.EtcdVersion, b.version) {
+		have, _ := etcdconf.Minor(b.version)
 		return &exit.Error{Status: exit.Config, Reason: "etcd-version", Msg: fmt.Sprintf("the newest data are here and belong to etcd 3.%d, and %s is etcd %s, which cannot read newer data: --etcd must be an etcd 3.%d", have, b.EtcdPath, b.EtcdVersion, have)}
 	}
 	began := time.Now()
@@ -577,7 +584,7 @@ func (b *rebirth) explained(e *earlyError) error {
 	}
 	_, err := seed.Verify(b.dataDir, b.walDir, true)
 	switch {
-	case isSeedError(err, seed.Damaged):
+	case exit.IsSeed(err, seed.Damaged):
 		return &exit.Error{Status: exit.Damaged, Reason: "data-unreadable", Msg: what + "if they cannot be repaired, move them aside, then the next newest data are used: " + e.said, Err: err}
 	case err != nil:
 		return err

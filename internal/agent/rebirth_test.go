@@ -143,7 +143,7 @@ func TestRebirthDiskLost(t *testing.T) {
 	_, stop := nodes[1].rebear(t, of, labTime)
 	withdraw := func(n *node) {
 		t.Helper()
-		aside, err := Withdraw(t.Context(), n.config(t, limit(10*time.Second)))
+		aside, err := Withdraw(t.Context(), n.config(t, limit(10*time.Second)).Node)
 		must(t, err)
 		if s := n.state(t); s.Rebirth != "" || s.Kind != seed.Valid || s.ClusterID != of.ClusterID {
 			t.Errorf("%s: withdrawn to %v: %+v", n.name, aside, s)

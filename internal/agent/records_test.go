@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -20,7 +19,6 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -163,8 +161,8 @@ func TestRecordsOfData(t *testing.T) {
 		n := released(t)
 		began := time.Now()
 		res := n.start(t, func(c *Config) {
-			c.Source = "silent:x"
-			c.Registry = discovery.Registry{"silent": func(*url.URL, discovery.Env) (discovery.Provider, error) { return silentSource{}, nil }}
+			c.Discovery.Source = "silent:x"
+			c.Discovery.Registry = discovery.Registry{"silent": func(*url.URL, discovery.Env) (discovery.Provider, error) { return silentSource{}, nil }}
 		}).ok()
 		if took := time.Since(began); took >= 2*time.Second || !strings.Contains(res.Message, "DNS not used") {
 			t.Errorf("after %s: %s", took, res.Message)
@@ -173,7 +171,7 @@ func TestRecordsOfData(t *testing.T) {
 	t.Run("a plugin that does not know", func(t *testing.T) {
 		t.Parallel()
 		n := released(t)
-		n.start(t, func(c *Config) { c.Source = "gone:x" }).refused(exit.Config, "", "unknown scheme")
+		n.start(t, func(c *Config) { c.Discovery.Source = "gone:x" }).refused(exit.Config, "", "unknown scheme")
 	})
 	t.Run("more members", func(t *testing.T) {
 		t.Parallel()
@@ -454,7 +452,7 @@ func TestPackageDefault(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, size := range []int{3, 0} {
-		r := n.start(t, func(c *Config) { c.Size = size; c.Registry = sized(n) })
+		r := n.start(t, func(c *Config) { c.Discovery.Size = size; c.Discovery.Registry = sized(n) })
 		r.refused(exit.Foreign, "package-default", "that etcdinit seeded", "3-member cluster", "mv "+n.data)
 	}
 	// An etcd that a package starts leaves no record.
@@ -462,7 +460,7 @@ func TestPackageDefault(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, size := range []int{3, 0} {
-		r := n.start(t, func(c *Config) { c.Size = size; c.Registry = sized(n) })
+		r := n.start(t, func(c *Config) { c.Discovery.Size = size; c.Discovery.Registry = sized(n) })
 		r.refused(exit.Foreign, "package-default", "that the etcd package started", "3-member cluster", "systemctl stop etcd\nmv "+n.data)
 	}
 }
@@ -476,53 +474,6 @@ func sized(n *node) discovery.Registry {
 	return discovery.Registry{"lab": func(_ *url.URL, _ discovery.Env) (discovery.Provider, error) {
 		return sizedSource{labSource{n.lab, n.asker}}, nil
 	}}
-}
-
-// growing is a source that first returns a part of the set, then all of it.
-type growing struct {
-	part, whole []discovery.Peer
-	asked       int
-}
-
-func (g *growing) Discover(context.Context) ([]discovery.Peer, error) {
-	g.asked++
-	if g.asked < 3 {
-		return nil, &discovery.Error{Kind: discovery.Retry, Msg: "not yet", Seen: g.part}
-	}
-	return g.whole, nil
-}
-
-// TestGlimpse: a restart is patient only while its own record may still appear.
-func TestGlimpse(t *testing.T) {
-	t.Parallel()
-	peer := func(name, ip string) discovery.Peer {
-		return discovery.Peer{Name: name, Host: name + ".example.org", Port: 2380, Addrs: []netip.Addr{netip.MustParseAddr(ip)}, PeerURLs: []string{"http://" + name + ".example.org:2380"}}
-	}
-	me, other, third := peer("m1", "192.0.2.1"), peer("m2", "192.0.2.2"), peer("m3", "192.0.2.3")
-	for _, tt := range []struct {
-		name    string
-		part    []discovery.Peer
-		patient bool
-		asked   int
-	}{
-		{"nothing is there", nil, true, 1},
-		{"another's is missing", []discovery.Peer{me, other}, true, 1},
-		{"its own is missing", []discovery.Peer{other, third}, true, 3},
-		{"its own is missing, and others wait for it", []discovery.Peer{other, third}, false, 1},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			g := &growing{part: tt.part, whole: []discovery.Peer{me, other, third}}
-			a := newAgent(Config{Etcd: &etcdconf.Config{}, Log: zap.NewNop(), Size: 3, SelfIP: me.Addrs[0]})
-			found, err := a.findOnce(t.Context(), g, tt.patient)
-			if g.asked != tt.asked || (err == nil) != (tt.asked == 3) {
-				t.Fatalf("asked %d times, want %d: %v", g.asked, tt.asked, err)
-			}
-			if err == nil && (found.Peer().Name != "m1" || found.Addr != me.Addrs[0]) {
-				t.Errorf("it is %s at %s", found.Peer().Name, found.Addr)
-			}
-		})
-	}
 }
 
 // secured gives each member an https URL.
@@ -549,7 +500,7 @@ func TestPeersOverTLS(t *testing.T) {
 	change := func(n *node) func(*Config) {
 		n.flags = append(n.flags, etcdFlag("listen-peer-urls", "https://"+n.addr(n.ip)), etcdFlag("peer-auto-tls", "true"))
 		return func(c *Config) {
-			c.Registry = discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
+			c.Discovery.Registry = discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
 				return secured{labSource{n.lab, u.Opaque}}, nil
 			}}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -27,11 +28,11 @@ func (a *agent) refuse(out decision.Outcome) *exit.Error {
 	case decision.RuleReborn, decision.RuleUnnamed, decision.RuleRemovedDisk:
 		return asExit(Startable(a.state))
 	case decision.RulePackage:
-		return a.packageDefault(a.Size)
+		return a.packageDefault(a.Discovery.Size)
 	case decision.RuleOtherToken:
 		return a.otherToken()
 	case decision.RulePendingNone:
-		return &exit.Error{Reason: "pending", Msg: fmt.Sprintf("--bootstrap-quorum=none: %s holds a seed that is bound to %d disks and not released; none is for an empty directory", dir, len(a.state.Record.Roster)), Commands: a.withdrawal()}
+		return &exit.Error{Reason: "pending", Msg: fmt.Sprintf("--bootstrap-quorum=none: %s holds a seed that is bound to %d disks and not released; none is for an empty directory", dir, len(a.state.Record.Roster)), Commands: []string{a.Commands.Etcdinit("withdraw")}}
 	case decision.RuleForeignDisk:
 		return asExit(a.other)
 	case decision.RuleNobodyTwice:
@@ -62,7 +63,7 @@ func (a *agent) refuse(out decision.Outcome) *exit.Error {
 	case decision.RuleShared:
 		x, y, _ := a.view.Roster.Shared()
 		return &exit.Error{Reason: "disk-shared", Msg: fmt.Sprintf("%s and %s have one disk ID, %s: they share a directory, or the disk of one was copied from the other; nothing was seeded; give each member its own directory; if this one was copied, move its ID aside, and it gets a new one",
-			a.nameOf(x), a.nameOf(y), a.view.Roster.Disk(x)), Commands: a.idAside()}
+			a.nameOf(x), a.nameOf(y), a.view.Roster.Disk(x)), Commands: repair.MoveDiskID(a.Etcd.DataDir)}
 	case decision.RuleReplaced:
 		return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("refusing to release %s: the etcd at %s says that %s has already run and published itself, and it was not on this disk, which was seeded and never started: a copy of it runs elsewhere; "+
 			"if that other disk is gone, replace the member", dir, at(out.Peers), a.me()), Commands: append(a.aside("not-released"), a.replacement(out.Peers)...)}
@@ -101,7 +102,7 @@ func asExit(err error) *exit.Error {
 func (a *agent) place() string {
 	text := "this node is " + a.plan.Self.Name + " (" + strings.Join(a.plan.Self.PeerURLs, ",") + "), its data-dir " + a.Etcd.DataDir
 	if a.found != nil {
-		text += ", the members come from " + sourceWords(a.Source)
+		text += ", the members come from " + sourceWords(a.Discovery.Source)
 	}
 	return text
 }
@@ -160,7 +161,7 @@ func (a *agent) packageDefault(size int) *exit.Error {
 	return &exit.Error{
 		Status: exit.Foreign, Reason: "package-default",
 		Msg: fmt.Sprintf("%s holds the one-member cluster %s of %s at %s %s, not a member of this %d-member cluster; if it is not in use, stop it and move it aside, then run this again",
-			s.DataDir, s.ClusterID, describe(s.Self.Name, s.MemberID), strings.Join(s.Self.PeerURLs, ","), origin, size),
+			s.DataDir, s.ClusterID, phrase.Member(s.Self.Name, s.MemberID), strings.Join(s.Self.PeerURLs, ","), origin, size),
 		Commands: append(commands, a.aside("package-default")...),
 	}
 }
@@ -175,7 +176,7 @@ func (a *agent) otherToken() *exit.Error {
 	return &exit.Error{
 		Reason: "another-token",
 		Msg: fmt.Sprintf("%s holds a seed that was never released, for %s of cluster %s with the initial-cluster-token %s, and the configuration says %s; set the token back, or move the seed aside: no etcd has run on it",
-			s.DataDir, describe(s.Self.Name, s.MemberID), s.ClusterID, stored, a.Etcd.Token()),
+			s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, stored, a.Etcd.Token()),
 		Commands: a.aside("another-token"),
 	}
 }
@@ -191,30 +192,30 @@ func (a *agent) foreignRefusal(c seed.Comparison, plan *seed.Plan, record discov
 		return &exit.Error{
 			Status: exit.Foreign, Reason: "foreign-seed",
 			Msg: fmt.Sprintf("%s holds a seed that was never released, for %s at %s of cluster %s, and this node is %s at %s; if that is right now, move the seed aside: no etcd has run on it",
-				s.DataDir, describe(c.StoredSelf.Name, s.MemberID), strings.Join(c.StoredSelf.PeerURLs, ","), s.ClusterID, describe(c.Wanted.Name, plan.MemberID), wanted),
+				s.DataDir, phrase.Member(c.StoredSelf.Name, s.MemberID), strings.Join(c.StoredSelf.PeerURLs, ","), s.ClusterID, phrase.Member(c.Wanted.Name, plan.MemberID), wanted),
 			Commands: a.aside("not-released"),
 		}
 	}
 	e := &exit.Error{
 		Status: exit.Foreign, Reason: "foreign-data",
 		Msg: fmt.Sprintf("volume %s belongs to %s at %s of cluster %s, this node is %s at %s: nothing was changed; ",
-			a.Etcd.DataDir, describe(c.StoredSelf.Name, s.MemberID), strings.Join(c.StoredSelf.PeerURLs, ","), s.ClusterID, describe(c.Wanted.Name, plan.MemberID), wanted),
+			a.Etcd.DataDir, phrase.Member(c.StoredSelf.Name, s.MemberID), strings.Join(c.StoredSelf.PeerURLs, ","), s.ClusterID, phrase.Member(c.Wanted.Name, plan.MemberID), wanted),
 	}
 	if addressOf(c.StoredSelf.PeerURLs, record) {
 		e.Reason = "address-stored"
 		e.Msg += "the data have this node's address, the records have its name: start etcd here as it was started before, and run this command; then stop it, and start it with etcdinit again"
 		e.Commands = []string{
-			update(a.etcdctl([]barrier.PeerView{{Last: barrier.Sighting{URL: c.StoredSelf.PeerURLs[0]}}}), s.MemberID.String(), c.Wanted.PeerURLs),
+			repair.Update(a.etcdctl([]barrier.PeerView{{Last: barrier.Sighting{URL: c.StoredSelf.PeerURLs[0]}}}), s.MemberID.String(), c.Wanted.PeerURLs),
 		}
 		return e
 	}
-	correct := update(a.etcdctl(running), s.MemberID.String(), c.Wanted.PeerURLs)
+	correct := repair.Update(a.etcdctl(running), s.MemberID.String(), c.Wanted.PeerURLs)
 	switch same := c.StoredSelf.Name == c.Wanted.Name; {
 	case same && len(running) > 0:
 		e.Msg += "its cluster runs, and lists it at the old URL: if that has changed, tell the cluster, and start this again"
 		e.Commands = []string{correct}
 	case same:
-		e.Msg += "if this member's URL has changed, put the old record back, start the cluster, and change the URL there first (" + update("etcdctl", s.MemberID.String(), c.Wanted.PeerURLs) + "); if the " + a.volume() + " is left from an earlier cluster, use a fresh one"
+		e.Msg += "if this member's URL has changed, put the old record back, start the cluster, and change the URL there first (" + repair.Update("etcdctl", s.MemberID.String(), c.Wanted.PeerURLs) + "); if the " + a.volume() + " is left from an earlier cluster, use a fresh one"
 	default:
 		e.Msg += "attach the " + a.volume() + " of " + c.Wanted.Name + ", or give this node the address of " + c.StoredSelf.Name
 		if len(running) > 0 {
@@ -258,7 +259,7 @@ func otherScheme(stored, wanted []string) bool {
 
 // volume names a data directory's storage, in the words of this environment.
 func (a *agent) volume() string {
-	if a.Pod {
+	if a.Discovery.Pod {
 		return "volume (PVC)"
 	}
 	return "volume"
@@ -284,7 +285,7 @@ func (a *agent) copiedRefusal() *exit.Error {
 		who = "an etcd of its cluster " + last.ClusterID
 	}
 	return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("%s holds %s, no record has this node's addresses, and %s answers at the member's URL %s (from %s): this is a copy of its disk, or two machines run as this member; nothing was changed; stop one of them, or wipe the copy (%s)",
-		s.DataDir, describe(s.Self.Name, s.MemberID), who, last.URL, last.Addr, a.other)}
+		s.DataDir, phrase.Member(s.Self.Name, s.MemberID), who, last.URL, last.Addr, a.other)}
 }
 
 func (a *agent) badWithoutWords() string {
@@ -328,7 +329,7 @@ func (a *agent) runningRefusal(out decision.Outcome) *exit.Error {
 		switch down, lost := a.withoutQuorum(last.Members); {
 		case lost:
 			e.Msg += "; but too many of its voters have lost their disks, so it can change no members: stop etcd on every node, and run this on all of them"
-			e.Commands = []string{a.rebirthCommand()}
+			e.Commands = []string{a.Commands.Etcdinit("rescue --rebirth --dry-run")}
 			return e
 		case down:
 			e.Msg += a.downWords()
@@ -352,10 +353,8 @@ func (a *agent) runningRefusal(out decision.Outcome) *exit.Error {
 
 // downWords are for a running cluster without a quorum.
 func (a *agent) downWords() string {
-	return "; too few of its voters run for that now: start the others first, or, if most disks are lost for good, stop etcd on every node and run on all of them: " + a.rebirthCommand()
+	return "; too few of its voters run for that now: start the others first, or, if most disks are lost for good, stop etcd on every node and run on all of them: " + a.Commands.Etcdinit("rescue --rebirth --dry-run")
 }
-
-func (a *agent) rebirthCommand() string { return "etcdinit rescue --rebirth --dry-run" + a.Flags }
 
 // withoutQuorum reports whether most voters of a running cluster are known not to run: this node is one
 // of them, and the others are in the records, and no etcd answers there; lost: their agents say that
@@ -408,21 +407,13 @@ func (a *agent) planned(peerURLs []string) bool { return a.plannedName(peerURLs)
 func (a *agent) plannedName(peerURLs []string) string {
 	for _, m := range a.plan.Members {
 		if hosturl.Same(m.PeerURLs, peerURLs) {
-			return cmp.Or(m.Name, unnamed)
+			return cmp.Or(m.Name, phrase.Unnamed)
 		}
 	}
 	return ""
 }
 
-func (a *agent) me() string { return describe(a.plan.Self.Name, a.plan.MemberID) }
-
-// describe names a member in a way that a human recognises.
-func describe(name string, id fmt.Stringer) string {
-	return cmp.Or(name, unnamed) + " (ID " + id.String() + ")"
-}
-
-// unnamed is a member that has not published its name yet.
-const unnamed = "a member without a name"
+func (a *agent) me() string { return phrase.Member(a.plan.Self.Name, a.plan.MemberID) }
 
 // others are the names of the plan's other members.
 func (a *agent) others() []string {

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/repair"
 )
 
 const quotaWords = "quota-backend-bytes is %d here, and the cluster's database has %v bytes: with it, the new member would make the whole cluster read-only; give it the quota of the other members"
@@ -20,7 +21,7 @@ const quotaWords = "quota-backend-bytes is %d here, and the cluster's database h
 func (a *agent) joinRefusal(out decision.Outcome) *exit.Error {
 	c, dir := &a.cluster, a.Etcd.DataDir
 	me, urls := a.plan.Self.Name, strings.Join(a.plan.Self.PeerURLs, ",")
-	runs := fmt.Sprintf("cluster %s runs (%d members, asked at %s)", c.list.ClusterID, len(c.list.Members), strings.Join(c.at, ","))
+	runs := fmt.Sprintf("cluster %s runs (%d members, asked at %s)", c.list.ClusterID, len(c.list.Members), strings.Join(c.conn.Endpoints, ","))
 	fail := func(reason, format string, args ...any) *exit.Error {
 		return &exit.Error{Reason: reason, Msg: fmt.Sprintf(format, args...)}
 	}
@@ -28,7 +29,7 @@ func (a *agent) joinRefusal(out decision.Outcome) *exit.Error {
 	case decision.RuleTwin:
 		return fail("two-agents", "not adding %s to the running cluster: %s; %s", me, a.ownWords(), a.committedWords())
 	case decision.RuleDenied, decision.RuleJoinDenied:
-		return accessDenied(a.endpoints(), errors.New(c.why))
+		return etcdclient.AccessDenied(a.endpoints(), errors.New(c.why))
 	case decision.RuleHindered, decision.RuleJoinHindered:
 		return fail("cluster-not-ready", "the running cluster does not accept %s now: %s; %s", me, c.why, a.committedWords())
 	case decision.RuleSeveral:
@@ -39,7 +40,7 @@ func (a *agent) joinRefusal(out decision.Outcome) *exit.Error {
 		return e
 	case decision.RuleLost, decision.RuleLearnerRefuse:
 		e := fail("cluster-runs", "refusing to seed %s: it is empty, and %s and lists %s as %s at %s: the data of %s are gone (or their volume is not mounted: then mount it and start this again), and an empty member under its old ID can destroy acknowledged writes; remove it and add it as a learner (or let --if-running=replace do that)",
-			dir, runs, describe(c.mine.Name, c.mine.ID), c.says.Mine, urls, me)
+			dir, runs, phrase.Member(c.mine.Name, c.mine.ID), c.says.Mine, urls, me)
 		e.Commands = a.readdition(out)
 		return e
 	case decision.RuleStrangers, decision.RuleOldRecords:
@@ -63,7 +64,7 @@ func (a *agent) joinRefusal(out decision.Outcome) *exit.Error {
 	case decision.RuleUnripe:
 		return fail("not-ripe", "not replacing %s yet (ID %s, its disk is lost): %s; %s", me, c.mine.ID, c.why, a.committedWords())
 	case decision.RuleLearnerRuns:
-		return fail("runs-elsewhere", "refusing to seed %s: %s, and %s, a learner at %s, answers: it runs elsewhere, with another disk", dir, runs, describe(c.mine.Name, c.mine.ID), urls)
+		return fail("runs-elsewhere", "refusing to seed %s: %s, and %s, a learner at %s, answers: it runs elsewhere, with another disk", dir, runs, phrase.Member(c.mine.Name, c.mine.ID), urls)
 	case decision.RuleUnlisted:
 		e := fail("cluster-runs", "refusing to seed %s: it is empty, and %s and does not list %s; add it as a learner (or let --if-running=join do that)%s", dir, runs, urls, a.unfinishedRemovalWords())
 		e.Commands = a.addition(out.Peers)
@@ -71,7 +72,7 @@ func (a *agent) joinRefusal(out decision.Outcome) *exit.Error {
 	case decision.RuleToJoin:
 		return fail("nobody-runs", "initial-cluster-state is \"existing\", so %s joins a running cluster, and none answers: %s; %s", me, a.why(out), a.committedWords())
 	case decision.RuleJoinStarted:
-		return fail("disk-copied", "refusing to release %s: %s and lists %s as %s, and it was not on this disk, which was seeded and never started: a copy of it runs elsewhere", dir, runs, describe(me, a.state.MemberID), c.says.Mine)
+		return fail("disk-copied", "refusing to release %s: %s and lists %s as %s, and it was not on this disk, which was seeded and never started: a copy of it runs elsewhere", dir, runs, phrase.Member(me, a.state.MemberID), c.says.Mine)
 	case decision.RuleLocalhost:
 		return fail("members-on-localhost", "%s was added to cluster %s as a learner (ID %s), and members give localhost as their own peer URL (%s), so a new one would never find them; set initial-advertise-peer-urls on each of them, and restart them one by one",
 			me, a.state.ClusterID, a.state.MemberID, a.callerWords())
@@ -97,7 +98,7 @@ func (a *agent) removals(ctx context.Context, out decision.Outcome) (commands []
 		if a.planned(m.PeerURLs) {
 			continue
 		}
-		if _, err := c.link.StatusOf(ctx, m); err != nil && ctx.Err() == nil && a.connectedWith(ctx, m.ID) == "" {
+		if _, err := c.conn.Cluster.StatusOf(ctx, m); err != nil && ctx.Err() == nil && a.connectedWith(ctx, m.ID) == "" {
 			commands = append(commands, a.etcdctl(out.Peers)+" member remove "+m.ID.String())
 		}
 	}
@@ -123,14 +124,14 @@ func (a *agent) callerWords() string {
 				word = "has called, as " + strings.Join(c.PeerURLs, ",")
 			}
 		}
-		return cmp.Or(v.Name, unnamed) + " " + word
+		return cmp.Or(v.Name, phrase.Unnamed) + " " + word
 	})
 }
 
 // readdition is member remove and member add as a learner; the next start does the rest.
 func (a *agent) readdition(out decision.Outcome) []string {
 	ctl := a.etcdctl(out.Peers)
-	return append([]string{removal(ctl, a.cluster.mine.ID.String())}, a.addition(out.Peers)...)
+	return append([]string{repair.Remove(ctl, a.cluster.mine.ID.String())}, a.addition(out.Peers)...)
 }
 
 // unfinishedRemovalWords describes what an earlier run has begun; "" if there was none.
@@ -139,7 +140,7 @@ func (a *agent) unfinishedRemovalWords() string {
 	if r == nil {
 		return ""
 	}
-	return fmt.Sprintf("; an earlier run of etcdinit on this disk had removed %s, whose disk was lost, and was killed before it added the new one: the cluster has one member less until you do", describe(r.Name, r.MemberID))
+	return fmt.Sprintf("; an earlier run of etcdinit on this disk had removed %s, whose disk was lost, and was killed before it added the new one: the cluster has one member less until you do", phrase.Member(r.Name, r.MemberID))
 }
 
 // joinWhy says why a node that is to join a running cluster must wait; "" if the decision was

@@ -2,13 +2,13 @@ package agent
 
 import (
 	"context"
-	"io"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -54,20 +54,6 @@ func contentWords(plan *seed.Plan) string {
 	return text
 }
 
-// movingReader reports each part that it reads.
-type movingReader struct {
-	io.ReadCloser
-	moved func()
-}
-
-func (r movingReader) Read(p []byte) (int, error) {
-	n, err := r.ReadCloser.Read(p)
-	if n > 0 {
-		r.moved()
-	}
-	return n, err
-}
-
 // unhurried is a context for the read of a snapshot or of a member's database. When ctx ends because --timeout has passed,
 // the read goes on as long as data arrive: otherwise a slow download would begin again in each
 // run, and never end. moved must be called whenever data arrive, and patience is the longest
@@ -102,23 +88,10 @@ func (a *agent) tellRestored() {
 	case a.seeded && r != nil && r.Restored != nil:
 		text := "the cluster starts with the content of the snapshot " + r.Restored.String()
 		if !r.Restored.Modified.IsZero() {
-			text += " (" + Age(time.Since(r.Restored.Modified)) + " old)"
+			text += " (" + phrase.Age(time.Since(r.Restored.Modified)) + " old)"
 		}
 		a.warn(text)
 	case a.Restore != nil && !a.seeded:
 		a.Log.Info("the existing data are kept: a snapshot is restored only if the disks of all members are empty", zap.String("snapshot", a.Restore.Snapshot.Name))
 	}
-}
-
-// Age formats a duration for humans.
-func Age(d time.Duration) string {
-	switch {
-	case d >= 48*time.Hour:
-		return strconv.Itoa(int(d.Hours()/24)) + " days"
-	case d >= 2*time.Hour:
-		return strconv.Itoa(int(d.Hours())) + " hours"
-	case d >= 2*time.Minute:
-		return strconv.Itoa(int(d.Minutes())) + " minutes"
-	}
-	return strconv.Itoa(int(max(d, 0).Seconds())) + " seconds"
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -19,7 +20,7 @@ import (
 // snapshotOf is a snapshot of a member's database, as saved by etcdctl.
 func snapshotOf(t *testing.T, n *node) *Restore {
 	t.Helper()
-	data := readWhole(t, n.data)
+	data := clustertest.SnapshotOf(t, n.data)
 	return &Restore{Snapshot: seed.Snapshot{Name: n.name + ".db", Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
 		return io.NopCloser(bytes.NewReader(data)), int64(len(data)), time.Now().Add(-3 * time.Hour), nil
 	}}}
@@ -134,7 +135,7 @@ func (d *dripping) Read(p []byte) (int, error) {
 // run then has as much time left as before.
 func TestSlowSnapshot(t *testing.T) {
 	t.Parallel()
-	data := readWhole(t, released(t).data)
+	data := clustertest.SnapshotOf(t, released(t).data)
 	for name, parts := range map[string]int{"slow": 20, "stands still": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -182,7 +183,7 @@ func TestPeersSeeProgress(t *testing.T) {
 	t.Parallel()
 	nodes := newLab(t, 2).nodes(t)
 	stuck := &Restore{Snapshot: seed.Snapshot{Name: "large.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
-		data := &endless{}
+		data := &clustertest.Endless{}
 		return io.NopCloser(io.MultiReader(io.LimitReader(data, 1<<20-1), untilDue{}, io.LimitReader(data, 1), &dripping{ctx: ctx})), 50e6, time.Time{}, nil
 	}}}
 	nodes[0].start(t, func(c *Config) { c.Restore = stuck }).sees("the snapshot large.db", "1 of 50 MB")

@@ -170,7 +170,7 @@ func TestEtcdAtAMembersURL(t *testing.T) {
 				before := tree(t, n.data)
 				r := n.start(t, func(c *Config) {
 					if tt.at == 9 {
-						c.SelfName = "m1"
+						c.Discovery.SelfName = "m1"
 					}
 				})
 				words := tt.words
@@ -371,7 +371,7 @@ func TestWithdraw(t *testing.T) {
 		nodes[2].lose(t)
 		list := startAll(t, nodes)
 		for _, n := range nodes[:2] {
-			aside, err := Withdraw(t.Context(), n.config(t, limit(labTime)))
+			aside, err := Withdraw(t.Context(), n.config(t, limit(labTime)).Node)
 			if err != nil || len(aside) != 1 || !strings.HasPrefix(aside[0], n.data) {
 				t.Fatalf("%s: %q, %v", n.name, aside, err)
 			}
@@ -393,7 +393,7 @@ func TestWithdraw(t *testing.T) {
 		nodes[2].lose(t)
 		nodes[1].start(t).sees("m1 (silent)")
 		before := tree(t, nodes[0].data)
-		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(4*time.Second)))
+		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(4*time.Second)).Node)
 		wantRefusal(t, err, exit.Disagree, "not-proven", "timeout of 4s has passed", "is not withdrawn", "m3 is silent", "m2", "must run its init")
 		if tree(t, nodes[0].data) != before {
 			t.Error("it was touched")
@@ -404,7 +404,7 @@ func TestWithdraw(t *testing.T) {
 		_, nodes, r := pendingTrio(t, 2)
 		nodes[0].serve(t, nodes[1].ip, fakeAgent(fixedAnswer(nodes[1].boundAnswer(t, barrier.Released, r, "n"))))
 		nodes[0].serve(t, nodes[2].ip, fakeAgent(fixedAnswer(nodes[2].boundAnswer(t, barrier.Committed, r, "n"))))
-		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(3*time.Second)))
+		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(3*time.Second)).Node)
 		wantRefusal(t, err, exit.Disagree, "not-proven", "m2 is released")
 	})
 	t.Run("interrupted", func(t *testing.T) {
@@ -415,7 +415,7 @@ func TestWithdraw(t *testing.T) {
 		done := make(chan error, 1)
 		cfg := nodes[0].config(t, func(c *Config) { c.OnWait = func(w progress.Wait) { waits <- w } })
 		go func() {
-			_, err := Withdraw(ctx, cfg)
+			_, err := Withdraw(ctx, cfg.Node)
 			done <- err
 		}()
 		if w := <-waits; !strings.Contains(w.For, "the proof that no write was acknowledged") || !strings.Contains(w.Cause, "is silent") {
@@ -429,20 +429,20 @@ func TestWithdraw(t *testing.T) {
 	t.Run("the directory changes", func(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 1)
-		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(progress.Wait) { nodes[0].lose(t) } }))
+		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(progress.Wait) { nodes[0].lose(t) } }).Node)
 		wantRefusal(t, err, exit.Disagree, "not-proven", "has changed meanwhile")
 	})
 	t.Run("nothing to withdraw", func(t *testing.T) {
 		t.Parallel()
 		n := newLab(t, 3).node(t, "m1")
-		_, err := Withdraw(t.Context(), n.config(t))
+		_, err := Withdraw(t.Context(), n.config(t).Node)
 		wantRefusal(t, err, exit.Foreign, "not-pending", n.data+" is empty")
 		n = released(t)
-		_, err = Withdraw(t.Context(), n.config(t))
+		_, err = Withdraw(t.Context(), n.config(t).Node)
 		wantRefusal(t, err, exit.Foreign, "not-pending", "a member's data")
 		_, nodes, _ := pendingTrio(t, 1)
 		nodes[0].vote(t)
-		_, err = Withdraw(t.Context(), nodes[0].config(t))
+		_, err = Withdraw(t.Context(), nodes[0].config(t).Node)
 		wantRefusal(t, err, exit.Foreign, "not-pending", "an etcd has run on it")
 	})
 }
@@ -454,7 +454,7 @@ func TestDryRun(t *testing.T) {
 		t.Helper()
 		out := t.TempDir()
 		before := tree(t, n.data)
-		res, err := Init(t.Context(), n.config(t, append(change, func(c *Config) { c.EnvFile, c.Timeout = out+"/env", labTime })...), true)
+		res, err := Init(t.Context(), n.config(t, append(change, func(c *Config) { c.Handoff.EnvFile, c.Timeout = out+"/env", labTime })...), true)
 		if now := tree(t, n.data); now != before {
 			t.Errorf("the directory has changed from\n%sto\n%s", before, now)
 		}
@@ -566,7 +566,7 @@ func TestCheck(t *testing.T) {
 	check := func(t *testing.T, n *node) ([]string, error) {
 		t.Helper()
 		before := tree(t, n.data)
-		warnings, err := Check(t.Context(), n.config(t, limit(labTime)), n.state(t))
+		warnings, err := Check(t.Context(), n.config(t, limit(labTime)).Node, n.state(t))
 		if now := tree(t, n.data); now != before {
 			t.Errorf("the directory has changed from\n%sto\n%s", before, now)
 		}
@@ -617,7 +617,7 @@ func TestProbe(t *testing.T) {
 	r := labRoster(t, nodes[1:2], nil)
 	n.serve(t, nodes[1].ip, fakeAgent(fixedAnswer(nodes[1].boundAnswer(t, barrier.Committed, r, "n"))))
 	n.serve(t, nodes[2].ip, fakeEtcd("c9", func() []listed { return n.list(t, "m3") }))
-	found, view, err := Probe(t.Context(), n.config(t))
+	found, view, err := Probe(t.Context(), n.config(t).Node)
 	if err != nil || found.Peer().Name != "m1" || len(view.Peers) != 3 {
 		t.Fatalf("%+v, %+v, %v", found, view, err)
 	}
@@ -632,11 +632,11 @@ func TestProbe(t *testing.T) {
 		t.Errorf("something was written: %v", files)
 	}
 	n.dns("m1", n.lab.ip(9))
-	found, _, err = Probe(t.Context(), n.config(t))
+	found, _, err = Probe(t.Context(), n.config(t).Node)
 	if exit.Of(err) != exit.NotSelf || found == nil || found.Self != -1 || len(found.Peers) != 4 {
 		t.Errorf("nobody: %+v, %v", found, err)
 	}
-	if _, err := Discover(t.Context(), n.config(t, func(c *Config) { c.Source = "gone:x" })); exit.Of(err) != exit.Config {
+	if _, err := Discover(t.Context(), n.config(t, func(c *Config) { c.Discovery.Source = "gone:x" }).Node, false); exit.Of(err) != exit.Config {
 		t.Errorf("no such source: %v", err)
 	}
 }

@@ -271,10 +271,10 @@ func (w *live) callersOf(i int8, member string) (list []barrier.Caller) {
 
 // liveLink is the client of one host.
 type liveLink struct {
-	Cluster // nil: nothing else is called
-	w       *live
-	i       int8
-	at      []int8 // hosts at its endpoints
+	etcdclient.Cluster // nil: nothing else is called
+	w                  *live
+	i                  int8
+	at                 []int8 // hosts at its endpoints
 }
 
 func (w *live) link(i int8, endpoints []string) *liveLink {

@@ -363,8 +363,9 @@ func (w *live) hashHost(out []byte, i int8) []byte {
 			out = append(out, byte(c.to), w.age(seconds(c.at)))
 		}
 	}
-	if p := h.promotion; p != nil {
-		out = append(out, 'p', w.age(p.since), byte(p.nudges), bit(p.checked), bit(p.differs), bit(p.alone))
+	if h.promotion != nil {
+		p := h.promotion.State()
+		out = append(out, 'p', w.age(p.UnreachableSince), byte(p.Nudges), bit(p.Compared), bit(p.Differs), bit(p.Alone))
 	}
 	if h.run == nil {
 		return out

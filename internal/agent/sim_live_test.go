@@ -17,6 +17,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/promotion"
+	"github.com/etcdinit/etcdinit/internal/takeover"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -95,7 +98,7 @@ type liveShape struct {
 	left     liveBudget
 	rules    *liveRules
 
-	found   []Found
+	found   []peerset.Set
 	plans   []*seed.Plan
 	answers []barrier.Answer
 	config  []Config
@@ -127,7 +130,7 @@ type liveHost struct {
 	met, twin      bool   // it answers peers; another run answered at its own URL
 	calls          [liveIDs]liveCall
 	reached        int16 // the members that have called here for the ID on its disk
-	promotion      *promotion
+	promotion      *promotion.Promotion
 }
 
 // liveCall is the last call of a member: for which member, and when.
@@ -213,8 +216,8 @@ func (s *liveShape) prepare() error {
 		peers = append(peers, discovery.Peer{Name: memberName(m), Host: memberName(m), Port: 2380, PeerURLs: []string{peerURL(m)}, ClientURLs: []string{clientURL(memberName(m))}})
 	}
 	for m := range s.slots {
-		found := Found{Peers: peers, Self: int(m)}
-		a := newAgent(Config{Etcd: &etcdconf.Config{DataDir: "/data", InitialClusterToken: "t", AdvertiseClients: []string{clientURL(memberName(m))}}, Source: "static:", Log: zap.NewNop()})
+		found := peerset.Set{Peers: peers, Self: int(m)}
+		a := newAgent(Config{Node: Node{Etcd: &etcdconf.Config{DataDir: "/data", InitialClusterToken: "t", AdvertiseClients: []string{clientURL(memberName(m))}}, Discovery: peerset.Options{Source: "static:"}, Log: zap.NewNop()}})
 		plan, err := seed.New(a.spec(found))
 		if err != nil {
 			return err
@@ -261,7 +264,7 @@ func (w *live) boot(i int8) error {
 		cfg.ReplaceAfter = 0
 	}
 	a := newAgent(cfg)
-	a.watcher, a.fed = &recordWatcher{}, !w.feeds
+	a.watcher, a.fed = &peerset.Watcher{}, !w.feeds
 	if d := &w.disks[h.at]; w.rules.noNote && d.state.Removal != nil {
 		d.state = emptyState()
 	}
@@ -280,8 +283,10 @@ func (w *live) stop(i int8, now proc) {
 func (w *live) wake(i int8) *agent {
 	a := new(agent)
 	reflect.ValueOf(a).Elem().Set(reflect.ValueOf(w.hosts[i].run).Elem())
-	a.cluster.link = nil
-	a.Admit = func(endpoints []string, _ barrier.DialFunc) (Cluster, error) { return w.link(i, endpoints), nil }
+	a.cluster.conn.Cluster = nil
+	a.Admit = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+		return w.link(i, endpoints), nil
+	}
 	a.callers = func(member, _ string) []barrier.Caller { return w.callersOf(i, member) }
 	disk := func() *liveDisk { return &w.disks[w.hosts[i].at] }
 	a.clock = w.clock
@@ -515,18 +520,19 @@ func (w *live) startEtcd(i int8) {
 func (w *live) promote(i int8) error {
 	h := &w.hosts[i]
 	d := &w.disks[h.at]
-	p := &promotion{id: seed.Identity{MemberID: d.state.MemberID, ClusterID: liveCluster, Record: d.state.Record}}
-	if h.promotion != nil {
-		*p = *h.promotion
-		p.link = nil
+	opts := promotion.Options{
+		Etcd: w.config[h.member].Etcd, Log: zap.NewNop(), NoVerify: w.rules.noHashes, Clock: w.clock,
+		Connect: func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+			return w.link(i, endpoints), nil
+		},
+		Peers: func() (promotion.Hasher, error) { return liveHasher{&liveLink{w: w, i: i}}, nil },
 	}
-	p.Promotion = Promotion{
-		Etcd: w.config[h.member].Etcd, Log: zap.NewNop(), NoVerify: w.rules.noHashes, clock: w.clock,
-		Admit: func(endpoints []string, _ barrier.DialFunc) (Cluster, error) { return w.link(i, endpoints), nil },
-		Peers: func() (Hasher, error) { return liveHasher{&liveLink{w: w, i: i}}, nil },
+	p := promotion.New(opts, seed.Identity{MemberID: d.state.MemberID, ClusterID: liveCluster, Record: d.state.Record})
+	if h.promotion != nil {
+		p = h.promotion.Clone(opts)
 	}
 	for range 3 { // a check, a comparison, a check
-		done, _, err := p.step(w.ctx)
+		done, _, err := p.Step(w.ctx)
 		if exit.Refusal(err) != nil {
 			done, err = true, nil
 		}
@@ -534,7 +540,6 @@ func (w *live) promote(i int8) error {
 			return err
 		}
 	}
-	p.link = nil
 	h.promotion = p
 	return nil
 }
@@ -548,18 +553,20 @@ func (w *live) rescue(i int8) error {
 	if at < 0 || slices.ContainsFunc(w.disks[:], func(d liveDisk) bool { return d.id == list[at].id }) {
 		return nil
 	}
-	r := Rescue{Config: w.config[h.member], As: memberNumber(list[at].id)}
-	r.Admit = func(endpoints []string, _ barrier.DialFunc) (Cluster, error) { return w.link(i, endpoints), nil }
+	r := takeover.Options{Log: zap.NewNop(), As: memberNumber(list[at].id)}
+	r.Connect = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+		return w.link(i, endpoints), nil
+	}
 	for m := range w.slots {
 		r.Endpoints = append(r.Endpoints, clientURL(memberName(m)))
 	}
 	d := &w.disks[h.at]
-	seat := Seat{Empty: d.id == 0}
-	_, source, err := r.ask(w.ctx, &seat)
+	seat := takeover.Preconditions{Empty: d.id == 0}
+	_, source, err := r.Ask(w.ctx, &seat)
 	if w.rules.anySeat {
 		seat.Never, seat.Unseen = true, true
 	}
-	if err != nil || slices.ContainsFunc(seat.Conditions(), func(c Condition) bool { return !c.OK }) {
+	if err != nil || slices.ContainsFunc(seat.Conditions(), func(c takeover.Condition) bool { return !c.OK }) {
 		return nil // it is refused, which is no fault
 	}
 	from := &w.disks[w.hosts[w.link(i, []string{source}).at[0]].at]

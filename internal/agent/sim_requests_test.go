@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -140,12 +141,15 @@ func (a *crowdAgent) config(t *testing.T, token, path string) Config {
 	}
 	began := time.Now()
 	return Config{
-		Etcd: etcd, Source: "memory:", Size: len(a.peers), SelfIP: me.Addrs[0], Quorum: QuorumAll, Log: zap.NewNop(),
-		Registry:   discovery.Registry{"memory": func(*url.URL, discovery.Env) (discovery.Provider, error) { return a, nil }},
-		localAddrs: func(string) ([]netip.Addr, error) { return me.Addrs, nil },
-		hostname:   func() (string, error) { return me.Name, nil },
-		clock:      func() time.Duration { return time.Since(began) + time.Minute },
-		dir:        a.disk(), dial: a.dialPeer, bind: a.listen,
+		Quorum: QuorumAll,
+		Node: Node{Etcd: etcd, Log: zap.NewNop(), Discovery: peerset.Options{
+			Source: "memory:", Size: len(a.peers), SelfIP: me.Addrs[0],
+			Registry:   discovery.Registry{"memory": func(*url.URL, discovery.Env) (discovery.Provider, error) { return a, nil }},
+			LocalAddrs: func(string) ([]netip.Addr, error) { return me.Addrs, nil },
+			Hostname:   func() (string, error) { return me.Name, nil },
+		}},
+		clock: func() time.Duration { return time.Since(began) + time.Minute },
+		dir:   a.disk(), dial: a.dialPeer, bind: a.listen,
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 )
 
 // checkSteady checks every other voter: may the member whose disk is lost be removed? The
@@ -49,7 +50,7 @@ func (a *agent) checkSteady(ctx context.Context, since time.Duration) {
 func (a *agent) whyMayStillRun(ctx context.Context) string {
 	c := &a.cluster
 	if _, err := a.statusOf(ctx, c.mine); err == nil {
-		return "member " + describe(c.mine.Name, c.mine.ID) + " answers at " + strings.Join(c.mine.ClientURLs, ",") + ": it runs elsewhere"
+		return "member " + phrase.Member(c.mine.Name, c.mine.ID) + " answers at " + strings.Join(c.mine.ClientURLs, ",") + ": it runs elsewhere"
 	}
 	calls := a.callers(c.mine.ID.String(), c.list.ClusterID.String())
 	now := a.clock()
@@ -58,7 +59,7 @@ func (a *agent) whyMayStillRun(ctx context.Context) string {
 			continue
 		}
 		if !slices.ContainsFunc(calls, func(call barrier.Caller) bool { return call.From == v.ID.String() && now-call.At < lateCall }) {
-			return describe(v.Name, v.ID) + " does not call this node when it calls the member whose disk is lost: it sees another host behind that name, or its connection to the old host has not timed out yet, which takes minutes after a loss of power"
+			return phrase.Member(v.Name, v.ID) + " does not call this node when it calls the member whose disk is lost: it sees another host behind that name, or its connection to the old host has not timed out yet, which takes minutes after a loss of power"
 		}
 	}
 	return ""
@@ -80,9 +81,9 @@ func (a *agent) whoHearsIt(ctx context.Context) string {
 		switch {
 		case m.ID == c.mine.ID:
 		case !known:
-			return describe(m.Name, m.ID) + " does not report its peer traffic at " + strings.Join(m.ClientURLs, ",") + " (/metrics): remove listen-client-http-urls from its configuration, if it is set"
+			return phrase.Member(m.Name, m.ID) + " does not report its peer traffic at " + strings.Join(m.ClientURLs, ",") + " (/metrics): remove listen-client-http-urls from its configuration, if it is set"
 		case now.Connected && !quiet[m.ID], again && now.Received != 0 && now.Received != before.Received: // less than before: that voter was restarted
-			return describe(m.Name, m.ID) + " hears from member " + describe(c.mine.Name, c.mine.ID) + ": it runs elsewhere"
+			return phrase.Member(m.Name, m.ID) + " hears from member " + phrase.Member(c.mine.Name, c.mine.ID) + ": it runs elsewhere"
 		}
 	}
 	if c.heard == nil {
@@ -117,7 +118,7 @@ func (a *agent) whyUnwell(ctx context.Context) string {
 			continue
 		}
 		if m.IsLearner {
-			return "it has a learner, " + describe(m.Name, m.ID)
+			return "it has a learner, " + phrase.Member(m.Name, m.ID)
 		}
 		s, err := a.statusOf(ctx, m)
 		if err != nil {
@@ -141,7 +142,7 @@ func (a *agent) whyUnwell(ctx context.Context) string {
 		switch s := &all[i]; {
 		case s.Leader != leader.MemberID || s.Term != leader.Term:
 			return fmt.Sprintf("member %s does not follow the leader, %s", s.MemberID, leader.MemberID)
-		case s.Applied+maxLag < leader.Committed && a.lags(ctx, s.MemberID, leader.Committed):
+		case s.Applied+etcdclient.MaxLag < leader.Committed && a.lags(ctx, s.MemberID, leader.Committed):
 			return fmt.Sprintf("member %s has applied entry %d of %d", s.MemberID, s.Applied, leader.Committed)
 		}
 	}
@@ -151,8 +152,8 @@ func (a *agent) whyUnwell(ctx context.Context) string {
 // lags asks a voter again that seemed to lag: it had answered before the leader did.
 func (a *agent) lags(ctx context.Context, id types.ID, committed uint64) bool {
 	m, _ := a.cluster.list.ByID(id)
-	s, err := a.cluster.link.StatusOf(ctx, m)
-	return err != nil || s.Applied+maxLag < committed
+	s, err := a.cluster.conn.Cluster.StatusOf(ctx, m)
+	return err != nil || s.Applied+etcdclient.MaxLag < committed
 }
 
 // lostToo says that the disk of another voter is empty as well: each of the two nodes then waits for

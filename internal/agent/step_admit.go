@@ -38,7 +38,7 @@ func (a *agent) admit(ctx context.Context, out decision.Outcome) error {
 		return a.keepRefusedChange(ctx, err)
 	}
 	if list.ClusterID != c.list.ClusterID {
-		if err = c.link.Remove(ctx, m.ID); err != nil {
+		if err = c.conn.Cluster.Remove(ctx, m.ID); err != nil {
 			a.Log.Warn("a learner was added to another cluster, and is still there", zap.String("member_id", m.ID.String()), zap.String("cluster_id", list.ClusterID.String()), zap.Error(err))
 		}
 		c.says.Asked = false
@@ -79,9 +79,9 @@ func (a *agent) removeOwnEntry(ctx context.Context, out decision.Outcome) (bool,
 		return false, a.keepRefusedChange(ctx, err)
 	}
 	if c.says.Mine != decision.OldVoter { // a learner has no vote: one answer is enough where all members have one client URL
-		need = min(need, len(c.at))
+		need = min(need, len(c.conn.Endpoints))
 	}
-	if agreed := c.link.Agreed(ctx, c.mine); agreed < need {
+	if agreed := c.conn.Cluster.Agreed(ctx, c.mine); agreed < need {
 		return false, a.keepRefusedChange(ctx, &etcdclient.Error{
 			Reason: etcdclient.NoQuorum, What: "remove member " + c.mine.ID.String(), Err: fmt.Errorf("%d members list it as before, %d must", agreed, need),
 		})
@@ -89,10 +89,10 @@ func (a *agent) removeOwnEntry(ctx context.Context, out decision.Outcome) (bool,
 	if noted, err := a.noteRemoval(); err != nil || !noted {
 		return false, err
 	}
-	change, cancel := changing(ctx, c.unanswered)
+	change, cancel := etcdclient.ChangeContext(ctx, c.unanswered)
 	defer cancel()
 	c.welcome = c.welcome || c.says.Mine == decision.NewLearner // also if the answer to the removal is late
-	if err := c.link.Remove(change, c.mine.ID); err != nil {
+	if err := c.conn.Cluster.Remove(change, c.mine.ID); err != nil {
 		return false, a.keepRefusedChange(ctx, err)
 	}
 	a.Log.Warn("removed a member from the running cluster", zap.String("rule", string(out.Rule)), zap.String("member_id", c.mine.ID.String()),
@@ -149,8 +149,8 @@ func (a *agent) unfinishedRemoval() *seed.Removal {
 // that change is applied everywhere.
 func (a *agent) addLearner(ctx context.Context) (etcdclient.Member, etcdclient.List, error) {
 	for tries := 0; ; tries++ {
-		change, cancel := changing(ctx, a.cluster.unanswered)
-		m, list, err := a.cluster.link.AddLearner(change, a.plan.Self.PeerURLs)
+		change, cancel := etcdclient.ChangeContext(ctx, a.cluster.unanswered)
+		m, list, err := a.cluster.conn.Cluster.AddLearner(change, a.plan.Self.PeerURLs)
 		cancel()
 		if etcdclient.ReasonOf(err) != etcdclient.URLTaken || tries == 3 {
 			return m, list, err
@@ -159,13 +159,6 @@ func (a *agent) addLearner(ctx context.Context) (etcdclient.Member, etcdclient.L
 			return m, list, err
 		}
 	}
-}
-
-// changing limits the time for a change of the members. While an earlier change is not applied
-// yet, raft drops a new one and etcd reports it only after seven seconds. So the first tries
-// are short.
-func changing(ctx context.Context, unanswered int) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, min(firstChangeTime<<min(unanswered, 7), etcdclient.CallTime))
 }
 
 // keepRefusedChange keeps the cluster's answer to a change, for the next decision: to wait or

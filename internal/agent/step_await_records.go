@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
@@ -36,9 +37,9 @@ func (a *agent) cachePause(ctx context.Context) time.Duration {
 	if left <= 0 || a.dry {
 		return 0
 	}
-	pause := min(recheck(discovery.MaxTTL(a.found.Peers)), max(left, minRecheck))
+	pause := min(peerset.RecheckAfter(discovery.MaxTTL(a.found.Peers)), max(left, minRecheck))
 	if deadline, limited := ctx.Deadline(); limited { // a last look that is cut off would hide what is known now
-		pause = min(pause, time.Until(deadline)-restartBudget)
+		pause = min(pause, time.Until(deadline)-peerset.QuickTime)
 	}
 	return max(pause, 0)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -32,18 +33,18 @@ func (a *agent) openBarrier(ctx context.Context) error {
 		a.checkOwnCert()
 	}
 	if a.watcher == nil {
-		look := func(context.Context) (Found, error) { return Found{}, errors.New("no discovery source") }
-		if provider, err := a.Registry.Open(a.Source, a.env()); err == nil {
-			look = func(ctx context.Context) (Found, error) {
+		look := func(context.Context) (peerset.Set, error) { return peerset.Set{}, errors.New("no discovery source") }
+		if provider, err := a.finder().Open(); err == nil {
+			look = func(ctx context.Context) (peerset.Set, error) {
 				ctx, cancel := context.WithTimeout(ctx, watchBudget)
 				defer cancel()
-				return a.findNow(ctx, provider, false)
+				return a.finder().Now(ctx, provider, false)
 			}
 		}
-		a.watcher = newRecordWatcher(context.WithoutCancel(ctx), a.Log, look) // until it is stopped: --timeout may be extended
+		a.watcher = peerset.NewWatcher(context.WithoutCancel(ctx), a.Log, look) // until it is stopped: --timeout may be extended
 	}
 	if a.found != nil {
-		a.watcher.addrs.update(a.found.Peers)
+		a.watcher.Addrs.Update(a.found.Peers)
 	}
 	stamp := a.authorityStamp()
 	cfg := a.barrierConfig()
@@ -152,7 +153,7 @@ func (a *agent) barrierConfig() barrier.Config {
 		TLS: a.peerTLS(), Dial: a.dial, Bind: a.bind, Still: a.sayable, Clock: a.clock, Log: a.Log,
 	}
 	if cfg.Dial == nil {
-		cfg.Dial = a.watcher.addrs.dial
+		cfg.Dial = a.watcher.Addrs.Dial
 	}
 	if a.rebirth != nil {
 		cfg.Past, cfg.Snapshot = &a.rebirth.past, a.rebirth.snapshot
@@ -182,8 +183,8 @@ func (a *agent) barrierConfig() barrier.Config {
 			cfg.Listen = append(cfg.Listen, l.String())
 		}
 	}
-	if a.ListenSelf && len(a.plan.Self.PeerURLs) > 0 {
-		if addr := a.listenSelfAddr(hosturl.FirstHost(a.plan.Self.PeerURLs)); addr.IsValid() {
+	if a.Handoff.ListenSelf && len(a.plan.Self.PeerURLs) > 0 {
+		if addr := a.handoff().ListenAddr(hosturl.FirstHost(a.plan.Self.PeerURLs)); addr.IsValid() {
 			cfg.Listen = etcdconf.ListenSelf(cfg.Listen, addr)
 		}
 	}
@@ -215,7 +216,7 @@ func (a *agent) checkOwnCert() {
 
 func (a *agent) peerTLS() barrier.TLS {
 	t := a.Etcd.PeerTLS
-	minor, _ := minorOf(a.EtcdVersion)
+	minor, _ := etcdconf.Minor(a.EtcdVersion)
 	return barrier.TLS{
 		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
 		CAFile: t.TrustedCAFile, ClientCertAuth: t.ClientCertAuth, Auto: t.AutoTLS,

@@ -19,10 +19,10 @@ func (a *agent) removeDeadLearner(ctx context.Context) error {
 	}
 	dead := c.dead
 	c.says.Asked, c.deadSince = false, 0
-	if c.link.Agreed(ctx, dead) <= len(c.list.Voters())/2 {
+	if c.conn.Cluster.Agreed(ctx, dead) <= len(c.list.Voters())/2 {
 		return nil
 	}
-	if err := c.link.Remove(ctx, dead.ID); err != nil {
+	if err := c.conn.Cluster.Remove(ctx, dead.ID); err != nil {
 		return a.keepRefusedChange(ctx, err)
 	}
 	c.refused = nil

@@ -30,7 +30,7 @@ func (a *agent) consult(ctx context.Context) error {
 	}
 	err := a.connect()
 	if err == nil {
-		c.list, err = c.link.List(ctx)
+		c.list, err = c.conn.Cluster.List(ctx)
 	}
 	switch {
 	case err != nil && sleep.Canceled(ctx):
@@ -137,7 +137,7 @@ func (a *agent) checkQuota() {
 	if c.dbSize < quota {
 		return
 	}
-	if set || a.CheckHandoff != nil {
+	if set || a.Handoff.Check != nil {
 		c.says.Full = true
 	} else {
 		a.warn(fmt.Sprintf(quotaWords, quota, "more")) // the same words while it grows, so that it is said once

@@ -11,6 +11,8 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -26,11 +28,16 @@ func (a *agent) find(ctx context.Context) error {
 
 // findPlan finds the peers and makes the plan for this member's directory.
 func (a *agent) findPlan(ctx context.Context) error {
-	provider, err := a.Registry.Open(a.Source, a.env())
+	provider, err := a.finder().Open()
 	if err != nil {
 		return err
 	}
-	found, err := a.findSelf(ctx, provider)
+	start := time.Now()
+	found, err := a.finder().AwaitSelf(ctx, provider)
+	a.endSpan("discover", start)
+	if err != nil && sleep.Canceled(ctx) {
+		return a.interrupted(err)
+	}
 	if err != nil {
 		return err
 	}
@@ -49,7 +56,7 @@ func (a *agent) findPlan(ctx context.Context) error {
 // final only if it is still there after the records' TTL, because caches may have the old
 // addresses, or at the deadline. Until then the records are asked again and again.
 func (a *agent) findContradiction(ctx context.Context) error {
-	provider, err := a.Registry.Open(a.Source, a.env())
+	provider, err := a.finder().Open()
 	if err != nil {
 		return err
 	}
@@ -100,7 +107,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		if a.listedElsewhere(c, found) {
 			a.found, a.records, a.other = &found, decision.RecordsMine, nil
 			a.warn(fmt.Sprintf("the data that are here have this member's peer URL %s, which is %s now; tell the cluster when it runs: %s",
-				strings.Join(c.StoredSelf.PeerURLs, ","), strings.Join(plan.Self.PeerURLs, ","), update(a.etcdctlAt(a.localClientURLs()), a.state.MemberID.String(), plan.Self.PeerURLs)))
+				strings.Join(c.StoredSelf.PeerURLs, ","), strings.Join(plan.Self.PeerURLs, ","), repair.Update(a.Commands.Etcdctl(a.Etcd.OwnClientURLs()), a.state.MemberID.String(), plan.Self.PeerURLs)))
 			return nil
 		}
 		d := a.doubt(c, plan, found, running)
@@ -111,7 +118,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 			a.Log.Info("the data that are here may be another member's, or its URL has changed: asking again", zap.String("seen", d.wait.Cause), zap.Duration("for_at_most", d.lasts))
 		}
 		if d.lasts > 0 && now.Before(final) {
-			next := discovery.BeforeDeadline(ctx, min(recheck(d.lasts), max(final.Sub(now), minRecheck)))
+			next := discovery.BeforeDeadline(ctx, min(peerset.RecheckAfter(d.lasts), max(final.Sub(now), minRecheck)))
 			err := a.sleep(ctx, next, d.wait)
 			if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 				return a.interrupted(err)
@@ -123,4 +130,28 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		a.records = decision.RecordsOther
 		return nil
 	}
+}
+
+// findOnce is a brief lookup, for a directory that names its member already.
+func (a *agent) findOnce(ctx context.Context, provider discovery.Provider, patient bool) (peerset.Set, error) {
+	defer a.span("discover")()
+	return a.finder().Quick(ctx, provider, patient)
+}
+
+// finder asks discovery for this node. The watcher's goroutine uses it, too.
+func (a *agent) finder() *peerset.Finder {
+	state := a.examined.Load()
+	return &peerset.Finder{Options: a.Discovery, Etcd: a.Etcd, HasData: state != nil && state.Kind != seed.Empty, Log: a.Log, OnWait: a.OnWait}
+}
+
+// Discover returns the peers, and which of them this node is. See peerset.Finder.Discover.
+func Discover(ctx context.Context, node Node, waitForSelf bool) (*peerset.Set, error) {
+	a := newAgent(Config{Node: node})
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	found, err := a.finder().Discover(ctx, waitForSelf)
+	if err != nil && waitForSelf && sleep.Canceled(ctx) {
+		err = a.interrupted(err)
+	}
+	return found, a.explainDiscovery(err)
 }

@@ -16,7 +16,7 @@ func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, er
 	}
 	e := a.refuse(out)
 	e.Status = out.Status
-	if err := a.cluster.link.Remove(ctx, a.state.MemberID); err != nil {
+	if err := a.cluster.conn.Cluster.Remove(ctx, a.state.MemberID); err != nil {
 		e.Msg += "; the learner is still listed, and its seed stays: the next run continues from there"
 		return true, errors.Join(e, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -28,10 +29,10 @@ func (a *agent) probeOwn(ctx context.Context) error {
 // askPeersOnce asks all members once and answers none: for a run that changes nothing.
 func (a *agent) askPeersOnce(ctx context.Context) (barrier.View, error) {
 	if a.watcher == nil {
-		a.watcher = newRecordWatcher(ctx, a.Log, func(context.Context) (Found, error) { return Found{}, errors.New("asked once only") })
+		a.watcher = peerset.NewWatcher(ctx, a.Log, func(context.Context) (peerset.Set, error) { return peerset.Set{}, errors.New("asked once only") })
 	}
 	if a.found != nil {
-		a.watcher.addrs.update(a.found.Peers)
+		a.watcher.Addrs.Update(a.found.Peers)
 	}
 	b, err := barrier.New(a.barrierConfig())
 	if err != nil {
@@ -42,11 +43,11 @@ func (a *agent) askPeersOnce(ctx context.Context) (barrier.View, error) {
 }
 
 // Probe is Discover, plus what each peer says about itself now.
-func Probe(ctx context.Context, cfg Config) (*Found, *barrier.View, error) {
-	a := newAgent(cfg)
+func Probe(ctx context.Context, node Node) (*peerset.Set, *barrier.View, error) {
+	a := newAgent(Config{Node: node})
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	found, err := Discover(ctx, cfg)
+	found, err := Discover(ctx, node, false)
 	if err != nil {
 		return found, nil, err
 	}

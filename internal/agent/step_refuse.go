@@ -39,8 +39,8 @@ func (a *agent) withFacts(err error) error {
 		return err
 	}
 	f := &exit.Facts{Rule: string(a.rule), DataDir: a.state.DataDir, Self: exit.Member{State: a.disk.String(), DiskID: a.state.DiskID}}
-	if a.Source != "" {
-		f.Source = sourceWords(a.Source)
+	if a.Discovery.Source != "" {
+		f.Source = sourceWords(a.Discovery.Source)
 	}
 	if a.plan != nil {
 		f.Self.Name, f.Self.PeerURLs = a.plan.Self.Name, a.plan.Self.PeerURLs

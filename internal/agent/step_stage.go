@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/dbcopy"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -25,13 +26,13 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 	defer a.staging.Store(false)
 	s := a.Restore.Snapshot
 	pace := progress.NewPace()
-	ctx, moved, end := a.unhurried(ctx, min(a.Timeout, 2*stallTime)) // a broken download is noticed after stallTime, and goes on
+	ctx, moved, end := a.unhurried(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is noticed after dbcopy.StallTime, and goes on
 	defer end()
 	open := s.Open
 	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 		r, size, modified, err := open(ctx)
 		if _, isFile := r.(*os.File); err == nil && !isFile { // a file may be cloned, and its reads are large
-			r = movingReader{r, moved}
+			r = progress.Reader{ReadCloser: r, OnData: moved}
 		}
 		return r, size, modified, err
 	}

@@ -78,7 +78,7 @@ func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
 		news = a.barrier.News()
 	}
 	if a.watcher != nil {
-		moved = a.watcher.moved
+		moved = a.watcher.Moved
 	}
 	select {
 	case <-news:
@@ -109,9 +109,5 @@ func (a *agent) sleep(ctx context.Context, d time.Duration, w progress.Wait) err
 
 // tellWait reports what the agent waits for, and for how long.
 func (a *agent) tellWait(ctx context.Context, next time.Duration, w progress.Wait) {
-	w.Next = next
-	if deadline, ok := ctx.Deadline(); ok {
-		w.Left = max(time.Until(deadline), 1) // 0 means that there is no deadline
-	}
-	a.OnWait(w)
+	a.OnWait(w.Within(ctx, next))
 }

@@ -33,19 +33,11 @@ const (
 
 // Discovery.
 const (
-	// restartBudget is how long a restart with data waits for an answer of DNS that
-	// contradicts the data. If no name server answers, a restart takes less than two seconds.
-	restartBudget = 1500 * time.Millisecond
 	// othersStart is how long the other members may take to answer if all are started at once.
 	othersStart = 10 * time.Second
 	// minRecheck is the shortest time until the records are asked again after a mismatch, so
 	// that a TTL of a few milliseconds does not cause a busy loop.
 	minRecheck = 200 * time.Millisecond
-	// maxRecheck is the longest such time, whatever the records' TTL is: the server may be the
-	// authoritative one, which shows a change at once.
-	maxRecheck = 5 * time.Second
-	// recheckAddresses is how often this host's own addresses are read: that asks no server.
-	recheckAddresses = time.Second
 	// watchBudget is how long a source may take to answer while a node waits for its peers.
 	watchBudget = 30 * time.Second
 	// recheckRecords is how soon the records are looked up again while a peer does not answer
@@ -89,43 +81,12 @@ const (
 	goneTime = time.Second
 	// recordsTime is how long a member list may have more than the records, which change later
 	// where a resolver keeps them.
-	recordsTime = maxRecheck + time.Second
+	recordsTime = 6 * time.Second
 	// triedAgain is the pause before this node is added again after another learner has prevented
 	// it and is still listed: each try is an entry in the cluster's log.
 	triedAgain = time.Second
 	// quickTurn is how long the learner before this node needs to become a voter if the database is small.
 	quickTurn = time.Second
-	// firstChangeTime limits the first try of a member change, see changing.
-	firstChangeTime = 100 * time.Millisecond
-)
-
-// The copy of a member's database.
-const (
-	// bootTimeGB is the time that etcd takes to open a database, per gigabyte.
-	bootTimeGB = 3 * time.Second
-	// stallTime is how long a database may send nothing. A dead host is noticed earlier by the
-	// connection itself, a member with a hanging disk is not.
-	stallTime = 30 * time.Second
-	// catchUpTime is how long a member has to apply what its cluster has committed.
-	catchUpTime  = 10 * time.Second
-	catchUpPause = 100 * time.Millisecond
-	// rateTime is how long the entries of a cluster are counted to know their rate.
-	rateTime = time.Second
-)
-
-// A promotion.
-const (
-	// promotePause is the longest pause between two checks.
-	promotePause = time.Second
-	// muteTime: if a new member has not answered on its client port for this long while the
-	// cluster has a leader, the cluster gets a new entry, which wakes the member. After a
-	// snapshot on an idle cluster, etcd 3.6 and 3.7 hang without it.
-	muteTime = 3 * time.Second
-	// maxNudges is the number of such entries after which the time between them no longer
-	// grows.
-	maxNudges = 4
-	// hashTime limits a comparison; 1.25 GB take 0.8 s.
-	hashTime = time.Minute
 )
 
 // The etcd that a rebirth starts on a copy.

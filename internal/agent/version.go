@@ -3,11 +3,10 @@ package agent
 import (
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -26,7 +25,7 @@ func (a *agent) checkVersion(ctx context.Context) {
 		}
 		a.warn("it is not known which etcd will run here, and it may be too old for the cluster's data; --etcd-version says it")
 		for m, s := range a.answering(ctx) { // 3.6 writes an entry with which every etcd 3.4 ends, at each start
-			if older(s.Version, "3.5.0") {
+			if etcdconf.Older(s.Version, "3.5.0") {
 				c.says.Unfit, c.unfit = true, "etcd-unknown"
 				c.why = fmt.Sprintf("%s runs etcd %s, and it is not known which etcd will run here: one of 3.6 or newer would end the whole cluster for good; say it with --etcd-version", m.Name, s.Version)
 				return
@@ -46,15 +45,15 @@ func (a *agent) unfitVersion(ctx context.Context) (reason, why string) {
 	var name string
 	var oldest etcdclient.Status
 	for m, s := range a.answering(ctx) {
-		if older(a.EtcdVersion, s.StorageVersion) {
+		if etcdconf.Older(a.EtcdVersion, s.StorageVersion) {
 			return "etcd-too-old", fmt.Sprintf(tooOld, a.EtcdVersion, s.StorageVersion, m.Name)
 		}
-		if oldest.Version == "" || older(s.Version, oldest.Version) {
+		if oldest.Version == "" || etcdconf.Older(s.Version, oldest.Version) {
 			name, oldest = m.Name, s
 		}
 	}
-	here, known := minorOf(a.EtcdVersion)
-	switch there, ok := minorOf(oldest.Version); {
+	here, known := etcdconf.Minor(a.EtcdVersion)
+	switch there, ok := etcdconf.Minor(oldest.Version); {
 	case !known || !ok:
 	case here < there && oldest.StorageVersion == "": // before 3.6, the data have the minor of the oldest server
 		return "etcd-too-old", fmt.Sprintf(tooOld, a.EtcdVersion, oldest.Version, name)
@@ -64,29 +63,11 @@ func (a *agent) unfitVersion(ctx context.Context) (reason, why string) {
 	return "", ""
 }
 
-// older compares the minors of two versions. A version that cannot be read is not older.
-func older(here, there string) bool {
-	minor, known := minorOf(here)
-	theirs, ok := minorOf(there)
-	return known && ok && minor < theirs
-}
-
-// minorOf reads the 6 of 3.6.16.
-func minorOf(version string) (minor int, ok bool) {
-	rest, ok := strings.CutPrefix(strings.TrimPrefix(version, "v"), "3.")
-	if !ok {
-		return 0, false
-	}
-	text, _, _ := strings.Cut(rest, ".")
-	minor, err := strconv.Atoi(text)
-	return minor, err == nil
-}
-
 // checkSnapshotVersion refuses a snapshot that the etcd here could not read: a newer one, or
 // one that is two minors older (etcd upgrades only from one minor to the next).
 func (a *agent) checkSnapshotVersion(s *seed.Staged) error {
-	minor, known := minorOf(a.EtcdVersion)
-	have, ok := minorOf(s.Version)
+	minor, known := etcdconf.Minor(a.EtcdVersion)
+	have, ok := etcdconf.Minor(s.Version)
 	switch {
 	case !ok || have == 0: // a cluster says 3.0 until its leader has heard the version of every member
 		a.warn(s.Source + " does not say which version of etcd it comes from: the etcd here must be able to read it")

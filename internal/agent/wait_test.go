@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -275,14 +276,14 @@ func (r *running) ok2(other *running) {
 func TestProgressOneAtATime(t *testing.T) {
 	t.Parallel()
 	var inside, told atomic.Int32
-	a := newAgent(Config{Etcd: &etcdconf.Config{}, Log: zap.NewNop(), OnWait: func(progress.Wait) {
+	a := newAgent(Config{Node: Node{Etcd: &etcdconf.Config{}, Log: zap.NewNop(), OnWait: func(progress.Wait) {
 		if inside.Add(1) > 1 {
 			t.Error("told by two goroutines at once")
 		}
 		time.Sleep(time.Millisecond)
 		told.Add(1)
 		inside.Add(-1)
-	}})
+	}}})
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
@@ -322,21 +323,21 @@ func TestPauseEnds(t *testing.T) {
 	a := wordsAgent(t, "a", "a", "b")
 	var told progress.Wait
 	a.OnWait = func(w progress.Wait) { told = w }
-	a.watcher, a.pause = &recordWatcher{moved: make(chan struct{}, 1)}, maxPause
-	a.watcher.moved <- struct{}{}
+	a.watcher, a.pause = &peerset.Watcher{Moved: make(chan struct{}, 1)}, maxPause
+	a.watcher.Moved <- struct{}{}
 	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || a.pause != 0 || told.Next < maxPause {
 		t.Errorf("%v, and the next pause grows from %v", err, a.pause)
 	}
 	for disk, most := range map[decision.Disk]time.Duration{decision.DiskEmpty: patientPause, decision.DiskPrepared: maxPause} {
 		a.disk, a.pause = disk, patientPause
-		a.watcher.moved <- struct{}{}
+		a.watcher.Moved <- struct{}{}
 		if err := a.wait(t.Context(), decision.Outcome{Rule: decision.RuleWait}); err != nil || told.Next < most || told.Next > 2*most {
 			t.Errorf("%v, %s: a pause of %v, want at least %v", err, disk, told.Next, most)
 		}
 	}
 	a.pause = maxPause
 	a.view.Peers = []barrier.PeerView{{Now: barrier.Unstarted}}
-	a.watcher.moved <- struct{}{}
+	a.watcher.Moved <- struct{}{}
 	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || told.Next > 2*settlePause {
 		t.Errorf("%v, a pause of %v", err, told.Next)
 	}

@@ -30,7 +30,7 @@ func TestPreparedDiskIsNotBound(t *testing.T) {
 	_, nodes, _ := pendingTrio(t, 1)
 	nodes[2].lose(t)
 	startAll(t, nodes[1:])
-	if _, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime))); err != nil {
+	if _, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime)).Node); err != nil {
 		t.Fatal(err)
 	}
 	allOK(t, []*running{nodes[0].start(t)})
@@ -119,7 +119,7 @@ func TestOnlyLooking(t *testing.T) {
 	nodes := newLab(t, 2).nodes(t)
 	r := nodes[1].start(t)
 	r.sees("m1 (silent)")
-	if _, _, err := Probe(t.Context(), nodes[0].config(t)); err != nil {
+	if _, _, err := Probe(t.Context(), nodes[0].config(t).Node); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(300 * time.Millisecond)

@@ -125,8 +125,8 @@ func (a *agent) updateProof() {
 // Withdraw takes back this member's seed if it is pending and no write can have been
 // acknowledged under its roster. It deletes nothing: it returns the paths that the seed was
 // moved to. The next run gives the disk another ID.
-func Withdraw(ctx context.Context, cfg Config) ([]string, error) {
-	a := newAgent(cfg)
+func Withdraw(ctx context.Context, node Node) ([]string, error) {
+	a := newAgent(Config{Node: node})
 	a.dry = true // it answers no peer
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()

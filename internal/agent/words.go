@@ -357,7 +357,7 @@ func (a *agent) wayOut() (reason, words string, commands []string) {
 	case a.disk != decision.DiskPending:
 		return "", "", nil
 	case a.proof.holds():
-		return "roster-lost", "no write can have been acknowledged: too many of its disks have never been released; withdraw the seed on each of these nodes, while init runs on the others", a.withdrawal()
+		return "roster-lost", "no write can have been acknowledged: too many of its disks have never been released; withdraw the seed on each of these nodes, while init runs on the others", []string{a.Commands.Etcdinit("withdraw")}
 	case a.proof.tooFew:
 		return "disks-lost", "the remaining disks cannot show whether a write was acknowledged on the lost ones: bring one of those back if you can; if they are lost for good, " + everywhere, a.aside("disks-lost")
 	case len(bound) > 0:
@@ -421,7 +421,7 @@ func (a *agent) hint(peers []barrier.PeerView) string {
 		return uncalled
 	case source:
 		return "etcd checks that a peer's certificate covers the address that it calls from: put the members' names or addresses into it, publish PTR records that match it, or set peer-skip-client-san-verification"
-	case !a.Pod:
+	case !a.Discovery.Pod:
 	case later:
 		return "only pods after this one do not answer: the StatefulSet needs podManagementPolicy: Parallel, because OrderedReady starts them only when this one is ready"
 	case cut:

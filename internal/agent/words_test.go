@@ -22,6 +22,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -37,7 +38,7 @@ func wordsAgent(t *testing.T, self string, names ...string) *agent {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := newAgent(Config{Etcd: &etcdconf.Config{DataDir: spec.DataDir, InitialClusterToken: "t"}, Source: "srv://example.org", Log: zap.NewNop()})
+	a := newAgent(Config{Node: Node{Etcd: &etcdconf.Config{DataDir: spec.DataDir, InitialClusterToken: "t"}, Discovery: peerset.Options{Source: "srv://example.org"}, Log: zap.NewNop()}})
 	a.plan = plan
 	a.state = &seed.State{Kind: seed.Empty, DataDir: spec.DataDir}
 	return a
@@ -111,7 +112,7 @@ func TestHints(t *testing.T) {
 			if text := a.hint(decision.Decide(a.input(false)).Peers); text != "" {
 				t.Errorf("a hint about pods outside of a pod: %s", text)
 			}
-			a.Pod = true
+			a.Discovery.Pod = true
 			out := decision.Decide(a.input(false))
 			if out.Step != decision.StepWait {
 				t.Fatalf("decided %q, not a wait", out.Rule)
@@ -138,14 +139,14 @@ func TestHints(t *testing.T) {
 func TestPlace(t *testing.T) {
 	a := wordsAgent(t, "a", "a", "b")
 	a.sees(nil)
-	a.found = &Found{}
+	a.found = &peerset.Set{}
 	for source, want := range map[string]string{
 		"srv://example.org":                        "srv://example.org",
 		"exec:consul?token=secret":                 "exec:consul",
 		"https://me:secret@example.org/list?key=s": "https://me:xxxxx@example.org/list",
 		"static:?peer=a=http://192.0.2.1:2380":     "static:",
 	} {
-		a.Source = source
+		a.Discovery.Source = source
 		last := a.refusal(t.Context(), decision.Decide(a.input(true))).Error()
 		if tail := "this node is a (http://a.example.org:2380), its data-dir " + a.Etcd.DataDir + ", the members come from " + want; !strings.HasSuffix(last, tail) {
 			t.Errorf("%s: %s", source, last)
@@ -508,7 +509,7 @@ func TestOwnWords(t *testing.T) {
 		{"another plan", barrier.Sighting{Addr: "192.0.2.9:1"}, barrier.Differs, "an agent with another plan (at 192.0.2.9:1) answers"},
 	} {
 		a := wordsAgent(t, "a", "a", "b")
-		a.found = &Found{Addr: netip.MustParseAddr("192.0.2.1")}
+		a.found = &peerset.Set{Addr: netip.MustParseAddr("192.0.2.1")}
 		a.sees(nil)
 		a.view.Self, a.view.SelfLast = tt.now, tt.see
 		got := a.ownWords()
@@ -594,7 +595,7 @@ func TestStartable(t *testing.T) {
 func TestCommands(t *testing.T) {
 	a := wordsAgent(t, "a", "a", "b", "c")
 	a.Etcd.ListenPeerURLs, a.Etcd.ListenClientURLs = []string{"http://0.0.0.0:2380"}, []string{"http://0.0.0.0:2379"}
-	a.Etcd.WALDir, a.Again = "/wal", []string{"systemctl restart etcd.service"}
+	a.Etcd.WALDir, a.Commands.Rerun = "/wal", []string{"systemctl restart etcd.service"}
 	etcd := barrier.Sighting{Kind: barrier.Etcd, ClusterID: "c9", Members: []barrier.Member{
 		{ID: "b", Name: "b", PeerURLs: []string{"http://b.example.org:2380"}, ClientURLs: []string{"http://b.example.org:2379"}},
 		{ID: "5", Name: "a", PeerURLs: a.plan.Self.PeerURLs, ClientURLs: []string{"http://a.example.org:2379"}},
@@ -613,22 +614,22 @@ func TestCommands(t *testing.T) {
 	if strings.Contains(strings.Join(got, " "), "cert") {
 		t.Errorf("certificates without TLS:\n%s", strings.Join(got, "\n"))
 	}
-	a.Access = etcdclient.Access{CertFile: "/c.pem", KeyFile: "/c.key", CAFile: "/my ca.pem", User: "root", Password: "secret"}
+	a.Commands.Access = etcdclient.Access{CertFile: "/c.pem", KeyFile: "/c.key", CAFile: "/my ca.pem", User: "root", Password: "secret"}
 	a.Etcd.PeerTLS = etcdconf.TLS{CertFile: "/p.pem", KeyFile: "/p.key"}
 	got = a.addition(peers)
 	if len(got) != 3 || !strings.Contains(got[0], "ETCDCTL_ENDPOINTS=http://b.example.org:2379 ETCDCTL_CACERT='/my ca.pem' ETCDCTL_CERT=/c.pem ETCDCTL_KEY=/c.key ETCDCTL_USER=root; until etcdctl member list ") || strings.Contains(got[0], "secret") {
 		t.Errorf("commands:\n%s", strings.Join(got, "\n"))
 	}
-	a.Again, peers[0].Last.Version = []string{"etcdinit init --size 3"}, "3.4.23"
+	a.Commands.Rerun, peers[0].Last.Version = []string{"etcdinit init --size 3"}, "3.4.23"
 	if got = a.addition(peers); got[1] != `ETCDINIT_ETCD_VERSION="$(etcd --version | sed -n 's/^etcd Version: //p')" etcdinit init --size 3` {
 		t.Errorf("commands beside etcd 3.4:\n%s", strings.Join(got, "\n"))
 	}
-	a.Again = nil
+	a.Commands.Rerun = nil
 	if got = a.addition(peers); len(got) != 2 || !strings.Contains(got[1], " member promote $(") {
 		t.Errorf("commands in a container:\n%s", strings.Join(got, "\n"))
 	}
 	a.Etcd.File = "/etc/etcd.yaml"
-	a.Again = []string{"systemctl restart etcd.service"}
+	a.Commands.Rerun = []string{"systemctl restart etcd.service"}
 	if got = a.addition(peers); got[len(got)-1] != "etcdinit promote --wait --config-file /etc/etcd.yaml" {
 		t.Errorf("commands with a configuration file:\n%s", strings.Join(got, "\n"))
 	}
@@ -805,59 +806,20 @@ func TestDead(t *testing.T) {
 	}
 }
 
-// TestHandoff: the settings for etcd, from the content of the directory.
-func TestHandoff(t *testing.T) {
-	a := wordsAgent(t, "a", "a", "b")
-	a.state.Self = &seed.Member{Name: "a", PeerURLs: []string{"http://192.0.2.7:2380"}}
-	a.Etcd.ListenPeerURLs, a.Etcd.ListenClientURLs = []string{"http://0.0.0.0:2380"}, []string{"http://0.0.0.0:2379"}
-	h := a.handoff(a.state.Self)
-	if !slices.Equal(h.AdvertiseClientURLs, []string{"http://192.0.2.7:2379"}) || h.ListenPeerURLs != nil {
-		t.Errorf("never published: %+v", h)
-	}
-	a.Etcd.AdvertiseClients = []string{"http://a.example.org:2379"}
-	if h := a.handoff(a.state.Self); !slices.Equal(h.AdvertiseClientURLs, a.Etcd.AdvertiseClients) {
-		t.Errorf("as configured: %+v", h)
-	}
-	a.ListenSelf = true
-	a.localAddrs = func(string) ([]netip.Addr, error) {
-		return []netip.Addr{netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("192.0.2.8"), netip.MustParseAddr("192.0.2.9")}, nil
-	}
-	for _, tt := range []struct {
-		name string
-		set  func()
-		want string
-	}{
-		{"the URL's own", func() {}, "192.0.2.7"},
-		{"as given", func() { a.SelfIP = netip.MustParseAddr("192.0.2.8") }, "192.0.2.8"},
-		{"as found", func() { a.found = &Found{Addr: netip.MustParseAddr("192.0.2.9")} }, "192.0.2.9"},
-	} {
-		tt.set()
-		if h := a.handoff(a.state.Self); !slices.Equal(h.ListenPeerURLs, []string{"http://" + tt.want + ":2380"}) || len(a.warnings) > 0 {
-			t.Errorf("%s: %+v, %q", tt.name, h, a.warnings)
-		}
-	}
-	a.found, a.SelfIP = nil, netip.MustParseAddr("203.0.113.1") // NAT
-	if h := a.handoff(a.state.Self); h.ListenPeerURLs != nil || len(a.warnings) != 1 {
-		t.Errorf("not this host's: %+v, %q", h, a.warnings)
-	}
-	a.found, a.SelfIP, a.state.Self.PeerURLs = nil, netip.Addr{}, []string{"http://a.example.org:2380"}
-	if h := a.handoff(a.state.Self); h.ListenPeerURLs != nil || len(a.warnings) != 1 || !strings.Contains(a.warnings[0], "--listen-self: this member's address is not known") {
-		t.Errorf("not known: %+v, %q", h, a.warnings)
-	}
-}
-
 // TestHandoffFaults: an error while writing the handoff is reported, and the warnings of the
 // handoff are in the report.
 func TestHandoffFaults(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 1).node(t, "m1")
-	n.start(t, func(c *Config) { c.EnvFile = t.TempDir() }).refused(exit.Write, "output", "--env-file", "is a directory")
-	n.start(t, func(c *Config) { c.ConfigOut = filepath.Join(os.DevNull, "x") }).refused(exit.Write, "output", "--config-out")
+	n.start(t, func(c *Config) { c.Handoff.EnvFile = t.TempDir() }).refused(exit.Write, "output", "--env-file", "is a directory")
+	n.start(t, func(c *Config) { c.Handoff.ConfigOut = filepath.Join(os.DevNull, "x") }).refused(exit.Write, "output", "--config-out")
 	if _, err := os.Stat("/dev/full"); err == nil {
-		n.start(t, func(c *Config) { c.EnvFile = "/dev/full" }).refused(exit.Write, "handoff", "--env-file", "the seed in "+n.data+" is committed: the next run continues from there")
+		n.start(t, func(c *Config) { c.Handoff.EnvFile = "/dev/full" }).refused(exit.Write, "handoff", "--env-file", "the seed in "+n.data+" is committed: the next run continues from there")
 	}
 	out := filepath.Join(t.TempDir(), "a", "etcd.yaml")
-	res := n.start(t, func(c *Config) { c.ConfigOut, c.ListenSelf, c.SelfIP = out, true, netip.MustParseAddr(n.ip) }).ok()
+	res := n.start(t, func(c *Config) {
+		c.Handoff.ConfigOut, c.Handoff.ListenSelf, c.Discovery.SelfIP = out, true, netip.MustParseAddr(n.ip)
+	}).ok()
 	data, err := os.ReadFile(out)
 	if err != nil || res.ConfigOut != out || !strings.Contains(string(data), n.peerURL("m1")) {
 		t.Errorf("%s, %v, %+v", data, err, res)
@@ -870,11 +832,11 @@ func TestOtherwise(t *testing.T) {
 	if e := asExit(errors.New("plain")); e.Msg != "plain" {
 		t.Errorf("%+v", e)
 	}
-	a.noContradiction(Found{Self: -1}, errors.New("odd"))
+	a.noContradiction(peerset.Set{Self: -1}, errors.New("odd"))
 	if a.records != decision.RecordsSilent || a.messageEnd != ", DNS not used" || len(a.warnings) > 0 {
 		t.Errorf("records %d, remark %q, warnings %q", a.records, a.messageEnd, a.warnings)
 	}
-	a.noContradiction(Found{Self: -1}, &discovery.Error{Kind: discovery.NotSelf, Msg: "nobody"})
+	a.noContradiction(peerset.Set{Self: -1}, &discovery.Error{Kind: discovery.NotSelf, Msg: "nobody"})
 	if a.records != decision.RecordsSilent {
 		t.Errorf("an empty set says that this node is nobody: %d", a.records)
 	}
@@ -904,43 +866,6 @@ func TestOtherwise(t *testing.T) {
 	}
 }
 
-// TestAdvertisedClients: client URLs come from the configuration, then from discovery
-// and what etcd listens on now, then from the data.
-func TestAdvertisedClients(t *testing.T) {
-	t.Parallel()
-	tls := []etcdconf.Flag{etcdFlag("cert-file", "c"), etcdFlag("key-file", "k")}
-	for _, tt := range []struct {
-		name   string
-		flags  []etcdconf.Flag
-		found  []string
-		stored []string
-		want   string
-	}{
-		{"the configuration", []etcdconf.Flag{etcdFlag("advertise-client-urls", "http://lb.example.org:80")}, []string{"http://m1.example.org:2379"}, []string{"http://m1.example.org:2379"}, "http://lb.example.org:80"},
-		{"discovery", nil, []string{"http://m1.example.org:12379"}, []string{"http://m1.example.org:2379"}, "http://m1.example.org:12379"},
-		{"silent, as stored", nil, nil, []string{"http://m1.example.org:2379"}, "http://m1.example.org:2379"},
-		{"silent, another name stored", nil, nil, []string{"http://public.example.org:32379"}, "http://public.example.org:32379"},
-		{"silent, another port now", []etcdconf.Flag{etcdFlag("listen-client-urls", "http://0.0.0.0:4001")}, nil, []string{"http://m1.example.org:2379"}, "http://m1.example.org:4001"},
-		{"silent, TLS now", append([]etcdconf.Flag{etcdFlag("listen-client-urls", "https://0.0.0.0:2379")}, tls...), nil, []string{"http://public.example.org:2379"}, "https://m1.example.org:2379"},
-		{"nothing stored", nil, nil, nil, "http://m1.example.org:2379"},
-		{"a socket alone", []etcdconf.Flag{etcdFlag("listen-client-urls", "unix://localhost:1")}, nil, []string{"http://m1.example.org:2379"}, "http://m1.example.org:2379"},
-	} {
-		flags := append([]etcdconf.Flag{etcdFlag("data-dir", "/d"), etcdFlag("listen-client-urls", "http://0.0.0.0:2379")}, tt.flags...)
-		etcd, err := etcdconf.Load("", flags, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		a := newAgent(Config{Etcd: etcd})
-		a.state = &seed.State{Self: &seed.Member{Name: "m1", PeerURLs: []string{"http://m1.example.org:2380"}, ClientURLs: tt.stored}}
-		if tt.found != nil {
-			a.found = &Found{Peers: []discovery.Peer{{ClientURLs: tt.found}}}
-		}
-		if got := strings.Join(a.handoff(a.state.Self).AdvertiseClientURLs, ","); got != tt.want {
-			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
-		}
-	}
-}
-
 // TestRefusalURLOrder: a running cluster may list this member's URLs in another order than discovery.
 func TestRefusalURLOrder(t *testing.T) {
 	t.Parallel()
@@ -963,18 +888,5 @@ func TestRefusalURLOrder(t *testing.T) {
 	e := a.refuse(decision.Decide(a.input(false)))
 	if commands := strings.Join(e.Commands, "\n"); strings.Contains(e.Msg, "does not list") || !strings.Contains(commands, "member remove abc") || strings.Contains(commands, "http://10.0.0.1:2379") {
 		t.Errorf("%s\n%s", e.Msg, commands)
-	}
-}
-
-// TestMoveAside: what was moved aside before is not overwritten.
-func TestMoveAside(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "member.removed"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	want := []string{"mv " + dir + "/member " + dir + "/member.removed-2", "mv /wal/*.wal " + dir + "/member.removed-2/"}
-	if got := moveAside(dir, "/wal", "removed"); !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
 	}
 }

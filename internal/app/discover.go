@@ -35,12 +35,11 @@ func (a *app) runDiscover(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	cfg.WaitForSelf = c.IsSet("timeout") && cfg.Timeout > 0
-	cfg.Flags = "" // the error would recommend this same command
+	cfg.Commands.Flags = "" // the error would recommend this same command
 	if c.Bool("probe") {
-		return a.probe(c.Context, cfg)
+		return a.probe(c.Context, cfg.Node)
 	}
-	found, selfErr := agent.Discover(c.Context, cfg)
+	found, selfErr := agent.Discover(c.Context, cfg.Node, c.IsSet("timeout") && cfg.Timeout > 0)
 	a.progress.Clear()
 	if found == nil {
 		return selfErr
@@ -78,8 +77,8 @@ type probed struct {
 }
 
 // probe prints the state of each other member.
-func (a *app) probe(ctx context.Context, cfg agent.Config) error {
-	found, view, err := agent.Probe(ctx, cfg)
+func (a *app) probe(ctx context.Context, node agent.Node) error {
+	found, view, err := agent.Probe(ctx, node)
 	a.progress.Clear()
 	if err != nil || found == nil {
 		return err

@@ -65,7 +65,7 @@ func (a *app) runExec(c *cli.Context) error {
 	default: // most runs do not need it
 		cfg.AskVersion = ask
 	}
-	cfg.CheckHandoff = func(h agent.Handoff) error {
+	cfg.Handoff.Check = func(h etcdconf.Handoff) error {
 		_, _, err := cfg.Etcd.Exec(h, command, a.Environ, "/dev/null") // the name of the resolved file does not matter here
 		return err
 	}
@@ -108,7 +108,7 @@ func misplaced(args []string) string {
 // become replaces this process by etcd. The resolved configuration needs no file: etcd gets it
 // from memory, unless --config-out names a file.
 func (a *app) become(ctx context.Context, cfg agent.Config, r *agent.Result, path string, command []string) error {
-	resolved := cfg.ConfigOut
+	resolved := cfg.Handoff.ConfigOut
 	if resolved == "" && cfg.Etcd.File != "" {
 		data, err := cfg.Etcd.Resolved(r.Handoff)
 		if err != nil {

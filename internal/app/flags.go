@@ -17,7 +17,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/handoff"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -136,14 +139,18 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 		return agent.Config{}, err
 	}
 	cfg := agent.Config{
-		Etcd: etcd, Registry: a.registry, Source: c.String("discovery"), Size: c.Int("size"),
-		Timeout: c.Duration("timeout"), ResolvConf: c.String("resolv-conf"), PluginDirs: c.StringSlice("plugin-dir"),
-		SelfName: c.String("self-name"), Interface: c.String("interface"),
-		Quorum: cmp.Or(c.String("bootstrap-quorum"), agent.QuorumAll), Without: c.StringSlice("without"), EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self"), Report: a.report,
-		Log: a.log, OnWait: a.progress.Show, Pod: a.pod(),
+		Node: agent.Node{
+			Etcd: etcd, Timeout: c.Duration("timeout"), Log: a.log, OnWait: a.progress.Show,
+			Discovery: peerset.Options{
+				Registry: a.registry, Source: c.String("discovery"), Size: c.Int("size"), ResolvConf: c.String("resolv-conf"),
+				PluginDirs: c.StringSlice("plugin-dir"), SelfName: c.String("self-name"), Interface: c.String("interface"), Pod: a.pod(),
+			},
+			Commands: repair.Commands{Etcd: etcd, Rerun: a.again(c, etcd, command), Flags: givenFlags(c, etcd)},
+		},
+		Quorum: cmp.Or(c.String("bootstrap-quorum"), agent.QuorumAll), Without: c.StringSlice("without"), Report: a.report,
+		Handoff: handoff.Options{EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self")},
 	}
-	cfg.Again, cfg.Flags = a.again(c, etcd, command), givenFlags(c, etcd)
-	if cfg.EnvFile != "" && cfg.ConfigOut == "" {
+	if cfg.Handoff.EnvFile != "" && cfg.Handoff.ConfigOut == "" {
 		if err = etcd.CheckEnvFile(); err != nil {
 			return agent.Config{}, err
 		}
@@ -162,17 +169,17 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 func checkConfig(c *cli.Context, cfg *agent.Config) error {
 	var errs []error
 	switch {
-	case cfg.Source == "" && cfg.Etcd.DiscoverySRV == "" && cfg.Etcd.File != "":
+	case cfg.Discovery.Source == "" && cfg.Etcd.DiscoverySRV == "" && cfg.Etcd.File != "":
 		errs = append(errs, fmt.Errorf("no discovery source: %s has no discovery-srv; add discovery-srv: DOMAIN, or give --discovery URL", cfg.Etcd.File))
-	case cfg.Source == "" && cfg.Etcd.DiscoverySRV == "":
+	case cfg.Discovery.Source == "" && cfg.Etcd.DiscoverySRV == "":
 		errs = append(errs, errors.New("no discovery source: give --discovery-srv DOMAIN (or discovery-srv in etcd's configuration), or --discovery URL"))
-	case cfg.Source == "":
-		cfg.Source = "srv://" + cfg.Etcd.DiscoverySRV
+	case cfg.Discovery.Source == "":
+		cfg.Discovery.Source = "srv://" + cfg.Etcd.DiscoverySRV
 	}
-	if cfg.Size < 0 {
-		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", cfg.Size))
+	if cfg.Discovery.Size < 0 {
+		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", cfg.Discovery.Size))
 	}
-	if cfg.Size == 0 && strings.HasPrefix(cfg.Source, "srv:") {
+	if cfg.Discovery.Size == 0 && strings.HasPrefix(cfg.Discovery.Source, "srv:") {
 		errs = append(errs, errors.New("--size N is missing (or ETCDINIT_SIZE): SRV records do not say how many members the cluster should have, and a partial answer must never become a smaller cluster"))
 	}
 	if cfg.Timeout < 0 {
@@ -192,9 +199,9 @@ func checkConfig(c *cli.Context, cfg *agent.Config) error {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("--dns-server %w", err))
 		}
-		cfg.DNSServers = append(cfg.DNSServers, server)
+		cfg.Discovery.DNSServers = append(cfg.Discovery.DNSServers, server)
 	}
-	if err := discovery.CheckLocal(cfg.Interface); err != nil {
+	if err := discovery.CheckLocal(cfg.Discovery.Interface); err != nil {
 		errs = append(errs, fmt.Errorf("--interface: %w", err))
 	}
 	if s := c.String("self-ip"); s != "" {
@@ -202,7 +209,7 @@ func checkConfig(c *cli.Context, cfg *agent.Config) error {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("--self-ip %w", err))
 		}
-		cfg.SelfIP, cfg.SelfPort = at.Addr().Unmap(), at.Port()
+		cfg.Discovery.SelfIP, cfg.Discovery.SelfPort = at.Addr().Unmap(), at.Port()
 	}
 	if err := errors.Join(append(errs, readOwner(c, cfg), outputsApart(c, cfg.Etcd.File))...); err != nil {
 		return usage(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -82,8 +83,8 @@ func (a *app) runVerify(c *cli.Context) error {
 	default:
 		var cfg agent.Config
 		if cfg, err = a.agentConfig(c, nil); err == nil {
-			cfg.Again = nil // it is unknown here how the service is started
-			_, err = agent.Check(c.Context, cfg, state)
+			cfg.Commands.Rerun = nil // it is unknown here how the service is started
+			_, err = agent.Check(c.Context, cfg.Node, state)
 		}
 	}
 	if err != nil {
@@ -132,7 +133,7 @@ func (a *app) printState(s *seed.State) error {
 		if r.Restored != nil {
 			t.row("born with", r.Restored.String())
 			if taken := r.Restored.Modified; !taken.IsZero() {
-				t.row("", "that snapshot is "+agent.Age(time.Since(taken))+" old")
+				t.row("", "that snapshot is "+phrase.Age(time.Since(taken))+" old")
 			}
 		}
 		if r.PlanDigest != "" {

@@ -53,7 +53,7 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 	}
 	access, err := a.access(c, cfg.Etcd)
 	errs = append(errs, err)
-	cfg.Use(access)
+	cfg.Commands.Access, cfg.Admit = access, access.Connect
 	if err := errors.Join(errs...); err != nil {
 		return usage(err)
 	}

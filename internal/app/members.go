@@ -10,7 +10,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/drift"
+	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 )
 
@@ -43,15 +44,18 @@ func (a *app) runMembers(c *cli.Context) error {
 	if a.progress.Live() {
 		a.progress.Show(progress.Wait{For: "the answers of DNS and of the cluster", Left: cfg.Timeout, Next: cfg.Timeout})
 	}
-	report, err := agent.Members(c.Context, cfg, endpoints(c))
+	report, err := drift.Compare(c.Context, drift.Options{
+		Finder:    &peerset.Finder{Options: cfg.Discovery, Etcd: cfg.Etcd, Log: a.log, OnWait: a.progress.Show},
+		Endpoints: endpoints(c), Connect: cfg.Admit, Commands: cfg.Commands, Timeout: cfg.Timeout,
+	})
 	a.progress.Clear()
 	if err != nil {
 		return err
 	}
-	return cmp.Or(a.printMembers(report), agent.MembersDiffer(report))
+	return cmp.Or(a.printMembers(report), drift.Differs(report))
 }
 
-func (a *app) printMembers(r *agent.MembersReport) error {
+func (a *app) printMembers(r *drift.Report) error {
 	if a.asJSON {
 		return a.printJSON(r)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/promotion"
 )
 
 func (a *app) promoteCommand() *cli.Command {
@@ -55,17 +56,17 @@ func (a *app) runPromote(c *cli.Context) error {
 	if err != nil {
 		return usage(err)
 	}
-	cfg := agent.Promotion{
+	cfg := promotion.Options{
 		Etcd: etcd, Endpoints: endpoints(c), Wait: c.Bool("wait") || c.Bool("stay"), Timeout: c.Duration("timeout"), NoVerify: c.Bool("no-verify"),
 		Log: a.log, OnWait: a.progress.Show,
-		Admit: agent.With(access),
-		Peers: func() (agent.Hasher, error) {
+		Connect: access.Connect,
+		Peers: func() (promotion.Hasher, error) {
 			t := etcd.PeerTLS
 			return etcdclient.NewPeers(etcdclient.Access{CertFile: t.CertFile, KeyFile: t.KeyFile, CAFile: t.TrustedCAFile, Insecure: t.AutoTLS && t.CertFile == ""})
 		},
 	}
 	began := time.Now()
-	changed, id, err := agent.PromoteMember(c.Context, cfg)
+	changed, id, err := promotion.Run(c.Context, cfg)
 	a.progress.Clear()
 	if err != nil {
 		a.endRemoved(c.Int("beside"), err)
@@ -122,8 +123,8 @@ func accessFlags(endpoints string) []cli.Flag {
 	}
 }
 
-// promotion is the command line that promotes the member of this configuration.
-func promotion(etcd *etcdconf.Config) []string {
+// promoteArgs is the command line that promotes the member of this configuration.
+func promoteArgs(etcd *etcdconf.Config) []string {
 	args := []string{"promote", "--wait"}
 	if etcd.File != "" {
 		args = append(args, "--config-file", etcd.File)
@@ -141,7 +142,7 @@ func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
 	if !r.Learner {
 		return
 	}
-	args := promotion(cfg.Etcd)
+	args := promoteArgs(cfg.Etcd)
 	self, err := os.Executable()
 	if err == nil {
 		args = append(args, "--beside", strconv.Itoa(os.Getpid()))

@@ -10,6 +10,10 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/takeover"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -66,7 +70,7 @@ func (a *app) runRescue(c *cli.Context) error {
 		return usage(errors.New("rescue needs --rebirth, or --as-member ID as etcdctl member list shows it"))
 	}
 	etcd, err := a.etcdConfig(c, nil)
-	cfg := agent.Config{Etcd: etcd, Log: a.log, OnWait: a.progress.Show}
+	cfg := agent.Config{Node: agent.Node{Etcd: etcd}}
 	if err == nil && (c.String("discovery") != "" || etcd.DiscoverySRV != "") {
 		cfg, err = a.agentConfig(c, nil)
 	}
@@ -77,11 +81,12 @@ func (a *app) runRescue(c *cli.Context) error {
 	if err = errors.Join(err, readOwner(c, &cfg)); err != nil {
 		return usage(err)
 	}
-	cfg.Use(access)
-	r := agent.Rescue{Config: cfg, As: id, Endpoints: endpoints(c)}
-	r.Again = a.restartOf()
-	var checked []agent.Condition
-	r.Said = func(cond agent.Condition) {
+	r := takeover.Options{
+		Spec: seed.Spec{DataDir: etcd.DataDir, WALDir: etcd.WALDir, Token: etcd.Token(), Owner: cfg.Owner},
+		As:   id, Endpoints: endpoints(c), Connect: access.Connect, Log: a.log, OnWait: a.progress.Show,
+	}
+	var checked []takeover.Condition
+	r.OnCondition = func(cond takeover.Condition) {
 		checked = append(checked, cond)
 		if !a.asJSON {
 			mark := "ok"
@@ -91,10 +96,10 @@ func (a *app) runRescue(c *cli.Context) error {
 			fmt.Fprintf(a.Out, "%s  %s: %s\n", mark, cond.What, cond.Seen)
 		}
 	}
-	err = agent.RescueNode(c.Context, &r)
+	err = identifyNode(c.Context, cfg.Node, &r)
 	var plan *seed.Plan
 	if err == nil {
-		plan, err = agent.RescueMember(c.Context, r, c.Bool("dry-run"))
+		plan, err = takeover.Run(c.Context, r, c.Bool("dry-run"))
 	}
 	a.progress.Clear()
 	if c.Err() != nil && err != nil { // a signal
@@ -103,15 +108,15 @@ func (a *app) runRescue(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	next := agent.AfterRescue(&r, plan)
+	next := takeover.NextCommands(&r, plan, repair.Commands{Etcd: etcd, Access: access, Rerun: a.restartOf()})
 	if a.asJSON {
 		return a.printJSON(struct {
-			DryRun     bool              `json:"dryRun"`
-			MemberID   string            `json:"memberID"`
-			ClusterID  string            `json:"clusterID"`
-			DataDir    string            `json:"dataDir"`
-			Conditions []agent.Condition `json:"conditions"`
-			Commands   []string          `json:"commands"`
+			DryRun     bool                 `json:"dryRun"`
+			MemberID   string               `json:"memberID"`
+			ClusterID  string               `json:"clusterID"`
+			DataDir    string               `json:"dataDir"`
+			Conditions []takeover.Condition `json:"conditions"`
+			Commands   []string             `json:"commands"`
 		}{c.Bool("dry-run"), plan.MemberID.String(), plan.ClusterID.String(), plan.DataDir, checked, next})
 	}
 	what := "seeded"
@@ -125,5 +130,30 @@ func (a *app) runRescue(c *cli.Context) error {
 		fmt.Fprintln(a.Out, "now start etcd here, with the same service as before; then correct this member's URL in the cluster:")
 	}
 	numbered(a.Out, next)
+	return nil
+}
+
+// identifyNode sets this node's name and peer URLs. They come from discovery, or, without a source,
+// from etcd's own configuration.
+func identifyNode(ctx context.Context, node agent.Node, r *takeover.Options) error {
+	if node.Discovery.Source == "" {
+		r.Name, r.PeerURLs = node.Etcd.Name, node.Etcd.AdvertisePeerURLs
+		if r.Name == "" || len(r.PeerURLs) == 0 {
+			return &exit.Error{
+				Status: exit.Config, Reason: "rescue",
+				Msg: "give --discovery, or this member's name and initial-advertise-peer-urls in etcd's configuration",
+			}
+		}
+		return nil
+	}
+	found, err := agent.Discover(ctx, node, false)
+	if err != nil {
+		return err
+	}
+	r.Name, r.PeerURLs = found.Peer().Name, found.Peer().PeerURLs
+	if len(r.Endpoints) == 0 {
+		finder := peerset.Finder{Etcd: node.Etcd}
+		r.Endpoints = finder.Endpoints(slices.Delete(slices.Clone(found.Peers), found.Self, found.Self+1))
+	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (a *app) runWithdraw(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	aside, err := agent.Withdraw(c.Context, cfg)
+	aside, err := agent.Withdraw(c.Context, cfg.Node)
 	a.progress.Clear()
 	if err != nil {
 		return err

@@ -2,7 +2,10 @@
 // log lines otherwise, and keeps systemd's status line current.
 package progress
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Wait describes what a command is waiting for.
 type Wait struct {
@@ -24,3 +27,12 @@ type Row struct {
 
 // Interval is how often a long read reports its progress.
 const Interval = 500 * time.Millisecond
+
+// Within returns the wait with the time until the next attempt, and the time left until ctx ends.
+func (w Wait) Within(ctx context.Context, next time.Duration) Wait {
+	w.Next = next
+	if deadline, ok := ctx.Deadline(); ok {
+		w.Left = max(time.Until(deadline), 1) // 0 means that there is no deadline
+	}
+	return w
+}

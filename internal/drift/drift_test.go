@@ -1,4 +1,4 @@
-package agent
+package drift
 
 import (
 	"errors"
@@ -60,7 +60,7 @@ func TestMembersProduct(t *testing.T) {
 						if len(rows) != 3 {
 							t.Fatalf("%s: %d rows", name, len(rows))
 						}
-						i := slices.IndexFunc(rows, func(r MemberRow) bool { return r.Name == "c" || r.Name == "(c)" })
+						i := slices.IndexFunc(rows, func(r Row) bool { return r.Name == "c" || r.Name == "(c)" })
 						if i < 0 {
 							t.Fatalf("%s: %+v", name, rows)
 						}

@@ -1,4 +1,4 @@
-package agent
+package dbcopy
 
 import (
 	"cmp"
@@ -7,8 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/coreos/go-semver/semver"
-	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
@@ -17,75 +15,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
-
-const (
-	// feedTries is how often a database is read again if its term may not belong to its index,
-	// or if it does not have this member yet.
-	feedTries = 3
-	// smallDB is the size in bytes of a database that is read before anything can change.
-	smallDB = 64 << 20
-	// shortDB is the size in bytes of a database that takes longer to copy than the few entries
-	// that made it. An empty one has 20 kB.
-	shortDB = 1 << 20
-	// leaderDB is the size up to which the leader is asked for its database if no other member
-	// can give it. The leader sends a larger one in the usual way.
-	leaderDB = 100 << 20
-	// maxTail is how many entries may come while a database is read and opened. etcd 3.6 keeps
-	// 5000 in the leader's log.
-	maxTail = 4000
-	// lateTail is the same limit once the database is here.
-	lateTail = 4500
-)
-
-// Giver is a member that may give its database to a joining one.
-type Giver struct {
-	ID       types.ID
-	Endpoint string
-	Status   etcdclient.Status
-}
-
-// NoGiverError says why no member gives its database to a joining one. The node still joins,
-// and the leader sends it all data.
-type NoGiverError string
-
-func (n NoGiverError) Error() string { return string(n) }
-
-// chooseGiver takes the follower that has applied most, among the healthy ones with the same
-// leader. It takes the leader only if there is no follower and the database is small.
-func chooseGiver(givers []Giver, etcdHere string) (Giver, error) {
-	var best, leader *Giver
-	for i := range givers {
-		g := &givers[i]
-		switch {
-		case len(g.Status.Errors) > 0 || g.Status.IsLearner || g.Status.Leader == 0:
-		case !feedsFrom(g.Status.Version):
-			return Giver{}, NoGiverError("etcd " + g.Status.Version + " runs at " + g.Endpoint + ": only 3.5.6 and newer send a complete database")
-		case g.Status.Leader == g.ID:
-			leader = g
-		case best == nil || g.Status.Applied > best.Status.Applied:
-			best = g
-		}
-	}
-	if older(etcdHere, "3.5.0") {
-		return Giver{}, NoGiverError("etcd " + etcdHere + " will run here: only 3.5 and newer start from another member's database")
-	}
-	switch {
-	case best != nil:
-		return *best, nil
-	case leader == nil:
-		return Giver{}, NoGiverError("no member is healthy enough to give its database")
-	case leader.Status.DBSize > leaderDB:
-		return Giver{}, NoGiverError(fmt.Sprintf("only the leader could give its database of %d MB, and it sends that to a joining member anyway", leader.Status.DBSize/1e6))
-	}
-	return *leader, nil
-}
-
-// feedsFrom reports whether this version of etcd sends a database that can be used: before 3.5.6
-// its index may be wrong, and in 3.4 it has no term.
-func feedsFrom(version string) bool {
-	v, err := semver.NewVersion(version)
-	return err == nil && v.Major == 3 && !v.LessThan(semver.Version{Major: 3, Minor: 5, Patch: 6})
-}
 
 // predictEntries predicts how many entries come while the rest of a database is read and opened.
 func predictEntries(rate float64, size, read int64, took time.Duration) float64 {
@@ -98,8 +27,8 @@ func predictEntries(rate float64, size, read int64, took time.Duration) float64 
 
 // reader reads the database of one member.
 type reader struct {
-	link  Cluster
-	giver Giver
+	link  etcdclient.Cluster
+	giver Donor
 	spec  seed.Spec
 	log   *zap.Logger
 	tell  func(progress.Wait)
@@ -107,7 +36,7 @@ type reader struct {
 	over  bool          // beside the pending seed of a joining member
 	slow  bool          // it may take as long as it needs: nothing else is written meanwhile
 	need  uint64        // the entry that the database must have applied
-	stall time.Duration // 0: stallTime
+	stall time.Duration // 0: StallTime
 }
 
 // status asks the member and checks that it is still the same one: behind a load balancer
@@ -157,7 +86,7 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 		}
 		if before.Term == after.Term && staged.Term == after.Term {
 			if behind := after.Applied - min(after.Applied, staged.Index); !r.slow && behind > lateTail {
-				return nil, NoGiverError(fmt.Sprintf("%d entries came while the database was read: the leader would send it again", behind))
+				return nil, NoDonorError(fmt.Sprintf("%d entries came while the database was read: the leader would send it again", behind))
 			}
 			return staged, nil
 		}
@@ -192,7 +121,7 @@ func (r *reader) pace(ctx context.Context) (etcdclient.Status, float64, error) {
 func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float64) (*seed.Staged, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	pace, began, patience := progress.NewPace(), time.Now(), cmp.Or(r.stall, stallTime)
+	pace, began, patience := progress.NewPace(), time.Now(), cmp.Or(r.stall, StallTime)
 	// if the member is gone, its client retries forever
 	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing came for %s", patience)) })
 	defer stalled.Stop()
@@ -201,22 +130,35 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 			body, err := r.link.Snapshot(ctx)
 			if err == nil && r.moved != nil {
-				body = movingReader{body, r.moved}
+				body = progress.Reader{ReadCloser: body, OnData: r.moved}
 			}
 			return body, -1, time.Time{}, err
 		},
 		Progress: func(read, _ int64) {
 			stalled.Reset(patience)
 			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail && read >= smallDB {
-				cancel(NoGiverError(fmt.Sprintf("about %.0f entries would come while %d MB are read and opened (%.0f a second), and the leader keeps 5000", n, status.DBSize/1e6, rate)))
+				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would come while %d MB are read and opened (%.0f a second), and the leader keeps 5000", n, status.DBSize/1e6, rate)))
 			}
 			if text, due := pace.Text(read, status.DBSize); due && r.tell != nil {
 				r.tell(progress.Wait{For: "the database of a member", Cause: text})
 			}
 		},
 	}, r.log)
-	if err != nil && ctx.Err() != nil && !isSeedError(err, seed.Write) { // the error of the broken read does not matter
+	if err != nil && ctx.Err() != nil && !exit.IsSeed(err, seed.Write) { // the error of the broken read does not matter
 		err = context.Cause(ctx)
 	}
 	return staged, err
 }
+
+const (
+	// bootTimeGB is the time that etcd takes to open a database, per gigabyte.
+	bootTimeGB = 3 * time.Second
+	// StallTime is how long a database may send nothing. A dead host is noticed earlier by the
+	// connection itself, a member with a hanging disk is not.
+	StallTime = 30 * time.Second
+	// catchUpTime is how long a member has to apply what its cluster has committed.
+	catchUpTime  = 10 * time.Second
+	catchUpPause = 100 * time.Millisecond
+	// rateTime is how long the entries of a cluster are counted to know their rate.
+	rateTime = time.Second
+)

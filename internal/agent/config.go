@@ -1,0 +1,67 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/handoff"
+	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Node has the settings that every command of this package needs. The package itself reads no flag
+// and no environment variable.
+type Node struct {
+	Etcd      *etcdconf.Config
+	Discovery peerset.Options
+	Timeout   time.Duration   // 0 means no limit
+	Commands  repair.Commands // for error messages
+
+	Log *zap.Logger
+	// OnWait, if set, is called with what the agent waits for. There is only one call at a time.
+	OnWait func(progress.Wait)
+}
+
+// Config has the settings of Init.
+type Config struct {
+	Node
+	Owner       *seed.Owner
+	RequireMark string // a file that the volume must have before anything is written, see seed.OnVolume
+	EtcdVersion string // of the etcd that will run here; "" if unknown
+	// AskVersion finds out EtcdVersion when it is first needed, because that takes time. It may be nil.
+	AskVersion func(context.Context) string
+
+	// For a new cluster.
+	Quorum  string   // QuorumAll or QuorumNone
+	Without []string // members that the roster leaves out
+	Restore *Restore // the data that it starts with; nil for none
+
+	// For a cluster that is running already.
+	IfRunning    decision.IfRunning
+	ReplaceAfter time.Duration // how long a lost disk must be seen before its member is replaced
+	NoFeed       bool          // the leader sends a joining member all data
+	Admit        etcdclient.Connect
+
+	Handoff handoff.Options
+	Report  string // where the caller will write its report; it is only checked here
+
+	rebirth *rebirth             // nil: the node's own data directory
+	clock   func() time.Duration // since boot; nil means boottime.Now
+	dir     *dataDisk            // nil means this host's
+	dial    barrier.DialFunc     // nil means where discovery found the peers
+	bind    barrier.BindFunc     // nil means this host's
+}
+
+// Values of Config.Quorum.
+const (
+	QuorumAll  = "all"
+	QuorumNone = "none"
+)

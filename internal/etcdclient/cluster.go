@@ -1,0 +1,97 @@
+package etcdclient
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
+)
+
+// Cluster is a running cluster as seen on its client ports. *Client implements it, and so do the
+// models in tests. Each error is an *Error.
+type Cluster interface {
+	List(ctx context.Context) (List, error)
+	LocalList(ctx context.Context) (List, error)
+	Agreed(ctx context.Context, m Member) int
+
+	AddLearner(ctx context.Context, peerURLs []string) (Member, List, error)
+	Remove(ctx context.Context, id types.ID) error
+	Promote(ctx context.Context, id types.ID, leader Member) error
+	Touch(ctx context.Context) error
+
+	Status(ctx context.Context, endpoint string) (Status, error)
+	StatusOf(ctx context.Context, m Member) (Status, error)
+	Peers(ctx context.Context, endpoint string) (map[types.ID]Contact, error)
+	Snapshot(ctx context.Context) (io.ReadCloser, error)
+
+	Close() error
+}
+
+// DialFunc connects to host:port.
+type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// Connect connects to a running cluster at the given client URLs. If dial is nil, host names go
+// to the system's resolver.
+type Connect func(endpoints []string, dial DialFunc) (Cluster, error)
+
+// Connect connects with these credentials.
+func (a Access) Connect(endpoints []string, dial DialFunc) (Cluster, error) {
+	a.Dial = dial
+	return Open(endpoints, a)
+}
+
+// Connection keeps a connection to a cluster open across the polls of a loop. The zero value is
+// closed.
+type Connection struct {
+	Cluster   Cluster // nil while it is closed
+	Endpoints []string
+}
+
+// Open opens the connection. If the endpoints have changed, it replaces the open one.
+func (c *Connection) Open(connect Connect, endpoints []string, dial DialFunc) error {
+	if c.Cluster != nil && slices.Equal(endpoints, c.Endpoints) {
+		return nil
+	}
+	c.Close()
+	cluster, err := connect(endpoints, dial)
+	if err == nil {
+		c.Cluster, c.Endpoints = cluster, endpoints
+	}
+	return err
+}
+
+// Close closes the connection if it is open.
+func (c *Connection) Close() {
+	if c.Cluster != nil {
+		_ = c.Cluster.Close() // no request is in flight, so nothing can be lost
+		c.Cluster = nil
+	}
+}
+
+// firstChangeTime limits the first attempt at a membership change.
+const firstChangeTime = 100 * time.Millisecond
+
+// ChangeContext limits the time for a membership change, after the given number of attempts that
+// got no answer. While an earlier change is not applied yet, raft drops a new one, and etcd
+// reports that only after seven seconds. So the first attempts are short.
+func ChangeContext(ctx context.Context, unanswered int) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, min(firstChangeTime<<min(unanswered, 7), CallTime))
+}
+
+// MaxLag is how many entries a healthy member may be behind the leader.
+const MaxLag = 500
+
+// Quorum is the smallest majority of the given number of voters.
+func Quorum(voters int) int { return voters/2 + 1 }
+
+// AccessDenied is the error for a cluster that refuses this node's credentials.
+func AccessDenied(endpoints []string, err error) *exit.Error {
+	return &exit.Error{Status: exit.Config, Reason: "access", Msg: "the running cluster at " + strings.Join(endpoints, ",") +
+		" refuses this node's credentials; set ETCDINIT_CACERT, ETCDINIT_CERT and ETCDINIT_KEY, or ETCDINIT_USER=name:password (with authentication on, a user with the role root)", Err: err}
+}

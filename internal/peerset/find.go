@@ -1,0 +1,181 @@
+package peerset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+const (
+	// MinRecheck is the shortest time between two lookups, so that a tiny TTL causes no busy loop.
+	MinRecheck = 200 * time.Millisecond
+	// QuickTime is how long a restart with data waits for an answer of DNS that
+	// contradicts the data. If no name server answers, a restart takes less than two seconds.
+	QuickTime = 1500 * time.Millisecond
+	// maxRecheck is the longest such time, whatever the records' TTL is: the server may be the
+	// authoritative one, which shows a change at once.
+	maxRecheck = 5 * time.Second
+	// recheckAddresses is how often this host's own addresses are read: that asks no server.
+	recheckAddresses = time.Second
+)
+
+// AwaitSelf waits for the complete peer set, then for this node's entry in it. This host or the
+// records may get an address later. So a missing entry is final only at the deadline, unless
+// waiting cannot help. If only the entry is missing, the peers are returned too, with Self -1.
+func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Set, error) {
+	var mismatch error // from the last complete answer
+	var last Set
+	for {
+		peers, err := f.awaitPeers(ctx, provider, func() { mismatch = nil })
+		switch {
+		case err != nil && errors.Is(ctx.Err(), context.Canceled):
+			return Set{}, err
+		case err != nil && mismatch != nil && ctx.Err() != nil:
+			return last, AtDeadline(mismatch)
+		case err != nil:
+			return Set{}, err
+		}
+		last = Set{Peers: peers, Self: -1}
+		found, err := f.matchNew(peers)
+		if err == nil {
+			return found, nil
+		}
+		if !f.mayMatchLater(peers, err) {
+			return last, AtDeadline(err)
+		}
+		if mismatch == nil {
+			f.Log.Info("this node is not among the peers yet: checking its own addresses every second, and the records again and again", zap.String("seen", err.Error()))
+		}
+		found, mismatch, err = f.watchOwnAddresses(ctx, peers, err)
+		switch {
+		case mismatch == nil:
+			return found, nil
+		case errors.Is(err, context.DeadlineExceeded):
+			return last, AtDeadline(mismatch)
+		case err != nil:
+			return Set{}, err
+		}
+	}
+}
+
+// mayMatchLater reports whether this node may be found later: the records may be stale, or an
+// address of this host may still be missing.
+func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
+	if e, ok := errors.AsType[*discovery.Error](err); !ok || e.Kind != discovery.NotSelf && e.Kind != discovery.Retry {
+		return false
+	}
+	told := f.SelfIP.IsValid() || f.SelfName != ""
+	return discovery.MaxTTL(peers) > 0 || !told
+}
+
+// watchOwnAddresses checks whether new addresses of this host match a peer, until it is time
+// to ask for the records again. It returns the entry, or the last mismatch and, if the time is
+// over, why.
+func (f *Finder) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, mismatch error) (found Set, last, over error) {
+	again := time.Now().Add(discovery.BeforeDeadline(ctx, RecheckAfter(discovery.MaxTTL(peers))))
+	for time.Now().Before(again) {
+		d := min(recheckAddresses, max(time.Until(again), time.Millisecond))
+		f.OnWait(progress.Wait{For: "this node's own record", Cause: mismatch.Error()}.Within(ctx, d))
+		if err := sleep.For(ctx, d); err != nil {
+			return Set{}, mismatch, err
+		}
+		var err error
+		if found, err = f.matchNew(peers); err == nil {
+			return found, nil, nil
+		}
+		mismatch = err
+	}
+	return Set{}, mismatch, nil
+}
+
+// RecheckAfter is when to ask for the records again. Caches may keep them for their TTL; 0 means
+// that there is no TTL, and is no reason to ask often.
+func RecheckAfter(ttl time.Duration) time.Duration {
+	if ttl == 0 {
+		return maxRecheck
+	}
+	return min(max(ttl, MinRecheck), maxRecheck)
+}
+
+// AtDeadline turns an error into its final form when the time is over.
+func AtDeadline(err error) error {
+	e, ok := errors.AsType[*discovery.Error](err)
+	if !ok || e.AtDeadline == 0 {
+		return err
+	}
+	c := *e
+	c.Kind = e.AtDeadline
+	return &c
+}
+
+// awaitPeers asks until the set is complete; short is called after each incomplete answer.
+func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, short func()) ([]discovery.Peer, error) {
+	provider = f.hostNetwork(provider)
+	return discovery.Await(ctx, provider, discovery.AwaitOptions{
+		Size: f.Size,
+		Env:  f.Env(),
+		OnProgress: func(p discovery.Progress) {
+			if p.Err == nil {
+				return // complete: there is nothing to wait for
+			}
+			short()
+			want := "the"
+			if p.Want > 0 {
+				want = strconv.Itoa(p.Got) + " of " + strconv.Itoa(p.Want)
+			}
+			f.OnWait(progress.Wait{For: want + " peers", Left: p.Left, Next: p.Next, Attempt: p.Attempt, Cause: p.Err.Error()})
+		},
+	})
+}
+
+// Quick asks once. With patience, it asks until the budget is used up if a part of the set
+// is there and this node is not in it: on Kubernetes, a pod starts about a second before its
+// own record appears. If the set is complete without this node, it returns the set with Self
+// -1, and the error.
+func (f *Finder) Quick(ctx context.Context, provider discovery.Provider, patient bool) (Set, error) {
+	ctx, cancel := context.WithTimeout(ctx, QuickTime)
+	defer cancel()
+	return f.Now(ctx, provider, patient)
+}
+
+// Now asks once, without a time limit of its own. See Quick.
+func (f *Finder) Now(ctx context.Context, provider discovery.Provider, patient bool) (Set, error) {
+	peers, err := f.PeersNow(ctx, provider, patient)
+	if err != nil {
+		return Set{Peers: peers, Self: -1}, err
+	}
+	found, err := f.Match(peers)
+	if err != nil {
+		return Set{Peers: peers, Self: -1}, err
+	}
+	return found, nil
+}
+
+// PeersNow is the answer of Now: the whole set, or a part of it with the error.
+func (f *Finder) PeersNow(ctx context.Context, provider discovery.Provider, patient bool) ([]discovery.Peer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var last error
+	var seen []discovery.Peer
+	peers, err := discovery.Await(ctx, provider, discovery.AwaitOptions{Size: f.Size, Env: f.Env(), AsSeen: true, OnProgress: func(p discovery.Progress) {
+		last, seen = p.Err, p.Peers
+		if patient && p.Got > 0 {
+			if _, err := f.Match(p.Peers); err != nil {
+				return
+			}
+		}
+		cancel()
+	}})
+	if err != nil {
+		return seen, cmp.Or(last, err)
+	}
+	return peers, nil
+}

@@ -1,0 +1,142 @@
+// Package peerset keeps the discovered peers current, with this node marked among them. A Finder
+// asks the discovery source and recognises this node. A Watcher repeats the lookup while an agent
+// waits, and its AddressBook dials each peer at the addresses that discovery returned.
+package peerset
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/progress"
+)
+
+// Options say where the peers are listed, and how this node is recognised among them.
+type Options struct {
+	Registry   discovery.Registry
+	Source     string // the discovery source's URL
+	Size       int    // the expected number of members; 0 if the source knows it
+	DNSServers []netip.AddrPort
+	ResolvConf string
+	PluginDirs []string
+
+	SelfIP    netip.Addr
+	SelfPort  uint16 // the port that discovery has for SelfIP; 0 if it was not given
+	SelfName  string
+	Interface string // see discovery.LocalAddrs
+	// Pod is set in a Kubernetes container. Only hints and the first pauses depend on it.
+	Pod bool
+
+	LocalAddrs func(iface string) ([]netip.Addr, error) // nil means discovery.LocalAddrs
+	Hostname   func() (string, error)                   // nil means os.Hostname
+}
+
+// Addrs returns this host's addresses on the given interfaces, or on all of them.
+func (o *Options) Addrs(iface string) ([]netip.Addr, error) {
+	if o.LocalAddrs == nil {
+		return discovery.LocalAddrs(iface)
+	}
+	return o.LocalAddrs(iface)
+}
+
+func (o *Options) hostname() (string, error) {
+	if o.Hostname == nil {
+		return os.Hostname()
+	}
+	return o.Hostname()
+}
+
+// Finder asks discovery for one node. It keeps no state between its calls.
+type Finder struct {
+	Options
+	Etcd *etcdconf.Config
+	// HasData is set if the data directory holds a member. The name in that data then counts,
+	// and the name in etcd's configuration does not.
+	HasData bool
+	Log     *zap.Logger
+	OnWait  func(progress.Wait)
+}
+
+// Open opens the discovery source.
+func (f *Finder) Open() (discovery.Provider, error) { return f.Registry.Open(f.Source, f.Env()) }
+
+// Discover returns the peers, and which of them this node is. If this node is not among them, it
+// returns the peers with Self -1 as well as the error. With waitForSelf, it does so only at the
+// deadline.
+func (f *Finder) Discover(ctx context.Context, waitForSelf bool) (*Set, error) {
+	provider, err := f.Open()
+	if err != nil {
+		return nil, err
+	}
+	if waitForSelf {
+		found, selfErr := f.AwaitSelf(ctx, provider)
+		if selfErr != nil && len(found.Peers) == 0 {
+			return nil, selfErr
+		}
+		return &found, selfErr
+	}
+	peers, err := f.awaitPeers(ctx, provider, func() {})
+	if err != nil {
+		return nil, err
+	}
+	found, err := f.Match(peers)
+	if err != nil {
+		return &Set{Peers: peers, Self: -1}, AtDeadline(err)
+	}
+	if err := f.CheckSwapped(found); err != nil {
+		f.Log.Warn(err.Error()) // init would wait, unless the directory has data
+	}
+	return &found, nil
+}
+
+// Set is the answer of discovery, and which of the peers this node is.
+type Set struct {
+	Peers []discovery.Peer `json:"peers"`
+	Self  int              `json:"self"` // index in Peers; -1: not found
+	// Addr is the local address that made the match; invalid where a name did.
+	Addr netip.Addr `json:"addr"`
+}
+
+// Peer returns this node's own entry.
+func (f Set) Peer() discovery.Peer { return f.Peers[f.Self] }
+
+// CheckPorts refuses a peer record with the port that this configuration has for clients. The
+// configuration is the same on every node, so no peer answers there.
+func (f *Finder) CheckPorts(found Set) error {
+	env, self := f.Env(), found.Peer()
+	for i, p := range found.Peers {
+		if env.ClientPort(p.Port) && (i == found.Self || p.Host != self.Host) {
+			return &discovery.Error{Kind: discovery.Unusable, Msg: fmt.Sprintf("the record of peer %s has port %d (%s), which is the client port (listen-client-urls); a peer's record needs the peer port %d",
+				p.Name, p.Port, strings.Join(p.PeerURLs, ", "), f.peerPorts()[0])}
+		}
+	}
+	return nil
+}
+
+// Endpoints are the client URLs in the records, or else each peer's host with the client
+// port of this node's own configuration.
+func (f *Finder) Endpoints(peers []discovery.Peer) []string {
+	var urls []string
+	for _, p := range peers {
+		if len(p.ClientURLs) > 0 {
+			urls = append(urls, p.ClientURLs...)
+			continue
+		}
+		for _, u := range p.PeerURLs {
+			urls = append(urls, f.Etcd.ClientURLsOn(hosturl.Host(u))...)
+		}
+	}
+	if len(urls) == 0 {
+		urls = f.Etcd.OwnClientURLs()
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}

@@ -1,0 +1,147 @@
+package peerset
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// Watcher looks up the records again while an agent waits. It has its own goroutine, so
+// that a dead DNS server does not slow down a round. New addresses are dialled at once.
+type Watcher struct {
+	Addrs  AddressBook
+	Moved  chan struct{} // signals that a host has other addresses, which starts a round
+	wake   chan struct{} // signals that the interval has changed
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	mu       sync.Mutex
+	latest   *Set               // not fetched yet
+	cut      context.CancelFunc // ends the round that dials old addresses
+	every    time.Duration      // between two lookups; 0: none is needed
+	asked    time.Time          // the last lookup, or the last progress
+	progress int                // the highest so far, see progressOf
+	failures int
+}
+
+// NewWatcher starts a watcher that asks with look.
+func NewWatcher(ctx context.Context, log *zap.Logger, look func(context.Context) (Set, error)) *Watcher {
+	ctx, cancel := context.WithCancel(ctx)
+	l := &Watcher{Moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}), asked: time.Now()}
+	go func() {
+		defer close(l.done)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-l.wake:
+				continue
+			case <-time.After(l.due()):
+			}
+			if l.due() > 0 { // there was progress meanwhile
+				continue
+			}
+			looked := time.Now()
+			found, err := look(ctx)
+			if err != nil {
+				log.Debug("records looked up again", zap.Error(err))
+			}
+			l.mu.Lock()
+			l.asked = looked
+			l.mu.Unlock()
+			l.Store(found)
+		}
+	}()
+	return l
+}
+
+// Store keeps a complete answer until the loop fetches it. If a peer has another address now,
+// even in an incomplete answer, it ends the round that still dials the old one, and the pause
+// after it.
+func (l *Watcher) Store(found Set) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(found.Peers) == 0 {
+		l.failures++
+		return
+	}
+	l.failures = 0
+	if found.Self >= 0 {
+		l.latest = &found
+	}
+	if !l.Addrs.Update(found.Peers) {
+		return
+	}
+	if l.cut != nil {
+		l.cut()
+	}
+	select {
+	case l.Moved <- struct{}{}:
+	default:
+	}
+}
+
+// Fetch returns the latest answer that was not fetched yet, or nil.
+func (l *Watcher) Fetch() *Set {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	found := l.latest
+	l.latest = nil
+	return found
+}
+
+// AskEvery sets the interval between lookups of the records, until it is called again.
+func (l *Watcher) AskEvery(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if d == l.every {
+		return
+	}
+	l.every = d
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Advanced starts the interval again if the birth has come further than ever: then the records are good
+// enough for now.
+func (l *Watcher) Advanced(progress int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if progress > l.progress {
+		l.progress, l.asked = progress, time.Now()
+	}
+}
+
+// due is the time until the next lookup.
+func (l *Watcher) due() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.every == 0 {
+		return math.MaxInt64
+	}
+	return time.Until(l.asked.Add(min(l.every<<min(l.failures, 8), max(l.every, maxInterval))))
+}
+
+// RoundContext is a context for one round: it ends when the addresses that the round dials
+// turn out to be old.
+func (l *Watcher) RoundContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cut = cancel
+	return ctx, cancel
+}
+
+// Stop ends the watcher and waits for its goroutine.
+func (l *Watcher) Stop() {
+	l.cancel()
+	<-l.done
+}
+
+// maxInterval is the longest interval to which failed lookups back off.
+const maxInterval = 5 * time.Second

@@ -1,0 +1,232 @@
+package promotion
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/clustertest"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// TestGate compares every combination of conditions with the rules in words.
+func TestGate(t *testing.T) {
+	seen := map[Promote]int{}
+	for n := range 1 << 9 {
+		bit := func(i int) bool { return n>>i&1 == 1 }
+		g := Gate{
+			Listed: bit(0), Learner: bit(1), Answers: bit(2), Mute: bit(3), Well: bit(4), Near: bit(5), VotersWell: bit(6), Verified: bit(7), Differs: bit(8),
+		}
+		got := g.Next()
+		seen[got]++
+		safe := g.Listed && g.Learner && g.Answers && g.Well && g.Near && g.VotersWell && g.Verified && !g.Differs
+		if got == PromoteNow && !safe {
+			t.Errorf("promoted: %+v", g)
+		}
+		bad := g.Verified && g.Differs && g.Learner
+		if got == PromoteRefuse && !bad {
+			t.Errorf("removed for its data: %+v", g)
+		}
+		if (got == PromoteGone) != !g.Listed || (got == PromoteDone) != (g.Listed && !g.Learner) {
+			t.Errorf("%d: %+v", got, g)
+		}
+		if got == PromoteNudge && g.Answers {
+			t.Errorf("given an entry, though it answers: %+v", g)
+		}
+	}
+	for p := PromoteDone; p <= PromoteNow; p++ {
+		if seen[p] == 0 {
+			t.Errorf("no gate leads to %d", p)
+		}
+	}
+}
+
+// hasher has a Close of its own.
+type hasher struct{ *clustertest.Fake }
+
+func (hasher) Close() {}
+
+// run promotes the learner in a directory that has joined f.
+func run(ctx context.Context, t *testing.T, f *clustertest.Fake, timeout time.Duration, clock func() time.Duration) (bool, error) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "data")
+	joined := seed.Joined{ClusterID: 0xc0ffee, Members: slices.Clone(f.Listed.Members)}
+	for _, m := range f.Listed.Members {
+		if m.ID == clustertest.LearnerID {
+			joined.Self = m
+		}
+	}
+	if joined.Self.ID == 0 { // it was removed before this run
+		joined.Self = seed.Member{ID: clustertest.LearnerID, Name: "c", PeerURLs: []string{"http://c:2380"}, IsLearner: true}
+		joined.Members = append(joined.Members, joined.Self)
+	}
+	plan, err := seed.NewJoiner(seed.Spec{DataDir: dir}, joined)
+	if err == nil {
+		err = plan.Apply(context.WithoutCancel(ctx), zap.NewNop())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	changed, _, err := Run(ctx, Options{
+		Etcd: &etcdconf.Config{DataDir: dir, ListenClientURLs: []string{"http://c:2379"}}, Wait: true, Timeout: timeout, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
+		Connect: func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil },
+		Peers:   func() (Hasher, error) { return hasher{f}, nil },
+		Clock:   clock,
+	})
+	return changed, err
+}
+
+// TestPromote: what can happen to a promotion, and how it ends.
+func TestPromote(t *testing.T) {
+	passes := func(r etcdclient.Reason) error {
+		return &etcdclient.Error{Reason: r, What: "promote", Err: errors.New(r.String())}
+	}
+	const votersDiffer = "the keys of the voters differ from each other"
+	for _, tt := range []struct {
+		name    string
+		arrange func(f *clustertest.Fake)
+		status  exit.Status // 0: it votes
+		words   string
+	}{
+		{"all are healthy", func(*clustertest.Fake) {}, 0, ""},
+		{"it votes already", func(f *clustertest.Fake) { f.Listed.Members[2].IsLearner = false }, 0, ""},
+		{"promoted meanwhile", func(f *clustertest.Fake) {
+			f.PromoteErrs = []error{passes(etcdclient.NotLearner)}
+		}, 0, ""},
+		{"not in sync for etcd yet", func(f *clustertest.Fake) {
+			f.PromoteErrs = []error{passes(etcdclient.NotInSync), passes(etcdclient.Unhealthy)}
+		}, 0, ""},
+		{"no quorum for a moment", func(f *clustertest.Fake) {
+			f.ListErrs = []error{passes(etcdclient.NoQuorum), passes(etcdclient.Unreachable)}
+		}, 0, ""},
+		{"the peer port is not there yet", func(f *clustertest.Fake) { f.HashErr = passes(etcdclient.Unreachable) }, 0, ""},
+		{"removed", func(f *clustertest.Fake) { f.Listed.Members = f.Listed.Members[:2] }, exit.Unsafe, "is not listed by cluster c0ffee"},
+		{"an old list at first", func(f *clustertest.Fake) { f.OldLists = 2 }, 0, ""},
+		{"another cluster answers", func(f *clustertest.Fake) { f.Listed.ClusterID = 9 }, exit.Unsafe, "cluster 9 answers"},
+		{"no access", func(f *clustertest.Fake) { f.ListErrs = []error{passes(etcdclient.Denied)} }, exit.Config, "ETCDINIT_USER"},
+		{"a voter is down", func(f *clustertest.Fake) { f.Unreachable[2] = 1 << 20 }, exit.Disagree, "no answer"},
+		{"one of three voters is down", func(f *clustertest.Fake) {
+			f.Listed.Members = slices.Insert(f.Listed.Members, 2, etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
+			f.Unreachable[3] = 1 << 20
+		}, 0, ""},
+		{"the leader is asked in vain", func(f *clustertest.Fake) {
+			for _, id := range []types.ID{1, 2} {
+				f.Set(id, func(s *etcdclient.Status) { s.Leader = 1 })
+			}
+			f.Unreachable[1] = 1 << 20
+		}, exit.Disagree, "none of the voters that answer is the leader: "},
+		{"an alarm", func(f *clustertest.Fake) {
+			f.Set(2, func(s *etcdclient.Status) { s.Errors = []string{"alarm:NOSPACE"} })
+		}, exit.Disagree, "b says: alarm:NOSPACE"},
+		{"no leader", func(f *clustertest.Fake) {
+			for _, id := range []types.ID{1, 2} {
+				f.Set(id, func(s *etcdclient.Status) { s.Leader = 0 })
+			}
+		}, exit.Disagree, "no leader"},
+		{"it lags behind", func(f *clustertest.Fake) {
+			f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Applied, s.Revision = 8000, 4001 })
+		}, exit.Disagree, "has applied entry 8000 of 9000"},
+		{"it is in an older term", func(f *clustertest.Fake) { f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Term = 3 }) }, exit.Disagree, "in term 3 of 4"},
+		{"other keys", func(f *clustertest.Fake) {
+			f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 8, CompactRevision: -1}
+		}, exit.Differs, "the hash of its keys is 8"},
+		// Its database may be a copy of the wrong one.
+		{"the leader has other keys than the follower and the learner", func(f *clustertest.Fake) { f.Hashes[1] = etcdclient.Hash{Hash: 8, CompactRevision: -1} }, exit.Differs, votersDiffer},
+		{"the follower has other keys than the leader and the learner", func(f *clustertest.Fake) { f.Hashes[2] = etcdclient.Hash{Hash: 8, CompactRevision: -1} }, exit.Differs, votersDiffer},
+		{"two followers spare the leader the work", func(f *clustertest.Fake) {
+			f.Listed.Members = slices.Insert(f.Listed.Members, 2, etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
+			f.Statuses[3], f.Hashes[3] = f.Statuses[2], f.Hashes[2]
+			f.Set(3, func(s *etcdclient.Status) { s.MemberID = 3 })
+			f.Hashes[1] = etcdclient.Hash{Hash: 8, CompactRevision: -1}
+		}, 0, ""},
+		// An empty member has applied all entries of a log that seems to begin with the
+		// restored database, and has the same hash as the others at its own revision, 1.
+		{"no keys at all", func(f *clustertest.Fake) { f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Revision = 1 }) }, exit.Differs, "is at revision 1 instead of 5001"},
+		{"no keys at all, and no voter of the same minor", func(f *clustertest.Fake) {
+			f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Revision, s.Version = 1, "3.6.1" })
+		}, exit.Differs, "is at revision 1 instead of 5001"},
+		{"other hashes, and no voter of the same minor", func(f *clustertest.Fake) {
+			f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Version = "3.6.1" })
+			f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 8, CompactRevision: -1}
+		}, 0, ""},
+		// The voter has applied entry 9001 with revision 5002, but not yet raised its index. The
+		// learner gets that entry a moment later.
+		{"an entry is being applied", func(f *clustertest.Fake) {
+			for _, id := range []types.ID{1, 2} {
+				f.Set(id, func(s *etcdclient.Status) { s.Revision = 5002 })
+				f.Early[id] = []etcdclient.Status{f.Statuses[id], f.Statuses[id]} // the gate, and the comparison
+				f.Set(id, func(s *etcdclient.Status) { s.Applied = 9001 })
+			}
+			old := f.Statuses[clustertest.LearnerID]
+			f.Early[clustertest.LearnerID] = slices.Repeat([]etcdclient.Status{old}, 5)
+			f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Applied, s.Revision = 9001, 5002 })
+		}, 0, ""},
+		{"another compaction", func(f *clustertest.Fake) {
+			f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 7, CompactRevision: 12}
+		}, exit.Disagree, "a compaction is under way"},
+		{"a voter is down when keys are compared", func(f *clustertest.Fake) {
+			f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 8, CompactRevision: -1}
+			f.HashErr = passes(etcdclient.Unreachable)
+		}, exit.Differs, "the hash of its keys is 8"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			f := clustertest.New()
+			tt.arrange(f)
+			voted := !f.Listed.Members[len(f.Listed.Members)-1].IsLearner
+			timeout := 30 * time.Second
+			if tt.status == exit.Disagree { // these cases wait until their time is over
+				timeout = goneTime + time.Second/2
+			}
+			changed, err := run(t.Context(), t, f, timeout, nil)
+			if got := exit.Of(err); got != tt.status || !strings.Contains(fmt.Sprint(err), tt.words) {
+				t.Fatalf("status %d, %v; want %d, %q", got, err, tt.status, tt.words)
+			}
+			if f.Promoted != (tt.status == 0 && !voted) || changed != f.Promoted {
+				t.Errorf("promoted %t, changed %t", f.Promoted, changed)
+			}
+			if want := tt.status == exit.Differs && tt.words != votersDiffer; (len(f.Removed) == 1 && f.Removed[0] == clustertest.LearnerID) != want {
+				t.Errorf("removed %v", f.Removed)
+			}
+			for _, revision := range f.Hashed {
+				if revision != f.Statuses[2].Revision {
+					t.Errorf("hashed at revision %d, and not at the voter's", revision)
+				}
+			}
+		})
+	}
+}
+
+// TestPromoteNudge: a learner that does not answer on an idle cluster gets an entry.
+func TestPromoteNudge(t *testing.T) {
+	f := clustertest.New()
+	f.Unreachable[clustertest.LearnerID] = 1 << 20
+	now := time.Duration(0)
+	clock := func() time.Duration { now += muteTime / 2; return now }
+	if _, err := run(t.Context(), t, f, 30*time.Second, clock); err != nil || f.Touched == 0 {
+		t.Errorf("%v, %d entries", err, f.Touched)
+	}
+}
+
+// TestPromoteInterrupted: a signal is not a refusal.
+func TestPromoteInterrupted(t *testing.T) {
+	f := clustertest.New()
+	f.Unreachable[1] = 1 << 20
+	ctx, cancel := context.WithCancelCause(t.Context())
+	time.AfterFunc(50*time.Millisecond, func() { cancel(errors.New("interrupted")) })
+	if _, err := run(ctx, t, f, 0, nil); err == nil || !strings.Contains(err.Error(), "interrupted while waiting for a promotion") {
+		t.Errorf("%v", err)
+	}
+}

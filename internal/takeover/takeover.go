@@ -1,0 +1,201 @@
+// Package takeover lets this node take the place of a voter that was added but never started
+// (rescue --as-member). Such a voter can cost a cluster its quorum, so that it cannot even be
+// removed. The package checks that the voter has never run, and then seeds this node as that member
+// with a survivor's database.
+package takeover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/dbcopy"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Options are the settings of a takeover.
+type Options struct {
+	Spec      seed.Spec // of this node's data directory
+	As        types.ID  // the member whose place is taken: a voter that has never run
+	Endpoints []string  // client URLs of the members that still run
+	Name      string    // this member's name
+	PeerURLs  []string  // where this member's etcd will listen for peers
+	Connect   etcdclient.Connect
+
+	Log    *zap.Logger
+	OnWait func(progress.Wait)
+	// OnCondition is called with each condition when it was checked.
+	OnCondition func(Condition)
+}
+
+// Run restores the quorum of a cluster that lost it when a voter was added with a
+// wrong URL, or for a machine that never started. This node takes that member's place, with
+// the database of a survivor. The member has never voted, so this is safe. With dry it only
+// checks.
+func Run(ctx context.Context, cfg Options, dry bool) (*seed.Plan, error) {
+	list, source, err := cfg.check(ctx, cfg.OnCondition)
+	if err != nil {
+		return nil, err
+	}
+	spec := cfg.Spec
+	joined := seed.Joined{ClusterID: list.ClusterID, Members: list.Members, Self: seed.Member{ID: cfg.As, Name: cfg.Name, PeerURLs: cfg.PeerURLs}}
+	plan, err := seed.NewRescue(spec, joined)
+	if err != nil || dry {
+		return plan, err
+	}
+	return cfg.take(ctx, spec, plan, source)
+}
+
+// check refuses unless all conditions hold now. source is the survivor that has applied most.
+func (cfg *Options) check(ctx context.Context, said func(Condition)) (list etcdclient.List, source string, err error) {
+	state, err := seed.Inspect(cfg.Spec.DataDir, cfg.Spec.WALDir)
+	if err != nil {
+		return list, "", err
+	}
+	seat := Preconditions{Empty: state.Kind == seed.Empty && state.DiskID == ""}
+	if list, source, err = cfg.Ask(ctx, &seat); err != nil {
+		return list, "", err
+	}
+	failed := ""
+	for _, c := range seat.Conditions() {
+		said(c)
+		if !c.OK && failed == "" {
+			failed = c.What + ": " + c.Seen
+		}
+	}
+	if failed != "" {
+		return list, "", cfg.refused(failed)
+	}
+	return list, source, nil
+}
+
+func (cfg *Options) refused(failed string) error {
+	return &exit.Error{Status: exit.Unsafe, Reason: "no-rescue", Msg: fmt.Sprintf("not taking the place of member %s in %s: this condition is not met: %s; nothing was changed", cfg.As, cfg.Spec.DataDir, failed)}
+}
+
+// Ask asks each survivor, and chooses the one that has applied most.
+func (cfg *Options) Ask(ctx context.Context, seat *Preconditions) (list etcdclient.List, source string, err error) {
+	var most uint64
+	seat.SameID, seat.Listed, seat.Voter, seat.Never, seat.Peers, seat.Unseen = true, true, true, true, true, true
+	answered := make(map[types.ID]bool)
+	var last error
+	for _, endpoint := range cfg.Endpoints {
+		l, s, aerr := cfg.askOne(ctx, endpoint, seat)
+		if aerr != nil {
+			last = aerr
+			cfg.Log.Info("a member does not answer", zap.String("endpoint", endpoint), zap.Error(aerr))
+			continue
+		}
+		if answered[s.MemberID] {
+			continue
+		}
+		answered[s.MemberID] = true
+		seat.Answer++
+		seat.TooOld = seat.TooOld || !dbcopy.Usable(s.Version)
+		if list.ClusterID != 0 && l.ClusterID != list.ClusterID {
+			seat.SameID = false
+		}
+		m, listed := l.ByID(cfg.As)
+		seat.Listed = seat.Listed && listed
+		seat.Voter = seat.Voter && listed && !m.IsLearner
+		seat.Never = seat.Never && listed && !m.Started()
+		if source == "" || s.Applied > most {
+			most, source, list = s.Applied, endpoint, l
+		}
+	}
+	if seat.Answer == 0 {
+		return list, "", &exit.Error{Status: exit.Disagree, Reason: "no-survivor", Msg: "no member answers at " + strings.Join(cfg.Endpoints, ",") + ": start those that still have their data; if they run, they were restarted without a quorum, and then etcd answers no client: rescue --rebirth makes a new cluster from their data", Err: last}
+	}
+	for _, m := range list.Voters() {
+		seat.Voters++
+		if answered[m.ID] && m.ID != cfg.As {
+			seat.Started++
+		}
+	}
+	seat.Suffices = seat.Started >= seat.Voters/2 // and the new one
+	return list, source, nil
+}
+
+// askOne asks one survivor. It counts as one without a quorum only if it says so itself, or if
+// it gives no answer in time and afterwards knows no leader. A call that fails for another
+// reason says nothing about the quorum.
+func (cfg *Options) askOne(ctx context.Context, endpoint string, seat *Preconditions) (list etcdclient.List, s etcdclient.Status, err error) {
+	link, err := cfg.Connect([]string{endpoint}, nil)
+	if err != nil {
+		return list, s, err
+	}
+	defer link.Close()
+	if list, err = link.LocalList(ctx); err != nil {
+		return list, s, err
+	}
+	_, lerr := link.List(ctx)
+	if s, err = link.Status(ctx, endpoint); err != nil {
+		return list, s, err
+	}
+	silent := etcdclient.ReasonOf(lerr) == etcdclient.NoQuorum || errors.Is(lerr, context.DeadlineExceeded)
+	seat.Quorum = seat.Quorum || lerr == nil || !silent || s.Leader != 0
+	peers, perr := link.Peers(ctx, endpoint)
+	if perr != nil {
+		cfg.Log.Warn("it is unknown which members have called", zap.String("endpoint", endpoint), zap.Error(perr))
+		seat.Peers = false
+	}
+	if _, seen := peers[cfg.As]; seen {
+		seat.Unseen = false
+	}
+	return list, s, nil
+}
+
+// take reads the source's database and writes the directory. The read may take minutes, and the
+// member's own machine may start meanwhile. So everything is checked again afterwards.
+func (cfg *Options) take(ctx context.Context, spec seed.Spec, plan *seed.Plan, source string) (*seed.Plan, error) {
+	staged, err := dbcopy.FromSurvivor(ctx, source, dbcopy.Options{Spec: spec, Connect: cfg.Connect, Log: cfg.Log, OnWait: cfg.OnWait})
+	if err != nil {
+		return nil, err
+	}
+	fed, err := plan.Fed(staged)
+	if err == nil {
+		err = cfg.stillUnused(ctx, staged)
+	}
+	if err == nil {
+		err = fed.Apply(ctx, cfg.Log)
+	}
+	if err != nil {
+		_, uerr := seed.Unstage(spec.DataDir, spec.WALDir)
+		return nil, errors.Join(err, uerr)
+	}
+	return fed, nil
+}
+
+// stillUnused refuses if the survivors or the database say that an etcd has run as the member.
+func (cfg *Options) stillUnused(ctx context.Context, staged *seed.Staged) error {
+	if m, _ := (etcdclient.List{Members: staged.Members}).ByID(cfg.As); m.Started() {
+		return cfg.refused("it has never run: it published itself while the database was read, so its disk exists somewhere")
+	}
+	_, _, err := cfg.check(ctx, func(Condition) {})
+	return err
+}
+
+// NextCommands returns the commands that finish a rescue: the start of the service, and the
+// correction of the URL in the cluster.
+func NextCommands(r *Options, plan *seed.Plan, c repair.Commands) []string {
+	commands := slices.Clone(c.Rerun)
+	listed := ""
+	for _, m := range plan.Members {
+		if m.ID == r.As {
+			listed = strings.Join(m.PeerURLs, ",")
+		}
+	}
+	if strings.Join(r.PeerURLs, ",") != listed {
+		commands = append(commands, "until "+repair.Update(c.Etcdctl(r.Endpoints), r.As.String(), r.PeerURLs)+"; do sleep 2; done")
+	}
+	return commands
+}
