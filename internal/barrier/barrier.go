@@ -5,12 +5,9 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
-	"fmt"
-	"hash/fnv"
 	"net"
 	"net/http"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -72,13 +69,6 @@ type Barrier struct {
 	told     map[string]bool          // the peers that got an answer since this agent is committed, or is released
 	answered map[string]bool          // the peers that ever got an answer
 	came     chan struct{}
-}
-
-// refusal says why a peer's call got no answer, and when.
-type refusal struct {
-	why   string
-	cause Cause
-	at    time.Duration
 }
 
 // New makes a Barrier that answers no peer: for a command that only looks. It may look only
@@ -201,30 +191,6 @@ func (b *Barrier) view() View {
 	return v
 }
 
-// call is what this agent says about itself when it asks. An agent that gives no answers does not say who
-// it is: a call would make the peer look here.
-func (b *Barrier) call() call {
-	m := &b.machine
-	c := call{id: m.Plan.Self, nonce: m.Nonce, state: m.State, key: key(m.proposal()), digest: m.Plan.Digest}
-	if b.server == nil {
-		c.id = ""
-	}
-	return c
-}
-
-// key is a short hash of a proposal, so that a peer can tell a new proposal from the one that
-// it knows.
-func key(p []Seat) string {
-	if p == nil {
-		return "-"
-	}
-	h := fnv.New64a()
-	for _, s := range p {
-		fmt.Fprintf(h, "%s %s %s\n", s.Member, s.Disk, s.Nonce)
-	}
-	return text(h.Sum64())
-}
-
 // Tell changes the description of the data with which this agent's plan begins.
 func (b *Barrier) Tell(content string) {
 	b.mu.Lock()
@@ -267,166 +233,6 @@ func (b *Barrier) Act(step func() error) error {
 	b.acting <- struct{}{}
 	defer func() { <-b.acting }()
 	return step()
-}
-
-// News gets a value when a peer has called whose state has changed since it was last dialled,
-// if another round may decide something now; when this agent has a new proposal; or when the
-// directory has changed. It is only a reason to look.
-func (b *Barrier) News() <-chan struct{} { return b.news }
-
-// refuse records a call whose certificate etcd would refuse.
-func (b *Barrier) refuse(c call, known bool, r refusal) {
-	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", r.why))
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if known && slices.ContainsFunc(b.machine.peers, func(k knowledge) bool { return k.member.ID == c.id }) {
-		r.at = b.clock()
-		b.refused[c.id] = r
-	}
-}
-
-// answer tells a peer the state of this agent, and remembers the call.
-func (b *Barrier) answer(c call, known bool) (said *Answer, sent func()) {
-	b.acting <- struct{}{}
-	defer func() { <-b.acting }()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.mute || b.hushed {
-		return nil, nil
-	}
-	if !b.still() {
-		b.mute = true
-		signal(b.news)
-		return nil, nil
-	}
-	if known = known && slices.ContainsFunc(b.machine.peers, func(k knowledge) bool { return k.member.ID == c.id }); known {
-		b.called[c.id], b.heard[c.id] = c, b.clock()
-		if _, waits := b.waits[c.id]; !waits {
-			b.waits[c.id] = b.clock()
-		}
-		delete(b.refused, c.id)
-		b.consider()
-	}
-	a, tells := b.machine.Answer(), b.machine.bound()
-	return &a, func() { // later, without the locks
-		if !known {
-			return
-		}
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.answered[c.id] = true
-		if tells {
-			b.told[c.id] = true
-			signal(b.came)
-		}
-	}
-}
-
-// consider sends news if a peer has called whose state has changed since it was last dialled,
-// and if every peer was seen, or has called, with at least this agent's state. Before that, a
-// round decides nothing, and with many members rounds add up. One released peer is enough, and for
-// a waiting agent one prepared peer: that has seen all members.
-func (b *Barrier) consider() {
-	if b.machine.State == Released || b.asking {
-		return
-	}
-	mine := level(b.machine.State, key(b.machine.proposal()))
-	news, all := false, true
-	for i := range b.machine.peers {
-		k := &b.machine.peers[i]
-		last := &k.last.Answer
-		seen := k.last.Kind == Agent
-		c, called := b.called[k.member.ID]
-		all = all && (b.seenAt(k) >= mine || called && level(c.state, c.key) >= mine)
-		if called && (!seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key) {
-			news = true
-			if c.state == Released || c.state == Prepared && b.machine.State == Waiting {
-				all = true
-				break
-			}
-		}
-	}
-	if news && all && b.wakes.Allow() {
-		signal(b.news)
-	}
-}
-
-// level orders how far an agent is: waiting, prepared, with a complete proposal, committed,
-// released.
-func level(s State, key string) int {
-	switch s {
-	case Waiting:
-		return 1
-	case Prepared:
-		if key == "-" {
-			return 2
-		}
-		return 3
-	case Committed:
-		return 4
-	case Released:
-		return 5
-	}
-	return 0
-}
-
-// seenAt is the level of a peer, as far as known; a peer that is not awaited has the highest
-// level.
-func (b *Barrier) seenAt(k *knowledge) int {
-	switch {
-	case k.last.Kind == Etcd, k.bound, slices.Contains(b.machine.Without, k.member.Name):
-		return level(Released, "-")
-	case k.last.Kind == Agent:
-		return level(k.last.Answer.State, k.last.key)
-	}
-	return 0
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// Farewell keeps answering until each peer that waits for this agent has asked it since it is
-// committed, or until limit has passed. The peers only need to know that it is committed, and
-// they remember it. A peer that misses this finds etcd running, which says the same. If a peer
-// may have missed it, a last round finds out who is still there.
-func (b *Barrier) Farewell(ctx context.Context, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	soon, stop := context.WithTimeout(ctx, comeTime)
-	defer stop()
-	if _, silent := b.allTold(); silent || !b.waitTold(soon) {
-		b.Round(ctx)
-	}
-	b.waitTold(ctx)
-}
-
-// waitTold waits until every peer that needs this agent has asked it. It reports whether that is so.
-func (b *Barrier) waitTold(ctx context.Context) bool {
-	for {
-		if told, _ := b.allTold(); told {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-b.came:
-		}
-	}
-}
-
-func (b *Barrier) allTold() (told, silent bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	told = true
-	for _, p := range b.machine.View().Peers {
-		told = told && (b.told[p.Member.ID] || p.Now != IsWaiting && p.Now != IsPrepared && p.Now != IsCommitted)
-		silent = silent || p.Now == Silent && !p.LeftOut && !b.told[p.Member.ID]
-	}
-	return told, silent
 }
 
 // Transport reaches one host like the rounds do, for an answer of any length.

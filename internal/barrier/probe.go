@@ -3,7 +3,6 @@ package barrier
 import (
 	"context"
 	"encoding/json"
-	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/hosturl"
-	"github.com/etcdinit/etcdinit/internal/peertls"
 )
 
 // prober asks members for their state.
@@ -203,16 +201,3 @@ func etcdVersion(ctx context.Context, session *session) string {
 
 // maxVersion limits the body of etcd's /version.
 const maxVersion = 4 << 10
-
-// whoListens asks the process that has the address which could not be bound.
-func whoListens(ctx context.Context, u hosturl.URL, m *peertls.Checker) Sighting {
-	if ip := net.ParseIP(u.Host); u.Host == "" || ip != nil && ip.IsUnspecified() {
-		u.Host = "localhost"
-	}
-	open := m.WithoutChecks()                 // its certificate does not matter: this is only for a message
-	once := func() time.Duration { return 0 } // each connection is used once
-	p := &prober{client: client{checker: open, dial: (&net.Dialer{}).DialContext, clock: once}}
-	ctx, cancel := context.WithTimeout(ctx, RoundTime)
-	defer cancel()
-	return p.ask(ctx, "", u.String(), call{}, 0)
-}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/roster"
@@ -178,28 +177,4 @@ func text(id uint64) string { return strconv.FormatUint(id, 16) }
 // validID reports whether id has 1 to 16 digits of lower hex, not zero-padded.
 func validID(id string) bool {
 	return id != "" && len(id) <= 16 && id[0] != '0' && strings.Trim(id, "0123456789abcdef") == ""
-}
-
-func unprintable(r rune) bool { return !unicode.IsPrint(r) }
-
-// clean makes a foreign string safe to show.
-func clean(s string) string { return cut(printable(s), maxText) }
-
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unprintable(r) {
-			return '?'
-		}
-		return r
-	}, s)
-}
-
-func cut(s string, limit int) string { return s[:min(len(s), limit)] }
-
-func cleanAll(list []string) []string {
-	out := make([]string, 0, min(len(list), MaxMembers))
-	for _, s := range list[:min(len(list), MaxMembers)] {
-		out = append(out, clean(s))
-	}
-	return out
 }

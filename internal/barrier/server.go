@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log"
 	"net"
 	"net/http"
@@ -14,12 +13,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/peertls"
 )
 
@@ -44,58 +41,6 @@ const (
 	busyHeader = "Etcdinit-Busy"
 	maxRefusal = 2 << 10
 )
-
-// TakenError says that a listen address cannot be used now: another process uses it, or this
-// host does not have it yet. Both can pass.
-type TakenError struct {
-	Addr string
-	// By names that process, if it is known.
-	By Sighting
-	// Err is the cause.
-	Err error
-}
-
-func (e *TakenError) Error() string {
-	switch e.By.Kind {
-	case Etcd:
-		return fmt.Sprintf("etcd already runs here: the listen address %s belongs to an etcd %s of cluster %s", e.Addr, e.By.Version, e.By.ClusterID)
-	case Agent:
-		return fmt.Sprintf("another etcdinit already runs here: the listen address %s belongs to the agent of member %s (%s)", e.Addr, e.By.Answer.MemberID, e.By.Answer.State)
-	case NoAnswer, Garbage:
-	}
-	if e.Absent() {
-		return "the listen address " + e.Addr + " is on no interface of this host yet (ip address lists them)"
-	}
-	return "the listen address " + e.Addr + " is in use by another program (ss -ltnp shows which)"
-}
-
-func (e *TakenError) Unwrap() error { return e.Err }
-
-// Absent reports whether this host does not have the address: an interface that comes up late,
-// or a virtual address that another host still has.
-func (e *TakenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVAIL) }
-
-// call is what a probe says about its sender: its identity, its state, and a short hash of its
-// proposal. It is only a reason to look there, never a fact.
-type call struct {
-	id     string
-	nonce  string
-	state  State
-	key    string
-	digest string // of its plan; it is sent in planHeader
-}
-
-func (c call) String() string {
-	return strings.Join([]string{c.id, c.nonce, string(c.state), c.key}, " ")
-}
-
-func parseCall(s string) (call, bool) {
-	f := strings.Split(s, " ")
-	if len(s) > maxText || len(f) != 4 || !validID(f[0]) {
-		return call{}, false
-	}
-	return call{id: f[0], nonce: f[1], state: State(f[2]), key: f[3]}, true
-}
 
 // answerFunc returns the answer for a peer, and a function that records that it was sent. If the
 // answer is nil, the peer must ask again later.
@@ -146,30 +91,6 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Check
 		})
 	}
 	return s, nil
-}
-
-// BindFunc listens on an address of the form host:port.
-type BindFunc func(ctx context.Context, network, addr string) (net.Listener, error)
-
-func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) (net.Listener, error) {
-	u, ok := hosturl.Split(raw)
-	switch {
-	case u.Scheme == "https" && !m.CanListen():
-		return nil, fmt.Errorf("listen-peer-urls: %s without a peer certificate (peer-transport-security)", raw)
-	case !ok || u.Scheme != "http" && u.Scheme != "https":
-		return nil, fmt.Errorf("listen-peer-urls: %s: only http and https are supported", raw)
-	}
-	l, err := listen(ctx, "tcp", u.Addr())
-	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, &TakenError{Addr: u.Addr(), By: whoListens(ctx, u, m), Err: err}
-	}
-	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return nil, &TakenError{Addr: u.Addr(), Err: err}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("listen for peers on %s: %w", u.Addr(), err)
-	}
-	return l, nil
 }
 
 // ServeHTTP knows only these paths. It never answers anything else with 200, 403 or 410:
@@ -287,65 +208,6 @@ func (s *server) close() error {
 	}
 	s.done.Wait()
 	return err
-}
-
-// connLimit counts the connections, in total and per remote host.
-type connLimit struct {
-	mu      sync.Mutex
-	all     int
-	perHost map[string]int
-}
-
-func (c *connLimit) enter(host string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.all >= maxConns || c.perHost[host] >= maxPerHost {
-		return false
-	}
-	c.all++
-	c.perHost[host]++
-	return true
-}
-
-func (c *connLimit) leave(host string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.all--
-	c.perHost[host]--
-	if c.perHost[host] == 0 {
-		delete(c.perHost, host)
-	}
-}
-
-// limited closes connections beyond the limit, so that one host with many open connections
-// does not keep the peers out.
-type limited struct {
-	net.Listener
-	limit *connLimit
-}
-
-func (l *limited) Accept() (net.Conn, error) {
-	for {
-		c, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		host, _, err := net.SplitHostPort(c.RemoteAddr().String())
-		if err == nil && l.limit.enter(host) {
-			return &counted{Conn: c, leave: sync.OnceFunc(func() { l.limit.leave(host) })}, nil
-		}
-		_ = c.Close() // nothing was sent
-	}
-}
-
-type counted struct {
-	net.Conn
-	leave func()
-}
-
-func (c *counted) Close() error {
-	c.leave()
-	return c.Conn.Close()
 }
 
 type debugWriter struct{ z *zap.Logger }

@@ -1,0 +1,53 @@
+package barrier
+
+import (
+	"fmt"
+	"hash/fnv"
+	"strings"
+)
+
+// call is what a probe says about its sender: its identity, its state, and a short hash of its
+// proposal. It is only a reason to look there, never a fact.
+type call struct {
+	id     string
+	nonce  string
+	state  State
+	key    string
+	digest string // of its plan; it is sent in planHeader
+}
+
+func (c call) String() string {
+	return strings.Join([]string{c.id, c.nonce, string(c.state), c.key}, " ")
+}
+
+func parseCall(s string) (call, bool) {
+	f := strings.Split(s, " ")
+	if len(s) > maxText || len(f) != 4 || !validID(f[0]) {
+		return call{}, false
+	}
+	return call{id: f[0], nonce: f[1], state: State(f[2]), key: f[3]}, true
+}
+
+// call is what this agent says about itself when it asks. An agent that gives no answers does not say who
+// it is: a call would make the peer look here.
+func (b *Barrier) call() call {
+	m := &b.machine
+	c := call{id: m.Plan.Self, nonce: m.Nonce, state: m.State, key: key(m.proposal()), digest: m.Plan.Digest}
+	if b.server == nil {
+		c.id = ""
+	}
+	return c
+}
+
+// key is a short hash of a proposal, so that a peer can tell a new proposal from the one that
+// it knows.
+func key(p []Seat) string {
+	if p == nil {
+		return "-"
+	}
+	h := fnv.New64a()
+	for _, s := range p {
+		fmt.Fprintf(h, "%s %s %s\n", s.Member, s.Disk, s.Nonce)
+	}
+	return text(h.Sum64())
+}

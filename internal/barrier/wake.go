@@ -1,0 +1,75 @@
+package barrier
+
+import "slices"
+
+// News gets a value when a peer has called whose state has changed since it was last dialled,
+// if another round may decide something now; when this agent has a new proposal; or when the
+// directory has changed. It is only a reason to look.
+func (b *Barrier) News() <-chan struct{} { return b.news }
+
+// consider sends news if a peer has called whose state has changed since it was last dialled,
+// and if every peer was seen, or has called, with at least this agent's state. Before that, a
+// round decides nothing, and with many members rounds add up. One released peer is enough, and for
+// a waiting agent one prepared peer: that has seen all members.
+func (b *Barrier) consider() {
+	if b.machine.State == Released || b.asking {
+		return
+	}
+	mine := level(b.machine.State, key(b.machine.proposal()))
+	news, all := false, true
+	for i := range b.machine.peers {
+		k := &b.machine.peers[i]
+		last := &k.last.Answer
+		seen := k.last.Kind == Agent
+		c, called := b.called[k.member.ID]
+		all = all && (b.seenAt(k) >= mine || called && level(c.state, c.key) >= mine)
+		if called && (!seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key) {
+			news = true
+			if c.state == Released || c.state == Prepared && b.machine.State == Waiting {
+				all = true
+				break
+			}
+		}
+	}
+	if news && all && b.wakes.Allow() {
+		signal(b.news)
+	}
+}
+
+// level orders how far an agent is: waiting, prepared, with a complete proposal, committed,
+// released.
+func level(s State, key string) int {
+	switch s {
+	case Waiting:
+		return 1
+	case Prepared:
+		if key == "-" {
+			return 2
+		}
+		return 3
+	case Committed:
+		return 4
+	case Released:
+		return 5
+	}
+	return 0
+}
+
+// seenAt is the level of a peer, as far as known; a peer that is not awaited has the highest
+// level.
+func (b *Barrier) seenAt(k *knowledge) int {
+	switch {
+	case k.last.Kind == Etcd, k.bound, slices.Contains(b.machine.Without, k.member.Name):
+		return level(Released, "-")
+	case k.last.Kind == Agent:
+		return level(k.last.Answer.State, k.last.key)
+	}
+	return 0
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
