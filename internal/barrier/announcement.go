@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// call is what a probe says about its sender: its identity, its state, and a short hash of its
-// proposal. It is only a reason to look there, never a fact.
-type call struct {
+// announcement is what a probe reports about its sender: its identity, its state, and a short hash of its
+// proposal. It is only a reason to probe there, never a fact.
+type announcement struct {
 	id     string
 	nonce  string
 	state  State
@@ -16,23 +16,23 @@ type call struct {
 	digest string // of its plan; it is sent in planHeader
 }
 
-func (c call) String() string {
+func (c announcement) String() string {
 	return strings.Join([]string{c.id, c.nonce, string(c.state), c.key}, " ")
 }
 
-func parseCall(s string) (call, bool) {
+func parseAnnouncement(s string) (announcement, bool) {
 	f := strings.Split(s, " ")
 	if len(s) > maxText || len(f) != 4 || !validID(f[0]) {
-		return call{}, false
+		return announcement{}, false
 	}
-	return call{id: f[0], nonce: f[1], state: State(f[2]), key: f[3]}, true
+	return announcement{id: f[0], nonce: f[1], state: State(f[2]), key: f[3]}, true
 }
 
-// call is what this agent says about itself when it asks. An agent that gives no answers does not say who
-// it is: a call would make the peer look here.
-func (b *Barrier) call() call {
+// announcement is what this agent reports about itself when it asks. An agent that gives no answers does not say who
+// it is: a request would make the peer look here.
+func (b *Barrier) announcement() announcement {
 	m := &b.machine
-	c := call{id: m.Plan.Self, nonce: m.Nonce, state: m.State, key: key(m.proposal()), digest: m.Plan.Digest}
+	c := announcement{id: m.Plan.Self, nonce: m.Nonce, state: m.State, key: key(m.proposal()), digest: m.Plan.Digest}
 	if b.server == nil {
 		c.id = ""
 	}

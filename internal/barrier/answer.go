@@ -7,47 +7,47 @@ import (
 	"go.uber.org/zap"
 )
 
-// refusal says why a peer's call got no answer, and when.
+// refusal reports why a peer's call got no answer, and when.
 type refusal struct {
-	why   string
-	cause Cause
-	at    time.Duration
+	reason string
+	cause  Cause
+	at     time.Duration
 }
 
-// refuse records a call whose certificate etcd would refuse.
-func (b *Barrier) refuse(c call, known bool, r refusal) {
-	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", r.why))
+// refuse records a request whose certificate etcd would refuse.
+func (b *Barrier) refuse(c announcement, known bool, r refusal) {
+	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", r.reason))
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if known && slices.ContainsFunc(b.machine.peers, func(k knowledge) bool { return k.member.ID == c.id }) {
+	if known && slices.ContainsFunc(b.machine.peers, func(k peerState) bool { return k.member.ID == c.id }) {
 		r.at = b.clock()
 		b.refused[c.id] = r
 	}
 }
 
-// answer tells a peer the state of this agent, and remembers the call.
-func (b *Barrier) answer(c call, known bool) (said *Answer, sent func()) {
+// answer tells a peer the state of this agent, and remembers the request.
+func (b *Barrier) answer(c announcement, known bool) (reply *Answer, sent func()) {
 	b.acting <- struct{}{}
 	defer func() { <-b.acting }()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.mute || b.hushed {
+	if b.suspended || b.joining {
 		return nil, nil
 	}
-	if !b.still() {
-		b.mute = true
-		signal(b.news)
+	if !b.unchanged() {
+		b.suspended = true
+		signal(b.wake)
 		return nil, nil
 	}
-	if known = known && slices.ContainsFunc(b.machine.peers, func(k knowledge) bool { return k.member.ID == c.id }); known {
-		b.called[c.id], b.heard[c.id] = c, b.clock()
-		if _, waits := b.waits[c.id]; !waits {
-			b.waits[c.id] = b.clock()
+	if known = known && slices.ContainsFunc(b.machine.peers, func(k peerState) bool { return k.member.ID == c.id }); known {
+		b.announced[c.id], b.lastRequest[c.id] = c, b.clock()
+		if _, firstRequest := b.firstRequest[c.id]; !firstRequest {
+			b.firstRequest[c.id] = b.clock()
 		}
 		delete(b.refused, c.id)
-		b.consider()
+		b.wakeIfUseful()
 	}
-	a, tells := b.machine.Answer(), b.machine.bound()
+	a, committed := b.machine.Answer(), b.machine.committed()
 	return &a, func() { // later, without the locks
 		if !known {
 			return
@@ -55,9 +55,9 @@ func (b *Barrier) answer(c call, known bool) (said *Answer, sent func()) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.answered[c.id] = true
-		if tells {
-			b.told[c.id] = true
-			signal(b.came)
+		if committed {
+			b.informed[c.id] = true
+			signal(b.peerInformed)
 		}
 	}
 }

@@ -26,78 +26,82 @@ type Config struct {
 	TLS    peertls.Config
 	Dial   DialFunc // nil: the system's resolver and dialer
 	Bind   BindFunc // nil: this host's addresses
-	// Mute: agents are only told to ask again. It is for a node that is joining a running
-	// cluster: what the others need to know comes from etcd.
+	// Mute makes other agents get 503 instead of this agent's state. A node that joins a running
+	// cluster sets it, because its peers get their information from etcd.
 	Mute bool
-	// Callers are the calls that an earlier Barrier of this process has got at the same URL.
+	// Callers are the requests that an earlier Barrier of this process has got at the same URL.
 	Callers []Caller
 	// Snapshot opens the snapshot for the other members; nil if this node has none for them.
-	// An error says that it is not ready yet.
+	// An error reports that it is not ready yet.
 	Snapshot func() (*os.File, error)
 	// Still reports whether the directory is unchanged since the last step. It is called
-	// before each answer; after a no, peers get no more answers.
+	// before each answer; once it returns false, peers get no answer until the next step.
 	Still func() bool
 	// Clock is the time since boot, including the time that the machine slept.
 	Clock func() time.Duration
 	Log   *zap.Logger
 }
 
-// Barrier is one agent's end of the rendezvous. Its methods are called from one goroutine.
+// Barrier is one agent's end of the barrier. Its methods are called from one goroutine.
 type Barrier struct {
-	prober prober
-	server *server
-	log    *zap.Logger
-	still  func() bool
-	clock  func() time.Duration
-	news   chan struct{}
-	wakes  *rate.Limiter // limits how often strangers can make this agent look
+	prober    prober
+	server    *server
+	log       *zap.Logger
+	unchanged func() bool
+	clock     func() time.Duration
+	wake      chan struct{}
+	wakeLimit *rate.Limiter // limits how often unknown clients can make this agent start a round
 
 	acting chan struct{} // full while the directory changes: peers then wait for the new state
 
-	mu       sync.Mutex
-	machine  Machine
-	mute     bool // the directory has changed: peers get no answer about it
-	hushed   bool // Config.Mute
-	callers  callers
-	called   map[string]call          // what came in since the last round began
-	heard    map[string]time.Duration // when a peer has called
-	waits    map[string]time.Duration // when a peer called first since it was last reached
-	refused  map[string]refusal       // the calls with a certificate that etcd would refuse
-	began    time.Duration            // when the last round began
-	askedOwn time.Duration            // when a round last asked at this member's own URL
-	asking   bool                     // a round has begun, and will see the news
-	told     map[string]bool          // the peers that got an answer since this agent is committed, or is released
-	answered map[string]bool          // the peers that ever got an answer
-	came     chan struct{}
+	mu           sync.Mutex
+	machine      Machine
+	suspended    bool // the directory has changed: peers get no answer about it
+	joining      bool // Config.Mute
+	raftClients  raftClients
+	announced    map[string]announcement  // what came in since the last round began
+	lastRequest  map[string]time.Duration // when a peer has sent a request
+	firstRequest map[string]time.Duration // when a peer called first since it was last reached
+	refused      map[string]refusal       // the requests with a certificate that etcd would refuse
+	began        time.Duration            // when the last round began
+	probedSelf   time.Duration            // when a round last asked at this member's own URL
+	probing      bool                     // a round has begun, and will see the news
+	informed     map[string]bool          // the peers that got an answer since this agent is committed, or is released
+	answered     map[string]bool          // the peers that ever got an answer
+	peerInformed chan struct{}
 }
 
-// New makes a Barrier that answers no peer: for a command that only looks. It may look only
-// once, so it waits as long as its own URL needs to answer.
+// New makes a Barrier that only probes, for read-only commands. They may run a single round, so
+// each round waits for the answer at this member's own URL.
 func New(cfg Config) (*Barrier, error) {
 	m, err := cfg.TLS.Load()
 	if err != nil {
 		return nil, err
 	}
 	b := &Barrier{
-		prober: prober{client: client{checker: m, dial: cfg.Dial}, patience: RoundTime}, log: cfg.Log, still: cfg.Still, clock: cfg.Clock,
-		acting: make(chan struct{}, 1), news: make(chan struct{}, 1), wakes: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
-		hushed: cfg.Mute, callers: make(callers),
-		called: make(map[string]call), heard: make(map[string]time.Duration), waits: make(map[string]time.Duration), refused: make(map[string]refusal), told: make(map[string]bool), answered: make(map[string]bool), came: make(chan struct{}, 1),
+		prober: prober{client: client{checker: m, dial: cfg.Dial}, selfWait: RoundTime},
+		log:    cfg.Log, unchanged: cfg.Still, clock: cfg.Clock,
+		acting: make(chan struct{}, 1), wake: make(chan struct{}, 1), wakeLimit: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
+		joining: cfg.Mute, raftClients: make(raftClients),
+		announced: make(map[string]announcement), lastRequest: make(map[string]time.Duration),
+		firstRequest: make(map[string]time.Duration),
+		refused:      make(map[string]refusal), informed: make(map[string]bool),
+		answered: make(map[string]bool), peerInformed: make(chan struct{}, 1),
 	}
 	for _, c := range cfg.Callers {
-		b.callers[[3]string{c.From, c.To, c.Cluster}] = c
+		b.raftClients[[3]string{c.From, c.To, c.Cluster}] = c
 	}
 	if b.prober.dial == nil {
 		b.prober.dial = (&net.Dialer{}).DialContext
 	}
-	if b.still == nil {
-		b.still = func() bool { return true }
+	if b.unchanged == nil {
+		b.unchanged = func() bool { return true }
 	}
 	if b.clock == nil {
 		began := time.Now()
 		b.clock = func() time.Duration { return time.Since(began) }
 	}
-	b.prober.clock, b.prober.onLateHandshake = b.clock, func() { signal(b.news) }
+	b.prober.clock, b.prober.onLateHandshake = b.clock, func() { signal(b.wake) }
 	start := cfg.Start
 	if start.Nonce == "" {
 		start.Nonce = rand.Text()
@@ -113,7 +117,7 @@ func Open(ctx context.Context, cfg Config) (*Barrier, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.prober.patience = selfTime
+	b.prober.selfWait = selfWaitShort
 	if cfg.Bind == nil {
 		cfg.Bind = (&net.ListenConfig{}).Listen
 	}
@@ -127,42 +131,42 @@ func Open(ctx context.Context, cfg Config) (*Barrier, error) {
 // Round asks every peer and returns the new view.
 func (b *Barrier) Round(ctx context.Context) View {
 	b.mu.Lock()
-	plan, c := b.machine.Plan, b.call()
-	clear(b.called) // the round has their answers
+	plan, c := b.machine.Plan, b.announcement()
+	clear(b.announced) // the round has their answers
 	select {
-	case <-b.news: // the round sees it
+	case <-b.wake: // the round sees it
 	default:
 	}
-	b.began, b.asking = b.clock(), true
+	b.began, b.probing = b.clock(), true
 	var own *Sighting
-	counts := ownTime
-	if b.prober.missedOwn {
-		counts = missedOwnTime
+	counts := selfProbeInterval
+	if b.prober.missedSelf {
+		counts = selfRetryInterval
 	}
-	if !b.machine.AsksOwn() && b.began-b.askedOwn < counts {
+	if !b.machine.AsksOwn() && b.began-b.probedSelf < counts {
 		last := b.machine.self
 		own = &last
 	} else {
-		b.askedOwn = b.began
+		b.probedSelf = b.began
 	}
 	b.mu.Unlock()
 	r := b.prober.round(ctx, plan, c, own)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.asking, r.Took = false, b.clock()-b.began
+	b.probing, r.Took = false, b.clock()-b.began
 	if plan.Digest == b.machine.Plan.Digest {
 		b.machine = b.machine.Observe(r, b.clock())
 	}
-	if p := b.machine.proposal(); b.mute || p != nil && key(p) != c.key && b.wakes.Allow() {
-		signal(b.news) // the peers learn of a new proposal only by the next round
+	if p := b.machine.proposal(); b.suspended || p != nil && key(p) != c.key && b.wakeLimit.Allow() {
+		signal(b.wake) // the peers learn of a new proposal only by the next round
 	}
-	b.consider()
+	b.wakeIfUseful()
 	for _, s := range r.Peers {
 		if s.Answer.State == Released {
-			b.told[s.Peer] = true // it waits for no peer
+			b.informed[s.Peer] = true // it waits for no peer
 		}
 		if s.Kind != NoAnswer {
-			delete(b.waits, s.Peer)
+			delete(b.firstRequest, s.Peer)
 		}
 	}
 	return b.view()
@@ -178,15 +182,15 @@ func (b *Barrier) View() View {
 func (b *Barrier) view() View {
 	v := b.machine.View()
 	for i := range v.Peers {
-		at, heard := b.heard[v.Peers[i].Member.ID]
-		v.Peers[i].Heard = heard && b.clock()-at < awhile
+		at, lastRequest := b.lastRequest[v.Peers[i].Member.ID]
+		v.Peers[i].Heard = lastRequest && b.clock()-at < contactWindow
 		v.Peers[i].Answered = b.answered[v.Peers[i].Member.ID]
-		if r, ok := b.refused[v.Peers[i].Member.ID]; ok && b.clock()-r.at < awhile {
-			v.Peers[i].Refused, v.Peers[i].RefusedCause = r.why, r.cause
+		if r, ok := b.refused[v.Peers[i].Member.ID]; ok && b.clock()-r.at < contactWindow {
+			v.Peers[i].Refused, v.Peers[i].RefusedCause = r.reason, r.cause
 			v.Peers[i].Heard = true
 		}
-		first, waits := b.waits[v.Peers[i].Member.ID]
-		v.Peers[i].Called = v.Peers[i].Now == Silent && heard && b.clock()-at < lately && waits && first < b.began
+		first, firstRequest := b.firstRequest[v.Peers[i].Member.ID]
+		v.Peers[i].Called = v.Peers[i].Now == Silent && lastRequest && b.clock()-at < oneWayWindow && firstRequest && first < b.began
 	}
 	return v
 }
@@ -198,7 +202,7 @@ func (b *Barrier) Tell(content string) {
 	b.machine.Plan.Content = content
 }
 
-// Replan sets another plan; only before the disk is bound.
+// Replan sets another plan; only before the disk is committed.
 func (b *Barrier) Replan(p Plan) {
 	b.step(func(m Machine) Machine { return m.Replan(p) })
 }
@@ -208,7 +212,7 @@ func (b *Barrier) Prepared(disk roster.DiskID) {
 	b.step(func(m Machine) Machine { return m.Prepare(disk) })
 }
 
-// Committed tells peers that the disk is bound. Call it after that is durable.
+// Committed tells peers that the disk is committed. Call it after that is durable.
 func (b *Barrier) Committed(r roster.Roster) {
 	b.step(func(m Machine) Machine { return m.Commit(r) })
 }
@@ -216,7 +220,7 @@ func (b *Barrier) Committed(r roster.Roster) {
 // Released tells peers that etcd may start. Call it when that is durable. The next round is the
 // last one, so it waits longer for this member's own URL.
 func (b *Barrier) Released() {
-	b.prober.patience = max(b.prober.patience, lastSelfTime)
+	b.prober.selfWait = max(b.prober.selfWait, selfWaitLong)
 	b.step(Machine.Release)
 }
 
@@ -224,7 +228,7 @@ func (b *Barrier) step(next func(Machine) Machine) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.machine = next(b.machine)
-	b.mute = false
+	b.suspended = false
 }
 
 // Act makes a step. Peers that ask meanwhile get their answer after it, with the new state of
@@ -255,7 +259,7 @@ func (b *Barrier) Redial() {
 	b.prober.reset()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.askedOwn = -ownTime
+	b.probedSelf = -selfProbeInterval
 }
 
 // Close stops answering and frees the listen addresses.
@@ -265,7 +269,7 @@ func (b *Barrier) Close() error {
 		return nil
 	}
 	b.mu.Lock()
-	b.mute = true // the callers wait for a step that Act makes
+	b.suspended = true // the callers wait for a step that Act makes
 	b.mu.Unlock()
 	err := b.server.close()
 	if errors.Is(err, net.ErrClosed) {

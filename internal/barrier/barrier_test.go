@@ -20,18 +20,18 @@ import (
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
-func TestBarrierMeets(t *testing.T) {
+func TestBarrierStates(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
 	a := startAt(t, urls, 0, peertls.Config{})
-	if got := standings(a.Round(t.Context())); got != "silent, silent" {
+	if got := statuses(a.Round(t.Context())); got != "silent, silent" {
 		t.Errorf("alone: %s", got)
 	}
-	if got := selfSeen(t, a); got != Mine {
+	if got := selfStatus(t, a); got != Mine {
 		t.Errorf("my own URL: %s", got)
 	}
 	b, c := startAt(t, urls, 1, peertls.Config{}), startAt(t, urls, 2, peertls.Config{})
 	for _, x := range []*Barrier{a, b, c} {
-		if got := standings(x.Round(t.Context())); got != "waiting, waiting" {
+		if got := statuses(x.Round(t.Context())); got != "waiting, waiting" {
 			t.Errorf("together: %s", got)
 		}
 	}
@@ -42,7 +42,7 @@ func TestBarrierMeets(t *testing.T) {
 	case <-time.After(time.Second):
 		t.Error("a call with news did not wake the peer")
 	}
-	if got := standings(a.Round(t.Context())); got != "committed, waiting" {
+	if got := statuses(a.Round(t.Context())); got != "committed, waiting" {
 		t.Errorf("b is committed: %s", got)
 	}
 	b.Released()
@@ -62,8 +62,8 @@ func TestBarrierMeets(t *testing.T) {
 	}
 }
 
-// TestBarrierBirth: three agents agree on the disks and runs that all of them have reached.
-func TestBarrierBirth(t *testing.T) {
+// TestBarrierBootstrap: three agents agree on the disks and runs that all of them have reached.
+func TestBarrierBootstrap(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
 	var all []*Barrier
 	for i := range urls {
@@ -107,11 +107,11 @@ func TestLargestPlan(t *testing.T) {
 		all = append(all, startAt(t, urls, i, peertls.Config{}))
 	}
 	for _, b := range all[1:] {
-		if s := b.prober.member(t.Context(), all[0].machine.Plan.Me(), callOf(b), time.Minute); s.Kind != Agent {
+		if s := b.prober.member(t.Context(), all[0].machine.Plan.Me(), announcementOf(b), time.Minute); s.Kind != Agent {
 			t.Fatalf("%s gets no answer: %s", b.machine.Plan.Self, s.Detail)
 		}
 	}
-	if got := standings(all[0].Round(t.Context())); strings.Count(got, "waiting") != MaxMembers-1 {
+	if got := statuses(all[0].Round(t.Context())); strings.Count(got, "waiting") != MaxMembers-1 {
 		t.Errorf("it sees %s", got)
 	}
 }
@@ -124,12 +124,12 @@ func TestRoundTime(t *testing.T) {
 	}
 }
 
-// TestMembersLeftOut: only a caller with another plan is sent the members. A sighting always has them.
+// TestMembersLeftOut: only a client with another plan is sent the members. A probe result always has them.
 func TestMembersLeftOut(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	for digest, want := range map[string]int{"d": 0, "another": 2, "": 2} {
-		if s := a.prober.ask(t.Context(), "a1", urls[1], call{digest: digest}, 0); s.Kind != Agent || len(s.Answer.Members) != want {
+		if s := a.prober.ask(t.Context(), "a1", urls[1], announcement{digest: digest}, 0); s.Kind != Agent || len(s.Answer.Members) != want {
 			t.Errorf("plan %q: %+v", digest, s)
 		}
 	}
@@ -138,9 +138,9 @@ func TestMembersLeftOut(t *testing.T) {
 	}
 }
 
-// TestBarrierPatient: a call is news only when the round that it causes could decide
-// something, and a call during a round is not forgotten.
-func TestBarrierPatient(t *testing.T) {
+// TestWakeOnlyWhenUseful: a request wakes the agent only when the round that it causes could decide
+// something, and a request during a round is not forgotten.
+func TestWakeOnlyWhenUseful(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
 	var early func()
 	cfg := Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}}
@@ -151,47 +151,47 @@ func TestBarrierPatient(t *testing.T) {
 		return (&net.Dialer{}).DialContext(ctx, network, addr)
 	}
 	a := openAt(t, cfg)
-	news := func() bool { return woken(a) }
+	wake := func() bool { return woken(a) }
 	b := startAt(t, urls, 1, peertls.Config{})
 	b.Round(t.Context())
-	if news() {
+	if wake() {
 		t.Error("woken by one of two")
 	}
 	c := startAt(t, urls, 2, peertls.Config{})
 	c.Round(t.Context())
-	if !news() {
+	if !wake() {
 		t.Error("both have called, and no news")
 	}
 	a.Round(t.Context())
 	for _, x := range []*Barrier{b, c} {
 		x.Round(t.Context())
-		if news() {
+		if wake() {
 			t.Error("woken by what is known")
 		}
 	}
 	commit(a, c)
 	c.Round(t.Context())
-	if news() {
+	if wake() {
 		t.Error("woken while one is not as far")
 	}
 	var once sync.Once
-	early = func() { // b is dialled while it commits, and gives its old state
+	early = func() { // b is dialed while it commits, and gives its old state
 		once.Do(func() {
-			said := callOf(b)
-			said.state = Committed
-			a.answer(said, true)
+			reply := announcementOf(b)
+			reply.state = Committed
+			a.answer(reply, true)
 		})
 	}
 	a.prober.reset() // it dials
-	if got := standings(a.Round(t.Context())); got != "waiting, committed" {
+	if got := statuses(a.Round(t.Context())); got != "waiting, committed" {
 		t.Errorf("in the round: %s", got)
 	}
-	if !news() {
+	if !wake() {
 		t.Error("what came during the round is forgotten")
 	}
 }
 
-// TestBarrierProposal: a peer with a new proposal is news, although its state is the same.
+// TestBarrierProposal: a peer with a new proposal wakes the agent, although its state is the same.
 func TestBarrierProposal(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
@@ -202,7 +202,7 @@ func TestBarrierProposal(t *testing.T) {
 	}
 	b.Round(t.Context()) // and gets it here
 	woken(a)
-	b.Round(t.Context()) // now it says so
+	b.Round(t.Context()) // now it reports so
 	if !woken(a) {
 		t.Error("b proposes a roster, and no news")
 	}
@@ -214,7 +214,7 @@ func TestBarrierProposal(t *testing.T) {
 }
 
 // TestBarrierConnections: a connection to an agent serves several rounds, but not for long, since
-// the name may lead to another host. What the new host says counts at once if the old one is gone.
+// the name may lead to another host. What the new host reports counts at once if the old one is gone.
 func TestBarrierConnections(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	var dials atomic.Int32
@@ -231,15 +231,15 @@ func TestBarrierConnections(t *testing.T) {
 	look := func(want string, dialled int32) {
 		t.Helper()
 		dials.Store(0)
-		if got := standings(a.Round(t.Context())); got != want || dials.Load() != dialled {
+		if got := statuses(a.Round(t.Context())); got != want || dials.Load() != dialled {
 			t.Errorf("%s after %d dials, want %s after %d", got, dials.Load(), want, dialled)
 		}
 	}
 	b := startAt(t, urls, 1, peertls.Config{})
 	look("waiting", 1)
-	now.Add(int64(waitingLineTime / 2))
+	now.Add(int64(waitingConnectionAge / 2))
 	look("waiting", 0)
-	now.Add(int64(waitingLineTime))
+	now.Add(int64(waitingConnectionAge))
 	look("waiting", 1)
 	prepare(a)
 	look("waiting", 0)
@@ -276,7 +276,7 @@ func TestOwnURL(t *testing.T) {
 			return (&net.Dialer{}).DialContext(ctx, network, addr)
 		},
 	})
-	a.prober.patience = RoundTime
+	a.prober.selfWait = RoundTime
 	for _, tt := range []struct {
 		name  string
 		first func()
@@ -284,7 +284,7 @@ func TestOwnURL(t *testing.T) {
 	}{
 		{"the first round", func() {}, 1},
 		{"the second", func() {}, 0},
-		{"later", func() { now.Add(int64(ownTime)) }, 1},
+		{"later", func() { now.Add(int64(selfProbeInterval)) }, 1},
 		{"a member has moved", a.Redial, 1},
 		{"prepared", func() { prepare(a) }, 0},
 		{"released", func() { commit(a); a.Released() }, 1},
@@ -309,7 +309,7 @@ func (s *slow) Read(b []byte) (int, error) {
 	return s.Conn.Read(b)
 }
 
-// TestSlowTLS: where agreeing on TLS takes longer than a round, a later round uses the result.
+// TestSlowTLS: where the TLS handshake takes longer than a round, a later round uses the result.
 func TestSlowTLS(t *testing.T) {
 	t.Parallel()
 	urls := freeURLs(t, "https", 2)
@@ -326,60 +326,60 @@ func TestSlowTLS(t *testing.T) {
 			return c, err
 		},
 	})
-	if v := a.Round(t.Context()); standings(v) != "silent" || v.Peers[0].Last.Cause != CauseTimeout {
-		t.Errorf("the first round: %s, %s", standings(v), v.Peers[0].Last.Detail)
+	if v := a.Round(t.Context()); statuses(v) != "silent" || v.Peers[0].Last.Cause != CauseTimeout {
+		t.Errorf("the first round: %s, %s", statuses(v), v.Peers[0].Last.Detail)
 	}
 	select {
 	case <-a.News():
 	case <-time.After(5 * time.Second):
 		t.Error("nobody says that TLS is agreed")
 	}
-	if v := a.Round(t.Context()); standings(v) != "waiting" || dials.Load() != 1 {
-		t.Errorf("the second round: %s, %s, after %d dials", standings(v), v.Peers[0].Last.Detail, dials.Load())
+	if v := a.Round(t.Context()); statuses(v) != "waiting" || dials.Load() != 1 {
+		t.Errorf("the second round: %s, %s, after %d dials", statuses(v), v.Peers[0].Last.Detail, dials.Load())
 	}
 }
 
-// TestBarrierTold: an agent may leave only after an answer was sent that says that it is
+// TestBarrierInformed: an agent may leave only after an answer was sent that reports that it is
 // committed.
-func TestBarrierTold(t *testing.T) {
+func TestBarrierInformed(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	a.Round(t.Context())
-	_, sent := a.answer(callOf(b), true)
+	_, sent := a.answer(announcementOf(b), true)
 	sent()
-	if told, _ := a.allTold(); told {
+	if informed, _ := a.allInformed(); informed {
 		t.Error("told before there was anything to tell")
 	}
 	commit(b)
 	commit(a)
 	a.Round(t.Context())
 	a.Released()
-	_, sent = a.answer(callOf(b), true)
-	if told, _ := a.allTold(); told {
+	_, sent = a.answer(announcementOf(b), true)
+	if informed, _ := a.allInformed(); informed {
 		t.Error("told before it was sent")
 	}
 	sent()
-	if told, _ := a.allTold(); !told {
+	if informed, _ := a.allInformed(); !informed {
 		t.Error("sent, and not told")
 	}
 }
 
-// TestBarrierStranger: a call of a member that is not in the plan changes nothing.
-func TestBarrierStranger(t *testing.T) {
+// TestBarrierUnknownMember: a request of a member that is not in the plan changes nothing.
+func TestBarrierUnknownMember(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	a := startAt(t, urls, 0, peertls.Config{})
 	a.Round(t.Context())
 	for _, id := range []string{"beef", a.machine.Plan.Self} {
-		if answer, _ := a.answer(call{id: id, nonce: "n", state: Released, key: "-"}, true); answer == nil || answer.State != Waiting {
+		if answer, _ := a.answer(announcement{id: id, nonce: "n", state: Released, key: "-"}, true); answer == nil || answer.State != Waiting {
 			t.Errorf("%s gets no answer", id)
 		}
 	}
-	if woken(a) || len(a.called)+len(a.heard) > 0 {
-		t.Errorf("a stranger counts: %v", a.called)
+	if woken(a) || len(a.announced)+len(a.lastRequest) > 0 {
+		t.Errorf("a stranger counts: %v", a.announced)
 	}
 }
 
-// TestBarrierWithout: no agent waits for a call of a member that is left out.
+// TestBarrierWithout: no agent waits for a request of a member that is left out.
 func TestBarrierWithout(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
 	a := openAt(t, Config{Start: Start{Plan: planAt(urls, 0), State: Waiting, Without: []string{"m2"}}, Listen: []string{urls[0]}})
@@ -411,8 +411,8 @@ func withCommitted(t *testing.T) (a, b, c *Barrier) {
 	return startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{}), c
 }
 
-// TestBarrierSticks: a peer that was committed and does not answer now need not call again.
-func TestBarrierSticks(t *testing.T) {
+// TestCommittedPeerIsRemembered: a peer that was committed and does not answer now need not call again.
+func TestCommittedPeerIsRemembered(t *testing.T) {
 	a, b, c := withCommitted(t)
 	commit(a)
 	a.Round(t.Context())
@@ -449,9 +449,9 @@ func TestBarrierReleasedCalls(t *testing.T) {
 	}
 }
 
-// TestFarewell: a peer that is gone is not awaited, and a peer that may have missed that this
+// TestLinger: a peer that is gone is not awaited, and a peer that may have missed that this
 // agent is committed is called.
-func TestFarewell(t *testing.T) {
+func TestLinger(t *testing.T) {
 	a, b, c := withCommitted(t)
 	commit(a, b)
 	a.Round(t.Context())
@@ -473,9 +473,9 @@ func TestFarewell(t *testing.T) {
 	}
 }
 
-// TestFarewellReleased: a released peer waits for no other one, so it is not called when it
+// TestLingerReleased: a released peer waits for no other one, so it is not called when it
 // stops answering.
-func TestFarewellReleased(t *testing.T) {
+func TestLingerReleased(t *testing.T) {
 	a, b, c := withCommitted(t)
 	commit(a, b)
 	c.Released()
@@ -491,9 +491,9 @@ func TestFarewellReleased(t *testing.T) {
 	a.Farewell(t.Context(), time.Minute)
 }
 
-// TestFarewellPrepared: a peer that is only prepared must still hear that this agent is bound;
+// TestLingerPrepared: a peer that is only prepared must still learn that this agent is committed;
 // the agent waits for it, but never longer than the limit.
-func TestFarewellPrepared(t *testing.T) {
+func TestLingerPrepared(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	commit(a)
@@ -533,13 +533,13 @@ func TestBarrierQuiet(t *testing.T) {
 	}
 }
 
-// TestBarrierWakes: calls of strangers with ever new runs can make an agent look only so
+// TestBarrierWakes: calls of unknown clients with ever new runs can make an agent start a round only so
 // often.
 func TestBarrierWakes(t *testing.T) {
 	a := startAt(t, freeURLs(t, "http", 2), 0, peertls.Config{})
 	taken, start := 0, time.Now()
 	for i := range 1000 {
-		a.answer(call{id: "a1", nonce: strconv.Itoa(i), state: Waiting, key: "-"}, true)
+		a.answer(announcement{id: "a1", nonce: strconv.Itoa(i), state: Waiting, key: "-"}, true)
 		if woken(a) {
 			taken++
 		}
@@ -563,32 +563,32 @@ func TestLevels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	agent := func(s State, proposal ...Seat) knowledge {
-		return knowledge{last: Sighting{Kind: Agent, key: key(proposal), Answer: Answer{State: s, Proposal: proposal}}}
+	agent := func(s State, proposal ...Seat) peerState {
+		return peerState{last: Sighting{Kind: Agent, key: key(proposal), Answer: Answer{State: s, Proposal: proposal}}}
 	}
 	for _, tt := range []struct {
 		name string
-		in   knowledge
+		in   peerState
 		want int
 	}{
-		{"silent", knowledge{}, 0},
-		{"garbage", knowledge{last: Sighting{Kind: Garbage}}, 0},
+		{"silent", peerState{}, 0},
+		{"garbage", peerState{last: Sighting{Kind: Garbage}}, 0},
 		{"waiting", agent(Waiting), 1},
 		{"prepared", agent(Prepared), 2},
 		{"with a proposal", agent(Prepared, Seat{}), 3},
 		{"committed", agent(Committed), 4},
 		{"released", agent(Released), 5},
-		{"an etcd", knowledge{last: Sighting{Kind: Etcd}}, 5},
-		{"bound, and silent now", knowledge{bound: true}, 5},
-		{"left out", knowledge{member: Member{Name: "gone"}}, 5},
+		{"an etcd", peerState{last: Sighting{Kind: Etcd}}, 5},
+		{"bound, and silent now", peerState{committed: true}, 5},
+		{"left out", peerState{member: Member{Name: "gone"}}, 5},
 	} {
-		if got := b.seenAt(&tt.in); got != tt.want {
+		if got := b.peerLevel(&tt.in); got != tt.want {
 			t.Errorf("%s: %d, want %d", tt.name, got, tt.want)
 		}
 	}
 }
 
-// TestKey: a call distinguishes two proposals by every part of them.
+// TestKey: a request distinguishes two proposals by every part of them.
 func TestKey(t *testing.T) {
 	base := []Seat{{roster.Seat{Member: "a0", Disk: diskAt("a0")}, "n0"}, {roster.Seat{Member: "a1", Disk: diskAt("a1")}, "n1"}}
 	keys := map[string]bool{key(nil): true, key(base): true, key(base[:1]): true}
@@ -604,7 +604,7 @@ func TestKey(t *testing.T) {
 	if len(keys) != 6 || !keys["-"] {
 		t.Errorf("not six keys: %v", keys)
 	}
-	if c, ok := parseCall(call{id: "a1", nonce: "n", state: Prepared, key: key(base)}.String()); !ok || c.key != key(base) {
+	if c, ok := parseAnnouncement(announcement{id: "a1", nonce: "n", state: Prepared, key: key(base)}.String()); !ok || c.key != key(base) {
 		t.Errorf("a call does not survive: %v", c)
 	}
 }
@@ -660,9 +660,9 @@ func TestBarrierAct(t *testing.T) {
 	}
 }
 
-// TestBarrierStill: if the directory has changed, peers get no answer about it until the next
+// TestDirectoryChanged: if the directory has changed, peers get no answer about it until the next
 // step.
-func TestBarrierStill(t *testing.T) {
+func TestDirectoryChanged(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	var changed atomic.Bool
 	a := openAt(t, Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Still: func() bool { return !changed.Load() }})
@@ -686,32 +686,32 @@ func TestBarrierStill(t *testing.T) {
 	}
 }
 
-// TestBarrierCalled: a peer that calls but does not answer after that is distinguished from
+// TestOneWayConnection: a peer that calls but does not answer after that is distinguished from
 // one that only does not answer.
-func TestBarrierCalled(t *testing.T) {
+func TestOneWayConnection(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
 	var now atomic.Int64
-	var deaf atomic.Bool
+	var blocked atomic.Bool
 	a := openAt(t, Config{
 		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]},
 		Clock: func() time.Duration { return time.Duration(now.Load()) },
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if deaf.Load() && "http://"+addr == urls[1] {
+			if blocked.Load() && "http://"+addr == urls[1] {
 				return nil, errors.New("blocked in this direction")
 			}
 			return (&net.Dialer{}).DialContext(ctx, network, addr)
 		},
 	})
 	b := startAt(t, urls, 1, peertls.Config{})
-	called := func() bool {
+	announced := func() bool {
 		v := a.Round(t.Context())
 		if v.Peers[1].Called {
 			t.Error("c has never called")
 		}
 		return v.Peers[0].Called
 	}
-	deaf.Store(true)
-	if called() {
+	blocked.Store(true)
+	if announced() {
 		t.Error("b has not called yet")
 	}
 	b.Round(t.Context())
@@ -719,16 +719,16 @@ func TestBarrierCalled(t *testing.T) {
 		t.Error("b was not dialled since it has called")
 	}
 	now.Add(int64(time.Second))
-	if !called() {
+	if !announced() {
 		t.Error("b has called and is silent")
 	}
-	deaf.Store(false)
-	if called() {
+	blocked.Store(false)
+	if announced() {
 		t.Error("b answers")
 	}
-	deaf.Store(true)
-	now.Add(int64(lately))
-	if called() {
+	blocked.Store(true)
+	now.Add(int64(oneWayWindow))
+	if announced() {
 		t.Error("that b has called was long ago")
 	}
 }
@@ -753,7 +753,7 @@ func TestHairpin(t *testing.T) {
 	if took := time.Since(start); took > RoundTime/2 {
 		t.Errorf("the round took %v", took)
 	}
-	if got := standings(v); got != "waiting" || v.Self != Silent || v.SelfLast.Detail == "" || !v.Fresh {
+	if got := statuses(v); got != "waiting" || v.Self != Silent || v.SelfLast.Detail == "" || !v.Fresh {
 		t.Errorf("%s, fresh: %t, own URL: %+v", got, v.Fresh, v.SelfLast)
 	}
 }
@@ -767,7 +767,7 @@ func TestDistantOwnURL(t *testing.T) {
 		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Clock: func() time.Duration { return time.Duration(now.Load()) },
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if "http://"+addr == urls[0] {
-				time.Sleep(4 * selfTime)
+				time.Sleep(4 * selfWaitShort)
 			}
 			return (&net.Dialer{}).DialContext(ctx, network, addr)
 		},
@@ -776,12 +776,12 @@ func TestDistantOwnURL(t *testing.T) {
 		if a.Round(t.Context()).Self == Mine {
 			return
 		}
-		now.Add(int64(missedOwnTime))
+		now.Add(int64(selfRetryInterval))
 	}
 	t.Error("it is never seen")
 }
 
-// TestBarrierReplan: peers get a new plan at once, and a round of the old plan says nothing
+// TestBarrierReplan: peers get a new plan at once, and a round of the old plan reports nothing
 // about it.
 func TestBarrierReplan(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
@@ -799,7 +799,7 @@ func TestBarrierReplan(t *testing.T) {
 	if v := b.Round(t.Context()); v.Fresh || v.Plan.Digest != "another" || len(v.Peers) != 2 {
 		t.Errorf("fresh: %t, plan %s of %d peers", v.Fresh, v.Plan.Digest, len(v.Peers))
 	}
-	if a, _ := b.answer(call{}, false); a.Digest != "another" || len(a.Members) != 3 {
+	if a, _ := b.answer(announcement{}, false); a.Digest != "another" || len(a.Members) != 3 {
 		t.Errorf("it tells the plan %s of %d members", a.Digest, len(a.Members))
 	}
 	if v := b.Round(t.Context()); !v.Fresh {
@@ -807,14 +807,14 @@ func TestBarrierReplan(t *testing.T) {
 	}
 }
 
-func TestBarrierDouble(t *testing.T) {
+func TestBarrierDuplicate(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	startAt(t, urls, 0, peertls.Config{})
 	other, err := New(Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := selfSeen(t, other); got != Double {
+	if got := selfStatus(t, other); got != Double {
 		t.Errorf("another run at my URL: %v", got)
 	}
 }
@@ -828,20 +828,20 @@ func TestNew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := standings(b.Round(t.Context())); got != "waiting, waiting" {
+	if got := statuses(b.Round(t.Context())); got != "waiting, waiting" {
 		t.Error(got)
 	}
 	closeIt(t, b)
 }
 
-// TestNewIsPatient: a command that looks only once sees what answers at its own URL, even if
+// TestNewWaitsForOwnURL: a command that looks only once sees what answers at its own URL, even if
 // that is slow.
-func TestNewIsPatient(t *testing.T) {
+func TestNewWaitsForOwnURL(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	startAt(t, urls, 0, peertls.Config{})
 	slow := Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if "http://"+addr == urls[0] {
-			time.Sleep(10 * selfTime)
+			time.Sleep(10 * selfWaitShort)
 		}
 		return (&net.Dialer{}).DialContext(ctx, network, addr)
 	}}
@@ -864,19 +864,19 @@ func TestSlowSelf(t *testing.T) {
 				return
 			}
 			w.Header().Set("X-Etcd-Cluster-Id", "c1")
-			say(w, "[]")
+			respond(w, "[]")
 		}))
 		t.Cleanup(s.Close)
 		return s.URL
 	}
-	urls := []string{etcd(3 * selfTime), etcd(0)}
+	urls := []string{etcd(3 * selfWaitShort), etcd(0)}
 	b := openAt(t, Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{freeURLs(t, "http", 1)[0]}})
-	if selfSeen(t, b) == Silent || b.View().SelfLast.Kind != Etcd {
+	if selfStatus(t, b) == Silent || b.View().SelfLast.Kind != Etcd {
 		t.Errorf("at my own URL: %v", b.View().Self)
 	}
 }
 
-// TestWithdrawn: peers hear of the seeds that were taken back on a disk.
+// TestWithdrawn: peers learn of the seeds that were withdrawn on a disk.
 func TestWithdrawn(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	openAt(t, Config{Start: Start{Plan: planAt(urls, 1), State: Waiting, Withdrawn: []string{"c1", "c2"}}, Listen: []string{urls[1]}})
@@ -892,15 +892,15 @@ func TestWithdrawn(t *testing.T) {
 	}
 }
 
-// TestLyingNeighbours: what may answer at a peer's URL, and how it is understood.
-func TestLyingNeighbours(t *testing.T) {
+// TestUnexpectedResponses: what may answer at a peer's URL, and how it is understood.
+func TestUnexpectedResponses(t *testing.T) {
 	ok := func(body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != Path {
 				http.NotFound(w, r)
 				return
 			}
-			say(w, body)
+			respond(w, body)
 		}
 	}
 	plan := planAt([]string{"http://127.0.0.1:1", "http://127.0.0.1:2"}, 0)
@@ -920,7 +920,7 @@ func TestLyingNeighbours(t *testing.T) {
 				return
 			}
 			w.Header().Set("X-Etcd-Cluster-Id", header)
-			say(w, body)
+			respond(w, body)
 		}
 	}
 	for _, tt := range []struct {
@@ -991,7 +991,7 @@ func TestProxyIsNotUsed(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	a := startAt(t, urls, 0, peertls.Config{})
 	startAt(t, urls, 1, peertls.Config{})
-	if got := standings(a.Round(t.Context())); got != "waiting" {
+	if got := statuses(a.Round(t.Context())); got != "waiting" {
 		t.Error(got)
 	}
 }

@@ -25,7 +25,7 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 	}
 	l, err := listen(ctx, "tcp", u.Addr())
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, &TakenError{Addr: u.Addr(), By: whoListens(ctx, u, m), Err: err}
+		return nil, &TakenError{Addr: u.Addr(), By: identifyListener(ctx, u, m), Err: err}
 	}
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return nil, &TakenError{Addr: u.Addr(), Err: err}
@@ -36,7 +36,7 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 	return l, nil
 }
 
-// TakenError says that a listen address cannot be used now: another process uses it, or this
+// TakenError reports that a listen address cannot be used now: another process uses it, or this
 // host does not have it yet. Both can pass.
 type TakenError struct {
 	Addr string
@@ -66,8 +66,8 @@ func (e *TakenError) Unwrap() error { return e.Err }
 // or a virtual address that another host still has.
 func (e *TakenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVAIL) }
 
-// whoListens asks the process that has the address which could not be bound.
-func whoListens(ctx context.Context, u hosturl.URL, m *peertls.Checker) Sighting {
+// identifyListener asks the process that has the address which could not be bound.
+func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) Sighting {
 	if ip := net.ParseIP(u.Host); u.Host == "" || ip != nil && ip.IsUnspecified() {
 		u.Host = "localhost"
 	}
@@ -76,5 +76,5 @@ func whoListens(ctx context.Context, u hosturl.URL, m *peertls.Checker) Sighting
 	p := &prober{client: client{checker: open, dial: (&net.Dialer{}).DialContext, clock: once}}
 	ctx, cancel := context.WithTimeout(ctx, RoundTime)
 	defer cancel()
-	return p.ask(ctx, "", u.String(), call{}, 0)
+	return p.ask(ctx, "", u.String(), announcement{}, 0)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/peertls/certtest"
 )
 
-// TestRefusals: a peer that etcd would refuse is no sighting on either side, and both sides
+// TestRefusals: a peer that etcd would refuse is no probe result on either side, and both sides
 // get the reason.
 func TestRefusals(t *testing.T) {
 	ca, other := certtest.NewAuthority(t, "the CA"), certtest.NewAuthority(t, "another CA")
@@ -28,9 +28,9 @@ func TestRefusals(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(here, there *peertls.Config) // here judges there's certificate, calls it, and is called by it
-		// seen is what the judge says about the other's certificate when it dials; told is its
+		// seen is what the judge reports about the other's certificate when it dials; told is its
 		// answer to the other's calls. Nothing: it passes.
-		seen, told string
+		seen, informed string
 	}{
 		{"nothing is asked", func(_, _ *peertls.Config) {}, "", ""},
 		{"allowed name", func(here, _ *peertls.Config) { here.AllowedCN = "me,peer" }, "", ""},
@@ -86,10 +86,10 @@ func TestRefusals(t *testing.T) {
 			if tt.seen == "" && (mine.Now != IsWaiting || mine.Last.Trust != Trusted) || tt.seen != "" && (mine.Now != Silent || mine.Last.Trust != BadCert || mine.Word() != "bad certificate" || !strings.Contains(mine.Last.Detail, tt.seen)) {
 				t.Errorf("dialled, it is %s: %s", mine.Word(), mine.Last.Detail)
 			}
-			if tt.told == "" && (theirs.Last.Trust == RefusesMine || again.Refused != "") {
+			if tt.informed == "" && (theirs.Last.Trust == RefusesMine || again.Refused != "") {
 				t.Errorf("its calls are refused: %s, %s", theirs.Last.Detail, again.Refused)
 			}
-			if tt.told != "" && (theirs.Now != Silent || theirs.Last.Trust != RefusesMine || !strings.Contains(theirs.Last.Detail, tt.told) || !strings.Contains(again.Refused, tt.told)) {
+			if tt.informed != "" && (theirs.Now != Silent || theirs.Last.Trust != RefusesMine || !strings.Contains(theirs.Last.Detail, tt.informed) || !strings.Contains(again.Refused, tt.informed)) {
 				t.Errorf("its calls: %s: %s; here: %s", theirs.Word(), theirs.Last.Detail, again.Refused)
 			}
 		})
@@ -155,7 +155,7 @@ func TestFilesWin(t *testing.T) {
 	}
 }
 
-// TestCheckedOnce: as in etcd, a caller is checked once for each connection. A caller that is revoked later is
+// TestCheckedOnce: as in etcd, a client is checked once for each connection. A client that is revoked later is
 // refused on its next connection, and on every one after it.
 func TestCheckedOnce(t *testing.T) {
 	ca := certtest.NewAuthority(t, "the CA")

@@ -57,7 +57,7 @@ func (e *exchangeError) Unwrap() error { return e.error }
 
 // fail records the error that kept a probe from getting an answer.
 func (s *Sighting) fail(err error) {
-	s.Kind, s.Cause, s.Detail = NoAnswer, CauseOther, clean(err.Error())
+	s.Kind, s.Cause, s.Detail = NoAnswer, CauseOther, sanitize(err.Error())
 	var (
 		cert      *peertls.CertError
 		dns       *net.DNSError
@@ -85,7 +85,7 @@ func (s *Sighting) fail(err error) {
 		s.Cause, s.Detail = CauseConnectionCut, "it closed the connection"
 	case errors.As(err, &op) && op.Op == "remote error":
 		s.Trust, s.Cause = classifyAlert(op.Err)
-		s.Detail = "it broke off TLS: " + clean(strings.TrimPrefix(op.Err.Error(), "tls: "))
+		s.Detail = "it broke off TLS: " + sanitize(strings.TrimPrefix(op.Err.Error(), "tls: "))
 	case errors.As(err, &record) && record.Conn != nil: // Conn is set if the first record is not TLS
 		s.Trust, s.Detail = NoCommonTLS, "it speaks plain HTTP, this node expects TLS"
 	case errors.As(err, &handshake):

@@ -42,7 +42,7 @@ func TestMovedPeer(t *testing.T) {
 				},
 			})
 			prepare(a)
-			if got := standings(a.Round(t.Context())); got != "waiting" {
+			if got := statuses(a.Round(t.Context())); got != "waiting" {
 				t.Fatalf("before the move: %s", got)
 			}
 			switch when {
@@ -68,7 +68,7 @@ func probeOnce(t *testing.T, url string, config peertls.Config) Sighting {
 	defer closeIt(t, b)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	return b.prober.ask(ctx, "a0", url, call{}, 0)
+	return b.prober.ask(ctx, "a0", url, announcement{}, 0)
 }
 
 // rawServer passes each connection to handle and then closes it. It returns its address.
@@ -96,7 +96,7 @@ func TestConnectionCauses(t *testing.T) {
 	closed := rawServer(t, func(*net.TCPConn) {})
 	sending := func(data string) string {
 		return "http://" + rawServer(t, func(c *net.TCPConn) {
-			say(c, data)
+			respond(c, data)
 			_, _ = io.Copy(io.Discard, c) // until the client hangs up
 		})
 	}

@@ -1,8 +1,11 @@
-// Package barrier lets the agents of a new cluster agree on the disks that it starts with,
-// before any of them lets its etcd start.
+// Package barrier lets the agents of a new cluster agree on the disks that it starts with, before
+// any of them lets its etcd start.
 //
-// Machine is the part without I/O: what an agent knows about its peers from its rounds of
-// probes. Barrier is the part with sockets: it answers peers on the member's own peer URLs and
-// dials theirs. Package agent decides what follows from a View. README.md is the
-// specification.
+// Each agent serves its state on its member's peer URLs and probes the peer URLs of the other
+// members in rounds. Only the answer to a probe counts as evidence. An incoming request can only
+// make the next round start sooner.
+//
+// Machine holds what an agent has learned from its rounds, and does no I/O. Barrier adds the
+// server and the probes. Both produce a View, from which the caller chooses its next step. The
+// protocol is specified in docs/design.
 package barrier

@@ -156,7 +156,7 @@ func speaks(ctx context.Context, url string, conf *tls.Config) (ok bool, status 
 }
 
 // TestRehearsalAgainstEtcd: in each case, an agent and a real etcd with the same configuration
-// give the same result for one caller and for one peer that they dial.
+// give the same result for one client and for one peer that they dial.
 func TestRehearsalAgainstEtcd(t *testing.T) {
 	ca, other := certtest.NewAuthority(t, "the CA"), certtest.NewAuthority(t, "another CA")
 	issue := func(name string, change func(*certtest.Leaf)) peertls.Config {

@@ -48,8 +48,8 @@ func closeIt(t *testing.T, c io.Closer) {
 	}
 }
 
-// say answers a request, if the client is still there.
-func say(w io.Writer, text string) {
+// respond answers a request, if the client is still there.
+func respond(w io.Writer, text string) {
 	if _, err := io.WriteString(w, text); err != nil {
 		return
 	}
@@ -122,9 +122,9 @@ func startAt(t *testing.T, urls []string, self int, tls peertls.Config) *Barrier
 	return openAt(t, Config{Start: Start{Plan: planAt(urls, self), State: Waiting}, Listen: []string{urls[self]}, TLS: tls})
 }
 
-// selfSeen is what a barrier sees at its own URL: on a busy machine that may take longer than
+// selfStatus is what a barrier sees at its own URL: on a busy machine that may take longer than
 // one round waits for it.
-func selfSeen(t *testing.T, b *Barrier) (seen Standing) {
+func selfStatus(t *testing.T, b *Barrier) (seen Standing) {
 	t.Helper()
 	for range 50 {
 		if seen = b.Round(t.Context()).Self; seen != Silent {
@@ -149,15 +149,15 @@ func commit(barriers ...*Barrier) {
 	}
 }
 
-// callOf is what an agent would say about itself now.
-func callOf(b *Barrier) call {
+// announcementOf is what an agent would report about itself now.
+func announcementOf(b *Barrier) announcement {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.call()
+	return b.announcement()
 }
 
-// standings are those of the peers.
-func standings(v View) string {
+// statuses are those of the peers.
+func statuses(v View) string {
 	var out []string
 	for i := range v.Peers {
 		out = append(out, v.Peers[i].Now.String())

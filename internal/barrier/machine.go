@@ -8,7 +8,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
-// State is what an agent says about its own disk. During a run it only advances, unless the
+// State is what an agent reports about its own disk. During a run it only advances, unless the
 // directory itself changes.
 type State string
 
@@ -16,7 +16,7 @@ type State string
 const (
 	Waiting   State = "waiting"   // the disk is empty, the plan is known, nothing is written
 	Prepared  State = "prepared"  // the disk has an ID and nothing more
-	Committed State = "committed" // the seed is bound to a roster and marked as pending
+	Committed State = "committed" // the seed is committed to a roster and marked as pending
 	Released  State = "released"  // the seed no longer has a mark, and etcd may start
 )
 
@@ -26,13 +26,13 @@ type Start struct {
 	Plan      Plan
 	State     State
 	Disk      roster.DiskID // from Prepared on
-	Roster    roster.Roster // that the disk is bound to, from Committed on
+	Roster    roster.Roster // that the disk is committed to, from Committed on
 	ClusterID string        // of a seed without a roster, of the first edition
 	Without   []string      // the names of the members that the roster leaves out
-	// Withdrawn are the clusters whose seed was taken back on this disk. This run only reports
+	// Withdrawn are the clusters whose seed was withdrawn on this disk. This run only reports
 	// them: other members need them to take theirs back.
 	Withdrawn []string
-	// Past is what this disk has of a cluster that a rebirth restores. This run only reports
+	// Past is what this disk has of a cluster that a recovery restores. This run only reports
 	// it.
 	Past *Past
 }
@@ -42,20 +42,20 @@ type Start struct {
 type Machine struct {
 	Start
 	fresh bool // there was a round since the last change of state or plan
-	peers []knowledge
+	peers []peerState
 	self  Sighting
-	// proposed is the last complete proposal. By it, an etcd of that birth is recognised when
+	// proposed is the last complete proposal. By it, an etcd of that bootstrap is recognised when
 	// its agent is gone.
 	proposed roster.Roster
 }
 
-type knowledge struct {
-	member Member
-	last   Sighting
-	bound  bool
-	list   string        // what an etcd of my cluster lists
-	since  time.Duration // when that list was first seen
-	firm   bool
+type peerState struct {
+	member    Member
+	last      Sighting
+	committed bool
+	list      string        // what an etcd of this agent's cluster lists
+	since     time.Duration // when that list was first seen
+	stable    bool
 }
 
 // NewMachine starts in the state of the disk.
@@ -73,7 +73,7 @@ func (m Machine) Replan(plan Plan) Machine {
 	m.Plan, m.fresh, m.self, m.proposed = plan, false, Sighting{}, nil
 	m.peers = nil
 	for _, p := range plan.Others() {
-		m.peers = append(m.peers, knowledge{member: p, last: Sighting{Peer: p.ID}})
+		m.peers = append(m.peers, peerState{member: p, last: Sighting{Peer: p.ID}})
 	}
 	return m
 }
@@ -82,18 +82,18 @@ func (m Machine) Replan(plan Plan) Machine {
 func (m Machine) Prepare(disk roster.DiskID) Machine {
 	m.State, m.Disk, m.fresh = Prepared, disk, false
 	if p := m.proposal(); p != nil {
-		m.proposed = rosterOf(p) // peers get it from now on, and may bind to it
+		m.proposed = rosterOf(p) // peers get it from now on, and may commit to it
 	}
 	return m
 }
 
-// Commit records that the disk is bound to a roster now.
+// Commit records that the disk is committed to a roster now.
 func (m Machine) Commit(r roster.Roster) Machine {
 	m.State, m.Roster, m.fresh = Committed, r, false
 	m.ClusterID = text(r.ClusterID(m.Plan.Digest))
 	m.peers = slices.Clone(m.peers)
 	for i := range m.peers {
-		m.peers[i].bound = m.binds(&m.peers[i].last)
+		m.peers[i].committed = m.provesCommitted(&m.peers[i].last)
 	}
 	return m
 }
@@ -122,56 +122,56 @@ func (m Machine) Observe(r Round, now time.Duration) Machine {
 	return m
 }
 
-func (m Machine) observe(k *knowledge, s *Sighting, now, took time.Duration) {
+func (m Machine) observe(k *peerState, s *Sighting, now, took time.Duration) {
 	k.last = *s
-	k.bound = k.bound || m.binds(s)
+	k.committed = k.committed || m.provesCommitted(s)
 	list := ""
-	if m.bound() && s.Kind == Etcd && s.ClusterID == m.ClusterID {
-		list = lists(s.Members)
+	if m.committed() && s.Kind == Etcd && s.ClusterID == m.ClusterID {
+		list = listKey(s.Members)
 	}
 	if list != k.list {
 		k.list, k.since = list, now
 	}
-	k.firm = list != "" && (now-took-k.since >= settled || m.full(s.Members))
+	k.stable = list != "" && (now-took-k.since >= stableListTime || m.allStarted(s.Members))
 }
 
-// bound reports whether my disk is bound to a roster.
-func (m Machine) bound() bool { return m.State == Committed || m.State == Released }
+// committed reports whether this disk is committed to a roster.
+func (m Machine) committed() bool { return m.State == Committed || m.State == Released }
 
-// binds reports whether a sighting proves that the member's disk is bound to my roster.
-func (m Machine) binds(s *Sighting) bool {
-	if !m.bound() || m.Roster == nil {
+// provesCommitted reports whether a probe result proves that the member's disk is committed to this agent's roster.
+func (m Machine) provesCommitted(s *Sighting) bool {
+	if !m.committed() || m.Roster == nil {
 		return false
 	}
-	now := m.standing(s)
+	now := m.status(s)
 	return (now == IsCommitted || now == IsReleased) && s.Answer.Roster.Equal(m.Roster)
 }
 
-// full reports whether a list names all members of my roster, and all but me as started: an
+// allStarted reports whether a list names all members of this agent's roster, and all but me as started: an
 // etcd that has just restarted does not have such a list.
-func (m Machine) full(list []Member) bool {
+func (m Machine) allStarted(list []Member) bool {
 	for _, p := range m.Plan.Members {
 		i := slices.IndexFunc(list, func(l Member) bool { return l.ID == p.ID })
-		born := m.Roster == nil || m.Roster.Disk(p.ID) != ""
-		if i < 0 || born && p.ID != m.Plan.Self && !list[i].Started {
+		inRoster := m.Roster == nil || m.Roster.Disk(p.ID) != ""
+		if i < 0 || inRoster && p.ID != m.Plan.Self && !list[i].Started {
 			return false
 		}
 	}
 	return true
 }
 
-// lists is a list of members as text; never empty.
-func lists(list []Member) string {
+// listKey is a list of members as text; never empty.
+func listKey(list []Member) string {
 	var b strings.Builder
 	b.WriteString("list")
 	for _, l := range list {
-		b.WriteString(" " + l.ID + mark(l.Started))
+		b.WriteString(" " + l.ID + plusMinus(l.Started))
 	}
 	return b.String()
 }
 
-// standing returns what a sighting of a member means.
-func (m Machine) standing(s *Sighting) Standing {
+// status returns what a probe result of a member means.
+func (m Machine) status(s *Sighting) Standing {
 	switch s.Kind {
 	case Agent:
 		return m.agent(s.Peer, &s.Answer)
@@ -215,7 +215,7 @@ func (m Machine) otherID(asked string, a *Answer) bool {
 
 // etcd uses positive evidence only: a member that is listed as not started may still have run.
 func (m Machine) etcd(s *Sighting) Standing {
-	if !m.bound() || s.ClusterID != m.ClusterID {
+	if !m.committed() || s.ClusterID != m.ClusterID {
 		return Runs
 	}
 	published, listed := false, false
@@ -238,7 +238,7 @@ func (m Machine) etcd(s *Sighting) Standing {
 	return Vague
 }
 
-// own returns what answers at my own URL. It is only for messages: the proposals of the others
+// own returns what answers at this member's own URL. It is only for messages: the proposals of the others
 // prove that they reach me there.
 func (m Machine) own() Standing {
 	s := &m.self
@@ -250,7 +250,7 @@ func (m Machine) own() Standing {
 	}
 	own := *s
 	own.Peer = m.Plan.Self
-	return m.standing(&own)
+	return m.status(&own)
 }
 
 // AsksOwn reports whether each round must ask at this member's own URL. Before the release, this
@@ -259,11 +259,11 @@ func (m Machine) own() Standing {
 // very member.
 func (m Machine) AsksOwn() bool {
 	known := m.own() == Mine || m.self.Cause == CauseNotAwaited
-	return !known || m.State == Released || slices.ContainsFunc(m.peers, func(k knowledge) bool { return k.last.Kind == Etcd })
+	return !known || m.State == Released || slices.ContainsFunc(m.peers, func(k peerState) bool { return k.last.Kind == Etcd })
 }
 
 // proposal is the roster that this agent would commit to, with the runs: for each member that
-// is not left out, the result of dialling its URL. It is nil while one is missing.
+// is not left out, the result of dialing its URL. It is nil while one is missing.
 func (m Machine) proposal() []Seat {
 	if m.State != Prepared {
 		return nil
@@ -273,14 +273,14 @@ func (m Machine) proposal() []Seat {
 		if slices.Contains(m.Without, member.Name) {
 			continue
 		}
-		seat := Seat{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
+		entry := Seat{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
 		if member.ID != m.Plan.Self {
-			seat.Disk, seat.Nonce = m.reached(member.ID)
+			entry.Disk, entry.Nonce = m.reached(member.ID)
 		}
-		if seat.Disk == "" {
+		if entry.Disk == "" {
 			return nil
 		}
-		p = append(p, seat)
+		p = append(p, entry)
 	}
 	return p
 }
@@ -294,39 +294,39 @@ func (m Machine) reached(id string) (disk roster.DiskID, nonce string) {
 			continue
 		}
 		a := &k.last.Answer
-		switch m.standing(&k.last) {
+		switch m.status(&k.last) {
 		case IsPrepared:
 			return a.Disk, a.Nonce
 		case IsCommitted:
 			return a.Roster.Disk(id), a.Nonce
 		case Runs:
-			return m.bornOn(id, k.last.ClusterID), ""
+			return m.bootstrapDisk(id, k.last.ClusterID), ""
 		case Silent, Unknown, Astray, Differs, IsWaiting, IsReleased, Vague, Unstarted, Started, Removed, Mine, Double:
 		}
 	}
 	return "", ""
 }
 
-// bornOn returns the disk of a member whose etcd runs under a known cluster ID: that of a
-// roster to which a peer is bound, or which I have proposed. That etcd was started on a
+// bootstrapDisk returns the disk of a member whose etcd runs under a known cluster ID: that of a
+// roster to which a peer is committed, or which I have proposed. That etcd was started on a
 // pending seed.
-func (m Machine) bornOn(id, cluster string) roster.DiskID {
+func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
 	if m.proposed != nil && text(m.proposed.ClusterID(m.Plan.Digest)) == cluster {
 		return m.proposed.Disk(id)
 	}
 	for i := range m.peers {
 		s := &m.peers[i].last
-		if m.standing(s) == IsCommitted && text(s.Answer.Roster.ClusterID(m.Plan.Digest)) == cluster {
+		if m.status(s) == IsCommitted && text(s.Answer.Roster.ClusterID(m.Plan.Digest)) == cluster {
 			return s.Answer.Roster.Disk(id)
 		}
 	}
 	return ""
 }
 
-// agreed is rule 1 for one peer: it is prepared and proposes what I propose, or it is bound to
+// agreed is rule 1 for one peer: it is prepared and proposes what I propose, or it is committed to
 // that.
-func (m Machine) agreed(k *knowledge, p []Seat, r roster.Roster) bool {
-	switch m.standing(&k.last) {
+func (m Machine) agreed(k *peerState, p []Seat, r roster.Roster) bool {
+	switch m.status(&k.last) {
 	case IsPrepared:
 		return slices.Equal(k.last.Answer.Proposal, p)
 	case IsCommitted:
@@ -352,11 +352,11 @@ func (m Machine) View() View {
 	for i := range m.peers {
 		k := &m.peers[i]
 		v.Peers[i] = PeerView{
-			Member: k.member, Now: m.standing(&k.last), LeftOut: slices.Contains(m.Without, k.member.Name),
-			Agreed: p != nil && m.agreed(k, p, v.Roster), Bound: k.bound, Firm: k.firm, Last: k.last,
+			Member: k.member, Now: m.status(&k.last), LeftOut: slices.Contains(m.Without, k.member.Name),
+			Agreed: p != nil && m.agreed(k, p, v.Roster), Bound: k.committed, Firm: k.stable, Last: k.last,
 		}
 		if v.Peers[i].Now == Runs && m.State == Prepared {
-			v.Peers[i].Counted = m.bornOn(k.member.ID, k.last.ClusterID) != ""
+			v.Peers[i].Counted = m.bootstrapDisk(k.member.ID, k.last.ClusterID) != ""
 		}
 	}
 	return v
@@ -368,7 +368,7 @@ func (m Machine) Answer() Answer {
 		Format: Format, Digest: m.Plan.Digest, MemberID: m.Plan.Self, Nonce: m.Nonce, State: m.State,
 		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn, Members: m.Plan.Members, Content: m.Plan.Content, Past: m.Past,
 	}
-	if m.bound() {
+	if m.committed() {
 		a.ClusterID, a.Roster = m.ClusterID, m.Roster
 	}
 	return a
@@ -383,14 +383,14 @@ func (m Machine) String() string {
 			b.WriteByte(' ')
 		}
 	}
-	put(m.Nonce, m.Plan.Digest, string(m.State), string(m.Disk), m.ClusterID, mark(m.fresh), m.own().String())
+	put(m.Nonce, m.Plan.Digest, string(m.State), string(m.Disk), m.ClusterID, plusMinus(m.fresh), m.own().String())
 	for _, s := range m.proposed {
 		put(string(s.Disk))
 	}
 	for i := range m.peers {
 		k := &m.peers[i]
 		a := &k.last.Answer
-		put("/", k.member.ID, m.standing(&k.last).String(), mark(k.bound), mark(k.firm), k.list, k.since.String(), k.last.ClusterID)
+		put("/", k.member.ID, m.status(&k.last).String(), plusMinus(k.committed), plusMinus(k.stable), k.list, k.since.String(), k.last.ClusterID)
 		put(a.Nonce, string(a.Disk), a.ClusterID)
 		for _, s := range a.Proposal {
 			put(s.Member, string(s.Disk), s.Nonce)
@@ -402,7 +402,7 @@ func (m Machine) String() string {
 	return b.String()
 }
 
-func mark(yes bool) string {
+func plusMinus(yes bool) string {
 	if yes {
 		return "+"
 	}

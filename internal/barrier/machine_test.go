@@ -69,7 +69,7 @@ func proposing(s Sighting, p []Seat) Sighting {
 	return s
 }
 
-func boundTo(s Sighting, r roster.Roster) Sighting {
+func committedTo(s Sighting, r roster.Roster) Sighting {
 	s.Answer.Roster, s.Answer.Disk = r, r.Disk(s.Answer.MemberID)
 	return s
 }
@@ -80,7 +80,7 @@ func etcdAt(id, cluster string, listed ...Member) Sighting {
 	return Sighting{Peer: id, Kind: Etcd, ClusterID: cluster, Members: listed}
 }
 
-func silent(id string) Sighting { return Sighting{Peer: id} }
+func unreachable(id string) Sighting { return Sighting{Peer: id} }
 
 func withDigest(s Sighting, digest string) Sighting {
 	s.Answer.Digest = digest
@@ -94,14 +94,14 @@ func withMember(s Sighting, id string) Sighting {
 
 func round(peers ...Sighting) Round { return Round{Peers: peers} }
 
-// TestStanding: what one sighting of b means for a, whose disk is bound.
-func TestStanding(t *testing.T) {
+// TestStatus: what one probe result of b means for a, whose disk is committed.
+func TestStatus(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		s    Sighting
 		want Standing
 	}{
-		{"silence", silent("b1"), Silent},
+		{"silence", unreachable("b1"), Silent},
 		{"garbage", Sighting{Peer: "b1", Kind: Garbage}, Unknown},
 		{"waiting", agentAt("b1", "n", Waiting), IsWaiting},
 		{"prepared", agentAt("b1", "n", Prepared), IsPrepared},
@@ -120,7 +120,7 @@ func TestStanding(t *testing.T) {
 		{"another cluster", etcdAt("b1", "c9", Member{ID: "a1", Started: true}), Runs},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := NewMachine(start(Committed)).Observe(round(tt.s, silent("c2")), 0)
+			m := NewMachine(start(Committed)).Observe(round(tt.s, unreachable("c2")), 0)
 			if got := m.View().Peers[0].Now; got != tt.want {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
@@ -128,10 +128,10 @@ func TestStanding(t *testing.T) {
 	}
 }
 
-// TestStandingUnbound: for a disk that is not bound, every etcd only counts as running.
-func TestStandingUnbound(t *testing.T) {
+// TestStatusUncommitted: for a disk that is not committed, every etcd only counts as running.
+func TestStatusUncommitted(t *testing.T) {
 	for _, state := range []State{Waiting, Prepared} {
-		m := NewMachine(start(state)).Observe(round(etcdAt("b1", mine(), Member{ID: "a1"}), silent("c2")), 0)
+		m := NewMachine(start(state)).Observe(round(etcdAt("b1", mine(), Member{ID: "a1"}), unreachable("c2")), 0)
 		if got := m.View().Peers[0].Now; got != Runs {
 			t.Errorf("%s: %v", state, got)
 		}
@@ -149,7 +149,7 @@ func TestOtherToken(t *testing.T) {
 	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Now; got != Astray {
 		t.Errorf("at another's URL: %v", got)
 	}
-	// An agent never says this: its own member is not in its plan, or its URL is another one
+	// An agent never reports this: its own member is not in its plan, or its URL is another one
 	// under the same digest.
 	s.Answer.Members[0].ID = "f8"
 	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Now; got != Astray {
@@ -161,7 +161,7 @@ func TestOtherToken(t *testing.T) {
 	}
 }
 
-// TestSelf: what answers at my own URL.
+// TestSelf: what answers at this member's own URL.
 func TestSelf(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -172,7 +172,7 @@ func TestSelf(t *testing.T) {
 		{"this run, before it planned again", withDigest(agentAt("a1", "me", Waiting), "old"), Mine},
 		{"another run", agentAt("a1", "other", Committed), Double},
 		{"another member", agentAt("b1", "n", Waiting), Astray},
-		{"nothing", silent("a1"), Silent},
+		{"nothing", unreachable("a1"), Silent},
 		{"garbage", Sighting{Peer: "a1", Kind: Garbage}, Unknown},
 		{"etcd of mine", etcdAt("a1", mine(), Member{ID: "a1"}), Unstarted},
 		{"etcd of mine, which is me", etcdAt("a1", mine(), Member{ID: "a1", Started: true}), Started},
@@ -187,7 +187,7 @@ func TestSelf(t *testing.T) {
 	}
 }
 
-// TestProposal: the roster that a prepared disk would be bound to.
+// TestProposal: the roster that a prepared disk would be committed to.
 func TestProposal(t *testing.T) {
 	b, c := agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)
 	for _, tt := range []struct {
@@ -198,13 +198,13 @@ func TestProposal(t *testing.T) {
 	}{
 		{"all prepared", nil, b, c, proposed("me", "nb", "nc")},
 		{"one waits", nil, b, agentAt("c2", "nc", Waiting), nil},
-		{"one is silent", nil, b, silent("c2"), nil},
+		{"one is silent", nil, b, unreachable("c2"), nil},
 		{"one is released", nil, b, agentAt("c2", "nc", Released), nil},
 		{"one has another plan", nil, b, withDigest(c, "x"), nil},
 		{"one is bound", nil, b, agentAt("c2", "nc", Committed), proposed("me", "nb", "nc")},
 		{"an unknown etcd", nil, b, etcdAt("c2", "c9"), nil},
 		{"an etcd of the roster that a peer is bound to", nil, agentAt("b1", "nb", Committed), etcdAt("c2", mine()), proposed("me", "nb", "")},
-		{"one left out", []string{"c"}, b, silent("c2"), proposed("me", "nb", "")[:2]},
+		{"one left out", []string{"c"}, b, unreachable("c2"), proposed("me", "nb", "")[:2]},
 		{"one left out that answers", []string{"c"}, b, c, proposed("me", "nb", "")[:2]},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -241,7 +241,7 @@ func TestAgreed(t *testing.T) {
 		{"another run of c", proposing(agentAt("b1", "nb", Prepared), proposed("me", "nb", "x")), false},
 		{"one seat less", proposing(agentAt("b1", "nb", Prepared), all[:2]), false},
 		{"bound to it", agentAt("b1", "nb", Committed), true},
-		{"bound to another", boundTo(agentAt("b1", "nb", Committed), abc(diskX, diskB, diskC)), false},
+		{"bound to another", committedTo(agentAt("b1", "nb", Committed), abc(diskX, diskB, diskC)), false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			v := NewMachine(start(Prepared)).Observe(round(tt.b, c), 0).View()
@@ -252,7 +252,7 @@ func TestAgreed(t *testing.T) {
 	}
 }
 
-// TestCounted: an etcd of a birth that I propose, or to which a peer is bound.
+// TestCounted: an etcd of a bootstrap that I propose, or to which a peer is committed.
 func TestCounted(t *testing.T) {
 	b, c := agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)
 	whole := NewMachine(start(Prepared)).Observe(round(b, c), 0)
@@ -291,8 +291,8 @@ func TestCounted(t *testing.T) {
 	}
 }
 
-// TestBound: the result of a sequence of sightings of b.
-func TestBound(t *testing.T) {
+// TestCommitted: the result of a sequence of probe results of b.
+func TestCommitted(t *testing.T) {
 	c, r := agentAt("b1", "1", Committed), agentAt("b1", "1", Released)
 	for _, tt := range []struct {
 		name string
@@ -303,8 +303,8 @@ func TestBound(t *testing.T) {
 		{"prepared", []Sighting{agentAt("b1", "1", Prepared)}, false},
 		{"committed", []Sighting{c}, true},
 		{"released", []Sighting{r}, true},
-		{"committed to another roster", []Sighting{boundTo(c, abc(diskA, diskX, diskC))}, false},
-		{"committed, then silent", []Sighting{c, silent("b1")}, true},
+		{"committed to another roster", []Sighting{committedTo(c, abc(diskA, diskX, diskC))}, false},
+		{"committed, then silent", []Sighting{c, unreachable("b1")}, true},
 		{"committed, then another disk", []Sighting{c, agentAt("b1", "2", Waiting)}, true},
 		{"committed, then another plan", []Sighting{c, withDigest(c, "x")}, true},
 		{"committed, then etcd", []Sighting{c, etcdAt("b1", mine())}, true},
@@ -322,15 +322,15 @@ func TestBound(t *testing.T) {
 			}
 		})
 	}
-	// Sightings before my own commit count, if they are of the same roster.
-	m := NewMachine(start(Prepared)).Observe(round(c, boundTo(agentAt("c2", "1", Committed), abc(diskX, diskB, diskC))), 0).Commit(allThree())
+	// Sightings before this member's own commit count, if they are of the same roster.
+	m := NewMachine(start(Prepared)).Observe(round(c, committedTo(agentAt("c2", "1", Committed), abc(diskX, diskB, diskC))), 0).Commit(allThree())
 	if v := m.View(); !v.Peers[0].Bound || v.Peers[1].Bound {
 		t.Errorf("after the commit: b %t, c %t", v.Peers[0].Bound, v.Peers[1].Bound)
 	}
 }
 
-// TestFirm: which lists of an etcd of my cluster count.
-func TestFirm(t *testing.T) {
+// TestStableList: which lists of an etcd of this agent's cluster count.
+func TestStableList(t *testing.T) {
 	none := []Member{{ID: "a1"}, {ID: "b1"}, {ID: "c2"}}
 	some := []Member{{ID: "a1"}, {ID: "b1", Started: true}, {ID: "c2"}}
 	all := []Member{{ID: "a1"}, {ID: "b1", Started: true}, {ID: "c2", Started: true}}
@@ -367,7 +367,7 @@ func TestFirm(t *testing.T) {
 	}
 	slow := round(etcdAt("b1", at(0, none).id, none...))
 	slow.Took = RoundTime // its answers may be that old
-	if m := NewMachine(start(Committed)).Observe(round(etcdAt("b1", at(0, none).id, none...)), 0); m.Observe(slow, RoundTime+settled/2).View().Peers[0].Firm {
+	if m := NewMachine(start(Committed)).Observe(round(etcdAt("b1", at(0, none).id, none...)), 0); m.Observe(slow, RoundTime+stableListTime/2).View().Peers[0].Firm {
 		t.Error("the duration of a round counts as time between two rounds")
 	}
 	// A member that the roster leaves out is not awaited, but must be listed.
@@ -442,7 +442,7 @@ func TestLeftOut(t *testing.T) {
 	}
 }
 
-// TestFirstEdition: a seed without a roster has its cluster's ID, and no peer is bound to it.
+// TestFirstEdition: a seed without a roster has its cluster's ID, and no peer is committed to it.
 func TestFirstEdition(t *testing.T) {
 	s := Start{Nonce: "me", Plan: trio(), State: Committed, ClusterID: "c1"}
 	m := NewMachine(s).Observe(round(etcdAt("b1", "c1", Member{ID: "a1"}), agentAt("c2", "n", Committed)), 0)
@@ -455,7 +455,7 @@ func TestFirstEdition(t *testing.T) {
 func TestMachineIsAValue(t *testing.T) {
 	m := NewMachine(start(Prepared)).Observe(round(agentAt("b1", "1", Committed), agentAt("c2", "1", Prepared)), 0)
 	before := m.String()
-	_ = m.Observe(round(agentAt("b1", "2", Committed), silent("c2")), time.Hour)
+	_ = m.Observe(round(agentAt("b1", "2", Committed), unreachable("c2")), time.Hour)
 	_ = m.Commit(allThree())
 	_ = m.Commit(allThree()).Release()
 	_ = m.Replan(trio())
@@ -467,7 +467,7 @@ func TestMachineIsAValue(t *testing.T) {
 	}
 }
 
-func TestStandingNames(t *testing.T) {
+func TestStatusNames(t *testing.T) {
 	if Double.String() != "another run of this member" || Removed.String() != "running, does not list this member" || !IsReleased.Agrees() || Runs.Agrees() || !Removed.Etcd() || Mine.Etcd() {
 		t.Error("standings are shifted")
 	}
@@ -496,13 +496,13 @@ func TestMachineString(t *testing.T) {
 	elsewhere := agentAt("b1", "nb", Prepared)
 	elsewhere.Answer.Disk = diskX
 	sightings := []Sighting{
-		silent("b1"),
+		unreachable("b1"),
 		{Peer: "b1", Kind: Garbage},
 		agentAt("b1", "nb", Waiting), agentAt("b1", "n2", Waiting),
 		b, elsewhere, agentAt("b1", "n2", Prepared), proposing(b, all), proposing(b, proposed("other", "nb", "nc")), proposing(b, all[:2]),
 		withDigest(b, "x"), withMember(b, "c2"),
-		agentAt("b1", "nb", Committed), boundTo(agentAt("b1", "nb", Committed), abc(diskA, diskB, diskX)), boundTo(agentAt("b1", "nb", Committed), abc(diskA, diskX, diskC)),
-		agentAt("b1", "nb", Released), boundTo(agentAt("b1", "nb", Released), abc(diskA, diskB, diskX)),
+		agentAt("b1", "nb", Committed), committedTo(agentAt("b1", "nb", Committed), abc(diskA, diskB, diskX)), committedTo(agentAt("b1", "nb", Committed), abc(diskA, diskX, diskC)),
+		agentAt("b1", "nb", Released), committedTo(agentAt("b1", "nb", Released), abc(diskA, diskB, diskX)),
 		etcdAt("b1", mine()), etcdAt("b1", mine(), Member{ID: "a1"}), etcdAt("b1", mine(), Member{ID: "a1", Started: true}),
 		etcdAt("b1", mine(), Member{ID: "b1", Started: true}), etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1", Started: true}, Member{ID: "c2", Started: true}),
 		etcdAt("b1", "c9"), etcdAt("b1", "c8", Member{ID: "a1"}),
@@ -510,10 +510,10 @@ func TestMachineString(t *testing.T) {
 	c := proposing(agentAt("c2", "nc", Prepared), all)
 	var machines []Machine
 	for _, state := range []State{Waiting, Prepared, Committed, Released} {
-		machines = append(machines, NewMachine(start(state)), NewMachine(start(state)).Observe(round(silent("b1"), silent("c2")), 0))
+		machines = append(machines, NewMachine(start(state)), NewMachine(start(state)).Observe(round(unreachable("b1"), unreachable("c2")), 0))
 		for _, s := range sightings {
 			once := NewMachine(start(state)).Observe(round(s, c), time.Second)
-			machines = append(machines, once, once.Observe(round(s, c), time.Hour), once.Observe(round(s, silent("c2")), time.Hour), once.Observe(round(silent("b1"), c), time.Second))
+			machines = append(machines, once, once.Observe(round(s, c), time.Hour), once.Observe(round(s, unreachable("c2")), time.Hour), once.Observe(round(unreachable("b1"), c), time.Second))
 		}
 	}
 	texts := make(map[string]string)
@@ -521,8 +521,8 @@ func TestMachineString(t *testing.T) {
 		v, a := m.View(), m.Answer()
 		text := fmt.Append(nil, v.State, v.Disk, v.Roster, v.ClusterID, v.Fresh, v.Self, a.Proposal)
 		for _, p := range v.Peers {
-			said := p.Last.Answer
-			text = fmt.Append(text, p.Member.ID, p.Now, p.LeftOut, p.Agreed, p.Counted, p.Bound, p.Firm, said.Nonce, said.Disk, said.Proposal, said.Roster)
+			reply := p.Last.Answer
+			text = fmt.Append(text, p.Member.ID, p.Now, p.LeftOut, p.Agreed, p.Counted, p.Bound, p.Firm, reply.Nonce, reply.Disk, reply.Proposal, reply.Roster)
 		}
 		known := string(text)
 		if other, ok := texts[m.String()]; ok && other != known {

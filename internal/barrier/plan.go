@@ -43,7 +43,7 @@ func (p Plan) Me() Member {
 	return Member{ID: p.Self}
 }
 
-// Seat is one line of a proposal: the disk and the run that an agent reached itself at a
+// Seat is one entry of a proposal. It names the disk and the run that an agent found at a
 // member's URL.
 type Seat struct {
 	roster.Seat

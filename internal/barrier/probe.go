@@ -15,14 +15,14 @@ import (
 // prober asks members for their state.
 type prober struct {
 	client
-	// patience is how long a complete round still waits for the answer at my own URL.
-	patience  time.Duration
-	missedOwn bool // that was too short the last time
+	// selfWait is how long a complete round still waits for the answer at this member's own URL.
+	selfWait   time.Duration
+	missedSelf bool // that was too short the last time
 }
 
 // round asks every other member at the same time, and this member's own URL if last is nil.
 // Otherwise, last is what answered there before.
-func (p *prober) round(ctx context.Context, plan Plan, c call, last *Sighting) Round {
+func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Sighting) Round {
 	ctx, cancel := context.WithTimeout(ctx, plan.RoundTime())
 	defer cancel()
 	others := plan.Others()
@@ -48,27 +48,27 @@ func (p *prober) round(ctx context.Context, plan Plan, c call, last *Sighting) R
 		wg.Go(func() { r.Peers[i] = ask(m) })
 	}
 	wg.Wait()
-	patience := p.patience
+	selfWait := p.selfWait
 	if slices.ContainsFunc(r.Peers, func(s Sighting) bool { return s.Kind == Etcd }) {
-		patience = max(patience, lastSelfTime)
-		if last != nil { // that may be this very member, at my URL since a moment ago
+		selfWait = max(selfWait, selfWaitLong)
+		if last != nil { // that may be this very member, at this member's URL since a moment ago
 			<-own
 			go func() { own <- ask(plan.Me()) }()
 		}
 	}
-	if p.missedOwn && slices.ContainsFunc(r.Peers, func(s Sighting) bool { return s.Kind == NoAnswer }) {
-		patience = max(patience, lastSelfTime) // it may lead to a distant machine, and there is time to find out
+	if p.missedSelf && slices.ContainsFunc(r.Peers, func(s Sighting) bool { return s.Kind == NoAnswer }) {
+		selfWait = max(selfWait, selfWaitLong) // it may lead to a distant machine, and there is time to find out
 	}
 	select {
 	case r.Self = <-own:
-	case <-time.After(patience):
+	case <-time.After(selfWait):
 	}
-	p.missedOwn = r.Self.Cause == CauseNotAwaited
+	p.missedSelf = r.Self.Cause == CauseNotAwaited
 	return r
 }
 
 // member asks at the member's peer URLs, in their order, until one answers.
-func (p *prober) member(ctx context.Context, m Member, c call, maxAge time.Duration) Sighting {
+func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge time.Duration) Sighting {
 	switch len(m.PeerURLs) {
 	case 0:
 		return Sighting{Peer: m.ID, Cause: CauseOther, Detail: "it has no peer URL"}
@@ -78,7 +78,7 @@ func (p *prober) member(ctx context.Context, m Member, c call, maxAge time.Durat
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan Sighting, len(m.PeerURLs))
-	var silent Sighting
+	var unreachable Sighting
 	for asked, answered := 0, 0; answered < len(m.PeerURLs); {
 		var next <-chan time.Time // stays nil, which blocks, if no URL is left
 		if asked < len(m.PeerURLs) {
@@ -93,17 +93,17 @@ func (p *prober) member(ctx context.Context, m Member, c call, maxAge time.Durat
 				return s
 			}
 			answered++
-			if !silent.Busy && silent.Trust == Trusted { // or it says more than the others
-				silent = s
+			if !unreachable.Busy && unreachable.Trust == Trusted { // or it reports more than the others
+				unreachable = s
 			}
 		case <-next:
 		}
 	}
-	return silent
+	return unreachable
 }
 
 // ask probes one URL. If maxAge is not 0, a connection to an agent serves later rounds for that long.
-func (p *prober) ask(ctx context.Context, id, raw string, c call, maxAge time.Duration) Sighting {
+func (p *prober) ask(ctx context.Context, id, raw string, c announcement, maxAge time.Duration) Sighting {
 	s := Sighting{Peer: id, URL: raw}
 	u, ok := hosturl.Split(raw)
 	if !ok {
@@ -112,7 +112,7 @@ func (p *prober) ask(ctx context.Context, id, raw string, c call, maxAge time.Du
 	}
 	header := http.Header{planHeader: {c.digest}}
 	if c.id != "" {
-		header.Set(callHeader, c.String())
+		header.Set(announcementHeader, c.String())
 	}
 	session := p.begin(u, header, maxAge)
 	s.identify(ctx, session)
@@ -135,7 +135,7 @@ func (s *Sighting) identify(ctx context.Context, session *session) {
 		s.Trust = RefusesMine
 		s.Cause, s.Detail = parseRefusal(resp.body)
 	case resp.status == http.StatusOK && resp.bodyErr != nil:
-		s.Kind, s.Detail = Garbage, "answer broken off: "+clean(resp.bodyErr.Error())
+		s.Kind, s.Detail = Garbage, "answer broken off: "+sanitize(resp.bodyErr.Error())
 	case resp.status == http.StatusOK:
 		if s.Answer, err = parseAnswer(resp.body); err != nil {
 			s.Kind, s.Detail = Garbage, err.Error()
@@ -180,7 +180,7 @@ func (s *Sighting) identifyEtcd(ctx context.Context, session *session) {
 	s.Kind, s.ClusterID = Etcd, id
 	for _, m := range list {
 		s.Members = append(s.Members, Member{
-			ID: text(m.ID), Name: clean(m.Name), PeerURLs: cleanAll(m.PeerURLs), ClientURLs: cleanAll(m.ClientURLs),
+			ID: text(m.ID), Name: sanitize(m.Name), PeerURLs: sanitizeAll(m.PeerURLs), ClientURLs: sanitizeAll(m.ClientURLs),
 			Learner: m.IsLearner, Started: len(m.ClientURLs) > 0,
 		})
 	}
@@ -196,7 +196,7 @@ func etcdVersion(ctx context.Context, session *session) string {
 	if err != nil || len(resp.body) > maxVersion || json.Unmarshal(resp.body, &v) != nil {
 		return ""
 	}
-	return clean(v.Server)
+	return sanitize(v.Server)
 }
 
 // maxVersion limits the body of etcd's /version.

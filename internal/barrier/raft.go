@@ -11,22 +11,22 @@ import (
 // member: https://github.com/etcd-io/etcd, server/etcdserver/api/rafthttp.
 const raftPath = "/raft"
 
-// maxCallers limits what strangers can make this agent remember.
-const maxCallers = 4 * MaxMembers
+// maxRaftClients limits what unknown clients can make this agent remember.
+const maxRaftClients = 4 * MaxMembers
 
 // Caller is an etcd that calls here for a member: it reaches this very process at that
 // member's URL.
 type Caller struct {
 	From, To, Cluster string
-	// PeerURLs are the caller's own URLs, as it gives them: a joining etcd with an empty
+	// PeerURLs are the client's own URLs, as it gives them: a joining etcd with an empty
 	// database knows its peers only by them.
 	PeerURLs []string
 	// At is when it called last, since boot.
 	At time.Duration
 }
 
-// callers are the etcds that have called, by caller and called member.
-type callers map[[3]string]Caller
+// raftClients are the etcds that have sent a request, by caller and called member.
+type raftClients map[[3]string]Caller
 
 // raft records the caller. Every answer to it is 404.
 func (b *Barrier) raft(h http.Header) {
@@ -35,19 +35,19 @@ func (b *Barrier) raft(h http.Header) {
 		return
 	}
 	if urls := h.Get("X-PeerURLs"); urls != "" {
-		c.PeerURLs = cleanAll(strings.Split(urls, ","))
+		c.PeerURLs = sanitizeAll(strings.Split(urls, ","))
 	}
 	c.At = b.clock()
 	key := [3]string{c.From, c.To, c.Cluster}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, known := b.callers[key]
-	if !known && len(b.callers) >= maxCallers {
+	_, known := b.raftClients[key]
+	if !known && len(b.raftClients) >= maxRaftClients {
 		return
 	}
-	b.callers[key] = c
+	b.raftClients[key] = c
 	if !known {
-		signal(b.news)
+		signal(b.wake)
 	}
 }
 
@@ -56,12 +56,12 @@ func headerID(h http.Header, name string) string {
 	return strings.TrimLeft(strings.ToLower(h.Get(name)), "0")
 }
 
-// Callers lists the etcds of a cluster that have called here for one of its
+// Callers lists the etcds of a cluster that have sent a request here for one of its
 // members, in ascending order.
 func (b *Barrier) Callers(member, cluster string) (list []Caller) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, c := range b.callers {
+	for _, c := range b.raftClients {
 		if c.To == member && c.Cluster == cluster {
 			list = append(list, c)
 		}

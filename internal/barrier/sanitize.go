@@ -7,8 +7,8 @@ import (
 
 func unprintable(r rune) bool { return !unicode.IsPrint(r) }
 
-// clean makes a foreign string safe to show.
-func clean(s string) string { return cut(printable(s), maxText) }
+// sanitize makes a foreign string safe to show.
+func sanitize(s string) string { return truncate(printable(s), maxText) }
 
 func printable(s string) string {
 	return strings.Map(func(r rune) rune {
@@ -19,12 +19,12 @@ func printable(s string) string {
 	}, s)
 }
 
-func cut(s string, limit int) string { return s[:min(len(s), limit)] }
+func truncate(s string, limit int) string { return s[:min(len(s), limit)] }
 
-func cleanAll(list []string) []string {
+func sanitizeAll(list []string) []string {
 	out := make([]string, 0, min(len(list), MaxMembers))
 	for _, s := range list[:min(len(list), MaxMembers)] {
-		out = append(out, clean(s))
+		out = append(out, sanitize(s))
 	}
 	return out
 }

@@ -28,13 +28,13 @@ const (
 	maxRequests = MaxMembers
 	// maxContent is how many peers may read a snapshot at the same time; others try again
 	// later.
-	maxContent = 16
-	maxHeader  = 4 << 10
-	callHeader = "Etcdinit-Call"
-	// planHeader has the digest of the caller's plan. A caller with this agent's plan gets no list of the
+	maxContent         = 16
+	maxHeader          = 4 << 10
+	announcementHeader = "Etcdinit-Call"
+	// planHeader has the digest of the client's plan. A client with this agent's plan gets no list of the
 	// members: it has the same list, and each round would otherwise carry N³ members in all.
 	planHeader = "Etcdinit-Plan"
-	// refusedHeader marks the answer to a caller whose certificate etcd would refuse. It gives
+	// refusedHeader marks the answer to a client whose certificate etcd would refuse. It gives
 	// the reason, and nothing about this agent.
 	refusedHeader = "Etcdinit-Refused"
 	// busyHeader tells the 503 of an agent from that of a proxy whose host is dead.
@@ -44,26 +44,26 @@ const (
 
 // answerFunc returns the answer for a peer, and a function that records that it was sent. If the
 // answer is nil, the peer must ask again later.
-type answerFunc func(c call, known bool) (a *Answer, sent func())
+type answerFunc func(c announcement, known bool) (a *Answer, sent func())
 
 // server answers peers on the member's listen-peer-urls.
 type server struct {
 	http      http.Server
 	busy      chan struct{} // one token for each request in progress
 	reading   chan struct{} // and one for each snapshot that is being read
-	material  *peertls.Checker
+	checker   *peertls.Checker
 	snapshot  func() (*os.File, error) // nil: this agent serves no snapshot
 	answer    answerFunc
-	refused   func(c call, known bool, why refusal)
-	raft      func(http.Header) // is called for each call of an etcd
+	refused   func(c announcement, known bool, reason refusal)
+	raft      func(http.Header) // is called for each request of an etcd
 	listeners []net.Listener
 	done      sync.WaitGroup
 }
 
-func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error), answer answerFunc, refused func(c call, known bool, why refusal), raft func(http.Header), z *zap.Logger) (*server, error) {
-	s := &server{busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent), material: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft}
+func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error), answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header), z *zap.Logger) (*server, error) {
+	s := &server{busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent), checker: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft}
 	s.http = http.Server{
-		Handler: s, ReadHeaderTimeout: ioTimeout, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, IdleTimeout: waitingLineTime,
+		Handler: s, ReadHeaderTimeout: ioTimeout, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, IdleTimeout: waitingConnectionAge,
 		MaxHeaderBytes: maxHeader, ErrorLog: log.New(debugWriter{z}, "", 0), //nolint:forbidigo // net/http wants one; it writes to the zap logger
 		TLSNextProto:                 map[string]func(*http.Server, *tls.Conn, http.Handler){},
 		DisableGeneralOptionsHandler: true, // it would answer "OPTIONS *" with 200
@@ -96,7 +96,7 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Check
 // ServeHTTP knows only these paths. It never answers anything else with 200, 403 or 410:
 // running etcds of the cluster call this address too, and a 403 makes them stop.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Connection", "close") // an etcd must dial for each call, which shows where its name leads
+	w.Header().Set("Connection", "close") // an etcd must dial for each request, which shows where its name leads
 	content := r.URL.Path == ContentPath && s.snapshot != nil
 	work := s.busy
 	if content { // a slow reader does not keep others from asking
@@ -109,17 +109,17 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		busy(w)
 		return
 	}
-	if strings.HasPrefix(r.URL.Path, raftPath) && len(s.checkCaller(r)) == 0 {
+	if strings.HasPrefix(r.URL.Path, raftPath) && len(s.checkClient(r)) == 0 {
 		s.raft(r.Header)
 	}
 	if r.URL.Path != Path && !content || r.URL.RawQuery != "" || r.Method != http.MethodGet {
 		http.NotFound(w, r)
 		return
 	}
-	c, known := parseCall(r.Header.Get(callHeader))
-	if why := s.checkCaller(r); len(why) > 0 {
-		text := cut(printable(why.String()), maxRefusal)
-		s.refused(c, known, refusal{why: text, cause: causeOf(why)})
+	c, known := parseAnnouncement(r.Header.Get(announcementHeader))
+	if reason := s.checkClient(r); len(reason) > 0 {
+		text := truncate(printable(reason.String()), maxRefusal)
+		s.refused(c, known, refusal{reason: text, cause: causeOf(reason)})
 		w.Header().Set(refusedHeader, "certificate")
 		http.Error(w, text, http.StatusServiceUnavailable)
 		return
@@ -153,17 +153,17 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // acceptedKey is the key of a *bool in a connection's context: its caller was accepted.
 type acceptedKey struct{}
 
-// checkCaller says why etcd would refuse a caller. Like etcd, it checks a connection only once.
-func (s *server) checkCaller(r *http.Request) peertls.Findings {
+// checkClient reports why etcd would refuse a client. Like etcd, it checks a connection only once.
+func (s *server) checkClient(r *http.Request) peertls.Findings {
 	accepted, known := r.Context().Value(acceptedKey{}).(*bool)
 	if known && *accepted {
 		return nil
 	}
-	why := s.material.CheckCaller(r.Context(), r.TLS, r.RemoteAddr)
+	reason := s.checker.CheckCaller(r.Context(), r.TLS, r.RemoteAddr)
 	if known {
-		*accepted = len(why) == 0
+		*accepted = len(reason) == 0
 	}
-	return why
+	return reason
 }
 
 // busy tells a peer to ask again.
@@ -186,13 +186,13 @@ func (s *server) content(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	http.ServeContent(patient{w}, r, "", info.ModTime(), f)
+	http.ServeContent(deadlineWriter{w}, r, "", info.ModTime(), f)
 }
 
-// patient gives each part of a long answer as much time as a short answer has in total.
-type patient struct{ http.ResponseWriter }
+// deadlineWriter renews the write deadline for each part of a long response.
+type deadlineWriter struct{ http.ResponseWriter }
 
-func (p patient) Write(b []byte) (int, error) {
+func (p deadlineWriter) Write(b []byte) (int, error) {
 	if err := http.NewResponseController(p.ResponseWriter).SetWriteDeadline(time.Now().Add(contentTimeout)); err != nil {
 		return 0, err
 	}

@@ -60,7 +60,7 @@ func TestTaken(t *testing.T) {
 				return
 			}
 			w.Header().Set("X-Etcd-Cluster-Id", tt.cluster)
-			say(w, "[]")
+			respond(w, "[]")
 		}))
 		if err := start(srv.URL); !errors.As(err, &taken) || taken.By.Kind != tt.kind || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("by %s: %v", tt.name, err)
@@ -69,19 +69,19 @@ func TestTaken(t *testing.T) {
 	}
 }
 
-// deaf is a peer that is gone.
-type deaf struct{ *httptest.ResponseRecorder }
+// blocked is a peer that is gone.
+type blocked struct{ *httptest.ResponseRecorder }
 
-func (deaf) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
+func (blocked) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
 // TestSent: an answer that was not sent does not count.
 func TestSent(t *testing.T) {
 	sent := 0
-	s := &server{busy: make(chan struct{}, 1), material: &peertls.Checker{}, answer: func(call, bool) (*Answer, func()) { return &Answer{}, func() { sent++ } }}
+	s := &server{busy: make(chan struct{}, 1), checker: &peertls.Checker{}, answer: func(announcement, bool) (*Answer, func()) { return &Answer{}, func() { sent++ } }}
 	serve := func(w http.ResponseWriter) {
 		s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path, http.NoBody))
 	}
-	serve(deaf{httptest.NewRecorder()})
+	serve(blocked{httptest.NewRecorder()})
 	if sent != 0 {
 		t.Error("told a peer that has gone")
 	}
@@ -91,7 +91,7 @@ func TestSent(t *testing.T) {
 	}
 }
 
-// woken reports whether there is news.
+// woken reports whether there wakes the agent.
 func woken(b *Barrier) bool {
 	select {
 	case <-b.News():
@@ -151,7 +151,7 @@ func TestOptionsOfAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closeIt(t, c)
-	say(c, "OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n")
+	respond(c, "OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n")
 	line, err := bufio.NewReader(c).ReadString('\n')
 	if err != nil || !strings.HasPrefix(line, "HTTP/1.1 404 ") {
 		t.Errorf("OPTIONS *: %q, %v", line, err)
@@ -160,7 +160,7 @@ func TestOptionsOfAll(t *testing.T) {
 
 // TestOverload: beyond the limit of requests, 503.
 func TestOverload(t *testing.T) {
-	s := &server{busy: make(chan struct{}, 1), material: &peertls.Checker{}, answer: func(call, bool) (*Answer, func()) { return &Answer{}, func() {} }}
+	s := &server{busy: make(chan struct{}, 1), checker: &peertls.Checker{}, answer: func(announcement, bool) (*Answer, func()) { return &Answer{}, func() {} }}
 	s.busy <- struct{}{}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path, http.NoBody))
@@ -204,7 +204,7 @@ func TestSlowLoris(t *testing.T) {
 		}
 		held = append(held, c)
 	}
-	if got := selfSeen(t, b); got != Mine {
+	if got := selfStatus(t, b); got != Mine {
 		t.Errorf("with a slow host at the door, my own probe sees: %v", got)
 	}
 	start := time.Now()

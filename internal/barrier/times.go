@@ -24,26 +24,26 @@ func (p Plan) connectionAge(m Member, own State) time.Duration {
 	case m.ID == p.Self:
 		return 0
 	case own == Waiting:
-		return waitingLineTime
+		return waitingConnectionAge
 	}
 	return p.RoundTime() / 2
 }
 
 // Asking.
 const (
-	// selfTime is the patience of an agent that makes many rounds: if the network does not route
+	// selfWaitShort is the wait limit of an agent that makes many rounds: if the network does not route
 	// packets back to their sender (NAT without hairpin), each round would otherwise take all of
 	// RoundTime.
-	selfTime = 20 * time.Millisecond
-	// lastSelfTime is the patience after a disk was released, since this member's URL may lead to a
+	selfWaitShort = 20 * time.Millisecond
+	// selfWaitLong is the wait limit after a disk was released, since this member's URL may lead to a
 	// copy of it, and where an etcd runs: it may be this very member, on another machine, and must
 	// not be called lost.
-	lastSelfTime = 250 * time.Millisecond
+	selfWaitLong = 250 * time.Millisecond
 	// nextURLTime is how long a member's peer URL may take until its next one is asked as well: the
 	// network of the first may drop packets.
 	nextURLTime = RoundTime / 8
-	// waitingLineTime is for a waiting agent, which only wants to know who is there.
-	waitingLineTime = time.Minute
+	// waitingConnectionAge is for a waiting agent, which only wants to know who is there.
+	waitingConnectionAge = time.Minute
 )
 
 // Answering.
@@ -55,20 +55,20 @@ const (
 
 // How long answers and calls stay valid, and how often calls start a round.
 const (
-	// settled is the time between two equal lists of an etcd: after a restart, etcd 3.4 and 3.5
+	// stableListTime is the time between two equal lists of an etcd: after a restart, etcd 3.4 and 3.5
 	// show an empty or unpublished list for 3 to 33 ms.
-	settled   = time.Second
-	wakeBurst = 20
-	wakeEvery = 250 * time.Millisecond
-	// lately is how long a call counts if the peer does not answer.
-	lately = 10 * time.Second
-	// awhile is how long a call counts for messages: an agent calls at least once in that
+	stableListTime = time.Second
+	wakeBurst      = 20
+	wakeEvery      = 250 * time.Millisecond
+	// oneWayWindow is how long a request counts if the peer does not answer.
+	oneWayWindow = 10 * time.Second
+	// contactWindow is how long a request counts for messages: an agent calls at least once in that
 	// time, even if each round takes all of its limit.
-	awhile = 16 * time.Second
-	// ownTime is how long this agent's answer at its own URL counts.
-	ownTime = 15 * time.Second
-	// missedOwnTime is the same time if no answer came soon enough.
-	missedOwnTime = 5 * time.Second
-	// comeTime is how long a released agent waits for its peers to ask by themselves.
-	comeTime = 50 * time.Millisecond
+	contactWindow = 16 * time.Second
+	// selfProbeInterval is how long this agent's answer at its own URL counts.
+	selfProbeInterval = 15 * time.Second
+	// selfRetryInterval is the same time if no answer came soon enough.
+	selfRetryInterval = 5 * time.Second
+	// lingerGrace is how long a released agent waits for its peers to ask by themselves.
+	lingerGrace = 50 * time.Millisecond
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/peertls/certtest"
 )
 
-// TestRehearsal: what a probe says about the other's certificate, and what CheckOwnCert says
+// TestCertificateFindings: what a probe reports about the other's certificate, and what CheckOwnCert reports
 // about the same one on its own node.
-func TestRehearsal(t *testing.T) {
+func TestCertificateFindings(t *testing.T) {
 	ca, other := certtest.NewAuthority(t, "the CA"), certtest.NewAuthority(t, "another CA")
 	elsewhere, expired, early, client := certtest.Loopback(), certtest.Loopback(), certtest.Loopback(), certtest.Loopback()
 	elsewhere.IPs, elsewhere.Names = nil, []string{"etcd-1.example.org"}
@@ -81,7 +81,7 @@ func TestAutoTLS(t *testing.T) {
 	urls := freeURLs(t, "https", 2)
 	a := startAt(t, urls, 0, peertls.Config{Auto: true})
 	startAt(t, urls, 1, peertls.Config{Auto: true})
-	if got := standings(a.Round(t.Context())); got != "waiting" {
+	if got := statuses(a.Round(t.Context())); got != "waiting" {
 		t.Error(got)
 	}
 }
@@ -97,7 +97,7 @@ func TestMixedSchemes(t *testing.T) {
 	}
 }
 
-func TestBadMaterial(t *testing.T) {
+func TestBadTLSFiles(t *testing.T) {
 	ca := certtest.NewAuthority(t, "the CA")
 	good := ca.Issue("good", certtest.Loopback())
 	other := ca.Issue("other", certtest.Loopback())

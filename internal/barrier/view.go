@@ -17,7 +17,7 @@ const (
 	Garbage              // anything else, or an agent with another format
 )
 
-// Sighting is the result of dialling one member's own peer URL.
+// Sighting is the result of dialing one member's own peer URL.
 type Sighting struct {
 	Peer string
 	Kind Kind
@@ -29,22 +29,22 @@ type Sighting struct {
 	Members   []Member // an Etcd's /members, as far as it has them
 	Version   string   // an Etcd's server version, if known
 	Cause     Cause    // NoAnswer: why
-	Detail    string   // NoAnswer, Garbage: what was seen, in words
-	Certs     []string // findings about its certificate, in words
+	Detail    string   // NoAnswer, Garbage: what was seen, as a message
+	Certs     []string // findings about its certificate, as a message
 	Trust     Trust    // NoAnswer: whether certificates or TLS prevented an answer
 	Busy      bool     // NoAnswer: an agent runs there that tells nothing now; it may be joining
 
-	key string // of an Agent's proposal: each incoming call compares all peers, so it is computed only once
+	key string // of an Agent's proposal: each incoming request compares all peers, so it is computed only once
 }
 
-// Round is one round of probes: a sighting of every other member, and of this agent's own URL.
+// Round is one round of probes: a probe result of every other member, and of this agent's own URL.
 type Round struct {
 	Peers []Sighting
 	Self  Sighting
 	Took  time.Duration // an answer may be as old as that
 }
 
-// Standing is what a sighting means for this agent.
+// Standing is what a probe result means for this agent.
 type Standing int
 
 // The kinds of answer at a member's URL.
@@ -53,17 +53,17 @@ const (
 	Unknown                     // something without meaning: garbage, or another format
 	Astray                      // the agent of another member
 	Differs                     // an agent with another plan
-	IsWaiting                   // an agent with my plan whose disk is empty
+	IsWaiting                   // an agent with this agent's plan whose disk is empty
 	IsPrepared                  // an agent whose disk has an ID
-	IsCommitted                 // an agent whose disk is bound to a roster, not always mine
+	IsCommitted                 // an agent whose disk is committed to a roster, not always mine
 	IsReleased                  // an agent whose etcd may start
-	Runs                        // an etcd of another cluster than the one that my disk is bound to
-	Vague                       // an etcd of my cluster whose list proves nothing yet
-	Unstarted                   // an etcd of my cluster that lists me as not started
-	Started                     // an etcd of my cluster that lists me as started
-	Removed                     // an etcd of my cluster that lists members which have published themselves, and does not list me
-	Mine                        // this very run; only at my own URL
-	Double                      // another run with my member ID; only at my own URL
+	Runs                        // an etcd of another cluster than the one that this disk is committed to
+	Vague                       // an etcd of this agent's cluster whose list proves nothing yet
+	Unstarted                   // an etcd of this agent's cluster that lists this member as not started
+	Started                     // an etcd of this agent's cluster that lists this member as started
+	Removed                     // an etcd of this agent's cluster that lists members which have published themselves, and does not list this member
+	Mine                        // this very run; only at this member's own URL
+	Double                      // another run with my member ID; only at this member's own URL
 )
 
 func (s Standing) String() string {
@@ -74,7 +74,7 @@ func (s Standing) String() string {
 	}[s]
 }
 
-// Agrees reports whether an agent with my plan answered.
+// Agrees reports whether an agent with this agent's plan answered.
 func (s Standing) Agrees() bool { return s >= IsWaiting && s <= IsReleased }
 
 // Etcd reports whether an etcd answered.
@@ -87,26 +87,26 @@ type PeerView struct {
 	Last     Sighting
 	LeftOut  bool // my --without names it
 	Agreed   bool // its answer in the last round is what rule 1 requires
-	Bound    bool // its disk is known to be bound to my roster; later answers do not change that
-	Called   bool // it has called this agent, but did not answer when it was dialled after that
-	Answered bool // it has called and got an answer
-	// Counted: it is an etcd of a roster that I propose or that a peer is bound to, because
+	Bound    bool // its disk is known to be committed to this agent's roster; later answers do not change that
+	Called   bool // it has sent a request this agent, but did not answer when it was dialed after that
+	Answered bool // it has sent a request and got an answer
+	// Counted: it is an etcd of a roster that I propose or that a peer is committed to, because
 	// etcd was started on a pending seed.
 	Counted bool
-	// Firm: an etcd of my cluster gave the same list twice, at least a second apart, or a list
+	// Firm: an etcd of this agent's cluster gave the same list twice, at least a second apart, or a list
 	// in which all others have published.
 	Firm bool
-	// Heard: it has called this agent a short while ago, even if the call was refused. The
-	// caller's identity is not verified, and an agent that gives no answers hears no calls.
+	// Heard: it has sent a request this agent a short while ago, even if the request was refused. The
+	// client's identity is not verified, and an agent that gives no answers records no requests.
 	Heard bool
-	// Refused says why its last calls got no answer, if etcd would refuse their certificate.
-	// The caller's identity is not verified, so this is only for messages.
+	// Refused reports why its last requests got no answer, if etcd would refuse their certificate.
+	// The client's identity is not verified, so this is only for messages.
 	Refused string
 	// RefusedCause classifies Refused.
 	RefusedCause Cause
 }
 
-// Word is its standing in the last round, in a word or two.
+// Word is its status in the last round, in a word or two.
 func (p *PeerView) Word() string {
 	if p.Now == Silent {
 		switch p.Last.Trust {
@@ -127,7 +127,7 @@ type View struct {
 	Plan      Plan
 	State     State
 	Disk      roster.DiskID
-	Roster    roster.Roster // bound to, or else proposed; nil while a seat is missing
+	Roster    roster.Roster // committed to, or else proposed; nil while an entry is missing
 	ClusterID string        // of Roster
 	Fresh     bool          // there was a complete round since the last change of state or plan
 	Self      Standing

@@ -2,37 +2,37 @@ package barrier
 
 import "slices"
 
-// News gets a value when a peer has called whose state has changed since it was last dialled,
+// News gets a value when a peer has sent a request whose state has changed since it was last dialed,
 // if another round may decide something now; when this agent has a new proposal; or when the
-// directory has changed. It is only a reason to look.
-func (b *Barrier) News() <-chan struct{} { return b.news }
+// directory has changed. It is only a reason to probe.
+func (b *Barrier) News() <-chan struct{} { return b.wake }
 
-// consider sends news if a peer has called whose state has changed since it was last dialled,
-// and if every peer was seen, or has called, with at least this agent's state. Before that, a
+// wakeIfUseful wakes the agent if a peer has sent a request whose state has changed since it was last dialed,
+// and if every peer was seen, or has sent a request, with at least this agent's state. Before that, a
 // round decides nothing, and with many members rounds add up. One released peer is enough, and for
 // a waiting agent one prepared peer: that has seen all members.
-func (b *Barrier) consider() {
-	if b.machine.State == Released || b.asking {
+func (b *Barrier) wakeIfUseful() {
+	if b.machine.State == Released || b.probing {
 		return
 	}
 	mine := level(b.machine.State, key(b.machine.proposal()))
-	news, all := false, true
+	wake, all := false, true
 	for i := range b.machine.peers {
 		k := &b.machine.peers[i]
 		last := &k.last.Answer
 		seen := k.last.Kind == Agent
-		c, called := b.called[k.member.ID]
-		all = all && (b.seenAt(k) >= mine || called && level(c.state, c.key) >= mine)
-		if called && (!seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key) {
-			news = true
+		c, announced := b.announced[k.member.ID]
+		all = all && (b.peerLevel(k) >= mine || announced && level(c.state, c.key) >= mine)
+		if announced && (!seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key) {
+			wake = true
 			if c.state == Released || c.state == Prepared && b.machine.State == Waiting {
 				all = true
 				break
 			}
 		}
 	}
-	if news && all && b.wakes.Allow() {
-		signal(b.news)
+	if wake && all && b.wakeLimit.Allow() {
+		signal(b.wake)
 	}
 }
 
@@ -55,11 +55,11 @@ func level(s State, key string) int {
 	return 0
 }
 
-// seenAt is the level of a peer, as far as known; a peer that is not awaited has the highest
+// peerLevel is the level of a peer, as far as known; a peer that is not awaited has the highest
 // level.
-func (b *Barrier) seenAt(k *knowledge) int {
+func (b *Barrier) peerLevel(k *peerState) int {
 	switch {
-	case k.last.Kind == Etcd, k.bound, slices.Contains(b.machine.Without, k.member.Name):
+	case k.last.Kind == Etcd, k.committed, slices.Contains(b.machine.Without, k.member.Name):
 		return level(Released, "-")
 	case k.last.Kind == Agent:
 		return level(k.last.Answer.State, k.last.key)

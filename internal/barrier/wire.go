@@ -14,9 +14,9 @@ import (
 
 const (
 	// Path is the path that an agent answers. All others get 404, also the first edition's
-	// path, so that old agents wait and no mixed birth is possible.
+	// path, so that old agents wait and no mixed bootstrap is possible.
 	Path = "/etcdinit/v2/state"
-	// ContentPath has the snapshot for the members of a new birth.
+	// ContentPath has the snapshot for the members of a new bootstrap.
 	ContentPath = "/etcdinit/v2/content"
 	// Format is the format version of an Answer.
 	Format = 2
@@ -37,13 +37,13 @@ type Answer struct {
 	State    State  `json:"state"`
 	// Disk is set from Prepared on.
 	Disk roster.DiskID `json:"disk,omitempty"`
-	// Proposal is set in Prepared, unless a seat is missing.
+	// Proposal is set in Prepared, unless an entry is missing.
 	Proposal []Seat   `json:"proposal,omitempty"`
 	Without  []string `json:"without,omitempty"` // names
 	// ClusterID and Roster are set from Committed on.
 	ClusterID string        `json:"clusterID,omitempty"`
 	Roster    roster.Roster `json:"roster,omitempty"`
-	// Withdrawn are the clusters whose seed was taken back on this disk: it was never released
+	// Withdrawn are the clusters whose seed was withdrawn on this disk: it was never released
 	// under them, and never will be.
 	Withdrawn []string `json:"withdrawn,omitempty"`
 	Members   []Member `json:"members,omitempty"` // the plan, only to show a difference
@@ -110,7 +110,7 @@ func parseAnswer(data []byte) (Answer, error) {
 // parseRefusal decodes the body of a response with refusedHeader. The protocol carries the reason
 // only as text, in which a fixed phrase marks a problem with the source address.
 func parseRefusal(body []byte) (cause Cause, reason string) {
-	reason = printable(strings.TrimSpace(cut(string(body), maxRefusal)))
+	reason = printable(strings.TrimSpace(truncate(string(body), maxRefusal)))
 	switch {
 	case reason == "":
 		return CauseOther, "it gives no reason"
@@ -126,7 +126,7 @@ func (a Answer) check() error {
 	if !slices.Contains([]State{Waiting, Prepared, Committed, Released}, a.State) {
 		return fmt.Errorf("answer has state %.20q", string(a.State))
 	}
-	bound := a.State == Committed || a.State == Released
+	committed := a.State == Committed || a.State == Released
 	switch {
 	case !validID(a.MemberID):
 		return errors.New("answer without a member ID")
@@ -134,11 +134,11 @@ func (a Answer) check() error {
 		return errors.New("answer without a digest or nonce")
 	case (a.State == Waiting) != (a.Disk == ""), a.Disk != "" && !a.Disk.Valid():
 		return fmt.Errorf("answer of state %s with disk ID %.40q", a.State, string(a.Disk))
-	case bound != (len(a.Roster) > 0), a.Proposal != nil && a.State != Prepared:
+	case committed != (len(a.Roster) > 0), a.Proposal != nil && a.State != Prepared:
 		return fmt.Errorf("answer of state %s with %d seats in its roster and %d in its proposal", a.State, len(a.Roster), len(a.Proposal))
-	case bound && a.Roster.Disk(a.MemberID) != a.Disk:
+	case committed && a.Roster.Disk(a.MemberID) != a.Disk:
 		return errors.New("answer with a roster that names another disk for its sender")
-	case bound && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID:
+	case committed && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID:
 		return errors.New("answer with a cluster ID that is not its roster's")
 	case len(a.Members) > MaxMembers, len(a.Roster) > MaxMembers, len(a.Proposal) > MaxMembers, len(a.Without) > MaxMembers, len(a.Withdrawn) > MaxMembers:
 		return fmt.Errorf("answer with more than %d members", MaxMembers)
@@ -158,7 +158,7 @@ func (a Answer) check() error {
 		}
 		texts = append(append(texts, m.Name), m.PeerURLs...)
 	}
-	if slices.ContainsFunc(a.Roster, badSeat) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badSeat(s.Seat) }) {
+	if slices.ContainsFunc(a.Roster, badEntry) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badEntry(s.Seat) }) {
 		return errors.New("answer with a seat that has no member or disk ID")
 	}
 	if slices.ContainsFunc(texts, badText) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badText(s.Nonce) }) {
@@ -167,7 +167,7 @@ func (a Answer) check() error {
 	return nil
 }
 
-func badSeat(s roster.Seat) bool { return !validID(s.Member) || !s.Disk.Valid() }
+func badEntry(s roster.Seat) bool { return !validID(s.Member) || !s.Disk.Valid() }
 
 func badText(s string) bool { return len(s) > maxText || strings.ContainsFunc(s, unprintable) }
 

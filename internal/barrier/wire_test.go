@@ -91,15 +91,15 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestClean: how a stranger's text is shown.
-func TestClean(t *testing.T) {
-	if got := clean("a\x1b[2J\nb"); got != "a?[2J?b" {
+// TestSanitize: how untrusted text is shown.
+func TestSanitize(t *testing.T) {
+	if got := sanitize("a\x1b[2J\nb"); got != "a?[2J?b" {
 		t.Errorf("%q", got)
 	}
-	if got := len(clean(strings.Repeat("a", 600))); got != maxText {
+	if got := len(sanitize(strings.Repeat("a", 600))); got != maxText {
 		t.Errorf("%d bytes", got)
 	}
-	if got := len(cleanAll(make([]string, 100))); got != MaxMembers {
+	if got := len(sanitizeAll(make([]string, 100))); got != MaxMembers {
 		t.Errorf("%d texts", got)
 	}
 }
@@ -117,8 +117,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		bound := a.State == Committed || a.State == Released
-		if !validID(a.MemberID) || a.Digest == "" || a.Nonce == "" || len(a.Members) > MaxMembers || bound && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID {
+		committed := a.State == Committed || a.State == Released
+		if !validID(a.MemberID) || a.Digest == "" || a.Nonce == "" || len(a.Members) > MaxMembers || committed && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID {
 			t.Fatalf("accepted %+v", a)
 		}
 		out, err := json.Marshal(a)
@@ -137,17 +137,17 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzCall: a caller's header is never more than a reason to look.
+// FuzzCall: a client's header is never more than a reason to probe.
 func FuzzCall(f *testing.F) {
 	f.Add("a1 n waiting -")
 	f.Add("")
 	f.Add("a1 n waiting - more")
 	f.Fuzz(func(t *testing.T, s string) {
-		c, ok := parseCall(s)
+		c, ok := parseAnnouncement(s)
 		if ok && (!validID(c.id) || len(s) > maxText || c.String() != s) {
 			t.Fatalf("accepted %q as %+v", s, c)
 		}
-		if !ok && c != (call{}) {
+		if !ok && c != (announcement{}) {
 			t.Fatalf("refused %q, and took %+v", s, c)
 		}
 	})

@@ -1,4 +1,5 @@
-// Package dial reaches a host that has several addresses.
+// Package dial connects to a host that has several known addresses. It tries them in order and
+// divides the timeout among them, so that one unreachable address does not hide the others.
 package dial
 
 import (

@@ -19,20 +19,20 @@ const maxSources = 1024
 // refuse, so the phrase belongs to the peer protocol and must not change.
 const ComesFrom = ", and the call comes from "
 
-// CheckCaller is what etcd would say about a caller, in words: nothing if etcd would accept it.
+// CheckCaller is what etcd would report about a client, as a message: nothing if etcd would accept it.
 // etcd checks the chain and the allowed names during the handshake, then the address that the
 // call comes from, then the revocation list.
 func (m *Checker) CheckCaller(ctx context.Context, state *tls.ConnectionState, remote string) Findings {
-	if state == nil || !m.demand {
+	if state == nil || !m.requireClientCert {
 		return nil
 	}
 	chain := state.PeerCertificates
-	findings := m.judge(chain, side{m.listen.ClientCAs, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}, time.Now())
+	findings := m.verify(chain, requirements{m.listen.ClientCAs, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}, time.Now())
 	if len(findings) > 0 {
 		return findings
 	}
 	if !m.tls.SkipClientSAN {
-		if f := m.sources.check(ctx, chain[0], remote); f != "" {
+		if f := m.sourceChecker.check(ctx, chain[0], remote); f != "" {
 			findings = append(findings, Finding{Problem: WrongSource, Message: f})
 		}
 	}
@@ -44,14 +44,14 @@ func (m *Checker) CheckCaller(ctx context.Context, state *tls.ConnectionState, r
 	return findings
 }
 
-// resolver looks up a caller's address: etcd uses the system's resolver.
+// resolver looks up a client's address: etcd uses the system's resolver.
 type resolver interface {
 	LookupAddr(ctx context.Context, addr string) ([]string, error)
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
-// sources compares callers' addresses with their certificates.
-type sources struct {
+// sourceChecker compares callers' addresses with their certificates.
+type sourceChecker struct {
 	resolver resolver
 	mu       sync.Mutex
 	seen     map[source]verdict
@@ -67,12 +67,12 @@ type verdict struct {
 	until   time.Time
 }
 
-func newSources(r resolver) *sources {
-	return &sources{resolver: r, seen: make(map[source]verdict)}
+func newSourceChecker(r resolver) *sourceChecker {
+	return &sourceChecker{resolver: r, seen: make(map[source]verdict)}
 }
 
-// check says what is wrong with a caller's address; "" if nothing is.
-func (s *sources) check(ctx context.Context, leaf *x509.Certificate, remote string) string {
+// check reports what is wrong with a client's address; "" if nothing is.
+func (s *sourceChecker) check(ctx context.Context, leaf *x509.Certificate, remote string) string {
 	host, _, err := net.SplitHostPort(remote)
 	if err != nil {
 		return err.Error()
@@ -84,11 +84,11 @@ func (s *sources) check(ctx context.Context, leaf *x509.Certificate, remote stri
 	if ok && time.Now().Before(v.until) {
 		return v.finding
 	}
-	ctx, cancel := context.WithTimeout(ctx, sourceTime)
+	ctx, cancel := context.WithTimeout(ctx, sourceLookupTimeout)
 	defer cancel()
-	keep := sourceGood
-	if v.finding = s.ask(ctx, leaf, host); v.finding != "" {
-		keep = sourceBad
+	keep := acceptedSourceTTL
+	if v.finding = s.lookUp(ctx, leaf, host); v.finding != "" {
+		keep = refusedSourceTTL
 	}
 	v.until = time.Now().Add(keep)
 	s.mu.Lock()
@@ -100,11 +100,11 @@ func (s *sources) check(ctx context.Context, leaf *x509.Certificate, remote stri
 	return v.finding
 }
 
-// ask checks a caller's certificate like etcd's listener. A certificate without names passes.
-// One with addresses may have the caller's address. One with DNS names needs a name that
+// lookUp checks a client's certificate like etcd's listener. A certificate without names passes.
+// One with addresses may have the client's address. One with DNS names needs a name that
 // belongs to the address, by PTR (also under a wildcard) or because it resolves to it. etcd
 // looks them up one after the other, without a time limit; this does it all at the same time.
-func (s *sources) ask(ctx context.Context, leaf *x509.Certificate, host string) string {
+func (s *sourceChecker) lookUp(ctx context.Context, leaf *x509.Certificate, host string) string {
 	if len(leaf.IPAddresses) == 0 && len(leaf.DNSNames) == 0 || len(leaf.IPAddresses) > 0 && leaf.VerifyHostname(host) == nil {
 		return ""
 	}
@@ -140,12 +140,12 @@ func (s *sources) ask(ctx context.Context, leaf *x509.Certificate, host string) 
 			name = strings.TrimSuffix(name, ".")
 			return slices.Contains(exact, name) || slices.ContainsFunc(wild, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 		})
-		note(0, ok, looked("PTR of "+host, ptr, err))
+		note(0, ok, lookupMessage("PTR of "+host, ptr, err))
 	})
 	for i, name := range exact {
 		wg.Go(func() {
 			addrs, err := s.resolver.LookupHost(ctx, name)
-			note(i+1, slices.Contains(addrs, host), looked(name, addrs, err))
+			note(i+1, slices.Contains(addrs, host), lookupMessage(name, addrs, err))
 		})
 	}
 	wg.Wait()
@@ -155,7 +155,7 @@ func (s *sources) ask(ctx context.Context, leaf *x509.Certificate, host string) 
 	return refused + " (" + strings.Join(seen, "; ") + ")"
 }
 
-func looked(what string, found []string, err error) string {
+func lookupMessage(what string, found []string, err error) string {
 	if err != nil {
 		return what + ": " + err.Error()
 	}

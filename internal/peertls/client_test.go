@@ -38,7 +38,7 @@ func answered(table map[string][]string, name string) ([]string, error) {
 	return nil, errors.New("no such host")
 }
 
-// TestSources compares the address that a call comes from with the caller's certificate.
+// TestSources compares the address that a request comes from with the client's certificate.
 func TestSources(t *testing.T) {
 	const from = "192.0.2.11"
 	ptr := func(names ...string) *fakeDNS { return &fakeDNS{ptr: map[string][]string{from: names}} }
@@ -72,8 +72,8 @@ func TestSources(t *testing.T) {
 			t.Parallel()
 			leaf := &x509.Certificate{Raw: []byte(tt.name), DNSNames: tt.names, IPAddresses: tt.ips}
 			start := time.Now()
-			got := newSources(tt.dns).check(t.Context(), leaf, from+":4711")
-			if (got == "") != (tt.want == nil) || time.Since(start) > sourceTime {
+			got := newSourceChecker(tt.dns).check(t.Context(), leaf, from+":4711")
+			if (got == "") != (tt.want == nil) || time.Since(start) > sourceLookupTimeout {
 				t.Errorf("after %s: %q", time.Since(start), got)
 			}
 			for _, w := range tt.want {
@@ -86,7 +86,7 @@ func TestSources(t *testing.T) {
 	t.Run("an answer is kept", func(t *testing.T) {
 		t.Parallel()
 		dns := ptr("a.example.org.")
-		s := newSources(dns)
+		s := newSourceChecker(dns)
 		for range 5 {
 			if got := s.check(t.Context(), &x509.Certificate{DNSNames: []string{"*.example.org"}}, from+":1"); got != "" {
 				t.Error(got)

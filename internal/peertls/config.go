@@ -1,4 +1,10 @@
-// Package peertls checks peer certificates as etcd does.
+// Package peertls checks peer certificates as etcd does, so that a bad certificate is reported
+// before etcd starts.
+//
+// Config holds etcd's peer TLS settings. Load turns it into a Checker, which provides the TLS
+// configurations for listening and dialing. The Checker accepts the certificates that etcd
+// accepts, and explains each refusal with Findings. CheckOwnCert applies the same checks to this
+// member's own certificates. All files are subject to the size limit of package smallfile.
 package peertls
 
 import (
@@ -24,7 +30,7 @@ import (
 // Config is the peer TLS configuration of etcd.
 type Config struct {
 	CertFile, KeyFile             string
-	ClientCertFile, ClientKeyFile string // used for dialling, if set
+	ClientCertFile, ClientKeyFile string // used for dialing, if set
 	CAFile                        string
 	ClientCertAuth                bool
 	// Auto is peer-auto-tls: encrypted, but no identity is checked. etcd ignores it if there
@@ -42,21 +48,21 @@ type Config struct {
 // Unchecked reports that no certificate is checked.
 func (t Config) Unchecked() bool { return t.Auto && t.CertFile == "" && t.KeyFile == "" }
 
-// Checker is the content of the files, and what etcd makes of it.
+// Checker applies the certificate checks of one Config.
 type Checker struct {
 	tls            Config
 	server, client *tls.Certificate
 	roots          *x509.CertPool // nil: the system's
 	// listen and dial are etcd's own configurations of both sides, with its checks.
-	listen, dial *tls.Config
-	demand       bool // a caller must have a certificate
-	unchecked    bool
-	sources      *sources
+	listen, dial      *tls.Config
+	requireClientCert bool // a client must have a certificate
+	unchecked         bool
+	sourceChecker     *sourceChecker
 }
 
 // Load reads the files.
 func (t Config) Load() (*Checker, error) {
-	m := &Checker{tls: t, demand: t.ClientCertAuth || t.CAFile != "", unchecked: t.Unchecked(), sources: newSources(net.DefaultResolver)}
+	m := &Checker{tls: t, requireClientCert: t.ClientCertAuth || t.CAFile != "", unchecked: t.Unchecked(), sourceChecker: newSourceChecker(net.DefaultResolver)}
 	info, err := t.info()
 	if err != nil {
 		return nil, err
@@ -66,7 +72,7 @@ func (t Config) Load() (*Checker, error) {
 		if certErr != nil {
 			return nil, certErr
 		}
-		m.server, m.client, m.demand = cert, cert, false
+		m.server, m.client, m.requireClientCert = cert, cert, false
 		m.listen = &tls.Config{Certificates: []tls.Certificate{*cert}, MinVersion: max(info.MinVersion, tls.VersionTLS12), MaxVersion: info.MaxVersion, CipherSuites: info.CipherSuites}
 		m.dial = m.listen.Clone()
 		return m, nil
@@ -75,7 +81,7 @@ func (t Config) Load() (*Checker, error) {
 		return nil, err
 	}
 	if t.CertFile != "" {
-		if err = m.pairs(); err != nil {
+		if err = m.readFiles(); err != nil {
 			return nil, err
 		}
 		if m.listen, err = info.ServerConfig(); err != nil {
@@ -103,8 +109,8 @@ func (t Config) checkSizes() error {
 	return nil
 }
 
-// pairs reads the certificates and the CA. Unlike etcd's library, it names the file in an error.
-func (m *Checker) pairs() (err error) {
+// readFiles reads the certificates and the CA. Unlike etcd's library, it names the file in an error.
+func (m *Checker) readFiles() (err error) {
 	if m.server, err = m.tls.serverPair(); err != nil {
 		return err
 	}
@@ -112,7 +118,7 @@ func (m *Checker) pairs() (err error) {
 		return err
 	}
 	if m.tls.CAFile != "" {
-		m.roots, err = pool(m.tls.CAFile)
+		m.roots, err = readCA(m.tls.CAFile)
 	}
 	return err
 }
@@ -152,12 +158,12 @@ func readPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// info is the same in etcd's own form.
+// info converts the configuration to etcd's own type.
 func (t Config) info() (transport.TLSInfo, error) {
 	info := transport.TLSInfo{
 		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
 		TrustedCAFile: t.CAFile, ClientCertAuth: t.ClientCertAuth, CRLFile: t.CRLFile, SkipClientSANVerify: t.SkipClientSAN,
-		AllowedCNs: list(t.AllowedCN), AllowedHostnames: list(t.AllowedHostname),
+		AllowedCNs: splitList(t.AllowedCN), AllowedHostnames: splitList(t.AllowedHostname),
 	}
 	if strings.Contains(t.AllowedCN, ",") {
 		info.AllowedCNs = append(info.AllowedCNs, t.AllowedCN) // etcd 3.4 and 3.5 read the whole text as one name
@@ -175,14 +181,14 @@ func (t Config) info() (transport.TLSInfo, error) {
 	return info, nil
 }
 
-func list(joined string) []string {
+func splitList(joined string) []string {
 	if joined == "" {
 		return nil
 	}
 	return strings.Split(joined, ",")
 }
 
-func pool(path string) (*x509.CertPool, error) {
+func readCA(path string) (*x509.CertPool, error) {
 	pem, err := smallfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("peer trusted CA: %w", err)
@@ -194,12 +200,12 @@ func pool(path string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// ServerConfig accepts a caller whose certificate etcd would refuse: caller checks it, so that
-// the caller can get the reason. It gets no other answer.
+// ServerConfig returns the listener's configuration. It accepts any client certificate, so that a
+// refused client can be sent the reason. The server must call CheckCaller before it answers.
 func (m *Checker) ServerConfig() *tls.Config {
 	c := m.listen.Clone()
 	c.NextProtos, c.VerifyPeerCertificate = []string{"http/1.1"}, nil
-	if m.demand {
+	if m.requireClientCert {
 		c.ClientAuth = tls.RequireAnyClientCert
 	}
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -219,7 +225,7 @@ func (m *Checker) ClientConfig(host string) *tls.Config {
 		return c
 	}
 	c.VerifyConnection = func(s tls.ConnectionState) error {
-		findings := m.judge(s.PeerCertificates, side{roots, host, x509.ExtKeyUsageServerAuth, allowed}, time.Now())
+		findings := m.verify(s.PeerCertificates, requirements{roots, host, x509.ExtKeyUsageServerAuth, allowed}, time.Now())
 		if len(findings) > 0 {
 			return &CertError{Findings: findings}
 		}
@@ -249,14 +255,14 @@ func selfSigned() (*tls.Certificate, error) {
 }
 
 const (
-	// HandshakeTimeout is how long two agents may take to agree on TLS. That goes on after the end of a
+	// HandshakeTimeout is how long two agents may take to complete a TLS handshake. That goes on after the end of a
 	// round: otherwise, agents that are too slow for a round would never get further.
 	HandshakeTimeout = 20 * time.Second
-	// sourceTime limits the lookups for one caller: the answer must be sent in time.
-	sourceTime = 1500 * time.Millisecond
-	// sourceGood and sourceBad are how long the result for a caller's address is kept: agents
+	// sourceLookupTimeout limits the lookups for one client: the answer must be sent in time.
+	sourceLookupTimeout = 1500 * time.Millisecond
+	// acceptedSourceTTL and refusedSourceTTL are how long the result for a client's address is kept: agents
 	// call many times a second.
-	sourceGood, sourceBad = 5 * time.Second, time.Second
+	acceptedSourceTTL, refusedSourceTTL = 5 * time.Second, time.Second
 )
 
 // CanListen reports whether there is a certificate for an https listener.

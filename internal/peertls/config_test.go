@@ -14,7 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
-// TestClientUsage: a certificate that cannot be used for dialling is reported on its own node.
+// TestClientUsage: a certificate that cannot be used for dialing is reported on its own node.
 func TestClientUsage(t *testing.T) {
 	ca := certtest.NewAuthority(t, "the CA")
 	server := certtest.Loopback()

@@ -21,7 +21,7 @@ func PEMList(path string) bool {
 	return err == nil && block != nil && block.Type == "X509 CRL"
 }
 
-// revoked says which certificate of a chain is on a revocation list. As in etcd, a list that
+// revoked reports which certificate of a chain is on a revocation list. As in etcd, a list that
 // cannot be read refuses every certificate: from 3.6 on, that includes a list in PEM.
 func revoked(path string, chain []*x509.Certificate, etcdMinor int) string {
 	data, err := smallfile.Read(path)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// CheckOwnCert says what is wrong with this member's own peer certificates, before a peer or
+// CheckOwnCert reports what is wrong with this member's own peer certificates, before a peer or
 // etcd finds out. host is the name that the others dial.
 func CheckOwnCert(t Config, host string, now time.Time) []string {
 	if t.CertFile == "" {
@@ -18,11 +18,11 @@ func CheckOwnCert(t Config, host string, now time.Time) []string {
 	if err != nil {
 		return []string{err.Error()}
 	}
-	findings := m.checkPair(m.server, side{m.dial.RootCAs, host, x509.ExtKeyUsageServerAuth, m.dial.VerifyPeerCertificate}, now, t.CertFile)
-	if !m.demand {
+	findings := m.checkPair(m.server, requirements{m.dial.RootCAs, host, x509.ExtKeyUsageServerAuth, m.dial.VerifyPeerCertificate}, now, t.CertFile)
+	if !m.requireClientCert {
 		return findings // no peer asks this member for a certificate when it calls
 	}
-	for _, f := range m.checkPair(m.client, side{m.roots, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}, now, cmp.Or(t.ClientCertFile, t.CertFile)) {
+	for _, f := range m.checkPair(m.client, requirements{m.roots, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}, now, cmp.Or(t.ClientCertFile, t.CertFile)) {
 		if !slices.Contains(findings, f) {
 			findings = append(findings, f)
 		}
@@ -30,7 +30,7 @@ func CheckOwnCert(t Config, host string, now time.Time) []string {
 	return findings
 }
 
-func (m *Checker) checkPair(cert *tls.Certificate, s side, now time.Time, path string) []string {
+func (m *Checker) checkPair(cert *tls.Certificate, s requirements, now time.Time, path string) []string {
 	var chain []*x509.Certificate
 	for _, der := range cert.Certificate {
 		c, err := x509.ParseCertificate(der)
@@ -39,7 +39,7 @@ func (m *Checker) checkPair(cert *tls.Certificate, s side, now time.Time, path s
 		}
 		chain = append(chain, c)
 	}
-	findings := m.judge(chain, s, now).Messages()
+	findings := m.verify(chain, s, now).Messages()
 	if s.usage == x509.ExtKeyUsageClientAuth && m.tls.CRLFile != "" {
 		if f := revoked(m.tls.CRLFile, chain, m.tls.EtcdMinor); f != "" {
 			findings = append(findings, f)

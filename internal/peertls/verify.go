@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// side is what one side of a connection requires of the other's certificate.
-type side struct {
+// requirements is what one side of a connection requires of the other's certificate.
+type requirements struct {
 	roots   *x509.CertPool
-	host    string // the host that was dialled; "" for a caller
+	host    string // the host that was dialed; "" for a client
 	usage   x509.ExtKeyUsage
 	allowed func([][]byte, [][]*x509.Certificate) error // etcd's check of allowed names, or nil
 }
 
-// judge is what etcd would say, in words: nothing if etcd accepts it.
-func (m *Checker) judge(chain []*x509.Certificate, s side, now time.Time) Findings {
+// verify is what etcd would report, as a message: nothing if etcd accepts it.
+func (m *Checker) verify(chain []*x509.Certificate, s requirements, now time.Time) Findings {
 	if len(chain) == 0 {
 		return Findings{{Message: "no certificate was presented"}}
 	}
 	chains, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: s.roots, Intermediates: between(chain), DNSName: s.host, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{s.usage},
+		Roots: s.roots, Intermediates: intermediates(chain), DNSName: s.host, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{s.usage},
 	})
 	if err != nil {
 		if findings := checkChain(chain, s.roots, s.host, now, s.usage); len(findings) > 0 {
@@ -39,7 +39,7 @@ func (m *Checker) judge(chain []*x509.Certificate, s side, now time.Time) Findin
 	return nil
 }
 
-func between(chain []*x509.Certificate) *x509.CertPool {
+func intermediates(chain []*x509.Certificate) *x509.CertPool {
 	p := x509.NewCertPool()
 	for _, c := range chain[1:] {
 		p.AddCert(c)
@@ -47,7 +47,7 @@ func between(chain []*x509.Certificate) *x509.CertPool {
 	return p
 }
 
-// checkChain says everything that is wrong with a certificate for one use, whatever the
+// checkChain reports everything that is wrong with a certificate for one use, whatever the
 // configuration allows.
 func checkChain(chain []*x509.Certificate, roots *x509.CertPool, host string, now time.Time, usage x509.ExtKeyUsage) Findings {
 	leaf := chain[0]
@@ -70,7 +70,7 @@ func checkChain(chain []*x509.Certificate, roots *x509.CertPool, host string, no
 	if now.After(leaf.NotAfter) || now.Before(leaf.NotBefore) {
 		at = leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore) / 2)
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between(chain), CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates(chain), CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 	switch _, unknown := errors.AsType[x509.UnknownAuthorityError](err); {
 	case unknown:
 		add(UnknownAuthority, "the certificate of %s is signed by %s, which the peer trusted CA does not know", leaf.Subject.String(), leaf.Issuer.String())

@@ -1,4 +1,8 @@
-// Package roster names the disks with which a cluster starts.
+// Package roster derives a cluster ID from the disks with which the cluster starts.
+//
+// Every empty data directory gets a random disk ID, and a roster lists the disk ID of each member.
+// A member that loses its data gets a new disk ID and therefore another cluster ID, so etcd never
+// mistakes it for the old member.
 package roster
 
 import (
@@ -13,7 +17,7 @@ import (
 )
 
 // DiskID is 128 random bits as 32 lower-case hexadecimal digits. It is written
-// durably to an empty directory before any other member hears of it, so a disk
+// durably to an empty directory before any other member learns of it, so a disk
 // that lost its data has another one.
 type DiskID string
 
@@ -39,9 +43,9 @@ type Seat struct {
 // Roster is the set of disks that start together, in ascending order of their members' IDs.
 type Roster []Seat
 
-// Sort returns the seats in the order of a Roster. Only tests call it.
-func Sort(seats []Seat) Roster {
-	r := Roster(slices.Clone(seats))
+// Sort returns the entries in the order of a Roster. Only tests call it.
+func Sort(entries []Seat) Roster {
+	r := Roster(slices.Clone(entries))
 	slices.SortFunc(r, func(a, b Seat) int {
 		return cmp.Or(cmp.Compare(len(a.Member), len(b.Member)), cmp.Compare(a.Member, b.Member))
 	})
@@ -74,13 +78,13 @@ func (r Roster) Shared() (a, b string, found bool) {
 	return "", "", false
 }
 
-// ClusterID returns the cluster ID of a birth. etcd keeps its cluster ID in the metadata of
+// ClusterID returns the cluster ID of a bootstrap. etcd keeps its cluster ID in the metadata of
 // its log, never computes it again, and refuses every raft message with another one. So the ID
 // names the disks: it is the first 8 bytes, big endian, of the SHA-256 of
 //
 //	etcdinit birth 1
 //	plan 6e34…                                   digest of the plan
-//	member 4036b1db24775ea0 disk 0f3a…           one line a seat, ascending by member ID
+//	member 4036b1db24775ea0 disk 0f3a…           one line an entry, ascending by member ID
 //
 // Every line ends in a newline. If the ID would be 0, which etcd forbids, the
 // sum is hashed once more.

@@ -18,7 +18,7 @@ func TestDiskID(t *testing.T) {
 }
 
 // TestClusterID fixes the hash: every version of the program must compute the same ID for the
-// same birth.
+// same bootstrap.
 func TestClusterID(t *testing.T) {
 	disk := func(c string) DiskID { return DiskID(strings.Repeat(c, 32)) }
 	r := Sort([]Seat{{"4036b1db24775ea0", disk("b")}, {"5ea0", disk("a")}})
