@@ -73,11 +73,11 @@ type apply struct {
 	wal    *stage.Dir // holds wal/: data, or a directory in the separate wal-dir
 	done   bool
 
-	noted  bool   // the note of a removal is there
-	unused string // a member directory that is moved aside
-	disk   DiskID // the ID that is bound; "" for none
-	tokens tokens
-	own    []*os.File // what was staged, held open so that its inode is not used again
+	noted   bool   // the note of a removal is there
+	unused  string // a member directory that is moved aside
+	disk    DiskID // the ID that is bound; "" for none
+	diskIDs diskIDDirs
+	own     []*os.File // what was staged, held open so that its inode is not used again
 }
 
 // build stages everything, durably.
@@ -100,7 +100,7 @@ func (a *apply) prepare() error {
 			a.dirs, err = a.Plan.dirs.resolved()
 			return err
 		},
-		a.look, // a directory that will be refused is not touched, not even by a lock
+		a.inspect, // a directory that will be refused is not touched, not even by a lock
 		func() error { return a.take(a.dirs.data) },
 		a.chooseOwner,
 		func() error {
@@ -110,8 +110,8 @@ func (a *apply) prepare() error {
 			return a.take(a.dirs.wal)
 		},
 		a.clean,
-		a.look,
-		a.choose,
+		a.inspect,
+		a.chooseDiskID,
 		a.clear,
 	}
 	for _, step := range steps {
@@ -153,7 +153,7 @@ func (a *apply) clean() error {
 	return err
 }
 
-func (a *apply) look() error {
+func (a *apply) inspect() error {
 	st, fd, err := examine(a.dirs)
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (a *apply) look() error {
 	if err := a.refuse(st); err != nil {
 		return err
 	}
-	a.tokens, a.unused, a.noted = fd.tokens, st.Unused, fd.listing.removal
+	a.diskIDs, a.unused, a.noted = fd.diskIDs, st.Unused, fd.listing.removal
 	return nil
 }
 
@@ -220,11 +220,11 @@ func (a *apply) stageDB() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := a.data.WriteFile(recordFileName, record); err != nil {
+	if err := a.data.WriteFile(metadataFile, record); err != nil {
 		return err
 	}
 	if a.Pending {
-		if err := a.data.WriteFile(a.mark(), pendingText); err != nil {
+		if err := a.data.WriteFile(a.marker(), pendingText); err != nil {
 			return err
 		}
 	}
@@ -241,7 +241,7 @@ func (a *apply) stageWAL() (err error) {
 	name := innerWALDir
 	a.wal = a.data
 	if a.dirs.separate {
-		name = boundWAL
+		name = stagedWAL
 		if a.wal, err = stage.New(a.dirs.wal); err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (a *apply) stageWAL() (err error) {
 
 func (a *apply) finish() error {
 	if a.dirs.separate {
-		if err := a.wal.Finish(boundWAL, a.owner); err != nil {
+		if err := a.wal.Finish(stagedWAL, a.owner); err != nil {
 			return err
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
 )
 
-// halves decides from the names only, and sets the kind to Empty or Valid.
-func halves(dirs layout, st *State, fd *found) error {
+// classify decides from the names only, and sets the kind to Empty or Valid.
+func classify(dirs layout, st *State, fd *found) error {
 	l := fd.listing
 	db := filepath.Join(dirs.data, dbFile)
 	where := dirs.wal
@@ -30,9 +30,9 @@ func halves(dirs layout, st *State, fd *found) error {
 			filepath.Join(dirs.data, innerWALDir), len(l.innerSegments), dirs.wal, len(l.segments))
 	case len(l.segments) == 0 && !l.db && len(l.snaps) == 0:
 		st.Kind, st.Pending = Empty, false
-		return l.nothing(dirs, st)
+		return l.checkRemains(dirs, st)
 	case len(l.segments) == 0 && l.db:
-		if l.half && fd.ownHalf(dirs, st) {
+		if l.half && fd.isOwnHalfSeed(dirs, st) {
 			st.Kind = Empty
 			return nil
 		}
@@ -61,7 +61,7 @@ func (l *listing) bareDB(path string) (bool, error) {
 	showsUse := func(path string) bool {
 		return filepath.Base(path) != touchFile && filepath.Base(path) != "wal.tmp"
 	}
-	if l.record || l.pending || l.half || len(l.marks) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored, showsUse) || l.memberForeign || l.linked != "" {
+	if l.metadata || l.pending || l.half || len(l.markers) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored, showsUse) || l.memberForeign || l.linked != "" {
 		return false, nil
 	}
 	bare, err := membersdb.Bare(path, lockWait)
@@ -71,9 +71,9 @@ func (l *listing) bareDB(path string) (bool, error) {
 	return err == nil && bare, nil // if it cannot be read, it does not count as empty
 }
 
-// nothing: there are no files of an etcd. Other files that an etcd leaves behind still show
+// checkRemains: there are no files of an etcd. Other files that an etcd leaves behind still show
 // that one has run here.
-func (l *listing) nothing(dirs layout, st *State) error {
+func (l *listing) checkRemains(dirs layout, st *State) error {
 	member := filepath.Join(dirs.data, memberDir)
 	if l.linked != "" {
 		return broken("%s is a symbolic link in a directory without data: the seed cannot replace it; use its target as data-dir or wal-dir instead", l.linked)
@@ -91,7 +91,7 @@ func (l *listing) nothing(dirs layout, st *State) error {
 		}
 		st.Unused = member
 	}
-	if l.record || len(l.marks) > 0 {
+	if l.metadata || len(l.markers) > 0 {
 		return lost("%s belongs to a seed, but neither %s nor a WAL segment in %s exists: these are remains of an earlier use of this directory",
 			member, filepath.Join(dirs.data, dbFile), dirs.wal)
 	}
@@ -115,14 +115,14 @@ func (l *listing) hint(dirs layout) string {
 	return fmt.Sprintf(" (populated: data-dir %s, empty: wal-dir %s)", dirs.data, dirs.wal)
 }
 
-// ownHalf: the mark is ours, and no etcd has changed the database next to it.
-func (fd *found) ownHalf(dirs layout, st *State) bool {
+// isOwnHalfSeed: the mark is ours, and no etcd has changed the database next to it.
+func (fd *found) isOwnHalfSeed(dirs layout, st *State) bool {
 	l := fd.listing
-	if !dirs.separate || len(l.snaps) > 0 && !restores(dirs) || len(l.ignored) > 0 || l.memberForeign {
+	if !dirs.separate || len(l.snaps) > 0 && !startsFromDatabase(dirs) || len(l.ignored) > 0 || l.memberForeign {
 		return false
 	}
 	db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
-	if err != nil || !db.Untouched() && !db.Seeded() && (!restores(dirs) || !l.snapshotAt(db.ConsistentIndex)) {
+	if err != nil || !db.Untouched() && !db.Seeded() && (!startsFromDatabase(dirs) || !l.snapshotAt(db.ConsistentIndex)) {
 		return false
 	}
 	fd.half = true
@@ -139,8 +139,8 @@ func (l *listing) snapshotAt(index uint64) bool {
 	return len(l.snaps) == 1 && strings.HasSuffix(l.snaps[0], fmt.Sprintf("-%016x.snap", index))
 }
 
-// restores: according to the record, the seed's database came from another place.
-func restores(dirs layout) bool {
-	rec, err := openRecord(filepath.Join(dirs.data, recordFileName))
+// startsFromDatabase: according to the record, the seed's database came from another place.
+func startsFromDatabase(dirs layout) bool {
+	rec, err := openMetadata(filepath.Join(dirs.data, metadataFile))
 	return err == nil && (rec.Restored != nil || rec.Kind == RecordJoin || rec.Kind == RecordRescue)
 }

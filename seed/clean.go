@@ -58,12 +58,12 @@ func cleanFound(dirs layout) (removed []string, err error) {
 		return nil, err
 	}
 	member := filepath.Join(dirs.data, memberDir)
-	disks := fd.tokens.paths()
+	disks := fd.diskIDs.paths()
 	switch {
 	case len(disks) > 0 && st.Kind == Valid:
-		err = spend(&fd.tokens)
+		err = retireAll(&fd.diskIDs)
 	case st.Unfinished:
-		err = unfinished(dirs, st, fd)
+		err = resolveUnfinished(dirs, st, fd)
 	default:
 		disks = nil // Prepare replaces an ID that is on one side only
 	}
@@ -83,7 +83,7 @@ func cleanFound(dirs layout) (removed []string, err error) {
 			err = removeHalf(dirs)
 		case filepath.Join(dirs.data, removalName): // of a Valid directory only
 			err = removeDurably(path)
-		case filepath.Join(dirs.data, rebirthDir), filepath.Join(dirs.wal, rebirthDir):
+		case filepath.Join(dirs.data, recoveryDir), filepath.Join(dirs.wal, recoveryDir):
 			err = discard(filepath.Dir(path), path)
 		case filepath.Join(dirs.data, halfFile), filepath.Join(dirs.data, pendingFile):
 			if st.Kind == Broken {

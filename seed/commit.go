@@ -16,11 +16,11 @@ import (
 type move struct {
 	from, to string
 	own      *os.File // the expected content of to
-	settle   bool     // it must be durable before the commit continues
+	final    bool     // it must be durable before the commit continues
 }
 
-// mine reports whether path has what this run has staged.
-func mine(path string, own *os.File) bool {
+// isOwn reports whether path has what this run has staged.
+func isOwn(path string, own *os.File) bool {
 	named, err := os.Lstat(path)
 	if err != nil {
 		return false
@@ -48,14 +48,14 @@ func (a *apply) moves() ([]move, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &a.tokens
+	t := &a.diskIDs
 	if !a.dirs.separate {
 		if a.disk == "" {
 			return []move{{staged, final, member, true}}, nil
 		}
 		return []move{{staged, t.data.member(a.disk), member, false}, {t.data.member(a.disk), final, member, true}}, nil
 	}
-	log := a.wal.Path(boundWAL)
+	log := a.wal.Path(stagedWAL)
 	segment, err := a.hold(filepath.Join(log, raftlog.FirstSegment))
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (a *apply) moves() ([]move, error) {
 // commit makes the renames, and uses up the disk IDs.
 func (a *apply) commit() error {
 	if a.disk == "" {
-		if err := a.useUpIDs(); err != nil {
+		if err := a.retireDiskIDs(); err != nil {
 			return err
 		}
 	}
@@ -92,12 +92,12 @@ func (a *apply) commit() error {
 			return a.takeBack(moves[:i+1], err)
 		}
 	}
-	if err := a.settled(moves); err != nil {
+	if err := a.stillInPlace(moves); err != nil {
 		return a.takeBack(moves, err)
 	}
 	a.done = true
 	if a.disk != "" {
-		if err := a.useUpIDs(); err != nil {
+		if err := a.retireDiskIDs(); err != nil {
 			return err
 		}
 	}
@@ -106,23 +106,23 @@ func (a *apply) commit() error {
 			return err
 		}
 	}
-	return a.settled(moves)
+	return a.stillInPlace(moves)
 }
 
-func (a *apply) useUpIDs() error {
-	for _, side := range a.tokens.sides() {
-		if err := side.useUp(a.stageOf(side)); err != nil {
+func (a *apply) retireDiskIDs() error {
+	for _, side := range a.diskIDs.sides() {
+		if err := side.retire(a.stageOf(side)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// settled: everything is still where this run has put it.
-func (a *apply) settled(moves []move) error {
+// stillInPlace: everything is still where this run has put it.
+func (a *apply) stillInPlace(moves []move) error {
 	for _, m := range moves {
-		if m.settle && !mine(m.to, m.own) {
-			return a.lost(m.to, nil)
+		if m.final && !isOwn(m.to, m.own) {
+			return a.overtaken(m.to, nil)
 		}
 	}
 	return nil
@@ -131,20 +131,20 @@ func (a *apply) settled(moves []move) error {
 func (a *apply) rename(m move) error {
 	err := stage.Rename(m.from, m.to)
 	// A run that found it bound may have completed it meanwhile.
-	if !mine(m.to, m.own) {
+	if !isOwn(m.to, m.own) {
 		if err == nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
-			return a.lost(m.to, err)
+			return a.overtaken(m.to, err)
 		}
 		return err
 	}
-	if !m.settle {
+	if !m.final {
 		return nil
 	}
 	return stage.Sync(filepath.Dir(m.to))
 }
 
-// lost: another run was faster.
-func (a *apply) lost(path string, err error) error {
+// overtaken: another run was faster.
+func (a *apply) overtaken(path string, err error) error {
 	if a.disk != "" && !exists(filepath.Join(a.dirs.data, memberDir)) {
 		return changed(a.DataDir)
 	}
@@ -157,7 +157,7 @@ func (a *apply) lost(path string, err error) error {
 // have reported it; then it stays.
 func (a *apply) takeBack(moves []move, err error) error {
 	for _, back := range slices.Backward(moves) {
-		if !mine(back.to, back.own) {
+		if !isOwn(back.to, back.own) {
 			continue
 		}
 		if berr := stage.Rename(back.to, back.from); berr != nil {
@@ -168,14 +168,14 @@ func (a *apply) takeBack(moves []move, err error) error {
 	return err
 }
 
-// choose decides, under the locks, what happens to existing disk IDs: one is bound, or all are
+// chooseDiskID decides, under the locks, what happens to existing disk IDs: one is bound, or all are
 // used up.
-func (a *apply) choose() error {
-	id := a.tokens.same()
+func (a *apply) chooseDiskID() error {
+	id := a.diskIDs.same()
 	switch {
-	case a.born() && id == a.DiskID:
+	case a.hasRoster() && id == a.DiskID:
 		a.disk = id
-	case a.born() && a.Pending:
+	case a.hasRoster() && a.Pending:
 		return changed(a.DataDir)
 	}
 	return nil

@@ -33,7 +33,7 @@ func (s *State) Compare(p *Plan) Comparison {
 	}
 	if s.Self != nil {
 		c.StoredSelf = *s.Self
-		c.SameMember = carries(s.Self.PeerURLs, p.Self.PeerURLs) && !slices.Contains(s.Removed, s.MemberID)
+		c.SameMember = containsURLs(s.Self.PeerURLs, p.Self.PeerURLs) && !slices.Contains(s.Removed, s.MemberID)
 	}
 	return c
 }
@@ -41,12 +41,14 @@ func (s *State) Compare(p *Plan) Comparison {
 // missing lists the members of from whose peer URLs no member of in has.
 func missing(from, in []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(from), func(m Member) bool {
-		return slices.ContainsFunc(in, func(o Member) bool { return carries(o.PeerURLs, m.PeerURLs) || carries(m.PeerURLs, o.PeerURLs) })
+		return slices.ContainsFunc(in, func(o Member) bool {
+			return containsURLs(o.PeerURLs, m.PeerURLs) || containsURLs(m.PeerURLs, o.PeerURLs)
+		})
 	})
 }
 
-// carries reports whether all has every URL of some.
-func carries(all, some []string) bool {
+// containsURLs reports whether all has every URL of some.
+func containsURLs(all, some []string) bool {
 	missing := func(u string) bool {
 		return !slices.ContainsFunc(all, func(v string) bool { return canonical(v) == canonical(u) })
 	}

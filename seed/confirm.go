@@ -25,14 +25,14 @@ func Confirm(st *State) error {
 		return e
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return otherNow(st, err)
+		return changedSince(st, err)
 	}
 	if err != nil {
 		return &Error{Kind: Write, Msg: "cannot make " + st.DataDir + " durable", Err: err}
 	}
-	now, err := look(dirs)
+	now, err := fingerprint(dirs)
 	if err == nil && now != st.Sight {
-		err = otherNow(st, nil)
+		err = changedSince(st, nil)
 	}
 	return err
 }
@@ -40,17 +40,17 @@ func Confirm(st *State) error {
 func confirm(dirs layout, st *State) error {
 	switch {
 	case st.Kind == Empty && st.DiskID != "":
-		t, err := readTokens(dirs)
+		t, err := readDiskIDDirs(dirs)
 		if err != nil {
 			return err
 		}
-		if t.same() != st.DiskID || t.bound() {
-			return otherNow(st, nil)
+		if t.same() != st.DiskID || t.committed() {
+			return changedSince(st, nil)
 		}
 		return t.sync(st.DiskID)
 	case st.Kind == Valid:
 		// A disk ID that is still there could be bound again.
-		t, err := readTokens(dirs)
+		t, err := readDiskIDDirs(dirs)
 		if err != nil {
 			return err
 		}
@@ -68,17 +68,17 @@ func confirmSeed(dirs layout, st *State) error {
 		return err
 	}
 	if len(l.segments) == 0 {
-		return otherNow(st, nil)
+		return changedSince(st, nil)
 	}
 	member := filepath.Join(dirs.data, memberDir)
 	files := []string{filepath.Join(dirs.wal, l.segments[0])}
 	if l.db {
 		files = append(files, filepath.Join(dirs.data, dbFile))
 	}
-	if l.record {
-		files = append(files, filepath.Join(dirs.data, recordFileName))
+	if l.metadata {
+		files = append(files, filepath.Join(dirs.data, metadataFile))
 	}
-	for _, name := range l.markNames() {
+	for _, name := range l.markerNames() {
 		files = append(files, filepath.Join(member, name))
 	}
 	files = slices.DeleteFunc(files, func(path string) bool { // opening a FIFO would wait for a writer

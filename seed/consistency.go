@@ -12,8 +12,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 )
 
-// together checks that a log and a database belong to the same member.
-func together(dirs layout, log *raftlog.Log, db *membersdb.Contents) error {
+// checkSameMember checks that a log and a database belong to the same member.
+func checkSameMember(dirs layout, log *raftlog.Log, db *membersdb.Contents) error {
 	path := filepath.Join(dirs.data, dbFile)
 	inDB := slices.ContainsFunc(db.Members, func(m *membership.Member) bool { return m.ID == log.Member })
 	switch {
@@ -32,7 +32,7 @@ func together(dirs layout, log *raftlog.Log, db *membersdb.Contents) error {
 // isJoinersLog: according to the record, this log belongs to a joining member. Its etcd learns the
 // members from the log, one by one, and may stop before it has reached its own entry.
 func isJoinersLog(dirs layout, log *raftlog.Log) bool {
-	rec, err := openRecord(filepath.Join(dirs.data, recordFileName))
+	rec, err := openMetadata(filepath.Join(dirs.data, metadataFile))
 	return err == nil && rec.Kind == RecordJoin && rec.MemberID == log.Member && rec.ClusterID == log.Cluster
 }
 
@@ -48,25 +48,25 @@ func idList(members []*membership.Member) string {
 	return ids.String()
 }
 
-// recorded reads the record. It is only a hint; the log decides. But a pending seed is
+// checkMetadata reads the record. It is only a hint; the log decides. But a pending seed is
 // useless without it, and the record of another seed shows that log and database do not belong
 // together.
-func recorded(dirs layout, st *State, fd *found) error {
+func checkMetadata(dirs layout, st *State, fd *found) error {
 	l := fd.listing
-	path := filepath.Join(dirs.data, recordFileName)
-	for _, id := range l.marks {
+	path := filepath.Join(dirs.data, metadataFile)
+	for _, id := range l.markers {
 		if id != st.ClusterID {
 			return broken("%s is for another cluster than the log in %s, which is of cluster %s: they do not belong together",
-				filepath.Join(dirs.data, memberDir, markName(id)), dirs.wal, st.ClusterID)
+				filepath.Join(dirs.data, memberDir, markerName(id)), dirs.wal, st.ClusterID)
 		}
 	}
-	if !l.record {
-		if len(l.marks) > 0 {
+	if !l.metadata {
+		if len(l.markers) > 0 {
 			return broken("the seed is pending, but %s is missing: without it, it is unknown which members it waits for", path)
 		}
 		return nil
 	}
-	rec, err := openRecord(path)
+	rec, err := openMetadata(path)
 	if err != nil {
 		st.RecordProblem = fmt.Sprintf("%s cannot be used: %v", path, err)
 		if st.Pending {
@@ -83,20 +83,20 @@ func recorded(dirs layout, st *State, fd *found) error {
 		return broken("the seed is pending, but %s names no roster", path)
 	}
 	st.Record = rec
-	st.joins(fd)
+	st.completeJoiner(fd)
 	if st.Self == nil && !slices.Contains(st.Removed, st.MemberID) { // every seed has this member
 		return lost("the log in %s and the database do not have member %s, which %s has: entries are lost", dirs.wal, st.MemberID, path)
 	}
 	return nil
 }
 
-// joins fills in what the bucket of a joining member cannot have yet: until its etcd has
+// completeJoiner fills in what the bucket of a joining member cannot have yet: until its etcd has
 // published, it has no entry, or one without a name.
-func (st *State) joins(fd *found) {
+func (st *State) completeJoiner(fd *found) {
 	if st.Record.Kind != RecordJoin && st.Record.Kind != RecordRescue {
 		return
 	}
-	st.Fed = fd.log.Fed && fd.log.Commit == fd.db.ConsistentIndex
+	st.Fed = fd.log.Copied && fd.log.Commit == fd.db.ConsistentIndex
 	st.Pristine = fd.log.Bare && fd.db.Untouched() || st.Fed
 	if len(st.Members) == 0 {
 		st.Members = slices.Clone(st.Record.Members)

@@ -35,17 +35,17 @@ func (p *Plan) Fed(s *Staged) (*Plan, error) {
 		return nil, &Error{Kind: Changed, Msg: "the database of " + s.Source + " does not know member " + p.MemberID.String() + " yet"}
 	}
 	b := *p
-	b.content = fed{staged: s, conf: conf}
+	b.content = copied{staged: s, conf: conf}
 	return &b, nil
 }
 
-// fed is the content of a member with a copy of another member's database.
-type fed struct {
+// copied is the content of a member with a copy of another member's database.
+type copied struct {
 	staged *Staged
 	conf   *raftpb.ConfState
 }
 
-func (f fed) data(dir string, id raftlog.Identity) error {
+func (f copied) data(dir string, id raftlog.Identity) error {
 	if err := f.staged.moveTo(filepath.Join(dir, dbName), "database"); err != nil {
 		return err
 	}
@@ -56,12 +56,12 @@ func (f fed) data(dir string, id raftlog.Identity) error {
 	return stage.Remove(f.staged.dir)
 }
 
-func (f fed) log(dir string, id raftlog.Identity) error {
+func (f copied) log(dir string, id raftlog.Identity) error {
 	c := f.staged.contents
 	return raftlog.WriteFrom(dir, id, c.ConsistentIndex, c.Term, f.conf)
 }
 
-func (f fed) dbSize() int64 { return f.staged.Size }
+func (f copied) dbSize() int64 { return f.staged.Size }
 
 // room: the database is already there, and is not written to.
-func (f fed) room() int64 { return dbSize(nil) }
+func (f copied) room() int64 { return dbSize(nil) }

@@ -16,7 +16,7 @@ import (
 // Names below .etcdinit-disk/<disk ID>/.
 const (
 	diskFile  = "disk"
-	boundWAL  = "wal" // in a separate wal-dir
+	stagedWAL = "wal" // in a separate wal-dir
 	diskLimit = 1 << 16
 )
 
@@ -27,80 +27,80 @@ type diskText struct {
 	WALDir  string `json:"walDir,omitempty"` // if it is separate
 }
 
-// token is what .etcdinit-disk has on one side: in the data-dir, or in a separate wal-dir.
-type token struct {
+// diskIDDir is what .etcdinit-disk has on one side: in the data-dir, or in a separate wal-dir.
+type diskIDDir struct {
 	side string // the directory that has it
-	// there: .etcdinit-disk is a directory.
-	there bool
-	ids   []DiskID // the directories in it that are named by an ID
-	whole bool     // there is exactly one, and its file has the same ID
-	bound bool     // a seed was moved into one of them
-	odd   bool     // it has files that this program does not know
+	// exists: .etcdinit-disk is a directory.
+	exists    bool
+	ids       []DiskID // the directories in it that are named by an ID
+	complete  bool     // there is exactly one, and its file has the same ID
+	committed bool     // a seed was moved into one of them
+	foreign   bool     // it has files that this program does not know
 }
 
-func (t token) root() string { return filepath.Join(t.side, diskDir) }
+func (t diskIDDir) root() string { return filepath.Join(t.side, diskDir) }
 
-func (t token) path(id DiskID) string { return filepath.Join(t.root(), string(id)) }
+func (t diskIDDir) path(id DiskID) string { return filepath.Join(t.root(), string(id)) }
 
-func (t token) member(id DiskID) string { return filepath.Join(t.path(id), memberDir) }
+func (t diskIDDir) member(id DiskID) string { return filepath.Join(t.path(id), memberDir) }
 
-func (t token) wal(id DiskID) string { return filepath.Join(t.path(id), boundWAL) }
+func (t diskIDDir) wal(id DiskID) string { return filepath.Join(t.path(id), stagedWAL) }
 
-// tokens are both sides; wal is the zero value without a separate wal-dir.
-type tokens struct {
-	data, wal token
+// diskIDDirs are both sides; wal is the zero value without a separate wal-dir.
+type diskIDDirs struct {
+	data, wal diskIDDir
 	separate  bool
 }
 
-func (t *tokens) sides() []*token {
+func (t *diskIDDirs) sides() []*diskIDDir {
 	if t.separate {
-		return []*token{&t.wal, &t.data}
+		return []*diskIDDir{&t.wal, &t.data}
 	}
-	return []*token{&t.data}
+	return []*diskIDDir{&t.data}
 }
 
 // same is the complete ID that all sides have; "" if there is none.
-func (t *tokens) same() DiskID {
-	if !t.data.whole || t.separate && (!t.wal.whole || t.wal.ids[0] != t.data.ids[0]) {
+func (t *diskIDDirs) same() DiskID {
+	if !t.data.complete || t.separate && (!t.wal.complete || t.wal.ids[0] != t.data.ids[0]) {
 		return ""
 	}
 	return t.data.ids[0]
 }
 
-func (t *tokens) bound() bool { return t.data.bound || t.wal.bound }
+func (t *diskIDDirs) committed() bool { return t.data.committed || t.wal.committed }
 
 // paths lists the existing .etcdinit-disk directories, except those without files of ours.
-func (t *tokens) paths() (list []string) {
+func (t *diskIDDirs) paths() (list []string) {
 	for _, side := range t.sides() {
-		if side.there && (len(side.ids) > 0 || !side.odd) {
+		if side.exists && (len(side.ids) > 0 || !side.foreign) {
 			list = append(list, side.root())
 		}
 	}
 	return list
 }
 
-func readTokens(dirs layout) (t tokens, err error) {
+func readDiskIDDirs(dirs layout) (t diskIDDirs, err error) {
 	t.separate = dirs.separate
-	if t.data, err = readToken(dirs.data, dirs.separate); err != nil || !dirs.separate {
+	if t.data, err = readDiskIDDir(dirs.data, dirs.separate); err != nil || !dirs.separate {
 		return t, err
 	}
-	t.wal, err = readToken(dirs.wal, true)
+	t.wal, err = readDiskIDDir(dirs.wal, true)
 	return t, err
 }
 
-func readToken(side string, separate bool) (token, error) {
-	t := token{side: side}
+func readDiskIDDir(side string, separate bool) (diskIDDir, error) {
+	t := diskIDDir{side: side}
 	if info, err := os.Lstat(t.root()); err != nil || !info.IsDir() {
-		t.odd = err == nil
+		t.foreign = err == nil
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 			err = nil
 		}
 		return t, err
 	}
-	t.there = true
+	t.exists = true
 	entries, err := os.ReadDir(t.root())
 	if errors.Is(err, fs.ErrNotExist) { // removed just now
-		return token{side: side}, nil
+		return diskIDDir{side: side}, nil
 	}
 	if err != nil {
 		return t, err
@@ -108,7 +108,7 @@ func readToken(side string, separate bool) (token, error) {
 	for _, entry := range entries {
 		id := DiskID(entry.Name())
 		if !entry.IsDir() || !id.Valid() {
-			t.odd = true
+			t.foreign = true
 			continue
 		}
 		t.ids = append(t.ids, id)
@@ -119,21 +119,21 @@ func readToken(side string, separate bool) (token, error) {
 		for _, e := range inner {
 			switch e.Name() {
 			case diskFile:
-			case memberDir, boundWAL:
-				t.bound = true
+			case memberDir, stagedWAL:
+				t.committed = true
 			default:
-				t.odd = true
+				t.foreign = true
 			}
 		}
 	}
-	if len(t.ids) == 1 && !t.odd {
-		t.whole, err = isWhole(filepath.Join(t.path(t.ids[0]), diskFile), t.ids[0], separate)
+	if len(t.ids) == 1 && !t.foreign {
+		t.complete, err = namesDiskID(filepath.Join(t.path(t.ids[0]), diskFile), t.ids[0], separate)
 	}
 	return t, err
 }
 
-// isWhole reports whether the file at path says that its directory is the disk id.
-func isWhole(path string, id DiskID, separate bool) (bool, error) {
+// namesDiskID reports whether the file at path says that its directory is the disk id.
+func namesDiskID(path string, id DiskID, separate bool) (bool, error) {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -153,10 +153,10 @@ func isWhole(path string, id DiskID, separate bool) (bool, error) {
 	return uerr == nil && text.Version == 1 && text.DiskID == id && (text.WALDir != "") == separate, nil
 }
 
-// useUp removes every ID of one side for good, each by one rename into a staging directory, by
+// retire removes every ID of one side for good, each by one rename into a staging directory, by
 // its own name, so that a new ID from another run stays. From then on no rename can bind it.
-func (t *token) useUp(dir *stage.Dir) error {
-	if !t.there {
+func (t *diskIDDir) retire(dir *stage.Dir) error {
+	if !t.exists {
 		return nil
 	}
 	for _, id := range t.ids {
@@ -175,7 +175,7 @@ func (t *token) useUp(dir *stage.Dir) error {
 }
 
 // sync makes the ID durable on all sides.
-func (t *tokens) sync(id DiskID) error {
+func (t *diskIDDirs) sync(id DiskID) error {
 	for _, side := range t.sides() {
 		if err := stage.SyncAll(filepath.Join(side.path(id), diskFile), side.path(id), side.root(), side.side); err != nil {
 			return err
@@ -187,17 +187,17 @@ func (t *tokens) sync(id DiskID) error {
 	return nil
 }
 
-// disks evaluates the .etcdinit-disk directories of an Empty directory; in a Valid one they
+// classifyDiskIDs evaluates the .etcdinit-disk directories of an Empty directory; in a Valid one they
 // are leftovers.
-func (fd *found) disks(st *State) {
-	t := &fd.tokens
+func (fd *found) classifyDiskIDs(st *State) {
+	t := &fd.diskIDs
 	for _, side := range t.sides() {
-		if side.odd {
+		if side.foreign {
 			st.Foreign = append(st.Foreign, side.root())
 		}
 	}
 	switch {
-	case st.Kind == Empty && t.bound():
+	case st.Kind == Empty && t.committed():
 		st.Unfinished = true
 	case st.Kind == Empty && t.same() != "" && !fd.half:
 		st.DiskID = t.same()
@@ -208,9 +208,9 @@ func (fd *found) disks(st *State) {
 	}
 }
 
-// spend uses up the IDs of all sides, each in its own staging directory. The log's side comes
+// retireAll uses up the IDs of all sides, each in its own staging directory. The log's side comes
 // first: while the data's ID exists, no run reports "committed".
-func spend(t *tokens) error {
+func retireAll(t *diskIDDirs) error {
 	// The seed in its final place is made durable first: the database, then its log.
 	for _, side := range slices.Backward(t.sides()) {
 		if err := stage.Sync(side.side); err != nil {
@@ -218,14 +218,14 @@ func spend(t *tokens) error {
 		}
 	}
 	for _, side := range t.sides() {
-		if !side.there {
+		if !side.exists {
 			continue
 		}
 		dir, err := stage.New(side.side)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(side.useUp(dir), dir.Remove()); err != nil {
+		if err := errors.Join(side.retire(dir), dir.Remove()); err != nil {
 			return err
 		}
 	}

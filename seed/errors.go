@@ -66,8 +66,8 @@ func unsupported(what string) error {
 	return &Error{Kind: Write, Msg: what + " is not supported on this operating system", Err: errors.ErrUnsupported}
 }
 
-// otherNow: the caller must inspect and decide again.
-func otherNow(st *State, cause error) error {
+// changedSince: the caller must inspect and decide again.
+func changedSince(st *State, cause error) error {
 	return &Error{Kind: Changed, Msg: st.DataDir + " has changed since it was inspected: run again", Err: cause}
 }
 

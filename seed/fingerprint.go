@@ -22,8 +22,8 @@ type Sight struct {
 	names                            [sha256.Size]byte
 }
 
-// sightTries limits how often a directory that keeps changing is read again.
-const sightTries = 8
+// fingerprintTries limits how often a directory that keeps changing is read again.
+const fingerprintTries = 8
 
 // Look returns the Sight of a directory. It needs about ten system calls, never writes and
 // takes no lock. walDir is "" for the default.
@@ -32,10 +32,10 @@ func Look(dataDir, walDir string) (Sight, error) {
 	if err != nil {
 		return Sight{}, err
 	}
-	return look(dirs)
+	return fingerprint(dirs)
 }
 
-func look(dirs layout) (s Sight, err error) {
+func fingerprint(dirs layout) (s Sight, err error) {
 	all := func(string) bool { return true }
 	segment := func(name string) bool { return raftlog.IsSegment(name) || name == diskDir }
 	type place struct {
@@ -69,7 +69,7 @@ func look(dirs layout) (s Sight, err error) {
 	}
 	// Inode numbers are used again when a directory is gone; the record distinguishes two
 	// seeds.
-	if text, err := regular.Read(filepath.Join(dirs.data, recordFileName), recordLimit); err == nil {
+	if text, err := regular.Read(filepath.Join(dirs.data, metadataFile), metadataLimit); err == nil {
 		_, _ = sum.Write(text) // a hash never fails
 	}
 	sum.Sum(s.names[:0])
@@ -96,18 +96,18 @@ func listDir(path string, stat func(string) (fs.FileInfo, error)) (id stage.ID, 
 	return id, names, err
 }
 
-// steady calls fn between two equal looks, and again if they differ or if a file was gone when fn
+// readUnchanged calls fn between two equal looks, and again if they differ or if a file was gone when fn
 // came to it: another process may have moved what was being read.
-func steady(dirs layout, fn func() (*State, error)) (*State, error) {
-	before, err := look(dirs)
+func readUnchanged(dirs layout, fn func() (*State, error)) (*State, error) {
+	before, err := fingerprint(dirs)
 	var ferr error
-	for range sightTries {
+	for range fingerprintTries {
 		if err != nil {
 			return nil, err
 		}
 		var st *State
 		st, ferr = fn()
-		after, aerr := look(dirs)
+		after, aerr := fingerprint(dirs)
 		same := aerr == nil && after == before
 		switch {
 		case same && ferr == nil:

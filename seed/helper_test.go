@@ -209,7 +209,7 @@ func mustBearOn(tb testing.TB, spec seed.Spec, d seed.DiskID, fill string) *seed
 	return p
 }
 
-// markOf is the path of a plan's mark "not released yet".
+// markerCluster is the path of a plan's mark "not released yet".
 func markOf(p *seed.Plan) string {
 	return filepath.Join(p.DataDir, "member", "etcdinit-pending-"+p.ClusterID.String())
 }

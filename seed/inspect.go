@@ -29,7 +29,7 @@ func Inspect(dataDir, walDir string) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return steady(dirs, func() (*State, error) {
+	return readUnchanged(dirs, func() (*State, error) {
 		st, _, err := examine(dirs)
 		return st, err
 	})
@@ -41,8 +41,8 @@ type found struct {
 	log     *raftlog.Log
 	db      *membersdb.Contents
 	// half: our own database whose log never appeared; it may be removed.
-	half   bool
-	tokens tokens
+	half    bool
+	diskIDs diskIDDirs
 }
 
 // examine decides what the directory is. All damage ends here in State.Reason.
@@ -60,27 +60,27 @@ func examine(dirs layout) (st *State, fd *found, err error) {
 	l := fd.listing
 	st.Ignored, st.Leftovers, st.Foreign, st.Withdrawn, st.Staged = l.ignored, l.leftovers, l.foreign, l.withdrawn, l.staged
 	st.Segments, st.DBSize, st.Modified = len(l.segments), l.dbSize, l.modified
-	st.Pending, st.Misplaced = l.pending || len(l.marks) > 0, l.misplaced
-	fd.tokens, err = readTokens(dirs)
+	st.Pending, st.Misplaced = l.pending || len(l.markers) > 0, l.misplaced
+	fd.diskIDs, err = readDiskIDDirs(dirs)
 	if err != nil {
 		return nil, nil, readError(err)
 	}
-	err = judge(dirs, st, fd)
+	err = assess(dirs, st, fd)
 	if d, ok := errors.AsType[*damage](err); ok {
 		st.Kind, st.Reason, err = Broken, d.reason, nil
 		st.LogLost = d.lost
 		st.Pristine = false
 	}
 	if err == nil {
-		fd.disks(st)
-		fd.rebirth(dirs, st)
-		err = fd.removal(dirs, st)
+		fd.classifyDiskIDs(st)
+		fd.classifyRecovery(dirs, st)
+		err = fd.classifyRemoval(dirs, st)
 	}
 	return st, fd, err
 }
 
-func judge(dirs layout, st *State, fd *found) error {
-	if err := halves(dirs, st, fd); err != nil || st.Kind == Empty {
+func assess(dirs layout, st *State, fd *found) error {
+	if err := classify(dirs, st, fd); err != nil || st.Kind == Empty {
 		return err
 	}
 	log, err := raftlog.Inspect(dirs.wal, fd.listing.segments)
@@ -92,7 +92,7 @@ func judge(dirs layout, st *State, fd *found) error {
 		db, err = membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
 		err = explainDB(dirs, st, fd.listing, log, dbError(err))
 	} else {
-		db, err = replayed(dirs, st, fd.listing, log)
+		db, err = rebuildFromLog(dirs, st, fd.listing, log)
 	}
 	if err != nil {
 		return err
@@ -116,18 +116,18 @@ func judge(dirs layout, st *State, fd *found) error {
 		return broken("%s is a symbolic link, and the seed in it is not released yet: name its target's parent as data-dir", fd.listing.linked)
 	}
 	if !st.LogAlone {
-		err = together(dirs, log, db)
+		err = checkSameMember(dirs, log, db)
 	}
 	if err == nil {
-		err = recorded(dirs, st, fd)
+		err = checkMetadata(dirs, st, fd)
 	}
 	return err
 }
 
-// replayed is the content of a missing database: if the log reaches back to the first entry,
+// rebuildFromLog is the content of a missing database: if the log reaches back to the first entry,
 // etcd makes the database again from it (measured on 3.4 to 3.7), so such data are complete. A
 // pending seed is different: this program made it, with a database.
-func replayed(dirs layout, st *State, l *listing, log *raftlog.Log) (*membersdb.Contents, error) {
+func rebuildFromLog(dirs layout, st *State, l *listing, log *raftlog.Log) (*membersdb.Contents, error) {
 	missing := fmt.Sprintf("%s holds %d WAL segments but %s is missing", dirs.wal, len(l.segments), filepath.Join(dirs.data, dbFile))
 	st.Misplaced = dirs.separate && !exists(filepath.Join(dirs.data, memberDir))
 	switch {
@@ -142,7 +142,7 @@ func replayed(dirs layout, st *State, l *listing, log *raftlog.Log) (*membersdb.
 	if err != nil {
 		return nil, readable(err)
 	}
-	if whole.Behind {
+	if whole.FromDatabase {
 		return nil, lost("%s%s, and the member was restored from a snapshot, or fed by another member: what it began with is not in the log", missing, l.hint(dirs))
 	}
 	st.LogAlone = true
@@ -157,7 +157,7 @@ func explainDB(dirs layout, st *State, l *listing, log *raftlog.Log, err error) 
 		return err
 	}
 	if log.FirstIndex == 0 && len(l.snaps) == 0 && (!st.Pending || !log.Pristine) {
-		if whole, rerr := raftlog.Replay(dirs.wal, l.segments, nil, nil, 0); rerr == nil && !whole.Behind {
+		if whole, rerr := raftlog.Replay(dirs.wal, l.segments, nil, nil, 0); rerr == nil && !whole.FromDatabase {
 			st.Rebuildable = true
 			return broken("%s; the log in %s is complete from its first entry to %d", d.reason, dirs.wal, log.Last)
 		}

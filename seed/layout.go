@@ -16,12 +16,12 @@ const (
 	innerWALDir = "member/wal"
 	proxyDir    = "proxy" // where etcd's v2 proxy kept its data
 
-	recordFileName = "member/etcdinit-seed.json"
-	pendingFile    = "member/etcdinit-pending"    // the mark of the first edition; today's name ends in the cluster ID
-	halfFile       = "member/etcdinit-no-wal-yet" // the log, in a separate wal-dir, was not renamed to its place yet
-	diskDir        = ".etcdinit-disk"             // has the disk ID of an empty directory
-	removalName    = ".etcdinit-removal.json"     // see NoteRemoval
-	rebirthDir     = ".etcdinit-rebirth"          // has the new data of a rebirth, next to the old ones, see Settle
+	metadataFile = "member/etcdinit-seed.json"
+	pendingFile  = "member/etcdinit-pending"    // the mark of the first edition; today's name ends in the cluster ID
+	halfFile     = "member/etcdinit-no-wal-yet" // the log, in a separate wal-dir, was not renamed to its place yet
+	diskDir      = ".etcdinit-disk"             // has the disk ID of an empty directory
+	removalName  = ".etcdinit-removal.json"     // see NoteRemoval
+	recoveryDir  = ".etcdinit-rebirth"          // has the new data of a rebirth, next to the old ones, see Settle
 
 	// The names of what was moved aside begin with these.
 	asidePrefix  = "etcdinit-withdrawn-"      // a seed, by Withdraw
@@ -54,8 +54,8 @@ func (l layout) existing() []string {
 	return slices.DeleteFunc(l.all(), func(dir string) bool { return !exists(dir) })
 }
 
-// markName is the name in member/ of the mark "not released yet".
-func markName(cluster types.ID) string {
+// markerName is the name in member/ of the mark "not released yet".
+func markerName(cluster types.ID) string {
 	return filepath.Base(pendingFile) + "-" + cluster.String()
 }
 

@@ -26,10 +26,10 @@ type listing struct {
 	dbSize        int64
 	modified      time.Time
 	pending, half bool
-	record        bool
+	metadata      bool
 	removal       bool       // the note of a removal is there
-	rebirth       bool       // the directory of a rebirth is there
-	marks         []types.ID // the clusters of the marks "not released yet"
+	recovery      bool       // the directory of a rebirth is there
+	markers       []types.ID // the clusters of the marks "not released yet"
 	memberForeign bool       // member/ has files that are neither ours nor etcd's
 	refusal       string     // the names alone are reason enough
 	misplaced     bool       // such a path exists but is not a directory
@@ -78,8 +78,8 @@ func listOnce(dirs layout) (*listing, error) {
 			}
 		}})
 	}
-	if parent := filepath.Dir(dirs.data); filepath.Base(dirs.data) == newborn && filepath.Base(parent) == rebirthDir {
-		steps = append(steps, step{parent, l.besideNewborn})
+	if parent := filepath.Dir(dirs.data); filepath.Base(dirs.data) == recoveryData && filepath.Base(parent) == recoveryDir {
+		steps = append(steps, step{parent, l.inRecoveryDir})
 	}
 	for _, step := range steps {
 		entries, err := os.ReadDir(step.dir)
@@ -118,11 +118,11 @@ func (l *listing) inData(dirs layout, path string, entry fs.DirEntry) {
 		l.link(path, entry)
 	case name == proxyDir:
 		l.refuse("%s exists: no etcd starts from a data directory with both a member and a proxy (of the former v2 proxy); move %s aside", path, path)
-	case name == "lost+found", name == touchFile, name == diskDir: // for the latter, see readToken
+	case name == "lost+found", name == touchFile, name == diskDir: // for the latter, see readDiskIDDir
 	case name == removalName:
 		l.removal = true
-	case name == rebirthDir:
-		l.rebirth = true
+	case name == recoveryDir:
+		l.recovery = true
 	case keepsSnapshot(path):
 		l.staged = append(l.staged, path)
 	case stage.Ours(path):
@@ -155,20 +155,20 @@ func withdrawnFrom(path string) (types.ID, bool) {
 	}
 	text, _, _ = strings.Cut(text, "-") // a second one has a number
 	id, err := types.IDFromString(text)
-	return id, err == nil && exists(filepath.Join(path, memberDir, markName(id)))
+	return id, err == nil && exists(filepath.Join(path, memberDir, markerName(id)))
 }
 
 func (l *listing) inMember(path string, entry fs.DirEntry) {
-	id, isMark := markOf(entry.Name())
+	id, isMark := markerCluster(entry.Name())
 	switch name := entry.Name(); {
 	case name == "snap", name == "wal":
 		l.link(path, entry)
 	case isMark:
-		l.marks = append(l.marks, id)
+		l.markers = append(l.markers, id)
 	case name == filepath.Base(pendingFile):
 		l.pending = true
-	case name == filepath.Base(recordFileName):
-		l.record = true
+	case name == filepath.Base(metadataFile):
+		l.metadata = true
 	case name == filepath.Base(halfFile):
 		l.half = true
 		l.leftovers = append(l.leftovers, path)
@@ -180,23 +180,23 @@ func (l *listing) inMember(path string, entry fs.DirEntry) {
 	}
 }
 
-// markOf returns the cluster ID in a mark's name.
-func markOf(name string) (types.ID, bool) {
+// markerCluster returns the cluster ID in a mark's name.
+func markerCluster(name string) (types.ID, bool) {
 	text, ok := strings.CutPrefix(name, filepath.Base(pendingFile)+"-")
 	if !ok {
 		return 0, false
 	}
 	id, err := types.IDFromString(text)
-	return id, err == nil && markName(id) == name
+	return id, err == nil && markerName(id) == name
 }
 
-// markNames lists the marks "not released yet" that are in member/.
-func (l *listing) markNames() (names []string) {
+// markerNames lists the marks "not released yet" that are in member/.
+func (l *listing) markerNames() (names []string) {
 	if l.pending {
 		names = append(names, filepath.Base(pendingFile))
 	}
-	for _, id := range l.marks {
-		names = append(names, markName(id))
+	for _, id := range l.markers {
+		names = append(names, markerName(id))
 	}
 	return names
 }
@@ -230,7 +230,7 @@ func (l *listing) inWAL(dirs layout, path string, entry fs.DirEntry) {
 		}
 	case ignorable(name):
 		l.ignored = append(l.ignored, path)
-	case name == "lost+found", dirs.separate && (name == diskDir || name == rebirthDir):
+	case name == "lost+found", dirs.separate && (name == diskDir || name == recoveryDir):
 	case dirs.separate && stage.Ours(path):
 		l.leftovers = append(l.leftovers, path)
 	case dirs.separate && within(resolve(path), resolve(dirs.data)):
@@ -239,9 +239,9 @@ func (l *listing) inWAL(dirs layout, path string, entry fs.DirEntry) {
 	}
 }
 
-// besideNewborn finds the copies of old data that a killed run has left, see NewCopy. The lock of
+// inRecoveryDir finds the copies of old data that a killed run has left, see NewCopy. The lock of
 // the new birth's data directory covers them: a run makes and uses its copy while it has that lock.
-func (l *listing) besideNewborn(path string, _ fs.DirEntry) {
+func (l *listing) inRecoveryDir(path string, _ fs.DirEntry) {
 	if stage.Ours(path) {
 		l.leftovers = append(l.leftovers, path)
 	}

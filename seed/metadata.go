@@ -30,8 +30,8 @@ const (
 )
 
 const (
-	recordVersion = 1
-	recordLimit   = 1 << 20 // the largest seed metadata, removal note or description of a staged snapshot
+	metadataVersion = 1
+	metadataLimit   = 1 << 20 // the largest seed metadata, removal note or description of a staged snapshot
 )
 
 // Record says how a directory was seeded. It appears together with the seed and stays for
@@ -80,14 +80,14 @@ func (r Record) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		head
 		plain
-	}{head{new(recordVersion), jsonID(r.MemberID), jsonID(r.ClusterID)}, plain(r)})
+	}{head{new(metadataVersion), jsonID(r.MemberID), jsonID(r.ClusterID)}, plain(r)})
 }
 
 // UnmarshalJSON reads what MarshalJSON wrote. It refuses a record that contradicts itself.
 func (r *Record) UnmarshalJSON(data []byte) (err error) {
 	type plain Record
 	var got Record
-	got.MemberID, got.ClusterID, err = decode(data, recordVersion, (*plain)(&got))
+	got.MemberID, got.ClusterID, err = decode(data, metadataVersion, (*plain)(&got))
 	if err == nil {
 		err = got.check()
 	}
@@ -137,24 +137,24 @@ func (r *Record) text() (string, error) {
 	return string(data) + "\n", err
 }
 
-// readRecord reads a record from an open file.
-func readRecord(f io.Reader) (*Record, error) {
-	data, err := io.ReadAll(io.LimitReader(f, recordLimit+1))
+// readMetadata reads a record from an open file.
+func readMetadata(f io.Reader) (*Record, error) {
+	data, err := io.ReadAll(io.LimitReader(f, metadataLimit+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(data) > recordLimit {
-		return nil, fmt.Errorf("it is longer than %d bytes", recordLimit)
+	if len(data) > metadataLimit {
+		return nil, fmt.Errorf("it is longer than %d bytes", metadataLimit)
 	}
 	r := &Record{}
 	return r, json.Unmarshal(data, r)
 }
 
-func openRecord(path string) (*Record, error) {
+func openMetadata(path string) (*Record, error) {
 	f, err := regular.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return readRecord(f)
+	return readMetadata(f)
 }

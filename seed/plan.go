@@ -93,16 +93,16 @@ func (p *Plan) Files() []File {
 	files := []File{
 		{Path: filepath.Join(p.dirs.data, dbFile), Size: p.content.dbSize()},
 		{Path: filepath.Join(p.dirs.wal, raftlog.FirstSegment), Size: raftlog.SegmentSize()},
-		{Path: filepath.Join(p.dirs.data, recordFileName), Size: int64(len(record))},
+		{Path: filepath.Join(p.dirs.data, metadataFile), Size: int64(len(record))},
 	}
 	if p.Pending {
-		files = append(files, File{Path: filepath.Join(p.dirs.data, p.mark()), Size: int64(len(pendingText))})
+		files = append(files, File{Path: filepath.Join(p.dirs.data, p.marker()), Size: int64(len(pendingText))})
 	}
 	return files
 }
 
-// mark is the path in the data-dir of the mark "not released yet".
-func (p *Plan) mark() string { return filepath.Join(memberDir, markName(p.ClusterID)) }
+// marker is the path in the data-dir of the mark "not released yet".
+func (p *Plan) marker() string { return filepath.Join(memberDir, markerName(p.ClusterID)) }
 
 // Born returns a copy of the plan with the cluster ID of a birth on the disks of r. If
 // pending is set, the seed must be released before etcd may start; otherwise r must have
@@ -116,8 +116,8 @@ func (p *Plan) Born(r Roster, pending bool) *Plan {
 	return &b
 }
 
-// born reports whether the cluster ID names the disks of a birth.
-func (p *Plan) born() bool { return p.kind == RecordBirth }
+// hasRoster reports whether the cluster ID names the disks of a birth.
+func (p *Plan) hasRoster() bool { return p.kind == RecordBirth }
 
 // clusterID derives the cluster's ID from the members' IDs, as etcd does.
 func clusterID(token string, members []*membership.Member) (types.ID, error) {
@@ -192,7 +192,7 @@ func (p *Plan) String() string {
 	if r := p.Restored; r != nil {
 		fmt.Fprintf(&b, "content %s\n", r)
 	}
-	if p.born() {
+	if p.hasRoster() {
 		fmt.Fprintf(&b, "disk %s\n", p.DiskID)
 	}
 	b.WriteString("files\n")

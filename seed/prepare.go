@@ -19,7 +19,7 @@ import (
 // never be bound on one side alone.
 func Prepare(spec Spec, log *zap.Logger) error {
 	return inEmpty(spec, "preparing", log, func(a *apply) error {
-		id, err := a.identify()
+		id, err := a.ensureDiskID()
 		if err == nil {
 			a.log.Debug("prepared data directory", zap.String("dir", a.DataDir), zap.String("disk_id", string(id)))
 		}
@@ -45,21 +45,21 @@ func inEmpty(spec Spec, act string, log *zap.Logger, do func(*apply) error) (err
 	return a.explain(err)
 }
 
-// identify makes the disk ID, unless it exists.
-func (a *apply) identify() (DiskID, error) {
+// ensureDiskID makes the disk ID, unless it exists.
+func (a *apply) ensureDiskID() (DiskID, error) {
 	for tries := range 4 {
-		t, err := readTokens(a.dirs)
+		t, err := readDiskIDDirs(a.dirs)
 		if err != nil {
 			return "", err
 		}
-		if id := t.same(); id != "" && !t.bound() {
+		if id := t.same(); id != "" && !t.committed() {
 			return id, t.sync(id)
 		}
 		if tries == 0 {
 			err = a.openStages()
 		}
 		if err == nil {
-			err = a.replaceTokens(&t)
+			err = a.replaceDiskIDs(&t)
 		}
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return "", err
@@ -79,16 +79,16 @@ func (a *apply) openStages() (err error) {
 }
 
 // stageOf is the staging directory beside a token.
-func (a *apply) stageOf(side *token) *stage.Dir {
+func (a *apply) stageOf(side *diskIDDir) *stage.Dir {
 	if side.side == a.dirs.wal {
 		return a.wal
 	}
 	return a.data
 }
 
-// replaceTokens makes a new ID on all sides. It counts, and is durable, only when identify has
+// replaceDiskIDs makes a new ID on all sides. It counts, and is durable, only when identify has
 // found it on all of them.
-func (a *apply) replaceTokens(t *tokens) error {
+func (a *apply) replaceDiskIDs(t *diskIDDirs) error {
 	text := diskText{Version: 1, DiskID: roster.NewDiskID()}
 	if a.dirs.separate {
 		text.WALDir = a.dirs.wal
@@ -98,10 +98,10 @@ func (a *apply) replaceTokens(t *tokens) error {
 		return err
 	}
 	for _, side := range t.sides() {
-		if side.odd {
+		if side.foreign {
 			return &Error{Kind: Write, Msg: side.root() + " has files that do not belong to etcdinit: move them aside"}
 		}
-		if err := side.useUp(a.stageOf(side)); err != nil {
+		if err := side.retire(a.stageOf(side)); err != nil {
 			return err
 		}
 	}

@@ -14,19 +14,19 @@ type Rebirth struct {
 	Here *Past `json:"here,omitempty"`
 }
 
-// Names within rebirthDir.
+// Names within recoveryDir.
 const (
-	newborn     = "data"     // the data directory of the new birth
-	settlingDir = "settling" // exists from the first rename of Settle on, named after the old cluster
+	recoveryData = "data"     // the data directory of the new birth
+	swapDir      = "settling" // exists from the first rename of Settle on, named after the old cluster
 )
 
-// rebirth is the layout in which the new birth is made, on the same file systems.
-func (l layout) rebirth() layout {
-	data := filepath.Join(l.data, rebirthDir, newborn)
+// recovery is the layout in which the new birth is made, on the same file systems.
+func (l layout) recovery() layout {
+	data := filepath.Join(l.data, recoveryDir, recoveryData)
 	if !l.separate {
 		return layout{data: data, wal: filepath.Join(data, innerWALDir)}
 	}
-	return layout{data: data, wal: filepath.Join(l.wal, rebirthDir), separate: true}
+	return layout{data: data, wal: filepath.Join(l.wal, recoveryDir), separate: true}
 }
 
 // RebirthDirs are the directories in which the new birth is made while the old data are still
@@ -36,28 +36,28 @@ func RebirthDirs(dataDir, walDir string) (data, wal string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	in := dirs.rebirth()
+	in := dirs.recovery()
 	if !in.separate {
 		return in.data, "", nil
 	}
 	return in.data, in.wal, nil
 }
 
-// bornWithin: the new birth is bound, but not in its final place yet.
-func bornWithin(dirs layout) bool {
-	in := dirs.rebirth()
+// recoveryCommitted: the new birth is bound, but not in its final place yet.
+func recoveryCommitted(dirs layout) bool {
+	in := dirs.recovery()
 	return exists(filepath.Join(in.data, memberDir)) || in.separate && hasSegments(in.wal)
 }
 
-// rebirth distinguishes a bound rebirth from the remains of one that is finished or was given up.
-func (fd *found) rebirth(dirs layout, st *State) {
-	path := filepath.Join(dirs.data, rebirthDir)
+// classifyRecovery distinguishes a bound rebirth from the remains of one that is finished or was given up.
+func (fd *found) classifyRecovery(dirs layout, st *State) {
+	path := filepath.Join(dirs.data, recoveryDir)
 	switch {
-	case !fd.listing.rebirth:
-	case bornWithin(dirs):
+	case !fd.listing.recovery:
+	case recoveryCommitted(dirs):
 		st.Rebirth = path
-	case st.Kind == Valid && exists(filepath.Join(path, settlingDir)), givenUp(dirs, st):
-		if within := filepath.Join(dirs.wal, rebirthDir); dirs.separate && exists(within) {
+	case st.Kind == Valid && exists(filepath.Join(path, swapDir)), recoveryAbandoned(dirs, st):
+		if within := filepath.Join(dirs.wal, recoveryDir); dirs.separate && exists(within) {
 			st.Leftovers = append(st.Leftovers, within)
 		}
 		st.Leftovers = append(st.Leftovers, path)
@@ -66,15 +66,15 @@ func (fd *found) rebirth(dirs layout, st *State) {
 	}
 }
 
-// givenUp: the old cluster has run since a rebirth was last worked on here, so the copies of its
+// recoveryAbandoned: the old cluster has run since a rebirth was last worked on here, so the copies of its
 // data are outdated. But if the disk has its ID for the new cluster, other members may be bound to
 // it, and need it.
-func givenUp(dirs layout, st *State) bool {
+func recoveryAbandoned(dirs layout, st *State) bool {
 	hasID := func(dir string) bool { return exists(filepath.Join(dir, diskDir)) }
-	if st.Kind != Valid || slices.ContainsFunc(dirs.rebirth().all(), hasID) {
+	if st.Kind != Valid || slices.ContainsFunc(dirs.recovery().all(), hasID) {
 		return false
 	}
-	err := filepath.WalkDir(filepath.Join(dirs.data, rebirthDir), func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(dirs.data, recoveryDir), func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}

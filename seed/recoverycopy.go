@@ -18,15 +18,15 @@ import (
 // Copy is a copy of a member's data, for an etcd that starts with it as a one-member cluster.
 type Copy struct {
 	// Dir is the data directory for that etcd.
-	Dir    string
-	past   Past
-	stage  *stage.Dir
-	target string
+	Dir      string
+	position Past
+	stage    *stage.Dir
+	target   string
 }
 
 // RebirthSnapshot is the path of the snapshot of past's data, now or later.
 func RebirthSnapshot(dataDir string, past Past) string {
-	return filepath.Join(dataDir, rebirthDir, fmt.Sprintf("snapshot-%016x-%016x.db", past.Term, past.Index))
+	return filepath.Join(dataDir, recoveryDir, fmt.Sprintf("snapshot-%016x-%016x.db", past.Term, past.Index))
 }
 
 // NewCopy copies the data of a member, whose log ends at past, into a staging directory next
@@ -48,11 +48,11 @@ func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner boo
 	if err = fits(dirs.data, 2*size+2*raftlog.SegmentSize(), "a copy of the data, and the new data"); err != nil {
 		return nil, err
 	}
-	if _, err = stage.MkdirAll(filepath.Join(dirs.data, rebirthDir), inherited); err != nil {
+	if _, err = stage.MkdirAll(filepath.Join(dirs.data, recoveryDir), inherited); err != nil {
 		return nil, a.explain(err)
 	}
-	c := &Copy{past: past, target: RebirthSnapshot(dirs.data, past)}
-	if c.stage, err = stage.New(filepath.Join(dirs.data, rebirthDir)); err != nil {
+	c := &Copy{position: past, target: RebirthSnapshot(dirs.data, past)}
+	if c.stage, err = stage.New(filepath.Join(dirs.data, recoveryDir)); err != nil {
 		return nil, a.explain(err)
 	}
 	c.Dir = c.stage.Path("etcd")
@@ -125,8 +125,8 @@ func (c *Copy) Snapshot() (_ string, err error) {
 	if err != nil {
 		return "", invalid("the database that etcd made from the copy cannot be read: %v", err)
 	}
-	if db.ConsistentIndex < c.past.Index {
-		return "", invalid("etcd has applied the log to entry %d, and it goes to %d", db.ConsistentIndex, c.past.Index)
+	if db.ConsistentIndex < c.position.Index {
+		return "", invalid("etcd has applied the log to entry %d, and it goes to %d", db.ConsistentIndex, c.position.Index)
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

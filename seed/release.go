@@ -18,7 +18,7 @@ func Release(st *State) error {
 	return withMember(st, "release", func(h *stage.Handle) error {
 		// A withdrawal that was interrupted leaves the mark of a half seed. It must not outlast the
 		// release: without its wal volume, a member's data would be taken for such a half.
-		names := marksOf(st)
+		names := markersOf(st)
 		if half := filepath.Base(halfFile); h.Has(half) {
 			names = append([]string{half}, names...)
 		}
@@ -38,7 +38,7 @@ func Unrelease(st *State) error {
 		return &Error{Kind: Foreign, Msg: "the data in " + st.DataDir + " are in use, or never needed a release; nothing was changed"}
 	}
 	return withMember(st, "take back the release of", func(h *stage.Handle) error {
-		name := marksOf(st)[0]
+		name := markersOf(st)[0]
 		if err := h.WriteFile(name, pendingText); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
@@ -46,13 +46,13 @@ func Unrelease(st *State) error {
 	})
 }
 
-// marksOf lists the names of st's mark; seeds of the second edition have a record.
-func marksOf(st *State) []string {
+// markersOf lists the names of st's mark; seeds of the second edition have a record.
+func markersOf(st *State) []string {
 	old := filepath.Base(pendingFile)
 	if st.Record == nil {
 		return []string{old}
 	}
-	return []string{markName(st.ClusterID), old}
+	return []string{markerName(st.ClusterID), old}
 }
 
 // withMember calls fn with a handle of member/, after checking that it is the one that st
@@ -67,7 +67,7 @@ func withMember(st *State, what string, fn func(*stage.Handle) error) (err error
 	path := filepath.Join(st.DataDir, memberDir)
 	h, err := stage.OpenHandle(path)
 	if err != nil {
-		return otherNow(st, err)
+		return changedSince(st, err)
 	}
 	defer func() { err = errors.Join(err, h.Close()) }()
 	if err := sameSeed(st, h); err != nil {
@@ -77,7 +77,7 @@ func withMember(st *State, what string, fn func(*stage.Handle) error) (err error
 		return &Error{Kind: Write, Msg: "cannot " + what + " the seed in " + st.DataDir, Err: err}
 	}
 	if info, err := os.Lstat(path); err != nil || stage.IDOf(info) != h.ID() {
-		return otherNow(st, err)
+		return changedSince(st, err)
 	}
 	return nil
 }
@@ -85,19 +85,19 @@ func withMember(st *State, what string, fn func(*stage.Handle) error) (err error
 // sameSeed: the open directory is the one that st describes.
 func sameSeed(st *State, h *stage.Handle) error {
 	if h.ID() != st.Sight.member {
-		return otherNow(st, nil)
+		return changedSince(st, nil)
 	}
-	f, err := h.Open(filepath.Base(recordFileName))
+	f, err := h.Open(filepath.Base(metadataFile))
 	if errors.Is(err, fs.ErrNotExist) && st.Record == nil {
 		return nil
 	}
 	if err != nil {
-		return otherNow(st, err)
+		return changedSince(st, err)
 	}
-	rec, err := readRecord(f)
+	rec, err := readMetadata(f)
 	err = errors.Join(err, f.Close())
 	if err != nil || st.Record == nil || rec.ClusterID != st.ClusterID || rec.DiskID != st.Record.DiskID || rec.MemberID != st.MemberID {
-		return otherNow(st, err)
+		return changedSince(st, err)
 	}
 	return nil
 }

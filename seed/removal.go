@@ -73,7 +73,7 @@ func (a *apply) noteRemoval(r Removal) (err error) {
 
 // readRemoval reads the note; nil if there is none that can be used.
 func readRemoval(dirs layout) (*Removal, error) {
-	text, err := regular.Read(filepath.Join(dirs.data, removalName), recordLimit)
+	text, err := regular.Read(filepath.Join(dirs.data, removalName), metadataLimit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // there is no note
 	}
@@ -97,8 +97,8 @@ func (a *apply) forgetRemoval() {
 	}
 }
 
-// removal reads the note of a removal if it still counts. A seed has used it up.
-func (fd *found) removal(dirs layout, st *State) (err error) {
+// classifyRemoval reads the note of a removal if it still counts. A seed has used it up.
+func (fd *found) classifyRemoval(dirs layout, st *State) (err error) {
 	switch {
 	case !fd.listing.removal || st.Kind == Broken:
 	case st.Kind == Valid:

@@ -65,7 +65,7 @@ func (r restored) data(dir string, id raftlog.Identity) error {
 }
 
 func (r restored) log(dir string, id raftlog.Identity) error {
-	return raftlog.WriteBehind(dir, id, r.members)
+	return raftlog.WriteRestored(dir, id, r.members)
 }
 
 func (r restored) dbSize() int64 { return r.staged.Size + rewriteRoom }

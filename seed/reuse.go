@@ -92,7 +92,7 @@ func keepsSnapshot(path string) bool {
 }
 
 func openStaged(dir string) (*Staged, error) {
-	text, err := regular.Read(filepath.Join(dir, stagedInfo), recordLimit)
+	text, err := regular.Read(filepath.Join(dir, stagedInfo), metadataLimit)
 	if err != nil {
 		return nil, err
 	}

@@ -132,10 +132,10 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int
 		walked := make(chan error, 1)
 		go func() { walked <- membersdb.Walkable(db) }() // while the disk is busy
 		err = db.Sync()
-		err = cmp.Or(err, unsound(s.Name, <-walked))
+		err = cmp.Or(err, snapshotDamage(s.Name, <-walked))
 	}
 	if err == nil && !s.Whole {
-		if err = unsound(s.Name, membersdb.SkipScan(db)); err == nil {
+		if err = snapshotDamage(s.Name, membersdb.SkipScan(db)); err == nil {
 			err = db.Sync()
 		}
 	}
@@ -144,7 +144,7 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int
 	}
 	contents, err := membersdb.Read(dir.Path(stagedDB), lockWait)
 	if err != nil {
-		return nil, unsound(s.Name, err)
+		return nil, snapshotDamage(s.Name, err)
 	}
 	if contents.Revision <= 0 { // it must not be opened: bbolt trusts its content
 		return nil, invalid("%s cannot be restored: the database in it is damaged: its last key cannot be read", s.Name)
@@ -160,9 +160,9 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int
 	return staged, stage.Sync(dir.Path(stagedInfo), dir.Path(""))
 }
 
-// unsound turns the error of a database's reader into one about the snapshot, unless the disk
+// snapshotDamage turns the error of a database's reader into one about the snapshot, unless the disk
 // here has failed.
-func unsound(name string, err error) error {
+func snapshotDamage(name string, err error) error {
 	if _, failed := errors.AsType[syscall.Errno](err); failed || err == nil {
 		return err
 	}

@@ -30,28 +30,28 @@ func Settle(dataDir, walDir string, log *zap.Logger) (aside []string, err error)
 	var held locks
 	defer func() { err = errors.Join(err, held.release()) }()
 	if err = held.acquireAll(dirs.all()); err != nil {
-		return nil, explainSettle(dirs, err)
+		return nil, explainSwap(dirs, err)
 	}
-	s := &settling{dirs: dirs, in: dirs.rebirth()}
+	s := &swap{dirs: dirs, in: dirs.recovery()}
 	if err = s.run(); err != nil {
-		return s.aside, explainSettle(dirs, err)
+		return s.aside, explainSwap(dirs, err)
 	}
 	log.Info("the new data have replaced the old ones", zap.String("dir", dirs.data), zap.Strings("aside", s.aside))
 	return s.aside, nil
 }
 
-func explainSettle(dirs layout, err error) error {
+func explainSwap(dirs layout, err error) error {
 	return failed("cannot replace the old data in "+dirs.data+"; nothing is lost: run again", err)
 }
 
-// settling is one run of Settle under the locks.
-type settling struct {
+// swap is one run of Settle under the locks.
+type swap struct {
 	dirs, in layout
 	old      string // the cluster whose data are moved aside
 	aside    []string
 }
 
-func (s *settling) run() error {
+func (s *swap) run() error {
 	if err := s.begin(); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (s *settling) run() error {
 		}
 	}
 	for _, dir := range slices.Backward(s.dirs.all()) { // the one in the data-dir shows that there is another
-		if err := discard(dir, filepath.Join(dir, rebirthDir)); err != nil {
+		if err := discard(dir, filepath.Join(dir, recoveryDir)); err != nil {
 			return err
 		}
 	}
@@ -89,8 +89,8 @@ func (s *settling) run() error {
 
 // begin checks the data, and notes that the renames begin: after the first rename, the data can no
 // longer be compared.
-func (s *settling) begin() error {
-	notes := filepath.Join(s.dirs.data, rebirthDir, settlingDir)
+func (s *swap) begin() error {
+	notes := filepath.Join(s.dirs.data, recoveryDir, swapDir)
 	if entries, err := os.ReadDir(notes); err == nil && len(entries) == 1 {
 		s.old = entries[0].Name()
 		if !s.oldInPlace() { // otherwise an etcd may have run since the note
@@ -123,12 +123,12 @@ func (s *settling) begin() error {
 }
 
 // oldInPlace reports whether etcd would find a member and its log that are not the new ones.
-func (s *settling) oldInPlace() bool {
+func (s *swap) oldInPlace() bool {
 	return present(filepath.Join(s.dirs.data, memberDir)) && hasSegments(s.dirs.wal) && exists(filepath.Join(s.in.data, memberDir))
 }
 
 // oldLog moves all segments in a separate wal-dir aside.
-func (s *settling) oldLog() error {
+func (s *swap) oldLog() error {
 	entries, err := os.ReadDir(s.dirs.wal)
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (s *settling) oldLog() error {
 }
 
 // away moves path into a subdirectory of dir that is named after the old cluster.
-func (s *settling) away(dir, path string) error {
+func (s *swap) away(dir, path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func (s *settling) away(dir, path string) error {
 }
 
 // move renames durably, and never replaces anything.
-func (s *settling) move(from, to string) error {
+func (s *swap) move(from, to string) error {
 	if err := stage.Rename(from, to); err != nil {
 		return err
 	}

@@ -7,12 +7,12 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
-// unfinished completes or undoes a commit that was interrupted between its two renames. It was
+// resolveUnfinished completes or undoes a commit that was interrupted between its two renames. It was
 // not reported to any other member. If it is undone, the disk has its ID again.
-func unfinished(dirs layout, st *State, fd *found) error {
-	t := &fd.tokens
+func resolveUnfinished(dirs layout, st *State, fd *found) error {
+	t := &fd.diskIDs
 	if id := t.same(); id != "" {
-		if ok, err := sound(dirs, fd, id); err != nil {
+		if ok, err := isCompleteSeed(dirs, fd, id); err != nil {
 			return err
 		} else if ok {
 			if st.Unused != "" {
@@ -20,7 +20,7 @@ func unfinished(dirs layout, st *State, fd *found) error {
 					return err
 				}
 			}
-			return settleBound(dirs, t, id, fd.half)
+			return completeCommit(dirs, t, id, fd.half)
 		}
 	}
 	for _, side := range t.sides() {
@@ -38,10 +38,10 @@ func unfinished(dirs layout, st *State, fd *found) error {
 	return nil
 }
 
-// sound reports whether the bound parts and those in their final place are together the
+// isCompleteSeed reports whether the bound parts and those in their final place are together the
 // complete seed of disk id.
-func sound(dirs layout, fd *found, id DiskID) (bool, error) {
-	t := &fd.tokens
+func isCompleteSeed(dirs layout, fd *found, id DiskID) (bool, error) {
+	t := &fd.diskIDs
 	at := layout{data: t.data.path(id), wal: filepath.Join(t.data.path(id), innerWALDir), separate: dirs.separate}
 	if dirs.separate {
 		at.wal = t.wal.wal(id)
@@ -53,7 +53,7 @@ func sound(dirs layout, fd *found, id DiskID) (bool, error) {
 	return err == nil && st.Kind == Valid && st.Pristine && st.Record != nil && st.Record.DiskID == id, err
 }
 
-func settleBound(dirs layout, t *tokens, id DiskID, half bool) error {
+func completeCommit(dirs layout, t *diskIDDirs, id DiskID, half bool) error {
 	if !half {
 		if err := clearSkeleton(dirs); err != nil {
 			return err
@@ -73,7 +73,7 @@ func settleBound(dirs layout, t *tokens, id DiskID, half bool) error {
 			return err
 		}
 	}
-	if err := spend(t); err != nil || !dirs.separate {
+	if err := retireAll(t); err != nil || !dirs.separate {
 		return err
 	}
 	return removeDurably(filepath.Join(dirs.data, halfFile))

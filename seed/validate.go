@@ -143,7 +143,7 @@ func (p *Plan) check() error {
 		return invalid("%s was not read yet: use Stage and Restoring", p.Restored.Source)
 	case p.Pending && p.kind == RecordComputed:
 		return invalid("only a plan from Born can be pending: without a roster, nothing can release it")
-	case !p.born():
+	case !p.hasRoster():
 		return nil
 	}
 	if a, b, shared := p.Roster.Shared(); shared {

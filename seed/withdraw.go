@@ -47,7 +47,7 @@ func Withdraw(st *State, log *zap.Logger) (aside []string, err error) {
 		return nil, err
 	}
 	if now.Sight.member != st.Sight.member || now.ClusterID != st.ClusterID {
-		return nil, otherNow(st, nil)
+		return nil, changedSince(st, nil)
 	}
 	w := &withdrawal{dirs: dirs, st: now}
 	if err := w.run(); err != nil {
@@ -97,7 +97,7 @@ func (w *withdrawal) run() (err error) {
 	if err := sameSeed(w.st, h); err != nil {
 		return err
 	}
-	pending := func() bool { return h.Has(marksOf(w.st)[0]) }
+	pending := func() bool { return h.Has(markersOf(w.st)[0]) }
 	segment := filepath.Join(w.dirs.wal, raftlog.FirstSegment)
 	if w.dirs.separate {
 		log, err := os.Open(segment)
@@ -106,8 +106,8 @@ func (w *withdrawal) run() (err error) {
 		}
 		defer log.Close()
 		// The open directory is the one that was inspected.
-		if now, err := look(w.dirs); err != nil || now != w.st.Sight {
-			return errors.Join(otherNow(w.st, nil), err)
+		if now, err := fingerprint(w.dirs); err != nil || now != w.st.Sight {
+			return errors.Join(changedSince(w.st, nil), err)
 		}
 		if err := h.WriteFile(filepath.Base(halfFile), halfText); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
@@ -115,7 +115,7 @@ func (w *withdrawal) run() (err error) {
 		if err := h.Sync(); err != nil {
 			return err
 		}
-		if err := w.move(w.dirs.wal, segment, func(moved string) bool { return mine(moved, log) && pending() }); err != nil {
+		if err := w.move(w.dirs.wal, segment, func(moved string) bool { return isOwn(moved, log) && pending() }); err != nil {
 			return err
 		}
 	}
@@ -168,7 +168,7 @@ func (w *withdrawal) move(dir, path string, own func(moved string) bool) error {
 		return err
 	}
 	if !own(moved) {
-		return errors.Join(otherNow(w.st, nil), stage.Rename(moved, path), stage.Sync(dir))
+		return errors.Join(changedSince(w.st, nil), stage.Rename(moved, path), stage.Sync(dir))
 	}
 	w.aside = append(w.aside, target)
 	return errors.Join(stage.Sync(target), stage.Sync(dir))

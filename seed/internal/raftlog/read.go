@@ -36,8 +36,8 @@ type Log struct {
 	// Bare: the log is exactly what WriteEmpty makes: a joining member's, whose etcd has
 	// accepted nothing yet.
 	Bare bool
-	// Fed: the log is exactly what WriteFrom makes: no etcd has accepted anything on it.
-	Fed bool
+	// Copied: the log is exactly what WriteFrom makes: no etcd has accepted anything on it.
+	Copied bool
 	// Bootstrap holds the members of the log's first configuration changes.
 	Bootstrap []*membership.Member
 	// Whole: every record was read, so Last and Commit are those of the log.
@@ -49,9 +49,9 @@ type Log struct {
 	// Snapshots are the snapshot records that the log's commit index covers,
 	// as "term-index" in the form of a snapshot file's name (Check only).
 	Snapshots []string
-	// Behind: the log lacks the data with which the member started: it was restored from a
+	// FromDatabase: the log lacks the data with which the member started: it was restored from a
 	// snapshot or fed by another member (Check and Replay only).
-	Behind bool
+	FromDatabase bool
 	// Members and Removed are the result of the committed entries (Replay only).
 	Members []*membership.Member
 	Removed []types.ID
@@ -204,7 +204,7 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 			if only {
 				t.finish(l)
 				untouched := l.FirstIndex == 0 && errors.Is(err, io.EOF)
-				l.Pristine, l.Bare, l.Fed = untouched && t.pristine(), untouched && t.bare(), untouched && t.fed()
+				l.Pristine, l.Bare, l.Copied = untouched && t.pristine(), untouched && t.bare(), untouched && t.copied()
 			}
 			break
 		}
@@ -349,7 +349,7 @@ func (t *track) pristine() bool {
 		t.state.GetCommit() == t.entries && t.last == t.entries
 }
 
-// begins: the log begins with the empty snapshot and the records of WriteBehind.
+// begins: the log begins with the empty snapshot and the records of WriteRestored.
 func (t *track) begins() bool {
 	switch len(t.snapshots) {
 	case 1:
@@ -360,16 +360,16 @@ func (t *track) begins() bool {
 	return false
 }
 
-// behind: the log does not begin at the first entry, or it has a snapshot record right after
+// fromDatabase: the log does not begin at the first entry, or it has a snapshot record right after
 // the first configuration, like a restored one (etcd itself makes none before thousands of
 // entries).
-func (t *track) behind() bool {
+func (t *track) fromDatabase() bool {
 	return t.first > 1 || slices.ContainsFunc(t.snapshots, func(s *walpb.Snapshot) bool {
 		return s.GetIndex() > 0 && (t.entries == 0 || s.GetIndex() <= uint64(len(t.bootstrap)))
 	})
 }
 
-func (t *track) fed() bool {
+func (t *track) copied() bool {
 	return t.entries == 0 && !t.other && t.states == 1 && t.state.GetVote() == 0 && len(t.snapshots) == 2 && t.snapshots[0].GetIndex() == 0 &&
 		t.snapshots[1].GetIndex() == t.state.GetCommit() && t.snapshots[1].GetTerm() == t.state.GetTerm()
 }
@@ -382,7 +382,7 @@ func (t *track) bare() bool {
 func (t *track) finish(l *Log) {
 	l.Whole, l.Snapshots = true, nil
 	l.Last, l.LastTerm = t.last, t.lastTerm
-	l.Behind = t.behind()
+	l.FromDatabase = t.fromDatabase()
 	l.Commit = t.state.GetCommit()
 	for _, s := range t.snapshots {
 		if s.GetIndex() > 0 && s.GetIndex() <= l.Commit {

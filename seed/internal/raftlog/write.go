@@ -40,10 +40,10 @@ func Write(dir string, id Identity, members []*membership.Member) error {
 	return create(dir, id, func(w *wal.WAL) error { return bootstrap(w, members) })
 }
 
-// WriteBehind is Write plus the record of a snapshot after the configuration changes: the
+// WriteRestored is Write plus the record of a snapshot after the configuration changes: the
 // members start with a database, and a member that joins later needs it, too. Without that
 // record, the leader's log would seem complete, and it would send only the log.
-func WriteBehind(dir string, id Identity, members []*membership.Member) error {
+func WriteRestored(dir string, id Identity, members []*membership.Member) error {
 	return create(dir, id, func(w *wal.WAL) error {
 		if err := bootstrap(w, members); err != nil {
 			return err

@@ -105,7 +105,7 @@ func (d *Dir) WriteFile(name, content string) error {
 // Finish gives everything under name its mode and owner, and makes it durable, with the staging
 // directory itself. The order of the syncs does not matter: nothing here counts before it is renamed.
 func (d *Dir) Finish(name string, owner *Owner) (err error) {
-	if err := d.still(); err != nil {
+	if err := d.checkInPlace(); err != nil {
 		return err
 	}
 	var all batch
@@ -142,8 +142,8 @@ func (d *Dir) Finish(name string, owner *Owner) (err error) {
 	return all.sync()
 }
 
-// still: the directory is still in its place.
-func (d *Dir) still() error {
+// checkInPlace: the directory is still in its place.
+func (d *Dir) checkInPlace() error {
 	if named, err := os.Lstat(d.path); err != nil || IDOf(named) != d.open.ID() {
 		return errors.Join(fmt.Errorf("%s is not what this run has made: another process has replaced it", d.path), err)
 	}
@@ -167,8 +167,8 @@ func (d *Dir) adjust(f *os.File, name string, mode fs.FileMode, owner *Owner) er
 	return adjust(f, mode, owner)
 }
 
-// settle sets mode and owner of one file or directory, and syncs it.
-func settle(path string, mode fs.FileMode, owner *Owner) (err error) {
+// finishFile sets mode and owner of one file or directory, and syncs it.
+func finishFile(path string, mode fs.FileMode, owner *Owner) (err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -288,7 +288,7 @@ func MakeDir(path string, owner *Owner) error {
 	if err := mkdir(path); err != nil {
 		return err
 	}
-	return settle(path, dirMode, owner)
+	return finishFile(path, dirMode, owner)
 }
 
 // MkdirAll makes path and its missing parents, each durable in its own parent, and returns
@@ -325,7 +325,7 @@ func MkdirAll(path string, owner func(existing fs.FileInfo) *Owner) (made []stri
 		err := mkdir(dir)
 		if err == nil {
 			made = append(made, dir)
-			err = settle(dir, dirMode, owner(existing))
+			err = finishFile(dir, dirMode, owner(existing))
 		} else if errors.Is(err, fs.ErrExist) {
 			err = nil // another process was faster; the lock decides
 		}
