@@ -20,7 +20,7 @@ import (
 //
 // Until the rename, a cancelled ctx stops it: the staging directory is removed, and the
 // context's cause is returned. After the rename it always finishes. After an error nothing is
-// committed, unless the error says so.
+// committed, unless the error reports it.
 //
 // If the plan restores a snapshot, Apply moves the staged database. An error or a cancelled ctx
 // can remove it with the staging directory: then Stage must read the snapshot again.
@@ -73,9 +73,9 @@ type apply struct {
 	wal    *stage.Dir // holds wal/: data, or a directory in the separate wal-dir
 	done   bool
 
-	noted   bool   // the note of a removal is there
+	noted   bool   // the removal note is there
 	unused  string // a member directory that is moved aside
-	disk    DiskID // the ID that is bound; "" for none
+	disk    DiskID // the ID that the seed is committed to; "" for none
 	diskIDs diskIDDirs
 	own     []*os.File // what was staged, held open so that its inode is not used again
 }

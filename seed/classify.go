@@ -52,7 +52,7 @@ func classify(dirs layout, st *State, fd *found) error {
 	return nil
 }
 
-// bareDB recognises the database of an etcd that was started too early, with
+// bareDB recognizes the database of an etcd that was started too early, with
 // initial-cluster-state: existing: it makes an empty database, asks for the cluster, and ends.
 // The same database stays if etcd was killed, or had no space, before its log was in place.
 // There never was a log, so there were no votes.
@@ -71,8 +71,8 @@ func (l *listing) bareDB(path string) (bool, error) {
 	return err == nil && bare, nil // if it cannot be read, it does not count as empty
 }
 
-// checkRemains: there are no files of an etcd. Other files that an etcd leaves behind still show
-// that one has run here.
+// checkRemains classifies a directory without a log and a database. Other files that etcd leaves
+// behind still show that it has run here.
 func (l *listing) checkRemains(dirs layout, st *State) error {
 	member := filepath.Join(dirs.data, memberDir)
 	if l.linked != "" {
@@ -101,7 +101,7 @@ func (l *listing) checkRemains(dirs layout, st *State) error {
 	return nil
 }
 
-// hint says which of the two directories has data, if there is a separate wal-dir.
+// hint reports which of the two directories has data, if there is a separate wal-dir.
 func (l *listing) hint(dirs layout) string {
 	if !dirs.separate {
 		if !exists(dirs.wal) {
@@ -115,7 +115,8 @@ func (l *listing) hint(dirs layout) string {
 	return fmt.Sprintf(" (populated: data-dir %s, empty: wal-dir %s)", dirs.data, dirs.wal)
 }
 
-// isOwnHalfSeed: the mark is ours, and no etcd has changed the database next to it.
+// isOwnHalfSeed reports whether the database belongs to an interrupted commit of ours, and no etcd
+// has changed it.
 func (fd *found) isOwnHalfSeed(dirs layout, st *State) bool {
 	l := fd.listing
 	if !dirs.separate || len(l.snaps) > 0 && !startsFromDatabase(dirs) || len(l.ignored) > 0 || l.memberForeign {
@@ -133,13 +134,14 @@ func (fd *found) isOwnHalfSeed(dirs layout, st *State) bool {
 	return true
 }
 
-// snapshotAt: the only .snap file, TERM-INDEX.snap, is at this index. That is true of a seed;
-// an etcd that has run has applied more entries.
+// snapshotAt reports whether the only .snap file, TERM-INDEX.snap, is at this index. That is true
+// of a seed. An etcd that has run has applied more entries.
 func (l *listing) snapshotAt(index uint64) bool {
 	return len(l.snaps) == 1 && strings.HasSuffix(l.snaps[0], fmt.Sprintf("-%016x.snap", index))
 }
 
-// startsFromDatabase: according to the record, the seed's database came from another place.
+// startsFromDatabase reports whether the seed metadata describes a restore, a join or a rescue,
+// whose database may come from elsewhere.
 func startsFromDatabase(dirs layout) bool {
 	rec, err := openMetadata(filepath.Join(dirs.data, metadataFile))
 	return err == nil && (rec.Restored != nil || rec.Kind == RecordJoin || rec.Kind == RecordRescue)

@@ -105,7 +105,7 @@ func cleanFound(dirs layout) (removed []string, err error) {
 }
 
 // removeHalf removes a database whose log never appeared: it goes back into a staging
-// directory, so that an interrupted removal is still recognised.
+// directory, so that an interrupted removal is still recognized.
 func removeHalf(dirs layout) error {
 	dir, err := stage.New(dirs.data)
 	if err != nil {
@@ -126,7 +126,7 @@ func removeHalf(dirs layout) error {
 }
 
 // discard removes path: it moves it by one rename into a staging directory of dir, so that an
-// interrupted removal is recognised. A missing path is not an error.
+// interrupted removal is recognized. A missing path is not an error.
 func discard(dir, path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -29,7 +29,7 @@ func isOwn(path string, own *os.File) bool {
 	return err == nil && os.SameFile(named, info)
 }
 
-// hold opens what was staged, to recognise it later.
+// hold opens what was staged, to recognize it later.
 func (a *apply) hold(path string) (*os.File, error) {
 	f, err := os.Open(path)
 	if err == nil {
@@ -38,10 +38,10 @@ func (a *apply) hold(path string) (*os.File, error) {
 	return f, err
 }
 
-// moves are the renames of the commit, in order. First the disk ID is bound, on both sides:
-// that fails if it is already bound or used up. Then the seed moves to its final place. A log
-// in a separate directory comes last, because only with a log does etcd start as an existing
-// member.
+// moves lists the renames of the commit, in order. The seed first moves into the disk ID directory
+// on both sides, which fails if the ID is taken or retired. Then it moves to its final place. A log
+// in a separate directory comes last, because etcd starts as an existing member as soon as it finds
+// a log.
 func (a *apply) moves() ([]move, error) {
 	staged, final := a.data.Path(memberDir), filepath.Join(a.dirs.data, memberDir)
 	member, err := a.hold(staged)
@@ -76,7 +76,7 @@ func (a *apply) moves() ([]move, error) {
 	}, nil
 }
 
-// commit makes the renames, and uses up the disk IDs.
+// commit makes the renames, and retires the disk IDs.
 func (a *apply) commit() error {
 	if a.disk == "" {
 		if err := a.retireDiskIDs(); err != nil {
@@ -118,7 +118,7 @@ func (a *apply) retireDiskIDs() error {
 	return nil
 }
 
-// stillInPlace: everything is still where this run has put it.
+// stillInPlace checks that everything is still where this run has put it.
 func (a *apply) stillInPlace(moves []move) error {
 	for _, m := range moves {
 		if m.final && !isOwn(m.to, m.own) {
@@ -130,7 +130,7 @@ func (a *apply) stillInPlace(moves []move) error {
 
 func (a *apply) rename(m move) error {
 	err := stage.Rename(m.from, m.to)
-	// A run that found it bound may have completed it meanwhile.
+	// A run that found the seed in its disk ID directory may have completed the commit meanwhile.
 	if !isOwn(m.to, m.own) {
 		if err == nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
 			return a.overtaken(m.to, err)
@@ -143,7 +143,7 @@ func (a *apply) rename(m move) error {
 	return stage.Sync(filepath.Dir(m.to))
 }
 
-// overtaken: another run was faster.
+// overtaken returns the error for a commit that another run has finished first.
 func (a *apply) overtaken(path string, err error) error {
 	if a.disk != "" && !exists(filepath.Join(a.dirs.data, memberDir)) {
 		return changed(a.DataDir)
@@ -153,7 +153,7 @@ func (a *apply) overtaken(path string, err error) error {
 
 // takeBack undoes the renames, the last one first, because what is not durable is not
 // committed. It moves only what belongs to this run. A seed in its final place goes back the
-// same way, through its disk ID: if that is used up, another run has found the seed and may
+// same way, through its disk ID: if that is retired, another run has found the seed and may
 // have reported it; then it stays.
 func (a *apply) takeBack(moves []move, err error) error {
 	for _, back := range slices.Backward(moves) {
@@ -168,8 +168,8 @@ func (a *apply) takeBack(moves []move, err error) error {
 	return err
 }
 
-// chooseDiskID decides, under the locks, what happens to existing disk IDs: one is bound, or all are
-// used up.
+// chooseDiskID decides, under the locks, whether the seed is committed through the existing disk
+// ID. Otherwise all IDs are retired.
 func (a *apply) chooseDiskID() error {
 	id := a.diskIDs.same()
 	switch {

@@ -65,7 +65,7 @@ func canonical(text string) string {
 	return u.String()
 }
 
-// packageDefault recognises the cluster that a distribution's package starts when it is
+// packageDefault recognizes the cluster that a distribution's package starts when it is
 // installed: one member that only this host can reach.
 func packageDefault(members []Member) bool {
 	if len(members) != 1 || len(members[0].PeerURLs) == 0 {

@@ -49,7 +49,7 @@ func confirm(dirs layout, st *State) error {
 		}
 		return t.sync(st.DiskID)
 	case st.Kind == Valid:
-		// A disk ID that is still there could be bound again.
+		// A disk ID that is still there could take another seed.
 		t, err := readDiskIDDirs(dirs)
 		if err != nil {
 			return err

@@ -29,8 +29,9 @@ func checkSameMember(dirs layout, log *raftlog.Log, db *membersdb.Contents) erro
 	return nil
 }
 
-// isJoinersLog: according to the record, this log belongs to a joining member. Its etcd learns the
-// members from the log, one by one, and may stop before it has reached its own entry.
+// isJoinersLog reports whether the seed metadata shows that this log belongs to a joining member.
+// Its etcd learns the members from the log, one by one, and may stop before it has reached its own
+// entry.
 func isJoinersLog(dirs layout, log *raftlog.Log) bool {
 	rec, err := openMetadata(filepath.Join(dirs.data, metadataFile))
 	return err == nil && rec.Kind == RecordJoin && rec.MemberID == log.Member && rec.ClusterID == log.Cluster
@@ -48,9 +49,9 @@ func idList(members []*membership.Member) string {
 	return ids.String()
 }
 
-// checkMetadata reads the record. It is only a hint; the log decides. But a pending seed is
-// useless without it, and the record of another seed shows that log and database do not belong
-// together.
+// checkMetadata reads the seed metadata. The log decides the identity, so missing metadata is
+// damage only in a pending seed, which needs its roster. Metadata of another seed shows that the
+// log and the database do not belong together.
 func checkMetadata(dirs layout, st *State, fd *found) error {
 	l := fd.listing
 	path := filepath.Join(dirs.data, metadataFile)

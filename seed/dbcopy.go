@@ -63,5 +63,5 @@ func (f copied) log(dir string, id raftlog.Identity) error {
 
 func (f copied) dbSize() int64 { return f.staged.Size }
 
-// room: the database is already there, and is not written to.
+// room does not count the staged database, which is already on the disk and is not modified.
 func (f copied) room() int64 { return dbSize(nil) }

@@ -30,7 +30,7 @@ type diskText struct {
 // diskIDDir is what .etcdinit-disk has on one side: in the data-dir, or in a separate wal-dir.
 type diskIDDir struct {
 	side string // the directory that has it
-	// exists: .etcdinit-disk is a directory.
+	// exists is set if .etcdinit-disk is a directory.
 	exists    bool
 	ids       []DiskID // the directories in it that are named by an ID
 	complete  bool     // there is exactly one, and its file has the same ID
@@ -132,7 +132,7 @@ func readDiskIDDir(side string, separate bool) (diskIDDir, error) {
 	return t, err
 }
 
-// namesDiskID reports whether the file at path says that its directory is the disk id.
+// namesDiskID reports whether the file at path is a valid description of disk id.
 func namesDiskID(path string, id DiskID, separate bool) (bool, error) {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -153,8 +153,8 @@ func namesDiskID(path string, id DiskID, separate bool) (bool, error) {
 	return uerr == nil && text.Version == 1 && text.DiskID == id && (text.WALDir != "") == separate, nil
 }
 
-// retire removes every ID of one side for good, each by one rename into a staging directory, by
-// its own name, so that a new ID from another run stays. From then on no rename can bind it.
+// retire removes every disk ID of one side for good, so that no seed can be committed to it. Each
+// ID is renamed into a staging directory by its own name, so a new ID from another run stays.
 func (t *diskIDDir) retire(dir *stage.Dir) error {
 	if !t.exists {
 		return nil
@@ -208,8 +208,8 @@ func (fd *found) classifyDiskIDs(st *State) {
 	}
 }
 
-// retireAll uses up the IDs of all sides, each in its own staging directory. The log's side comes
-// first: while the data's ID exists, no run reports "committed".
+// retireAll retires the disk IDs of all sides, each in its own staging directory. The wal-dir comes
+// first, because no run reports "committed" while the ID in the data-dir exists.
 func retireAll(t *diskIDDirs) error {
 	// The seed in its final place is made durable first: the database, then its log.
 	for _, side := range slices.Backward(t.sides()) {

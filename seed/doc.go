@@ -7,11 +7,11 @@
 //
 //	DATA/member/wal/0000000000000000-0000000000000000.wal   or in a separate wal-dir
 //	DATA/member/snap/db
-//	DATA/member/etcdinit-seed.json                          the record: how it was seeded
-//	DATA/member/etcdinit-pending-<cluster ID>               the mark "not released yet"
+//	DATA/member/etcdinit-seed.json                          the seed metadata
+//	DATA/member/etcdinit-pending-<cluster ID>               the pending marker
 //
 // New, NewJoiner and NewRescue make a Plan, and Plan.Apply makes the directory appear whole or
-// not at all. The seed of a birth is pending until Release removes its mark; Withdraw moves it
+// not at all. The seed of a bootstrap is pending until Release removes its marker; Withdraw moves it
 // aside. Inspect and Verify only read. A cluster of one member:
 //
 //	member := seed.Member{Name: "etcd-0", PeerURLs: []string{"http://etcd-0.example.com:2380"}}

@@ -21,8 +21,8 @@ const (
 	Busy                         // another process holds the directory (32)
 	Foreign                      // another member's or cluster's data (43)
 	Damaged                      // corrupt or half-written (44)
-	// Changed: the directory has changed since it was inspected: inspect it again, and decide
-	// again (32 if the caller does not).
+	// Changed means that the directory has changed since it was inspected. The caller must inspect it
+	// and decide again (32 if it does not).
 	Changed
 )
 
@@ -50,7 +50,7 @@ func failed(msg string, err error) error {
 	return &Error{Kind: Write, Msg: msg, Err: err}
 }
 
-// Locked reports whether err says that another etcdinit is working in the directory. That
+// Locked reports whether err means that another etcdinit is working in the directory. That
 // ends soon, unlike a running etcd, which is also of kind Busy.
 func Locked(err error) bool { return errors.Is(err, stage.ErrBusy) }
 
@@ -66,7 +66,7 @@ func unsupported(what string) error {
 	return &Error{Kind: Write, Msg: what + " is not supported on this operating system", Err: errors.ErrUnsupported}
 }
 
-// changedSince: the caller must inspect and decide again.
+// changedSince returns the error for a directory that no longer matches st.
 func changedSince(st *State, cause error) error {
 	return &Error{Kind: Changed, Msg: st.DataDir + " has changed since it was inspected: run again", Err: cause}
 }

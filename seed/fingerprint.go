@@ -14,9 +14,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
-// Sight identifies the state of a directory; compare two of them with ==. It covers the
-// identity of the data-dir, member/, .etcdinit-disk and the wal-dir, the names in them, and
-// the record. It does not cover staging directories or the note of a removal.
+// Sight is the fingerprint of a directory. Compare two of them with ==. It covers the identity of
+// the data-dir, member/, .etcdinit-disk and the wal-dir, the names in them, and the seed metadata.
+// It does not cover staging directories or the removal note.
 type Sight struct {
 	data, member, disk, wal, walDisk stage.ID
 	names                            [sha256.Size]byte
@@ -25,7 +25,7 @@ type Sight struct {
 // fingerprintTries limits how often a directory that keeps changing is read again.
 const fingerprintTries = 8
 
-// Look returns the Sight of a directory. It needs about ten system calls, never writes and
+// Look returns the fingerprint of a directory. It needs about ten system calls, never writes and
 // takes no lock. walDir is "" for the default.
 func Look(dataDir, walDir string) (Sight, error) {
 	dirs, err := resolvedLayout(dataDir, walDir)
@@ -67,7 +67,7 @@ func fingerprint(dirs layout) (s Sight, err error) {
 		}
 		_, _ = sum.Write([]byte("\x00")) // a hash never fails
 	}
-	// Inode numbers are used again when a directory is gone; the record distinguishes two
+	// Inode numbers are used again when a directory is gone; the seed metadata distinguishes two
 	// seeds.
 	if text, err := regular.Read(filepath.Join(dirs.data, metadataFile), metadataLimit); err == nil {
 		_, _ = sum.Write(text) // a hash never fails
@@ -96,8 +96,8 @@ func listDir(path string, stat func(string) (fs.FileInfo, error)) (id stage.ID, 
 	return id, names, err
 }
 
-// readUnchanged calls fn between two equal looks, and again if they differ or if a file was gone when fn
-// came to it: another process may have moved what was being read.
+// readUnchanged calls fn between two fingerprints. It retries if they differ or if fn found a file
+// missing, because another process may have moved what was being read.
 func readUnchanged(dirs layout, fn func() (*State, error)) (*State, error) {
 	before, err := fingerprint(dirs)
 	var ferr error

@@ -18,7 +18,7 @@ type Identity struct {
 }
 
 // Identify returns the member and cluster that a directory belongs to. It reads the start of
-// the log segments and the record, not the database, so it works while etcd is running. If
+// the log segments and the seed metadata, not the database, so it works while etcd is running. If
 // there is no log, the error is of kind Foreign.
 func Identify(dataDir, walDir string) (Identity, error) {
 	dirs, err := resolvedLayout(dataDir, walDir)

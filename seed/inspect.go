@@ -14,7 +14,7 @@ import (
 // stopping gets this time, and a running one is reported within a second.
 const lockWait = 500 * time.Millisecond
 
-// Inspect says what a data directory has. It writes nothing, not even a modification time, and
+// Inspect reports what a data directory has. It writes nothing, not even a modification time, and
 // reads little: the head of each WAL segment, and the members and meta buckets of the
 // database. walDir is "" for the default.
 //
@@ -40,7 +40,7 @@ type found struct {
 	listing *listing
 	log     *raftlog.Log
 	db      *membersdb.Contents
-	// half: our own database whose log never appeared; it may be removed.
+	// half is set for a database of ours whose log never appeared. It may be removed.
 	half    bool
 	diskIDs diskIDDirs
 }
@@ -125,7 +125,7 @@ func assess(dirs layout, st *State, fd *found) error {
 }
 
 // rebuildFromLog is the content of a missing database: if the log reaches back to the first entry,
-// etcd makes the database again from it (measured on 3.4 to 3.7), so such data are complete. A
+// etcd makes the database again from it (measured on 3.4 to 3.7), so such data is complete. A
 // pending seed is different: this program made it, with a database.
 func rebuildFromLog(dirs layout, st *State, l *listing, log *raftlog.Log) (*membersdb.Contents, error) {
 	missing := fmt.Sprintf("%s holds %d WAL segments but %s is missing", dirs.wal, len(l.segments), filepath.Join(dirs.data, dbFile))

@@ -61,7 +61,7 @@ func NewRescue(spec Spec, joined Joined) (*Plan, error) {
 	return p, nil
 }
 
-// joining: the pending seed of an added member on which no etcd has run.
+// joining reports whether st is the pending seed of an added member on which no etcd has run.
 func (st *State) joining() bool {
 	return st.Kind == Valid && st.Pending && st.Pristine && st.Record != nil && st.Record.Kind == RecordJoin
 }

@@ -32,7 +32,7 @@ func convertIDs[To, From ~uint64](ids []From) (list []To) {
 	return list
 }
 
-// head begins a record and the note of a removal.
+// head begins the seed metadata and the removal note.
 type head struct {
 	Version   *int   `json:"version"`
 	MemberID  jsonID `json:"memberID"`
@@ -110,7 +110,7 @@ func (s State) MarshalJSON() ([]byte, error) {
 	}{plain(s), jsonID(s.MemberID), jsonID(s.ClusterID), convertIDs[jsonID](s.Removed), convertIDs[jsonID](s.Withdrawn)})
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote. The result has no Sight, so it cannot be given to
+// UnmarshalJSON reads what MarshalJSON wrote. The result has no fingerprint, so it cannot be given to
 // Release or Withdraw: Inspect the directory for them.
 func (s *State) UnmarshalJSON(data []byte) error {
 	type plain State

@@ -17,11 +17,11 @@ const (
 	proxyDir    = "proxy" // where etcd's v2 proxy kept its data
 
 	metadataFile = "member/etcdinit-seed.json"
-	pendingFile  = "member/etcdinit-pending"    // the mark of the first edition; today's name ends in the cluster ID
+	pendingFile  = "member/etcdinit-pending"    // the marker of the first release; today's name ends in the cluster ID
 	halfFile     = "member/etcdinit-no-wal-yet" // the log, in a separate wal-dir, was not renamed to its place yet
 	diskDir      = ".etcdinit-disk"             // has the disk ID of an empty directory
 	removalName  = ".etcdinit-removal.json"     // see NoteRemoval
-	recoveryDir  = ".etcdinit-rebirth"          // has the new data of a rebirth, next to the old ones, see Settle
+	recoveryDir  = ".etcdinit-rebirth"          // has the new data of a recovery, next to the old ones, see Settle
 
 	// The names of what was moved aside begin with these.
 	asidePrefix  = "etcdinit-withdrawn-"      // a seed, by Withdraw
@@ -37,7 +37,7 @@ const (
 type layout struct {
 	data string
 	wal  string
-	// separate: the WAL is not in the member directory, so one rename cannot commit both.
+	// separate is set if the WAL is outside the member directory, so one rename cannot commit both.
 	separate bool
 }
 
@@ -54,7 +54,7 @@ func (l layout) existing() []string {
 	return slices.DeleteFunc(l.all(), func(dir string) bool { return !exists(dir) })
 }
 
-// markerName is the name in member/ of the mark "not released yet".
+// markerName is the name in member/ of the pending marker.
 func markerName(cluster types.ID) string {
 	return filepath.Base(pendingFile) + "-" + cluster.String()
 }

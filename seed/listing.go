@@ -27,9 +27,9 @@ type listing struct {
 	modified      time.Time
 	pending, half bool
 	metadata      bool
-	removal       bool       // the note of a removal is there
-	recovery      bool       // the directory of a rebirth is there
-	markers       []types.ID // the clusters of the marks "not released yet"
+	removal       bool       // the removal note is there
+	recovery      bool       // the directory of a recovery is there
+	markers       []types.ID // the clusters of the pending markers
 	memberForeign bool       // member/ has files that are neither ours nor etcd's
 	refusal       string     // the names alone are reason enough
 	misplaced     bool       // such a path exists but is not a directory
@@ -147,7 +147,7 @@ func (l *listing) link(path string, entry fs.DirEntry) {
 }
 
 // withdrawnFrom returns the cluster of a seed that Withdraw has moved aside and that still has
-// its mark: it was never released.
+// its marker: it was never released.
 func withdrawnFrom(path string) (types.ID, bool) {
 	text, ok := strings.CutPrefix(filepath.Base(path), asidePrefix)
 	if !ok {
@@ -180,7 +180,7 @@ func (l *listing) inMember(path string, entry fs.DirEntry) {
 	}
 }
 
-// markerCluster returns the cluster ID in a mark's name.
+// markerCluster returns the cluster ID in a marker's name.
 func markerCluster(name string) (types.ID, bool) {
 	text, ok := strings.CutPrefix(name, filepath.Base(pendingFile)+"-")
 	if !ok {
@@ -190,7 +190,7 @@ func markerCluster(name string) (types.ID, bool) {
 	return id, err == nil && markerName(id) == name
 }
 
-// markerNames lists the marks "not released yet" that are in member/.
+// markerNames lists the pending markers that are in member/.
 func (l *listing) markerNames() (names []string) {
 	if l.pending {
 		names = append(names, filepath.Base(pendingFile))
@@ -239,15 +239,15 @@ func (l *listing) inWAL(dirs layout, path string, entry fs.DirEntry) {
 	}
 }
 
-// inRecoveryDir finds the copies of old data that a killed run has left, see NewCopy. The lock of
-// the new birth's data directory covers them: a run makes and uses its copy while it has that lock.
+// inRecoveryDir finds the copies of old data that a killed run has left, see NewCopy. A run makes
+// and uses its copy only while it holds the lock of the recovery's data directory.
 func (l *listing) inRecoveryDir(path string, _ fs.DirEntry) {
 	if stage.Ours(path) {
 		l.leftovers = append(l.leftovers, path)
 	}
 }
 
-// strayWAL: etcd treats any *.wal as a log, and then does not start from it.
+// strayWAL refuses a misnamed *.wal file. etcd treats it as a log, and then fails to start.
 func (l *listing) strayWAL(dirs layout) {
 	if len(l.segments) > 0 {
 		return

@@ -15,7 +15,7 @@ import (
 // DiskID identifies an empty directory before a cluster starts with it.
 type DiskID = roster.DiskID
 
-// Seat is one member of a roster with its disk.
+// Seat is a roster entry: one member with its disk ID.
 type Seat = roster.Seat
 
 // Roster is the set of disks with which one cluster starts.
@@ -34,8 +34,8 @@ const (
 	metadataLimit   = 1 << 20 // the largest seed metadata, removal note or description of a staged snapshot
 )
 
-// Record says how a directory was seeded. It appears together with the seed and stays for
-// the life of the directory.
+// Record is the seed metadata, which describes how a directory was seeded. It appears together with
+// the seed and stays for the life of the directory.
 type Record struct {
 	Kind       string   `json:"kind"` // RecordBirth, RecordComputed, RecordJoin or RecordRescue
 	Name       string   `json:"name"`
@@ -43,15 +43,15 @@ type Record struct {
 	ClientURLs []string `json:"clientURLs,omitempty"`
 	MemberID   types.ID `json:"-"` // in the head
 	ClusterID  types.ID `json:"-"`
-	DiskID     DiskID   `json:"diskID,omitempty"` // only for a birth
-	Roster     Roster   `json:"roster,omitempty"` // only for a birth
+	DiskID     DiskID   `json:"diskID,omitempty"` // only for a bootstrap
+	Roster     Roster   `json:"roster,omitempty"` // only for a bootstrap
 	Token      string   `json:"token"`
 	PlanDigest string   `json:"planDigest,omitempty"` // not for a join
 	Members    []Member `json:"members,omitempty"`    // only for a join: what the cluster listed, including this member
 	Restored   *Content `json:"restored,omitempty"`   // the snapshot that it started with; nil for none
 }
 
-// Record is the record that Apply writes.
+// Record is the seed metadata that Apply writes.
 func (p *Plan) Record() *Record {
 	r := &Record{
 		Kind:       p.kind,
@@ -74,7 +74,7 @@ func (p *Plan) Record() *Record {
 	return r
 }
 
-// MarshalJSON is the record with its version, and with its IDs as text.
+// MarshalJSON is the seed metadata with its version, and with its IDs as text.
 func (r Record) MarshalJSON() ([]byte, error) {
 	type plain Record
 	return json.Marshal(struct {
@@ -83,7 +83,7 @@ func (r Record) MarshalJSON() ([]byte, error) {
 	}{head{new(metadataVersion), jsonID(r.MemberID), jsonID(r.ClusterID)}, plain(r)})
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote. It refuses a record that contradicts itself.
+// UnmarshalJSON reads what MarshalJSON wrote. It refuses metadata that contradicts itself.
 func (r *Record) UnmarshalJSON(data []byte) (err error) {
 	type plain Record
 	var got Record
@@ -131,13 +131,13 @@ func (r *Record) self() *Member {
 	return nil
 }
 
-// text is the record as written in the file.
+// text is the seed metadata as written in the file.
 func (r *Record) text() (string, error) {
 	data, err := json.MarshalIndent(r, "", "  ")
 	return string(data) + "\n", err
 }
 
-// readMetadata reads a record from an open file.
+// readMetadata reads the seed metadata from an open file.
 func readMetadata(f io.Reader) (*Record, error) {
 	data, err := io.ReadAll(io.LimitReader(f, metadataLimit+1))
 	if err != nil {

@@ -25,16 +25,16 @@ type Plan struct {
 	Token     string
 	DataDir   string
 	WALDir    string
-	// Pending: the seed appears together with the mark that Release removes.
+	// Pending means that the seed appears together with the pending marker, which Release removes.
 	Pending bool
-	// DiskID and Roster are those of a birth (see Born).
+	// DiskID and Roster are those of a bootstrap (see Born).
 	DiskID DiskID
 	Roster Roster
 
 	// Restored is the snapshot that the members start from; nil for none.
 	Restored *Content
 
-	kind    string // of the record
+	kind    string // of the seed metadata
 	owner   *Owner
 	dirs    layout
 	content content
@@ -48,12 +48,12 @@ type File struct {
 }
 
 // New makes the plan for spec, with the cluster ID that etcd itself would compute; Born
-// replaces that by the ID of a birth. It reads and writes nothing. An error is of kind
+// replaces that by the ID of a bootstrap. It reads and writes nothing. An error is of kind
 // Invalid and names the member and the value.
 //
 // New cannot know whether the member has run before. If it has lost its disk, do not apply this
 // plan to the new, empty one: the member would come back without its votes, and the cluster
-// could lose acknowledged writes. The package comment says what to do instead.
+// could lose acknowledged writes. The package comment explains what to do instead.
 func New(spec Spec) (*Plan, error) {
 	dirs, err := newLayout(spec.DataDir, spec.WALDir)
 	if err != nil {
@@ -89,7 +89,7 @@ func New(spec Spec) (*Plan, error) {
 
 // Files are the files that Apply will write.
 func (p *Plan) Files() []File {
-	record, _ := p.Record().text() // if it fails, Apply says so
+	record, _ := p.Record().text() // if it fails, Apply reports it
 	files := []File{
 		{Path: filepath.Join(p.dirs.data, dbFile), Size: p.content.dbSize()},
 		{Path: filepath.Join(p.dirs.wal, raftlog.FirstSegment), Size: raftlog.SegmentSize()},
@@ -101,12 +101,12 @@ func (p *Plan) Files() []File {
 	return files
 }
 
-// marker is the path in the data-dir of the mark "not released yet".
+// marker is the path in the data-dir of the pending marker.
 func (p *Plan) marker() string { return filepath.Join(memberDir, markerName(p.ClusterID)) }
 
-// Born returns a copy of the plan with the cluster ID of a birth on the disks of r. If
-// pending is set, the seed must be released before etcd may start; otherwise r must have
-// exactly one seat. Apply refuses a roster that does not fit the plan.
+// Born returns a copy of the plan whose cluster ID is derived from the disks of r. If pending is
+// set, the seed must be released before etcd may start. Otherwise r must have exactly one entry.
+// Apply refuses a roster that does not fit the plan.
 func (p *Plan) Born(r Roster, pending bool) *Plan {
 	b := *p
 	b.kind, b.Pending = RecordBirth, pending
@@ -116,7 +116,7 @@ func (p *Plan) Born(r Roster, pending bool) *Plan {
 	return &b
 }
 
-// hasRoster reports whether the cluster ID names the disks of a birth.
+// hasRoster reports whether the cluster ID is derived from a roster.
 func (p *Plan) hasRoster() bool { return p.kind == RecordBirth }
 
 // clusterID derives the cluster's ID from the members' IDs, as etcd does.

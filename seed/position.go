@@ -13,7 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 )
 
-// Past is the end of the log of a member whose cluster has lost its quorum.
+// Past is a log position: the end of the log of a member whose cluster has lost its quorum.
 type Past struct {
 	ClusterID types.ID `json:"clusterID"`
 	MemberID  types.ID `json:"memberID"`
@@ -27,7 +27,7 @@ func (p Past) Newer(than Past) bool {
 	return p.Term > than.Term || p.Term == than.Term && p.Index > than.Index
 }
 
-// String says where the log ends.
+// String reports where the log ends.
 func (p *Past) String() string {
 	if p == nil {
 		return "none"

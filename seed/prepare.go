@@ -16,7 +16,7 @@ import (
 // Prepare durably gives an empty directory its disk ID, and a separate wal-dir the same
 // one. If both have it already, they are only synced again. An ID that is on one side
 // only, or differs, is replaced on both sides: other members may know it, so it must
-// never be bound on one side alone.
+// never be committed on one side alone.
 func Prepare(spec Spec, log *zap.Logger) error {
 	return inEmpty(spec, "preparing", log, func(a *apply) error {
 		id, err := a.ensureDiskID()
@@ -78,7 +78,7 @@ func (a *apply) openStages() (err error) {
 	return err
 }
 
-// stageOf is the staging directory beside a token.
+// stageOf is the staging directory next to a disk ID directory.
 func (a *apply) stageOf(side *diskIDDir) *stage.Dir {
 	if side.side == a.dirs.wal {
 		return a.wal

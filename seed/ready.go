@@ -7,7 +7,7 @@ import (
 )
 
 // Ready checks, without writing, whether the next step can be written: a disk ID and a
-// seed if the directory is Empty, the removal of the mark if it is Pending. It uses the
+// seed if the directory is Empty, the removal of the marker if it is Pending. It uses the
 // directories, the owner and the room of spec, and Members only for the exact size. The error is the
 // one that Prepare, Apply or Release would return: read-only, not permitted, no space or
 // the wrong owner (Write), or another run at work (Busy, see Locked).

@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// Rebirth says which data the new cluster started from, and which data this member had.
+// Rebirth describes a disaster recovery: the log that the new cluster started from, and the log
+// that this member had.
 type Rebirth struct {
 	Of Past `json:"of"`
 	// Here is the previous content of this directory; nil for none.
@@ -16,11 +17,11 @@ type Rebirth struct {
 
 // Names within recoveryDir.
 const (
-	recoveryData = "data"     // the data directory of the new birth
+	recoveryData = "data"     // the data directory of the recovered cluster
 	swapDir      = "settling" // exists from the first rename of Settle on, named after the old cluster
 )
 
-// recovery is the layout in which the new birth is made, on the same file systems.
+// recovery is the layout in which the recovered cluster is bootstrapped, on the same file systems.
 func (l layout) recovery() layout {
 	data := filepath.Join(l.data, recoveryDir, recoveryData)
 	if !l.separate {
@@ -29,8 +30,8 @@ func (l layout) recovery() layout {
 	return layout{data: data, wal: filepath.Join(l.wal, recoveryDir), separate: true}
 }
 
-// RebirthDirs are the directories in which the new birth is made while the old data are still
-// in their places. wal is "" if walDir is.
+// RebirthDirs returns the directories in which the recovered cluster is bootstrapped while the old
+// data is still in place. wal is "" if walDir is.
 func RebirthDirs(dataDir, walDir string) (data, wal string, err error) {
 	dirs, err := newLayout(dataDir, walDir)
 	if err != nil {
@@ -43,13 +44,14 @@ func RebirthDirs(dataDir, walDir string) (data, wal string, err error) {
 	return in.data, in.wal, nil
 }
 
-// recoveryCommitted: the new birth is bound, but not in its final place yet.
+// recoveryCommitted reports whether the recovered seed is committed but not swapped in yet.
 func recoveryCommitted(dirs layout) bool {
 	in := dirs.recovery()
 	return exists(filepath.Join(in.data, memberDir)) || in.separate && hasSegments(in.wal)
 }
 
-// classifyRecovery distinguishes a bound rebirth from the remains of one that is finished or was given up.
+// classifyRecovery distinguishes a committed recovery from the remains of a finished or abandoned
+// one.
 func (fd *found) classifyRecovery(dirs layout, st *State) {
 	path := filepath.Join(dirs.data, recoveryDir)
 	switch {
@@ -66,9 +68,9 @@ func (fd *found) classifyRecovery(dirs layout, st *State) {
 	}
 }
 
-// recoveryAbandoned: the old cluster has run since a rebirth was last worked on here, so the copies of its
-// data are outdated. But if the disk has its ID for the new cluster, other members may be bound to
-// it, and need it.
+// recoveryAbandoned reports whether the old cluster has run since the last recovery attempt, which
+// makes the copies of its data outdated. A recovery that has its disk ID is never abandoned,
+// because other members may have committed to that ID.
 func recoveryAbandoned(dirs layout, st *State) bool {
 	hasID := func(dir string) bool { return exists(filepath.Join(dir, diskDir)) }
 	if st.Kind != Valid || slices.ContainsFunc(dirs.recovery().all(), hasID) {

@@ -24,14 +24,14 @@ type Copy struct {
 	target   string
 }
 
-// RebirthSnapshot is the path of the snapshot of past's data, now or later.
+// RebirthSnapshot is the path at which a recovery keeps the snapshot of the log that ends at past.
 func RebirthSnapshot(dataDir string, past Past) string {
 	return filepath.Join(dataDir, recoveryDir, fmt.Sprintf("snapshot-%016x-%016x.db", past.Term, past.Index))
 }
 
 // NewCopy copies the data of a member, whose log ends at past, into a staging directory next
 // to them. In the copy all entries are committed, as if the member were the leader, and a
-// learner votes. The caller has the lock of the new birth's data directory (see RebirthDirs), as
+// learner votes. The caller has the lock of the recovery's data directory (see RebirthDirs), as
 // Stage has while it opens its source: if this run is killed, Clean removes the copy there.
 func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner bool) (_ *Copy, err error) {
 	dirs, err := resolvedLayout(dataDir, walDir)

@@ -9,15 +9,14 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
-// Release durably removes the mark "not released yet". It does so only in the very
-// directory that st describes: it opens member/, compares its identity with st.Sight and
-// its record with st, and removes the mark through that handle. It succeeds if the mark is
-// already gone. If the directory has changed, the error is of kind Changed: inspect it and
-// decide again.
+// Release durably removes the pending marker, and only from the directory that st describes. It
+// opens member/, compares its identity with st.Sight and its seed metadata with st, and removes the
+// marker through that handle. It succeeds if the marker is already gone. If the directory has
+// changed, the error is of kind Changed, and the caller must inspect it and decide again.
 func Release(st *State) error {
 	return withMember(st, "release", func(h *stage.Handle) error {
-		// A withdrawal that was interrupted leaves the mark of a half seed. It must not outlast the
-		// release: without its wal volume, a member's data would be taken for such a half.
+		// A withdrawal that was interrupted leaves the marker of a half seed. That marker must not outlast
+		// the release, or a member without its WAL volume would be mistaken for a half seed and removed.
 		names := markersOf(st)
 		if half := filepath.Base(halfFile); h.Has(half) {
 			names = append([]string{half}, names...)
@@ -31,7 +30,7 @@ func Release(st *State) error {
 	})
 }
 
-// Unrelease puts the mark back, durably and through the same checks as Release. If an etcd has
+// Unrelease puts the marker back, durably and through the same checks as Release. If an etcd has
 // run on the seed, or it never needed a release, the error is of kind Foreign.
 func Unrelease(st *State) error {
 	if r := st.Record; st.Kind == Valid && (!st.Pristine || r != nil && r.Kind != RecordBirth && r.Kind != RecordJoin) {
@@ -46,7 +45,8 @@ func Unrelease(st *State) error {
 	})
 }
 
-// markersOf lists the names of st's mark; seeds of the second edition have a record.
+// markersOf lists the possible names of st's pending marker. Seeds of the first release have no
+// metadata, and no cluster ID in the marker's name.
 func markersOf(st *State) []string {
 	old := filepath.Base(pendingFile)
 	if st.Record == nil {
@@ -82,7 +82,7 @@ func withMember(st *State, what string, fn func(*stage.Handle) error) (err error
 	return nil
 }
 
-// sameSeed: the open directory is the one that st describes.
+// sameSeed checks that the open directory is the one that st describes.
 func sameSeed(st *State, h *stage.Handle) error {
 	if h.ID() != st.Sight.member {
 		return changedSince(st, nil)

@@ -22,7 +22,8 @@ type Removal struct {
 	ClusterID types.ID `json:"-"`
 	Name      string   `json:"name,omitempty"` // "" for a member that had never started
 	PeerURLs  []string `json:"peerURLs"`
-	// Invited: the member was a learner that had never started, so it was added for this node.
+	// Invited means that the member was a learner that had never started, so it was added for this
+	// node.
 	Invited bool `json:"invited,omitempty"`
 }
 
@@ -45,7 +46,7 @@ func (r *Removal) UnmarshalJSON(data []byte) (err error) {
 }
 
 // NoteRemoval writes r durably into the Empty directory of spec and replaces an earlier
-// note. The directory stays Empty, with the same Sight. Apply deletes the note, and so
+// note. The directory stays Empty, with the same fingerprint. Apply deletes the note, and so
 // does Clean if the directory has a seed. The errors are those of Prepare.
 func NoteRemoval(spec Spec, r Removal, log *zap.Logger) error {
 	return inEmpty(spec, "noting a removal in", log, func(a *apply) error { return a.noteRemoval(r) })
@@ -97,7 +98,7 @@ func (a *apply) forgetRemoval() {
 	}
 }
 
-// classifyRemoval reads the note of a removal if it still counts. A seed has used it up.
+// classifyRemoval reads the removal note if it still counts. A seed has used it up.
 func (fd *found) classifyRemoval(dirs layout, st *State) (err error) {
 	switch {
 	case !fd.listing.removal || st.Kind == Broken:

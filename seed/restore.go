@@ -10,7 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
-// Restoring returns a copy of a birth's plan with the content of a snapshot. All members
+// Restoring returns a copy of a bootstrap's plan with the content of a snapshot. All members
 // must restore the same snapshot with the same bump, because both are part of the digest.
 // s must come from Stage. Apply consumes the staged database, sometimes also if it fails or is
 // cancelled; if the database is gone, the error is of kind Changed.
@@ -70,5 +70,5 @@ func (r restored) log(dir string, id raftlog.Identity) error {
 
 func (r restored) dbSize() int64 { return r.staged.Size + rewriteRoom }
 
-// room: the database is already there; the members are written into it.
+// room counts only the members, because the staged database is already on the disk.
 func (r restored) room() int64 { return rewriteRoom }

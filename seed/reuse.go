@@ -86,7 +86,7 @@ func stagedIn(dirs layout) (list []string) {
 	return list
 }
 
-// keepsSnapshot: a staging directory with a complete snapshot.
+// keepsSnapshot reports whether path is a staging directory with a complete snapshot.
 func keepsSnapshot(path string) bool {
 	return stage.Ours(path) && exists(filepath.Join(path, stagedInfo)) && exists(filepath.Join(path, stagedDB))
 }

@@ -58,15 +58,15 @@ type State struct {
 	// has data, as if the volume of the other one were not mounted (Broken only).
 	Misplaced bool `json:"misplaced,omitempty"`
 
-	// LogLost: votes of this member may be lost with the damaged files (Broken only), so it
-	// must not come back under its old ID.
+	// LogLost means that votes of this member may be lost with the damaged files, so it must not come
+	// back under its old ID (Broken only).
 	LogLost bool `json:"logLost,omitempty"`
-	// Rebuildable: the database is damaged, but the log has all of its content: without the
+	// Rebuildable means that the database is damaged but the log has all of its content. Without the
 	// database, etcd makes a new one from the log (Broken only).
 	Rebuildable bool `json:"rebuildable,omitempty"`
-	// ForeignOnly: the member directory has only files that are not etcd's (Broken only).
+	// ForeignOnly means that the member directory has only files that are not etcd's (Broken only).
 	ForeignOnly bool `json:"foreignOnly,omitempty"`
-	// LogAlone: there is no database, but a complete log, from which etcd makes a new one.
+	// LogAlone means that there is no database, but a complete log from which etcd makes a new one.
 	LogAlone bool `json:"logAlone,omitempty"`
 	// Unused is a member directory that an etcd has made and never used (Empty only). It is
 	// moved aside before the directory is written to.
@@ -79,41 +79,41 @@ type State struct {
 	Members   []Member   `json:"members,omitempty"`
 	Removed   []types.ID `json:"removed,omitempty"` // members_removed
 
-	// Pristine: term 1, vote 0, last index N, so no etcd has run on it.
+	// Pristine means that no etcd has run on the seed: term 1, vote 0, last index N.
 	Pristine bool `json:"pristine"`
-	// Fed: the log is exactly what Plan.Fed makes, so the database came from another member,
-	// and no etcd has run on it.
+	// Fed means that the database was copied from another member (see Plan.Fed), and no etcd has run on
+	// it.
 	Fed bool `json:"fed,omitempty"`
 	// ListedAt are the peer URLs that the cluster still lists for a rescued member, if they
 	// are not its own; Members has its own.
 	ListedAt []string `json:"listedAt,omitempty"`
-	// Pending: the seed is committed but not released. Without a Record it is from the first
-	// edition.
+	// Pending means that the seed is committed but not released. Seeds of the first release have no
+	// Record.
 	Pending bool `json:"pending"`
 	// DiskID is the ID of an Empty directory, the same in a separate wal-dir; "" if it has
 	// none.
 	DiskID DiskID `json:"diskID,omitempty"`
-	// Unfinished: a commit was interrupted between its two renames (Empty only). Clean
+	// Unfinished means that a commit was interrupted between its two renames (Empty only). Clean
 	// completes or undoes it.
 	Unfinished bool `json:"unfinished,omitempty"`
-	// Record says how the directory was seeded; nil if there is no record.
+	// Record is the seed metadata, or nil if there is none.
 	Record *Record `json:"record,omitempty"`
-	// RecordProblem says why an existing record cannot be used.
+	// RecordProblem explains why existing seed metadata cannot be used.
 	RecordProblem string `json:"recordProblem,omitempty"`
 	// Withdrawn are the clusters whose pending seed was moved aside here (see Withdraw) and is
-	// still there with its mark.
+	// still there with its marker.
 	Withdrawn []types.ID `json:"withdrawn,omitempty"`
 	// Removal is the unfinished replacement of a member of a running cluster, by a run that
 	// was killed (Empty only, see NoteRemoval).
 	Removal *Removal `json:"removal,omitempty"`
-	// Rebirth is the directory in which a new birth of the cluster is bound, next to the data
-	// that it will replace; "" for none. See Settle.
+	// Rebirth is the directory in which a recovery has committed its seed, next to the data that it
+	// will replace. It is "" if there is none. See Settle.
 	Rebirth string `json:"rebirth,omitempty"`
-	// Version is that of the etcd that the data belong to (3.6.0); "" if they do not say it.
+	// Version is the etcd version that the data belongs to (3.6.0), or "" if it is not stored.
 	Version string `json:"-"`
-	// Sight is the identity of the directory when it was inspected (see Look).
+	// Sight is the fingerprint of the directory when it was inspected (see Look).
 	Sight Sight `json:"-"`
-	// PackageDefault: a one-member cluster on localhost, which a distribution's package starts
+	// PackageDefault means a one-member cluster on localhost, which a distribution's package starts
 	// when it is installed.
 	PackageDefault bool `json:"packageDefault,omitempty"`
 	// Ignored are files of etcd that it no longer uses (*.broken, *.tmp); Leftovers are our

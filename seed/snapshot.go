@@ -16,7 +16,7 @@ import (
 
 // Snapshot is what Stage reads.
 type Snapshot struct {
-	// Name is the file or URL, for messages and the record.
+	// Name is the file or URL, for messages and the seed metadata.
 	Name string
 	// Open begins the stream. Size is its length in bytes, or -1 if unknown; modified is when
 	// it was taken, or zero if unknown.
@@ -25,7 +25,7 @@ type Snapshot struct {
 	SHA256 string
 	// Unchecked accepts a stream without a digest at its end, or with a wrong one.
 	Unchecked bool
-	// Room is how many bytes the database may need, if the stream does not say it.
+	// Room is how many bytes the database may need, if the stream does not give it.
 	Room int64
 	// Over stages next to the pending seed of a joining member; otherwise the directory must be
 	// empty. If the file system cannot exchange the two in one step, nothing is read, and the error
@@ -52,7 +52,8 @@ type Content struct {
 	Version string   `json:"version,omitempty"` // storage or cluster version: 3.6.0
 	Members []Member `json:"members,omitempty"` // the cluster that it comes from
 	Keys    int64    `json:"keys,omitempty"`    // entries, including old revisions; only from ReadSnapshot
-	// Rebirth says from which data a rebirth made the snapshot; nil for a snapshot file.
+	// Rebirth describes the logs from which a recovery made the snapshot. It is nil for a snapshot
+	// file.
 	Rebirth *Rebirth `json:"rebirth,omitempty"`
 	// Alarms are the active alarms in the database (CORRUPT, NOSPACE), sorted. A restored cluster
 	// inherits them and rejects writes until they are disarmed.
@@ -88,7 +89,7 @@ func contentOf(source string, modified time.Time, sum snapfile.Sum, c *membersdb
 	}
 }
 
-// versionOf is the version of etcd that a database belongs to; "" if it does not say it.
+// versionOf is the version of etcd that a database belongs to; "" if it does not give it.
 func versionOf(c *membersdb.Contents) string { return cmp.Or(c.StorageVersion, c.ClusterVersion) }
 
 // ReadSnapshot returns what a snapshot holds. It reads the file twice, writes nothing, and
@@ -149,7 +150,7 @@ func (s *source) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// sourceError says where the read of a snapshot has failed.
+// sourceError reports where the read of a snapshot has failed.
 type sourceError struct {
 	name string
 	at   int64

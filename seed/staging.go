@@ -42,7 +42,7 @@ type Staged struct {
 // Stage reads a snapshot into a staging directory in the data directory of spec, in one pass:
 // it hashes the data while it writes them. If an earlier run has staged a snapshot from the
 // same source, it is hashed again and used; a file without a digest only if SHA256 names it.
-// The error says what is wrong with the snapshot (Invalid), or what could not be written (Write).
+// The error reports what is wrong with the snapshot (Invalid), or what could not be written (Write).
 // If the source itself fails, the error has its name and the position, and is not an *Error.
 // After an error the staging directory is removed.
 func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Staged, err error) {

@@ -15,9 +15,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
-// Settle replaces old data by the released new birth that was made next to them. It moves the
-// old data aside by renames, and returns their new paths. It refuses if they have changed
-// since the birth was bound. After a run that was killed, it continues where that one stopped.
+// Settle swaps in the released seed that a recovery made next to the old data. It renames the old
+// data aside and returns the new paths. It refuses if the old data has changed since the seed was
+// committed. After a killed run, it continues where that run stopped.
 func Settle(dataDir, walDir string, log *zap.Logger) (aside []string, err error) {
 	if !stage.Supported {
 		return nil, unsupported("a rebirth")
@@ -47,7 +47,7 @@ func explainSwap(dirs layout, err error) error {
 // swap is one run of Settle under the locks.
 type swap struct {
 	dirs, in layout
-	old      string // the cluster whose data are moved aside
+	old      string // the cluster whose data is moved aside
 	aside    []string
 }
 
@@ -178,7 +178,8 @@ func (s *swap) move(from, to string) error {
 	return errors.Join(stage.Sync(filepath.Dir(to)), stage.Sync(filepath.Dir(from)))
 }
 
-// unchanged: the data are the same as when the birth was bound, and no etcd uses them.
+// unchanged checks that the data is the same as when the recovered seed was committed, and that no
+// etcd uses it.
 func unchanged(dirs layout, here *Past) error {
 	st, _, err := examine(dirs)
 	if err != nil {

@@ -38,8 +38,8 @@ func resolveUnfinished(dirs layout, st *State, fd *found) error {
 	return nil
 }
 
-// isCompleteSeed reports whether the bound parts and those in their final place are together the
-// complete seed of disk id.
+// isCompleteSeed reports whether the files in the disk ID directories and those already in their
+// final place together form the complete seed of disk id.
 func isCompleteSeed(dirs layout, fd *found, id DiskID) (bool, error) {
 	t := &fd.diskIDs
 	at := layout{data: t.data.path(id), wal: filepath.Join(t.data.path(id), innerWALDir), separate: dirs.separate}

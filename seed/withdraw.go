@@ -19,8 +19,8 @@ import (
 // ID. The caller must have the proof that no write can have been acknowledged under the roster
 // of this very seed: if there is another one now, the error is of kind Changed.
 //
-// With a separate wal-dir, the mark of an unfinished seed goes back into member/ first, then
-// the segment moves, then member/. If that is interrupted, Inspect recognises the rest as a
+// With a separate wal-dir, the marker of an unfinished seed goes back into member/ first, then
+// the segment moves, then member/. If that is interrupted, Inspect recognizes the rest as a
 // pending seed, or as half of one.
 func Withdraw(st *State, log *zap.Logger) (aside []string, err error) {
 	if !stage.Supported {
@@ -134,8 +134,8 @@ func (w *withdrawal) run() (err error) {
 	return err
 }
 
-// prefix begins the name of what is moved aside. A join has its own prefix, because it says
-// nothing about a birth.
+// prefix begins the name of what is moved aside. A join has its own prefix, because its withdrawal
+// is no evidence about a bootstrap.
 func (w *withdrawal) prefix() string {
 	if w.st.Record != nil && w.st.Record.Kind == RecordJoin {
 		return leftPrefix

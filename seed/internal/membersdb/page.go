@@ -375,7 +375,7 @@ func SkipScan(f *os.File) error {
 	if err != nil {
 		return err
 	}
-	if p.freelist != noFreelist { // bbolt trusts what it says
+	if p.freelist != noFreelist { // bbolt trusts its content
 		_, err = p.freePages()
 		return err
 	}

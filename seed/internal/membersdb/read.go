@@ -31,7 +31,7 @@ const maxMembers = 10_000
 // lockTimeout limits bbolt's own wait for a lock that this process already has.
 const lockTimeout = 500 * time.Millisecond
 
-// Contents is what a database says about its member and cluster.
+// Contents describes the member and the cluster in a database.
 type Contents struct {
 	ConsistentIndex uint64
 	Term            uint64
@@ -58,7 +58,8 @@ func (c *Contents) Untouched() bool {
 	return c.fresh() && c.Term == 0 && len(c.Members) == 0 && c.ConsistentIndex == 0
 }
 
-// fresh: no key, no removed member, and no etcd from 3.6 on has opened it.
+// fresh reports whether there is no key and no removed member, and no etcd from 3.6 on has opened
+// the database.
 func (c *Contents) fresh() bool {
 	return !c.HasKeys && len(c.Removed) == 0 && c.StorageVersion == ""
 }
@@ -118,7 +119,7 @@ func (p *pageFile) buckets() (map[string][]byte, error) {
 	})
 }
 
-// bare: every bucket is empty, except for zeros in the meta bucket.
+// bare reports whether every bucket is empty, except for zeros in the meta bucket.
 func (p *pageFile) bare() (bool, error) {
 	buckets, err := p.buckets()
 	if err != nil {
@@ -200,7 +201,8 @@ func (p *pageFile) contents() (*Contents, error) {
 	return c, err
 }
 
-// readKeys sets what c says about the key bucket. It reads no values: they may have megabytes.
+// readKeys fills in the fields of c that describe the key bucket. It reads no values, which may
+// have megabytes.
 func (p *pageFile) readKeys(c *Contents, bucket []byte) error {
 	p.quick = &quick{}
 	defer func() { p.quick = nil }()
@@ -300,7 +302,7 @@ func (c *Contents) meta(el element) error {
 		c.compacted = max(c.compacted, int64(mainRevision(el.value)))
 	case keyConfState:
 		conf := &raftpb.ConfState{}
-		if json.Unmarshal(el.value, conf) == nil { // only needed for a fed seed
+		if json.Unmarshal(el.value, conf) == nil { // only needed for a database copy
 			c.ConfState = conf
 		}
 	case keyStorageVersion:

@@ -26,21 +26,22 @@ import (
 // headLimit limits how much of the first segment Inspect reads.
 const headLimit = 1 << 20
 
-// Log is what a write-ahead log says.
+// Log describes a write-ahead log.
 type Log struct {
 	Identity
 	// FirstIndex is the index in the name of the oldest segment.
 	FirstIndex uint64
-	// Pristine: the log is exactly what Write makes: no etcd has voted on it.
+	// Pristine means that the log is exactly what Write makes, so no etcd has voted on it.
 	Pristine bool
-	// Bare: the log is exactly what WriteEmpty makes: a joining member's, whose etcd has
+	// Bare means that the log is exactly what WriteEmpty makes for a joining member, so its etcd has
 	// accepted nothing yet.
 	Bare bool
-	// Copied: the log is exactly what WriteFrom makes: no etcd has accepted anything on it.
+	// Copied means that the log is exactly what WriteFrom makes, so no etcd has accepted anything on
+	// it.
 	Copied bool
 	// Bootstrap holds the members of the log's first configuration changes.
 	Bootstrap []*membership.Member
-	// Whole: every record was read, so Last and Commit are those of the log.
+	// Whole means that every record was read, so Last and Commit are those of the log.
 	Whole bool
 	Last  uint64 // index of the last entry or snapshot record
 	// LastTerm is its term.
@@ -49,8 +50,8 @@ type Log struct {
 	// Snapshots are the snapshot records that the log's commit index covers,
 	// as "term-index" in the form of a snapshot file's name (Check only).
 	Snapshots []string
-	// FromDatabase: the log lacks the data with which the member started: it was restored from a
-	// snapshot or fed by another member (Check and Replay only).
+	// FromDatabase means that the log lacks the data with which the member started, because its
+	// database was restored or copied from another member (Check and Replay only).
 	FromDatabase bool
 	// Members and Removed are the result of the committed entries (Replay only).
 	Members []*membership.Member
@@ -349,7 +350,7 @@ func (t *track) pristine() bool {
 		t.state.GetCommit() == t.entries && t.last == t.entries
 }
 
-// begins: the log begins with the empty snapshot and the records of WriteRestored.
+// begins reports whether the log has only the empty snapshot record, or also that of WriteRestored.
 func (t *track) begins() bool {
 	switch len(t.snapshots) {
 	case 1:
@@ -360,9 +361,9 @@ func (t *track) begins() bool {
 	return false
 }
 
-// fromDatabase: the log does not begin at the first entry, or it has a snapshot record right after
-// the first configuration, like a restored one (etcd itself makes none before thousands of
-// entries).
+// fromDatabase reports whether the log does not begin at the first entry, or has a snapshot record
+// right after the first configuration, like a restored one. etcd itself makes no snapshot that
+// early.
 func (t *track) fromDatabase() bool {
 	return t.first > 1 || slices.ContainsFunc(t.snapshots, func(s *walpb.Snapshot) bool {
 		return s.GetIndex() > 0 && (t.entries == 0 || s.GetIndex() <= uint64(len(t.bootstrap)))

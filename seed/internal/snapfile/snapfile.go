@@ -43,7 +43,7 @@ const (
 	magic   = 0xED0CDAED
 )
 
-// Error says why the data are not a usable snapshot.
+// Error reports why the data is not a usable snapshot.
 type Error struct{ Msg string }
 
 func (e *Error) Error() string { return e.Msg }
@@ -56,7 +56,7 @@ type Sum struct {
 	SHA256 string // of the database, in hexadecimal
 	// File is the SHA-256 of everything that was read, as printed by sha256sum.
 	File string
-	// Verified: there was a digest after the database, and it was correct.
+	// Verified means that a correct digest followed the database.
 	Verified bool
 }
 
@@ -179,7 +179,7 @@ func (c *copier) end(unchecked bool) (Sum, error) {
 	return s, nil
 }
 
-// looksRight recognises a database by its first page, and some other file types by theirs.
+// looksRight recognizes a database by its first page, and some other file types by theirs.
 func looksRight(b []byte) error {
 	if len(b) >= magicAt+4 && binary.NativeEndian.Uint32(b[magicAt:]) == magic {
 		return nil

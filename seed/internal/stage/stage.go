@@ -36,8 +36,8 @@ type Dir struct {
 	open *Handle
 }
 
-// New makes a staging directory in parent. Its mark is durable before anything else is written
-// there, so that a later run recognises it.
+// New makes a staging directory in parent. Its marker is durable before anything else is written
+// there, so that a later run recognizes it.
 func New(parent string) (*Dir, error) {
 	var random [8]byte
 	_, _ = rand.Read(random[:])
@@ -142,7 +142,7 @@ func (d *Dir) Finish(name string, owner *Owner) (err error) {
 	return all.sync()
 }
 
-// checkInPlace: the directory is still in its place.
+// checkInPlace checks that the staging directory was not moved or replaced.
 func (d *Dir) checkInPlace() error {
 	if named, err := os.Lstat(d.path); err != nil || IDOf(named) != d.open.ID() {
 		return errors.Join(fmt.Errorf("%s is not what this run has made: another process has replaced it", d.path), err)
@@ -198,7 +198,7 @@ func adjust(f *os.File, mode fs.FileMode, owner *Owner) error {
 	return nil
 }
 
-// Remove removes the staging directory with all its files. The mark is removed last, so that
+// Remove removes the staging directory with all its files. The marker is removed last, so that
 // the next run continues an interrupted removal.
 func (d *Dir) Remove() error {
 	err := d.Close()
@@ -225,7 +225,7 @@ func Remove(path string) (err error) {
 	return os.Remove(path)
 }
 
-// empty removes all files in the directory, its mark last.
+// empty removes all files in the directory, its marker last.
 func (h *Handle) empty() error {
 	entries, err := fs.ReadDir(h.root.FS(), ".")
 	if err != nil {
@@ -267,7 +267,7 @@ func TryExchange(parent string) error {
 }
 
 // Ours reports whether the directory at path is a staging directory of this program: by its
-// name and its mark, or only by its name if it is empty.
+// name and its marker, or only by its name if it is empty.
 func Ours(path string) bool {
 	id, ok := strings.CutPrefix(filepath.Base(path), Prefix)
 	if raw, err := hex.DecodeString(id); !ok || err != nil || len(raw) != 8 {

@@ -31,7 +31,7 @@ type ID struct{ there bool }
 // Known reports whether the ID belongs to an existing file.
 func (id ID) Known() bool { return id.there }
 
-// IDOf only says that the file exists.
+// IDOf only reports that the file exists.
 func IDOf(fs.FileInfo) ID { return ID{true} }
 
 // SameDevice is not supported here.

@@ -109,7 +109,7 @@ func SameDevice(a, b string) (bool, error) {
 }
 
 // Free returns the bytes that a user without privileges can still write to the file system of
-// path; known is false if it does not say.
+// path; known is false if it does not report it.
 func Free(path string) (free int64, known bool, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
@@ -123,7 +123,7 @@ func Free(path string) (free int64, known bool, err error) {
 }
 
 // FreeFiles returns how many more files the file system of path can have; known is false if it
-// has no such limit, or does not say.
+// has no such limit, or does not report it.
 func FreeFiles(path string) (free uint64, known bool, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
