@@ -49,9 +49,11 @@ type TakenError struct {
 func (e *TakenError) Error() string {
 	switch e.By.Kind {
 	case Etcd:
-		return fmt.Sprintf("etcd already runs here: the listen address %s belongs to an etcd %s of cluster %s", e.Addr, e.By.Version, e.By.ClusterID)
+		return fmt.Sprintf("etcd already runs here: the listen address %s belongs to an etcd %s of cluster %s",
+			e.Addr, e.By.Version, e.By.ClusterID)
 	case Agent:
-		return fmt.Sprintf("another etcdinit already runs here: the listen address %s belongs to the agent of member %s (%s)", e.Addr, e.By.Answer.MemberID, e.By.Answer.State)
+		return fmt.Sprintf("another etcdinit already runs here: the listen address %s belongs to the agent of member %s (%s)",
+			e.Addr, e.By.Answer.MemberID, e.By.Answer.State)
 	case NoAnswer, Garbage:
 	}
 	if e.Absent() {

@@ -156,7 +156,10 @@ func TestCertificateCauses(t *testing.T) {
 	}{
 		{"other names", ca.Issue("elsewhere", elsewhere), CauseWrongName, CauseSourceAddress, CauseSourceAddress, CauseNone},
 		{"expired", ca.Issue("expired", expired), CauseExpired, CauseExpired, CauseOther, CauseExpired},
-		{"another CA", other.Issue("other", certtest.Loopback()), CauseUnknownAuthority, CauseUnknownAuthority, CauseOther, CauseUnknownAuthority},
+		{
+			"another CA", other.Issue("other", certtest.Loopback()),
+			CauseUnknownAuthority, CauseUnknownAuthority, CauseOther, CauseUnknownAuthority,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			urls := freeURLs(t, "https", 2)

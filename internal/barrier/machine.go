@@ -366,7 +366,8 @@ func (m Machine) View() View {
 func (m Machine) Answer() Answer {
 	a := Answer{
 		Format: Format, Digest: m.Plan.Digest, MemberID: m.Plan.Self, Nonce: m.Nonce, State: m.State,
-		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn, Members: m.Plan.Members, Content: m.Plan.Content, Past: m.Past,
+		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn,
+		Members: m.Plan.Members, Content: m.Plan.Content, Past: m.Past,
 	}
 	if m.committed() {
 		a.ClusterID, a.Roster = m.ClusterID, m.Roster

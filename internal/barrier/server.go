@@ -60,8 +60,12 @@ type server struct {
 	done      sync.WaitGroup
 }
 
-func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error), answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header), z *zap.Logger) (*server, error) {
-	s := &server{busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent), checker: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft}
+func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error),
+	answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header), z *zap.Logger) (*server, error) {
+	s := &server{
+		busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent),
+		checker: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft,
+	}
 	s.http = http.Server{
 		Handler: s, ReadHeaderTimeout: ioTimeout, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, IdleTimeout: waitingConnectionAge,
 		MaxHeaderBytes: maxHeader, ErrorLog: log.New(debugWriter{z}, "", 0), //nolint:forbidigo // net/http wants one; it writes to the zap logger

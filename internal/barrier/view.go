@@ -61,7 +61,7 @@ const (
 	Vague                       // an etcd of this agent's cluster whose list proves nothing yet
 	Unstarted                   // an etcd of this agent's cluster that lists this member as not started
 	Started                     // an etcd of this agent's cluster that lists this member as started
-	Removed                     // an etcd of this agent's cluster that lists members which have published themselves, and does not list this member
+	Removed                     // an etcd of this agent's cluster that lists started members, but not this member
 	Mine                        // this very run; only at this member's own URL
 	Double                      // another run with my member ID; only at this member's own URL
 )

@@ -74,7 +74,8 @@ func (p *Past) check() error {
 	switch {
 	case p == nil:
 		return nil
-	case p.Of != "" && !validID(p.Of), (p.ClusterID == "") != (p.MemberID == ""), p.ClusterID != "" && (!validID(p.ClusterID) || !validID(p.MemberID)):
+	case p.Of != "" && !validID(p.Of), (p.ClusterID == "") != (p.MemberID == ""),
+		p.ClusterID != "" && (!validID(p.ClusterID) || !validID(p.MemberID)):
 		return errors.New("answer with a past that has no ID")
 	case len(p.Voters) > MaxMembers:
 		return fmt.Errorf("answer with a past of %d voters", len(p.Voters))
@@ -140,7 +141,8 @@ func (a Answer) check() error {
 		return errors.New("answer with a roster that names another disk for its sender")
 	case committed && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID:
 		return errors.New("answer with a cluster ID that is not its roster's")
-	case len(a.Members) > MaxMembers, len(a.Roster) > MaxMembers, len(a.Proposal) > MaxMembers, len(a.Without) > MaxMembers, len(a.Withdrawn) > MaxMembers:
+	case len(a.Members) > MaxMembers, len(a.Roster) > MaxMembers, len(a.Proposal) > MaxMembers,
+		len(a.Without) > MaxMembers, len(a.Withdrawn) > MaxMembers:
 		return fmt.Errorf("answer with more than %d members", MaxMembers)
 	}
 	if err := a.Past.check(); err != nil {

@@ -62,7 +62,10 @@ type Checker struct {
 
 // Load reads the files.
 func (t Config) Load() (*Checker, error) {
-	m := &Checker{tls: t, requireClientCert: t.ClientCertAuth || t.CAFile != "", unchecked: t.Unchecked(), sourceChecker: newSourceChecker(net.DefaultResolver)}
+	m := &Checker{
+		tls: t, requireClientCert: t.ClientCertAuth || t.CAFile != "", unchecked: t.Unchecked(),
+		sourceChecker: newSourceChecker(net.DefaultResolver),
+	}
 	info, err := t.info()
 	if err != nil {
 		return nil, err
@@ -73,7 +76,10 @@ func (t Config) Load() (*Checker, error) {
 			return nil, certErr
 		}
 		m.server, m.client, m.requireClientCert = cert, cert, false
-		m.listen = &tls.Config{Certificates: []tls.Certificate{*cert}, MinVersion: max(info.MinVersion, tls.VersionTLS12), MaxVersion: info.MaxVersion, CipherSuites: info.CipherSuites}
+		m.listen = &tls.Config{
+			Certificates: []tls.Certificate{*cert},
+			MinVersion:   max(info.MinVersion, tls.VersionTLS12), MaxVersion: info.MaxVersion, CipherSuites: info.CipherSuites,
+		}
 		m.dial = m.listen.Clone()
 		return m, nil
 	}

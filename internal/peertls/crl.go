@@ -33,7 +33,9 @@ func revoked(path string, chain []*x509.Certificate, etcdMinor int) string {
 	}
 	if block, _ := pem.Decode(data); block != nil && block.Type == "X509 CRL" {
 		if etcdMinor >= derOnly {
-			return fmt.Sprintf("peer-crl-file %s is in PEM, and etcd 3.%d reads DER only, so it refuses every certificate (openssl crl -in %s -outform DER -out …)", path, etcdMinor, path)
+			return fmt.Sprintf("peer-crl-file %s is in PEM, and etcd 3.%d reads DER only, so it refuses every certificate "+
+				"(openssl crl -in %s -outform DER -out …)",
+				path, etcdMinor, path)
 		}
 		data = block.Bytes
 	}
@@ -42,8 +44,10 @@ func revoked(path string, chain []*x509.Certificate, etcdMinor int) string {
 		return fmt.Sprintf("peer-crl-file %s is not a revocation list, so etcd refuses every certificate: %v", path, err)
 	}
 	for _, c := range chain {
-		if slices.ContainsFunc(crl.RevokedCertificateEntries, func(r x509.RevocationListEntry) bool { return r.SerialNumber.Cmp(c.SerialNumber) == 0 }) {
-			return fmt.Sprintf("the certificate of %s is revoked: peer-crl-file %s names its serial number %x", c.Subject.String(), path, c.SerialNumber)
+		sameSerial := func(r x509.RevocationListEntry) bool { return r.SerialNumber.Cmp(c.SerialNumber) == 0 }
+		if slices.ContainsFunc(crl.RevokedCertificateEntries, sameSerial) {
+			return fmt.Sprintf("the certificate of %s is revoked: peer-crl-file %s names its serial number %x",
+				c.Subject.String(), path, c.SerialNumber)
 		}
 	}
 	return ""

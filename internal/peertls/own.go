@@ -18,11 +18,13 @@ func CheckOwnCert(t Config, host string, now time.Time) []string {
 	if err != nil {
 		return []string{err.Error()}
 	}
-	findings := m.checkPair(m.server, requirements{m.dial.RootCAs, host, x509.ExtKeyUsageServerAuth, m.dial.VerifyPeerCertificate}, now, t.CertFile)
+	asServer := requirements{m.dial.RootCAs, host, x509.ExtKeyUsageServerAuth, m.dial.VerifyPeerCertificate}
+	findings := m.checkPair(m.server, asServer, now, t.CertFile)
 	if !m.requireClientCert {
 		return findings // no peer asks this member for a certificate when it calls
 	}
-	for _, f := range m.checkPair(m.client, requirements{m.roots, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}, now, cmp.Or(t.ClientCertFile, t.CertFile)) {
+	asClient := requirements{m.roots, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}
+	for _, f := range m.checkPair(m.client, asClient, now, cmp.Or(t.ClientCertFile, t.CertFile)) {
 		if !slices.Contains(findings, f) {
 			findings = append(findings, f)
 		}

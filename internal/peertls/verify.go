@@ -32,9 +32,11 @@ func (m *Checker) verify(chain []*x509.Certificate, s requirements, now time.Tim
 	}
 	if s.allowed != nil && s.allowed(nil, chains) != nil {
 		if m.tls.AllowedCN != "" {
-			return Findings{findingf(OtherProblem, "the certificate of %s has the common name %q, and allowed-cn is %s", chain[0].Subject.String(), chain[0].Subject.CommonName, m.tls.AllowedCN)}
+			return Findings{findingf(OtherProblem, "the certificate of %s has the common name %q, and allowed-cn is %s",
+				chain[0].Subject.String(), chain[0].Subject.CommonName, m.tls.AllowedCN)}
 		}
-		return Findings{findingf(OtherProblem, "the certificate of %s is for %s, and allowed-hostname is %s", chain[0].Subject.String(), names(chain[0]), m.tls.AllowedHostname)}
+		return Findings{findingf(OtherProblem, "the certificate of %s is for %s, and allowed-hostname is %s",
+			chain[0].Subject.String(), names(chain[0]), m.tls.AllowedHostname)}
 	}
 	return nil
 }
@@ -60,20 +62,26 @@ func checkChain(chain []*x509.Certificate, roots *x509.CertPool, host string, no
 		add(Expired, "the certificate of %s expired at %s", leaf.Subject.String(), leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
 	if now.Before(leaf.NotBefore) {
-		add(OtherProblem, "the certificate of %s is valid only from %s on: check this node's clock", leaf.Subject.String(), leaf.NotBefore.UTC().Format(time.RFC3339))
+		add(OtherProblem, "the certificate of %s is valid only from %s on: check this node's clock",
+			leaf.Subject.String(), leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
 	if !usable(leaf, usage) {
-		add(OtherProblem, "the certificate of %s lacks the extended key usage %s, which etcd needs of a peer certificate (both server and client authentication)", leaf.Subject.String(), usageName(usage))
+		add(OtherProblem, "the certificate of %s lacks the extended key usage %s, "+
+			"which etcd needs of a peer certificate (both server and client authentication)",
+			leaf.Subject.String(), usageName(usage))
 	}
 	// At a time when the leaf is valid: its dates were checked above.
 	at := now
 	if now.After(leaf.NotAfter) || now.Before(leaf.NotBefore) {
 		at = leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore) / 2)
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates(chain), CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	_, err := leaf.Verify(x509.VerifyOptions{
+		Roots: roots, Intermediates: intermediates(chain), CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
 	switch _, unknown := errors.AsType[x509.UnknownAuthorityError](err); {
 	case unknown:
-		add(UnknownAuthority, "the certificate of %s is signed by %s, which the peer trusted CA does not know", leaf.Subject.String(), leaf.Issuer.String())
+		add(UnknownAuthority, "the certificate of %s is signed by %s, which the peer trusted CA does not know",
+			leaf.Subject.String(), leaf.Issuer.String())
 	case err != nil:
 		add(OtherProblem, "the certificate of %s: %v", leaf.Subject.String(), err)
 	}

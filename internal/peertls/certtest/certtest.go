@@ -37,7 +37,8 @@ func NewAuthority(t *testing.T, name string) *Authority {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
+		NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &a.key.PublicKey, a.key)
@@ -102,7 +103,10 @@ func (a *Authority) Issue(name string, l Leaf) peertls.Config {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	return peertls.Config{CertFile: a.write(name+".pem", "CERTIFICATE", der), KeyFile: a.write(name+"-key.pem", "PRIVATE KEY", pkcs8), CAFile: a.Path, ClientCertAuth: true}
+	return peertls.Config{
+		CertFile: a.write(name+".pem", "CERTIFICATE", der), KeyFile: a.write(name+"-key.pem", "PRIVATE KEY", pkcs8),
+		CAFile: a.Path, ClientCertAuth: true,
+	}
 }
 
 // Revoke writes a revocation list.
@@ -110,7 +114,9 @@ func (a *Authority) Revoke(name string, asPEM bool, serials ...int64) string {
 	a.t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-time.Hour), NextUpdate: time.Now().Add(time.Hour)}
 	for _, n := range serials {
-		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: big.NewInt(n), RevocationTime: time.Now()})
+		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{
+			SerialNumber: big.NewInt(n), RevocationTime: time.Now(),
+		})
 	}
 	issuer := *a.cert
 	issuer.KeyUsage |= x509.KeyUsageCRLSign
