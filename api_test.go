@@ -15,7 +15,7 @@ var updateAPI = flag.Bool("update-api", false, "append new exported names to api
 // public are the packages that others may import; all else is internal.
 var public = []string{
 	"discovery", "discovery/dns", "discovery/execplugin", "discovery/file", "discovery/http", "discovery/srv", "discovery/static",
-	"plugins", "plugins/plugintest", "seed",
+	"plugins", "plugins/plugintest", "plugins/run", "seed",
 }
 
 func apiFile(dir string) string {

@@ -1,0 +1,71 @@
+//go:build unix
+
+package run
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/run"
+)
+
+func script(t *testing.T, body string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "plugin")
+	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+body+"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestDo(t *testing.T) {
+	path := script(t, `read -r request; echo "$GREETING $request"; echo note >&2; exit 3`)
+	if err := Check(path); err != nil {
+		t.Fatal(err)
+	}
+	var stderr []string
+	got, err := Do(t.Context(), Call{
+		Path: path, Env: []string{"GREETING=hello"}, Request: []byte("world\n"),
+		Stderr: func(line string) { stderr = append(stderr, line) },
+	})
+	if err != nil || string(got.Stdout) != "hello world\n" || got.Status != 3 || got.LastLine != "note" || got.Took == 0 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if !slices.Equal(stderr, []string{"note"}) {
+		t.Errorf("stderr is %q", stderr)
+	}
+}
+
+func TestErrors(t *testing.T) {
+	err := Check(filepath.Join(t.TempDir(), "missing"))
+	if e, ok := errors.AsType[*Error](err); !ok || e.Reason != NotStarted || !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a missing file: got %#v", err)
+	}
+	got, err := Do(t.Context(), Call{Path: script(t, "kill -KILL $$")})
+	if e, ok := errors.AsType[*Error](err); !ok || e.Reason != Killed || got.Status != -1 {
+		t.Errorf("a killed plugin: got %+v, %#v", got, err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err = Do(ctx, Call{Path: script(t, "echo started >&2; exec sleep 60"), Stderr: func(string) { cancel() }})
+	if _, ok := errors.AsType[*Error](err); ok || !errors.Is(err, context.Canceled) {
+		t.Errorf("a canceled call: got %#v", err)
+	}
+}
+
+func TestConstantsMatchTheImplementation(t *testing.T) {
+	for internal, public := range map[run.Reason]Reason{
+		run.NotStarted: NotStarted, run.TimedOut: TimedOut, run.Flooded: Flooded, run.HeldOpen: HeldOpen, run.Killed: Killed,
+	} {
+		if Reason(internal) != public {
+			t.Errorf("the reason %d is %d in the implementation", public, internal)
+		}
+	}
+	if Grace != run.Grace {
+		t.Errorf("Grace is %s, and %s in the implementation", Grace, run.Grace)
+	}
+}
