@@ -13,17 +13,17 @@
 //	answer, err := pass.Ask(ctx, name, dns.TypeSRV)     // one question
 //	hosts, err := pass.Hosts(ctx, []string{"a.example"}) // all A and AAAA
 //
-// Errors are *discovery.Error of kind Retry. Only an alias without a target becomes Unusable
-// at the deadline.
+// Errors are *discovery.Error of kind Retry, except for an oversized resolv.conf. Only an alias
+// without a target becomes Unusable at the deadline.
 //
 // # Order of the servers
 //
 // Servers are asked in the order of resolv.conf (or --dns-server). The first one that answers
 // decides: a record, NXDOMAIN and "no such record" are all answers. After a failure (SERVFAIL,
-// REFUSED, a referral, garbage, no answer, connection refused, network unreachable) the next
-// server is asked. So a server that knows the zone must come before one that does not;
-// otherwise it is never asked. Every stub resolver works like this. If another server were
-// asked after NXDOMAIN, two nodes with different resolv.conf files could see different sets.
+// REFUSED, a referral, a lame server's empty answer, garbage, a timeout, a network error) the next
+// server is asked. So a server that knows the zone must come before one that answers NXDOMAIN for
+// it, as with glibc and Go's resolver. If another server were asked after NXDOMAIN, two nodes
+// with different resolv.conf files could see different sets.
 package resolve
 
 import (
@@ -31,7 +31,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -47,6 +46,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
 const (
@@ -158,16 +158,14 @@ func (p *Pass) read(path string) error {
 			Hints: []string{"the network may not be up yet; a server can be named with --dns-server"},
 		}
 	}
-	f, err := os.Open(path)
+	text, err := smallfile.ReadUpTo(path, maxFile)
+	if errors.Is(err, smallfile.ErrTooLarge) {
+		return &discovery.Error{Kind: discovery.Config, Err: err, Hints: []string{"check --resolv-conf"}}
+	}
 	if err != nil {
 		if cause, ok := errors.AsType[*fs.PathError](err); ok {
 			err = cause.Err
 		}
-		return none(err)
-	}
-	text, err := io.ReadAll(io.LimitReader(f, maxFile))
-	err = errors.Join(err, f.Close())
-	if err != nil {
 		return none(err)
 	}
 	text = plainConf(text)

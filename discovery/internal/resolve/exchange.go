@@ -69,6 +69,8 @@ func (p *Pass) exchange(ctx context.Context, server nameserver, name string, qty
 		return nil, &failure{rcode: msg.Rcode, text: fmt.Sprintf("%s from %s", rcode(msg.Rcode), server)}
 	case referral(msg):
 		return nil, &failure{rcode: -1, text: fmt.Sprintf("referral from %s, which neither serves the zone nor looks further", server)}
+	case lame(msg):
+		return nil, &failure{rcode: -1, text: fmt.Sprintf("empty answer from %s, which neither serves the zone nor recurses", server)}
 	}
 	return msg, nil
 }
@@ -115,6 +117,13 @@ func referral(msg *dns.Msg) bool {
 		return false
 	}
 	return hasType(msg.Ns, dns.TypeNS) && !hasType(msg.Ns, dns.TypeSOA)
+}
+
+// lame reports whether an empty NOERROR comes from a server that is neither authoritative nor
+// recursive. Such a server knows nothing about the name, so glibc and Go ask the next one.
+func lame(msg *dns.Msg) bool {
+	return msg.Rcode == dns.RcodeSuccess && len(msg.Answer) == 0 && !msg.Authoritative && !msg.RecursionAvailable &&
+		!hasType(msg.Ns, dns.TypeSOA)
 }
 
 // ask sends q over UDP, and over TCP if the answer does not fit or cannot be read. The

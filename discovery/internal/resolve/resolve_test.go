@@ -70,6 +70,9 @@ func TestServersInTurn(t *testing.T) {
 		{"REFUSED does not", dnstest.Faults{Rcode: dns.RcodeRefused}, zone, Found},
 		{"NOTIMP does not", dnstest.Faults{Rcode: dns.RcodeNotImplemented}, zone, Found},
 		{"a referral does not", dnstest.Faults{Lame: true}, zone, Found},
+		{"an empty answer without AA and RA does not", dnstest.Faults{Rewrite: func(m *dns.Msg) {
+			m.Answer, m.Ns, m.Authoritative, m.RecursionAvailable = nil, nil, false, false
+		}}, zone, Found},
 		{"silence does not", dnstest.Faults{Silent: true}, zone, Found},
 		{"a truncated answer does not", dnstest.Faults{NoTCP: true, Rewrite: func(m *dns.Msg) { m.Truncated = true }}, zone, Found},
 		{"garbage does not", dnstest.Faults{Raw: func(b []byte) []byte { return b[:len(b)-9] }}, zone, Found},
@@ -513,5 +516,17 @@ func TestTelling(t *testing.T) {
 				t.Errorf("in a pod: %t: %v", pod, err)
 			}
 		}
+	}
+}
+
+// A truncated resolv.conf could name other servers than the whole file.
+func TestOversizedResolvConf(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "resolv.conf")
+	if err := os.WriteFile(path, []byte("nameserver 192.0.2.53\n"+strings.Repeat("#\n", maxFile)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := New(discovery.Env{Log: zap.NewNop(), ResolvConf: path}, Options{}).Pass()
+	if e, ok := errors.AsType[*discovery.Error](err); !ok || e.Kind != discovery.Config {
+		t.Errorf("got %v, want a Config error", err)
 	}
 }
