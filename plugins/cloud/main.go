@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log"
@@ -22,10 +23,11 @@ import (
 
 // The plugin's own parameters. All others are the provider's.
 const (
-	peerHost   = "peer-host"
-	peerName   = "peer-name"
-	peerPort   = "peer-port"
-	peerScheme = "peer-scheme"
+	peerHost    = "peer-host"
+	peerName    = "peer-name"
+	peerNetwork = "peer-network"
+	peerPort    = "peer-port"
+	peerScheme  = "peer-scheme"
 )
 
 func main() {
@@ -66,14 +68,21 @@ func (p plugin) discover(ctx context.Context, req plugins.Request) ([]plugins.Pe
 	if err != nil {
 		return nil, plugins.Retryf(5*time.Second, "provider %s: %v", args["provider"], err)
 	}
-	slices.Sort(addrs)
-	addrs = slices.Compact(addrs)
-	if len(addrs) < req.Size {
-		return nil, plugins.Retryf(5*time.Second, "provider %s found %d of %d instances: %s", args["provider"], len(addrs), req.Size, strings.Join(addrs, " "))
+	found, err := instances(addrs, shape.network)
+	if err != nil {
+		return nil, err
 	}
-	peers := make([]plugins.Peer, 0, len(addrs))
-	for _, addr := range addrs {
-		peer, err := shape.peer(addr)
+	if len(found) < req.Size {
+		slices.Sort(addrs)
+		seen := strings.Join(slices.Compact(addrs), " ")
+		if shape.network.IsValid() {
+			seen += " (only " + shape.network.String() + " counts)"
+		}
+		return nil, plugins.Retryf(5*time.Second, "provider %s found %d of %d instances: %s", args["provider"], len(found), req.Size, seen)
+	}
+	peers := make([]plugins.Peer, 0, len(found))
+	for _, instance := range found {
+		peer, err := shape.peer(instance)
 		if err != nil {
 			return nil, err
 		}
@@ -112,6 +121,7 @@ type shape struct {
 	host, name *template.Template
 	port       int
 	scheme     string
+	network    netip.Prefix // selects one address of each instance, if valid
 }
 
 // facts are the fields for the templates.
@@ -123,9 +133,16 @@ type facts struct {
 
 func newShape(params map[string]string) (shape, error) {
 	var s shape
+	known := []string{peerHost, peerName, peerNetwork, peerPort, peerScheme}
 	for key := range params {
-		if strings.HasPrefix(key, "peer-") && !slices.Contains([]string{peerHost, peerName, peerPort, peerScheme}, key) {
-			return s, plugins.Configf("unknown parameter %s; there are %s, %s, %s, %s and the provider's", key, peerHost, peerName, peerPort, peerScheme)
+		if strings.HasPrefix(key, "peer-") && !slices.Contains(known, key) {
+			return s, plugins.Configf("unknown parameter %s; there are %s and the provider's", key, strings.Join(known, ", "))
+		}
+	}
+	if v := params[peerNetwork]; v != "" {
+		var err error
+		if s.network, err = netip.ParsePrefix(v); err != nil {
+			return s, plugins.Configf("%s=%s is not a network such as 10.0.0.0/16", peerNetwork, v)
 		}
 	}
 	for key, target := range map[string]**template.Template{peerHost: &s.host, peerName: &s.name} {
@@ -158,14 +175,11 @@ func newShape(params map[string]string) (shape, error) {
 	return s, nil
 }
 
-func (s shape) peer(addr string) (plugins.Peer, error) {
-	ip, err := netip.ParseAddr(addr)
-	if err != nil {
-		return plugins.Peer{}, fmt.Errorf("the provider gave %q, which is not an IP address", addr)
-	}
-	addr = ip.Unmap().String()
+func (s shape) peer(instance netip.AddrPort) (plugins.Peer, error) {
+	var err error
+	addr := instance.Addr().String()
 	f := facts{IP: addr, Dashed: strings.NewReplacer(".", "-", ":", "-").Replace(addr), Last: addr[strings.LastIndexAny(addr, ".:")+1:]}
-	p := plugins.Peer{Host: addr, Port: s.port, Addrs: []string{addr}}
+	p := plugins.Peer{Host: addr, Port: cmp.Or(s.port, int(instance.Port())), Addrs: []string{addr}}
 	if s.host != nil {
 		if p.Host, err = expand(s.host, f); err != nil {
 			return p, err
