@@ -3,9 +3,9 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
+	"io"
 	"os"
 	"path"
 	"slices"
@@ -14,6 +14,9 @@ import (
 
 	"github.com/etcdinit/etcdinit/plugins"
 )
+
+// maxFileSize leaves room for hosts files that are also used as block lists.
+const maxFileSize = 16 << 20
 
 func main() {
 	plugins.Info{
@@ -39,11 +42,17 @@ func discover(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
 		return nil, plugins.Retryf(5*time.Second, "%v", err)
 	}
 	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > maxFileSize {
+		return nil, plugins.Configf("%s is too large: the limit is %d MiB", file, maxFileSize>>20)
+	}
 
 	var peers []plugins.Peer
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		text, _, _ := strings.Cut(lines.Text(), "#")
+	for line := range strings.Lines(string(data)) {
+		text, _, _ := strings.Cut(line, "#")
 		fields := strings.Fields(text)
 		if len(fields) == 0 {
 			continue
@@ -55,9 +64,6 @@ func discover(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
 		if at >= 0 {
 			peers = add(peers, fields[1+at], fields[0])
 		}
-	}
-	if err := lines.Err(); err != nil {
-		return nil, err
 	}
 	if len(peers) < req.Size {
 		return nil, plugins.Retryf(5*time.Second, "%s has %d of %d names that match %s", file, len(peers), req.Size, match)

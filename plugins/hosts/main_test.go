@@ -56,3 +56,10 @@ lonely
 		})
 	}
 }
+
+func TestEndlessFile(t *testing.T) {
+	peers, err := discover(t.Context(), plugins.Request{Parameters: map[string]string{"file": "/dev/zero"}})
+	if e, ok := errors.AsType[*plugins.Error](err); !ok || e.Code != plugins.CodeConfig || !strings.Contains(e.Message, "too large") {
+		t.Errorf("got %v, %v", peers, err)
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -64,7 +63,7 @@ func discover(ctx context.Context, req plugins.Request) ([]plugins.Peer, error) 
 	}
 	dir := cmp.Or(req.Parameters["credentials"], mounted)
 	if q.namespace == "" {
-		b, err := os.ReadFile(filepath.Join(dir, "namespace"))
+		b, err := readCredential(dir, "namespace")
 		if err != nil {
 			return nil, plugins.Configf("no namespace: %v; check that automountServiceAccountToken is not off", err)
 		}
@@ -82,13 +81,20 @@ func list(ctx context.Context, server, dir string, q query) ([]discoveryv1.Endpo
 	if u, err := url.Parse(server); err != nil || u.Scheme != "https" || u.Host == "" {
 		return nil, plugins.Configf("server=%s is not an https URL", server)
 	}
-	token, err := os.ReadFile(filepath.Join(dir, "token"))
+	token, err := readCredential(dir, "token")
 	if err != nil {
 		return nil, plugins.Configf("no service account token: %v; check that automountServiceAccountToken is not off", err)
 	}
+	ca, err := readCredential(dir, "ca.crt")
+	if err != nil {
+		return nil, plugins.Configf("no CA certificate of the API server: %v", err)
+	}
+	if len(ca) == 0 { // client-go would trust the system's CAs instead
+		return nil, plugins.Configf("%s is empty", filepath.Join(dir, "ca.crt"))
+	}
 	c, err := client.NewForConfig(&rest.Config{
 		Host: server, BearerToken: strings.TrimSpace(string(token)), UserAgent: "etcdinit-plugin-kubernetes",
-		TLSClientConfig: rest.TLSClientConfig{CAFile: filepath.Join(dir, "ca.crt")},
+		TLSClientConfig: rest.TLSClientConfig{CAData: ca},
 	})
 	if err != nil {
 		return nil, plugins.Configf("%v", err)
