@@ -2,6 +2,7 @@ package http
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -13,9 +14,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -24,14 +23,15 @@ import (
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/dial"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/httpget"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
 const (
 	maxSize      = 1 << 20
 	maxRedirects = 3
-	timeout      = 10 * time.Second // for one try, including redirects
-	maxAfter     = 300 * time.Second
+	timeout      = 10 * time.Second       // for one try, including redirects
 	quiet        = 300 * time.Millisecond // between two answers that must be the same
 )
 
@@ -84,7 +84,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 // Discover asks once. There are three possible answers.
 //  1. All peers of the document with their addresses.
 //  2. A Retry: the server does not answer, or is temporarily unavailable, or
-//     has no such document (404), or the document names too few peers, or a
+//     has no such document (404, or 403 without credentials), or the document names too few peers, or a
 //     host does not resolve.
 //  3. A Config or Unusable error: credentials that are refused, an answer that
 //     is not a peers document.
@@ -109,32 +109,29 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	return p.dns.FillFrom(ctx, p.shown, peers, p.env.Size)
 }
 
-// judge says what a status other than 200 means.
-func (p *provider) judge(resp *http.Response) error {
+// statusError classifies a status other than 200.
+func (p *provider) statusError(resp *http.Response) error {
+	e := p.error(discovery.Unusable, "the server answers %s", resp.Status)
 	switch code := resp.StatusCode; {
+	case code == http.StatusForbidden && p.options.token == "" && p.options.cert == "":
+		// S3 and similar stores answer 403 for a missing object, unless the caller may list the bucket.
+		e.Kind, e.AtDeadline = discovery.Retry, discovery.Config
+		e.Hints = []string{"check that the document exists and may be read; S3 answers 403 for a missing one", tokenHint}
 	case code == http.StatusUnauthorized || code == http.StatusForbidden:
-		with := "no token was sent, see " + optToken
-		if p.options.token != "" {
-			with = "with the token of " + p.options.token
+		e.Kind = discovery.Config
+		if p.options.token == "" {
+			e.Hints = []string{tokenHint}
+		} else {
+			e.Hints = []string{"check the token in " + p.options.token}
 		}
-		return p.error(discovery.Config, "the server answers %s (%s)", resp.Status, with)
 	case code == http.StatusNotFound || code == http.StatusNoContent || code == http.StatusRequestTimeout ||
 		code == http.StatusTooEarly || code == http.StatusTooManyRequests || code >= 500:
-		e := p.error(discovery.Retry, "the server answers %s", resp.Status)
-		e.After = retryAfter(resp.Header.Get("Retry-After"))
-		return e
-	default:
-		return p.error(discovery.Unusable, "the server answers %s", resp.Status)
+		e.Kind, e.After = discovery.Retry, httpget.RetryAfter(resp.Header)
 	}
+	return e
 }
 
-func retryAfter(value string) time.Duration {
-	s, err := strconv.Atoi(value)
-	if err != nil || s < 0 {
-		return 0 // the header is missing or is a date: use the normal backoff
-	}
-	return min(time.Duration(min(s, 1<<20))*time.Second, maxAfter)
-}
+const tokenHint = "no token was sent; if the server needs one, set the option " + optToken
 
 func (p *provider) error(kind discovery.Kind, format string, args ...any) *discovery.Error {
 	return &discovery.Error{Kind: kind, Msg: p.shown + ": " + fmt.Sprintf(format, args...)}
@@ -171,7 +168,7 @@ func (p *provider) get(ctx context.Context, before []byte) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, p.judge(resp)
+		return nil, p.statusError(resp)
 	}
 	// Portals and login forms return their pages with status 200.
 	kind, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
@@ -185,9 +182,8 @@ func (p *provider) get(ctx context.Context, before []byte) ([]byte, error) {
 	if len(text) > maxSize {
 		return nil, p.error(discovery.Unusable, "the answer is larger than %d bytes, which is too large for a peers document", maxSize)
 	}
-	whole := resp.ContentLength >= 0 || len(resp.TransferEncoding) > 0 || resp.Uncompressed || resp.ProtoMajor > 1
 	switch {
-	case whole || bytes.Equal(text, before):
+	case httpget.Delimited(resp) || bytes.Equal(text, before):
 		return text, nil
 	case before != nil:
 		return nil, p.error(discovery.Retry, "two answers without Content-Length differ, one may be cut short")
@@ -199,7 +195,7 @@ func (p *provider) get(ctx context.Context, before []byte) ([]byte, error) {
 }
 
 func (p *provider) token() (string, error) {
-	b, err := os.ReadFile(p.options.token)
+	b, err := smallfile.Read(p.options.token)
 	if err != nil {
 		return "", p.error(discovery.Config, "%s: %v", optToken, err)
 	}
@@ -213,7 +209,7 @@ func (p *provider) token() (string, error) {
 func (p *provider) client() (*http.Client, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
 	if path := p.options.ca; path != "" {
-		pem, err := os.ReadFile(path)
+		pem, err := smallfile.Read(path)
 		if err != nil {
 			return nil, p.error(discovery.Config, "%s: %v", optCA, err)
 		}
@@ -223,7 +219,7 @@ func (p *provider) client() (*http.Client, error) {
 		}
 	}
 	if p.options.cert != "" {
-		pair, err := tls.LoadX509KeyPair(p.options.cert, p.options.key)
+		pair, err := p.keyPair()
 		if err != nil {
 			return nil, p.error(discovery.Config, "%s: %v", optCert, err)
 		}
@@ -237,6 +233,15 @@ func (p *provider) client() (*http.Client, error) {
 			MaxResponseHeaderBytes: 64 << 10, DisableKeepAlives: true,
 		},
 	}, nil
+}
+
+func (p *provider) keyPair() (tls.Certificate, error) {
+	cert, certErr := smallfile.Read(p.options.cert)
+	key, keyErr := smallfile.Read(p.options.key)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // dial asks the servers of --dns-server, if there are any, like all sources.
@@ -261,28 +266,23 @@ func (p *provider) dial(ctx context.Context, network, addr string) (net.Conn, er
 	return dial.InTurn(ctx, network, addrs)
 }
 
-// redirectError is a redirect that is not followed.
-type redirectError struct{ msg string }
-
-func (e *redirectError) Error() string { return e.msg }
-
 func (p *provider) redirect(req *http.Request, via []*http.Request) error {
-	first := via[0]
-	switch {
-	case len(via) > maxRedirects:
-		return &redirectError{fmt.Sprintf("more than %d redirects, the last to %s", maxRedirects, hosturl.Shown(*req.URL))}
-	case first.URL.Scheme == "https" && req.URL.Scheme != "https":
-		return &redirectError{"the server redirects from https to " + hosturl.Shown(*req.URL)}
-	case (p.options.token != "" || p.options.cert != "") && req.URL.Host != first.URL.Host:
-		return &redirectError{"the server redirects to another host, " + hosturl.Shown(*req.URL) + ", which does not get our credentials"}
+	if err := httpget.CheckRedirect(req, via, maxRedirects); err != nil {
+		return err
+	}
+	if (p.options.token != "" || p.options.cert != "") && req.URL.Host != via[0].URL.Host {
+		const reason = "the server redirects to another host, which must not get our credentials"
+		return &httpget.RedirectError{Reason: reason, Target: hosturl.Shown(*req.URL)}
 	}
 	return nil
 }
 
 // failed describes a request without an answer.
 func (p *provider) failed(err error) error {
-	if refused, ok := errors.AsType[*redirectError](err); ok {
-		return p.error(discovery.Unusable, "%s", refused.msg)
+	if refused, ok := errors.AsType[*httpget.RedirectError](err); ok {
+		e := p.error(discovery.Unusable, "%s", refused.Reason)
+		e.Details = []string{"redirect to: " + refused.Target}
+		return e
 	}
 	e := p.error(discovery.Retry, "no answer")
 	e.Err = hosturl.Cause(err)

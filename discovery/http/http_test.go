@@ -75,6 +75,14 @@ func TestAnswers(t *testing.T) {
 		{name: "nobody yet", handler: reply(200, "", "peers: []\n"), kind: discovery.Retry, errs: []string{"no peers yet"}},
 		{name: "cut short", handler: reply(200, "", asJSON[:40]), kind: discovery.Retry, at: discovery.Unusable, errs: []string{"ends too early"}},
 		{name: "not allowed", handler: reply(401, "", ""), kind: discovery.Config, errs: []string{"401 Unauthorized", "etcdinit-token-file"}},
+		{name: "not uploaded to S3 yet", handler: reply(403, "", ""), kind: discovery.Retry, at: discovery.Config, errs: []string{"403"}},
+		{name: "no Referer", handler: func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/new" {
+				http.Redirect(w, r, "/new", http.StatusFound)
+			} else if r.Referer() == "" {
+				fmt.Fprintf(w, "%s", asYAML)
+			}
+		}, size: 2, want: whole},
 		{name: "gone", handler: reply(410, "", ""), kind: discovery.Unusable, errs: []string{"410 Gone"}},
 		{name: "a page", handler: reply(200, "Content-Type: text/html; charset=utf-8", "<html>"), kind: discovery.Unusable, errs: []string{"a page (text/html)"}},
 		{name: "no document", handler: reply(200, "", "hello: world\n"), kind: discovery.Unusable, errs: []string{"not a peers document", "hello: world"}},
@@ -193,7 +201,7 @@ func TestTLSAndToken(t *testing.T) {
 		{"no token file", "", discovery.Config, "no such file"},
 		{"no token", "\n", discovery.Config, "has no token"},
 		{"two lines", "a\nb", discovery.Config, "has no token"},
-		{"wrong token", "other", discovery.Config, "403 Forbidden (with the token of " + token},
+		{"wrong token", "other", discovery.Config, "403 Forbidden; hint: check the token in " + token},
 		{"right token", "s3cret\n", 0, ""},
 	}
 	for _, s := range steps { // the same provider: the token is read at each try
@@ -243,8 +251,8 @@ func TestRedirectsKeepCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	tests := []struct{ name, source, want string }{
-		{"token to another host", plain.URL + "/?etcdinit-token-file=" + token, "does not get our credentials"},
-		{"https to http", secure.URL + "/?etcdinit-ca-file=" + ca, "redirects from https to http://"},
+		{"token to another host", plain.URL + "/?etcdinit-token-file=" + token, "must not get our credentials"},
+		{"https to http", secure.URL + "/?etcdinit-ca-file=" + ca, "redirects from https to http"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -340,5 +348,16 @@ func TestReadme(t *testing.T) {
 	peers, err := open(t, srv.URL, discovery.Env{Size: 3, DNSServers: []netip.AddrPort{dns.Addr()}}).Discover(t.Context())
 	if err != nil || len(peers) != 3 {
 		t.Errorf("got %v, %v", peers, err)
+	}
+}
+
+func TestEndlessFiles(t *testing.T) {
+	for _, options := range []string{optCA, optToken, optCert + "=/dev/zero&" + optKey} {
+		srv := httptest.NewTLSServer(http.NotFoundHandler())
+		_, err := open(t, srv.URL+"/?"+options+"=/dev/zero", discovery.Env{}).Discover(t.Context())
+		srv.Close()
+		if e, ok := errors.AsType[*discovery.Error](err); !ok || e.Kind != discovery.Config || !strings.Contains(e.Error(), "too large") {
+			t.Errorf("%s: got %v", options, err)
+		}
 	}
 }

@@ -1,10 +1,10 @@
-// Package snapshot reads a snapshot from a file or a web server.
+// Package snapshot opens the snapshot to restore, from a file, a web server or another member.
+// It resumes downloads that break, and reports failures with their exit status. Package seed
+// verifies the content.
 package snapshot
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +17,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/httpget"
 )
 
 const (
@@ -27,6 +27,8 @@ const (
 	// pauseMin and pauseMax limit the wait before a broken stream is requested again.
 	pauseMin = 500 * time.Millisecond
 	pauseMax = 5 * time.Second
+	// maxRedirects is the limit that net/http has by default.
+	maxRedirects = 10
 )
 
 // Source is a file or a URL.
@@ -58,14 +60,20 @@ func Parse(place string) (*Source, error) {
 		return &Source{Name: u.Path, place: u.Path}, nil
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
 		transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // it is one, as net/http documents
-		return &Source{Name: hosturl.Shown(*u), place: place, client: &http.Client{Transport: transport}, stall: stallTime, longest: pauseMax}, nil
+		return &Source{Name: hosturl.Shown(*u), place: place, client: newClient(transport), stall: stallTime, longest: pauseMax}, nil
 	}
 	return nil, fmt.Errorf("--restore-snapshot %s: want a path, or a URL with file, http or https", hosturl.Shown(*u))
 }
 
 // At is a snapshot that another member has or is making, with its own transport.
 func At(name, place string, transport http.RoundTripper) *Source {
-	return &Source{Name: name, place: place, client: &http.Client{Transport: transport}, stall: stallTime, longest: pauseMin}
+	return &Source{Name: name, place: place, client: newClient(transport), stall: stallTime, longest: pauseMin}
+}
+
+func newClient(transport http.RoundTripper) *http.Client {
+	return &http.Client{Transport: transport, CheckRedirect: func(req *http.Request, via []*http.Request) error {
+		return httpget.CheckRedirect(req, via, maxRedirects)
+	}}
 }
 
 // Open begins to read. size is -1 if it is unknown, and modified is zero. A server that does
@@ -76,17 +84,18 @@ func (s *Source) Open(ctx context.Context) (r io.ReadCloser, size int64, modifie
 	if s.client == nil {
 		return s.openFile()
 	}
-	w := &web{Source: s, ctx: ctx, size: -1}
-	if err := w.again(nil); err != nil {
+	d := &download{Source: s, ctx: ctx, size: -1, closedAt: -1}
+	if err := d.resume(nil); err != nil {
 		return nil, 0, time.Time{}, err
 	}
-	return w, w.size, w.modified, nil
+	return d, d.size, d.modified, nil
 }
 
 func (s *Source) openFile() (io.ReadCloser, int64, time.Time, error) {
 	info, err := os.Stat(s.place)
-	if err == nil && !info.Mode().IsRegular() { // opening a pipe would wait for its writer
-		return nil, 0, time.Time{}, &exit.Error{Status: exit.Config, Reason: "snapshot-missing", Msg: "the snapshot to restore cannot be read (--restore-snapshot)", Err: fmt.Errorf("%s is not a file (%s)", s.place, info.Mode())}
+	irregular := err == nil && !info.Mode().IsRegular() // opening a pipe would wait for its writer
+	if irregular {
+		err = fmt.Errorf("%s is not a file (%s)", s.place, info.Mode())
 	}
 	var f *os.File
 	if err == nil {
@@ -94,147 +103,11 @@ func (s *Source) openFile() (io.ReadCloser, int64, time.Time, error) {
 	}
 	if err != nil {
 		status, reason := exit.Write, "snapshot-unreadable"
-		if errors.Is(err, fs.ErrNotExist) {
+		if irregular || errors.Is(err, fs.ErrNotExist) {
 			status, reason = exit.Config, "snapshot-missing"
 		}
-		return nil, 0, time.Time{}, &exit.Error{Status: status, Reason: reason, Msg: "the snapshot to restore cannot be read (--restore-snapshot)", Err: err}
+		const msg = "the snapshot to restore cannot be read (--restore-snapshot)"
+		return nil, 0, time.Time{}, &exit.Error{Status: status, Reason: reason, Msg: msg, Err: err}
 	}
 	return f, info.Size(), info.ModTime(), nil
-}
-
-// web is the stream of a server. Only one goroutine reads it.
-type web struct {
-	*Source
-	ctx      context.Context // of one stream; io.Reader has no other way to pass it
-	body     io.ReadCloser
-	end      context.CancelFunc // of this answer
-	stalled  *time.Timer        // ends it if nothing comes
-	read     int64
-	size     int64
-	modified time.Time
-	etag     string
-	pause    time.Duration
-}
-
-// Read continues the stream. If it breaks, it is requested again.
-func (w *web) Read(p []byte) (int, error) {
-	for {
-		w.stalled.Reset(w.stall)
-		n, err := w.body.Read(p)
-		w.read += int64(n)
-		switch {
-		case n > 0:
-			w.pause = 0
-			return n, nil // the next Read returns the error, if there is one
-		case err == nil:
-			continue
-		case errors.Is(err, io.EOF) && (w.size < 0 || w.read == w.size):
-			return 0, io.EOF
-		case w.ctx.Err() != nil:
-			return 0, context.Cause(w.ctx)
-		case errors.Is(err, io.EOF):
-			err = io.ErrUnexpectedEOF
-		}
-		_ = w.Close() // it is broken
-		if err = w.again(fmt.Errorf("%s broke off after %d of %d bytes: %w", w.Name, w.read, w.size, err)); err != nil {
-			return 0, err
-		}
-	}
-}
-
-// Close ends the stream.
-func (w *web) Close() error {
-	w.stalled.Stop()
-	w.end()
-	return w.body.Close()
-}
-
-// again requests the rest until an answer begins. broke is the reason; nil at first.
-func (w *web) again(broke error) error {
-	for {
-		if broke != nil {
-			if w.OnRetry != nil {
-				if err := w.OnRetry(broke); err != nil {
-					return err
-				}
-			}
-			w.pause = min(max(2*w.pause, pauseMin/4), w.longest)
-			if err := sleep.For(w.ctx, w.pause); err != nil {
-				return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: err.Error(), Err: broke}
-			}
-		}
-		err := w.ask()
-		if err == nil || exit.Refusal(err) != nil {
-			return err
-		}
-		if w.ctx.Err() != nil {
-			return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: context.Cause(w.ctx).Error(), Err: err}
-		}
-		broke = err
-	}
-}
-
-// ask sends one request. An error that is not an *exit.Error may be temporary.
-func (w *web) ask() error {
-	ctx, end := context.WithCancel(w.ctx)
-	stalled := time.AfterFunc(w.stall, end)
-	begun := false
-	defer func() {
-		if !begun {
-			stalled.Stop()
-			end()
-		}
-	}()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, w.place, http.NoBody)
-	if err != nil {
-		return &exit.Error{Status: exit.Config, Reason: "snapshot-missing", Msg: "--restore-snapshot", Err: err}
-	}
-	req.Header.Set("Accept-Encoding", "identity")
-	if w.read > 0 {
-		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", w.read))
-	}
-	resp, err := w.client.Do(req)
-	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
-	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted && (invalid.Cert == nil || invalid.Reason != x509.Expired) { // a clock that is not set yet will be corrected
-		return &exit.Error{Status: exit.Config, Reason: "snapshot-certificate", Msg: "the server of the snapshot is not trusted: " + w.Name, Err: hosturl.Cause(err)}
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", w.Name, hosturl.Cause(err))
-	}
-	if err = w.accept(resp); err != nil {
-		_ = resp.Body.Close() // it is not read
-		return err
-	}
-	begun = true
-	w.body, w.end, w.stalled = resp.Body, end, stalled
-	return nil
-}
-
-func (w *web) accept(resp *http.Response) error {
-	etag := resp.Header.Get("ETag")
-	modified, _ := http.ParseTime(resp.Header.Get("Last-Modified")) // zero if it is missing or invalid
-	// cut gives up the download. The next run starts again at the first byte.
-	cut := func(msg string) error {
-		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: w.Name + " could not be read to its end", Err: fmt.Errorf("it broke off after %d of %d bytes, and %s", w.read, w.size, msg)}
-	}
-	switch {
-	case resp.StatusCode >= 500, resp.StatusCode == http.StatusTooManyRequests, resp.StatusCode == http.StatusRequestTimeout:
-		return fmt.Errorf("%s: %s", w.Name, resp.Status)
-	case w.read == 0 && resp.StatusCode == http.StatusOK:
-		w.size, w.etag, w.modified = resp.ContentLength, etag, modified
-		return nil
-	case w.read > 0 && resp.StatusCode == http.StatusPartialContent:
-		if !strings.HasPrefix(resp.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", w.read)) {
-			return cut("the server continues at another position than requested (" + resp.Header.Get("Content-Range") + ")")
-		}
-		if etag != w.etag || !modified.Equal(w.modified) || resp.ContentLength >= 0 && w.size >= 0 && w.read+resp.ContentLength != w.size {
-			return cut("the server has another file now")
-		}
-		return nil
-	case w.read > 0 && resp.StatusCode == http.StatusRequestedRangeNotSatisfiable:
-		return cut("the server has a shorter file now")
-	case w.read > 0 && resp.StatusCode == http.StatusOK:
-		return cut("the server cannot continue in the middle (no Range)")
-	}
-	return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: w.Name + " cannot be restored: the server answers " + resp.Status}
 }
