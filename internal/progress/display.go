@@ -5,42 +5,14 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"time"
-	"unicode/utf8"
 
 	"go.uber.org/zap"
 	"golang.org/x/term"
 )
-
-// Display shows what the run waits for: a small table on a terminal; otherwise a log line for
-// each change, but only one every countAfter if just numbers change, and one every remindAfter.
-type Display struct {
-	out  io.Writer
-	log  *zap.Logger
-	live bool
-	// width and height of the terminal, 0: unknown. A longer line would wrap, and only its
-	// last part would be rewritten.
-	width, height int
-	lines         int  // of the table on the screen
-	last          Wait // the last one in the log
-	began         time.Time
-	said          time.Time // when it was logged
-	told          bool      // systemd shows it, too
-	now           func() time.Time
-}
-
-// NewDisplay returns a display that writes to out. If live is set, out is a terminal that
-// understands escape sequences.
-func NewDisplay(out io.Writer, live bool) *Display {
-	return &Display{out: out, live: live, log: zap.NewNop()}
-}
-
-// SetLogger sets the logger for waits. It may itself write to the display.
-func (p *Display) SetLogger(log *zap.Logger) { p.log = log }
-
-// Live reports whether the display draws a table.
-func (p *Display) Live() bool { return p.live }
 
 const (
 	// remindAfter is the longest time without a log line while nothing changes.
@@ -48,7 +20,138 @@ const (
 	// countAfter is the same while only numbers change: reading a snapshot has new ones twice a
 	// second.
 	countAfter = 10 * time.Second
+	// tick is how often the table is redrawn, and how often a reminder may become due.
+	tick = time.Second
 )
+
+// Display shows the current wait. On a terminal it draws a table whose counters tick every second.
+// Elsewhere it logs the wait at once, on every change, and every 30 seconds. A wait lasts from Show
+// until Clear, and Clear must be called to stop the goroutine that keeps it current.
+//
+// Show, Write and Clear may be called from any goroutine.
+type Display struct {
+	out    io.Writer
+	live   bool
+	log    *zap.Logger
+	redact func(string) string
+
+	// mu guards the fields below and writes to out. It is never held while logging, because the
+	// logger calls Write.
+	mu       sync.Mutex
+	screen   screen
+	drawn    int       // lines of the table on the screen
+	wait     Wait      // the current one
+	began    time.Time // the first Show since Clear
+	shownAt  time.Time // the latest Show
+	logged   Wait      // the last one in the log
+	loggedAt time.Time
+	notified bool   // systemd's status line shows a wait
+	stop     func() // ends the ticking goroutine and waits for it; nil if there is no wait
+}
+
+// NewDisplay returns a display that writes to out. If live is set, out is a terminal that
+// understands escape sequences.
+func NewDisplay(out io.Writer, live bool) *Display {
+	return &Display{out: out, live: live, log: zap.NewNop(), redact: func(text string) string { return text }}
+}
+
+// SetLogger sets the logger for waits, before the first Show. It may itself write to the display.
+func (p *Display) SetLogger(log *zap.Logger) { p.log = log }
+
+// SetRedactor sets the function that removes secrets from a wait, before the first Show.
+func (p *Display) SetRedactor(redact func(string) string) { p.redact = redact }
+
+// Live reports whether the display draws a table.
+func (p *Display) Live() bool { return p.live }
+
+// Show makes w the current wait. A Wait with an empty For ends the wait, like Clear.
+func (p *Display) Show(w Wait) {
+	if w.For == "" {
+		p.Clear()
+		return
+	}
+	w = p.printable(w)
+	p.mu.Lock()
+	p.wait, p.shownAt = w, time.Now()
+	if p.stop == nil {
+		p.began, p.logged, p.stop = p.shownAt, Wait{}, p.startTicking()
+	}
+	p.notified = notifyWait(w)
+	p.mu.Unlock()
+	p.refresh()
+}
+
+// printable returns a copy of w with sorted rows, and without secrets or line breaks.
+func (p *Display) printable(w Wait) Wait {
+	clean := func(text string) string { return strings.ReplaceAll(p.redact(text), "\n", "; ") }
+	w.For, w.Title, w.Cause, w.Rows = clean(w.For), clean(w.Title), clean(w.Cause), slices.Clone(w.Rows)
+	for i := range w.Rows {
+		w.Rows[i].URL, w.Rows[i].Why = clean(w.Rows[i].URL), clean(w.Rows[i].Why)
+	}
+	sortRows(w.Rows)
+	return w
+}
+
+func (p *Display) startTicking() (stop func()) {
+	quit := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		ticker := time.NewTicker(tick)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-quit:
+				return
+			case <-ticker.C:
+				p.refresh()
+			}
+		}
+	})
+	return func() {
+		close(quit)
+		running.Wait()
+	}
+}
+
+// refresh redraws the table, or logs the wait if a line is due.
+func (p *Display) refresh() {
+	p.mu.Lock()
+	now := time.Now()
+	w, waited, due := p.wait.after(now.Sub(p.shownAt)), now.Sub(p.began).Round(time.Second), false
+	switch {
+	case p.stop == nil: // Clear came first
+	case p.live:
+		p.measure()
+		p.draw(p.screen.table(w, waited, now))
+	case now.Sub(p.loggedAt) >= quietTime(p.logged, w):
+		p.logged, p.loggedAt, due = w, now, true
+	}
+	p.mu.Unlock()
+	if !due {
+		return
+	}
+	fields := []zap.Field{zap.String("seen", w.Cause), zap.Duration("next", w.Next.Round(time.Millisecond))}
+	if waited > 0 {
+		fields = append(fields, zap.Duration("waited", waited))
+	}
+	if w.Attempt > 0 {
+		fields = append(fields, zap.Int("attempt", w.Attempt))
+	}
+	p.log.Info("waiting: "+w.For+timeLeft(w), fields...)
+}
+
+// quietTime is how long after the line for last a line for w is due.
+func quietTime(last, w Wait) time.Duration {
+	switch {
+	case w.For != last.For:
+		return 0
+	case w.Cause == last.Cause:
+		return remindAfter
+	case withoutNumbers(w.Cause) == withoutNumbers(last.Cause):
+		return countAfter
+	}
+	return 0
+}
 
 // withoutNumbers removes numbers and durations, but not those in names: "120 of 1250 MB, 13s
 // left" becomes " of MB, left".
@@ -56,130 +159,51 @@ func withoutNumbers(text string) string {
 	return regexp.MustCompile(`(^| )\d[0-9.hms]*`).ReplaceAllString(text, "")
 }
 
-// Show reports a wait.
-func (p *Display) Show(w Wait) {
-	defer func() { p.told = notifyWait(w) }()
-	now := time.Now()
-	if p.now != nil {
-		now = p.now()
-	}
-	if p.began.IsZero() {
-		p.began = now
-	}
-	if p.live {
-		p.measure()
-		p.draw(p.table(w, now))
-		return
-	}
-	quiet := time.Duration(0)
-	switch {
-	case w.For != p.last.For:
-	case w.Cause == p.last.Cause:
-		quiet = remindAfter
-	case withoutNumbers(w.Cause) == withoutNumbers(p.last.Cause):
-		quiet = countAfter
-	}
-	if now.Sub(p.said) < quiet {
-		return
-	}
-	p.last, p.said = w, now
-	fields := []zap.Field{zap.String("seen", w.Cause), zap.Duration("next", w.Next.Round(time.Millisecond))}
-	if waited := now.Sub(p.began).Round(time.Second); waited > 0 {
-		fields = append(fields, zap.Duration("waited", waited))
-	}
-	if w.Attempt > 0 {
-		fields = append(fields, zap.Int("attempt", w.Attempt))
-	}
-	p.log.Info("waiting: "+w.For+left(w), fields...)
-}
-
-func left(w Wait) string {
-	if w.Left <= 0 {
-		return ""
-	}
-	return ", " + w.Left.Round(time.Second).String() + " left"
-}
-
-// table is the text for a terminal: what the run waits for, and a row for each missing peer.
-func (p *Display) table(w Wait, now time.Time) []string {
-	since := func(t time.Time) string { return now.Sub(t).Round(time.Second).String() }
-	times := " for " + since(p.began) + left(w) + ", next check in " + max(w.Next, 0).Round(100*time.Millisecond).String()
-	if len(w.Rows) == 0 {
-		lines := []string{p.fit("waiting: "+w.For, times)}
-		if w.Cause != "" {
-			lines = append(lines, p.fit("  "+w.Cause, ""))
-		}
-		return lines
-	}
-	what, _, _ := strings.Cut(w.For, ", awaiting ") // the rows have it
-	lines := []string{p.fit("waiting: "+what, times)}
-	rows := w.Rows
-	if room := max(p.height-3, 1); p.height > 0 && len(rows) > room {
-		rows = rows[:room]
-	}
-	name, url := 0, 0
-	for _, r := range rows {
-		name, url = max(name, utf8.RuneCountInString(r.Name)), max(url, utf8.RuneCountInString(r.URL))
-	}
-	for _, r := range rows {
-		lines = append(lines, p.fit(fmt.Sprintf("  %-*s  %-*s  %s for %s: %s", name, r.Name, url, r.URL, r.State, since(r.Since), r.Why), ""))
-	}
-	if more := len(w.Rows) - len(rows); more > 0 {
-		lines = append(lines, p.fit(fmt.Sprintf("  and %d more", more), ""))
-	}
-	return lines
-}
-
 // measure reads the terminal's size. If that fails, the last known size stays.
 func (p *Display) measure() {
 	if f, ok := p.out.(*os.File); ok {
 		if width, height, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
-			p.width, p.height = width, height
+			p.screen = screen{width, height}
 		}
 	}
 }
 
-// draw replaces the last table by this one.
+// draw replaces the table on the screen by these lines. The cursor stays in the last one.
 func (p *Display) draw(lines []string) {
-	fmt.Fprint(p.out, p.erase()+strings.Join(lines, "\n"))
-	p.lines = len(lines)
-}
-
-// erase removes the table from the screen. The cursor is in its last line.
-func (p *Display) erase() string {
+	if p.drawn == 0 && len(lines) == 0 {
+		return
+	}
 	up := ""
-	if p.lines > 1 {
-		up = fmt.Sprintf("\x1b[%dA", p.lines-1)
+	if p.drawn > 1 {
+		up = fmt.Sprintf("\x1b[%dA", p.drawn-1)
 	}
-	p.lines = 0
-	return "\r" + up + "\x1b[J"
+	fmt.Fprint(p.out, "\r"+up+"\x1b[J"+strings.Join(lines, "\n"))
+	p.drawn = len(lines)
 }
 
-// fit shortens what the run waits for, not the time that is left.
-func (p *Display) fit(what, left string) string {
-	text, room := []rune(what), p.width-1-len(left)
-	if p.width > 0 && len(text) > room {
-		what = string(text[:max(0, room-1)]) + "…"
-	}
-	if text = []rune(what + left); p.width > 0 && len(text) >= p.width {
-		text = text[:p.width-1]
-	}
-	return string(text)
-}
-
-// Write replaces the table by a log line.
+// Write replaces the table by a log line. The wait goes on, and the next tick draws it again.
 func (p *Display) Write(line []byte) (int, error) {
-	p.Clear()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.draw(nil)
 	return p.out.Write(line)
 }
 
-// Clear removes the table, so that the next output stands alone.
+// Clear ends the wait and removes the table, so that the next output stands alone.
 func (p *Display) Clear() {
-	if p != nil && p.told {
-		p.told = false
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	stop := p.stop
+	p.stop = nil
+	p.draw(nil)
+	if p.notified {
+		p.notified = false
 		notifyEnd()
 	}
-	if p != nil && p.live && p.lines > 0 {
-		fmt.Fprint(p.out, p.erase())
+	p.mu.Unlock()
+	if stop != nil {
+		stop()
 	}
 }

@@ -7,8 +7,8 @@ import (
 
 // Pace measures the speed of a read.
 type Pace struct {
-	began, told time.Time
-	last        string
+	began, reported time.Time
+	last            string
 }
 
 // NewPace starts now.
@@ -18,10 +18,10 @@ func NewPace() *Pace { return &Pace{began: time.Now()} }
 // size of -1 means unknown.
 func (p *Pace) Text(read, size int64) (text string, due bool) {
 	now := time.Now()
-	if now.Sub(p.told) < Interval {
+	if now.Sub(p.reported) < Interval {
 		return p.last, false
 	}
-	p.told = now
+	p.reported = now
 	const mb = 1e6
 	rate := float64(read) / max(time.Since(p.began).Seconds(), 1e-3)
 	p.last = fmt.Sprintf("%.0f MB, %.0f MB/s", float64(read)/mb, rate/mb)

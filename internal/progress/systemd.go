@@ -12,12 +12,12 @@ import (
 // because a try with servers that do not answer takes a while.
 const grace = 2 * time.Minute
 
-// notifyWait tells systemd, if it started this process and listens, what the run waits for,
-// and that the start takes longer. If the message gets lost, the wait still continues.
-func notifyWait(w Wait) (told bool) {
+// notifyWait sets systemd's status line and extends the start timeout, if systemd listens. A lost
+// message does not affect the wait. Only Show calls it, so a process that hangs still times out.
+func notifyWait(w Wait) (sent bool) {
 	return notify(
 		"EXTEND_TIMEOUT_USEC="+strconv.FormatInt((w.Next+grace).Microseconds(), 10),
-		"STATUS=etcdinit: waiting: "+strings.ReplaceAll(w.For, "\n", "; "),
+		"STATUS=etcdinit: waiting: "+w.For,
 	)
 }
 
@@ -28,6 +28,6 @@ func notifyEnd() { notify("STATUS=") }
 func NotifyFailure(cause string) { notify("STATUS=etcdinit: " + cause) }
 
 func notify(states ...string) bool {
-	told, err := daemon.SdNotify(false, strings.Join(states, "\n"))
-	return told && err == nil
+	sent, err := daemon.SdNotify(false, strings.Join(states, "\n"))
+	return sent && err == nil
 }

@@ -34,9 +34,10 @@ func TestProgressNotifiesSystemd(t *testing.T) {
 	}
 	t.Setenv("NOTIFY_SOCKET", addr.Name)
 	var out bytes.Buffer
-	p := &Display{out: &out}
+	p := NewDisplay(&out, false)
+	defer p.Clear()
 	p.log = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zap.NewProductionEncoderConfig()), zapcore.AddSync(p), zapcore.InfoLevel))
-	wait := Wait{For: "2 of 3 members", Cause: "silent", Next: 3 * time.Second}
+	wait := Wait{For: "2 of 3 members", Cause: "unreachable", Next: 3 * time.Second}
 	const want = "EXTEND_TIMEOUT_USEC=123000000\nSTATUS=etcdinit: waiting: 2 of 3 members"
 	p.Show(wait)
 	if got := received(); got != want {
@@ -49,9 +50,13 @@ func TestProgressNotifiesSystemd(t *testing.T) {
 	if n := bytes.Count(out.Bytes(), []byte("waiting")); n != 1 {
 		t.Errorf("%d log lines for one thing that is waited for, want 1:\n%s", n, &out)
 	}
-	p.log.Info("seeded", zap.String("name", "a"))
+	p.Clear()
 	if got := received(); got != "STATUS=" {
 		t.Errorf("after the wait: %q, want an empty status", got)
+	}
+	NotifyFailure("the disk is full")
+	if got, cause := received(), "STATUS=etcdinit: the disk is full"; got != cause {
+		t.Errorf("after a failure: %q, want %q", got, cause)
 	}
 	p.Clear()
 	if err := socket.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {

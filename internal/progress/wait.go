@@ -10,11 +10,18 @@ import (
 // Wait describes what a command is waiting for.
 type Wait struct {
 	For     string        // one phrase, "2 of 3 peers"
+	Title   string        // replaces For above the rows of a table, if For names the same peers
 	Left    time.Duration // until the deadline; 0: there is none
 	Next    time.Duration // until the next try
 	Attempt int
 	Cause   string // why the last try was not enough
 	Rows    []Row
+}
+
+// after returns the wait with its countdowns as they are after d.
+func (w Wait) after(d time.Duration) Wait {
+	w.Left, w.Next = max(w.Left-d, 0), max(w.Next-d, 0)
+	return w
 }
 
 // Row is a peer that a command is waiting for.
