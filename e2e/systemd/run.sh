@@ -160,7 +160,7 @@ heal() {
 	[ ${#commands[@]} = 4 ] || fail "not four commands: ${commands[*]}"
 	on "${machines[0]}" timeout 60 sh -ec "${commands[0]}
 ${commands[1]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the member cannot be removed and added"; }
-	[ "${commands[2]/ --no-block/}" = "systemctl restart etcd.service" ] || fail "the service is not started again by: ${commands[2]}"
+	[ "${commands[2]/ --no-block/}" = "systemctl restart --no-block etcd.service" ] || fail "the service is not started again by: ${commands[2]}"
 	on "$n" timeout 60 sh -ec "systemctl reset-failed etcd
 ${commands[2]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the service does not start"; }
 	on "$n" timeout 60 sh -ec "${commands[3]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the new member is not promoted"; }

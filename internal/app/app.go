@@ -1,4 +1,5 @@
-// Package app is the command line: it reads flags and variables, and returns one exit status.
+// Package app is the command line. It reads flags and variables, runs one command, and prints its
+// result or error with secrets removed. Run returns the exit status.
 package app
 
 import (
@@ -25,6 +26,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery/static"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/redact"
 )
 
 // IO has the streams and the environment of a run.
@@ -50,6 +52,8 @@ type app struct {
 	registry discovery.Registry
 	progress *progress.Display
 	metrics  metrics
+	secrets  redact.Secrets // Out, Err, the log and the report are filtered by them
+	command  string         // the name of the running command
 }
 
 // Run runs one command line to its end and returns the exit status.
@@ -71,10 +75,16 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	if len(args) > 0 {
 		a.args[0] = filepath.Base(args[0])
 	}
+	a.secrets = redact.Find(args, world.Environ)
+	a.Out, a.Err = redact.Writer{W: world.Out, Secrets: a.secrets}, redact.Writer{W: world.Err, Secrets: a.secrets}
 	defer func() {
 		if bug := recover(); bug != nil {
 			status = exit.Bug
-			fmt.Fprintf(a.Err, "etcdinit: bug: %v; please report it with these lines\n%s", bug, debug.Stack())
+			a.progress.Clear()
+			a.fail(&exit.Error{
+				Status: status, Msg: fmt.Sprint("bug: ", bug), Hints: []string{"please report this bug with all of these lines"},
+				Details: strings.Split(strings.ReplaceAll(string(debug.Stack()), "\t", "  "), "\n"),
+			}, status)
 		}
 	}()
 	// After "--", urfave/cli completes nothing, and would run the command instead.
@@ -95,7 +105,7 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 }
 
 func (a *app) noCommand(name string) error {
-	return usage(fmt.Errorf("no such command: %s%s; see etcdinit --help", name, a.meantCommand(name)))
+	return usageWithHints("no such command: "+name, a.suggestCommand(name), seeHelp(""))
 }
 
 // fail reports an error once: as a log line for machines, or as text for a human. The report and
@@ -103,17 +113,20 @@ func (a *app) noCommand(name string) error {
 func (a *app) fail(err error, status exit.Status) {
 	m := exit.Describe(err)
 	m.Commands = a.nextSteps(err)
+	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
+		m.Hints = defaultHints(exit.Reason(err))
+	}
 	o := outcome{Message: m.Msg, Status: status, Reason: exit.Reason(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
 	facts := zap.Skip()
 	if e := exit.Refusal(err); e != nil && e.Facts != nil {
 		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
 	}
 	if a.report != "" && o.Reason != "report" { // the report cannot describe its own failure
-		if rerr := saveReport(a.report, encodeReport(o)); rerr != nil {
+		if rerr := a.saveReport(o); rerr != nil {
 			a.log.Warn("cannot write the report", zap.Error(rerr))
 		}
 	}
-	progress.NotifyFailure(m.Msg)
+	progress.NotifyFailure(a.secrets.Text(m.Msg))
 	if a.json {
 		m.Commands = nil // an error always has this field, even if it is empty
 		a.log.Error(m.Msg, zap.Int("status", int(status)), zap.String("reason", o.Reason),
@@ -148,8 +161,8 @@ ETCDINIT_* variable.`,
 		ErrWriter:            a.Err,
 		ExitErrHandler:       func(*cli.Context, error) {},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			if _, flag, unknown := strings.Cut(err.Error(), "flag provided but not defined: "); unknown {
-				err = fmt.Errorf("flag -%s: flags come after the command: etcdinit COMMAND -%[1]s", flag)
+			if flag, ok := unknownFlag(err); ok {
+				return usageWithHints("flag --"+flag+" is not allowed before the command", "flags come after the command: etcdinit COMMAND --"+flag)
 			}
 			return usage(err)
 		},
@@ -199,10 +212,14 @@ func logFlags(level, format string) []cli.Flag {
 func (a *app) commands(list []*cli.Command) []*cli.Command {
 	for _, c := range list {
 		for _, each := range slices.Concat(c.Subcommands, []*cli.Command{c}) {
+			name := c.Name
+			if each != c {
+				name += " " + each.Name
+			}
 			each.Flags = append(each.Flags, logFlags("", "")...)
 			each.Before = a.prepare
 			each.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
-				return usage(fmt.Errorf("%w%s; see etcdinit %s --help", err, cmp.Or(meantFlag(err, each), meantDuration(err, each)), c.Name))
+				return usageWithHints(err.Error(), suggestFlag(err, each), suggestUnit(err, each), seeHelp(name))
 			}
 			for _, f := range each.Flags {
 				if yes, ok := f.(*cli.BoolFlag); ok {
@@ -210,14 +227,14 @@ func (a *app) commands(list []*cli.Command) []*cli.Command {
 				}
 			}
 			if each.Action != nil {
-				a.shortHelp(each)
+				a.shortHelp(each, name)
 			}
 		}
 		c.HideHelpCommand = len(c.Subcommands) == 0
 		if run := c.Action; run != nil && c.ArgsUsage == "" {
 			c.Action = func(ctx *cli.Context) error {
 				if ctx.Args().Present() {
-					return usage(fmt.Errorf("unexpected argument %q; see etcdinit %s --help", ctx.Args().First(), c.Name))
+					return usageWithHints(fmt.Sprintf("unexpected argument %q", ctx.Args().First()), seeHelp(c.Name))
 				}
 				return run(ctx)
 			}
@@ -228,7 +245,7 @@ func (a *app) commands(list []*cli.Command) []*cli.Command {
 
 // prepare makes the logger, and reads -o, before any command runs.
 func (a *app) prepare(c *cli.Context) error {
-	said := func(name string) string {
+	given := func(name string) string {
 		for _, at := range c.Lineage() {
 			if value := at.String(name); value != "" {
 				return value
@@ -236,15 +253,17 @@ func (a *app) prepare(c *cli.Context) error {
 		}
 		return ""
 	}
-	format := said("log-format")
+	format := given("log-format")
 	if format == "" {
 		format = "console"
 		if forMachines(c) && !isTerminal(a.Err) {
 			format = "json"
 		}
 	}
-	a.progress = progress.NewDisplay(a.Err, a.rich())
-	log, err := newLogger(cmp.Or(said("log-level"), "info"), format, a.progress)
+	a.command = c.Command.Name
+	a.progress = progress.NewDisplay(unfiltered(a.Err), a.rich())
+	a.progress.SetRedactor(a.secrets.Text)
+	log, err := newLogger(cmp.Or(given("log-level"), "info"), format, redact.Writer{W: a.progress, Secrets: a.secrets})
 	if err != nil {
 		return usage(err)
 	}
@@ -269,8 +288,16 @@ func forMachines(c *cli.Context) bool {
 	return slices.Contains(names, "init") || slices.Contains(names, "exec")
 }
 
+// unfiltered returns the stream behind the filter for secrets.
+func unfiltered(w io.Writer) io.Writer {
+	if filter, ok := w.(redact.Writer); ok {
+		return filter.W
+	}
+	return w
+}
+
 func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+	f, ok := unfiltered(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
@@ -289,5 +316,15 @@ func (a *app) lookupEnv(name string) string {
 
 // usage is the error for a command line that cannot be run.
 func usage(err error) error {
-	return &exit.Error{Status: exit.Config, Reason: "usage", Msg: err.Error()}
+	return &exit.Error{Status: exit.Config, Reason: "usage", Err: err}
+}
+
+// usageWithHints is a usage error with those of the hints that are not empty.
+func usageWithHints(cause string, hints ...string) error {
+	hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
+	return &exit.Error{Status: exit.Config, Reason: "usage", Msg: cause, Hints: hints}
+}
+
+func seeHelp(command string) string {
+	return "see " + strings.TrimSpace("etcdinit "+command) + " --help"
 }

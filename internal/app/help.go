@@ -22,7 +22,7 @@ func mainFlags() []string {
 }
 
 // shortHelp gives a command --help-all, and one with many flags a short --help.
-func (a *app) shortHelp(c *cli.Command) {
+func (a *app) shortHelp(c *cli.Command, fullName string) {
 	flags := slices.Clone(c.Flags)
 	every := &cli.BoolFlag{Name: helpAll, Usage: "show every flag", Hidden: true}
 	c.Flags = append(c.Flags, every)
@@ -32,7 +32,7 @@ func (a *app) shortHelp(c *cli.Command) {
 			return run(ctx)
 		}
 		var text strings.Builder
-		text.WriteString(helpHead(c))
+		text.WriteString(helpHead(c, fullName))
 		for _, category := range categories(flags) {
 			text.WriteString("\n" + category.name + "\n" + flagTable(category.flags))
 		}
@@ -49,13 +49,13 @@ func (a *app) shortHelp(c *cli.Command) {
 			short = append(short, flags[i])
 		}
 	}
-	c.CustomHelpTemplate = quoted(helpHead(c) + "\nFLAGS:\n" + flagTable(append(short, every)))
+	c.CustomHelpTemplate = quoted(helpHead(c, fullName) + "\nFLAGS:\n" + flagTable(append(short, every)))
 }
 
 // helpHead is the text above the flags.
-func helpHead(c *cli.Command) string {
-	head := fmt.Sprintf("NAME:\n   etcdinit %s - %s\n\nUSAGE:\n   etcdinit %s\n\nDESCRIPTION:\n   %s\n", c.Name, c.Usage,
-		strings.TrimSpace(c.Name+" [flags] "+c.ArgsUsage), strings.ReplaceAll(c.Description, "\n", "\n   "))
+func helpHead(c *cli.Command, name string) string {
+	head := fmt.Sprintf("NAME:\n   etcdinit %s - %s\n\nUSAGE:\n   etcdinit %s\n\nDESCRIPTION:\n   %s\n", name, c.Usage,
+		strings.TrimSpace(name+" [flags] "+c.ArgsUsage), strings.ReplaceAll(c.Description, "\n", "\n   "))
 	return strings.ReplaceAll(head, "\n   \n", "\n\n")
 }
 

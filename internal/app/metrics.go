@@ -38,7 +38,7 @@ func (a *app) writeMetrics(o *outcome) {
 		return
 	}
 	if err := atomicfile.Write(a.metrics.path, a.metrics.encode(readVersions(a.Version, a.Revision), o), 0o644); err != nil {
-		a.log.Warn("the metrics could not be written (--metrics-file)", zap.Error(err))
+		a.log.Warn("cannot write the metrics (--metrics-file)", zap.Error(err))
 	}
 }
 

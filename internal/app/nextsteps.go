@@ -27,13 +27,10 @@ func (a *app) nextSteps(err error) []string {
 	}
 	reason := exit.Reason(err)
 	if strings.HasPrefix(reason, "snapshot-") && a.snapshot != "" {
-		switch {
-		case strings.Contains(a.snapshot, "://"): // the commands read only files
-			return nil
-		case reason == "snapshot-missing":
+		if reason == "snapshot-missing" && !strings.Contains(a.snapshot, "://") {
 			return []string{"ls -la " + shell.Word(nearest(filepath.Dir(a.snapshot)))}
 		}
-		return []string{"etcdinit snapshot status " + shell.Word(a.snapshot)}
+		return nil
 	}
 	if reason == "no-mark" && a.dataDir != "" {
 		list := []string{"findmnt -T " + shell.Word(nearest(a.dataDir))}
@@ -53,8 +50,8 @@ func (a *app) nextSteps(err error) []string {
 		if dir, aerr := filepath.Abs(a.dataDir); aerr == nil && a.dataDir != "" {
 			return []string{"find /proc/[0-9]*/fd -lname " + shell.Word(dir+"*") + " 2>/dev/null"}
 		}
-	case exit.Foreign, exit.Damaged:
-		if a.dataDir != "" {
+	case exit.Foreign: // inspect shows whose data it is; for damaged data it would only repeat the error
+		if a.dataDir != "" && a.command != "inspect" {
 			line := "etcdinit inspect --data-dir " + shell.Word(a.dataDir)
 			if a.walDir != "" {
 				line += " --wal-dir " + shell.Word(a.walDir)
@@ -62,6 +59,19 @@ func (a *app) nextSteps(err error) []string {
 			return []string{line}
 		}
 	default: // the other statuses are not about a directory
+	}
+	return nil
+}
+
+// defaultHints returns the hints for an error that brings none, such as those of package seed.
+func defaultHints(reason string) []string {
+	switch reason {
+	case "no-space":
+		return []string{"free space or enlarge the volume, then run again"}
+	case "permission":
+		return []string{"run etcdinit as the user that owns the data directory"}
+	case "in-use":
+		return []string{"stop the other etcd or etcdinit, then run again"}
 	}
 	return nil
 }

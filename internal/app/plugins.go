@@ -148,13 +148,13 @@ func parameters(info plugins.Info) string {
 // pluginArgs reads NAME key=value...
 func pluginArgs(c *cli.Context) (name string, query url.Values, err error) {
 	if !c.Args().Present() {
-		return "", nil, usage(fmt.Errorf("no plugin named; see etcdinit plugins %s --help", c.Command.Name))
+		return "", nil, usageWithHints("the plugin's name is missing", seeHelp("plugins "+c.Command.Name))
 	}
 	query = url.Values{}
 	for _, arg := range c.Args().Tail() {
 		key, value, ok := strings.Cut(arg, "=")
 		if !ok || key == "" || strings.HasPrefix(key, "-") {
-			return "", nil, usage(fmt.Errorf("%q is not key=value; flags come before the plugin's name", arg))
+			return "", nil, usageWithHints(fmt.Sprintf("%q is not key=value", arg), "flags come before the plugin's name")
 		}
 		query.Add(key, value)
 	}
@@ -231,8 +231,9 @@ func (a *app) runPluginsTest(c *cli.Context) error {
 		}
 	}
 	return &discovery.Error{
-		Kind: discovery.Plugin,
-		Msg:  fmt.Sprintf("plugin %s fails %d of %d checks: %s", name, len(failed), len(report.Checks), strings.Join(failed, ", ")),
+		Kind:    discovery.Plugin,
+		Msg:     fmt.Sprintf("plugin %s fails %d of %d checks", name, len(failed), len(report.Checks)),
+		Details: []string{"failed: " + strings.Join(failed, ", ")},
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/atomicfile"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/redact"
 )
 
 // terminationLog is where Kubernetes looks for the reason why a container ended, and
@@ -26,13 +27,14 @@ type outcome struct {
 	Commands []string    `json:"commands,omitempty"`
 	Facts    *exit.Facts `json:"facts,omitempty"`
 	*agent.Result
+	secrets redact.Secrets // removed when it is encoded
 }
 
 func (a *app) writeReport(r *agent.Result) error {
 	if a.report == "" {
 		return nil
 	}
-	err := saveReport(a.report, encodeReport(outcome{Message: r.Message, Result: r}))
+	err := a.saveReport(outcome{Message: r.Message, Result: r})
 	if err != nil {
 		a.report = "" // the report cannot describe its own failure
 	}
@@ -48,6 +50,7 @@ func encodeReport(o outcome) []byte {
 		short = *o.Result
 		o.Result = &short
 	}
+	o.Message = o.secrets.Text(o.Message) // before it is cut, which could leave a part of a secret
 	data := encode(o)
 	for _, drop := range []func(){
 		func() { short.Spans = nil },
@@ -81,13 +84,14 @@ func encode(o outcome) []byte {
 	if err := enc.Encode(o); err != nil {
 		return []byte(`{"message":"the report could not be encoded"}`)
 	}
-	return buf.Bytes()
+	return []byte(o.secrets.Text(buf.String()))
 }
 
-// saveReport writes the encoded report to the file of --report.
-func saveReport(path string, data []byte) error {
-	if err := atomicfile.Overwrite(path, data); err != nil {
-		return &exit.Error{Status: exit.Write, Reason: "report", Msg: "write the report (--report)", Err: err}
+// saveReport writes the file of --report.
+func (a *app) saveReport(o outcome) error {
+	o.secrets = a.secrets
+	if err := atomicfile.Overwrite(a.report, encodeReport(o)); err != nil {
+		return &exit.Error{Status: exit.Write, Reason: "report", Msg: "cannot write the report (--report)", Err: err}
 	}
 	return nil
 }

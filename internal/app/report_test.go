@@ -51,10 +51,10 @@ func TestEncodeReport(t *testing.T) {
 }
 
 func TestSaveReport(t *testing.T) {
-	if err := saveReport(filepath.Join(t.TempDir(), "r", "report.json"), []byte("{}")); err != nil {
+	if err := (&app{report: filepath.Join(t.TempDir(), "r", "report.json")}).saveReport(outcome{}); err != nil {
 		t.Error(err)
 	}
-	if err := saveReport(t.TempDir(), nil); exit.Of(err) != exit.Write || exit.Reason(err) != "report" {
+	if err := (&app{report: t.TempDir()}).saveReport(outcome{}); exit.Of(err) != exit.Write || exit.Reason(err) != "report" {
 		t.Errorf("a directory: %v", err)
 	}
 }

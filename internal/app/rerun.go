@@ -1,16 +1,18 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
-	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/redact"
 	"github.com/etcdinit/etcdinit/internal/shell"
 )
 
@@ -21,8 +23,8 @@ func (a *app) again(c *cli.Context, etcd *etcdconf.Config, command []string) []s
 	if a.pod() || os.Getpid() == 1 {
 		return nil
 	}
-	if list := a.restartOf(); list != nil {
-		return list
+	if unit := a.unit(); unit != "" {
+		return []string{restartNoBlock(unit)}
 	}
 	if len(a.args) == 0 {
 		return nil
@@ -42,58 +44,58 @@ func (a *app) again(c *cli.Context, etcd *etcdconf.Config, command []string) []s
 	return []string{again}
 }
 
-// words is this command line, quoted for a shell. A URL with parameters or a password may be
-// secret, so its variable stands in its place.
+// words is this command line, quoted for a shell. A variable stands in the place of each secret.
 func (a *app) words() []string {
-	words, flag := make([]string, 0, len(a.args)), ""
-	for _, arg := range a.args {
-		name, value, joined := strings.Cut(arg, "=")
-		switch {
-		case strings.HasPrefix(arg, "-") && joined && secret(value):
-			words = append(words, name+"="+reference(name))
-		case secret(arg) && flag != "":
-			words = append(words, reference(flag))
-		default:
-			words = append(words, shell.Word(arg))
+	words, prefix := make([]string, 0, len(a.args)), "ETCDINIT_"
+	for i, arg := range redact.Args(a.args) {
+		word := shell.Word(a.args[i])
+		if arg.Secret() {
+			word = reference(prefix + cmp.Or(envName(flagName(arg.Flag)), "ARG"+strconv.Itoa(i)))
+			if arg.Joined {
+				word = shell.Word(arg.Flag) + "=" + word
+			}
 		}
-		flag = ""
-		if strings.HasPrefix(arg, "-") && !joined {
-			flag = arg
+		if a.args[i] == "--" {
+			prefix = "SECRET_" // etcd refuses a flag whose ETCD_* variable is set as well
 		}
+		words = append(words, word)
 	}
 	return words
 }
 
-// secret reports whether a value is the URL of a web server with parameters or a password.
-func secret(value string) bool {
-	u, err := url.Parse(value)
-	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && (u.RawQuery != "" || u.User != nil)
-}
-
-// reference is the variable of a flag, for a shell.
-func reference(flag string) string {
-	return `"${ETCDINIT_` + envName(strings.TrimLeft(flag, "-")) + `:?set it to the URL of this run}"`
+// reference is a shell word for a variable. The command fails if the variable is not set, instead
+// of running with another meaning.
+func reference(variable string) string {
+	return `"${` + variable + `:?set it to the value of this run}"`
 }
 
 // variables is an env command that sets this run's ETCD_* and ETCDINIT_* variables, which a human's
-// shell lacks, and a variable for each of the flags. Passwords and secret URLs are left out.
+// shell lacks, and a variable for each of the flags. The shell must provide etcdinit's secrets.
+// Other secrets, such as an image's ETCD_ROOT_PASSWORD, are left out.
 func (a *app) variables(flags ...etcdconf.Flag) []string {
-	set := map[string]string{}
+	set := map[string]string{} // shell words
+	add := func(name, value string) {
+		switch {
+		case !redact.Setting(name, value):
+			set[name] = shell.Word(value)
+		case strings.HasPrefix(name, "ETCDINIT_"):
+			set[name] = reference(name)
+		}
+	}
 	for _, kv := range a.Environ {
-		name, value, _ := strings.Cut(kv, "=")
-		if (strings.HasPrefix(name, "ETCD_") || strings.HasPrefix(name, "ETCDINIT_")) && name != "ETCDINIT_USER" && name != "ETCDINIT_PASSWORD" && !secret(value) {
-			set[name] = value
+		if name, value, _ := strings.Cut(kv, "="); strings.HasPrefix(name, "ETCD_") || strings.HasPrefix(name, "ETCDINIT_") {
+			add(name, value)
 		}
 	}
 	for _, f := range flags {
-		set[f.Variable()] = f.Value
+		add(f.Variable(), f.Value)
 	}
 	if len(set) == 0 {
 		return nil
 	}
 	words := []string{"env"}
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		words = append(words, name+"="+shell.Word(set[name]))
+		words = append(words, name+"="+set[name])
 	}
 	return words
 }
@@ -120,8 +122,8 @@ func givenFlags(c *cli.Context, etcd *etcdconf.Config) string {
 		}
 		for _, v := range values {
 			word := shell.Word(v)
-			if secret(v) {
-				word = reference(name)
+			if redact.Setting(name, v) {
+				word = reference("ETCDINIT_" + envName(name))
 			}
 			flags.WriteString(" --" + name + "=" + word)
 		}

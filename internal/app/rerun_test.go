@@ -25,7 +25,7 @@ func TestUnitOf(t *testing.T) {
 
 // TestVariables: variables that a human's shell lacks are set again, without passwords.
 func TestVariables(t *testing.T) {
-	a := &app{IO: IO{Environ: []string{"PATH=/bin", "ETCDINIT_SIZE=3", "ETCDINIT_USER=root:secret", "ETCDINIT_PASSWORD=secret", "ETCD_DATA_DIR=/my data"}}}
+	a := &app{IO: IO{Environ: []string{"PATH=/bin", "ETCDINIT_SIZE=3", "ETCD_ROOT_PASSWORD=secret", "ETCD_DATA_DIR=/my data"}}}
 	if got := strings.Join(a.variables(), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR='/my data'" {
 		t.Errorf("got %s", got)
 	}
@@ -44,9 +44,11 @@ func TestSecretURLs(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"etcdinit", "init", "--restore-snapshot", signed, "--size", "3"}, `etcdinit init --restore-snapshot "${ETCDINIT_RESTORE_SNAPSHOT:?set it to the URL of this run}" --size 3`},
-		{[]string{"etcdinit", "init", "--restore-snapshot=" + signed}, `etcdinit init --restore-snapshot="${ETCDINIT_RESTORE_SNAPSHOT:?set it to the URL of this run}"`},
-		{[]string{"etcdinit", "init", "--discovery=http://user:secret@registry/peers"}, `etcdinit init --discovery="${ETCDINIT_DISCOVERY:?set it to the URL of this run}"`},
+		{[]string{"etcdinit", "init", "--restore-snapshot", signed, "--size", "3"}, `etcdinit init --restore-snapshot "${ETCDINIT_RESTORE_SNAPSHOT:?set it to the value of this run}" --size 3`},
+		{[]string{"etcdinit", "init", "--restore-snapshot=" + signed}, `etcdinit init --restore-snapshot="${ETCDINIT_RESTORE_SNAPSHOT:?set it to the value of this run}"`},
+		{[]string{"etcdinit", "init", "--discovery=http://user:secret@registry/peers"}, `etcdinit init --discovery="${ETCDINIT_DISCOVERY:?set it to the value of this run}"`},
+		{[]string{"--user", "root:pw", "--password=pw"}, "--user " + reference("ETCDINIT_USER") + " --password=" + reference("ETCDINIT_PASSWORD")},
+		{[]string{"--", "etcd", "--discovery-password", "pw"}, "-- etcd --discovery-password " + reference("SECRET_DISCOVERY_PASSWORD")},
 		{[]string{"etcdinit", "init", "--restore-snapshot=" + plain, "--discovery=exec:a?b=c"}, "etcdinit init --restore-snapshot=" + plain + " '--discovery=exec:a?b=c'"},
 	} {
 		if got := strings.Join((&app{args: tt.args}).words(), " "); got != tt.want {
@@ -54,7 +56,7 @@ func TestSecretURLs(t *testing.T) {
 		}
 	}
 	a := &app{IO: IO{Environ: []string{"ETCDINIT_SIZE=3", "ETCDINIT_RESTORE_SNAPSHOT=" + signed}}}
-	if got := strings.Join(a.variables(), " "); got != "env ETCDINIT_SIZE=3" {
+	if got := strings.Join(a.variables(), " "); got != "env ETCDINIT_RESTORE_SNAPSHOT="+reference("ETCDINIT_RESTORE_SNAPSHOT")+" ETCDINIT_SIZE=3" {
 		t.Errorf("got %s", got)
 	}
 }

@@ -11,24 +11,31 @@ import (
 	"github.com/etcdinit/etcdinit/internal/suggest"
 )
 
-// meantFlag adds a similar flag to the error of an unknown one: ", did you mean --size?".
-func meantFlag(err error, c *cli.Command) string {
-	_, flag, unknown := strings.Cut(err.Error(), "flag provided but not defined: ")
-	if !unknown {
+// unknownFlag returns the flag's name if err is the flag package's error for an unknown flag. That
+// package has no error types.
+func unknownFlag(err error) (name string, ok bool) {
+	_, name, ok = strings.Cut(err.Error(), "flag provided but not defined: ")
+	return strings.TrimLeft(name, "-"), ok
+}
+
+// suggestFlag returns a hint with a flag that is similar to an unknown one, or "".
+func suggestFlag(err error, c *cli.Command) string {
+	flag, ok := unknownFlag(err)
+	if !ok {
 		return ""
 	}
 	var names []string
 	for _, f := range c.Flags {
 		names = append(names, f.Names()...)
 	}
-	if name := suggest.Closest(strings.TrimLeft(flag, "-"), names); name != "" {
-		return ", did you mean --" + name + "?"
+	if name := suggest.Closest(flag, names); name != "" {
+		return "did you mean --" + name + "?"
 	}
 	return ""
 }
 
-// meantDuration adds a unit to the error of a duration without one.
-func meantDuration(err error, c *cli.Command) string {
+// suggestUnit returns a hint for a duration without a unit, or "".
+func suggestUnit(err error, c *cli.Command) string {
 	var value, flag string
 	if _, serr := fmt.Sscanf(err.Error(), "invalid value %q for flag -%s parse error", &value, &flag); serr != nil {
 		return ""
@@ -36,20 +43,20 @@ func meantDuration(err error, c *cli.Command) string {
 	flag = strings.TrimSuffix(flag, ":")
 	for _, f := range c.Flags {
 		if _, isDuration := f.(*cli.DurationFlag); isDuration && slices.Contains(f.Names(), flag) && strings.Trim(value, "0123456789") == "" {
-			return fmt.Sprintf(", did you mean --%s=%ss?", flag, value)
+			return fmt.Sprintf("did you mean --%s=%ss?", flag, value)
 		}
 	}
 	return ""
 }
 
-// meantCommand adds a similar command to the error of an unknown one.
-func (a *app) meantCommand(given string) string {
+// suggestCommand returns a hint with a command that is similar to an unknown one, or "".
+func (a *app) suggestCommand(given string) string {
 	var names []string
 	for _, c := range a.cli().Commands {
 		names = append(names, c.Name)
 	}
 	if name := suggest.Closest(given, names); name != "" {
-		return ", did you mean " + name + "?"
+		return "did you mean " + name + "?"
 	}
 	return ""
 }
@@ -77,17 +84,17 @@ func (a *app) checkVariables(c *cli.Context) error {
 			continue
 		}
 		if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
-			return usage(fmt.Errorf("variable %s is %s, and the quotes are part of the value (docker run --env-file keeps them): remove them", name, value))
+			return usageWithHints("the value of "+name+" includes quotes", "remove the quotes; docker run --env-file keeps them in the value")
 		}
 		if !ours {
 			continue
 		}
 		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && !slices.Contains(names, strings.ToLower(strings.ReplaceAll(given, "_", "-"))) && a.lookupEnv(theirs) == "" {
-			return usage(fmt.Errorf("no such variable: %s, did you mean %s?", name, theirs))
+			return usageWithHints("no such variable: "+name, "did you mean "+theirs+"?")
 		}
 		right := prefix + envName(suggest.Closest(given, names))
 		if right != prefix && right != name && a.lookupEnv(right) == "" {
-			return usage(fmt.Errorf("no such variable: %s, did you mean %s?", name, right))
+			return usageWithHints("no such variable: "+name, "did you mean "+right+"?")
 		}
 	}
 	return nil

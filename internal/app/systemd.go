@@ -2,7 +2,6 @@ package app
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -24,14 +23,17 @@ func (a *app) unit() string {
 	return unitOf(string(text))
 }
 
-// restartOf has the commands that start the service again; none if this program does not know
-// it.
+// restartOf returns the command that restarts a voter's service, or nil outside of a systemd unit.
 func (a *app) restartOf() []string {
 	if unit := a.unit(); unit != "" {
 		return []string{"systemctl restart " + unit}
 	}
 	return nil
 }
+
+// restartNoBlock restarts a unit without waiting for it. A learner does not report to systemd that
+// it is ready, so with Type=notify a plain restart would block the promotion that follows it.
+func restartNoBlock(unit string) string { return "systemctl restart --no-block " + shell.Word(unit) }
 
 // unitOf reads a service's unit from /proc/PID/cgroup, for both versions of cgroups.
 func unitOf(cgroup string) string {
@@ -62,18 +64,22 @@ func (a *app) checkUnit(ctx context.Context, unit string, replaceAfter time.Dura
 	dir := "/etc/systemd/system/" + unit + ".d"
 	return &exit.Error{
 		Status: exit.Config, Reason: "usage",
-		Msg: fmt.Sprintf("systemd ends each start of %s after %s (TimeoutStartSec), before --replace-after %s has passed: nothing would ever be replaced; set a longer limit", unit, limit, replaceAfter),
+		Msg: "systemd's start timeout ends before --replace-after, so no member would ever be replaced",
+		Details: []string{
+			exit.Detail("unit", unit), exit.Detail("TimeoutStartSec", limit.String()), exit.Detail("--replace-after", replaceAfter.String()),
+		},
+		Hints: []string{"remove the start timeout:"},
 		Commands: []string{
 			"mkdir -p " + shell.Word(dir),
 			`printf '[Service]\nTimeoutStartSec=infinity\n' >` + shell.Word(dir+"/timeout.conf"),
 			"systemctl daemon-reload",
-			"systemctl restart " + shell.Word(unit),
+			restartNoBlock(unit),
 		},
 	}
 }
 
 // startLimit is how long systemd lets the unit start; 0 if there is no limit, if the start is
-// over, or if systemd does not say.
+// over, or if systemd does not report it.
 func startLimit(ctx context.Context, unit string) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, unitTime)
 	defer cancel()

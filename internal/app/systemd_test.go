@@ -39,8 +39,9 @@ func TestCheckUnit(t *testing.T) {
 			if errors.As(err, &refusal) != tt.refused {
 				t.Fatalf("got %v", err)
 			}
-			if tt.refused && (refusal.Status != exit.Config || !strings.Contains(refusal.Msg, "etcd.service") ||
-				!strings.HasSuffix(refusal.Commands[1], " >/etc/systemd/system/etcd.service.d/timeout.conf")) {
+			if tt.refused && (refusal.Status != exit.Config || !strings.Contains(refusal.Error(), "etcd.service") ||
+				!strings.HasSuffix(refusal.Commands[1], " >/etc/systemd/system/etcd.service.d/timeout.conf") ||
+				refusal.Commands[3] != "systemctl restart --no-block etcd.service") {
 				t.Errorf("got %+v", refusal)
 			}
 		})

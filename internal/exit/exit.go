@@ -93,19 +93,19 @@ func (s SignalError) Error() string { return "interrupted (" + s.Signal.String()
 
 // Of returns the exit status for err.
 func Of(err error) Status {
-	status, _ := judge(err)
+	status, _ := classify(err)
 	return status
 }
 
 // Reason is the short name of err's cause. It is "" only for nil.
 func Reason(err error) string {
-	_, reason := judge(err)
+	_, reason := classify(err)
 	return reason
 }
 
-// judge returns the status and the reason for err. A signal comes first, then a refusal; a
+// classify returns the status and the reason for err. A signal comes first, then a refusal; a
 // refusal without a reason takes the reason of its cause.
-func judge(err error) (status Status, reason string) {
+func classify(err error) (status Status, reason string) {
 	if err == nil {
 		return Done, ""
 	}

@@ -1,6 +1,7 @@
 package exit
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,11 +54,14 @@ func describe(err error) Message {
 	case *Error:
 		return Message{Msg: e.Msg, Details: e.Details, Note: e.Note, Hints: e.Hints}.causedBy(e.Err)
 	case *discovery.Error:
-		return Message{Msg: e.Msg, Hints: e.Hints}.causedBy(e.Err)
+		return Message{Msg: e.Msg, Details: e.Details, Hints: e.Hints}.causedBy(e.Err)
 	case interface{ Unwrap() error }:
 		causes = []error{e.Unwrap()}
 	case interface{ Unwrap() []error }:
 		causes = e.Unwrap()
+		if joined := errors.Join(causes...); joined != nil && joined.Error() == err.Error() {
+			return describeAll(causes)
+		}
 	}
 	m := Message{Msg: err.Error()}
 	for _, cause := range causes {
@@ -66,6 +70,17 @@ func describe(err error) Message {
 			m.Msg = strings.Replace(m.Msg, cause.Error(), inner.Msg, 1)
 			m = m.merge(inner)
 		}
+	}
+	return m
+}
+
+// describeAll describes the errors of errors.Join. The first is the cause, and the others are details.
+func describeAll(errs []error) Message {
+	m := describe(errs[0])
+	for _, err := range errs[1:] {
+		other := describe(err)
+		m.Details = slices.Concat(m.Details, []string{Detail("also", other.Msg)})
+		m = m.merge(other)
 	}
 	return m
 }

@@ -28,10 +28,11 @@ func TestDescribe(t *testing.T) {
 	}{
 		{"every part", full, "m2 is empty\n" + body},
 		{"wrapped text", fmt.Errorf("init: %w (twice)", full), "init: m2 is empty (twice)\n" + body},
-		{"joined errors", errors.Join(full, errors.New("close failed")), "m2 is empty; close failed\n" + body},
+		{"joined errors", errors.Join(errors.New("a"), lookup), "a\n\n  also  no records: NXDOMAIN\n\nhint: check the domain\n"},
 		{"a plain error", errors.New("a\nb"), "a; b\n"},
 		{"only commands", &exit.Error{Msg: "m", Commands: []string{"id"}}, "m\n  1. id\n"},
 		{"a cause", &exit.Error{Msg: "cannot write", Err: errors.New("disk full")}, "cannot write: disk full\n"},
+		{"discovery's details", &discovery.Error{Msg: "m", Details: []string{"d"}}, "m\n\n  d\n"},
 		{"discovery", lookup, "no records: NXDOMAIN\n\nhint: check the domain\n"},
 		{
 			"a cause after details",

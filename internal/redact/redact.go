@@ -67,16 +67,19 @@ type secret struct{ before, value, after string }
 // secretsOf returns the secrets in the value of a flag, variable or parameter.
 func secretsOf(name, value string) []secret {
 	list := urlSecrets(value)
-	var user string
+	var user string // with its colon
 	switch bare := strings.Trim(value, `"'`); {
 	case bare == "":
 		return list
 	case secretName(name):
 		list = append(list, secret{value: bare})
+		if !strings.HasPrefix(name, "-") { // a plugin's request has its parameters as JSON
+			list = append(list, secret{before: `"` + name + `":"`, value: value, after: `"`})
+		}
 	case strings.HasSuffix(normal(name), "user") && strings.Contains(bare, ":"):
-		user, value, _ = strings.Cut(value, ":")
+		user, value, _ = strings.Cut(strings.TrimRight(value, `"'`), ":")
 		user += ":"
-		list = append(list, secret{value: strings.TrimRight(value, `"'`)})
+		list = append(list, secret{value: value})
 	default:
 		return list
 	}
@@ -213,7 +216,6 @@ func Find(words, environ []string) Secrets {
 		if s.value == "" {
 			continue
 		}
-		// The parameters of a URL are secret as a whole, but one of them may be the name of a host.
 		alone := distinctive(s.value) && !slices.ContainsFunc(public, func(p string) bool { return strings.Contains(p, s.value) })
 		for _, escape := range []func(string) string{strings.Clone, goEscaped, jsonEscaped, twiceEscaped} {
 			if s.before != "" {
@@ -221,7 +223,7 @@ func Find(words, environ []string) Secrets {
 				pairs = append(pairs, [2]string{escape(s.before + s.value + s.after), masked},
 					[2]string{s.before + escape(s.value) + s.after, s.before + Mask + s.after})
 			}
-			if alone && s.before != "?" {
+			if alone && s.before != "?" && strings.Trim(s.value, `"`) == s.value {
 				pairs = append(pairs, [2]string{escape(s.value), Mask})
 			}
 		}
