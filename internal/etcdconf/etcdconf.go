@@ -57,9 +57,6 @@ type Config struct {
 
 	doc      []byte             // the configuration file as it was read
 	settings map[string]setting // by flag name: every etcd setting that was given
-
-	resolved    []byte // the last result of Resolved
-	resolvedFor []Flag // its handoff
 }
 
 // Handoff has the settings that etcd still needs when its directory is seeded. They come from

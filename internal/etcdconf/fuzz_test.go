@@ -47,7 +47,7 @@ func FuzzLoadFile(f *testing.F) {
 		if err != nil {
 			t.Fatalf("the resolved file is refused: %v\n%s", err, out)
 		}
-		if again, err := c.resolve(exampleHandoff("http")); err != nil || string(again) != string(out) {
+		if again, err := c.Resolved(exampleHandoff("http")); err != nil || string(again) != string(out) {
 			t.Fatalf("resolved twice: error %v\n%q\n%q", err, out, again)
 		}
 	})

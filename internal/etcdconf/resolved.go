@@ -13,20 +13,8 @@ import (
 
 // Resolved is the configuration file plus the handoff. Comments and other keys stay;
 // initial-cluster and the discovery keys are removed. Without a configuration file it is made
-// from the flags and variables. The last result is kept, because a run checks it before each
-// write; so Resolved is not safe for concurrent use.
+// from the flags and variables.
 func (c *Config) Resolved(h Handoff) ([]byte, error) {
-	if c.resolved == nil || !slices.Equal(c.resolvedFor, h.flags()) {
-		data, err := c.resolve(h)
-		if err != nil {
-			return nil, err
-		}
-		c.resolved, c.resolvedFor = data, h.flags()
-	}
-	return slices.Clone(c.resolved), nil
-}
-
-func (c *Config) resolve(h Handoff) ([]byte, error) {
 	d, err := c.document()
 	if err != nil {
 		return nil, err

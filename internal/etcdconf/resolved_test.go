@@ -54,7 +54,7 @@ func TestResolvedGolden(t *testing.T) {
 			if err != nil {
 				t.Fatalf("the resolved file: %v", err)
 			}
-			again, err := c.resolve(h) // Resolved would return what it has kept
+			again, err := c.Resolved(h)
 			if err != nil || !bytes.Equal(got, again) {
 				t.Errorf("resolved again: error %v, gives\n%s", err, again)
 			}
@@ -125,16 +125,6 @@ func TestBare(t *testing.T) {
 	} {
 		if got := isBare(value); got != want {
 			t.Errorf("%q may stand without quotes: %v, want %v", value, got, want)
-		}
-	}
-}
-
-// TestResolvedFollowsHandoff: the result that is kept belongs to one handoff.
-func TestResolvedFollowsHandoff(t *testing.T) {
-	c, h := &Config{File: "etcd.yaml", doc: []byte("data-dir: d\n")}, exampleHandoff("http")
-	for _, h.Name = range []string{"one", "other", "one"} {
-		if out, err := c.Resolved(h); err != nil || !strings.Contains(string(out), "name: "+h.Name+"\n") {
-			t.Errorf("for %s: %v\n%s", h.Name, err, out)
 		}
 	}
 }
