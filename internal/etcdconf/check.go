@@ -49,6 +49,23 @@ func (c *Config) check() error {
 	return cmp.Or(c.checkTiming(), c.checkTLS(), c.checkDirs())
 }
 
+// warnOfWildcards warns of an advertised 0.0.0.0 or [::]. etcd starts with it, but on every other
+// host that address means the other host itself.
+func (c *Config) warnOfWildcards() {
+	for _, side := range []struct {
+		flag string
+		urls []string
+	}{{"initial-advertise-peer-urls", c.AdvertisePeerURLs}, {"advertise-client-urls", c.AdvertiseClients}} {
+		for _, u := range side.urls {
+			if ip, err := netip.ParseAddr(hosturl.Host(u)); err == nil && ip.Unmap().IsUnspecified() {
+				c.Warnings = append(c.Warnings, fmt.Sprintf(
+					"%s is %s, which other hosts cannot connect to. Remove the setting, and etcdinit fills in this member's host",
+					c.place(side.flag), u))
+			}
+		}
+	}
+}
+
 // checkDirs refuses a missing data-dir, and a path that a shell should have expanded.
 func (c *Config) checkDirs() error {
 	if c.DataDir == "" {
@@ -273,11 +290,14 @@ func (c *Config) InitialMembers() ([]seed.Member, error) {
 	}
 	byName := map[string][]string{}
 	for part := range strings.SplitSeq(c.InitialCluster, ",") {
-		name, raw, ok := strings.Cut(strings.TrimSpace(part), "=")
+		if part = strings.TrimSpace(part); part == "" {
+			continue // etcd skips empty entries, such as the one after a trailing comma
+		}
+		name, raw, ok := strings.Cut(part, "=")
 		if !ok || name == "" {
 			return nil, invalidf("%s: %q is not of the form NAME=http://host:port", c.place("initial-cluster"), part)
 		}
-		u, err := parseURL(raw)
+		u, err := parseURL(strings.TrimSpace(raw))
 		if err != nil {
 			return nil, invalid(c.place("initial-cluster")+": member "+name, err)
 		}

@@ -326,7 +326,7 @@ func TestTypesAsEachMinorReadsThem(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "etcd.yaml")
 			for _, name := range sortedKeys(allKeys()) {
 				k := allKeys()[name]
-				if k.path == "-" || k.since == 0 {
+				if k.path == "-" || k.since == 0 || name == "next-cluster-version-compatible" { // added in 3.4.31
 					continue
 				}
 				for _, value := range wrong[k.kind] {

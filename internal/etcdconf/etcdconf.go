@@ -83,12 +83,20 @@ func invalid(msg string, cause error) *exit.Error {
 }
 
 // invalidf is invalid with a formatted message and no cause.
-func invalidf(format string, args ...any) error { return invalid(fmt.Sprintf(format, args...), nil) }
+func invalidf(format string, args ...any) *exit.Error {
+	return invalid(fmt.Sprintf(format, args...), nil)
+}
+
+// withHint adds a hint and lines of evidence to a refusal.
+func withHint(e *exit.Error, hint string, details ...string) error {
+	e.Hints, e.Details = append(e.Hints, hint), append(e.Details, details...)
+	return e
+}
 
 // setting is one value and where it comes from.
 type setting struct{ value, place string }
 
-// place says where the key's value comes from, with the key: "etcd.yaml:7: name", "flag
+// place reports where the key's value comes from, with the key: "etcd.yaml:7: name", "flag
 // --name", "variable ETCD_NAME".
 func (c *Config) place(flag string) string {
 	if s, ok := c.settings[flag]; ok {

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 
 	yamlv3 "go.yaml.in/yaml/v3"
-	"sigs.k8s.io/yaml"
 )
 
 // anyText turns a value of any kind into one text: a sequence is joined by commas, and an
@@ -46,31 +44,21 @@ type document struct {
 // parseFile parses etcd's configuration file and checks its keys. path is only for messages.
 func parseFile(path string, data []byte) (*document, error) {
 	d := &document{
-		path: path, root: new(yamlv3.Node), lines: map[string]int{}, null: map[string]bool{},
+		path: path, lines: map[string]int{}, null: map[string]bool{},
 		anchored: map[string]bool{}, spelled: map[string]string{}, raw: map[string]json.RawMessage{},
 	}
-	if err := yamlv3.Unmarshal(data, d.root); err != nil {
-		return nil, d.yamlError(err)
+	root, text, err := parseYAML(data)
+	if err != nil {
+		return nil, yamlError(path, data, err)
 	}
+	d.root = root
 	if top := d.mapping(); top != nil {
-		if top.Kind != yamlv3.MappingNode {
-			what := "a single value"
-			if top.Kind == yamlv3.SequenceNode {
-				what = "a sequence"
-			}
-			return nil, invalidf("%s:%d: etcd's configuration is a list of \"key: value\" lines, this is %s", path, top.Line, what)
-		}
 		if err := d.index("", top); err != nil {
 			return nil, err
 		}
 	}
-	// Without a target, like etcd's own nested structs: "name: 12" is not a text.
-	text, err := yaml.YAMLToJSON(data)
-	if err != nil {
-		return nil, d.yamlError(err)
-	}
 	if err = d.flatten("", text); err != nil {
-		return nil, d.yamlError(err)
+		return nil, invalid(path, err)
 	}
 	err = d.checkKeys()
 	return d, err
@@ -140,6 +128,9 @@ func (d *document) index(prefix string, m *yamlv3.Node) error {
 	for i := 0; i+1 < len(m.Content); i += 2 {
 		k, v := m.Content[i], m.Content[i+1]
 		name := prefix + strings.ToLower(k.Value)
+		if name, found := invisibleIn(k.Value); found && isKeyName(strings.TrimSpace(visible(k.Value))) {
+			return withHint(invalidf("%s:%d: key %+q contains %s", d.path, k.Line, k.Value, name), "type the line again; etcd ignores this key")
+		}
 		if first, twice := d.lines[name]; twice && k.Tag != "!!merge" {
 			if spelled[name] != k.Value {
 				return invalidf("%s:%d: key %q is the same as %q in line %d: etcd ignores upper and lower case", d.path, k.Line, k.Value, spelled[name], first)
@@ -185,15 +176,12 @@ func parent(path string) string {
 	return path[:max(i, 0)]
 }
 
-// yamlError adds the file's name and line to a parser's error.
-func (d *document) yamlError(err error) error {
-	msg := err.Error()
-	msg = strings.Join(strings.Fields(strings.TrimPrefix(msg, "yaml: ")), " ")
-	if strings.Contains(msg, "tab character") || strings.Contains(msg, "cannot start any token") {
-		msg += " (YAML is indented with spaces, not with tabs)"
+// isKeyName reports whether etcd has a key of this name in any section.
+func isKeyName(name string) bool {
+	for path := range fileKeys() {
+		if strings.EqualFold(leaf(path), name) {
+			return true
+		}
 	}
-	if m := regexp.MustCompile(`^line (\d+): (.*)$`).FindStringSubmatch(msg); m != nil {
-		return invalidf("%s:%s: not YAML: %s", d.path, m[1], m[2])
-	}
-	return invalidf("%s: not YAML: %s", d.path, msg)
+	return false
 }

@@ -3,9 +3,7 @@ package etcdconf
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -13,6 +11,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 
 	"github.com/etcdinit/etcdinit/internal/access"
+	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
 // CheckFiles refuses TLS files with which etcd does not start: files that are missing, do not
@@ -49,7 +48,7 @@ func (c *Config) CheckFiles(user int) error {
 			return invalid(c.place(side.prefix+"cert-file")+": etcd does not start with this certificate and the other TLS settings next to it", err)
 		}
 		if ca := side.tls.TrustedCAFile; ca != "" {
-			if pem, err := os.ReadFile(ca); err != nil || !x509.NewCertPool().AppendCertsFromPEM(pem) {
+			if pem, err := smallfile.Read(ca); err != nil || !x509.NewCertPool().AppendCertsFromPEM(pem) {
 				return invalid(c.place(side.prefix+"trusted-ca-file")+": "+ca+" holds no certificate", err)
 			}
 			if _, err := tlsutil.NewCertPool([]string{ca}); err != nil {
@@ -71,16 +70,16 @@ func (t TLS) info() transport.TLSInfo {
 	}
 }
 
-// readable says why this process or etcd's user cannot read a file.
+// readable reports why this process or etcd's user cannot read a file. It also enforces the size
+// limit, so it must run before a library reads the file whole.
 func readable(path string, user int) error {
 	if path == "" {
 		return nil
 	}
-	f, err := os.Open(path)
-	if err != nil {
+	if _, err := smallfile.Read(path); err != nil {
 		return err
 	}
-	if err := errors.Join(f.Close(), access.ClosedTo(path, user)); err != nil {
+	if err := access.ClosedTo(path, user); err != nil {
 		return fmt.Errorf("etcd's user %d cannot read it: %w", user, err)
 	}
 	return nil

@@ -36,6 +36,8 @@ type key struct {
 	path    string // "" if the file uses the flag's name, "-" if the file does not have it
 	// since and until are the first and the last minor of 3.x whose configuration file has it.
 	since, until int
+	// flagSince and flagUntil are the first and the last minor that has the flag.
+	flagSince, flagUntil int
 	// value returns its field of Config: *string, *bool, *int or *[]string. It is set only for the
 	// settings that matter before etcd's first start.
 	value func(*Config) any
@@ -58,9 +60,9 @@ func (k key) isPath() bool {
 const oldestMinor, newestMinor = 4, 7
 
 // keyTable has every setting of etcd 3.4 to 3.7, one per line: the flag, or "!" and the path in
-// the file if there is no flag; the kind, or the allowed texts; the minors whose file has it,
-// "-" for none; the path in the file if it is not the flag. The tests compare it with etcd's
-// own parser and the four servers.
+// the file if there is no flag; the kind, or the allowed texts; the minors that have the flag, and
+// those whose file has the key ("-" for none); the path in the file if it is not the flag. The
+// tests compare it with etcd's own parser and the four servers.
 //
 //go:embed keys.txt
 var keyTable string
@@ -92,13 +94,12 @@ func parseKeys() map[string]key {
 		if strings.Contains(words[1], "|") {
 			k.choices = strings.Split(words[1], "|")
 		}
-		if words[2] == "-" {
+		k.flagSince, k.flagUntil = minorRange(words[2])
+		if k.since, k.until = minorRange(words[3]); k.since == 0 {
 			k.path = "-"
-		} else {
-			k.since, k.until = int(words[2][2]-'0'), int(words[2][6]-'0')
 		}
-		if len(words) > 3 {
-			k.path = words[3]
+		if len(words) > 4 {
+			k.path = words[4]
 		}
 		if path, ok := strings.CutPrefix(k.flag, "!"); ok {
 			k.flag, k.path = "", path
@@ -116,6 +117,14 @@ func parseKeys() map[string]key {
 		all[flag] = k
 	}
 	return all
+}
+
+// minorRange reads "3.4-3.7". It returns zeros for "-".
+func minorRange(word string) (first, last int) {
+	from, to, _ := strings.Cut(word, "-")
+	first, _ = Minor(from)
+	last, _ = Minor(to)
+	return first, last
 }
 
 // ownKeys are the settings that matter before etcd's first start, in the order of the help.
@@ -142,7 +151,7 @@ func variable(flag string) string {
 	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// use says what a setting is for, and in which field it is.
+// use describes what a setting is for, and in which field it is.
 type use struct {
 	flag, usage string
 	value       func(*Config) any
@@ -251,9 +260,15 @@ func (k key) canonical(value string) (string, error) {
 			return "", invalidf("%q is neither true nor false", value)
 		}
 		return strconv.FormatBool(b), nil
-	case integer, unsigned, short:
-		n, err := strconv.ParseInt(value, 0, strconv.IntSize)
-		if err != nil || n < 0 && k.kind != integer {
+	case unsigned, short:
+		n, err := strconv.ParseUint(value, 0, 64)
+		if err != nil {
+			return "", invalidf("%q is not a whole number", value)
+		}
+		return strconv.FormatUint(n, 10), nil
+	case integer:
+		n, err := strconv.ParseInt(value, 0, 64)
+		if err != nil {
 			return "", invalidf("%q is not a whole number", value)
 		}
 		return strconv.FormatInt(n, 10), nil
@@ -291,7 +306,7 @@ func (k key) checkText(value string) error {
 				return invalidf("%q: every etcd wants * or an origin with its port, such as https://app.example.org:443", origin)
 			}
 		}
-	case k.flag == "auth-token" && value != "simple" && !strings.HasPrefix(value, "jwt,"):
+	case k.flag == "auth-token" && value != "simple" && !strings.HasPrefix(value, "simple,") && !strings.HasPrefix(value, "jwt,"):
 		return invalidf("%q is neither simple nor jwt,sign-method=…,pub-key=…", value)
 	}
 	return nil

@@ -2,11 +2,11 @@ package etcdconf
 
 import (
 	"cmp"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/smallfile"
 	"github.com/etcdinit/etcdinit/internal/suggest"
 )
 
@@ -32,6 +32,7 @@ func Load(file string, flags []Flag, environ []string) (*Config, error) {
 	if err := c.check(); err != nil {
 		return nil, err
 	}
+	c.warnOfWildcards()
 	return c, nil
 }
 
@@ -132,7 +133,7 @@ func (c *Config) fromSettings(given map[string][]setting) error {
 
 // fromFile reads only the file's keys, and refuses different values in flags and variables.
 func (c *Config) fromFile(given map[string][]setting) error {
-	data, err := os.ReadFile(c.File)
+	data, err := smallfile.ReadUpTo(c.File, maxFileSize)
 	if err != nil {
 		return invalid("read etcd's configuration file", err)
 	}
@@ -161,9 +162,9 @@ func (c *Config) fromFile(given map[string][]setting) error {
 			k.set(c, canonical)
 		}
 	}
-	for _, flag := range []string{heartbeat, election, quota} {
-		if raw, given := d.raw[flag]; given && !empty(raw) { // perhaps by a merge, <<: *x
-			c.settings[flag] = setting{string(raw), d.place(flag)}
+	for path, k := range fileKeys() {
+		if raw, given := d.raw[path]; given && !empty(raw) && k.flag != "" && k.value == nil { // perhaps by a merge, <<: *x
+			c.settings[k.flag] = setting{textOf(raw), d.place(path)}
 		}
 	}
 	return c.compare(given)

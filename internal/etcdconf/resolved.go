@@ -33,7 +33,7 @@ func (c *Config) Resolved(h Handoff) ([]byte, error) {
 	}
 	have := d.values()
 	for _, f := range h.flags() {
-		if !saysSame(f.Name, have[f.Name], f.Value) { // otherwise it stays as its author wrote it
+		if !hasValue(f.Name, have[f.Name], f.Value) { // otherwise it stays as its author wrote it
 			set(top, scalar(f.Value), f.Name)
 		}
 	}
@@ -52,8 +52,8 @@ func checkResolved(path string, h Handoff, out []byte) error {
 	}
 	got := d.values()
 	for _, f := range h.flags() {
-		if !saysSame(f.Name, got[f.Name], f.Value) {
-			return invalidf("%s: %s cannot be written as %q: the file says %q in a way that cannot be changed", path, f.Name, f.Value, got[f.Name])
+		if !hasValue(f.Name, got[f.Name], f.Value) {
+			return invalidf("%s: %s cannot be written as %q: the file sets %q in a way that cannot be changed", path, f.Name, f.Value, got[f.Name])
 		}
 	}
 	for _, flag := range []string{"initial-cluster", "discovery", "discovery-srv", "discovery-srv-name", "discovery-endpoints", "discovery-token", "discovery-config"} {
@@ -64,7 +64,7 @@ func checkResolved(path string, h Handoff, out []byte) error {
 	return nil
 }
 
-func saysSame(flag, have, want string) bool {
+func hasValue(flag, have, want string) bool {
 	same, err := sameSetting(Flag{flag, have}, want)
 	return err == nil && same
 }
@@ -82,19 +82,51 @@ func (c *Config) document() (*document, error) {
 	}
 	for _, flag := range sortedKeys(c.settings) {
 		k, s := allKeys()[flag], c.settings[flag]
-		if k.path == "-" && s.value != "" {
-			return nil, invalidf("%s: etcd's configuration file has no key for it; use --env-file or exec instead", s.place)
-		}
-		if k.value != nil || strings.HasPrefix(flag, "discovery") || s.value == "" {
+		if !c.goesToFile(flag) {
 			continue
 		}
-		k.put(top, s.value)
+		if k.path == "-" {
+			return nil, invalidf("%s: etcd's configuration file has no key for it; use --env-file or exec instead", s.place)
+		}
+		if k.value == nil {
+			k.put(top, s.value)
+		}
+	}
+	for _, f := range c.flagDefaults() {
+		if _, given := c.settings[f.Name]; !given {
+			allKeys()[f.Name].put(top, f.Value)
+		}
 	}
 	data, err := encode(&yamlv3.Node{Kind: yamlv3.DocumentNode, Content: []*yamlv3.Node{top}})
 	if err != nil {
 		return nil, invalid("write the configuration", err)
 	}
 	return parseFile("configuration from flags and variables", data)
+}
+
+// goesToFile reports whether a flag or variable still has an effect after the handoff. Discovery
+// is over by then, and the proxy settings mean nothing while the proxy is off.
+func (c *Config) goesToFile(flag string) bool {
+	proxy := c.settings["proxy"].value
+	unusedProxy := strings.HasPrefix(flag, "proxy") && (proxy == "" || proxy == "off")
+	return c.settings[flag].value != "" && !strings.HasPrefix(flag, "discovery") && !unusedProxy
+}
+
+// flagDefaults are the defaults that etcd 3.4 or 3.5 applies only to flags. A file that replaces
+// flags must contain them. Later minors have the same defaults or ignore the keys.
+func (c *Config) flagDefaults() []Flag {
+	defaults := []Flag{{"enable-grpc-gateway", "true"}}
+	if c.settings[retention].value != "" {
+		defaults = append(defaults, Flag{compactionMode, "periodic"})
+	}
+	if c.PeerTLS.AutoTLS || c.ClientTLS.AutoTLS {
+		defaults = append(defaults, Flag{"self-signed-cert-validity", "1"})
+	}
+	if c.enabled("experimental-enable-distributed-tracing") {
+		defaults = append(defaults,
+			Flag{"experimental-distributed-tracing-address", "localhost:4317"}, Flag{"experimental-distributed-tracing-service-name", "etcd"})
+	}
+	return defaults
 }
 
 // put writes a flag's value to its place in the file.

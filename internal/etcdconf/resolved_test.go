@@ -108,7 +108,7 @@ func TestResolvedFromFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := c.Resolved(Handoff{Name: "yes"})
-	const want = "data-dir: /d\npeer-transport-security:\n  cert-file: c\n  key-file: k\n  allowed-cn: [a, b]\n  skip-client-san-verification: true\nname: \"yes\"\ninitial-cluster-state: existing\n"
+	const want = "data-dir: /d\npeer-transport-security:\n  cert-file: c\n  key-file: k\n  allowed-cn: [a, b]\n  skip-client-san-verification: true\nenable-grpc-gateway: true\nname: \"yes\"\ninitial-cluster-state: existing\n"
 	if err != nil || string(got) != want {
 		t.Errorf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}

@@ -86,7 +86,7 @@ func (k kind) reads(raw json.RawMessage) bool {
 	}[k]) == nil
 }
 
-// wants says what etcd expects, and what is there.
+// wants describes what etcd expects, and what is there.
 func (k kind) wants(raw json.RawMessage) string {
 	is := cmp.Or(map[byte]string{'"': "text", '[': "sequence", '{': "section", 't': "bool", 'f': "bool"}[raw[0]], "number")
 	switch {
@@ -110,7 +110,7 @@ func (k kind) wants(raw json.RawMessage) string {
 	return "etcd reads a whole number here, not a " + is
 }
 
-// stray says which key an unknown key was probably meant to be; "" if it resembles none.
+// stray reports which key an unknown key was probably meant to be; "" if it resembles none.
 func (d *document) stray(known map[string]key, path string) string {
 	within, name := parent(path), leaf(path)
 	const ignored = "etcd does not know this key here and ignores it"
@@ -129,7 +129,7 @@ func (d *document) stray(known map[string]key, path string) string {
 	if strings.HasSuffix(within, "-transport-security") {
 		return ignored // TLS requirements must not get lost
 	}
-	if within == "" && !strings.HasPrefix(name, "x-") {
+	if within == "" && !strings.HasPrefix(name, "x-") && bytes.HasPrefix(d.raw[path], []byte("{")) {
 		return d.buried(known, path)
 	}
 	return ""

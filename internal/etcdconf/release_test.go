@@ -1,0 +1,110 @@
+package etcdconf
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestCheckVersion(t *testing.T) {
+	const cn = "ETCD_PEER_CERT_ALLOWED_CN=peer"
+	for _, tt := range []struct{ version, file, variable, command, refusal, warning string }{
+		{command: "etcd --initial-cluster=a=http://a:1", refusal: "--initial-cluster"},
+		{version: "3.5.35", command: "etcd --max-learners=2", refusal: "has no flag --max-learners"},
+		{version: "3.6.16", command: "etcd --enable-v2", refusal: "has no flag --enable-v2"},
+		{version: "3.6.16", command: "etcd --max-learner=2", refusal: "did you mean --max-learners"},
+		{version: "3.6.16", command: "etcd --max-learners=2"},
+		{version: "3.4.45", command: "etcd --tls-min-version=TLS1.3", warning: "backported"},
+		{version: "3.4.45", command: "etcd --next-cluster-version-compatible --log-output stdout", variable: "ETCD_LOG_OUTPUT=stdout"},
+		{version: "3.4", variable: cn, refusal: "would lose variable ETCD_PEER_CERT_ALLOWED_CN"},
+		{version: "3.5.13", variable: cn, refusal: "would lose"},
+		{version: "3.5", variable: cn, warning: "before etcd 3.5.15"},
+		{variable: cn, warning: "before etcd 3.5.15"},
+		{version: "3.5.35", variable: cn},
+		{variable: "ETCD_PROXY=off"},
+		{variable: "ETCD_DISCOVERY_FALLBACK=proxy"},
+		{variable: "ETCD_PEER_CRL_FILE=crl", refusal: "no key"},
+		{version: "3.4.23", file: "peer-transport-security: {allowed-cn: [a]}", warning: "not enforced"},
+		{version: "3.5.35", file: "auto-compaction-retention: 2s", refusal: "needs a mode"},
+		{version: "3.5.35", file: "auto-compaction-retention: '1'", warning: "no effect"},
+		{file: "auto-compaction-retention: 2s", warning: "exit"},
+		{version: "3.6.16", file: "auto-compaction-retention: 2s"},
+		{version: "3.5.35", file: "auto-compaction-retention: 2s\nauto-compaction-mode: periodic"},
+	} {
+		if tt.file != "" {
+			tt.file = static + tt.file
+		}
+		c, _, err := load(t, tt.file, nil, "ETCD_DATA_DIR=/data", tt.variable)
+		if err != nil {
+			t.Fatal(err)
+		}
+		warnings, err := c.CheckVersion(tt.version, Launch{Command: strings.Fields(tt.command), ConfigOut: tt.command == ""})
+		if (err != nil) != (tt.refusal != "") || !strings.Contains(fmt.Sprint(err), tt.refusal) ||
+			(len(warnings) > 0) != (tt.warning != "") || !strings.Contains(fmt.Sprint(warnings), tt.warning) {
+			t.Errorf("%+v: got %q, %v", tt, warnings, err)
+		}
+	}
+}
+
+func TestResolvedKeepsFlagDefaults(t *testing.T) {
+	c, _, err := load(t, "", nil, "ETCD_DATA_DIR=/d", "ETCD_AUTO_COMPACTION_RETENTION=2s", "ETCD_AUTO_TLS=true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := c.Resolved(Handoff{})
+	for _, want := range []string{"auto-compaction-mode: periodic", "enable-grpc-gateway: true", "self-signed-cert-validity: 1"} {
+		if !strings.Contains(string(out), want) {
+			t.Errorf("no %q in %s (%v)", want, out, err)
+		}
+	}
+}
+
+func TestDataFlags(t *testing.T) {
+	c, _, err := load(t, static+"max-learners: 2\nenable-v2: true\nfeature-gates: InitialCorruptCheck=true,LeaseCheckpoint=true\n", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for minor, want := range map[int]string{5: "[]", 7: "[--max-learners=2 --feature-gates=LeaseCheckpoint=true]"} {
+		if got := fmt.Sprint(c.DataFlags(minor)); got != want {
+			t.Errorf("3.%d: got %s, want %s", minor, got, want)
+		}
+	}
+	if !c.EnableV2() || new(Config).EnableV2() {
+		t.Error("EnableV2 does not follow the file")
+	}
+}
+
+func TestAcceptsWhatEtcdAccepts(t *testing.T) {
+	for variable, warnings := range map[string]int{
+		"ETCD_INITIAL_CLUSTER=a=http://a:1,": 0, "ETCD_INITIAL_CLUSTER=,a= http://a:1,,b=http://b:1": 0,
+		"ETCD_SNAPSHOT_COUNT=18446744073709551615": 0, "ETCD_AUTH_TOKEN=simple,ttl=5m": 0,
+		"ETCD_ADVERTISE_CLIENT_URLS=http://0.0.0.0:2379": 1, "ETCD_INITIAL_ADVERTISE_PEER_URLS=http://[::]:2380": 1,
+	} {
+		if c, _, err := load(t, "", nil, "ETCD_DATA_DIR=/d", variable); err != nil || len(c.Warnings) != warnings {
+			t.Errorf("%s: %+v, %v", variable, c, err)
+		}
+	}
+}
+
+func TestEndlessFiles(t *testing.T) {
+	_, err := Load("/dev/zero", nil, nil)
+	expect(t, err, "", []string{"the limit is 1024 KiB"})
+	c := &Config{PeerTLS: TLS{CertFile: "/dev/zero", KeyFile: "/dev/zero"}}
+	expect(t, c.CheckFiles(-1), "", []string{"peer-cert-file", "too large"})
+}
+
+func TestYAMLErrors(t *testing.T) {
+	for text, want := range map[string][]string{
+		"a: 1\nb:\n\tc: d\n":         {"FILE:3: ", "a tab"},
+		"a: 1\nname:\u00a0x\nb: 2\n": {"FILE:2: ", "no-break space"},
+		"a: 1\n\u200bname: x\n":      {"FILE:2: ", "zero-width"},
+		"a: 1\nname\ufeff: x\n":      {"FILE:2: ", "byte order mark"},
+		"a: 1\nb: *c\nd: 1\n":        {"FILE:2: ", "unknown anchor"},
+		"a: b: c\n":                  {"FILE:1: not YAML"},
+		"a: &a [*a]\n":               {"FILE:1: nested too deeply"},
+		"a: &a " + strings.Repeat("x", 1<<19) + "\nb: [*a, *a]": {"aliases expanded"},
+	} {
+		_, file, err := load(t, text, nil)
+		expect(t, err, file, want)
+	}
+}

@@ -1,0 +1,155 @@
+package etcdconf
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"sort"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	yamlv3 "go.yaml.in/yaml/v3"
+	"sigs.k8s.io/yaml"
+)
+
+// The limits of a configuration file. They also apply to its content with all aliases expanded.
+const (
+	maxFileSize = 1 << 20
+	maxNodes    = 10000
+	maxDepth    = 32
+)
+
+// parseYAML returns the syntax tree of a file, and its content as the JSON that etcd decodes.
+func parseYAML(data []byte) (root *yamlv3.Node, text []byte, err error) {
+	root = new(yamlv3.Node)
+	if err = yamlv3.Unmarshal(data, root); err != nil {
+		return nil, nil, err
+	}
+	for _, top := range root.Content {
+		switch {
+		case top.Kind == yamlv3.SequenceNode:
+			return nil, nil, &contentError{top.Line, `expected "key: value" lines, found a sequence`}
+		case top.Kind != yamlv3.MappingNode && top.ShortTag() != "!!null":
+			return nil, nil, &contentError{top.Line, `expected "key: value" lines, found a single value`}
+		}
+		if err = new(expansion).add(top, 0, 0); err != nil {
+			return nil, nil, err
+		}
+	}
+	// Without a target, like etcd's own nested structs: "name: 12" is not a text.
+	text, err = yaml.YAMLToJSON(data)
+	return root, text, err
+}
+
+// contentError is valid YAML that cannot be a configuration.
+type contentError struct {
+	line int
+	msg  string
+}
+
+func (e *contentError) Error() string { return e.msg }
+
+// expansion measures a document as if its aliases were expanded, without expanding them.
+type expansion struct{ nodes, size int }
+
+// add counts a node. pathLen is the length of the keys above it, which is stored with each value.
+func (e *expansion) add(n *yamlv3.Node, depth, pathLen int) error {
+	e.nodes++
+	e.size += len(n.Value) + pathLen
+	switch {
+	case depth > maxDepth:
+		return &contentError{n.Line, fmt.Sprintf("nested too deeply: the limit is %d levels", maxDepth)}
+	case e.nodes > maxNodes || e.size > maxFileSize:
+		return &contentError{n.Line, fmt.Sprintf("too large with aliases expanded: the limit is %d items and %d KiB", maxNodes, maxFileSize>>10)}
+	case n.Alias != nil:
+		return e.add(n.Alias, depth+1, pathLen)
+	}
+	for i, inner := range n.Content {
+		keyLen := 0
+		if n.Kind == yamlv3.MappingNode && i%2 == 1 {
+			key := n.Content[i-1]
+			if key.Alias != nil {
+				key = key.Alias
+			}
+			keyLen = len(key.Value)
+		}
+		if err := e.add(inner, depth+1, pathLen+keyLen); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// yamlError reports an error of parseYAML with its line, and names an invisible character that
+// causes it.
+func yamlError(path string, data []byte, err error) error {
+	lines := bytes.SplitAfter(data, []byte("\n"))
+	failsAlike := func(lines [][]byte) bool {
+		_, _, again := parseYAML(bytes.Join(lines, nil))
+		return again != nil && again.Error() == err.Error()
+	}
+	if utf8.Valid(data) {
+		// The cause is the first line that changes the error when it is cleaned up.
+		at := sort.Search(len(lines), func(last int) bool {
+			cleaned := slices.Clone(lines)
+			for i := range last + 1 {
+				cleaned[i] = []byte(visible(string(lines[i])))
+			}
+			return !failsAlike(cleaned)
+		})
+		if at < len(lines) {
+			name, _ := invisibleIn(string(lines[at]))
+			return withHint(invalidf("%s:%d: not YAML: the line contains %s", path, at+1, name), "type the line again, with ordinary spaces")
+		}
+	}
+	if e, ok := errors.AsType[*contentError](err); ok {
+		return invalidf("%s:%d: %s", path, e.line, e.msg)
+	}
+	msg := strings.Join(strings.Fields(strings.TrimPrefix(err.Error(), "yaml: ")), " ")
+	if m := regexp.MustCompile(`^line (\d+): (.*)$`).FindStringSubmatch(msg); m != nil {
+		return invalidf("%s:%s: not YAML: %s", path, m[1], m[2])
+	}
+	// The parser gives no line. The shortest beginning of the file with the same error ends in it.
+	at := sort.Search(len(lines), func(last int) bool { return failsAlike(lines[:last+1]) })
+	return invalidf("%s:%d: not YAML: %s", path, at+1, msg)
+}
+
+func isInvisible(r rune) bool { return r != '\n' && r != '\r' && !unicode.IsPrint(r) }
+
+// visible replaces tabs and unusual spaces by a space, and drops other invisible characters.
+func visible(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case !isInvisible(r):
+			return r
+		case unicode.IsSpace(r):
+			return ' '
+		}
+		return -1
+	}, text)
+}
+
+// invisibleIn names the first invisible character of a text.
+func invisibleIn(text string) (name string, found bool) {
+	at := strings.IndexFunc(text, isInvisible)
+	if at < 0 {
+		return "", false
+	}
+	r, _ := utf8.DecodeRuneInString(text[at:])
+	switch r {
+	case '\t':
+		return "a tab", true
+	case 0xFEFF:
+		name = "a byte order mark"
+	case 0xA0, 0x202F:
+		name = "a no-break space"
+	case 0x200B, 0x200C, 0x200D, 0x2060:
+		name = "a zero-width character"
+	default:
+		name = "an invisible character"
+	}
+	return fmt.Sprintf("%s (%U)", name, r), true
+}
