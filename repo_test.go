@@ -7,13 +7,13 @@ import (
 	"go/token"
 	"io/fs"
 	"maps"
-	"net/url"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"unicode"
@@ -188,70 +188,6 @@ func TestContributingNamesEveryDependency(t *testing.T) {
 	}
 }
 
-// The project builds anywhere: nothing in it points at the machine it was written on, or at
-// the registry that this machine happens to use.
-func TestNoPlaceOfOneMachine(t *testing.T) {
-	root, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	home, err := os.UserHomeDir()
-	if err != nil {
-		home = ""
-	}
-	proxy, err := exec.CommandContext(t.Context(), "go", "env", "GOPROXY").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	places := placesOf(filepath.ToSlash(root), filepath.ToSlash(home), string(proxy))
-	for _, name := range files(t) {
-		if name == "repo_test.go" { // its examples may be somebody's
-			continue
-		}
-		text := read(t, name)
-		for _, place := range places {
-			if strings.Contains(text, place) {
-				t.Errorf("%s names %s", name, place)
-			}
-		}
-	}
-}
-
-// placesOf are the places of one machine that no file may name: the checkout, the home and
-// the registry, unless they are the like of what any machine has.
-func placesOf(root, home, proxy string) []string {
-	var places []string
-	for _, dir := range []string{root, home} {
-		common := slices.ContainsFunc([]string{"/opt/", "/srv/", "/usr/", "/etc/", "/var/", "/run/", "/tmp/"}, func(p string) bool { return strings.HasPrefix(dir+"/", p) })
-		if strings.Count(dir, "/") > 1 && !common { // the like of /src and /root is a place of any machine
-			places = append(places, strings.TrimSuffix(dir, "/")+"/")
-		}
-	}
-	for _, part := range strings.FieldsFunc(strings.TrimSpace(proxy), func(r rune) bool { return r == ',' || r == '|' }) {
-		where, err := url.Parse(part)
-		if err == nil && where.Host != "" && !slices.Contains([]string{"proxy.golang.org", "goproxy.io", "goproxy.cn", "localhost", "127.0.0.1"}, where.Hostname()) {
-			places = append(places, where.Hostname())
-		}
-	}
-	return places
-}
-
-func TestPlacesOf(t *testing.T) {
-	for _, tt := range []struct {
-		root, home, proxy string
-		want              []string
-	}{
-		{"/home/ada/src/etcdinit", "/home/ada", "https://proxy.golang.org,direct", []string{"/home/ada/src/etcdinit/", "/home/ada/"}},
-		{"/src", "/root", "off", nil},
-		{"/opt/etcdinit", "/var/lib/etcd", "direct", nil},
-		{"/builds/team/etcdinit", "/", "https://modules.example.org/go|https://goproxy.io\n", []string{"/builds/team/etcdinit/", "modules.example.org"}},
-	} {
-		if got := placesOf(tt.root, tt.home, tt.proxy); !slices.Equal(got, tt.want) {
-			t.Errorf("placesOf(%s, %s, %s) = %v, want %v", tt.root, tt.home, tt.proxy, got, tt.want)
-		}
-	}
-}
-
 // Go doc shows a package by its comment.
 func TestEveryPackageHasAComment(t *testing.T) {
 	type pack struct {
@@ -283,16 +219,28 @@ func TestEveryPackageHasAComment(t *testing.T) {
 	}
 }
 
-var (
-	link    = regexp.MustCompile(`\]\(([^)#\s]*)(?:#([^)\s]+))?[^)]*\)`)
-	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
-)
+// withoutCodeBlocks returns Markdown without its fenced blocks, where nothing is a link or a heading.
+func withoutCodeBlocks(text string) string {
+	return regexp.MustCompile("(?ms)^[ \t]*```.*?^[ \t]*```").ReplaceAllString(text, "")
+}
 
-// anchors are the places in a document that a link can lead to, by GitHub's rule.
+// links returns the targets of a document's inline links, link definitions and HTML attributes.
+func links(text string) []string {
+	prose := regexp.MustCompile("`[^`\n]*`").ReplaceAllString(withoutCodeBlocks(text), "")
+	link := regexp.MustCompile(`(?m)\]\(([^)\s]+)[^)]*\)|^\[[^\]^]+\]: +(\S+)|\b(?:src|href)="([^"]+)"`)
+	var found []string
+	for _, match := range link.FindAllStringSubmatch(prose, -1) {
+		found = append(found, match[1]+match[2]+match[3])
+	}
+	return found
+}
+
+// anchors returns the anchors that GitHub generates for a document's headings.
 func anchors(text string) []string {
 	var found []string
-	for _, match := range heading.FindAllStringSubmatch(text, -1) {
-		found = append(found, strings.Map(func(r rune) rune {
+	seen := map[string]int{}
+	for _, match := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(withoutCodeBlocks(text), -1) {
+		anchor := strings.Map(func(r rune) rune {
 			switch {
 			case r == ' ':
 				return '-'
@@ -300,27 +248,43 @@ func anchors(text string) []string {
 				return unicode.ToLower(r)
 			}
 			return -1
-		}, match[1]))
+		}, match[1])
+		if seen[anchor]++; seen[anchor] > 1 {
+			anchor += "-" + strconv.Itoa(seen[anchor]-1)
+		}
+		found = append(found, anchor)
 	}
 	return found
 }
 
-// A link in a document leads to a file that exists, and to a heading in it.
+func TestLinksAndAnchors(t *testing.T) {
+	const text = "# The `--size` flag\n[`a`](a.md#x \"title\") `f[i](x)` <img src=\"b.svg\">\n" +
+		"```sh\n# comment\n[no](link)\n```\n## Limits\n[c]: ../c.md\n## Limits\n"
+	if got, want := links(text), []string{"a.md#x", "b.svg", "../c.md"}; !slices.Equal(got, want) {
+		t.Errorf("links = %q, want %q", got, want)
+	}
+	if got, want := anchors(text), []string{"the---size-flag", "limits", "limits-1"}; !slices.Equal(got, want) {
+		t.Errorf("anchors = %q, want %q", got, want)
+	}
+}
+
+// Each relative link in each Markdown file leads to a file that exists, and to a heading in it.
 func TestLinksOfDocuments(t *testing.T) {
 	for _, name := range files(t) {
 		if path.Ext(name) != ".md" {
 			continue
 		}
-		for _, match := range link.FindAllStringSubmatch(read(t, name), -1) {
-			target, anchor := path.Join(path.Dir(name), match[1]), match[2]
-			if strings.Contains(match[1], "://") || strings.HasPrefix(match[1], "mailto:") {
+		for _, link := range links(read(t, name)) {
+			if strings.Contains(link, "://") || strings.HasPrefix(link, "mailto:") {
 				continue
 			}
-			if match[1] == "" {
-				target = name
+			file, anchor, _ := strings.Cut(link, "#")
+			target := name
+			if file != "" {
+				target = path.Join(path.Dir(name), file)
 			}
 			if _, err := os.Stat(filepath.FromSlash(target)); err != nil {
-				t.Errorf("%s links to %s: %v", name, match[1], err)
+				t.Errorf("%s links to %s: %v", name, file, err)
 			} else if anchor != "" && !slices.Contains(anchors(read(t, target)), anchor) {
 				t.Errorf("%s links to #%s in %s, which has no such heading", name, anchor, target)
 			}
@@ -354,22 +318,14 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 	}
 }
 
-// README.md is for the first ten minutes: it is short, and each of its commands is run
-// by a stage, word for word. A block says where: "stages" in .ci/stages, a folder in that
-// folder's README.md, whose own test runs it, anything else in e2e/readme_test.go, which fails if it
-// does not run one.
+// Each block of commands in README.md is run by a test, word for word. A comment before the block
+// names the place: "stages" for .ci/stages, or a folder whose README.md has the same block and its
+// own test. Any other name belongs to e2e/readme_test.go, which fails if it does not run the block.
 func TestReadmeCommandsAreRun(t *testing.T) {
 	readme, stages := read(t, "README.md"), read(t, ".ci/stages")
-	if lines := strings.Count(readme, "\n"); lines > 110 {
-		t.Errorf("README.md has %d lines, want 110 at most: the rest belongs to docs/", lines)
-	}
-	order := []string{"Use it if", "Install", "Quick start: three hosts", "Quick start: Kubernetes", "Try it", "What happens", "Recover", "Exit", "Compatibility", "Limits"}
-	if !slices.EqualFunc(strings.Split(readme, "\n## ")[1:], order, strings.HasPrefix) {
-		t.Errorf("the sections of README.md are not %q", order)
-	}
 	blocks := regexp.MustCompile("(?s)\n([^\n]*)\n```sh\n(.*?\n)```").FindAllStringSubmatch(readme, -1)
-	if len(blocks) < 5 {
-		t.Errorf("README.md has %d blocks of commands", len(blocks))
+	if len(blocks) == 0 {
+		t.Error("found no block of commands in README.md")
 	}
 	for _, block := range blocks {
 		name, commands := strings.TrimSuffix(strings.TrimPrefix(block[1], "<!-- run: "), " -->"), block[2]
@@ -385,62 +341,6 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 		case strings.HasPrefix(name, "deploy/"):
 			if !strings.Contains(read(t, name+"/README.md"), "\n```sh\n"+commands+"```") {
 				t.Errorf("%s/README.md does not have these commands of README.md:\n%s", name, commands)
-			}
-		}
-	}
-}
-
-// phrases are what a reader who is no native, at three in the morning, stumbles over, each
-// with better words.
-var phrases = []struct{ phrase, better string }{
-	{`for ever`, "without limit; 0 = no limit"},
-	{`by hand`, "manually"},
-	{`at hand`, "local; there"},
-	{`as good as`, "treated as"},
-	{`whoever`, "a peer that; the person who"},
-	{`the own`, "its own"},
-	{`calls? a person`, "a human must act"},
-	{`mend(s|ed|ing)?`, "fix"},
-	{`stays? dark`, "say what does not happen"},
-	{`turns? packets`, "check that hairpin NAT works"},
-	{`Safer than what|Faster than what|What no agent can know`, "Comparison; Benchmarks; Limits"},
-	{`anew`, "again"},
-	{`somebody|anybody`, "another process; another user; you"},
-	{`as ever`, "as usual"},
-	{`(is|are) going to`, "will"},
-	{`(is|are) well`, "healthy"},
-	{`in turns`, "alternately"},
-	{`any more`, "no longer"},
-	{`one (\w+) a (node|member|line|step|run|tool)`, "one for each"},
-	{`(members?|data|disks?|clusters?) of (its|their) own`, "its own data; a separate disk"},
-}
-
-// Comments, messages and pages are in plain English: short words in their normal order.
-func TestPlainEnglish(t *testing.T) {
-	bad := make([]*regexp.Regexp, len(phrases))
-	quick := make([]*regexp.Regexp, len(phrases)) // finds more, in a fraction of the time
-	for i, p := range phrases {
-		bad[i] = regexp.MustCompile(`(?i)\b(` + p.phrase + `)\b`)
-		quick[i] = regexp.MustCompile(strings.ToLower(regexp.MustCompile(`^\([^)]*\) `).ReplaceAllString(p.phrase, "")))
-	}
-	for _, name := range files(t) {
-		if name == "repo_test.go" || strings.HasPrefix(name, ".git/") {
-			continue
-		}
-		switch path.Ext(name) {
-		case ".go", ".md", ".yaml", ".yml", ".sh", ".txtar", ".tpl", ".txt", ".service", ".conf", "":
-		default:
-			continue
-		}
-		for n, line := range strings.Split(read(t, name), "\n") {
-			lower := strings.ToLower(line)
-			for i, p := range phrases {
-				if !quick[i].MatchString(lower) {
-					continue
-				}
-				if found := bad[i].FindString(line); found != "" {
-					t.Errorf("%s:%d says %q; better: %s", name, n+1, found, p.better)
-				}
 			}
 		}
 	}

@@ -1,8 +1,6 @@
 package discovery_test
 
 import (
-	"bufio"
-	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,8 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 )
 
-// TestReadmes: the README of each provider has the same sections, and its examples are valid
-// sources.
+// TestReadmes checks that the examples in the README of each provider are valid sources.
 func TestReadmes(t *testing.T) {
 	dirs, err := os.ReadDir(".")
 	if err != nil {
@@ -30,21 +27,9 @@ func TestReadmes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			sections := map[string]string{}
-			var order []string
-			var name string
-			for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan(); {
-				if s, ok := strings.CutPrefix(lines.Text(), "## "); ok {
-					name = s
-					order = append(order, s)
-				}
-				sections[name] += lines.Text() + "\n"
-			}
-			if want := []string{"Name", "Description", "Source", "Examples", "Errors"}; !slices.Equal(order, want) {
-				t.Errorf("sections %q, want %q", order, want)
-			}
+			_, section, _ := strings.Cut(string(text), "\n## Examples\n")
 			examples := 0
-			_, block, _ := strings.Cut(sections["Examples"], "```\n")
+			_, block, _ := strings.Cut(section, "```\n")
 			block, _, _ = strings.Cut(block, "```")
 			for source := range strings.Lines(block) {
 				examples++

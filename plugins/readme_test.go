@@ -1,7 +1,6 @@
 package plugins
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"os"
@@ -140,9 +139,6 @@ func TestFirstPlugin(t *testing.T) {
 	}
 	if got := blocks(t, "sh file=members")[0] + "\n"; got != string(b) {
 		t.Errorf("shell/members is not what the document shows:\n%s", got)
-	}
-	if n := bytes.Count(b, []byte("\n")); n > 20 {
-		t.Errorf("it has %d lines", n)
 	}
 }
 

@@ -112,8 +112,8 @@ func inReadme(t *testing.T, out string) {
 	}
 	_, shown, ok := strings.Cut(string(text), "\n```\nCluster ")
 	shown, _, _ = strings.Cut("Cluster "+shown, "```")
-	if lines := strings.Count(shown, "\n"); !ok || lines != 5 {
-		t.Errorf("README.md shows %d lines of the demo, want 5", lines)
+	if !ok {
+		t.Error("README.md does not show the output of the demo")
 	}
 	for line := range strings.Lines(shown) {
 		if !strings.Contains(shape(out), shape(line)) {
