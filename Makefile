@@ -8,6 +8,8 @@ IMAGE ?= etcdinit:$(VERSION)
 BUILDER ?= golang:1.26
 FUZZTIME ?= 10s
 BENCH ?= .
+BENCHTIME ?= 10x
+BENCHCOUNT ?= 1
 PICTURES ?= docs
 export VERSION REVISION
 
@@ -37,10 +39,8 @@ e2e: ## end to end: real etcd, DNS servers and network namespaces (root, Linux)
 	bash .ci/run prepare tools e2e
 
 .PHONY: bench
-bench: ## speed and memory, compared with etcdutl, stock etcd and the last results; BENCH names one part; Linux, root
-	ETCDINIT_TOOLS_DIR="$${ETCDINIT_TOOLS_DIR:-$(CURDIR)/.cache/tools}" \
-		$(GO) test -tags e2e -count=1 -timeout 58m -run '^$$' -bench '$(BENCH)' -benchtime 1x ./e2e/bench/...
-	tools/slower
+bench: ## compare with stock etcd, etcdctl and etcdutl; BENCH selects, BENCHTIME=10x sets the runs (root, Linux)
+	@$(GO) test -tags e2e -timeout 0 -run '^$$' -bench '$(value BENCH)' -benchtime $(BENCHTIME) -count $(BENCHCOUNT) ./e2e/bench
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)

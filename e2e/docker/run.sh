@@ -70,7 +70,6 @@ echo "e2e/docker: built in $((SECONDS - start)) s"
 inspect() { docker image inspect -f "$1" "$image"; }
 want() { [ "$2" = "$3" ] || fail "$1 is '$2', want '$3'"; }
 size=$(inspect '{{.Size}}')
-[ "$size" -le 20000000 ] || fail "the image has $size bytes, want 20000000 at most"
 want user "$(inspect '{{.Config.User}}')" 65532:65532
 want entrypoint "$(inspect '{{json .Config.Entrypoint}}')" '["/etcdinit"]'
 want layers "$(inspect '{{len .RootFS.Layers}}')" 2

@@ -1,0 +1,207 @@
+//go:build e2e
+
+package bench
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+// options are the settings of a cluster, for etcdinit and stock etcd alike.
+type options struct {
+	version   string // etcd's minor version
+	heartbeat int    // in milliseconds; the election timeout is ten times as long
+	byAddress bool   // peer URLs contain addresses instead of DNS names
+}
+
+func defaults() options { return options{version: "3.7", heartbeat: 100} }
+
+// cluster is a lab with a DNS server and hosts that run etcd.
+type cluster struct {
+	*lab.Lab
+	options
+	b       *testing.B
+	dns     *lab.Script
+	hosts   []*lab.Host
+	members []*lab.Host // the hosts that discovery lists
+	etcd    []*lab.Proc // by index in hosts; nil where none was started
+}
+
+// newCluster creates hosts with empty disks. Discovery lists the first three.
+func newCluster(b *testing.B, hosts int, o options) *cluster {
+	b.Helper()
+	c := &cluster{Lab: lab.New(b), options: o, b: b, etcd: make([]*lab.Proc, hosts)}
+	c.Require("etcd-" + o.version)
+	server := c.Host("dns")
+	for i := range hosts {
+		h := c.Host("m" + strconv.Itoa(i+1))
+		h.Write("etcd.yaml", fmt.Sprintf(`data-dir: %s/data
+listen-peer-urls: http://[::]:2380
+listen-client-urls: http://[::]:2379
+initial-cluster-token: bench
+discovery-srv: example.org
+heartbeat-interval: %d
+election-timeout: %d
+`, c.Home, o.heartbeat, 10*o.heartbeat))
+		c.hosts = append(c.hosts, h)
+	}
+	c.dns = c.Script(server, lab.Records(nil).Answer)
+	c.UseDNS(c.hosts, server)
+	c.publish(3)
+	return c
+}
+
+// publish makes discovery list the first n hosts.
+func (c *cluster) publish(n int) {
+	c.members = c.hosts[:n]
+	c.dns.Answer(lab.Records(c.members).Answer)
+}
+
+func (c *cluster) peerURL(h *lab.Host) string {
+	if c.byAddress {
+		return "http://" + h.Addr4().String() + ":2380"
+	}
+	return "http://" + h.Name + ".example.org:2380"
+}
+
+func (c *cluster) initArgs(flags ...string) []string {
+	args := []string{
+		"init", "--config-file", "etcd.yaml", "--size", strconv.Itoa(len(c.members)), "--config-out", "run.yaml", "--timeout", "3m",
+	}
+	if c.byAddress {
+		peers := phrase.List(c.members, "&", func(h *lab.Host) string { return "peer=" + h.Name + "=" + c.peerURL(h) })
+		args = append(args, "--discovery", "static:?"+peers)
+	}
+	return append(args, flags...)
+}
+
+// start runs etcdinit and then etcd on a host.
+func (c *cluster) start(etcdinit string, h *lab.Host, flags ...string) {
+	c.b.Helper()
+	h.MustRun(etcdinit, c.initArgs(flags...)...)
+	c.etcd[slices.Index(c.hosts, h)] = h.Etcd(c.version, "--config-file", "run.yaml")
+}
+
+// startStock starts etcd on a host with static flags that list all members.
+func (c *cluster) startStock(h *lab.Host, state string) {
+	c.b.Helper()
+	c.etcd[slices.Index(c.hosts, h)] = h.Etcd(c.version,
+		"--name", h.Name, "--data-dir", "data", "--initial-cluster-state", state, "--initial-cluster-token", "bench",
+		"--initial-cluster", phrase.List(c.members, ",", func(m *lab.Host) string { return m.Name + "=" + c.peerURL(m) }),
+		"--listen-peer-urls", "http://[::]:2380", "--initial-advertise-peer-urls", c.peerURL(h),
+		"--listen-client-urls", "http://[::]:2379", "--advertise-client-urls", "http://"+h.Name+".example.org:2379",
+		"--heartbeat-interval", strconv.Itoa(c.heartbeat), "--election-timeout", strconv.Itoa(10*c.heartbeat))
+}
+
+// boot starts all members at the same time and waits until they are healthy.
+func (c *cluster) boot(etcdinit string, flags ...string) {
+	c.b.Helper()
+	c.Each(c.members, func(h *lab.Host) { c.start(etcdinit, h, flags...) })
+	c.Healthy(c.members...)
+}
+
+// wipe kills etcd on the hosts and empties their disks.
+func (c *cluster) wipe(hosts ...*lab.Host) {
+	c.b.Helper()
+	for _, h := range hosts {
+		if p := c.etcd[slices.Index(c.hosts, h)]; p != nil {
+			p.Kill()
+		}
+		h.Wipe("data", "run.yaml")
+	}
+}
+
+// awaitReconfigurable waits until etcd accepts a membership change. etcd refuses one until its
+// peers have been connected for five seconds.
+func (c *cluster) awaitReconfigurable() {
+	c.b.Helper()
+	must(c.b, sleep.For(c.b.Context(), 5200*time.Millisecond))
+}
+
+// join makes a host a voter of the running cluster with etcdinit.
+func (c *cluster) join(etcdinit string, h *lab.Host, flags ...string) {
+	c.b.Helper()
+	c.start(etcdinit, h, flags...)
+	h.MustRun(etcdinit, "promote", "--wait", "--timeout", "3m", "--config-file", "etcd.yaml")
+}
+
+// joinStock makes a host a voter with etcdctl: it adds a learner and promotes it as soon as etcd
+// allows.
+func (c *cluster) joinStock(h *lab.Host) {
+	c.b.Helper()
+	var added struct {
+		Member lab.Member `json:"member"`
+	}
+	out := c.retryEtcdctl("member", "add", h.Name, "--learner", "--peer-urls", c.peerURL(h), "-w", "json")
+	must(c.b, json.Unmarshal([]byte(out), &added))
+	c.startStock(h, "existing")
+	c.retryEtcdctl("member", "promote", strconv.FormatUint(added.Member.ID, 16))
+}
+
+// memberID returns the ID of a host's member as etcdctl takes it.
+func (c *cluster) memberID(h *lab.Host) string {
+	c.b.Helper()
+	members := c.hosts[0].Members()
+	i := slices.IndexFunc(members, func(m lab.Member) bool { return slices.Contains(m.PeerURLs, c.peerURL(h)) })
+	if i < 0 {
+		c.b.Fatalf("%s is not among the members %v", h.Name, members)
+	}
+	return strconv.FormatUint(members[i].ID, 16)
+}
+
+// retryEtcdctl runs etcdctl on the first host until it succeeds, and returns its output.
+func (c *cluster) retryEtcdctl(args ...string) string {
+	c.b.Helper()
+	var result lab.Result
+	c.Eventually("etcdctl "+strings.Join(args, " "), 3*time.Minute, func() error {
+		if result = c.hosts[0].TryEtcdctl(args...); result.Status != 0 {
+			return errors.New(strings.TrimSpace(result.Stderr))
+		}
+		return nil
+	})
+	return result.Stdout
+}
+
+// writer returns a function that writes a value of the given size through a host. The function
+// retries a failed write for a minute, and may be called concurrently.
+func (c *cluster) writer(through *lab.Host, size int) func() error {
+	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: through.Dial, MaxIdleConnsPerHost: 64}}
+	body := fmt.Sprintf(`{"key":"dw==","value":%q}`, base64.StdEncoding.EncodeToString(make([]byte, size)))
+	put := func() error {
+		request, err := http.NewRequestWithContext(c.b.Context(), http.MethodPost, through.Endpoint()+"/v3/kv/put", strings.NewReader(body))
+		if err != nil {
+			return err
+		}
+		response, err := client.Do(request)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			return fmt.Errorf("write through %s: %s", through.Name, response.Status)
+		}
+		_, err = io.Copy(io.Discard, response.Body) // so that the connection is reused
+		return err
+	}
+	return func() error {
+		for began := time.Now(); ; {
+			err := put()
+			if err == nil || time.Since(began) > time.Minute || sleep.For(c.b.Context(), 5*time.Millisecond) != nil {
+				return err
+			}
+		}
+	}
+}
