@@ -33,6 +33,7 @@ const (
 	staleMax = 30 * time.Second
 	// hintsAfter is how long a wait may take before it says what to check.
 	hintsAfter = 30 * time.Second
+	maxHints   = 3
 )
 
 // Progress is the state after a try.
@@ -78,8 +79,9 @@ func Await(ctx context.Context, p Provider, opts AwaitOptions) ([]Peer, error) {
 	if w.Size == 0 {
 		if s, ok := p.(Sized); !ok || !s.Sized() {
 			return nil, &Error{
-				Kind: Config,
-				Msg:  "the size of the cluster is not set and this discovery source cannot know it: set --size to the number of members",
+				Kind:  Config,
+				Msg:   "the size of the cluster is not set, and this discovery source cannot know it",
+				Hints: []string{"set --size to the number of members"},
 			}
 		}
 	}
@@ -165,9 +167,10 @@ func (w *wait) accept(peers []Peer) error {
 		for _, u := range p.PeerURLs {
 			if s := w.Env.PeerScheme; s != "" && !strings.HasPrefix(u, s+"://") {
 				return &Error{
-					Kind: Config,
-					Msg: fmt.Sprintf("peer %s has the URL %s, but etcd's peer TLS configuration says '%s': make them agree",
-						p.Name, u, s),
+					Kind:    Config,
+					Msg:     fmt.Sprintf("a peer has the URL %s, but etcd's peer TLS configuration requires %s", u, s),
+					Details: []string{"peer: " + p.Name},
+					Hints:   []string{"change the scheme in the discovery source, or etcd's peer TLS settings"},
 				}
 			}
 		}
@@ -241,10 +244,12 @@ func (w *wait) giveUp(ctx context.Context) error {
 	if w.last == nil {
 		return &Error{Kind: Retry, Msg: fmt.Sprintf("the time ran out before the first try (waited %s)", waited)}
 	}
+	// The cause is why the last attempt failed. That the time ran out is only a detail.
 	return &Error{
 		Kind:       cmp.Or(w.last.AtDeadline, Retry),
-		Msg:        fmt.Sprintf("gave up at attempt %d after %s", w.attempt, waited),
-		Err:        w.last.bare(),
+		Msg:        w.last.Msg,
+		Details:    append(slices.Clone(w.last.Details), fmt.Sprintf("gave up at attempt %d after %s", w.attempt, waited)),
+		Err:        w.last.Err,
 		AtDeadline: w.last.AtDeadline,
 		Seen:       w.last.Seen,
 		Hints:      w.hints(w.last),
@@ -261,13 +266,14 @@ func (w *wait) shown(err *Error) error {
 	return &c
 }
 
-// hints say what to check if the set stays incomplete.
+// hints suggest what to check if the set stays incomplete.
 func (w *wait) hints(err *Error) []string {
 	hints := slices.Clone(err.Hints)
 	if n := len(err.Seen); w.Env.Pod && n > 0 && n < w.Size {
-		hints = append(hints, "on Kubernetes, a StatefulSet needs podManagementPolicy: Parallel, otherwise pod 0 waits for pods that start only after it")
+		hints = append(hints, "on Kubernetes, a StatefulSet needs podManagementPolicy: Parallel, "+
+			"otherwise pod 0 waits for pods that start only after it")
 	}
-	return hints
+	return hints[:min(len(hints), maxHints)]
 }
 
 func remaining(ctx context.Context) (time.Duration, bool) {

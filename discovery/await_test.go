@@ -102,12 +102,12 @@ func TestAwaitDeadline(t *testing.T) {
 		kind   discovery.Kind
 		texts  []string
 	}{
-		{"negative", answer{err: notYet}, discovery.Retry, []string{"after 10s", "NXDOMAIN; hint: look there", "attempt "}},
-		{"wrapped", answer{err: fmt.Errorf("source b: %w", notYet)}, discovery.Retry, []string{"after 10s: source b: NXDOMAIN"}},
-		{"too few", answer{peers: zone3(1)}, discovery.Retry, []string{"got 1 of 3", "etcd-0.example.com", "Parallel"}},
-		{"no pod", answer{peers: zone3(1)}, discovery.Retry, []string{"got 1 of 3"}},
+		{"negative", answer{err: notYet}, discovery.Retry, []string{"after 10s", "NXDOMAIN; gave up", "; hint: look there", "attempt "}},
+		{"wrapped", answer{err: fmt.Errorf("source b: %w", notYet)}, discovery.Retry, []string{"source b: NXDOMAIN; gave up", "after 10s"}},
+		{"too few", answer{peers: zone3(1)}, discovery.Retry, []string{"found 1 peer, but --size is 3", "etcd-0.example.com", "Parallel"}},
+		{"no pod", answer{peers: zone3(1)}, discovery.Retry, []string{"found 1 peer, but --size is 3"}},
 		{"seen by the source", answer{err: &discovery.Error{Kind: discovery.Retry, Msg: "short", Seen: zone3(2)}}, discovery.Retry, []string{"Parallel"}},
-		{"none", answer{}, discovery.Retry, []string{"got 0 of 3"}},
+		{"none", answer{}, discovery.Retry, []string{"found 0 peers, but --size is 3"}},
 		{"a bare error", answer{err: errors.New("boom")}, discovery.Retry, []string{"boom"}},
 		{"turns", answer{err: &discovery.Error{Kind: discovery.Retry, AtDeadline: discovery.Unusable, Msg: "loop"}}, discovery.Unusable, []string{"loop", "after 10s"}},
 	}
@@ -344,8 +344,8 @@ func TestAwaitFinal(t *testing.T) {
 		{"unusable", answer{err: &discovery.Error{Kind: discovery.Unusable, Msg: "bad"}}, discovery.Unusable, nil},
 		{"plugin", answer{err: &discovery.Error{Kind: discovery.Plugin, Msg: "bad"}}, discovery.Plugin, nil},
 		{"not self", answer{err: &discovery.Error{Kind: discovery.NotSelf, Msg: "bad"}}, discovery.NotSelf, nil},
-		{"too many", answer{peers: append(zone3(3), discovery.Peer{Host: "x.example.com", Port: 1, Addrs: zone3(1)[0].Addrs})}, discovery.Unusable, []string{"got 4 of 3", "x.example.com"}},
-		{"scheme", answer{peers: https}, discovery.Config, []string{"'http'", "https://etcd-0.example.com:2380"}},
+		{"too many", answer{peers: append(zone3(3), discovery.Peer{Host: "x.example.com", Port: 1, Addrs: zone3(1)[0].Addrs})}, discovery.Unusable, []string{"found 4 peers, but --size is 3", "x.example.com"}},
+		{"scheme", answer{peers: https}, discovery.Config, []string{"requires http;", "https://etcd-0.example.com:2380"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -373,7 +373,7 @@ func TestAwaitStale(t *testing.T) {
 				if tt.after > 0 && time.Since(start) >= tt.after {
 					return zone3(3), nil
 				}
-				return nil, &discovery.Error{Kind: discovery.Unusable, Msg: "got 4 of 3", Stale: min(tt.stale, max(tt.stale-time.Since(start), 1))} // as a cache counts
+				return nil, &discovery.Error{Kind: discovery.Unusable, Msg: "found 4 peers, but --size is 3", Stale: min(tt.stale, max(tt.stale-time.Since(start), 1))} // as a cache counts
 			})
 			_, err := discovery.Await(t.Context(), provider, discovery.AwaitOptions{Size: 3, AsSeen: tt.asSeen})
 			took := time.Since(start)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/etcdinit/etcdinit/discovery/internal/count"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 )
@@ -26,10 +27,8 @@ func Check(peers []Peer, size int) error {
 	if size > 0 && len(peers) > size {
 		return &Error{
 			Kind: Unusable, Stale: MaxTTL(peers), // a member may have just been replaced
-			Msg: fmt.Sprintf("got %d of %d peers: %s", len(peers), size, hosts(peers)),
-			Hints: []string{
-				"if two clusters share one name, give each a service name suffix (discovery-srv-name), or set --size to the total number of members",
-			},
+			Msg: count.Message(len(peers), size, "peer", "peers"), Details: []string{"peers: " + hosts(peers)},
+			Hints: count.Hints(len(peers), size),
 		}
 	}
 	for _, p := range peers {
@@ -43,8 +42,9 @@ func Check(peers []Peer, size int) error {
 	if len(peers) == 0 || len(peers) < size {
 		return &Error{
 			Kind: Retry,
-			Msg:  fmt.Sprintf("got %d of %s peers: %s", len(peers), atLeastOne(size), hosts(peers)),
-			Seen: peers,
+			Msg:  count.Message(len(peers), size, "peer", "peers"), Details: []string{"peers: " + hosts(peers)},
+			Hints: count.Hints(len(peers), size),
+			Seen:  peers,
 		}
 	}
 	if err := checkAddrs(peers); err != nil {
@@ -53,26 +53,31 @@ func Check(peers []Peer, size int) error {
 	return CheckStable(peers)
 }
 
-func atLeastOne(size int) string {
-	if size == 0 {
-		return "at least 1"
-	}
-	return strconv.Itoa(size)
+func unusable(format string, args ...any) *Error {
+	return &Error{Kind: Unusable, Msg: fmt.Sprintf(format, args...)}
 }
 
-func unusable(format string, args ...any) error {
-	return &Error{Kind: Unusable, Msg: fmt.Sprintf(format, args...)}
+// with adds evidence.
+func (e *Error) with(details ...string) *Error {
+	e.Details = append(e.Details, details...)
+	return e
+}
+
+// hint adds hints.
+func (e *Error) hint(hints ...string) *Error {
+	e.Hints = append(e.Hints, hints...)
+	return e
 }
 
 func checkPeer(p Peer) error {
 	if err := hosturl.CheckHost(p.Host); err != nil {
-		return unusable("peer %s: %v", label(p), err)
+		return unusable("peer %s has an invalid host", label(p)).with(err.Error())
 	}
 	if p.Port == 0 {
 		return unusable("peer %s: port 0 is not allowed", label(p))
 	}
 	if err := checkName(p.Name); err != nil {
-		return unusable("peer %s: %v", label(p), err)
+		return unusable("peer %s has an invalid name", label(p)).with(err.Error())
 	}
 	if len(p.PeerURLs) == 0 {
 		return unusable("peer %s has no peer URL", label(p))
@@ -80,15 +85,16 @@ func checkPeer(p Peer) error {
 	for _, raw := range slices.Concat(p.PeerURLs, p.ClientURLs) {
 		u, err := hosturl.Parse(raw)
 		if err != nil {
-			return unusable("peer %s: URL %q: %v", label(p), raw, err)
+			return unusable("peer %s has an invalid URL", label(p)).with(fmt.Sprintf("URL %q: %v", raw, err))
 		}
 		if u.String() != raw {
-			return unusable("peer %s: URL %q must be written %q", label(p), raw, u)
+			return unusable("peer %s has an invalid URL", label(p)).with(fmt.Sprintf("URL %q must be written %q", raw, u))
 		}
 	}
 	site := hosturl.Join(p.Host, p.Port)
 	if !slices.ContainsFunc(p.PeerURLs, func(u string) bool { return strings.HasSuffix(u, "://"+site) }) {
-		return unusable("peer %s: none of its peer URLs %s is on %s", label(p), strings.Join(p.PeerURLs, ", "), site)
+		return unusable("peer %s has no peer URL on its host and port", label(p)).
+			with("expected: "+site, "peer URLs: "+strings.Join(p.PeerURLs, ", "))
 	}
 	return nil
 }
@@ -117,19 +123,20 @@ func checkUnique(peers []Peer) error {
 	for _, p := range peers {
 		site := hosturl.Join(p.Host, p.Port)
 		if q, ok := sites[site]; ok {
-			return unusable("%s is listed twice, as %s (%s) and as %s (%s)",
-				site, q.Name, strings.Join(q.PeerURLs, ", "), p.Name, strings.Join(p.PeerURLs, ", "))
+			return unusable("%s is listed twice", site).
+				with(q.Name+": "+strings.Join(q.PeerURLs, ", "), p.Name+": "+strings.Join(p.PeerURLs, ", "))
 		}
 		sites[site] = p
 		if q, ok := names[strings.ToLower(p.Name)]; ok {
-			return unusable("two peers have the name %s: %s and %s; give each member its own host name or name",
-				p.Name, hosturl.Join(q.Host, q.Port), site)
+			return unusable("two peers have the name %s", p.Name).with("peers: " + hosturl.Join(q.Host, q.Port) + " and " + site).
+				hint("give each member its own host name or name")
 		}
 		names[strings.ToLower(p.Name)] = p
 		for _, u := range slices.Concat(p.PeerURLs, p.ClientURLs) {
 			if q, ok := urls[u]; ok {
 				if q.Name == p.Name {
-					return unusable("peer %s has the same URL, %s, for peers and for clients: a peer's record needs the port of listen-peer-urls, a client's record the port of listen-client-urls", label(p), u)
+					return unusable("a peer has the same URL, %s, for peers and for clients", u).with("peer: " + label(p)).
+						hint("use the port of listen-peer-urls in the peer record, and that of listen-client-urls in the client record")
 				}
 				return unusable("peers %s and %s have the same URL %s", q.Name, p.Name, u)
 			}
@@ -149,11 +156,12 @@ func checkAddrs(peers []Peer) error {
 		}
 	}
 	if len(missing) > 0 {
-		return &Error{
-			Kind: Retry,
-			Msg:  fmt.Sprintf("no address for %s; have %s", strings.Join(missing, ", "), cmp.Or(strings.Join(found, ", "), "none")),
-			Seen: peers,
+		e := &Error{Kind: Retry, Msg: "no address for " + missing[0], Seen: peers}
+		if len(missing) > 1 {
+			e.Msg += fmt.Sprintf(" and %d more", len(missing)-1)
+			e.with("no address: " + strings.Join(missing, ", "))
 		}
+		return e.with("resolved: " + cmp.Or(strings.Join(found, ", "), "none"))
 	}
 	if err := checkSpecial(peers); err != nil {
 		return err
@@ -180,8 +188,8 @@ func checkSpecial(peers []Peer) error {
 		}
 	}
 	if len(loops) > 0 && !all {
-		return unusable("a loopback address cannot be a member's address: %s; if it comes from /etc/hosts, remove it there; all peers: %s",
-			strings.Join(loops, ", "), table(peers))
+		return unusable("a loopback address cannot be a member's address").
+			with("loopback: "+strings.Join(loops, ", "), "all peers: "+table(peers)).hint("if it comes from /etc/hosts, remove it there")
 	}
 	return nil
 }
@@ -205,12 +213,15 @@ func checkShared(peers []Peer) error {
 	at := slices.MinFunc(shared, netip.AddrPort.Compare)
 	if n := len(peers); n > 2 && len(owners[at]) == n {
 		if !slices.ContainsFunc(peers, func(p Peer) bool { return len(p.Addrs) < 2 }) {
-			return unusable("all %d members also have the address %s: if it is a virtual address, or that of a bridge on every host, remove it from the records; all peers: %s", n, at.Addr(), table(peers))
+			return unusable("all %d members also have the address %s", n, at.Addr()).with("all peers: " + table(peers)).
+				hint("if it is a virtual address, or that of a bridge on every host, remove it from the records")
 		}
-		return unusable("all %d targets resolve to %s: check for a wildcard record (%s)", n, at.Addr(), hosts(peers))
+		return unusable("all %d targets resolve to %s", n, at.Addr()).with("targets: " + hosts(peers)).hint("check for a wildcard record")
 	}
-	return &Error{Kind: Unusable, Stale: MaxTTL(peers), Msg: fmt.Sprintf("ambiguous: %s are all %s; each member needs its own address or port; all peers: %s", // one may have the other's old address
-		hosts(owners[at]), at, table(peers))}
+	e := unusable("ambiguous: %d peers have the address %s", len(owners[at]), at).
+		with("same address: "+hosts(owners[at]), "all peers: "+table(peers)).hint("each member needs its own address or port")
+	e.Stale = MaxTTL(peers) // one peer may have the other's old address
+	return e
 }
 
 // label is the name of a peer in messages.

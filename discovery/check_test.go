@@ -49,9 +49,9 @@ func TestCheck(t *testing.T) {
 	}{
 		{"complete", 3, nil, ok, nil},
 		{"any size", 0, nil, ok, nil},
-		{"too few", 5, nil, retry, []string{"got 3 of 5", "etcd-0.example.com, etcd-1.example.com, etcd-2.example.com"}},
-		{"too many", 2, nil, unusable, []string{"got 3 of 2", "etcd-0.example.com, etcd-1.example.com, etcd-2.example.com", "service name suffix"}},
-		{"too many, and bad", 2, func(p []discovery.Peer) { p[0].Port = 0 }, unusable, []string{"got 3 of 2"}},
+		{"too few", 5, nil, retry, []string{"found 3 peers, but --size is 5", "etcd-0.example.com, etcd-1.example.com, etcd-2.example.com"}},
+		{"too many", 2, nil, unusable, []string{"found 3 peers, but --size is 2", "etcd-0.example.com, etcd-1.example.com, etcd-2.example.com", "set --size to 3"}},
+		{"too many, and bad", 2, func(p []discovery.Peer) { p[0].Port = 0 }, unusable, []string{"found 3 peers, but --size is 2"}},
 		{"too few, and bad", 5, func(p []discovery.Peer) { p[0].Port = 0 }, unusable, []string{"port 0"}},
 		{"no host", 3, func(p []discovery.Peer) { p[0].Host = "" }, unusable, []string{"host is empty"}},
 		{"illegal host", 3, func(p []discovery.Peer) { p[0].Host = "a b" }, unusable, []string{`' '`}},
@@ -69,7 +69,7 @@ func TestCheck(t *testing.T) {
 		{"same client URL", 3, func(p []discovery.Peer) { p[1].ClientURLs = p[0].ClientURLs }, unusable, []string{"http://etcd-0.example.com:2379"}},
 		{"peer URL is client URL", 3, func(p []discovery.Peer) { p[1].ClientURLs = p[1].PeerURLs }, unusable, []string{"for peers and for clients"}},
 		{"no URL", 3, func(p []discovery.Peer) { p[1].PeerURLs = nil }, unusable, []string{"no peer URL"}},
-		{"URL of another host", 3, func(p []discovery.Peer) { p[1].PeerURLs = []string{"http://x.example.com:2380"} }, unusable, []string{"none of its peer URLs"}},
+		{"URL of another host", 3, func(p []discovery.Peer) { p[1].PeerURLs = []string{"http://x.example.com:2380"} }, unusable, []string{"no peer URL on its host and port"}},
 		{"URL with path", 3, func(p []discovery.Peer) { p[1].PeerURLs[0] += "/x" }, unusable, []string{"a path"}},
 		{"URL without port", 3, func(p []discovery.Peer) { p[1].PeerURLs[0] = "http://etcd-1.example.com" }, unusable, []string{"no port"}},
 		{"client URL with path", 3, func(p []discovery.Peer) { p[1].ClientURLs[0] += "/" }, unusable, []string{"a path"}},
@@ -81,7 +81,7 @@ func TestCheck(t *testing.T) {
 		{"same address, other port", 3, all(set(1, "192.0.2.10"), func(p []discovery.Peer) {
 			p[1].Port, p[1].PeerURLs = 2381, []string{"http://etcd-1.example.com:2381"}
 		}), ok, nil},
-		{"wildcard", 3, all(set(0, "203.0.113.9"), set(1, "203.0.113.9"), set(2, "203.0.113.9")), unusable, []string{"all 3 targets resolve to 203.0.113.9: check for a wildcard record"}},
+		{"wildcard", 3, all(set(0, "203.0.113.9"), set(1, "203.0.113.9"), set(2, "203.0.113.9")), unusable, []string{"all 3 targets resolve to 203.0.113.9", "check for a wildcard record"}},
 		{"a virtual address", 3, all(set(0, "203.0.113.9", "192.0.2.10"), set(1, "203.0.113.9", "192.0.2.11"), set(2, "203.0.113.9", "192.0.2.12")), unusable, []string{"all 3 members also have the address 203.0.113.9", "remove it from the records"}},
 		{"loopback", 3, set(0, "127.0.1.1"), unusable, []string{"loopback", "/etc/hosts", "etcd-0.example.com=127.0.1.1"}},
 		{"loopback beside", 3, set(0, "127.0.1.1", "192.0.2.10"), unusable, []string{"loopback"}},

@@ -110,8 +110,9 @@ type Registry map[string]Factory
 func (r Registry) Open(source string, env Env) (Provider, error) {
 	bad := func(format string, args ...any) (Provider, error) {
 		return nil, &Error{
-			Kind: Config,
-			Msg:  fmt.Sprintf("discovery source %q: ", shown(source)) + fmt.Sprintf(format, args...),
+			Kind:    Config,
+			Msg:     fmt.Sprintf("invalid discovery source %q", shown(source)),
+			Details: []string{fmt.Sprintf(format, args...)},
 		}
 	}
 	known := strings.Join(slices.Sorted(maps.Keys(r)), ", ")
@@ -132,7 +133,10 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 	}
 	u, err := url.Parse(source)
 	if err != nil && strings.Contains(source, "@") { // source and err may show a part of a password
-		return nil, &Error{Kind: Config, Msg: "the discovery source " + scheme + ":… is not a valid URL; user and password are not allowed in a source"}
+		return nil, &Error{
+			Kind: Config, Msg: "the discovery source " + scheme + ":… is not a valid URL",
+			Hints: []string{"user and password are not allowed in a source"},
+		}
 	}
 	if err != nil {
 		return bad("%v", hosturl.Cause(err))

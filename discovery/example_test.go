@@ -49,5 +49,5 @@ func ExampleRegistry_Open() {
 	_, err := registry.Open("dnssrv://example.org", discovery.Env{})
 	fmt.Println(err)
 	// Output:
-	// discovery source "dnssrv://example.org": unknown scheme "dnssrv"; known schemes: srv, static
+	// invalid discovery source "dnssrv://example.org"; unknown scheme "dnssrv"; known schemes: srv, static
 }

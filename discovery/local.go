@@ -94,7 +94,7 @@ func parseChoice(text string) (choice, error) {
 		addr, addrErr := netip.ParseAddr(what)
 		switch {
 		case what == "" || strings.Contains(what, "/") && err != nil:
-			return c, &Error{Kind: Config, Msg: fmt.Sprintf("interface %q: %q is neither an interface nor a network like 10.0.0.0/8", text, word)}
+			return c, &Error{Kind: Config, Msg: fmt.Sprintf("--interface: %q is neither an interface nor a network like 10.0.0.0/8", word)}
 		case err == nil:
 			*networks = append(*networks, prefix.Masked())
 		case addrErr == nil:
@@ -135,14 +135,15 @@ func (c choice) of(all []hostInterface) ([]netip.Addr, error) {
 		if !slices.Contains(names, name) {
 			return nil, &Error{
 				Kind: Retry, AtDeadline: Config,
-				Msg: fmt.Sprintf("there is no interface %q; this host has %s", name, strings.Join(names, ", ")),
+				Msg: fmt.Sprintf("there is no interface %q", name), Details: []string{"this host has: " + strings.Join(names, ", ")},
 			}
 		}
 	}
 	if c.text != "" && len(out) == 0 {
 		return nil, &Error{
 			Kind: Retry, AtDeadline: Config,
-			Msg: fmt.Sprintf("no address of this host is in %q; it has %s", c.text, addrList(sortedAddrs(passed))),
+			Msg:     fmt.Sprintf("no address of this host is in %q", c.text),
+			Details: []string{"this host has: " + addrList(sortedAddrs(passed))},
 		}
 	}
 	return sortedAddrs(out), nil

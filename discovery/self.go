@@ -27,6 +27,8 @@ type Local struct {
 	Interfaces func() map[netip.Addr]string
 }
 
+const selfHint = "set the member name explicitly with --self-name, or its address with --self-ip"
+
 // MatchSelf finds which of the peers this host is. Peers must have passed
 // Check.
 //
@@ -51,15 +53,15 @@ func MatchSelf(peers []Peer, local Local) (int, error) {
 		return m.byURL(advertised)
 	}
 	if len(matches) == 0 {
-		return 0, m.fail("no peer has a local address", "; set the member name explicitly with --self-name, or its address with --self-ip")
+		return 0, m.fail("no peer has a local address").hint(selfHint)
 	}
 	matches = m.breakTies(matches)
 	if len(matches) > 1 {
 		list := phrase.List(matches, " and ", func(i int) string {
 			return fmt.Sprintf("%s (%s)", peers[i].Name, m.where(common(peers[i].Addrs, m.mine)))
 		})
-		return 0, m.fail("ambiguous: this host is "+list,
-			"; set the member name explicitly with --self-name, or its address with --self-ip, or exclude an interface or address with --interface")
+		return 0, m.fail(fmt.Sprintf("ambiguous: this host has the addresses of %d peers", len(matches)), "matches: "+list).
+			hint(selfHint, "or exclude an interface or address with --interface")
 	}
 	return matches[0], m.contradiction(matches[0], "its addresses")
 }
@@ -85,9 +87,9 @@ func Swapped(peers []Peer, self int, local Local) error {
 			continue
 		}
 		q := peers[self]
-		return m.fail(fmt.Sprintf("this host's name is %q, which is %s=%s, but by its addresses it is %s=%s: the records may be old, or the two addresses are swapped",
-			local.Hostname, plain(p.Name), addrList(p.Addrs), plain(q.Name), addrList(q.Addrs)),
-			"; correct the records or the host name, or set --self-name or --self-ip")
+		return m.fail(fmt.Sprintf("this host's name is %q, but by its addresses it is %s", local.Hostname, plain(q.Name))).hint(
+			"the records may be old, or the two addresses are swapped: correct the records or the host name",
+			"or set --self-name or --self-ip")
 	}
 	return nil
 }
@@ -133,9 +135,10 @@ func (m matcher) byName() (int, error) {
 	case 1:
 		return found[0], m.contradiction(found[0], "--self-name")
 	case 0:
-		return 0, m.fail(fmt.Sprintf("no peer has the name %q (--self-name)", m.local.Name), "")
+		return 0, m.fail(fmt.Sprintf("no peer has the name %q (--self-name)", m.local.Name))
 	}
-	return 0, m.fail(fmt.Sprintf("ambiguous: %d peers have the name %q (--self-name), give the complete host name", len(found), m.local.Name), "")
+	return 0, m.fail(fmt.Sprintf("ambiguous: %d peers have the name %q (--self-name)", len(found), m.local.Name)).
+		hint("set --self-name to the complete host name")
 }
 
 // contradiction refuses etcd's name if it is another peer's.
@@ -144,10 +147,8 @@ func (m matcher) contradiction(self int, by string) error {
 	if len(hinted) == 0 || slices.Contains(hinted, self) {
 		return nil
 	}
-	p, q := m.peers[self], m.peers[hinted[0]]
-	return m.fail(fmt.Sprintf("etcd's name is %q, which is %s=%s, but by %s this host is %s=%s",
-		m.local.NameHint, q.Name, addrList(q.Addrs), by, p.Name, addrList(p.Addrs)),
-		"; remove the name from etcd's configuration, or start this volume on its own host")
+	return m.fail(fmt.Sprintf("etcd's name is %q, but by %s this host is %s", m.local.NameHint, by, m.peers[self].Name)).
+		hint("remove the name from etcd's configuration, or start this volume on its own host")
 }
 
 func (m matcher) byAddr() []int {
@@ -205,15 +206,15 @@ func (m matcher) advertised() []int {
 // byURL identifies this host by its advertised URLs alone. It refuses them if anything suggests
 // that they were written for another host.
 func (m matcher) byURL(advertised []int) (int, error) {
-	const hint = "; set initial-advertise-peer-urls to this member's own URL on each host"
+	const hint = "set initial-advertise-peer-urls to this member's own URL on each host"
 	if len(advertised) > 1 {
 		names := phrase.List(advertised, " and ", func(i int) string { return m.peers[i].Name })
-		return 0, m.fail("ambiguous: initial-advertise-peer-urls has the URLs of "+names, hint)
+		return 0, m.fail("ambiguous: initial-advertise-peer-urls has the URLs of several peers", "matches: "+names).hint(hint)
 	}
 	self := advertised[0]
 	if named := m.byHostname(); len(named) > 0 && !slices.Contains(named, self) {
 		return 0, m.fail(fmt.Sprintf("initial-advertise-peer-urls is the URL of %s, but this host is named like %s",
-			m.peers[self].Name, m.peers[named[0]].Name), hint)
+			m.peers[self].Name, m.peers[named[0]].Name)).hint(hint)
 	}
 	return self, m.contradiction(self, "initial-advertise-peer-urls")
 }
@@ -239,14 +240,15 @@ func (m matcher) named(s string) []int {
 	return first
 }
 
-func (m matcher) fail(what, advice string) error {
+// fail returns a NotSelf error that lists the local addresses and the peers after the details.
+func (m matcher) fail(msg string, details ...string) *Error {
 	local := addrList(m.mine)
 	if m.local.Explicit.IsValid() {
 		local += " (--self-ip)"
 	} else if len(m.local.Addrs) > len(m.mine) {
 		local += fmt.Sprintf(" (and %s, which do not count)", addrList(without(m.local.Addrs, m.mine)))
 	}
-	return &Error{Kind: NotSelf, Msg: fmt.Sprintf("%s: local %s; peers %s%s", what, local, table(m.peers), advice)}
+	return &Error{Kind: NotSelf, Msg: msg, Details: append(details, "local: "+local, "peers: "+table(m.peers))}
 }
 
 // where lists addresses with their interfaces.

@@ -56,7 +56,7 @@ func TestMatchSelf(t *testing.T) {
 		{"none", zone, discovery.Local{Addrs: addrs("192.0.2.99 2001:db8::99")}, "", []string{
 			"192.0.2.99,2001:db8::99", "etcd-0=192.0.2.10", "etcd-1=192.0.2.11", "etcd-2=192.0.2.12", "set the member name explicitly", "--self-name", "--self-ip",
 		}},
-		{"no address at all", zone, discovery.Local{}, "", []string{"local none"}},
+		{"no address at all", zone, discovery.Local{}, "", []string{"local: none"}},
 		{"on the second interface", zone, discovery.Local{Addrs: addrs("127.0.0.1 10.0.0.5 192.0.2.11")}, "etcd-1", nil},
 		{"NAT", nat, discovery.Local{Addrs: addrs("10.0.0.10")}, "", []string{"set the member name explicitly", "--self-name", "--self-ip", "10.0.0.10", "etcd-0=203.0.113.10"}},
 		{"NAT with a name", nat, discovery.Local{Addrs: addrs("10.0.0.10"), Name: "etcd-0"}, "etcd-0", nil},
@@ -99,16 +99,16 @@ func TestMatchSelf(t *testing.T) {
 		{"the port against etcd's name", shared, discovery.Local{Addrs: addrs("192.0.2.10"), Ports: []uint16{2380}, NameHint: "etcd-b"}, "", []string{`"etcd-b"`}},
 		{"etcd's name agrees", zone, discovery.Local{Addrs: addrs("192.0.2.10"), NameHint: "ETCD-0"}, "etcd-0", nil},
 		{"etcd's name is another peer's", zone, discovery.Local{Addrs: addrs("192.0.2.10"), NameHint: "etcd-1"}, "", []string{
-			`etcd's name is "etcd-1"`, "etcd-1=192.0.2.11", "etcd-0=192.0.2.10", "local 192.0.2.10",
+			`etcd's name is "etcd-1"`, "etcd-1=192.0.2.11", "etcd-0=192.0.2.10", "local: 192.0.2.10",
 		}},
 		{"no member has etcd's name", zone, discovery.Local{Addrs: addrs("192.0.2.10"), NameHint: "controller", Hostname: "controller"}, "etcd-0", nil},
 		{"etcd's name against --self-name", zone, discovery.Local{Addrs: addrs("192.0.2.10"), Name: "etcd-0", NameHint: "etcd-1"}, "", []string{"by --self-name"}},
-		{"loopback does not count", zone, discovery.Local{Addrs: addrs("127.0.0.1")}, "", []string{"local none (and 127.0.0.1, which do not count)"}},
+		{"loopback does not count", zone, discovery.Local{Addrs: addrs("127.0.0.1")}, "", []string{"local: none (and 127.0.0.1, which do not count)"}},
 		{"loopback counts if all are", loop, discovery.Local{Addrs: addrs("127.0.0.2 192.0.2.1")}, "b", nil},
 		{"loopback of one peer only", append(slices.Clone(loop), zone[0]), discovery.Local{Addrs: addrs("127.0.0.1")}, "", nil},
 		{"link-local never", []string{"a a.example.com fe80::1"}, discovery.Local{Addrs: addrs("fe80::1%eth0")}, "", []string{"do not count"}},
 		{"mapped IPv4", zone, discovery.Local{Addrs: addrs("::ffff:192.0.2.12")}, "etcd-2", nil},
-		{"no peers", nil, discovery.Local{Addrs: addrs("127.0.0.1")}, "", []string{"peers none"}},
+		{"no peers", nil, discovery.Local{Addrs: addrs("127.0.0.1")}, "", []string{"peers: none"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

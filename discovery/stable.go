@@ -25,8 +25,9 @@ func CheckStable(peers []Peer) error {
 			continue
 		}
 		if why := unstable(strings.ToLower(named(p)), p, peers, shared); why != "" {
-			return unusable("peer %s=%s is named after %s, so it would become another member when that changes: %s",
-				label(p), addrList(p.Addrs), why, wayOut(p, shared))
+			return unusable("a peer is named after %s", why).
+				with("peer: "+label(p)+"="+addrList(p.Addrs), "it would become another member when that value changes").
+				hint(stableNameHint(p, shared))
 		}
 	}
 	return nil
@@ -63,7 +64,7 @@ func sharedLabels(peers []Peer) int {
 // unstable says which changing value a name is made from; "" if it seems stable.
 func unstable(name string, p Peer, peers []Peer, shared int) string {
 	for _, a := range p.Addrs {
-		if slices.ContainsFunc(spellings(a), func(s string) bool { return holds(name, s) }) {
+		if slices.ContainsFunc(spellings(a), func(s string) bool { return containsSpelling(name, s) }) {
 			return "its address " + a.String()
 		}
 	}
@@ -103,9 +104,9 @@ func isAddress(label string) bool {
 
 const hexDigits = "0123456789abcdef"
 
-// holds reports whether a spelling is a separate part of a name, and not inside a longer
+// containsSpelling reports whether a spelling is a separate part of a name, and not inside a longer
 // number.
-func holds(name, spelled string) bool {
+func containsSpelling(name, spelled string) bool {
 	name = strings.NewReplacer(".", "-", "_", "-").Replace(name)
 	more := hexDigits[:10]
 	if strings.ContainsAny(spelled, hexDigits[10:]) {
@@ -235,9 +236,9 @@ func patterned(word string, place, at int, peers []Peer) bool {
 	return alike > 1
 }
 
-// wayOut says what to do about an unstable name, depending on where it comes from. The last
+// stableNameHint suggests what to do about an unstable name, depending on where it comes from. The last
 // shared labels of the host are the domain.
-func wayOut(p Peer, shared int) string {
+func stableNameHint(p Peer, shared int) string {
 	labels := strings.Split(p.Host, ".")
 	switch {
 	case inConsul(labels):

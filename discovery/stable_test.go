@@ -44,7 +44,7 @@ func TestStableNames(t *testing.T) {
 
 		{"hexadecimal", "c000020a.addr.dc1.consul c000020b.addr.dc1.consul", nil, "NODE.node.DC.consul"},
 		{"hexadecimal, IPv6", "20010db8000000000000000000000010.addr.dc1.consul", []string{"2001:db8::10"}, "its address 2001:db8::10"},
-		{"dashed", "192-0-2-10.example.com etcd-1.example.com", nil, "its address 192.0.2.10, so"},
+		{"dashed", "192-0-2-10.example.com etcd-1.example.com", nil, "its address 192.0.2.10;"},
 		{"dashed, of another address", "10-9-8-7.example.com 10-9-8-8.example.com", nil, "an address (10-9-8-7)"},
 		{"dashed, with a prefix", "ip-10-0-0-1.ec2.internal ip-10-0-0-2.ec2.internal", nil, "an address (ip-10-0-0-1)"},
 		{"dashed, in a longer name", "etcd-192-0-2-10.nip.io etcd-192-0-2-11.nip.io", nil, "its address"},

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/discovery/internal/count"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
@@ -90,7 +91,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	pass, err := p.dns.Pass()
 	if err != nil {
-		return nil, discovery.Named(p.host, err)
+		return nil, resolve.AsError(err, "looking for: "+p.host)
 	}
 	hosts, err := pass.Hosts(ctx, []string{p.host})
 	if err != nil {
@@ -103,12 +104,13 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	addrs := name.Addrs
 	if n := p.env.Size; len(addrs) < n {
 		e := &discovery.Error{
-			Kind: discovery.Retry,
-			Msg:  fmt.Sprintf("got %d of %d addresses for %s: %s", len(addrs), n, p.host, join(addrs)),
+			Kind:    discovery.Retry,
+			Msg:     p.host + ": " + count.Message(len(addrs), n, "address", "addresses"),
+			Details: []string{"addresses: " + join(addrs)}, Hints: count.Hints(len(addrs), n),
 			Seen: p.byAddress(addrs, 0),
 		}
 		if len(addrs) == 1 && p.env.Kubernetes(p.host) {
-			e.Hints = append(e.Hints, "if that is the virtual address of the Service, the Service is not headless: it needs clusterIP: None")
+			e.Hints = slices.Insert(e.Hints, 0, "if that is the virtual address of the Service, the Service is not headless: it needs clusterIP: None")
 		}
 		return nil, e
 	}
@@ -152,12 +154,13 @@ func (p *provider) reverse(ctx context.Context, pass *resolve.Pass, addrs []neti
 	wg.Wait()
 	found := map[netip.Addr]resolve.Answer{}
 	var named, unnamed []string
+	var negative resolve.Answer
 	for i, a := range addrs {
 		if errs[i] != nil {
-			return nil, discovery.Named("the name of "+a.String(), errs[i])
+			return nil, resolve.AsError(errs[i], "looking for: the name of "+a.String())
 		}
 		if answers[i].Outcome != resolve.Found {
-			unnamed = append(unnamed, fmt.Sprintf("%s (%s)", a, answers[i].Said()))
+			unnamed, negative = append(unnamed, a.String()), answers[i]
 			continue
 		}
 		found[a] = answers[i]
@@ -169,12 +172,12 @@ func (p *provider) reverse(ctx context.Context, pass *resolve.Pass, addrs []neti
 	case len(named) == 0 && p.names == auto:
 		return nil, nil // the second possible answer
 	}
-	msg := "no reverse name for " + strings.Join(unnamed, ", ")
+	details := []string{"no name: " + strings.Join(unnamed, ", "), "answer: " + negative.Summary()}
 	if len(named) > 0 {
-		msg += "; have " + strings.Join(named, " ")
+		details = append(details, "named: "+strings.Join(named, " "))
 	}
 	return nil, &discovery.Error{
-		Kind: discovery.Retry, Msg: msg,
+		Kind: discovery.Retry, Msg: fmt.Sprintf("no reverse name for %d of %d addresses", len(unnamed), len(addrs)), Details: details,
 		Hints: []string{"if some members never get a PTR record, " + byAddressHint},
 	}
 }
@@ -205,7 +208,7 @@ func (p *provider) byName(ctx context.Context, pass *resolve.Pass, addrs []netip
 	}
 	hosts, err := pass.Hosts(ctx, ask)
 	if err != nil {
-		e := discovery.Named("the reverse names of "+p.host+"'s addresses", err)
+		e := resolve.AsError(err, "looking up: the reverse names of "+p.host+"'s addresses")
 		e.Hints = append(e.Hints, byAddressHint)
 		return nil, e
 	}
@@ -231,10 +234,13 @@ func (p *provider) byName(ctx context.Context, pass *resolve.Pass, addrs []netip
 		if p.env.Kubernetes(p.host) {
 			advice = "the service is not headless, it needs clusterIP: None"
 		}
-		return nil, unusable("%s has only the address %s, whose name is %s: %s", p.host, join(addrs), peers[0].Host, advice)
+		return nil, &discovery.Error{
+			Kind: discovery.Unusable, Msg: fmt.Sprintf("%s has only the address %s", p.host, join(addrs)),
+			Details: []string{"reverse name: " + peers[0].Host}, Hints: []string{advice},
+		}
 	}
-	if err := p.options.CheckStable(peers); err != nil {
-		return peers, unusable("the PTR records of %s's addresses: %v", p.host, err)
+	if err := p.options.CheckStable(peers, "names from: the PTR records of "+p.host+"'s addresses"); err != nil {
+		return peers, err
 	}
 	return peers, nil
 }
@@ -255,12 +261,17 @@ func (p *provider) choose(a netip.Addr, names []string, hosts map[string]resolve
 	case 0:
 		list := phrase.List(names, " ", func(name string) string { return name + "=" + join(hosts[name].Addrs) })
 		return "", &discovery.Error{
-			Kind:  discovery.Retry,
-			Msg:   fmt.Sprintf("the reverse name of %s does not lead back to it: %s", a, list),
-			Hints: []string{byAddressHint},
+			Kind:    discovery.Retry,
+			Msg:     fmt.Sprintf("the reverse name of %s does not lead back to it", a),
+			Details: []string{"names: " + list},
+			Hints:   []string{byAddressHint},
 		}
 	}
-	return "", unusable("%s has several names that lead back to it, %s, and none of them alone is below %s; leave one PTR record", a, strings.Join(back, ", "), p.host)
+	return "", &discovery.Error{
+		Kind: discovery.Unusable, Msg: fmt.Sprintf("%s has several names that lead back to it", a),
+		Details: []string{"names: " + strings.Join(back, ", "), "none of them alone is below " + p.host},
+		Hints:   []string{"leave one PTR record"},
+	}
 }
 
 // unnamed is the set if no address has a name.
@@ -276,9 +287,12 @@ func (p *provider) unnamed(addrs []netip.Addr, ttl time.Duration) ([]discovery.P
 
 // oneFamily makes a peer from each address. It refuses a mix of IPv4 and IPv6, where two
 // addresses may belong to one member.
-func (p *provider) oneFamily(addrs []netip.Addr, ttl time.Duration, why, way string) ([]discovery.Peer, error) {
+func (p *provider) oneFamily(addrs []netip.Addr, ttl time.Duration, reason, hint string) ([]discovery.Peer, error) {
 	if slices.ContainsFunc(addrs, netip.Addr.Is4) && slices.ContainsFunc(addrs, netip.Addr.Is6) {
-		return nil, unusable("%s has addresses of both families, and %s: %s; %s", p.host, why, join(addrs), way)
+		return nil, &discovery.Error{
+			Kind: discovery.Unusable, Msg: p.host + " has addresses of both families",
+			Details: []string{"addresses: " + join(addrs), reason}, Hints: []string{hint},
+		}
 	}
 	return p.byAddress(addrs, ttl), nil
 }

@@ -61,17 +61,17 @@ func TestDiscover(t *testing.T) {
 		{
 			name: "one reverse name missing", size: 3, source: "dns://etcd.example.org",
 			zone: forward3 + arpa + "10 5 PTR a.example.org.\n11 5 PTR b.example.org.\n",
-			kind: discovery.Retry, errs: []string{"no reverse name for 192.0.2.12 (NXDOMAIN", "have 192.0.2.10=a.example.org 192.0.2.11=b.example.org", "names=address"},
+			kind: discovery.Retry, errs: []string{"no name: 192.0.2.12; answer: NXDOMAIN", "named: 192.0.2.10=a.example.org 192.0.2.11=b.example.org", "names=address"},
 		},
 		{
 			name: "names demanded", size: 3, source: "dns://etcd.example.org?names=reverse",
 			zone: forward3 + arpa,
-			kind: discovery.Retry, errs: []string{"no reverse name for 192.0.2.10"},
+			kind: discovery.Retry, errs: []string{"no name: 192.0.2.10"},
 		},
 		{
 			name: "a name that leads elsewhere", size: 3, source: "dns://etcd.example.org",
 			zone: forward3 + arpa + "10 5 PTR b.example.org.\n11 5 PTR b.example.org.\n12 5 PTR c.example.org.\n",
-			kind: discovery.Retry, errs: []string{"the reverse name of 192.0.2.10 does not lead back to it: b.example.org=192.0.2.11"},
+			kind: discovery.Retry, errs: []string{"the reverse name of 192.0.2.10 does not lead back to it; names: b.example.org=192.0.2.11"},
 		},
 		{
 			name: "a name that leads nowhere", size: 3, source: "dns://etcd.example.org",
@@ -81,11 +81,11 @@ func TestDiscover(t *testing.T) {
 		{
 			name: "too few", size: 3, source: "dns://etcd.example.org",
 			zone: "$ORIGIN example.org.\n" + soa + "etcd 30 A 192.0.2.10\netcd 30 A 192.0.2.11\n",
-			kind: discovery.Retry, errs: []string{"got 2 of 3 addresses for etcd.example.org: 192.0.2.10, 192.0.2.11"},
+			kind: discovery.Retry, errs: []string{"etcd.example.org: found 2 addresses, but --size is 3; addresses: 192.0.2.10, 192.0.2.11"},
 		},
 		{
 			name: "too many", size: 2, source: "dns://etcd.example.org?names=address", zone: forward3,
-			kind: discovery.Unusable, errs: []string{"got 3 of 2 peers"},
+			kind: discovery.Unusable, errs: []string{"found 3 peers, but --size is 2"},
 		},
 		{
 			name: "no such name", size: 3, source: "dns://etcd.example.org", zone: "$ORIGIN example.org.\n" + soa,
@@ -118,7 +118,7 @@ $ORIGIN 0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa.
 		{
 			name: "both families, no names", size: 1, source: "dns://etcd.example.org",
 			zone: "$ORIGIN example.org.\n" + soa + "etcd 30 A 192.0.2.10\netcd 30 AAAA 2001:db8::10\n" + arpa,
-			kind: discovery.Unusable, errs: []string{"both families, and none has a name", "family=4"},
+			kind: discovery.Unusable, errs: []string{"both families", "none has a name", "family=4"},
 		},
 		{
 			name: "one family of two", size: 1, source: "dns://etcd.example.org?family=6",
@@ -133,7 +133,7 @@ $ORIGIN 0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa.
 		{
 			name: "not headless", size: 3, source: "dns://etcd.ns1.svc.cluster.local",
 			zone: "$ORIGIN ns1.svc.cluster.local.\n" + soa + "etcd 30 A 192.0.2.77\n" + arpa + "77 30 PTR etcd.ns1.svc.cluster.local.\n",
-			kind: discovery.Retry, errs: []string{"got 1 of 3 addresses", "clusterIP: None"},
+			kind: discovery.Retry, errs: []string{"found 1 address, but --size is 3", "clusterIP: None"},
 		},
 		{
 			name: "not headless, size unknown", source: "dns://etcd.ns1.svc.cluster.local",
@@ -150,13 +150,13 @@ $ORIGIN 0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa.
 			name: "two names and no reason to prefer one", size: 1, source: "dns://etcd.example.org",
 			zone: "$ORIGIN example.org.\n" + soa + "etcd 30 A 192.0.2.10\na 30 A 192.0.2.10\nb 30 A 192.0.2.10\n" +
 				arpa + "10 30 PTR a.example.org.\n10 30 PTR b.example.org.\n",
-			kind: discovery.Unusable, errs: []string{"several names that lead back to it, a.example.org, b.example.org"},
+			kind: discovery.Unusable, errs: []string{"several names that lead back to it; names: a.example.org, b.example.org"},
 		},
 		{
 			name: "pods without host names", size: 1, source: "dns://etcd.example.org",
 			zone: "$ORIGIN example.org.\n" + soa + "etcd 30 A 192.0.2.10\n192-0-2-10.etcd 30 A 192.0.2.10\n" +
 				arpa + "10 30 PTR 192-0-2-10.etcd.example.org.\n",
-			kind: discovery.Unusable, errs: []string{"192-0-2-10.etcd.example.org=192.0.2.10 is named after its address", "hash-names=allow"},
+			kind: discovery.Unusable, errs: []string{"192-0-2-10.etcd.example.org=192.0.2.10", "is named after its address", "hash-names=allow"},
 		},
 		{
 			name: "pods without host names, allowed", size: 1, source: "dns://etcd.example.org?hash-names=allow",

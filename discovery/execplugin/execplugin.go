@@ -206,8 +206,15 @@ func environ(names []string) []string {
 
 func (p *provider) stderr(line string) { p.env.Log.Info(line, zap.String("plugin", p.name)) }
 
+// maxCause is the length that discovery.Error allows for Msg.
+const maxCause = 100
+
 func (p *provider) failure(kind discovery.Kind, msg string) *discovery.Error {
-	return &discovery.Error{Kind: kind, Msg: "plugin " + p.name + " " + msg}
+	e := &discovery.Error{Kind: kind, Msg: "plugin " + p.name + " " + msg}
+	if len(e.Msg) > maxCause { // a plugin's own message can be much longer
+		e.Msg, e.Details = "plugin "+p.name+" failed", []string{"plugin " + p.name + " " + msg}
+	}
+	return e
 }
 
 // notRun is the error of a call that has no usable output.

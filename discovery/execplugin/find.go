@@ -29,8 +29,9 @@ func DefaultDirs() []string {
 func Find(dirs []string, name string) (string, error) {
 	if !plugins.ValidName(name) {
 		return "", &discovery.Error{
-			Kind: discovery.Config,
-			Msg:  fmt.Sprintf("%q is no plugin name: 1 to 64 of a-z, 0-9, '.', '_', '-', the first a letter or a digit; never a path", name),
+			Kind:  discovery.Config,
+			Msg:   fmt.Sprintf("%q is no plugin name", name),
+			Hints: []string{"a name has 1 to 64 of a-z, 0-9, '.', '_', '-', the first a letter or a digit; never a path"},
 		}
 	}
 	for _, dir := range orDefault(dirs) {
@@ -46,8 +47,10 @@ func Find(dirs []string, name string) (string, error) {
 		}
 		return path, nil
 	}
-	return "", &discovery.Error{Kind: discovery.Plugin, Msg: fmt.Sprintf("plugin %s is not in %s; there are: %s",
-		name, strings.Join(orDefault(dirs), ", "), names(List(dirs)))}
+	return "", &discovery.Error{
+		Kind: discovery.Plugin, Msg: fmt.Sprintf("plugin %s is not in %s", name, strings.Join(orDefault(dirs), ", ")),
+		Details: []string{"there are: " + names(List(dirs))},
+	}
 }
 
 // orDefault drops empty names: they would mean the working directory.

@@ -64,13 +64,16 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	peers, unfinished, err := Parse(text)
 	switch {
 	case unfinished:
-		e := p.error(discovery.Retry, "half written? %v", err)
+		e := p.error(discovery.Retry, "the file may be half written")
+		e.Details = []string{err.Error()}
 		if !errors.Is(err, ErrEmpty) {
 			e.AtDeadline = discovery.Config
 		}
 		return nil, e
 	case err != nil:
-		return nil, p.error(discovery.Config, "%v", err)
+		e := p.error(discovery.Config, "invalid peers file")
+		e.Details = []string{err.Error()}
+		return nil, e
 	}
 	for i := range peers {
 		peers[i].AsIs = true
@@ -158,17 +161,17 @@ func (e *entry) UnmarshalYAML(n *yaml.Node) error {
 	return n.Decode((*plain)(e))
 }
 
-// halfError is the error of a file that ends too early: its writer may still be writing.
-type halfError struct {
+// unfinishedError is the error of a file that ends too early: its writer may still be writing.
+type unfinishedError struct {
 	err   error
 	empty bool // there is nothing that could be wrong yet
 }
 
-func (h *halfError) Error() string { return h.err.Error() }
+func (h *unfinishedError) Error() string { return h.err.Error() }
 
-func (h *halfError) Unwrap() error { return h.err }
+func (h *unfinishedError) Unwrap() error { return h.err }
 
-func (h *halfError) Is(target error) bool { return h.empty && target == ErrEmpty }
+func (h *unfinishedError) Is(target error) bool { return h.empty && target == ErrEmpty }
 
 // ErrEmpty is in the chain of Parse's error if the document has no peers yet.
 var ErrEmpty = errors.New("the document has no peers yet")
@@ -178,7 +181,7 @@ var ErrEmpty = errors.New("the document has no peers yet")
 // find it complete.
 func Parse(text []byte) (peers []discovery.Peer, unfinished bool, err error) {
 	peers, err = parse(text)
-	_, unfinished = errors.AsType[*halfError](err)
+	_, unfinished = errors.AsType[*unfinishedError](err)
 	return peers, unfinished, err
 }
 
@@ -186,7 +189,7 @@ func Parse(text []byte) (peers []discovery.Peer, unfinished bool, err error) {
 func parse(text []byte) ([]discovery.Peer, error) {
 	trimmed := bytes.TrimSpace(text)
 	if len(trimmed) == 0 {
-		return nil, &halfError{errors.New("the file is empty"), true}
+		return nil, &unfinishedError{errors.New("the file is empty"), true}
 	}
 	var doc document
 	var err error
@@ -199,7 +202,7 @@ func parse(text []byte) ([]discovery.Peer, error) {
 		return nil, err
 	}
 	if len(doc.Peers) == 0 {
-		return nil, &halfError{errors.New("no peers yet, want 'peers:' with at least one entry"), true}
+		return nil, &unfinishedError{errors.New("no peers yet, want 'peers:' with at least one entry"), true}
 	}
 	peers := make([]discovery.Peer, 0, len(doc.Peers))
 	for i, e := range doc.Peers {
@@ -225,11 +228,11 @@ func parseYAML(text []byte, doc *document) error {
 	err := d.Decode(doc)
 	switch {
 	case errors.Is(err, io.EOF): // comments only
-		return &halfError{errors.New("the file has no content yet"), true}
+		return &unfinishedError{errors.New("the file has no content yet"), true}
 	case err != nil:
 		err = errors.New(strings.Join(strings.Fields(strings.TrimPrefix(err.Error(), "yaml: ")), " "))
 		if !bytes.HasSuffix(text, []byte("\n")) {
-			return &halfError{err, false} // the last line is incomplete
+			return &unfinishedError{err, false} // the last line is incomplete
 		}
 		return err
 	}
@@ -244,7 +247,7 @@ func parseJSON(text []byte, doc *document) error {
 	d.DisallowUnknownFields()
 	err := d.Decode(doc)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return &halfError{errors.New("the JSON ends too early"), false}
+		return &unfinishedError{errors.New("the JSON ends too early"), false}
 	}
 	at := d.InputOffset()
 	if err == nil {

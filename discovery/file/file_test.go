@@ -79,13 +79,13 @@ func TestDiscover(t *testing.T) {
 		{name: "YAML", text: yaml3, want: want3},
 		{name: "JSON", text: json3, want: want3},
 		{name: "JSON in one line with newline", text: strings.ReplaceAll(json3, "\n", " ") + "\n", want: want3, size: 3},
-		{name: "fewer than the size", text: yaml3, size: 5, kind: discovery.Retry, texts: []string{"got 3 of 5 peers: 192.0.2.12, 192.0.2.11, "}},
-		{name: "more than the size", text: yaml3, size: 2, kind: discovery.Unusable, texts: []string{"got 3 of 2 peers"}},
+		{name: "fewer than the size", text: yaml3, size: 5, kind: discovery.Retry, texts: []string{"found 3 peers, but --size is 5; peers: 192.0.2.12, 192.0.2.11, "}},
+		{name: "more than the size", text: yaml3, size: 2, kind: discovery.Unusable, texts: []string{"found 3 peers, but --size is 2"}},
 		{name: "empty", text: " \n", kind: discovery.Retry, texts: []string{"file is empty"}},
 		{name: "comments", text: "# soon\n", kind: discovery.Retry, texts: []string{"no content yet"}},
 		{name: "no peers", text: "peers: []\n", kind: discovery.Retry, texts: []string{"no peers yet"}},
-		{name: "half of the JSON", text: json3[:80], kind: discovery.Config, texts: []string{"half written?", "attempt "}},
-		{name: "half a line of YAML", text: "peers:\n- name: a\n  ho", kind: discovery.Config, texts: []string{"half written?", "attempt "}},
+		{name: "half of the JSON", text: json3[:80], kind: discovery.Config, texts: []string{"may be half written", "attempt "}},
+		{name: "half a line of YAML", text: "peers:\n- name: a\n  ho", kind: discovery.Config, texts: []string{"may be half written", "attempt "}},
 		{name: "bad YAML", text: "peers:\n- name: [\n- x\n", kind: discovery.Config, texts: []string{"line "}},
 		{name: "a tab", text: "peers:\n\t- name: a\n", kind: discovery.Config, texts: []string{"line 2"}},
 		{name: "bad JSON", text: "{\"peers\": [\n{]}\n", kind: discovery.Config, texts: []string{"line 2: "}},
@@ -228,7 +228,7 @@ func TestConfigMap(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := open(t, path, discovery.Env{Size: 3})
-	if _, err := p.Discover(t.Context()); err == nil || !strings.Contains(err.Error(), "got 1 of 3") {
+	if _, err := p.Discover(t.Context()); err == nil || !strings.Contains(err.Error(), "found 1 peer, but --size is 3") {
 		t.Errorf("got %v", err)
 	}
 	swap("..2", yaml3)
@@ -243,7 +243,7 @@ func TestHosts(t *testing.T) {
 	write(t, path, "peers:\n- {host: a.example.org, port: 2380}\n- {host: b.example.org, port: 2380}\n", time.Minute)
 	p := open(t, path, discovery.Env{DNSServers: []netip.AddrPort{server.Addr()}})
 	_, err := p.Discover(t.Context())
-	if err == nil || !strings.Contains(err.Error(), path+": b.example.org: no A/AAAA record") {
+	if err == nil || !strings.Contains(err.Error(), "no A/AAAA record for b.example.org") || !strings.Contains(err.Error(), path) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -288,7 +288,7 @@ func FuzzParse(f *testing.F) {
 // TestEveryCut: an incomplete JSON file is never accepted.
 func TestEveryCut(t *testing.T) {
 	for n := range len(json3) {
-		var half *halfError
+		var half *unfinishedError
 		if peers, err := parse([]byte(json3[:n])); !errors.As(err, &half) {
 			t.Errorf("%d bytes: got %v, %v", n, peers, err)
 		}

@@ -98,13 +98,16 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	peers, unfinished, err := file.Parse(text)
 	switch {
 	case unfinished:
-		e := p.error(discovery.Retry, "%v", err)
+		e := p.error(discovery.Retry, "the peers document is incomplete")
+		e.Details = []string{err.Error()}
 		if !errors.Is(err, file.ErrEmpty) {
 			e.AtDeadline = discovery.Unusable
 		}
 		return nil, e
 	case err != nil:
-		return nil, p.error(discovery.Unusable, "the answer is not a peers document: %v; it begins with %q", err, text[:min(len(text), 60)])
+		e := p.error(discovery.Unusable, "the answer is not a peers document")
+		e.Details = []string{err.Error(), fmt.Sprintf("begins with: %q", text[:min(len(text), 60)])}
+		return nil, e
 	}
 	return p.dns.FillFrom(ctx, p.shown, peers, p.env.Size)
 }

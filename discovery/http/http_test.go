@@ -67,7 +67,7 @@ func TestAnswers(t *testing.T) {
 	}{
 		{name: "YAML", handler: reply(200, "", asYAML), size: 2, want: whole},
 		{name: "JSON", handler: reply(200, "Content-Type: application/json", asJSON), size: 2, want: whole},
-		{name: "too few", handler: reply(200, "", asYAML), size: 3, kind: discovery.Retry, errs: []string{"got 2 of 3 peers: 192.0.2.10, 192.0.2.11"}},
+		{name: "too few", handler: reply(200, "", asYAML), size: 3, kind: discovery.Retry, errs: []string{"found 2 peers, but --size is 3; peers: 192.0.2.10, 192.0.2.11"}},
 		{name: "nothing there", handler: reply(404, "", ""), kind: discovery.Retry, errs: []string{"404 Not Found"}},
 		{name: "busy", handler: reply(503, "Retry-After: 7", ""), kind: discovery.Retry, after: 7 * time.Second, errs: []string{"503"}},
 		{name: "busy for long", handler: reply(429, "Retry-After: 99999999999", ""), kind: discovery.Retry, errs: []string{"429"}, after: 300 * time.Second},

@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/discovery/internal/count"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
@@ -42,9 +43,10 @@ func (p *provider) peers(a resolve.Answer) ([]discovery.Peer, error) {
 		return nil, err
 	}
 	if len(peers) == 1 && peers[0].Host == p.domain && p.env.Size != 1 {
-		return nil, p.unusable(a, "the only SRV target is the domain itself, %s%s", p.domain, p.headless(p.domain, ": each member needs a record with its own host", ": the service is not headless, it needs clusterIP: None"))
+		return nil, p.unusable(a, "the only SRV target is the domain itself, "+p.domain,
+			p.headless(p.domain, "each member needs a record with its own host", "the service is not headless, it needs clusterIP: None"))
 	}
-	return peers, p.count(a, peers)
+	return peers, p.checkCount(a, peers)
 }
 
 // target refuses a single wrong record.
@@ -53,14 +55,15 @@ func (p *provider) target(a resolve.Answer, r *dns.SRV, host string) error {
 		return p.unusable(a, "the SRV target is '.', which means that the domain does not have this service")
 	}
 	if hosturl.IsIP(host) {
-		return p.unusable(a, "SRV target is an IP address, %s, but it must be a host name", host)
+		return p.unusable(a, "SRV target is an IP address, "+host+", but it must be a host name")
 	}
 	if r.Port == 0 {
-		return p.unusable(a, "SRV target %s has port 0%s", host, cmp.Or(p.swapped(r),
-			p.headless(host, ", but needs the peer port", ": use a named port, and check that the service is headless and that the pods have hostname and subdomain")))
+		return p.unusable(a, "SRV target "+host+" has port 0", cmp.Or(p.swapped(r),
+			p.headless(host, "publish the peer port",
+				"use a named port, and check that the service is headless and that the pods have hostname and subdomain")))
 	}
 	if err := hosturl.CheckHost(host); err != nil {
-		return p.unusable(a, "SRV target: %v", err)
+		return resolve.AsError(p.unusable(a, "an SRV target is not a valid host name"), err.Error())
 	}
 	return nil
 }
@@ -92,20 +95,21 @@ func (p *provider) ports(a resolve.Answer, records []*dns.SRV) error {
 	switch {
 	case hint != "":
 	case p.listens(got) && len(p.env.ClientListeners) > 0:
-		hint = "; that is the client port (listen-client-urls)"
+		hint = "that is the client port (listen-client-urls)"
 	case got == 1: // some servers use this number if they do not know the port
-		hint = "; publish the peer port"
+		hint = "publish the peer port"
 	case p.env.MappedPorts:
 		return nil
 	default:
-		hint = "; if that port is mapped to it (docker -p, Nomad, NAT), set --self-name, or --self-ip with this node's address in the records"
+		hint = "if that port is mapped to it (docker -p, Nomad, NAT), set --self-name, or --self-ip with this node's address in the records"
 	}
-	return p.unusable(a, "SRV port %d, configured peer port %s (target %s)%s", got, want, hosturl.Canonical(records[0].Target), hint)
+	e := p.unusable(a, fmt.Sprintf("SRV port %d, configured peer port %s", got, want), hint)
+	return resolve.AsError(e, "target: "+hosturl.Canonical(records[0].Target))
 }
 
 // swapped is a hint if another field of a record has the peer port.
 func (p *provider) swapped(r *dns.SRV) string {
-	const hint = "; %s %d, port %d: the fields may be swapped (SRV is: priority weight port target)"
+	const hint = "%s %d, port %d: the fields may be swapped (SRV is: priority weight port target)"
 	switch {
 	case slices.Contains(p.env.PeerPorts, r.Priority):
 		return fmt.Sprintf(hint, "priority", r.Priority, r.Port)
@@ -115,7 +119,7 @@ func (p *provider) swapped(r *dns.SRV) string {
 	return ""
 }
 
-func (p *provider) count(a resolve.Answer, peers []discovery.Peer) error {
+func (p *provider) checkCount(a resolve.Answer, peers []discovery.Peer) error {
 	n := p.env.Size
 	if n == 0 || len(peers) == n {
 		return nil
@@ -125,24 +129,20 @@ func (p *provider) count(a resolve.Answer, peers []discovery.Peer) error {
 		seen = append(seen, hosturl.Join(peer.Host, peer.Port))
 	}
 	slices.Sort(seen)
-	list := strings.Join(seen, ", ")
-	if len(peers) > n {
-		e := p.unusable(a, "got %d of %d records: %s; if the cluster has grown, set --size to %d; if two clusters share the name, give each a service name suffix (discovery-srv-name)",
-			len(peers), n, list, len(peers))
-		e.Stale = a.TTL // a member may have just been replaced
+	e := &discovery.Error{
+		Kind: discovery.Retry, Msg: count.Message(len(peers), n, "SRV record", "SRV records"),
+		Details: []string{"records: " + strings.Join(seen, ", "), resolve.Query(a.Name, a.Type, a.Server)},
+		Hints:   count.Hints(len(peers), n),
+	}
+	if len(peers) < n {
+		e.Seen = peers
 		return e
 	}
-	return &discovery.Error{
-		Kind: discovery.Retry,
-		Msg: fmt.Sprintf("got %d of %d SRV records for %s from %s: %s (%s)",
-			len(peers), n, a.Name, a.Server, list, resolve.Dig(a.Name, a.Type, a.Server)),
-		Seen: peers,
-	}
+	e.Kind, e.Stale = discovery.Unusable, a.TTL // a member may have just been replaced
+	e.Hints = append(e.Hints, "if two clusters share the name, give each a service name suffix (discovery-srv-name)")
+	return e
 }
 
-func (p *provider) unusable(a resolve.Answer, format string, args ...any) *discovery.Error {
-	return &discovery.Error{
-		Kind: discovery.Unusable,
-		Msg:  fmt.Sprintf(format, args...) + fmt.Sprintf(" (%s)", resolve.Dig(a.Name, a.Type, a.Server)),
-	}
+func (p *provider) unusable(a resolve.Answer, msg string, hints ...string) *discovery.Error {
+	return &discovery.Error{Kind: discovery.Unusable, Msg: msg, Details: []string{resolve.Query(a.Name, a.Type, a.Server)}, Hints: hints}
 }

@@ -134,11 +134,11 @@ func (p *provider) owner(label string) string {
 func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	pass, err := p.dns.Pass()
 	if err != nil {
-		return nil, discovery.Named(p.owner(p.service), err)
+		return nil, resolve.AsError(err, "looking for: "+p.owner(p.service))
 	}
 	a, err := pass.Ask(ctx, p.owner(p.service), dns.TypeSRV)
 	if err != nil {
-		return nil, docker(pass, discovery.Named("no SRV records", err))
+		return nil, docker(pass, resolve.AsError(err))
 	}
 	if a.Outcome != resolve.Found {
 		return nil, docker(pass, p.negative(ctx, pass, a))
@@ -171,9 +171,9 @@ func docker(pass *resolve.Pass, e *discovery.Error) error {
 // negative is the error for a label without records. If the label of the other scheme has
 // some, the two configurations contradict each other.
 func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.Answer) *discovery.Error {
-	e := discovery.Named("no SRV records", a.Negative())
+	e := a.Negative()
 	if a.Outcome == resolve.NXDomain && a.Alias == "" {
-		e.Hints = append(e.Hints, fmt.Sprintf("check that %q is the right domain", p.domain))
+		e.Hints = append(e.Hints, fmt.Sprintf("check that %q is the right domain; a typo is the likeliest cause", p.domain))
 	}
 	if p.env.Pod {
 		e.Hints = append(e.Hints, "on Kubernetes, a headless service needs publishNotReadyAddresses: true, otherwise its records appear only when the pods are ready, and its port must be named "+p.service)
@@ -191,8 +191,12 @@ func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.A
 	}
 	return &discovery.Error{
 		Kind: discovery.Config, Stale: a.Minimum,
-		Msg: fmt.Sprintf("etcd's peer scheme is '%s', for which '%s' has no records (%s), but '%s', the label for '%s', has %d: change etcd's peer TLS configuration, or the records",
-			peer, p.owner(p.service), a.Said(), p.owner(p.other), there, len(other.Records)),
+		Msg: fmt.Sprintf("etcd's peer scheme is '%s', but the SRV records are for '%s'", peer, there),
+		Details: []string{
+			fmt.Sprintf("'%s' has no records (%s)", p.owner(p.service), a.Summary()),
+			fmt.Sprintf("'%s' has %d", p.owner(p.other), len(other.Records)),
+		},
+		Hints: []string{"change etcd's peer TLS configuration, or the records"},
 	}
 }
 
@@ -207,7 +211,7 @@ func (p *provider) addresses(ctx context.Context, pass *resolve.Pass, a resolve.
 	if !ok {
 		var err error
 		if hosts, err = pass.Hosts(ctx, names); err != nil {
-			return discovery.Named("targets of "+a.Name, err)
+			return resolve.AsError(err, "targets of: "+a.Name)
 		}
 	}
 	for i := range peers {
@@ -215,10 +219,7 @@ func (p *provider) addresses(ctx context.Context, pass *resolve.Pass, a resolve.
 		peers[i].Addrs, peers[i].Alias = h.Addrs, h.Alias
 		peers[i].TTL = max(peers[i].TTL, h.TTL)
 	}
-	if err := p.options.CheckStable(peers); err != nil {
-		return p.unusable(a, "%v", err)
-	}
-	return nil
+	return p.options.CheckStable(peers, resolve.Query(a.Name, a.Type, a.Server))
 }
 
 // addressesAndClients asks for the client records while it looks up the addresses. Client records
@@ -243,7 +244,7 @@ func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, 
 // clients adds the published client URLs of the peers. For the other peers, Await uses
 // listen-client-urls.
 func (p *provider) clients(a resolve.Answer, peers []discovery.Peer) {
-	p.env.Log.Debug("asked for client URLs", zap.String("name", a.Name), zap.String("said", a.Said()))
+	p.env.Log.Debug("asked for client URLs", zap.String("name", a.Name), zap.String("answer", a.Summary()))
 	for _, rr := range a.Records {
 		r, ok := rr.(*dns.SRV)
 		if !ok || r.Port == 0 {

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,6 +141,9 @@ func checkError(t *testing.T, err error, want string) {
 		if !strings.Contains(err.Error(), text) {
 			t.Errorf("error %q lacks %q", err, text)
 		}
+	}
+	if cause := regexp.MustCompile(`\S+\.\S+`).ReplaceAllString(e.Msg, ""); len(cause) > 100 || len(e.Hints) > 3 {
+		t.Errorf("the cause %q is too long, or has too many hints: %q", e.Msg, e.Hints)
 	}
 	if strings.Contains(err.Error(), "\n") {
 		t.Errorf("error %q has more than one line", err)

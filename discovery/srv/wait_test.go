@@ -49,8 +49,8 @@ func TestWaits(t *testing.T) {
 		steps []step // the result of each try; the last one is complete
 	}{
 		{"one by one", []step{
-			{zone(1, 3), noSOA, "got 1 of 3 SRV records for _etcd-server._tcp.example.com"},
-			{zone(1, 3), noSOA, "got 1 of 3"},
+			{zone(1, 3), noSOA, "found 1 SRV record, but --size is 3"},
+			{zone(1, 3), noSOA, "found 1 SRV record,"},
 			{zone(2, 3), noSOA, "etcd-0.example.com:2380, etcd-1.example.com:2380"},
 			{zone(3, 3), noSOA, ""},
 		}},
@@ -59,7 +59,7 @@ func TestWaits(t *testing.T) {
 			{zone(3, 3), noSOA, ""},
 		}},
 		{"an address is late", []step{
-			{zone(3, 2), noSOA, "etcd-2.example.com: no A/AAAA record"},
+			{zone(3, 2), noSOA, "no A/AAAA record for etcd-2.example.com"},
 			{zone(3, 3), noSOA, ""},
 		}},
 		{"TCP opens", []step{
@@ -67,10 +67,10 @@ func TestWaits(t *testing.T) {
 			{zone(3, 3), noSOA, ""},
 		}},
 		{"flapping", []step{
-			{zone(2, 3), noSOA, "got 2 of 3"},
+			{zone(2, 3), noSOA, "found 2 SRV records,"},
 			{"", noSOA, "NXDOMAIN"},
 			{"", noSOA, "NXDOMAIN"},
-			{zone(2, 3), noSOA, "got 2 of 3"},
+			{zone(2, 3), noSOA, "found 2 SRV records,"},
 			{zone(3, 3), dnstest.Faults{Rcode: dns.RcodeServerFailure}, "SERVFAIL"},
 			{zone(3, 3), noSOA, ""},
 		}},

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/discovery/internal/count"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
@@ -48,7 +49,10 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 		return nil, errors.New("no peer, want static:?peer=NAME=https://HOST:PORT&peer=…")
 	}
 	if env.Size != 0 && env.Size != len(p.peers) {
-		return nil, fmt.Errorf("it lists %d peers, but --size says %d", len(p.peers), env.Size)
+		return nil, &discovery.Error{
+			Kind: discovery.Config, Msg: "static list: " + count.Message(len(p.peers), env.Size, "peer", "peers"),
+			Hints: count.Hints(len(p.peers), env.Size),
+		}
 	}
 	return p, nil
 }

@@ -57,7 +57,7 @@ c.example.org. 60 A 192.0.2.12
 		},
 		{
 			name: "a host without address", source: "static:?peer=http://a.example.org:2380&peer=http://z.example.org:2380",
-			kind: discovery.Retry, texts: []string{"z.example.org: no A/AAAA record", "NXDOMAIN", "a.example.org=192.0.2.10", "dig A z.example.org"},
+			kind: discovery.Retry, texts: []string{"no A/AAAA record for z.example.org", "NXDOMAIN", "a.example.org=192.0.2.10", "dig A z.example.org"},
 		},
 		{
 			name: "no nameserver", source: "static:?peer=http://a.example.org:2380", env: discovery.Env{ResolvConf: "/nonexistent"},
@@ -65,11 +65,11 @@ c.example.org. 60 A 192.0.2.12
 		},
 		{
 			name: "other size", source: "static:?peer=http://a.example.org:2380", env: discovery.Env{Size: 3},
-			kind: discovery.Config, texts: []string{"lists 1 peers", "--size says 3"},
+			kind: discovery.Config, texts: []string{"found 1 peer", "--size is 3"},
 		},
 		{
 			name: "other scheme", source: "static:?peer=http://192.0.2.1:2380", env: discovery.Env{PeerScheme: "https"},
-			kind: discovery.Config, texts: []string{"'https'", "http://192.0.2.1:2380"},
+			kind: discovery.Config, texts: []string{"requires https", "http://192.0.2.1:2380"},
 		},
 		{
 			name: "one name twice", source: "static:?peer=a=http://192.0.2.1:2380&peer=a=http://192.0.2.2:2380",

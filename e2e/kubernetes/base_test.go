@@ -146,7 +146,7 @@ func TestBase(t *testing.T) {
 				}
 				return nil
 			})
-			if status != 40 && status != 42 || !strings.Contains(message, " of 3 records") {
+			if status != 40 && status != 42 || !strings.Contains(message, "but --size is 3") {
 				t.Errorf("%s ended with %d, want a refusal of more records than members: %s", name, status, message)
 			}
 		}
@@ -171,7 +171,7 @@ func TestBase(t *testing.T) {
 		})
 		// It warns, unless it was faster than its own record.
 		out := must(t, "kubectl -n etcd logs etcd-0 -c etcdinit")
-		if !strings.Contains(out, "stored 3 members, discovered 5") && !strings.Contains(out, "of 5 SRV records") {
+		if !strings.Contains(out, "stored 3 members, discovered 5") && !strings.Contains(out, "but --size is 5") {
 			t.Errorf("the old member does not tell of the new ones: %s", out)
 		}
 		must(t, "kubectl apply -k deploy/kubernetes/base")

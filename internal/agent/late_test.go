@@ -158,7 +158,7 @@ func TestSwapped(t *testing.T) {
 		t.Parallel()
 		n := swapped(t)
 		r := n.start(t, alone, called("m2"), limit(labTime))
-		r.sees("this node's own record", `name is "m2", which is m2=`, "by its addresses it is m1=", "--self-name")
+		r.sees("this node's own record", `name is "m2"`, "by its addresses it is m1", "--self-name")
 		n.dns("m1", n.lab.ip(1))
 		n.dns("m2", n.ip)
 		if res := r.ok(); res.Name != "m2" {

@@ -64,7 +64,7 @@ func (d *download) Read(p []byte) (int, error) {
 			err = io.ErrUnexpectedEOF
 		}
 		_ = d.Close() // it is broken
-		if err = d.resume(fmt.Errorf("the download of %s stopped after %s: %w", d.Name, d.position(), err)); err != nil {
+		if err = d.resume(fmt.Errorf("%s broke off after %s: %w", d.Name, d.position(), err)); err != nil {
 			return 0, err
 		}
 	}

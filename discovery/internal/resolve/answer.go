@@ -15,7 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
-// Outcome is what a server said.
+// Outcome is the kind of a server's answer.
 type Outcome int
 
 // The outcomes.
@@ -39,17 +39,17 @@ type Answer struct {
 	Withheld   bool          // no records, and it looks as if a resolver has removed them
 }
 
-// Dig is the question as a dig command, to be pasted into a shell.
-func Dig(name string, qtype uint16, server netip.AddrPort) string {
-	s := "dig " + dns.TypeToString[qtype] + " " + name + " @" + server.Addr().String()
+// Query is the detail that shows a DNS query as a dig command, to be pasted into a shell.
+func Query(name string, qtype uint16, server netip.AddrPort) string {
+	s := "query: dig " + dns.TypeToString[qtype] + " " + name + " @" + server.Addr().String()
 	if server.Port() != 53 {
 		s += fmt.Sprintf(" -p %d", server.Port())
 	}
 	return s
 }
 
-// Said is the answer and its server: "NXDOMAIN, SOA minimum 30 s, from 192.0.2.53:53".
-func (a Answer) Said() string {
+// Summary is the answer and its server: "NXDOMAIN, SOA minimum 30 s, from 192.0.2.53:53".
+func (a Answer) Summary() string {
 	s := "records"
 	switch a.Outcome {
 	case Found:
@@ -68,12 +68,16 @@ func (a Answer) Said() string {
 // server is often authoritative, and shows a new record at once. Kubernetes, for example, has a TTL
 // of 30 s but publishes a pod within a second.
 func (a Answer) Negative() *discovery.Error {
-	e := &discovery.Error{Kind: discovery.Retry}
+	qtype := dns.TypeToString[a.Type]
+	e := &discovery.Error{
+		Kind: discovery.Retry, Msg: fmt.Sprintf("no %s records for %s", qtype, a.Name),
+		Details: []string{"answer: " + a.Summary(), Query(a.Name, a.Type, a.Server)},
+	}
 	if a.Alias != "" {
 		e.AtDeadline = discovery.Unusable
-		e.Msg = fmt.Sprintf("%s is an alias of %s, which has no %s record: ", a.Name, a.Alias, dns.TypeToString[a.Type])
+		e.Msg = fmt.Sprintf("%s is an alias of a name that has no %s record", a.Name, qtype)
+		e.Details = slices.Insert(e.Details, 0, "alias of: "+a.Alias)
 	}
-	e.Msg += fmt.Sprintf("%s (%s)", a.Said(), Dig(a.Name, a.Type, a.Server))
 	return e
 }
 
@@ -97,8 +101,8 @@ func (p *Pass) Ask(ctx context.Context, name string, qtype uint16) (Answer, erro
 				return a, &discovery.Error{
 					Kind:       discovery.Retry,
 					AtDeadline: discovery.Unusable,
-					Msg: fmt.Sprintf("%s is an alias that does not end: %s (%s)",
-						a.Name, strings.Join(chain, " -> "), Dig(a.Name, qtype, server)),
+					Msg:        a.Name + " is an alias that does not end",
+					Details:    []string{"aliases: " + strings.Join(chain, " -> "), Query(a.Name, qtype, server)},
 				}
 			}
 		}
@@ -176,19 +180,19 @@ rounds:
 // unanswered lists the result of each server, and the likely reasons.
 func unanswered(pod bool, name string, qtype uint16, asked []netip.AddrPort, failures map[netip.AddrPort]*failure) error {
 	e := &discovery.Error{Kind: discovery.Retry}
-	var texts []string
 	var servfail, dead bool
-	var telling netip.AddrPort // the first one that answered, else the first
+	var example netip.AddrPort // the first one that answered, else the first
 	for i, s := range asked {
 		f := failures[s]
-		if i == 0 || failures[telling].rcode < 0 && f.rcode >= 0 {
-			telling = s
+		if i == 0 || failures[example].rcode < 0 && f.rcode >= 0 {
+			example = s
 		}
-		texts = append(texts, f.text)
+		e.Details = append(e.Details, f.text)
 		servfail = servfail || f.rcode == dns.RcodeServerFailure
 		dead = dead || f.refused || f.silent
 	}
-	e.Msg = fmt.Sprintf("%s (%s)", strings.Join(texts, "; "), Dig(name, qtype, telling))
+	e.Msg = fmt.Sprintf("cannot ask DNS for the %s records of %s", dns.TypeToString[qtype], name)
+	e.Details = append(e.Details, Query(name, qtype, example))
 	if domain := domainOf(name); servfail && !strings.Contains(domain, ".") {
 		e.Hints = append(e.Hints, fmt.Sprintf("%q is a single-label domain, which systemd-resolved does not resolve by default; ask the real server with --dns-server", domain))
 	}

@@ -2,11 +2,12 @@ package resolve
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"net/netip"
 	"slices"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/discovery/internal/count"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 )
@@ -49,17 +50,30 @@ func (c *Client) Fill(ctx context.Context, peers []discovery.Peer) ([]discovery.
 }
 
 // FillFrom is Fill for the peers that a file or a server gave. Fewer than size are a Retry. The
-// errors begin with the name of that source.
+// errors name that source.
 func (c *Client) FillFrom(ctx context.Context, source string, peers []discovery.Peer, size int) ([]discovery.Peer, error) {
 	if len(peers) < size {
 		hosts := phrase.List(peers, ", ", func(p discovery.Peer) string { return p.Host })
-		return nil, &discovery.Error{Kind: discovery.Retry, Msg: fmt.Sprintf("%s: got %d of %d peers: %s", source, len(peers), size, hosts), Seen: peers}
+		return nil, &discovery.Error{
+			Kind: discovery.Retry, Msg: source + ": " + count.Message(len(peers), size, "peer", "peers"),
+			Details: []string{"peers: " + hosts}, Hints: count.Hints(len(peers), size), Seen: peers,
+		}
 	}
 	filled, err := c.Fill(ctx, peers)
 	if err != nil {
-		return nil, discovery.Named(source, err)
+		return nil, AsError(err, "listed in: "+source)
 	}
 	return filled, nil
+}
+
+// AsError returns a copy of err with more details. An error of another type becomes a Retry.
+func AsError(err error, details ...string) *discovery.Error {
+	e := discovery.Error{Kind: discovery.Retry, Err: err}
+	if known, ok := errors.AsType[*discovery.Error](err); ok {
+		e = *known
+	}
+	e.Details = slices.Concat(e.Details, details)
+	return &e
 }
 
 // hostsOf are all hosts at which a peer can be reached.

@@ -53,36 +53,51 @@ func (p *Pass) Hosts(ctx context.Context, names []string) (map[string]Host, erro
 	return together(names, hosts, errs)
 }
 
+// together returns all hosts, or one error in which hosts with the same problem share a line.
 func together(names []string, hosts []Host, errs []*discovery.Error) (map[string]Host, error) {
 	out := make(map[string]Host, len(names))
-	var good, bad []string
+	var resolved, problems []string
+	var failed []*discovery.Error
+	affected := map[string][]string{} // host names by problem
 	all := &discovery.Error{Kind: discovery.Retry}
 	for i, err := range errs {
 		if err == nil {
 			out[names[i]] = hosts[i]
-			good = append(good, fmt.Sprintf("%s=%s", names[i], hosts[i].Addrs[0]))
+			resolved = append(resolved, fmt.Sprintf("%s=%s", names[i], hosts[i].Addrs[0]))
 			all.Seen = append(all.Seen, discovery.Peer{Host: names[i], Addrs: hosts[i].Addrs})
 			continue
 		}
-		hints := err.Hints
-		err.Hints = nil
-		bad = append(bad, err.Error())
+		failed = append(failed, err)
+		// The last detail is the query, which differs for every host.
+		problem := strings.Join(err.Details[:max(len(err.Details)-1, 0)], ", ")
+		if affected[problem] == nil {
+			problems = append(problems, problem)
+		}
+		affected[problem] = append(affected[problem], names[i])
 		all.AtDeadline = cmp.Or(err.AtDeadline, all.AtDeadline)
 		if doubled(names[i]) {
 			all.Hints = append(all.Hints, names[i]+" repeats its domain: add the missing trailing dot in the zone file")
 		}
-		for _, h := range hints {
+		for _, h := range err.Hints {
 			if !slices.Contains(all.Hints, h) {
 				all.Hints = append(all.Hints, h)
 			}
 		}
 	}
-	if len(bad) == 0 {
+	switch len(failed) {
+	case 0:
 		return out, nil
+	case 1:
+		all.Msg, all.Details, all.Err = failed[0].Msg, failed[0].Details, failed[0].Err
+	default:
+		all.Msg = fmt.Sprintf("%d of %d host names do not resolve", len(failed), len(names))
+		for _, problem := range problems {
+			all.Details = append(all.Details, strings.Join(affected[problem], ", ")+" ("+problem+")")
+		}
+		all.Details = append(all.Details, failed[0].Details[max(len(failed[0].Details)-1, 0):]...)
 	}
-	all.Msg = strings.Join(bad, "; ")
-	if len(good) > 0 {
-		all.Msg += "; resolved: " + strings.Join(good, " ")
+	if len(resolved) > 0 {
+		all.Details = append(all.Details, "resolved: "+strings.Join(resolved, " "))
 	}
 	return nil, all
 }
@@ -133,16 +148,16 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 		switch {
 		case err == nil:
 		case len(h.Addrs) == 0:
-			e := discovery.Named(name, err)
+			e := AsError(err)
 			for j, a := range answers {
 				if errs[j] == nil { // the other family has no addresses, which says little on its own
-					e.Msg += "; " + a.Said()
+					e.Details = slices.Insert(e.Details, max(len(e.Details)-1, 0), a.Summary())
 				}
 			}
 			e.Hints = append(slices.Clone(e.Hints), withheldHints(answers)...)
 			return h, e
 		default:
-			known := discovery.Named(name, err)
+			known := AsError(err)
 			known.Hints = nil
 			p.LogOnce(zap.WarnLevel, name+dns.TypeToString[types[i]], fmt.Sprintf("the %s records of %s are unknown, using only its other addresses: %v", dns.TypeToString[types[i]], name, known))
 			h.TTL = max(h.TTL, time.Second) // the answer may change soon
@@ -162,7 +177,7 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 	}
 	e := a.Negative()
 	if a.Alias == "" {
-		e.Msg = fmt.Sprintf("%s: no %s record, %s", name, strings.Join(asked, "/"), e.Msg)
+		e.Msg = fmt.Sprintf("no %s record for %s", strings.Join(asked, "/"), name)
 	}
 	e.Hints = append(e.Hints, withheldHints(answers)...)
 	if !strings.Contains(name, ".") {

@@ -64,7 +64,7 @@ func TestHostsFamilyFails(t *testing.T) {
 		}
 	}
 	_, err := p.Hosts(t.Context(), []string{"only6.example.com"})
-	if err == nil || !strings.Contains(err.Error(), "only6.example.com: SERVFAIL") {
+	if err == nil || !strings.Contains(err.Error(), "only6.example.com; SERVFAIL") {
 		t.Errorf("a host that may have an address: got %v", err)
 	}
 }
@@ -91,4 +91,16 @@ func TestOwnName(t *testing.T) {
 	ask("[192.0.2.12]")
 	behind.Zone(t, zone) // it does not know the name
 	ask("[172.17.0.1]")
+}
+
+func TestHostsWithOneProblemShareALine(t *testing.T) {
+	p := pass(t, 2*time.Second, dnstest.New(t, zone, dnstest.Faults{}).Addr())
+	_, err := p.Hosts(t.Context(), []string{"a.example.com", "x.example.com", "y.example.com"})
+	if err == nil {
+		t.Fatal("missing hosts were accepted")
+	}
+	e := AsError(err)
+	if e.Msg != "2 of 3 host names do not resolve" || !strings.HasPrefix(e.Details[0], "x.example.com, y.example.com (answer: NXDOMAIN") {
+		t.Errorf("got %q with the details %q", e.Msg, e.Details)
+	}
 }

@@ -21,13 +21,15 @@ type Options struct {
 }
 
 // CheckStable refuses names that change with the address. With hash-names=allow, it marks the
-// peers AsIs instead.
-func (o *Options) CheckStable(peers []discovery.Peer) error {
+// peers AsIs instead. details show where the names come from.
+func (o *Options) CheckStable(peers []discovery.Peer, details ...string) error {
 	for i := range peers {
 		peers[i].AsIs = o.HashNames
 	}
 	if err := discovery.CheckStable(peers); err != nil {
-		return fmt.Errorf("%w (the option hash-names=allow accepts it)", err)
+		e := AsError(err, details...)
+		e.Hints = append(e.Hints, "the option hash-names=allow accepts such names")
+		return e
 	}
 	return nil
 }

@@ -503,9 +503,9 @@ func TestTelling(t *testing.T) {
 		asked []netip.AddrPort
 		want  string
 	}{
-		{[]netip.AddrPort{dead, says}, "@192.0.2.2)"},
-		{[]netip.AddrPort{says, dead}, "@192.0.2.2)"},
-		{[]netip.AddrPort{dead}, "@192.0.2.1)"},
+		{[]netip.AddrPort{dead, says}, "@192.0.2.2"},
+		{[]netip.AddrPort{says, dead}, "@192.0.2.2"},
+		{[]netip.AddrPort{dead}, "@192.0.2.1"},
 	} {
 		for _, pod := range []bool{false, true} {
 			err := unanswered(pod, "example.org", dns.TypeSRV, tt.asked, failures)
