@@ -86,7 +86,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 
 // Discover asks the plugin once. Before the first call it asks for its info.
 func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
-	info, err := p.introduce(ctx)
+	info, err := p.loadInfo(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +101,8 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	return p.peers(ctx, x.Answer)
 }
 
-// introduce asks for the plugin's info, once.
-func (p *provider) introduce(ctx context.Context) (plugins.Info, error) {
+// loadInfo asks for the plugin's info, once.
+func (p *provider) loadInfo(ctx context.Context) (plugins.Info, error) {
 	select {
 	case p.asking <- struct{}{}:
 		defer func() { <-p.asking }()

@@ -110,7 +110,7 @@ func Info(ctx context.Context, name string, env discovery.Env) (plugins.Info, er
 	if err != nil {
 		return plugins.Info{}, err
 	}
-	return p.introduce(ctx)
+	return p.loadInfo(ctx)
 }
 
 // Call asks the plugin of a source for the peers once, and returns the request and the output

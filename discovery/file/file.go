@@ -23,9 +23,9 @@ import (
 
 const (
 	maxSize = 1 << 20
-	// quiet is how long a file must be unchanged to count as complete: half of a YAML file is
+	// stableFor is how long a file must be unchanged to count as complete: half of a YAML file is
 	// often a valid, smaller one.
-	quiet = 300 * time.Millisecond
+	stableFor = 300 * time.Millisecond
 )
 
 type provider struct {
@@ -109,9 +109,9 @@ func (p *provider) read() ([]byte, error) {
 	}
 	// The writer's clock may be ahead of ours: then use the time of the last change that we saw.
 	age := max(time.Since(info.ModTime()), time.Since(p.since))
-	if age < quiet {
+	if age < stableFor {
 		e := p.error(discovery.Retry, "it was written just now, reading it again")
-		e.After = quiet - age
+		e.After = stableFor - age
 		return nil, e
 	}
 	return text, nil

@@ -172,7 +172,7 @@ func TestReread(t *testing.T) {
 			continue
 		}
 		var e *discovery.Error
-		if !errors.As(err, &e) || e.Kind != discovery.Retry || !strings.Contains(err.Error(), s.texts) || e.After > quiet {
+		if !errors.As(err, &e) || e.Kind != discovery.Retry || !strings.Contains(err.Error(), s.texts) || e.After > stableFor {
 			t.Fatalf("step %d: got %v, want a Retry with %q", i, err, s.texts)
 		}
 	}
@@ -187,7 +187,7 @@ func TestClockAhead(t *testing.T) {
 	p := open(t, path, discovery.Env{})
 	start := time.Now()
 	peers, err := discovery.Await(t.Context(), p, discovery.AwaitOptions{Size: 3})
-	if err != nil || len(peers) != 3 || time.Since(start) < quiet {
+	if err != nil || len(peers) != 3 || time.Since(start) < stableFor {
 		t.Errorf("got %v, %v after %v", peers, err, time.Since(start))
 	}
 }

@@ -32,7 +32,7 @@ const (
 	maxSize      = 1 << 20
 	maxRedirects = 3
 	timeout      = 10 * time.Second       // for one try, including redirects
-	quiet        = 300 * time.Millisecond // between two answers that must be the same
+	confirmPause = 300 * time.Millisecond // between two answers that must be the same
 )
 
 // provider asks for one URL.
@@ -191,7 +191,7 @@ func (p *provider) get(ctx context.Context, before []byte) ([]byte, error) {
 	case before != nil:
 		return nil, p.error(discovery.Retry, "two answers without Content-Length differ, one may be cut short")
 	}
-	if err := sleep.For(ctx, quiet); err != nil {
+	if err := sleep.For(ctx, confirmPause); err != nil {
 		return nil, p.failed(err)
 	}
 	return p.get(ctx, text)

@@ -140,26 +140,26 @@ func (p *Pass) firstAnswer(ctx context.Context, name string, qtype uint16) (*dns
 	failures := map[netip.AddrPort]*failure{}
 	var asked []netip.AddrPort
 	attempts := p.attempts
-	if p.mute.Load() {
+	if p.allFailed.Load() {
 		attempts = 1
 	}
 rounds:
 	for range attempts {
 		order := p.order()
 		for i, server := range order {
-			if f := failures[server]; f != nil && !f.silent {
+			if f := failures[server]; f != nil && !f.timedOut {
 				continue
 			}
 			start := time.Now()
-			msg, f := p.exchange(ctx, nameserver{server, p.patience(ctx, server, len(order)-i-1)}, name, qtype)
+			msg, f := p.exchange(ctx, nameserver{server, p.timeoutFor(ctx, server, len(order)-i-1)}, name, qtype)
 			if f == nil {
-				p.heard.Store(server, p)
-				p.mute.Store(false)
-				p.late.Store(time.Since(start) > p.timeout)
+				p.answered.Store(server, p)
+				p.allFailed.Store(false)
+				p.slow.Store(time.Since(start) > p.timeout)
 				return msg, server, nil
 			}
-			if f.silent {
-				p.setSilent(server)
+			if f.timedOut {
+				p.setUnreachable(server)
 			}
 			if failures[server] == nil {
 				asked = append(asked, server)
@@ -170,9 +170,9 @@ rounds:
 			}
 		}
 	}
-	p.mute.Store(true)
+	p.allFailed.Store(true)
 	if !sleep.Over(ctx) { // a question that was cut short says nothing about the servers
-		p.late.Store(!slices.ContainsFunc(asked, func(s netip.AddrPort) bool { return !failures[s].silent }))
+		p.slow.Store(!slices.ContainsFunc(asked, func(s netip.AddrPort) bool { return !failures[s].timedOut }))
 	}
 	return nil, netip.AddrPort{}, unanswered(p.pod, name, qtype, asked, failures)
 }
@@ -189,7 +189,7 @@ func unanswered(pod bool, name string, qtype uint16, asked []netip.AddrPort, fai
 		}
 		e.Details = append(e.Details, f.text)
 		servfail = servfail || f.rcode == dns.RcodeServerFailure
-		dead = dead || f.refused || f.silent
+		dead = dead || f.refused || f.timedOut
 	}
 	e.Msg = fmt.Sprintf("cannot ask DNS for the %s records of %s", dns.TypeToString[qtype], name)
 	e.Details = append(e.Details, Query(name, qtype, example))

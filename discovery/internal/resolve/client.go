@@ -50,12 +50,12 @@ import (
 )
 
 const (
-	maxTimeout  = 2 * time.Second // for one exchange; resolv.conf may set less
-	maxPatience = 5 * time.Second // the same, after all servers were silent
-	maxAttempts = 3               // rounds with servers that did not answer; resolv.conf may set less
-	maxAliases  = 8
-	maxParallel = 16
-	maxFile     = 1 << 20
+	maxTimeout     = 2 * time.Second // for one exchange; resolv.conf may set less
+	maxSlowTimeout = 5 * time.Second // the same, after all servers timed out
+	maxAttempts    = 3               // rounds with servers that did not answer; resolv.conf may set less
+	maxAliases     = 8
+	maxParallel    = 16
+	maxFile        = 1 << 20
 )
 
 // Client knows the servers.
@@ -65,19 +65,19 @@ type Client struct {
 	port       uint16 // of the servers in resolvConf
 	local      []netip.Addr
 	log        *zap.Logger
-	told       sync.Map         // warnings that were already given
+	logged     sync.Map         // warnings that were already given
 	noEDNS     sync.Map         // servers that answer only without EDNS0
-	heard      sync.Map         // servers that have answered, with the last Pass in which they did
+	answered   sync.Map         // servers that have answered, with the last Pass in which they did
 	family     int              // 4 or 6: ask only for addresses of that family; 0: both
 	pod        bool             // this is a Kubernetes container: only for hints
 	own        string           // this host's name
 	stubs      []netip.AddrPort // where systemd-resolved answers
 	upstream   string           // the resolv.conf with its own servers
-	// mute: no server answered the last question. Then each is asked only once, until one answers.
-	mute atomic.Bool
-	// late: all servers were silent for the usual time. Then each may take longer, until one
+	// allFailed: no server answered the last question. Then each is asked only once, until one answers.
+	allFailed atomic.Bool
+	// slow: all servers exceeded the usual timeout. Then each may take longer, until one
 	// answers within that time.
-	late atomic.Bool
+	slow atomic.Bool
 }
 
 // New returns a client for the first of these that is set: o.Servers, env.DNSServers,
@@ -101,18 +101,18 @@ type Pass struct {
 	*Client
 	servers  []netip.AddrPort
 	timeout  time.Duration // the usual one
-	longest  time.Duration // the timeout while late is set
+	longest  time.Duration // the timeout while slow is set
 	attempts int
 	// has4 and has6: this host has a global address of the family, so a peer's address of that
 	// family may be its own.
-	has4, has6 bool
-	tcp        bool     // UDP is not used
-	silent     sync.Map // servers that are asked last, because each costs a timeout
+	has4, has6  bool
+	tcp         bool     // UDP is not used
+	unreachable sync.Map // servers that are asked last, because each costs a timeout
 }
 
 // Pass reads resolv.conf again, because it may have been empty at boot.
 func (c *Client) Pass() (*Pass, error) {
-	p := &Pass{Client: c, servers: c.servers, timeout: maxTimeout, longest: maxPatience, attempts: 2}
+	p := &Pass{Client: c, servers: c.servers, timeout: maxTimeout, longest: maxSlowTimeout, attempts: 2}
 	if len(p.servers) == 0 {
 		if err := p.read(c.resolvConf); err != nil {
 			return nil, err
@@ -142,11 +142,11 @@ func (p *Pass) bypassStub(name string) *Pass {
 	if name != p.own || !slices.ContainsFunc(p.servers, isStub) {
 		return nil
 	}
-	beyond := &Pass{Client: p.Client, has4: p.has4, has6: p.has6}
-	if beyond.read(p.upstream) != nil || slices.ContainsFunc(beyond.servers, isStub) {
+	upstream := &Pass{Client: p.Client, has4: p.has4, has6: p.has6}
+	if upstream.read(p.upstream) != nil || slices.ContainsFunc(upstream.servers, isStub) {
 		return nil
 	}
-	return beyond
+	return upstream
 }
 
 func (p *Pass) read(path string) error {
@@ -190,7 +190,7 @@ func (p *Pass) read(path string) error {
 	if len(p.servers) == 0 {
 		return none(fmt.Errorf("%q is not an IP address", conf.Servers[0]))
 	}
-	p.longest = min(time.Duration(conf.Timeout)*time.Second, maxPatience)
+	p.longest = min(time.Duration(conf.Timeout)*time.Second, maxSlowTimeout)
 	p.timeout = min(p.longest, maxTimeout)
 	p.attempts = min(conf.Attempts, maxAttempts)
 	return nil
@@ -227,7 +227,7 @@ func plainConf(text []byte) []byte {
 func (p *Pass) order() []netip.AddrPort {
 	var out, last []netip.AddrPort
 	for _, s := range p.servers {
-		if _, silent := p.silent.Load(s); silent {
+		if _, down := p.unreachable.Load(s); down {
 			last = append(last, s)
 		} else {
 			out = append(out, s)
@@ -236,22 +236,22 @@ func (p *Pass) order() []netip.AddrPort {
 	return append(out, last...)
 }
 
-// setSilent puts a server last, unless it has answered another question in this pass: some
+// setUnreachable puts a server last, unless it has answered another question in this pass: some
 // servers drop only questions for AAAA records, and the next server may not know the zone.
-func (p *Pass) setSilent(s netip.AddrPort) {
-	if last, _ := p.heard.Load(s); last != p {
-		p.silent.Store(s, true)
+func (p *Pass) setUnreachable(s netip.AddrPort) {
+	if last, _ := p.answered.Load(s); last != p {
+		p.unreachable.Store(s, true)
 	}
 }
 
-// patience is how long to wait for a server if others can be asked after it. A server that has never
+// timeoutFor is how long to wait for a server if others can be asked after it. A server that has never
 // answered may be dead, so it leaves them most of the time until the deadline.
-func (p *Pass) patience(ctx context.Context, s netip.AddrPort, others int) time.Duration {
+func (p *Pass) timeoutFor(ctx context.Context, s netip.AddrPort, others int) time.Duration {
 	d := p.timeout
-	if p.late.Load() {
+	if p.slow.Load() {
 		d = p.longest
 	}
-	_, alive := p.heard.Load(s)
+	_, alive := p.answered.Load(s)
 	if end, ok := ctx.Deadline(); ok && !alive && others > 0 {
 		d = min(d, time.Until(end)/time.Duration(others+2))
 	}
@@ -268,7 +268,7 @@ func (p *Pass) Servers() []netip.AddrPort { return slices.Clone(p.servers) }
 
 // LogOnce logs only the first message with that key, because every try sees the same problems.
 func (c *Client) LogOnce(level zapcore.Level, key, msg string) {
-	if _, told := c.told.LoadOrStore(key, true); !told {
+	if _, logged := c.logged.LoadOrStore(key, true); !logged {
 		c.log.Log(level, msg)
 	}
 }

@@ -44,7 +44,7 @@ func TestEDNSMistaken(t *testing.T) {
 				if err != nil || a.Outcome != Found || len(a.Records) != 1 {
 					t.Fatalf("got %v, %v", a, err)
 				}
-				if d := time.Since(start); d > 1500*time.Millisecond || (i > 0 || !tt.waits) && d > ednsPatience/2 {
+				if d := time.Since(start); d > 1500*time.Millisecond || (i > 0 || !tt.waits) && d > ednsTimeout/2 {
 					t.Errorf("question %d took %v", i, d)
 				}
 			}
@@ -132,7 +132,7 @@ func TestWithheld(t *testing.T) {
 				t.Fatal("found")
 			}
 			if got := strings.Contains(strings.Join(err.Hints, " "), "withholds private addresses"); got != tt.want {
-				t.Errorf("told %t: %v", got, err)
+				t.Errorf("logged %t: %v", got, err)
 			}
 		})
 	}

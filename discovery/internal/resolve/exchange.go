@@ -21,22 +21,22 @@ import (
 // udpSize is what we accept in one datagram: it needs no fragmentation on any path.
 const udpSize = 1232
 
-// ednsPatience is how long a question with EDNS0 may stay without an answer before it is also
+// ednsTimeout is how long a question with EDNS0 may stay without an answer before it is also
 // asked without.
-const ednsPatience = 600 * time.Millisecond
+const ednsTimeout = 600 * time.Millisecond
 
 // nameserver is a server with the time that it may take for an answer.
 type nameserver struct {
 	netip.AddrPort
-	patience time.Duration
+	timeout time.Duration
 }
 
 // failure says why a server gave no usable answer.
 type failure struct {
-	text    string
-	silent  bool // no answer in time: worth asking once more
-	refused bool // nothing listens there
-	rcode   int  // of an unusable answer, else -1
+	text     string
+	timedOut bool // no answer in time: worth asking once more
+	refused  bool // nothing listens there
+	rcode    int  // of an unusable answer, else -1
 
 	malformed bool // an answer came that cannot be read
 }
@@ -170,8 +170,8 @@ func networkFailure(ctx context.Context, server nameserver, err error, prefix st
 	var sys *os.SyscallError
 	switch {
 	case os.IsTimeout(err) || errors.Is(err, context.DeadlineExceeded):
-		f.silent = prefix == ""
-		cause = fmt.Sprintf("no answer within %s", server.patience.Round(time.Millisecond))
+		f.timedOut = prefix == ""
+		cause = fmt.Sprintf("no answer within %s", server.timeout.Round(time.Millisecond))
 		if sleep.Over(ctx) {
 			cause = "no answer before the time was up"
 		}
@@ -184,7 +184,7 @@ func networkFailure(ctx context.Context, server nameserver, err error, prefix st
 	switch {
 	case prefix != "":
 		f.text = prefix + cause
-	case f.silent:
+	case f.timedOut:
 		f.text = fmt.Sprintf("%s from %s", cause, server)
 	default:
 		f.text = fmt.Sprintf("%s: %s", server, cause)
@@ -203,7 +203,7 @@ func (m *malformed) Error() string {
 // answer after half of the time for EDNS0, and the first answer counts: a firewall may
 // silently drop questions with EDNS0.
 func (p *Pass) roundTrip(ctx context.Context, server nameserver, q, plain *dns.Msg, network string) (*dns.Msg, error) {
-	ctx, cancel := context.WithTimeout(ctx, server.patience)
+	ctx, cancel := context.WithTimeout(ctx, server.timeout)
 	defer cancel()
 	start := time.Now()
 	var d net.Dialer
@@ -235,15 +235,15 @@ func (p *Pass) roundTrip(ctx context.Context, server nameserver, q, plain *dns.M
 			return nil, cause
 		}
 		questions = append(questions, plain)
-		again := func() {
+		resend := func() {
 			if _, cause := c.Write(raw); cause != nil {
 				p.log.Debug("asked without EDNS0 as well", zap.NamedError("cause", cause))
 			}
 		}
-		late := time.AfterFunc(min(ednsPatience, server.patience/2), again)
+		late := time.AfterFunc(min(ednsTimeout, server.timeout/2), resend)
 		defer late.Stop()
-		if server.patience > p.timeout { // it may be slow, or it has just started and never got the question
-			later := time.AfterFunc(p.timeout, again)
+		if server.timeout > p.timeout { // it may be slow, or it has just started and never got the question
+			later := time.AfterFunc(p.timeout, resend)
 			defer later.Stop()
 		}
 	}

@@ -50,11 +50,11 @@ func (p *Pass) Hosts(ctx context.Context, names []string) (map[string]Host, erro
 		})
 	}
 	wg.Wait()
-	return together(names, hosts, errs)
+	return mergeHosts(names, hosts, errs)
 }
 
-// together returns all hosts, or one error in which hosts with the same problem share a line.
-func together(names []string, hosts []Host, errs []*discovery.Error) (map[string]Host, error) {
+// mergeHosts returns all hosts, or one error in which hosts with the same problem share a line.
+func mergeHosts(names []string, hosts []Host, errs []*discovery.Error) (map[string]Host, error) {
 	out := make(map[string]Host, len(names))
 	var resolved, problems []string
 	var failed []*discovery.Error
@@ -119,9 +119,9 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 		h.Addrs = []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
 		return h, nil
 	}
-	if beyond := p.bypassStub(name); beyond != nil {
+	if upstream := p.bypassStub(name); upstream != nil {
 		soon, cancel := context.WithTimeout(ctx, bypassTime)
-		found, err := beyond.host(soon, name)
+		found, err := upstream.host(soon, name)
 		cancel()
 		if err == nil {
 			return found, nil

@@ -133,7 +133,7 @@ func TestNoServerAnswers(t *testing.T) {
 	if n := len(servfail.Queries()); n != 1 {
 		t.Errorf("the failing server was asked %d times in one pass, want 1", n)
 	}
-	if p.late.Load() {
+	if p.slow.Load() {
 		t.Error("the silent server costs more time from now on, although another one says that it fails")
 	}
 	if _, err = p.Ask(t.Context(), "_etcd-server._tcp.cluster", dns.TypeSRV); err == nil {
@@ -215,7 +215,7 @@ func TestSlowServer(t *testing.T) {
 			t.Errorf("%s: got %v, %v", name, a, err)
 		}
 	}
-	p.mute.Store(true) // so it is asked only once
+	p.allFailed.Store(true) // so it is asked only once
 	var asked atomic.Int32
 	s.SetFaults(dnstest.Faults{Silent: true, Before: func(*dns.Msg, string) {
 		if asked.Add(1) == 3 { // after those with EDNS0 and without it
@@ -400,8 +400,8 @@ func TestResolvConf(t *testing.T) {
 		t.Errorf("a file of another system: %v, %v", p, err)
 	}
 	write("nameserver 127.0.0.1\noptions timeout:30\n")
-	if p, err := c.Pass(); err != nil || p.timeout != maxTimeout || p.longest != maxPatience {
-		t.Errorf("timeouts %v and %v, %v, want at most %v and %v", p.timeout, p.longest, err, maxTimeout, maxPatience)
+	if p, err := c.Pass(); err != nil || p.timeout != maxTimeout || p.longest != maxSlowTimeout {
+		t.Errorf("timeouts %v and %v, %v, want at most %v and %v", p.timeout, p.longest, err, maxTimeout, maxSlowTimeout)
 	}
 }
 
@@ -495,10 +495,10 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// TestTelling: the command to paste asks a server that answers, if there is one.
-func TestTelling(t *testing.T) {
+// TestExampleServer: the command to paste asks a server that answers, if there is one.
+func TestExampleServer(t *testing.T) {
 	dead, says := netip.MustParseAddrPort("192.0.2.1:53"), netip.MustParseAddrPort("192.0.2.2:53")
-	failures := map[netip.AddrPort]*failure{dead: {text: "silence", silent: true, rcode: -1}, says: {text: "REFUSED", rcode: dns.RcodeRefused}}
+	failures := map[netip.AddrPort]*failure{dead: {text: "silence", timedOut: true, rcode: -1}, says: {text: "REFUSED", rcode: dns.RcodeRefused}}
 	for _, tt := range []struct {
 		asked []netip.AddrPort
 		want  string
