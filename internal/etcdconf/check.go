@@ -69,15 +69,16 @@ func (c *Config) warnOfWildcards() {
 // checkDirs refuses a missing data-dir, and a path that a shell should have expanded.
 func (c *Config) checkDirs() error {
 	if c.DataDir == "" {
-		const why = ": etcd would use NAME.etcd in its working directory, and the name is not known yet"
+		const why = "etcd would use NAME.etcd in its working directory, and the name is not known yet"
 		if c.File != "" {
-			return invalidf("%s has no data-dir%s; add data-dir", c.File, why)
+			return withHint(invalidf("%s has no data-dir", c.File), "add data-dir", why)
 		}
-		return invalidf("no data directory given%s; give --data-dir, ETCD_DATA_DIR or --config-file", why)
+		return withHint(invalidf("no data directory given"), "give --data-dir, ETCD_DATA_DIR or --config-file", why)
 	}
 	for _, dir := range []struct{ flag, path string }{{"data-dir", c.DataDir}, {"wal-dir", c.WALDir}} {
 		if what := unexpanded(dir.path); what != "" {
-			return invalidf("%s is %s, with %s that no shell expands: etcd would make a directory with exactly this name; write the final path", c.place(dir.flag), dir.path, what)
+			return withHint(invalidf("%s is %s, with %s that no shell expands", c.place(dir.flag), dir.path, what),
+				"write the final path", "etcd would make a directory with exactly this name")
 		}
 	}
 	return nil
@@ -113,7 +114,8 @@ func (c *Config) checkTiming() error {
 		}
 	}
 	if ms[election] > 50000 || ms[election] < 5*ms[heartbeat] {
-		return invalidf("%s is %d, %s is %d: the election timeout must be at least five heartbeats, and at most 50000", c.place(heartbeat), ms[heartbeat], c.place(election), ms[election])
+		return withHint(invalidf("the election timeout must be at least five heartbeats, and at most 50000"), "correct one of the two",
+			fmt.Sprintf("%s is %d", c.place(heartbeat), ms[heartbeat]), fmt.Sprintf("%s is %d", c.place(election), ms[election]))
 	}
 	return nil
 }
@@ -162,14 +164,17 @@ func (c *Config) checkTLS() error {
 			if side.tls.CertFile == "" {
 				have, missing = keyFile, cert
 			}
-			return invalidf("%s is given, but %s is not: TLS needs both", c.place(have), c.called(missing))
+			return withHint(invalidf("TLS needs both a certificate and a key"), "set both, or neither",
+				c.place(have)+" is given", c.called(missing)+" is not")
 		}
 		for _, u := range side.listen {
 			if secure(u) && !side.tls.Enabled() {
-				return invalidf("%s: %q is https, but there is no %s and %s (nor %s)", c.place(side.flag), u, c.called(cert), c.called(keyFile), c.called(side.prefix+"auto-tls"))
+				return withHint(invalidf("%s: %q is https, but TLS is not configured", c.place(side.flag), u), "configure TLS, or use http",
+					fmt.Sprintf("there is no %s and %s (nor %s)", c.called(cert), c.called(keyFile), c.called(side.prefix+"auto-tls")))
 			}
 			if side.flag == "listen-peer-urls" && plain(u) && side.tls.Enabled() {
-				return invalidf("%s: %q is http, but %s configures TLS for peers: etcd would ignore the certificate; make it https", c.place(side.flag), u, c.tlsPlace())
+				return withHint(invalidf("%s: %q is http, so etcd would ignore the certificate", c.place(side.flag), u),
+					"make it https", c.tlsPlace()+" configures TLS for peers")
 			}
 		}
 	}
@@ -188,9 +193,12 @@ func (c *Config) checkAdvertisedScheme() error {
 	for _, u := range c.AdvertisePeerURLs {
 		switch {
 		case secure(u) && !c.PeerTLS.Enabled():
-			return invalidf("%s: %q is https, but without %s and %s the peers use http, and discovery-srv searches them under _etcd-server; make them agree", c.place("initial-advertise-peer-urls"), u, c.called("peer-cert-file"), c.called("peer-key-file"))
+			return withHint(invalidf("%s: %q is https, but the peers use http", c.place("initial-advertise-peer-urls"), u),
+				fmt.Sprintf("use http, or set %s and %s", c.called("peer-cert-file"), c.called("peer-key-file")),
+				"without TLS, discovery-srv looks up _etcd-server")
 		case plain(u) && c.PeerTLS.Enabled():
-			return invalidf("%s: %q is http, but %s configures TLS for peers, and discovery-srv searches them under _etcd-server-ssl; make them agree", c.place("initial-advertise-peer-urls"), u, c.tlsPlace())
+			return withHint(invalidf("%s: %q is http, but the peers use https", c.place("initial-advertise-peer-urls"), u),
+				"make it https", c.tlsPlace()+" configures TLS for peers", "with TLS, discovery-srv looks up _etcd-server-ssl")
 		}
 	}
 	if len(c.ListenClientURLs) == 0 || slices.ContainsFunc(c.ListenClientURLs, func(u string) bool { return !secure(u) }) {
@@ -198,7 +206,8 @@ func (c *Config) checkAdvertisedScheme() error {
 	}
 	for _, u := range c.AdvertiseClients {
 		if plain(u) {
-			return invalidf("%s: %q is http, but %s is https alone (%s)", c.place("advertise-client-urls"), u, c.place("listen-client-urls"), strings.Join(c.ListenClientURLs, ","))
+			return withHint(invalidf("%s: %q is http, but etcd listens only on https", c.place("advertise-client-urls"), u),
+				"make it https", c.place("listen-client-urls")+" is "+strings.Join(c.ListenClientURLs, ","))
 		}
 	}
 	return nil
@@ -215,7 +224,8 @@ func (c *Config) CheckListen(size int, self ...netip.Addr) error {
 		return nil
 	}
 	if len(c.ListenPeerURLs) == 0 {
-		return invalidf("listen-peer-urls is absent, so etcd listens on %s, where the other %d members cannot reach it; set it, for example to %s", defaultPeerURL, size-1, c.exampleListen())
+		return withHint(invalidf("listen-peer-urls is absent, so etcd listens on %s", defaultPeerURL),
+			"set it, for example to "+c.exampleListen(), fmt.Sprintf("the other %d members cannot reach it there", size-1))
 	}
 	for _, l := range c.PeerListeners() {
 		ip, err := netip.ParseAddr(l.Host)
@@ -224,8 +234,8 @@ func (c *Config) CheckListen(size int, self ...netip.Addr) error {
 			return nil
 		}
 	}
-	return invalidf("%s is %q, where the other %d members cannot reach it; set it, for example to %s",
-		c.place("listen-peer-urls"), strings.Join(c.ListenPeerURLs, ","), size-1, c.exampleListen())
+	return withHint(invalidf("%s is %q, where the other %d members cannot reach it",
+		c.place("listen-peer-urls"), strings.Join(c.ListenPeerURLs, ","), size-1), "set it, for example to "+c.exampleListen())
 }
 
 func (c *Config) exampleListen() string { return c.PeerTLS.Scheme() + "://0.0.0.0:2380" }
@@ -244,20 +254,22 @@ func (c *Config) checkAdvertise(flag string, size int, configured, discovered []
 	if len(configured) == 0 || len(discovered) > 0 && sameURLs(configured, discovered) {
 		return nil
 	}
-	says := "discovery does not have it"
+	found := "discovery does not have it"
 	if len(discovered) > 0 {
-		says = fmt.Sprintf("discovery says %q", strings.Join(discovered, ","))
+		found = fmt.Sprintf("discovery reports %q", strings.Join(discovered, ","))
 	}
 	value := strings.Join(configured, ",")
 	for _, u := range configured {
 		if l, ok := listener(u); size > 1 && ok && !l.Unix() && hosturl.Loopback(l.Host) && !slices.ContainsFunc(discovered, onLocalhost) {
-			return invalidf("%s is %q, which no other of the %d members can use; %s: remove the key, and etcdinit fills it in", c.place(flag), value, size, says)
+			return withHint(invalidf("%s is %q, which no other of the %d members can use", c.place(flag), value, size),
+				"remove the key, and etcdinit fills it in", found)
 		}
 	}
 	if len(discovered) == 0 || flag == "advertise-client-urls" {
 		return nil
 	}
-	return invalidf("%s is %q, but %s: remove the key, and etcdinit fills it in, or correct the records", c.place(flag), value, says)
+	return withHint(invalidf("%s is %q, which differs from discovery", c.place(flag), value),
+		"remove the key, and etcdinit fills it in, or correct the discovery source", found)
 }
 
 func onLocalhost(u string) bool {
@@ -320,7 +332,8 @@ func (c *Config) CheckInitialAlone(size int) error {
 	}
 	place, seen := c.place("initial-cluster"), map[string]string{}
 	if size > 0 && size != len(members) {
-		return invalidf("%s lists %d members, but the size is %d: remove initial-cluster, which is not needed here, or make them agree", place, len(members), size)
+		return withHint(invalidf("%s lists %d members, but the size is %d", place, len(members), size),
+			"remove initial-cluster, which is not needed here, or make them agree")
 	}
 	for _, m := range members {
 		for _, u := range normalURLs(m.PeerURLs) {
@@ -329,13 +342,15 @@ func (c *Config) CheckInitialAlone(size int) error {
 			}
 			seen[u] = m.Name
 			if secure(u) && !c.PeerTLS.Enabled() || plain(u) && c.PeerTLS.Enabled() {
-				return invalidf("%s: %q of member %s does not match the rest of the configuration, where peers use %s", place, u, m.Name, c.PeerTLS.Scheme())
+				return withHint(invalidf("%s: %q has the wrong scheme: peers use %s", place, u, c.PeerTLS.Scheme()),
+					"correct the URL of member "+m.Name+", or the TLS settings")
 			}
 		}
 	}
 	own := c.AdvertisePeerURLs
 	if len(own) > 0 && !slices.ContainsFunc(members, func(m seed.Member) bool { return sameURLs(m.PeerURLs, own) }) {
-		return invalidf("%s lists no member with the URLs of %s (%s): it lists %s", place, c.place("initial-advertise-peer-urls"), strings.Join(own, ","), describePeers(members))
+		return withHint(invalidf("%s lists no member with this node's peer URLs", place), "correct one of the two, or remove both",
+			c.place("initial-advertise-peer-urls")+" is "+strings.Join(own, ","), "initial-cluster lists "+describePeers(members))
 	}
 	return nil
 }
@@ -348,8 +363,9 @@ func (c *Config) CheckInitialCluster(discovered []seed.Member) error {
 	if err != nil || len(members) == 0 || samePeers(members, discovered) {
 		return err
 	}
-	return invalidf("%s lists %s, but discovery found %s: remove initial-cluster, which is not needed here, or correct the records",
-		c.place("initial-cluster"), describePeers(members), describePeers(discovered))
+	return withHint(invalidf("%s differs from discovery", c.place("initial-cluster")),
+		"remove initial-cluster, which is not needed here, or correct the discovery source",
+		"initial-cluster lists "+describePeers(members), "discovery found "+describePeers(discovered))
 }
 
 // peerURLs lists the URLs of all peers, in an order that does not depend on names.
@@ -390,10 +406,12 @@ func describePeers(peers []seed.Member) string {
 	return fmt.Sprintf("%d members (%s)", len(peers), peerURLs(peers))
 }
 
-// refused says why a setting of refusedKeys cannot be used.
+// refused reports why a setting of refusedKeys cannot be used.
 func refused(flag string, s setting) error {
 	if flag == "force-new-cluster" {
-		return invalidf("%s: it makes each member a separate cluster, whatever was seeded; remove it", s.place)
+		return withHint(invalidf("%s: it makes each member a separate cluster", s.place), "remove it")
 	}
-	return invalidf("%s is %q: etcd's discovery service makes the member list when etcd starts, but etcdinit writes it before that; remove the keys of the discovery service and use discovery-srv, or --discovery with another source", s.place, s.value)
+	return withHint(invalidf("%s: etcd's discovery service cannot be used with etcdinit", s.place),
+		"remove its settings and use discovery-srv, or --discovery with another source",
+		fmt.Sprintf("the value is %q", s.value), "the service makes the member list when etcd starts, but etcdinit writes it before that")
 }

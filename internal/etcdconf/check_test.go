@@ -27,7 +27,7 @@ func TestCheckAdvertise(t *testing.T) {
 		{"absent", "", 3, peers, clients, nil},
 		{"equal", "initial-advertise-peer-urls: http://etcd-0.example.com:2380\nadvertise-client-urls: http://etcd-0.example.com:2379", 3, peers, clients, nil},
 		{"equal but for case and dot", "initial-advertise-peer-urls: http://ETCD-0.example.com.:2380", 3, peers, clients, nil},
-		{"localhost", "initial-advertise-peer-urls: http://localhost:2380", 3, peers, clients, []string{"FILE:5: initial-advertise-peer-urls", "http://localhost:2380", "3 members", "discovery says \"http://etcd-0.example.com:2380\""}},
+		{"localhost", "initial-advertise-peer-urls: http://localhost:2380", 3, peers, clients, []string{"FILE:5: initial-advertise-peer-urls", "http://localhost:2380", "3 members", "discovery reports \"http://etcd-0.example.com:2380\""}},
 		{"loopback for clients", "advertise-client-urls: http://127.0.0.1:2379", 3, peers, clients, []string{"FILE:5: advertise-client-urls", "http://127.0.0.1:2379", "http://etcd-0.example.com:2379"}},
 		{"loopback for clients, unknown to discovery", "advertise-client-urls: http://[::1]:2379", 3, peers, nil, []string{"FILE:5: advertise-client-urls", "[::1]", "discovery does not have it"}},
 		{"another host", "initial-advertise-peer-urls: http://etcd-9.example.com:2380", 3, peers, clients, []string{"FILE:5: initial-advertise-peer-urls", "etcd-9", "etcd-0"}},

@@ -3,6 +3,7 @@ package etcdconf
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -58,7 +59,8 @@ func CheckCommand(args []string) error {
 	if err != nil || strange == "" {
 		return err
 	}
-	return invalidf("the command after -- must be etcd with its flags, and %q has %q; if %s starts etcd, put it in front of etcdinit", strings.Join(args, " "), strange, args[0])
+	return withHint(invalidf("the command after -- must be etcd with its flags"),
+		fmt.Sprintf("if %s starts etcd, put it in front of etcdinit", args[0]), fmt.Sprintf("%q is not a flag of etcd", strange))
 }
 
 // ExecFlags reads an etcd command line (args[0] is etcd itself): its configuration file, and
@@ -132,11 +134,13 @@ func contradiction(f Flag, value string) error {
 	const where = "etcd's command line: flag --"
 	switch {
 	case f.Name == "initial-cluster", strings.HasPrefix(f.Name, "discovery"):
-		return invalidf("%s%s is %q: the member list is in the seeded directory, and with this flag an etcd that does not find it would start its own cluster; remove it", where, f.Name, f.Value)
+		return withHint(invalidf("%s%s cannot be used with etcdinit", where, f.Name), "remove it", fmt.Sprintf("the value is %q", f.Value),
+			"with this flag, an etcd that does not find its seeded directory would start its own cluster")
 	case f.Name == "force-new-cluster":
 		return refused(f.Name, setting{f.Value, where + f.Name})
 	default:
-		return invalidf("%s%s is %q, but this member is %q: remove it, etcdinit sets it", where, f.Name, f.Value, value)
+		return withHint(invalidf("%s%s does not match this member", where, f.Name), "remove it, etcdinit sets it",
+			fmt.Sprintf("the flag is %q", f.Value), fmt.Sprintf("this member is %q", value))
 	}
 }
 
@@ -150,9 +154,12 @@ func (c *Config) Exec(h Handoff, args, environ []string, resolved string) (argv,
 	case err != nil:
 		return nil, nil, err
 	case named != "" && named != c.File:
-		return nil, nil, invalidf("etcd would read the configuration file %s, but %s was read here: name the same one, or none, in etcd's command line and in ETCD_CONFIG_FILE", named, cmp.Or(c.File, "none"))
+		return nil, nil, withHint(invalidf("etcd would read another configuration file than etcdinit"),
+			"name the same file, or none, in etcd's command line and in ETCD_CONFIG_FILE",
+			"etcd would read "+named, "etcdinit read "+cmp.Or(c.File, "none"))
 	case c.File != "" && resolved == "":
-		return nil, nil, invalidf("etcd reads a configuration file (%s) and so ignores variables and flags: the resolved file must be written first (--config-out)", c.File)
+		return nil, nil, withHint(invalidf("etcd reads a configuration file (%s) and so ignores variables and flags", c.File),
+			"write the resolved file with --config-out")
 	case c.File == "":
 		resolved = ""
 	}
@@ -247,7 +254,8 @@ func (c *Config) CheckEnvFile() error {
 	if c.File == "" {
 		return nil
 	}
-	return invalidf("etcd ignores ETCD_* variables if it has a configuration file (%s): use --config-out instead, and start etcd with that file", c.File)
+	return withHint(invalidf("etcd ignores ETCD_* variables if it has a configuration file (%s)", c.File),
+		"use --config-out instead, and start etcd with that file")
 }
 
 // quoteEnv quotes only if necessary, because not every reader of such files knows quotes.

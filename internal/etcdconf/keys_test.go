@@ -103,7 +103,7 @@ func TestStrays(t *testing.T) {
 		"peer-transport-security: {peer-cert-file: x}":                    "belongs to peer-transport-security, as cert-file",
 		"client-transport-security: {cipher-suites: [x]}":                 "belongs to the top level",
 		"ca-file: c":                                                      "belongs to client-transport-security, as trusted-ca-file",
-		"quotaBackendByte: 1":                                             "quotaBackendByte: etcd does not know this key here and ignores it; did you mean quota-backend-bytes?",
+		"quotaBackendByte: 1":                                             "quotaBackendByte: etcd does not know this key here and ignores it; hint: did you mean quota-backend-bytes?",
 		"initial-clustr-tokn: t":                                          "did you mean initial-cluster-token?",
 		"advertise-peer-urls: x":                                          "did you mean initial-advertise-peer-urls?",
 		"initial-advertise-client-urls: x":                                "did you mean advertise-client-urls?",
@@ -182,7 +182,7 @@ func TestVariables(t *testing.T) {
 		"ETCD_STRICT_RECONFIG_CHECK=yes":            "neither true nor false",
 		"ETCD_GRPC_KEEPALIVE_TIMEOUT=5":             "not a duration such as 5m",
 		"ETCD_PEER_CA_FILE=/c":                      "its name is ETCD_PEER_TRUSTED_CA_FILE now",
-		"ETCD_PEER_CERT_FIL=/c":                     "variable ETCD_PEER_CERT_FIL: etcd does not know it and ignores it; did you mean ETCD_PEER_CERT_FILE?",
+		"ETCD_PEER_CERT_FIL=/c":                     "variable ETCD_PEER_CERT_FIL: etcd does not know it and ignores it; hint: did you mean ETCD_PEER_CERT_FILE?",
 		"ETCD_DATADIR=/x":                           "", // the right one is there
 		"ETCD_AUTO_COMPACTION_RETENTION=1":          "",
 		"ETCD_GRPC_KEEPALIVE_TIMEOUT=5s":            "",

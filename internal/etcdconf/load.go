@@ -2,10 +2,12 @@ package etcdconf
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/smallfile"
 	"github.com/etcdinit/etcdinit/internal/suggest"
 )
@@ -85,7 +87,7 @@ func misspelt(env map[string]string) error {
 		flag := strings.ToLower(strings.ReplaceAll(given, "_", "-"))
 		if flag == "ca-file" || flag == "peer-ca-file" { // their names in etcd 2
 			if right := strings.Replace(flag, "ca-file", "trusted-ca-file", 1); env[variable(right)] == "" {
-				return invalidf("variable %s: etcd 3 does not know it and ignores it; its name is %s now", name, variable(right))
+				return withHint(invalidf("variable %s: etcd 3 does not know it and ignores it", name), "its name is "+variable(right)+" now")
 			}
 			continue
 		}
@@ -93,7 +95,7 @@ func misspelt(env map[string]string) error {
 			continue
 		}
 		if right := suggest.Closest(flag, names); right != "" && env[variable(right)] == "" {
-			return invalidf("variable %s: etcd does not know it and ignores it; did you mean %s?", name, variable(right))
+			return withHint(invalidf("variable %s: etcd does not know it and ignores it", name), "did you mean "+variable(right)+"?")
 		}
 	}
 	return nil
@@ -185,20 +187,25 @@ func (c *Config) compare(given map[string][]setting) error {
 					continue
 				}
 				if k.path == "-" {
-					return invalidf("%s is %q, but etcd reads its configuration file %s, which has no key for that, and ignores flags and ETCD_* variables: remove it, or configure etcd without a file", g.place, g.value, c.File)
+					return withHint(ignoredByFile(g), "remove it, or configure etcd without a file", c.File+" can have no key for it")
 				}
-				return invalidf("%s is %q, but etcd's configuration file %s has no %s, and with a configuration file etcd ignores flags and ETCD_* variables: put it into the file, or remove it",
-					g.place, g.value, c.File, k.yamlPath())
+				return withHint(ignoredByFile(g), "put it into the file, or remove it", c.File+" has no "+k.yamlPath())
 			}
 			have, err := k.canonical(s.value)
 			if err != nil {
 				return invalid(s.place, err)
 			}
 			if want != have && (!k.isPath() || filepath.Clean(want) != filepath.Clean(have)) {
-				return invalidf("%s is %q, but %s is %q, and with a configuration file etcd ignores flags and ETCD_* variables: make them equal, or remove one",
-					g.place, g.value, s.place, s.value)
+				return withHint(ignoredByFile(g), "make them equal, or remove one", fmt.Sprintf("%s is %q", s.place, s.value))
 			}
 		}
 	}
 	return nil
+}
+
+// ignoredByFile is the refusal of a flag or variable that has no effect.
+func ignoredByFile(s setting) *exit.Error {
+	e := invalidf("with a configuration file, etcd ignores %s", s.place)
+	e.Details = []string{fmt.Sprintf("%s is %q", s.place, s.value)}
+	return e
 }

@@ -53,12 +53,14 @@ func checkResolved(path string, h Handoff, out []byte) error {
 	got := d.values()
 	for _, f := range h.flags() {
 		if !hasValue(f.Name, got[f.Name], f.Value) {
-			return invalidf("%s: %s cannot be written as %q: the file sets %q in a way that cannot be changed", path, f.Name, f.Value, got[f.Name])
+			return withHint(invalidf("%s: %s cannot be changed", path, f.Name), "write the key without an alias or a merge",
+				"the file sets "+strconv.Quote(got[f.Name]), "this member needs "+strconv.Quote(f.Value))
 		}
 	}
 	for _, flag := range []string{"initial-cluster", "discovery", "discovery-srv", "discovery-srv-name", "discovery-endpoints", "discovery-token", "discovery-config"} {
 		if got[flag] != "" {
-			return invalidf("%s: %s comes from a merge key (<<), so it cannot be removed: write the keys without a merge", path, flag)
+			return withHint(invalidf("%s: %s comes from a merge key (<<), so it cannot be removed", path, flag),
+				"write the keys without a merge")
 		}
 	}
 	return nil
@@ -86,7 +88,7 @@ func (c *Config) document() (*document, error) {
 			continue
 		}
 		if k.path == "-" {
-			return nil, invalidf("%s: etcd's configuration file has no key for it; use --env-file or exec instead", s.place)
+			return nil, withHint(invalidf("%s: etcd's configuration file has no key for it", s.place), "use --env-file or exec instead")
 		}
 		if k.value == nil {
 			k.put(top, s.value)

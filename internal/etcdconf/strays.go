@@ -12,6 +12,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/suggest"
 )
 
+// hintSeparator separates the cause from the hint in the result of stray.
+const hintSeparator = "\n"
+
 // checkKeys compares every key of the file with the table. It refuses a value that etcd cannot
 // read, a key in the wrong place, and a key that is one letter off. etcd silently ignores the
 // last two. An unknown key is left alone: a newer etcd may know it.
@@ -30,7 +33,11 @@ func (d *document) checkKeys() error {
 		case empty(d.raw[path]), path == "discovery-endpoints", path == "discovery-token":
 		case parent(path) == "" && !d.anchored[path], outer.kind == section && outer.flag == "":
 			if advice := d.stray(known, path); advice != "" {
-				return invalidf("%s: %s", d.place(path), advice)
+				cause, hint, found := strings.Cut(advice, hintSeparator)
+				if !found {
+					hint = "remove the key"
+				}
+				return withHint(invalidf("%s: %s", d.place(path), cause), hint)
 			}
 		}
 	}
@@ -115,13 +122,13 @@ func (d *document) stray(known map[string]key, path string) string {
 	within, name := parent(path), leaf(path)
 	const ignored = "etcd does not know this key here and ignores it"
 	if right := nearest(known, within, d.spelled[path]); right != "" {
-		return ignored + "; did you mean " + right + "?"
+		return ignored + hintSeparator + "did you mean " + right + "?"
 	}
 	if within == "" && (name == "ca-file" || name == "peer-ca-file") { // their names in etcd 2
 		name = strings.Replace(name, "ca-file", "trusted-ca-file", 1)
 	}
 	if rightful := places(known, within, name); len(rightful) > 0 {
-		return ignored + "; it belongs to " + strings.Join(rightful, " or to ")
+		return ignored + hintSeparator + "it belongs to " + strings.Join(rightful, " or to ")
 	}
 	if strings.HasSuffix(name, "crl-file") {
 		return "it is only a flag of etcd, and with a configuration file etcd ignores flags"
@@ -146,9 +153,10 @@ func (d *document) buried(known map[string]key, section string) string {
 		case !strings.Contains(name, "-"):
 			// A word like name can mean anything.
 		case slices.Contains([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-auth"}, name), strings.HasSuffix(name, "-transport-security"):
-			return "etcd does not know this key and ignores it, so it runs without TLS; " + name + " belongs to " + strings.Join(places(known, section, name), " or to ")
+			return "etcd does not know this key and ignores it, so it runs without TLS" + hintSeparator +
+				name + " belongs to " + strings.Join(places(known, section, name), " or to ")
 		case top && !d.has(name):
-			return "etcd does not know this key and ignores it; " + name + " belongs to the top level"
+			return "etcd does not know this key and ignores it" + hintSeparator + name + " belongs to the top level"
 		}
 	}
 	return ""

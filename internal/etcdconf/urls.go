@@ -163,9 +163,9 @@ func checkBind(raw []string) error {
 			continue
 		}
 		if l.Host == "" {
-			return invalidf("%q: the address to listen on is missing; use %s to listen on all", r, l.URL("0.0.0.0"))
+			return withHint(invalidf("%q: the address to listen on is missing", r), "use "+l.URL("0.0.0.0")+" to listen on all addresses")
 		}
-		return invalidf("%q: etcd listens on IP addresses only, not on the name %q; use %s to listen on all", r, l.Host, l.URL("0.0.0.0"))
+		return withHint(invalidf("%q: etcd listens on IP addresses only, not on names", r), "use "+l.URL("0.0.0.0")+" to listen on all addresses")
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func lower(s string) string {
 	}, s)
 }
 
-// Parse reads scheme://host:port. The error says what is missing or not allowed.
+// Parse reads scheme://host:port. The error reports what is missing or not allowed.
 func Parse(raw string) (URL, error) {
 	scheme, rest, ok := strings.Cut(raw, "://")
 	if !ok {
