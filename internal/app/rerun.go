@@ -39,7 +39,8 @@ func (a *app) again(c *cli.Context, etcd *etcdconf.Config, command []string) []s
 		if !strings.Contains(env, "/") {
 			env = "./" + env // otherwise the shell searches PATH for it
 		}
-		return []string{again, strings.Join(append(a.variables(etcd.Given()...), "sh", "-c", shell.Word("set -a; . "+shell.Word(env)+"; exec etcd"), "&"), " ")}
+		script := shell.Word("set -a; . " + shell.Word(env) + "; exec etcd")
+		return []string{again, strings.Join(append(a.variables(etcd.Given()...), "sh", "-c", script, "&"), " ")}
 	}
 	return []string{again}
 }

@@ -29,7 +29,8 @@ func TestVariables(t *testing.T) {
 	if got := strings.Join(a.variables(), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR='/my data'" {
 		t.Errorf("got %s", got)
 	}
-	if got := strings.Join(a.variables(etcdconf.Flag{Name: "data-dir", Value: "/flag"}, etcdconf.Flag{Name: "wal-dir", Value: "/wal"}), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR=/flag ETCD_WAL_DIR=/wal" {
+	flags := []etcdconf.Flag{{Name: "data-dir", Value: "/flag"}, {Name: "wal-dir", Value: "/wal"}}
+	if got := strings.Join(a.variables(flags...), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR=/flag ETCD_WAL_DIR=/wal" {
 		t.Errorf("with flags: %s", got)
 	}
 	if got := (&app{}).variables(); got != nil {
@@ -44,19 +45,38 @@ func TestSecretURLs(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"etcdinit", "init", "--restore-snapshot", signed, "--size", "3"}, `etcdinit init --restore-snapshot "${ETCDINIT_RESTORE_SNAPSHOT:?set it to the value of this run}" --size 3`},
-		{[]string{"etcdinit", "init", "--restore-snapshot=" + signed}, `etcdinit init --restore-snapshot="${ETCDINIT_RESTORE_SNAPSHOT:?set it to the value of this run}"`},
-		{[]string{"etcdinit", "init", "--discovery=http://user:secret@registry/peers"}, `etcdinit init --discovery="${ETCDINIT_DISCOVERY:?set it to the value of this run}"`},
-		{[]string{"--user", "root:pw", "--password=pw"}, "--user " + reference("ETCDINIT_USER") + " --password=" + reference("ETCDINIT_PASSWORD")},
-		{[]string{"--", "etcd", "--discovery-password", "pw"}, "-- etcd --discovery-password " + reference("SECRET_DISCOVERY_PASSWORD")},
-		{[]string{"etcdinit", "init", "--restore-snapshot=" + plain, "--discovery=exec:a?b=c"}, "etcdinit init --restore-snapshot=" + plain + " '--discovery=exec:a?b=c'"},
+		{
+			[]string{"etcdinit", "init", "--restore-snapshot", signed, "--size", "3"},
+			`etcdinit init --restore-snapshot "${ETCDINIT_RESTORE_SNAPSHOT:?set it to the value of this run}" --size 3`,
+		},
+		{
+			[]string{"etcdinit", "init", "--restore-snapshot=" + signed},
+			`etcdinit init --restore-snapshot="${ETCDINIT_RESTORE_SNAPSHOT:?set it to the value of this run}"`,
+		},
+		{
+			[]string{"etcdinit", "init", "--discovery=http://user:secret@registry/peers"},
+			`etcdinit init --discovery="${ETCDINIT_DISCOVERY:?set it to the value of this run}"`,
+		},
+		{
+			[]string{"--user", "root:pw", "--password=pw"},
+			"--user " + reference("ETCDINIT_USER") + " --password=" + reference("ETCDINIT_PASSWORD"),
+		},
+		{
+			[]string{"--", "etcd", "--discovery-password", "pw"},
+			"-- etcd --discovery-password " + reference("SECRET_DISCOVERY_PASSWORD"),
+		},
+		{
+			[]string{"etcdinit", "init", "--restore-snapshot=" + plain, "--discovery=exec:a?b=c"},
+			"etcdinit init --restore-snapshot=" + plain + " '--discovery=exec:a?b=c'",
+		},
 	} {
 		if got := strings.Join((&app{args: tt.args}).words(), " "); got != tt.want {
 			t.Errorf("%s, want %s", got, tt.want)
 		}
 	}
 	a := &app{IO: IO{Environ: []string{"ETCDINIT_SIZE=3", "ETCDINIT_RESTORE_SNAPSHOT=" + signed}}}
-	if got := strings.Join(a.variables(), " "); got != "env ETCDINIT_RESTORE_SNAPSHOT="+reference("ETCDINIT_RESTORE_SNAPSHOT")+" ETCDINIT_SIZE=3" {
+	want := "env ETCDINIT_RESTORE_SNAPSHOT=" + reference("ETCDINIT_RESTORE_SNAPSHOT") + " ETCDINIT_SIZE=3"
+	if got := strings.Join(a.variables(), " "); got != want {
 		t.Errorf("got %s", got)
 	}
 }

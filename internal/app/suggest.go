@@ -89,7 +89,8 @@ func (a *app) checkVariables(c *cli.Context) error {
 		if !ours {
 			continue
 		}
-		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && !slices.Contains(names, strings.ToLower(strings.ReplaceAll(given, "_", "-"))) && a.lookupEnv(theirs) == "" {
+		known := slices.Contains(names, strings.ToLower(strings.ReplaceAll(given, "_", "-")))
+		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && !known && a.lookupEnv(theirs) == "" {
 			return usageWithHints("no such variable: "+name, "did you mean "+theirs+"?")
 		}
 		right := prefix + envName(suggest.Closest(given, names))

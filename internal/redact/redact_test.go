@@ -17,7 +17,7 @@ func TestText(t *testing.T) {
 		{"long common word", "--password=password", "", "the password is wrong", same},
 		{"number", "--password=12345678", "", `{"revision":12345678}`, same},
 		{"password that is also a name", "--password=etcd-prod1 --data-dir=/etcd-prod1", "", "/etcd-prod1", same},
-		{"common word beside its flag", "--password etcd", "", `["--password","etcd"] --password=etcd`, `["--password","xxxxx"] --password=xxxxx`},
+		{"word beside its flag", "--password etcd", "", `["--password","etcd"] --password=etcd`, `["--password","xxxxx"] --password=xxxxx`},
 		{"user beside its flag", "--user=root:pw", "", "-user=root:pw", "-user=root:xxxxx"},
 		{"password with a dash", "--password -pw", "", "--password -pw", "--password xxxxx"},
 		{"URL from elsewhere", "", "", `Get "https://u:pw@h/p?sig=1&b=2": EOF`, `Get "https://u:xxxxx@h/p?xxxxx": EOF`},
