@@ -20,7 +20,7 @@ import (
 //
 // Until the rename, a cancelled ctx stops it: the staging directory is removed, and the
 // context's cause is returned. After the rename it always finishes. After an error nothing is
-// committed, unless the error reports it.
+// committed, unless the error reports otherwise.
 //
 // If the plan restores a snapshot, Apply moves the staged database. An error or a cancelled ctx
 // can remove it with the staging directory: then Stage must read the snapshot again.

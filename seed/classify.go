@@ -123,7 +123,7 @@ func (fd *found) isOwnHalfSeed(dirs layout, st *State) bool {
 		return false
 	}
 	db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
-	if err != nil || !db.Untouched() && !db.Seeded() && (!startsFromDatabase(dirs) || !l.snapshotAt(db.ConsistentIndex)) {
+	if err != nil || !db.Untouched() && !db.Seeded() && !l.unusedDatabase(dirs, db) {
 		return false
 	}
 	fd.half = true
@@ -132,6 +132,16 @@ func (fd *found) isOwnHalfSeed(dirs layout, st *State) bool {
 		return path == filepath.Join(dirs.data, halfFile)
 	}), filepath.Join(dirs.data, memberDir))
 	return true
+}
+
+// unusedDatabase reports whether db was restored or copied for a seed, and has applied nothing since.
+func (l *listing) unusedDatabase(dirs layout, db *membersdb.Contents) bool {
+	if len(l.snaps) > 0 {
+		return startsFromDatabase(dirs) && l.snapshotAt(db.ConsistentIndex)
+	}
+	// etcd 3.8 deletes .snap files. A restored database begins with one entry for each member.
+	rec, err := openMetadata(filepath.Join(dirs.data, metadataFile))
+	return err == nil && rec.Restored != nil && db.Term == 1 && db.ConsistentIndex == uint64(len(rec.Roster))
 }
 
 // snapshotAt reports whether the only .snap file, TERM-INDEX.snap, is at this index. That is true

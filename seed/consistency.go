@@ -13,7 +13,7 @@ import (
 )
 
 // checkSameMember checks that a log and a database belong to the same member.
-func checkSameMember(dirs layout, log *raftlog.Log, db *membersdb.Contents) error {
+func checkSameMember(dirs layout, l *listing, log *raftlog.Log, db *membersdb.Contents) error {
 	path := filepath.Join(dirs.data, dbFile)
 	inDB := slices.ContainsFunc(db.Members, func(m *membership.Member) bool { return m.ID == log.Member })
 	switch {
@@ -21,7 +21,7 @@ func checkSameMember(dirs layout, log *raftlog.Log, db *membersdb.Contents) erro
 		return lost("%s is the log of member %s, but %s knows only %s: they do not belong together", dirs.wal, log.Member, path, idList(db.Members))
 	case log.Whole && db.ConsistentIndex > log.Last:
 		return lost("%s has applied index %d, but the log in %s ends at %d: they do not belong together", path, db.ConsistentIndex, dirs.wal, log.Last)
-	case db.ConsistentIndex > 0 && log.FirstIndex > db.ConsistentIndex+1:
+	case db.ConsistentIndex > 0 && log.FirstIndex > db.ConsistentIndex+1 && !l.receivedUpTo(log.FirstIndex-1):
 		return lost("%s has applied index %d, but the log in %s begins at %d: entries between them are lost", path, db.ConsistentIndex, dirs.wal, log.FirstIndex)
 	case log.Pristine && len(db.Members) > 0 && !sameIDs(log.Bootstrap, db.Members):
 		return lost("%s was written for the members %s, %s for %s: they do not belong together", dirs.wal, idList(log.Bootstrap), path, idList(db.Members))
@@ -125,4 +125,10 @@ func (st *State) completeJoiner(fd *found) {
 	if !slices.Contains(st.Removed, st.MemberID) {
 		st.Self = self // the log does not reach that far
 	}
+}
+
+// receivedUpTo reports whether a database from the leader has applied index. etcd installs it when
+// it starts. The names have a fixed width, so they sort by index.
+func (l *listing) receivedUpTo(index uint64) bool {
+	return len(l.received) > 0 && slices.Max(l.received) >= raftlog.Snapshot{Index: index}.Database()
 }

@@ -79,7 +79,17 @@ func readDamaged(t *testing.T, root string, files [][]byte) seed.Kind {
 	if st.Kind == seed.Empty {
 		t.Error("a damaged directory counts as empty")
 	}
+	logErr := seed.CheckLog(st)
+	if logErr != nil && kindOf(logErr) != seed.Damaged {
+		t.Errorf("check the log: %v", logErr)
+	}
+	if _, err = seed.HasV2Data(st); err != nil && kindOf(err) != seed.Damaged {
+		t.Errorf("search for v2 keys: %v", err)
+	}
 	_, err = seed.Verify(root, "", true)
+	if err == nil && logErr != nil {
+		t.Errorf("refused by CheckLog, and fine to Verify: %v", logErr)
+	}
 	if err != nil && kindOf(err) != seed.Damaged {
 		t.Errorf("verify: %v", err)
 	}

@@ -100,6 +100,7 @@ func assess(dirs layout, st *State, fd *found) error {
 	fd.log, fd.db = log, db
 	st.MemberID, st.ClusterID = log.Member, log.Cluster
 	st.Removed, st.Version = db.Removed, versionOf(db)
+	st.ClusterVersion, st.StorageVersion, st.DowngradeTarget = db.ClusterVersion, db.StorageVersion, db.DowngradeTarget
 	stored := db.Members
 	if len(stored) == 0 {
 		stored = log.Bootstrap // an etcd that was stopped before it had applied its first entries
@@ -116,7 +117,7 @@ func assess(dirs layout, st *State, fd *found) error {
 		return broken("%s is a symbolic link, and the seed in it is not released yet: name its target's parent as data-dir", fd.listing.linked)
 	}
 	if !st.LogAlone {
-		err = checkSameMember(dirs, log, db)
+		err = checkSameMember(dirs, fd.listing, log, db)
 	}
 	if err == nil {
 		err = checkMetadata(dirs, st, fd)
@@ -157,9 +158,9 @@ func explainDB(dirs layout, st *State, l *listing, log *raftlog.Log, err error) 
 		return err
 	}
 	if log.FirstIndex == 0 && len(l.snaps) == 0 && (!st.Pending || !log.Pristine) {
-		if whole, rerr := raftlog.Replay(dirs.wal, l.segments, nil, nil, 0); rerr == nil && !whole.FromDatabase {
+		if whole, rerr := raftlog.Replay(dirs.wal, l.segments, nil, nil, 0); rerr == nil && !whole.FromDatabase && len(whole.Snapshots) == 0 {
 			st.Rebuildable = true
-			return broken("%s; the log in %s is complete from its first entry to %d", d.reason, dirs.wal, log.Last)
+			return broken("%s; the log in %s is complete from its first entry to %d", d.reason, dirs.wal, whole.Last)
 		}
 	}
 	return broken("%s; the log in %s is readable, so no vote is lost, but it does not have everything that was in the database: move the data aside, then remove this member and add it again", d.reason, dirs.wal)

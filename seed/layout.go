@@ -21,7 +21,7 @@ const (
 	halfFile     = "member/etcdinit-no-wal-yet" // the log, in a separate wal-dir, was not renamed to its place yet
 	diskDir      = ".etcdinit-disk"             // has the disk ID of an empty directory
 	removalName  = ".etcdinit-removal.json"     // see NoteRemoval
-	recoveryDir  = ".etcdinit-rebirth"          // has the new data of a recovery, next to the old ones, see Settle
+	recoveryDir  = ".etcdinit-rebirth"          // holds the new data of a recovery until Settle swaps it in
 
 	// The names of what was moved aside begin with these.
 	asidePrefix  = "etcdinit-withdrawn-"      // a seed, by Withdraw

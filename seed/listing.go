@@ -22,6 +22,7 @@ type listing struct {
 	segments      []string // in the WAL directory, ascending
 	innerSegments []string // in member/wal, if the WAL directory is another one
 	snaps         []string // *.snap
+	received      []string // *.snap.db: databases from the leader that etcd has not installed yet
 	db            bool
 	dbSize        int64
 	modified      time.Time
@@ -214,6 +215,7 @@ func (l *listing) inSnap(path string, entry fs.DirEntry) {
 	case strings.HasSuffix(name, ".snap"):
 		l.snaps = append(l.snaps, name)
 	case strings.HasSuffix(name, ".snap.db"):
+		l.received = append(l.received, name)
 	default:
 		l.memberForeign = true
 		l.foreign = append(l.foreign, path)

@@ -111,6 +111,14 @@ type State struct {
 	Rebirth string `json:"rebirth,omitempty"`
 	// Version is the etcd version that the data belongs to (3.6.0), or "" if it is not stored.
 	Version string `json:"-"`
+	// ClusterVersion is the version that the members have agreed on (3.6.0), or "" before the first
+	// election. A restored seed has that of its snapshot until etcd has run.
+	ClusterVersion string `json:"-"`
+	// StorageVersion is the version of the database's schema (3.6.0). It is "" before etcd 3.6, and
+	// after a downgrade to 3.5.
+	StorageVersion string `json:"-"`
+	// DowngradeTarget is the version that an enabled downgrade leads to (3.5.0), or "" if there is none.
+	DowngradeTarget string `json:"-"`
 	// Sight is the fingerprint of the directory when it was inspected (see Look).
 	Sight Sight `json:"-"`
 	// PackageDefault means a one-member cluster on localhost, which a distribution's package starts

@@ -19,6 +19,7 @@ const (
 	keyConfState        = "confState"      // since 3.5
 	keyStorageVersion   = "storageVersion" // since 3.6
 	keyClusterVersion   = "clusterVersion"
+	keyDowngrade        = "downgrade" // since 3.5
 	keyScheduledCompact = "scheduledCompactRev"
 	keyFinishedCompact  = "finishedCompactRev"
 )

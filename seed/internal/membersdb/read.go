@@ -41,6 +41,7 @@ type Contents struct {
 	HasKeys         bool              // the key bucket is not empty
 	ConfState       *raftpb.ConfState // as raft saved it; nil if it did not (etcd 3.4)
 	ClusterVersion  string            // version of the cluster that wrote it; "" if unknown
+	DowngradeTarget string            // of an enabled downgrade; "" for none
 	Revision        int64             // the latest; 1 without keys; 0 if the key bucket is damaged
 	Keys            int64             // entries of the key bucket, including old revisions; only from Count
 	Alarms          []string          // names of the active alarms, sorted, each once
@@ -191,12 +192,7 @@ func (p *pageFile) contents() (*Contents, error) {
 		}
 	}
 	if value, ok := buckets[bucketCluster]; ok {
-		err = p.eachInBucket(value, func(el element) error {
-			if string(el.key) == keyClusterVersion {
-				c.ClusterVersion = string(el.value)
-			}
-			return nil
-		})
+		err = p.eachInBucket(value, c.cluster)
 	}
 	return c, err
 }
@@ -309,6 +305,22 @@ func (c *Contents) meta(el element) error {
 		c.StorageVersion = string(el.value)
 	}
 	return err
+}
+
+func (c *Contents) cluster(el element) error {
+	switch string(el.key) {
+	case keyClusterVersion:
+		c.ClusterVersion = string(el.value)
+	case keyDowngrade:
+		var downgrade struct {
+			Target  string `json:"target-version"`
+			Enabled bool   `json:"enabled"`
+		}
+		if json.Unmarshal(el.value, &downgrade) == nil && downgrade.Enabled {
+			c.DowngradeTarget = downgrade.Target
+		}
+	}
+	return nil
 }
 
 // alarm reads one alarm, which etcd stores as the key of its entry.

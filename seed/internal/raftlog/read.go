@@ -43,12 +43,12 @@ type Log struct {
 	Bootstrap []*membership.Member
 	// Whole means that every record was read, so Last and Commit are those of the log.
 	Whole bool
-	Last  uint64 // index of the last entry or snapshot record
+	Last  uint64 // index of the last entry or valid snapshot record
 	// LastTerm is its term.
 	LastTerm uint64
 	Commit   uint64
 	// Snapshots are the snapshot records that the log's commit index covers,
-	// as "term-index" in the form of a snapshot file's name (Check only).
+	// as the names of their .snap files (Check and Replay only).
 	Snapshots []string
 	// FromDatabase means that the log lacks the data with which the member started, because its
 	// database was restored or copied from another member (Check and Replay only).
@@ -197,7 +197,7 @@ func (l *Log) header(dec wal.Decoder, path string, first bool) error {
 // follow continues after the metadata record. A damaged record is an error only if etcd would
 // not repair it: etcd removes an incomplete last record.
 func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
-	var t track
+	t := newTrack(l, nil)
 	rec := &walpb.Record{}
 	for dec.LastOffset() < headLimit && (only || t.states == 0) { // of a long log, only the bootstrap is needed
 		err := dec.Decode(rec)
@@ -221,7 +221,7 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 }
 
 func (l *Log) body(dir string, names []string, replayed *replay) error {
-	t := track{replay: replayed}
+	t := newTrack(l, replayed)
 	if err := eachRecord(dir, names, t.add); err != nil {
 		return err
 	}
@@ -275,15 +275,24 @@ type track struct {
 	records   int
 	entries   uint64
 	first     uint64 // index of the first entry; 0: there is none
-	last      uint64
+	last      uint64 // index of the last entry
 	lastTerm  uint64
-	seen      bool // an entry or a snapshot record has set last
+	next      uint64 // the highest index that the next entry may have; 0 if unknown
 	state     *raftpb.HardState
 	states    int
 	snapshots []*walpb.Snapshot
 	bootstrap []*membership.Member
 	other     bool // it has other records than a bootstrap
 	replay    *replay
+}
+
+// newTrack begins at the first segment of l. If older segments were purged, its name gives the last
+// index before it.
+func newTrack(l *Log, replayed *replay) *track {
+	if l.FirstIndex == 0 {
+		return &track{next: 1, replay: replayed}
+	}
+	return &track{last: l.FirstIndex - 1, replay: replayed}
 }
 
 func (t *track) add(rec *walpb.Record) error {
@@ -294,10 +303,10 @@ func (t *track) add(rec *walpb.Record) error {
 		if err := proto.Unmarshal(rec.GetData(), &e); err != nil {
 			return fmt.Errorf("entry: %w", err)
 		}
-		if t.seen && e.GetIndex() > t.last+1 {
-			return fmt.Errorf("entry %d follows entry %d", e.GetIndex(), t.last)
+		if t.next > 0 && e.GetIndex() > t.next {
+			return fmt.Errorf("entry %d follows entry %d", e.GetIndex(), t.next-1)
 		}
-		t.last, t.lastTerm, t.seen = e.GetIndex(), e.GetTerm(), true
+		t.last, t.lastTerm, t.next = e.GetIndex(), e.GetTerm(), e.GetIndex()+1
 		if t.entries == 0 {
 			t.first = e.GetIndex()
 		}
@@ -319,8 +328,8 @@ func (t *track) add(rec *walpb.Record) error {
 			return fmt.Errorf("snapshot: %w", err)
 		}
 		t.snapshots = append(t.snapshots, &s)
-		if s.GetIndex() > t.last || !t.seen {
-			t.last, t.lastTerm, t.seen = s.GetIndex(), s.GetTerm(), true
+		if t.next > 0 {
+			t.next = max(t.next, s.GetIndex()+1)
 		}
 	case wal.MetadataType, wal.CrcType:
 	default:
@@ -386,8 +395,12 @@ func (t *track) finish(l *Log) {
 	l.FromDatabase = t.fromDatabase()
 	l.Commit = t.state.GetCommit()
 	for _, s := range t.snapshots {
-		if s.GetIndex() > 0 && s.GetIndex() <= l.Commit {
-			l.Snapshots = append(l.Snapshots, fmt.Sprintf("%016x-%016x", s.GetTerm(), s.GetIndex()))
+		if s.GetIndex() == 0 || s.GetIndex() > l.Commit { // etcd ignores a record above the commit index
+			continue
+		}
+		l.Snapshots = append(l.Snapshots, Snapshot{Term: s.GetTerm(), Index: s.GetIndex()}.File())
+		if s.GetIndex() >= l.Last {
+			l.Last, l.LastTerm = s.GetIndex(), s.GetTerm()
 		}
 	}
 }

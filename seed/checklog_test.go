@@ -1,0 +1,311 @@
+package seed_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// logStep writes to a log as etcd would.
+type logStep func(*wal.WAL) error
+
+func commitTo(index uint64) logStep {
+	return func(w *wal.WAL) error { return w.Save(&raftpb.HardState{Term: new(uint64(2)), Commit: &index}, nil) }
+}
+
+// entries appends entries of the given size in one write.
+func entries(from, to uint64, size int) logStep {
+	return func(w *wal.WAL) error {
+		var list []*raftpb.Entry
+		for index := from; index <= to; index++ {
+			list = append(list, entry(index, bytes.Repeat([]byte{'x'}, size)))
+		}
+		return w.Save(&raftpb.HardState{}, list)
+	}
+}
+
+func snapshotRecord(index uint64) logStep {
+	return func(w *wal.WAL) error {
+		return w.SaveSnapshot(&walpb.Snapshot{Index: &index, Term: new(uint64(2)), ConfState: &raftpb.ConfState{Voters: []uint64{1}}})
+	}
+}
+
+// cutAfter makes etcd begin a new segment after step. Tests that use it must not be parallel.
+func cutAfter(step logStep) logStep {
+	return func(w *wal.WAL) error {
+		defer func(size int64) { wal.SegmentSizeBytes = size }(wal.SegmentSizeBytes)
+		wal.SegmentSizeBytes = 1
+		return step(w)
+	}
+}
+
+func writeSteps(tb testing.TB, dataDir string, steps ...logStep) {
+	tb.Helper()
+	appendLog(tb, dataDir, func(w *wal.WAL) (err error) {
+		for _, step := range steps {
+			err = errors.Join(err, step(w))
+		}
+		return err
+	})
+}
+
+func setApplied(tb testing.TB, dataDir string, index uint64, version string) {
+	tb.Helper()
+	edit(tb, dataDir, func(tx *bolt.Tx) error {
+		return errors.Join(
+			tx.Bucket(schema.Meta.Name()).Put(schema.MetaConsistentIndexKeyName, binary.BigEndian.AppendUint64(nil, index)),
+			tx.Bucket(schema.Cluster.Name()).Put(schema.ClusterClusterVersionKeyName, []byte(version)))
+	})
+}
+
+func segmentsOf(tb testing.TB, dataDir string) []string {
+	tb.Helper()
+	paths, err := filepath.Glob(filepath.Join(dataDir, "member", "wal", "*.wal"))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return paths
+}
+
+func overwrite(tb testing.TB, path string, at int64, data []byte) {
+	tb.Helper()
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	_, err = f.WriteAt(data, at)
+	if err = errors.Join(err, f.Close()); err != nil {
+		tb.Fatal(err)
+	}
+}
+
+// TestCheckLog: Inspect accepts all these directories. Each log begins with entries up to index 15
+// and 1.2 MB, which is more than Inspect reads.
+func TestCheckLog(t *testing.T) {
+	const snap15, snap90 = "0000000000000002-000000000000000f.snap", "0000000000000002-000000000000005a.snap"
+	const inLastEntry = 1_150_464
+	type steps = []logStep
+	for name, c := range map[string]struct {
+		steps   steps
+		restart steps // written after the log was opened again
+		applied uint64
+		version string
+		files   []string // in member/snap
+		purge   bool     // the first segment is removed
+		damage  []byte   // written into entry 15
+		refusal string
+		logLost bool
+	}{
+		"level":                  {steps: steps{commitTo(15)}, applied: 15},
+		"the database lags":      {steps: steps{commitTo(15)}, applied: 5},
+		"the commit index lags":  {applied: 15},
+		"the log is behind":      {applied: 16, refusal: "ends at 15", logLost: true},
+		"committed past the end": {steps: steps{commitTo(16)}, applied: 5, refusal: "commit index 16", logLost: true},
+		"overwritten":            {steps: steps{entries(10, 11, 1)}, applied: 11},
+		"overwritten and behind": {steps: steps{entries(10, 11, 1)}, applied: 12, refusal: "ends at 11", logLost: true},
+
+		"no entry in the last segment": {steps: steps{cutAfter(commitTo(15))}, applied: 15},
+		"behind, in two segments":      {steps: steps{cutAfter(commitTo(15))}, applied: 16, refusal: "ends at 15", logLost: true},
+		"only a segment without entries": {
+			steps: steps{cutAfter(commitTo(15)), snapshotRecord(12)}, applied: 15, version: "3.8.0", purge: true,
+		},
+		"a segment begins with a snapshot": {
+			steps: steps{cutAfter(commitTo(15)), snapshotRecord(12), entries(16, 17, 1)}, applied: 15, version: "3.7.0", purge: true,
+		},
+
+		"a snapshot from the leader": {steps: steps{snapshotRecord(90), commitTo(90)}, applied: 90, files: []string{snap90}},
+		"received, not committed":    {steps: steps{snapshotRecord(90)}, applied: 15, files: []string{snap90}},
+		"received, not installed": {
+			steps: steps{snapshotRecord(90), commitTo(90)}, applied: 15, files: []string{snap90, "000000000000005a.snap.db"},
+		},
+		"not installed, and the log is purged": {
+			steps: steps{cutAfter(commitTo(15)), snapshotRecord(90), commitTo(90)}, applied: 5, purge: true,
+			files: []string{snap90, "000000000000005a.snap.db"},
+		},
+		"a segment is named too low": {
+			steps: steps{snapshotRecord(90), commitTo(90)}, restart: steps{cutAfter(commitTo(90))}, applied: 90, files: []string{snap90},
+		},
+
+		"an old database": {
+			steps: steps{commitTo(15), snapshotRecord(15)}, applied: 14, files: []string{snap15, "000000000000000e.snap.db"},
+			refusal: "snapshot at index 15",
+		},
+		"an old database, the snapshot in an older segment": {
+			steps: steps{commitTo(15), snapshotRecord(15), cutAfter(entries(16, 17, 1)), entries(18, 19, 1)}, applied: 14,
+			files: []string{snap15}, refusal: "snapshot at index 15",
+		},
+		"3.6 ignores a record without a file": {steps: steps{commitTo(15), snapshotRecord(15)}, applied: 14, version: "3.6.0"},
+		"3.8 needs no file":                   {steps: steps{commitTo(15), snapshotRecord(15)}, applied: 15, version: "3.8.0"},
+		"an old database of 3.8": {
+			steps: steps{commitTo(15), snapshotRecord(15)}, applied: 14, version: "3.8.0", refusal: "snapshot at index 15",
+		},
+
+		"torn":                  {applied: 14, damage: make([]byte, 512)},
+		"torn, but applied":     {applied: 15, damage: make([]byte, 512), refusal: "ends at 14", logLost: true},
+		"corrupt, and not torn": {applied: 14, damage: []byte("y"), refusal: "etcd cannot repair it", logLost: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			spec := trio(t.TempDir(), "m1")
+			dir := spec.DataDir
+			mustApply(t, spec)
+			writeSteps(t, dir, append(steps{entries(4, 15, 100_000)}, c.steps...)...)
+			if c.restart != nil {
+				writeSteps(t, dir, c.restart...)
+			}
+			setApplied(t, dir, c.applied, c.version)
+			for _, file := range c.files {
+				write(t, filepath.Join(dir, "member", "snap", file), "only the name counts")
+			}
+			if c.purge {
+				remove(t, segmentsOf(t, dir)[0])
+			}
+			if c.damage != nil {
+				overwrite(t, segmentsOf(t, dir)[0], inLastEntry, c.damage)
+			}
+			before := tree(t, dir)
+			st := mustInspect(t, spec)
+			if st.Kind != seed.Valid {
+				t.Fatalf("inspect: %s", st.Reason)
+			}
+			check := func(what string, err error) {
+				if c.refusal == "" && err != nil || c.refusal != "" && (kindOf(err) != seed.Damaged || !strings.Contains(err.Error(), c.refusal)) {
+					t.Errorf("%s: %v, want %q", what, err, c.refusal)
+				}
+			}
+			check("CheckLog", seed.CheckLog(st))
+			for _, deep := range []bool{false, true} {
+				verified, err := seed.Verify(dir, "", deep)
+				check(fmt.Sprint("Verify, deep ", deep), err)
+				if verified == nil || verified.LogLost != c.logLost {
+					t.Errorf("deep %t: %+v", deep, verified)
+				}
+			}
+			if !slices.Equal(before, tree(t, dir)) {
+				t.Error("reading has changed the directory")
+			}
+		})
+	}
+}
+
+// TestPositionIgnoresUncommittedSnapshot: etcd ignores such a record, so it must not make this log
+// the newest one of a recovery.
+func TestPositionIgnoresUncommittedSnapshot(t *testing.T) {
+	t.Parallel()
+	spec := trio(t.TempDir(), "m1")
+	mustApply(t, spec)
+	writeSteps(t, spec.DataDir, entries(4, 5, 1), snapshotRecord(90))
+	if position, err := seed.PastOf(mustInspect(t, spec)); err != nil || position.Index != 5 {
+		t.Errorf("%v, %v", position, err)
+	}
+}
+
+// TestRebuildable: the reason names the real end of a long log. After a snapshot, etcd 3.7 and later
+// do not rebuild the database, even if there is no .snap file.
+func TestRebuildable(t *testing.T) {
+	t.Parallel()
+	spec := trio(t.TempDir(), "m1")
+	mustApply(t, spec)
+	writeSteps(t, spec.DataDir, entries(4, 15, 100_000), commitTo(15))
+	write(t, filepath.Join(spec.DataDir, "member", "snap", "db"), "damaged")
+	if st := mustInspect(t, spec); !st.Rebuildable || !strings.HasSuffix(st.Reason, "first entry to 15") {
+		t.Errorf("rebuildable %t: %s", st.Rebuildable, st.Reason)
+	}
+	writeSteps(t, spec.DataDir, snapshotRecord(15))
+	if st := mustInspect(t, spec); st.Rebuildable {
+		t.Error(st.Reason)
+	}
+}
+
+// TestWithdrawWithoutSnapFile: a restored seed stays usable when etcd 3.8 has deleted its .snap file,
+// even if the withdrawal is interrupted between the log and the database.
+func TestWithdrawWithoutSnapFile(t *testing.T) {
+	t.Parallel()
+	for _, interrupted := range []bool{false, true} {
+		spec := trio(t.TempDir(), "m1")
+		spec.WALDir = t.TempDir()
+		staged := mustStage(t, spec, seedAsSnapshot(t, nil))
+		p, err := mustPlan(t, spec).Restoring(staged, 1000)
+		if err == nil {
+			err = p.Born(rosterOf(t, spec, mustPrepare(t, spec), "a"), true).Apply(t.Context(), nop)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		rename(t, filepath.Join(spec.DataDir, "member", "snap", "0000000000000001-0000000000000003.snap"), filepath.Join(t.TempDir(), "snap"))
+		st, err := seed.Verify(spec.DataDir, spec.WALDir, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if interrupted {
+			write(t, filepath.Join(spec.DataDir, "member", "etcdinit-no-wal-yet"), "")
+			remove(t, filepath.Join(spec.WALDir, firstSegment))
+		} else if _, err := seed.Withdraw(st, nop); err != nil {
+			t.Fatal(err)
+		}
+		if st := mustInspect(t, spec); st.Kind != seed.Empty {
+			t.Errorf("interrupted %t: %s: %s", interrupted, st.Kind, st.Reason)
+		}
+	}
+}
+
+func TestVersions(t *testing.T) {
+	t.Parallel()
+	spec := trio(t.TempDir(), "m1")
+	mustApply(t, spec)
+	for enabled, target := range map[bool]string{true: "3.6.0", false: ""} {
+		edit(t, spec.DataDir, func(tx *bolt.Tx) error {
+			cluster := tx.Bucket(schema.Cluster.Name())
+			return errors.Join(
+				cluster.Put(schema.ClusterClusterVersionKeyName, []byte("3.6.0")),
+				cluster.Put(schema.ClusterDowngradeKeyName, fmt.Appendf(nil, `{"target-version":"3.6.0","enabled":%t}`, enabled)),
+				tx.Bucket(schema.Meta.Name()).Put(schema.MetaStorageVersionName, []byte("3.7.0")))
+		})
+		if st := mustInspect(t, spec); st.ClusterVersion != "3.6.0" || st.StorageVersion != "3.7.0" || st.DowngradeTarget != target {
+			t.Errorf("enabled %t: cluster %q, storage %q, target %q", enabled, st.ClusterVersion, st.StorageVersion, st.DowngradeTarget)
+		}
+	}
+}
+
+// BenchmarkCheckLog reads an almost full segment, with a state record after each entry.
+func BenchmarkCheckLog(b *testing.B) {
+	for _, size := range []int{100, 1000, 1_000_000} {
+		b.Run(fmt.Sprintf("entry=%dB", size), func(b *testing.B) {
+			const overhead = 72 // the frames and headers of an entry and a state record
+			spec := trio(b.TempDir(), "m1")
+			mustApply(b, spec)
+			last := uint64(63_000_000/(size+overhead)) + 3
+			data := bytes.Repeat([]byte{'x'}, size)
+			writeSteps(b, spec.DataDir, func(w *wal.WAL) (err error) {
+				for index := uint64(4); index <= last && err == nil; index++ {
+					err = w.Save(&raftpb.HardState{Term: new(uint64(2)), Vote: new(uint64(1 << 63)), Commit: &index}, []*raftpb.Entry{entry(index, data)})
+				}
+				return err
+			})
+			setApplied(b, spec.DataDir, last, "")
+			st := mustInspect(b, spec)
+			if st.Segments != 1 {
+				b.Fatalf("%d segments", st.Segments)
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				if err := seed.CheckLog(st); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,160 @@
+package raftlog
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"slices"
+
+	"go.etcd.io/etcd/server/v3/storage/wal"
+
+	"github.com/etcdinit/etcdinit/seed/internal/regular"
+)
+
+// etcd's decoder allocates every record, which is too slow for a check at each start. The scanner
+// reads a segment through one buffer, and decodes only the numbers at the start of each record.
+
+const (
+	scanBuffer = 128 << 10
+	frameSize  = 8   // the length in front of each record
+	sectorSize = 512 // the unit in which etcd assumes that a disk writes
+	dataTag    = 3<<3 | 2
+)
+
+// numbers holds the varint fields 1 to 3 of a protobuf message, by field number.
+type numbers [4]uint64
+
+// The field numbers in walpb.Record, raftpb.Entry, raftpb.HardState and walpb.Snapshot.
+const (
+	recordType, recordCRC       = 1, 2
+	entryIndex                  = 3
+	stateCommit                 = 3
+	snapshotIndex, snapshotTerm = 1, 2
+)
+
+// read decodes the varint fields at the start of b and returns the rest. Every etcd writes fields
+// in the order of their numbers, so these fields precede the payload.
+func (n *numbers) read(b []byte) []byte {
+	*n = numbers{}
+	for len(b) > 1 && (b[0] == 1<<3 || b[0] == 2<<3 || b[0] == 3<<3) {
+		value, size := binary.Uvarint(b[1:])
+		if size <= 0 {
+			break
+		}
+		n[b[0]>>3&3], b = value, b[1+size:]
+	}
+	return b
+}
+
+var errRecord = errors.New("the record is corrupt, and etcd cannot repair it")
+
+// scanner reads the records of one segment.
+type scanner struct {
+	r     *bufio.Reader
+	table *crc32.Table
+	crc   uint32
+	// kind and fields describe the record that was read last.
+	kind   int64
+	fields numbers
+}
+
+// scanSegment calls visit for each record of a segment, with its type and its leading fields. It
+// stops without an error at the end, and at a torn record that etcd would cut off.
+func scanSegment(path string, visit func(kind int64, fields *numbers)) error {
+	f, err := regular.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	s := scanner{r: bufio.NewReaderSize(f, scanBuffer), table: crc32.MakeTable(crc32.Castagnoli)}
+	for at, end := int64(0), info.Size(); end-at >= frameSize; {
+		frame, err := s.r.Peek(frameSize)
+		if err != nil {
+			return fmt.Errorf("%s: at offset %d: %w", path, at, err)
+		}
+		length := binary.LittleEndian.Uint64(frame)
+		size, padding := int64(length&(1<<56-1)), int64(0)
+		if length>>63 == 1 {
+			padding = int64(length >> 56 & 7)
+		}
+		if length == 0 || size+padding > end-at-frameSize {
+			return nil
+		}
+		if err := s.record(size, padding); err != nil {
+			if errors.Is(err, errRecord) && torn(f, at+frameSize, size+padding) {
+				return nil
+			}
+			return fmt.Errorf("%s: at offset %d: %w", path, at, err)
+		}
+		switch s.kind {
+		case wal.EntryType, wal.StateType, wal.SnapshotType, wal.MetadataType, wal.CrcType:
+			visit(s.kind, &s.fields)
+		default:
+			return fmt.Errorf("%s: at offset %d: unknown record type %d", path, at, s.kind)
+		}
+		at += frameSize + size + padding
+	}
+	return nil
+}
+
+// record consumes one frame and verifies its checksum. The record may be larger than the buffer.
+func (s *scanner) record(size, padding int64) error {
+	part, err := s.r.Peek(int(min(frameSize+size, scanBuffer)))
+	if err != nil {
+		return err
+	}
+	var header numbers
+	data, unread := header.read(part[frameSize:]), frameSize+size-int64(len(part))
+	if len(data) > 0 {
+		length, n := binary.Uvarint(data[1:])
+		if data[0] != dataTag || n <= 0 || length != uint64(len(data)-1-n)+uint64(unread) {
+			return errRecord
+		}
+		data = data[1+n:]
+	}
+	s.kind = int64(header[recordType])
+	s.fields.read(data)
+	if s.kind == wal.CrcType && s.crc == 0 { // it continues the checksum of the previous segment
+		s.crc = uint32(header[recordCRC])
+	}
+	s.crc = crc32.Update(s.crc, s.table, data)
+	for unread > 0 {
+		_, _ = s.r.Discard(len(part)) // these bytes are in the buffer
+		if part, err = s.r.Peek(int(min(unread, scanBuffer))); err != nil {
+			return err
+		}
+		s.crc = crc32.Update(s.crc, s.table, part)
+		unread -= int64(len(part))
+	}
+	if s.crc != uint32(header[recordCRC]) {
+		return errRecord
+	}
+	_, err = s.r.Discard(len(part) + int(padding))
+	return err
+}
+
+// torn applies etcd's test for an interrupted write to the n bytes at an offset: their part of some
+// sector is all zeros.
+func torn(f *os.File, at, n int64) bool {
+	r := bufio.NewReaderSize(io.NewSectionReader(f, at, n), scanBuffer)
+	for end := at + n; at < end; {
+		part, err := r.Peek(int(min(sectorSize-at%sectorSize, end-at)))
+		if err != nil {
+			return false
+		}
+		if !slices.ContainsFunc(part, func(b byte) bool { return b != 0 }) {
+			return true
+		}
+		_, _ = r.Discard(len(part)) // these bytes are in the buffer
+		at += int64(len(part))
+	}
+	return false
+}

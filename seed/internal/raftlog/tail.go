@@ -1,0 +1,86 @@
+package raftlog
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"go.etcd.io/etcd/server/v3/storage/wal"
+)
+
+// keptSnapshots limits the snapshot records in a Tail. etcd starts from the newest valid one.
+const keptSnapshots = 64
+
+// Snapshot is the position in a snapshot record.
+type Snapshot struct{ Term, Index uint64 }
+
+// File is the name of the snapshot's .snap file.
+func (s Snapshot) File() string { return fmt.Sprintf("%016x-%016x.snap", s.Term, s.Index) }
+
+// Database is the name under which etcd keeps a database from the leader until it installs it.
+func (s Snapshot) Database() string { return fmt.Sprintf("%016x.snap.db", s.Index) }
+
+// Tail describes the end of a log.
+type Tail struct {
+	Last   uint64 // index of the last entry or valid snapshot
+	Commit uint64
+	// Snapshots are the newest valid snapshot records, oldest first. A record is valid if the commit
+	// index covers it. etcd ignores the others, which a crash leaves while it receives a snapshot.
+	Snapshots []Snapshot
+}
+
+// ReadTail reads the end of a log and verifies its checksums, in constant memory. applied is the
+// database's consistent index. ReadTail finds the snapshot records after that index. For that it
+// usually needs only the last segment.
+func ReadTail(dir string, names []string, applied uint64) (*Tail, error) {
+	if _, err := newLog(dir, names); err != nil {
+		return nil, err
+	}
+	// A snapshot record follows the entry with its index, and a segment is named after the index of
+	// its next entry.
+	from := len(names) - 1
+	for from > 0 && lastBefore(names[from]) > applied {
+		from--
+	}
+	t, err := scanTail(dir, names[from:])
+	if err == nil && from > 0 && t.Last < max(applied, t.Commit) {
+		// After a restart, etcd can name a segment too low, because it forgets the index of a snapshot
+		// from the leader. A log that seems too short is therefore read completely.
+		return scanTail(dir, names)
+	}
+	return t, err
+}
+
+// lastBefore is the log's last index when etcd began the named segment.
+func lastBefore(name string) uint64 {
+	_, index, _ := parseName(name)
+	return max(index, 1) - 1
+}
+
+func scanTail(dir string, names []string) (*Tail, error) {
+	t := &Tail{Last: lastBefore(names[0])}
+	for _, name := range names {
+		if err := scanSegment(filepath.Join(dir, name), t.add); err != nil {
+			return nil, err
+		}
+	}
+	t.Snapshots = slices.DeleteFunc(t.Snapshots, func(s Snapshot) bool { return s.Index > t.Commit })
+	for _, s := range t.Snapshots {
+		t.Last = max(t.Last, s.Index)
+	}
+	return t, nil
+}
+
+func (t *Tail) add(kind int64, fields *numbers) {
+	switch kind {
+	case wal.EntryType:
+		t.Last = fields[entryIndex] // it replaces all entries from its index on
+	case wal.StateType:
+		t.Commit = fields[stateCommit]
+	case wal.SnapshotType:
+		if len(t.Snapshots) == keptSnapshots {
+			t.Snapshots = slices.Delete(t.Snapshots, 0, 1)
+		}
+		t.Snapshots = append(t.Snapshots, Snapshot{Term: fields[snapshotTerm], Index: fields[snapshotIndex]})
+	}
+}
