@@ -136,7 +136,7 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 		m.etcd, m.spans = nil, nil
 	}
 	err = c.boot(ctx, func(cfg *agent.Config) {
-		cfg.Restore = &agent.Restore{Bump: 1_000_000_000, Snapshot: seed.Snapshot{Name: file, Open: source.Open}}
+		cfg.Restore = &agent.Restore{Bump: 1_000_000_000, Source: agent.FromSnapshot(seed.Snapshot{Name: file, Open: source.Open})}
 	})
 	if err != nil {
 		return err

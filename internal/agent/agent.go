@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -115,8 +116,8 @@ type agent struct {
 	asked         bool          // view comes from a round after the last step
 	began         time.Duration // when that round began, since boot
 	pause         time.Duration // the last wait for news
-	cluster       clusterView   // what a running cluster has said
-	proof         pendingProof  // for the message about a roster that cannot be completed
+	cluster       join.Tracker  // what a running cluster has said
+	proof         barrier.Proof // for the message about a roster that cannot be completed
 	locked        time.Time     // when this run first saw another etcdinit work in the directory
 	// blocked is why this node could not answer its peers at the last try; nil: it can.
 	blocked *barrier.TakenError
@@ -184,7 +185,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a.whole = ctx
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
-	defer func() { err = a.withFacts(a.explainFailedWrite(a.explainDiscovery(a.close(err)))) }()
+	defer func() { err = a.facts().Attach(a.explainFailedWrite(a.explainDiscovery(a.close(err))), a.rule) }()
 	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
 		if err = a.waitForLock(ctx, err); err != nil {
 			return nil, err
@@ -248,12 +249,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepWait:
 		return false, a.wait(ctx, out)
 	case decision.StepStage:
-		if a.rebirth != nil {
-			if ready, err := a.choose(ctx, out); !ready || err != nil {
-				return a.dry, err
-			}
-		}
-		return false, a.stageSnapshot(ctx)
+		return false, a.stage(ctx, out)
 	case decision.StepPrepare:
 		return false, a.holdingAnswers(a.prepare)
 	case decision.StepCommit:
@@ -299,10 +295,10 @@ func (a *agent) holdingAnswers(step func() error) error {
 // input is all that is known, for the decision.
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
-		Disk: a.disk, Records: a.records, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.says, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
+		Disk: a.disk, Records: a.records, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.Running, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
 		Policy: decision.Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
 	}
-	in.Running.Welcome = a.cluster.welcome
+	in.Running.Welcome = a.cluster.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
 		in.Running.Welcome = true // a run that was killed had taken the learner over
 	}
@@ -320,7 +316,7 @@ func (a *agent) close(err error) error {
 	if a.watcher != nil {
 		a.watcher.Stop()
 	}
-	a.cluster.conn.Close()
+	a.cluster.Close()
 	if a.barrier == nil {
 		return err
 	}
@@ -365,7 +361,7 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepProbe:
 		return false, a.probeOwn(ctx)
 	case decision.StepWait, decision.StepAwaitRecords:
-		a.dryAction, a.messageEnd = WouldWait, a.why(out)
+		a.dryAction, a.messageEnd = WouldWait, a.facts().Why(out)
 	case decision.StepConsult:
 		return false, a.consult(ctx)
 	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAdmit, decision.StepSetAside, decision.StepClear, decision.StepFeed:

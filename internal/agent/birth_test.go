@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -346,7 +347,7 @@ func TestSharedDisk(t *testing.T) {
 	// After the first member has seen it, the others may find that it is gone.
 	select {
 	case err := <-ended:
-		wantRefusal(t, err, exit.Config, "disk-shared", "have one disk ID, "+string(disk), "m1", "m2", "nothing was seeded")
+		clustertest.WantRefusal(t, err, exit.Config, "disk-shared", "have one disk ID, "+string(disk), "m1", "m2", "nothing was seeded")
 		runPrinted(t, err)
 	case <-time.After(labTime):
 		t.Error("nobody sees it")

@@ -2,48 +2,14 @@ package agent
 
 import (
 	"context"
-	"fmt"
-	"slices"
 
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
-
-// Sound returns the refusal for a directory that is not valid, or nil.
-func Sound(s *seed.State) error {
-	if s.Kind == seed.Broken {
-		return broken(s)
-	}
-	return nil
-}
-
-// Startable returns the refusal for a directory that is valid, but from which etcd would not
-// start as a member; or nil.
-func Startable(s *seed.State) error {
-	switch {
-	case s.Rebirth != "":
-		return &exit.Error{
-			Status: exit.Unsafe, Reason: "rebirth-unfinished",
-			Msg: "etcdinit rescue --rebirth has not finished in " + s.DataDir + ": other members may run the new cluster already (its seed is in " + s.Rebirth + "), so do not start etcd here; " +
-				"run the same rescue command again, on every node",
-		}
-	case s.Kind != seed.Valid:
-		return Sound(s)
-	case slices.Contains(s.Removed, s.MemberID):
-		return &exit.Error{Status: exit.Foreign, Reason: "removed", Msg: fmt.Sprintf("%s holds member %s, which was removed from cluster %s: etcd would not start from it; "+
-			"move this directory aside and add the member again (etcdctl member add --learner), or attach the right volume", s.DataDir, s.MemberID, s.ClusterID)}
-	case s.Self == nil:
-		return &exit.Error{Status: exit.Foreign, Reason: "unnamed", Msg: fmt.Sprintf("%s holds the log of member %s of cluster %s, but not yet the member itself: it was added with etcdctl member add and has not caught up, so its name and URLs are not known here; "+
-			"start etcd once as etcdctl member add said (name, initial-cluster, initial-cluster-state existing)", s.DataDir, s.MemberID, s.ClusterID)}
-	}
-	return nil
-}
 
 // Check compares a valid directory with discovery, as a restart does, and with the running
 // members, and writes nothing. It returns the warnings. A seed that is not released is no error.
@@ -93,10 +59,7 @@ func (a *agent) notRemoved(ctx context.Context) error {
 	if len(without) == 0 {
 		return nil
 	}
-	s := a.state
-	return &exit.Error{
-		Status: exit.Foreign, Reason: "removed", Commands: a.comeback(ctx),
-		Msg: fmt.Sprintf("%s holds %s, which was removed from cluster %s while it was down: the etcd at %s does not list it, and an etcd that starts with these data ends at once; start this node's service again after the member add",
-			s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, at(without)),
-	}
+	f := a.facts()
+	f.Former = a.formerSelf(ctx)
+	return f.RemovedWhileDown(without)
 }

@@ -53,11 +53,10 @@ type Config struct {
 	Handoff handoff.Options
 	Report  string // where the caller will write its report; it is only checked here
 
-	rebirth *rebirth             // nil: the node's own data directory
-	clock   func() time.Duration // since boot; nil means boottime.Now
-	dir     *dataDisk            // nil means this host's
-	dial    barrier.DialFunc     // nil means where discovery found the peers
-	bind    barrier.BindFunc     // nil means this host's
+	clock func() time.Duration // since boot; nil means boottime.Now
+	dir   *dataDisk            // nil means this host's
+	dial  barrier.DialFunc     // nil means where discovery found the peers
+	bind  barrier.BindFunc     // nil means this host's
 }
 
 // Values of Config.Quorum.

@@ -74,7 +74,7 @@ func (a *agent) checkWritable(step decision.Step) error {
 	}
 	spec := a.dirSpec()
 	if step == decision.StepAdmit {
-		spec.Room = a.cluster.dbSize
+		spec.Room = a.cluster.DBSize
 	}
 	return seed.Ready(a.state, spec)
 }
@@ -85,31 +85,11 @@ func (a *agent) explainFailedWrite(err error) error {
 	if err == nil || exit.Of(err) != exit.Write || a.dry {
 		return err
 	}
-	return fmt.Errorf("%w; %s: the next run continues from there", err, a.onDiskWords())
-}
-
-// onDiskWords says what the directory has now, so that a human knows whether anything was
-// written.
-func (a *agent) onDiskWords() string {
-	dir := a.Etcd.DataDir
-	state, err := seed.Inspect(dir, a.Etcd.WALDir)
-	switch {
-	case err != nil:
-		return "the committed state cannot be read"
-	case state.Kind == seed.Empty && state.DiskID != "":
-		return "nothing is committed but the disk ID in " + dir
-	case state.Kind == seed.Empty:
-		return "nothing is committed"
-	case state.Kind != seed.Valid:
-		return "the committed state is incomplete (etcdinit inspect says why)"
-	case state.Pending:
-		return "the seed in " + dir + " is committed, not released"
-	case a.released:
-		return "the seed in " + dir + " is committed and released"
-	case a.seeded:
-		return "the seed in " + dir + " is committed"
+	state, inspectErr := seed.Inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if inspectErr != nil {
+		state = nil
 	}
-	return "the data in " + dir + " are unchanged"
+	return fmt.Errorf("%w; %s: the next run continues from there", err, a.facts().OnDisk(state))
 }
 
 // dataDisk is the data directory as a run reads and changes it once it knows its members. The

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/dbcopy"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
@@ -108,7 +109,8 @@ func TestFeedThrowsAway(t *testing.T) {
 			}))
 			a.watcher = &peerset.Watcher{}
 			must(t, a.inspectDisk())
-			a.cluster.conn.Cluster, a.cluster.list = g, f.Listed
+			a.plan, a.callers = a.planOf(a.state), func(string, string) []barrier.Caller { return nil }
+			must(t, a.cluster.Poll(t.Context(), a.joinNode()))
 			if g.slow {
 				a.Timeout = time.Second
 			}

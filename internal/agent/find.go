@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -23,7 +24,7 @@ import (
 // not start.
 func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
 	if n := len(found.Peers); n > barrier.MaxMembers && a.Quorum != QuorumNone { // no peer would accept its answers
-		return nil, settings("too-many-members", fmt.Sprintf("%s has %d members, and etcdinit starts at most %d; etcd works best with 3, 5 or 7", sourceWords(a.Discovery.Source), n, barrier.MaxMembers), nil)
+		return nil, settings("too-many-members", fmt.Sprintf("%s has %d members, and etcdinit starts at most %d; etcd works best with 3, 5 or 7", diagnosis.SourceName(a.Discovery.Source), n, barrier.MaxMembers), nil)
 	}
 	self := found.Peer()
 	if err := a.finder().CheckPorts(found); err != nil {
@@ -90,14 +91,14 @@ func (a *agent) interrupted(cause error) error {
 	if what != "" && why != "" && !strings.Contains(cause.Error(), why) {
 		what += " (" + why + ")"
 	}
-	return fmt.Errorf("%w%s: %s", cause, what, a.committedWords())
+	return fmt.Errorf("%w%s: %s", cause, what, a.facts().Committed())
 }
 
 // listedElsewhere reports whether the data are this member's, and only its peer URL is an old one: with its
 // address instead of its name, or, in a cluster of one, with http instead of https.
 func (a *agent) listedElsewhere(c seed.Comparison, found peerset.Set) bool {
-	return c.StoredSelf.Name == c.Wanted.Name && a.otherScheme() == "" &&
-		(addressOf(c.StoredSelf.PeerURLs, found.Peer()) || a.disk == decision.DiskOurs && otherScheme(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
+	return c.StoredSelf.Name == c.Wanted.Name && a.facts().WrongScheme() == "" &&
+		(diagnosis.AddressOf(c.StoredSelf.PeerURLs, found.Peer()) || a.disk == decision.DiskOurs && schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
 }
 
 // doubt is a reason to think that the data here do not belong to this node.
@@ -108,15 +109,15 @@ type doubt struct {
 }
 
 func (a *agent) doubt(c seed.Comparison, plan *seed.Plan, found peerset.Set, running []barrier.PeerView) doubt {
-	if words := a.otherScheme(); words != "" {
-		d := doubt{refusal: schemeRefusal(words, running), wait: progress.Wait{For: "the running cluster", Cause: words}}
+	if words := a.facts().WrongScheme(); words != "" {
+		d := doubt{refusal: diagnosis.SchemeRefusal(words, running), wait: progress.Wait{For: "the running cluster", Cause: words}}
 		if len(running) == 0 { // the others may be starting, too
 			d.lasts = othersStart
 		}
 		return d
 	}
 	return doubt{
-		refusal: a.foreignRefusal(c, plan, found.Peer(), running), lasts: discovery.MaxTTL(found.Peers), // caches may have the old addresses
+		refusal: a.facts().ForeignData(c, plan, found.Peer(), running), lasts: discovery.MaxTTL(found.Peers), // caches may have the old addresses
 		wait: progress.Wait{For: "stale records to expire", Cause: "the records name " + c.Wanted.Name + " for this address, the data are " + c.StoredSelf.Name + "'s"},
 	}
 }
@@ -178,4 +179,14 @@ func (a *agent) noContradiction(found peerset.Set, err error) {
 		a.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", err.Error()))
 	}
 	a.messageEnd = ", DNS not used"
+}
+
+// schemeSwapped reports whether the URLs have the same hosts and ports, and http for https or the reverse.
+func schemeSwapped(stored, wanted []string) bool {
+	swap := strings.NewReplacer("http://", "https://", "https://", "http://")
+	swapped := make([]string, 0, len(stored))
+	for _, u := range stored {
+		swapped = append(swapped, swap.Replace(u))
+	}
+	return hosturl.Same(swapped, wanted)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/handoff"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/repair"
@@ -115,21 +116,10 @@ func (a *agent) warnOfDifferences(c seed.Comparison, plan *seed.Plan) {
 			how = "member update --peer-urls"
 		}
 		a.warn(fmt.Sprintf("stored %d members, discovered %d: %s; the stored value is used, a running cluster changes its members by %s",
-			len(a.state.Members), len(plan.Members), memberDiff(c), how))
+			len(a.state.Members), len(plan.Members), diagnosis.MemberDiff(c), how))
 		return
 	}
 	for _, difference := range a.Etcd.Differences(*self, a.state.Members) {
 		a.warn(difference)
 	}
-}
-
-func memberDiff(c seed.Comparison) string {
-	var parts []string
-	for _, m := range c.Removed {
-		parts = append(parts, "-"+m.Name+"="+strings.Join(m.PeerURLs, ","))
-	}
-	for _, m := range c.Added {
-		parts = append(parts, "+"+m.Name+"="+strings.Join(m.PeerURLs, ","))
-	}
-	return strings.Join(parts, " ")
 }

@@ -121,7 +121,7 @@ func TestStrangers(t *testing.T) {
 			f.Listed.Members = append(f.Listed.Members[:tt.known:tt.known], stranger(7, "lives"), stranger(8, "dead"))
 			f.Unreachable[8] = 1 << 20
 			_, err := nodes[2].start(t, joinsAs(f, decision.Join)).end()
-			wantRefusal(t, err, exit.Unusable, "members-without-records", tt.word)
+			clustertest.WantRefusal(t, err, exit.Unusable, "members-without-records", tt.word)
 			if e := exit.Refusal(err); len(e.Commands) != len(tt.want) || len(tt.want) > 0 && !strings.HasSuffix(e.Commands[0], tt.want[0]) {
 				t.Errorf("commands %q, want %q", e.Commands, tt.want)
 			}

@@ -27,6 +27,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
@@ -416,7 +417,7 @@ func (r *running) ok() *Result {
 func (r *running) refused(status exit.Status, reason string, words ...string) {
 	r.t.Helper()
 	_, err := r.end()
-	wantRefusal(r.t, err, status, reason, words...)
+	clustertest.WantRefusal(r.t, err, status, reason, words...)
 }
 
 func (r *running) last() progress.Wait {
@@ -454,23 +455,6 @@ func (r *running) sees(words ...string) progress.Wait {
 	}
 	r.t.Fatalf("%s does not wait for %q, but: %+v", r.n.name, words, r.last())
 	return progress.Wait{}
-}
-
-func wantRefusal(t *testing.T, err error, status exit.Status, reason string, words ...string) {
-	t.Helper()
-	e := exit.Refusal(err)
-	if got := exit.Of(err); got != status || reason != "" && (e == nil || e.Reason != reason) {
-		t.Fatalf("status %d, want %d (%s): %v", got, status, reason, err)
-	}
-	text := err.Error()
-	if e != nil {
-		text += "\n" + strings.Join(e.Commands, "\n")
-	}
-	for _, w := range words {
-		if !strings.Contains(text, w) {
-			t.Errorf("no %q in: %s", w, text)
-		}
-	}
 }
 
 func startAll(t *testing.T, nodes []*node, change ...func(*Config)) (list []*running) {
@@ -642,4 +626,11 @@ func until(t *testing.T, what string, ok func() bool) {
 		}
 	}
 	t.Fatal(what)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

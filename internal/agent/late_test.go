@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -225,7 +226,7 @@ func TestDiscoverWaits(t *testing.T) {
 		if found == nil || len(found.Peers) != 1 || found.Self != -1 {
 			t.Fatalf("got %+v, %v", found, err)
 		}
-		wantRefusal(t, err, exit.NotSelf, "", "no peer has a local address")
+		clustertest.WantRefusal(t, err, exit.NotSelf, "", "no peer has a local address")
 		if d := time.Since(start); d > time.Second != wait {
 			t.Errorf("wait: %t, it took %v", wait, d)
 		}
@@ -281,7 +282,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), labTime)
 		defer cancel()
 		_, err := Check(ctx, n.config(t, limit(2*time.Second)).Node, n.state(t))
-		wantRefusal(t, err, exit.Foreign, "foreign-data", "belongs to m1")
+		clustertest.WantRefusal(t, err, exit.Foreign, "foreign-data", "belongs to m1")
 		if ctx.Err() != nil {
 			t.Error("--timeout is not obeyed")
 		}

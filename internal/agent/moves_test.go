@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -207,7 +208,7 @@ func TestDomainChanges(t *testing.T) {
 	}
 	for _, n := range nodes[:2] {
 		_, err := n.start(t, changed).end()
-		wantRefusal(t, err, exit.Foreign, "foreign-seed", n.name+".example.org", "no etcd has run on it")
+		clustertest.WantRefusal(t, err, exit.Foreign, "foreign-seed", n.name+".example.org", "no etcd has run on it")
 		for _, command := range exit.Refusal(err).Commands {
 			if out, err := exec.CommandContext(t.Context(), "sh", "-ec", command).CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v: %s", command, err, out)
@@ -225,7 +226,7 @@ func TestVolumesSwapped(t *testing.T) {
 	_, nodes, _ := pendingTrio(t, 2)
 	nodes[0].data = nodes[1].data
 	_, err := nodes[0].start(t).end()
-	wantRefusal(t, err, exit.Foreign, "foreign-data", "attach the volume of m1")
+	clustertest.WantRefusal(t, err, exit.Foreign, "foreign-data", "attach the volume of m1")
 	if e := exit.Refusal(err); len(e.Commands) > 0 {
 		t.Errorf("commands %q", e.Commands)
 	}

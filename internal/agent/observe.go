@@ -11,9 +11,6 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/repair"
-	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -111,8 +108,8 @@ func (a *agent) inspectDisk() error {
 // new answer.
 func (a *agent) restart() error {
 	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
-	a.asked, a.view, a.records, a.messageEnd, a.proof = false, barrier.View{}, decision.RecordsUnasked, "", pendingProof{}
-	a.cluster.forget()
+	a.asked, a.view, a.records, a.messageEnd, a.proof = false, barrier.View{}, decision.RecordsUnasked, "", barrier.Proof{}
+	a.cluster.Reset()
 	a.began = 0
 	if a.stored || !a.disk.Empty() {
 		a.plan = nil
@@ -162,7 +159,7 @@ func (a *agent) reinspect() error {
 		return err
 	}
 	a.setState(state)
-	a.asked, a.cluster.says.Asked = false, false
+	a.asked, a.cluster.Running.Asked = false, false
 	return nil
 }
 
@@ -228,7 +225,7 @@ func (a *agent) planOf(s *seed.State) *seed.Plan {
 
 // removeLeftovers removes or finishes what a killed run of etcdinit left behind.
 func (a *agent) removeLeftovers() error {
-	if a.dry || a.rebirth != nil && a.rebirth.Of == 0 {
+	if a.dry || a.Restore != nil && a.Restore.ReadOnly {
 		return nil
 	}
 	removed, err := seed.Clean(a.Etcd.DataDir, a.Etcd.WALDir)
@@ -298,41 +295,6 @@ func (a *agent) roundIsOld() bool {
 // mayAct reports whether a step may be made now: the directory has not changed since the
 // decision, and the round is not too old. If not, the loop looks again.
 func (a *agent) mayAct() bool { return !a.roundIsOld() && a.unchanged() }
-
-// committedWords says what an interrupted run leaves behind.
-func (a *agent) committedWords() string {
-	switch {
-	case a.disk == decision.DiskPending || a.disk == decision.DiskFirst || a.disk == decision.DiskJoining:
-		return "the seed in " + a.Etcd.DataDir + " stays, not released: the next run continues from there"
-	case a.seeded:
-		return "the seed in " + a.Etcd.DataDir + " is complete"
-	case a.disk == decision.DiskPrepared:
-		return "no member data was written"
-	}
-	return "nothing was written"
-}
-
-// broken is the refusal for a directory that is not valid.
-func broken(s *seed.State) error {
-	if s.Misplaced {
-		e := &exit.Error{Status: exit.Damaged, Reason: "misplaced", Msg: s.Reason + "; nothing was changed: check that the volume is mounted, and that data-dir and wal-dir are the right paths"}
-		if s.LogLost {
-			e.Msg += "; if that volume is lost, move the rest aside, then remove and re-add this member"
-		}
-		return e
-	}
-	e := &exit.Error{Status: exit.Damaged, Reason: "damaged", Msg: "data directory is not valid: " + s.Reason + "; nothing was changed"}
-	switch db := filepath.Join(s.DataDir, "member", "snap", "db"); {
-	case s.Rebuildable:
-		e.Msg += ": move the database aside, and the next start of etcd makes a new one from the log"
-		e.Commands = []string{"mv " + shell.Word(db) + " " + shell.Word(db+".damaged")}
-	case s.LogLost:
-		e.Msg += ": move it aside and keep it for analysis, then remove and re-add this member (a member that lost its log must not come back under its old ID)"
-	case s.ForeignOnly:
-		e.Commands = repair.MoveAside(s, "", "not-etcd")
-	}
-	return e
-}
 
 // unmarkedDir is the data directory, or a separate wal-dir, if its volume lacks the file that
 // --require-mark names; "" if neither does.

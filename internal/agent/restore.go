@@ -2,28 +2,23 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// Restore is the snapshot that a new cluster starts with.
-type Restore struct {
-	Snapshot seed.Snapshot
-	// Bump is added to the latest revision, and everything before it is marked as compacted; 0
-	// leaves the revisions as they are.
-	Bump uint64
-}
-
 // restoring reports whether the new cluster here needs the snapshot, and it was not read yet.
 func (a *agent) restoring() bool {
-	return a.Restore != nil && a.disk.Empty() && (a.staged == nil || !a.staged.There() || a.outdated())
+	return a.Restore != nil && a.disk.Empty() && (a.staged == nil || !a.staged.There() || a.Restore.Source.Outdated(&a.view))
 }
 
 // withContent adds to a plan the data that the members start with.
@@ -32,7 +27,7 @@ func (a *agent) withContent(plan *seed.Plan) (*seed.Plan, error) {
 	case a.Restore == nil:
 		return plan, nil
 	case a.restoring():
-		return plan.Staging(a.Restore.Snapshot.Name), nil
+		return plan.Staging(a.Restore.Source.Name()), nil
 	}
 	return plan.Restoring(a.staged, a.Restore.Bump)
 }
@@ -92,6 +87,26 @@ func (a *agent) tellRestored() {
 		}
 		a.warn(text)
 	case a.Restore != nil && !a.seeded:
-		a.Log.Info("the existing data are kept: a snapshot is restored only if the disks of all members are empty", zap.String("snapshot", a.Restore.Snapshot.Name))
+		a.Log.Info("the existing data are kept: a snapshot is restored only if the disks of all members are empty", zap.String("snapshot", a.Restore.Source.Name()))
 	}
+}
+
+// checkSnapshotVersion refuses a snapshot that the etcd here could not read: a newer one, or
+// one that is two minors older (etcd upgrades only from one minor to the next).
+func (a *agent) checkSnapshotVersion(s *seed.Staged) error {
+	minor, known := etcdconf.Minor(a.EtcdVersion)
+	have, ok := etcdconf.Minor(s.Version)
+	switch {
+	case !ok || have == 0: // a cluster says 3.0 until its leader has heard the version of every member
+		a.warn(s.Source + " does not say which version of etcd it comes from: the etcd here must be able to read it")
+		return nil
+	case !known:
+		a.warn(fmt.Sprintf("%s comes from etcd 3.%d; the version of the etcd here is unknown (--etcd-version): it must be 3.%d or 3.%d", s.Source, have, have, have+1))
+		return nil
+	case have > minor:
+		return &exit.Error{Status: exit.Config, Reason: "snapshot-version", Msg: fmt.Sprintf("%s comes from etcd 3.%d, and etcd %s will run here, which cannot read newer data; use etcd 3.%d or 3.%d", s.Source, have, a.EtcdVersion, have, have+1)}
+	case have+1 < minor:
+		return &exit.Error{Status: exit.Config, Reason: "snapshot-version", Msg: fmt.Sprintf("%s comes from etcd 3.%d, and etcd %s will run here, but etcd upgrades only from one minor to the next; restore with etcd 3.%d or 3.%d, then upgrade", s.Source, have, a.EtcdVersion, have, have+1)}
+	}
+	return nil
 }

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -18,12 +20,12 @@ import (
 )
 
 // snapshotOf is a snapshot of a member's database, as saved by etcdctl.
-func snapshotOf(t *testing.T, n *node) *Restore {
+func snapshotOf(t *testing.T, n *node) seed.Snapshot {
 	t.Helper()
 	data := clustertest.SnapshotOf(t, n.data)
-	return &Restore{Snapshot: seed.Snapshot{Name: n.name + ".db", Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+	return seed.Snapshot{Name: n.name + ".db", Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
 		return io.NopCloser(bytes.NewReader(data)), int64(len(data)), time.Now().Add(-3 * time.Hour), nil
-	}}}
+	}}
 }
 
 // TestRestoreBesideRunning: if the cluster already runs, the snapshot is not read.
@@ -32,11 +34,11 @@ func TestRestoreBesideRunning(t *testing.T) {
 	l := newLab(t, 3)
 	nodes := l.nodes(t)
 	l.serve(t, l.ip(2), fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t, "m1", "m2", "m3") }))
-	r := &Restore{Snapshot: seed.Snapshot{Name: "a.db", Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+	r := seed.Snapshot{Name: "a.db", Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
 		t.Error("the snapshot is read")
 		return nil, 0, time.Time{}, io.ErrUnexpectedEOF
-	}}}
-	nodes[0].start(t, func(c *Config) { c.Restore = r }).refused(exit.Unsafe, "cluster-runs")
+	}}
+	nodes[0].start(t, with(r)).refused(exit.Unsafe, "cluster-runs")
 }
 
 // TestRestoredBirth: all members start with the content of one snapshot. If one of them has
@@ -44,7 +46,6 @@ func TestRestoreBesideRunning(t *testing.T) {
 func TestRestoredBirth(t *testing.T) {
 	t.Parallel()
 	one, other := snapshotOf(t, released(t)), snapshotOf(t, released(t))
-	with := func(r *Restore) func(*Config) { return func(c *Config) { c.Restore = r } }
 	for _, size := range []int{1, 3} {
 		nodes := newLab(t, size).nodes(t)
 		for _, r := range startAll(t, nodes, with(one)) {
@@ -63,9 +64,9 @@ func TestRestoredBirth(t *testing.T) {
 	}
 	// While one member still reads, the others say so. If one never starts, there is no new cluster.
 	goOn := make(chan struct{})
-	slow := &Restore{Snapshot: one.Snapshot}
-	slow.Snapshot.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
-		r, size, modified, err := one.Snapshot.Open(ctx)
+	slow := one
+	slow.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		r, size, modified, err := one.Open(ctx)
 		return io.NopCloser(readerFunc(func(p []byte) (int, error) {
 			select {
 			case <-goOn:
@@ -100,14 +101,14 @@ func TestRestoredBirth(t *testing.T) {
 func TestSnapshotUnreadable(t *testing.T) {
 	t.Parallel()
 	r := snapshotOf(t, released(t))
-	open := r.Snapshot.Open
-	r.Snapshot.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+	open := r.Open
+	r.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 		good, size, modified, err := open(ctx)
 		fails := readerFunc(func([]byte) (int, error) { return 0, syscall.EIO })
 		return io.NopCloser(io.MultiReader(io.LimitReader(good, 9000), fails)), size, modified, err
 	}
 	n := newLab(t, 1).nodes(t)[0]
-	n.start(t, func(c *Config) { c.Restore = r }).refused(exit.Write, "snapshot-unreadable", r.Snapshot.Name+" failed at byte 9000: input/output error")
+	n.start(t, with(r)).refused(exit.Write, "snapshot-unreadable", r.Name+" failed at byte 9000: input/output error")
 }
 
 type readerFunc func([]byte) (int, error)
@@ -142,18 +143,18 @@ func TestSlowSnapshot(t *testing.T) {
 			a := newAgent(newLab(t, 1).node(t, "m1").config(t, limit(time.Second)))
 			defer func() { must(t, a.close(nil)) }()
 			a.whole = t.Context()
-			a.Restore = &Restore{Snapshot: seed.Snapshot{Name: "slow.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+			with(seed.Snapshot{Name: "slow.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 				return io.NopCloser(&dripping{ctx, bytes.NewReader(data), parts}), int64(len(data)), time.Time{}, nil
-			}}}
+			}})(&a.Config)
 			must(t, a.inspectDisk())
 			must(t, a.find(t.Context()))
 			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
-			err := a.stageSnapshot(ctx)
+			err := a.stage(ctx, decision.Outcome{})
 			if !sleep.Expired(ctx) {
 				t.Error("the read has ended before its time")
 			}
 			if parts < 10 {
-				wantRefusal(t, err, exit.Write, "snapshot-unreadable", "timeout of 1s has passed while the snapshot slow.db was read")
+				clustertest.WantRefusal(t, err, exit.Write, "snapshot-unreadable", "timeout of 1s has passed while the snapshot slow.db was read")
 				cancel()
 				return
 			}
@@ -171,7 +172,7 @@ func TestSlowSnapshot(t *testing.T) {
 func TestDifferingPeerEnds(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	list := startAll(t, newLab(t, 2).nodes(t), limit(12*time.Second), func(c *Config) { c.Restore = snapshotOf(t, released(t)) })
+	list := startAll(t, newLab(t, 2).nodes(t), limit(12*time.Second), with(snapshotOf(t, released(t))))
 	const theirs, mine = "m1 restores the snapshot with SHA-256", "this node the snapshot with SHA-256"
 	list[1].sees(theirs, mine)
 	list[0].stop(interrupt())
@@ -182,12 +183,12 @@ func TestDifferingPeerEnds(t *testing.T) {
 func TestPeersSeeProgress(t *testing.T) {
 	t.Parallel()
 	nodes := newLab(t, 2).nodes(t)
-	stuck := &Restore{Snapshot: seed.Snapshot{Name: "large.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+	stuck := seed.Snapshot{Name: "large.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 		data := &clustertest.Endless{}
 		return io.NopCloser(io.MultiReader(io.LimitReader(data, 1<<20-1), untilDue{}, io.LimitReader(data, 1), &dripping{ctx: ctx})), 50e6, time.Time{}, nil
-	}}}
-	nodes[0].start(t, func(c *Config) { c.Restore = stuck }).sees("the snapshot large.db", "1 of 50 MB")
-	nodes[1].start(t, func(c *Config) { c.Restore = snapshotOf(t, released(t)) }).sees("m1 restores a snapshot that it is still reading (1 of 50 MB")
+	}}
+	nodes[0].start(t, with(stuck)).sees("the snapshot large.db", "1 of 50 MB")
+	nodes[1].start(t, with(snapshotOf(t, released(t)))).sees("m1 restores a snapshot that it is still reading (1 of 50 MB")
 }
 
 // untilDue is an empty reader that ends when the next report of progress is due.
@@ -196,4 +197,45 @@ type untilDue struct{}
 func (untilDue) Read([]byte) (int, error) {
 	time.Sleep(progress.Interval)
 	return 0, io.EOF
+}
+
+// with restores a snapshot.
+func with(s seed.Snapshot) func(*Config) {
+	return func(c *Config) { c.Restore = &Restore{Source: FromSnapshot(s)} }
+}
+
+// overturned is a source whose choice no longer holds once outdated is set.
+type overturned struct {
+	SnapshotSource
+	outdated bool
+}
+
+func (o *overturned) Outdated(*barrier.View) bool { return o.outdated }
+
+func (o *overturned) Choose(ctx context.Context, peers Peers) (Choice, error) {
+	if o.outdated {
+		return Choice{}, ErrChooseAgain
+	}
+	return o.SnapshotSource.Choose(ctx, peers)
+}
+
+// TestChoiceOverturned checks that the agent no longer proposes a snapshot that its source gave up.
+func TestChoiceOverturned(t *testing.T) {
+	t.Parallel()
+	source := &overturned{SnapshotSource: FromSnapshot(snapshotOf(t, released(t)))}
+	a := newAgent(newLab(t, 2).node(t, "m1").config(t, func(c *Config) { c.Restore = &Restore{Source: source} }))
+	defer func() { must(t, a.close(nil)) }()
+	must(t, a.inspectDisk())
+	must(t, a.find(t.Context()))
+	must(t, a.openBarrier(t.Context()))
+	must(t, a.stage(t.Context(), decision.Outcome{}))
+	if a.restoring() {
+		t.Error("the snapshot is staged, but would be read again")
+	}
+	if source.outdated = true; !a.restoring() {
+		t.Error("an outdated snapshot would be used")
+	}
+	if must(t, a.stage(t.Context(), decision.Outcome{})); a.plan.Restored.SHA256 != "" {
+		t.Errorf("the plan still has the old snapshot: %v", a.plan)
+	}
 }

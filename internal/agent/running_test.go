@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/seed"
@@ -88,7 +90,7 @@ func TestEtcdOfMyCluster(t *testing.T) {
 			return slices.DeleteFunc(unlisted.list(t, "m2"), func(l listed) bool { return l.name == "m1" })
 		}))
 		_, err := unlisted.start(t, limit(4*time.Second)).end()
-		wantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "member add m1 --learner")
+		clustertest.WantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "member add m1 --learner")
 		if strings.Contains(strings.Join(exit.Refusal(err).Commands, "\n"), "member remove") {
 			t.Errorf("it is not listed there: %q", exit.Refusal(err).Commands)
 		}
@@ -178,7 +180,7 @@ func TestEtcdAtAMembersURL(t *testing.T) {
 				if tt.name == "lists this member" { // in the order of the IDs
 					words = append(slices.Clone(words[:4]), words[5:]...)
 				}
-				wantRefusal(t, err, exit.Unsafe, "cluster-runs", words...)
+				clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", words...)
 				if e := exit.Refusal(err); e != nil && strings.Contains(e.Msg, early) != prepared {
 					t.Errorf("prepared: %t, and it says: %s", prepared, e.Msg)
 				}
@@ -287,7 +289,7 @@ func TestContradicted(t *testing.T) {
 				continue
 			}
 			refused = true
-			wantRefusal(t, err, exit.Unsafe, "disk-copied", "another run that is bound to the same roster (at "+l.ip(9), "answers at this member's own URL "+n.peerURL("m1"))
+			clustertest.WantRefusal(t, err, exit.Unsafe, "disk-copied", "another run that is bound to the same roster (at "+l.ip(9), "answers at this member's own URL "+n.peerURL("m1"))
 			break
 		}
 		if !refused || !n.state(t).Pending {
@@ -394,7 +396,7 @@ func TestWithdraw(t *testing.T) {
 		nodes[1].start(t).sees("m1 (silent)")
 		before := tree(t, nodes[0].data)
 		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(4*time.Second)).Node)
-		wantRefusal(t, err, exit.Disagree, "not-proven", "timeout of 4s has passed", "is not withdrawn", "m3 is silent", "m2", "must run its init")
+		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "timeout of 4s has passed", "is not withdrawn", "m3 is silent", "m2", "must run its init")
 		if tree(t, nodes[0].data) != before {
 			t.Error("it was touched")
 		}
@@ -405,7 +407,7 @@ func TestWithdraw(t *testing.T) {
 		nodes[0].serve(t, nodes[1].ip, fakeAgent(fixedAnswer(nodes[1].boundAnswer(t, barrier.Released, r, "n"))))
 		nodes[0].serve(t, nodes[2].ip, fakeAgent(fixedAnswer(nodes[2].boundAnswer(t, barrier.Committed, r, "n"))))
 		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(3*time.Second)).Node)
-		wantRefusal(t, err, exit.Disagree, "not-proven", "m2 is released")
+		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "m2 is released")
 	})
 	t.Run("interrupted", func(t *testing.T) {
 		t.Parallel()
@@ -430,20 +432,20 @@ func TestWithdraw(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 1)
 		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(progress.Wait) { nodes[0].lose(t) } }).Node)
-		wantRefusal(t, err, exit.Disagree, "not-proven", "has changed meanwhile")
+		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "has changed meanwhile")
 	})
 	t.Run("nothing to withdraw", func(t *testing.T) {
 		t.Parallel()
 		n := newLab(t, 3).node(t, "m1")
 		_, err := Withdraw(t.Context(), n.config(t).Node)
-		wantRefusal(t, err, exit.Foreign, "not-pending", n.data+" is empty")
+		clustertest.WantRefusal(t, err, exit.Foreign, "not-pending", n.data+" is empty")
 		n = released(t)
 		_, err = Withdraw(t.Context(), n.config(t).Node)
-		wantRefusal(t, err, exit.Foreign, "not-pending", "a member's data")
+		clustertest.WantRefusal(t, err, exit.Foreign, "not-pending", "a member's data")
 		_, nodes, _ := pendingTrio(t, 1)
 		nodes[0].vote(t)
 		_, err = Withdraw(t.Context(), nodes[0].config(t).Node)
-		wantRefusal(t, err, exit.Foreign, "not-pending", "an etcd has run on it")
+		clustertest.WantRefusal(t, err, exit.Foreign, "not-pending", "an etcd has run on it")
 	})
 }
 
@@ -548,7 +550,7 @@ func TestDryRun(t *testing.T) {
 		n := newLab(t, 3).node(t, "m1")
 		n.serve(t, n.lab.ip(2), fakeEtcd("c9", func() []listed { return nil }))
 		_, err := dry(t, n)
-		wantRefusal(t, err, exit.Unsafe, "cluster-runs")
+		clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs")
 	})
 	t.Run("records name nobody", func(t *testing.T) {
 		t.Parallel()
@@ -589,7 +591,7 @@ func TestCheck(t *testing.T) {
 		n.dns("m1", n.lab.ip(9))
 		n.dns("m2", n.ip)
 		_, err := check(t, n)
-		wantRefusal(t, err, exit.Foreign, "foreign-data")
+		clustertest.WantRefusal(t, err, exit.Foreign, "foreign-data")
 	})
 	t.Run("not in the records", func(t *testing.T) {
 		t.Parallel()
@@ -605,7 +607,7 @@ func TestCheck(t *testing.T) {
 		n.dns("m1", n.lab.ip(9))
 		n.serve(t, n.lab.ip(9), fakeEtcd(n.state(t).ClusterID.String(), func() []listed { return n.list(t, "m1") }))
 		_, err := check(t, n)
-		wantRefusal(t, err, exit.Foreign, "disk-copied")
+		clustertest.WantRefusal(t, err, exit.Foreign, "disk-copied")
 	})
 }
 
@@ -624,7 +626,7 @@ func TestProbe(t *testing.T) {
 	for i := range view.Peers {
 		p := &view.Peers[i]
 		want := map[string]string{"m2": "etcdinit of member " + nodes[1].id(t) + ", committed, disk " + string(r[0].Disk) + ", cluster ", "m3": "etcd 3.6.1 of cluster c9, 4 members", "m4": "connection refused"}[p.Member.Name]
-		if got := Seen(p); !strings.HasPrefix(got, want) {
+		if got := diagnosis.Seen(p); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %s, want %s", p.Member.Name, got, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/simtest"
 )
 
 // The following models the part of stock etcd that manages members: a log, of which each disk
@@ -83,7 +84,7 @@ func (w *live) member(id int8) (m liveMember, listed bool) {
 // runs is the host where a member's etcd runs and is connected to the others.
 func (w *live) runs(id int8) (host int8, ok bool) {
 	for i := range w.hosts {
-		if h := &w.hosts[i]; h.proc == etcdUp && !h.slow && w.disks[h.at].id == id {
+		if h := &w.hosts[i]; h.proc == simtest.EtcdUp && !h.slow && w.disks[h.at].id == id {
 			return int8(i), true
 		}
 	}
@@ -149,7 +150,7 @@ func (w *live) commit(kind entryKind, id int8) bool {
 	w.write(kind, id)
 	for i := range w.hosts {
 		h := &w.hosts[i]
-		if d := &w.disks[h.at]; h.proc == etcdUp && !h.slow && d.have > 0 {
+		if d := &w.disks[h.at]; h.proc == simtest.EtcdUp && !h.slow && d.have > 0 {
 			d.have, h.hung = w.size, false
 		}
 	}
@@ -164,7 +165,7 @@ func (w *live) settle() {
 		for i := range w.hosts {
 			h := &w.hosts[i]
 			d := &w.disks[h.at]
-			if h.proc != etcdUp || h.slow {
+			if h.proc != simtest.EtcdUp || h.slow {
 				continue
 			}
 			_, _, _, leader := w.quorum()
@@ -177,7 +178,7 @@ func (w *live) settle() {
 				s := *d.state
 				s.Removed = []types.ID{s.MemberID}
 				d.state = &s
-				w.stop(int8(i), refused)
+				w.stop(int8(i), simtest.Refused)
 			case d.have == 0 && w.calledBy(int8(i)) == 0:
 			case d.have == 0:
 				d.have, d.hollow, h.hung = w.size, w.hollow, w.idle
@@ -202,7 +203,7 @@ func (w *live) feed(i int8) {
 		h := &w.hosts[j]
 		from := &w.disks[h.at]
 		knows := slices.ContainsFunc(w.members(from.have), func(m liveMember) bool { return m.id == d.id })
-		if voter, _ := w.member(from.id); h.proc == etcdUp && !h.hung && int8(j) != leader && !voter.learner && knows {
+		if voter, _ := w.member(from.id); h.proc == simtest.EtcdUp && !h.hung && int8(j) != leader && !voter.learner && knows {
 			fed.have, fed.hollow = from.have, from.hollow
 		}
 	}
@@ -228,7 +229,7 @@ func (w *live) calledBy(i int8) (mask int16) {
 func (w *live) ring() {
 	for j := range w.hosts {
 		v := &w.hosts[j]
-		if v.proc != etcdUp || v.slow {
+		if v.proc != simtest.EtcdUp || v.slow {
 			continue
 		}
 		from := w.disks[v.at].id
@@ -241,7 +242,7 @@ func (w *live) ring() {
 			if w.disks[h.at].id == m.id {
 				h.reached |= 1 << from
 			}
-			if h.proc == agentUp && h.met {
+			if h.proc == simtest.AgentUp && h.met {
 				h.calls[from] = liveCall{m.id, w.now}
 			}
 		}
@@ -296,7 +297,7 @@ func (l *liveLink) host(url string) int8 {
 // asked is the host at an endpoint, if an etcd answers there. A learner does not list the
 // members.
 func (l *liveLink) asked(host int8) (d *liveDisk, answers bool) {
-	if host < 0 || l.w.hosts[host].proc != etcdUp || l.w.hosts[host].hung {
+	if host < 0 || l.w.hosts[host].proc != simtest.EtcdUp || l.w.hosts[host].hung {
 		return nil, false
 	}
 	d = &l.w.disks[l.w.hosts[host].at]
@@ -337,7 +338,7 @@ func (w *live) listed(size int8) (list etcdclient.List) {
 		at := w.slot[m.id]
 		one := etcdclient.Member{ID: memberNumber(m.id), PeerURLs: []string{peerURL(at)}, IsLearner: m.learner}
 		if m.started {
-			one.Name, one.ClientURLs = memberName(at), []string{clientURL(memberName(at))}
+			one.Name, one.ClientURLs = simtest.MemberName(at), []string{clientURL(simtest.MemberName(at))}
 		}
 		list.Members = append(list.Members, one)
 	}
@@ -537,7 +538,7 @@ func (w *live) mayRemove(i int8, m liveMember) {
 	if m.learner {
 		for j := range w.hosts {
 			h := &w.hosts[j]
-			up := h.proc == etcdUp || h.proc == agentUp
+			up := h.proc == simtest.EtcdUp || h.proc == simtest.AgentUp
 			switch {
 			case at == me || w.disks[h.at].id != m.id:
 			case up && h.since == w.now: // after the last check: etcd has no call that checks and removes
@@ -581,7 +582,7 @@ func (l *liveLink) Promote(_ context.Context, number types.ID, _ etcdclient.Memb
 	m, listed := w.member(id)
 	host, runs := w.runs(id)
 	for i := range w.hosts {
-		if h := &w.hosts[i]; h.slow && h.proc == etcdUp && w.disks[h.at].id == id {
+		if h := &w.hosts[i]; h.slow && h.proc == simtest.EtcdUp && w.disks[h.at].id == id {
 			host, runs = int8(i), w.disks[h.at].have > 0
 		}
 	}

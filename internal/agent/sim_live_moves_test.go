@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/simtest"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -47,7 +48,7 @@ func (m liveMove) String() string {
 	return fmt.Sprintf("%s(%d,%d,%d)", names[m.kind], m.a, m.b, m.c)
 }
 
-func (m liveMove) further() bool {
+func (m liveMove) Further() bool {
 	return m.kind <= livePromote || m.kind == liveTick || m.kind == liveLong
 }
 
@@ -59,7 +60,7 @@ const (
 func seconds(n int16) time.Duration { return time.Duration(n) * time.Second }
 
 // moves appends every move that is possible now.
-func (w *live) moves(ms []liveMove) []liveMove {
+func (w *live) Moves(ms []liveMove) []liveMove {
 	if w.full() {
 		return ms
 	}
@@ -73,16 +74,16 @@ func (w *live) moves(ms []liveMove) []liveMove {
 				ms = append(ms, m)
 			}
 		}
-		if h.proc == agentUp || h.proc != etcdUp && l.boot > 0 {
+		if h.proc == simtest.AgentUp || h.proc != simtest.EtcdUp && l.boot > 0 {
 			for k := int8(1); k <= 4; k++ {
 				add(l.cut, liveMove{kind: liveCut, b: k})
 			}
 			ms = w.meetings(ms, i)
 		}
 		switch h.proc {
-		case agentUp:
+		case simtest.AgentUp:
 			ms = append(ms, liveMove{kind: liveRound, a: i})
-		case etcdUp:
+		case simtest.EtcdUp:
 			if m, ok := w.member(d.id); ok && m.learner {
 				ms = append(ms, liveMove{kind: livePromote, a: i})
 			}
@@ -90,10 +91,10 @@ func (w *live) moves(ms []liveMove) []liveMove {
 			if h.slow && l.slow == 0 {
 				add(1, liveMove{kind: liveSlow})
 			}
-		case down, refused, frozen:
+		case simtest.Down, simtest.Refused, simtest.Frozen:
 			add(l.boot, liveMove{kind: liveBoot})
 		}
-		if h.proc == agentUp || h.proc == etcdUp {
+		if h.proc == simtest.AgentUp || h.proc == simtest.EtcdUp {
 			add(l.crash, liveMove{kind: liveCrash})
 		}
 		if d.id != 0 {
@@ -101,7 +102,7 @@ func (w *live) moves(ms []liveMove) []liveMove {
 		} else {
 			add(l.rescue, liveMove{kind: liveRescue})
 		}
-		if h.base != h.real && h.proc != etcdUp && (h.at == h.base || h.proc != agentUp) {
+		if h.base != h.real && h.proc != simtest.EtcdUp && (h.at == h.base || h.proc != simtest.AgentUp) {
 			add(l.mount, liveMove{kind: liveMount})
 		}
 		for m := range w.slots {
@@ -110,7 +111,7 @@ func (w *live) moves(ms []liveMove) []liveMove {
 			}
 		}
 		for j := range int8(len(w.liveShape.hosts)) {
-			if i != j && w.hosts[j].member == h.member && d.state.Pristine && w.hosts[j].proc != etcdUp && w.disks[w.hosts[j].at].id == 0 {
+			if i != j && w.hosts[j].member == h.member && d.state.Pristine && w.hosts[j].proc != simtest.EtcdUp && w.disks[w.hosts[j].at].id == 0 {
 				add(l.clone, liveMove{kind: liveClone, b: j})
 			}
 		}
@@ -141,7 +142,7 @@ func (w *live) meetings(ms []liveMove, i int8) []liveMove {
 	}
 	for k := int8(1); k <= 12; k++ {
 		for j := int8(-1); int(j) < len(w.liveShape.hosts); j++ {
-			if learner, _ := w.member(w.disks[w.hosts[max(j, 0)].at].id); j != i && (j < 0 || w.hosts[j].proc != etcdUp || learner.learner) {
+			if learner, _ := w.member(w.disks[w.hosts[max(j, 0)].at].id); j != i && (j < 0 || w.hosts[j].proc != simtest.EtcdUp || learner.learner) {
 				ms = append(ms, liveMove{liveMeet, i, k, j})
 			}
 		}
@@ -161,7 +162,7 @@ func (w *live) next(member, at int8) int8 {
 }
 
 // apply makes a move; the error is a broken invariant.
-func (w *live) apply(m liveMove) error {
+func (w *live) Apply(m liveMove) error {
 	w.ring()
 	if err := w.do(m); err != nil {
 		return err
@@ -188,10 +189,10 @@ func (w *live) do(m liveMove) error {
 		return w.disturbed(m)
 	case liveCrash:
 		l.crash--
-		w.stop(i, down)
+		w.stop(i, simtest.Down)
 	case liveLose:
 		l.lose--
-		w.stop(i, down)
+		w.stop(i, simtest.Down)
 		d := &w.disks[w.hosts[i].at]
 		*d = liveDisk{state: emptyState(), gen: d.gen + 1}
 	case liveMount:
@@ -224,7 +225,7 @@ func (w *live) do(m liveMove) error {
 	case liveClone:
 		l.clone--
 		from, to := &w.disks[w.hosts[i].at], &w.disks[w.hosts[m.b].at]
-		w.stop(m.b, down)
+		w.stop(m.b, simtest.Down)
 		copied := *from.state
 		gen := to.gen
 		*to = *from
@@ -244,13 +245,13 @@ func (w *live) disturbed(m liveMove) error {
 	switch {
 	case m.c < 0:
 		w.plot.what.kind = liveLong
-	case m.kind == liveMeet && w.hosts[m.c].proc == etcdUp:
+	case m.kind == liveMeet && w.hosts[m.c].proc == simtest.EtcdUp:
 		w.plot.what.kind = livePromote
-	case m.kind == liveMeet && w.hosts[m.c].proc != agentUp:
+	case m.kind == liveMeet && w.hosts[m.c].proc != simtest.AgentUp:
 		w.plot.what.kind = liveBoot
 	}
 	run := w.round
-	if w.hosts[m.a].proc != agentUp {
+	if w.hosts[m.a].proc != simtest.AgentUp {
 		run = w.boot
 		left.boot--
 	}
@@ -311,7 +312,7 @@ func (w *live) operate(m liveMove) {
 }
 
 // hash is equal for worlds that cannot be distinguished.
-func (w *live) hash(s maphash.Seed) uint64 {
+func (w *live) Hash(s maphash.Seed) uint64 {
 	var b [2048]byte
 	out := b[:0]
 	for i := range w.liveShape.hosts {
@@ -319,14 +320,14 @@ func (w *live) hash(s maphash.Seed) uint64 {
 	}
 	for i := range w.disks {
 		d := &w.disks[i]
-		out = append(out, byte(d.id), byte(d.gen), byte(d.have), bit(d.hollow))
+		out = append(out, byte(d.id), byte(d.gen), byte(d.have), simtest.Bit(d.hollow))
 		out = hashState(out, d.state)
 	}
 	for _, e := range w.log[:w.size] {
 		out = append(out, byte(e.kind), byte(e.id))
 	}
 	for m := range w.slots {
-		out = append(out, bit(w.asked[m]))
+		out = append(out, simtest.Bit(w.asked[m]))
 	}
 	for id := range w.ids + 1 {
 		out = append(out, byte(w.slot[id]), byte(w.ran[id]>>8), byte(w.ran[id]))
@@ -337,9 +338,9 @@ func (w *live) hash(s maphash.Seed) uint64 {
 }
 
 func hashState(out []byte, s *seed.State) []byte {
-	out = append(out, byte(s.MemberID), bit(s.Pending), bit(s.Pristine), byte(len(s.Removed)), byte(len(s.Members)))
+	out = append(out, byte(s.MemberID), simtest.Bit(s.Pending), simtest.Bit(s.Pristine), byte(len(s.Removed)), byte(len(s.Members)))
 	if s.Removal != nil {
-		out = append(out, byte(s.Removal.MemberID), bit(s.Removal.Invited))
+		out = append(out, byte(s.Removal.MemberID), simtest.Bit(s.Removal.Invited))
 	}
 	return out
 }
@@ -354,7 +355,7 @@ func (w *live) age(since time.Duration) byte {
 
 func (w *live) hashHost(out []byte, i int8) []byte {
 	h := &w.hosts[i]
-	out = append(out, byte(h.at), byte(h.proc), w.age(seconds(h.since)), bit(h.slow), bit(h.hung), byte(h.reached), byte(h.reached>>8), bit(h.met), bit(h.twin), byte(h.due-w.now))
+	out = append(out, byte(h.at), byte(h.proc), w.age(seconds(h.since)), simtest.Bit(h.slow), simtest.Bit(h.hung), byte(h.reached), byte(h.reached>>8), simtest.Bit(h.met), simtest.Bit(h.twin), byte(h.due-w.now))
 	for m := range w.slots {
 		out = append(out, byte(w.route[i][m]))
 	}
@@ -365,17 +366,17 @@ func (w *live) hashHost(out []byte, i int8) []byte {
 	}
 	if h.promotion != nil {
 		p := h.promotion.State()
-		out = append(out, 'p', w.age(p.UnreachableSince), byte(p.Nudges), bit(p.Compared), bit(p.Differs), bit(p.Alone))
+		out = append(out, 'p', w.age(p.UnreachableSince), byte(p.Nudges), simtest.Bit(p.Compared), simtest.Bit(p.Differs), simtest.Bit(p.Alone))
 	}
 	if h.run == nil {
 		return out
 	}
 	a := h.run
 	c := &a.cluster
-	out = append(out, 'a', bit(a.state == w.disks[h.at].state), byte(a.disk), byte(a.records), bit(a.stored), bit(a.released), byte(c.lost), w.age(c.lostSince), byte(c.dead.ID), w.age(c.deadSince),
-		w.age(c.listening), w.age(c.gone), bit(c.welcome), byte(c.replaced), bit(c.refused != nil), byte(etcdclient.ReasonOf(c.refused)))
-	for _, m := range c.list.Members {
-		out = append(out, byte(m.ID), bit(m.IsLearner), bit(m.Started()))
+	out = append(out, 'a', simtest.Bit(a.state == w.disks[h.at].state), byte(a.disk), byte(a.records), simtest.Bit(a.stored), simtest.Bit(a.released), byte(c.Lost), w.age(c.LostSince), byte(c.DeadLearner.ID), w.age(c.DeadSince),
+		w.age(c.Listening), w.age(c.Gone), simtest.Bit(c.Invited), byte(c.Replaced), simtest.Bit(c.Refused != nil), byte(etcdclient.ReasonOf(c.Refused)))
+	for _, m := range c.List.Members {
+		out = append(out, byte(m.ID), simtest.Bit(m.IsLearner), simtest.Bit(m.Started()))
 	}
 	return out
 }
@@ -387,7 +388,7 @@ func (w *live) dump() string {
 		d := &w.disks[h.at]
 		why := ""
 		if h.run != nil {
-			why = h.run.cluster.why
+			why = fmt.Sprintf("%+v", h.run.cluster.Cause)
 		}
 		fmt.Fprintf(&b, "host %d (member %d, %s): %v by %q, volume %d of %d, data of %d, %d of %d entries, pending %t, slow %t, names %v; %s\n",
 			i, h.member, w.policies[i], h.proc, h.last, h.at, h.real, d.id, d.have, w.size, d.state.Pending, h.slow, w.route[i][:w.slots], why)

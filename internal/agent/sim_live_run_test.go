@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/join"
+	"github.com/etcdinit/etcdinit/internal/simtest"
 )
 
 // livePlaces is where the names point when all is calm: the host of each member.
@@ -54,7 +56,7 @@ func (w *live) calmReason(at livePlaces) string {
 			return !o.learner && o.id != list[i].id && !slices.ContainsFunc(w.disks[:], func(d liveDisk) bool { return d.id == o.id })
 		}):
 			return "two disks are lost"
-		case i >= 0 && !list[i].learner && voters < fewVoters:
+		case i >= 0 && !list[i].learner && voters < join.MinVoters:
 			return "too few voters"
 		case i >= 0 && !list[i].learner && policy != decision.Replace, i < 0 && policy == decision.Refuse && !w.asked[m], i >= 0 && list[i].started && policy == decision.Refuse:
 			return "refused"
@@ -75,7 +77,7 @@ func (w live) calm(at livePlaces) (class string, err error) {
 	w.left = liveBudget{}
 	for i := range w.liveShape.hosts {
 		h := &w.hosts[i]
-		if h.slow = false; h.at != h.real && h.proc != etcdUp {
+		if h.slow = false; h.at != h.real && h.proc != simtest.EtcdUp {
 			w.mount(int8(i))
 		}
 	}
@@ -85,16 +87,16 @@ func (w live) calm(at livePlaces) (class string, err error) {
 	w.pass(longTime)
 	w.settle()
 	class = w.calmReason(at)
-	rounds := max(calmRounds, joinRounds*w.missing(at))
+	rounds := max(simtest.CalmRounds, joinRounds*w.missing(at))
 	for range rounds {
 		for i := range int8(len(w.liveShape.hosts)) {
 			switch h := &w.hosts[i]; h.proc {
-			case agentUp:
-				err = w.apply(liveMove{kind: liveRound, a: i})
-			case etcdUp:
-				err = w.apply(liveMove{kind: livePromote, a: i})
-			case down, refused, frozen:
-				err = w.apply(liveMove{kind: liveBoot, a: i})
+			case simtest.AgentUp:
+				err = w.Apply(liveMove{kind: liveRound, a: i})
+			case simtest.EtcdUp:
+				err = w.Apply(liveMove{kind: livePromote, a: i})
+			case simtest.Down, simtest.Refused, simtest.Frozen:
+				err = w.Apply(liveMove{kind: liveBoot, a: i})
 			}
 			if err != nil {
 				return "", err
@@ -131,7 +133,7 @@ func (w *live) missing(at livePlaces) (n int) {
 }
 
 // calmAll settles a world in every way.
-func (w *live) calmAll(classes map[string]int) error {
+func (w *live) CalmAll(classes map[string]int) error {
 	var at livePlaces
 	for m := range at {
 		at[m] = int8(slices.Index(w.liveShape.hosts, int8(m)))
@@ -176,7 +178,7 @@ func (s *liveStart) world(tb testing.TB, r *liveRules) *live {
 	}
 	w.left = liveBudget{boot: 9, lose: 9, op: 9, slow: 9, route: 9, tick: 9}
 	for _, m := range s.before {
-		if err := w.apply(m); err != nil {
+		if err := w.Apply(m); err != nil {
 			tb.Fatalf("%v: %v", m, err)
 		}
 	}
@@ -258,20 +260,20 @@ func liveStarts() []liveStart {
 // TestSimulationLive visits every interleaving within the budgets of each start, up to a
 // number of worlds.
 func TestSimulationLive(t *testing.T) {
-	e := efforts(t)
+	e := simtest.Efforts(t)
 	for _, s := range liveStarts() {
 		t.Run(s.name, sleepless(func(t *testing.T) {
 			t.Helper()
-			limit := e.capped
+			limit := e.Capped
 			if s.whole {
-				limit = e.whole
+				limit = e.Whole
 			}
 			w := s.world(t, &liveRules{})
-			r := explore(w, limit, e.sample)
-			if r.err != nil {
-				t.Fatalf("%v\nafter %d worlds, by %v", r.err, r.states, shorten(w, r.trace))
+			r := simtest.Explore(w, limit, e.Sample)
+			if r.Err != nil {
+				t.Fatalf("%v\nafter %d worlds, by %v", r.Err, r.States, simtest.Shorten(w, r.Trace))
 			}
-			if s.whole && !r.whole && os.Getenv(simulation) != "" {
+			if s.whole && !r.Whole && os.Getenv(simtest.Variable) != "" {
 				t.Errorf("not whole")
 			}
 			t.Log(s.name+":", r)
@@ -283,7 +285,7 @@ func TestSimulationLive(t *testing.T) {
 // them, and every policy.
 func TestSimulationLiveWalks(t *testing.T) {
 	const workers = 4
-	total := efforts(t).steps / workers / 5
+	total := simtest.Efforts(t).Steps / workers / 5
 	for worker := range workers {
 		t.Run(fmt.Sprint("part ", worker+1), sleepless(func(t *testing.T) {
 			t.Helper()
@@ -298,17 +300,17 @@ func TestSimulationLiveWalks(t *testing.T) {
 					t.Fatal(err)
 				}
 				first := *w
-				done, err := walk(w, rng, 200)
+				done, err := simtest.Walk(w, rng, 200)
 				steps += len(done)
 				if err == nil {
-					err = w.calmAll(classes)
+					err = w.CalmAll(classes)
 				}
 				if err != nil {
-					t.Fatalf("walk %d: %v\nby %v", seed, err, shorten(&first, done))
+					t.Fatalf("walk %d: %v\nby %v", seed, err, simtest.Shorten(&first, done))
 				}
 			}
-			r := explored[liveMove]{classes: classes}
-			t.Logf("%d walks, %d steps, %s", walks, total, r.ends())
+			r := simtest.Result[liveMove]{Classes: classes}
+			t.Logf("%d walks, %d steps, %s", walks, total, r.Ends())
 		}))
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/promotion"
+	"github.com/etcdinit/etcdinit/internal/simtest"
 	"github.com/etcdinit/etcdinit/internal/takeover"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -120,7 +121,7 @@ type liveHost struct {
 	member         int8
 	at, base, real int8 // volumes: the one that is there, the one of the mount point, and the one that belongs there
 	due            int16
-	proc           proc
+	proc           simtest.Proc
 	since          int16 // when proc last changed
 	slow           bool  // its etcd gets no entries
 	hung           bool  // its etcd waits for an entry
@@ -202,7 +203,7 @@ func newLive(s *liveShape) (*live, error) {
 			d.id, d.have = m+1, w.size
 			d.state = w.dataOf(d.id)
 			if m != s.asleep-1 {
-				h.proc, w.ran[d.id] = etcdUp, w.diskID(int8(i))
+				h.proc, w.ran[d.id] = simtest.EtcdUp, w.diskID(int8(i))
 			}
 		}
 	}
@@ -213,11 +214,11 @@ func newLive(s *liveShape) (*live, error) {
 func (s *liveShape) prepare() error {
 	var peers []discovery.Peer
 	for m := range s.slots {
-		peers = append(peers, discovery.Peer{Name: memberName(m), Host: memberName(m), Port: 2380, PeerURLs: []string{peerURL(m)}, ClientURLs: []string{clientURL(memberName(m))}})
+		peers = append(peers, discovery.Peer{Name: simtest.MemberName(m), Host: simtest.MemberName(m), Port: 2380, PeerURLs: []string{peerURL(m)}, ClientURLs: []string{clientURL(simtest.MemberName(m))}})
 	}
 	for m := range s.slots {
 		found := peerset.Set{Peers: peers, Self: int(m)}
-		a := newAgent(Config{Node: Node{Etcd: &etcdconf.Config{DataDir: "/data", InitialClusterToken: "t", AdvertiseClients: []string{clientURL(memberName(m))}}, Discovery: peerset.Options{Source: "static:"}, Log: zap.NewNop()}})
+		a := newAgent(Config{Node: Node{Etcd: &etcdconf.Config{DataDir: "/data", InitialClusterToken: "t", AdvertiseClients: []string{clientURL(simtest.MemberName(m))}}, Discovery: peerset.Options{Source: "static:"}, Log: zap.NewNop()}})
 		plan, err := seed.New(a.spec(found))
 		if err != nil {
 			return err
@@ -228,7 +229,7 @@ func (s *liveShape) prepare() error {
 	return nil
 }
 
-func peerURL(m int8) string { return "http://" + memberName(m) + ":2380" }
+func peerURL(m int8) string { return "http://" + simtest.MemberName(m) + ":2380" }
 
 // memberAt is the member that a URL names.
 func memberAt(url string) int8 { return int8(url[len("http://m")] - '0') }
@@ -238,7 +239,7 @@ func emptyState() *seed.State { return &seed.State{Kind: seed.Empty, DataDir: "/
 // dataOf is what Inspect says about a directory on which an etcd has run.
 func (w *live) dataOf(id int8) *seed.State {
 	m := w.slot[id]
-	self := seed.Member{ID: memberNumber(id), Name: memberName(m), PeerURLs: []string{peerURL(m)}, ClientURLs: []string{clientURL(memberName(m))}}
+	self := seed.Member{ID: memberNumber(id), Name: simtest.MemberName(m), PeerURLs: []string{peerURL(m)}, ClientURLs: []string{clientURL(simtest.MemberName(m))}}
 	return &seed.State{Kind: seed.Valid, DataDir: "/data", MemberID: self.ID, ClusterID: liveCluster, Self: &self, Members: []seed.Member{self}}
 }
 
@@ -256,7 +257,7 @@ func (w *live) broken(format string, args ...any) {
 // boot starts what a supervisor starts: the agent, and etcd when the agent allows it.
 func (w *live) boot(i int8) error {
 	h := &w.hosts[i]
-	w.stop(i, agentUp)
+	w.stop(i, simtest.AgentUp)
 	h.runs++
 	cfg := w.config[h.member]
 	cfg.IfRunning, cfg.ReplaceAfter = w.policies[i], replaceAfter
@@ -273,7 +274,7 @@ func (w *live) boot(i int8) error {
 }
 
 // stop ends the process that runs.
-func (w *live) stop(i int8, now proc) {
+func (w *live) stop(i int8, now simtest.Proc) {
 	h := &w.hosts[i]
 	h.proc, h.since, h.run, h.met, h.twin, h.hung, h.promotion = now, w.now, nil, false, false, false, nil
 	h.calls = [liveIDs]liveCall{}
@@ -283,7 +284,7 @@ func (w *live) stop(i int8, now proc) {
 func (w *live) wake(i int8) *agent {
 	a := new(agent)
 	reflect.ValueOf(a).Elem().Set(reflect.ValueOf(w.hosts[i].run).Elem())
-	a.cluster.conn.Cluster = nil
+	a.cluster.Close()
 	a.Admit = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
 		return w.link(i, endpoints), nil
 	}
@@ -372,7 +373,7 @@ func (w *live) round(i int8) (err error) {
 		switch e := recover().(type) {
 		case nil:
 		case killedRun:
-			w.stop(i, down)
+			w.stop(i, simtest.Down)
 			err = nil
 		default:
 			panic(e)
@@ -408,7 +409,7 @@ func (w *live) round(i int8) (err error) {
 			continue
 		case decision.StepWait:
 			a.forgetLoss(out)
-			a.cluster.says.Asked = false
+			a.cluster.Running.Asked = false
 			h.run = a
 			return nil
 		case decision.StepKeep:
@@ -418,11 +419,11 @@ func (w *live) round(i int8) (err error) {
 			if w.dataLeft() {
 				w.broken("S3: host %d goes on to a birth by %q, while a quorum has its data", i, out.Rule)
 			}
-			w.stop(i, refused)
+			w.stop(i, simtest.Refused)
 			return nil
 		case decision.StepFeed:
 			w.feed(i)
-			a.fed, a.cluster.says.Asked = true, false
+			a.fed, a.cluster.Running.Asked = true, false
 			continue
 		case decision.StepConsult, decision.StepAdmit, decision.StepClear, decision.StepSetAside, decision.StepGiveUp, decision.StepRelease, decision.StepRefuse:
 		}
@@ -430,7 +431,7 @@ func (w *live) round(i int8) (err error) {
 		e := exit.Refusal(err)
 		switch {
 		case e != nil && e.Reason != "bug":
-			w.stop(i, refused)
+			w.stop(i, simtest.Refused)
 			return nil
 		case err != nil || done:
 			return fmt.Errorf("host %d, %v by %q: done %t, %w", i, out.Step, out.Rule, done, err)
@@ -469,7 +470,7 @@ func (w *live) see(i int8, a *agent) barrier.View {
 	for k := range v.Peers {
 		p := &v.Peers[k]
 		j := w.route[i][memberAt(p.Member.PeerURLs[0])]
-		p.Heard = j >= 0 && w.hosts[j].proc == agentUp && w.hosts[j].met && w.route[j][h.member] == i && a.disk.Empty()
+		p.Heard = j >= 0 && w.hosts[j].proc == simtest.AgentUp && w.hosts[j].met && w.route[j][h.member] == i && a.disk.Empty()
 	}
 	return v
 }
@@ -484,16 +485,16 @@ func (w *live) dial(i, member int8) (s barrier.Sighting) {
 	h := &w.hosts[j]
 	d := &w.disks[h.at]
 	switch {
-	case h.proc == etcdUp:
+	case h.proc == simtest.EtcdUp:
 		s.Kind, s.ClusterID = barrier.Etcd, "c0ffee"
 		for _, m := range w.members(d.have) {
 			l := barrier.Member{ID: memberNumber(m.id).String(), PeerURLs: []string{peerURL(w.slot[m.id])}, Learner: m.learner, Started: m.started}
 			if m.started {
-				l.Name, l.ClientURLs = memberName(w.slot[m.id]), []string{clientURL(memberName(w.slot[m.id]))}
+				l.Name, l.ClientURLs = simtest.MemberName(w.slot[m.id]), []string{clientURL(simtest.MemberName(w.slot[m.id]))}
 			}
 			s.Members = append(s.Members, l)
 		}
-	case h.proc == agentUp && h.met && d.id == 0: // a joining node answers agents that they should ask again
+	case h.proc == simtest.AgentUp && h.met && d.id == 0: // a joining node answers agents that they should ask again
 		s.Kind, s.Answer = barrier.Agent, w.answers[h.member]
 		s.Answer.Nonce = strconv.Itoa(int(j)) + "." + strconv.Itoa(int(h.runs))
 	}
@@ -504,7 +505,7 @@ func (w *live) dial(i, member int8) (s barrier.Sighting) {
 func (w *live) startEtcd(i int8) {
 	h := &w.hosts[i]
 	d := &w.disks[h.at]
-	w.stop(i, etcdUp)
+	w.stop(i, simtest.EtcdUp)
 	if on := w.ran[d.id]; on != 0 && on != w.diskID(h.at) {
 		w.broken("S1: member %d has run on another disk, and starts on that of host %d", d.id, i)
 	}
@@ -558,7 +559,7 @@ func (w *live) rescue(i int8) error {
 		return w.link(i, endpoints), nil
 	}
 	for m := range w.slots {
-		r.Endpoints = append(r.Endpoints, clientURL(memberName(m)))
+		r.Endpoints = append(r.Endpoints, clientURL(simtest.MemberName(m)))
 	}
 	d := &w.disks[h.at]
 	seat := takeover.Preconditions{Empty: d.id == 0}
@@ -601,3 +602,6 @@ func (w *live) after(i int8) {
 func refusedBy(reason etcdclient.Reason, what string) error {
 	return &etcdclient.Error{Reason: reason, What: what, Err: errors.New(reason.String())}
 }
+
+// theTable is the real table, built once.
+var theTable = decision.NewTable()

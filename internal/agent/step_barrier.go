@@ -136,7 +136,7 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.TakenEr
 
 // noListenAddress is the error of a run that did not get its listen address in time.
 func (a *agent) noListenAddress(cause error) error {
-	e := &exit.Error{Status: exit.Disagree, Reason: "listen-address-taken", Msg: cause.Error() + ": " + a.blocked.Error() + "; " + a.committedWords()}
+	e := &exit.Error{Status: exit.Disagree, Reason: "listen-address-taken", Msg: cause.Error() + ": " + a.blocked.Error() + "; " + a.facts().Committed()}
 	if a.blocked.Absent() {
 		e.Reason = "listen-address-absent"
 		e.Msg += "; etcd cannot listen there either: bring the address up, or correct listen-peer-urls"
@@ -155,8 +155,8 @@ func (a *agent) barrierConfig() barrier.Config {
 	if cfg.Dial == nil {
 		cfg.Dial = a.watcher.Addrs.Dial
 	}
-	if a.rebirth != nil {
-		cfg.Past, cfg.Snapshot = &a.rebirth.past, a.rebirth.snapshot
+	if a.Restore != nil {
+		a.Restore.Source.Announce(&cfg)
 	}
 	if a.state != nil {
 		for _, id := range a.state.Withdrawn {

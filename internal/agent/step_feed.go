@@ -56,7 +56,7 @@ func (a *agent) readSomeDatabase(ctx context.Context, moved func()) (dbcopy.Dono
 		return dbcopy.Donor{}, dbcopy.NoDonorError("with a separate wal-dir, a seed cannot be replaced in one step")
 	}
 	spec := a.dirSpec()
-	return dbcopy.ForJoin(ctx, a.cluster.conn.Cluster, a.cluster.list, dbcopy.Options{
+	return dbcopy.ForJoin(ctx, a.cluster.Cluster(), a.cluster.List, dbcopy.Options{
 		Spec: spec, EtcdVersion: a.EtcdVersion, Connect: a.Admit, Dial: a.watcher.Addrs.Dial, Log: a.Log, OnData: moved,
 		OnWait: func(w progress.Wait) { a.tellWait(ctx, progress.Interval, w) },
 		Plan:   func(staged *seed.Staged) (*seed.Plan, error) { return a.fedPlan(spec, staged) },

@@ -81,7 +81,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 			if !a.missing.IsZero() && a.records == decision.RecordsSilent { // what was seen before this look stands
 				a.records, a.other = decision.RecordsNobody, before
 			}
-			if words := a.otherScheme(); words != "" {
+			if words := a.facts().WrongScheme(); words != "" {
 				a.warn(words + " unless the cluster has a new URL for it")
 			}
 			return nil

@@ -12,8 +12,8 @@ func (a *agent) keep(ctx context.Context) (done bool, err error) {
 	if a.disk == decision.DiskReleased && !a.unchanged() { // a volume that was mounted meanwhile must be examined first
 		return false, nil
 	}
-	if a.rebirth != nil { // while no etcd can listen here
-		return true, a.holdingAnswers(a.rebirth.settle)
+	if a.Restore != nil {
+		return true, a.holdingAnswers(a.Restore.Source.Finish)
 	}
 	return true, nil
 }

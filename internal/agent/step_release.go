@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"errors"
+
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
@@ -54,4 +56,10 @@ func (a *agent) leftOut() []string {
 		}
 	}
 	return names
+}
+
+// revoke marks the seed as pending again, because a check after the release has shown that a copy
+// of this disk runs. The next run is then refused as well.
+func (a *agent) revoke(out decision.Outcome) error {
+	return errors.Join(a.facts().Refusal(out), a.dir.unrelease(a.state))
 }

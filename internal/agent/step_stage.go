@@ -11,20 +11,62 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/dbcopy"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
+// stage lets the source choose the snapshot, and reads it.
+func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
+	choice, err := a.Restore.Source.Choose(ctx, a.peers())
+	switch {
+	case errors.Is(err, ErrChooseAgain):
+		return a.chooseAgain(err)
+	case err != nil:
+		return err
+	case len(choice.Awaited) > 0:
+		out.Peers = choice.Awaited
+		return a.wait(ctx, out)
+	}
+	return a.stageSnapshot(ctx, choice)
+}
+
+func (a *agent) peers() Peers {
+	ask := func(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
+		b, err := barrier.New(barrier.Config{Start: barrier.Start{Plan: plan, State: barrier.Waiting}, TLS: a.peerTLS(), Clock: a.clock, Log: a.Log})
+		if err != nil {
+			return barrier.View{}, settings("peer-tls", "cannot ask the old cluster's members", err)
+		}
+		defer b.Close()
+		return b.Round(ctx), nil
+	}
+	return Peers{Facts: a.facts(), Barrier: a.barrier, Ask: ask, Warn: a.warn, OnWait: a.OnWait}
+}
+
+// chooseAgain forgets the staged snapshot. From then on no member agrees to it.
+func (a *agent) chooseAgain(why error) error {
+	a.Log.Warn(why.Error())
+	a.staged = nil
+	plan, err := a.planFor(*a.found)
+	if err != nil {
+		return err
+	}
+	a.plan, a.asked = plan, false
+	a.barrier.Replan(barrierPlan(plan))
+	return nil
+}
+
 // stageSnapshot reads the snapshot into a staging directory beside the data. Peers get answers
 // meanwhile, but none agrees to a plan whose snapshot is unknown.
-func (a *agent) stageSnapshot(ctx context.Context) error {
+func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	defer a.span("snapshot")()
 	a.staging.Store(true)
 	defer a.staging.Store(false)
-	s := a.Restore.Snapshot
+	s := choice.Snapshot
 	pace := progress.NewPace()
 	ctx, moved, end := a.unhurried(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is noticed after dbcopy.StallTime, and goes on
 	defer end()
@@ -54,9 +96,7 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 	if err = a.checkSnapshotVersion(staged); err != nil {
 		return err
 	}
-	if a.rebirth != nil {
-		staged.Rebirth = &seed.Rebirth{Of: a.rebirth.newest, Here: a.rebirth.here}
-	}
+	staged.Rebirth = choice.Origin
 	a.staged, a.reading = staged, pace.Elapsed()
 	if err = a.reinspect(); err != nil { // the directory itself may be new
 		return err
@@ -79,15 +119,15 @@ func (a *agent) stageSnapshot(ctx context.Context) error {
 
 // notStaged handles an error in reading the snapshot; read says how much was read.
 func (a *agent) notStaged(ctx context.Context, err error, read string) error {
-	name := a.Restore.Snapshot.Name
+	name := a.Restore.Source.Name()
 	failed, known := errors.AsType[*seed.Error](err)
 	switch {
 	case ctx.Err() != nil && exit.Refusal(err) == nil && sleep.Expired(ctx):
 		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: context.Cause(ctx).Error() + " while the snapshot " + name + " was read (" + read + "); nothing was seeded in " + a.Etcd.DataDir}
 	case ctx.Err() != nil && exit.Refusal(err) == nil:
 		return a.interrupted(context.Cause(ctx))
-	case errors.Is(err, errMoved):
-		return a.chooseAgain(err.Error())
+	case errors.Is(err, ErrChooseAgain):
+		return a.chooseAgain(err)
 	case changedMeanwhile(err):
 		return a.reinspectAndRestart()
 	case known && failed.Kind == seed.Invalid:

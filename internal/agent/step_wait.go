@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
@@ -47,18 +46,15 @@ func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)
 	}
-	a.pause = min(a.pause, a.turnPause())
+	a.pause = a.cluster.MaxPause(a.pause, a.clock())
 	if slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Now == barrier.Unstarted && !p.Firm }) {
 		a.pause = min(a.pause, settlePause)
 	}
 	d := a.pause + rand.N(a.pause/2+1)
 	a.updateProof()
-	a.rememberPeers(out)
-	cause := a.why(out)
-	if reason, words, commands := a.wayOut(); reason != "" { // without --timeout, nobody would ever say it
-		cause += "; " + words + ": " + strings.Join(commands, " && ")
-	}
-	w := progress.Wait{For: a.awaited(out), Cause: cause, Rows: a.rows(out)}
+	a.lastSeen = a.facts().Awaited(out)
+	w := a.facts().Wait(out)
+	a.stampRows(w.Rows)
 	a.tellWait(ctx, d, w)
 	a.forgetLoss(out)
 	a.awaitNews(ctx, d)
@@ -66,9 +62,20 @@ func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
 		return a.stopped(ctx)
 	}
 	if !sleep.Expired(ctx) { // at the end, the last reported cause is the reason
-		a.cluster.says.Asked = false
+		a.cluster.Running.Asked = false
 	}
 	return nil
+}
+
+// stampRows sets since when each peer has been in its state.
+func (a *agent) stampRows(rows []progress.Row) {
+	for i := range rows {
+		row := &rows[i]
+		if was, ok := a.since[row.Name]; !ok || was.State != row.State {
+			a.since[row.Name] = progress.Row{State: row.State, Since: time.Now()}
+		}
+		row.Since = a.since[row.Name].Since
+	}
 }
 
 // awaitNews waits for d, or until a peer or discovery reports a change.
@@ -97,7 +104,7 @@ func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
 // each check must confirm it.
 func (a *agent) forgetLoss(out decision.Outcome) {
 	if out.Rule != decision.RuleUnripe {
-		a.cluster.lostSince = 0
+		a.cluster.LostSince = 0
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -104,7 +105,7 @@ func TestTooLate(t *testing.T) {
 		if !done {
 			t.Errorf("%s: it goes on", step)
 		}
-		wantRefusal(t, err, exit.Disagree, "timeout", "timeout of 1ns has passed", word, "nothing was written")
+		clustertest.WantRefusal(t, err, exit.Disagree, "timeout", "timeout of 1ns has passed", word, "nothing was written")
 	}
 	if _, err := os.Stat(n.data); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("something was written: %v", err)

@@ -95,7 +95,7 @@ func (a *agent) takeRecords() error {
 	case rebind, plan.MemberID != last.MemberID: // the peers must not confuse this member with the other one
 		return a.restart()
 	case plan.Digest() != last.Digest():
-		a.cluster.forget()
+		a.cluster.Reset()
 		if a.barrier != nil {
 			a.barrier.Replan(barrierPlan(plan))
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -95,7 +96,7 @@ func TestAsideWithDefaultWALDir(t *testing.T) {
 	n.wal = filepath.Join(n.data, "member", "wal")
 	n.flags = append(n.flags, etcdFlag("initial-cluster-token", "another"))
 	_, err := n.start(t).end()
-	wantRefusal(t, err, exit.Foreign, "another-token")
+	clustertest.WantRefusal(t, err, exit.Foreign, "another-token")
 	runPrinted(t, err)
 }
 
@@ -107,7 +108,7 @@ func TestLeftOutIsNotLost(t *testing.T) {
 	r := labRoster(t, nodes[:2], nil)
 	l.serve(t, l.ip(2), fakeAgent(fixedAnswer(nodes[1].boundAnswer(t, barrier.Released, r, "n"))))
 	_, err := nodes[2].start(t).end()
-	wantRefusal(t, err, exit.Unsafe, "cluster-runs", "was born without m3")
+	clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", "was born without m3")
 	if strings.Contains(err.Error(), "lost") {
 		t.Error(err)
 	}
@@ -138,7 +139,7 @@ func TestStrangerAtPeersAddress(t *testing.T) {
 		return []listed{{id: "e", name: "billing-1", urls: []string{"http://billing-1.example.com:2380"}, started: true}}
 	}))
 	_, err := n.start(t, limit(time.Second)).end()
-	wantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "billing-1", "it is another cluster", "member list")
+	clustertest.WantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "billing-1", "it is another cluster", "member list")
 	if strings.Contains(strings.Join(exit.Refusal(err).Commands, "\n"), "member add") {
 		t.Errorf("%q", exit.Refusal(err).Commands)
 	}
@@ -166,7 +167,7 @@ func TestPartialList(t *testing.T) {
 			nodes := l.nodes(t)
 			l.serve(t, nodes[(me+1)%3].ip, fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t)[:size] }))
 			_, err := nodes[me].start(t).end()
-			wantRefusal(t, err, exit.Unsafe, "cluster-runs", "member remove "+nodes[me].id(t), "member add")
+			clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", "member remove "+nodes[me].id(t), "member add")
 			if strings.Contains(err.Error(), "rebirth") {
 				t.Errorf("with a list of %d: %v", size, err)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
 )
 
 func (a *app) discoverCommand() *cli.Command {
@@ -86,7 +87,7 @@ func (a *app) probe(ctx context.Context, node agent.Node) error {
 	peers := make([]probed, 0, len(view.Peers))
 	for i := range view.Peers {
 		p := &view.Peers[i]
-		peers = append(peers, probed{Name: p.Member.Name, ID: p.Member.ID, State: p.Word(), URL: p.Last.URL, Detail: agent.Seen(p)})
+		peers = append(peers, probed{Name: p.Member.Name, ID: p.Member.ID, State: p.Word(), URL: p.Last.URL, Detail: diagnosis.Seen(p)})
 	}
 	if len(peers) == 0 {
 		return a.print(peers, "there is no other member to ask")

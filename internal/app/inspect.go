@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/seed"
@@ -46,7 +47,7 @@ func (a *app) runInspect(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(a.printState(state), agent.Sound(state))
+	return cmp.Or(a.printState(state), diagnosis.Sound(state))
 }
 
 func (a *app) verifyCommand() *cli.Command {
@@ -79,7 +80,7 @@ func (a *app) runVerify(c *cli.Context) error {
 	switch {
 	case state.Kind != seed.Valid:
 	case c.String("discovery") == "" && etcd.DiscoverySRV == "":
-		err = agent.Startable(state)
+		err = diagnosis.Startable(state)
 	default:
 		var cfg agent.Config
 		if cfg, err = a.agentConfig(c, nil); err == nil {

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/recovery"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -22,7 +23,7 @@ func (a *app) runRebirth(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	r := agent.Reborn{Config: cfg, Bump: c.Uint64("bump-revision")}
+	r := recovery.Options{Node: cfg.Node, Owner: cfg.Owner, RequireMark: cfg.RequireMark, Bump: c.Uint64("bump-revision")}
 	if !c.Bool("dry-run") {
 		if r.Of, err = types.IDFromString(c.String("old-cluster")); err != nil || r.Of == 0 {
 			return usage(errors.New("rescue --rebirth needs --old-cluster ID: run it with --dry-run on all nodes first, which prints the data of each member, what may be missing, and that ID"))
@@ -38,14 +39,14 @@ func (a *app) runRebirth(c *cli.Context) error {
 		}
 		r.EtcdVersion = a.etcdVersion(c.Context, r.EtcdPath)
 	}
-	var remains agent.Remains
-	r.Said = func(left agent.Remains) {
+	var remains recovery.Remains
+	r.OnSurvey = func(left recovery.Remains) {
 		a.progress.Clear()
 		if remains = left; !a.asJSON {
 			a.printRemains(&left)
 		}
 	}
-	result, err := agent.Rebirth(c.Context, r)
+	result, err := recovery.Run(c.Context, r)
 	a.progress.Clear()
 	if err != nil {
 		return err
@@ -56,9 +57,9 @@ func (a *app) runRebirth(c *cli.Context) error {
 	}
 	if a.asJSON {
 		return a.printJSON(struct {
-			Remains  agent.Remains `json:"remains"`
-			Result   *agent.Result `json:"result,omitempty"`
-			Commands []string      `json:"commands"`
+			Remains  recovery.Remains `json:"remains"`
+			Result   *agent.Result    `json:"result,omitempty"`
+			Commands []string         `json:"commands"`
 		}{remains, result, next})
 	}
 	if result != nil {
@@ -88,11 +89,11 @@ func parseAtLeast(text string) (p seed.Past, err error) {
 
 // confirmation is the command that names the old cluster; none if there is no single cluster to
 // continue from, or if it still has its quorum.
-func (a *app) confirmation(r *agent.Remains) []string {
+func (a *app) confirmation(r *recovery.Remains) []string {
 	if r.Newest == "" || r.Whole && r.Found > r.Voters/2 {
 		return nil
 	}
-	i := slices.IndexFunc(r.Members, func(m agent.Remain) bool { return m.Name == r.Newest })
+	i := slices.IndexFunc(r.Members, func(m recovery.Remain) bool { return m.Name == r.Newest })
 	var line []string
 	for _, word := range a.words() {
 		if name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "="); name != "dry-run" {
@@ -104,7 +105,7 @@ func (a *app) confirmation(r *agent.Remains) []string {
 }
 
 // printRemains says what data each member has, and what cannot be known.
-func (a *app) printRemains(r *agent.Remains) {
+func (a *app) printRemains(r *recovery.Remains) {
 	t := a.table()
 	for _, m := range r.Members {
 		text := cmp.Or(m.Unknown, "no data")

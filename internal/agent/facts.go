@@ -1,0 +1,137 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// facts collects what the agent knows, for a message.
+func (a *agent) facts() *diagnosis.Facts {
+	f := &diagnosis.Facts{
+		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, StatesVersion: a.EtcdVersion != "" || a.AskVersion != nil,
+		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: a.dry, Commands: a.Commands,
+		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
+		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
+		Discovered: a.found != nil, Mismatch: a.other,
+		View: a.view, LastSeen: a.lastSeen, Proof: a.proof,
+		Join: a.cluster.Status, Removal: a.unfinishedRemoval(),
+	}
+	if !a.barrierOpened.IsZero() {
+		f.BarrierAge = time.Since(a.barrierOpened)
+	}
+	if a.found != nil {
+		f.Addr = a.found.Addr
+	}
+	if a.disk == decision.DiskPending && a.found != nil && a.found.Self >= 0 {
+		if plan, err := seed.New(a.spec(*a.found)); err == nil {
+			f.Drift = a.state.Compare(plan)
+		}
+	}
+	if a.Restore != nil {
+		f.Recovery = a.Restore.Source.Recovery()
+	}
+	return f
+}
+
+// refusal is the error for a decision that ends the run. It first looks up what the printed
+// commands need.
+func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
+	f := a.facts()
+	switch out.Rule {
+	case decision.RuleRemovedDisk:
+		f.Former = a.formerSelf(ctx)
+	case decision.RuleStrangers, decision.RuleOldRecords:
+		f.DeadUnknown = a.cluster.DeadUnknown(ctx)
+	default: // the other commands need no lookup
+	}
+	e := f.Refusal(out)
+	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == decision.RuleOtherRuns) {
+		e.Msg = context.Cause(ctx).Error() + ": " + e.Msg
+	}
+	return e
+}
+
+// explainDiscovery adds to an error of discovery how this node would be recognised. Any other error
+// is returned as it is.
+func (a *agent) explainDiscovery(err error) error {
+	e, ok := errors.AsType[*discovery.Error](err)
+	if !ok {
+		return err
+	}
+	var node diagnosis.Identity
+	node.Local, node.Err = a.finder().Local()
+	if len(e.Seen) > 0 {
+		_, matchErr := a.finder().Match(e.Seen)
+		mismatch, known := errors.AsType[*discovery.Error](matchErr)
+		node.Missing = known && mismatch.Kind == discovery.NotSelf
+	}
+	return a.facts().DiscoveryFailed(err, node)
+}
+
+// stopped is the error of a wait that was interrupted.
+func (a *agent) stopped(ctx context.Context) error {
+	why := ""
+	if _, cause := a.waiting.last(); cause != "" {
+		why = " (" + cause + ")"
+	}
+	return fmt.Errorf("%w while waiting for the other members%s: %s", context.Cause(ctx), why, a.facts().Committed())
+}
+
+// tooLate is the error of a run whose time ran out before a step.
+func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
+	if step == decision.StepOpenBarrier && a.blocked != nil {
+		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
+	}
+	if step == decision.StepStage { // the source may know which members it has waited for
+		if _, err := a.Restore.Source.Choose(ctx, a.peers()); exit.Refusal(err) != nil {
+			return err
+		}
+	}
+	what := "release the seed"
+	switch step {
+	case decision.StepFind, decision.StepAwaitRecords:
+		what = "ask discovery"
+	case decision.StepOpenBarrier, decision.StepProbe:
+		what = "ask the other members"
+	case decision.StepStage:
+		what = "read the snapshot"
+	case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone:
+		what = "write the seed"
+	case decision.StepConsult, decision.StepAdmit, decision.StepClear, decision.StepFeed, decision.StepSetAside, decision.StepGiveUp:
+		what = "join the running cluster"
+	case decision.StepWait, decision.StepRelease, decision.StepRevoke, decision.StepKeep, decision.StepRefuse:
+	}
+	return &exit.Error{Status: exit.Disagree, Reason: "timeout", Msg: context.Cause(ctx).Error() + " before there was time to " + what + "; " + a.facts().Committed()}
+}
+
+// formerSelf is the name and the peer URLs of a member that may be missing in its own data: from
+// the record of its seed, or, if stock etcd made the data, from discovery.
+func (a *agent) formerSelf(ctx context.Context) seed.Member {
+	if self := a.state.Self; self != nil {
+		return *self
+	}
+	if r := a.state.Record; r != nil && len(r.PeerURLs) > 0 {
+		return seed.Member{Name: r.Name, PeerURLs: r.PeerURLs}
+	}
+	provider, err := a.finder().Open()
+	if err != nil {
+		return seed.Member{}
+	}
+	found, err := a.findOnce(ctx, provider, false)
+	if err != nil {
+		a.Log.Info("discovery does not say which member this node was", zap.Error(err))
+		return seed.Member{}
+	}
+	return seed.Member{Name: found.Peer().Name, PeerURLs: found.Peer().PeerURLs}
+}

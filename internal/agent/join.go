@@ -1,0 +1,214 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/join"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// joinNode is what the tracker needs to know about this node now.
+func (a *agent) joinNode() join.Node {
+	return join.Node{
+		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Check != nil,
+		EtcdVersion: a.EtcdVersion, AskVersion: a.etcdVersion,
+		Plan: a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.fed && !a.state.Fed,
+		Connect: a.Admit, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
+	}
+}
+
+// etcdVersion returns the version of the etcd that will run here. It asks that etcd at most once.
+func (a *agent) etcdVersion(ctx context.Context) string {
+	if a.EtcdVersion == "" && a.AskVersion != nil {
+		a.EtcdVersion, a.AskVersion = a.AskVersion(ctx), nil
+	}
+	return a.EtcdVersion
+}
+
+// isJoiner reports whether the directory belongs to a member that was added to a running
+// cluster.
+func (a *agent) isJoiner() bool {
+	return a.state != nil && a.state.Record != nil && a.state.Record.Kind == seed.RecordJoin
+}
+
+// consult asks the running cluster about this node.
+func (a *agent) consult(ctx context.Context) error {
+	defer a.span("consult")()
+	if a.Admit == nil {
+		return settings("if-running", "this command does not change a running cluster", nil)
+	}
+	if err := a.cluster.Poll(ctx, a.joinNode()); err != nil {
+		return a.clusterError(ctx, err)
+	}
+	if a.cluster.ShortLog && !a.fed {
+		a.fed = true
+		a.Log.Info("not fed: the cluster has few entries, and the leader sends them")
+	}
+	for _, w := range diagnosis.JoinWarnings(&a.cluster.Status, a.Etcd) {
+		a.warn(w)
+	}
+	return nil
+}
+
+// clusterError explains an error of the tracker, which may be nil.
+func (a *agent) clusterError(ctx context.Context, err error) error {
+	if err != nil && sleep.Canceled(ctx) {
+		return a.stopped(ctx)
+	}
+	return diagnosis.ClusterRefused(err)
+}
+
+// admit adds this node as a learner, in place of the entry that has its URLs if there is one, and
+// writes its seed at once. The seed ties the new ID to this disk. It stays pending until the members
+// have shown that they reach this node.
+func (a *agent) admit(ctx context.Context, out decision.Outcome) error {
+	if !a.mayAct() {
+		return nil
+	}
+	if a.cluster.Stale(a.clock()) {
+		a.cluster.Running.Asked = false
+		return nil
+	}
+	if a.cluster.Running.Mine != decision.Absent {
+		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
+			return err
+		}
+	}
+	joined, err := a.cluster.AddLearner(ctx, a.joinNode())
+	if joined == nil {
+		return a.clusterError(ctx, err)
+	}
+	plan, err := seed.NewJoiner(a.spec(*a.found), *joined)
+	if err != nil {
+		return err
+	}
+	if err := a.holdingAnswers(func() error { return a.write(ctx, plan) }); err != nil {
+		return err
+	}
+	if err := a.restart(); err != nil { // from now on this node is that member, and gives agents no answer
+		return err
+	}
+	if a.disk != decision.DiskJoining || a.state.MemberID != joined.Self.ID {
+		return nil // another run was faster; the loop decides again, and removes what is not used
+	}
+	a.plan, a.stored, a.records, a.pause = a.planOf(a.state), true, decision.RecordsMine, 0
+	return nil
+}
+
+// removeOwnEntry removes the entry with this node's URLs, after a note of that is on the disk.
+func (a *agent) removeOwnEntry(ctx context.Context, out decision.Outcome) (bool, error) {
+	if confirmed, err := a.cluster.ConfirmOwn(ctx, a.joinNode()); !confirmed {
+		return false, a.clusterError(ctx, err)
+	}
+	if noted, err := a.noteRemoval(); err != nil || !noted {
+		return false, err
+	}
+	removed, err := a.cluster.RemoveOwn(ctx, out.Rule)
+	return removed, a.clusterError(ctx, err)
+}
+
+// noteRemoval writes durably what will be removed: if this run is killed before it has added
+// this node, the cluster has one member less and this disk is still empty.
+func (a *agent) noteRemoval() (bool, error) {
+	c := &a.cluster
+	running := c.Running
+	err := a.holdingAnswers(func() error {
+		err := a.dir.note(a.spec(*a.found), seed.Removal{
+			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs, Invited: running.Mine == decision.NewLearner,
+		}, a.Log)
+		if err != nil && !changedMeanwhile(err) {
+			return err
+		}
+		return a.reinspect()
+	})
+	if err != nil {
+		return false, err
+	}
+	if !a.disk.Empty() || a.state.Removal == nil || a.state.Removal.MemberID != c.Mine.ID {
+		return false, a.restart() // another process changed the directory
+	}
+	c.Running = running
+	return true, nil
+}
+
+// unfinishedRemoval is the removal of an earlier run on this disk: it had removed the entry
+// with this node's URLs and was killed before it added this node. nil: there was none.
+func (a *agent) unfinishedRemoval() *seed.Removal {
+	if a.state == nil || a.state.Removal == nil || a.plan == nil || !hosturl.Same(a.state.Removal.PeerURLs, a.plan.Self.PeerURLs) {
+		return nil
+	}
+	r := a.state.Removal
+	for i := range a.view.Peers {
+		p := &a.view.Peers[i]
+		listed := slices.ContainsFunc(p.Last.Members, func(l barrier.Member) bool { return l.ID == r.MemberID.String() })
+		if p.Now.Etcd() && !p.Counted && (listed || p.Last.ClusterID != r.ClusterID.String()) {
+			return nil
+		}
+	}
+	return r
+}
+
+// removeDeadLearner removes a dead learner that blocks this node.
+func (a *agent) removeDeadLearner(ctx context.Context) error {
+	if !a.mayAct() || a.cluster.Stale(a.clock()) {
+		a.cluster.Running.Asked = false
+		return nil
+	}
+	return a.clusterError(ctx, a.cluster.RemoveDeadLearner(ctx, a.joinNode()))
+}
+
+// setAside moves a learner's seed aside if the cluster does not list that learner: it was
+// removed before it ever ran.
+func (a *agent) setAside() error {
+	if !a.mayAct() {
+		return nil
+	}
+	id := a.state.MemberID
+	if !a.state.Pending { // released, and never started
+		if err := a.dir.unrelease(a.state); err != nil && !changedMeanwhile(err) {
+			return err
+		}
+	}
+	aside, err := a.dir.withdraw(a.state, a.Log)
+	if err != nil && !changedMeanwhile(err) {
+		return err
+	}
+	a.Log.Warn("the running cluster no longer lists this member, and it never ran: its seed is moved aside", zap.String("member_id", id.String()), zap.Strings("to", aside))
+	a.cluster.Listening, a.cluster.Invited = 0, false // the learner that this node was invited as is gone
+	return a.reinspectAndRestart()
+}
+
+// giveUp undoes everything: the learner never voted, and etcd never ran on its seed.
+func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, err error) {
+	if !a.mayAct() {
+		return false, nil
+	}
+	e := a.facts().Refusal(out)
+	if err := a.cluster.Cluster().Remove(ctx, a.state.MemberID); err != nil {
+		e.Msg += "; the learner is still listed, and its seed stays: the next run continues from there"
+		return true, errors.Join(e, err)
+	}
+	a.Log.Warn("removed the learner from the running cluster", zap.String("member_id", a.state.MemberID.String()))
+	e.Msg += "; the learner was removed again"
+	if old := a.cluster.Replaced; old != 0 {
+		e.Msg += ", and the old member " + old.String() + ", whose disk was lost, had been removed before: the cluster has one voter less"
+	}
+	if !a.state.Pending {
+		if err := a.dir.unrelease(a.state); err != nil {
+			return true, errors.Join(e, err)
+		}
+	}
+	if _, err := a.dir.withdraw(a.state, a.Log); err != nil {
+		return true, errors.Join(e, err)
+	}
+	return true, e
+}

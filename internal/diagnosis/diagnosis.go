@@ -1,0 +1,138 @@
+// Package diagnosis explains a decision to the operator. The agent collects what it knows in a
+// Facts value, and this package makes the cause, the evidence and the commands from it. It does no
+// I/O, so every message can be tested from a plain value.
+package diagnosis
+
+import (
+	"cmp"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/join"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Facts is everything that an agent knows when it waits or refuses.
+type Facts struct {
+	Etcd         *etcdconf.Config
+	EtcdVersion  string // "" if unknown
+	Source       string // of discovery
+	Size         int
+	Without      []string
+	RequireMark  string
+	ReplaceAfter time.Duration
+	Pod          bool // this is a Kubernetes container
+	Dry          bool // the run answers no peer and writes nothing
+	Commands     repair.Commands
+	// StatesVersion is set if a rerun knows the version of its etcd.
+	StatesVersion bool
+
+	Disk        decision.Disk
+	State       *seed.State // nil if the run does not read the directory
+	Plan        *seed.Plan  // nil until the members are known
+	Seeded      bool        // this run has written the seed
+	Released    bool        // this run has released it
+	UnmarkedDir string      // a directory whose volume lacks the file of RequireMark
+	// Former has the name and peer URLs of a removed member, which its own data may lack.
+	Former seed.Member
+
+	Discovered bool       // discovery has returned a complete answer
+	Addr       netip.Addr // the address by which this node was recognised in it
+	// Drift compares a pending seed with that answer. It is the zero value if they cannot be compared.
+	Drift seed.Comparison
+	// Mismatch is why discovery contradicts the data in the directory.
+	Mismatch error
+
+	View       barrier.View
+	BarrierAge time.Duration     // how long this node has answered its peers; 0 if it has not
+	LastSeen   map[string]string // by member ID: why the run waited for a peer when that last answered
+	Proof      barrier.Proof
+
+	Join        join.Status
+	DeadUnknown []etcdclient.Member // listed members that discovery lacks, and that do not run
+	Removal     *seed.Removal       // what an earlier run removed before it was killed
+	Recovery    *Recovery           // nil unless this is rescue --rebirth
+}
+
+// Refusal explains a decision that ends the run.
+func (f *Facts) Refusal(out decision.Outcome) *exit.Error {
+	e := f.refuse(out)
+	if out.Rule != decision.RuleForeignDisk || e.Status == 0 {
+		e.Status = out.Status
+	}
+	switch out.Rule {
+	case decision.RuleRemovedDisk:
+		e.Commands = f.Comeback()
+	case decision.RuleStrangers, decision.RuleOldRecords:
+		for _, m := range f.DeadUnknown {
+			e.Commands = append(e.Commands, f.etcdctl(out.Peers)+" member remove "+m.ID.String())
+		}
+	default: // the others have their commands already
+	}
+	if e.Status == exit.Disagree {
+		e.Msg += "; " + f.place()
+	}
+	return e
+}
+
+// Wait explains a decision to wait. The caller sets the times.
+func (f *Facts) Wait(out decision.Outcome) progress.Wait {
+	cause := f.Why(out)
+	if reason, text, commands := f.wayOut(); reason != "" { // without --timeout, no refusal would ever show it
+		cause += "; " + text + ": " + strings.Join(commands, " && ")
+	}
+	return progress.Wait{For: f.awaited(out), Cause: cause, Rows: f.rows(out)}
+}
+
+// Awaited returns, by member ID, why the run waits for each peer. An unreachable peer keeps its
+// last reason. Members with the same --timeout exit one after the other, and the last one must
+// still report what they disagreed about.
+func (f *Facts) Awaited(out decision.Outcome) map[string]string {
+	seen := make(map[string]string)
+	for i := range out.Peers {
+		if p := &out.Peers[i]; unreachable(p) {
+			seen[p.Member.ID] = f.LastSeen[p.Member.ID]
+		} else {
+			seen[p.Member.ID] = f.standing(p)
+		}
+	}
+	return seen
+}
+
+// Attach adds the machine-readable facts to err, if it is a refusal. rule is the last decision.
+func (f *Facts) Attach(err error, rule decision.Rule) error {
+	e := exit.Refusal(err)
+	if e == nil || f.State == nil {
+		return err
+	}
+	facts := &exit.Facts{Rule: string(rule), DataDir: f.State.DataDir, Self: exit.Member{State: f.Disk.String(), DiskID: f.State.DiskID}}
+	if f.Source != "" {
+		facts.Source = SourceName(f.Source)
+	}
+	if f.Plan != nil {
+		facts.Self.Name, facts.Self.PeerURLs = f.Plan.Self.Name, f.Plan.Self.PeerURLs
+	}
+	if f.State.Kind == seed.Valid {
+		facts.Self.ClusterID = f.State.ClusterID.String()
+	}
+	if r := f.State.Record; r != nil {
+		facts.Self.DiskID = r.DiskID
+	}
+	for i := range f.View.Peers {
+		p := &f.View.Peers[i]
+		facts.Peers = append(facts.Peers, exit.Member{
+			Name: p.Member.Name, PeerURLs: p.Member.PeerURLs, Address: p.Last.Addr, State: p.Now.String(),
+			ClusterID: cmp.Or(p.Last.ClusterID, p.Last.Answer.ClusterID), DiskID: p.Last.Answer.Disk,
+		})
+	}
+	e.Facts = facts
+	return err
+}

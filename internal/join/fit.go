@@ -1,0 +1,88 @@
+package join
+
+import (
+	"context"
+
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+)
+
+// checkSize asks how large the cluster's database is. It must fit here before anything is changed.
+// Otherwise the lost member would be gone, and a learner without data would block all others.
+func (t *Tracker) checkSize(ctx context.Context) {
+	for _, m := range t.List.Voters() {
+		if m.ID == t.Mine.ID {
+			continue
+		}
+		if s, err := t.statusOf(ctx, m); err == nil {
+			t.DBSize = s.DBSize
+			t.checkQuota()
+			return
+		}
+	}
+}
+
+// checkQuota finds a quota that is smaller than the cluster's database. The new member would raise
+// an alarm that makes the whole cluster read-only. If no quota is set here, etcd may get one in
+// another way, unless its configuration is complete.
+func (t *Tracker) checkQuota() {
+	quota, set := t.node.Etcd.Quota()
+	exceeds := t.DBSize >= quota
+	t.Running.Full = exceeds && (set || t.node.ConfigComplete)
+	t.MayExceedQuota = exceeds && !t.Running.Full
+}
+
+// checkVersion compares the version of the etcd that will run here with the cluster's.
+func (t *Tracker) checkVersion(ctx context.Context) {
+	n := &t.node
+	joins := n.IfRunning != decision.Refuse || t.Running.Mine == decision.NewLearner
+	if joins && n.EtcdVersion == "" && n.AskVersion != nil {
+		n.EtcdVersion = n.AskVersion(ctx)
+	}
+	var cause Cause
+	switch t.VersionUnknown = joins && n.EtcdVersion == ""; {
+	case t.VersionUnknown:
+		cause = t.needsVersion(ctx)
+	case n.EtcdVersion != "":
+		cause = t.wrongVersion(ctx)
+	}
+	if cause.Exists() {
+		t.Running.Unfit, t.Cause = true, cause
+	}
+}
+
+// needsVersion looks for a member of etcd 3.4. etcd 3.6 writes an entry on which every etcd 3.4
+// crashes, at each start.
+func (t *Tracker) needsVersion(ctx context.Context) Cause {
+	for m, s := range t.answering(ctx) {
+		if etcdconf.Older(s.Version, "3.5.0") {
+			return Cause{Kind: NeedsVersion, Member: m, Version: s.Version}
+		}
+	}
+	return Cause{}
+}
+
+// wrongVersion checks that the etcd here can join. It asks all voters: they differ during an
+// upgrade, and in its first seconds a member of any minor reports the format of 3.5.
+func (t *Tracker) wrongVersion(ctx context.Context) Cause {
+	var member etcdclient.Member
+	var oldest etcdclient.Status
+	for m, s := range t.answering(ctx) {
+		if etcdconf.Older(t.node.EtcdVersion, s.StorageVersion) {
+			return Cause{Kind: EtcdTooOld, Member: m, Version: s.StorageVersion}
+		}
+		if oldest.Version == "" || etcdconf.Older(s.Version, oldest.Version) {
+			member, oldest = m, s
+		}
+	}
+	here, known := etcdconf.Minor(t.node.EtcdVersion)
+	switch there, ok := etcdconf.Minor(oldest.Version); {
+	case !known || !ok:
+	case here < there && oldest.StorageVersion == "": // before 3.6, the data has the minor of the oldest server
+		return Cause{Kind: EtcdTooOld, Member: member, Version: oldest.Version}
+	case here > there+1:
+		return Cause{Kind: EtcdTooNew, Member: member, Version: oldest.Version}
+	}
+	return Cause{}
+}

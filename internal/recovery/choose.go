@@ -1,0 +1,200 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// errSurveyed ends the agent of a run that only lists the members' data.
+var errSurveyed = errors.New("all members have reported their data")
+
+// Name implements agent.SnapshotSource.
+func (b *rebirth) Name() string { return b.source.Name }
+
+// Announce lets the barrier report this disk's log position and serve its snapshot.
+func (b *rebirth) Announce(cfg *barrier.Config) { cfg.Past, cfg.Snapshot = &b.past, b.snapshot }
+
+// Recovery implements agent.SnapshotSource.
+func (b *rebirth) Recovery() *diagnosis.Recovery {
+	return &diagnosis.Recovery{Of: b.Of, DataDir: b.dataDir, Chosen: b.chosen}
+}
+
+// Outdated implements agent.SnapshotSource.
+func (b *rebirth) Outdated(view *barrier.View) bool {
+	return b.chosen && HasNewer(view, b.Of, b.newest)
+}
+
+// forget drops the choice, and returns the error that makes the agent ask for a new one.
+func (b *rebirth) forget(why string) error {
+	b.chosen = false
+	return fmt.Errorf("%s (%s): %w", why, &b.newest, agent.ErrChooseAgain)
+}
+
+// Choose finds the newest data, once all members have reported theirs.
+func (b *rebirth) Choose(ctx context.Context, peers agent.Peers) (agent.Choice, error) {
+	switch {
+	case b.Outdated(&peers.Facts.View):
+		return agent.Choice{}, b.forget("a member has newer data than the chosen ones: the old cluster has run meanwhile")
+	case b.chosen:
+	case sleep.Expired(ctx):
+		return agent.Choice{}, b.timedOut(ctx, peers.Facts)
+	default:
+		if awaited := b.collect(&peers.Facts.View); len(awaited) > 0 {
+			return agent.Choice{Awaited: awaited}, nil
+		}
+		if err := b.chooseNewest(ctx, peers); err != nil {
+			return agent.Choice{}, err
+		}
+	}
+	return agent.Choice{Snapshot: b.source, Origin: &seed.Rebirth{Of: b.newest, Here: b.here}}, nil
+}
+
+// collect keeps each peer's report, and returns the peers that are still awaited.
+func (b *rebirth) collect(view *barrier.View) (awaited []barrier.PeerView) {
+	for i := range view.Peers {
+		p := &view.Peers[i]
+		id := p.Member.ID
+		if Reported(p, view, b.Of) {
+			b.reports[id] = Survivor{id, p.Member.Name, p.Last.URL, *p.Last.Answer.Past}
+		} else if b.Of != 0 {
+			delete(b.reports, id)
+		}
+		b.answered[id] = b.answered[id] || p.Answered
+		// A run that only lists the data stays until the others have its report.
+		if _, reported := b.reports[id]; !reported || b.Of == 0 && !b.answered[id] {
+			awaited = append(awaited, *p)
+		}
+	}
+	return awaited
+}
+
+// survey summarizes the reports, and passes the result to OnSurvey.
+func (b *rebirth) survey(f *diagnosis.Facts) (Remains, *Survivor) {
+	all := []Survivor{{Name: f.Plan.Self.Name, Past: b.past}}
+	var unknown []Remain
+	for i := range f.View.Peers {
+		p := &f.View.Peers[i]
+		if s, reported := b.reports[p.Member.ID]; reported {
+			all = append(all, s)
+		} else {
+			unknown = append(unknown, Remain{Name: p.Member.Name, Unknown: f.PeerMessage(p)})
+		}
+	}
+	r, newest := Summarize(all)
+	r.Members = append(r.Members, unknown...)
+	slices.SortFunc(r.Members, func(x, y Remain) int { return strings.Compare(x.Name, y.Name) })
+	b.OnSurvey(r)
+	return r, newest
+}
+
+// chooseNewest makes the newest data the snapshot of the new cluster, unless that is unsafe.
+func (b *rebirth) chooseNewest(ctx context.Context, peers agent.Peers) error {
+	if err := b.noneElsewhere(ctx, peers); err != nil {
+		return err
+	}
+	_, newest := b.survey(peers.Facts)
+	switch {
+	case newest != nil && !newest.votes() && !newest.Past.Learner:
+		return &exit.Error{Status: exit.Unsafe, Reason: "only-removed", Msg: fmt.Sprintf("the newest data that are left are those of %s, which was removed from cluster %s, and no etcd starts from them; nothing was changed: bring back the disk of a member that was not removed, or restore a snapshot; without these data (move them aside on %s), the next newest are used",
+			newest.Name, newest.Past.ClusterID, newest.Name)}
+	case b.Of == 0:
+		return errSurveyed
+	case newest == nil:
+		return &exit.Error{Status: exit.Unsafe, Reason: "nothing-left", Msg: fmt.Sprintf("no member has data of cluster %s; nothing was changed: is a volume not mounted? If all are lost, restore a snapshot (init --restore-snapshot)", b.Of)}
+	}
+	id, err := types.IDFromString(newest.Past.MemberID)
+	if err != nil {
+		return err
+	}
+	found := seed.Past{ClusterID: b.Of, MemberID: id, Term: newest.Past.Term, Index: newest.Past.Index}
+	if b.AtLeast.Newer(found) {
+		return &exit.Error{Status: exit.Unsafe, Reason: "newest-missing", Msg: fmt.Sprintf("the newest data that are left, of %s, go to entry %d of term %d, and --at-least says entry %d of term %d: a disk that was there is missing; nothing was changed: mount its volume, or check with --dry-run what is left",
+			newest.Name, found.Index, found.Term, b.AtLeast.Index, b.AtLeast.Term)}
+	}
+	b.newest, b.chosen = found, true
+	b.source = seed.Snapshot{Name: fmt.Sprintf("the data of %s, %s", newest.Name, &b.newest), Open: b.openOwn}
+	if newest.URL != "" {
+		b.source.Open = b.download(ctx, peers, newest).Open
+	}
+	return nil
+}
+
+// download reads the snapshot of another member. If that member is restarted without its data, it
+// waits for the others to choose again, so the download gives up then.
+func (b *rebirth) download(ctx context.Context, peers agent.Peers, from *Survivor) *snapshot.Source {
+	url := strings.TrimSuffix(from.URL, "/") + barrier.ContentPath
+	source := snapshot.At(b.source.Name, url, peers.Barrier.Transport(hosturl.Host(from.URL)))
+	source.OnRetry = func(err error) error {
+		peers.OnWait(progress.Wait{For: b.source.Name, Cause: from.Name + " is opening them: " + err.Error()}.Within(ctx, progress.Interval))
+		view := peers.Barrier.Round(ctx)
+		for i := range view.Peers {
+			p := &view.Peers[i]
+			if p.Member.ID != from.ID || !Reported(p, &view, b.Of) {
+				continue
+			}
+			if now, was := p.Last.Answer.Past, &from.Past; now.ClusterID != was.ClusterID || now.MemberID != was.MemberID ||
+				now.Term != was.Term || now.Index != was.Index {
+				return b.forget("the member with the chosen data has lost them, or they were moved aside")
+			}
+		}
+		return nil
+	}
+	return source
+}
+
+// timedOut is the error if not all members have reported their data in time.
+func (b *rebirth) timedOut(ctx context.Context, f *diagnosis.Facts) error {
+	remains, _ := b.survey(f)
+	var missing []string
+	for _, m := range remains.Members {
+		if m.Unknown != "" {
+			missing = append(missing, m.Unknown)
+		}
+	}
+	return &exit.Error{Status: exit.Disagree, Reason: "peers-disagree", Msg: context.Cause(ctx).Error() + ": not all members have said what data they have: " + strings.Join(missing, "; ") + "; nothing was changed: run the same command on all nodes"}
+}
+
+// noneElsewhere refuses if a member of the old cluster still runs that discovery no longer lists.
+// It may be part of a quorum.
+func (b *rebirth) noneElsewhere(ctx context.Context, peers agent.Peers) error {
+	now := peers.Facts.Plan
+	plan := barrier.Plan{Digest: "members that are not in the records", Self: now.MemberID.String()}
+	for _, m := range b.members {
+		if !slices.ContainsFunc(now.Members, func(n seed.Member) bool { return n.ID == m.ID || hosturl.Same(n.PeerURLs, m.PeerURLs) }) {
+			plan.Members = append(plan.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs})
+		}
+	}
+	if len(plan.Members) == 0 {
+		return nil
+	}
+	view, err := peers.Ask(ctx, plan)
+	if err != nil {
+		return err
+	}
+	for i := range view.Peers {
+		p := &view.Peers[i]
+		if p.Now.Etcd() {
+			e := peers.Facts.EtcdRuns(decision.Outcome{Peers: []barrier.PeerView{*p}})
+			e.Status = exit.Unsafe
+			return e
+		}
+		peers.Warn(p.Member.Name + " (" + strings.Join(p.Member.PeerURLs, ",") + ") was a member of the old cluster and is not in the records: it is unknown what its disk has")
+	}
+	return nil
+}

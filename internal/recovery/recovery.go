@@ -1,0 +1,206 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/shell"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Options are the settings of a recovery.
+type Options struct {
+	Node        agent.Node
+	Owner       *seed.Owner
+	RequireMark string
+	// Of is the lost cluster; 0 for a run that only lists the data of each member.
+	Of types.ID
+	// AtLeast is the end of the newest log that the operator has seen. Older data is refused,
+	// because a disk is then missing. The zero value accepts any data.
+	AtLeast seed.Past
+	// EtcdPath and EtcdVersion describe the etcd that opens a copy of the newest data.
+	EtcdPath, EtcdVersion string
+	// Bump is added to the latest revision, and everything before it is marked as compacted.
+	Bump uint64
+	// OnSurvey is called with the data of each member, before anything is written.
+	OnSurvey func(Remains)
+}
+
+// rebirth is what a run knows about the old data. It is the agent's snapshot source.
+type rebirth struct {
+	Options
+	dataDir, walDir string // of the old data
+	here            *seed.Past
+	past            barrier.Past  // what the other members get to know
+	members         []seed.Member // of the old cluster, according to this disk
+	version         string        // of the etcd that this disk's data belongs to
+
+	chosen bool
+	newest seed.Past
+	source seed.Snapshot // of the chosen data
+	// A run that only lists the data exits as soon as it can, so each peer's report is kept.
+	reports  map[string]Survivor
+	answered map[string]bool // the peer has got this node's report
+}
+
+// Run starts a cluster that has lost most of its disks again, with the newest data that
+// are left. It runs on all nodes.
+func Run(ctx context.Context, r Options) (*agent.Result, error) {
+	state, err := seed.Inspect(r.Node.Etcd.DataDir, r.Node.Etcd.WALDir)
+	if err != nil {
+		return nil, err
+	}
+	b := &rebirth{Options: r, dataDir: r.Node.Etcd.DataDir, walDir: r.Node.Etcd.WALDir, reports: map[string]Survivor{}, answered: map[string]bool{}}
+	within, wal, err := seed.RebirthDirs(b.dataDir, b.walDir)
+	if err != nil {
+		return nil, err
+	}
+	switch done := rebornFrom(state); {
+	case state.Rebirth != "":
+		if settled, err := b.goOn(state, within, wal); settled || err != nil {
+			return b.result(err)
+		}
+	case done != nil && done.Of.ClusterID == r.Of:
+		_, err = seed.Clean(b.dataDir, b.walDir)
+		return b.result(err)
+	default:
+		if err = b.readPast(state); err != nil {
+			return nil, err
+		}
+	}
+	etcd := *r.Node.Etcd
+	etcd.DataDir, etcd.WALDir, etcd.InitialClusterState = within, wal, ""
+	b.source.Name = "the newest data of the lost cluster"
+	cfg := agent.Config{
+		Node: r.Node, Owner: r.Owner, RequireMark: r.RequireMark, EtcdVersion: r.EtcdVersion, IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
+		Restore: &agent.Restore{Source: b, Bump: r.Bump, ReadOnly: r.Of == 0},
+	}
+	cfg.Etcd = &etcd
+	if _, err = agent.Init(ctx, cfg, false); err != nil && !errors.Is(err, errSurveyed) {
+		return nil, err
+	}
+	return b.result(nil)
+}
+
+func rebornFrom(s *seed.State) *seed.Rebirth {
+	if s.Record == nil || s.Record.Restored == nil {
+		return nil
+	}
+	return s.Record.Restored.Rebirth
+}
+
+// goOn continues a rebirth that is bound here. If it is released, only the renames are left.
+func (b *rebirth) goOn(old *seed.State, within, wal string) (settled bool, err error) {
+	if b.Of == 0 {
+		return false, &exit.Error{Status: exit.Unsafe, Reason: "rebirth-unfinished", Msg: "a new cluster is bound to " + b.dataDir + " already, but does not have its final place yet: run this without --dry-run, on every node"}
+	}
+	state, err := seed.Inspect(within, wal)
+	if err != nil {
+		return false, err
+	}
+	if state.Kind == seed.Empty { // killed between the database and the log, which is in a separate wal-dir
+		if _, err = seed.Clean(within, wal); err == nil {
+			state, err = seed.Inspect(within, wal)
+		}
+		if err != nil || state.Kind == seed.Empty {
+			return false, errors.Join(err, b.readPast(old))
+		}
+	}
+	made := rebornFrom(state)
+	if made != nil && made.Of.ClusterID != b.Of {
+		return false, &exit.Error{Status: exit.Foreign, Reason: "another-cluster", Msg: fmt.Sprintf("%s is bound to a rebirth of cluster %s, not of %s; nothing was changed", b.dataDir, made.Of.ClusterID, b.Of)}
+	}
+	if state.Kind != seed.Valid || !state.Pending || made == nil {
+		return true, b.Finish()
+	}
+	b.newest, b.chosen = made.Of, true
+	return false, b.readPast(old)
+}
+
+// readPast reads what the data directory has, for the answers to the other members.
+func (b *rebirth) readPast(state *seed.State) (err error) {
+	if err = diagnosis.Sound(state); err != nil {
+		return err
+	}
+	if b.Of != 0 {
+		b.past.Of = b.Of.String()
+	}
+	if state.Kind == seed.Empty {
+		return nil
+	}
+	if state.Pending {
+		return &exit.Error{Status: exit.Foreign, Reason: "pending", Msg: state.DataDir + " holds a seed that was never released: it has no data; move it aside, then this node counts as one without data"}
+	}
+	if b.Of != 0 && state.ClusterID != b.Of {
+		return &exit.Error{Status: exit.Foreign, Reason: "another-cluster", Msg: fmt.Sprintf("%s holds the data of cluster %s, not of %s; nothing was changed: --dry-run, on all nodes, shows which cluster is there", state.DataDir, state.ClusterID, b.Of)}
+	}
+	if b.here, err = seed.PastOf(state); err != nil {
+		return err
+	}
+	b.past.ClusterID, b.past.MemberID = b.here.ClusterID.String(), b.here.MemberID.String()
+	b.past.Term, b.past.Index, b.past.Learner = b.here.Term, b.here.Index, state.Self != nil && state.Self.IsLearner
+	b.members, b.version = state.Members, state.Version
+	for _, m := range state.Members {
+		if !m.IsLearner {
+			b.past.Voters = append(b.past.Voters, m.ID.String())
+		}
+	}
+	return nil
+}
+
+// Finish replaces the old data by the released seed.
+func (b *rebirth) Finish() error {
+	_, err := seed.Settle(b.dataDir, b.walDir, b.Node.Log)
+	changed, ok := errors.AsType[*seed.Error](err)
+	if !ok || changed.Kind != seed.Foreign {
+		return err
+	}
+	const suffix = "came-late"
+	e := &exit.Error{
+		Status: exit.Foreign, Reason: "changed-since-rebirth",
+		Msg: changed.Error() + "; the new cluster has started without them: mount the right volume and run this again, or give these data up for the new cluster: stop etcd, move them aside, and let this node join",
+	}
+	within, wal, err := seed.RebirthDirs(b.dataDir, b.walDir)
+	if err != nil {
+		return errors.Join(e, err)
+	}
+	state, err := seed.Inspect(b.dataDir, b.walDir)
+	if err != nil {
+		return errors.Join(e, err)
+	}
+	to := repair.AsidePath(state, suffix) + "/"
+	e.Commands = append(repair.MoveAside(state, b.walDir, suffix), "mv "+shell.Word(filepath.Dir(within))+" "+shell.Word(to))
+	if b.walDir != "" {
+		e.Commands = append(e.Commands, "mv "+shell.Word(wal)+" "+shell.Word(to+"rebirth-wal"))
+	}
+	return e
+}
+
+// result says what is in the data directory now.
+func (b *rebirth) result(err error) (*agent.Result, error) {
+	if err != nil || b.Of == 0 {
+		return nil, err
+	}
+	s, err := seed.Inspect(b.dataDir, b.walDir)
+	if err != nil {
+		return nil, err
+	}
+	if err = diagnosis.Startable(s); err != nil {
+		return nil, err
+	}
+	return &agent.Result{
+		Action: agent.Seeded, DataDir: s.DataDir, WALDir: b.walDir, ClusterID: s.ClusterID.String(), MemberID: s.MemberID.String(), Name: s.Self.Name, Members: s.Members,
+		Restored: s.Record.Restored, Message: fmt.Sprintf("%s has %s of the new cluster %s, with the data of cluster %s", s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, b.Of),
+	}, nil
+}

@@ -1,0 +1,104 @@
+package recovery
+
+import (
+	"slices"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Remains says what is left of a cluster.
+type Remains struct {
+	Members []Remain `json:"members"`
+	// Newest is the member whose data are used; "" if no member has any, or if there are data
+	// of several clusters.
+	Newest string `json:"newest,omitempty"`
+	// Voters is the number of voters that the cluster had, and Found how many of their disks
+	// are here.
+	Voters int `json:"voters"`
+	Found  int `json:"found"`
+	// Whole: each acknowledged write is on at least one of these disks, so the newest has it.
+	Whole bool `json:"whole"`
+}
+
+// Remain says what one member has.
+type Remain struct {
+	Name      string `json:"name"`
+	ClusterID string `json:"clusterID,omitempty"` // "": its disk is empty
+	Term      uint64 `json:"term,omitempty"`
+	Index     uint64 `json:"index,omitempty"`
+	Learner   bool   `json:"learner,omitempty"`
+	Unknown   string `json:"unknown,omitempty"` // why that is unknown
+}
+
+// Survivor is a member with what it has reported about its disk.
+type Survivor struct {
+	ID, Name string
+	URL      string // "" for this node
+	Past     barrier.Past
+}
+
+// Reported reports whether a peer has said what its disk holds, and means the cluster of. With of
+// 0, any cluster counts.
+func Reported(p *barrier.PeerView, view *barrier.View, of types.ID) bool {
+	a := &p.Last.Answer
+	return p.Last.Kind == barrier.Agent && p.Now != barrier.Astray && a.Past != nil && (of == 0 || a.Past.Of == of.String()) &&
+		barrier.SameMembers(a.Members, view.Plan.Members)
+}
+
+// HasNewer reports whether a peer has newer data than chosen. The lost cluster was then started
+// once more while this run was waiting.
+func HasNewer(view *barrier.View, of types.ID, chosen seed.Past) bool {
+	return slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool {
+		past := p.Last.Answer.Past
+		return Reported(&p, view, of) && seed.Past{Term: past.Term, Index: past.Index}.Newer(seed.Past{Term: chosen.Term, Index: chosen.Index})
+	})
+}
+
+// Summarize compares the members' disks. It also returns the member with the newest data, or nil
+// if the disks hold no cluster or several.
+func Summarize(all []Survivor) (r Remains, newest *Survivor) {
+	clusters, present := map[string]bool{}, map[string]bool{}
+	for i := range all {
+		s := &all[i]
+		r.Members = append(r.Members, Remain{Name: s.Name, ClusterID: s.Past.ClusterID, Term: s.Past.Term, Index: s.Past.Index, Learner: s.Past.Learner})
+		if s.Past.ClusterID == "" {
+			continue
+		}
+		clusters[s.Past.ClusterID] = true
+		present[s.Past.MemberID] = true // a copy of a disk does not count twice
+		if newest == nil || s.newer(newest) {
+			newest = s
+		}
+	}
+	if len(clusters) != 1 {
+		return r, nil
+	}
+	r.Newest, r.Voters = newest.Name, len(newest.Past.Voters)
+	for _, id := range newest.Past.Voters { // the disk of a removed member does not count
+		if present[id] {
+			r.Found++
+		}
+	}
+	r.Whole = r.Found > r.Voters-etcdclient.Quorum(r.Voters) // every quorum has one of these disks
+	return r, newest
+}
+
+// votes reports whether the member is a voter of the lost cluster: no learner, and not removed.
+func (s *Survivor) votes() bool { return slices.Contains(s.Past.Voters, s.Past.MemberID) }
+
+// newer is raft's order. If two are equal, all nodes choose the same one: a voter, if there is
+// one.
+func (s *Survivor) newer(than *Survivor) bool {
+	x, y := seed.Past{Term: s.Past.Term, Index: s.Past.Index}, seed.Past{Term: than.Past.Term, Index: than.Past.Index}
+	if x != y {
+		return x.Newer(y)
+	}
+	if s.votes() != than.votes() {
+		return s.votes()
+	}
+	return s.Name < than.Name
+}

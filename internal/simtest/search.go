@@ -1,0 +1,230 @@
+// Package simtest is the search engine of the simulations. A simulation supplies a world and its
+// moves. The engine visits every interleaving or makes random walks, and shortens the trace that
+// breaks an invariant.
+package simtest
+
+import (
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// ErrTooLarge comes from a move for which the model has no room. The search skips that move.
+var ErrTooLarge = errors.New("the model has no room for this move")
+
+// World is a world that can be searched, with moves M. An error of apply is a broken
+// invariant.
+type World[M Move] interface {
+	played[M]
+	Hash(seed maphash.Seed) uint64
+	CalmAll(classes map[string]int) error
+}
+
+type played[M Move] interface {
+	Moves(ms []M) []M
+	Apply(m M) error
+}
+
+// branching is a pointer to a world that is copied by its value W.
+type branching[W any, M Move] interface {
+	*W
+	World[M]
+}
+
+type Move interface {
+	comparable
+	Further() bool // it is not a fault
+}
+
+// Result is the result of a search.
+type Result[M Move] struct {
+	States, Depth int
+	Whole         bool // every interleaving within the budgets was seen
+	Trace         []M
+	Err           error
+	Classes       map[string]int // how calm ends; "" is as expected
+	Calm          int            // worlds that were settled
+}
+
+// searcher visits every reachable world once.
+type searcher[W any, M Move, P branching[W, M]] struct {
+	Result[M]
+	seed   maphash.Seed
+	seen   map[uint64]struct{}
+	limit  int
+	sample uint64 // one world in this many is settled; 0: none
+}
+
+// Explore visits the worlds that can be reached from start, at most limit of them. It lets one
+// world in sample become calm.
+func Explore[W any, M Move, P branching[W, M]](start P, limit int, sample uint64) Result[M] {
+	s := &searcher[W, M, P]{seed: maphash.MakeSeed(), seen: make(map[uint64]struct{}), limit: limit, sample: sample}
+	s.Classes, s.Whole = make(map[string]int), true
+	s.visit(start, start.Hash(s.seed), 0)
+	s.States = len(s.seen)
+	if s.Err == nil {
+		s.Trace = nil
+	}
+	return s.Result
+}
+
+// visit returns false when the search is over.
+func (s *searcher[W, M, P]) visit(w P, hash uint64, depth int) bool {
+	s.seen[hash] = struct{}{}
+	s.Depth = max(s.Depth, depth)
+	if s.sample > 0 && hash%s.sample == 0 {
+		s.Calm++
+		if s.Err = w.CalmAll(s.Classes); s.Err != nil {
+			return false
+		}
+	}
+	var buf [64]M
+	for _, m := range w.Moves(buf[:0]) {
+		branch := *w
+		next := P(&branch)
+		s.Trace = append(s.Trace, m)
+		err := next.Apply(m)
+		switch {
+		case errors.Is(err, ErrTooLarge):
+			s.Whole = false
+		case err != nil:
+			s.Err = err
+			return false
+		default:
+			if h := next.Hash(s.seed); !s.has(h) {
+				if len(s.seen) >= s.limit {
+					s.Whole = false
+					return false
+				}
+				if !s.visit(next, h, depth+1) {
+					return false
+				}
+			}
+		}
+		s.Trace = s.Trace[:len(s.Trace)-1]
+	}
+	return true
+}
+
+func (s *searcher[W, M, P]) has(h uint64) bool {
+	_, ok := s.seen[h]
+	return ok
+}
+
+func (e Result[M]) String() string {
+	how := "bounded"
+	if e.Whole {
+		how = "whole"
+	}
+	return fmt.Sprintf("%d worlds, depth %d, %s; %s", e.States, e.Depth, how, e.Ends())
+}
+
+// Ends says how calm ended.
+func (e Result[M]) Ends() string {
+	var ends []string
+	total := 0
+	for _, c := range slices.Sorted(maps.Keys(e.Classes)) {
+		total += e.Classes[c]
+		if c != "" {
+			ends = append(ends, fmt.Sprintf("%d %s", e.Classes[c], c))
+		}
+	}
+	s := fmt.Sprintf("%d of %d calm walks ended well", e.Classes[""], total)
+	if len(ends) > 0 {
+		s += " (" + strings.Join(ends, "; ") + ")"
+	}
+	return s
+}
+
+// Variable is the variable that says how far to search: "" a little, for every go test; "ci"
+// in the CI stage; "full" for about a quarter of an hour.
+const Variable = "ETCDINIT_SIMULATION"
+
+// Effort is how many worlds are visited for a start that is searched completely and for one
+// that is not, how many random steps are made, and one world in how many is settled.
+type Effort struct {
+	Whole, Capped, Steps int
+	Sample               uint64
+}
+
+// Efforts returns the effort that Variable asks for.
+func Efforts(t *testing.T) Effort {
+	t.Helper()
+	switch how := os.Getenv(Variable); how {
+	case "":
+		return Effort{1_000, 500, 10_000, 64}
+	case "ci":
+		return Effort{600_000, 40_000, 1_000_000, 64}
+	case "full":
+		return Effort{4_000_000, 1_000_000, 10_000_000, 64}
+	default:
+		t.Fatalf("%s=%q is not ci or full", Variable, how)
+		return Effort{}
+	}
+}
+
+// Shorten removes from a trace what is not needed for the error.
+func Shorten[W any, M Move, P branching[W, M]](start P, trace []M) []M {
+	fails := func(ms []M) bool {
+		branch := *start
+		w := P(&branch)
+		for _, m := range ms {
+			if !slices.Contains(w.Moves(nil), m) {
+				return false
+			}
+			if err := w.Apply(m); err != nil {
+				return !errors.Is(err, ErrTooLarge)
+			}
+		}
+		return w.CalmAll(make(map[string]int)) != nil
+	}
+	if !fails(trace) {
+		return trace
+	}
+	for again := true; again; {
+		again = false
+		for k := range slices.Backward(trace) {
+			if k >= len(trace) {
+				continue
+			}
+			if less := slices.Delete(slices.Clone(trace), k, k+1); fails(less) {
+				trace, again = less, true
+			}
+		}
+	}
+	return trace
+}
+
+// Walk makes random moves. Most of them make progress; otherwise the faults, which are far
+// more, would end it too early.
+func Walk[M Move](w played[M], rng *rand.Rand, steps int) ([]M, error) {
+	var done, ms, further []M
+	rare := 2 + rng.IntN(30)
+	for range steps {
+		ms = w.Moves(ms[:0])
+		if len(ms) == 0 {
+			return done, nil
+		}
+		further = further[:0]
+		for _, m := range ms {
+			if m.Further() {
+				further = append(further, m)
+			}
+		}
+		if len(further) == 0 || rng.IntN(rare) == 0 {
+			further = ms
+		}
+		m := further[rng.IntN(len(further))]
+		done = append(done, m)
+		if err := w.Apply(m); err != nil {
+			return done, err
+		}
+	}
+	return done, nil
+}
