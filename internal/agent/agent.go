@@ -1,8 +1,9 @@
-// Package agent prepares a node's data directory from etcd's static configuration, so that
-// etcd boots from it.
+// Package agent prepares a node's data directory, so that etcd starts from it as the right member.
 //
-// Init is one loop. observe.go looks, decide.go chooses a step, and each step has a file step_*.go.
-// times.go has all pauses and deadlines.
+// Init is one loop. It observes the directory, discovery and the peers, lets package decision choose
+// a step, and performs that step. The steps of a new cluster are in bootstrap.go and restore.go, those
+// for a directory with data in restart.go, and those for a running cluster in join.go. Every write to
+// the data directory during init happens in this package.
 package agent
 
 import (
@@ -15,7 +16,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/peerset"
@@ -23,52 +23,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
-
-// Result is what an agent did, or would do on a dry run. Its JSON form is the
-// machine-readable report.
-type Result struct {
-	Message   string        `json:"message"`
-	Action    Action        `json:"action"`
-	ClusterID string        `json:"clusterID"` // empty until the members have agreed on a birth
-	MemberID  string        `json:"memberID"`
-	DiskID    seed.DiskID   `json:"diskID,omitempty"`
-	Name      string        `json:"name"`
-	Learner   bool          `json:"learner,omitempty"`
-	DataDir   string        `json:"dataDir"`
-	WALDir    string        `json:"walDir,omitempty"`
-	EnvFile   string        `json:"envFile,omitempty"`
-	ConfigOut string        `json:"configOut,omitempty"`
-	Members   []seed.Member `json:"members,omitempty"`
-	// Restored is the snapshot that the member started with.
-	Restored *seed.Content    `json:"restored,omitempty"`
-	Warnings []string         `json:"warnings,omitempty"`
-	Spans    []Span           `json:"spans,omitempty"`
-	Handoff  etcdconf.Handoff `json:"-"`
-	Plan     *seed.Plan       `json:"-"`
-}
-
-// Action is what was done with a data directory.
-type Action string
-
-const (
-	// Seeded means that an empty directory now has a complete member.
-	Seeded Action = "seeded"
-	// Kept means that no byte of the directory changed; only its mark may have been removed.
-	Kept Action = "kept"
-	// WouldSeed is the result of a dry run with an empty directory.
-	WouldSeed Action = "would seed"
-	// WouldKeep is the result of a dry run with a valid directory.
-	WouldKeep Action = "would keep"
-	// WouldWait is the result of a dry run while peers are missing or disagree.
-	WouldWait Action = "would wait"
-)
-
-// Span is one step of a run, for the report's timeline.
-type Span struct {
-	Step  string    `json:"step"`
-	Start time.Time `json:"start"`
-	Ms    float64   `json:"ms"`
-}
 
 // agent is one run. Its fields are what was observed and done so far; only the goroutine of
 // the loop uses them.
@@ -163,6 +117,9 @@ func newAgent(cfg Config) *agent {
 	}
 	return &agent{Config: cfg, whole: context.Background(), told: make(map[string]bool), waiting: last, since: make(map[string]progress.Row)}
 }
+
+// hasty is a --replace-after that may not outlast a late mount.
+const hasty = 10 * time.Second
 
 // warnOfConfig warns of settings that not every etcd reads in the same way, or that may cost a disk.
 func (a *agent) warnOfConfig() {

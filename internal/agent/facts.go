@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -134,4 +135,16 @@ func (a *agent) formerSelf(ctx context.Context) seed.Member {
 		return seed.Member{}
 	}
 	return seed.Member{Name: found.Peer().Name, PeerURLs: found.Peer().PeerURLs}
+}
+
+// interrupted says what is left after a signal.
+func (a *agent) interrupted(cause error) error {
+	what, why := a.waiting.last()
+	if what != "" {
+		what = " while waiting for " + what
+	}
+	if what != "" && why != "" && !strings.Contains(cause.Error(), why) {
+		what += " (" + why + ")"
+	}
+	return fmt.Errorf("%w%s: %s", cause, what, a.facts().Committed())
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -285,6 +286,10 @@ func (a *agent) warnOfCertificates() {
 		}
 	}
 }
+
+// actTime is how long after its time limit a round may still be acted on. A round takes all of
+// that limit if a peer does not answer.
+const actTime = time.Second
 
 // roundIsOld reports that the last round began too long ago to act on: the process may have
 // slept since. Then there is a new round.

@@ -1,17 +1,25 @@
 package agent
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"os"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/dbcopy"
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -109,4 +117,127 @@ func (a *agent) checkSnapshotVersion(s *seed.Staged) error {
 		return &exit.Error{Status: exit.Config, Reason: "snapshot-version", Msg: fmt.Sprintf("%s comes from etcd 3.%d, and etcd %s will run here, but etcd upgrades only from one minor to the next; restore with etcd 3.%d or 3.%d, then upgrade", s.Source, have, a.EtcdVersion, have, have+1)}
 	}
 	return nil
+}
+
+// stage lets the source choose the snapshot, and reads it.
+func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
+	choice, err := a.Restore.Source.Choose(ctx, a.peers())
+	switch {
+	case errors.Is(err, ErrChooseAgain):
+		return a.chooseAgain(err)
+	case err != nil:
+		return err
+	case len(choice.Awaited) > 0:
+		out.Peers = choice.Awaited
+		return a.wait(ctx, out)
+	}
+	return a.stageSnapshot(ctx, choice)
+}
+
+func (a *agent) peers() Peers {
+	ask := func(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
+		b, err := barrier.New(barrier.Config{Start: barrier.Start{Plan: plan, State: barrier.Waiting}, TLS: a.peerTLS(), Clock: a.clock, Log: a.Log})
+		if err != nil {
+			return barrier.View{}, settings("peer-tls", "cannot ask the old cluster's members", err)
+		}
+		defer b.Close()
+		return b.Round(ctx), nil
+	}
+	return Peers{Facts: a.facts(), Barrier: a.barrier, Ask: ask, Warn: a.warn, OnWait: a.OnWait}
+}
+
+// chooseAgain forgets the staged snapshot. From then on no member agrees to it.
+func (a *agent) chooseAgain(why error) error {
+	a.Log.Warn(why.Error())
+	a.staged = nil
+	plan, err := a.planFor(*a.found)
+	if err != nil {
+		return err
+	}
+	a.plan, a.asked = plan, false
+	a.barrier.Replan(barrierPlan(plan))
+	return nil
+}
+
+// stageSnapshot reads the snapshot into a staging directory beside the data. Peers get answers
+// meanwhile, but none agrees to a plan whose snapshot is unknown.
+func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
+	defer a.span("snapshot")()
+	a.staging.Store(true)
+	defer a.staging.Store(false)
+	s := choice.Snapshot
+	pace := progress.NewPace()
+	ctx, moved, end := a.unhurried(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is noticed after dbcopy.StallTime, and goes on
+	defer end()
+	open := s.Open
+	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		r, size, modified, err := open(ctx)
+		if _, isFile := r.(*os.File); err == nil && !isFile { // a file may be cloned, and its reads are large
+			r = progress.Reader{ReadCloser: r, OnData: moved}
+		}
+		return r, size, modified, err
+	}
+	s.Progress = func(read, size int64) {
+		moved()
+		text, due := pace.Text(read, size)
+		if !due {
+			return
+		}
+		a.tellWait(ctx, progress.Interval, progress.Wait{For: "the snapshot " + s.Name, Cause: text})
+		if a.barrier != nil {
+			a.barrier.Tell("a snapshot that it is still reading (" + text + ")")
+		}
+	}
+	staged, err := seed.Stage(ctx, a.dirSpec(), s, a.Log)
+	if err != nil {
+		return a.notStaged(ctx, err, pace.Last())
+	}
+	if err = a.checkSnapshotVersion(staged); err != nil {
+		return err
+	}
+	staged.Rebirth = choice.Origin
+	a.staged, a.reading = staged, pace.Elapsed()
+	if err = a.reinspect(); err != nil { // the directory itself may be new
+		return err
+	}
+	if !a.disk.Empty() {
+		return a.restart()
+	}
+	plan, err := a.planFor(*a.found)
+	if err != nil {
+		return err
+	}
+	a.Log.Info("the snapshot was read: waiting until all members have the same one", zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256),
+		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version), zap.Duration("took", pace.Elapsed().Round(time.Millisecond)))
+	a.plan, a.asked, a.pause = plan, false, 0
+	if a.barrier != nil {
+		a.barrier.Replan(barrierPlan(plan))
+	}
+	return nil
+}
+
+// notStaged handles an error in reading the snapshot; read says how much was read.
+func (a *agent) notStaged(ctx context.Context, err error, read string) error {
+	name := a.Restore.Source.Name()
+	failed, known := errors.AsType[*seed.Error](err)
+	switch {
+	case ctx.Err() != nil && exit.Refusal(err) == nil && sleep.Expired(ctx):
+		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: context.Cause(ctx).Error() + " while the snapshot " + name + " was read (" + read + "); nothing was seeded in " + a.Etcd.DataDir}
+	case ctx.Err() != nil && exit.Refusal(err) == nil:
+		return a.interrupted(context.Cause(ctx))
+	case errors.Is(err, ErrChooseAgain):
+		return a.chooseAgain(err)
+	case changedMeanwhile(err):
+		return a.reinspectAndRestart()
+	case known && failed.Kind == seed.Invalid:
+		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: failed.Msg + "; nothing was seeded in " + a.Etcd.DataDir, Err: failed.Err}
+	case exit.Refusal(err) != nil: // the error of the source
+		refused := *exit.Refusal(err)
+		refused.Err = fmt.Errorf("%w; nothing was seeded in %s", cmp.Or(refused.Err, errors.New(name)), a.Etcd.DataDir)
+		return &refused
+	case known:
+		return err
+	default: // a disk or a network mount has failed
+		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "the snapshot could not be read to its end, and nothing was seeded in " + a.Etcd.DataDir + ": check the disk or the network mount that it is on, or restore another copy of it", Err: err}
+	}
 }

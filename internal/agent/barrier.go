@@ -2,8 +2,8 @@ package agent
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
@@ -20,6 +20,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// retryBind is the time between two tries to bind a listen address that is in use or missing.
+	retryBind = time.Second
 )
 
 // openBarrier opens this node's end of the barrier: from now on it answers its peers, and each
@@ -105,7 +110,7 @@ func (a *agent) trustAgain() (again bool, err error) {
 // inspectAfterRest examines a directory again while another process changes it. What that
 // process leaves unfinished is then finished or removed.
 func (a *agent) inspectAfterRest(ctx context.Context) error {
-	if err := a.sleep(ctx, minRecheck, progress.Wait{For: "the other process to finish", Cause: "another process changes it"}); err != nil && !sleep.Expired(ctx) {
+	if err := a.sleep(ctx, peerset.MinRecheck, progress.Wait{For: "the other process to finish", Cause: "another process changes it"}); err != nil && !sleep.Expired(ctx) {
 		return a.interrupted(err)
 	}
 	if err := a.removeLeftovers(); err != nil {
@@ -223,4 +228,38 @@ func (a *agent) peerTLS() barrier.TLS {
 		AllowedCN: t.AllowedCN, AllowedHostname: t.AllowedHostname, CRLFile: t.CRLFile, SkipClientSAN: t.SkipClientSAN,
 		CipherSuites: a.Etcd.CipherSuites, MinVersion: a.Etcd.TLSMinVersion, MaxVersion: a.Etcd.TLSMaxVersion, EtcdMinor: minor,
 	}
+}
+
+// askPeersOnce asks all members once and answers none: for a run that changes nothing.
+func (a *agent) askPeersOnce(ctx context.Context) (barrier.View, error) {
+	if a.watcher == nil {
+		a.watcher = peerset.NewWatcher(ctx, a.Log, func(context.Context) (peerset.Set, error) { return peerset.Set{}, errors.New("asked once only") })
+	}
+	if a.found != nil {
+		a.watcher.Addrs.Update(a.found.Peers)
+	}
+	b, err := barrier.New(a.barrierConfig())
+	if err != nil {
+		return barrier.View{}, settings("peer-tls", "cannot ask the peers", err)
+	}
+	defer b.Close()
+	return b.Round(ctx), nil
+}
+
+// Probe is Discover, plus what each peer says about itself now.
+func Probe(ctx context.Context, node Node) (*peerset.Set, *barrier.View, error) {
+	a := newAgent(Config{Node: node})
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	found, err := Discover(ctx, node, false)
+	if err != nil {
+		return found, nil, err
+	}
+	defer func() { _ = a.close(nil) }() // only a goroutine was started
+	a.found = found
+	if a.plan, err = seed.New(a.spec(*found)); err != nil {
+		return found, nil, err
+	}
+	view, err := a.askPeersOnce(ctx)
+	return found, &view, err
 }

@@ -4,14 +4,62 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/handoff"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
+
+// Result is what an agent did, or would do on a dry run. Its JSON form is the
+// machine-readable report.
+type Result struct {
+	Message   string        `json:"message"`
+	Action    Action        `json:"action"`
+	ClusterID string        `json:"clusterID"` // empty until the members have agreed on a birth
+	MemberID  string        `json:"memberID"`
+	DiskID    seed.DiskID   `json:"diskID,omitempty"`
+	Name      string        `json:"name"`
+	Learner   bool          `json:"learner,omitempty"`
+	DataDir   string        `json:"dataDir"`
+	WALDir    string        `json:"walDir,omitempty"`
+	EnvFile   string        `json:"envFile,omitempty"`
+	ConfigOut string        `json:"configOut,omitempty"`
+	Members   []seed.Member `json:"members,omitempty"`
+	// Restored is the snapshot that the member started with.
+	Restored *seed.Content    `json:"restored,omitempty"`
+	Warnings []string         `json:"warnings,omitempty"`
+	Spans    []Span           `json:"spans,omitempty"`
+	Handoff  etcdconf.Handoff `json:"-"`
+	Plan     *seed.Plan       `json:"-"`
+}
+
+// Action is what was done with a data directory.
+type Action string
+
+const (
+	// Seeded means that an empty directory now has a complete member.
+	Seeded Action = "seeded"
+	// Kept means that no byte of the directory changed; only its mark may have been removed.
+	Kept Action = "kept"
+	// WouldSeed is the result of a dry run with an empty directory.
+	WouldSeed Action = "would seed"
+	// WouldKeep is the result of a dry run with a valid directory.
+	WouldKeep Action = "would keep"
+	// WouldWait is the result of a dry run while peers are missing or disagree.
+	WouldWait Action = "would wait"
+)
+
+// Span is one step of a run, for the report's timeline.
+type Span struct {
+	Step  string    `json:"step"`
+	Start time.Time `json:"start"`
+	Ms    float64   `json:"ms"`
+}
 
 // result ends a run that was not refused. It writes the handoff, except in a dry run.
 func (a *agent) result() (*Result, error) {

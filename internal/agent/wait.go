@@ -13,6 +13,21 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
+const (
+	minPause = 20 * time.Millisecond
+	maxPause = 2 * time.Second
+	// patientPause is the longest pause while members are missing: when they start, they call.
+	patientPause = 5 * time.Second
+	// settlePause is the longest pause while a list of members must be the same in two checks
+	// that are a second apart.
+	settlePause = 500 * time.Millisecond
+	// lockTime is how long another etcdinit may work in the data directory: it writes and
+	// syncs a few files. At the first check it gets only firstLockTime, because errors that
+	// only this node can know must be reported within the first second.
+	lockTime      = 5 * time.Second
+	firstLockTime = 800 * time.Millisecond
+)
+
 // waitForLock waits a moment if err says that another etcdinit works in the data directory;
 // then the loop looks at the directory again. It returns any other error.
 func (a *agent) waitForLock(ctx context.Context, err error) error {

@@ -1,0 +1,246 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// watchBudget is how long a source may take to answer while a node waits for its peers.
+	watchBudget = 30 * time.Second
+	// recheckRecords is how soon the records are looked up again while a peer does not answer
+	// as expected; after failures, the time grows up to recheckSeldom.
+	recheckRecords = time.Second
+	recheckSeldom  = 5 * time.Second
+	// recheckSilent is the same time for a peer that has never called: it will when it starts,
+	// unless both have moved, and neither has the other's new address yet.
+	recheckSilent = 2 * time.Second
+	// recheckSoon is the same time for a peer that has called this node but does not answer.
+	recheckSoon = 250 * time.Millisecond
+)
+
+// planFor is the plan for this member's directory. It refuses settings with which etcd would
+// not start.
+func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
+	if n := len(found.Peers); n > barrier.MaxMembers && a.Quorum != QuorumNone { // no peer would accept its answers
+		return nil, settings("too-many-members", fmt.Sprintf("%s has %d members, and etcdinit starts at most %d; etcd works best with 3, 5 or 7", diagnosis.SourceName(a.Discovery.Source), n, barrier.MaxMembers), nil)
+	}
+	self := found.Peer()
+	if err := a.finder().CheckPorts(found); err != nil {
+		return nil, err
+	}
+	if err := a.Etcd.CheckListen(len(found.Peers), self.Addrs...); err != nil {
+		return nil, err
+	}
+	if err := a.Etcd.CheckAdvertise(len(found.Peers), self.PeerURLs, self.ClientURLs); err != nil {
+		return nil, err
+	}
+	plan, err := seed.New(a.spec(found))
+	if err != nil {
+		return nil, err
+	}
+	if err := a.Etcd.CheckInitialCluster(plan.Members); err != nil {
+		return nil, err
+	}
+	return a.withContent(plan)
+}
+
+// dirSpec is the part of a seed's spec that does not depend on the members.
+func (c *Config) dirSpec() seed.Spec {
+	return seed.Spec{DataDir: c.Etcd.DataDir, WALDir: c.Etcd.WALDir, Token: c.Etcd.Token(), Owner: c.Owner}
+}
+
+func (a *agent) spec(f peerset.Set) seed.Spec {
+	spec := a.dirSpec()
+	spec.Self, spec.MaxLearners = f.Peer().Name, a.Etcd.MaxLearners
+	for i, p := range f.Peers {
+		m := seed.Member{Name: p.Name, PeerURLs: p.PeerURLs, ClientURLs: p.ClientURLs}
+		if i == f.Self && len(a.Etcd.AdvertiseClients) > 0 {
+			m.ClientURLs = slices.Clone(a.Etcd.AdvertiseClients)
+			for j, raw := range m.ClientURLs {
+				if u, err := hosturl.Parse(raw); err == nil { // etcd accepts other spellings
+					m.ClientURLs[j] = u.String()
+				}
+			}
+		}
+		spec.Members = append(spec.Members, m)
+	}
+	return spec
+}
+
+// adviseOn warns of settings that work now but cause trouble later.
+func (a *agent) adviseOn(f peerset.Set, plan *seed.Plan) {
+	if n := len(f.Peers); n%2 == 0 {
+		a.warn(fmt.Sprintf("even number of members (%d): it tolerates no more failures than %d would", n, n-1))
+	}
+	if a.Quorum == QuorumNone && a.Etcd.TokenIsDefault() {
+		a.warn("initial-cluster-token is the default (" + a.Etcd.Token() + "): with --bootstrap-quorum=none, two clusters with equal peer URLs get equal IDs and mistake each other's members; set a new token for each new cluster")
+	}
+	if name := a.Etcd.Name; name != "" && name != plan.Self.Name {
+		a.warn("name is " + name + " in etcd's configuration, the records name this member " + plan.Self.Name + ": the records' name is used")
+	}
+}
+
+// find asks discovery: until the answer is complete if a plan is needed, or only briefly if
+// the directory already names its member.
+func (a *agent) find(ctx context.Context) error {
+	if a.disk.Empty() {
+		return a.findPlan(ctx)
+	}
+	return a.findContradiction(ctx)
+}
+
+// findPlan finds the peers and makes the plan for this member's directory.
+func (a *agent) findPlan(ctx context.Context) error {
+	provider, err := a.finder().Open()
+	if err != nil {
+		return err
+	}
+	start := time.Now()
+	found, err := a.finder().AwaitSelf(ctx, provider)
+	a.endSpan("discover", start)
+	if err != nil && sleep.Canceled(ctx) {
+		return a.interrupted(err)
+	}
+	if err != nil {
+		return err
+	}
+	plan, err := a.planFor(found)
+	if err != nil {
+		return err
+	}
+	a.found, a.plan, a.stored = &found, plan, false
+	a.adviseOn(found, plan)
+	a.checkOwnCert()
+	return nil
+}
+
+// findOnce is a brief lookup, for a directory that names its member already.
+func (a *agent) findOnce(ctx context.Context, provider discovery.Provider, patient bool) (peerset.Set, error) {
+	defer a.span("discover")()
+	return a.finder().Quick(ctx, provider, patient)
+}
+
+// finder asks discovery for this node. The watcher's goroutine uses it, too.
+func (a *agent) finder() *peerset.Finder {
+	state := a.examined.Load()
+	return &peerset.Finder{Options: a.Discovery, Etcd: a.Etcd, HasData: state != nil && state.Kind != seed.Empty, Log: a.Log, OnWait: a.OnWait}
+}
+
+// Discover returns the peers, and which of them this node is. See peerset.Finder.Discover.
+func Discover(ctx context.Context, node Node, waitForSelf bool) (*peerset.Set, error) {
+	a := newAgent(Config{Node: node})
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	found, err := a.finder().Discover(ctx, waitForSelf)
+	if err != nil && waitForSelf && sleep.Canceled(ctx) {
+		err = a.interrupted(err)
+	}
+	return found, a.explainDiscovery(err)
+}
+
+// askRecords sets how often the watcher repeats the lookup.
+func (a *agent) askRecords() {
+	a.watcher.Advanced(progressOf(&a.view))
+	a.watcher.AskEvery(a.lookupInterval())
+}
+
+// lookupInterval is the time between two lookups, or 0 for none. They are needed if a peer is not as expected: it does not answer, or
+// has another plan, proposal or roster. DNS servers may not all have the new records yet, or a
+// member has moved: then two machines can be one member, each for the nodes whose resolver
+// names it.
+func (a *agent) lookupInterval() time.Duration {
+	var every time.Duration
+	if a.view.Self != barrier.Mine {
+		every = recheckRecords
+	}
+	present := 0
+	for i := range a.view.Peers {
+		p := &a.view.Peers[i]
+		switch {
+		case p.Called && time.Since(a.barrierOpened) > recheckRecords: // at first it may still be starting
+			return recheckSoon
+		case p.Agreed, p.Bound, p.LeftOut:
+		case a.disk == decision.DiskEmpty && p.Now.Agrees() && p.Now != barrier.IsReleased:
+			present++
+		case p.Now != barrier.Silent, p.Heard, time.Since(a.barrierOpened) < recheckSeldom:
+			every = recheckRecords
+		case every == 0:
+			every = recheckSilent
+		}
+	}
+	if len(a.view.Peers) > 0 && present == len(a.view.Peers) { // all are here and still wait: the records may lack a member
+		every = recheckRecords
+	}
+	return every
+}
+
+// progressOf grows with each member that appears, and with each step of a member.
+func progressOf(v *barrier.View) (sum int) {
+	for i := range v.Peers {
+		if p := &v.Peers[i]; p.Now.Agrees() {
+			sum += 1 + int(p.Now-barrier.IsWaiting)
+		}
+	}
+	return sum
+}
+
+// takeRecords uses what the watcher has found. While the disk is not bound, it also takes a
+// plan that has changed in DNS.
+func (a *agent) takeRecords() error {
+	if a.watcher == nil {
+		return nil
+	}
+	found := a.watcher.Fetch()
+	if found == nil || found.Self < 0 || a.plan == nil {
+		return nil
+	}
+	rebind := a.Handoff.ListenSelf && a.barrier != nil && a.found != nil && found.Addr != a.found.Addr
+	if !a.disk.Empty() {
+		if a.disk != decision.DiskPending || !hosturl.Same(found.Peer().PeerURLs, a.plan.Self.PeerURLs) { // the handoff uses its client URLs
+			return nil
+		}
+		if a.found = found; rebind {
+			return a.restart()
+		}
+		return nil
+	}
+	err := a.finder().CheckSwapped(*found)
+	plan := a.plan
+	if err == nil {
+		plan, err = a.planFor(*found)
+	}
+	if err != nil { // it may be wrong only for a moment
+		a.warn("the new answer of discovery is not used: " + err.Error())
+		return nil
+	}
+	last := a.plan
+	a.found, a.plan = found, plan
+	if plan.Digest() != last.Digest() || plan.MemberID != last.MemberID {
+		a.Log.Info("the answer of discovery has changed: planning again", zap.Int("members", len(plan.Members)), zap.String("member_id", plan.MemberID.String()))
+		a.asked, a.view, a.pause = false, barrier.View{}, 0
+	}
+	switch {
+	case rebind, plan.MemberID != last.MemberID: // the peers must not confuse this member with the other one
+		return a.restart()
+	case plan.Digest() != last.Digest():
+		a.cluster.Reset()
+		if a.barrier != nil {
+			a.barrier.Replan(barrierPlan(plan))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,308 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// othersStart is how long the other members may take to answer if all are started at once.
+	othersStart = 10 * time.Second
+)
+
+// findContradiction briefly asks discovery whether the data belong to this node. No answer or
+// a partial answer is no contradiction: a restart never depends on DNS. A different entry is
+// final only if it is still there after the records' TTL, because caches may have the old
+// addresses, or at the deadline. Until then the records are asked again and again.
+func (a *agent) findContradiction(ctx context.Context) error {
+	provider, err := a.finder().Open()
+	if err != nil {
+		return err
+	}
+	a.plan = a.planOf(a.state)
+	before := a.other
+	a.stored, a.other = true, nil
+	a.otherTokenUsed()
+	// Other members may be waiting for a pending seed, so this does not wait.
+	patient := a.disk == decision.DiskOurs
+	var final time.Time // when a mismatch becomes final; zero: none seen yet
+	for {
+		found, err := a.findOnce(ctx, provider, patient)
+		switch {
+		case sleep.Canceled(ctx):
+			return a.interrupted(context.Cause(ctx))
+		case err != nil && ctx.Err() != nil && a.other != nil:
+			a.records = decision.RecordsOther
+			return nil // the last look was cut off: what was seen before it stands
+		case err != nil:
+			a.other = nil
+			a.noContradiction(found, err)
+			if !a.missing.IsZero() && a.records == decision.RecordsSilent { // what was seen before this look stands
+				a.records, a.other = decision.RecordsNobody, before
+			}
+			if words := a.facts().WrongScheme(); words != "" {
+				a.warn(words + " unless the cluster has a new URL for it")
+			}
+			return nil
+		}
+		plan, err := seed.New(a.spec(found))
+		if err != nil { // a restart never depends on discovery
+			a.records, a.other = decision.RecordsSilent, nil
+			a.warn("the data that are here are kept, and not compared with discovery: " + err.Error())
+			return nil
+		}
+		c := a.state.Compare(plan)
+		if c.SameMember {
+			a.found, a.records, a.other = &found, decision.RecordsMine, nil
+			a.warnOfDifferences(c, plan)
+			return nil
+		}
+		running, moved := a.listing(ctx, found, plan)
+		if moved {
+			a.found, a.records, a.other = &found, decision.RecordsMine, nil
+			a.Log.Info("this member's peer URL was changed in the running cluster while it was down", zap.Strings("peer_urls", plan.Self.PeerURLs))
+			return nil
+		}
+		if a.listedElsewhere(c, found) {
+			a.found, a.records, a.other = &found, decision.RecordsMine, nil
+			a.warn(fmt.Sprintf("the data that are here have this member's peer URL %s, which is %s now; tell the cluster when it runs: %s",
+				strings.Join(c.StoredSelf.PeerURLs, ","), strings.Join(plan.Self.PeerURLs, ","), repair.Update(a.Commands.Etcdctl(a.Etcd.OwnClientURLs()), a.state.MemberID.String(), plan.Self.PeerURLs)))
+			return nil
+		}
+		d := a.doubt(c, plan, found, running)
+		a.other = d.refusal
+		now := time.Now()
+		if final.IsZero() {
+			final = now.Add(max(d.lasts, peerset.MinRecheck))
+			a.Log.Info("the data that are here may be another member's, or its URL has changed: asking again", zap.String("seen", d.wait.Cause), zap.Duration("for_at_most", d.lasts))
+		}
+		if d.lasts > 0 && now.Before(final) {
+			next := discovery.BeforeDeadline(ctx, min(peerset.RecheckAfter(d.lasts), max(final.Sub(now), peerset.MinRecheck)))
+			err := a.sleep(ctx, next, d.wait)
+			if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+				return a.interrupted(err)
+			}
+			if err == nil {
+				continue
+			}
+		}
+		a.records = decision.RecordsOther
+		return nil
+	}
+}
+
+// listedElsewhere reports whether the data are this member's, and only its peer URL is an old one: with its
+// address instead of its name, or, in a cluster of one, with http instead of https.
+func (a *agent) listedElsewhere(c seed.Comparison, found peerset.Set) bool {
+	return c.StoredSelf.Name == c.Wanted.Name && a.facts().WrongScheme() == "" &&
+		(diagnosis.AddressOf(c.StoredSelf.PeerURLs, found.Peer()) || a.disk == decision.DiskOurs && schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
+}
+
+// doubt is a reason to think that the data here do not belong to this node.
+type doubt struct {
+	refusal error
+	lasts   time.Duration // how long it may take to go away by itself; 0: it is final
+	wait    progress.Wait
+}
+
+func (a *agent) doubt(c seed.Comparison, plan *seed.Plan, found peerset.Set, running []barrier.PeerView) doubt {
+	if words := a.facts().WrongScheme(); words != "" {
+		d := doubt{refusal: diagnosis.SchemeRefusal(words, running), wait: progress.Wait{For: "the running cluster", Cause: words}}
+		if len(running) == 0 { // the others may be starting, too
+			d.lasts = othersStart
+		}
+		return d
+	}
+	return doubt{
+		refusal: a.facts().ForeignData(c, plan, found.Peer(), running), lasts: discovery.MaxTTL(found.Peers), // caches may have the old addresses
+		wait: progress.Wait{For: "stale records to expire", Cause: "the records name " + c.Wanted.Name + " for this address, the data are " + c.StoredSelf.Name + "'s"},
+	}
+}
+
+// listing returns the etcds of this disk's cluster that list its member; moved: at the URLs that the
+// records have for this node. Its own data learn of such a change only when it runs.
+func (a *agent) listing(ctx context.Context, found peerset.Set, plan *seed.Plan) (running []barrier.PeerView, moved bool) {
+	if a.disk != decision.DiskOurs {
+		return nil, false
+	}
+	defer func(plan *seed.Plan, found *peerset.Set) { a.plan, a.found = plan, found }(a.plan, a.found)
+	a.found = &found
+	// At the URLs of the records, or, if nobody answers there, at those of the data.
+	for _, a.plan = range []*seed.Plan{plan, a.planOf(a.state)} {
+		view, err := a.askPeersOnce(ctx)
+		if err != nil {
+			return nil, false
+		}
+		for _, p := range view.Peers {
+			i := slices.IndexFunc(p.Last.Members, func(l barrier.Member) bool { return l.ID == a.state.MemberID.String() })
+			if p.Last.Kind == barrier.Etcd && p.Last.ClusterID == a.state.ClusterID.String() && i >= 0 {
+				running, moved = append(running, p), moved || hosturl.Same(p.Last.Members[i].PeerURLs, plan.Self.PeerURLs)
+			}
+		}
+		if len(running) > 0 {
+			break
+		}
+	}
+	return running, moved
+}
+
+// otherTokenUsed warns if the token is not the one that the data were made for. It needs no
+// discovery.
+func (a *agent) otherTokenUsed() {
+	if stored := a.storedToken(); stored != a.Etcd.Token() {
+		a.warn("initial-cluster-token is " + a.Etcd.Token() + ", the data were made for " + stored + ": etcd no longer uses it, and the cluster ID keeps other clusters out")
+	}
+}
+
+// storedToken is the token that the directory was made for, if that is known.
+func (a *agent) storedToken() string {
+	if r := a.state.Record; r != nil && r.Token != "" {
+		return r.Token
+	}
+	return a.Etcd.Token()
+}
+
+// noContradiction stores why discovery did not count in this restart.
+func (a *agent) noContradiction(found peerset.Set, err error) {
+	switch e, known := errors.AsType[*discovery.Error](err); {
+	case known && e.Kind == discovery.NotSelf && len(found.Peers) > 0:
+		a.records, a.other = decision.RecordsNobody, err
+		a.found = &found
+	case known && e.Kind == discovery.Unusable:
+		a.records = decision.RecordsSilent
+		a.warn("discovery does not agree with the data that are here, which are kept: " + err.Error())
+	default:
+		a.records = decision.RecordsSilent
+		a.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", err.Error()))
+	}
+	a.messageEnd = ", DNS not used"
+}
+
+// schemeSwapped reports whether the URLs have the same hosts and ports, and http for https or the reverse.
+func schemeSwapped(stored, wanted []string) bool {
+	swap := strings.NewReplacer("http://", "https://", "https://", "http://")
+	swapped := make([]string, 0, len(stored))
+	for _, u := range stored {
+		swapped = append(swapped, swap.Replace(u))
+	}
+	return hosturl.Same(swapped, wanted)
+}
+
+// probeOwn asks which process answers at this member's own URL. The records do not have this
+// node, so its disk may be a copy.
+func (a *agent) probeOwn(ctx context.Context) error {
+	view, err := a.askPeersOnce(ctx)
+	if err != nil {
+		return err
+	}
+	a.view, a.asked, a.cached = view, true, a.cachePause(ctx)
+	if view.Self == barrier.Silent {
+		a.warn("discovery does not agree with the data that are here, which are kept: " + a.other.Error())
+	} else {
+		a.warn("discovery does not agree with the data that are here: " + a.other.Error() + "; at this member's own URL: " + view.Self.String())
+	}
+	return nil
+}
+
+// awaitRecords waits while caches may still have old records, in which another member has this node's
+// name or address. Then the loop asks for them again.
+func (a *agent) awaitRecords(ctx context.Context) error {
+	a.missing = a.cachedUntil()
+	if a.sleep(ctx, a.cached, progress.Wait{For: "stale records to expire", Cause: a.other.Error()}) == nil {
+		a.records, a.asked = decision.RecordsUnasked, false
+	} else if !sleep.Expired(ctx) {
+		return a.stopped(ctx)
+	}
+	return nil
+}
+
+// cachedUntil is when the first answer without this node expires: later answers of a cache have a
+// shorter TTL.
+func (a *agent) cachedUntil() time.Time {
+	return cmp.Or(a.missing, time.Now().Add(discovery.MaxTTL(a.found.Peers)))
+}
+
+// cachePause is how long to wait before records without this node are asked again; 0 if they are
+// final, or if there is no time for that.
+func (a *agent) cachePause(ctx context.Context) time.Duration {
+	left := time.Until(a.cachedUntil())
+	if left <= 0 || a.dry {
+		return 0
+	}
+	pause := min(peerset.RecheckAfter(discovery.MaxTTL(a.found.Peers)), max(left, peerset.MinRecheck))
+	if deadline, limited := ctx.Deadline(); limited { // a last look that is cut off would hide what is known now
+		pause = min(pause, time.Until(deadline)-peerset.QuickTime)
+	}
+	return max(pause, 0)
+}
+
+// Check compares a valid directory with discovery, as a restart does, and with the running
+// members, and writes nothing. It returns the warnings. A seed that is not released is no error.
+func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) {
+	a := newAgent(Config{Node: node})
+	a.dry = true
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	a.warnOfConfig()
+	defer func() { _ = a.close(nil) }() // only a goroutine was started
+	a.setState(state)
+	for {
+		out := decision.Decide(a.input(sleep.Expired(ctx)))
+		if out.Step == decision.StepOpenBarrier {
+			return a.warnings, nil
+		}
+		done, err := a.dryAct(ctx, out)
+		switch {
+		case err != nil:
+			return a.warnings, err
+		case done:
+			return a.warnings, a.notRemoved(ctx)
+		}
+	}
+}
+
+// notRemoved refuses the data of a member that was removed while it was down. The data do not say
+// so, and an etcd that starts with them ends at once.
+func (a *agent) notRemoved(ctx context.Context) error {
+	if a.disk != decision.DiskOurs {
+		return nil
+	}
+	view, err := a.askPeersOnce(ctx)
+	if err != nil {
+		a.Log.Info("the other members cannot be asked", zap.Error(err))
+		return nil
+	}
+	var without []barrier.PeerView
+	for i := range view.Peers {
+		switch p := &view.Peers[i]; {
+		case p.Now == barrier.Removed:
+			without = append(without, *p)
+		case p.Now.Etcd() && p.Now != barrier.Runs:
+			return nil // an old list may lack this member
+		}
+	}
+	if len(without) == 0 {
+		return nil
+	}
+	f := a.facts()
+	f.Former = a.formerSelf(ctx)
+	return f.RemovedWhileDown(without)
+}
