@@ -2,8 +2,8 @@ package agent
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -208,10 +209,10 @@ func barrierPlan(plan *seed.Plan) barrier.Plan {
 // checkOwnCert reports at once what is wrong with this member's own certificate.
 func (a *agent) checkOwnCert() {
 	host := hosturl.FirstHost(a.plan.Self.PeerURLs)
-	for _, finding := range barrier.CheckOwnCert(a.peerTLS(), host, time.Now()) {
+	for _, finding := range peertls.CheckOwnCert(a.peerTLS(), host, time.Now()) {
 		a.warn("this member's own peer certificate: " + finding)
 	}
-	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && barrier.PEMList(list) {
+	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && peertls.PEMList(list) {
 		a.warn("peer-crl-file " + list + " is in PEM: etcd before 3.6 reads it, and a newer one refuses every peer (openssl crl -outform DER makes the other form; --etcd-version says which etcd will run)")
 	}
 	if a.peerTLS().Unchecked() {
@@ -219,10 +220,10 @@ func (a *agent) checkOwnCert() {
 	}
 }
 
-func (a *agent) peerTLS() barrier.TLS {
+func (a *agent) peerTLS() peertls.Config {
 	t := a.Etcd.PeerTLS
 	minor, _ := etcdconf.Minor(a.EtcdVersion)
-	return barrier.TLS{
+	return peertls.Config{
 		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
 		CAFile: t.TrustedCAFile, ClientCertAuth: t.ClientCertAuth, Auto: t.AutoTLS,
 		AllowedCN: t.AllowedCN, AllowedHostname: t.AllowedHostname, CRLFile: t.CRLFile, SkipClientSAN: t.SkipClientSAN,

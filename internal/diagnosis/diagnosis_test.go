@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/join"
+	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -92,8 +93,8 @@ func TestHints(t *testing.T) {
 	)
 	silent := func(detail string) barrier.Sighting { return barrier.Sighting{Detail: detail} }
 	refused := silent(syscall.ECONNREFUSED.Error())
-	reset := silent(syscall.ECONNRESET.Error())
-	closed := silent("it closed the connection")
+	reset := barrier.Sighting{Detail: syscall.ECONNRESET.Error(), Cause: barrier.CauseConnectionCut}
+	closed := barrier.Sighting{Detail: "it closed the connection", Cause: barrier.CauseConnectionCut}
 	waiting := barrier.Sighting{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}}
 	pods := []string{"etcd-0", "etcd-1", "etcd-2"}
 	tests := []struct {
@@ -218,7 +219,7 @@ func TestDistrust(t *testing.T) {
 		},
 		{
 			"it refuses mine",
-			barrier.Sighting{Trust: barrier.RefusesMine, Detail: "a is for d" + barrier.ComesFrom + "192.0.2.1"},
+			barrier.Sighting{Trust: barrier.RefusesMine, Detail: "a is for d" + peertls.ComesFrom + "192.0.2.1", Cause: barrier.CauseSourceAddress},
 			"", "b (refuses this node's certificate)",
 			[]string{"b refuses this node's certificate, as etcd there would (http://b.example.org:2380: a is for d, and the call comes from 192.0.2.1)", "set peer-skip-client-san-verification"},
 		},

@@ -17,8 +17,8 @@ func (f *Facts) hint(peers []barrier.PeerView) string {
 	for i := range peers {
 		p := &peers[i]
 		later = later && unreachable(p) && ordinal(p.Member.Name) > ordinal(f.Plan.Self.Name) && ordinal(f.Plan.Self.Name) >= 0
-		source = source || strings.Contains(p.Last.Detail+p.Refused, barrier.ComesFrom)
-		cut = cut || strings.Contains(p.Last.Detail, "closed the connection") || strings.Contains(p.Last.Detail, "reset by peer")
+		source = source || p.Last.Cause == barrier.CauseSourceAddress || p.RefusedCause == barrier.CauseSourceAddress
+		cut = cut || p.Last.Cause == barrier.CauseConnectionCut
 	}
 	uncalled := f.uncalledWords()
 	switch {

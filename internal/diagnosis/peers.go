@@ -98,7 +98,7 @@ func silentWords(p *barrier.PeerView, url string) string {
 	switch {
 	case p.Called || p.Heard:
 		detail += "; but it calls this node, so the connection is blocked in one direction (check the firewall there), or its address has changed"
-	case strings.HasPrefix(detail, barrier.NoAnswerWithin):
+	case p.Last.Cause == barrier.CauseTimeout:
 		detail += "; check that no firewall drops packets to it"
 	}
 	return name + " is silent (" + url + ": " + detail + ")"
