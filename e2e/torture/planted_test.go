@@ -34,7 +34,7 @@ type body struct{ file, function, text string }
 
 // plants are faults that lose writes, or make a loss worse.
 func plants() []plant {
-	const birth = "internal/roster/birth.go"
+	const birth = "internal/roster/roster.go"
 	computed := body{birth, "ClusterID", `{
 	var b strings.Builder
 	b.WriteString(planDigest)
@@ -55,7 +55,7 @@ func plants() []plant {
 			name: "and an etcd that lists nobody yet lets a member go", bodies: []body{
 				computed,
 				{"internal/decision/conditions.go", "waitsForMe", `{
-	return v.Now == barrier.Unstarted || v.Now == barrier.Vague
+	return v.Status == barrier.Unstarted || v.Status == barrier.Inconclusive
 }`},
 			},
 			kind: "late", versions: []string{"3.4", "3.5"}, want: []string{"contradiction", "two disks"},
@@ -63,9 +63,9 @@ func plants() []plant {
 		{
 			// Each of the four alone keeps the member.
 			name: "a member is replaced without a look at the others", bodies: []body{
-				{"internal/agent/steady.go", "whyUnwell", `{ return "" }`},
-				{"internal/agent/steady.go", "whyMayStillRun", `{ return "" }`},
-				{"internal/agent/steady.go", "whoHearsIt", `{ return strings.Join(nil, "") }`}, // its import must stay in use
+				{"internal/join/replace.go", "othersUnhealthy", `{ return Cause{} }`},
+				{"internal/join/replace.go", "mayStillRun", `{ return Cause{} }`},
+				{"internal/join/replace.go", "stillSends", `{ return Cause{} }`},
 				{"internal/etcdclient/client.go", "Agreed", `{ return 1 << 20 }`},
 			},
 			kind: "down", want: []string{"removed early"},
@@ -77,10 +77,10 @@ func plants() []plant {
 		{
 			// Either of the two alone takes the newest data, or none.
 			name: "a new cluster from the oldest remaining data", bodies: []body{
-				{"internal/agent/rebirth.go", "outdated", `{ return false }`},
-				{"internal/agent/rebirth.go", "newer", `{
-	x, y := seed.Past{Term: s.past.Term, Index: s.past.Index}, seed.Past{Term: than.past.Term, Index: than.past.Index}
-	return y.Newer(x) || x == y && s.name < than.name
+				{"internal/recovery/survey.go", "HasNewer", `{ return false }`},
+				{"internal/recovery/survey.go", "newer", `{
+	x, y := seed.Past{Term: s.Past.Term, Index: s.Past.Index}, seed.Past{Term: than.Past.Term, Index: than.Past.Index}
+	return y.Newer(x) || x == y && s.Name < than.Name
 }`},
 			},
 			kind: "reborn", want: []string{"contradiction"},
