@@ -43,7 +43,7 @@ func (c *cluster) settled(ctx context.Context, out io.Writer) error {
 // joining has the settings of an empty member that joins the running cluster.
 func joining(how decision.IfRunning) func(*agent.Config) {
 	return func(cfg *agent.Config) {
-		cfg.IfRunning, cfg.ReplaceAfter, cfg.Admit = how, time.Second, etcdclient.Access{}.Connect
+		cfg.IfRunning, cfg.ReplaceAfter, cfg.Connect = how, time.Second, etcdclient.Access{}.Connect
 	}
 }
 

@@ -32,7 +32,7 @@ type agent struct {
 	rule     decision.Rule // of the last decision
 	warnings []string
 	spans    []Span
-	told     map[string]bool // warnings that were already given
+	warned   map[string]bool // warnings that were already given
 
 	waiting *lastWait
 	since   map[string]progress.Row // by name: the last state of each peer, and when it entered it
@@ -48,14 +48,14 @@ type agent struct {
 	found      *peerset.Set    // the last complete answer of discovery that has this node; nil: none
 	plan       *seed.Plan      // of an empty directory: what it would hold; of a pending one: what it holds
 	stored     bool            // plan comes from the directory, not from discovery
-	fed        bool            // this run has tried to feed this joining member, or need not
+	copyTried  bool            // this run has tried to feed this joining member, or need not
 	staged     *seed.Staged    // the snapshot, read and checked; nil: not yet
 	staging    atomic.Bool     // the snapshot is being read
-	whole      context.Context // the run's context without --timeout, for that read and for a feed
+	unlimited  context.Context // the run's context without --timeout, for that read and for a feed
 	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
-	silenced   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
-	records    decision.Records
-	other      error         // RecordsOther: the refusal; RecordsNobody: what discovery said
+	withheld   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
+	discovered decision.Discovered
+	mismatch   error         // RecordsOther: the refusal; RecordsNobody: what discovery said
 	missing    time.Time     // until when caches may have records without this node, whose disk has data; zero: they have it
 	cached     time.Duration // the pause before those records are asked again; 0: they are final
 	messageEnd string        // for the message of a restart
@@ -65,7 +65,7 @@ type agent struct {
 	callers       func(member, cluster string) []barrier.Caller
 	dryAction     Action    // the result of a dry run
 	barrierOpened time.Time // when the barrier was opened
-	authority     string    // the peer trusted CA that it has read, see authorityStamp
+	caStamp       string    // the peer trusted CA that it has read, see readCAStamp
 	view          barrier.View
 	asked         bool          // view comes from a round after the last step
 	began         time.Duration // when that round began, since boot
@@ -74,7 +74,7 @@ type agent struct {
 	proof         barrier.Proof // for the message about a roster that cannot be completed
 	locked        time.Time     // when this run first saw another etcdinit work in the directory
 	// blocked is why this node could not answer its peers at the last try; nil: it can.
-	blocked *barrier.TakenError
+	blocked *barrier.ListenError
 	checked bool // this run may write all files that it has to write
 }
 
@@ -115,18 +115,18 @@ func newAgent(cfg Config) *agent {
 	if cfg.clock == nil {
 		cfg.clock = boottime.Now
 	}
-	return &agent{Config: cfg, whole: context.Background(), told: make(map[string]bool), waiting: last, since: make(map[string]progress.Row)}
+	return &agent{Config: cfg, unlimited: context.Background(), warned: make(map[string]bool), waiting: last, since: make(map[string]progress.Row)}
 }
 
-// hasty is a --replace-after that may not outlast a late mount.
-const hasty = 10 * time.Second
+// minReplaceAfter is a --replace-after that may not outlast a late mount.
+const minReplaceAfter = 10 * time.Second
 
 // warnOfConfig warns of settings that not every etcd reads in the same way, or that may cost a disk.
 func (a *agent) warnOfConfig() {
 	for _, w := range a.Etcd.Warnings {
 		a.warn(w)
 	}
-	if a.IfRunning == decision.Replace && a.ReplaceAfter < hasty {
+	if a.IfRunning == decision.Replace && a.ReplaceAfter < minReplaceAfter {
 		a.warn("--replace-after " + a.ReplaceAfter.String() + ": a volume that is mounted a moment later can be taken for a lost disk")
 	}
 }
@@ -139,7 +139,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a := newAgent(cfg)
 	a.dry = dry
 	a.warnOfConfig()
-	a.whole = ctx
+	a.unlimited = ctx
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
 	defer func() { err = a.facts().Attach(a.explainFailedWrite(a.explainDiscovery(a.close(err))), a.rule) }()
@@ -201,8 +201,8 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		return false, a.openBarrier(ctx)
 	case decision.StepProbe:
 		return false, a.probeOwn(ctx)
-	case decision.StepAwaitRecords:
-		return false, a.awaitRecords(ctx)
+	case decision.StepAwaitDiscovery:
+		return false, a.awaitDiscovery(ctx)
 	case decision.StepWait:
 		return false, a.wait(ctx, out)
 	case decision.StepStage:
@@ -215,13 +215,13 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		return false, a.seedAlone(ctx, out)
 	case decision.StepRelease:
 		return false, a.holdingAnswers(func() error { return a.release(out) })
-	case decision.StepConsult:
-		return false, a.consult(ctx)
-	case decision.StepAdmit:
-		return false, a.admit(ctx, out)
-	case decision.StepFeed:
-		return false, a.feed(ctx)
-	case decision.StepClear:
+	case decision.StepPoll:
+		return false, a.poll(ctx)
+	case decision.StepAddLearner:
+		return false, a.addLearner(ctx, out)
+	case decision.StepCopy:
+		return false, a.copyDatabase(ctx)
+	case decision.StepRemoveLearner:
 		return false, a.removeDeadLearner(ctx)
 	case decision.StepSetAside:
 		return false, a.setAside()
@@ -252,12 +252,12 @@ func (a *agent) holdingAnswers(step func() error) error {
 // input is all that is known, for the decision.
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
-		Disk: a.disk, Records: a.records, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.Running, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
+		Disk: a.disk, Discovered: a.discovered, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.Running, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
 		Policy: decision.Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
 	}
-	in.Running.Welcome = a.cluster.Invited
+	in.Running.Invited = a.cluster.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
-		in.Running.Welcome = true // a run that was killed had taken the learner over
+		in.Running.Invited = true // a run that was killed had taken the learner over
 	}
 	if a.plan != nil {
 		in.Members = len(a.plan.Members)
@@ -285,10 +285,10 @@ func (a *agent) close(err error) error {
 
 // warn gives a warning once, in the log and in the report.
 func (a *agent) warn(msg string) {
-	if a.told[msg] {
+	if a.warned[msg] {
 		return
 	}
-	a.told[msg] = true
+	a.warned[msg] = true
 	a.Log.Warn(msg)
 	a.warnings = append(a.warnings, msg)
 }
@@ -317,11 +317,11 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 		return false, a.openBarrier(ctx)
 	case decision.StepProbe:
 		return false, a.probeOwn(ctx)
-	case decision.StepWait, decision.StepAwaitRecords:
+	case decision.StepWait, decision.StepAwaitDiscovery:
 		a.dryAction, a.messageEnd = WouldWait, a.facts().Why(out)
-	case decision.StepConsult:
-		return false, a.consult(ctx)
-	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAdmit, decision.StepSetAside, decision.StepClear, decision.StepFeed:
+	case decision.StepPoll:
+		return false, a.poll(ctx)
+	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner, decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
 		a.dryAction = WouldSeed
 	case decision.StepRelease, decision.StepKeep:
 		a.dryAction = WouldKeep

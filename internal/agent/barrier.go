@@ -52,38 +52,38 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	if a.found != nil {
 		a.watcher.Addrs.Update(a.found.Peers)
 	}
-	stamp := a.authorityStamp()
+	stamp := a.readCAStamp()
 	cfg := a.barrierConfig()
 	open := barrier.Open
-	if a.dry || a.disk == decision.DiskFirst {
+	if a.dry || a.disk == decision.DiskNoMetadata {
 		open = func(_ context.Context, cfg barrier.Config) (*barrier.Barrier, error) {
 			return barrier.New(cfg)
 		}
 	} else if a.disk != decision.DiskEmpty {
 		err := seed.Confirm(a.state) // durable before any peer hears of it
 		if changedMeanwhile(err) {
-			return a.inspectAfterRest(ctx)
+			return a.inspectAfterPause(ctx)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	b, err := open(ctx, cfg)
-	if taken, ok := errors.AsType[*barrier.TakenError](err); ok {
+	if taken, ok := errors.AsType[*barrier.ListenError](err); ok {
 		return a.waitForListenAddress(ctx, taken)
 	}
 	if err != nil {
 		return settings("listen-peer-urls", "cannot answer the peers on this member's listen-peer-urls", err)
 	}
-	a.barrier, a.callers, a.blocked, a.authority = b, b.Callers, nil, stamp
+	a.barrier, a.callers, a.blocked, a.caStamp = b, b.Callers, nil, stamp
 	if a.barrierOpened.IsZero() {
 		a.barrierOpened = time.Now()
 	}
 	return nil
 }
 
-// authorityStamp changes when the file of the peer trusted CA does.
-func (a *agent) authorityStamp() string {
+// readCAStamp changes when the file of the peer trusted CA does.
+func (a *agent) readCAStamp() string {
 	info, err := os.Stat(a.Etcd.PeerTLS.TrustedCAFile)
 	if err != nil {
 		return ""
@@ -91,11 +91,11 @@ func (a *agent) authorityStamp() string {
 	return info.ModTime().String() + " " + strconv.FormatInt(info.Size(), 10)
 }
 
-// trustAgain closes the barrier, so that it is opened with the peer trusted CA that is there now, if a
+// reloadCA closes the barrier, so that it is opened with the peer trusted CA that is there now, if a
 // certificate was refused. Certificates and keys are read for each connection anyway.
-func (a *agent) trustAgain() (again bool, err error) {
+func (a *agent) reloadCA() (again bool, err error) {
 	refused := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Trust != barrier.Trusted || p.Refused != "" })
-	if !refused || a.released || a.authorityStamp() == a.authority {
+	if !refused || a.released || a.readCAStamp() == a.caStamp {
 		return false, nil
 	}
 	if _, err := barrier.New(a.barrierConfig()); err != nil {
@@ -108,21 +108,21 @@ func (a *agent) trustAgain() (again bool, err error) {
 	return true, err
 }
 
-// inspectAfterRest examines a directory again while another process changes it. What that
+// inspectAfterPause examines a directory again while another process changes it. What that
 // process leaves unfinished is then finished or removed.
-func (a *agent) inspectAfterRest(ctx context.Context) error {
+func (a *agent) inspectAfterPause(ctx context.Context) error {
 	if err := a.sleep(ctx, peerset.MinRecheck, progress.Wait{For: "the other process to finish", Cause: "another process changes it"}); err != nil && !sleep.Expired(ctx) {
 		return a.interrupted(err)
 	}
 	if err := a.removeLeftovers(); err != nil {
 		return err
 	}
-	return a.reinspectAndRestart()
+	return a.reinspectAndReset()
 }
 
 // waitForListenAddress waits while a listen address is in use or missing. If an etcd uses it,
 // that is an error.
-func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.TakenError) error {
+func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenError) error {
 	if taken.By.Kind == barrier.Etcd {
 		return &exit.Error{
 			Status: exit.Unsafe, Reason: "etcd-runs-here",
@@ -156,7 +156,7 @@ func (a *agent) barrierConfig() barrier.Config {
 		Start: barrier.Start{
 			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(),
 		},
-		TLS: a.peerTLS(), Dial: a.dial, Bind: a.bind, Still: a.sayable, Clock: a.clock, Log: a.Log,
+		TLS: a.peerTLS(), Dial: a.dial, Bind: a.bind, Unchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
 	}
 	if cfg.Dial == nil {
 		cfg.Dial = a.watcher.Addrs.Dial
@@ -174,15 +174,15 @@ func (a *agent) barrierConfig() barrier.Config {
 		cfg.State, cfg.Disk = barrier.Prepared, a.state.DiskID
 	case decision.DiskPending:
 		cfg.State, cfg.Disk, cfg.Roster = barrier.Committed, a.state.Record.DiskID, a.state.Record.Roster
-		cfg.Plan.Digest, cfg.Plan.Content = a.state.Record.PlanDigest, contentWords(&seed.Plan{Restored: a.state.Record.Restored})
+		cfg.Plan.Digest, cfg.Plan.Content = a.state.Record.PlanDigest, describeContent(&seed.Plan{Restored: a.state.Record.Restored})
 	case decision.DiskJoining:
-		cfg.Mute = true
+		cfg.Joining = true
 		if a.callers != nil { // the members call a new one at once, and try again 100 ms later
 			cfg.Callers = a.callers(a.state.MemberID.String(), a.state.ClusterID.String())
 		}
-	case decision.DiskFirst, decision.DiskUsed, decision.DiskOurs:
+	case decision.DiskNoMetadata, decision.DiskUsed, decision.DiskOurs:
 		cfg.State, cfg.ClusterID = barrier.Committed, a.state.ClusterID.String()
-	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskReborn, decision.DiskDamaged:
+	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
 	}
 	for _, l := range a.Etcd.PeerListeners() {
 		if !l.Unix() {
@@ -199,7 +199,7 @@ func (a *agent) barrierConfig() barrier.Config {
 
 // barrierPlan is the barrier's view of a plan.
 func barrierPlan(plan *seed.Plan) barrier.Plan {
-	p := barrier.Plan{Digest: plan.Digest(), Self: plan.MemberID.String(), Content: contentWords(plan)}
+	p := barrier.Plan{Digest: plan.Digest(), Self: plan.MemberID.String(), Content: describeContent(plan)}
 	for _, m := range plan.Members {
 		p.Members = append(p.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.IsLearner})
 	}
@@ -212,7 +212,7 @@ func (a *agent) checkOwnCert() {
 	for _, finding := range peertls.CheckOwnCert(a.peerTLS(), host, time.Now()) {
 		a.warn("this member's own peer certificate: " + finding)
 	}
-	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && peertls.PEMList(list) {
+	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && peertls.IsPEMCRL(list) {
 		a.warn("peer-crl-file " + list + " is in PEM: etcd before 3.6 reads it, and a newer one refuses every peer (openssl crl -outform DER makes the other form; --etcd-version says which etcd will run)")
 	}
 	if a.peerTLS().Unchecked() {

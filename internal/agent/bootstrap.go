@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// farewellTime is how long a released agent still answers at most.
-	farewellTime = time.Second
+	// lingerTime is how long a released agent still answers at most.
+	lingerTime = time.Second
 )
 
 // prepare gives the disk its ID, durably, before any peer hears of it.
@@ -32,7 +32,7 @@ func (a *agent) prepare() error {
 		return err
 	}
 	if a.disk != decision.DiskPrepared {
-		return a.restart() // another process changed the directory: decide again
+		return a.reset() // another process changed the directory: decide again
 	}
 	a.Log.Info("all members are there: the disk has its ID", zap.String("disk_id", string(a.state.DiskID)), zap.String("dir", a.state.DataDir))
 	a.barrier.Prepared(a.state.DiskID)
@@ -50,11 +50,11 @@ func (a *agent) commit(ctx context.Context) error {
 		return err
 	}
 	if a.disk != decision.DiskPending || !a.state.Record.Roster.Equal(roster) {
-		return a.restart()
+		return a.reset()
 	}
 	a.Log.Info("committed: all members propose the same disks, waiting for the others to commit",
 		zap.String("cluster_id", a.state.ClusterID.String()), zap.String("dir", a.state.DataDir))
-	a.records, a.pause = decision.RecordsMine, 0
+	a.discovered, a.pause = decision.DiscoveredSelf, 0
 	a.barrier.Committed(roster)
 	return nil
 }
@@ -72,9 +72,9 @@ func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 		return err
 	}
 	if a.disk != decision.DiskOurs || a.state.ClusterID != plan.ClusterID {
-		return a.restart() // another process changed the directory
+		return a.reset() // another process changed the directory
 	}
-	a.records = decision.RecordsMine
+	a.discovered = decision.DiscoveredSelf
 	return nil
 }
 
@@ -86,7 +86,7 @@ func (a *agent) release(out decision.Outcome) error {
 	defer a.span("release")()
 	if err := a.dir.release(a.state); err != nil {
 		if changedMeanwhile(err) {
-			return a.restart()
+			return a.reset()
 		}
 		return err
 	}
@@ -98,7 +98,7 @@ func (a *agent) release(out decision.Outcome) error {
 	if a.disk != decision.DiskReleased || a.state.ClusterID != cluster {
 		a.released = false
 		a.setState(a.state)
-		return a.restart()
+		return a.reset()
 	}
 	a.Log.Info("released: etcd may start", zap.String("rule", string(out.Rule)), zap.String("dir", a.state.DataDir))
 	for _, name := range a.leftOut() {
@@ -136,7 +136,7 @@ func (a *agent) revoke(out decision.Outcome) error {
 
 // keep ends the run with the directory as it is.
 func (a *agent) keep(ctx context.Context) (done bool, err error) {
-	a.keepAnswering(ctx)
+	a.linger(ctx)
 	if a.disk == decision.DiskReleased && !a.unchanged() { // a volume that was mounted meanwhile must be examined first
 		return false, nil
 	}
@@ -146,11 +146,11 @@ func (a *agent) keep(ctx context.Context) (done bool, err error) {
 	return true, nil
 }
 
-// keepAnswering answers for a moment longer, for peers that still need this agent.
-func (a *agent) keepAnswering(ctx context.Context) {
+// linger answers for a moment longer, for peers that still need this agent.
+func (a *agent) linger(ctx context.Context) {
 	if a.barrier == nil || a.disk != decision.DiskReleased || a.isJoiner() {
 		return
 	}
 	defer a.span("farewell")()
-	a.barrier.Farewell(ctx, farewellTime)
+	a.barrier.Linger(ctx, lingerTime)
 }

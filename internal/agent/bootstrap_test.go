@@ -39,7 +39,7 @@ func TestFirstBoot(t *testing.T) {
 			}) {
 				results[nodes[i].name] = r.ok()
 			}
-			record := wantBorn(t, nodes...)
+			record := wantBootstrapped(t, nodes...)
 			if size > 1 && len(record.Roster) != size {
 				t.Errorf("a roster of %d", len(record.Roster))
 			}
@@ -83,7 +83,7 @@ func TestWALDir(t *testing.T) {
 			t.Errorf("no wal-dir in %+v", res)
 		}
 	}
-	wantBorn(t, nodes...)
+	wantBootstrapped(t, nodes...)
 }
 
 // TestLateMember: two members wait for the third, and report that.
@@ -103,7 +103,7 @@ func TestLateMember(t *testing.T) {
 		}
 	}
 	allOK(t, append(list, nodes[2].start(t)))
-	wantBorn(t, nodes...)
+	wantBootstrapped(t, nodes...)
 }
 
 // TestPeerMovesWhileWaiting: a member that starts at another address is found within two
@@ -122,7 +122,7 @@ func TestPeerMovesWhileWaiting(t *testing.T) {
 		other := b.start(t)
 		run.ok()
 		other.ok()
-		wantBorn(t, a, b)
+		wantBootstrapped(t, a, b)
 		took := time.Since(moved)
 		if took <= 2*time.Second {
 			return
@@ -153,7 +153,7 @@ func TestPreparedPeerMoves(t *testing.T) {
 	l.dns("m2", l.ip(9))
 	b := l.node(t, "m2")
 	allOK(t, []*running{runA, b.start(t), c.start(t)})
-	record := wantBorn(t, a, b, c)
+	record := wantBootstrapped(t, a, b, c)
 	if record.Roster.Disk(b.id(t)) == lost {
 		t.Error("the disk that is no longer there counts")
 	}
@@ -171,7 +171,7 @@ func TestRecordLate(t *testing.T) {
 		list[0].sees("2 of 2 peers", "no address for m2.example.org")
 		l.dns("m2", l.ip(2))
 		allOK(t, list)
-		wantBorn(t, nodes...)
+		wantBootstrapped(t, nodes...)
 	})
 	t.Run("an old address", func(t *testing.T) {
 		t.Parallel()
@@ -183,7 +183,7 @@ func TestRecordLate(t *testing.T) {
 		r.sees("this node's own record", "no peer has a local address")
 		l.dns("m2", l.ip(2))
 		allOK(t, []*running{r, nodes[0].start(t)})
-		wantBorn(t, nodes...)
+		wantBootstrapped(t, nodes...)
 	})
 	t.Run("never", func(t *testing.T) {
 		t.Parallel()
@@ -209,7 +209,7 @@ func TestPlanChanges(t *testing.T) {
 	l.dns("m3", l.ip(3))
 	third := l.node(t, "m3")
 	allOK(t, append(list, third.start(t)))
-	wantBorn(t, append(first, third)...)
+	wantBootstrapped(t, append(first, third)...)
 }
 
 // TestPlansDiffer: if two resolvers name different members, that is reported, and no disk is
@@ -262,7 +262,7 @@ func TestWithout(t *testing.T) {
 				t.Errorf("at the second start: %q", again.Warnings)
 			}
 		}
-		record := wantBorn(t, nodes[:2]...)
+		record := wantBootstrapped(t, nodes[:2]...)
 		if len(record.Roster) != 2 || len(nodes[0].state(t).Members) != 3 {
 			t.Errorf("a roster of %v", record.Roster)
 		}
@@ -321,7 +321,7 @@ func TestTwoDisksOfOneMember(t *testing.T) {
 	}
 	l.view("m3", "m1", nodes[0].ip)
 	allOK(t, list)
-	if record := wantBorn(t, nodes...); record.Roster.Disk(nodes[0].id(t)) != seed.DiskID(mine) {
+	if record := wantBootstrapped(t, nodes...); record.Roster.Disk(nodes[0].id(t)) != seed.DiskID(mine) {
 		t.Error("another disk is bound than the one that is there")
 	}
 }
@@ -367,7 +367,7 @@ func TestRestartInEveryState(t *testing.T) {
 		nodes := newLab(t, 3).nodes(t)
 		r := labRoster(t, nodes, nil)
 		allOK(t, startAll(t, nodes))
-		if record := wantBorn(t, nodes...); !record.Roster.Equal(r) {
+		if record := wantBootstrapped(t, nodes...); !record.Roster.Equal(r) {
 			t.Errorf("other disks are bound than those that were prepared: %v, %v", record.Roster, r)
 		}
 	})
@@ -381,7 +381,7 @@ func TestRestartInEveryState(t *testing.T) {
 					t.Errorf("%s is %s, want %s", nodes[i].name, res.Action, want)
 				}
 			}
-			if record := wantBorn(t, nodes...); !record.Roster.Equal(r) {
+			if record := wantBootstrapped(t, nodes...); !record.Roster.Equal(r) {
 				t.Errorf("another birth: %v", record.Roster)
 			}
 		})
@@ -397,7 +397,7 @@ func TestRestartInEveryState(t *testing.T) {
 		cluster := nodes[0].state(t).ClusterID.String()
 		l.serve(t, nodes[0].ip, fakeEtcd(cluster, func() []listed { return nodes[0].list(t, "m1") }))
 		allOK(t, list)
-		if record := wantBorn(t, nodes...); !record.Roster.Equal(r) {
+		if record := wantBootstrapped(t, nodes...); !record.Roster.Equal(r) {
 			t.Errorf("another birth: %v", record.Roster)
 		}
 	})
@@ -425,7 +425,7 @@ func TestClockSteps(t *testing.T) {
 		time.Sleep(150 * time.Millisecond)
 	}
 	allOK(t, list)
-	wantBorn(t, nodes...)
+	wantBootstrapped(t, nodes...)
 	if steps.Load() == 0 {
 		t.Error("no clock has stepped")
 	}

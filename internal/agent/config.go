@@ -47,8 +47,8 @@ type Config struct {
 	// For a cluster that is running already.
 	IfRunning    decision.IfRunning
 	ReplaceAfter time.Duration // how long a lost disk must be seen before its member is replaced
-	NoFeed       bool          // the leader sends a joining member all data
-	Admit        etcdclient.Connect
+	NoCopy       bool          // the leader sends a joining member all data
+	Connect      etcdclient.Connect
 
 	Handoff handoff.Options
 	Report  string // where the caller will write its report; it is only checked here

@@ -13,20 +13,20 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// feed reads a follower's database and puts it into the seed, so that the leader sends only
+// copyDatabase reads a follower's database and puts it into the seed, so that the leader sends only
 // what came after it. If anything goes wrong, the seed stays as it is, one line says why, and
 // the leader sends everything. Only a disk without room for the database is refused: it would
 // not have room for the leader's either.
-func (a *agent) feed(ctx context.Context) error {
+func (a *agent) copyDatabase(ctx context.Context) error {
 	if !a.mayAct() {
 		return nil
 	}
 	defer a.span("feed")()
-	a.fed = true
+	a.copyTried = true
 	began := time.Now()
-	reading, moved, end := a.unhurried(ctx, 2*dbcopy.StallTime) // the reader notices a stall itself; the rest is for the last sync
+	reading, moved, end := a.whileProgressing(ctx, 2*dbcopy.StallTime) // the reader notices a stall itself; the rest is for the last sync
 	defer end()
-	giver, err := a.readSomeDatabase(reading, moved)
+	giver, err := a.copyFromDonor(reading, moved)
 	a.reading = time.Since(began)
 	if _, uerr := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); uerr != nil {
 		a.Log.Debug("the copy is still there", zap.Error(uerr))
@@ -46,25 +46,25 @@ func (a *agent) feed(ctx context.Context) error {
 	return a.reinspect()
 }
 
-// readSomeDatabase returns when the seed has a member's database. It calls moved whenever data
+// copyFromDonor returns when the seed has a member's database. It calls moved whenever data
 // arrives.
-func (a *agent) readSomeDatabase(ctx context.Context, moved func()) (dbcopy.Donor, error) {
+func (a *agent) copyFromDonor(ctx context.Context, moved func()) (dbcopy.Donor, error) {
 	switch {
-	case a.NoFeed:
+	case a.NoCopy:
 		return dbcopy.Donor{}, dbcopy.NoDonorError("--feed=off")
 	case a.Etcd.WALDir != "":
 		return dbcopy.Donor{}, dbcopy.NoDonorError("with a separate wal-dir, a seed cannot be replaced in one step")
 	}
 	spec := a.dirSpec()
 	return dbcopy.ForJoin(ctx, a.cluster.Cluster(), a.cluster.List, dbcopy.Options{
-		Spec: spec, EtcdVersion: a.EtcdVersion, Connect: a.Admit, Dial: a.watcher.Addrs.Dial, Log: a.Log, OnData: moved,
-		OnWait: func(w progress.Wait) { a.tellWait(ctx, progress.Interval, w) },
-		Plan:   func(staged *seed.Staged) (*seed.Plan, error) { return a.fedPlan(spec, staged) },
+		Spec: spec, EtcdVersion: a.EtcdVersion, Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Log: a.Log, OnData: moved,
+		OnWait: func(w progress.Wait) { a.reportWait(ctx, progress.Interval, w) },
+		Plan:   func(staged *seed.Staged) (*seed.Plan, error) { return a.copiedPlan(spec, staged) },
 	})
 }
 
-// fedPlan is the plan of the seed that is here, plus the database that was read.
-func (a *agent) fedPlan(spec seed.Spec, staged *seed.Staged) (*seed.Plan, error) {
+// copiedPlan is the plan of the seed that is here, plus the database that was read.
+func (a *agent) copiedPlan(spec seed.Spec, staged *seed.Staged) (*seed.Plan, error) {
 	r := a.state.Record
 	plan, err := seed.NewJoiner(spec, seed.Joined{ClusterID: r.ClusterID, Members: r.Members, Self: seed.Member{
 		ID: r.MemberID, Name: r.Name, PeerURLs: r.PeerURLs, ClientURLs: r.ClientURLs, IsLearner: true,

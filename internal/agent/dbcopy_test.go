@@ -101,7 +101,7 @@ func TestFeedThrowsAway(t *testing.T) {
 			must(t, plan.Apply(t.Context(), zap.NewNop()))
 
 			a := newAgent(n.config(t, func(c *Config) {
-				c.Admit = func(at []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+				c.Connect = func(at []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
 					at1 := g
 					at1.at = at[0]
 					return at1, nil
@@ -115,7 +115,7 @@ func TestFeedThrowsAway(t *testing.T) {
 				a.Timeout = time.Second
 			}
 			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
-			must(t, a.feed(ctx))
+			must(t, a.copyDatabase(ctx))
 			ctx, cancel = a.extended(ctx, cancel)
 			defer cancel()
 			must(t, ctx.Err())
@@ -136,9 +136,9 @@ func TestFeedThrowsAway(t *testing.T) {
 
 // TestNotCopiedWithWALDir checks that the leader sends everything if the seed cannot be replaced.
 func TestNotCopiedWithWALDir(t *testing.T) {
-	a := wordsAgent(t, "a", "a", "b")
+	a := newTestAgent(t, "a", "a", "b")
 	a.Etcd.WALDir = t.TempDir()
-	if _, err := a.readSomeDatabase(t.Context(), func() {}); !errors.As(err, new(dbcopy.NoDonorError)) || !strings.Contains(err.Error(), "separate wal-dir") {
+	if _, err := a.copyFromDonor(t.Context(), func() {}); !errors.As(err, new(dbcopy.NoDonorError)) || !strings.Contains(err.Error(), "separate wal-dir") {
 		t.Errorf("with a wal-dir: %v", err)
 	}
 }

@@ -21,13 +21,13 @@ import (
 const (
 	// watchBudget is how long a source may take to answer while a node waits for its peers.
 	watchBudget = 30 * time.Second
-	// recheckRecords is how soon the records are looked up again while a peer does not answer
+	// recheckInterval is how soon the records are looked up again while a peer does not answer
 	// as expected; after failures, the time grows up to recheckSeldom.
-	recheckRecords = time.Second
-	recheckSeldom  = 5 * time.Second
-	// recheckSilent is the same time for a peer that has never called: it will when it starts,
+	recheckInterval = time.Second
+	recheckSeldom   = 5 * time.Second
+	// recheckUnreachable is the same time for a peer that has never called: it will when it starts,
 	// unless both have moved, and neither has the other's new address yet.
-	recheckSilent = 2 * time.Second
+	recheckUnreachable = 2 * time.Second
 	// recheckSoon is the same time for a peer that has called this node but does not answer.
 	recheckSoon = 250 * time.Millisecond
 )
@@ -152,8 +152,8 @@ func Discover(ctx context.Context, node Node, waitForSelf bool) (*peerset.Set, e
 	return found, a.explainDiscovery(err)
 }
 
-// askRecords sets how often the watcher repeats the lookup.
-func (a *agent) askRecords() {
+// scheduleLookup sets how often the watcher repeats the lookup.
+func (a *agent) scheduleLookup() {
 	a.watcher.Advanced(progressOf(&a.view))
 	a.watcher.AskEvery(a.lookupInterval())
 }
@@ -164,26 +164,26 @@ func (a *agent) askRecords() {
 // names it.
 func (a *agent) lookupInterval() time.Duration {
 	var every time.Duration
-	if a.view.Self != barrier.Mine {
-		every = recheckRecords
+	if a.view.Self != barrier.ThisRun {
+		every = recheckInterval
 	}
 	present := 0
 	for i := range a.view.Peers {
 		p := &a.view.Peers[i]
 		switch {
-		case p.Called && time.Since(a.barrierOpened) > recheckRecords: // at first it may still be starting
+		case p.OneWay && time.Since(a.barrierOpened) > recheckInterval: // at first it may still be starting
 			return recheckSoon
-		case p.Agreed, p.Bound, p.LeftOut:
-		case a.disk == decision.DiskEmpty && p.Now.Agrees() && p.Now != barrier.IsReleased:
+		case p.Agreed, p.Committed, p.LeftOut:
+		case a.disk == decision.DiskEmpty && p.Status.Agrees() && p.Status != barrier.IsReleased:
 			present++
-		case p.Now != barrier.Silent, p.Heard, time.Since(a.barrierOpened) < recheckSeldom:
-			every = recheckRecords
+		case p.Status != barrier.Unreachable, p.Contacted, time.Since(a.barrierOpened) < recheckSeldom:
+			every = recheckInterval
 		case every == 0:
-			every = recheckSilent
+			every = recheckUnreachable
 		}
 	}
 	if len(a.view.Peers) > 0 && present == len(a.view.Peers) { // all are here and still wait: the records may lack a member
-		every = recheckRecords
+		every = recheckInterval
 	}
 	return every
 }
@@ -191,16 +191,16 @@ func (a *agent) lookupInterval() time.Duration {
 // progressOf grows with each member that appears, and with each step of a member.
 func progressOf(v *barrier.View) (sum int) {
 	for i := range v.Peers {
-		if p := &v.Peers[i]; p.Now.Agrees() {
-			sum += 1 + int(p.Now-barrier.IsWaiting)
+		if p := &v.Peers[i]; p.Status.Agrees() {
+			sum += 1 + int(p.Status-barrier.IsWaiting)
 		}
 	}
 	return sum
 }
 
-// takeRecords uses what the watcher has found. While the disk is not bound, it also takes a
+// takeLookup uses what the watcher has found. While the disk is not bound, it also takes a
 // plan that has changed in DNS.
-func (a *agent) takeRecords() error {
+func (a *agent) takeLookup() error {
 	if a.watcher == nil {
 		return nil
 	}
@@ -214,7 +214,7 @@ func (a *agent) takeRecords() error {
 			return nil
 		}
 		if a.found = found; rebind {
-			return a.restart()
+			return a.reset()
 		}
 		return nil
 	}
@@ -235,7 +235,7 @@ func (a *agent) takeRecords() error {
 	}
 	switch {
 	case rebind, plan.MemberID != last.MemberID: // the peers must not confuse this member with the other one
-		return a.restart()
+		return a.reset()
 	case plan.Digest() != last.Digest():
 		a.cluster.Reset()
 		if a.barrier != nil {

@@ -73,7 +73,7 @@ func (a *agent) checkWritable(step decision.Step) error {
 		}
 	}
 	spec := a.dirSpec()
-	if step == decision.StepAdmit {
+	if step == decision.StepAddLearner {
 		spec.Room = a.cluster.DBSize
 	}
 	return seed.Ready(a.state, spec)
@@ -107,14 +107,14 @@ type dataDisk struct {
 
 func thisDisk() *dataDisk {
 	return &dataDisk{
-		unchanged: sameSight, inspect: seed.Inspect, prepare: seed.Prepare, apply: (*seed.Plan).Apply, note: seed.NoteRemoval,
+		unchanged: sameFingerprint, inspect: seed.Inspect, prepare: seed.Prepare, apply: (*seed.Plan).Apply, note: seed.NoteRemoval,
 		release: seed.Release, unrelease: seed.Unrelease, withdraw: seed.Withdraw,
 	}
 }
 
-// sameSight reports whether a directory is unchanged since it was examined. It costs a few
+// sameFingerprint reports whether a directory is unchanged since it was examined. It costs a few
 // system calls.
-func sameSight(s *seed.State) bool {
+func sameFingerprint(s *seed.State) bool {
 	sight, err := seed.Look(s.DataDir, s.WALDir)
 	return err == nil && sight == s.Sight
 }

@@ -114,7 +114,7 @@ func TestVolumeLate(t *testing.T) {
 						t.Errorf("%s is %s", run.n.name, res.Action)
 					}
 				}
-				if record := wantBorn(t, nodes...); disk != "" && record.Roster.Disk(n.id(t)) == disk {
+				if record := wantBootstrapped(t, nodes...); disk != "" && record.Roster.Disk(n.id(t)) == disk {
 					t.Error("the disk that has vanished counts")
 				}
 			})
@@ -134,7 +134,7 @@ func TestVolumeLate(t *testing.T) {
 						t.Errorf("%s is %s", run.n.name, res.Action)
 					}
 				}
-				wantBorn(t, nodes...)
+				wantBootstrapped(t, nodes...)
 			})
 		})
 	}
@@ -270,7 +270,7 @@ func TestNotSeeded(t *testing.T) {
 	}
 	a.plan = nodes[0].plan(t).Born(seed.Roster{{Member: nodes[0].id(t), Disk: someDisk("a")}}, false)
 	a.stored = true
-	if err := a.restart(); err != nil || a.seeded || a.plan != nil {
+	if err := a.reset(); err != nil || a.seeded || a.plan != nil {
 		t.Errorf("the seed of another run is called its own: %v", err)
 	}
 }
@@ -351,7 +351,7 @@ func TestSilenced(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if a.sayable() {
+	if a.answerHolds() {
 		t.Error("the old state is told of a directory that has changed")
 	}
 	if err := os.Remove(file); err != nil {

@@ -24,7 +24,7 @@ func (a *agent) facts() *diagnosis.Facts {
 		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: a.dry, Commands: a.Commands,
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
-		Discovered: a.found != nil, Mismatch: a.other,
+		Discovered: a.found != nil, Mismatch: a.mismatch,
 		View: a.view, LastSeen: a.lastSeen, Proof: a.proof,
 		Join: a.cluster.Status, Removal: a.unfinishedRemoval(),
 	}
@@ -52,7 +52,7 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	switch out.Rule {
 	case decision.RuleRemovedDisk:
 		f.Former = a.formerSelf(ctx)
-	case decision.RuleStrangers, decision.RuleOldRecords:
+	case decision.RuleUnknownMembers, decision.RuleStaleDiscovery:
 		f.DeadUnknown = a.cluster.DeadUnknown(ctx)
 	default: // the other commands need no lookup
 	}
@@ -101,7 +101,7 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	}
 	what := "release the seed"
 	switch step {
-	case decision.StepFind, decision.StepAwaitRecords:
+	case decision.StepFind, decision.StepAwaitDiscovery:
 		what = "ask discovery"
 	case decision.StepOpenBarrier, decision.StepProbe:
 		what = "ask the other members"
@@ -109,7 +109,7 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 		what = "read the snapshot"
 	case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone:
 		what = "write the seed"
-	case decision.StepConsult, decision.StepAdmit, decision.StepClear, decision.StepFeed, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepPoll, decision.StepAddLearner, decision.StepRemoveLearner, decision.StepCopy, decision.StepSetAside, decision.StepGiveUp:
 		what = "join the running cluster"
 	case decision.StepWait, decision.StepRelease, decision.StepRevoke, decision.StepKeep, decision.StepRefuse:
 	}

@@ -21,8 +21,8 @@ func (a *agent) joinNode() join.Node {
 	return join.Node{
 		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Check != nil,
 		EtcdVersion: a.EtcdVersion, AskVersion: a.etcdVersion,
-		Plan: a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.fed && !a.state.Fed,
-		Connect: a.Admit, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
+		Plan: a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.copyTried && !a.state.Fed,
+		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
 	}
 }
 
@@ -40,17 +40,17 @@ func (a *agent) isJoiner() bool {
 	return a.state != nil && a.state.Record != nil && a.state.Record.Kind == seed.RecordJoin
 }
 
-// consult asks the running cluster about this node.
-func (a *agent) consult(ctx context.Context) error {
+// poll asks the running cluster about this node.
+func (a *agent) poll(ctx context.Context) error {
 	defer a.span("consult")()
-	if a.Admit == nil {
+	if a.Connect == nil {
 		return settings("if-running", "this command does not change a running cluster", nil)
 	}
 	if err := a.cluster.Poll(ctx, a.joinNode()); err != nil {
 		return a.clusterError(ctx, err)
 	}
-	if a.cluster.ShortLog && !a.fed {
-		a.fed = true
+	if a.cluster.ShortLog && !a.copyTried {
+		a.copyTried = true
 		a.Log.Info("not fed: the cluster has few entries, and the leader sends them")
 	}
 	for _, w := range diagnosis.JoinWarnings(&a.cluster.Status, a.Etcd) {
@@ -67,10 +67,10 @@ func (a *agent) clusterError(ctx context.Context, err error) error {
 	return diagnosis.ClusterRefused(err)
 }
 
-// admit adds this node as a learner, in place of the entry that has its URLs if there is one, and
+// addLearner adds this node as a learner, in place of the entry that has its URLs if there is one, and
 // writes its seed at once. The seed ties the new ID to this disk. It stays pending until the members
 // have shown that they reach this node.
-func (a *agent) admit(ctx context.Context, out decision.Outcome) error {
+func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if !a.mayAct() {
 		return nil
 	}
@@ -94,13 +94,13 @@ func (a *agent) admit(ctx context.Context, out decision.Outcome) error {
 	if err := a.holdingAnswers(func() error { return a.write(ctx, plan) }); err != nil {
 		return err
 	}
-	if err := a.restart(); err != nil { // from now on this node is that member, and gives agents no answer
+	if err := a.reset(); err != nil { // from now on this node is that member, and gives agents no answer
 		return err
 	}
 	if a.disk != decision.DiskJoining || a.state.MemberID != joined.Self.ID {
 		return nil // another run was faster; the loop decides again, and removes what is not used
 	}
-	a.plan, a.stored, a.records, a.pause = a.planOf(a.state), true, decision.RecordsMine, 0
+	a.plan, a.stored, a.discovered, a.pause = a.planOf(a.state), true, decision.DiscoveredSelf, 0
 	return nil
 }
 
@@ -134,7 +134,7 @@ func (a *agent) noteRemoval() (bool, error) {
 		return false, err
 	}
 	if !a.disk.Empty() || a.state.Removal == nil || a.state.Removal.MemberID != c.Mine.ID {
-		return false, a.restart() // another process changed the directory
+		return false, a.reset() // another process changed the directory
 	}
 	c.Running = running
 	return true, nil
@@ -150,7 +150,7 @@ func (a *agent) unfinishedRemoval() *seed.Removal {
 	for i := range a.view.Peers {
 		p := &a.view.Peers[i]
 		listed := slices.ContainsFunc(p.Last.Members, func(l barrier.Member) bool { return l.ID == r.MemberID.String() })
-		if p.Now.Etcd() && !p.Counted && (listed || p.Last.ClusterID != r.ClusterID.String()) {
+		if p.Status.Etcd() && !p.Counted && (listed || p.Last.ClusterID != r.ClusterID.String()) {
 			return nil
 		}
 	}
@@ -184,7 +184,7 @@ func (a *agent) setAside() error {
 	}
 	a.Log.Warn("the running cluster no longer lists this member, and it never ran: its seed is moved aside", zap.String("member_id", id.String()), zap.Strings("to", aside))
 	a.cluster.Listening, a.cluster.Invited = 0, false // the learner that this node was invited as is gone
-	return a.reinspectAndRestart()
+	return a.reinspectAndReset()
 }
 
 // giveUp undoes everything: the learner never voted, and etcd never ran on its seed.

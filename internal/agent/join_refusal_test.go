@@ -61,7 +61,7 @@ func (c *changingCluster) AddLearner(_ context.Context, urls []string) (etcdclie
 
 func joinsAs(f etcdclient.Cluster, policy decision.IfRunning) func(*Config) {
 	return func(c *Config) {
-		c.IfRunning, c.Admit = policy, func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
+		c.IfRunning, c.Connect = policy, func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
 	}
 }
 
@@ -148,7 +148,7 @@ func TestJoiningRefused(t *testing.T) {
 			if !tt.removed {
 				f.ListErrs = []error{&etcdclient.Error{Reason: etcdclient.Denied, What: "list", Err: errors.New("no such user")}}
 			}
-			r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoFeed = true })
+			r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoCopy = true })
 			if tt.removed {
 				r.sees("call")
 				for _, m := range f.Listed.Members[:2] {
@@ -173,7 +173,7 @@ func TestOldRecords(t *testing.T) {
 	f.Listed.Members = f.Listed.Members[:2] // m3 is new
 	l.forget("m2")
 	l.dns("m2old", l.ip(2))
-	r := nodes[2].start(t, joinsAs(&changingCluster{f, 0}, decision.Join), func(c *Config) { c.NoFeed = true })
+	r := nodes[2].start(t, joinsAs(&changingCluster{f, 0}, decision.Join), func(c *Config) { c.NoCopy = true })
 	r.sees("the records do not have")
 	l.forget("m2old")
 	l.dns("m2", l.ip(2))
@@ -190,7 +190,7 @@ func TestInvitedLate(t *testing.T) {
 	mine := &f.Listed.Members[2]
 	mine.Name, mine.ClientURLs, mine.IsLearner = "", nil, true
 	f.Agreeing = 2
-	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, decision.Refuse), func(c *Config) { c.NoFeed = true }).sees("has not called")
+	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, decision.Refuse), func(c *Config) { c.NoCopy = true }).sees("has not called")
 }
 
 // TestLearnerStartedHere: the etcd of this disk has published itself as a learner, and was killed
@@ -207,7 +207,7 @@ func TestLearnerStartedHere(t *testing.T) {
 		if released {
 			n.release(t)
 		}
-		r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoFeed = true })
+		r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoCopy = true })
 		if released {
 			r.ok()
 		} else {

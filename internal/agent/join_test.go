@@ -20,11 +20,11 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// consulting is an agent "c" with an empty disk whose member voted in a running
+// polling is an agent "c" with an empty disk whose member voted in a running
 // cluster of a, b and c, and that answers at its own peer URL.
-func consulting(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
+func polling(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
 	t.Helper()
-	a = wordsAgent(t, "c", "a", "b", "c")
+	a = newTestAgent(t, "c", "a", "b", "c")
 	f = clustertest.New()
 	for i, m := range a.plan.Members {
 		for j := range f.Listed.Members {
@@ -50,7 +50,7 @@ func consulting(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
 	})
 	a.watcher, a.callers = &peerset.Watcher{}, a.barrier.Callers
 	a.IfRunning = decision.Replace
-	a.Admit = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
+	a.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
 	return a, f, url
 }
 
@@ -95,9 +95,9 @@ func call(ctx context.Context, url, from string, to types.ID, peerURLs string) e
 	return nil
 }
 
-func (a *agent) mustConsult(t *testing.T) decision.Running {
+func (a *agent) mustPoll(t *testing.T) decision.Running {
 	t.Helper()
-	if err := a.consult(t.Context()); err != nil {
+	if err := a.poll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return a.cluster.Running
@@ -105,9 +105,9 @@ func (a *agent) mustConsult(t *testing.T) decision.Running {
 
 // TestRemoveAgain: before a member is removed, a quorum of the member lists is checked again.
 func TestRemoveAgain(t *testing.T) {
-	a, f, _ := consulting(t)
+	a, f, _ := polling(t)
 	a.onDisk(t)
-	a.mustConsult(t)
+	a.mustPoll(t)
 	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); removed || err != nil || len(f.Removed) > 0 {
 		t.Errorf("removed %v by lists that do not agree: %v", f.Removed, err)
 	}
@@ -115,7 +115,7 @@ func TestRemoveAgain(t *testing.T) {
 		t.Error("the cluster is not asked again")
 	}
 	f.Agreeing = 2
-	a.mustConsult(t)
+	a.mustPoll(t)
 	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
 		t.Errorf("removed %t, %v: %v", removed, f.Removed, err)
 	}
@@ -142,10 +142,10 @@ func (a *agent) onDisk(t *testing.T) {
 // TestCutShort: the note of a killed run counts only for this node's URLs, for the cluster
 // that runs, and for a member that is no longer listed.
 func TestCutShort(t *testing.T) {
-	a, f, _ := consulting(t)
+	a, f, _ := polling(t)
 	note := seed.Removal{MemberID: clustertest.LearnerID, ClusterID: f.Listed.ClusterID, Name: "c", PeerURLs: a.plan.Self.PeerURLs}
 	lists := func(cluster string, ids ...string) []barrier.PeerView {
-		v := barrier.PeerView{Now: barrier.Runs, Last: barrier.Sighting{Kind: barrier.Etcd, ClusterID: cluster}}
+		v := barrier.PeerView{Status: barrier.OtherCluster, Last: barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: cluster}}
 		for _, id := range ids {
 			v.Last.Members = append(v.Last.Members, barrier.Member{ID: id})
 		}
@@ -175,7 +175,7 @@ func TestCutShort(t *testing.T) {
 		}
 		for _, invited := range []bool{false, true} {
 			n.Invited = invited
-			if got := a.input(false).Running.Welcome; got != (tt.want && invited) {
+			if got := a.input(false).Running.Invited; got != (tt.want && invited) {
 				t.Errorf("%s: welcome %t, invited %t", name, got, invited)
 			}
 		}
@@ -185,7 +185,7 @@ func TestCutShort(t *testing.T) {
 // TestCallsKept: calls of the members from before the seed was written still count afterwards,
 // when this node answers again.
 func TestCallsKept(t *testing.T) {
-	a, f, url := consulting(t)
+	a, f, url := polling(t)
 	calls(t, url, "1", clustertest.LearnerID, "http://a:2380")
 	calls(t, url, "2", 9, "http://b:2380")
 	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, clustertest.LearnerID, f.Listed.ClusterID

@@ -465,8 +465,8 @@ func startAll(t *testing.T, nodes []*node, change ...func(*Config)) (list []*run
 	return list
 }
 
-// wantBorn checks that nodes are released members of one cluster, each with its own disk.
-func wantBorn(t *testing.T, nodes ...*node) *seed.Record {
+// wantBootstrapped checks that nodes are released members of one cluster, each with its own disk.
+func wantBootstrapped(t *testing.T, nodes ...*node) *seed.Record {
 	t.Helper()
 	var first *seed.Record
 	disks := make(map[seed.DiskID]bool)

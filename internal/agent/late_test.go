@@ -203,7 +203,7 @@ func TestSwapped(t *testing.T) {
 		r.sees("m2")
 		l.dns("m1", l.ip(2))
 		l.dns("m2", n.ip)
-		time.Sleep(2 * recheckRecords)
+		time.Sleep(2 * recheckInterval)
 		l.dns("m1", n.ip)
 		l.dns("m2", l.ip(2))
 		l.node(t, "m2").start(t).ok()

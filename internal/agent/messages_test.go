@@ -25,8 +25,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// wordsAgent is a run of one of some members, which has seen nothing yet.
-func wordsAgent(t *testing.T, self string, names ...string) *agent {
+// newTestAgent is a run of one of some members, which has seen nothing yet.
+func newTestAgent(t *testing.T, self string, names ...string) *agent {
 	t.Helper()
 	spec := seed.Spec{DataDir: filepath.Join(t.TempDir(), "data"), Token: "t", Self: self}
 	for _, name := range names {
@@ -43,7 +43,7 @@ func wordsAgent(t *testing.T, self string, names ...string) *agent {
 }
 
 // seesAs lets the agent see its peers, by name, and itself, in one round.
-func (a *agent) seesAs(start barrier.Start, peers map[string]barrier.Sighting) {
+func (a *agent) seesAs(start barrier.Start, peers map[string]barrier.ProbeResult) {
 	plan := barrierPlan(a.plan)
 	var r barrier.Round
 	for _, member := range plan.Members {
@@ -65,14 +65,14 @@ func (a *agent) seesAs(start barrier.Start, peers map[string]barrier.Sighting) {
 	a.view, a.asked = barrier.NewMachine(start).Observe(r, 0).View(), true
 }
 
-func (a *agent) sees(peers map[string]barrier.Sighting) {
+func (a *agent) sees(peers map[string]barrier.ProbeResult) {
 	a.seesAs(barrier.Start{State: barrier.Waiting, Without: a.Without}, peers)
 }
 
 // TestRows: each missing peer has a row with the time since which it is in its state.
 func TestRows(t *testing.T) {
-	a := wordsAgent(t, "a", "a", "b", "c")
-	look := func(peers map[string]barrier.Sighting) map[string]progress.Row {
+	a := newTestAgent(t, "a", "a", "b", "c")
+	look := func(peers map[string]barrier.ProbeResult) map[string]progress.Row {
 		a.sees(peers)
 		list := a.facts().Wait(decision.Decide(a.input(false))).Rows
 		a.stampRows(list)
@@ -82,8 +82,8 @@ func TestRows(t *testing.T) {
 		}
 		return rows
 	}
-	refused := barrier.Sighting{Detail: "connection refused"}
-	first := look(map[string]barrier.Sighting{"b": refused, "c": {Trust: barrier.BadCert, Detail: "it is for d"}})
+	refused := barrier.ProbeResult{Detail: "connection refused"}
+	first := look(map[string]barrier.ProbeResult{"b": refused, "c": {Trust: barrier.BadCert, Detail: "it is for d"}})
 	if r := first["b"]; r.URL != "http://b.example.org:2380" || r.State != "silent" || r.Why != "connection refused" || r.Since.IsZero() {
 		t.Errorf("b: %+v", r)
 	}
@@ -91,7 +91,7 @@ func TestRows(t *testing.T) {
 		t.Errorf("c: %+v", r)
 	}
 	time.Sleep(2 * time.Millisecond)
-	second := look(map[string]barrier.Sighting{"b": {Detail: "no route to host"}, "c": refused})
+	second := look(map[string]barrier.ProbeResult{"b": {Detail: "no route to host"}, "c": refused})
 	if !second["b"].Since.Equal(first["b"].Since) || second["b"].Why != "no route to host" {
 		t.Errorf("b is silent since %v, and was since %v", second["b"].Since, first["b"].Since)
 	}
@@ -103,14 +103,14 @@ func TestRows(t *testing.T) {
 // TestRehearse: errors that are known before any peer is asked cause one warning.
 func TestRehearse(t *testing.T) {
 	const autoTLS = "auto-tls for peers: no certificate is checked, so every host that reaches the peer port can claim to be a peer"
-	a := wordsAgent(t, "a", "a", "b", "c")
+	a := newTestAgent(t, "a", "a", "b", "c")
 	a.Etcd.PeerTLS = etcdconf.TLS{AutoTLS: true}
 	a.checkOwnCert()
 	a.checkOwnCert()
 	if !slices.Equal(a.warnings, []string{autoTLS}) {
 		t.Errorf("warnings %q", a.warnings)
 	}
-	a = wordsAgent(t, "a", "a", "b", "c")
+	a = newTestAgent(t, "a", "a", "b", "c")
 	a.Etcd.PeerTLS = etcdconf.TLS{CertFile: "/nonexistent/cert.pem", KeyFile: "/nonexistent/key.pem"}
 	a.checkOwnCert()
 	a.Etcd.PeerTLS.AutoTLS = true // with the files, etcd ignores it
@@ -128,8 +128,8 @@ func TestRehearse(t *testing.T) {
 
 // TestCertificates checks that each finding about a peer's certificate is one warning.
 func TestCertificates(t *testing.T) {
-	a := wordsAgent(t, "a", "a", "b")
-	a.sees(map[string]barrier.Sighting{"b": {Trust: barrier.RefusesMine, Detail: "a is for d", Certs: []string{"it expired at noon"}}})
+	a := newTestAgent(t, "a", "a", "b")
+	a.sees(map[string]barrier.ProbeResult{"b": {Trust: barrier.RefusesMine, Detail: "a is for d", Certs: []string{"it expired at noon"}}})
 	a.view.Peers[0].Refused = "it is revoked"
 	a.warnOfCertificates()
 	a.warnOfCertificates()
@@ -186,14 +186,14 @@ func TestHandoffFaults(t *testing.T) {
 
 // TestOtherwise: the messages if the agent does not know more.
 func TestOtherwise(t *testing.T) {
-	a := wordsAgent(t, "a", "a", "b")
+	a := newTestAgent(t, "a", "a", "b")
 	a.noContradiction(peerset.Set{Self: -1}, errors.New("odd"))
-	if a.records != decision.RecordsSilent || a.messageEnd != ", DNS not used" || len(a.warnings) > 0 {
-		t.Errorf("records %d, remark %q, warnings %q", a.records, a.messageEnd, a.warnings)
+	if a.discovered != decision.DiscoveredNothing || a.messageEnd != ", DNS not used" || len(a.warnings) > 0 {
+		t.Errorf("records %d, remark %q, warnings %q", a.discovered, a.messageEnd, a.warnings)
 	}
 	a.noContradiction(peerset.Set{Self: -1}, &discovery.Error{Kind: discovery.NotSelf, Msg: "nobody"})
-	if a.records != decision.RecordsSilent {
-		t.Errorf("an empty set says that this node is nobody: %d", a.records)
+	if a.discovered != decision.DiscoveredNothing {
+		t.Errorf("an empty set says that this node is nobody: %d", a.discovered)
 	}
 	if _, err := a.act(t.Context(), decision.Outcome{Step: decision.Step(99)}); err == nil {
 		t.Error("an unknown step passes")

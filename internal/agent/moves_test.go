@@ -49,7 +49,7 @@ func TestAddressesSwapped(t *testing.T) {
 			t.Errorf("the host of %s is %s", r.n.name, got)
 		}
 	}
-	wantBorn(t, x, y, z)
+	wantBootstrapped(t, x, y, z)
 }
 
 // TestListenSelfMoves: with --listen-self, the host gets another address while it waits, before and
@@ -75,7 +75,7 @@ func TestListenSelfMoves(t *testing.T) {
 			list = append(list, n.start(t))
 		}
 		allOK(t, list)
-		wantBorn(t, nodes...)
+		wantBootstrapped(t, nodes...)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestSecondPeerURL(t *testing.T) {
 			return (&net.Dialer{}).DialContext(ctx, network, l.addr(ip))
 		}
 	}))
-	wantBorn(t, nodes...)
+	wantBootstrapped(t, nodes...)
 }
 
 // TestRecordsWrongForAMoment: an answer of discovery that contradicts the configuration does not
@@ -126,11 +126,11 @@ func TestRecordsWrongForAMoment(t *testing.T) {
 	list[0].sees("m2")
 	l.dns("m1", l.ip(2))
 	l.dns("m2", l.ip(1))
-	time.Sleep(2 * recheckRecords)
+	time.Sleep(2 * recheckInterval)
 	l.dns("m1", l.ip(1))
 	l.dns("m2", l.ip(2))
 	allOK(t, append(list, nodes[1].start(t), nodes[2].start(t)))
-	wantBorn(t, nodes...)
+	wantBootstrapped(t, nodes...)
 }
 
 // TestWithoutChanges: who is left out is said by the roster, not by the --without of a later run.
@@ -216,7 +216,7 @@ func TestDomainChanges(t *testing.T) {
 		}
 	}
 	allOK(t, startAll(t, nodes, changed))
-	wantBorn(t, nodes...)
+	wantBootstrapped(t, nodes...)
 }
 
 // TestVolumesSwapped: a node gets the volume of another member, whose seed is bound and not released.

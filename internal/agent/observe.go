@@ -22,13 +22,13 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.inspectDisk(); err != nil {
 		return err
 	}
-	if err := a.takeRecords(); err != nil {
+	if err := a.takeLookup(); err != nil {
 		return err
 	}
-	if a.barrier == nil || a.records == decision.RecordsUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
+	if a.barrier == nil || a.discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
 		return nil
 	}
-	if again, err := a.trustAgain(); again || err != nil {
+	if again, err := a.reloadCA(); again || err != nil {
 		return err
 	}
 	view := a.round(ctx)
@@ -40,7 +40,7 @@ func (a *agent) observe(ctx context.Context) error {
 	}
 	a.view, a.asked = view, view.Fresh
 	a.warnOfCertificates()
-	a.askRecords()
+	a.scheduleLookup()
 	return nil
 }
 
@@ -84,7 +84,7 @@ func (a *agent) inspectFirst() error {
 
 // inspectDisk examines the directory if it is not known yet, or has changed.
 func (a *agent) inspectDisk() error {
-	if !a.silenced.Swap(false) && a.state != nil && a.unchanged() {
+	if !a.withheld.Swap(false) && a.state != nil && a.unchanged() {
 		return nil
 	}
 	defer a.span("inspect")()
@@ -101,15 +101,15 @@ func (a *agent) inspectDisk() error {
 			return nil
 		}
 		a.Log.Warn("the data directory has changed: deciding again", zap.String("dir", state.DataDir), zap.String("now", a.disk.String()))
-		return a.restart()
+		return a.reset()
 	})
 }
 
-// restart forgets every decision about another directory, and answers no peer until there is a
+// reset forgets every decision about another directory, and answers no peer until there is a
 // new answer.
-func (a *agent) restart() error {
+func (a *agent) reset() error {
 	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
-	a.asked, a.view, a.records, a.messageEnd, a.proof = false, barrier.View{}, decision.RecordsUnasked, "", barrier.Proof{}
+	a.asked, a.view, a.discovered, a.messageEnd, a.proof = false, barrier.View{}, decision.DiscoveredUnasked, "", barrier.Proof{}
 	a.cluster.Reset()
 	a.began = 0
 	if a.stored || !a.disk.Empty() {
@@ -130,9 +130,9 @@ func (a *agent) unchanged() bool {
 	return last != nil && a.dir.unchanged(last)
 }
 
-// sayable reports whether the last answer may be given again. While a snapshot is read, the
+// answerHolds reports whether the last answer may be given again. While a snapshot is read, the
 // directory itself may appear, which does not change its content.
-func (a *agent) sayable() bool {
+func (a *agent) answerHolds() bool {
 	if a.unchanged() {
 		return true
 	}
@@ -143,7 +143,7 @@ func (a *agent) sayable() bool {
 			return true
 		}
 	}
-	a.silenced.Store(true)
+	a.withheld.Store(true)
 	return false
 }
 
@@ -164,18 +164,18 @@ func (a *agent) reinspect() error {
 	return nil
 }
 
-func (a *agent) reinspectAndRestart() error {
+func (a *agent) reinspectAndReset() error {
 	if err := a.reinspect(); err != nil {
 		return err
 	}
-	return a.restart()
+	return a.reset()
 }
 
 // diskOf turns the state of a directory into its kind for the decision.
 func (a *agent) diskOf(s *seed.State) decision.Disk {
 	switch {
 	case s.Rebirth != "":
-		return decision.DiskReborn
+		return decision.DiskRecovering
 	case s.Kind == seed.Empty && s.DiskID != "":
 		return decision.DiskPrepared
 	case s.Kind == seed.Empty:
@@ -199,7 +199,7 @@ func (a *agent) diskOf(s *seed.State) decision.Disk {
 	case s.Record == nil && !a.madeForToken(s):
 		return decision.DiskOtherToken
 	case s.Record == nil:
-		return decision.DiskFirst
+		return decision.DiskNoMetadata
 	case s.Record.Token != a.Etcd.Token():
 		return decision.DiskOtherToken
 	}

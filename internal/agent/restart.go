@@ -38,8 +38,8 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		return err
 	}
 	a.plan = a.planOf(a.state)
-	before := a.other
-	a.stored, a.other = true, nil
+	before := a.mismatch
+	a.stored, a.mismatch = true, nil
 	a.otherTokenUsed()
 	// Other members may be waiting for a pending seed, so this does not wait.
 	patient := a.disk == decision.DiskOurs
@@ -49,14 +49,14 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		switch {
 		case sleep.Canceled(ctx):
 			return a.interrupted(context.Cause(ctx))
-		case err != nil && ctx.Err() != nil && a.other != nil:
-			a.records = decision.RecordsOther
+		case err != nil && ctx.Err() != nil && a.mismatch != nil:
+			a.discovered = decision.DiscoveredOther
 			return nil // the last look was cut off: what was seen before it stands
 		case err != nil:
-			a.other = nil
+			a.mismatch = nil
 			a.noContradiction(found, err)
-			if !a.missing.IsZero() && a.records == decision.RecordsSilent { // what was seen before this look stands
-				a.records, a.other = decision.RecordsNobody, before
+			if !a.missing.IsZero() && a.discovered == decision.DiscoveredNothing { // what was seen before this look stands
+				a.discovered, a.mismatch = decision.DiscoveredNobody, before
 			}
 			if words := a.facts().WrongScheme(); words != "" {
 				a.warn(words + " unless the cluster has a new URL for it")
@@ -65,30 +65,30 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		}
 		plan, err := seed.New(a.spec(found))
 		if err != nil { // a restart never depends on discovery
-			a.records, a.other = decision.RecordsSilent, nil
+			a.discovered, a.mismatch = decision.DiscoveredNothing, nil
 			a.warn("the data that are here are kept, and not compared with discovery: " + err.Error())
 			return nil
 		}
 		c := a.state.Compare(plan)
 		if c.SameMember {
-			a.found, a.records, a.other = &found, decision.RecordsMine, nil
+			a.found, a.discovered, a.mismatch = &found, decision.DiscoveredSelf, nil
 			a.warnOfDifferences(c, plan)
 			return nil
 		}
 		running, moved := a.listing(ctx, found, plan)
 		if moved {
-			a.found, a.records, a.other = &found, decision.RecordsMine, nil
+			a.found, a.discovered, a.mismatch = &found, decision.DiscoveredSelf, nil
 			a.Log.Info("this member's peer URL was changed in the running cluster while it was down", zap.Strings("peer_urls", plan.Self.PeerURLs))
 			return nil
 		}
 		if a.listedElsewhere(c, found) {
-			a.found, a.records, a.other = &found, decision.RecordsMine, nil
+			a.found, a.discovered, a.mismatch = &found, decision.DiscoveredSelf, nil
 			a.warn(fmt.Sprintf("the data that are here have this member's peer URL %s, which is %s now; tell the cluster when it runs: %s",
 				strings.Join(c.StoredSelf.PeerURLs, ","), strings.Join(plan.Self.PeerURLs, ","), repair.Update(a.Commands.Etcdctl(a.Etcd.OwnClientURLs()), a.state.MemberID.String(), plan.Self.PeerURLs)))
 			return nil
 		}
 		d := a.doubt(c, plan, found, running)
-		a.other = d.refusal
+		a.mismatch = d.refusal
 		now := time.Now()
 		if final.IsZero() {
 			final = now.Add(max(d.lasts, peerset.MinRecheck))
@@ -104,7 +104,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 				continue
 			}
 		}
-		a.records = decision.RecordsOther
+		a.discovered = decision.DiscoveredOther
 		return nil
 	}
 }
@@ -184,13 +184,13 @@ func (a *agent) storedToken() string {
 func (a *agent) noContradiction(found peerset.Set, err error) {
 	switch e, known := errors.AsType[*discovery.Error](err); {
 	case known && e.Kind == discovery.NotSelf && len(found.Peers) > 0:
-		a.records, a.other = decision.RecordsNobody, err
+		a.discovered, a.mismatch = decision.DiscoveredNobody, err
 		a.found = &found
 	case known && e.Kind == discovery.Unusable:
-		a.records = decision.RecordsSilent
+		a.discovered = decision.DiscoveredNothing
 		a.warn("discovery does not agree with the data that are here, which are kept: " + err.Error())
 	default:
-		a.records = decision.RecordsSilent
+		a.discovered = decision.DiscoveredNothing
 		a.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", err.Error()))
 	}
 	a.messageEnd = ", DNS not used"
@@ -214,20 +214,20 @@ func (a *agent) probeOwn(ctx context.Context) error {
 		return err
 	}
 	a.view, a.asked, a.cached = view, true, a.cachePause(ctx)
-	if view.Self == barrier.Silent {
-		a.warn("discovery does not agree with the data that are here, which are kept: " + a.other.Error())
+	if view.Self == barrier.Unreachable {
+		a.warn("discovery does not agree with the data that are here, which are kept: " + a.mismatch.Error())
 	} else {
-		a.warn("discovery does not agree with the data that are here: " + a.other.Error() + "; at this member's own URL: " + view.Self.String())
+		a.warn("discovery does not agree with the data that are here: " + a.mismatch.Error() + "; at this member's own URL: " + view.Self.String())
 	}
 	return nil
 }
 
-// awaitRecords waits while caches may still have old records, in which another member has this node's
+// awaitDiscovery waits while caches may still have old records, in which another member has this node's
 // name or address. Then the loop asks for them again.
-func (a *agent) awaitRecords(ctx context.Context) error {
+func (a *agent) awaitDiscovery(ctx context.Context) error {
 	a.missing = a.cachedUntil()
-	if a.sleep(ctx, a.cached, progress.Wait{For: "stale records to expire", Cause: a.other.Error()}) == nil {
-		a.records, a.asked = decision.RecordsUnasked, false
+	if a.sleep(ctx, a.cached, progress.Wait{For: "stale records to expire", Cause: a.mismatch.Error()}) == nil {
+		a.discovered, a.asked = decision.DiscoveredUnasked, false
 	} else if !sleep.Expired(ctx) {
 		return a.stopped(ctx)
 	}
@@ -293,9 +293,9 @@ func (a *agent) notRemoved(ctx context.Context) error {
 	var without []barrier.PeerView
 	for i := range view.Peers {
 		switch p := &view.Peers[i]; {
-		case p.Now == barrier.Removed:
+		case p.Status == barrier.Removed:
 			without = append(without, *p)
-		case p.Now.Etcd() && p.Now != barrier.Runs:
+		case p.Status.Etcd() && p.Status != barrier.OtherCluster:
 			return nil // an old list may lack this member
 		}
 	}

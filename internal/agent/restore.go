@@ -40,9 +40,9 @@ func (a *agent) withContent(plan *seed.Plan) (*seed.Plan, error) {
 	return plan.Restoring(a.staged, a.Restore.Bump)
 }
 
-// contentWords names the data that a plan's members start with, for the other members; "" for
+// describeContent names the data that a plan's members start with, for the other members; "" for
 // none.
-func contentWords(plan *seed.Plan) string {
+func describeContent(plan *seed.Plan) string {
 	r := plan.Restored
 	switch {
 	case r == nil:
@@ -57,12 +57,12 @@ func contentWords(plan *seed.Plan) string {
 	return text
 }
 
-// unhurried is a context for the read of a snapshot or of a member's database. When ctx ends because --timeout has passed,
+// whileProgressing is a context for the read of a snapshot or of a member's database. When ctx ends because --timeout has passed,
 // the read goes on as long as data arrive: otherwise a slow download would begin again in each
 // run, and never end. moved must be called whenever data arrive, and patience is the longest
 // time between two such calls.
-func (a *agent) unhurried(ctx context.Context, patience time.Duration) (reading context.Context, moved, end func()) {
-	reading, cancel := context.WithCancelCause(a.whole)
+func (a *agent) whileProgressing(ctx context.Context, patience time.Duration) (reading context.Context, moved, end func()) {
+	reading, cancel := context.WithCancelCause(a.unlimited)
 	var last atomic.Pointer[time.Time]
 	stop := context.AfterFunc(ctx, func() {
 		for at := last.Load(); at != nil && sleep.For(reading, time.Until(at.Add(patience))) == nil && last.Load() != at; at = last.Load() {
@@ -80,12 +80,12 @@ func (a *agent) extended(ctx context.Context, cancel context.CancelFunc) (contex
 	}
 	cancel()
 	at, a.reading = at.Add(a.reading), 0
-	return context.WithDeadlineCause(a.whole, at, sleep.TimeoutError{After: a.Timeout})
+	return context.WithDeadlineCause(a.unlimited, at, sleep.TimeoutError{After: a.Timeout})
 }
 
-// tellRestored reports, once, that the cluster started with a snapshot's content: if the
+// reportRestored reports, once, that the cluster started with a snapshot's content: if the
 // volumes are missing one day, old data must not come back unnoticed.
-func (a *agent) tellRestored() {
+func (a *agent) reportRestored() {
 	r := a.state.Record
 	switch {
 	case a.seeded && r != nil && r.Restored != nil:
@@ -167,7 +167,7 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	defer a.staging.Store(false)
 	s := choice.Snapshot
 	pace := progress.NewPace()
-	ctx, moved, end := a.unhurried(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is noticed after dbcopy.StallTime, and goes on
+	ctx, moved, end := a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is noticed after dbcopy.StallTime, and goes on
 	defer end()
 	open := s.Open
 	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
@@ -183,9 +183,9 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 		if !due {
 			return
 		}
-		a.tellWait(ctx, progress.Interval, progress.Wait{For: "the snapshot " + s.Name, Cause: text})
+		a.reportWait(ctx, progress.Interval, progress.Wait{For: "the snapshot " + s.Name, Cause: text})
 		if a.barrier != nil {
-			a.barrier.Tell("a snapshot that it is still reading (" + text + ")")
+			a.barrier.SetContent("a snapshot that it is still reading (" + text + ")")
 		}
 	}
 	staged, err := seed.Stage(ctx, a.dirSpec(), s, a.Log)
@@ -201,7 +201,7 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 		return err
 	}
 	if !a.disk.Empty() {
-		return a.restart()
+		return a.reset()
 	}
 	plan, err := a.planFor(*a.found)
 	if err != nil {
@@ -228,7 +228,7 @@ func (a *agent) notStaged(ctx context.Context, err error, read string) error {
 	case errors.Is(err, ErrChooseAgain):
 		return a.chooseAgain(err)
 	case changedMeanwhile(err):
-		return a.reinspectAndRestart()
+		return a.reinspectAndReset()
 	case known && failed.Kind == seed.Invalid:
 		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: failed.Msg + "; nothing was seeded in " + a.Etcd.DataDir, Err: failed.Err}
 	case exit.Refusal(err) != nil: // the error of the source

@@ -56,7 +56,7 @@ func TestRestoredBirth(t *testing.T) {
 				t.Errorf("of %d, %s says %q, restored %v", size, r.n.name, res.Warnings, res.Restored)
 			}
 		}
-		wantBorn(t, nodes...)
+		wantBootstrapped(t, nodes...)
 		again := nodes[0].start(t, with(other)).ok()
 		if again.Action != Kept || again.Restored == nil {
 			t.Errorf("a restart with another snapshot: %+v", again)
@@ -84,7 +84,7 @@ func TestRestoredBirth(t *testing.T) {
 	}
 	close(goOn)
 	allOK(t, append(startAll(t, three[1:], with(one)), both[0]))
-	wantBorn(t, three...)
+	wantBootstrapped(t, three...)
 
 	nodes := newLab(t, 2).nodes(t)
 	list := []*running{nodes[0].start(t, with(one), limit(3*time.Second)), nodes[1].start(t, with(other), limit(3*time.Second))}
@@ -142,7 +142,7 @@ func TestSlowSnapshot(t *testing.T) {
 			t.Parallel()
 			a := newAgent(newLab(t, 1).node(t, "m1").config(t, limit(time.Second)))
 			defer func() { must(t, a.close(nil)) }()
-			a.whole = t.Context()
+			a.unlimited = t.Context()
 			with(seed.Snapshot{Name: "slow.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 				return io.NopCloser(&dripping{ctx, bytes.NewReader(data), parts}), int64(len(data)), time.Time{}, nil
 			}})(&a.Config)

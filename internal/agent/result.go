@@ -71,7 +71,7 @@ func (a *agent) result() (*Result, error) {
 		r.Message = "would wait: " + a.messageEnd
 	}
 	if !a.dry {
-		a.tellRestored()
+		a.reportRestored()
 		if a.disk == decision.DiskOurs && !a.seeded && len(a.Without) > 0 {
 			a.warn("--without is only for the first start: take it away now; if other disks are lost one day, it could start a new, empty cluster without the disk that still has the data")
 		}

@@ -360,7 +360,7 @@ func TestLostSeats(t *testing.T) {
 		t.Fatal(err)
 	}
 	allOK(t, append(list, n.start(t)))
-	wantBorn(t, nodes...)
+	wantBootstrapped(t, nodes...)
 }
 
 // TestWithdraw: with the proof, the seed is moved aside and a new birth follows; without it,
@@ -382,7 +382,7 @@ func TestWithdraw(t *testing.T) {
 			}
 		}
 		allOK(t, list)
-		record := wantBorn(t, nodes...)
+		record := wantBootstrapped(t, nodes...)
 		for _, s := range r {
 			if record.Roster.Disk(s.Member) == s.Disk {
 				t.Errorf("the disk %s of the old roster counts", s.Disk)

@@ -265,7 +265,7 @@ func (w *live) boot(i int8) error {
 		cfg.ReplaceAfter = 0
 	}
 	a := newAgent(cfg)
-	a.watcher, a.fed = &peerset.Watcher{}, !w.feeds
+	a.watcher, a.copyTried = &peerset.Watcher{}, !w.feeds
 	if d := &w.disks[h.at]; w.rules.noNote && d.state.Removal != nil {
 		d.state = emptyState()
 	}
@@ -285,7 +285,7 @@ func (w *live) wake(i int8) *agent {
 	a := new(agent)
 	reflect.ValueOf(a).Elem().Set(reflect.ValueOf(w.hosts[i].run).Elem())
 	a.cluster.Close()
-	a.Admit = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+	a.Connect = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
 		return w.link(i, endpoints), nil
 	}
 	a.callers = func(member, _ string) []barrier.Caller { return w.callersOf(i, member) }
@@ -387,7 +387,7 @@ func (w *live) round(i int8) (err error) {
 		if len(a.view.Peers) == 0 {
 			h.met = false // it decides again
 		}
-		if h.met && (a.disk.Empty() || a.disk == decision.DiskReleased || a.records != decision.RecordsUnasked) {
+		if h.met && (a.disk.Empty() || a.disk == decision.DiskReleased || a.discovered != decision.DiscoveredUnasked) {
 			a.began = w.clock()
 			a.view, a.asked = w.see(i, a), true
 		}
@@ -400,7 +400,7 @@ func (w *live) round(i int8) (err error) {
 		case decision.StepFind:
 			a.found, a.plan, a.stored = &w.found[h.member], w.plans[h.member], false
 			if !a.disk.Empty() {
-				a.plan, a.stored, a.records = a.planOf(a.state), true, decision.RecordsMine
+				a.plan, a.stored, a.discovered = a.planOf(a.state), true, decision.DiscoveredSelf
 			}
 			continue
 		case decision.StepOpenBarrier:
@@ -415,17 +415,17 @@ func (w *live) round(i int8) (err error) {
 		case decision.StepKeep:
 			w.startEtcd(i)
 			return nil
-		case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepStage, decision.StepRevoke, decision.StepProbe, decision.StepAwaitRecords:
+		case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepStage, decision.StepRevoke, decision.StepProbe, decision.StepAwaitDiscovery:
 			if w.dataLeft() {
 				w.broken("S3: host %d goes on to a birth by %q, while a quorum has its data", i, out.Rule)
 			}
 			w.stop(i, simtest.Refused)
 			return nil
-		case decision.StepFeed:
+		case decision.StepCopy:
 			w.feed(i)
-			a.fed, a.cluster.Running.Asked = true, false
+			a.copyTried, a.cluster.Running.Asked = true, false
 			continue
-		case decision.StepConsult, decision.StepAdmit, decision.StepClear, decision.StepSetAside, decision.StepGiveUp, decision.StepRelease, decision.StepRefuse:
+		case decision.StepPoll, decision.StepAddLearner, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp, decision.StepRelease, decision.StepRefuse:
 		}
 		done, err := a.act(w.ctx, out)
 		e := exit.Refusal(err)
@@ -466,17 +466,17 @@ func (w *live) see(i int8, a *agent) barrier.View {
 		r.Peers = append(r.Peers, s)
 	}
 	v := barrier.NewMachine(barrier.Start{Nonce: nonce, Plan: plan, State: barrier.Waiting}).Observe(r, w.clock()).View()
-	h.twin = v.Self == barrier.Double
+	h.twin = v.Self == barrier.Duplicate
 	for k := range v.Peers {
 		p := &v.Peers[k]
 		j := w.route[i][memberAt(p.Member.PeerURLs[0])]
-		p.Heard = j >= 0 && w.hosts[j].proc == simtest.AgentUp && w.hosts[j].met && w.route[j][h.member] == i && a.disk.Empty()
+		p.Contacted = j >= 0 && w.hosts[j].proc == simtest.AgentUp && w.hosts[j].met && w.route[j][h.member] == i && a.disk.Empty()
 	}
 	return v
 }
 
 // dial is what answers a host at a member's peer URL.
-func (w *live) dial(i, member int8) (s barrier.Sighting) {
+func (w *live) dial(i, member int8) (s barrier.ProbeResult) {
 	j := w.route[i][member]
 	s.URL = peerURL(member)
 	if j < 0 {

@@ -16,11 +16,11 @@ import (
 const (
 	minPause = 20 * time.Millisecond
 	maxPause = 2 * time.Second
-	// patientPause is the longest pause while members are missing: when they start, they call.
-	patientPause = 5 * time.Second
-	// settlePause is the longest pause while a list of members must be the same in two checks
+	// longPause is the longest pause while members are missing: when they start, they call.
+	longPause = 5 * time.Second
+	// stableListPause is the longest pause while a list of members must be the same in two checks
 	// that are a second apart.
-	settlePause = 500 * time.Millisecond
+	stableListPause = 500 * time.Millisecond
 	// lockTime is how long another etcdinit may work in the data directory: it writes and
 	// syncs a few files. At the first check it gets only firstLockTime, because errors that
 	// only this node can know must be reported within the first second.
@@ -57,20 +57,20 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 // wait reports what is missing, then waits for news, or for a time that grows.
 func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
 	if out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty {
-		a.pause = min(max(4*a.pause, minPause), patientPause)
+		a.pause = min(max(4*a.pause, minPause), longPause)
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)
 	}
 	a.pause = a.cluster.MaxPause(a.pause, a.clock())
-	if slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Now == barrier.Unstarted && !p.Firm }) {
-		a.pause = min(a.pause, settlePause)
+	if slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.Unstarted && !p.StableList }) {
+		a.pause = min(a.pause, stableListPause)
 	}
 	d := a.pause + rand.N(a.pause/2+1)
 	a.updateProof()
 	a.lastSeen = a.facts().Awaited(out)
 	w := a.facts().Wait(out)
 	a.stampRows(w.Rows)
-	a.tellWait(ctx, d, w)
+	a.reportWait(ctx, d, w)
 	a.forgetLoss(out)
 	a.awaitNews(ctx, d)
 	if sleep.Canceled(ctx) {
@@ -97,7 +97,7 @@ func (a *agent) stampRows(rows []progress.Row) {
 func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
 	var news, moved <-chan struct{}
 	if a.barrier != nil {
-		news = a.barrier.News()
+		news = a.barrier.Wakeups()
 	}
 	if a.watcher != nil {
 		moved = a.watcher.Moved
@@ -118,18 +118,18 @@ func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
 // forgetLoss forgets since when a lost disk was seen, unless the agent waits for exactly that:
 // each check must confirm it.
 func (a *agent) forgetLoss(out decision.Outcome) {
-	if out.Rule != decision.RuleUnripe {
+	if out.Rule != decision.RuleGracePeriod {
 		a.cluster.LostSince = 0
 	}
 }
 
 // sleep waits for d, or until ctx is done: then it returns the cause.
 func (a *agent) sleep(ctx context.Context, d time.Duration, w progress.Wait) error {
-	a.tellWait(ctx, d, w)
+	a.reportWait(ctx, d, w)
 	return sleep.For(ctx, d)
 }
 
-// tellWait reports what the agent waits for, and for how long.
-func (a *agent) tellWait(ctx context.Context, next time.Duration, w progress.Wait) {
+// reportWait reports what the agent waits for, and for how long.
+func (a *agent) reportWait(ctx context.Context, next time.Duration, w progress.Wait) {
 	a.OnWait(w.Within(ctx, next))
 }

@@ -50,7 +50,7 @@ func TestDeadline(t *testing.T) {
 			r.refused(exit.Disagree, "peers-disagree", "timeout of 3s has passed: not all 3 members agree to start", "m2 is silent", "m3 is silent", left)
 			list := startAll(t, nodes)
 			allOK(t, list)
-			wantBorn(t, nodes...)
+			wantBootstrapped(t, nodes...)
 		})
 	}
 	t.Run("prepared", func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestDeadline(t *testing.T) {
 		disk := nodes[0].prepare(t)
 		nodes[0].start(t, limit(patience)).refused(exit.Disagree, "peers-disagree", "no member data was written")
 		allOK(t, startAll(t, nodes))
-		if record := wantBorn(t, nodes...); record.Roster.Disk(nodes[0].id(t)) != disk {
+		if record := wantBootstrapped(t, nodes...); record.Roster.Disk(nodes[0].id(t)) != disk {
 			t.Error("the next run has not gone on with the disk's ID")
 		}
 	})
@@ -233,7 +233,7 @@ func TestListenAddressTaken(t *testing.T) {
 		r.sees("the peer listen address", "is in use by another program")
 		srv.Close()
 		r.ok2(nodes[1].start(t))
-		wantBorn(t, nodes...)
+		wantBootstrapped(t, nodes...)
 	})
 	t.Run("until the time is up", func(t *testing.T) {
 		t.Parallel()
@@ -321,7 +321,7 @@ func TestPause(t *testing.T) {
 // than for a silent member.
 func TestPauseEnds(t *testing.T) {
 	t.Parallel()
-	a := wordsAgent(t, "a", "a", "b")
+	a := newTestAgent(t, "a", "a", "b")
 	var told progress.Wait
 	a.OnWait = func(w progress.Wait) { told = w }
 	a.watcher, a.pause = &peerset.Watcher{Moved: make(chan struct{}, 1)}, maxPause
@@ -329,17 +329,17 @@ func TestPauseEnds(t *testing.T) {
 	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || a.pause != 0 || told.Next < maxPause {
 		t.Errorf("%v, and the next pause grows from %v", err, a.pause)
 	}
-	for disk, most := range map[decision.Disk]time.Duration{decision.DiskEmpty: patientPause, decision.DiskPrepared: maxPause} {
-		a.disk, a.pause = disk, patientPause
+	for disk, most := range map[decision.Disk]time.Duration{decision.DiskEmpty: longPause, decision.DiskPrepared: maxPause} {
+		a.disk, a.pause = disk, longPause
 		a.watcher.Moved <- struct{}{}
 		if err := a.wait(t.Context(), decision.Outcome{Rule: decision.RuleWait}); err != nil || told.Next < most || told.Next > 2*most {
 			t.Errorf("%v, %s: a pause of %v, want at least %v", err, disk, told.Next, most)
 		}
 	}
 	a.pause = maxPause
-	a.view.Peers = []barrier.PeerView{{Now: barrier.Unstarted}}
+	a.view.Peers = []barrier.PeerView{{Status: barrier.Unstarted}}
 	a.watcher.Moved <- struct{}{}
-	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || told.Next > 2*settlePause {
+	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || told.Next > 2*stableListPause {
 		t.Errorf("%v, a pause of %v", err, told.Next)
 	}
 }

@@ -58,7 +58,7 @@ func TestWithoutOnBoundSeed(t *testing.T) {
 		runPrinted(t, r.err)
 	}
 	allOK(t, startAll(t, nodes[:2], leaveOut("m3")))
-	wantBorn(t, nodes[:2]...)
+	wantBootstrapped(t, nodes[:2]...)
 }
 
 // runPrinted runs the commands of a refusal, exactly as printed.

@@ -37,7 +37,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 	if err := a.inspectDisk(); err != nil {
 		return nil, err
 	}
-	if a.disk == decision.DiskReborn { // the pending seed is next to the data
+	if a.disk == decision.DiskRecovering { // the pending seed is next to the data
 		etcd := *a.Etcd
 		var err error
 		if etcd.DataDir, etcd.WALDir, err = seed.RebirthDirs(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
@@ -70,7 +70,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 		if a.proof.Holds() && a.mayAct() {
 			return a.dir.withdraw(a.state, a.Log)
 		}
-		a.askRecords()
+		a.scheduleLookup()
 		if a.sleep(ctx, barrier.ProofTime/4, progress.Wait{For: "the proof that no write was acknowledged", Cause: a.proof.Missing}) != nil {
 			return nil, a.unproven(ctx)
 		}
@@ -84,7 +84,7 @@ func (a *agent) unproven(ctx context.Context) error {
 	}
 	out := decision.Outcome{}
 	for _, p := range a.view.Peers {
-		if !p.Bound {
+		if !p.Committed {
 			out.Peers = append(out.Peers, p)
 		}
 	}

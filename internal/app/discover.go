@@ -87,7 +87,7 @@ func (a *app) probe(ctx context.Context, node agent.Node) error {
 	peers := make([]probed, 0, len(view.Peers))
 	for i := range view.Peers {
 		p := &view.Peers[i]
-		peers = append(peers, probed{Name: p.Member.Name, ID: p.Member.ID, State: p.Word(), URL: p.Last.URL, Detail: diagnosis.Seen(p)})
+		peers = append(peers, probed{Name: p.Member.Name, ID: p.Member.ID, State: p.Summary(), URL: p.Last.URL, Detail: diagnosis.Seen(p)})
 	}
 	if len(peers) == 0 {
 		return a.print(peers, "there is no other member to ask")

@@ -38,7 +38,7 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 	switch feed := c.String("feed"); feed {
 	case "", feedAuto:
 	case feedOff:
-		cfg.NoFeed = true
+		cfg.NoCopy = true
 	default:
 		errs = append(errs, fmt.Errorf("--feed %q is not auto or off", feed))
 	}
@@ -53,7 +53,7 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 	}
 	access, err := a.access(c, cfg.Etcd)
 	errs = append(errs, err)
-	cfg.Commands.Access, cfg.Admit = access, access.Connect
+	cfg.Commands.Access, cfg.Connect = access, access.Connect
 	if err := errors.Join(errs...); err != nil {
 		return usage(err)
 	}

@@ -46,7 +46,7 @@ func (a *app) runMembers(c *cli.Context) error {
 	}
 	report, err := drift.Compare(c.Context, drift.Options{
 		Finder:    &peerset.Finder{Options: cfg.Discovery, Etcd: cfg.Etcd, Log: a.log, OnWait: a.progress.Show},
-		Endpoints: endpoints(c), Connect: cfg.Admit, Commands: cfg.Commands, Timeout: cfg.Timeout,
+		Endpoints: endpoints(c), Connect: cfg.Connect, Commands: cfg.Commands, Timeout: cfg.Timeout,
 	})
 	a.progress.Clear()
 	if err != nil {
@@ -68,7 +68,7 @@ func (a *app) printMembers(r *drift.Report) error {
 		if m.Version != "" {
 			db, applied = fmt.Sprintf("%.1f MB", float64(m.DBSize)/1e6), strconv.FormatUint(m.Applied, 10)
 		}
-		t.row(m.Name, string(m.Standing), cmp.Or(strings.Join(m.RecordURLs, ","), "-"), cmp.Or(m.ID, "-"), cmp.Or(strings.Join(m.PeerURLs, ","), "-"),
+		t.row(m.Name, string(m.State), cmp.Or(strings.Join(m.RecordURLs, ","), "-"), cmp.Or(m.ID, "-"), cmp.Or(strings.Join(m.PeerURLs, ","), "-"),
 			cmp.Or(m.Role, "-"), cmp.Or(m.Version, "-"), db, applied)
 	}
 	if err := t.print(); err != nil {

@@ -39,8 +39,8 @@ func (a *app) runRebirth(c *cli.Context) error {
 		}
 		r.EtcdVersion = a.etcdVersion(c.Context, r.EtcdPath)
 	}
-	var remains recovery.Remains
-	r.OnSurvey = func(left recovery.Remains) {
+	var remains recovery.Survey
+	r.OnSurvey = func(left recovery.Survey) {
 		a.progress.Clear()
 		if remains = left; !a.asJSON {
 			a.printRemains(&left)
@@ -57,9 +57,9 @@ func (a *app) runRebirth(c *cli.Context) error {
 	}
 	if a.asJSON {
 		return a.printJSON(struct {
-			Remains  recovery.Remains `json:"remains"`
-			Result   *agent.Result    `json:"result,omitempty"`
-			Commands []string         `json:"commands"`
+			Remains  recovery.Survey `json:"remains"`
+			Result   *agent.Result   `json:"result,omitempty"`
+			Commands []string        `json:"commands"`
 		}{remains, result, next})
 	}
 	if result != nil {
@@ -89,11 +89,11 @@ func parseAtLeast(text string) (p seed.Past, err error) {
 
 // confirmation is the command that names the old cluster; none if there is no single cluster to
 // continue from, or if it still has its quorum.
-func (a *app) confirmation(r *recovery.Remains) []string {
+func (a *app) confirmation(r *recovery.Survey) []string {
 	if r.Newest == "" || r.Whole && r.Found > r.Voters/2 {
 		return nil
 	}
-	i := slices.IndexFunc(r.Members, func(m recovery.Remain) bool { return m.Name == r.Newest })
+	i := slices.IndexFunc(r.Members, func(m recovery.Disk) bool { return m.Name == r.Newest })
 	var line []string
 	for _, word := range a.words() {
 		if name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "="); name != "dry-run" {
@@ -105,7 +105,7 @@ func (a *app) confirmation(r *recovery.Remains) []string {
 }
 
 // printRemains says what data each member has, and what cannot be known.
-func (a *app) printRemains(r *recovery.Remains) {
+func (a *app) printRemains(r *recovery.Survey) {
 	t := a.table()
 	for _, m := range r.Members {
 		text := cmp.Or(m.Unknown, "no data")

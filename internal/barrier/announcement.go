@@ -41,7 +41,7 @@ func (b *Barrier) announcement() announcement {
 
 // key is a short hash of a proposal, so that a peer can tell a new proposal from the one that
 // it knows.
-func key(p []Seat) string {
+func key(p []ProposalEntry) string {
 	if p == nil {
 		return "-"
 	}

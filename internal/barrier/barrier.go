@@ -26,17 +26,17 @@ type Config struct {
 	TLS    peertls.Config
 	Dial   DialFunc // nil: the system's resolver and dialer
 	Bind   BindFunc // nil: this host's addresses
-	// Mute makes other agents get 503 instead of this agent's state. A node that joins a running
+	// Joining makes other agents get 503 instead of this agent's state. A node that joins a running
 	// cluster sets it, because its peers get their information from etcd.
-	Mute bool
+	Joining bool
 	// Callers are the requests that an earlier Barrier of this process has got at the same URL.
 	Callers []Caller
 	// Snapshot opens the snapshot for the other members; nil if this node has none for them.
 	// An error reports that it is not ready yet.
 	Snapshot func() (*os.File, error)
-	// Still reports whether the directory is unchanged since the last step. It is called
+	// Unchanged reports whether the directory is unchanged since the last step. It is called
 	// before each answer; once it returns false, peers get no answer until the next step.
-	Still func() bool
+	Unchanged func() bool
 	// Clock is the time since boot, including the time that the machine slept.
 	Clock func() time.Duration
 	Log   *zap.Logger
@@ -80,9 +80,9 @@ func New(cfg Config) (*Barrier, error) {
 	}
 	b := &Barrier{
 		prober: prober{client: client{checker: m, dial: cfg.Dial}, selfWait: RoundTime},
-		log:    cfg.Log, unchanged: cfg.Still, clock: cfg.Clock,
+		log:    cfg.Log, unchanged: cfg.Unchanged, clock: cfg.Clock,
 		acting: make(chan struct{}, 1), wake: make(chan struct{}, 1), wakeLimit: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
-		joining: cfg.Mute, raftClients: make(raftClients),
+		joining: cfg.Joining, raftClients: make(raftClients),
 		announced: make(map[string]announcement), lastRequest: make(map[string]time.Duration),
 		firstRequest: make(map[string]time.Duration),
 		refused:      make(map[string]refusal), informed: make(map[string]bool),
@@ -111,7 +111,7 @@ func New(cfg Config) (*Barrier, error) {
 }
 
 // Open makes a Barrier that answers its peers from now on. If a listen address is in use or
-// missing, the error is a *TakenError.
+// missing, the error is a *ListenError.
 func Open(ctx context.Context, cfg Config) (*Barrier, error) {
 	b, err := New(cfg)
 	if err != nil {
@@ -138,12 +138,12 @@ func (b *Barrier) Round(ctx context.Context) View {
 	default:
 	}
 	b.began, b.probing = b.clock(), true
-	var own *Sighting
+	var own *ProbeResult
 	counts := selfProbeInterval
 	if b.prober.missedSelf {
 		counts = selfRetryInterval
 	}
-	if !b.machine.AsksOwn() && b.began-b.probedSelf < counts {
+	if !b.machine.ProbesSelf() && b.began-b.probedSelf < counts {
 		last := b.machine.self
 		own = &last
 	} else {
@@ -183,20 +183,20 @@ func (b *Barrier) view() View {
 	v := b.machine.View()
 	for i := range v.Peers {
 		at, lastRequest := b.lastRequest[v.Peers[i].Member.ID]
-		v.Peers[i].Heard = lastRequest && b.clock()-at < contactWindow
+		v.Peers[i].Contacted = lastRequest && b.clock()-at < contactWindow
 		v.Peers[i].Answered = b.answered[v.Peers[i].Member.ID]
 		if r, ok := b.refused[v.Peers[i].Member.ID]; ok && b.clock()-r.at < contactWindow {
 			v.Peers[i].Refused, v.Peers[i].RefusedCause = r.reason, r.cause
-			v.Peers[i].Heard = true
+			v.Peers[i].Contacted = true
 		}
 		first, firstRequest := b.firstRequest[v.Peers[i].Member.ID]
-		v.Peers[i].Called = v.Peers[i].Now == Silent && lastRequest && b.clock()-at < oneWayWindow && firstRequest && first < b.began
+		v.Peers[i].OneWay = v.Peers[i].Status == Unreachable && lastRequest && b.clock()-at < oneWayWindow && firstRequest && first < b.began
 	}
 	return v
 }
 
-// Tell changes the description of the data with which this agent's plan begins.
-func (b *Barrier) Tell(content string) {
+// SetContent changes the description of the data with which this agent's plan begins.
+func (b *Barrier) SetContent(content string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.machine.Plan.Content = content

@@ -26,7 +26,7 @@ func TestBarrierStates(t *testing.T) {
 	if got := statuses(a.Round(t.Context())); got != "silent, silent" {
 		t.Errorf("alone: %s", got)
 	}
-	if got := selfStatus(t, a); got != Mine {
+	if got := selfStatus(t, a); got != ThisRun {
 		t.Errorf("my own URL: %s", got)
 	}
 	b, c := startAt(t, urls, 1, peertls.Config{}), startAt(t, urls, 2, peertls.Config{})
@@ -38,7 +38,7 @@ func TestBarrierStates(t *testing.T) {
 	commit(b)
 	b.Round(t.Context())
 	select {
-	case <-a.News():
+	case <-a.Wakeups():
 	case <-time.After(time.Second):
 		t.Error("a call with news did not wake the peer")
 	}
@@ -47,7 +47,7 @@ func TestBarrierStates(t *testing.T) {
 	}
 	b.Released()
 	done := make(chan struct{})
-	go func() { defer close(done); b.Farewell(t.Context(), 10*time.Second) }()
+	go func() { defer close(done); b.Linger(t.Context(), 10*time.Second) }()
 	a.Round(t.Context())
 	select {
 	case <-done:
@@ -88,7 +88,7 @@ func TestBarrierBootstrap(t *testing.T) {
 	for _, b := range all {
 		v := b.Round(t.Context())
 		for i := range v.Peers {
-			if !v.Peers[i].Bound {
+			if !v.Peers[i].Committed {
 				t.Errorf("%s is not bound", v.Peers[i].Member.Name)
 			}
 		}
@@ -292,7 +292,7 @@ func TestOwnURL(t *testing.T) {
 	} {
 		own.Store(0)
 		tt.first()
-		if v := a.Round(t.Context()); own.Load() != tt.want || v.Self != Mine {
+		if v := a.Round(t.Context()); own.Load() != tt.want || v.Self != ThisRun {
 			t.Errorf("%s: asked %d times, want %d; %v", tt.name, own.Load(), tt.want, v.Self)
 		}
 	}
@@ -330,7 +330,7 @@ func TestSlowTLS(t *testing.T) {
 		t.Errorf("the first round: %s, %s", statuses(v), v.Peers[0].Last.Detail)
 	}
 	select {
-	case <-a.News():
+	case <-a.Wakeups():
 	case <-time.After(5 * time.Second):
 		t.Error("nobody says that TLS is agreed")
 	}
@@ -417,8 +417,8 @@ func TestCommittedPeerIsRemembered(t *testing.T) {
 	commit(a)
 	a.Round(t.Context())
 	closeIt(t, c)
-	if v := a.Round(t.Context()); v.Peers[1].Now != Silent || !v.Peers[1].Bound {
-		t.Errorf("c is %v, bound: %t", v.Peers[1].Now, v.Peers[1].Bound)
+	if v := a.Round(t.Context()); v.Peers[1].Status != Unreachable || !v.Peers[1].Committed {
+		t.Errorf("c is %v, bound: %t", v.Peers[1].Status, v.Peers[1].Committed)
 	}
 	woken(a)
 	commit(b)
@@ -459,9 +459,9 @@ func TestLinger(t *testing.T) {
 	a.Released()
 	woken(b)
 	done := make(chan struct{})
-	go func() { defer close(done); a.Farewell(t.Context(), time.Minute) }()
+	go func() { defer close(done); a.Linger(t.Context(), time.Minute) }()
 	select {
-	case <-b.News():
+	case <-b.Wakeups():
 		b.Round(t.Context())
 	case <-time.After(10 * time.Second):
 		t.Error("b is not called")
@@ -488,7 +488,7 @@ func TestLingerReleased(t *testing.T) {
 		t.Error("a member is called")
 		return nil, net.ErrClosed
 	}
-	a.Farewell(t.Context(), time.Minute)
+	a.Linger(t.Context(), time.Minute)
 }
 
 // TestLingerPrepared: a peer that is only prepared must still learn that this agent is committed;
@@ -501,12 +501,12 @@ func TestLingerPrepared(t *testing.T) {
 	a.Round(t.Context())
 	a.Released()
 	start := time.Now()
-	a.Farewell(t.Context(), 100*time.Millisecond)
+	a.Linger(t.Context(), 100*time.Millisecond)
 	if took := time.Since(start); took < 100*time.Millisecond || took > 5*time.Second {
 		t.Errorf("it left after %v", took)
 	}
 	done := make(chan struct{})
-	go func() { defer close(done); a.Farewell(t.Context(), time.Minute) }()
+	go func() { defer close(done); a.Linger(t.Context(), time.Minute) }()
 	b.Round(t.Context())
 	select {
 	case <-done:
@@ -563,8 +563,8 @@ func TestLevels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	agent := func(s State, proposal ...Seat) peerState {
-		return peerState{last: Sighting{Kind: Agent, key: key(proposal), Answer: Answer{State: s, Proposal: proposal}}}
+	agent := func(s State, proposal ...ProposalEntry) peerState {
+		return peerState{last: ProbeResult{Kind: Agent, key: key(proposal), Answer: Answer{State: s, Proposal: proposal}}}
 	}
 	for _, tt := range []struct {
 		name string
@@ -572,13 +572,13 @@ func TestLevels(t *testing.T) {
 		want int
 	}{
 		{"silent", peerState{}, 0},
-		{"garbage", peerState{last: Sighting{Kind: Garbage}}, 0},
+		{"garbage", peerState{last: ProbeResult{Kind: Garbage}}, 0},
 		{"waiting", agent(Waiting), 1},
 		{"prepared", agent(Prepared), 2},
-		{"with a proposal", agent(Prepared, Seat{}), 3},
+		{"with a proposal", agent(Prepared, ProposalEntry{}), 3},
 		{"committed", agent(Committed), 4},
 		{"released", agent(Released), 5},
-		{"an etcd", peerState{last: Sighting{Kind: Etcd}}, 5},
+		{"an etcd", peerState{last: ProbeResult{Kind: Etcd}}, 5},
 		{"bound, and silent now", peerState{committed: true}, 5},
 		{"left out", peerState{member: Member{Name: "gone"}}, 5},
 	} {
@@ -590,12 +590,12 @@ func TestLevels(t *testing.T) {
 
 // TestKey: a request distinguishes two proposals by every part of them.
 func TestKey(t *testing.T) {
-	base := []Seat{{roster.Seat{Member: "a0", Disk: diskAt("a0")}, "n0"}, {roster.Seat{Member: "a1", Disk: diskAt("a1")}, "n1"}}
+	base := []ProposalEntry{{roster.Seat{Member: "a0", Disk: diskAt("a0")}, "n0"}, {roster.Seat{Member: "a1", Disk: diskAt("a1")}, "n1"}}
 	keys := map[string]bool{key(nil): true, key(base): true, key(base[:1]): true}
-	for _, change := range []func(*Seat){
-		func(s *Seat) { s.Member = "a2" },
-		func(s *Seat) { s.Disk = diskAt("a2") },
-		func(s *Seat) { s.Nonce = "n2" },
+	for _, change := range []func(*ProposalEntry){
+		func(s *ProposalEntry) { s.Member = "a2" },
+		func(s *ProposalEntry) { s.Disk = diskAt("a2") },
+		func(s *ProposalEntry) { s.Nonce = "n2" },
 	} {
 		p := slices.Clone(base)
 		change(&p[1])
@@ -665,7 +665,7 @@ func TestBarrierAct(t *testing.T) {
 func TestDirectoryChanged(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	var changed atomic.Bool
-	a := openAt(t, Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Still: func() bool { return !changed.Load() }})
+	a := openAt(t, Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Unchanged: func() bool { return !changed.Load() }})
 	if status, _ := ask(t, urls[0]); status != http.StatusOK || woken(a) {
 		t.Fatalf("status %d while nothing has changed", status)
 	}
@@ -705,17 +705,17 @@ func TestOneWayConnection(t *testing.T) {
 	b := startAt(t, urls, 1, peertls.Config{})
 	announced := func() bool {
 		v := a.Round(t.Context())
-		if v.Peers[1].Called {
+		if v.Peers[1].OneWay {
 			t.Error("c has never called")
 		}
-		return v.Peers[0].Called
+		return v.Peers[0].OneWay
 	}
 	blocked.Store(true)
 	if announced() {
 		t.Error("b has not called yet")
 	}
 	b.Round(t.Context())
-	if v := a.View(); v.Peers[0].Called {
+	if v := a.View(); v.Peers[0].OneWay {
 		t.Error("b was not dialled since it has called")
 	}
 	now.Add(int64(time.Second))
@@ -753,7 +753,7 @@ func TestHairpin(t *testing.T) {
 	if took := time.Since(start); took > RoundTime/2 {
 		t.Errorf("the round took %v", took)
 	}
-	if got := statuses(v); got != "waiting" || v.Self != Silent || v.SelfLast.Detail == "" || !v.Fresh {
+	if got := statuses(v); got != "waiting" || v.Self != Unreachable || v.SelfLast.Detail == "" || !v.Fresh {
 		t.Errorf("%s, fresh: %t, own URL: %+v", got, v.Fresh, v.SelfLast)
 	}
 }
@@ -773,7 +773,7 @@ func TestDistantOwnURL(t *testing.T) {
 		},
 	})
 	for range 10 {
-		if a.Round(t.Context()).Self == Mine {
+		if a.Round(t.Context()).Self == ThisRun {
 			return
 		}
 		now.Add(int64(selfRetryInterval))
@@ -814,7 +814,7 @@ func TestBarrierDuplicate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := selfStatus(t, other); got != Double {
+	if got := selfStatus(t, other); got != Duplicate {
 		t.Errorf("another run at my URL: %v", got)
 	}
 }
@@ -849,7 +849,7 @@ func TestNewWaitsForOwnURL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := b.Round(t.Context()).Self; got != Double {
+	if got := b.Round(t.Context()).Self; got != Duplicate {
 		t.Errorf("at my own URL, slow: %v", got)
 	}
 }
@@ -871,7 +871,7 @@ func TestSlowSelf(t *testing.T) {
 	}
 	urls := []string{etcd(3 * selfWaitShort), etcd(0)}
 	b := openAt(t, Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{freeURLs(t, "http", 1)[0]}})
-	if selfStatus(t, b) == Silent || b.View().SelfLast.Kind != Etcd {
+	if selfStatus(t, b) == Unreachable || b.View().SelfLast.Kind != Etcd {
 		t.Errorf("at my own URL: %v", b.View().Self)
 	}
 }
@@ -926,11 +926,11 @@ func TestUnexpectedResponses(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		h      http.HandlerFunc
-		want   Standing
+		want   PeerStatus
 		detail string
 	}{
 		{"an agent", ok(member("a1")), IsCommitted, ""},
-		{"another member's agent", ok(member("a0")), Astray, ""},
+		{"another member's agent", ok(member("a0")), WrongMember, ""},
 		{"a web server", ok("<html>hello</html>"), Unknown, "not an agent's JSON"},
 		{"a newer agent", ok(`{"format":9}`), Unknown, "same version"},
 		{"an agent of the first edition", ok(`{"format":1,"digest":"d","clusterID":"c1","memberID":"a1","nonce":"n","state":"committed"}`), Unknown, "same version"},
@@ -940,14 +940,14 @@ func TestUnexpectedResponses(t *testing.T) {
 		{"a redirect to an agent", func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "http://127.0.0.1:1/", http.StatusFound)
 		}, Unknown, "HTTP 302"},
-		{"busy", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, Silent, "busy"},
-		{"hangs up", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, Silent, "closed the connection"},
+		{"busy", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, Unreachable, "busy"},
+		{"hangs up", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, Unreachable, "closed the connection"},
 		{"etcd of mine", etcd("00000000000000c1", `[{"id":160,"name":"m0","peerURLs":[]}]`), Unstarted, ""},
 		{"etcd of mine that has run as me", etcd("c1", `[{"id":160,"name":"m0","peerURLs":[],"clientURLs":["http://192.0.2.1:2379"]}]`), Started, ""},
 		{"etcd of mine without me", etcd("c1", `[{"id":161,"name":"m1","peerURLs":[],"clientURLs":["http://192.0.2.1:2379"]}]`), Removed, ""},
-		{"etcd of mine that lists nobody", etcd("c1", `[]`), Vague, ""},
-		{"etcd of mine, null", etcd("c1", `null`), Vague, ""},
-		{"etcd of others", etcd("c9", `[]`), Runs, ""},
+		{"etcd of mine that lists nobody", etcd("c1", `[]`), Inconclusive, ""},
+		{"etcd of mine, null", etcd("c1", `null`), Inconclusive, ""},
+		{"etcd of others", etcd("c9", `[]`), OtherCluster, ""},
 		{"no cluster ID", etcd("", `[]`), Unknown, "no cluster ID"},
 		{"cluster ID 0", etcd("0", `[]`), Unknown, "no cluster ID"},
 		{"a cluster ID of nonsense", etcd("zz", `[]`), Unknown, "no cluster ID"},
@@ -960,8 +960,8 @@ func TestUnexpectedResponses(t *testing.T) {
 			b := startAt(t, urls, 0, peertls.Config{})
 			b.machine.State, b.machine.ClusterID = Committed, "c1"
 			v := b.Round(t.Context())
-			if p := v.Peers[0]; p.Now != tt.want || !strings.Contains(p.Last.Detail, tt.detail) {
-				t.Errorf("got %v (%s), want %v (%s)", p.Now, p.Last.Detail, tt.want, tt.detail)
+			if p := v.Peers[0]; p.Status != tt.want || !strings.Contains(p.Last.Detail, tt.detail) {
+				t.Errorf("got %v (%s), want %v (%s)", p.Status, p.Last.Detail, tt.want, tt.detail)
 			}
 		})
 	}
@@ -976,8 +976,8 @@ func TestRoundIsBounded(t *testing.T) {
 	b := startAt(t, append(freeURLs(t, "http", 1), "http://"+l.Addr().String()), 0, peertls.Config{})
 	start := time.Now()
 	v := b.Round(t.Context())
-	if took := time.Since(start); took > RoundTime+time.Second || v.Peers[0].Now != Silent {
-		t.Errorf("%v after %v", v.Peers[0].Now, took)
+	if took := time.Since(start); took > RoundTime+time.Second || v.Peers[0].Status != Unreachable {
+		t.Errorf("%v after %v", v.Peers[0].Status, took)
 	}
 	if !strings.Contains(v.Peers[0].Last.Detail, "no answer") {
 		t.Errorf("detail: %s", v.Peers[0].Last.Detail)

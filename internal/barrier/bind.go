@@ -25,10 +25,10 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 	}
 	l, err := listen(ctx, "tcp", u.Addr())
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, &TakenError{Addr: u.Addr(), By: identifyListener(ctx, u, m), Err: err}
+		return nil, &ListenError{Addr: u.Addr(), By: identifyListener(ctx, u, m), Err: err}
 	}
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return nil, &TakenError{Addr: u.Addr(), Err: err}
+		return nil, &ListenError{Addr: u.Addr(), Err: err}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listen for peers on %s: %w", u.Addr(), err)
@@ -36,17 +36,17 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 	return l, nil
 }
 
-// TakenError reports that a listen address cannot be used now: another process uses it, or this
+// ListenError reports that a listen address cannot be used now: another process uses it, or this
 // host does not have it yet. Both can pass.
-type TakenError struct {
+type ListenError struct {
 	Addr string
 	// By names that process, if it is known.
-	By Sighting
+	By ProbeResult
 	// Err is the cause.
 	Err error
 }
 
-func (e *TakenError) Error() string {
+func (e *ListenError) Error() string {
 	switch e.By.Kind {
 	case Etcd:
 		return fmt.Sprintf("etcd already runs here: the listen address %s belongs to an etcd %s of cluster %s",
@@ -62,14 +62,14 @@ func (e *TakenError) Error() string {
 	return "the listen address " + e.Addr + " is in use by another program (ss -ltnp shows which)"
 }
 
-func (e *TakenError) Unwrap() error { return e.Err }
+func (e *ListenError) Unwrap() error { return e.Err }
 
 // Absent reports whether this host does not have the address: an interface that comes up late,
 // or a virtual address that another host still has.
-func (e *TakenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVAIL) }
+func (e *ListenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVAIL) }
 
 // identifyListener asks the process that has the address which could not be bound.
-func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) Sighting {
+func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) ProbeResult {
 	if ip := net.ParseIP(u.Host); u.Host == "" || ip != nil && ip.IsUnspecified() {
 		u.Host = "localhost"
 	}

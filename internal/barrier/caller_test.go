@@ -83,14 +83,14 @@ func TestRefusals(t *testing.T) {
 			mine := judge.Round(t.Context()).Peers[0]
 			theirs := judged.Round(t.Context()).Peers[0]
 			again := judge.View().Peers[0]
-			if tt.seen == "" && (mine.Now != IsWaiting || mine.Last.Trust != Trusted) || tt.seen != "" && (mine.Now != Silent || mine.Last.Trust != BadCert || mine.Word() != "bad certificate" || !strings.Contains(mine.Last.Detail, tt.seen)) {
-				t.Errorf("dialled, it is %s: %s", mine.Word(), mine.Last.Detail)
+			if tt.seen == "" && (mine.Status != IsWaiting || mine.Last.Trust != Trusted) || tt.seen != "" && (mine.Status != Unreachable || mine.Last.Trust != BadCert || mine.Summary() != "bad certificate" || !strings.Contains(mine.Last.Detail, tt.seen)) {
+				t.Errorf("dialled, it is %s: %s", mine.Summary(), mine.Last.Detail)
 			}
 			if tt.informed == "" && (theirs.Last.Trust == RefusesMine || again.Refused != "") {
 				t.Errorf("its calls are refused: %s, %s", theirs.Last.Detail, again.Refused)
 			}
-			if tt.informed != "" && (theirs.Now != Silent || theirs.Last.Trust != RefusesMine || !strings.Contains(theirs.Last.Detail, tt.informed) || !strings.Contains(again.Refused, tt.informed)) {
-				t.Errorf("its calls: %s: %s; here: %s", theirs.Word(), theirs.Last.Detail, again.Refused)
+			if tt.informed != "" && (theirs.Status != Unreachable || theirs.Last.Trust != RefusesMine || !strings.Contains(theirs.Last.Detail, tt.informed) || !strings.Contains(again.Refused, tt.informed)) {
+				t.Errorf("its calls: %s: %s; here: %s", theirs.Summary(), theirs.Last.Detail, again.Refused)
 			}
 		})
 	}
@@ -124,8 +124,8 @@ func TestCommonTLS(t *testing.T) {
 			me := startAt(t, urls, 0, here)
 			startAt(t, urls, 1, there)
 			p := me.Round(t.Context()).Peers[0]
-			if p.Last.Trust != tt.want || (p.Now == Silent) != (tt.want != Trusted) || (p.Word() == "no TLS in common") != (tt.want == NoCommonTLS) {
-				t.Errorf("%s: %s", p.Word(), p.Last.Detail)
+			if p.Last.Trust != tt.want || (p.Status == Unreachable) != (tt.want != Trusted) || (p.Summary() == "no TLS in common") != (tt.want == NoCommonTLS) {
+				t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
 			}
 		})
 	}
@@ -151,7 +151,7 @@ func TestFilesWin(t *testing.T) {
 	me := startAt(t, urls, 0, both)
 	startAt(t, urls, 1, elsewhere)
 	if p := me.Round(t.Context()).Peers[0]; p.Last.Trust != BadCert || !slices.ContainsFunc(p.Last.Certs, func(f string) bool { return strings.Contains(f, "does not cover 127.0.0.1") }) {
-		t.Errorf("%s: %s", p.Word(), p.Last.Detail)
+		t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
 	}
 }
 
@@ -166,8 +166,8 @@ func TestCheckedOnce(t *testing.T) {
 	peer := startAt(t, urls, 1, ca.Issue("peer", certtest.Loopback()))
 	want := func(trust Trust) {
 		t.Helper()
-		if p := peer.Round(t.Context()).Peers[0]; p.Last.Trust != trust || p.Now.Agrees() != (trust == Trusted) {
-			t.Errorf("%s: %s", p.Word(), p.Last.Detail)
+		if p := peer.Round(t.Context()).Peers[0]; p.Last.Trust != trust || p.Status.Agrees() != (trust == Trusted) {
+			t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
 		}
 	}
 	want(Trusted)

@@ -56,7 +56,7 @@ type exchangeError struct{ error }
 func (e *exchangeError) Unwrap() error { return e.error }
 
 // fail records the error that kept a probe from getting an answer.
-func (s *Sighting) fail(err error) {
+func (s *ProbeResult) fail(err error) {
 	s.Kind, s.Cause, s.Detail = NoAnswer, CauseOther, sanitize(err.Error())
 	var (
 		cert      *peertls.CertError

@@ -51,15 +51,15 @@ func TestMovedPeer(t *testing.T) {
 			case "connection too old":
 				now.Add(int64(RoundTime))
 			}
-			if p := a.Round(t.Context()).Peers[0]; p.Now != IsPrepared || "http://"+p.Last.Addr != urls[2] {
-				t.Errorf("after the move: %s at %s", p.Now, p.Last.Addr)
+			if p := a.Round(t.Context()).Peers[0]; p.Status != IsPrepared || "http://"+p.Last.Addr != urls[2] {
+				t.Errorf("after the move: %s at %s", p.Status, p.Last.Addr)
 			}
 		})
 	}
 }
 
 // probeOnce probes a URL from an agent that does not listen.
-func probeOnce(t *testing.T, url string, config peertls.Config) Sighting {
+func probeOnce(t *testing.T, url string, config peertls.Config) ProbeResult {
 	t.Helper()
 	b, err := New(Config{Start: Start{Plan: planAt([]string{url}, 0)}, TLS: config})
 	if err != nil {
@@ -123,7 +123,7 @@ func TestConnectionCauses(t *testing.T) {
 
 // TestCauseIgnoresText checks that a host name cannot make a DNS error look like a TLS failure.
 func TestCauseIgnoresText(t *testing.T) {
-	var s Sighting
+	var s ProbeResult
 	s.fail(&net.OpError{Op: "dial", Err: &net.DNSError{Name: "etcd-tls", Err: "no such host"}})
 	if s.Cause != CauseDNS || s.Trust != Trusted {
 		t.Errorf("cause %d, trust %d: %s", s.Cause, s.Trust, s.Detail)

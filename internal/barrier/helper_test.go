@@ -124,10 +124,10 @@ func startAt(t *testing.T, urls []string, self int, tls peertls.Config) *Barrier
 
 // selfStatus is what a barrier sees at its own URL: on a busy machine that may take longer than
 // one round waits for it.
-func selfStatus(t *testing.T, b *Barrier) (seen Standing) {
+func selfStatus(t *testing.T, b *Barrier) (seen PeerStatus) {
 	t.Helper()
 	for range 50 {
-		if seen = b.Round(t.Context()).Self; seen != Silent {
+		if seen = b.Round(t.Context()).Self; seen != Unreachable {
 			break
 		}
 	}
@@ -160,7 +160,7 @@ func announcementOf(b *Barrier) announcement {
 func statuses(v View) string {
 	var out []string
 	for i := range v.Peers {
-		out = append(out, v.Peers[i].Now.String())
+		out = append(out, v.Peers[i].Status.String())
 	}
 	return strings.Join(out, ", ")
 }

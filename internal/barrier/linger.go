@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Farewell keeps answering until each peer that waits for this agent has asked it since it is
+// Linger keeps answering until each peer that waits for this agent has asked it since it is
 // committed, or until limit has passed. The peers only need to know that it is committed, and
 // they remember it. A peer that misses this finds etcd running, which reports the same. If a peer
 // may have missed it, a last round finds out who is still there.
-func (b *Barrier) Farewell(ctx context.Context, limit time.Duration) {
+func (b *Barrier) Linger(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	soon, stop := context.WithTimeout(ctx, lingerGrace)
@@ -39,8 +39,8 @@ func (b *Barrier) allInformed() (informed, unreachable bool) {
 	defer b.mu.Unlock()
 	informed = true
 	for _, p := range b.machine.View().Peers {
-		informed = informed && (b.informed[p.Member.ID] || p.Now != IsWaiting && p.Now != IsPrepared && p.Now != IsCommitted)
-		unreachable = unreachable || p.Now == Silent && !p.LeftOut && !b.informed[p.Member.ID]
+		informed = informed && (b.informed[p.Member.ID] || p.Status != IsWaiting && p.Status != IsPrepared && p.Status != IsCommitted)
+		unreachable = unreachable || p.Status == Unreachable && !p.LeftOut && !b.informed[p.Member.ID]
 	}
 	return informed, unreachable
 }

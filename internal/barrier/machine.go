@@ -32,9 +32,9 @@ type Start struct {
 	// Withdrawn are the clusters whose seed was withdrawn on this disk. This run only reports
 	// them: other members need them to take theirs back.
 	Withdrawn []string
-	// Past is what this disk has of a cluster that a recovery restores. This run only reports
+	// LogPosition is what this disk has of a cluster that a recovery restores. This run only reports
 	// it.
-	Past *Past
+	LogPosition *LogPosition
 }
 
 // Machine has what an agent knows. It is a value: no method changes its receiver. It does no
@@ -43,7 +43,7 @@ type Machine struct {
 	Start
 	fresh bool // there was a round since the last change of state or plan
 	peers []peerState
-	self  Sighting
+	self  ProbeResult
 	// proposed is the last complete proposal. By it, an etcd of that bootstrap is recognised when
 	// its agent is gone.
 	proposed roster.Roster
@@ -51,7 +51,7 @@ type Machine struct {
 
 type peerState struct {
 	member    Member
-	last      Sighting
+	last      ProbeResult
 	committed bool
 	list      string        // what an etcd of this agent's cluster lists
 	since     time.Duration // when that list was first seen
@@ -70,10 +70,10 @@ func NewMachine(s Start) Machine {
 // Replan sets another plan. Everything known about the peers belonged to the old one and is
 // dropped.
 func (m Machine) Replan(plan Plan) Machine {
-	m.Plan, m.fresh, m.self, m.proposed = plan, false, Sighting{}, nil
+	m.Plan, m.fresh, m.self, m.proposed = plan, false, ProbeResult{}, nil
 	m.peers = nil
 	for _, p := range plan.Others() {
-		m.peers = append(m.peers, peerState{member: p, last: Sighting{Peer: p.ID}})
+		m.peers = append(m.peers, peerState{member: p, last: ProbeResult{Peer: p.ID}})
 	}
 	return m
 }
@@ -122,7 +122,7 @@ func (m Machine) Observe(r Round, now time.Duration) Machine {
 	return m
 }
 
-func (m Machine) observe(k *peerState, s *Sighting, now, took time.Duration) {
+func (m Machine) observe(k *peerState, s *ProbeResult, now, took time.Duration) {
 	k.last = *s
 	k.committed = k.committed || m.provesCommitted(s)
 	list := ""
@@ -139,7 +139,7 @@ func (m Machine) observe(k *peerState, s *Sighting, now, took time.Duration) {
 func (m Machine) committed() bool { return m.State == Committed || m.State == Released }
 
 // provesCommitted reports whether a probe result proves that the member's disk is committed to this agent's roster.
-func (m Machine) provesCommitted(s *Sighting) bool {
+func (m Machine) provesCommitted(s *ProbeResult) bool {
 	if !m.committed() || m.Roster == nil {
 		return false
 	}
@@ -171,7 +171,7 @@ func listKey(list []Member) string {
 }
 
 // status returns what a probe result of a member means.
-func (m Machine) status(s *Sighting) Standing {
+func (m Machine) status(s *ProbeResult) PeerStatus {
 	switch s.Kind {
 	case Agent:
 		return m.agent(s.Peer, &s.Answer)
@@ -181,15 +181,15 @@ func (m Machine) status(s *Sighting) Standing {
 		return Unknown
 	case NoAnswer:
 	}
-	return Silent
+	return Unreachable
 }
 
-func (m Machine) agent(asked string, a *Answer) Standing {
+func (m Machine) agent(asked string, a *Answer) PeerStatus {
 	switch {
 	case a.MemberID != asked && !m.otherID(asked, a):
-		return Astray
+		return WrongMember
 	case a.Digest != m.Plan.Digest:
-		return Differs
+		return OtherPlan
 	case a.State == Waiting:
 		return IsWaiting
 	case a.State == Prepared:
@@ -214,9 +214,9 @@ func (m Machine) otherID(asked string, a *Answer) bool {
 }
 
 // etcd uses positive evidence only: a member that is listed as not started may still have run.
-func (m Machine) etcd(s *Sighting) Standing {
+func (m Machine) etcd(s *ProbeResult) PeerStatus {
 	if !m.committed() || s.ClusterID != m.ClusterID {
-		return Runs
+		return OtherCluster
 	}
 	published, listed := false, false
 	for _, l := range s.Members {
@@ -235,45 +235,45 @@ func (m Machine) etcd(s *Sighting) Standing {
 	case published:
 		return Removed
 	}
-	return Vague
+	return Inconclusive
 }
 
 // own returns what answers at this member's own URL. It is only for messages: the proposals of the others
 // prove that they reach me there.
-func (m Machine) own() Standing {
+func (m Machine) own() PeerStatus {
 	s := &m.self
 	if s.Kind == Agent && s.Answer.MemberID == m.Plan.Self {
 		if s.Answer.Nonce == m.Nonce {
-			return Mine
+			return ThisRun
 		}
-		return Double
+		return Duplicate
 	}
 	own := *s
 	own.Peer = m.Plan.Self
 	return m.status(&own)
 }
 
-// AsksOwn reports whether each round must ask at this member's own URL. Before the release, this
+// ProbesSelf reports whether each round must ask at this member's own URL. Before the release, this
 // is not needed while this run answers there, or nobody did in time: the others' proposals prove
 // who answers there. After it, a copy of the disk must not be missed. A running etcd may be this
 // very member.
-func (m Machine) AsksOwn() bool {
-	known := m.own() == Mine || m.self.Cause == CauseNotAwaited
+func (m Machine) ProbesSelf() bool {
+	known := m.own() == ThisRun || m.self.Cause == CauseNotAwaited
 	return !known || m.State == Released || slices.ContainsFunc(m.peers, func(k peerState) bool { return k.last.Kind == Etcd })
 }
 
 // proposal is the roster that this agent would commit to, with the runs: for each member that
 // is not left out, the result of dialing its URL. It is nil while one is missing.
-func (m Machine) proposal() []Seat {
+func (m Machine) proposal() []ProposalEntry {
 	if m.State != Prepared {
 		return nil
 	}
-	p := make([]Seat, 0, len(m.Plan.Members))
+	p := make([]ProposalEntry, 0, len(m.Plan.Members))
 	for _, member := range m.Plan.Members {
 		if slices.Contains(m.Without, member.Name) {
 			continue
 		}
-		entry := Seat{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
+		entry := ProposalEntry{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
 		if member.ID != m.Plan.Self {
 			entry.Disk, entry.Nonce = m.reached(member.ID)
 		}
@@ -299,9 +299,9 @@ func (m Machine) reached(id string) (disk roster.DiskID, nonce string) {
 			return a.Disk, a.Nonce
 		case IsCommitted:
 			return a.Roster.Disk(id), a.Nonce
-		case Runs:
+		case OtherCluster:
 			return m.bootstrapDisk(id, k.last.ClusterID), ""
-		case Silent, Unknown, Astray, Differs, IsWaiting, IsReleased, Vague, Unstarted, Started, Removed, Mine, Double:
+		case Unreachable, Unknown, WrongMember, OtherPlan, IsWaiting, IsReleased, Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
 		}
 	}
 	return "", ""
@@ -325,15 +325,15 @@ func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
 
 // agreed is rule 1 for one peer: it is prepared and proposes what I propose, or it is committed to
 // that.
-func (m Machine) agreed(k *peerState, p []Seat, r roster.Roster) bool {
+func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
 	switch m.status(&k.last) {
 	case IsPrepared:
 		return slices.Equal(k.last.Answer.Proposal, p)
 	case IsCommitted:
 		return k.last.Answer.Roster.Equal(r)
-	case Runs:
+	case OtherCluster:
 		return k.last.ClusterID == text(r.ClusterID(m.Plan.Digest))
-	case Silent, Unknown, Astray, Differs, IsWaiting, IsReleased, Vague, Unstarted, Started, Removed, Mine, Double:
+	case Unreachable, Unknown, WrongMember, OtherPlan, IsWaiting, IsReleased, Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
 	}
 	return false
 }
@@ -352,10 +352,10 @@ func (m Machine) View() View {
 	for i := range m.peers {
 		k := &m.peers[i]
 		v.Peers[i] = PeerView{
-			Member: k.member, Now: m.status(&k.last), LeftOut: slices.Contains(m.Without, k.member.Name),
-			Agreed: p != nil && m.agreed(k, p, v.Roster), Bound: k.committed, Firm: k.stable, Last: k.last,
+			Member: k.member, Status: m.status(&k.last), LeftOut: slices.Contains(m.Without, k.member.Name),
+			Agreed: p != nil && m.agreed(k, p, v.Roster), Committed: k.committed, StableList: k.stable, Last: k.last,
 		}
-		if v.Peers[i].Now == Runs && m.State == Prepared {
+		if v.Peers[i].Status == OtherCluster && m.State == Prepared {
 			v.Peers[i].Counted = m.bootstrapDisk(k.member.ID, k.last.ClusterID) != ""
 		}
 	}
@@ -367,7 +367,7 @@ func (m Machine) Answer() Answer {
 	a := Answer{
 		Format: Format, Digest: m.Plan.Digest, MemberID: m.Plan.Self, Nonce: m.Nonce, State: m.State,
 		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn,
-		Members: m.Plan.Members, Content: m.Plan.Content, Past: m.Past,
+		Members: m.Plan.Members, Content: m.Plan.Content, LogPosition: m.LogPosition,
 	}
 	if m.committed() {
 		a.ClusterID, a.Roster = m.ClusterID, m.Roster

@@ -33,8 +33,8 @@ func abc(a, b, c roster.DiskID) roster.Roster {
 func allThree() roster.Roster { return abc(diskA, diskB, diskC) }
 
 // proposed is a proposal of allThree with the given runs.
-func proposed(a, b, c string) []Seat {
-	return []Seat{
+func proposed(a, b, c string) []ProposalEntry {
+	return []ProposalEntry{
 		{Seat: roster.Seat{Member: "a1", Disk: diskA}, Nonce: a},
 		{Seat: roster.Seat{Member: "b1", Disk: diskB}, Nonce: b},
 		{Seat: roster.Seat{Member: "c2", Disk: diskC}, Nonce: c},
@@ -52,7 +52,7 @@ func start(state State) Start {
 	return s
 }
 
-func agentAt(id, nonce string, state State) Sighting {
+func agentAt(id, nonce string, state State) ProbeResult {
 	a := Answer{Format: Format, Digest: "d", MemberID: id, Nonce: nonce, State: state}
 	if state != Waiting {
 		a.Disk = allThree().Disk(id)
@@ -61,67 +61,67 @@ func agentAt(id, nonce string, state State) Sighting {
 		a.Roster = allThree()
 		a.ClusterID = text(a.Roster.ClusterID("d"))
 	}
-	return Sighting{Peer: id, Kind: Agent, Answer: a}
+	return ProbeResult{Peer: id, Kind: Agent, Answer: a}
 }
 
-func proposing(s Sighting, p []Seat) Sighting {
+func proposing(s ProbeResult, p []ProposalEntry) ProbeResult {
 	s.Answer.Proposal = p
 	return s
 }
 
-func committedTo(s Sighting, r roster.Roster) Sighting {
+func committedTo(s ProbeResult, r roster.Roster) ProbeResult {
 	s.Answer.Roster, s.Answer.Disk = r, r.Disk(s.Answer.MemberID)
 	return s
 }
 
 func mine() string { return text(allThree().ClusterID("d")) }
 
-func etcdAt(id, cluster string, listed ...Member) Sighting {
-	return Sighting{Peer: id, Kind: Etcd, ClusterID: cluster, Members: listed}
+func etcdAt(id, cluster string, listed ...Member) ProbeResult {
+	return ProbeResult{Peer: id, Kind: Etcd, ClusterID: cluster, Members: listed}
 }
 
-func unreachable(id string) Sighting { return Sighting{Peer: id} }
+func unreachable(id string) ProbeResult { return ProbeResult{Peer: id} }
 
-func withDigest(s Sighting, digest string) Sighting {
+func withDigest(s ProbeResult, digest string) ProbeResult {
 	s.Answer.Digest = digest
 	return s
 }
 
-func withMember(s Sighting, id string) Sighting {
+func withMember(s ProbeResult, id string) ProbeResult {
 	s.Answer.MemberID = id
 	return s
 }
 
-func round(peers ...Sighting) Round { return Round{Peers: peers} }
+func round(peers ...ProbeResult) Round { return Round{Peers: peers} }
 
 // TestStatus: what one probe result of b means for a, whose disk is committed.
 func TestStatus(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		s    Sighting
-		want Standing
+		s    ProbeResult
+		want PeerStatus
 	}{
-		{"silence", unreachable("b1"), Silent},
-		{"garbage", Sighting{Peer: "b1", Kind: Garbage}, Unknown},
+		{"silence", unreachable("b1"), Unreachable},
+		{"garbage", ProbeResult{Peer: "b1", Kind: Garbage}, Unknown},
 		{"waiting", agentAt("b1", "n", Waiting), IsWaiting},
 		{"prepared", agentAt("b1", "n", Prepared), IsPrepared},
 		{"committed", agentAt("b1", "n", Committed), IsCommitted},
 		{"released", agentAt("b1", "n", Released), IsReleased},
 		{"a state of the future", agentAt("b1", "n", "dancing"), Unknown},
-		{"another plan", withDigest(agentAt("b1", "n", Committed), "x"), Differs},
-		{"another member", withMember(agentAt("b1", "n", Committed), "c2"), Astray},
-		{"myself behind a load balancer", withMember(agentAt("b1", "me", Waiting), "a1"), Astray},
+		{"another plan", withDigest(agentAt("b1", "n", Committed), "x"), OtherPlan},
+		{"another member", withMember(agentAt("b1", "n", Committed), "c2"), WrongMember},
+		{"myself behind a load balancer", withMember(agentAt("b1", "me", Waiting), "a1"), WrongMember},
 		{"etcd before its first election", etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1"}, Member{ID: "c2"}), Unstarted},
-		{"etcd that lists nobody yet", etcdAt("b1", mine()), Vague},
+		{"etcd that lists nobody yet", etcdAt("b1", mine()), Inconclusive},
 		{"etcd, I am not started", etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1", Started: true}), Unstarted},
 		{"etcd, I am started", etcdAt("b1", mine(), Member{ID: "b1", Started: true}, Member{ID: "a1", Started: true}), Started},
 		{"etcd, I am not listed", etcdAt("b1", mine(), Member{ID: "b1", Started: true}, Member{ID: "c2"}), Removed},
-		{"etcd, I am not listed, nobody has published", etcdAt("b1", mine(), Member{ID: "b1"}), Vague},
-		{"another cluster", etcdAt("b1", "c9", Member{ID: "a1", Started: true}), Runs},
+		{"etcd, I am not listed, nobody has published", etcdAt("b1", mine(), Member{ID: "b1"}), Inconclusive},
+		{"another cluster", etcdAt("b1", "c9", Member{ID: "a1", Started: true}), OtherCluster},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := NewMachine(start(Committed)).Observe(round(tt.s, unreachable("c2")), 0)
-			if got := m.View().Peers[0].Now; got != tt.want {
+			if got := m.View().Peers[0].Status; got != tt.want {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
 		})
@@ -132,7 +132,7 @@ func TestStatus(t *testing.T) {
 func TestStatusUncommitted(t *testing.T) {
 	for _, state := range []State{Waiting, Prepared} {
 		m := NewMachine(start(state)).Observe(round(etcdAt("b1", mine(), Member{ID: "a1"}), unreachable("c2")), 0)
-		if got := m.View().Peers[0].Now; got != Runs {
+		if got := m.View().Peers[0].Status; got != OtherCluster {
 			t.Errorf("%s: %v", state, got)
 		}
 	}
@@ -142,21 +142,21 @@ func TestStatusUncommitted(t *testing.T) {
 func TestOtherToken(t *testing.T) {
 	s := withMember(withDigest(agentAt("b1", "n", Waiting), "x"), "f9")
 	s.Answer.Members = []Member{{ID: "f9", Name: "b", PeerURLs: []string{"http://192.0.2.2:2380"}}}
-	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Now; got != Differs {
+	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != OtherPlan {
 		t.Errorf("at its URL: %v", got)
 	}
 	s.Answer.Members[0].PeerURLs[0] = "http://192.0.2.3:2380"
-	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Now; got != Astray {
+	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != WrongMember {
 		t.Errorf("at another's URL: %v", got)
 	}
 	// An agent never reports this: its own member is not in its plan, or its URL is another one
 	// under the same digest.
 	s.Answer.Members[0].ID = "f8"
-	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Now; got != Astray {
+	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != WrongMember {
 		t.Errorf("not in its own plan: %v", got)
 	}
 	s.Answer.Members = []Member{{ID: "f9", Name: "b", PeerURLs: []string{"http://192.0.2.2:2380"}}}
-	if got := NewMachine(start(Waiting)).Observe(round(withDigest(s, "d")), 0).View().Peers[0].Now; got != Astray {
+	if got := NewMachine(start(Waiting)).Observe(round(withDigest(s, "d")), 0).View().Peers[0].Status; got != WrongMember {
 		t.Errorf("another ID under one digest: %v", got)
 	}
 }
@@ -165,18 +165,18 @@ func TestOtherToken(t *testing.T) {
 func TestSelf(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		s    Sighting
-		want Standing
+		s    ProbeResult
+		want PeerStatus
 	}{
-		{"this run", agentAt("a1", "me", Waiting), Mine},
-		{"this run, before it planned again", withDigest(agentAt("a1", "me", Waiting), "old"), Mine},
-		{"another run", agentAt("a1", "other", Committed), Double},
-		{"another member", agentAt("b1", "n", Waiting), Astray},
-		{"nothing", unreachable("a1"), Silent},
-		{"garbage", Sighting{Peer: "a1", Kind: Garbage}, Unknown},
+		{"this run", agentAt("a1", "me", Waiting), ThisRun},
+		{"this run, before it planned again", withDigest(agentAt("a1", "me", Waiting), "old"), ThisRun},
+		{"another run", agentAt("a1", "other", Committed), Duplicate},
+		{"another member", agentAt("b1", "n", Waiting), WrongMember},
+		{"nothing", unreachable("a1"), Unreachable},
+		{"garbage", ProbeResult{Peer: "a1", Kind: Garbage}, Unknown},
 		{"etcd of mine", etcdAt("a1", mine(), Member{ID: "a1"}), Unstarted},
 		{"etcd of mine, which is me", etcdAt("a1", mine(), Member{ID: "a1", Started: true}), Started},
-		{"etcd of others", etcdAt("a1", "c9"), Runs},
+		{"etcd of others", etcdAt("a1", "c9"), OtherCluster},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			v := NewMachine(start(Committed)).Observe(Round{Self: tt.s}, 0).View()
@@ -193,8 +193,8 @@ func TestProposal(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		without []string
-		b, c    Sighting
-		want    []Seat
+		b, c    ProbeResult
+		want    []ProposalEntry
 	}{
 		{"all prepared", nil, b, c, proposed("me", "nb", "nc")},
 		{"one waits", nil, b, agentAt("c2", "nc", Waiting), nil},
@@ -232,7 +232,7 @@ func TestAgreed(t *testing.T) {
 	c := proposing(agentAt("c2", "nc", Prepared), all)
 	for _, tt := range []struct {
 		name string
-		b    Sighting
+		b    ProbeResult
 		want bool
 	}{
 		{"the same", proposing(agentAt("b1", "nb", Prepared), all), true},
@@ -256,7 +256,7 @@ func TestAgreed(t *testing.T) {
 func TestCounted(t *testing.T) {
 	b, c := agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)
 	whole := NewMachine(start(Prepared)).Observe(round(b, c), 0)
-	view := func(m Machine, peers ...Sighting) PeerView { return m.Observe(round(peers...), 0).View().Peers[0] }
+	view := func(m Machine, peers ...ProbeResult) PeerView { return m.Observe(round(peers...), 0).View().Peers[0] }
 	if p := view(whole, etcdAt("b1", mine()), c); !p.Counted || !p.Agreed {
 		t.Errorf("of my last proposal: %+v", p)
 	}
@@ -296,36 +296,36 @@ func TestCommitted(t *testing.T) {
 	c, r := agentAt("b1", "1", Committed), agentAt("b1", "1", Released)
 	for _, tt := range []struct {
 		name string
-		seen []Sighting
+		seen []ProbeResult
 		want bool
 	}{
-		{"waiting", []Sighting{agentAt("b1", "1", Waiting)}, false},
-		{"prepared", []Sighting{agentAt("b1", "1", Prepared)}, false},
-		{"committed", []Sighting{c}, true},
-		{"released", []Sighting{r}, true},
-		{"committed to another roster", []Sighting{committedTo(c, abc(diskA, diskX, diskC))}, false},
-		{"committed, then silent", []Sighting{c, unreachable("b1")}, true},
-		{"committed, then another disk", []Sighting{c, agentAt("b1", "2", Waiting)}, true},
-		{"committed, then another plan", []Sighting{c, withDigest(c, "x")}, true},
-		{"committed, then etcd", []Sighting{c, etcdAt("b1", mine())}, true},
-		{"an etcd alone", []Sighting{etcdAt("b1", mine())}, false},
-		{"another member", []Sighting{withMember(c, "c2")}, false},
-		{"another plan", []Sighting{withDigest(c, "x")}, false},
+		{"waiting", []ProbeResult{agentAt("b1", "1", Waiting)}, false},
+		{"prepared", []ProbeResult{agentAt("b1", "1", Prepared)}, false},
+		{"committed", []ProbeResult{c}, true},
+		{"released", []ProbeResult{r}, true},
+		{"committed to another roster", []ProbeResult{committedTo(c, abc(diskA, diskX, diskC))}, false},
+		{"committed, then silent", []ProbeResult{c, unreachable("b1")}, true},
+		{"committed, then another disk", []ProbeResult{c, agentAt("b1", "2", Waiting)}, true},
+		{"committed, then another plan", []ProbeResult{c, withDigest(c, "x")}, true},
+		{"committed, then etcd", []ProbeResult{c, etcdAt("b1", mine())}, true},
+		{"an etcd alone", []ProbeResult{etcdAt("b1", mine())}, false},
+		{"another member", []ProbeResult{withMember(c, "c2")}, false},
+		{"another plan", []ProbeResult{withDigest(c, "x")}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := NewMachine(start(Committed))
 			for _, s := range tt.seen {
 				m = m.Observe(round(s), 0)
 			}
-			if got := m.View().Peers[0].Bound; got != tt.want {
+			if got := m.View().Peers[0].Committed; got != tt.want {
 				t.Errorf("got %t", got)
 			}
 		})
 	}
 	// Sightings before this member's own commit count, if they are of the same roster.
 	m := NewMachine(start(Prepared)).Observe(round(c, committedTo(agentAt("c2", "1", Committed), abc(diskX, diskB, diskC))), 0).Commit(allThree())
-	if v := m.View(); !v.Peers[0].Bound || v.Peers[1].Bound {
-		t.Errorf("after the commit: b %t, c %t", v.Peers[0].Bound, v.Peers[1].Bound)
+	if v := m.View(); !v.Peers[0].Committed || v.Peers[1].Committed {
+		t.Errorf("after the commit: b %t, c %t", v.Peers[0].Committed, v.Peers[1].Committed)
 	}
 }
 
@@ -360,24 +360,24 @@ func TestStableList(t *testing.T) {
 			for _, l := range tt.looks {
 				m = m.Observe(round(etcdAt("b1", l.id, l.list...)), l.at)
 			}
-			if got := m.View().Peers[0].Firm; got != tt.want {
+			if got := m.View().Peers[0].StableList; got != tt.want {
 				t.Errorf("got %t", got)
 			}
 		})
 	}
 	slow := round(etcdAt("b1", at(0, none).id, none...))
 	slow.Took = RoundTime // its answers may be that old
-	if m := NewMachine(start(Committed)).Observe(round(etcdAt("b1", at(0, none).id, none...)), 0); m.Observe(slow, RoundTime+stableListTime/2).View().Peers[0].Firm {
+	if m := NewMachine(start(Committed)).Observe(round(etcdAt("b1", at(0, none).id, none...)), 0); m.Observe(slow, RoundTime+stableListTime/2).View().Peers[0].StableList {
 		t.Error("the duration of a round counts as time between two rounds")
 	}
 	// A member that the roster leaves out is not awaited, but must be listed.
 	s := start(Committed)
 	s.Roster = allThree()[:2]
 	left := text(s.Roster.ClusterID("d"))
-	if !NewMachine(s).Observe(round(etcdAt("b1", left, some...)), 0).View().Peers[0].Firm {
+	if !NewMachine(s).Observe(round(etcdAt("b1", left, some...)), 0).View().Peers[0].StableList {
 		t.Error("one that was left out is waited for")
 	}
-	if NewMachine(s).Observe(round(etcdAt("b1", left, some[:2]...)), 0).View().Peers[0].Firm {
+	if NewMachine(s).Observe(round(etcdAt("b1", left, some[:2]...)), 0).View().Peers[0].StableList {
 		t.Error("a list of a part is whole")
 	}
 }
@@ -405,8 +405,8 @@ func TestFresh(t *testing.T) {
 	fresh("after a round", true)
 	m = NewMachine(start(Waiting)).Observe(all, 0).Replan(trio())
 	fresh("after a plan", false)
-	if v := m.View(); v.Peers[0].Now != Silent || v.Peers[0].Bound {
-		t.Errorf("a new plan remembers %v", v.Peers[0].Now)
+	if v := m.View(); v.Peers[0].Status != Unreachable || v.Peers[0].Committed {
+		t.Errorf("a new plan remembers %v", v.Peers[0].Status)
 	}
 }
 
@@ -446,7 +446,7 @@ func TestLeftOut(t *testing.T) {
 func TestFirstEdition(t *testing.T) {
 	s := Start{Nonce: "me", Plan: trio(), State: Committed, ClusterID: "c1"}
 	m := NewMachine(s).Observe(round(etcdAt("b1", "c1", Member{ID: "a1"}), agentAt("c2", "n", Committed)), 0)
-	if v := m.View(); v.Peers[0].Now != Unstarted || v.Peers[1].Bound || v.ClusterID != "c1" {
+	if v := m.View(); v.Peers[0].Status != Unstarted || v.Peers[1].Committed || v.ClusterID != "c1" {
 		t.Errorf("%+v", v)
 	}
 }
@@ -468,7 +468,7 @@ func TestMachineIsAValue(t *testing.T) {
 }
 
 func TestStatusNames(t *testing.T) {
-	if Double.String() != "another run of this member" || Removed.String() != "running, does not list this member" || !IsReleased.Agrees() || Runs.Agrees() || !Removed.Etcd() || Mine.Etcd() {
+	if Duplicate.String() != "another run of this member" || Removed.String() != "running, does not list this member" || !IsReleased.Agrees() || OtherCluster.Agrees() || !Removed.Etcd() || ThisRun.Etcd() {
 		t.Error("standings are shifted")
 	}
 }
@@ -495,7 +495,7 @@ func TestMachineString(t *testing.T) {
 	b, all := agentAt("b1", "nb", Prepared), proposed("me", "nb", "nc")
 	elsewhere := agentAt("b1", "nb", Prepared)
 	elsewhere.Answer.Disk = diskX
-	sightings := []Sighting{
+	sightings := []ProbeResult{
 		unreachable("b1"),
 		{Peer: "b1", Kind: Garbage},
 		agentAt("b1", "nb", Waiting), agentAt("b1", "n2", Waiting),
@@ -522,7 +522,7 @@ func TestMachineString(t *testing.T) {
 		text := fmt.Append(nil, v.State, v.Disk, v.Roster, v.ClusterID, v.Fresh, v.Self, a.Proposal)
 		for _, p := range v.Peers {
 			reply := p.Last.Answer
-			text = fmt.Append(text, p.Member.ID, p.Now, p.LeftOut, p.Agreed, p.Counted, p.Bound, p.Firm, reply.Nonce, reply.Disk, reply.Proposal, reply.Roster)
+			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.Counted, p.Committed, p.StableList, reply.Nonce, reply.Disk, reply.Proposal, reply.Roster)
 		}
 		known := string(text)
 		if other, ok := texts[m.String()]; ok && other != known {

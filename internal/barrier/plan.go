@@ -43,15 +43,15 @@ func (p Plan) Me() Member {
 	return Member{ID: p.Self}
 }
 
-// Seat is one entry of a proposal. It names the disk and the run that an agent found at a
+// ProposalEntry is one entry of a proposal. It names the disk and the run that an agent found at a
 // member's URL.
-type Seat struct {
+type ProposalEntry struct {
 	roster.Seat
 	Nonce string `json:"nonce,omitempty"`
 }
 
 // rosterOf is a proposal without the runs.
-func rosterOf(proposal []Seat) roster.Roster {
+func rosterOf(proposal []ProposalEntry) roster.Roster {
 	r := make(roster.Roster, 0, len(proposal))
 	for _, s := range proposal {
 		r = append(r, s.Seat)

@@ -22,12 +22,12 @@ type prober struct {
 
 // round asks every other member at the same time, and this member's own URL if last is nil.
 // Otherwise, last is what answered there before.
-func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Sighting) Round {
+func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *ProbeResult) Round {
 	ctx, cancel := context.WithTimeout(ctx, plan.RoundTime())
 	defer cancel()
 	others := plan.Others()
-	r := Round{Peers: make([]Sighting, len(others)), Self: Sighting{Peer: plan.Self, Cause: CauseNotAwaited, Detail: "no answer yet"}}
-	ask := func(m Member) Sighting {
+	r := Round{Peers: make([]ProbeResult, len(others)), Self: ProbeResult{Peer: plan.Self, Cause: CauseNotAwaited, Detail: "no answer yet"}}
+	ask := func(m Member) ProbeResult {
 		s := p.member(ctx, m, c, plan.connectionAge(m, c.state))
 		switch {
 		case s.Cause == CauseTimeout:
@@ -37,7 +37,7 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Sig
 		}
 		return s
 	}
-	own := make(chan Sighting, 1)
+	own := make(chan ProbeResult, 1)
 	if last != nil {
 		own <- *last
 	} else {
@@ -49,14 +49,14 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Sig
 	}
 	wg.Wait()
 	selfWait := p.selfWait
-	if slices.ContainsFunc(r.Peers, func(s Sighting) bool { return s.Kind == Etcd }) {
+	if slices.ContainsFunc(r.Peers, func(s ProbeResult) bool { return s.Kind == Etcd }) {
 		selfWait = max(selfWait, selfWaitLong)
 		if last != nil { // that may be this very member, at this member's URL since a moment ago
 			<-own
 			go func() { own <- ask(plan.Me()) }()
 		}
 	}
-	if p.missedSelf && slices.ContainsFunc(r.Peers, func(s Sighting) bool { return s.Kind == NoAnswer }) {
+	if p.missedSelf && slices.ContainsFunc(r.Peers, func(s ProbeResult) bool { return s.Kind == NoAnswer }) {
 		selfWait = max(selfWait, selfWaitLong) // it may lead to a distant machine, and there is time to find out
 	}
 	select {
@@ -68,17 +68,17 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Sig
 }
 
 // member asks at the member's peer URLs, in their order, until one answers.
-func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge time.Duration) Sighting {
+func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge time.Duration) ProbeResult {
 	switch len(m.PeerURLs) {
 	case 0:
-		return Sighting{Peer: m.ID, Cause: CauseOther, Detail: "it has no peer URL"}
+		return ProbeResult{Peer: m.ID, Cause: CauseOther, Detail: "it has no peer URL"}
 	case 1:
 		return p.ask(ctx, m.ID, m.PeerURLs[0], c, maxAge)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan Sighting, len(m.PeerURLs))
-	var unreachable Sighting
+	answers := make(chan ProbeResult, len(m.PeerURLs))
+	var unreachable ProbeResult
 	for asked, answered := 0, 0; answered < len(m.PeerURLs); {
 		var next <-chan time.Time // stays nil, which blocks, if no URL is left
 		if asked < len(m.PeerURLs) {
@@ -103,8 +103,8 @@ func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge ti
 }
 
 // ask probes one URL. If maxAge is not 0, a connection to an agent serves later rounds for that long.
-func (p *prober) ask(ctx context.Context, id, raw string, c announcement, maxAge time.Duration) Sighting {
-	s := Sighting{Peer: id, URL: raw}
+func (p *prober) ask(ctx context.Context, id, raw string, c announcement, maxAge time.Duration) ProbeResult {
+	s := ProbeResult{Peer: id, URL: raw}
 	u, ok := hosturl.Split(raw)
 	if !ok {
 		s.Cause, s.Detail = CauseOther, raw+" is not of the form http://host:port"
@@ -126,7 +126,7 @@ func (p *prober) ask(ctx context.Context, id, raw string, c announcement, maxAge
 }
 
 // identify requests the state and finds out what kind of process answers.
-func (s *Sighting) identify(ctx context.Context, session *session) {
+func (s *ProbeResult) identify(ctx context.Context, session *session) {
 	resp, err := session.get(ctx, Path)
 	switch {
 	case err != nil:
@@ -154,7 +154,7 @@ func (s *Sighting) identify(ctx context.Context, session *session) {
 }
 
 // identifyEtcd recognizes etcd by the cluster ID header, which its peer port sends from the start.
-func (s *Sighting) identifyEtcd(ctx context.Context, session *session) {
+func (s *ProbeResult) identifyEtcd(ctx context.Context, session *session) {
 	resp, err := session.get(ctx, "/members")
 	if err != nil {
 		s.fail(err)

@@ -43,7 +43,7 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 			continue
 		}
 		answer := &peer.Last.Answer
-		standing := peer.Now
+		standing := peer.Status
 		if plansAnew(peer) {
 			standing = IsWaiting
 		}
@@ -53,9 +53,9 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 			if unbound || answer.Roster.Equal(v.Roster) || slices.Contains(answer.Withdrawn, v.ClusterID) {
 				runs[peer.Member.ID] = answer.Nonce
 			} // or it is on another disk: the disk of the roster is lost, or on another host
-		case Silent, Unknown, Astray, Differs, IsReleased, Runs,
-			Vague, Unstarted, Started, Removed, Mine, Double:
-			p.Missing = peer.Member.Name + " is " + peer.Now.String()
+		case Unreachable, Unknown, WrongMember, OtherPlan, IsReleased, OtherCluster,
+			Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
+			p.Missing = peer.Member.Name + " is " + peer.Status.String()
 		}
 	}
 	// The disks that may have been released without this node's knowledge must be fewer than a
@@ -82,7 +82,7 @@ func (p *Proof) Holds() bool { return p.proven && p.Missing == "" }
 
 // plansAnew reports that a peer has another plan, and its disk is not bound.
 func plansAnew(p *PeerView) bool {
-	return p.Now == Differs && (p.Last.Answer.State == Waiting || p.Last.Answer.State == Prepared)
+	return p.Status == OtherPlan && (p.Last.Answer.State == Waiting || p.Last.Answer.State == Prepared)
 }
 
 // DiskReplaced reports that a disk of the roster is no longer at its member's URL, or that its
@@ -90,7 +90,7 @@ func plansAnew(p *PeerView) bool {
 func DiskReplaced(v *View) bool {
 	return slices.ContainsFunc(v.Peers, func(p PeerView) bool {
 		want := v.Roster.Disk(p.Member.ID)
-		return want != "" && (p.Now.Agrees() && p.Last.Answer.Disk != want || plansAnew(&p))
+		return want != "" && (p.Status.Agrees() && p.Last.Answer.Disk != want || plansAnew(&p))
 	})
 }
 
@@ -103,10 +103,10 @@ func (p *Proof) StillAdvises(v *View, now time.Duration) bool {
 		peer := &v.Peers[i]
 		disk := v.Roster.Disk(peer.Member.ID)
 		back := disk != "" && peer.Last.Answer.Disk == disk && p.runs[peer.Member.ID] == ""
-		if back || peer.Now == IsReleased || peer.Now.Etcd() {
+		if back || peer.Status == IsReleased || peer.Status.Etcd() {
 			return false
 		}
-		silent = silent || peer.Now == Silent && !peer.LeftOut
+		silent = silent || peer.Status == Unreachable && !peer.LeftOut
 	}
 	return silent && (p.Holds() || p.TooFew) && now-p.last < adviceTime
 }

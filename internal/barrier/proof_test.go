@@ -35,24 +35,24 @@ func TestProof(t *testing.T) {
 	disks := proofRoster(map[string]string{"a": "a", "b": "b", "c": "c", "d": "d", "e": "e"})
 	pending := func(run string) func(*PeerView) {
 		return func(p *PeerView) {
-			p.Now, p.Last.Answer.Roster, p.Last.Answer.Nonce = IsCommitted, disks, run
+			p.Status, p.Last.Answer.Roster, p.Last.Answer.Nonce = IsCommitted, disks, run
 		}
 	}
-	is := func(s Standing) func(*PeerView) {
-		return func(p *PeerView) { p.Now = s }
+	is := func(s PeerStatus) func(*PeerView) {
+		return func(p *PeerView) { p.Status = s }
 	}
-	withdrawn := func(s Standing) func(*PeerView) {
+	withdrawn := func(s PeerStatus) func(*PeerView) {
 		return func(p *PeerView) {
-			p.Now, p.Last.Answer.Withdrawn, p.Last.Answer.Nonce = s, []string{"c0ffee"}, run1
+			p.Status, p.Last.Answer.Withdrawn, p.Last.Answer.Nonce = s, []string{"c0ffee"}, run1
 		}
 	}
 	bound := func(p *PeerView) { // to another roster
-		p.Now, p.Last.Answer.Roster, p.Last.Answer.Nonce = IsCommitted, disks[1:], run1
+		p.Status, p.Last.Answer.Roster, p.Last.Answer.Nonce = IsCommitted, disks[1:], run1
 	}
 	look := func(peers map[string]func(*PeerView)) *View {
 		v := &View{Plan: plan, Roster: disks, ClusterID: "c0ffee"}
 		for _, m := range v.Plan.Others() {
-			p := PeerView{Member: m, Now: IsWaiting}
+			p := PeerView{Member: m, Status: IsWaiting}
 			if set := peers[m.Name]; set != nil {
 				set(&p)
 			}
@@ -73,14 +73,14 @@ func TestProof(t *testing.T) {
 		{"one look", []peers{{"b": pending(run1), "c": pending(run1)}}, time.Second, false, ""},
 		{"two looks at once", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}}, time.Second - 1, false, ""},
 		{"too few", []peers{{"b": pending(run1)}, {"b": pending(run1)}}, time.Second, false, "only 2 of its disks answer as pending or withdrawn, 3 are needed"},
-		{"one is silent", []peers{{"b": pending(run1), "c": pending(run1), "d": is(Silent)}, {"b": pending(run1), "c": pending(run1), "d": is(Silent)}}, time.Second, false, "d is silent"},
-		{"one is silent in between", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": is(Silent)}, {"b": pending(run1), "c": pending(run1)}}, time.Second, false, ""},
+		{"one is silent", []peers{{"b": pending(run1), "c": pending(run1), "d": is(Unreachable)}, {"b": pending(run1), "c": pending(run1), "d": is(Unreachable)}}, time.Second, false, "d is silent"},
+		{"one is silent in between", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": is(Unreachable)}, {"b": pending(run1), "c": pending(run1)}}, time.Second, false, ""},
 		{"one is silent now", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1), "e": is(Unknown)}}, time.Second, false, "e is unknown"},
 		{"another run", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}}, time.Second, false, ""},
 		{"another run, and a third look", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}}, time.Second, true, ""},
 		{"one has come", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1), "d": pending(run1)}}, time.Second, false, ""},
 		{"one is released", []peers{{"b": pending(run1), "c": pending(run1), "d": is(IsReleased)}, {"b": pending(run1), "c": pending(run1), "d": is(IsReleased)}}, time.Second, false, "d is released"},
-		{"an etcd runs", []peers{{"b": pending(run1), "c": pending(run1), "d": is(Runs)}, {"b": pending(run1), "c": pending(run1), "d": is(Runs)}}, time.Second, false, "d is running"},
+		{"an etcd runs", []peers{{"b": pending(run1), "c": pending(run1), "d": is(OtherCluster)}, {"b": pending(run1), "c": pending(run1), "d": is(OtherCluster)}}, time.Second, false, "d is running"},
 		{"bound to another roster", []peers{{"b": pending(run1), "c": bound}, {"b": pending(run1), "c": bound}}, time.Second, false, "only 2"},
 		{"withdrawn, and waits", []peers{{"b": pending(run1), "c": withdrawn(IsWaiting)}, {"b": pending(run1), "c": withdrawn(IsWaiting)}}, time.Second, true, ""},
 		{"withdrawn, and is prepared", []peers{{"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}, {"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}}, time.Second, true, ""},
@@ -100,7 +100,7 @@ func TestProof(t *testing.T) {
 	}
 	t.Run("the advice outlasts a member that has just ended", func(t *testing.T) {
 		enough := peers{"b": pending(run1), "c": pending(run1)}
-		ended := peers{"b": pending(run1), "c": is(Silent)}
+		ended := peers{"b": pending(run1), "c": is(Unreachable)}
 		for name, tt := range map[string]struct {
 			before []peers
 			now    peers
@@ -109,12 +109,12 @@ func TestProof(t *testing.T) {
 		}{
 			"proven":          {[]peers{enough, enough}, ended, time.Second, true},
 			"too few disks":   {[]peers{{"b": pending(run1)}}, ended, time.Second, true},
-			"a disk is back":  {[]peers{{}}, peers{"b": func(p *PeerView) { p.Last.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(Silent)}, time.Second, false},
+			"a disk is back":  {[]peers{{}}, peers{"b": func(p *PeerView) { p.Last.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(Unreachable)}, time.Second, false},
 			"not proven yet":  {[]peers{enough}, ended, time.Second, false},
 			"long ago":        {[]peers{enough, enough}, ended, adviceTime, false},
 			"all answer":      {[]peers{enough, enough}, enough, time.Second, false},
-			"one is released": {[]peers{enough, enough}, peers{"b": is(IsReleased), "c": is(Silent)}, time.Second, false},
-			"an etcd runs":    {[]peers{enough, enough}, peers{"b": is(Vague), "c": is(Silent)}, time.Second, false},
+			"one is released": {[]peers{enough, enough}, peers{"b": is(IsReleased), "c": is(Unreachable)}, time.Second, false},
+			"an etcd runs":    {[]peers{enough, enough}, peers{"b": is(Inconclusive), "c": is(Unreachable)}, time.Second, false},
 		} {
 			var p Proof
 			now := time.Hour
@@ -128,7 +128,7 @@ func TestProof(t *testing.T) {
 		}
 	})
 	t.Run("not of the roster", func(t *testing.T) {
-		v := look(peers{"b": pending(run1), "c": is(Silent)})
+		v := look(peers{"b": pending(run1), "c": is(Unreachable)})
 		v.Roster = proofRoster(map[string]string{"a": "a", "b": "b"})
 		var p Proof
 		p.AddRound(v, 0)
@@ -147,17 +147,17 @@ func TestDiskReplaced(t *testing.T) {
 		peer.Member = m
 	}
 	for _, tt := range []struct {
-		now  Standing
+		now  PeerStatus
 		disk roster.DiskID
 		want bool
 	}{
-		{Silent, "", false},
+		{Unreachable, "", false},
 		{IsPrepared, proofDisk("b"), false},
 		{IsCommitted, proofDisk("b"), false},
 		{IsPrepared, proofDisk("c"), true},
 		{IsWaiting, "", true},
 	} {
-		peer.Now, peer.Last.Answer.Disk = tt.now, tt.disk
+		peer.Status, peer.Last.Answer.Disk = tt.now, tt.disk
 		v.Peers = []PeerView{peer}
 		if got := DiskReplaced(v); got != tt.want {
 			t.Errorf("%s with disk %q: %t", tt.now, tt.disk, got)

@@ -163,7 +163,7 @@ func (s *server) checkClient(r *http.Request) peertls.Findings {
 	if known && *accepted {
 		return nil
 	}
-	reason := s.checker.CheckCaller(r.Context(), r.TLS, r.RemoteAddr)
+	reason := s.checker.CheckClient(r.Context(), r.TLS, r.RemoteAddr)
 	if known {
 		*accepted = len(reason) == 0
 	}

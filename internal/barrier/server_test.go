@@ -41,7 +41,7 @@ func TestTaken(t *testing.T) {
 	}
 	urls := freeURLs(t, "http", 2)
 	startAt(t, urls, 0, peertls.Config{})
-	var taken *TakenError
+	var taken *ListenError
 	err := start(urls[0])
 	if !errors.As(err, &taken) || taken.By.Kind != Agent || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "another etcdinit already runs here") {
 		t.Errorf("by an agent: %v", err)
@@ -94,7 +94,7 @@ func TestSent(t *testing.T) {
 // woken reports whether there wakes the agent.
 func woken(b *Barrier) bool {
 	select {
-	case <-b.News():
+	case <-b.Wakeups():
 		return true
 	default:
 		return false
@@ -204,7 +204,7 @@ func TestSlowLoris(t *testing.T) {
 		}
 		held = append(held, c)
 	}
-	if got := selfStatus(t, b); got != Mine {
+	if got := selfStatus(t, b); got != ThisRun {
 		t.Errorf("with a slow host at the door, my own probe sees: %v", got)
 	}
 	start := time.Now()

@@ -43,8 +43,8 @@ func TestCertificateFindings(t *testing.T) {
 			me := startAt(t, urls, 0, ca.Issue("me", certtest.Loopback()))
 			startAt(t, urls, 1, peer)
 			p := me.Round(t.Context()).Peers[0]
-			if want := map[bool]Standing{true: IsWaiting, false: Silent}[tt.want == nil]; p.Now != want {
-				t.Errorf("the peer is %v: %s", p.Now, p.Last.Detail)
+			if want := map[bool]PeerStatus{true: IsWaiting, false: Unreachable}[tt.want == nil]; p.Status != want {
+				t.Errorf("the peer is %v: %s", p.Status, p.Last.Detail)
 			}
 			if tt.want == nil && len(p.Last.Certs) > 0 {
 				t.Errorf("findings: %q", p.Last.Certs)
@@ -72,8 +72,8 @@ func TestMutual(t *testing.T) {
 	startAt(t, urls, 1, ca.Issue("peer", certtest.Loopback()))
 	stranger := other.Issue("stranger", certtest.Loopback())
 	stranger.CAFile = ca.Path
-	if p := startAt(t, urls, 0, stranger).Round(t.Context()).Peers[0]; p.Now != Silent {
-		t.Errorf("a stranger is answered: %v", p.Now)
+	if p := startAt(t, urls, 0, stranger).Round(t.Context()).Peers[0]; p.Status != Unreachable {
+		t.Errorf("a stranger is answered: %v", p.Status)
 	}
 }
 
@@ -92,8 +92,8 @@ func TestMixedSchemes(t *testing.T) {
 	startAt(t, urls, 1, peertls.Config{})
 	secure := strings.Replace(urls[1], "http:", "https:", 1)
 	p := startAt(t, []string{urls[0], secure}, 0, peertls.Config{}).Round(t.Context()).Peers[0]
-	if p.Now != Silent || !strings.Contains(p.Last.Detail, "plain HTTP") {
-		t.Errorf("%v: %s", p.Now, p.Last.Detail)
+	if p.Status != Unreachable || !strings.Contains(p.Last.Detail, "plain HTTP") {
+		t.Errorf("%v: %s", p.Status, p.Last.Detail)
 	}
 }
 

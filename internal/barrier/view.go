@@ -17,8 +17,8 @@ const (
 	Garbage              // anything else, or an agent with another format
 )
 
-// Sighting is the result of dialing one member's own peer URL.
-type Sighting struct {
+// ProbeResult is the result of dialing one member's own peer URL.
+type ProbeResult struct {
 	Peer string
 	Kind Kind
 	URL  string // the URL that answered, or the last one that did not
@@ -39,34 +39,34 @@ type Sighting struct {
 
 // Round is one round of probes: a probe result of every other member, and of this agent's own URL.
 type Round struct {
-	Peers []Sighting
-	Self  Sighting
+	Peers []ProbeResult
+	Self  ProbeResult
 	Took  time.Duration // an answer may be as old as that
 }
 
-// Standing is what a probe result means for this agent.
-type Standing int
+// PeerStatus is what a probe result means for this agent.
+type PeerStatus int
 
 // The kinds of answer at a member's URL.
 const (
-	Silent      Standing = iota // nobody
-	Unknown                     // something without meaning: garbage, or another format
-	Astray                      // the agent of another member
-	Differs                     // an agent with another plan
-	IsWaiting                   // an agent with this agent's plan whose disk is empty
-	IsPrepared                  // an agent whose disk has an ID
-	IsCommitted                 // an agent whose disk is committed to a roster, not always mine
-	IsReleased                  // an agent whose etcd may start
-	Runs                        // an etcd of another cluster than the one that this disk is committed to
-	Vague                       // an etcd of this agent's cluster whose list proves nothing yet
-	Unstarted                   // an etcd of this agent's cluster that lists this member as not started
-	Started                     // an etcd of this agent's cluster that lists this member as started
-	Removed                     // an etcd of this agent's cluster that lists started members, but not this member
-	Mine                        // this very run; only at this member's own URL
-	Double                      // another run with my member ID; only at this member's own URL
+	Unreachable  PeerStatus = iota // nobody
+	Unknown                        // something without meaning: garbage, or another format
+	WrongMember                    // the agent of another member
+	OtherPlan                      // an agent with another plan
+	IsWaiting                      // an agent with this agent's plan whose disk is empty
+	IsPrepared                     // an agent whose disk has an ID
+	IsCommitted                    // an agent whose disk is committed to a roster, not always mine
+	IsReleased                     // an agent whose etcd may start
+	OtherCluster                   // an etcd of another cluster than the one that this disk is committed to
+	Inconclusive                   // an etcd of this agent's cluster whose list proves nothing yet
+	Unstarted                      // an etcd of this agent's cluster that lists this member as not started
+	Started                        // an etcd of this agent's cluster that lists this member as started
+	Removed                        // an etcd of this agent's cluster that lists started members, but not this member
+	ThisRun                        // this very run; only at this member's own URL
+	Duplicate                      // another run with my member ID; only at this member's own URL
 )
 
-func (s Standing) String() string {
+func (s PeerStatus) String() string {
 	return [...]string{
 		"silent", "unknown", "astray", "another plan", "waiting", "prepared", "committed", "released",
 		"running", "running, lists no members yet", "running, lists this member as not started", "running, lists this member as started",
@@ -75,30 +75,30 @@ func (s Standing) String() string {
 }
 
 // Agrees reports whether an agent with this agent's plan answered.
-func (s Standing) Agrees() bool { return s >= IsWaiting && s <= IsReleased }
+func (s PeerStatus) Agrees() bool { return s >= IsWaiting && s <= IsReleased }
 
 // Etcd reports whether an etcd answered.
-func (s Standing) Etcd() bool { return s >= Runs && s <= Removed }
+func (s PeerStatus) Etcd() bool { return s >= OtherCluster && s <= Removed }
 
 // PeerView is what is known about one peer.
 type PeerView struct {
-	Member   Member
-	Now      Standing // in the last round
-	Last     Sighting
-	LeftOut  bool // my --without names it
-	Agreed   bool // its answer in the last round is what rule 1 requires
-	Bound    bool // its disk is known to be committed to this agent's roster; later answers do not change that
-	Called   bool // it has sent a request this agent, but did not answer when it was dialed after that
-	Answered bool // it has sent a request and got an answer
+	Member    Member
+	Status    PeerStatus // in the last round
+	Last      ProbeResult
+	LeftOut   bool // my --without names it
+	Agreed    bool // its answer in the last round is what rule 1 requires
+	Committed bool // its disk is known to be committed to this agent's roster; later answers do not change that
+	OneWay    bool // it has sent a request this agent, but did not answer when it was dialed after that
+	Answered  bool // it has sent a request and got an answer
 	// Counted: it is an etcd of a roster that I propose or that a peer is committed to, because
 	// etcd was started on a pending seed.
 	Counted bool
-	// Firm: an etcd of this agent's cluster gave the same list twice, at least a second apart, or a list
+	// StableList: an etcd of this agent's cluster gave the same list twice, at least a second apart, or a list
 	// in which all others have published.
-	Firm bool
-	// Heard: it has sent a request this agent a short while ago, even if the request was refused. The
+	StableList bool
+	// Contacted: it has sent a request this agent a short while ago, even if the request was refused. The
 	// client's identity is not verified, and an agent that gives no answers records no requests.
-	Heard bool
+	Contacted bool
 	// Refused reports why its last requests got no answer, if etcd would refuse their certificate.
 	// The client's identity is not verified, so this is only for messages.
 	Refused string
@@ -106,9 +106,9 @@ type PeerView struct {
 	RefusedCause Cause
 }
 
-// Word is its status in the last round, in a word or two.
-func (p *PeerView) Word() string {
-	if p.Now == Silent {
+// Summary is its status in the last round, in a word or two.
+func (p *PeerView) Summary() string {
+	if p.Status == Unreachable {
 		switch p.Last.Trust {
 		case BadCert:
 			return "bad certificate"
@@ -119,7 +119,7 @@ func (p *PeerView) Word() string {
 		case Trusted:
 		}
 	}
-	return p.Now.String()
+	return p.Status.String()
 }
 
 // View is the input of a decision.
@@ -130,7 +130,7 @@ type View struct {
 	Roster    roster.Roster // committed to, or else proposed; nil while an entry is missing
 	ClusterID string        // of Roster
 	Fresh     bool          // there was a complete round since the last change of state or plan
-	Self      Standing
-	SelfLast  Sighting // of this agent's own URL
+	Self      PeerStatus
+	SelfLast  ProbeResult // of this agent's own URL
 	Peers     []PeerView
 }

@@ -2,10 +2,10 @@ package barrier
 
 import "slices"
 
-// News gets a value when a peer has sent a request whose state has changed since it was last dialed,
+// Wakeups gets a value when a peer has sent a request whose state has changed since it was last dialed,
 // if another round may decide something now; when this agent has a new proposal; or when the
 // directory has changed. It is only a reason to probe.
-func (b *Barrier) News() <-chan struct{} { return b.wake }
+func (b *Barrier) Wakeups() <-chan struct{} { return b.wake }
 
 // wakeIfUseful wakes the agent if a peer has sent a request whose state has changed since it was last dialed,
 // and if every peer was seen, or has sent a request, with at least this agent's state. Before that, a

@@ -38,8 +38,8 @@ type Answer struct {
 	// Disk is set from Prepared on.
 	Disk roster.DiskID `json:"disk,omitempty"`
 	// Proposal is set in Prepared, unless an entry is missing.
-	Proposal []Seat   `json:"proposal,omitempty"`
-	Without  []string `json:"without,omitempty"` // names
+	Proposal []ProposalEntry `json:"proposal,omitempty"`
+	Without  []string        `json:"without,omitempty"` // names
 	// ClusterID and Roster are set from Committed on.
 	ClusterID string        `json:"clusterID,omitempty"`
 	Roster    roster.Roster `json:"roster,omitempty"`
@@ -50,12 +50,12 @@ type Answer struct {
 	// Content describes the data that the sender's members start with. It is part of the
 	// digest, and here only to show a difference.
 	Content string `json:"content,omitempty"`
-	// Past is set if the run restores a cluster that has lost its quorum.
-	Past *Past `json:"past,omitempty"`
+	// LogPosition is set if the run restores a cluster that has lost its quorum.
+	LogPosition *LogPosition `json:"past,omitempty"`
 }
 
-// Past is what the sender's disk has of an earlier cluster.
-type Past struct {
+// LogPosition is what the sender's disk has of an earlier cluster.
+type LogPosition struct {
 	// Of is the cluster that the sender must restore; "" if it only looks.
 	Of string `json:"of,omitempty"`
 	// ClusterID and MemberID are the owners of the data on the disk; "" if there are none.
@@ -70,7 +70,7 @@ type Past struct {
 	Voters  []string `json:"voters,omitempty"`
 }
 
-func (p *Past) check() error {
+func (p *LogPosition) check() error {
 	switch {
 	case p == nil:
 		return nil
@@ -145,7 +145,7 @@ func (a Answer) check() error {
 		len(a.Without) > MaxMembers, len(a.Withdrawn) > MaxMembers:
 		return fmt.Errorf("answer with more than %d members", MaxMembers)
 	}
-	if err := a.Past.check(); err != nil {
+	if err := a.LogPosition.check(); err != nil {
 		return err
 	}
 	for _, id := range a.Withdrawn {
@@ -160,10 +160,10 @@ func (a Answer) check() error {
 		}
 		texts = append(append(texts, m.Name), m.PeerURLs...)
 	}
-	if slices.ContainsFunc(a.Roster, badEntry) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badEntry(s.Seat) }) {
+	if slices.ContainsFunc(a.Roster, badEntry) || slices.ContainsFunc(a.Proposal, func(s ProposalEntry) bool { return badEntry(s.Seat) }) {
 		return errors.New("answer with a seat that has no member or disk ID")
 	}
-	if slices.ContainsFunc(texts, badText) || slices.ContainsFunc(a.Proposal, func(s Seat) bool { return badText(s.Nonce) }) {
+	if slices.ContainsFunc(texts, badText) || slices.ContainsFunc(a.Proposal, func(s ProposalEntry) bool { return badText(s.Nonce) }) {
 		return errors.New("answer with an overlong or unprintable string")
 	}
 	return nil

@@ -61,7 +61,7 @@ func TestParse(t *testing.T) {
 		{"too long", strings.Repeat(" ", maxAnswer) + good, "more than"},
 		{"too many members", strings.Replace(good, `"members":[`, `"members":[`+strings.Repeat(`{"id":"a1"},`, 70), 1), "more than 64"},
 		{"too many left out", in(Waiting, func(a *Answer) { a.Without = many }), "more than 64"},
-		{"too many seats", in(Prepared, func(a *Answer) { a.Proposal = make([]Seat, 70) }), "more than 64"},
+		{"too many seats", in(Prepared, func(a *Answer) { a.Proposal = make([]ProposalEntry, 70) }), "more than 64"},
 		{"two answers", good + good, "not an agent's JSON"},
 		{"a disk ID while waiting", in(Waiting, func(a *Answer) { a.Disk = diskA }), "with disk ID"},
 		{"no disk ID when prepared", in(Prepared, func(a *Answer) { a.Disk = "" }), "with disk ID"},
@@ -131,7 +131,7 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 		for _, state := range []State{Waiting, Prepared, Committed, Released} {
-			m := NewMachine(start(state)).Observe(round(Sighting{Peer: "b1", Kind: Agent, Answer: a}), 0)
+			m := NewMachine(start(state)).Observe(round(ProbeResult{Peer: "b1", Kind: Agent, Answer: a}), 0)
 			_, _ = m.String(), m.View()
 		}
 	})

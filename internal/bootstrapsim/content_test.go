@@ -77,8 +77,8 @@ func (w *world) stage(h *simHost) bool {
 	return true
 }
 
-func (w *world) pastOf(h *simHost) *barrier.Past {
-	p := &barrier.Past{Of: lostID}
+func (w *world) pastOf(h *simHost) *barrier.LogPosition {
+	p := &barrier.LogPosition{Of: lostID}
 	if n := w.vols[h.at].old; n > 0 {
 		p.ClusterID, p.MemberID, p.Term, p.Index = lostID, w.idOf(0, h.member), 1, uint64(n)
 		for _, m := range w.members[0] {
@@ -92,14 +92,14 @@ func (w *world) pastOf(h *simHost) *barrier.Past {
 // there are no data.
 func (w *world) newest(h *simHost) int8 {
 	view := h.machine.View()
-	all := []recovery.Survivor{{Name: simtest.MemberName(h.member), Past: *h.machine.Past}}
-	oldest := int8(h.machine.Past.Index)
+	all := []recovery.Survivor{{Name: simtest.MemberName(h.member), Past: *h.machine.LogPosition}}
+	oldest := int8(h.machine.LogPosition.Index)
 	for i := range view.Peers {
 		p := &view.Peers[i]
 		if !recovery.Reported(p, &view, lostNumber) {
 			return 0
 		}
-		k := recovery.Survivor{Name: p.Member.Name, Past: *p.Last.Answer.Past}
+		k := recovery.Survivor{Name: p.Member.Name, Past: *p.Last.Answer.LogPosition}
 		all = append(all, k)
 		if n := int8(k.Past.Index); n > 0 && (n < oldest || oldest == 0) {
 			oldest = n
@@ -161,9 +161,9 @@ func (w *world) plainBoot(i int8) error {
 	w.left.plain--
 	h := &w.hosts[i]
 	w.stop(h)
-	in := decision.Input{Disk: decision.DiskOurs, Records: decision.RecordsSilent, Members: len(w.members[0])}
+	in := decision.Input{Disk: decision.DiskOurs, Discovered: decision.DiscoveredNothing, Members: len(w.members[0])}
 	if w.vols[h.at].stage >= sHalf {
-		in.Disk = decision.DiskReborn
+		in.Disk = decision.DiskRecovering
 	}
 	if out := w.decide(&in); out.Step != decision.StepKeep {
 		w.refuse(h)

@@ -145,7 +145,7 @@ func (w *world) meansOf(h *simHost, released bool) decision.Disk {
 	case w.token && w.lives[d.life-1].plan != h.view:
 		return decision.DiskOtherToken
 	case d.first:
-		return decision.DiskFirst
+		return decision.DiskNoMetadata
 	}
 	return decision.DiskPending
 }

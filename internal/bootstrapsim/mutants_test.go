@@ -45,25 +45,25 @@ func mutants() []mutant {
 	type (
 		view  = barrier.View
 		peer  = barrier.PeerView
-		sight = barrier.Sighting
+		sight = barrier.ProbeResult
 	)
 	return []mutant{
 		// Rule 1.
 		{"1: proposals are compared", "two disks of one member", atPeers(func(_ *world, _ *simHost, v *view, p *peer) {
-			p.Agreed = p.Agreed || v.Roster != nil && p.Now == barrier.IsPrepared
+			p.Agreed = p.Agreed || v.Roster != nil && p.Status == barrier.IsPrepared
 		})},
 		{"1: runs are compared", "a copy of a prepared disk", atPeers(func(_ *world, _ *simHost, v *view, p *peer) {
-			same := func(a barrier.Seat, i int) bool { return a.Seat == v.Roster[i] }
+			same := func(a barrier.ProposalEntry, i int) bool { return a.Seat == v.Roster[i] }
 			said := p.Last.Answer.Proposal
-			equal := p.Now == barrier.IsPrepared && len(said) == len(v.Roster) && v.State == barrier.Prepared
+			equal := p.Status == barrier.IsPrepared && len(said) == len(v.Roster) && v.State == barrier.Prepared
 			for i := range said {
 				equal = equal && same(said[i], i)
 			}
 			p.Agreed = p.Agreed || equal
 		})},
 		{"1: bound to another roster does not agree", "bound to another roster", atPeers(func(_ *world, _ *simHost, v *view, p *peer) {
-			p.Agreed = p.Agreed || v.Roster != nil && p.Now == barrier.IsCommitted
-			p.Bound = p.Bound || p.Now == barrier.IsCommitted
+			p.Agreed = p.Agreed || v.Roster != nil && p.Status == barrier.IsCommitted
+			p.Committed = p.Committed || p.Status == barrier.IsCommitted
 		})},
 		{"1: all, not any, agree", "first boot", rules{view: func(_ *world, _ *simHost, v *view) {
 			any1 := slices.ContainsFunc(v.Peers, func(p peer) bool { return p.Agreed })
@@ -77,18 +77,18 @@ func mutants() []mutant {
 			}
 		})},
 		{"1: only an etcd of my birth counts", "etcd started early, of another birth", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			p.Counted = p.Counted || p.Now == barrier.Runs
+			p.Counted = p.Counted || p.Status == barrier.OtherCluster
 		})},
 		{"1: one disk ID twice", "one disk ID twice", without(decision.RuleShared)},
 		{"1: a copy of my disk was bound", "a copy of a prepared disk", without(decision.RuleCopied)},
 		{"1: released with my disk, beside an etcd", "etcd started early", without(decision.RuleEarly)},
-		{"1: born without this disk", "--without is the same", without(decision.RuleBornWithout)},
+		{"1: born without this disk", "--without is the same", without(decision.RuleBootstrappedWithout)},
 		{"1: all are there before the disk has its ID", "a late third", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			p.LeftOut = p.LeftOut || p.Now == barrier.Silent
+			p.LeftOut = p.LeftOut || p.Status == barrier.Unreachable
 		})},
 		{"1: without an ID nothing is bound", "first boot", without(decision.RuleAllThere)},
 		{"1: --without is compared", "--without differs", atPeers(func(_ *world, _ *simHost, v *view, p *peer) {
-			if p.Now != barrier.IsPrepared {
+			if p.Status != barrier.IsPrepared {
 				return
 			}
 			for _, s := range p.Last.Answer.Proposal {
@@ -99,7 +99,7 @@ func mutants() []mutant {
 			p.Agreed = len(v.Roster) > 0 && len(p.Last.Answer.Proposal) > 0
 		})},
 		{"1: --without leaves out one that answers", "--without is the same", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			p.LeftOut = p.LeftOut && p.Now == barrier.Silent
+			p.LeftOut = p.LeftOut && p.Status == barrier.Unreachable
 		})},
 		{"1: --without is a minority of others", "--without is wrong", without(decision.RuleWithout)},
 
@@ -113,24 +113,24 @@ func mutants() []mutant {
 
 		// Rule 3.
 		{"3: all, not any, are bound", "first boot", rules{view: func(_ *world, _ *simHost, v *view) {
-			any1 := slices.ContainsFunc(v.Peers, func(p peer) bool { return p.Bound })
+			any1 := slices.ContainsFunc(v.Peers, func(p peer) bool { return p.Committed })
 			for i := range v.Peers {
-				v.Peers[i].Bound = any1 || v.Peers[i].Bound
+				v.Peers[i].Committed = any1 || v.Peers[i].Committed
 			}
 		}}},
 		{"3: prepared is not bound", "first boot", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			p.Bound = p.Bound || p.Now == barrier.IsPrepared
+			p.Committed = p.Committed || p.Status == barrier.IsPrepared
 		})},
 		{"3: bound to another roster is not bound to mine", "bound to another roster", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			p.Bound = p.Bound || p.Now == barrier.IsCommitted
+			p.Committed = p.Committed || p.Status == barrier.IsCommitted
 		})},
 		{"3: what is known stays known", "what is known stays known", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			p.Bound = p.Bound && p.Now != barrier.Silent
+			p.Committed = p.Committed && p.Status != barrier.Unreachable
 		})},
-		{"3: all bound releases", "first boot", without(decision.RuleAllBound)},
+		{"3: all bound releases", "first boot", without(decision.RuleAllCommitted)},
 		{"3: a released peer releases", "a peer is released", without(decision.RuleReleased)},
 		{"3: an etcd that waits for me releases", "my cluster waits for me", without(decision.RuleUnstarted)},
-		{"3: one list is not enough", "the boot window", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) { p.Firm = true })},
+		{"3: one list is not enough", "the boot window", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) { p.StableList = true })},
 		{"3: another etcd ran as me", "the boot window", without(decision.RuleReplaced)},
 		{"3: removed meanwhile", "removed meanwhile", without(decision.RuleRemoved)},
 		{"3: another cluster does not release", "another birth runs", rules{sight: func(_ *world, h *simHost, s *sight) {
@@ -140,8 +140,8 @@ func mutants() []mutant {
 		}}},
 		{"3: another cluster is told", "a survivor called empty, and a new birth", without(decision.RuleOtherRuns)},
 		{"3: an etcd that lists nobody says nothing", "the boot window", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			if p.Now == barrier.Vague || p.Now == barrier.Unstarted {
-				p.Now, p.Firm = barrier.Unstarted, true
+			if p.Status == barrier.Inconclusive || p.Status == barrier.Unstarted {
+				p.Status, p.StableList = barrier.Unstarted, true
 			}
 		})},
 
@@ -154,22 +154,22 @@ func mutants() []mutant {
 		{"4: one more look after the release", "a release that is contradicted", rules{noLastLook: true}},
 		{"4: a contradiction puts the mark back", "a release that is contradicted", without(decision.RuleContradicted)},
 		{"4: a twin at my own URL is a contradiction", "a twin at my own URL", rules{view: func(_ *world, _ *simHost, v *view) {
-			if v.Self == barrier.Double {
-				v.Self = barrier.Mine
+			if v.Self == barrier.Duplicate {
+				v.Self = barrier.ThisRun
 			}
 		}}},
 		{"4: silence after the release does not contradict", "a twin at my own URL", rules{view: func(_ *world, _ *simHost, v *view) {
-			if v.State == barrier.Released && v.Self == barrier.Silent {
-				v.Self = barrier.Double
+			if v.State == barrier.Released && v.Self == barrier.Unreachable {
+				v.Self = barrier.Duplicate
 				v.SelfLast.Answer.Roster = v.Roster
 			}
 		}}},
 
 		// Rule 5.
-		{"5: an empty disk and a running cluster", "a disk lost after the birth", without(decision.RuleOwnEtcd, decision.RuleRunning, decision.RuleBornWithout)},
+		{"5: an empty disk and a running cluster", "a disk lost after the birth", without(decision.RuleOwnEtcd, decision.RuleRunning, decision.RuleBootstrappedWithout)},
 		{"5: an etcd at my own URL too", "an etcd at my own URL", rules{view: func(_ *world, _ *simHost, v *view) {
 			if v.Self.Etcd() {
-				v.Self = barrier.Silent
+				v.Self = barrier.Unreachable
 			}
 		}}},
 
@@ -210,9 +210,9 @@ func mutants() []mutant {
 		}}},
 		// The same, found by searching.
 		{"search: proposals of all, not any", "three, a crash", rules{view: func(_ *world, _ *simHost, v *view) {
-			any1 := slices.ContainsFunc(v.Peers, func(p peer) bool { return p.Bound })
+			any1 := slices.ContainsFunc(v.Peers, func(p peer) bool { return p.Committed })
 			for i := range v.Peers {
-				v.Peers[i].Bound = any1 || v.Peers[i].Bound
+				v.Peers[i].Committed = any1 || v.Peers[i].Committed
 			}
 		}}},
 		{"search: bound again", "two, a crash, a freeze, slow", rules{bindTwice: true}},
@@ -226,7 +226,7 @@ func mutants() []mutant {
 		{"search: old addresses", "two, one with two disks, a route", rules{oldAddresses: true}},
 		{"search: an old plan", "three, two views of DNS", rules{noReplan: true}},
 		{"search: prepared counts as bound", "three, a lost message, slow", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			p.Bound = p.Bound || p.Now == barrier.IsPrepared
+			p.Committed = p.Committed || p.Status == barrier.IsPrepared
 		})},
 		{"search: an etcd does not release", "two wrote, a crash, a lost disk", without(decision.RuleUnstarted)},
 
@@ -235,7 +235,7 @@ func mutants() []mutant {
 		{"a snapshot is read before the birth", "two, born from a snapshot", without(decision.RuleStage)},
 		{"a rebirth uses the newest data", "three reborn, a crash", rules{oldestData: true}},
 		{"a rebirth chooses again after the lost cluster has run", "three reborn, with normal starts", rules{chosenOnce: true}},
-		{"the old data are not started after a rebirth is bound", "three reborn and bound, with normal starts", keeps(decision.RuleReborn)},
+		{"the old data are not started after a rebirth is bound", "three reborn and bound, with normal starts", keeps(decision.RuleRecovering)},
 
 		{"a pending seed of another token is foreign", "another token", without(decision.RuleOtherToken)},
 		{"a disk with one side lost is damaged", "one side of a separate wal-dir", without(decision.RuleDamaged)},

@@ -49,7 +49,7 @@ func (w *world) hand(i int8) error {
 func (w *world) listed(h *simHost) *said {
 	d := &w.vols[h.at]
 	l := &w.lives[d.life-1]
-	s := &said{Sighting: barrier.Sighting{Peer: w.idOf(l.plan, h.member), Kind: barrier.Etcd, ClusterID: l.cluster}, text: "etcd " + l.cluster}
+	s := &said{ProbeResult: barrier.ProbeResult{Peer: w.idOf(l.plan, h.member), Kind: barrier.Etcd, ClusterID: l.cluster}, text: "etcd " + l.cluster}
 	if h.window && w.minor == 0 {
 		return s
 	}

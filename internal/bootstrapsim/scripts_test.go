@@ -454,7 +454,7 @@ func withoutSame(s *script) {
 		if !there {
 			s.boot(2)
 		}
-		s.round(2).procs(simtest.Refused, 2).by(2, decision.RuleBornWithout)
+		s.round(2).procs(simtest.Refused, 2).by(2, decision.RuleBootstrappedWithout)
 	}
 }
 
@@ -576,7 +576,7 @@ func sticky(s *script) {
 	for i := int8(1); i < 5; i++ { // one at a time
 		s.stages(sBound, 0).boot(i).round(0).do(move{mCrash, i, 0})
 	}
-	s.stages(sFree, 0).by(0, decision.RuleAllBound)
+	s.stages(sFree, 0).by(0, decision.RuleAllCommitted)
 }
 
 // anotherRoster: a peer that is bound to another roster is not bound to mine.
@@ -792,8 +792,8 @@ func runningCopy(s *script) {
 	h.sight, h.disk = s.w.sightOf(h), s.w.meansOf(h, false)
 	l := &s.w.lives[0]
 	m := barrier.NewMachine(barrier.Start{Nonce: "copy", Plan: s.w.planOf(h, 0), State: barrier.Committed, ClusterID: l.cluster})
-	m = m.Observe(barrier.Round{Self: s.w.dial(3, 0).Sighting}, 0)
-	in := decision.Input{Disk: h.disk, Records: decision.RecordsNobody, Members: 3, Asked: true, View: m.View()}
+	m = m.Observe(barrier.Round{Self: s.w.dial(3, 0).ProbeResult}, 0)
+	in := decision.Input{Disk: h.disk, Discovered: decision.DiscoveredNobody, Members: 3, Asked: true, View: m.View()}
 	if out := s.w.decide(&in); out.Step != decision.StepRefuse || out.Rule != decision.RuleNobodyTwice {
 		s.failf("%v by %q", out.Step, out.Rule)
 	}

@@ -29,7 +29,7 @@ const (
 // rules is what a mutant changes; the zero value is the real protocol.
 type rules struct {
 	rows   decision.Table // of the table; nil: all
-	sight  func(w *world, h *simHost, s *barrier.Sighting)
+	sight  func(w *world, h *simHost, s *barrier.ProbeResult)
 	view   func(w *world, h *simHost, v *barrier.View)
 	answer func(w *world, h *simHost, a *barrier.Answer)
 
@@ -60,7 +60,7 @@ type rules struct {
 
 // said is a sighting with its text, for the hash of a world.
 type said struct {
-	barrier.Sighting
+	barrier.ProbeResult
 	text string
 }
 
@@ -280,7 +280,7 @@ func (w *world) begin(i int8) error {
 		h.plan = w.lives[d.life-1].plan
 	}
 	in := decision.Input{
-		Disk: h.disk, Records: decision.RecordsSilent, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without},
+		Disk: h.disk, Discovered: decision.DiscoveredNothing, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without},
 		View: barrier.View{Plan: w.planOf(h, h.plan)},
 	}
 	in.Restoring = w.restoring(h)
@@ -293,7 +293,7 @@ func (w *world) begin(i int8) error {
 		return w.startEtcd(i)
 	case decision.StepRefuse:
 		w.refuse(h)
-	case decision.StepWait, decision.StepFind, decision.StepProbe, decision.StepAwaitRecords, decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepRelease, decision.StepRevoke, decision.StepConsult, decision.StepAdmit, decision.StepFeed, decision.StepClear, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepRelease, decision.StepRevoke, decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d: without asking, %v by %q", i, out.Step, out.Rule)
 	}
 	return nil
@@ -311,16 +311,16 @@ func (w *world) openBarrier(h *simHost) {
 	}
 	start := barrier.Start{Nonce: h.nonce, Plan: w.planOf(h, h.plan), State: barrier.Waiting, Without: h.without, Withdrawn: w.withdrawn(d)}
 	if w.lost.reborn {
-		start.Past = w.pastOf(h)
+		start.LogPosition = w.pastOf(h)
 	}
 	switch h.disk {
 	case decision.DiskPrepared:
 		start.State, start.Disk = barrier.Prepared, d.id
 	case decision.DiskPending:
 		start.State, start.Disk, start.Roster = barrier.Committed, d.id, w.lives[d.life-1].roster
-	case decision.DiskFirst:
+	case decision.DiskNoMetadata:
 		start.State, start.ClusterID = barrier.Committed, w.lives[d.life-1].cluster
-	case decision.DiskEmpty, decision.DiskJoining, decision.DiskReleased, decision.DiskUsed, decision.DiskOurs, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskReborn, decision.DiskDamaged:
+	case decision.DiskEmpty, decision.DiskJoining, decision.DiskReleased, decision.DiskUsed, decision.DiskOurs, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
 	}
 	h.routes = w.route[w.hostOf(h)]
 	w.set(h, barrier.NewMachine(start))
@@ -360,14 +360,14 @@ func (w *world) refuse(h *simHost) {
 func (w *world) set(h *simHost, m barrier.Machine) {
 	h.machine, h.known, h.answer = &m, m.String(), nil
 	h.plan = int8(slices.IndexFunc(w.plans, func(p barrier.Plan) bool { return strings.HasPrefix(m.Plan.Digest, p.Digest) }))
-	if h.disk == decision.DiskFirst {
+	if h.disk == decision.DiskNoMetadata {
 		return // it has no answer that this edition understands
 	}
 	a := m.Answer()
 	if w.rules.answer != nil {
 		w.rules.answer(w, h, &a)
 	}
-	h.answer = &said{Sighting: barrier.Sighting{Peer: a.MemberID, Kind: barrier.Agent, Answer: a}, text: answerText(&a)}
+	h.answer = &said{ProbeResult: barrier.ProbeResult{Peer: a.MemberID, Kind: barrier.Agent, Answer: a}, text: answerText(&a)}
 }
 
 func answerText(a *barrier.Answer) string {
@@ -392,7 +392,7 @@ func (w *world) dial(from, member int8) *said {
 		t := *s
 		t.Peer = peer
 		if w.rules.sight != nil {
-			w.rules.sight(w, &w.hosts[from], &t.Sighting)
+			w.rules.sight(w, &w.hosts[from], &t.ProbeResult)
 		}
 		return &t
 	}
@@ -417,7 +417,7 @@ func (w *world) answers(at int8) *said {
 		return h.answer
 	case simtest.EtcdUp:
 		if h.old {
-			return &said{Sighting: barrier.Sighting{Kind: barrier.Etcd, ClusterID: lostID}, text: "etcd " + lostID}
+			return &said{ProbeResult: barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: lostID}, text: "etcd " + lostID}
 		}
 		return w.listed(h)
 	case simtest.Down, simtest.Refused, simtest.Frozen:
@@ -465,7 +465,7 @@ func (w *world) round(i, without int8) error {
 func (w *world) probe(i, p int8, reached bool) {
 	h := &w.hosts[i]
 	if !reached {
-		h.got[p] = &said{Sighting: barrier.Sighting{Peer: w.idOf(h.plan, p)}}
+		h.got[p] = &said{ProbeResult: barrier.ProbeResult{Peer: w.idOf(h.plan, p)}}
 		return
 	}
 	h.got[p] = w.dial(i, p)
@@ -482,12 +482,12 @@ func (w *world) endRound(i int8) error {
 		if h.got[p] == nil {
 			return nil
 		}
-		r.Peers = append(r.Peers, h.got[p].Sighting)
+		r.Peers = append(r.Peers, h.got[p].ProbeResult)
 	}
 	h.got, h.begun = [maxMembers]*said{}, false
 	r.Self = h.machine.View().SelfLast
-	if h.machine.AsksOwn() || slices.ContainsFunc(r.Peers, func(s barrier.Sighting) bool { return s.Kind == barrier.Etcd }) {
-		r.Self = w.dial(i, h.member).Sighting
+	if h.machine.ProbesSelf() || slices.ContainsFunc(r.Peers, func(s barrier.ProbeResult) bool { return s.Kind == barrier.Etcd }) {
+		r.Self = w.dial(i, h.member).ProbeResult
 	}
 	w.set(h, h.machine.Observe(r, w.clock()))
 	return w.decideFor(i)
@@ -505,7 +505,7 @@ func (w *world) decideFor(i int8) error {
 	h := &w.hosts[i]
 	v := w.viewOf(h)
 	in := decision.Input{
-		Disk: h.disk, Records: decision.RecordsSilent, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without}, Asked: v.Fresh, View: v, Restoring: w.restoring(h),
+		Disk: h.disk, Discovered: decision.DiscoveredNothing, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without}, Asked: v.Fresh, View: v, Restoring: w.restoring(h),
 	}
 	out := w.decide(&in)
 	h.last = out.Rule
@@ -520,7 +520,7 @@ func (w *world) decideFor(i int8) error {
 		}
 		h.leaving = true
 	case decision.StepWait:
-	case decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitRecords, decision.StepSeedAlone, decision.StepConsult, decision.StepAdmit, decision.StepFeed, decision.StepClear, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepSeedAlone, decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d: after a round, %v by %q", i, out.Step, out.Rule)
 	}
 	return nil
@@ -585,7 +585,7 @@ func (w *world) do(i, vol int8) error {
 	case decision.StepRevoke:
 		w.unfree(h, gen)
 		w.refuse(h)
-	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitRecords, decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepConsult, decision.StepAdmit, decision.StepFeed, decision.StepClear, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d has no act for %v", i, step)
 	}
 	return nil
@@ -632,7 +632,7 @@ func (w *world) thaw(i int8) error {
 		return err
 	case decision.StepRevoke:
 		w.unfree(&ghost, z.run.gen)
-	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitRecords, decision.StepStage, decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepConsult, decision.StepAdmit, decision.StepFeed, decision.StepClear, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepStage, decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 	}
 	return nil
 }
@@ -692,7 +692,7 @@ func (w *world) withdraw(i int8, slow bool) error {
 	var r barrier.Round
 	for _, p := range w.members[life.plan] {
 		if p != h.member {
-			r.Peers = append(r.Peers, w.dial(i, p).Sighting)
+			r.Peers = append(r.Peers, w.dial(i, p).ProbeResult)
 		}
 	}
 	h.plan = plan

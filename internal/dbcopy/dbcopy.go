@@ -43,8 +43,8 @@ const retryPause = 200 * time.Millisecond
 func ForJoin(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.List, o Options) (Donor, error) {
 	candidates, need := donors(ctx, cluster, list)
 	var failed error
-	for range feedTries {
-		donor, err := chooseGiver(candidates, o.EtcdVersion)
+	for range maxTries {
+		donor, err := chooseDonor(candidates, o.EtcdVersion)
 		if err != nil {
 			return donor, cmp.Or(failed, err)
 		}
@@ -66,8 +66,8 @@ func (o *Options) replaceSeed(ctx context.Context, donor Donor, need uint64) err
 		return err
 	}
 	defer link.Close()
-	r := reader{link: link, giver: donor, spec: o.Spec, log: o.Log, tell: o.OnWait, moved: o.OnData, over: true, need: need}
-	for range feedTries {
+	r := reader{link: link, donor: donor, spec: o.Spec, log: o.Log, onWait: o.OnWait, onData: o.OnData, over: true, need: need}
+	for range maxTries {
 		var staged *seed.Staged
 		if staged, err = r.read(ctx); err != nil {
 			return err
@@ -100,7 +100,7 @@ func FromSurvivor(ctx context.Context, endpoint string, o Options) (*seed.Staged
 	if err != nil {
 		return nil, err
 	}
-	r := reader{link: link, giver: Donor{status.MemberID, endpoint, status}, spec: o.Spec, log: o.Log, tell: o.OnWait, slow: true}
+	r := reader{link: link, donor: Donor{status.MemberID, endpoint, status}, spec: o.Spec, log: o.Log, onWait: o.OnWait, slow: true}
 	return r.read(ctx)
 }
 

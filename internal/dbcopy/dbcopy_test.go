@@ -57,7 +57,7 @@ func TestChooseGiver(t *testing.T) {
 		{"3.4", []Donor{ancient}, "", 0, "3.5.6"},
 		{"3.4 here", []Donor{leader, follower}, "3.4.30", 0, "3.4.30"},
 	} {
-		got, err := chooseGiver(tt.givers, tt.here)
+		got, err := chooseDonor(tt.givers, tt.here)
 		var none NoDonorError
 		if uint64(got.ID) != tt.want || (err != nil) != (tt.why != "") || err != nil && (!errors.As(err, &none) || !strings.Contains(err.Error(), tt.why)) {
 			t.Errorf("%s: %+v, %v; want %d, %q", tt.name, got, err, tt.want, tt.why)
@@ -115,7 +115,7 @@ func TestReaderBreaks(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	link := &scripted{statuses: []etcdclient.Status{{MemberID: 1, Term: 2, Applied: 10}}}
-	r := reader{link: link, giver: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
+	r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
 	if _, err := r.read(t.Context()); err == nil || !strings.Contains(err.Error(), "broke off") || link.opened != 1 {
 		t.Errorf("%v after %d tries", err, link.opened)
 	}
@@ -141,8 +141,8 @@ func TestReaderTerm(t *testing.T) {
 		why      string
 	}{
 		{"its own", []etcdclient.Status{at(1, 1, 1)}, 0, 1, ""},
-		{"one below", []etcdclient.Status{at(1, 2, 1)}, 0, feedTries, "term 2 before, 1 in the image, 2 after"},
-		{"one above", []etcdclient.Status{at(1, 0, 1)}, 0, feedTries, "term 0 before, 1 in the image, 0 after"},
+		{"one below", []etcdclient.Status{at(1, 2, 1)}, 0, maxTries, "term 2 before, 1 in the image, 2 after"},
+		{"one above", []etcdclient.Status{at(1, 0, 1)}, 0, maxTries, "term 0 before, 1 in the image, 0 after"},
 		{"it rose meanwhile, then not", []etcdclient.Status{at(1, 1, 1), at(1, 2, 1), at(1, 1, 1)}, 0, 2, ""},
 		{"another member answers afterwards", []etcdclient.Status{at(1, 1, 1), at(2, 1, 1)}, 0, 1, "member 2 answers at"},
 		{"another member answers first", []etcdclient.Status{at(2, 1, 1)}, 0, 0, "member 2 answers at"},
@@ -150,7 +150,7 @@ func TestReaderTerm(t *testing.T) {
 		{"too many came meanwhile", []etcdclient.Status{at(1, 1, 1), at(1, 1, lateTail+2)}, 0, 1, "would send it again"},
 	} {
 		link := &scripted{statuses: tt.statuses, image: func() io.Reader { return bytes.NewReader(data) }}
-		r := reader{link: link, giver: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: t.TempDir()}, log: zap.NewNop(), need: tt.need}
+		r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: t.TempDir()}, log: zap.NewNop(), need: tt.need}
 		_, err := r.read(t.Context())
 		if (err == nil) != (tt.why == "") || err != nil && !strings.Contains(err.Error(), tt.why) || link.opened != tt.opened {
 			t.Errorf("%s: %v after %d reads, want %q after %d", tt.name, err, link.opened, tt.why, tt.opened)
@@ -169,9 +169,9 @@ func TestReaderOverflow(t *testing.T) {
 	stream := &clustertest.Endless{}
 	link.image = func() io.Reader { return stream }
 	dir := t.TempDir()
-	r := reader{link: link, giver: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
+	r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
 	var shown string
-	r.tell = func(w progress.Wait) { shown = w.Cause }
+	r.onWait = func(w progress.Wait) { shown = w.Cause }
 	_, err := r.read(t.Context())
 	if !strings.Contains(shown, " of 1074 MB, ") || !strings.HasSuffix(shown, " left") {
 		t.Errorf("the progress was %q", shown)
@@ -213,7 +213,7 @@ func TestReaderFrozen(t *testing.T) {
 	for name, piece := range map[string][]byte{"in the middle": data[:len(data)/2], "from the start": nil} {
 		dir := t.TempDir()
 		link := &frozenMember{scripted{statuses: []etcdclient.Status{{MemberID: 1, Term: 1}}}, piece}
-		r := reader{link: link, giver: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop(), stall: 200 * time.Millisecond}
+		r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop(), stall: 200 * time.Millisecond}
 		if _, err := r.read(t.Context()); err == nil || !strings.Contains(err.Error(), "nothing came for 200ms") {
 			t.Errorf("%s: %v", name, err)
 		}

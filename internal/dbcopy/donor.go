@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// feedTries is how often a database is read again if its term may not belong to its index,
+	// maxTries is how often a database is read again if its term may not belong to its index,
 	// or if it does not have this member yet.
-	feedTries = 3
+	maxTries = 3
 	// smallDB is the size in bytes of a database that is read before anything can change.
 	smallDB = 64 << 20
 	// shortDB is the size in bytes of a database that takes longer to copy than the few entries
@@ -42,9 +42,9 @@ type NoDonorError string
 
 func (n NoDonorError) Error() string { return string(n) }
 
-// chooseGiver takes the follower that has applied most, among the healthy ones with the same
+// chooseDonor takes the follower that has applied most, among the healthy ones with the same
 // leader. It takes the leader only if there is no follower and the database is small.
-func chooseGiver(givers []Donor, etcdHere string) (Donor, error) {
+func chooseDonor(givers []Donor, etcdHere string) (Donor, error) {
 	var best, leader *Donor
 	for i := range givers {
 		g := &givers[i]

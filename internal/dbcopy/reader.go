@@ -27,24 +27,24 @@ func predictEntries(rate float64, size, read int64, took time.Duration) float64 
 
 // reader reads the database of one member.
 type reader struct {
-	link  etcdclient.Cluster
-	giver Donor
-	spec  seed.Spec
-	log   *zap.Logger
-	tell  func(progress.Wait)
-	moved func()        // is called whenever data arrive; may be nil
-	over  bool          // beside the pending seed of a joining member
-	slow  bool          // it may take as long as it needs: nothing else is written meanwhile
-	need  uint64        // the entry that the database must have applied
-	stall time.Duration // 0: StallTime
+	link   etcdclient.Cluster
+	donor  Donor
+	spec   seed.Spec
+	log    *zap.Logger
+	onWait func(progress.Wait)
+	onData func()        // is called whenever data arrive; may be nil
+	over   bool          // beside the pending seed of a joining member
+	slow   bool          // it may take as long as it needs: nothing else is written meanwhile
+	need   uint64        // the entry that the database must have applied
+	stall  time.Duration // 0: StallTime
 }
 
 // status asks the member and checks that it is still the same one: behind a load balancer
 // another member may answer, and its term says nothing about this member's database.
 func (r *reader) status(ctx context.Context) (etcdclient.Status, error) {
-	s, err := r.link.Status(ctx, r.giver.Endpoint)
-	if err == nil && s.MemberID != r.giver.ID {
-		err = fmt.Errorf("member %s answers at %s, where member %s answered before", s.MemberID, r.giver.Endpoint, r.giver.ID)
+	s, err := r.link.Status(ctx, r.donor.Endpoint)
+	if err == nil && s.MemberID != r.donor.ID {
+		err = fmt.Errorf("member %s answers at %s, where member %s answered before", s.MemberID, r.donor.Endpoint, r.donor.ID)
 	}
 	return s, err
 }
@@ -57,7 +57,7 @@ func (r *reader) caughtUp(ctx context.Context) (etcdclient.Status, error) {
 		case err != nil || s.Applied >= r.need:
 			return s, err
 		case time.Since(began) > catchUpTime:
-			return s, fmt.Errorf("member %s at %s has applied entry %d of %d", r.giver.ID, r.giver.Endpoint, s.Applied, r.need)
+			return s, fmt.Errorf("member %s at %s has applied entry %d of %d", r.donor.ID, r.donor.Endpoint, s.Applied, r.need)
 		}
 		if err := sleep.For(ctx, catchUpPause); err != nil {
 			return s, err
@@ -71,7 +71,7 @@ func (r *reader) caughtUp(ctx context.Context) (etcdclient.Status, error) {
 // read, it is the right one.
 func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 	var seen string
-	for range feedTries {
+	for range maxTries {
 		before, rate, err := r.pace(ctx)
 		if err != nil {
 			return nil, err
@@ -96,7 +96,7 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 			return nil, err
 		}
 	}
-	msg := "the term of " + r.giver.Endpoint + " changed in each of three reads of its database (" + seen + ")"
+	msg := "the term of " + r.donor.Endpoint + " changed in each of three reads of its database (" + seen + ")"
 	if r.slow {
 		msg += "; nothing was changed; with pre-vote: false, a member without a quorum starts new terms all the time: then use rescue --rebirth"
 	}
@@ -126,11 +126,11 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float
 	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing came for %s", patience)) })
 	defer stalled.Stop()
 	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
-		Name: "the database of " + r.giver.ID.String() + " at " + r.giver.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
+		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 			body, err := r.link.Snapshot(ctx)
-			if err == nil && r.moved != nil {
-				body = progress.Reader{ReadCloser: body, OnData: r.moved}
+			if err == nil && r.onData != nil {
+				body = progress.Reader{ReadCloser: body, OnData: r.onData}
 			}
 			return body, -1, time.Time{}, err
 		},
@@ -139,8 +139,8 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float
 			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail && read >= smallDB {
 				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would come while %d MB are read and opened (%.0f a second), and the leader keeps 5000", n, status.DBSize/1e6, rate)))
 			}
-			if text, due := pace.Text(read, status.DBSize); due && r.tell != nil {
-				r.tell(progress.Wait{For: "the database of a member", Cause: text})
+			if text, due := pace.Text(read, status.DBSize); due && r.onWait != nil {
+				r.onWait(progress.Wait{For: "the database of a member", Cause: text})
 			}
 		},
 	}, r.log)

@@ -15,7 +15,7 @@ func on(disks ...Disk) cond {
 	return func(in *Input) bool { return slices.Contains(disks, in.Disk) }
 }
 
-func records(r Records) cond { return func(in *Input) bool { return in.Records == r } }
+func discovered(r Discovered) cond { return func(in *Input) bool { return in.Discovered == r } }
 
 func all(conds ...cond) cond {
 	return func(in *Input) bool {
@@ -42,12 +42,12 @@ func askNobody(in *Input) bool { return in.Policy.AskNobody }
 
 // taken reports whether another process answers at this member's own URL as this member.
 func taken(in *Input) bool {
-	return slices.Contains([]barrier.Standing{barrier.Double, barrier.Vague, barrier.Unstarted, barrier.Started, barrier.Removed}, in.View.Self)
+	return slices.Contains([]barrier.PeerStatus{barrier.Duplicate, barrier.Inconclusive, barrier.Unstarted, barrier.Started, barrier.Removed}, in.View.Self)
 }
 
-// twin reports whether another run that is bound to my roster answers at my own URL.
-func twin(in *Input) bool {
-	return in.View.Self == barrier.Double && in.View.Roster != nil && in.View.SelfLast.Answer.Roster.Equal(in.View.Roster)
+// duplicate reports whether another run that is bound to my roster answers at my own URL.
+func duplicate(in *Input) bool {
+	return in.View.Self == barrier.Duplicate && in.View.Roster != nil && in.View.SelfLast.Answer.Roster.Equal(in.View.Roster)
 }
 
 // ownEtcd reports whether an etcd answers at my own URL, although none runs here.
@@ -84,16 +84,16 @@ func eitherPeer(a, b peerCond) peerCond {
 	return func(v *barrier.PeerView, in *Input) bool { return a(v, in) || b(v, in) }
 }
 
-func is(s barrier.Standing) peerCond {
-	return func(v *barrier.PeerView, _ *Input) bool { return v.Now == s }
+func is(s barrier.PeerStatus) peerCond {
+	return func(v *barrier.PeerView, _ *Input) bool { return v.Status == s }
 }
 
 // runs reports an etcd that does not belong to the roster that I propose.
-func runs(v *barrier.PeerView, _ *Input) bool { return v.Now.Etcd() && !v.Counted }
+func runs(v *barrier.PeerView, _ *Input) bool { return v.Status.Etcd() && !v.Counted }
 
 // there reports an agent with my plan that is not released yet.
 func there(v *barrier.PeerView, _ *Input) bool {
-	return v.Now.Agrees() && v.Now != barrier.IsReleased
+	return v.Status.Agrees() && v.Status != barrier.IsReleased
 }
 
 // ofMyRoster reports an etcd of the roster that I propose: it was started on a pending seed, or that
@@ -109,24 +109,24 @@ func outside(v *barrier.PeerView, in *Input) bool {
 	return in.View.Roster.Disk(v.Member.ID) == ""
 }
 
-func bound(v *barrier.PeerView, _ *Input) bool { return v.Bound }
+func committed(v *barrier.PeerView, _ *Input) bool { return v.Committed }
 
-// letsGo reports whether that peer is released under my cluster ID now.
-func letsGo(v *barrier.PeerView, in *Input) bool {
-	return v.Now == barrier.IsReleased && v.Last.Answer.Roster.Equal(in.View.Roster)
+// releasedAlike reports whether that peer is released under my cluster ID now.
+func releasedAlike(v *barrier.PeerView, in *Input) bool {
+	return v.Status == barrier.IsReleased && v.Last.Answer.Roster.Equal(in.View.Roster)
 }
 
 func waitsForMe(v *barrier.PeerView, _ *Input) bool {
-	return v.Now == barrier.Unstarted && v.Firm
+	return v.Status == barrier.Unstarted && v.StableList
 }
 
 // releasedWith reports whether that peer is released under a roster that has my disk.
 func releasedWith(v *barrier.PeerView, in *Input) bool {
-	return v.Now == barrier.IsReleased && v.Last.Answer.Roster.Disk(in.View.Plan.Self) == in.View.Disk
+	return v.Status == barrier.IsReleased && v.Last.Answer.Roster.Disk(in.View.Plan.Self) == in.View.Disk
 }
 
 // awaitedEtcd reports whether a joining disk waits for that peer.
-func awaitedEtcd(v *barrier.PeerView, _ *Input) bool { return !v.Now.Etcd() }
+func awaitedEtcd(v *barrier.PeerView, _ *Input) bool { return !v.Status.Etcd() }
 
 // awaited reports whether an empty disk waits for that peer.
 func awaited(v *barrier.PeerView, in *Input) bool {
@@ -136,10 +136,10 @@ func awaited(v *barrier.PeerView, in *Input) bool {
 	return !v.LeftOut && !there(v, in)
 }
 
-// awaitedBound reports whether a pending seed waits for that peer. A seed of the first edition
+// awaitedCommit reports whether a pending seed waits for that peer. A seed of the first edition
 // has no roster: it waits for any of its members.
-func awaitedBound(v *barrier.PeerView, in *Input) bool {
-	return !v.Bound && (in.View.Roster == nil || !outside(v, in))
+func awaitedCommit(v *barrier.PeerView, in *Input) bool {
+	return !v.Committed && (in.View.Roster == nil || !outside(v, in))
 }
 
 // badWithout reports more than a minority, or a name that is not another member's.

@@ -11,16 +11,16 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
-// Records is what discovery says about a directory that has data.
-type Records int
+// Discovered is what discovery says about a directory that has data.
+type Discovered int
 
 // What discovery has said.
 const (
-	RecordsUnasked Records = iota // it was not asked yet
-	RecordsSilent                 // no complete answer; a restart does not need one
-	RecordsMine                   // this node has the name that is in the data
-	RecordsOther                  // this node has another member's name
-	RecordsNobody                 // the answer is complete and does not have this node
+	DiscoveredUnasked Discovered = iota // it was not asked yet
+	DiscoveredNothing                   // no complete answer; a restart does not need one
+	DiscoveredSelf                      // this node has the name that is in the data
+	DiscoveredOther                     // this node has another member's name
+	DiscoveredNobody                    // the answer is complete and does not have this node
 )
 
 // Policy is what the operator has set for births.
@@ -33,17 +33,17 @@ type Policy struct {
 
 // Input is everything that a decision is made from.
 type Input struct {
-	Disk      Disk
-	Records   Records
-	Cached    bool // records without this node may come from a cache, and there is time to ask again
-	Members   int  // of the plan; 0 while it is unknown
-	Policy    Policy
-	Unmarked  bool // its volume lacks the file that --require-mark names, and may not be mounted yet
-	Restoring bool // the new cluster starts with a snapshot that was not read here yet
-	Asked     bool // View comes from a round after the last step
-	View      barrier.View
-	Running   Running // what the cluster that is in View says
-	Expired   bool    // --timeout has passed
+	Disk       Disk
+	Discovered Discovered
+	Cached     bool // records without this node may come from a cache, and there is time to ask again
+	Members    int  // of the plan; 0 while it is unknown
+	Policy     Policy
+	Unmarked   bool // its volume lacks the file that --require-mark names, and may not be mounted yet
+	Restoring  bool // the new cluster starts with a snapshot that was not read here yet
+	Asked      bool // View comes from a round after the last step
+	View       barrier.View
+	Running    Running // what the cluster that is in View says
+	Expired    bool    // --timeout has passed
 }
 
 // Step is what to do next.
@@ -51,25 +51,25 @@ type Step int
 
 // The steps.
 const (
-	StepWait         Step = iota // waits a moment and looks again
-	StepFind                     // asks discovery
-	StepOpenBarrier              // starts to answer the peers, and to ask them
-	StepProbe                    // asks which process answers at this member's own URL
-	StepAwaitRecords             // waits until caches may have newer records
-	StepStage                    // reads the snapshot that the new cluster starts with
-	StepPrepare                  // gives the disk its ID
-	StepCommit                   // writes the seed, bound to the roster and marked as pending
-	StepSeedAlone                // writes the seed without the mark and waits for no other member
-	StepRelease                  // removes the mark
-	StepConsult                  // asks the running cluster on its client port
-	StepAdmit                    // adds this node as a learner, in place of the member that has its URLs if there is one, and writes its seed
-	StepFeed                     // reads another member's database and puts it into the seed
-	StepClear                    // removes a dead learner that keeps this node out
-	StepSetAside                 // moves the seed of a learner aside if the cluster does not list it
-	StepGiveUp                   // removes the learner, moves its seed aside, and refuses
-	StepRevoke                   // puts the mark back, and refuses
-	StepKeep                     // hands over the directory as it is: etcd may start
-	StepRefuse                   // changes nothing and exits with Outcome.Status
+	StepWait           Step = iota // waits a moment and looks again
+	StepFind                       // asks discovery
+	StepOpenBarrier                // starts to answer the peers, and to ask them
+	StepProbe                      // asks which process answers at this member's own URL
+	StepAwaitDiscovery             // waits until caches may have newer records
+	StepStage                      // reads the snapshot that the new cluster starts with
+	StepPrepare                    // gives the disk its ID
+	StepCommit                     // writes the seed, bound to the roster and marked as pending
+	StepSeedAlone                  // writes the seed without the mark and waits for no other member
+	StepRelease                    // removes the mark
+	StepPoll                       // asks the running cluster on its client port
+	StepAddLearner                 // adds this node as a learner, in place of the member that has its URLs if there is one, and writes its seed
+	StepCopy                       // reads another member's database and puts it into the seed
+	StepRemoveLearner              // removes a dead learner that keeps this node out
+	StepSetAside                   // moves the seed of a learner aside if the cluster does not list it
+	StepGiveUp                     // removes the learner, moves its seed aside, and refuses
+	StepRevoke                     // puts the mark back, and refuses
+	StepKeep                       // hands over the directory as it is: etcd may start
+	StepRefuse                     // changes nothing and exits with Outcome.Status
 )
 
 func (s Step) String() string {
@@ -78,7 +78,7 @@ func (s Step) String() string {
 
 // Writes reports whether a step writes to the directory.
 func (s Step) Writes() bool {
-	return s == StepPrepare || s == StepCommit || s == StepSeedAlone || s == StepAdmit || s == StepRelease
+	return s == StepPrepare || s == StepCommit || s == StepSeedAlone || s == StepAddLearner || s == StepRelease
 }
 
 // Outcome is the result of Decide.

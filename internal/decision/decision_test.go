@@ -36,8 +36,8 @@ func rosterFrom(a, b, c roster.DiskID) (r roster.Roster) {
 // roster compares to mine.
 func peerStates() []barrier.PeerView {
 	var out []barrier.PeerView
-	with := func(now barrier.Standing, r roster.Roster, change ...func(*barrier.PeerView)) {
-		v := barrier.PeerView{Now: now}
+	with := func(now barrier.PeerStatus, r roster.Roster, change ...func(*barrier.PeerView)) {
+		v := barrier.PeerView{Status: now}
 		v.Last.Answer.Roster = r
 		for _, c := range change {
 			c(&v)
@@ -47,10 +47,10 @@ func peerStates() []barrier.PeerView {
 	leftOut := func(v *barrier.PeerView) { v.LeftOut = true }
 	agreed := func(v *barrier.PeerView) { v.Agreed = true }
 	counted := func(v *barrier.PeerView) { v.Counted = true }
-	bound := func(v *barrier.PeerView) { v.Bound = true }
-	firm := func(v *barrier.PeerView) { v.Firm = true }
+	bound := func(v *barrier.PeerView) { v.Committed = true }
+	firm := func(v *barrier.PeerView) { v.StableList = true }
 	mine, near, far := rosterFrom("da", "db", "dc"), rosterFrom("da", "x", "dc"), rosterFrom("x", "db", "dc")
-	for now := barrier.Silent; now <= barrier.Removed; now++ {
+	for now := barrier.Unreachable; now <= barrier.Removed; now++ {
 		with(now, far)
 		if !now.Etcd() {
 			with(now, far, leftOut)
@@ -63,13 +63,13 @@ func peerStates() []barrier.PeerView {
 	with(barrier.IsReleased, mine)
 	with(barrier.IsReleased, mine, bound)
 	with(barrier.IsReleased, near)
-	with(barrier.Runs, nil, counted)
-	with(barrier.Runs, nil, counted, agreed)
-	with(barrier.Runs, nil, func(v *barrier.PeerView) { v.Last.Members = []barrier.Member{{ID: "91", Learner: true}} })
-	with(barrier.Runs, nil, func(v *barrier.PeerView) {
+	with(barrier.OtherCluster, nil, counted)
+	with(barrier.OtherCluster, nil, counted, agreed)
+	with(barrier.OtherCluster, nil, func(v *barrier.PeerView) { v.Last.Members = []barrier.Member{{ID: "91", Learner: true}} })
+	with(barrier.OtherCluster, nil, func(v *barrier.PeerView) {
 		v.Last.Members = []barrier.Member{{ID: "91", Name: "a", Learner: true}, {ID: "92", Learner: true, Started: true}, {ID: "93"}}
 	})
-	with(barrier.Vague, nil, firm)
+	with(barrier.Inconclusive, nil, firm)
 	with(barrier.Unstarted, nil, firm)
 	with(barrier.Started, nil, firm)
 	return out
@@ -103,32 +103,32 @@ func runnings() []Running {
 	list := []Running{
 		{},
 		{Asked: true, Denied: true},
-		{Asked: true, Hindered: true, Mine: NewLearner, OnDisk: true},
+		{Asked: true, Retryable: true, Mine: NewLearner, OnDisk: true},
 		{Asked: true, Several: true, Mine: OldVoter},
-		{Welcome: true},
-		{Asked: true, Welcome: true},
-		{Asked: true, Welcome: true, Mine: OldLearner},
+		{Invited: true},
+		{Asked: true, Invited: true},
+		{Asked: true, Invited: true, Mine: OldLearner},
 		{Asked: true, Dead: true},
-		{Asked: true, Dead: true, Hindered: true},
+		{Asked: true, Dead: true, Retryable: true},
 		{Asked: true, Dead: true, Mine: OldVoter},
-		{Asked: true, Strangers: true},
-		{Asked: true, Strangers: true, Recent: true},
+		{Asked: true, UnknownMembers: true},
+		{Asked: true, UnknownMembers: true, Recent: true},
 		{Asked: true, Mine: OldLearner, OnDisk: true, Ours: true},
 		{Asked: true, Mine: OldLearner, OnDisk: true, Ours: true, Answers: true},
 		{Asked: true, Mine: OldVoter, OnDisk: true, Ours: true},
-		{Asked: true, Unfit: true},
-		{Asked: true, Strangers: true, Unfit: true, Mine: OldVoter, Few: true},
-		{Asked: true, Mine: OldVoter, Few: true, Steady: true, Ripe: true},
+		{Asked: true, WrongVersion: true},
+		{Asked: true, UnknownMembers: true, WrongVersion: true, Mine: OldVoter, Few: true},
+		{Asked: true, Mine: OldVoter, Few: true, Healthy: true, GraceElapsed: true},
 		{Asked: true, Mine: OldVoter},
-		{Asked: true, Mine: OldVoter, Ripe: true},
-		{Asked: true, Mine: OldVoter, Steady: true},
-		{Asked: true, Mine: OldVoter, Steady: true, Ripe: true},
-		{Asked: true, Mine: OldVoter, Steady: true, Ripe: true, Full: true},
+		{Asked: true, Mine: OldVoter, GraceElapsed: true},
+		{Asked: true, Mine: OldVoter, Healthy: true},
+		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true},
+		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Full: true},
 		{Asked: true, Mine: OldLearner, Answers: true},
 		{Asked: true, Mine: NewLearner, OnDisk: true, Localhost: true, Proved: true},
 		{Asked: true, Mine: NewLearner, OnDisk: true, Proved: true, Late: true},
-		{Asked: true, Mine: NewLearner, OnDisk: true, Proved: true, Feed: true},
-		{Asked: true, Mine: NewLearner, OnDisk: true, Feed: true},
+		{Asked: true, Mine: NewLearner, OnDisk: true, Proved: true, CanCopy: true},
+		{Asked: true, Mine: NewLearner, OnDisk: true, CanCopy: true},
 		{Asked: true, Mine: NewLearner, OnDisk: true, Late: true},
 	}
 	for mine := Absent; mine <= OldVoter; mine++ {
@@ -139,12 +139,12 @@ func runnings() []Running {
 
 // own is everything that can answer at my own URL.
 type own struct {
-	standing barrier.Standing
+	standing barrier.PeerStatus
 	twin     bool // bound to my roster
 }
 
 func owns() (list []own) {
-	for s := barrier.Silent; s <= barrier.Double; s++ {
+	for s := barrier.Unreachable; s <= barrier.Duplicate; s++ {
 		list = append(list, own{s, false}, own{s, true})
 	}
 	return list
@@ -152,14 +152,14 @@ func owns() (list []own) {
 
 // expected is the specification, written a second time as one function instead of a table.
 func expected(in *Input) (Step, exit.Status, Rule) {
-	e := expectation{in: in, seen: make(map[barrier.Standing]bool)}
+	e := expectation{in: in, seen: make(map[barrier.PeerStatus]bool)}
 	for _, p := range in.View.Peers {
 		e.peer(&p)
 	}
 	e.all = len(in.View.Peers) == in.Members-1
 	switch in.Disk {
-	case DiskReborn:
-		return StepRefuse, 42, RuleReborn
+	case DiskRecovering:
+		return StepRefuse, 42, RuleRecovering
 	case DiskDamaged:
 		return StepRefuse, 44, RuleDamaged
 	case DiskRemoved:
@@ -173,12 +173,12 @@ func expected(in *Input) (Step, exit.Status, Rule) {
 	case DiskUsed, DiskOurs:
 		return e.data()
 	case DiskReleased:
-		own := in.View.Self == barrier.Double && len(in.View.Roster) > 0 && slices.Equal(in.View.SelfLast.Answer.Roster, in.View.Roster)
+		own := in.View.Self == barrier.Duplicate && len(in.View.Roster) > 0 && slices.Equal(in.View.SelfLast.Answer.Roster, in.View.Roster)
 		if e.seen[barrier.Started] || own {
 			return StepRevoke, 42, RuleContradicted
 		}
 		return StepKeep, 0, RuleHandOver
-	case DiskPending, DiskFirst:
+	case DiskPending, DiskNoMetadata:
 		return e.pending()
 	case DiskJoining:
 		return e.joining()
@@ -189,7 +189,7 @@ func expected(in *Input) (Step, exit.Status, Rule) {
 
 type expectation struct {
 	in   *Input
-	seen map[barrier.Standing]bool
+	seen map[barrier.PeerStatus]bool
 	all  bool // every peer is in the view
 	// the rest counts peers
 	counted, uncounted, mineReleased, myDiskReleased, waitsForMe int
@@ -199,14 +199,14 @@ type expectation struct {
 
 func (e *expectation) peer(p *barrier.PeerView) {
 	v := &e.in.View
-	e.seen[p.Now] = true
+	e.seen[p.Status] = true
 	count := func(n *int, yes bool) {
 		if yes {
 			*n++
 		}
 	}
-	etcd := p.Now >= barrier.Runs && p.Now <= barrier.Removed
-	released := p.Now == barrier.IsReleased
+	etcd := p.Status >= barrier.OtherCluster && p.Status <= barrier.Removed
+	released := p.Status == barrier.IsReleased
 	theirs := p.Last.Answer.Roster
 	seat := ""
 	for _, s := range v.Roster {
@@ -227,10 +227,10 @@ func (e *expectation) peer(p *barrier.PeerView) {
 	}
 	count(&e.mineReleased, released && slices.Equal(theirs, v.Roster))
 	count(&e.myDiskReleased, released && mySeat == v.Disk)
-	count(&e.waitsForMe, p.Now == barrier.Unstarted && p.Firm)
-	count(&e.notBound, seat != "" && !p.Bound)
+	count(&e.waitsForMe, p.Status == barrier.Unstarted && p.StableList)
+	count(&e.notBound, seat != "" && !p.Committed)
 	count(&e.notAgreed, !p.LeftOut && !p.Agreed)
-	agent := p.Now == barrier.IsWaiting || p.Now == barrier.IsPrepared || p.Now == barrier.IsCommitted
+	agent := p.Status == barrier.IsWaiting || p.Status == barrier.IsPrepared || p.Status == barrier.IsCommitted
 	count(&e.notThere, !p.LeftOut && !agent)
 }
 
@@ -242,23 +242,23 @@ func (e *expectation) wait(status exit.Status, rule Rule) (Step, exit.Status, Ru
 }
 
 func (e *expectation) data() (Step, exit.Status, Rule) {
-	switch e.in.Records {
-	case RecordsUnasked:
-		return StepFind, 0, RuleRecords
-	case RecordsOther:
+	switch e.in.Discovered {
+	case DiscoveredUnasked:
+		return StepFind, 0, RuleDiscover
+	case DiscoveredOther:
 		return StepRefuse, 43, RuleForeignDisk
-	case RecordsNobody:
+	case DiscoveredNobody:
 		if !e.in.Asked {
 			return StepProbe, 0, RuleNobodyProbe
 		}
 		s := e.in.View.Self
-		if s == barrier.Double || s > barrier.Runs && s <= barrier.Removed {
+		if s == barrier.Duplicate || s > barrier.OtherCluster && s <= barrier.Removed {
 			if e.in.Cached && !e.in.Expired {
-				return StepAwaitRecords, 0, RuleNobodyCached
+				return StepAwaitDiscovery, 0, RuleNobodyCached
 			}
 			return StepRefuse, 43, RuleNobodyTwice
 		}
-	case RecordsSilent, RecordsMine:
+	case DiscoveredNothing, DiscoveredSelf:
 	}
 	return StepKeep, 0, RuleKeep
 }
@@ -270,9 +270,9 @@ func (e *expectation) pending() (Step, exit.Status, Rule) {
 		return StepRefuse, 20, RulePendingNone
 	case in.Policy.AskNobody:
 		return StepRelease, 0, RuleFirstNone
-	case in.Records == RecordsUnasked:
-		return StepFind, 0, RuleRecords
-	case in.Records == RecordsOther:
+	case in.Discovered == DiscoveredUnasked:
+		return StepFind, 0, RuleDiscover
+	case in.Discovered == DiscoveredOther:
 		return StepRefuse, 43, RuleForeignDisk
 	case !in.Asked:
 		return StepOpenBarrier, 0, RulePendingAsk
@@ -281,12 +281,12 @@ func (e *expectation) pending() (Step, exit.Status, Rule) {
 	case e.seen[barrier.Removed]:
 		return StepRefuse, 42, RuleRemoved
 	case second && e.all && e.notBound == 0:
-		return StepRelease, 0, RuleAllBound
+		return StepRelease, 0, RuleAllCommitted
 	case second && e.mineReleased > 0:
 		return StepRelease, 0, RuleReleased
 	case e.waitsForMe > 0:
 		return StepRelease, 0, RuleUnstarted
-	case e.seen[barrier.Runs]:
+	case e.seen[barrier.OtherCluster]:
 		return e.wait(42, RuleOtherRuns)
 	}
 	return e.wait(34, RulePendingWait)
@@ -318,7 +318,7 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return StepRefuse, 20, RuleWithout
 	case !in.Asked:
 		return StepOpenBarrier, 0, RuleAsk
-	case v.Self >= barrier.Runs && v.Self <= barrier.Removed:
+	case v.Self >= barrier.OtherCluster && v.Self <= barrier.Removed:
 		return StepRefuse, 42, RuleOwnEtcd
 	case e.uncounted > 0:
 		return e.running()
@@ -331,7 +331,7 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 	case hasID && e.myDiskReleased > 0:
 		return StepRefuse, 42, RuleCopied
 	case e.seen[barrier.IsReleased]:
-		return StepRefuse, 42, RuleBornWithout
+		return StepRefuse, 42, RuleBootstrappedWithout
 	case hasID && most > 1:
 		return StepRefuse, 20, RuleShared
 	case in.Restoring:
@@ -347,14 +347,14 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 // running: an etcd runs that does not belong to the roster that I propose.
 func (e *expectation) running() (Step, exit.Status, Rule) {
 	r, join, replace := &e.in.Running, e.in.Policy.IfRunning != "", e.in.Policy.IfRunning == Replace
-	if !join && !r.Welcome && e.added == 0 {
+	if !join && !r.Invited && e.added == 0 {
 		return StepRefuse, 42, RuleRunning
 	}
-	if e.in.View.Self == barrier.Double {
-		return e.wait(34, RuleTwin)
+	if e.in.View.Self == barrier.Duplicate {
+		return e.wait(34, RuleDuplicate)
 	}
 	if !r.Asked {
-		return StepConsult, 0, RuleConsult
+		return StepPoll, 0, RulePoll
 	}
 	if r.Several {
 		return e.wait(42, RuleSeveral)
@@ -363,32 +363,32 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		return StepRefuse, 20, RuleDenied
 	}
 	if r.Dead && join {
-		return StepClear, 0, RuleDead
+		return StepRemoveLearner, 0, RuleDead
 	}
-	if r.Hindered {
-		return e.wait(34, RuleHindered)
+	if r.Retryable {
+		return e.wait(34, RuleRetryable)
 	}
 	switch {
 	case r.Mine == NewVoter:
 		return StepRefuse, 42, RuleNewVoter
 	case r.Mine == OldVoter && !replace:
 		return StepRefuse, 42, RuleLost
-	case r.Strangers && r.Recent:
-		return e.wait(40, RuleOldRecords)
-	case r.Strangers:
-		return StepRefuse, 40, RuleStrangers
-	case r.Unfit:
-		return StepRefuse, 20, RuleUnfit
+	case r.UnknownMembers && r.Recent:
+		return e.wait(40, RuleStaleDiscovery)
+	case r.UnknownMembers:
+		return StepRefuse, 40, RuleUnknownMembers
+	case r.WrongVersion:
+		return StepRefuse, 20, RuleWrongVersion
 	}
 	switch r.Mine {
 	case OldVoter:
 		switch {
 		case r.Few:
 			return StepRefuse, 42, RuleFew
-		case !r.Steady:
-			return e.wait(34, RuleUnsteady)
-		case !r.Ripe:
-			return e.wait(34, RuleUnripe)
+		case !r.Healthy:
+			return e.wait(34, RuleUnhealthy)
+		case !r.GraceElapsed:
+			return e.wait(34, RuleGracePeriod)
 		}
 		return e.admit(RuleReplace)
 	case OldLearner:
@@ -403,35 +403,35 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		return e.admit(RuleTaken)
 	case Absent, NewVoter:
 	}
-	if !join && !r.Welcome {
+	if !join && !r.Invited {
 		return StepRefuse, 42, RuleUnlisted
 	}
-	return e.admit(RuleAdmit)
+	return e.admit(RuleAddLearner)
 }
 
 func (e *expectation) admit(rule Rule) (Step, exit.Status, Rule) {
 	if e.in.Running.Full {
 		return StepRefuse, 20, RuleQuota
 	}
-	return StepAdmit, 0, rule
+	return StepAddLearner, 0, rule
 }
 
 // joining: the seed of an added learner, on which no etcd has run.
 func (e *expectation) joining() (Step, exit.Status, Rule) {
 	in, r := e.in, &e.in.Running
 	switch {
-	case in.Records == RecordsUnasked:
-		return StepFind, 0, RuleRecords
-	case in.Records == RecordsOther:
+	case in.Discovered == DiscoveredUnasked:
+		return StepFind, 0, RuleDiscover
+	case in.Discovered == DiscoveredOther:
 		return StepRefuse, 43, RuleForeignDisk
 	case !in.Asked:
 		return StepOpenBarrier, 0, RuleJoinOpenBarrier
 	case !r.Asked:
-		return StepConsult, 0, RuleJoinConsult
+		return StepPoll, 0, RuleJoinPoll
 	case r.Denied:
 		return StepRefuse, 20, RuleJoinDenied
-	case r.Hindered, r.Several:
-		return e.wait(34, RuleJoinHindered)
+	case r.Retryable, r.Several:
+		return e.wait(34, RuleJoinRetryable)
 	case !r.OnDisk:
 		return StepSetAside, 0, RuleJoinGone
 	case r.Mine == OldLearner && r.Ours && !r.Answers:
@@ -440,8 +440,8 @@ func (e *expectation) joining() (Step, exit.Status, Rule) {
 		return StepRefuse, 42, RuleJoinStarted
 	case r.Localhost:
 		return StepGiveUp, 40, RuleLocalhost
-	case r.Proved && r.Feed:
-		return StepFeed, 0, RuleFeed
+	case r.Proved && r.CanCopy:
+		return StepCopy, 0, RuleCopy
 	case r.Proved:
 		return StepRelease, 0, RuleProved
 	case r.Late:
@@ -482,12 +482,12 @@ func wholeProduct() *product {
 func joinProduct() *product {
 	var few []barrier.PeerView
 	for _, v := range peerStates() {
-		if v.Now == barrier.Silent && !v.LeftOut && !v.Bound || v.Now == barrier.Runs && !v.Agreed && !v.Bound || v.Now == barrier.IsReleased && v.Bound {
+		if v.Status == barrier.Unreachable && !v.LeftOut && !v.Committed || v.Status == barrier.OtherCluster && !v.Agreed && !v.Committed || v.Status == barrier.IsReleased && v.Committed {
 			few = append(few, v)
 		}
 	}
 	return &product{
-		peers: few, owns: []own{{barrier.Mine, false}, {barrier.Double, false}, {barrier.Runs, false}}, policies: policies(),
+		peers: few, owns: []own{{barrier.ThisRun, false}, {barrier.Duplicate, false}, {barrier.OtherCluster, false}}, policies: policies(),
 		rosters: []roster.Roster{nil}, members: []int{3, 1, 0}, running: runnings(), unmarked: []bool{false, false, false, true}, restoring: []bool{false, false, true},
 	}
 }
@@ -507,9 +507,9 @@ func (p *product) at(n int) *Input {
 		return d
 	}
 	in := &p.in
-	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Records: Records(digit(6)), Asked: digit(2) == 0, Expired: digit(2) == 0}
-	if in.Records > RecordsNobody {
-		in.Records, in.Cached = RecordsNobody, true
+	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Discovered: Discovered(digit(6)), Asked: digit(2) == 0, Expired: digit(2) == 0}
+	if in.Discovered > DiscoveredNobody {
+		in.Discovered, in.Cached = DiscoveredNobody, true
 	}
 	for i := range p.two {
 		p.two[i] = p.peers[digit(len(p.peers))]
@@ -632,7 +632,7 @@ func TestDecideMinority(t *testing.T) {
 			m := barrier.Member{ID: fmt.Sprintf("a%d", i), Name: fmt.Sprintf("m%d", i)}
 			plan.Members = append(plan.Members, m)
 			if i > 0 {
-				view = append(view, barrier.PeerView{Member: m, Now: barrier.IsWaiting})
+				view = append(view, barrier.PeerView{Member: m, Status: barrier.IsWaiting})
 				names = append(names, m.Name)
 			}
 		}
@@ -640,9 +640,9 @@ func TestDecideMinority(t *testing.T) {
 		for k := range members {
 			for i := range view {
 				view[i].LeftOut = i < k
-				view[i].Now = barrier.IsWaiting
+				view[i].Status = barrier.IsWaiting
 				if i < k {
-					view[i].Now = barrier.Silent
+					view[i].Status = barrier.Unreachable
 				}
 			}
 			want := StepPrepare
@@ -660,9 +660,9 @@ func TestDecideMinority(t *testing.T) {
 // TestDecideMissingPeer: a view that lacks a peer of the plan decides nothing.
 func TestDecideMissingPeer(t *testing.T) {
 	plan := abc()
-	one := []barrier.PeerView{{Member: plan.Members[1], Now: barrier.IsPrepared, Agreed: true, Bound: true}}
+	one := []barrier.PeerView{{Member: plan.Members[1], Status: barrier.IsPrepared, Agreed: true, Committed: true}}
 	for disk, want := range map[Disk]Rule{DiskEmpty: RuleWait, DiskPrepared: RuleWait, DiskPending: RulePendingWait} {
-		in := Input{Disk: disk, Records: RecordsSilent, Members: 3, Asked: true, View: barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: one}}
+		in := Input{Disk: disk, Discovered: DiscoveredNothing, Members: 3, Asked: true, View: barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: one}}
 		if got := Decide(in); got.Rule != want {
 			t.Errorf("disk %v: %v by %q, want %q", disk, got.Step, got.Rule, want)
 		}
@@ -675,32 +675,32 @@ func TestDecideAbout(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		disk   Disk
-		b, c   barrier.Standing
+		b, c   barrier.PeerStatus
 		change func(b, c *barrier.PeerView)
 		want   []string
 	}{
-		{"silent", DiskEmpty, barrier.IsWaiting, barrier.Silent, nil, []string{"c"}},
-		{"another plan", DiskEmpty, barrier.Differs, barrier.Silent, nil, []string{"b", "c"}},
-		{"left out", DiskEmpty, barrier.Silent, barrier.Silent, func(b, _ *barrier.PeerView) { b.LeftOut = true }, []string{"c"}},
+		{"silent", DiskEmpty, barrier.IsWaiting, barrier.Unreachable, nil, []string{"c"}},
+		{"another plan", DiskEmpty, barrier.OtherPlan, barrier.Unreachable, nil, []string{"b", "c"}},
+		{"left out", DiskEmpty, barrier.Unreachable, barrier.Unreachable, func(b, _ *barrier.PeerView) { b.LeftOut = true }, []string{"c"}},
 		{"another proposal", DiskPrepared, barrier.IsPrepared, barrier.IsPrepared, func(b, _ *barrier.PeerView) { b.Agreed = true }, []string{"c"}},
-		{"runs", DiskEmpty, barrier.Runs, barrier.Silent, nil, []string{"b"}},
-		{"runs, and is counted", DiskPrepared, barrier.Runs, barrier.IsPrepared, func(b, _ *barrier.PeerView) { b.Counted, b.Agreed = true, true }, []string{"c"}},
+		{"runs", DiskEmpty, barrier.OtherCluster, barrier.Unreachable, nil, []string{"b"}},
+		{"runs, and is counted", DiskPrepared, barrier.OtherCluster, barrier.IsPrepared, func(b, _ *barrier.PeerView) { b.Counted, b.Agreed = true, true }, []string{"c"}},
 		{"released without me", DiskEmpty, barrier.IsReleased, barrier.IsWaiting, nil, []string{"b"}},
-		{"not bound", DiskPending, barrier.IsCommitted, barrier.IsCommitted, func(_, c *barrier.PeerView) { c.Bound = true }, []string{"b"}},
-		{"another cluster", DiskPending, barrier.IsCommitted, barrier.Runs, nil, []string{"c"}},
-		{"unstarted", DiskPending, barrier.Unstarted, barrier.Unstarted, func(b, _ *barrier.PeerView) { b.Firm = true }, []string{"b"}},
-		{"removed", DiskPending, barrier.Removed, barrier.Silent, nil, []string{"b"}},
-		{"replaced", DiskPending, barrier.Silent, barrier.Started, nil, []string{"c"}},
-		{"contradicted", DiskReleased, barrier.Silent, barrier.Started, nil, []string{"c"}},
+		{"not bound", DiskPending, barrier.IsCommitted, barrier.IsCommitted, func(_, c *barrier.PeerView) { c.Committed = true }, []string{"b"}},
+		{"another cluster", DiskPending, barrier.IsCommitted, barrier.OtherCluster, nil, []string{"c"}},
+		{"unstarted", DiskPending, barrier.Unstarted, barrier.Unstarted, func(b, _ *barrier.PeerView) { b.StableList = true }, []string{"b"}},
+		{"removed", DiskPending, barrier.Removed, barrier.Unreachable, nil, []string{"b"}},
+		{"replaced", DiskPending, barrier.Unreachable, barrier.Started, nil, []string{"c"}},
+		{"contradicted", DiskReleased, barrier.Unreachable, barrier.Started, nil, []string{"c"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			b := barrier.PeerView{Member: plan.Members[1], Now: tt.b}
-			c := barrier.PeerView{Member: plan.Members[2], Now: tt.c}
+			b := barrier.PeerView{Member: plan.Members[1], Status: tt.b}
+			c := barrier.PeerView{Member: plan.Members[2], Status: tt.c}
 			if tt.change != nil {
 				tt.change(&b, &c)
 			}
 			v := barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: []barrier.PeerView{b, c}}
-			out := Decide(Input{Disk: tt.disk, Records: RecordsSilent, Members: 3, Asked: true, View: v})
+			out := Decide(Input{Disk: tt.disk, Discovered: DiscoveredNothing, Members: 3, Asked: true, View: v})
 			var got []string
 			for _, p := range out.Peers {
 				got = append(got, p.Member.Name)
@@ -736,11 +736,11 @@ func markdown() string {
 			status = "(continues as prepared)"
 		case StepCommit:
 			status = "(continues as pending)"
-		case StepAdmit:
+		case StepAddLearner:
 			status = "(continues as joining)"
 		case StepSetAside:
 			status = "(continues as empty)"
-		case StepFind, StepOpenBarrier, StepProbe, StepAwaitRecords, StepStage, StepConsult, StepClear, StepFeed:
+		case StepFind, StepOpenBarrier, StepProbe, StepAwaitDiscovery, StepStage, StepPoll, StepRemoveLearner, StepCopy:
 			status = "(continues)"
 		}
 		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, r.disk, r.peers, r.out, status)

@@ -36,71 +36,71 @@ func (e Entry) String() string {
 
 // Running is what a running cluster says on its client port.
 type Running struct {
-	Asked     bool  // it was asked since the last step
-	Denied    bool  // it requires a user or a certificate that this node does not have
-	Hindered  bool  // it cannot be asked now, or it refused a change
-	Several   bool  // the members of the plan belong to different clusters
-	Mine      Entry // at my peer URLs
-	OnDisk    bool  // that entry has the ID that is on this disk
-	Answers   bool  // that member answers at one of its URLs
-	Dead      bool  // a learner of the plan keeps this node out and has not answered for --replace-after
-	Strangers bool  // it lists members that the records do not have
-	Recent    bool  // and that was first seen a moment ago
-	Ours      bool  // the seed here was released, so an etcd that has started as its member was this disk's
-	Unfit     bool  // the version of the etcd here does not fit the cluster's data
-	Full      bool  // the cluster's database is larger than the quota here
-	Few       bool  // it has fewer than three voters
-	Feed      bool  // a member that is not the leader can give the database, and this was not tried yet
-	Proved    bool  // a quorum of the members reaches this very process at my URL
-	Late      bool  // the time for the proof is over
+	Asked          bool  // it was asked since the last step
+	Denied         bool  // it requires a user or a certificate that this node does not have
+	Retryable      bool  // it cannot be asked now, or it refused a change
+	Several        bool  // the members of the plan belong to different clusters
+	Mine           Entry // at my peer URLs
+	OnDisk         bool  // that entry has the ID that is on this disk
+	Answers        bool  // that member answers at one of its URLs
+	Dead           bool  // a learner of the plan keeps this node out and has not answered for --replace-after
+	UnknownMembers bool  // it lists members that the records do not have
+	Recent         bool  // and that was first seen a moment ago
+	Ours           bool  // the seed here was released, so an etcd that has started as its member was this disk's
+	WrongVersion   bool  // the version of the etcd here does not fit the cluster's data
+	Full           bool  // the cluster's database is larger than the quota here
+	Few            bool  // it has fewer than three voters
+	CanCopy        bool  // a member that is not the leader can give the database, and this was not tried yet
+	Proved         bool  // a quorum of the members reaches this very process at my URL
+	Late           bool  // the time for the proof is over
 	// Localhost: the members have localhost as their own peer URL, so a joining etcd would
 	// never reach them.
 	Localhost bool
-	// Welcome: a learner that was added for this node was taken over by this run, or by one on
+	// Invited: a learner that was added for this node was taken over by this run, or by one on
 	// this disk that was killed.
-	Welcome bool
-	// Steady: every other voter is healthy, has all entries and reaches this process at the
+	Invited bool
+	// Healthy: every other voter is healthy, has all entries and reaches this process at the
 	// URL of the lost member, which does not answer anywhere; there is no alarm and no
 	// learner.
-	Steady bool
-	// Ripe: two checks, far enough apart, saw the loss, and Steady was true at each check from
+	Healthy bool
+	// GraceElapsed: two checks, far enough apart, saw the loss, and Steady was true at each check from
 	// the first to the last.
-	Ripe bool
+	GraceElapsed bool
 }
 
 // The rows about a running cluster.
 const (
-	RuleTwin          Rule = "another run has my URL"
-	RuleConsult       Rule = "a cluster runs, not asked"
-	RuleDenied        Rule = "a cluster runs, access denied"
-	RuleDead          Rule = "a dead learner in the way"
-	RuleHindered      Rule = "a cluster runs, not now"
-	RuleSeveral       Rule = "several clusters run"
-	RuleUnfit         Rule = "the etcd here does not fit"
-	RuleNewVoter      Rule = "a voter was added for me"
-	RuleOldRecords    Rule = "members that no record has yet"
-	RuleStrangers     Rule = "members that no record has"
-	RuleLost          Rule = "my disk is lost"
-	RuleFew           Rule = "too few voters to replace one"
-	RuleUnsteady      Rule = "lost, the others are not steady"
-	RuleUnripe        Rule = "lost, seen for too short a time"
-	RuleQuota         Rule = "the quota here is too small"
-	RuleReplace       Rule = "lost, replaced"
-	RuleLearnerRuns   Rule = "my learner runs elsewhere"
-	RuleLearnerLost   Rule = "my learner's disk is lost"
-	RuleLearnerRefuse Rule = "my learner's disk is lost, refused"
-	RuleTaken         Rule = "a learner was added for me"
-	RuleUnlisted      Rule = "not listed"
-	RuleAdmit         Rule = "not listed, joins"
+	RuleDuplicate      Rule = "another run has my URL"
+	RulePoll           Rule = "a cluster runs, not asked"
+	RuleDenied         Rule = "a cluster runs, access denied"
+	RuleDead           Rule = "a dead learner in the way"
+	RuleRetryable      Rule = "a cluster runs, not now"
+	RuleSeveral        Rule = "several clusters run"
+	RuleWrongVersion   Rule = "the etcd here does not fit"
+	RuleNewVoter       Rule = "a voter was added for me"
+	RuleStaleDiscovery Rule = "members that no record has yet"
+	RuleUnknownMembers Rule = "members that no record has"
+	RuleLost           Rule = "my disk is lost"
+	RuleFew            Rule = "too few voters to replace one"
+	RuleUnhealthy      Rule = "lost, the others are not steady"
+	RuleGracePeriod    Rule = "lost, seen for too short a time"
+	RuleQuota          Rule = "the quota here is too small"
+	RuleReplace        Rule = "lost, replaced"
+	RuleLearnerRuns    Rule = "my learner runs elsewhere"
+	RuleLearnerLost    Rule = "my learner's disk is lost"
+	RuleLearnerRefuse  Rule = "my learner's disk is lost, refused"
+	RuleTaken          Rule = "a learner was added for me"
+	RuleUnlisted       Rule = "not listed"
+	RuleAddLearner     Rule = "not listed, joins"
 
 	RuleJoinOpenBarrier Rule = "joining, peers get no answer yet"
-	RuleJoinConsult     Rule = "joining, the cluster not asked"
+	RuleJoinPoll        Rule = "joining, the cluster not asked"
 	RuleJoinDenied      Rule = "joining, access denied"
-	RuleJoinHindered    Rule = "joining, not now"
+	RuleJoinRetryable   Rule = "joining, not now"
 	RuleJoinBegan       Rule = "joining, its etcd has started"
 	RuleJoinStarted     Rule = "joining, another etcd ran as me"
 	RuleJoinGone        Rule = "joining, no longer listed"
-	RuleFeed            Rule = "joining, reached, database not copied"
+	RuleCopy            Rule = "joining, reached, database not copied"
 	RuleProved          Rule = "joining, reached"
 	RuleLocalhost       Rule = "joining, members on localhost"
 	RuleUnreached       Rule = "joining, not reached"
@@ -114,7 +114,7 @@ func runningRows() []Row {
 		return func(in *Input) bool { return slices.Contains(p, in.Policy.IfRunning) }
 	}
 	mine := func(e Entry) cond { return func(in *Input) bool { return in.Running.Mine == e } }
-	welcome := either(may(Join, Replace), says(func(r *Running) bool { return r.Welcome }))
+	welcome := either(may(Join, Replace), cluster(func(r *Running) bool { return r.Invited }))
 	wanted := either(welcome, anyPeer(listsMeAsLearner))
 	seen := func(rule Rule, peers, out string, when cond, step Step, status exit.Status) Row {
 		return rowOf(rule, "empty", peers, out, all(theirs, when), step, status, runs)
@@ -122,54 +122,54 @@ func runningRows() []Row {
 	return []Row{
 		seen(RuleRunning, "an etcd outside the roster that I propose; `--if-running=refuse`, and no etcd lists me as a learner that has not started", "this disk does not belong to that cluster",
 			not(wanted), StepRefuse, exit.Unsafe),
-		seen(RuleTwin, "an etcd, and at my own URL another run of this member", "nothing is added: wait",
-			func(in *Input) bool { return in.View.Self == barrier.Double }, StepWait, exit.Disagree),
-		seen(RuleConsult, "an etcd, not asked on its client port yet", "it is asked for its members",
-			not(says(func(r *Running) bool { return r.Asked })), StepConsult, 0),
+		seen(RuleDuplicate, "an etcd, and at my own URL another run of this member", "nothing is added: wait",
+			func(in *Input) bool { return in.View.Self == barrier.Duplicate }, StepWait, exit.Disagree),
+		seen(RulePoll, "an etcd, not asked on its client port yet", "it is asked for its members",
+			not(cluster(func(r *Running) bool { return r.Asked })), StepPoll, 0),
 		seen(RuleSeveral, "etcds of several clusters", "wait: it is unknown which one is mine",
-			says(func(r *Running) bool { return r.Several }), StepWait, exit.Unsafe),
+			cluster(func(r *Running) bool { return r.Several }), StepWait, exit.Unsafe),
 		seen(RuleDenied, "the cluster requires a user or a certificate", "refused as a setting",
-			says(func(r *Running) bool { return r.Denied }), StepRefuse, exit.Config),
+			cluster(func(r *Running) bool { return r.Denied }), StepRefuse, exit.Config),
 		seen(RuleDead, "a learner that is in the records keeps this node out, and has not answered at its client and peer URLs for `--replace-after` (at least 10 s)", "it has no vote: it is removed, and this node tries again",
-			all(may(Join, Replace), says(func(r *Running) bool { return r.Dead })), StepClear, 0),
-		seen(RuleHindered, "the cluster does not answer, has no quorum, or accepts no new member now", "wait",
-			says(func(r *Running) bool { return r.Hindered }), StepWait, exit.Disagree),
+			all(may(Join, Replace), cluster(func(r *Running) bool { return r.Dead })), StepRemoveLearner, 0),
+		seen(RuleRetryable, "the cluster does not answer, has no quorum, or accepts no new member now", "wait",
+			cluster(func(r *Running) bool { return r.Retryable }), StepWait, exit.Disagree),
 		seen(RuleNewVoter, "my URL belongs to a voter that has not started", "a human must decide",
 			mine(NewVoter), StepRefuse, exit.Unsafe),
 		seen(RuleLost, "my URL belongs to a voter that has started; no `--if-running=replace`", "the disk of that member is lost",
 			all(mine(OldVoter), not(may(Replace))), StepRefuse, exit.Unsafe),
-		seen(RuleOldRecords, "it lists members that the records do not have, since a few seconds ago", "wait: the records may be old",
-			says(func(r *Running) bool { return r.Strangers && r.Recent }), StepWait, exit.Unusable),
-		seen(RuleStrangers, "it lists members that the records do not have", "nothing is added",
-			says(func(r *Running) bool { return r.Strangers }), StepRefuse, exit.Unusable),
-		seen(RuleUnfit, "the version of the etcd here does not fit the cluster's data", "refused as a setting",
-			says(func(r *Running) bool { return r.Unfit }), StepRefuse, exit.Config),
+		seen(RuleStaleDiscovery, "it lists members that the records do not have, since a few seconds ago", "wait: the records may be old",
+			cluster(func(r *Running) bool { return r.UnknownMembers && r.Recent }), StepWait, exit.Unusable),
+		seen(RuleUnknownMembers, "it lists members that the records do not have", "nothing is added",
+			cluster(func(r *Running) bool { return r.UnknownMembers }), StepRefuse, exit.Unusable),
+		seen(RuleWrongVersion, "the version of the etcd here does not fit the cluster's data", "refused as a setting",
+			cluster(func(r *Running) bool { return r.WrongVersion }), StepRefuse, exit.Config),
 		seen(RuleFew, "my URL belongs to a voter that has started, one of fewer than three", "nothing is removed",
-			all(mine(OldVoter), says(func(r *Running) bool { return r.Few })), StepRefuse, exit.Unsafe),
-		seen(RuleUnsteady, "my URL belongs to a voter that has started; it still answers, or another voter is not healthy, lags behind or does not call this process for it, or there is an alarm or a learner", "nothing is removed: wait",
-			all(mine(OldVoter), not(says(func(r *Running) bool { return r.Steady }))), StepWait, exit.Disagree),
-		seen(RuleUnripe, "my URL belongs to a voter that has started, all others are healthy; for less than `--replace-after`", "nothing is removed: wait",
-			all(mine(OldVoter), not(says(func(r *Running) bool { return r.Ripe }))), StepWait, exit.Disagree),
+			all(mine(OldVoter), cluster(func(r *Running) bool { return r.Few })), StepRefuse, exit.Unsafe),
+		seen(RuleUnhealthy, "my URL belongs to a voter that has started; it still answers, or another voter is not healthy, lags behind or does not call this process for it, or there is an alarm or a learner", "nothing is removed: wait",
+			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.Healthy }))), StepWait, exit.Disagree),
+		seen(RuleGracePeriod, "my URL belongs to a voter that has started, all others are healthy; for less than `--replace-after`", "nothing is removed: wait",
+			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.GraceElapsed }))), StepWait, exit.Disagree),
 		seen(RuleLearnerRuns, "my URL belongs to a learner that has started and answers", "it runs on another host",
-			all(mine(OldLearner), says(func(r *Running) bool { return r.Answers })), StepRefuse, exit.Unsafe),
+			all(mine(OldLearner), cluster(func(r *Running) bool { return r.Answers })), StepRefuse, exit.Unsafe),
 		seen(RuleLearnerRefuse, "my URL belongs to a learner that has started; `--if-running=refuse`", "the disk of that learner is lost",
 			all(mine(OldLearner), not(may(Join, Replace))), StepRefuse, exit.Unsafe),
 		seen(RuleUnlisted, "my URL is not in the member list; `--if-running=refuse`", "this disk does not belong to that cluster",
 			all(mine(Absent), not(welcome)), StepRefuse, exit.Unsafe),
 		seen(RuleQuota, "its database is larger than `quota-backend-bytes` here", "refused as a setting",
-			says(func(r *Running) bool { return r.Full }), StepRefuse, exit.Config),
+			cluster(func(r *Running) bool { return r.Full }), StepRefuse, exit.Config),
 		seen(RuleReplace, "my URL belongs to a voter that has started, all others are healthy; at two checks that were `--replace-after` apart", "the old member is removed, a learner added and seeded",
-			mine(OldVoter), StepAdmit, 0),
+			mine(OldVoter), StepAddLearner, 0),
 		seen(RuleLearnerLost, "my URL belongs to a learner that has started and does not answer", "it has no vote: it is removed, added again and seeded",
-			mine(OldLearner), StepAdmit, 0),
+			mine(OldLearner), StepAddLearner, 0),
 		seen(RuleTaken, "my URL belongs to a learner that has not started, and its ID is not on this disk", "it is removed, even while a voter is down (it has no vote, and a lost disk may wait for its removal), added again and seeded",
-			mine(NewLearner), StepAdmit, 0),
-		seen(RuleAdmit, "my URL is not in the member list", "added as a learner and seeded",
-			always, StepAdmit, 0),
+			mine(NewLearner), StepAddLearner, 0),
+		seen(RuleAddLearner, "my URL is not in the member list", "added as a learner and seeded",
+			always, StepAddLearner, 0),
 	}
 }
 
-func says(f func(*Running) bool) cond { return func(in *Input) bool { return f(&in.Running) } }
+func cluster(f func(*Running) bool) cond { return func(in *Input) bool { return f(&in.Running) } }
 
 // joiningRows decide about the seed of an added member on which no etcd has run.
 func joiningRows() []Row {
@@ -179,26 +179,26 @@ func joiningRows() []Row {
 	return []Row{
 		seen(RuleJoinOpenBarrier, "get no answer here yet", "this node starts to answer at this member's URL",
 			not(asked), StepOpenBarrier, 0),
-		seen(RuleJoinConsult, "not asked on their client port yet", "the cluster is asked for its members",
-			not(says(func(r *Running) bool { return r.Asked })), StepConsult, 0),
+		seen(RuleJoinPoll, "not asked on their client port yet", "the cluster is asked for its members",
+			not(cluster(func(r *Running) bool { return r.Asked })), StepPoll, 0),
 		seen(RuleJoinDenied, "the cluster requires a user or a certificate", "refused as a setting",
-			says(func(r *Running) bool { return r.Denied }), StepRefuse, exit.Config),
-		seen(RuleJoinHindered, "the cluster does not answer, or has no quorum", "wait; the seed stays",
-			says(func(r *Running) bool { return r.Hindered || r.Several }), StepWait, exit.Disagree),
+			cluster(func(r *Running) bool { return r.Denied }), StepRefuse, exit.Config),
+		seen(RuleJoinRetryable, "the cluster does not answer, or has no quorum", "wait; the seed stays",
+			cluster(func(r *Running) bool { return r.Retryable || r.Several }), StepWait, exit.Disagree),
 		seen(RuleJoinGone, "the cluster does not list its ID, or no longer", "the seed is moved aside; then the disk counts as empty",
-			not(says(func(r *Running) bool { return r.OnDisk })), StepSetAside, 0),
+			not(cluster(func(r *Running) bool { return r.OnDisk })), StepSetAside, 0),
 		seen(RuleJoinBegan, "the cluster lists its ID as a learner that has started and does not answer, and this seed was released", "etcd starts with it as it is: it was ended before it had written anything",
-			says(func(r *Running) bool { return r.Ours && r.Mine == OldLearner && !r.Answers }), StepKeep, 0),
+			cluster(func(r *Running) bool { return r.Ours && r.Mine == OldLearner && !r.Answers }), StepKeep, 0),
 		seen(RuleJoinStarted, "the cluster lists its ID as started, or as a voter", "a copy of this disk has run; this one must not",
-			says(func(r *Running) bool { return r.Mine != NewLearner }), StepRefuse, exit.Unsafe),
+			cluster(func(r *Running) bool { return r.Mine != NewLearner }), StepRefuse, exit.Unsafe),
 		seen(RuleLocalhost, "members that call here have localhost as their own peer URL", "the learner is removed, the seed moved aside",
-			says(func(r *Running) bool { return r.Localhost }), StepGiveUp, exit.Unusable),
-		seen(RuleFeed, "a quorum of them calls here for this ID, and one of them can give its database", "the seed is replaced by one with that database",
-			says(func(r *Running) bool { return r.Proved && r.Feed }), StepFeed, 0),
+			cluster(func(r *Running) bool { return r.Localhost }), StepGiveUp, exit.Unusable),
+		seen(RuleCopy, "a quorum of them calls here for this ID, and one of them can give its database", "the seed is replaced by one with that database",
+			cluster(func(r *Running) bool { return r.Proved && r.CanCopy }), StepCopy, 0),
 		seen(RuleProved, "a quorum of them calls here for this ID", "released",
-			says(func(r *Running) bool { return r.Proved }), StepRelease, 0),
+			cluster(func(r *Running) bool { return r.Proved }), StepRelease, 0),
 		seen(RuleUnreached, "fewer than a quorum of them have called here, in ten seconds", "the learner is removed, the seed moved aside",
-			says(func(r *Running) bool { return r.Late }), StepGiveUp, exit.Unusable),
+			cluster(func(r *Running) bool { return r.Late }), StepGiveUp, exit.Unusable),
 		seen(RuleJoinWait, "fewer than a quorum of them have called here yet", "wait",
 			always, StepWait, exit.Disagree),
 	}

@@ -12,49 +12,49 @@ type Rule string
 
 // The rows, in the order in which they are checked.
 const (
-	RuleReborn       Rule = "a rebirth to finish"
-	RuleDamaged      Rule = "damaged"
-	RuleRemovedDisk  Rule = "data of a removed member"
-	RuleUnnamed      Rule = "a member without a name yet"
-	RulePackage      Rule = "cluster started by a package"
-	RuleOtherToken   Rule = "pending for another token"
-	RulePendingNone  Rule = "pending, no peer asked"
-	RuleFirstNone    Rule = "first edition, no peer asked"
-	RuleRecords      Rule = "records not asked"
-	RuleForeignDisk  Rule = "another member's data"
-	RuleNobodyProbe  Rule = "not in the records, own URL not asked"
-	RuleNobodyCached Rule = "not in the records, which may be old"
-	RuleNobodyTwice  Rule = "not in the records, own URL taken"
-	RuleKeep         Rule = "ours"
-	RuleContradicted Rule = "released, contradicted"
-	RuleHandOver     Rule = "released"
-	RulePendingAsk   Rule = "pending, peers not asked"
-	RuleReplaced     Rule = "another etcd ran as me"
-	RuleRemoved      Rule = "removed meanwhile"
-	RuleAllBound     Rule = "all disks are bound"
-	RuleReleased     Rule = "a peer is released"
-	RuleUnstarted    Rule = "my cluster runs and waits for me"
-	RuleOtherRuns    Rule = "pending, another cluster runs"
-	RulePendingWait  Rule = "pending, some are missing"
-	RuleUnmarked     Rule = "no mark"
-	RulePlan         Rule = "plan not known"
-	RuleNone         Rule = "nobody asked"
-	RuleStageAlone   Rule = "one member, snapshot not read"
-	RuleAlone        Rule = "one member"
-	RuleWithout      Rule = "--without has a wrong name or too many"
-	RuleAsk          Rule = "peers not asked"
-	RuleOwnEtcd      Rule = "an etcd at my own URL"
-	RuleRunning      Rule = "a cluster runs"
-	RuleExisting     Rule = "existing, no cluster runs"
-	RuleToJoin       Rule = "existing, no cluster runs yet"
-	RuleEarly        Rule = "released with my disk, beside an etcd"
-	RuleCopied       Rule = "a copy of my disk was bound"
-	RuleBornWithout  Rule = "born without this disk"
-	RuleShared       Rule = "one disk, two members"
-	RuleStage        Rule = "snapshot not read"
-	RuleAllAgree     Rule = "all propose one roster"
-	RuleAllThere     Rule = "all are there"
-	RuleWait         Rule = "some are missing"
+	RuleRecovering          Rule = "a rebirth to finish"
+	RuleDamaged             Rule = "damaged"
+	RuleRemovedDisk         Rule = "data of a removed member"
+	RuleUnnamed             Rule = "a member without a name yet"
+	RulePackage             Rule = "cluster started by a package"
+	RuleOtherToken          Rule = "pending for another token"
+	RulePendingNone         Rule = "pending, no peer asked"
+	RuleFirstNone           Rule = "first edition, no peer asked"
+	RuleDiscover            Rule = "records not asked"
+	RuleForeignDisk         Rule = "another member's data"
+	RuleNobodyProbe         Rule = "not in the records, own URL not asked"
+	RuleNobodyCached        Rule = "not in the records, which may be old"
+	RuleNobodyTwice         Rule = "not in the records, own URL taken"
+	RuleKeep                Rule = "ours"
+	RuleContradicted        Rule = "released, contradicted"
+	RuleHandOver            Rule = "released"
+	RulePendingAsk          Rule = "pending, peers not asked"
+	RuleReplaced            Rule = "another etcd ran as me"
+	RuleRemoved             Rule = "removed meanwhile"
+	RuleAllCommitted        Rule = "all disks are bound"
+	RuleReleased            Rule = "a peer is released"
+	RuleUnstarted           Rule = "my cluster runs and waits for me"
+	RuleOtherRuns           Rule = "pending, another cluster runs"
+	RulePendingWait         Rule = "pending, some are missing"
+	RuleUnmarked            Rule = "no mark"
+	RulePlan                Rule = "plan not known"
+	RuleNone                Rule = "nobody asked"
+	RuleStageAlone          Rule = "one member, snapshot not read"
+	RuleAlone               Rule = "one member"
+	RuleWithout             Rule = "--without has a wrong name or too many"
+	RuleAsk                 Rule = "peers not asked"
+	RuleOwnEtcd             Rule = "an etcd at my own URL"
+	RuleRunning             Rule = "a cluster runs"
+	RuleExisting            Rule = "existing, no cluster runs"
+	RuleToJoin              Rule = "existing, no cluster runs yet"
+	RuleEarly               Rule = "released with my disk, beside an etcd"
+	RuleCopied              Rule = "a copy of my disk was bound"
+	RuleBootstrappedWithout Rule = "born without this disk"
+	RuleShared              Rule = "one disk, two members"
+	RuleStage               Rule = "snapshot not read"
+	RuleAllAgree            Rule = "all propose one roster"
+	RuleAllThere            Rule = "all are there"
+	RuleWait                Rule = "some are missing"
 )
 
 // NewTable returns a new copy of the whole table.
@@ -65,8 +65,8 @@ func NewTable() Table {
 // dataRows decide without asking a peer.
 func dataRows() []Row {
 	return []Row{
-		rowOf(RuleReborn, "any, with a new birth of the cluster bound beside it (`rescue --rebirth`)", "not asked", "the rebirth must be finished; nothing is touched",
-			on(DiskReborn), StepRefuse, exit.Unsafe),
+		rowOf(RuleRecovering, "any, with a new birth of the cluster bound beside it (`rescue --rebirth`)", "not asked", "the rebirth must be finished; nothing is touched",
+			on(DiskRecovering), StepRefuse, exit.Unsafe),
 		rowOf(RuleDamaged, "half-written, mixed or corrupt", "not asked", "nothing is touched",
 			on(DiskDamaged), StepRefuse, exit.Damaged),
 		rowOf(RuleRemovedDisk, "of a member that was removed", "not asked", "nothing is touched",
@@ -80,17 +80,17 @@ func dataRows() []Row {
 		rowOf(RulePendingNone, "pending, bound to a roster", "not asked: `--bootstrap-quorum=none`", "refused as a setting",
 			all(on(DiskPending), askNobody), StepRefuse, exit.Config),
 		rowOf(RuleFirstNone, "pending, of the first edition", "not asked: `--bootstrap-quorum=none`", "released",
-			all(on(DiskFirst), askNobody), StepRelease, 0),
-		rowOf(RuleRecords, "pending, or data", "not asked; discovery not asked either", "discovery is asked, for two seconds at most",
-			all(on(DiskPending, DiskFirst, DiskJoining, DiskUsed, DiskOurs), records(RecordsUnasked)), StepFind, 0),
+			all(on(DiskNoMetadata), askNobody), StepRelease, 0),
+		rowOf(RuleDiscover, "pending, or data", "not asked; discovery not asked either", "discovery is asked, for two seconds at most",
+			all(on(DiskPending, DiskNoMetadata, DiskJoining, DiskUsed, DiskOurs), discovered(DiscoveredUnasked)), StepFind, 0),
 		rowOf(RuleForeignDisk, "pending, or data; discovery names another member for this node", "not asked", "nothing is touched",
-			all(on(DiskPending, DiskFirst, DiskJoining, DiskUsed, DiskOurs), records(RecordsOther)), StepRefuse, exit.Foreign),
+			all(on(DiskPending, DiskNoMetadata, DiskJoining, DiskUsed, DiskOurs), discovered(DiscoveredOther)), StepRefuse, exit.Foreign),
 		rowOf(RuleNobodyProbe, "data; discovery is complete and does not have this node", "not asked", "this member's own URL is asked",
-			all(on(DiskUsed, DiskOurs), records(RecordsNobody), not(asked)), StepProbe, 0),
+			all(on(DiskUsed, DiskOurs), discovered(DiscoveredNobody), not(asked)), StepProbe, 0),
 		rowOf(RuleNobodyCached, "data; discovery is complete and does not have this node, for less than the records' TTL", "at this member's own URL: an etcd of its cluster, or another run of this member", "a cache may have old records: they are asked again",
-			all(on(DiskUsed, DiskOurs), records(RecordsNobody), taken, func(in *Input) bool { return in.Cached && !in.Expired }), StepAwaitRecords, 0),
+			all(on(DiskUsed, DiskOurs), discovered(DiscoveredNobody), taken, func(in *Input) bool { return in.Cached && !in.Expired }), StepAwaitDiscovery, 0),
 		rowOf(RuleNobodyTwice, "data; discovery is complete and does not have this node", "at this member's own URL: an etcd of its cluster, or another run of this member", "a copy of the disk, or two machines",
-			all(on(DiskUsed, DiskOurs), records(RecordsNobody), taken), StepRefuse, exit.Foreign),
+			all(on(DiskUsed, DiskOurs), discovered(DiscoveredNobody), taken), StepRefuse, exit.Foreign),
 		rowOf(RuleKeep, "data (with a warning if the seed was pending: etcd was started before the release)", "not asked", "etcd starts with it as it is",
 			on(DiskUsed, DiskOurs), StepKeep, 0),
 	}
@@ -100,7 +100,7 @@ func dataRows() []Row {
 func releasedRows() []Row {
 	return []Row{
 		rowOf(RuleContradicted, "just released", "an etcd of my cluster lists me as started, or at my own URL another run is bound to my roster", "the mark is put back: a copy of this disk runs",
-			all(on(DiskReleased), either(anyPeer(is(barrier.Started)), twin)), StepRevoke, exit.Unsafe, is(barrier.Started)),
+			all(on(DiskReleased), either(anyPeer(is(barrier.Started)), duplicate)), StepRevoke, exit.Unsafe, is(barrier.Started)),
 		rowOf(RuleHandOver, "just released", "anything else, also no answer", "handed over",
 			on(DiskReleased), StepKeep, 0),
 	}
@@ -108,7 +108,7 @@ func releasedRows() []Row {
 
 // pendingRows decide whether to release a seed.
 func pendingRows() []Row {
-	pending := on(DiskPending, DiskFirst)
+	pending := on(DiskPending, DiskNoMetadata)
 	return []Row{
 		rowOf(RulePendingAsk, "pending", "not asked yet", "they are asked",
 			all(pending, not(asked)), StepOpenBarrier, 0),
@@ -116,16 +116,16 @@ func pendingRows() []Row {
 			all(pending, anyPeer(is(barrier.Started))), StepRefuse, exit.Unsafe, is(barrier.Started)),
 		rowOf(RuleRemoved, "pending", "an etcd of my cluster does not list me, and lists members that have published", "it was removed meanwhile; it joins again by `member add`",
 			all(pending, anyPeer(is(barrier.Removed))), StepRefuse, exit.Unsafe, is(barrier.Removed)),
-		rowOf(RuleAllBound, "pending", "all other disks of my roster are bound to it", "released",
-			all(on(DiskPending), eachPeer(eitherPeer(outside, bound))), StepRelease, 0),
+		rowOf(RuleAllCommitted, "pending", "all other disks of my roster are bound to it", "released",
+			all(on(DiskPending), eachPeer(eitherPeer(outside, committed))), StepRelease, 0),
 		rowOf(RuleReleased, "pending", "one peer is released under my cluster ID", "released",
-			all(on(DiskPending), anyPeer(letsGo)), StepRelease, 0, letsGo),
+			all(on(DiskPending), anyPeer(releasedAlike)), StepRelease, 0, releasedAlike),
 		rowOf(RuleUnstarted, "pending", "an etcd of my cluster lists me as not started: twice with a second between, or once where all others have published", "released",
 			all(pending, anyPeer(waitsForMe)), StepRelease, 0, waitsForMe),
 		rowOf(RuleOtherRuns, "pending", "an etcd of another cluster", "wait: my roster cannot be completed",
-			all(pending, anyPeer(is(barrier.Runs))), StepWait, exit.Unsafe, is(barrier.Runs)),
+			all(pending, anyPeer(is(barrier.OtherCluster))), StepWait, exit.Unsafe, is(barrier.OtherCluster)),
 		rowOf(RulePendingWait, "pending", "any other", "wait; the seed stays",
-			pending, StepWait, exit.Disagree, awaitedBound),
+			pending, StepWait, exit.Disagree, awaitedCommit),
 	}
 }
 
@@ -161,7 +161,7 @@ func emptyRows() []Row {
 			all(on(DiskPrepared), anyPeer(releasedWith), anyPeer(ofMyRoster)), StepWait, exit.Unsafe, releasedWith),
 		rowOf(RuleCopied, "empty, with a disk ID", "one peer is released under a roster with **my** disk", "a copy of this disk is bound",
 			all(on(DiskPrepared), anyPeer(releasedWith)), StepRefuse, exit.Unsafe, releasedWith),
-		rowOf(RuleBornWithout, "empty", "one peer is released under a roster without my disk", "the cluster started without this disk",
+		rowOf(RuleBootstrappedWithout, "empty", "one peer is released under a roster without my disk", "the cluster started without this disk",
 			all(empty, anyPeer(is(barrier.IsReleased))), StepRefuse, exit.Unsafe, is(barrier.IsReleased)),
 		rowOf(RuleShared, "empty, with a disk ID", "two members have one disk ID", "the members share a directory, or one disk is a copy",
 			all(on(DiskPrepared), shared), StepRefuse, exit.Config),

@@ -111,7 +111,7 @@ func (f *Facts) failedRequest(err error) string {
 		return "a cluster accepts a new member only when all its voters have been connected for five seconds: " + err.Error()
 	case etcdclient.Unreachable, etcdclient.NoQuorum:
 		for i := range f.View.Peers {
-			if down, _ := f.withoutQuorum(f.View.Peers[i].Last.Members); down && f.View.Peers[i].Now.Etcd() {
+			if down, _ := f.withoutQuorum(f.View.Peers[i].Last.Members); down && f.View.Peers[i].Status.Etcd() {
 				return err.Error() + f.downWords()
 			}
 		}
@@ -139,7 +139,7 @@ func (f *Facts) otherLearners() string {
 // lostToo says that the disk of another voter is empty as well. The two nodes then wait for each other.
 func (f *Facts) lostToo(m etcdclient.Member) string {
 	if slices.ContainsFunc(f.View.Peers, func(p barrier.PeerView) bool {
-		return hosturl.Same(p.Member.PeerURLs, m.PeerURLs) && (p.Now == barrier.IsWaiting || p.Now == barrier.IsPrepared)
+		return hosturl.Same(p.Member.PeerURLs, m.PeerURLs) && (p.Status == barrier.IsWaiting || p.Status == barrier.IsPrepared)
 	}) {
 		return "; its disk is lost, too, so a human must replace one of the two: --if-running=refuse prints the commands"
 	}

@@ -71,7 +71,7 @@ func (f *Facts) Refusal(out decision.Outcome) *exit.Error {
 	switch out.Rule {
 	case decision.RuleRemovedDisk:
 		e.Commands = f.Comeback()
-	case decision.RuleStrangers, decision.RuleOldRecords:
+	case decision.RuleUnknownMembers, decision.RuleStaleDiscovery:
 		for _, m := range f.DeadUnknown {
 			e.Commands = append(e.Commands, f.etcdctl(out.Peers)+" member remove "+m.ID.String())
 		}
@@ -129,7 +129,7 @@ func (f *Facts) Attach(err error, rule decision.Rule) error {
 	for i := range f.View.Peers {
 		p := &f.View.Peers[i]
 		facts.Peers = append(facts.Peers, exit.Member{
-			Name: p.Member.Name, PeerURLs: p.Member.PeerURLs, Address: p.Last.Addr, State: p.Now.String(),
+			Name: p.Member.Name, PeerURLs: p.Member.PeerURLs, Address: p.Last.Addr, State: p.Status.String(),
 			ClusterID: cmp.Or(p.Last.ClusterID, p.Last.Answer.ClusterID), DiskID: p.Last.Answer.Disk,
 		})
 	}

@@ -58,7 +58,7 @@ func (f *Facts) input(expired bool) decision.Input {
 func someDisk(digit string) seed.DiskID { return seed.DiskID(strings.Repeat(digit, 32)) }
 
 // seesAs lets the agent see its peers, by name, and itself, in one round.
-func (f *Facts) seesAs(start barrier.Start, peers map[string]barrier.Sighting) {
+func (f *Facts) seesAs(start barrier.Start, peers map[string]barrier.ProbeResult) {
 	plan := barrierPlan(f.Plan)
 	var r barrier.Round
 	for _, member := range plan.Members {
@@ -80,7 +80,7 @@ func (f *Facts) seesAs(start barrier.Start, peers map[string]barrier.Sighting) {
 	f.View = barrier.NewMachine(start).Observe(r, 0).View()
 }
 
-func (f *Facts) sees(peers map[string]barrier.Sighting) {
+func (f *Facts) sees(peers map[string]barrier.ProbeResult) {
 	f.seesAs(barrier.Start{State: barrier.Waiting, Without: f.Without}, peers)
 }
 
@@ -91,32 +91,32 @@ func TestHints(t *testing.T) {
 		ordered = "only pods after this one do not answer: the StatefulSet needs podManagementPolicy: Parallel, because OrderedReady starts them only when this one is ready"
 		sidecar = "connections are cut: the sidecar of a service mesh does not run yet during init containers, so exclude the peer port from the mesh, or run init as a sidecar after it"
 	)
-	silent := func(detail string) barrier.Sighting { return barrier.Sighting{Detail: detail} }
+	silent := func(detail string) barrier.ProbeResult { return barrier.ProbeResult{Detail: detail} }
 	refused := silent(syscall.ECONNREFUSED.Error())
-	reset := barrier.Sighting{Detail: syscall.ECONNRESET.Error(), Cause: barrier.CauseConnectionCut}
-	closed := barrier.Sighting{Detail: "it closed the connection", Cause: barrier.CauseConnectionCut}
-	waiting := barrier.Sighting{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}}
+	reset := barrier.ProbeResult{Detail: syscall.ECONNRESET.Error(), Cause: barrier.CauseConnectionCut}
+	closed := barrier.ProbeResult{Detail: "it closed the connection", Cause: barrier.CauseConnectionCut}
+	waiting := barrier.ProbeResult{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}}
 	pods := []string{"etcd-0", "etcd-1", "etcd-2"}
 	tests := []struct {
 		name  string
 		self  string
 		names []string
-		peers map[string]barrier.Sighting
+		peers map[string]barrier.ProbeResult
 		want  string // "": no hint
 	}{
-		{"the first pod, and no other", "etcd-0", pods, map[string]barrier.Sighting{"etcd-1": refused, "etcd-2": refused}, ordered},
-		{"the second pod, the first waits", "etcd-1", pods, map[string]barrier.Sighting{"etcd-0": waiting, "etcd-2": refused}, ordered},
-		{"by number, not by letter", "etcd-9", []string{"etcd-8", "etcd-9", "etcd-10"}, map[string]barrier.Sighting{"etcd-8": waiting, "etcd-10": refused}, ordered},
-		{"pods before this one are silent", "etcd-2", pods, map[string]barrier.Sighting{"etcd-0": refused, "etcd-1": refused}, ""},
-		{"pods on both sides are silent", "etcd-1", pods, map[string]barrier.Sighting{"etcd-0": refused, "etcd-2": refused}, ""},
-		{"a later pod answers, and not with this plan", "etcd-0", pods, map[string]barrier.Sighting{"etcd-1": {Kind: barrier.Garbage, Detail: "HTTP 404"}, "etcd-2": refused}, ""},
-		{"a later pod has a bad certificate", "etcd-0", pods, map[string]barrier.Sighting{"etcd-1": {Trust: barrier.BadCert, Detail: "it is for etcd-9"}, "etcd-2": refused}, ""},
-		{"names without numbers", "a", []string{"a", "b", "c"}, map[string]barrier.Sighting{"b": refused, "c": refused}, ""},
-		{"this name has no number", "etcd-x", []string{"etcd-x", "etcd-1", "etcd-2"}, map[string]barrier.Sighting{"etcd-1": refused, "etcd-2": refused}, ""},
-		{"a name that ends in a dash", "etcd-", []string{"etcd-", "etcd-1"}, map[string]barrier.Sighting{"etcd-1": refused}, ""},
-		{"connections are closed", "b", []string{"a", "b", "c"}, map[string]barrier.Sighting{"a": refused, "c": closed}, sidecar},
-		{"connections are reset", "b", []string{"a", "b", "c"}, map[string]barrier.Sighting{"a": reset, "c": refused}, sidecar},
-		{"all of them, in pods", "etcd-2", pods, map[string]barrier.Sighting{"etcd-0": reset, "etcd-1": reset}, sidecar},
+		{"the first pod, and no other", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, ordered},
+		{"the second pod, the first waits", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": waiting, "etcd-2": refused}, ordered},
+		{"by number, not by letter", "etcd-9", []string{"etcd-8", "etcd-9", "etcd-10"}, map[string]barrier.ProbeResult{"etcd-8": waiting, "etcd-10": refused}, ordered},
+		{"pods before this one are silent", "etcd-2", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-1": refused}, ""},
+		{"pods on both sides are silent", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-2": refused}, ""},
+		{"a later pod answers, and not with this plan", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": {Kind: barrier.Garbage, Detail: "HTTP 404"}, "etcd-2": refused}, ""},
+		{"a later pod has a bad certificate", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": {Trust: barrier.BadCert, Detail: "it is for etcd-9"}, "etcd-2": refused}, ""},
+		{"names without numbers", "a", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"b": refused, "c": refused}, ""},
+		{"this name has no number", "etcd-x", []string{"etcd-x", "etcd-1", "etcd-2"}, map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, ""},
+		{"a name that ends in a dash", "etcd-", []string{"etcd-", "etcd-1"}, map[string]barrier.ProbeResult{"etcd-1": refused}, ""},
+		{"connections are closed", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": refused, "c": closed}, sidecar},
+		{"connections are reset", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": reset, "c": refused}, sidecar},
+		{"all of them, in pods", "etcd-2", pods, map[string]barrier.ProbeResult{"etcd-0": reset, "etcd-1": reset}, sidecar},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -169,30 +169,30 @@ func TestPlace(t *testing.T) {
 
 // TestUncalled: if no peer calls this node, although others answer it, that is reported.
 func TestUncalled(t *testing.T) {
-	waiting := barrier.Sighting{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}}
-	etcd := barrier.Sighting{Kind: barrier.Etcd, ClusterID: "c9"}
+	waiting := barrier.ProbeResult{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}}
+	etcd := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "c9"}
 	for _, tt := range []struct {
 		name  string
-		peers map[string]barrier.Sighting
+		peers map[string]barrier.ProbeResult
 		heard string
 		met   time.Duration
 		dry   bool
 		want  string
 	}{
-		{"both answer", map[string]barrier.Sighting{"b": waiting, "c": waiting}, "", time.Minute, false, "can be reached from here: check that no firewall on this host drops port 2380, and that http://a.example.org:2380 leads"},
-		{"one answers", map[string]barrier.Sighting{"b": waiting}, "", time.Minute, false, "can be reached"},
-		{"too early", map[string]barrier.Sighting{"b": waiting}, "", time.Second, false, ""},
-		{"one has called", map[string]barrier.Sighting{"b": waiting, "c": waiting}, "c", time.Minute, false, ""},
+		{"both answer", map[string]barrier.ProbeResult{"b": waiting, "c": waiting}, "", time.Minute, false, "can be reached from here: check that no firewall on this host drops port 2380, and that http://a.example.org:2380 leads"},
+		{"one answers", map[string]barrier.ProbeResult{"b": waiting}, "", time.Minute, false, "can be reached"},
+		{"too early", map[string]barrier.ProbeResult{"b": waiting}, "", time.Second, false, ""},
+		{"one has called", map[string]barrier.ProbeResult{"b": waiting, "c": waiting}, "c", time.Minute, false, ""},
 		{"nobody answers", nil, "", time.Minute, false, ""},
-		{"an etcd does not call", map[string]barrier.Sighting{"b": waiting, "c": etcd}, "", time.Minute, false, ""},
-		{"this run answers nobody", map[string]barrier.Sighting{"b": waiting}, "", time.Minute, true, ""},
+		{"an etcd does not call", map[string]barrier.ProbeResult{"b": waiting, "c": etcd}, "", time.Minute, false, ""},
+		{"this run answers nobody", map[string]barrier.ProbeResult{"b": waiting}, "", time.Minute, true, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f := newFacts(t, "a", "a", "b", "c")
 			f.sees(tt.peers)
 			f.BarrierAge, f.Dry = tt.met, tt.dry
 			for i := range f.View.Peers {
-				f.View.Peers[i].Heard = f.View.Peers[i].Member.Name == tt.heard
+				f.View.Peers[i].Contacted = f.View.Peers[i].Member.Name == tt.heard
 			}
 			if got := f.hint(nil); (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 				t.Errorf("%q, want %q", got, tt.want)
@@ -206,32 +206,32 @@ func TestUncalled(t *testing.T) {
 func TestDistrust(t *testing.T) {
 	tests := []struct {
 		name    string
-		seen    barrier.Sighting
+		seen    barrier.ProbeResult
 		refused string
 		short   string
 		want    []string
 	}{
 		{
 			"a bad certificate",
-			barrier.Sighting{Trust: barrier.BadCert, Detail: "it is for c", Certs: []string{"it is for c"}},
+			barrier.ProbeResult{Trust: barrier.BadCert, Detail: "it is for c", Certs: []string{"it is for c"}},
 			"", "b (bad certificate)",
 			[]string{"b has a certificate that etcd refuses (http://b.example.org:2380: it is for c)"},
 		},
 		{
 			"it refuses mine",
-			barrier.Sighting{Trust: barrier.RefusesMine, Detail: "a is for d" + peertls.ComesFrom + "192.0.2.1", Cause: barrier.CauseSourceAddress},
+			barrier.ProbeResult{Trust: barrier.RefusesMine, Detail: "a is for d" + peertls.ComesFrom + "192.0.2.1", Cause: barrier.CauseSourceAddress},
 			"", "b (refuses this node's certificate)",
 			[]string{"b refuses this node's certificate, as etcd there would (http://b.example.org:2380: a is for d, and the call comes from 192.0.2.1)", "set peer-skip-client-san-verification"},
 		},
 		{
 			"no TLS in common",
-			barrier.Sighting{Trust: barrier.NoCommonTLS, Detail: "it broke off TLS: protocol version not supported"},
+			barrier.ProbeResult{Trust: barrier.NoCommonTLS, Detail: "it broke off TLS: protocol version not supported"},
 			"", "b (no TLS in common)",
 			[]string{"b and this node cannot agree on TLS (", "protocol version not supported", "tls-min-version"},
 		},
 		{
 			"its calls are refused",
-			barrier.Sighting{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}},
+			barrier.ProbeResult{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}},
 			"it is revoked", "",
 			[]string{"its calls get no answer here, as etcd would refuse them: it is revoked"},
 		},
@@ -239,7 +239,7 @@ func TestDistrust(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			f := newFacts(t, "a", "a", "b", "c")
-			f.sees(map[string]barrier.Sighting{"b": tt.seen, "c": {Kind: barrier.Garbage}})
+			f.sees(map[string]barrier.ProbeResult{"b": tt.seen, "c": {Kind: barrier.Garbage}})
 			b := slices.IndexFunc(f.View.Peers, func(p barrier.PeerView) bool { return p.Member.Name == "b" })
 			f.View.Peers[b].Refused = tt.refused
 			out := decision.Decide(f.input(false))
@@ -300,7 +300,7 @@ func TestEveryRefusalHasWords(t *testing.T) {
 		f.State.Self, f.State.MemberID, f.State.ClusterID, f.State.DiskID = self, f.Plan.MemberID, 7, disk
 		f.State.Record = &seed.Record{Token: "stored", Roster: disks}
 		special := map[decision.Rule]func(*seed.State){
-			decision.RuleReborn:      func(s *seed.State) { s.Rebirth = "data/.etcdinit-rebirth" },
+			decision.RuleRecovering:  func(s *seed.State) { s.Rebirth = "data/.etcdinit-rebirth" },
 			decision.RuleDamaged:     func(s *seed.State) { s.Kind, s.Reason = seed.Broken, "torn" },
 			decision.RuleUnnamed:     func(s *seed.State) { s.Kind, s.Self = seed.Valid, nil },
 			decision.RuleRemovedDisk: func(s *seed.State) { s.Kind, s.Removed = seed.Valid, []types.ID{s.MemberID} },
@@ -310,12 +310,12 @@ func TestEveryRefusalHasWords(t *testing.T) {
 		}
 		f.Mismatch = &exit.Error{Reason: "foreign-data", Msg: "another member's"}
 		f.Without = []string{"x"}
-		f.sees(map[string]barrier.Sighting{"b": {Kind: barrier.Etcd, ClusterID: "c9", Members: []barrier.Member{{ID: "b", Name: "b"}}}})
+		f.sees(map[string]barrier.ProbeResult{"b": {Kind: barrier.Etcd, ClusterID: "c9", Members: []barrier.Member{{ID: "b", Name: "b"}}}})
 		f.View.Roster = disks
 		f.Join.Cause = join.Cause{Kind: join.RequestFailed, Err: errors.New("it does not answer")}
-		f.View.SelfLast = barrier.Sighting{Addr: "192.0.2.9:2380", Answer: barrier.Answer{State: barrier.Waiting}}
-		if r.Rule == decision.RuleTwin {
-			f.View.Self = barrier.Double
+		f.View.SelfLast = barrier.ProbeResult{Addr: "192.0.2.9:2380", Answer: barrier.Answer{State: barrier.Waiting}}
+		if r.Rule == decision.RuleDuplicate {
+			f.View.Self = barrier.Duplicate
 		}
 		out := decision.Outcome{Step: decision.StepRefuse, Rule: r.Rule, Status: r.Status, Peers: f.View.Peers[:1]}
 		e := f.Refusal(out)
@@ -342,8 +342,8 @@ func TestEveryRefusalHasWords(t *testing.T) {
 
 // TestWordsOfPeers: the message for each standing of a peer.
 func TestWordsOfPeers(t *testing.T) {
-	agentIs := func(state barrier.State, change ...func(*barrier.Answer)) barrier.Sighting {
-		s := barrier.Sighting{Kind: barrier.Agent, Addr: "192.0.2.9:1", Answer: barrier.Answer{State: state}}
+	agentIs := func(state barrier.State, change ...func(*barrier.Answer)) barrier.ProbeResult {
+		s := barrier.ProbeResult{Kind: barrier.Agent, Addr: "192.0.2.9:1", Answer: barrier.Answer{State: state}}
 		for _, c := range change {
 			c(&s.Answer)
 		}
@@ -353,30 +353,30 @@ func TestWordsOfPeers(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		disk decision.Disk
-		see  func(*Facts) barrier.Sighting
+		see  func(*Facts) barrier.ProbeResult
 		want []string
 	}{
-		{"silent", decision.DiskEmpty, func(*Facts) barrier.Sighting { return barrier.Sighting{Detail: "no route"} }, []string{"b is silent (http://b.example.org:2380: no route)"}},
-		{"garbage", decision.DiskEmpty, func(*Facts) barrier.Sighting {
-			return barrier.Sighting{Kind: barrier.Garbage, Detail: "HTTP 418"}
+		{"silent", decision.DiskEmpty, func(*Facts) barrier.ProbeResult { return barrier.ProbeResult{Detail: "no route"} }, []string{"b is silent (http://b.example.org:2380: no route)"}},
+		{"garbage", decision.DiskEmpty, func(*Facts) barrier.ProbeResult {
+			return barrier.ProbeResult{Kind: barrier.Garbage, Detail: "HTTP 418"}
 		}, []string{"b cannot be understood (http://b.example.org:2380: HTTP 418)"}},
-		{"waiting", decision.DiskPrepared, func(*Facts) barrier.Sighting { return agentIs(barrier.Waiting) }, []string{"b has not committed yet (it is there, at http://b.example.org:2380)"}},
-		{"prepared, sees not all", decision.DiskPrepared, func(*Facts) barrier.Sighting {
+		{"waiting", decision.DiskPrepared, func(*Facts) barrier.ProbeResult { return agentIs(barrier.Waiting) }, []string{"b has not committed yet (it is there, at http://b.example.org:2380)"}},
+		{"prepared, sees not all", decision.DiskPrepared, func(*Facts) barrier.ProbeResult {
 			return agentIs(barrier.Prepared, func(f *barrier.Answer) { f.Disk = someDisk("b") })
 		}, []string{"b has not committed yet (it does not see all members"}},
-		{"bound without me", decision.DiskPrepared, func(f *Facts) barrier.Sighting {
+		{"bound without me", decision.DiskPrepared, func(f *Facts) barrier.ProbeResult {
 			return agentIs(barrier.Committed, func(x *barrier.Answer) {
 				x.Disk = someDisk("b")
 				x.Roster = f.seats(map[string]seed.DiskID{"b": "b"})
 			})
 		}, []string{"b is bound to a roster that leaves out a (its --without)"}},
-		{"bound with another disk of mine", decision.DiskPrepared, func(f *Facts) barrier.Sighting {
+		{"bound with another disk of mine", decision.DiskPrepared, func(f *Facts) barrier.ProbeResult {
 			return agentIs(barrier.Committed, func(x *barrier.Answer) {
 				x.Disk = someDisk("b")
 				x.Roster = f.seats(map[string]seed.DiskID{"a": "f", "b": "b"})
 			})
 		}, []string{"b is bound to a roster with another disk for a (" + string(someDisk("f")), "this node's is " + string(mine), "lost or moved after b (http://b.example.org:2380)"}},
-		{"an etcd", decision.DiskPrepared, func(*Facts) barrier.Sighting { return barrier.Sighting{Kind: barrier.Etcd, ClusterID: "c9"} }, []string{"an etcd of another cluster (ID c9) answers for b at http://b.example.org:2380"}},
+		{"an etcd", decision.DiskPrepared, func(*Facts) barrier.ProbeResult { return barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "c9"} }, []string{"an etcd of another cluster (ID c9) answers for b at http://b.example.org:2380"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f := newFacts(t, "a", "a", "b")
@@ -385,7 +385,7 @@ func TestWordsOfPeers(t *testing.T) {
 			if tt.disk == decision.DiskPrepared {
 				start = barrier.Start{State: barrier.Prepared, Disk: mine}
 			}
-			f.seesAs(start, map[string]barrier.Sighting{"b": tt.see(f)})
+			f.seesAs(start, map[string]barrier.ProbeResult{"b": tt.see(f)})
 			got := f.PeerMessage(&f.View.Peers[0])
 			for _, w := range tt.want {
 				if !strings.Contains(got, w) {
@@ -399,7 +399,7 @@ func TestWordsOfPeers(t *testing.T) {
 		f.sees(nil)
 		i := slices.IndexFunc(f.View.Peers, func(p barrier.PeerView) bool { return p.Member.Name == "b" })
 		p := f.View.Peers[i]
-		p.Now, p.Last = barrier.Astray, barrier.Sighting{Kind: barrier.Agent, Addr: "192.0.2.9:1", URL: "http://b.example.org:2380"}
+		p.Status, p.Last = barrier.WrongMember, barrier.ProbeResult{Kind: barrier.Agent, Addr: "192.0.2.9:1", URL: "http://b.example.org:2380"}
 		for _, m := range f.Plan.Members {
 			if m.Name == "c" {
 				p.Last.Answer.MemberID = m.ID.String()
@@ -408,7 +408,7 @@ func TestWordsOfPeers(t *testing.T) {
 		if got := f.PeerMessage(&p); !strings.Contains(got, "the URL of b, leads to the agent of member c (at 192.0.2.9:1)") {
 			t.Error(got)
 		}
-		p.Now, p.Called = barrier.Silent, true
+		p.Status, p.OneWay = barrier.Unreachable, true
 		if got := f.PeerMessage(&p); !strings.Contains(got, "but it calls this node") {
 			t.Error(got)
 		}
@@ -429,16 +429,16 @@ func (f *Facts) seats(disks map[string]seed.DiskID) (r seed.Roster) {
 func TestOwnWords(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		see  barrier.Sighting
-		now  barrier.Standing
+		see  barrier.ProbeResult
+		now  barrier.PeerStatus
 		want string // "": nothing
 	}{
-		{"mine", barrier.Sighting{}, barrier.Mine, ""},
-		{"silent", barrier.Sighting{Detail: "connection refused"}, barrier.Silent, "does not lead to it: connection refused"},
-		{"double", barrier.Sighting{Addr: "192.0.2.9:1", Answer: barrier.Answer{State: barrier.Prepared, Disk: someDisk("b")}}, barrier.Double, "two agents have the identity of a"},
-		{"astray", barrier.Sighting{Addr: "192.0.2.9:1", Answer: barrier.Answer{MemberID: "beef"}}, barrier.Astray, "leads to the agent of member beef (at 192.0.2.9:1)"},
-		{"an etcd", barrier.Sighting{ClusterID: "c9"}, barrier.Runs, "an etcd of cluster c9 answers at this member's own peer URL"},
-		{"another plan", barrier.Sighting{Addr: "192.0.2.9:1"}, barrier.Differs, "an agent with another plan (at 192.0.2.9:1) answers"},
+		{"mine", barrier.ProbeResult{}, barrier.ThisRun, ""},
+		{"silent", barrier.ProbeResult{Detail: "connection refused"}, barrier.Unreachable, "does not lead to it: connection refused"},
+		{"double", barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{State: barrier.Prepared, Disk: someDisk("b")}}, barrier.Duplicate, "two agents have the identity of a"},
+		{"astray", barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{MemberID: "beef"}}, barrier.WrongMember, "leads to the agent of member beef (at 192.0.2.9:1)"},
+		{"an etcd", barrier.ProbeResult{ClusterID: "c9"}, barrier.OtherCluster, "an etcd of cluster c9 answers at this member's own peer URL"},
+		{"another plan", barrier.ProbeResult{Addr: "192.0.2.9:1"}, barrier.OtherPlan, "an agent with another plan (at 192.0.2.9:1) answers"},
 	} {
 		f := newFacts(t, "a", "a", "b")
 		f.Addr = netip.MustParseAddr("192.0.2.1")
@@ -451,17 +451,17 @@ func TestOwnWords(t *testing.T) {
 	}
 	f := newFacts(t, "a", "a", "b")
 	f.sees(nil)
-	f.View.Self, f.View.Peers[0].Bound = barrier.Silent, true
+	f.View.Self, f.View.Peers[0].Committed = barrier.Unreachable, true
 	if got := f.ownWords(); got != "" {
 		t.Errorf("a peer is bound with this disk, so its URL leads here for that peer: %s", got)
 	}
-	f.View.Peers[0].Bound, f.View.Disk = false, someDisk("a")
-	f.View.Peers[0].Last.Answer.Proposal = []barrier.Seat{{Seat: seed.Seat{Disk: someDisk("a")}}}
+	f.View.Peers[0].Committed, f.View.Disk = false, someDisk("a")
+	f.View.Peers[0].Last.Answer.Proposal = []barrier.ProposalEntry{{Seat: seed.Seat{Disk: someDisk("a")}}}
 	if got := f.ownWords(); got != "" {
 		t.Errorf("a peer proposes this disk, so its URL leads here for that peer: %s", got)
 	}
 	f.View.Peers[0].Last.Answer.Proposal = nil
-	f.Dry, f.View.Self, f.View.SelfLast.Answer.Disk = true, barrier.Double, someDisk("a")
+	f.Dry, f.View.Self, f.View.SelfLast.Answer.Disk = true, barrier.Duplicate, someDisk("a")
 	if got := f.ownWords(); got != "" {
 		t.Errorf("beside a command that only looks, this node's own init is called a second one: %s", got)
 	}
@@ -528,12 +528,12 @@ func TestCommands(t *testing.T) {
 	f := newFacts(t, "a", "a", "b", "c")
 	f.Etcd.ListenPeerURLs, f.Etcd.ListenClientURLs = []string{"http://0.0.0.0:2380"}, []string{"http://0.0.0.0:2379"}
 	f.Etcd.WALDir, f.Commands.Rerun = "/wal", []string{"systemctl restart etcd.service"}
-	etcd := barrier.Sighting{Kind: barrier.Etcd, ClusterID: "c9", Members: []barrier.Member{
+	etcd := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "c9", Members: []barrier.Member{
 		{ID: "b", Name: "b", PeerURLs: []string{"http://b.example.org:2380"}, ClientURLs: []string{"http://b.example.org:2379"}},
 		{ID: "5", Name: "a", PeerURLs: f.Plan.Self.PeerURLs, ClientURLs: []string{"http://a.example.org:2379"}},
 		{ID: "c", Name: "", PeerURLs: []string{"http://c.example.org:2380"}},
 	}}
-	f.sees(map[string]barrier.Sighting{"b": etcd})
+	f.sees(map[string]barrier.ProbeResult{"b": etcd})
 	i := slices.IndexFunc(f.View.Peers, func(p barrier.PeerView) bool { return p.Member.Name == "b" })
 	peers := f.View.Peers[i : i+1]
 	got := f.replacement(peers)
@@ -591,12 +591,12 @@ func TestRefusalURLOrder(t *testing.T) {
 	if f.Plan, err = seed.New(spec); err != nil {
 		t.Fatal(err)
 	}
-	s := barrier.Sighting{Kind: barrier.Etcd, ClusterID: "77", Members: []barrier.Member{
+	s := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "77", Members: []barrier.Member{
 		{ID: "abc", Name: "a", PeerURLs: []string{"http://10.1.0.1:2380", "http://10.0.0.1:2380"}, ClientURLs: []string{"http://10.0.0.1:2379"}, Started: true},
 		{ID: "b", Name: "b", PeerURLs: []string{"http://b:2380"}, ClientURLs: []string{"http://b:2379"}, Started: true},
 		{ID: "c", Name: "c", PeerURLs: []string{"http://c:2380"}, ClientURLs: []string{"http://c:2379"}, Started: true},
 	}}
-	f.sees(map[string]barrier.Sighting{"b": s, "c": s})
+	f.sees(map[string]barrier.ProbeResult{"b": s, "c": s})
 	e := f.Refusal(decision.Decide(f.input(false)))
 	if commands := strings.Join(e.Commands, "\n"); strings.Contains(e.Msg, "does not list") || !strings.Contains(commands, "member remove abc") || strings.Contains(commands, "http://10.0.0.1:2379") {
 		t.Errorf("%s\n%s", e.Msg, commands)

@@ -74,7 +74,7 @@ func broken(s *seed.State) error {
 // Committed says what an interrupted run leaves behind.
 func (f *Facts) Committed() string {
 	switch {
-	case f.Disk == decision.DiskPending || f.Disk == decision.DiskFirst || f.Disk == decision.DiskJoining:
+	case f.Disk == decision.DiskPending || f.Disk == decision.DiskNoMetadata || f.Disk == decision.DiskJoining:
 		return "the seed in " + f.Etcd.DataDir + " stays, not released: the next run continues from there"
 	case f.Seeded:
 		return "the seed in " + f.Etcd.DataDir + " is complete"
@@ -162,7 +162,7 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 		e.Reason = "address-stored"
 		e.Msg += "the data have this node's address, the records have its name: start etcd here as it was started before, and run this command; then stop it, and start it with etcdinit again"
 		e.Commands = []string{
-			repair.Update(f.etcdctl([]barrier.PeerView{{Last: barrier.Sighting{URL: c.StoredSelf.PeerURLs[0]}}}), s.MemberID.String(), c.Wanted.PeerURLs),
+			repair.Update(f.etcdctl([]barrier.PeerView{{Last: barrier.ProbeResult{URL: c.StoredSelf.PeerURLs[0]}}}), s.MemberID.String(), c.Wanted.PeerURLs),
 		}
 		return e
 	}

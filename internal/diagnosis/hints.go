@@ -37,7 +37,7 @@ func (f *Facts) hint(peers []barrier.PeerView) string {
 
 // uncalledWords says that other nodes answer but none calls; "" if that is not so.
 func (f *Facts) uncalledWords() string {
-	if f.BarrierAge < uncalledTime || f.Dry || f.Disk == decision.DiskFirst || f.reached() {
+	if f.BarrierAge < uncalledTime || f.Dry || f.Disk == decision.DiskNoMetadata || f.reached() {
 		return ""
 	}
 	var answer []string
@@ -45,9 +45,9 @@ func (f *Facts) uncalledWords() string {
 		p := &f.View.Peers[i]
 		switch {
 		case p.LeftOut:
-		case p.Heard || p.Now.Etcd():
+		case p.Contacted || p.Status.Etcd():
 			return ""
-		case p.Now.Agrees() || p.Now == barrier.Differs:
+		case p.Status.Agrees() || p.Status == barrier.OtherPlan:
 			answer = append(answer, p.Member.Name)
 		}
 	}

@@ -26,11 +26,11 @@ func (f *Facts) joinRefusal(out decision.Outcome) *exit.Error {
 		return &exit.Error{Reason: reason, Msg: fmt.Sprintf(format, args...)}
 	}
 	switch out.Rule {
-	case decision.RuleTwin:
+	case decision.RuleDuplicate:
 		return fail("two-agents", "not adding %s to the running cluster: %s; %s", me, f.ownWords(), f.Committed())
 	case decision.RuleDenied, decision.RuleJoinDenied:
 		return etcdclient.AccessDenied(c.Endpoints, errors.New(f.joinCause()))
-	case decision.RuleHindered, decision.RuleJoinHindered:
+	case decision.RuleRetryable, decision.RuleJoinRetryable:
 		return fail("cluster-not-ready", "the running cluster does not accept %s now: %s; %s", me, f.joinCause(), f.Committed())
 	case decision.RuleSeveral:
 		return fail("several-clusters", "not adding %s: etcds of several clusters answer for the members of the records: %s", me, f.Why(out))
@@ -43,14 +43,14 @@ func (f *Facts) joinRefusal(out decision.Outcome) *exit.Error {
 			dir, runs, phrase.Member(c.Mine.Name, c.Mine.ID), c.Running.Mine, urls, me)
 		e.Commands = f.readdition(out)
 		return e
-	case decision.RuleStrangers, decision.RuleOldRecords:
+	case decision.RuleUnknownMembers, decision.RuleStaleDiscovery:
 		strangers := f.unknownMembers()
 		way := "; publish their records, or remove the dead ones"
 		if len(strangers) == len(c.List.Members) {
 			way = strangeCluster
 		}
 		return fail("members-without-records", "not adding %s: %s and has members that the records do not have: %s (the records: %s)%s", me, runs, strings.Join(strangers, "; "), strings.Join(f.planURLs(), ", "), way)
-	case decision.RuleUnfit:
+	case decision.RuleWrongVersion:
 		return fail(versionReason(c.Cause.Kind), "not adding %s: %s", me, f.joinCause())
 	case decision.RuleQuota:
 		quota, _ := f.Etcd.Quota()
@@ -59,9 +59,9 @@ func (f *Facts) joinRefusal(out decision.Outcome) *exit.Error {
 		e := fail("too-few-members", "not replacing %s: %s with %d voters: etcdinit removes a member only if the cluster has three voters or more", me, runs, len(c.List.Voters()))
 		e.Commands = f.readdition(out)
 		return e
-	case decision.RuleUnsteady:
+	case decision.RuleUnhealthy:
 		return fail("not-steady", "not replacing %s (ID %s), whose disk is lost: %s; %s", me, c.Mine.ID, f.joinCause(), f.Committed())
-	case decision.RuleUnripe:
+	case decision.RuleGracePeriod:
 		return fail("not-ripe", "not replacing %s yet (ID %s, its disk is lost): %s; %s", me, c.Mine.ID, f.joinCause(), f.Committed())
 	case decision.RuleLearnerRuns:
 		return fail("runs-elsewhere", "refusing to seed %s: %s, and %s, a learner at %s, answers: it runs elsewhere, with another disk", dir, runs, phrase.Member(c.Mine.Name, c.Mine.ID), urls)
@@ -131,11 +131,11 @@ func (f *Facts) joinWhy(out decision.Outcome) string {
 	switch out.Rule {
 	case decision.RuleUnmarked:
 		return f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?"
-	case decision.RuleHindered, decision.RuleJoinHindered, decision.RuleUnsteady, decision.RuleUnripe, decision.RuleSeveral:
+	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleSeveral:
 		return f.joinCause()
 	case decision.RuleJoinWait:
 		return f.callerWords()
-	case decision.RuleOldRecords:
+	case decision.RuleStaleDiscovery:
 		return "the cluster has members that the records do not have: " + strings.Join(f.unknownMembers(), "; ")
 	default: // the others do not wait for a running cluster
 		return ""
@@ -147,17 +147,17 @@ func (f *Facts) joinAwaited(out decision.Outcome) string {
 	switch out.Rule {
 	case decision.RuleUnmarked:
 		return "the volume"
-	case decision.RuleTwin:
+	case decision.RuleDuplicate:
 		return "another run of this member to end"
-	case decision.RuleHindered, decision.RuleJoinHindered, decision.RuleSeveral:
+	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral:
 		return "the running cluster"
-	case decision.RuleUnsteady, decision.RuleUnripe:
+	case decision.RuleUnhealthy, decision.RuleGracePeriod:
 		return "the replacement of a lost disk to be safe"
 	case decision.RuleJoinWait:
 		return fmt.Sprintf("the members to call this node (%d of %d)", f.Join.Connected, len(f.Join.List.Voters()))
 	case decision.RuleToJoin:
 		return "a running cluster"
-	case decision.RuleOldRecords:
+	case decision.RuleStaleDiscovery:
 		return "newer records"
 	default: // the others do not wait for a running cluster
 		return ""

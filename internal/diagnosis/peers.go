@@ -19,7 +19,7 @@ func (f *Facts) awaited(out decision.Outcome) string {
 	}
 	var list []string
 	for i := range out.Peers {
-		list = append(list, out.Peers[i].Member.Name+" ("+out.Peers[i].Word()+")")
+		list = append(list, out.Peers[i].Member.Name+" ("+out.Peers[i].Summary()+")")
 	}
 	ready := len(f.Plan.Members) - len(list)
 	return fmt.Sprintf("%d of %d members ready, awaiting %s", ready, len(f.Plan.Members), strings.Join(list, ", "))
@@ -30,7 +30,7 @@ func (f *Facts) rows(out decision.Outcome) []progress.Row {
 	list := make([]progress.Row, 0, len(out.Peers))
 	for i := range out.Peers {
 		p := &out.Peers[i]
-		row := progress.Row{Name: p.Member.Name, URL: cmp.Or(p.Last.URL, strings.Join(p.Member.PeerURLs, ",")), State: p.Word(), Why: p.Last.Detail}
+		row := progress.Row{Name: p.Member.Name, URL: cmp.Or(p.Last.URL, strings.Join(p.Member.PeerURLs, ",")), State: p.Summary(), Why: p.Last.Detail}
 		if row.Why == "" || p.Refused != "" {
 			row.Why = strings.TrimPrefix(f.PeerMessage(p), row.Name+" ")
 		}
@@ -65,7 +65,7 @@ func (f *Facts) Why(out decision.Outcome) string {
 
 // unreachable reports that a peer does not answer, and TLS is not the reason.
 func unreachable(p *barrier.PeerView) bool {
-	return p.Now == barrier.Silent && p.Last.Trust == barrier.Trusted
+	return p.Status == barrier.Unreachable && p.Last.Trust == barrier.Trusted
 }
 
 // PeerMessage says what is known about a peer, and why its calls are refused here.
@@ -96,7 +96,7 @@ func silentWords(p *barrier.PeerView, url string) string {
 	case barrier.Trusted:
 	}
 	switch {
-	case p.Called || p.Heard:
+	case p.OneWay || p.Contacted:
 		detail += "; but it calls this node, so the connection is blocked in one direction (check the firewall there), or its address has changed"
 	case p.Last.Cause == barrier.CauseTimeout:
 		detail += "; check that no firewall drops packets to it"
@@ -110,14 +110,14 @@ func (f *Facts) standing(p *barrier.PeerView) string {
 	if text := f.untold(p); text != "" {
 		return text
 	}
-	switch p.Now {
-	case barrier.Silent:
+	switch p.Status {
+	case barrier.Unreachable:
 		return silentWords(p, url)
 	case barrier.Unknown:
 		return name + " cannot be understood (" + url + ": " + last.Detail + ")"
-	case barrier.Astray:
+	case barrier.WrongMember:
 		return fmt.Sprintf("%s, the URL of %s, leads to the agent of member %s (at %s): a load balancer is in between, or the name points to another host", url, name, f.nameOf(last.Answer.MemberID), last.Addr)
-	case barrier.Differs:
+	case barrier.OtherPlan:
 		if theirs := last.Answer.Content; theirs != f.View.Plan.Content {
 			return name + " restores " + cmp.Or(theirs, "nothing") + ", this node " + cmp.Or(f.View.Plan.Content, "nothing") + " (" + url + ")"
 		}
@@ -131,11 +131,11 @@ func (f *Facts) standing(p *barrier.PeerView) string {
 		return f.preparedWords(p, url)
 	case barrier.IsCommitted, barrier.IsReleased:
 		return f.boundWords(p, url)
-	case barrier.Runs:
+	case barrier.OtherCluster:
 		return fmt.Sprintf("an etcd of another cluster (ID %s) answers for %s at %s", last.ClusterID, name, url)
-	case barrier.Vague, barrier.Unstarted, barrier.Started, barrier.Removed, barrier.Mine, barrier.Double:
+	case barrier.Inconclusive, barrier.Unstarted, barrier.Started, barrier.Removed, barrier.ThisRun, barrier.Duplicate:
 	}
-	return name + " is " + p.Now.String() + " (" + url + ")"
+	return name + " is " + p.Status.String() + " (" + url + ")"
 }
 
 // preparedWords says where a prepared peer does not agree: which disk it got at which member's
@@ -148,7 +148,7 @@ func (f *Facts) preparedWords(p *barrier.PeerView, url string) string {
 		return f.lostSeat(p)
 	case theirs == nil:
 		return name + " has not committed yet (it does not see all members, at " + url + ")"
-	case f.Disk == decision.DiskPending || f.Disk == decision.DiskFirst:
+	case f.Disk == decision.DiskPending || f.Disk == decision.DiskNoMetadata:
 		return name + " has not committed yet (it is prepared, at " + url + ")"
 	}
 	mine := f.View.Plan.Me()
@@ -159,7 +159,7 @@ func (f *Facts) preparedWords(p *barrier.PeerView, url string) string {
 	}
 	for _, m := range f.Plan.Members {
 		id := m.ID.String()
-		i := slices.IndexFunc(theirs, func(s barrier.Seat) bool { return s.Member == id })
+		i := slices.IndexFunc(theirs, func(s barrier.ProposalEntry) bool { return s.Member == id })
 		mine := f.View.Roster.Disk(id)
 		switch {
 		case f.View.Roster == nil:
@@ -191,7 +191,7 @@ func (f *Facts) boundWords(p *barrier.PeerView, url string) string {
 			return fmt.Sprintf("%s is bound to a roster that leaves out %s: give this node the same --without %s; %s can join later", name, m.Name, m.Name, m.Name)
 		}
 	}
-	return name + " is " + p.Now.String() + " (" + url + ")"
+	return name + " is " + p.Status.String() + " (" + url + ")"
 }
 
 // lostSeat reports that a disk of my roster is not where it was.
@@ -206,9 +206,9 @@ func (f *Facts) ownWords() string {
 	last := &f.View.SelfLast
 	url := strings.Join(f.Plan.Self.PeerURLs, ",")
 	switch f.View.Self {
-	case barrier.Mine:
+	case barrier.ThisRun:
 		return ""
-	case barrier.Double:
+	case barrier.Duplicate:
 		if f.Dry && last.Answer.Disk == f.View.Disk {
 			return "" // this node's own init, next to a command that only checks
 		}
@@ -218,18 +218,18 @@ func (f *Facts) ownWords() string {
 		}
 		return fmt.Sprintf("two agents have the identity of %s: %s with disk %s, and another run (%s, disk %s) that answers at %s from %s; stop one of them",
 			f.me(), mine, cmp.Or(f.View.Disk, "none"), last.Answer.State, cmp.Or(last.Answer.Disk, "none"), url, last.Addr)
-	case barrier.Astray:
+	case barrier.WrongMember:
 		return fmt.Sprintf("this member's own peer URL %s leads to the agent of member %s (at %s): a load balancer is in between, or the name points to another host", url, f.nameOf(last.Answer.MemberID), last.Addr)
-	case barrier.Runs, barrier.Vague, barrier.Unstarted, barrier.Started, barrier.Removed:
+	case barrier.OtherCluster, barrier.Inconclusive, barrier.Unstarted, barrier.Started, barrier.Removed:
 		return fmt.Sprintf("an etcd of cluster %s answers at this member's own peer URL %s: another node has its address", last.ClusterID, url)
-	case barrier.Differs:
+	case barrier.OtherPlan:
 		return fmt.Sprintf("an agent with another plan (at %s) answers at this member's own peer URL %s: another node has its address", last.Addr, url)
-	case barrier.Silent, barrier.Unknown, barrier.IsWaiting, barrier.IsPrepared, barrier.IsCommitted, barrier.IsReleased:
+	case barrier.Unreachable, barrier.Unknown, barrier.IsWaiting, barrier.IsPrepared, barrier.IsCommitted, barrier.IsReleased:
 	}
 	if last.Trust != barrier.Trusted {
 		return "this member's own certificate is refused at its own peer URL " + url + ": " + last.Detail
 	}
-	if f.reached() || f.Dry || f.Disk == decision.DiskFirst { // the last two do not answer there
+	if f.reached() || f.Dry || f.Disk == decision.DiskNoMetadata { // the last two do not answer there
 		return ""
 	}
 	return fmt.Sprintf("this member's own peer URL %s does not lead to it: %s (check that its name resolves to this node, and that listen-peer-urls covers it; behind NAT without hairpin this is normal)", url, last.Detail)
@@ -239,8 +239,8 @@ func (f *Facts) ownWords() string {
 // leads here for them.
 func (f *Facts) reached() bool {
 	return slices.ContainsFunc(f.View.Peers, func(p barrier.PeerView) bool {
-		return slices.ContainsFunc(p.Last.Answer.Proposal, func(s barrier.Seat) bool { return s.Disk == f.View.Disk && s.Disk != "" }) ||
-			p.Bound
+		return slices.ContainsFunc(p.Last.Answer.Proposal, func(s barrier.ProposalEntry) bool { return s.Disk == f.View.Disk && s.Disk != "" }) ||
+			p.Committed
 	})
 }
 

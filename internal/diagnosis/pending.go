@@ -20,7 +20,7 @@ func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
 // way out if there is one.
 func (f *Facts) pendingRefusal(out decision.Outcome) *exit.Error {
 	e := f.disagreement(out)
-	if f.Disk == decision.DiskFirst {
+	if f.Disk == decision.DiskNoMetadata {
 		e.Reason = "first-edition-seed"
 		e.Msg += "; it was made by an earlier version of etcdinit: if none of its members was started, move it aside on every node"
 		e.Commands = f.aside("first-edition")
@@ -29,7 +29,7 @@ func (f *Facts) pendingRefusal(out decision.Outcome) *exit.Error {
 	if reason, words, commands := f.wayOut(); reason != "" {
 		e.Reason, e.Commands = reason, commands
 		e.Msg += "; " + words
-	} else if !slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.Now != barrier.Silent }) {
+	} else if !slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.Status != barrier.Unreachable }) {
 		e.Msg += "; where the same command has already succeeded, start etcd: this node then continues"
 	}
 	return e

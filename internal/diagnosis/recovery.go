@@ -22,10 +22,10 @@ type Recovery struct {
 // not.
 func (f *Facts) untold(p *barrier.PeerView) string {
 	b := f.Recovery
-	if b == nil || b.Chosen || p.Last.Kind != barrier.Agent || p.Now == barrier.Astray {
+	if b == nil || b.Chosen || p.Last.Kind != barrier.Agent || p.Status == barrier.WrongMember {
 		return ""
 	}
-	past, name := p.Last.Answer.Past, p.Member.Name
+	past, name := p.Last.Answer.LogPosition, p.Member.Name
 	switch {
 	case past == nil:
 		return name + " runs etcdinit without rescue --rebirth (" + p.Last.URL + "): run the same command there"

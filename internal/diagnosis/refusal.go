@@ -21,7 +21,7 @@ func (f *Facts) refuse(out decision.Outcome) *exit.Error {
 	switch out.Rule {
 	case decision.RuleDamaged:
 		return asExit(broken(f.State))
-	case decision.RuleReborn, decision.RuleUnnamed, decision.RuleRemovedDisk:
+	case decision.RuleRecovering, decision.RuleUnnamed, decision.RuleRemovedDisk:
 		return asExit(Startable(f.State))
 	case decision.RulePackage:
 		return f.packageDefault(f.Size)
@@ -48,7 +48,7 @@ func (f *Facts) refuse(out decision.Outcome) *exit.Error {
 	case decision.RuleCopied, decision.RuleEarly:
 		return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("refusing to seed %s: its disk ID %s is bound already: %s, released, counts it among the disks of cluster %s, so a copy of this disk was seeded elsewhere",
 			dir, f.State.DiskID, names(out.Peers), out.Peers[0].Last.Answer.ClusterID)}
-	case decision.RuleBornWithout:
+	case decision.RuleBootstrappedWithout:
 		p := &out.Peers[0]
 		if p.Last.Answer.Roster.Disk(f.Plan.MemberID.String()) == "" {
 			return &exit.Error{Reason: "cluster-runs", Msg: fmt.Sprintf("refusing to seed %s: cluster %s is released at %s and was born without %s (--without there): remove its entry and add it as a learner, and the next start joins as that learner",

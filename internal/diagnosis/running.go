@@ -19,7 +19,7 @@ func (f *Facts) runningPeers(out decision.Outcome) []barrier.PeerView {
 	if len(out.Peers) > 0 {
 		return out.Peers
 	}
-	return []barrier.PeerView{{Member: f.View.Plan.Me(), Now: f.View.Self, Last: f.View.SelfLast}}
+	return []barrier.PeerView{{Member: f.View.Plan.Me(), Status: f.View.Self, Last: f.View.SelfLast}}
 }
 
 // runningRefusal is the refusal that this project exists for.
@@ -83,9 +83,9 @@ func (f *Facts) withoutQuorum(members []barrier.Member) (down, lost bool) {
 		i := slices.IndexFunc(f.View.Peers, func(p barrier.PeerView) bool { return hosturl.Same(m.PeerURLs, p.Member.PeerURLs) })
 		switch {
 		case hosturl.Same(m.PeerURLs, f.Plan.Self.PeerURLs):
-		case i < 0 || f.View.Peers[i].Now.Etcd():
+		case i < 0 || f.View.Peers[i].Status.Etcd():
 			runs, kept = runs+1, kept+1
-		case f.View.Peers[i].Now != barrier.IsWaiting && f.View.Peers[i].Now != barrier.IsPrepared:
+		case f.View.Peers[i].Status != barrier.IsWaiting && f.View.Peers[i].Status != barrier.IsPrepared:
 			kept++
 		}
 	}

@@ -20,26 +20,26 @@ import (
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
-// Standing compares a member's record with the running cluster.
-type Standing string
+// State compares a member's record with the running cluster.
+type State string
 
 // The standings. All but the first are differences.
 const (
-	StandingSame        Standing = "same"
-	StandingMissing     Standing = "not in the cluster"
-	StandingStranger    Standing = "no record"
-	StandingMoved       Standing = "another peer URL"
-	StandingDown        Standing = "silent"
-	StandingUnwell      Standing = "unwell"
-	StandingUnstarted   Standing = "never started"
-	StandingLearner     Standing = "learner"
-	StandingLearnerDown Standing = "silent learner"
+	Same               State = "same"
+	Missing            State = "not in the cluster"
+	Unknown            State = "no record"
+	Moved              State = "another peer URL"
+	Unreachable        State = "silent"
+	Unhealthy          State = "unwell"
+	Unstarted          State = "never started"
+	Learner            State = "learner"
+	LearnerUnreachable State = "silent learner"
 )
 
 // Row is one member: what the records say, and what the running cluster says.
 type Row struct {
-	Name     string   `json:"name"`
-	Standing Standing `json:"standing"`
+	Name  string `json:"name"`
+	State State  `json:"standing"`
 	// Why says in words what differs.
 	Why string `json:"why,omitempty"`
 	// Commands fix the difference, in order. Each works as printed on any host that reaches
@@ -76,7 +76,7 @@ func (r *Report) noQuorum() bool { return r.Voters > 0 && r.led <= r.Voters/2 }
 func (r *Report) Differences() int {
 	n := 0
 	for _, m := range r.Members {
-		if m.Standing != StandingSame {
+		if m.State != Same {
 			n++
 		}
 	}

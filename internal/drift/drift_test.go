@@ -65,27 +65,27 @@ func TestMembersProduct(t *testing.T) {
 							t.Fatalf("%s: %+v", name, rows)
 						}
 						row := rows[i]
-						want, command := StandingSame, ""
+						want, command := Same, ""
 						switch {
 						case listed == "":
-							want, command = StandingMissing, "etcdctl --endpoints=E member add c --learner --peer-urls=http://c:2380"
+							want, command = Missing, "etcdctl --endpoints=E member add c --learner --peer-urls=http://c:2380"
 						case !record:
-							want, command = StandingStranger, "etcdctl --endpoints=E member remove c"
+							want, command = Unknown, "etcdctl --endpoints=E member remove c"
 							if listed == "voter" && !othersWell {
 								command = "" // without it there would be no quorum
 							}
 						case !started:
-							want, command = StandingUnstarted, "etcdctl --endpoints=E member remove c"
+							want, command = Unstarted, "etcdctl --endpoints=E member remove c"
 						case listed == "learner" && state == "silent":
-							want, command = StandingLearnerDown, "etcdctl --endpoints=E member remove c"
+							want, command = LearnerUnreachable, "etcdctl --endpoints=E member remove c"
 						case listed == "learner":
-							want, command = StandingLearner, "etcdinit promote"
+							want, command = Learner, "etcdinit promote"
 						case state == "silent":
-							want = StandingDown
+							want = Unreachable
 						case state == "alarm":
-							want = StandingUnwell
+							want = Unhealthy
 						}
-						if row.Standing != want || strings.Join(row.Commands, ";") != command || (row.Why == "") != (want == StandingSame) {
+						if row.State != want || strings.Join(row.Commands, ";") != command || (row.Why == "") != (want == Same) {
 							t.Errorf("%s: %+v, want %s with %q", name, row, want, command)
 						}
 					}
@@ -104,7 +104,7 @@ func TestMembersMoved(t *testing.T) {
 		list:  etcdclient.List{Members: []etcdclient.Member{{ID: 0xa, Name: "a", PeerURLs: []string{"http://192.0.2.1:2380"}, ClientURLs: []string{"http://a:2379"}}}},
 	}
 	rows := s.rows()
-	if len(rows) != 1 || rows[0].Standing != StandingMoved || rows[0].Commands[0] != "etcdctl member update a --peer-urls=http://a:2380" {
+	if len(rows) != 1 || rows[0].State != Moved || rows[0].Commands[0] != "etcdctl member update a --peer-urls=http://a:2380" {
 		t.Errorf("%+v", rows)
 	}
 	s.peers[0].PeerURLs = []string{"http://[2001:db8::1]:2380"} // brackets are a pattern for a shell
@@ -112,7 +112,7 @@ func TestMembersMoved(t *testing.T) {
 		t.Errorf("%+v", rows)
 	}
 	s.peers, s.known = nil, false // without records, no member is a stranger
-	if rows = s.rows(); len(rows) != 1 || rows[0].Standing != StandingSame {
+	if rows = s.rows(); len(rows) != 1 || rows[0].State != Same {
 		t.Errorf("%+v", rows)
 	}
 }

@@ -105,22 +105,22 @@ func (s *sides) both(p discovery.Peer, m etcdclient.Member) Row {
 	remove := s.ctl + " member remove " + row.ID
 	switch {
 	case !m.Started():
-		row.Standing, row.Why = StandingUnstarted, "it was added as a "+row.Role+", and no etcd has run as it: start the service there; if that machine will not start, remove it"
+		row.State, row.Why = Unstarted, "it was added as a "+row.Role+", and no etcd has run as it: start the service there; if that machine will not start, remove it"
 		if !m.IsLearner {
 			row.Why = "it was added as a voter, and no etcd has run as it, so the quorum counts a member that does not run: remove it, and let its node join as a learner (--if-running=join)"
 		}
 		row.Commands = []string{remove}
 	case m.IsLearner && seen.Err != nil:
-		row.Standing, row.Why, row.Commands = StandingLearnerDown, seen.Err.Error()+"; start the service there; if that machine will not come back, remove it: a learner has no vote", []string{remove}
+		row.State, row.Why, row.Commands = LearnerUnreachable, seen.Err.Error()+"; start the service there; if that machine will not come back, remove it: a learner has no vote", []string{remove}
 	case m.IsLearner:
-		row.Standing, row.Why, row.On, row.Commands = StandingLearner, "it does not vote yet", p.Name, []string{s.promote}
+		row.State, row.Why, row.On, row.Commands = Learner, "it does not vote yet", p.Name, []string{s.promote}
 	case seen.Err != nil:
-		row.Standing = StandingDown
+		row.State = Unreachable
 		row.Why = seen.Err.Error() + "; start the service there; if its disk is lost, start it with --if-running=replace; if the machine is gone, remove its record and the member"
 	case len(seen.Status.Errors) > 0:
-		row.Standing, row.Why = StandingUnwell, strings.Join(seen.Status.Errors, "; ")
+		row.State, row.Why = Unhealthy, strings.Join(seen.Status.Errors, "; ")
 	default:
-		row.Standing = StandingSame
+		row.State = Same
 	}
 	return row
 }
@@ -128,7 +128,7 @@ func (s *sides) both(p discovery.Peer, m etcdclient.Member) Row {
 func (s *sides) moved(p discovery.Peer, m etcdclient.Member) Row {
 	row := s.row(m)
 	row.RecordURLs, row.Name = p.PeerURLs, p.Name
-	row.Standing = StandingMoved
+	row.State = Moved
 	row.Why = "the records have it at " + strings.Join(p.PeerURLs, ",") + ", the cluster at " + strings.Join(m.PeerURLs, ",") + ": correct the record, or change the URL in the cluster"
 	row.Commands = []string{repair.Update(s.ctl, row.ID, p.PeerURLs)}
 	if m.IsLearner { // many releases of etcd forget that, see etcdclient.Client.Touch
@@ -139,7 +139,7 @@ func (s *sides) moved(p discovery.Peer, m etcdclient.Member) Row {
 }
 
 func (s *sides) missing(p discovery.Peer) Row {
-	row := Row{Name: p.Name, RecordURLs: p.PeerURLs, Standing: StandingMissing}
+	row := Row{Name: p.Name, RecordURLs: p.PeerURLs, State: Missing}
 	if !s.asked {
 		row.Why = "no running cluster was found"
 		return row
@@ -153,13 +153,13 @@ func (s *sides) stranger(m etcdclient.Member) Row {
 	row := s.row(m)
 	row.Name = cmp.Or(row.Name, "("+row.ID+")")
 	if !s.known {
-		row.Standing = StandingSame
+		row.State = Same
 		if s.seen[m.ID].Err != nil {
-			row.Standing, row.Why = StandingDown, s.seen[m.ID].Err.Error()
+			row.State, row.Why = Unreachable, s.seen[m.ID].Err.Error()
 		}
 		return row
 	}
-	row.Standing, row.Why = StandingStranger, "the cluster has it, but there is no record: publish its record, or, if it should leave, stop it and remove it"
+	row.State, row.Why = Unknown, "the cluster has it, but there is no record: publish its record, or, if it should leave, stop it and remove it"
 	row.Commands = []string{s.ctl + " member remove " + row.ID}
 	if well, voters := s.after(m); !m.IsLearner && well <= voters/2 {
 		row.Why += fmt.Sprintf("; do not remove it now: only %d of the %d voters that are left would be healthy, which is no quorum", well, voters)

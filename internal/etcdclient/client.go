@@ -134,8 +134,8 @@ func (e *Error) Error() string { return e.What + ": " + e.Err.Error() }
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Passes reports that the same call may succeed later, without a repair.
-func (e *Error) Passes() bool { return e.Reason != Denied && e.Reason != Other }
+// Retryable reports that the same call may succeed later, without a repair.
+func (e *Error) Retryable() bool { return e.Reason != Denied && e.Reason != Other }
 
 // ReasonOf is the reason of a failed call; Other if the error is not an *Error.
 func ReasonOf(err error) Reason {

@@ -47,8 +47,8 @@ func TestReasons(t *testing.T) {
 		// The text is the same from the network and from the client's own table.
 		for _, err := range []error{tt.err, rpctypes.Error(tt.err), fmt.Errorf("wrapped: %w", tt.err)} {
 			e, ok := errors.AsType[*Error](failure("try", err))
-			if !ok || e.Reason != tt.want || e.Passes() != tt.passes || ReasonOf(e) != tt.want {
-				t.Errorf("%v: %v, passes %t; want %v, %t", err, e.Reason, e.Passes(), tt.want, tt.passes)
+			if !ok || e.Reason != tt.want || e.Retryable() != tt.passes || ReasonOf(e) != tt.want {
+				t.Errorf("%v: %v, passes %t; want %v, %t", err, e.Reason, e.Retryable(), tt.want, tt.passes)
 			}
 		}
 	}

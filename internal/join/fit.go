@@ -48,7 +48,7 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 		cause = t.wrongVersion(ctx)
 	}
 	if cause.Exists() {
-		t.Running.Unfit, t.Cause = true, cause
+		t.Running.WrongVersion, t.Cause = true, cause
 	}
 }
 

@@ -23,7 +23,7 @@ func (t *Tracker) checkJoining(ctx context.Context) {
 	t.checkListed()
 	t.proveURL(ctx)
 	t.ShortLog = t.Running.Proved && t.node.WantsCopy && t.logIsShort(ctx)
-	t.Running.Feed = t.node.WantsCopy && !t.ShortLog
+	t.Running.CanCopy = t.node.WantsCopy && !t.ShortLog
 }
 
 // checkListed notes whether the cluster lists this disk's learner. A list can be old, so the
@@ -35,7 +35,7 @@ func (t *Tracker) checkListed() {
 	}
 	now := t.node.Clock()
 	if t.Gone = cmp.Or(t.Gone, now); now-t.Gone < goneTime {
-		t.Running.Hindered, t.Cause = true, Cause{Kind: NotListed}
+		t.Running.Retryable, t.Cause = true, Cause{Kind: NotListed}
 	}
 }
 
@@ -142,7 +142,7 @@ func (t *Tracker) findDeadLearner(ctx context.Context) {
 func (t *Tracker) answersNowhere(ctx context.Context, m *etcdclient.Member) bool {
 	for i := range t.node.View.Peers {
 		if p := &t.node.View.Peers[i]; hosturl.Same(p.Member.PeerURLs, m.PeerURLs) {
-			if p.Now != barrier.Silent || p.Last.Busy || p.Called || p.Heard {
+			if p.Status != barrier.Unreachable || p.Last.Busy || p.OneWay || p.Contacted {
 				return false
 			}
 			_, err := t.statusOf(ctx, *m)

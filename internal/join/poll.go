@@ -66,8 +66,8 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 func (t *Tracker) readList() {
 	t.Mine, t.Running.Mine = t.ownEntry()
 	// The plan of a disk that is joining was made from the list, so no member is unknown to it.
-	t.Running.Strangers = t.node.Disk != decision.DiskJoining && len(Unknown(t.List, t.node.Plan)) > 0
-	if !t.Running.Strangers {
+	t.Running.UnknownMembers = t.node.Disk != decision.DiskJoining && len(Unknown(t.List, t.node.Plan)) > 0
+	if !t.Running.UnknownMembers {
 		t.unknownSince = 0
 	} else if t.unknownSince == 0 {
 		t.unknownSince = t.began
@@ -141,13 +141,13 @@ func (t *Tracker) checkEntry(ctx context.Context, lostSince time.Duration) {
 		t.Running.Answers = err == nil
 		// Its name may lead to another machine only from this node.
 		if cause := t.learnerElsewhere(ctx); cause.Exists() && !t.Running.Answers && t.node.IfRunning != decision.Refuse {
-			t.Running.Hindered, t.Cause = true, cause
+			t.Running.Retryable, t.Cause = true, cause
 		}
 	case decision.NewLearner:
 		// It is removed even if no member can be added now. The voter that is down may have lost
 		// its disk, and is replaced only when there is no learner.
 		if cause := t.learnerElsewhere(ctx); cause.Exists() {
-			t.Running.Hindered, t.Cause = true, cause
+			t.Running.Retryable, t.Cause = true, cause
 		}
 	case decision.Absent, decision.NewVoter:
 	}
@@ -166,8 +166,8 @@ func (t *Tracker) noteFailure(err error) error {
 	switch {
 	case e.Reason == etcdclient.Denied:
 		t.Running.Denied = true
-	case e.Passes():
-		t.Running.Hindered = true
+	case e.Retryable():
+		t.Running.Retryable = true
 	default:
 		return err
 	}

@@ -38,7 +38,7 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 		}
 	}
 	t.LostSince = cmp.Or(since, now)
-	t.Running.Steady, t.Running.Ripe = true, now-t.LostSince >= t.node.ReplaceAfter
+	t.Running.Healthy, t.Running.GraceElapsed = true, now-t.LostSince >= t.node.ReplaceAfter
 	t.Cause = Cause{Kind: GracePeriod, Since: time.Now().Add(t.LostSince - now)}
 }
 

@@ -48,7 +48,7 @@ func (t *Tracker) endpoints() []string {
 	}
 	if len(urls) == 0 { // no member has published a client URL
 		for i := range n.View.Peers {
-			if p := &n.View.Peers[i]; p.Now.Etcd() {
+			if p := &n.View.Peers[i]; p.Status.Etcd() {
 				urls = append(urls, n.Etcd.ClientURLsOn(p.Host())...)
 			}
 		}

@@ -92,7 +92,7 @@ func TestSteady(t *testing.T) {
 			}
 			tt.spoil(a, f)
 			says := a.poll(t)
-			if says.Mine != decision.OldVoter || says.Steady != (tt.why == GracePeriod) || a.Cause.Kind != tt.why {
+			if says.Mine != decision.OldVoter || says.Healthy != (tt.why == GracePeriod) || a.Cause.Kind != tt.why {
 				t.Errorf("%+v, %q; want %+v", says, a.Cause, tt.why)
 			}
 		})
@@ -105,37 +105,37 @@ func TestNotDead(t *testing.T) {
 	a, f := lostVoter(t)
 	a.request("1", clustertest.LearnerID, "http://a:2380")
 	a.request("2", 77, "http://b:2380") // for another member
-	if says := a.poll(t); says.Steady || !a.blames(NotCalling, "b") {
+	if says := a.poll(t); says.Healthy || !a.blames(NotCalling, "b") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 	a.request("2", clustertest.LearnerID, "http://b:2380")
-	if says := a.poll(t); !says.Steady {
+	if says := a.poll(t); !says.Healthy {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 	f.Contacts = map[types.ID]etcdclient.Contact{clustertest.LearnerID: {Connected: true}} // its name points here, but it runs
-	if says := a.poll(t); says.Steady || !a.blames(StillSends, "a") {
+	if says := a.poll(t); says.Healthy || !a.blames(StillSends, "a") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 	for who, r := range a.received {
 		a.received[who] = receipt{r.bytes, r.since - ContactTime}
 	}
-	if says := a.poll(t); !says.Steady {
+	if says := a.poll(t); !says.Healthy {
 		t.Errorf("it has sent nothing for a while, but counts as connected: %+v, %+v", says, a.Cause)
 	}
 	a.LostSince = 0
 	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 10}
-	if says := a.poll(t); !says.Steady || !says.Ripe {
+	if says := a.poll(t); !says.Healthy || !says.GraceElapsed {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 20} // its name points here, so no voter is connected to it, but it calls them
-	if says := a.poll(t); says.Steady || says.Ripe || !a.blames(StillSends, "a") {
+	if says := a.poll(t); says.Healthy || says.GraceElapsed || !a.blames(StillSends, "a") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
-	if says := a.poll(t); !says.Steady {
+	if says := a.poll(t); !says.Healthy {
 		t.Errorf("it has ended: %+v, %+v", says, a.Cause)
 	}
 	f.Contacts = nil
-	if says := a.poll(t); says.Steady || !a.blames(NoMetrics, "a") {
+	if says := a.poll(t); says.Healthy || !a.blames(NoMetrics, "a") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 }
@@ -150,31 +150,31 @@ func TestRipe(t *testing.T) {
 		}
 		return a.poll(t)
 	}
-	if look().Ripe {
+	if look().GraceElapsed {
 		t.Fatal("ripe at the first look")
 	}
 	time.Sleep(2 * a.in.ReplaceAfter)
 	f.Unreachable[2] = 1
-	if says := look(); says.Ripe || says.Steady {
+	if says := look(); says.GraceElapsed || says.Healthy {
 		t.Errorf("b was silent: %+v", says)
 	}
-	if says := look(); says.Ripe || !says.Steady {
+	if says := look(); says.GraceElapsed || !says.Healthy {
 		t.Errorf("the first steady look after that: %+v", says)
 	}
 	time.Sleep(2 * a.in.ReplaceAfter)
 	f.ListErrs = []error{&etcdclient.Error{Reason: etcdclient.NoQuorum, What: "list", Err: errors.New("no leader")}}
-	if says := look(); !says.Hindered {
+	if says := look(); !says.Retryable {
 		t.Errorf("no quorum: %+v", says)
 	}
-	if says := look(); says.Ripe {
+	if says := look(); says.GraceElapsed {
 		t.Errorf("ripe across a look without a quorum: %+v", says)
 	}
 	time.Sleep(2 * a.in.ReplaceAfter)
-	if says := look(); !says.Ripe {
+	if says := look(); !says.GraceElapsed {
 		t.Errorf("not ripe after %v of steady looks: %+v", a.in.ReplaceAfter, says)
 	}
 	a.Reset()
-	if says := look(); says.Ripe {
+	if says := look(); says.GraceElapsed {
 		t.Error("ripe for another directory")
 	}
 }
@@ -183,10 +183,10 @@ func TestRipe(t *testing.T) {
 func TestConsultRefuses(t *testing.T) {
 	a, f := lostVoter(t)
 	f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 9, Name: "d", PeerURLs: []string{"http://d:2380"}})
-	if says := a.poll(t); !says.Strangers {
+	if says := a.poll(t); !says.UnknownMembers {
 		t.Errorf("%+v", says)
 	}
-	a.in.View.Peers = []barrier.PeerView{{Now: barrier.Runs, Last: barrier.Sighting{Kind: barrier.Etcd, ClusterID: "bad", URL: "http://a:2380"}}}
+	a.in.View.Peers = []barrier.PeerView{{Status: barrier.OtherCluster, Last: barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "bad", URL: "http://a:2380"}}}
 	if says := a.poll(t); !says.Several || a.Cause.Kind != OtherCluster || a.Cause.ClusterID != "bad" {
 		t.Errorf("another cluster on the client port: %+v, %+v", says, a.Cause)
 	}
@@ -206,11 +206,11 @@ func TestJoiningListed(t *testing.T) {
 		t.Errorf("both have called, one of them as localhost: %+v", says)
 	}
 	f.Listed.Members = f.Listed.Members[:2]
-	if says := a.poll(t); says.OnDisk || !says.Hindered {
+	if says := a.poll(t); says.OnDisk || !says.Retryable {
 		t.Errorf("not listed, seen once: %+v", says)
 	}
 	a.Gone -= goneTime
-	if says := a.poll(t); says.OnDisk || says.Hindered {
+	if says := a.poll(t); says.OnDisk || says.Retryable {
 		t.Errorf("not listed for a while: %+v", says)
 	}
 }
@@ -265,14 +265,14 @@ func TestLearnerInTheWay(t *testing.T) {
 		hindered bool
 	}{{0, true}, {addInterval / 2, true}, {addInterval / 2, true}, {0, false}} {
 		now += look.after
-		if says := a.poll(t); says.Hindered != look.hindered {
+		if says := a.poll(t); says.Retryable != look.hindered {
 			t.Errorf("%s later: %+v", look.after, says)
 		}
 	}
 	a.prevented()
 	a.poll(t)
 	f.Listed.Members[2].IsLearner = false
-	if says := a.poll(t); says.Hindered {
+	if says := a.poll(t); says.Retryable {
 		t.Errorf("it votes: %+v", says)
 	}
 }
@@ -301,7 +301,7 @@ func TestLearnerIsDead(t *testing.T) {
 // longer than --replace-after.
 func TestLearnerCopies(t *testing.T) {
 	a, learner, now := behindLearner(t, time.Minute)
-	a.in.View.Peers = []barrier.PeerView{{Member: barrier.Member{PeerURLs: learner.PeerURLs}, Last: barrier.Sighting{Busy: true}}}
+	a.in.View.Peers = []barrier.PeerView{{Member: barrier.Member{PeerURLs: learner.PeerURLs}, Last: barrier.ProbeResult{Busy: true}}}
 	for range 3 {
 		a.prevented()
 		if a.poll(t).Dead {
@@ -318,11 +318,11 @@ func TestLearnerElsewhere(t *testing.T) {
 		a, f := lostVoter(t)
 		a.in.IfRunning = decision.Join
 		f.Listed.Members[2].IsLearner, f.Listed.Members[2].Name = true, name
-		if says := a.poll(t); !says.Hindered {
+		if says := a.poll(t); !says.Retryable {
 			t.Errorf("%q: no member calls this node, but %+v", name, says)
 		}
 		a.request("1", clustertest.LearnerID, "http://a:2380")
-		if says := a.poll(t); says.Hindered || says.Answers {
+		if says := a.poll(t); says.Retryable || says.Answers {
 			t.Errorf("%q: the members call this node, but %+v: %+v", name, says, a.Cause)
 		}
 	}
@@ -347,8 +347,8 @@ func TestVersionFits(t *testing.T) {
 		for _, id := range []types.ID{1, 2} {
 			f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = tt.server, tt.stored })
 		}
-		if says := a.poll(t); says.Unfit != (tt.why != None) || says.Unfit && a.Cause.Kind != tt.why {
-			t.Errorf("%+v: %t, %+v", tt, says.Unfit, a.Cause)
+		if says := a.poll(t); says.WrongVersion != (tt.why != None) || says.WrongVersion && a.Cause.Kind != tt.why {
+			t.Errorf("%+v: %t, %+v", tt, says.WrongVersion, a.Cause)
 		}
 		if a.VersionUnknown != (tt.here == "") {
 			t.Errorf("%+v: the version is unknown: %t", tt, a.VersionUnknown)
@@ -377,8 +377,8 @@ func TestVersionsDiffer(t *testing.T) {
 				v := tt.voters[(first+i)%2]
 				f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = v.Version, v.StorageVersion })
 			}
-			if says := a.poll(t); says.Unfit != (tt.unfit != None) || says.Unfit && a.Cause.Kind != tt.unfit {
-				t.Errorf("%s, voter %d first: %t, %+v", tt.name, first, says.Unfit, a.Cause)
+			if says := a.poll(t); says.WrongVersion != (tt.unfit != None) || says.WrongVersion && a.Cause.Kind != tt.unfit {
+				t.Errorf("%s, voter %d first: %t, %+v", tt.name, first, says.WrongVersion, a.Cause)
 			}
 		}
 	}

@@ -19,10 +19,10 @@ const maxSources = 1024
 // refuse, so the phrase belongs to the peer protocol and must not change.
 const ComesFrom = ", and the call comes from "
 
-// CheckCaller is what etcd would report about a client, as a message: nothing if etcd would accept it.
+// CheckClient is what etcd would report about a client, as a message: nothing if etcd would accept it.
 // etcd checks the chain and the allowed names during the handshake, then the address that the
 // call comes from, then the revocation list.
-func (m *Checker) CheckCaller(ctx context.Context, state *tls.ConnectionState, remote string) Findings {
+func (m *Checker) CheckClient(ctx context.Context, state *tls.ConnectionState, remote string) Findings {
 	if state == nil || !m.requireClientCert {
 		return nil
 	}

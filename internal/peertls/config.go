@@ -207,7 +207,7 @@ func readCA(path string) (*x509.CertPool, error) {
 }
 
 // ServerConfig returns the listener's configuration. It accepts any client certificate, so that a
-// refused client can be sent the reason. The server must call CheckCaller before it answers.
+// refused client can be sent the reason. The server must call CheckClient before it answers.
 func (m *Checker) ServerConfig() *tls.Config {
 	c := m.listen.Clone()
 	c.NextProtos, c.VerifyPeerCertificate = []string{"http/1.1"}, nil

@@ -52,7 +52,7 @@ func TestFileLimit(t *testing.T) {
 			if _, err := c.Load(); !errors.Is(err, smallfile.ErrTooLarge) || !strings.Contains(err.Error(), path) {
 				t.Errorf("got %v, want a size error for %s", err, path)
 			}
-			if peertls.PEMList(path) {
+			if peertls.IsPEMCRL(path) {
 				t.Error("PEMList read the file")
 			}
 		})

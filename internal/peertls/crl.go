@@ -13,9 +13,9 @@ import (
 // derOnly is the first minor of etcd that does not read a revocation list in PEM.
 const derOnly = 6
 
-// PEMList reports that a revocation list is in PEM: etcd before 3.6 reads it, and a
+// IsPEMCRL reports that a revocation list is in PEM: etcd before 3.6 reads it, and a
 // newer one refuses every certificate.
-func PEMList(path string) bool {
+func IsPEMCRL(path string) bool {
 	data, err := smallfile.Read(path)
 	block, _ := pem.Decode(data)
 	return err == nil && block != nil && block.Type == "X509 CRL"

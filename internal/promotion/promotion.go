@@ -225,7 +225,7 @@ func (p *Promotion) keepPassing(ctx context.Context, err error) error {
 		return err
 	case e.Reason == etcdclient.Denied:
 		return etcdclient.AccessDenied(p.conn.Endpoints, err)
-	case !e.Passes():
+	case !e.Retryable():
 		return &exit.Error{Status: exit.Unsafe, Reason: "cluster-refused", Msg: "the running cluster does not promote this member", Err: err}
 	}
 	p.why = err.Error()

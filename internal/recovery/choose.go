@@ -25,29 +25,29 @@ import (
 var errSurveyed = errors.New("all members have reported their data")
 
 // Name implements agent.SnapshotSource.
-func (b *rebirth) Name() string { return b.source.Name }
+func (b *recovery) Name() string { return b.source.Name }
 
 // Announce lets the barrier report this disk's log position and serve its snapshot.
-func (b *rebirth) Announce(cfg *barrier.Config) { cfg.Past, cfg.Snapshot = &b.past, b.snapshot }
+func (b *recovery) Announce(cfg *barrier.Config) { cfg.LogPosition, cfg.Snapshot = &b.past, b.snapshot }
 
 // Recovery implements agent.SnapshotSource.
-func (b *rebirth) Recovery() *diagnosis.Recovery {
+func (b *recovery) Recovery() *diagnosis.Recovery {
 	return &diagnosis.Recovery{Of: b.Of, DataDir: b.dataDir, Chosen: b.chosen}
 }
 
 // Outdated implements agent.SnapshotSource.
-func (b *rebirth) Outdated(view *barrier.View) bool {
+func (b *recovery) Outdated(view *barrier.View) bool {
 	return b.chosen && HasNewer(view, b.Of, b.newest)
 }
 
 // forget drops the choice, and returns the error that makes the agent ask for a new one.
-func (b *rebirth) forget(why string) error {
+func (b *recovery) forget(why string) error {
 	b.chosen = false
 	return fmt.Errorf("%s (%s): %w", why, &b.newest, agent.ErrChooseAgain)
 }
 
 // Choose finds the newest data, once all members have reported theirs.
-func (b *rebirth) Choose(ctx context.Context, peers agent.Peers) (agent.Choice, error) {
+func (b *recovery) Choose(ctx context.Context, peers agent.Peers) (agent.Choice, error) {
 	switch {
 	case b.Outdated(&peers.Facts.View):
 		return agent.Choice{}, b.forget("a member has newer data than the chosen ones: the old cluster has run meanwhile")
@@ -66,12 +66,12 @@ func (b *rebirth) Choose(ctx context.Context, peers agent.Peers) (agent.Choice, 
 }
 
 // collect keeps each peer's report, and returns the peers that are still awaited.
-func (b *rebirth) collect(view *barrier.View) (awaited []barrier.PeerView) {
+func (b *recovery) collect(view *barrier.View) (awaited []barrier.PeerView) {
 	for i := range view.Peers {
 		p := &view.Peers[i]
 		id := p.Member.ID
 		if Reported(p, view, b.Of) {
-			b.reports[id] = Survivor{id, p.Member.Name, p.Last.URL, *p.Last.Answer.Past}
+			b.reports[id] = Survivor{id, p.Member.Name, p.Last.URL, *p.Last.Answer.LogPosition}
 		} else if b.Of != 0 {
 			delete(b.reports, id)
 		}
@@ -85,26 +85,26 @@ func (b *rebirth) collect(view *barrier.View) (awaited []barrier.PeerView) {
 }
 
 // survey summarizes the reports, and passes the result to OnSurvey.
-func (b *rebirth) survey(f *diagnosis.Facts) (Remains, *Survivor) {
+func (b *recovery) survey(f *diagnosis.Facts) (Survey, *Survivor) {
 	all := []Survivor{{Name: f.Plan.Self.Name, Past: b.past}}
-	var unknown []Remain
+	var unknown []Disk
 	for i := range f.View.Peers {
 		p := &f.View.Peers[i]
 		if s, reported := b.reports[p.Member.ID]; reported {
 			all = append(all, s)
 		} else {
-			unknown = append(unknown, Remain{Name: p.Member.Name, Unknown: f.PeerMessage(p)})
+			unknown = append(unknown, Disk{Name: p.Member.Name, Unknown: f.PeerMessage(p)})
 		}
 	}
 	r, newest := Summarize(all)
 	r.Members = append(r.Members, unknown...)
-	slices.SortFunc(r.Members, func(x, y Remain) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortFunc(r.Members, func(x, y Disk) int { return strings.Compare(x.Name, y.Name) })
 	b.OnSurvey(r)
 	return r, newest
 }
 
 // chooseNewest makes the newest data the snapshot of the new cluster, unless that is unsafe.
-func (b *rebirth) chooseNewest(ctx context.Context, peers agent.Peers) error {
+func (b *recovery) chooseNewest(ctx context.Context, peers agent.Peers) error {
 	if err := b.noneElsewhere(ctx, peers); err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (b *rebirth) chooseNewest(ctx context.Context, peers agent.Peers) error {
 
 // download reads the snapshot of another member. If that member is restarted without its data, it
 // waits for the others to choose again, so the download gives up then.
-func (b *rebirth) download(ctx context.Context, peers agent.Peers, from *Survivor) *snapshot.Source {
+func (b *recovery) download(ctx context.Context, peers agent.Peers, from *Survivor) *snapshot.Source {
 	url := strings.TrimSuffix(from.URL, "/") + barrier.ContentPath
 	source := snapshot.At(b.source.Name, url, peers.Barrier.Transport(hosturl.Host(from.URL)))
 	source.OnRetry = func(err error) error {
@@ -148,7 +148,7 @@ func (b *rebirth) download(ctx context.Context, peers agent.Peers, from *Survivo
 			if p.Member.ID != from.ID || !Reported(p, &view, b.Of) {
 				continue
 			}
-			if now, was := p.Last.Answer.Past, &from.Past; now.ClusterID != was.ClusterID || now.MemberID != was.MemberID ||
+			if now, was := p.Last.Answer.LogPosition, &from.Past; now.ClusterID != was.ClusterID || now.MemberID != was.MemberID ||
 				now.Term != was.Term || now.Index != was.Index {
 				return b.forget("the member with the chosen data has lost them, or they were moved aside")
 			}
@@ -159,7 +159,7 @@ func (b *rebirth) download(ctx context.Context, peers agent.Peers, from *Survivo
 }
 
 // timedOut is the error if not all members have reported their data in time.
-func (b *rebirth) timedOut(ctx context.Context, f *diagnosis.Facts) error {
+func (b *recovery) timedOut(ctx context.Context, f *diagnosis.Facts) error {
 	remains, _ := b.survey(f)
 	var missing []string
 	for _, m := range remains.Members {
@@ -172,7 +172,7 @@ func (b *rebirth) timedOut(ctx context.Context, f *diagnosis.Facts) error {
 
 // noneElsewhere refuses if a member of the old cluster still runs that discovery no longer lists.
 // It may be part of a quorum.
-func (b *rebirth) noneElsewhere(ctx context.Context, peers agent.Peers) error {
+func (b *recovery) noneElsewhere(ctx context.Context, peers agent.Peers) error {
 	now := peers.Facts.Plan
 	plan := barrier.Plan{Digest: "members that are not in the records", Self: now.MemberID.String()}
 	for _, m := range b.members {
@@ -189,7 +189,7 @@ func (b *rebirth) noneElsewhere(ctx context.Context, peers agent.Peers) error {
 	}
 	for i := range view.Peers {
 		p := &view.Peers[i]
-		if p.Now.Etcd() {
+		if p.Status.Etcd() {
 			e := peers.Facts.EtcdRuns(decision.Outcome{Peers: []barrier.PeerView{*p}})
 			e.Status = exit.Unsafe
 			return e

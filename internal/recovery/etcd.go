@@ -21,13 +21,13 @@ import (
 const (
 	// socket is where that etcd serves clients; etcd 3.4 requires a port in the name.
 	socket    = "client:0"
-	forcedURL = "http://" + socket
+	socketURL = "http://" + socket
 )
 
-// forced runs an etcd on a copy of a member's data, as a one-member cluster, until it has
+// runTemporaryEtcd runs an etcd on a copy of a member's data, as a one-member cluster, until it has
 // applied the log up to index; then it stops it. Clients reach it only through a socket in a
 // directory that only its owner can enter, so no other user reads or writes the keys.
-func forced(ctx context.Context, path, version, dir string, index uint64) (err error) {
+func runTemporaryEtcd(ctx context.Context, path, version, dir string, index uint64) (err error) {
 	peer, err := loopbackURL(ctx)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func forced(ctx context.Context, path, version, dir string, index uint64) (err e
 		cmd.Env = append(cmd.Env, "ETCD_UNSUPPORTED_ARCH="+arch)
 	}
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = filepath.Dir(dir), &said, &said, diesWithParent()
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, forcedGrace
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, stopTime
 	runtime.LockOSThread() // it dies with the thread that started it
 	defer runtime.UnlockOSThread()
 	if err = cmd.Start(); err != nil {
@@ -63,12 +63,12 @@ func forced(ctx context.Context, path, version, dir string, index uint64) (err e
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	link, err := etcdclient.Open([]string{forcedURL}, etcdclient.Access{Dial: dial})
+	link, err := etcdclient.Open([]string{socketURL}, etcdclient.Access{Dial: dial})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, link.Close()) }()
-	for look := time.NewTicker(forcedLook); ; {
+	for look := time.NewTicker(pollInterval); ; {
 		select {
 		case err = <-ended:
 			if ctx.Err() != nil {
@@ -76,7 +76,7 @@ func forced(ctx context.Context, path, version, dir string, index uint64) (err e
 			}
 			return &earlyError{err: err, said: lastLine(said.String()), peer: peer, taken: !free(ctx, peer)}
 		case <-look.C:
-			if applied, aerr := link.Applied(running, forcedURL); aerr == nil && applied >= index {
+			if applied, aerr := link.Applied(running, socketURL); aerr == nil && applied >= index {
 				end()
 				<-ended // its data are checked afterwards
 				return nil
@@ -132,7 +132,7 @@ func lastLine(text string) string {
 }
 
 const (
-	// forcedGrace is how long that etcd may take to stop.
-	forcedGrace = 30 * time.Second
-	forcedLook  = 20 * time.Millisecond
+	// stopTime is how long that etcd may take to stop.
+	stopTime     = 30 * time.Second
+	pollInterval = 20 * time.Millisecond
 )

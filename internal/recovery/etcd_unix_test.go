@@ -43,7 +43,7 @@ func TestEtcdFails(t *testing.T) {
 			err := os.WriteFile(path, []byte("#!/bin/sh\n"+tt.program+"\n"), 0o700)
 			syscall.ForkLock.RUnlock()
 			must(t, err)
-			b := &rebirth{Options: Options{Node: n.config(t, 0), EtcdPath: path}, dataDir: n.data}
+			b := &recovery{Options: Options{Node: n.config(t, 0), EtcdPath: path}, dataDir: n.data}
 			b.EtcdVersion = tt.version
 			must(t, b.readPast(n.state(t)))
 			b.version = "3.7.0"
@@ -66,7 +66,7 @@ func TestEtcdFails(t *testing.T) {
 		must(t, err)
 		defer l.Close()
 		peer := "http://" + l.Addr().String()
-		err = (&rebirth{}).explained(&earlyError{peer: peer, taken: !free(t.Context(), peer)})
+		err = (&recovery{}).explained(&earlyError{peer: peer, taken: !free(t.Context(), peer)})
 		clustertest.WantRefusal(t, err, exit.Disagree, "port-taken", "run this again")
 	})
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // openOwn makes a snapshot of this node's data, if no earlier run has.
-func (b *rebirth) openOwn(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+func (b *recovery) openOwn(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 	f, err := b.snapshot()
 	if errors.Is(err, os.ErrNotExist) {
 		if err = b.reopen(ctx); err == nil {
@@ -34,7 +34,7 @@ func (b *rebirth) openOwn(ctx context.Context) (io.ReadCloser, int64, time.Time,
 }
 
 // snapshot opens the snapshot of this node's data for the other members.
-func (b *rebirth) snapshot() (*os.File, error) {
+func (b *recovery) snapshot() (*os.File, error) {
 	if b.here == nil {
 		return nil, os.ErrNotExist
 	}
@@ -42,7 +42,7 @@ func (b *rebirth) snapshot() (*os.File, error) {
 }
 
 // reopen lets a real etcd apply the whole log, on a copy.
-func (b *rebirth) reopen(ctx context.Context) (err error) {
+func (b *recovery) reopen(ctx context.Context) (err error) {
 	if etcdconf.Older(b.EtcdVersion, b.version) {
 		have, _ := etcdconf.Minor(b.version)
 		return &exit.Error{Status: exit.Config, Reason: "etcd-version", Msg: fmt.Sprintf("the newest data are here and belong to etcd 3.%d, and %s is etcd %s, which cannot read newer data: --etcd must be an etcd 3.%d", have, b.EtcdPath, b.EtcdVersion, have)}
@@ -53,7 +53,7 @@ func (b *rebirth) reopen(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Remove()) }()
-	err = forced(ctx, b.EtcdPath, b.EtcdVersion, c.Dir, b.here.Index)
+	err = runTemporaryEtcd(ctx, b.EtcdPath, b.EtcdVersion, c.Dir, b.here.Index)
 	if early, ok := errors.AsType[*earlyError](err); ok {
 		err = b.explained(early)
 	}
@@ -70,7 +70,7 @@ func (b *rebirth) reopen(ctx context.Context) (err error) {
 
 // explained says why etcd did not apply the whole log. The data are given up only if they are
 // proven to be damaged: they are the newest, and perhaps only the program is wrong.
-func (b *rebirth) explained(e *earlyError) error {
+func (b *recovery) explained(e *earlyError) error {
 	const what = "etcd has not opened a copy of this node's data, which are the newest; nothing was changed; "
 	switch {
 	case e.taken:

@@ -34,17 +34,17 @@ type Options struct {
 	// Bump is added to the latest revision, and everything before it is marked as compacted.
 	Bump uint64
 	// OnSurvey is called with the data of each member, before anything is written.
-	OnSurvey func(Remains)
+	OnSurvey func(Survey)
 }
 
-// rebirth is what a run knows about the old data. It is the agent's snapshot source.
-type rebirth struct {
+// recovery is what a run knows about the old data. It is the agent's snapshot source.
+type recovery struct {
 	Options
 	dataDir, walDir string // of the old data
 	here            *seed.Past
-	past            barrier.Past  // what the other members get to know
-	members         []seed.Member // of the old cluster, according to this disk
-	version         string        // of the etcd that this disk's data belongs to
+	past            barrier.LogPosition // what the other members get to know
+	members         []seed.Member       // of the old cluster, according to this disk
+	version         string              // of the etcd that this disk's data belongs to
 
 	chosen bool
 	newest seed.Past
@@ -61,12 +61,12 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &rebirth{Options: r, dataDir: r.Node.Etcd.DataDir, walDir: r.Node.Etcd.WALDir, reports: map[string]Survivor{}, answered: map[string]bool{}}
+	b := &recovery{Options: r, dataDir: r.Node.Etcd.DataDir, walDir: r.Node.Etcd.WALDir, reports: map[string]Survivor{}, answered: map[string]bool{}}
 	within, wal, err := seed.RebirthDirs(b.dataDir, b.walDir)
 	if err != nil {
 		return nil, err
 	}
-	switch done := rebornFrom(state); {
+	switch done := recoveredFrom(state); {
 	case state.Rebirth != "":
 		if settled, err := b.goOn(state, within, wal); settled || err != nil {
 			return b.result(err)
@@ -93,7 +93,7 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 	return b.result(nil)
 }
 
-func rebornFrom(s *seed.State) *seed.Rebirth {
+func recoveredFrom(s *seed.State) *seed.Rebirth {
 	if s.Record == nil || s.Record.Restored == nil {
 		return nil
 	}
@@ -101,7 +101,7 @@ func rebornFrom(s *seed.State) *seed.Rebirth {
 }
 
 // goOn continues a rebirth that is bound here. If it is released, only the renames are left.
-func (b *rebirth) goOn(old *seed.State, within, wal string) (settled bool, err error) {
+func (b *recovery) goOn(old *seed.State, within, wal string) (settled bool, err error) {
 	if b.Of == 0 {
 		return false, &exit.Error{Status: exit.Unsafe, Reason: "rebirth-unfinished", Msg: "a new cluster is bound to " + b.dataDir + " already, but does not have its final place yet: run this without --dry-run, on every node"}
 	}
@@ -117,7 +117,7 @@ func (b *rebirth) goOn(old *seed.State, within, wal string) (settled bool, err e
 			return false, errors.Join(err, b.readPast(old))
 		}
 	}
-	made := rebornFrom(state)
+	made := recoveredFrom(state)
 	if made != nil && made.Of.ClusterID != b.Of {
 		return false, &exit.Error{Status: exit.Foreign, Reason: "another-cluster", Msg: fmt.Sprintf("%s is bound to a rebirth of cluster %s, not of %s; nothing was changed", b.dataDir, made.Of.ClusterID, b.Of)}
 	}
@@ -129,7 +129,7 @@ func (b *rebirth) goOn(old *seed.State, within, wal string) (settled bool, err e
 }
 
 // readPast reads what the data directory has, for the answers to the other members.
-func (b *rebirth) readPast(state *seed.State) (err error) {
+func (b *recovery) readPast(state *seed.State) (err error) {
 	if err = diagnosis.Sound(state); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (b *rebirth) readPast(state *seed.State) (err error) {
 }
 
 // Finish replaces the old data by the released seed.
-func (b *rebirth) Finish() error {
+func (b *recovery) Finish() error {
 	_, err := seed.Settle(b.dataDir, b.walDir, b.Node.Log)
 	changed, ok := errors.AsType[*seed.Error](err)
 	if !ok || changed.Kind != seed.Foreign {
@@ -188,7 +188,7 @@ func (b *rebirth) Finish() error {
 }
 
 // result says what is in the data directory now.
-func (b *rebirth) result(err error) (*agent.Result, error) {
+func (b *recovery) result(err error) (*agent.Result, error) {
 	if err != nil || b.Of == 0 {
 		return nil, err
 	}

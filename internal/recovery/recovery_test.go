@@ -84,7 +84,7 @@ func (n *node) rebear(t *testing.T, of *seed.Past, d time.Duration) (ended <-cha
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() {
-		_, err := Run(ctx, Options{Node: n.config(t, d), Of: of.ClusterID, OnSurvey: func(Remains) {}})
+		_, err := Run(ctx, Options{Node: n.config(t, d), Of: of.ClusterID, OnSurvey: func(Survey) {}})
 		done <- err
 	}()
 	return done, func() { cancel(); <-done }
@@ -95,13 +95,13 @@ func wantReborn(t *testing.T, of *seed.Past, nodes ...*node) {
 	t.Helper()
 	for _, n := range nodes {
 		s := n.state(t)
-		if s.Rebirth != "" || s.ClusterID == of.ClusterID || rebornFrom(s) == nil || rebornFrom(s).Of != *of {
+		if s.Rebirth != "" || s.ClusterID == of.ClusterID || recoveredFrom(s) == nil || recoveredFrom(s).Of != *of {
 			t.Errorf("%s: %+v", n.name, s)
 			continue
 		}
 		aside := "etcdinit-before-rebirth-" + of.ClusterID.String()
 		for _, old := range []string{filepath.Join(n.data, aside, "member", "snap", "db"), filepath.Join(n.wal, aside, firstSegment)} {
-			if _, err := os.Stat(old); (err == nil) != (rebornFrom(s).Here != nil) {
+			if _, err := os.Stat(old); (err == nil) != (recoveredFrom(s).Here != nil) {
 				t.Errorf("%s: the old data: %v", n.name, err)
 			}
 		}
@@ -222,7 +222,7 @@ func TestRebirthCameLate(t *testing.T) {
 	plan, err := seed.New(later)
 	must(t, err)
 	must(t, plan.Apply(t.Context(), zap.NewNop()))
-	_, err = Run(t.Context(), Options{Node: n.config(t, labTime), Of: of.ClusterID, OnSurvey: func(Remains) {}})
+	_, err = Run(t.Context(), Options{Node: n.config(t, labTime), Of: of.ClusterID, OnSurvey: func(Survey) {}})
 	clustertest.WantRefusal(t, err, exit.Foreign, "changed-since-rebirth", "an etcd has run on them since")
 	for _, command := range exit.Refusal(err).Commands {
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
@@ -242,7 +242,7 @@ func TestAtLeast(t *testing.T) {
 	defer cancel()
 	ends := make(chan error, len(nodes))
 	for _, n := range nodes {
-		r := Options{Node: n.config(t, 0), Of: of.ClusterID, AtLeast: seed.Past{Term: of.Term, Index: of.Index + 1}, OnSurvey: func(Remains) {}}
+		r := Options{Node: n.config(t, 0), Of: of.ClusterID, AtLeast: seed.Past{Term: of.Term, Index: of.Index + 1}, OnSurvey: func(Survey) {}}
 		go func() {
 			_, err := Run(ctx, r)
 			ends <- err
@@ -288,7 +288,7 @@ func TestRebirthNextNewest(t *testing.T) {
 func TestNewestVotes(t *testing.T) {
 	t.Parallel()
 	has := func(name, id string) *Survivor {
-		return &Survivor{Name: name, Past: barrier.Past{ClusterID: "c", MemberID: id, Term: 2, Index: 10, Voters: []string{"2", "3"}}}
+		return &Survivor{Name: name, Past: barrier.LogPosition{ClusterID: "c", MemberID: id, Term: 2, Index: 10, Voters: []string{"2", "3"}}}
 	}
 	removed, voter := has("a", "1"), has("b", "2")
 	if removed.newer(voter) || !voter.newer(removed) {
@@ -304,10 +304,10 @@ func TestNewestVotes(t *testing.T) {
 // cluster runs once more, and another member reports newer data.
 func TestChoosesAgain(t *testing.T) {
 	t.Parallel()
-	b := &rebirth{chosen: true, newest: seed.Past{Term: 2, Index: 10}}
+	b := &recovery{chosen: true, newest: seed.Past{Term: 2, Index: 10}}
 	reports := func(index uint64) agent.Peers {
 		var p barrier.PeerView
-		p.Now, p.Last.Kind, p.Last.Answer.Past = barrier.Differs, barrier.Agent, &barrier.Past{Term: 2, Index: index}
+		p.Status, p.Last.Kind, p.Last.Answer.LogPosition = barrier.OtherPlan, barrier.Agent, &barrier.LogPosition{Term: 2, Index: index}
 		return agent.Peers{Facts: &diagnosis.Facts{View: barrier.View{Peers: []barrier.PeerView{p}}}}
 	}
 	if choice, err := b.Choose(t.Context(), reports(10)); err != nil || choice.Origin.Of != b.newest {

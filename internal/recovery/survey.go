@@ -10,9 +10,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// Remains says what is left of a cluster.
-type Remains struct {
-	Members []Remain `json:"members"`
+// Survey says what is left of a cluster.
+type Survey struct {
+	Members []Disk `json:"members"`
 	// Newest is the member whose data are used; "" if no member has any, or if there are data
 	// of several clusters.
 	Newest string `json:"newest,omitempty"`
@@ -24,8 +24,8 @@ type Remains struct {
 	Whole bool `json:"whole"`
 }
 
-// Remain says what one member has.
-type Remain struct {
+// Disk says what one member has.
+type Disk struct {
 	Name      string `json:"name"`
 	ClusterID string `json:"clusterID,omitempty"` // "": its disk is empty
 	Term      uint64 `json:"term,omitempty"`
@@ -38,14 +38,14 @@ type Remain struct {
 type Survivor struct {
 	ID, Name string
 	URL      string // "" for this node
-	Past     barrier.Past
+	Past     barrier.LogPosition
 }
 
 // Reported reports whether a peer has said what its disk holds, and means the cluster of. With of
 // 0, any cluster counts.
 func Reported(p *barrier.PeerView, view *barrier.View, of types.ID) bool {
 	a := &p.Last.Answer
-	return p.Last.Kind == barrier.Agent && p.Now != barrier.Astray && a.Past != nil && (of == 0 || a.Past.Of == of.String()) &&
+	return p.Last.Kind == barrier.Agent && p.Status != barrier.WrongMember && a.LogPosition != nil && (of == 0 || a.LogPosition.Of == of.String()) &&
 		barrier.SameMembers(a.Members, view.Plan.Members)
 }
 
@@ -53,18 +53,18 @@ func Reported(p *barrier.PeerView, view *barrier.View, of types.ID) bool {
 // once more while this run was waiting.
 func HasNewer(view *barrier.View, of types.ID, chosen seed.Past) bool {
 	return slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool {
-		past := p.Last.Answer.Past
+		past := p.Last.Answer.LogPosition
 		return Reported(&p, view, of) && seed.Past{Term: past.Term, Index: past.Index}.Newer(seed.Past{Term: chosen.Term, Index: chosen.Index})
 	})
 }
 
 // Summarize compares the members' disks. It also returns the member with the newest data, or nil
 // if the disks hold no cluster or several.
-func Summarize(all []Survivor) (r Remains, newest *Survivor) {
+func Summarize(all []Survivor) (r Survey, newest *Survivor) {
 	clusters, present := map[string]bool{}, map[string]bool{}
 	for i := range all {
 		s := &all[i]
-		r.Members = append(r.Members, Remain{Name: s.Name, ClusterID: s.Past.ClusterID, Term: s.Past.Term, Index: s.Past.Index, Learner: s.Past.Learner})
+		r.Members = append(r.Members, Disk{Name: s.Name, ClusterID: s.Past.ClusterID, Term: s.Past.Term, Index: s.Past.Index, Learner: s.Past.Learner})
 		if s.Past.ClusterID == "" {
 			continue
 		}
