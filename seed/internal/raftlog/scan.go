@@ -41,13 +41,25 @@ const (
 func (n *numbers) read(b []byte) []byte {
 	*n = numbers{}
 	for len(b) > 1 && (b[0] == 1<<3 || b[0] == 2<<3 || b[0] == 3<<3) {
-		value, size := binary.Uvarint(b[1:])
+		value, size := uint64(b[1]), 1
+		if value >= 0x80 {
+			value, size = binary.Uvarint(b[1:])
+		}
 		if size <= 0 {
 			break
 		}
 		n[b[0]>>3&3], b = value, b[1+size:]
 	}
 	return b
+}
+
+// prefix holds the first bytes of a record's data, which is enough for three varint fields. Most
+// prefixes are never decoded, because only the last entry and the last state count.
+type prefix [3 * (1 + binary.MaxVarintLen64)]byte
+
+func (p *prefix) fields() (n numbers) {
+	n.read(p[:])
+	return n
 }
 
 var errRecord = errors.New("the record is corrupt, and etcd cannot repair it")
@@ -57,14 +69,14 @@ type scanner struct {
 	r     *bufio.Reader
 	table *crc32.Table
 	crc   uint32
-	// kind and fields describe the record that was read last.
-	kind   int64
-	fields numbers
+	// kind and data describe the record that was read last.
+	kind int64
+	data prefix
 }
 
-// scanSegment calls visit for each record of a segment, with its type and its leading fields. It
+// scanSegment calls visit for each record of a segment, with its type and its first bytes. It
 // stops without an error at the end, and at a torn record that etcd would cut off.
-func scanSegment(path string, visit func(kind int64, fields *numbers)) error {
+func scanSegment(path string, visit func(kind int64, data *prefix)) error {
 	f, err := regular.Open(path)
 	if err != nil {
 		return err
@@ -96,7 +108,7 @@ func scanSegment(path string, visit func(kind int64, fields *numbers)) error {
 		}
 		switch s.kind {
 		case wal.EntryType, wal.StateType, wal.SnapshotType, wal.MetadataType, wal.CrcType:
-			visit(s.kind, &s.fields)
+			visit(s.kind, &s.data)
 		default:
 			return fmt.Errorf("%s: at offset %d: unknown record type %d", path, at, s.kind)
 		}
@@ -121,7 +133,8 @@ func (s *scanner) record(size, padding int64) error {
 		data = data[1+n:]
 	}
 	s.kind = int64(header[recordType])
-	s.fields.read(data)
+	s.data = prefix{}
+	copy(s.data[:], data)
 	if s.kind == wal.CrcType && s.crc == 0 { // it continues the checksum of the previous segment
 		s.crc = uint32(header[recordCRC])
 	}

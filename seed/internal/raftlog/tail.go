@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -58,29 +59,39 @@ func lastBefore(name string) uint64 {
 }
 
 func scanTail(dir string, names []string) (*Tail, error) {
-	t := &Tail{Last: lastBefore(names[0])}
+	var newest newestRecords
 	for _, name := range names {
-		if err := scanSegment(filepath.Join(dir, name), t.add); err != nil {
+		if err := scanSegment(filepath.Join(dir, name), newest.add); err != nil {
 			return nil, err
 		}
 	}
-	t.Snapshots = slices.DeleteFunc(t.Snapshots, func(s Snapshot) bool { return s.Index > t.Commit })
-	for _, s := range t.Snapshots {
-		t.Last = max(t.Last, s.Index)
+	t := &Tail{Last: cmp.Or(newest.entry.fields()[entryIndex], lastBefore(names[0])), Commit: newest.state.fields()[stateCommit]}
+	for _, s := range newest.snapshots {
+		if s.Index <= t.Commit {
+			t.Snapshots, t.Last = append(t.Snapshots, s), max(t.Last, s.Index)
+		}
 	}
 	return t, nil
 }
 
-func (t *Tail) add(kind int64, fields *numbers) {
+// newestRecords keeps the last records of each type. The last entry ends the log even if an earlier
+// one has a higher index, because an entry replaces all entries from its index on.
+type newestRecords struct {
+	entry, state prefix
+	snapshots    []Snapshot
+}
+
+func (n *newestRecords) add(kind int64, data *prefix) {
 	switch kind {
 	case wal.EntryType:
-		t.Last = fields[entryIndex] // it replaces all entries from its index on
+		n.entry = *data
 	case wal.StateType:
-		t.Commit = fields[stateCommit]
+		n.state = *data
 	case wal.SnapshotType:
-		if len(t.Snapshots) == keptSnapshots {
-			t.Snapshots = slices.Delete(t.Snapshots, 0, 1)
+		if len(n.snapshots) == keptSnapshots {
+			n.snapshots = slices.Delete(n.snapshots, 0, 1)
 		}
-		t.Snapshots = append(t.Snapshots, Snapshot{Term: fields[snapshotTerm], Index: fields[snapshotIndex]})
+		fields := data.fields()
+		n.snapshots = append(n.snapshots, Snapshot{Term: fields[snapshotTerm], Index: fields[snapshotIndex]})
 	}
 }
