@@ -283,14 +283,18 @@ func (a *agent) close(err error) error {
 	return err
 }
 
-// warn gives a warning once, in the log and in the report.
-func (a *agent) warn(msg string) {
-	if a.warned[msg] {
+// warn gives a warning that needs no details.
+func (a *agent) warn(cause string) { a.warnOf(exit.Message{Msg: cause}) }
+
+// warnOf gives a warning once, in the log and in the report.
+func (a *agent) warnOf(m exit.Message) {
+	text := m.String()
+	if a.warned[text] {
 		return
 	}
-	a.warned[msg] = true
-	a.Log.Warn(msg)
-	a.warnings = append(a.warnings, msg)
+	a.warned[text] = true
+	m.Warn(a.Log)
+	a.warnings = append(a.warnings, text)
 }
 
 // span measures a step: defer a.span("discover")().

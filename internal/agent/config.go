@@ -39,6 +39,9 @@ type Config struct {
 	// AskVersion finds out EtcdVersion when it is first needed, because that takes time. It may be nil.
 	AskVersion func(context.Context) string
 
+	// For a directory with data.
+	RestartCheck decision.RestartCheck
+
 	// For a new cluster.
 	Quorum  string   // QuorumAll or QuorumNone
 	Without []string // members that the roster leaves out

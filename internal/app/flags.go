@@ -83,6 +83,7 @@ func seedFlags() []cli.Flag {
 		&cli.DurationFlag{Name: "replace-after", Value: 5 * time.Minute, Usage: "with --if-running=replace: replace the member only after `DURATION`, if all others were healthy all that time; with join and replace: remove another learner that blocks this node after that time without an answer", EnvVars: []string{"ETCDINIT_REPLACE_AFTER"}, Category: groupSafe},
 		&cli.StringFlag{Name: "feed", Value: feedAuto, Usage: "`auto`: a joining node copies the database from a follower, which spares the leader; off: the leader sends everything", EnvVars: []string{"ETCDINIT_FEED"}, Category: groupSafe},
 		&cli.StringFlag{Name: "require-mark", Usage: "write nothing unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the directory or above it, so that an unmounted volume is not taken for a lost disk", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Category: groupSafe},
+		restartCheckFlag(),
 		&cli.StringFlag{Name: "etcd-version", Usage: "`VERSION` of the etcd that will run here; a node does not join a cluster whose data it cannot read (exec asks etcd itself)", EnvVars: []string{"ETCDINIT_ETCD_VERSION"}, Category: groupSafe},
 		&cli.StringFlag{Name: "restore-snapshot", Usage: "start the new cluster with the content of a snapshot: a `FILE` or an http(s) URL, the same on every node", EnvVars: []string{"ETCDINIT_RESTORE_SNAPSHOT"}, Category: groupBack},
 		&cli.Uint64Flag{Name: "restore-bump-revision", Value: 1_000_000_000, Usage: "add `N` to the snapshot's revision and mark everything before it as compacted, so that clients notice the restore; 0 = off", EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack},
@@ -156,6 +157,9 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 		}
 	}
 	if err = checkConfig(c, &cfg); err != nil {
+		return cfg, err
+	}
+	if cfg.RestartCheck, err = readRestartCheck(c); err != nil {
 		return cfg, err
 	}
 	if err = a.joinConfig(c, &cfg); err != nil {

@@ -31,6 +31,16 @@ type Policy struct {
 	IfRunning IfRunning // what an empty disk does if its cluster runs; "" is Refuse
 }
 
+// RestartCheck says how much is checked before etcd opens a directory with data.
+type RestartCheck string
+
+// The values of --restart-check. The zero value means CheckAll.
+const (
+	CheckAll   RestartCheck = "all"   // the disk and one round of the peers
+	CheckLocal RestartCheck = "local" // the disk alone
+	CheckOff   RestartCheck = "off"   // only that the data is complete, and that discovery does not contradict it
+)
+
 // Input is everything that a decision is made from.
 type Input struct {
 	Disk       Disk

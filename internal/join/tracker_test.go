@@ -93,7 +93,7 @@ func TestSteady(t *testing.T) {
 			tt.spoil(a, f)
 			says := a.poll(t)
 			if says.Mine != decision.OldVoter || says.Healthy != (tt.why == GracePeriod) || a.Cause.Kind != tt.why {
-				t.Errorf("%+v, %q; want %+v", says, a.Cause, tt.why)
+				t.Errorf("%+v, %+v; want %d", says, a.Cause, tt.why)
 			}
 		})
 	}

@@ -1,0 +1,26 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/decision"
+)
+
+func restartCheckFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: "restart-check", Value: string(decision.CheckAll), EnvVars: []string{"ETCDINIT_RESTART_CHECK"}, Category: groupSafe,
+		Usage: "`MODE` of the check before etcd opens existing data: all (the disk and the peers), local (the disk alone) or off",
+	}
+}
+
+func readRestartCheck(c *cli.Context) (decision.RestartCheck, error) {
+	switch check := decision.RestartCheck(cmp.Or(c.String("restart-check"), string(decision.CheckAll))); check {
+	case decision.CheckAll, decision.CheckLocal, decision.CheckOff:
+		return check, nil
+	default:
+		return "", usage(fmt.Errorf("--restart-check %q is not all, local or off", check))
+	}
+}
