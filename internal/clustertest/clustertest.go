@@ -37,6 +37,7 @@ type Fake struct {
 	Contacts           map[types.ID]etcdclient.Contact // the members that the voters are connected to; nil: they do not say
 	Removed            []types.ID
 	Touched            int
+	MayChangeErr       error // the result of MayChange
 }
 
 // LearnerID is the ID of the member "c".
@@ -130,6 +131,9 @@ func (f *Fake) Promote(_ context.Context, id types.ID, leader etcdclient.Member)
 	}
 	return nil
 }
+
+// MayChange implements etcdclient.Cluster.
+func (f *Fake) MayChange(context.Context) error { return f.MayChangeErr }
 
 // Remove implements etcdclient.Cluster.
 func (f *Fake) Remove(_ context.Context, id types.ID) error {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/url"
@@ -99,7 +100,8 @@ type Status struct {
 	Revision         int64
 	DBSize           int64
 	IsLearner        bool
-	Errors           []string // alarms, "no leader"
+	Errors           []string // etcd's own text: alarms, "no leader"
+	Alarms           []Alarm  // the alarms among Errors
 }
 
 // Reason is why a call to a running cluster failed.
@@ -305,6 +307,22 @@ func (c *Client) Agreed(ctx context.Context, m Member) int {
 	return len(agreed)
 }
 
+// MayChange checks that these credentials may change the members, and changes nothing. Its error
+// has the reason Denied if they may not. Any other error leaves the question open.
+//
+// It requests the hash of a revision that no cluster has. Every minor of etcd guards that request
+// with the same check as a membership change, and then rejects the revision without reading a key.
+func (c *Client) MayChange(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	request := &etcdserverpb.HashKVRequest{Revision: math.MaxInt64}
+	_, err := etcdserverpb.NewMaintenanceClient(c.v3.ActiveConnection()).HashKV(ctx, request, grpc.WaitForReady(true))
+	if err == nil || errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev) {
+		return nil
+	}
+	return explained(ctx, "check the permission to change members", err, c.endpoints, c.access)
+}
+
 // AddLearner adds a member without a vote. Its ID is a hash that includes the time, so it was
 // never used before. An etcd refuses while its own connections to the others are younger than five
 // seconds, so each endpoint is asked; the client library takes them in turn.
@@ -376,7 +394,7 @@ func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
 	return Status{
 		MemberID: types.ID(r.Header.GetMemberId()), Leader: types.ID(r.Leader), Version: r.Version, StorageVersion: r.StorageVersion,
 		Term: r.RaftTerm, Committed: r.RaftIndex, Applied: r.RaftAppliedIndex, Revision: r.Header.GetRevision(), DBSize: r.DbSize,
-		IsLearner: r.IsLearner, Errors: r.Errors,
+		IsLearner: r.IsLearner, Errors: r.Errors, Alarms: alarmsIn(r.Errors),
 	}, nil
 }
 
@@ -465,6 +483,7 @@ func reasonFor(err error) Reason {
 		{URLTaken, []string{desc(rpctypes.ErrGRPCPeerURLExist), desc(rpctypes.ErrGRPCMemberExist)}},
 		{Denied, []string{
 			desc(rpctypes.ErrGRPCUserEmpty), desc(rpctypes.ErrGRPCUserNotFound), desc(rpctypes.ErrGRPCAuthFailed), desc(rpctypes.ErrGRPCPermissionDenied), desc(rpctypes.ErrGRPCInvalidAuthToken),
+			"auth: user name is empty", "auth: user not found", "auth: permission denied", // maintenance requests before etcd 3.6
 			"certificate", "tls: ",
 		}},
 		{NoQuorum, []string{

@@ -20,6 +20,7 @@ type Cluster interface {
 	LocalList(ctx context.Context) (List, error)
 	Agreed(ctx context.Context, m Member) int
 
+	MayChange(ctx context.Context) error
 	AddLearner(ctx context.Context, peerURLs []string) (Member, List, error)
 	Remove(ctx context.Context, id types.ID) error
 	Promote(ctx context.Context, id types.ID, leader Member) error
