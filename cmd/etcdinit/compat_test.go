@@ -71,6 +71,12 @@ func TestStoredDataOpens(t *testing.T) {
 		{archive: "e850af8/restore-staged", members: "a", keys: true, args: "--restore-snapshot=snapshot.db"},
 		{archive: "e850af8/joiner", members: "ab", joiners: "b", keys: true},
 		{archive: "e850af8/joiner-pending", members: "ab", joiners: "b", keys: true, args: "--if-running=join"},
+		{archive: "e850af8/fed", members: "abc", joiners: "c", keys: true},
+		{archive: "e850af8/removal-note", members: "abc", joiners: "c", keys: true, args: "--if-running=replace --replace-after=1s"},
+		{archive: "e850af8/rescued", members: "ab", keys: true},
+		{archive: "e850af8/reborn", members: "a", keys: true},
+		{archive: "e850af8/rebirth-bound", members: "a", keys: true, rebirth: true},
+		{archive: "e850af8/rebirth-settling", members: "a", keys: true, rebirth: true},
 	} {
 		t.Run(state.archive, state.open)
 	}
@@ -169,7 +175,8 @@ func (f compatFixture) finishRebirth(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.mustJSON(t, "rescue --rebirth --at-least 1/1 --old-cluster "+string(old), f.flags('a'))
+	// The new data is already written, so the temporary etcd must not be needed again.
+	f.mustJSON(t, "rescue --rebirth --etcd false --at-least 1/1 --old-cluster "+string(old), f.flags('a'))
 }
 
 func compatHost(m rune) string { return fmt.Sprintf("127.0.88.%d", m-'a'+1) }

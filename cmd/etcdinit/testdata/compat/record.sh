@@ -136,5 +136,6 @@ rebirth-settling() { lose_quorum; slowly a rescue $rebirth; kill_at 'a/data/etcd
 for m in */; do
   "$etcdinit" inspect $(dirs "${m%/}") -o json >"$m/inspect.json" || true
 done
-find . -type f -size +1M -exec fallocate --dig-holes {} \;
+cp -a --sparse=always . /mnt/sparse
+cd /mnt/sparse
 tar --create --sparse --sort=name --numeric-owner -- * | gzip -9n >"$archive"
