@@ -71,10 +71,10 @@ func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, 
 		variable := envName(name)
 		return cmp.Or(c.String(name), a.lookupEnv("ETCDINIT_"+variable), a.lookupEnv("ETCDCTL_"+variable))
 	}
-	tls := etcd.ClientTLS
-	access := etcdclient.Access{CertFile: given("cert"), KeyFile: given("key"), CAFile: cmp.Or(given("cacert"), tls.TrustedCAFile), User: given("user"), Password: given("password")}
-	if access.CertFile == "" && access.KeyFile == "" {
-		access.CertFile, access.KeyFile = tls.CertFile, tls.KeyFile
+	access := etcdclient.AccessOf(etcd.ClientTLS, etcd.ClientListeners())
+	access.CAFile, access.User, access.Password = cmp.Or(given("cacert"), access.CAFile), given("user"), given("password")
+	if cert, key := given("cert"), given("key"); cert != "" || key != "" {
+		access.CertFile, access.KeyFile = cert, key
 	}
 	if (access.CertFile == "") != (access.KeyFile == "") {
 		return access, errors.New("ETCDINIT_CERT and ETCDINIT_KEY (or ETCDCTL_CERT and ETCDCTL_KEY) belong together")
@@ -83,7 +83,7 @@ func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, 
 	if err != nil {
 		return access, fmt.Errorf("ETCDINIT_INSECURE_SKIP_TLS_VERIFY or ETCDCTL_INSECURE_SKIP_TLS_VERIFY is %q: it must be true or false", given(skipVerify))
 	}
-	access.Insecure = unchecked || tls.AutoTLS && tls.CertFile == ""
+	access.Insecure = access.Insecure || unchecked
 	if access.User != "" && access.Password == "" {
 		var found bool
 		if access.User, access.Password, found = strings.Cut(access.User, ":"); !found {

@@ -61,8 +61,7 @@ func (a *app) runPromote(c *cli.Context) error {
 		Log: a.log, OnWait: a.progress.Show,
 		Connect: access.Connect,
 		Peers: func() (promotion.Hasher, error) {
-			t := etcd.PeerTLS
-			return etcdclient.NewPeers(etcdclient.Access{CertFile: t.CertFile, KeyFile: t.KeyFile, CAFile: t.TrustedCAFile, Insecure: t.AutoTLS && t.CertFile == ""})
+			return etcdclient.NewPeers(etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners()))
 		},
 	}
 	began := time.Now()

@@ -1,24 +1,22 @@
-// Package etcdclient is the client of a running cluster that adds members.
+// Package etcdclient talks to a running etcd cluster: gRPC and metrics on the client ports, and key
+// hashes on the peer ports. It builds every connection from one type, Access, and gives every
+// failed request a typed Reason. It decides nothing about the cluster itself.
 package etcdclient
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"math"
-	"net"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -30,7 +28,7 @@ import (
 )
 
 const (
-	// CallTime limits one call. Without a quorum, etcd itself gives up after 7 s and says so.
+	// CallTime limits one request. Without a quorum, etcd itself reports a timeout after 7 s.
 	CallTime = 8 * time.Second
 	// DialTime limits a connection attempt and a status request.
 	DialTime = 2 * time.Second
@@ -40,21 +38,11 @@ const (
 	pongTime = 5 * time.Second
 )
 
-// Access says how to reach a cluster's client ports, or its peer ports.
-type Access struct {
-	CertFile, KeyFile, CAFile string
-	User, Password            string
-	// Insecure accepts any server certificate: only if the user asks for that, or if the
-	// configuration lets etcd make its own (auto-tls).
-	Insecure bool
-	// Dial connects to host:port; nil: with the system's resolver and dialer.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-}
-
 // Member is a member in the list of a running cluster.
 type Member = seed.Member
 
-// List is the member list of a running cluster.
+// List is the member list of a running cluster. In its client URLs, a wildcard host such as 0.0.0.0
+// is replaced by the host of the member's peer URL.
 type List struct {
 	ClusterID types.ID
 	Members   []Member
@@ -87,7 +75,7 @@ func (l List) ByID(id types.ID) (Member, bool) {
 	return Member{}, false
 }
 
-// Status is what one member says about itself.
+// Status is what one member reports about itself.
 type Status struct {
 	MemberID, Leader types.ID
 	Version          string // "3.7.3"
@@ -110,65 +98,32 @@ type Client struct {
 	// single has a connection to each endpoint that was asked alone: the client library makes a
 	// new one for each such call. A connection that fails is dropped.
 	single map[string]*grpc.ClientConn
+	// plain has the addresses of http endpoints as keys. gRPC reads it from its own goroutines.
+	plain *sync.Map
 }
 
-// Open makes a client for the endpoints, which are URLs. It does not dial yet, so an error is
-// about the certificates.
+// Open makes a client for the endpoints, which are URLs. With a password it logs in at once, which
+// needs a quorum. Otherwise it does not dial yet, and an error is about the TLS files.
 func Open(endpoints []string, access Access) (*Client, error) {
 	if len(endpoints) == 0 {
 		return nil, &Error{Unreachable, "reach the cluster", errors.New("no client URL of a member is known")}
 	}
-	endpoints = access.alike(slices.Compact(slices.Sorted(slices.Values(endpoints))))
-	cfg := clientv3.Config{
-		Endpoints: endpoints, DialTimeout: DialTime, DialKeepAliveTime: pingTime, DialKeepAliveTimeout: pongTime, Logger: zap.NewNop(),
-		Username: access.User, Password: access.Password,
-	}
-	if access.Dial != nil {
-		cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return access.Dial(ctx, "tcp", addr) })}
-	}
-	if slices.ContainsFunc(endpoints, overTLS) {
-		var err error
-		if cfg.TLS, err = access.tls(); err != nil {
+	endpoints = access.oneScheme(slices.Compact(slices.Sorted(slices.Values(endpoints))))
+	secure, plain := slices.ContainsFunc(endpoints, overTLS), new(sync.Map)
+	if secure {
+		if _, err := access.tlsConfig(""); err != nil {
 			return nil, &Error{Denied, "reach the cluster", err}
 		}
 	}
-	c, err := clientv3.New(cfg)
+	c, err := clientv3.New(clientv3.Config{
+		Endpoints: endpoints, DialTimeout: DialTime, DialKeepAliveTime: pingTime, DialKeepAliveTimeout: pongTime, Logger: zap.NewNop(),
+		Username: access.User, Password: access.Password, DialOptions: access.grpcOptions(secure, plain),
+	})
 	if err != nil {
 		return nil, explained(context.Background(), "reach the cluster", err, endpoints, access)
 	}
-	return &Client{endpoints, access, c, make(map[string]*grpc.ClientConn)}, nil
+	return &Client{endpoints: endpoints, access: access, v3: c, single: make(map[string]*grpc.ClientConn), plain: plain}, nil
 }
-
-// alike leaves out the URLs of the other scheme if there are both: a client uses TLS with all
-// members or with none. The others may be old, or come from a variable for another cluster.
-func (a Access) alike(endpoints []string) []string {
-	secure := a.CAFile != "" || a.CertFile != "" || a.Insecure
-	same := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return strings.Contains(e, "://") && overTLS(e) != secure })
-	if len(same) == 0 {
-		return endpoints
-	}
-	return same
-}
-
-func overTLS(endpoint string) bool {
-	return strings.HasPrefix(endpoint, "https:") || strings.HasPrefix(endpoint, "unixs:")
-}
-
-func (a Access) info() transport.TLSInfo {
-	return transport.TLSInfo{CertFile: a.CertFile, KeyFile: a.KeyFile, TrustedCAFile: a.CAFile, InsecureSkipVerify: a.Insecure, Logger: zap.NewNop()}
-}
-
-// dialSoon connects within DialTime, or not at all.
-func (a Access) dialSoon(ctx context.Context, network, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
-	defer cancel()
-	if a.Dial != nil {
-		return a.Dial(ctx, network, addr)
-	}
-	return (&net.Dialer{}).DialContext(ctx, network, addr)
-}
-
-func (a Access) tls() (*tls.Config, error) { return a.info().ClientConfig() }
 
 // Close ends all connections.
 func (c *Client) Close() error {
@@ -192,6 +147,11 @@ func (c *Client) only(ctx context.Context, endpoint string) (clientv3.Maintenanc
 	conn := c.single[endpoint]
 	if conn == nil || conn.GetState() != connectivity.Ready {
 		c.drop(endpoint)
+		if addr, ok := strings.CutPrefix(endpoint, "http://"); ok {
+			c.plain.Store(strings.TrimSuffix(addr, "/"), true)
+		} else {
+			c.plain.Delete(strings.TrimSuffix(strings.TrimPrefix(endpoint, "https://"), "/"))
+		}
 		err := c.refuses(ctx, endpoint)
 		if err == nil {
 			conn, err = c.v3.Dial(endpoint)
@@ -221,7 +181,7 @@ func (c *Client) LocalList(ctx context.Context) (List, error) {
 	defer cancel()
 	resp, err := c.v3.MemberList(ctx, clientv3.WithSerializable())
 	if err != nil {
-		return List{}, failure("list the members at "+strings.Join(c.endpoints, ","), err)
+		return List{}, explainedQuickly(ctx, "list the members at "+strings.Join(c.endpoints, ","), err, c.endpoints, c.access)
 	}
 	return listOf(resp.Header, resp.Members), nil
 }
@@ -317,7 +277,7 @@ func (c *Client) Promote(ctx context.Context, id types.ID, leader Member) error 
 	what := "promote member " + id.String()
 	endpoint, _, err := c.reach(ctx, leader)
 	if err != nil {
-		return passing(what, err)
+		return temporary(what, err)
 	}
 	_, err = clientv3.NewClusterFromClusterClient(etcdserverpb.NewClusterClient(c.single[endpoint]), c.v3).MemberPromote(ctx, uint64(id))
 	return failure(what, err)
@@ -344,13 +304,23 @@ func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
 	r, err := m.Status(ctx, endpoint)
 	if err != nil {
 		c.drop(endpoint)
-		return Status{}, failure("ask "+endpoint+" for its status", err)
+		return Status{}, c.statusFailure(ctx, endpoint, err)
 	}
 	return Status{
 		MemberID: types.ID(r.Header.GetMemberId()), Leader: types.ID(r.Leader), Version: r.Version, StorageVersion: r.StorageVersion,
 		Term: r.RaftTerm, Committed: r.RaftIndex, Applied: r.RaftAppliedIndex, Revision: r.Header.GetRevision(), DBSize: r.DbSize,
 		IsLearner: r.IsLearner, Errors: r.Errors, Alarms: alarmsIn(r.Errors),
 	}, nil
+}
+
+// statusFailure is the error of a failed status request. It names a failed TLS handshake, but the
+// reason stays Unreachable: one member's certificate says nothing about this node's credentials.
+func (c *Client) statusFailure(ctx context.Context, endpoint string, err error) error {
+	err = explainedQuickly(ctx, "ask "+endpoint+" for its status", err, []string{endpoint}, c.access)
+	if e, ok := errors.AsType[*Error](err); ok && tlsFailed(e) {
+		e.Reason = Unreachable
+	}
+	return err
 }
 
 // refuses returns an error if no process listens at an endpoint: gRPC would try again, a second
@@ -360,14 +330,7 @@ func (c *Client) refuses(ctx context.Context, endpoint string) error {
 	if !ok || !strings.HasPrefix(u.Scheme, "http") {
 		return nil // gRPC says what is wrong with it
 	}
-	dial := c.access.Dial
-	if dial == nil {
-		if proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: u.Scheme, Host: u.Addr()}}); err != nil || proxy != nil {
-			return nil // gRPC reaches it in another way
-		}
-		dial = (&net.Dialer{}).DialContext
-	}
-	conn, err := dial(ctx, "tcp", u.Addr())
+	conn, err := c.access.dial(ctx, "tcp", u.Addr())
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return err
 	}
@@ -407,5 +370,8 @@ func listOf(h *etcdserverpb.ResponseHeader, members []*etcdserverpb.Member) List
 }
 
 func memberOf(m *etcdserverpb.Member) Member {
-	return Member{ID: types.ID(m.GetID()), Name: m.GetName(), PeerURLs: m.GetPeerURLs(), ClientURLs: m.GetClientURLs(), IsLearner: m.GetIsLearner()}
+	return Member{
+		ID: types.ID(m.GetID()), Name: m.GetName(), IsLearner: m.GetIsLearner(),
+		PeerURLs: m.GetPeerURLs(), ClientURLs: hosturl.ReplaceWildcard(m.GetClientURLs(), m.GetPeerURLs()),
+	}
 }

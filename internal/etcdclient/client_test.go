@@ -2,6 +2,8 @@ package etcdclient
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +13,8 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // TestReasons: etcd's own error texts, and what they mean for a caller.
@@ -31,7 +35,9 @@ func TestReasons(t *testing.T) {
 		{rpctypes.ErrGRPCUserNotFound, Denied, false},
 		{rpctypes.ErrGRPCAuthFailed, Denied, false},
 		{rpctypes.ErrGRPCPermissionDenied, Denied, false},
-		{errors.New("tls: failed to verify certificate: x509: certificate signed by unknown authority"), Denied, false},
+		{status.Error(codes.Unknown, "auth: permission denied"), Denied, false},
+		{&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}, Denied, false},
+		{status.Error(codes.Unavailable, "dial tcp: lookup certificates.example.org: no such host"), Unreachable, true},
 		{rpctypes.ErrGRPCNoLeader, NoQuorum, true},
 		{rpctypes.ErrGRPCTimeout, NoQuorum, true},
 		{rpctypes.ErrGRPCTimeoutDueToConnectionLost, NoQuorum, true},
@@ -132,9 +138,9 @@ func TestHash(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	m := Member{Name: "a", PeerURLs: []string{"http://127.0.0.1:1", s.URL}}
+	m := Member{Name: "a", PeerURLs: []string{"http://" + closedPort(t), s.URL}}
 	h, err := p.Hash(t.Context(), m, 2)
-	if err != nil || h != (Hash{Hash: 3628877040, CompactRevision: -1}) {
+	if err != nil || h != (Hash{Hash: 3628877040, Revision: 2, CompactRevision: -1}) {
 		t.Errorf("%+v, %v", h, err)
 	}
 	for _, bad := range []struct {

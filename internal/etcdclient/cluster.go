@@ -5,12 +5,9 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
-
-	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
 // Cluster is a running cluster as seen on its client ports. *Client implements it, and so do the
@@ -90,9 +87,3 @@ const MaxLag = 500
 
 // Quorum is the smallest majority of the given number of voters.
 func Quorum(voters int) int { return voters/2 + 1 }
-
-// AccessDenied is the error for a cluster that refuses this node's credentials.
-func AccessDenied(endpoints []string, err error) *exit.Error {
-	return &exit.Error{Status: exit.Config, Reason: "access", Msg: "the running cluster at " + strings.Join(endpoints, ",") +
-		" refuses this node's credentials; set ETCDINIT_CACERT, ETCDINIT_CERT and ETCDINIT_KEY, or ETCDINIT_USER=name:password (with authentication on, a user with the role root)", Err: err}
-}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"syscall"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -13,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Reason is why a call to a running cluster failed.
+// Reason is why a request to a running cluster failed.
 type Reason int
 
 // The reasons.
@@ -31,10 +29,13 @@ const (
 )
 
 func (r Reason) String() string {
-	return [...]string{"unreachable", "no quorum", "unhealthy", "too many learners", "not in sync", "denied", "not a learner", "no such member", "peer URL taken", "refused"}[r]
+	return [...]string{
+		"unreachable", "no quorum", "unhealthy", "too many learners", "not in sync", "denied", "not a learner", "no such member",
+		"peer URL taken", "refused",
+	}[r]
 }
 
-// Error is a failed call.
+// Error is a failed request.
 type Error struct {
 	Reason Reason
 	What   string // "add http://… as a learner"
@@ -45,10 +46,10 @@ func (e *Error) Error() string { return e.What + ": " + e.Err.Error() }
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Retryable reports that the same call may succeed later, without a repair.
+// Retryable reports that the same request may succeed later, without a repair.
 func (e *Error) Retryable() bool { return e.Reason != Denied && e.Reason != Other }
 
-// ReasonOf is the reason of a failed call; Other if the error is not an *Error.
+// ReasonOf is the reason of a failed request; Other if the error is not an *Error.
 func ReasonOf(err error) Reason {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Reason
@@ -68,44 +69,72 @@ func failure(what string, err error) error {
 	return &Error{reason, what, err}
 }
 
-// reasonFor reads the error's text, because unrelated errors share codes, and versions before
-// 3.6 have other codes.
+// reasonFor classifies an error. gRPC's codes are not enough for that: unrelated errors share
+// codes, and etcd before 3.6 uses other ones.
 func reasonFor(err error) Reason {
-	text := err.Error()
-	for _, known := range []struct {
-		reason Reason
-		texts  []string
-	}{
-		{Unhealthy, []string{desc(rpctypes.ErrGRPCUnhealthy), desc(rpctypes.ErrGRPCMemberNotEnoughStarted)}},
-		{LearnerLimit, []string{desc(rpctypes.ErrGRPCTooManyLearners)}},
-		{NotInSync, []string{desc(rpctypes.ErrGRPCLearnerNotReady)}},
-		{NotLearner, []string{desc(rpctypes.ErrGRPCMemberNotLearner)}}, // the text above begins with this one
-		{NoMember, []string{desc(rpctypes.ErrGRPCMemberNotFound)}},
-		{URLTaken, []string{desc(rpctypes.ErrGRPCPeerURLExist), desc(rpctypes.ErrGRPCMemberExist)}},
-		{Denied, []string{
-			desc(rpctypes.ErrGRPCUserEmpty), desc(rpctypes.ErrGRPCUserNotFound), desc(rpctypes.ErrGRPCAuthFailed), desc(rpctypes.ErrGRPCPermissionDenied), desc(rpctypes.ErrGRPCInvalidAuthToken),
-			"auth: user name is empty", "auth: user not found", "auth: permission denied", // maintenance requests before etcd 3.6
-			"certificate", "tls: ",
-		}},
-		{NoQuorum, []string{
-			desc(rpctypes.ErrGRPCNoLeader), desc(rpctypes.ErrGRPCTimeout), desc(rpctypes.ErrGRPCLeaderChanged),
-			desc(rpctypes.ErrGRPCNotLeader), desc(rpctypes.ErrGRPCRequestTooManyRequests),
-		}},
-		{Unreachable, []string{desc(rpctypes.ErrGRPCNotSupportedForLearner)}}, // another endpoint is needed
-	} {
-		if slices.ContainsFunc(known.texts, func(part string) bool { return strings.Contains(text, part) }) {
-			return known.reason
-		}
+	if tlsFailed(err) {
+		return Denied
+	}
+	known := etcdError(err)
+	switch known { //nolint:errorlint // etcdError has unwrapped it
+	case rpctypes.ErrUnhealthy, rpctypes.ErrMemberNotEnoughStarted:
+		return Unhealthy
+	case rpctypes.ErrTooManyLearners:
+		return LearnerLimit
+	case rpctypes.ErrMemberLearnerNotReady:
+		return NotInSync
+	case rpctypes.ErrMemberNotLearner:
+		return NotLearner
+	case rpctypes.ErrMemberNotFound:
+		return NoMember
+	case rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist:
+		return URLTaken
+	case rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound, rpctypes.ErrAuthFailed, rpctypes.ErrPermissionDenied, rpctypes.ErrInvalidAuthToken:
+		return Denied
+	case rpctypes.ErrNoLeader, rpctypes.ErrLeaderChanged, rpctypes.ErrNotLeader, rpctypes.ErrTooManyRequests, rpctypes.ErrTimeout,
+		rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutDueToConnectionLost, rpctypes.ErrTimeoutWaitAppliedIndex:
+		return NoQuorum
+	}
+	if known != nil && rpctypes.ErrorDesc(known) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner) { // rpctypes has no value for it
+		return Unreachable // another endpoint is needed
 	}
 	code := status.Code(err)
-	if e, ok := errors.AsType[rpctypes.EtcdError](err); ok { // the client's own text for the server's error
+	if e, ok := errors.AsType[rpctypes.EtcdError](err); ok {
 		code = e.Code()
 	}
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), code == codes.DeadlineExceeded, code == codes.Unavailable, code == codes.Canceled:
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
+		code == codes.DeadlineExceeded, code == codes.Unavailable, code == codes.Canceled:
 		return Unreachable
 	}
 	return Other
 }
 
-func desc(err error) string { return status.Convert(err).Message() }
+// etcdError returns the error of package rpctypes that a member has sent, or nil if err is not
+// from a member. Only the message identifies it, as in that package.
+func etcdError(err error) error {
+	var message string
+	if e, ok := errors.AsType[rpctypes.EtcdError](err); ok {
+		message = e.Error()
+	} else if e, ok := errors.AsType[grpcError](err); ok {
+		message = e.GRPCStatus().Message()
+	} else {
+		return nil
+	}
+	switch message { // before etcd 3.6, the maintenance service sends these untranslated
+	case "auth: user name is empty":
+		return rpctypes.ErrUserEmpty
+	case "auth: user not found":
+		return rpctypes.ErrUserNotFound
+	case "auth: permission denied":
+		return rpctypes.ErrPermissionDenied
+	case "auth: invalid auth token":
+		return rpctypes.ErrInvalidAuthToken
+	}
+	return rpctypes.Error(status.Error(codes.Unknown, message))
+}
+
+type grpcError interface {
+	error
+	GRPCStatus() *status.Status
+}

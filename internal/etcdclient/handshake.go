@@ -3,71 +3,88 @@ package etcdclient
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
-// greeting is the beginning of HTTP/2: its preface and an empty SETTINGS frame. In TLS 1.3, a
-// server refuses the client's certificate only after the handshake, and etcd sends nothing
-// before it has read this.
-const greeting = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+// http2Preface is the beginning of HTTP/2, with an empty SETTINGS frame. In TLS 1.3, a server
+// rejects the client's certificate only after the handshake, and etcd sends nothing before it has
+// read this.
+const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
-// explained is like failure, but finds out why no endpoint has answered.
-// gRPC repeats a failed handshake until the
-// time is up, and then reports only the timeout. This reports what is wrong with the
-// certificates if each reachable endpoint refuses them, or is refused.
+// quickProbeTime limits the probe after a request with a short deadline.
+const quickProbeTime = 500 * time.Millisecond
+
+// explained is like failure, but finds out why no endpoint has answered. gRPC retries a failed
+// handshake until the deadline, and then reports only the timeout. The result is Denied if the
+// handshake fails on a certificate at every reachable endpoint.
 func explained(ctx context.Context, what string, err error, endpoints []string, a Access) error {
+	return explainedWithin(ctx, 2*DialTime, what, err, endpoints, a)
+}
+
+// explainedQuickly is explained for requests with a short deadline. It probes only for TLS problems.
+func explainedQuickly(ctx context.Context, what string, err error, endpoints []string, a Access) error {
+	if !slices.ContainsFunc(endpoints, overTLS) {
+		return failure(what, err)
+	}
+	return explainedWithin(ctx, quickProbeTime, what, err, endpoints, a)
+}
+
+func explainedWithin(ctx context.Context, limit time.Duration, what string, err error, endpoints []string, a Access) error {
 	err = failure(what, err)
 	if ReasonOf(err) != Unreachable {
 		return err
 	}
-	ctx = context.WithoutCancel(ctx) // its time is over
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit) // the request has used up ctx
+	defer cancel()
+	results := make([]error, len(endpoints))
+	var probes sync.WaitGroup
+	for i, endpoint := range endpoints {
+		probes.Go(func() { results[i] = a.probe(ctx, endpoint) })
+	}
+	probes.Wait()
 	var refused error
-	for _, endpoint := range endpoints {
-		switch herr := a.handshake(ctx, endpoint); {
-		case herr == nil:
+	for _, result := range results {
+		switch {
+		case result == nil:
 			return err
-		case errors.Is(herr, syscall.ECONNREFUSED) && refused == nil:
-			refused = &Error{Unreachable, what, herr}
-		case reasonFor(herr) == Denied:
-			refused = &Error{Denied, what, herr}
+		case errors.Is(result, syscall.ECONNREFUSED) && refused == nil:
+			refused = &Error{Unreachable, what, result}
+		case tlsFailed(result):
+			refused = &Error{Denied, what, result}
 		}
 	}
 	return cmp.Or(refused, err)
 }
 
-// handshake tries a connection to an endpoint, and over https the greetings of TLS and HTTP/2.
-func (a Access) handshake(ctx context.Context, endpoint string) error {
-	u, _ := hosturl.Split(endpoint)
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
-	defer cancel()
-	raw, err := a.dialSoon(ctx, "tcp", u.Addr())
-	if err != nil {
-		return err
+// probe connects to an endpoint. Over https it also tries the handshakes of TLS and HTTP/2.
+func (a Access) probe(ctx context.Context, endpoint string) error {
+	u, ok := hosturl.Split(endpoint)
+	if !ok {
+		return errors.New("not a URL with host and port")
 	}
 	if u.Scheme != "https" {
-		return raw.Close()
+		conn, err := a.dial(ctx, "tcp", u.Addr())
+		if err != nil {
+			return err
+		}
+		return conn.Close()
 	}
-	conf, err := a.tls()
+	conn, err := a.dialTLS(ctx, u.Addr(), "h2")
 	if err != nil {
-		return errors.Join(err, raw.Close())
+		return a.withOwnCertificate(err)
 	}
-	conf.ServerName, conf.NextProtos = u.Host, []string{"h2"}
-	conn := tls.Client(raw, conf)
 	defer conn.Close()
-	if err = conn.SetDeadline(time.Now().Add(DialTime)); err != nil {
+	deadline, _ := ctx.Deadline()
+	if err = conn.SetDeadline(deadline); err != nil {
 		return err
 	}
-	if err = conn.HandshakeContext(ctx); err != nil {
-		return err
-	}
-	if _, err = conn.Write([]byte(greeting)); err != nil {
-		return err
-	}
+	_, writeErr := conn.Write([]byte(http2Preface)) // if the server has hung up, its alert can still be read
 	_, err = conn.Read(make([]byte, 1))
-	return err
+	return a.withOwnCertificate(cmp.Or(err, writeErr))
 }

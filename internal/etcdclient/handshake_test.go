@@ -36,9 +36,9 @@ func TestExplained(t *testing.T) {
 		"an authority that is unknown": {[]string{open.URL}, Access{}, Denied},
 		"no client certificate":        {[]string{strict.URL}, trusts, Denied},
 		"one of two refuses":           {[]string{strict.URL, open.URL}, trusts, Unreachable},
-		"the other is away":            {[]string{strict.URL, "https://127.0.0.1:1"}, trusts, Denied},
-		"all are away":                 {[]string{"https://127.0.0.1:1"}, trusts, Unreachable},
-		"no TLS":                       {[]string{"http://127.0.0.1:1"}, trusts, Unreachable},
+		"the other is away":            {[]string{strict.URL, "https://" + closedPort(t)}, trusts, Denied},
+		"all are away":                 {[]string{"https://" + closedPort(t)}, trusts, Unreachable},
+		"no TLS":                       {[]string{"http://" + closedPort(t)}, trusts, Unreachable},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel() // the time is up

@@ -8,31 +8,33 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-
-	"go.etcd.io/etcd/client/pkg/v3/transport"
 )
 
 // Hash is the hash of one member's keys at a revision, without the keys that were compacted up
-// to CompactRevision. Two hashes can be compared only if both numbers are equal.
+// to CompactRevision. Two hashes can be compared only if both revisions are equal.
 type Hash struct {
-	Hash            uint32 `json:"hash"`
-	CompactRevision int64  `json:"compact_revision"`
+	Hash            uint32
+	Revision        int64
+	CompactRevision int64
 }
+
+// Latest asks Peers.Hash for the member's current revision. etcd always computes that hash. For a
+// revision that it has compacted, it returns a stored hash or an error instead.
+const Latest = 0
 
 // hashPath is where etcd 3.4 to 3.7 have the hash of their keys on the peer port, also on
 // learners; on the client port, learners do not have it.
 const hashPath = "/members/hashkv"
 
 // Peers asks members on their peer ports.
-type Peers struct{ http *http.Client }
+type Peers struct{ access Access }
 
-// NewPeers makes a client for peer ports. An error is about the certificates.
+// NewPeers makes a client for peer ports. An error is about the TLS files.
 func NewPeers(a Access) (*Peers, error) {
-	tr, err := transport.NewTransport(a.info(), DialTime)
-	if err != nil {
-		return nil, err
+	if _, err := a.tlsConfig(""); err != nil {
+		return nil, &Error{Denied, "reach the peer ports", err}
 	}
-	return &Peers{&http.Client{Transport: tr, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}, nil
+	return &Peers{a}, nil
 }
 
 // Hash asks a member for the hash of its keys at a revision.
@@ -47,17 +49,16 @@ func (p *Peers) Hash(ctx context.Context, m Member, revision int64) (h Hash, err
 			err = uerr
 		}
 	}
-	return h, passing("ask "+m.Name+" for the hash of its keys", err)
+	return h, temporary("ask "+m.Name+" for the hash of its keys", err)
 }
 
-// passing marks a failure on a peer port as temporary, unless it is about certificates.
-// That includes a revision that was compacted meanwhile.
-func passing(what string, err error) *Error {
-	reason := reasonFor(err)
-	if reason != Denied {
-		reason = Unreachable
+// temporary marks a failure as one that a retry may fix, unless it is about credentials. That
+// includes a revision that was compacted meanwhile.
+func temporary(what string, err error) *Error {
+	if e, ok := errors.AsType[*Error](err); ok && e.Reason != Denied || reasonFor(err) != Denied {
+		return &Error{Unreachable, what, err}
 	}
-	return &Error{reason, what, err}
+	return &Error{Denied, what, err}
 }
 
 func (p *Peers) hash(ctx context.Context, url string, revision int64) (h Hash, err error) {
@@ -67,7 +68,7 @@ func (p *Peers) hash(ctx context.Context, url string, revision int64) (h Hash, e
 		return h, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := p.http.Do(req)
+	resp, err := p.access.roundTrip(req)
 	if err != nil {
 		return h, err
 	}
@@ -79,9 +80,21 @@ func (p *Peers) hash(ctx context.Context, url string, revision int64) (h Hash, e
 	if resp.StatusCode != http.StatusOK {
 		return h, fmt.Errorf("%s%s: HTTP %d: %.200q", url, hashPath, resp.StatusCode, data)
 	}
-	err = json.Unmarshal(data, &h)
-	return h, err
+	var answer struct {
+		Header struct {
+			Revision int64 `json:"revision"`
+		} `json:"header"`
+		Hash            uint32 `json:"hash"`
+		CompactRevision int64  `json:"compact_revision"`
+	}
+	if err := json.Unmarshal(data, &answer); err != nil {
+		return h, err
+	}
+	if revision == Latest {
+		revision = answer.Header.Revision
+	}
+	return Hash{Hash: answer.Hash, Revision: revision, CompactRevision: answer.CompactRevision}, nil
 }
 
-// Close drops the connections.
-func (p *Peers) Close() { p.http.CloseIdleConnections() }
+// Close does nothing, because no connection outlives its request.
+func (*Peers) Close() {}

@@ -19,9 +19,9 @@ const peersLimit = 16 << 20
 
 // Contact is the traffic between a member and another one on the peer port.
 type Contact struct {
-	// Connected: the other member answered its last call (etcd_network_active_peers). If the
-	// other one's name points to another host, this is false, although that member may still
-	// call here.
+	// Connected reports that the other member answered the last request (etcd_network_active_peers).
+	// It is false if the other member's name resolves to a wrong host, although that member may
+	// still connect from its side.
 	Connected bool
 	// Received is the number of bytes from the other member since this one started
 	// (etcd_network_peer_received_bytes_total).
@@ -66,19 +66,16 @@ func (c *Client) metrics(ctx context.Context, endpoint string, read func(io.Read
 	if err != nil {
 		return &Error{Other, what, err}
 	}
-	transport := &http.Transport{DialContext: c.access.dialSoon, TLSHandshakeTimeout: DialTime, DisableKeepAlives: true}
-	if strings.HasPrefix(endpoint, "https:") {
-		if transport.TLSClientConfig, err = c.access.tls(); err != nil {
-			return &Error{Denied, what, err}
-		}
+	resp, err := c.access.roundTrip(req)
+	if has[*fileError](err) {
+		return &Error{Denied, what, err}
 	}
-	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return &Error{Unreachable, what, err}
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return &Error{Other, what, fmt.Errorf("it says %s", resp.Status)}
+		return &Error{Other, what, fmt.Errorf("HTTP %s", resp.Status)}
 	}
 	if err := read(io.LimitReader(resp.Body, peersLimit)); err != nil {
 		return &Error{Other, what, err}
