@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/join"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -71,16 +72,16 @@ func (a *agent) clusterError(ctx context.Context, err error) error {
 // writes its seed at once. The seed ties the new ID to this disk. It stays pending until the members
 // have shown that they reach this node.
 func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
-	if !a.mayAct() {
-		return nil
-	}
-	if a.cluster.Stale(a.clock()) {
-		a.cluster.Running.Asked = false
+	if !a.mayAct() || a.pollExpired(ctx) {
 		return nil
 	}
 	if a.cluster.Running.Mine != decision.Absent {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err
+		}
+		if out.Rule == decision.RuleReplace && len(a.cluster.OthersLost) > 0 { // they remove themselves first
+			a.cluster.Running.Asked = false
+			return nil
 		}
 	}
 	joined, err := a.cluster.AddLearner(ctx, a.joinNode())
@@ -102,6 +103,15 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	}
 	a.plan, a.stored, a.discovered, a.pause = a.planOf(a.state), true, decision.DiscoveredSelf, 0
 	return nil
+}
+
+// pollExpired reports whether the cluster must be polled again before its members are changed.
+func (a *agent) pollExpired(ctx context.Context) bool {
+	expired := a.cluster.Expire(a.clock())
+	if expired {
+		a.reportWait(ctx, 0, progress.Wait{For: "the running cluster", Cause: "its last answers took too long to act on"})
+	}
+	return expired
 }
 
 // removeOwnEntry removes the entry with this node's URLs, after a note of that is on the disk.
@@ -159,7 +169,7 @@ func (a *agent) unfinishedRemoval() *seed.Removal {
 
 // removeDeadLearner removes a dead learner that blocks this node.
 func (a *agent) removeDeadLearner(ctx context.Context) error {
-	if !a.mayAct() || a.cluster.Stale(a.clock()) {
+	if !a.mayAct() || a.pollExpired(ctx) {
 		a.cluster.Running.Asked = false
 		return nil
 	}

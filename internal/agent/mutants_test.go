@@ -35,6 +35,10 @@ func liveMutants() []liveMutant {
 		{"the mark of a volume", "volumes that never come, with marks", liveRules{mountsLate: true}},
 		{"a lost member may run elsewhere", "two machines of one", liveRules{anyCaller: true}},
 		{"all others are healthy", "five, a lost disk and a crash", liveRules{anyList: true, input: func(in *decision.Input) { in.Running.Healthy, in.Running.GraceElapsed = true, true }}},
+		{"an unreachable voter is not lost", "five, a lost disk and a crash", liveRules{downIsLost: true}},
+		{"two lost disks do not wait for each other", "five, two lost disks, killed", says(func(r *decision.Running) {
+			r.Healthy = r.Healthy && r.OthersLost == 0
+		})},
 		{"what is removed is looked at again", "a learner is promoted while another machine takes its place", liveRules{anyList: true}},
 		{"a removal is noted before", "refused, and changed manually", liveRules{noNote: true}},
 		{"the proof of the URL", "two machines of one meet", says(func(r *decision.Running) { r.Proved = true })},

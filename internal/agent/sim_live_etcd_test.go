@@ -553,7 +553,14 @@ func (w *live) mayRemove(i int8, m liveMember) {
 		return
 	}
 	voters, up, _, _ := w.quorum()
-	if _, runs := w.runs(m.id); runs || up < voters-1 || at != me || w.policies[i] != decision.Replace {
+	lost := int8(1)
+	for _, o := range w.members(w.size) {
+		_, runs := w.runs(o.id)
+		if j := w.route[i][w.slot[o.id]]; !o.learner && o.id != m.id && !runs && j >= 0 && w.disks[w.hosts[j].real].id == 0 {
+			lost++
+		}
+	}
+	if _, runs := w.runs(m.id); runs || up < voters-lost || lost > 1 && up < 3 || at != me || w.policies[i] != decision.Replace {
 		w.broken("S4: host %d removes voter %d; %d of %d run, it too: %t", i, m.id, up, voters, runs)
 	}
 	if h := &w.hosts[i]; w.disks[h.real].id == m.id {

@@ -375,6 +375,10 @@ func (w *live) hashHost(out []byte, i int8) []byte {
 	c := &a.cluster
 	out = append(out, 'a', simtest.Bit(a.state == w.disks[h.at].state), byte(a.disk), byte(a.discovered), simtest.Bit(a.stored), simtest.Bit(a.released), byte(c.Lost), w.age(c.LostSince), byte(c.DeadLearner.ID), w.age(c.DeadSince),
 		w.age(c.Listening), w.age(c.Gone), simtest.Bit(c.Invited), byte(c.Replaced), simtest.Bit(c.Refused != nil), byte(etcdclient.ReasonOf(c.Refused)))
+	out = append(out, w.age(c.RemovedAt), byte(len(c.LostWith)))
+	for _, id := range c.LostWith {
+		out = append(out, byte(id))
+	}
 	for _, m := range c.List.Members {
 		out = append(out, byte(m.ID), simtest.Bit(m.IsLearner), simtest.Bit(m.Started()))
 	}

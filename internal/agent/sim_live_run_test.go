@@ -52,10 +52,6 @@ func (w *live) calmReason(at livePlaces) string {
 			return "a voter was added"
 		case i >= 0 && slices.ContainsFunc(w.disks[:], func(o liveDisk) bool { return o.id == list[i].id }):
 			return "another machine has the data"
-		case i >= 0 && !list[i].learner && slices.ContainsFunc(list, func(o liveMember) bool {
-			return !o.learner && o.id != list[i].id && !slices.ContainsFunc(w.disks[:], func(d liveDisk) bool { return d.id == o.id })
-		}):
-			return "two disks are lost"
 		case i >= 0 && !list[i].learner && voters < join.MinVoters:
 			return "too few voters"
 		case i >= 0 && !list[i].learner && policy != decision.Replace, i < 0 && policy == decision.Refuse && !w.asked[m], i >= 0 && list[i].started && policy == decision.Refuse:
@@ -209,6 +205,14 @@ func liveStarts() []liveStart {
 	twin := func(p decision.IfRunning) func(*liveShape) {
 		return func(s *liveShape) { s.hosts, s.policies = []int8{0, 1, 2, 2}, same(4, p) }
 	}
+	five := func(b liveBudget, change func(*liveShape)) liveShape {
+		s := trio(decision.Replace, b, grown(5, decision.Replace))
+		s.voters = 5
+		change(&s)
+		return s
+	}
+	unchanged := func(*liveShape) {}
+	oneLost, twoLost := []liveMove{{kind: liveLose, a: 3}}, []liveMove{{kind: liveLose, a: 3}, {kind: liveLose, a: 4}}
 	left := []liveMove{{kind: liveLose, a: 2}, {kind: liveExpel, a: 2}}
 	return []liveStart{
 		{name: "a lost disk, killed", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, lose: 1, cut: 2, tick: 2, long: 2}, nil)},
@@ -216,10 +220,18 @@ func liveStarts() []liveStart {
 		{name: "two lost disks", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 3}, nil)},
 		{name: "a lost disk, one lags behind", whole: true, shape: trio(decision.Replace, liveBudget{boot: 2, lose: 1, long: 2, slow: 2, write: 1}, nil)},
 		{name: "a lost disk, the runs meet", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 2, meet: 1}, nil)},
-		{name: "five, a lost disk and a crash", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, crash: 2, long: 2}, func(s *liveShape) {
-			grown(5, decision.Replace)(s)
-			s.voters = 5
-		})},
+		{name: "five, a lost disk and a crash", whole: true, shape: five(liveBudget{boot: 3, lose: 1, crash: 2, long: 2}, unchanged)},
+		{name: "five, two lost disks, killed", whole: true, before: twoLost, shape: five(liveBudget{boot: 3, cut: 1, long: 2}, unchanged)},
+		{name: "five, two lost disks, a crash", whole: true, before: twoLost, shape: five(liveBudget{boot: 2, crash: 1, long: 2}, unchanged)},
+		{name: "five, two lost disks meet", whole: true, before: twoLost, shape: five(liveBudget{boot: 2, meet: 1, long: 1}, unchanged)},
+		{
+			name: "five, two lost disks, one is refused", whole: true, before: twoLost,
+			shape: five(liveBudget{boot: 3, op: 1, long: 1}, func(s *liveShape) { s.policies[4] = decision.Refuse }),
+		},
+		{
+			name: "five, a lost disk and a late volume", whole: true, before: append(oneLost, liveMove{kind: liveCrash, a: 4}),
+			shape: five(liveBudget{boot: 2, mount: 1, tick: 3}, func(s *liveShape) { s.late = []int8{4} }),
+		},
 		{name: "a volume is late", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 2, mount: 2, tick: 3, long: 1}, func(s *liveShape) { s.late = []int8{1, 2} })},
 		{name: "volumes that never come, with marks", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 3, mount: 4, long: 2}, func(s *liveShape) { s.late, s.marks = []int8{0, 1, 2}, true })},
 		{name: "refused, and changed manually", whole: true, shape: trio(decision.Refuse, liveBudget{boot: 3, lose: 1, op: 3, cut: 2}, nil)},

@@ -46,7 +46,8 @@ import (
 //	S1 a member's ID runs on one disk
 //	S2 an etcd starts as a new member only if a quorum has called its very host
 //	S3 a quorum always has every entry, and a learner that is promoted too
-//	S4 an agent removes a voter only if its disk is lost and all others run
+//	S4 an agent removes a voter only if its disk is lost, and each other voter runs or has lost its
+//	   disk too; in that case at least three run
 //	S5 no change by an agent leaves a cluster that survives fewer failures
 //	S6 an agent removes another node's learner only if that node is dead, or no name leads to it
 //	L1 once all is calm, every member votes, unless a human must act
@@ -77,6 +78,7 @@ type liveRules struct {
 	holdsOn    bool // an unstarted learner is removed only if another one can be added at once
 	wantsAll   bool // promotes only if all voters run
 	mountsLate bool // does not require a mark on the volume
+	downIsLost bool // takes an unreachable voter for one whose disk is lost
 	anySeat    bool // rescues as a member that has run
 }
 
@@ -470,6 +472,9 @@ func (w *live) see(i int8, a *agent) barrier.View {
 	for k := range v.Peers {
 		p := &v.Peers[k]
 		j := w.route[i][memberAt(p.Member.PeerURLs[0])]
+		if w.rules.downIsLost && p.Status == barrier.Unreachable {
+			p.Status = barrier.IsWaiting
+		}
 		p.Contacted = j >= 0 && w.hosts[j].proc == simtest.AgentUp && w.hosts[j].met && w.route[j][h.member] == i && a.disk.Empty()
 	}
 	return v

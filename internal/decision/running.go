@@ -59,13 +59,26 @@ type Running struct {
 	// Invited: a learner that was added for this node was taken over by this run, or by one on
 	// this disk that was killed.
 	Invited bool
-	// Healthy: every other voter is healthy, has all entries and reaches this process at the
-	// URL of the lost member, which does not answer anywhere; there is no alarm and no
+	// Voters is the number of listed voters. OthersLost is how many of them, not counting this
+	// node's, have lost their disks: an agent with an empty disk answers at their peer URLs.
+	Voters, OthersLost int
+	// JustRemoved is set for some seconds after this run has removed the voter whose disk is lost here.
+	JustRemoved bool
+	// Healthy is set if every voter that has its disk is healthy, has all entries and connects to
+	// this process for the lost member. No lost member runs anywhere, and there is no alarm and no
 	// learner.
 	Healthy bool
-	// GraceElapsed: two checks, far enough apart, saw the loss, and Steady was true at each check from
-	// the first to the last.
+	// GraceElapsed is set if Healthy was true at every poll during --replace-after, and no further
+	// disk was lost in that time.
 	GraceElapsed bool
+}
+
+// tooManyLost reports whether several disks are lost, and the remaining voters are fewer than a
+// quorum or fewer than three. Otherwise they have every acknowledged write, and the removal of a
+// lost voter can only lower the quorum.
+func (r *Running) tooManyLost() bool {
+	remaining := r.Voters - 1 - r.OthersLost
+	return r.OthersLost > 0 && remaining < max(r.Voters/2+1, 3)
 }
 
 // The rows about a running cluster.
@@ -82,6 +95,8 @@ const (
 	RuleUnknownMembers Rule = "members that no record has"
 	RuleLost           Rule = "my disk is lost"
 	RuleFew            Rule = "too few voters to replace one"
+	RuleTooManyLost    Rule = "lost, too few others have their disks"
+	RuleOthersFirst    Rule = "removed, another lost voter is listed"
 	RuleUnhealthy      Rule = "lost, the others are not steady"
 	RuleGracePeriod    Rule = "lost, seen for too short a time"
 	RuleQuota          Rule = "the quota here is too small"
@@ -132,8 +147,8 @@ func runningRows() []Row {
 			cluster(func(r *Running) bool { return r.Denied }), StepRefuse, exit.Config),
 		seen(RuleDead, "a learner that is in the records keeps this node out, and has not answered at its client and peer URLs for `--replace-after` (at least 10 s)", "it has no vote: it is removed, and this node tries again",
 			all(may(Join, Replace), cluster(func(r *Running) bool { return r.Dead })), StepRemoveLearner, 0),
-		seen(RuleRetryable, "the cluster does not answer, has no quorum, or accepts no new member now", "wait",
-			cluster(func(r *Running) bool { return r.Retryable }), StepWait, exit.Disagree),
+		seen(RuleRetryable, "the cluster does not answer, has no quorum, or accepts no new member now; no setting here is known to be wrong", "wait",
+			cluster(func(r *Running) bool { return r.Retryable && !r.WrongVersion && !r.Full }), StepWait, exit.Disagree),
 		seen(RuleNewVoter, "my URL belongs to a voter that has not started", "a human must decide",
 			mine(NewVoter), StepRefuse, exit.Unsafe),
 		seen(RuleLost, "my URL belongs to a voter that has started; no `--if-running=replace`", "the disk of that member is lost",
@@ -146,10 +161,6 @@ func runningRows() []Row {
 			cluster(func(r *Running) bool { return r.WrongVersion }), StepRefuse, exit.Config),
 		seen(RuleFew, "my URL belongs to a voter that has started, one of fewer than three", "nothing is removed",
 			all(mine(OldVoter), cluster(func(r *Running) bool { return r.Few })), StepRefuse, exit.Unsafe),
-		seen(RuleUnhealthy, "my URL belongs to a voter that has started; it still answers, or another voter is not healthy, lags behind or does not call this process for it, or there is an alarm or a learner", "nothing is removed: wait",
-			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.Healthy }))), StepWait, exit.Disagree),
-		seen(RuleGracePeriod, "my URL belongs to a voter that has started, all others are healthy; for less than `--replace-after`", "nothing is removed: wait",
-			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.GraceElapsed }))), StepWait, exit.Disagree),
 		seen(RuleLearnerRuns, "my URL belongs to a learner that has started and answers", "it runs on another host",
 			all(mine(OldLearner), cluster(func(r *Running) bool { return r.Answers })), StepRefuse, exit.Unsafe),
 		seen(RuleLearnerRefuse, "my URL belongs to a learner that has started; `--if-running=refuse`", "the disk of that learner is lost",
@@ -158,12 +169,22 @@ func runningRows() []Row {
 			all(mine(Absent), not(welcome)), StepRefuse, exit.Unsafe),
 		seen(RuleQuota, "its database is larger than `quota-backend-bytes` here", "refused as a setting",
 			cluster(func(r *Running) bool { return r.Full }), StepRefuse, exit.Config),
-		seen(RuleReplace, "my URL belongs to a voter that has started, all others are healthy; at two checks that were `--replace-after` apart", "the old member is removed, a learner added and seeded",
+		seen(RuleTooManyLost, "my URL belongs to a voter that has started; more disks are lost, and the rest is no quorum or fewer than three",
+			"nothing is removed: wait",
+			all(mine(OldVoter), cluster((*Running).tooManyLost)), StepWait, exit.Disagree),
+		seen(RuleUnhealthy, "my URL belongs to a voter that has started; it still answers, or another voter is neither healthy nor lost, lags behind or does not call this process for it, or there is an alarm or a learner", "nothing is removed: wait",
+			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.Healthy }))), StepWait, exit.Disagree),
+		seen(RuleGracePeriod, "my URL belongs to a voter that has started, all others are healthy or lost; for less than `--replace-after`", "nothing is removed: wait",
+			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.GraceElapsed }))), StepWait, exit.Disagree),
+		seen(RuleReplace, "my URL belongs to a voter that has started, all others are healthy or lost; at two checks that were `--replace-after` apart", "the old member is removed, a learner added and seeded",
 			mine(OldVoter), StepAddLearner, 0),
 		seen(RuleLearnerLost, "my URL belongs to a learner that has started and does not answer", "it has no vote: it is removed, added again and seeded",
 			mine(OldLearner), StepAddLearner, 0),
 		seen(RuleTaken, "my URL belongs to a learner that has not started, and its ID is not on this disk", "it is removed, even while a voter is down (it has no vote, and a lost disk may wait for its removal), added again and seeded",
 			mine(NewLearner), StepAddLearner, 0),
+		seen(RuleOthersFirst, "this run has removed my voter less than 10 s ago, and another voter whose disk is lost is still listed",
+			"wait: a learner would block the removal of that voter",
+			cluster(func(r *Running) bool { return r.JustRemoved && r.OthersLost > 0 }), StepWait, exit.Disagree),
 		seen(RuleAddLearner, "my URL is not in the member list", "added as a learner and seeded",
 			always, StepAddLearner, 0),
 	}

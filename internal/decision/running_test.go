@@ -32,6 +32,15 @@ func runnings() []Running {
 		{Asked: true, Mine: OldVoter, Healthy: true},
 		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true},
 		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Full: true},
+		{Asked: true, Mine: OldVoter, Healthy: true, Full: true},
+		{Asked: true, Mine: NewLearner, Retryable: true, Full: true},
+		{Asked: true, Mine: NewLearner, Retryable: true, WrongVersion: true},
+		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Voters: 4, OthersLost: 1},
+		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Voters: 5, OthersLost: 1},
+		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Voters: 6, OthersLost: 2},
+		{Asked: true, JustRemoved: true, Voters: 4, OthersLost: 1},
+		{Asked: true, JustRemoved: true, Voters: 3},
+		{Asked: true, Voters: 4, OthersLost: 1},
 		{Asked: true, Mine: OldLearner, Answers: true},
 		{Asked: true, Mine: NewLearner, OnDisk: true, Localhost: true, Proved: true},
 		{Asked: true, Mine: NewLearner, OnDisk: true, Proved: true, Late: true},
@@ -66,7 +75,7 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 	if r.Dead && join {
 		return StepRemoveLearner, 0, RuleDead
 	}
-	if r.Retryable {
+	if r.Retryable && !r.WrongVersion && !r.Full {
 		return e.wait(34, RuleRetryable)
 	}
 	switch {
@@ -86,6 +95,10 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		switch {
 		case r.Few:
 			return StepRefuse, 42, RuleFew
+		case r.Full:
+			return StepRefuse, 20, RuleQuota
+		case r.OthersLost > 0 && (r.Voters < 5 || 2*(r.OthersLost+1) >= r.Voters):
+			return e.wait(34, RuleTooManyLost)
 		case !r.Healthy:
 			return e.wait(34, RuleUnhealthy)
 		case !r.GraceElapsed:
@@ -106,6 +119,9 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 	}
 	if !join && !r.Invited {
 		return StepRefuse, 42, RuleUnlisted
+	}
+	if r.JustRemoved && r.OthersLost > 0 && !r.Full {
+		return e.wait(34, RuleOthersFirst)
 	}
 	return e.admit(RuleAddLearner)
 }

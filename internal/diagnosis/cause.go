@@ -82,7 +82,7 @@ func (f *Facts) joinCause() string {
 		return fmt.Sprintf("all others have been healthy since %s; the member is replaced after --replace-after %s", c.Since.UTC().Format(time.TimeOnly), f.ReplaceAfter)
 	case join.NeedsVersion:
 		return fmt.Sprintf("%s runs etcd %s, and it is not known which etcd will run here: one of 3.6 or newer would end the whole cluster for good; say it with --etcd-version", c.Member.Name, c.Version)
-	case join.EtcdTooOld:
+	case join.EtcdTooOld, join.LastOfMinor:
 		return fmt.Sprintf("etcd %s will run here, but the cluster's data have the format of %s (%s); install etcd of that minor or newer", f.EtcdVersion, c.Version, c.Member.Name)
 	case join.EtcdTooNew:
 		return fmt.Sprintf("etcd %s will run here, and the cluster runs %s (%s): it, or the members that run, would end, because a cluster is upgraded by one minor at a time; install etcd of the cluster's minor", f.EtcdVersion, c.Version, c.Member.Name)

@@ -59,7 +59,7 @@ func (f *Facts) joinRefusal(out decision.Outcome) *exit.Error {
 		e := fail("too-few-members", "not replacing %s: %s with %d voters: etcdinit removes a member only if the cluster has three voters or more", me, runs, len(c.List.Voters()))
 		e.Commands = f.readdition(out)
 		return e
-	case decision.RuleUnhealthy:
+	case decision.RuleUnhealthy, decision.RuleTooManyLost, decision.RuleOthersFirst:
 		return fail("not-steady", "not replacing %s (ID %s), whose disk is lost: %s; %s", me, c.Mine.ID, f.joinCause(), f.Committed())
 	case decision.RuleGracePeriod:
 		return fail("not-ripe", "not replacing %s yet (ID %s, its disk is lost): %s; %s", me, c.Mine.ID, f.joinCause(), f.Committed())

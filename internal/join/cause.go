@@ -12,6 +12,7 @@ type Cause struct {
 	Kind   Kind
 	Err    error
 	Member etcdclient.Member
+	Sender etcdclient.Member
 	Status etcdclient.Status // of Member
 	Leader etcdclient.Status
 
@@ -44,11 +45,12 @@ const (
 	StillAnswers     // the member whose disk is lost here answers at its client URLs
 	NotCalling       // the voter Member has not connected to this node for the lost member
 	NoMetrics        // the voter Member does not report its peer traffic
-	StillSends       // the voter Member still receives data from the lost member
+	StillSends       // the voter Member still receives data from the lost member Sender
 	GracePeriod      // the replacement has been safe only since Since
 
 	NeedsVersion // Member runs Version, which a newer etcd would crash, and this node's is unknown
 	EtcdTooOld   // the data of Member has the format of Version
+	LastOfMinor  // all remaining voters run a newer minor than this node, at least the Version of Member
 	EtcdTooNew   // Member runs Version, which is more than one minor older than this node's
 )
 

@@ -24,7 +24,7 @@ func (t *Tracker) ConfirmOwn(ctx context.Context, n Node) (confirmed bool, err e
 		return false, t.noteRefusal(ctx, err)
 	}
 	voters := len(t.List.Voters())
-	need := voters - 1 // all but the lost one
+	need := len(t.remaining())
 	if t.Running.Mine != decision.OldVoter {
 		// A learner has no vote, so one answer is enough where all members share a client URL.
 		need = min(etcdclient.Quorum(voters), len(t.Endpoints))
@@ -49,7 +49,7 @@ func (t *Tracker) RemoveOwn(ctx context.Context, rule decision.Rule) (removed bo
 	t.node.Log.Warn("removed a member from the running cluster", zap.String("rule", string(rule)), zap.Stringer("member_id", t.Mine.ID),
 		zap.String("name", t.Mine.Name), zap.Stringer("was", t.Running.Mine), zap.Strings("peer_urls", t.Mine.PeerURLs))
 	if t.Running.Mine == decision.OldVoter {
-		t.Replaced = t.Mine.ID
+		t.Replaced, t.RemovedAt = t.Mine.ID, t.node.Clock()
 	}
 	t.Running.Mine, t.Lost, t.LostSince = decision.Absent, 0, 0
 	return true, nil

@@ -26,6 +26,7 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 	}
 	t.Running, t.Cause, t.LostSince = decision.Running{Asked: true, Several: severalClusters(&n.View)}, Cause{}, 0
 	t.began, t.waited, t.unreachable = n.Clock(), 0, make(map[types.ID]error)
+	t.ageLimit, t.nextAgeLimit, t.OthersLost = t.nextAgeLimit, 0, nil
 	defer func() { t.ended = n.Clock() }()
 	err := t.connect()
 	if err == nil {
@@ -35,7 +36,7 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 	case err != nil && sleep.Canceled(ctx):
 		return err
 	case err != nil && sleep.Expired(ctx) && last.Cause.Exists(): // the last answer still holds
-		t.Running, t.Cause, t.Running.Asked = last.Running, last.Cause, true
+		t.Running, t.Cause, t.OthersLost, t.Running.Asked = last.Running, last.Cause, last.OthersLost, true
 		return nil
 	case err != nil:
 		return t.noteFailure(err)
@@ -49,6 +50,7 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 		t.checkJoining(ctx)
 		return nil
 	}
+	t.findOthersLost(ctx)
 	t.checkEntry(ctx, lostSince)
 	t.findDeadLearner(ctx)
 	if err := t.Refused; err != nil && !t.learnersGone() { // a failed change counts until its reason has passed
@@ -73,7 +75,12 @@ func (t *Tracker) readList() {
 		t.unknownSince = t.began
 	}
 	t.Running.Recent = t.began-t.unknownSince < discoveryLag
-	t.Running.Few = len(t.List.Voters()) < MinVoters
+	t.Running.Voters = len(t.List.Voters())
+	t.Running.Few = t.Running.Voters < MinVoters
+	if t.began-t.RemovedAt >= ContactTime {
+		t.RemovedAt = 0
+	}
+	t.Running.JustRemoved = t.RemovedAt != 0
 }
 
 // ownEntry is the entry with this node's URLs. For a disk that is joining, it is the entry with

@@ -3,12 +3,18 @@ package join
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
+
+// link is the direction from a lost member to a voter.
+type link struct{ voter, sender types.ID }
 
 // receipt is how many bytes a voter had received from another member, and since when.
 type receipt struct {
@@ -16,11 +22,61 @@ type receipt struct {
 	since time.Duration // since boot
 }
 
+// hasEmptyDisk reports whether an agent with this node's plan and an empty disk answers at the
+// peer URLs. An agent that lacks its volume marker does not answer.
+func (t *Tracker) hasEmptyDisk(peerURLs []string) bool {
+	return slices.ContainsFunc(t.node.View.Peers, func(p barrier.PeerView) bool {
+		return hosturl.Same(p.Member.PeerURLs, peerURLs) && (p.Status == barrier.IsWaiting || p.Status == barrier.IsPrepared)
+	})
+}
+
+// findOthersLost lists the other voters that have lost their disks. A voter that is only
+// unreachable is not among them.
+func (t *Tracker) findOthersLost(ctx context.Context) {
+	for _, m := range t.List.Voters() {
+		if m.ID == t.Mine.ID || !m.Started() || !t.hasEmptyDisk(m.PeerURLs) {
+			continue
+		}
+		if _, err := t.statusOf(ctx, m); err != nil {
+			t.OthersLost = append(t.OthersLost, m)
+		}
+	}
+	t.Running.OthersLost = len(t.OthersLost)
+}
+
+// IsLost reports whether the member is this node's entry, or another voter whose disk is lost.
+func (s *Status) IsLost(id types.ID) bool {
+	return id == s.Mine.ID || slices.ContainsFunc(s.OthersLost, func(m etcdclient.Member) bool { return m.ID == id })
+}
+
+// remaining lists the voters whose disks are not lost.
+func (t *Tracker) remaining() []etcdclient.Member {
+	return slices.DeleteFunc(t.List.Voters(), func(m etcdclient.Member) bool { return t.IsLost(m.ID) })
+}
+
 // checkReplacement checks whether the voter whose disk is lost here may be removed. That must hold
-// at every poll during --replace-after. since is when it first held, or 0.
+// at every poll during --replace-after. since is when it first held, or 0. A node removes only its
+// own voter.
+//
+//	another member                                   | the time
+//	-------------------------------------------------|--------------------------------
+//	is a healthy voter                               | runs
+//	has been lost at every poll, and sends nothing   | runs
+//	was lost, and is now removed or healthy          | runs
+//	is lost, and was not at the last poll            | starts again
+//	is lost at its URL, but sends from another host  | stops
+//	is unreachable, lags, has an alarm, is a learner | stops
 func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 	if t.Lost != t.Mine.ID {
 		t.Lost, since = t.Mine.ID, 0
+	}
+	before := t.LostWith
+	t.LostWith = nil
+	for _, m := range t.OthersLost {
+		t.LostWith = append(t.LostWith, m.ID)
+		if !slices.Contains(before, m.ID) {
+			since = 0
+		}
 	}
 	if t.Cause = t.othersUnhealthy(ctx); t.Cause.Exists() {
 		return
@@ -42,12 +98,12 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 	t.Cause = Cause{Kind: GracePeriod, Since: time.Now().Add(t.LostSince - now)}
 }
 
-// othersUnhealthy checks that every other member is a voter that follows the leader closely.
+// othersUnhealthy checks that every member that is not lost is a voter that follows the leader closely.
 func (t *Tracker) othersUnhealthy(ctx context.Context) Cause {
 	var all []etcdclient.Status
 	var leader etcdclient.Status
 	for _, m := range t.List.Members {
-		if m.ID == t.Mine.ID {
+		if t.IsLost(m.ID) {
 			continue
 		}
 		if m.IsLearner {
@@ -92,35 +148,41 @@ func (t *Tracker) mayStillRun(ctx context.Context) Cause {
 		return Cause{Kind: StillAnswers}
 	}
 	callers := t.node.Callers(t.Mine.ID.String(), t.List.ClusterID.String())
-	for _, v := range t.List.Voters() {
-		if v.ID != t.Mine.ID && !calledBy(callers, v.ID.String(), t.node.Clock()) {
+	for _, v := range t.remaining() {
+		if !calledBy(callers, v.ID.String(), t.node.Clock()) {
 			return Cause{Kind: NotCalling, Member: v}
 		}
 	}
 	return Cause{}
 }
 
-// stillSends looks for a voter that still receives data from the lost member, which then runs on
-// another host. The voters connect to that member's name, which points here now. But they count
+// stillSends looks for a voter that still receives data from a lost member, which then runs on
+// another host. The voters connect to that member's name, which points to an agent now. But they count
 // the bytes that they receive, and that count must not have grown since the first poll.
 func (t *Tracker) stillSends(ctx context.Context) Cause {
-	reported, quiet := t.contacts(ctx, t.Mine.ID), make(map[types.ID]bool)
-	for voter, contact := range reported {
-		quiet[voter] = t.isQuiet([2]types.ID{voter, t.Mine.ID}, contact.Received)
+	traffic, quiet := make(map[link]etcdclient.Contact), make(map[link]bool)
+	lost := append([]etcdclient.Member{t.Mine}, t.OthersLost...)
+	for _, sender := range lost {
+		for voter, contact := range t.contacts(ctx, sender.ID) {
+			l := link{voter, sender.ID}
+			traffic[l], quiet[l] = contact, t.isQuiet(l, contact.Received)
+		}
 	}
-	for _, m := range t.List.Voters() {
-		now, known := reported[m.ID]
-		first, again := t.firstTraffic[m.ID]
-		switch {
-		case m.ID == t.Mine.ID:
-		case !known:
-			return Cause{Kind: NoMetrics, Member: m}
-		case now.Connected && !quiet[m.ID], again && now.Received != 0 && now.Received != first.Received: // a restart resets the count
-			return Cause{Kind: StillSends, Member: m}
+	for _, voter := range t.remaining() {
+		for _, sender := range lost {
+			l := link{voter.ID, sender.ID}
+			now, known := traffic[l]
+			first, again := t.firstTraffic[l]
+			switch {
+			case !known:
+				return Cause{Kind: NoMetrics, Member: voter}
+			case now.Connected && !quiet[l], again && now.Received != 0 && now.Received != first.Received: // a restart resets the count
+				return Cause{Kind: StillSends, Member: voter, Sender: sender}
+			}
 		}
 	}
 	if t.firstTraffic == nil {
-		t.firstTraffic = reported
+		t.firstTraffic = traffic
 	}
 	return Cause{}
 }
@@ -129,13 +191,13 @@ func (t *Tracker) stillSends(ctx context.Context) Cause {
 // not connected, whatever the voter reports: an etcd may count a connection from before it was a
 // member, and never notice its end. This proves nothing alone, because followers send each other
 // almost nothing. But here the leader has answered too, and all voters connect to this process.
-func (t *Tracker) isQuiet(pair [2]types.ID, received uint64) bool {
+func (t *Tracker) isQuiet(pair link, received uint64) bool {
 	now := t.node.Clock()
 	if last, known := t.received[pair]; known && last.bytes == received {
 		return now-last.since >= ContactTime
 	}
 	if t.received == nil {
-		t.received = make(map[[2]types.ID]receipt)
+		t.received = make(map[link]receipt)
 	}
 	t.received[pair] = receipt{received, now}
 	return false

@@ -22,27 +22,30 @@ func (t *Tracker) connect() error {
 	return t.conn.Open(t.node.Connect, t.Endpoints, t.node.Dial)
 }
 
-// endpoints lists the client URLs of the voters, without this node's own. A learner would refuse
-// most requests.
+// endpoints lists the client URLs of the voters, without those whose disks are empty. A learner
+// would refuse most requests.
 func (t *Tracker) endpoints() []string {
 	n := &t.node
 	var urls []string
+	add := func(clientURLs, peerURLs []string) {
+		if !hosturl.Same(peerURLs, n.Plan.Self.PeerURLs) && !t.hasEmptyDisk(peerURLs) {
+			urls = append(urls, hosturl.ReplaceWildcard(clientURLs, peerURLs)...)
+		}
+	}
 	for i := range n.View.Peers {
 		for _, m := range n.View.Peers[i].Last.Members {
-			if !m.Learner && !hosturl.Same(m.PeerURLs, n.Plan.Self.PeerURLs) {
-				urls = append(urls, m.ClientURLs...)
+			if !m.Learner {
+				add(m.ClientURLs, m.PeerURLs)
 			}
 		}
 	}
 	for _, m := range t.List.Voters() {
-		if !hosturl.Same(m.PeerURLs, n.Plan.Self.PeerURLs) {
-			urls = append(urls, m.ClientURLs...)
-		}
+		add(m.ClientURLs, m.PeerURLs)
 	}
 	if n.Disk == decision.DiskJoining {
 		for _, m := range n.State.Members {
 			if !m.IsLearner && m.ID != n.State.MemberID {
-				urls = append(urls, m.ClientURLs...)
+				add(m.ClientURLs, m.PeerURLs)
 			}
 		}
 	}

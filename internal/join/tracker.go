@@ -38,6 +38,8 @@ const (
 	addInterval = time.Second
 	// maxPollAge is the age at which a poll is too old to act on. The process may have slept.
 	maxPollAge = 3 * time.Second
+	// maxSlowPollAge is the most that this limit grows to while one poll after the other exceeds it.
+	maxSlowPollAge = time.Minute
 )
 
 // Node is what the agent knows about this node when it calls the Tracker.
@@ -75,6 +77,8 @@ type Status struct {
 	Endpoints []string          // at which the cluster was asked
 	Mine      etcdclient.Member // the entry with this node's URLs
 	DBSize    int64             // of the cluster's database, in bytes; 0 if unknown
+	// OthersLost are the other voters at whose peer URLs an agent with an empty disk answers.
+	OthersLost []etcdclient.Member
 	// DeadLearner is a learner that is unreachable at all of its URLs. Its ID is 0 if there is none.
 	DeadLearner etcdclient.Member
 
@@ -94,6 +98,8 @@ type Status struct {
 type Timers struct {
 	Lost      types.ID      // the voter whose disk is lost here
 	LostSince time.Duration // its replacement has been safe
+	LostWith  []types.ID    // the other voters that have been lost during all that time
+	RemovedAt time.Duration // this run has removed that voter
 	DeadSince time.Duration // Status.DeadLearner has been unreachable
 	Listening time.Duration // this node has waited for the members to connect
 	Gone      time.Duration // the list has lacked this disk's learner
@@ -121,8 +127,10 @@ type Tracker struct {
 	waited       time.Duration      // how much of the poll was spent on unreachable members
 	unreachable  map[types.ID]error // those members
 
-	firstTraffic map[types.ID]etcdclient.Contact // of each voter with the lost member, at LostSince
-	received     map[[2]types.ID]receipt         // by voter, and the member that sends to it
+	ageLimit, nextAgeLimit time.Duration // of the last poll and of the next one; see Expire
+
+	firstTraffic map[link]etcdclient.Contact // with the lost members, at LostSince
+	received     map[link]receipt
 }
 
 // Cluster is the open connection. It is nil before the first poll, and after a failed one.
@@ -137,10 +145,21 @@ func (t *Tracker) Reset() {
 	t.Lost, t.LostSince, t.Listening, t.Gone = 0, 0, 0, 0
 }
 
-// Stale reports whether the last poll is too old to act on. The process may have slept since, or
-// in the middle of it. Time spent waiting for unreachable members does not count.
-func (t *Tracker) Stale(now time.Duration) bool {
-	return now-t.ended > maxPollAge || t.ended-t.began-t.waited > maxPollAge
+// Expire discards the last poll if it is too old to act on, and reports whether it did. The process
+// may have slept since that poll, or in the middle of it. Time spent waiting for unreachable members
+// does not count.
+//
+// A slow cluster looks the same, but at every poll. So the poll that directly follows a discarded
+// one may be twice as old. That is safe because the voters are asked once more before a removal.
+func (t *Tracker) Expire(now time.Duration) bool {
+	age, limit := max(now-t.ended, t.ended-t.began-t.waited), max(t.ageLimit, maxPollAge)
+	if age <= limit {
+		return false
+	}
+	t.Running.Asked, t.nextAgeLimit = false, min(2*limit, maxSlowPollAge)
+	t.node.Log.Warn("the cluster is slow or this process was paused: polling again before changing its members",
+		zap.Duration("took", age.Round(time.Millisecond)), zap.Duration("next_limit", t.nextAgeLimit))
+	return true
 }
 
 // MaxPause shortens a pause while the cluster may accept this node at any moment. That is so when
