@@ -68,7 +68,9 @@ func (t *Tracker) needsVersion(ctx context.Context) Cause {
 func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 	var member etcdclient.Member
 	var oldest etcdclient.Status
+	answered := 0
 	for m, s := range t.answering(ctx) {
+		answered++
 		if etcdconf.Older(t.node.EtcdVersion, s.StorageVersion) {
 			return Cause{Kind: EtcdTooOld, Member: m, Version: s.StorageVersion}
 		}
@@ -79,6 +81,12 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 	here, known := etcdconf.Minor(t.node.EtcdVersion)
 	switch there, ok := etcdconf.Minor(oldest.Version); {
 	case !known || !ok:
+	case here < there && t.Running.Mine == decision.OldVoter:
+		// The lost member may be the last one that keeps the cluster at this minor. etcd upgrades
+		// the cluster within seconds of its removal. A voter that is down may keep it there too.
+		if answered >= len(t.remaining()) {
+			return Cause{Kind: LastOfMinor, Member: member, Version: oldest.Version}
+		}
 	case here < there && oldest.StorageVersion == "": // before 3.6, the data has the minor of the oldest server
 		return Cause{Kind: EtcdTooOld, Member: member, Version: oldest.Version}
 	case here > there+1:

@@ -367,7 +367,9 @@ func TestVersionsDiffer(t *testing.T) {
 		{"a member has just joined", "3.7.3", [2]etcdclient.Status{joined, settled}, None},
 		{"a member has just joined, and this etcd is older", "3.6.1", [2]etcdclient.Status{joined, settled}, EtcdTooOld},
 		{"the old minor in the middle of an upgrade", "3.4.30", [2]etcdclient.Status{{Version: "3.5.9"}, {Version: "3.4.30"}}, None},
-		{"the old minor after it", "3.4.30", [2]etcdclient.Status{{Version: "3.5.9"}, {Version: "3.5.9"}}, EtcdTooOld},
+		{"the old minor after it", "3.4.30", [2]etcdclient.Status{{Version: "3.5.9"}, {Version: "3.5.9"}}, LastOfMinor},
+		{"the last member of the old minor", "3.5.9", [2]etcdclient.Status{joined, joined}, LastOfMinor},
+		{"another member keeps the old minor", "3.5.9", [2]etcdclient.Status{joined, {Version: "3.5.9"}}, None},
 		{"in the middle of an upgrade", "3.6.1", [2]etcdclient.Status{{Version: "3.5.9"}, {Version: "3.4.30"}}, EtcdTooNew},
 	} {
 		for first := range tt.voters {
