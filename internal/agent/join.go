@@ -50,6 +50,13 @@ func (a *agent) poll(ctx context.Context) error {
 	if err := a.cluster.Poll(ctx, a.joinNode()); err != nil {
 		return a.clusterError(ctx, err)
 	}
+	if a.cluster.DBSize > 0 && a.cluster.WillJoin() { // a disk that is too small is reported before any wait
+		spec := a.dirSpec()
+		spec.Room = a.cluster.DBSize
+		if err := seed.Ready(a.state, spec); err != nil {
+			return err
+		}
+	}
 	if a.cluster.ShortLog && !a.copyTried {
 		a.copyTried = true
 		a.Log.Info("not fed: the cluster has few entries, and the leader sends them")

@@ -66,9 +66,10 @@ func joinsAs(f etcdclient.Cluster, policy decision.IfRunning) func(*Config) {
 }
 
 // TestClusterRefuses: what a running cluster says about this node's URL, and what follows for
-// an empty disk.
+// an empty disk. No member connects to this node, so a refusal that came after a wait would never come.
 func TestClusterRefuses(t *testing.T) {
 	t.Parallel()
+	denied := &etcdclient.Error{Reason: etcdclient.Denied, What: "check", Err: errors.New("permission denied")}
 	for _, tt := range []struct {
 		name, reason string
 		status       exit.Status
@@ -78,6 +79,19 @@ func TestClusterRefuses(t *testing.T) {
 		{"a voter was added", "voter-added", exit.Unsafe, decision.Join, func(_ *clustertest.Fake, m *etcdclient.Member) { m.Name, m.ClientURLs = "", nil }},
 		{"an old etcd", "etcd-too-old", exit.Config, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) {
 			f.Set(1, func(s *etcdclient.Status) { s.StorageVersion = "3.8" })
+		}},
+		{"no root role", "access", exit.Config, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) { f.MayChangeErr = denied }},
+		{"no root role, but no replace either", "cluster-runs", exit.Unsafe, decision.Join, func(f *clustertest.Fake, _ *etcdclient.Member) {
+			f.MayChangeErr = denied
+		}},
+		{"no room", "no-space", exit.Write, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) {
+			f.Set(1, func(s *etcdclient.Status) { s.DBSize = 1 << 60 })
+		}},
+		{"the last member of its minor", "etcd-too-old", exit.Config, decision.Replace, func(f *clustertest.Fake, m *etcdclient.Member) {
+			f.Unreachable[m.ID] = 1 << 20
+			for _, id := range []types.ID{1, 2} {
+				f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = "3.8.0", "3.7.0" })
+			}
 		}},
 		{"one of two", "too-few-members", exit.Unsafe, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) { f.Listed.Members = f.Listed.Members[1:] }},
 		{"a learner that answers", "runs-elsewhere", exit.Unsafe, decision.Replace, func(_ *clustertest.Fake, m *etcdclient.Member) { m.IsLearner = true }},

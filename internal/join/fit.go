@@ -8,13 +8,42 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 )
 
+// WillJoin reports whether this node is going to change the member list, now or after a wait. If
+// not, it is refused for a reason that matters more than its credentials or its disk.
+func (t *Tracker) WillJoin() bool {
+	r := &t.Running
+	if t.node.Disk == decision.DiskJoining || r.UnknownMembers || r.Several || r.Denied || r.WrongVersion || r.Full {
+		return false
+	}
+	switch r.Mine {
+	case decision.OldVoter:
+		return t.node.IfRunning == decision.Replace && !r.Few
+	case decision.OldLearner:
+		return t.node.IfRunning != decision.Refuse && !r.Answers
+	case decision.NewVoter:
+		return false
+	case decision.Absent, decision.NewLearner:
+	}
+	return true
+}
+
+// checkPermission returns an error if the cluster will deny this node's credentials a change of
+// its members. It asks until the cluster has answered once.
+func (t *Tracker) checkPermission(ctx context.Context) error {
+	if t.permitted || !t.WillJoin() {
+		return nil
+	}
+	err := t.conn.Cluster.MayChange(ctx)
+	if t.permitted = err == nil; etcdclient.ReasonOf(err) == etcdclient.Denied {
+		return err
+	}
+	return nil
+}
+
 // checkSize asks how large the cluster's database is. It must fit here before anything is changed.
 // Otherwise the lost member would be gone, and a learner without data would block all others.
 func (t *Tracker) checkSize(ctx context.Context) {
-	for _, m := range t.List.Voters() {
-		if m.ID == t.Mine.ID {
-			continue
-		}
+	for _, m := range t.remaining() {
 		if s, err := t.statusOf(ctx, m); err == nil {
 			t.DBSize = s.DBSize
 			t.checkQuota()

@@ -50,6 +50,9 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 		t.checkJoining(ctx)
 		return nil
 	}
+	if err := t.checkPermission(ctx); err != nil {
+		return t.noteFailure(err)
+	}
 	t.findOthersLost(ctx)
 	t.checkEntry(ctx, lostSince)
 	t.findDeadLearner(ctx)

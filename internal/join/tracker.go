@@ -121,6 +121,7 @@ type Tracker struct {
 	node       Node
 	conn       etcdclient.Connection
 	refusedAt  time.Duration // since boot
+	permitted  bool          // the cluster has accepted the credentials for a membership change
 	unanswered int           // membership changes that got no answer
 
 	began, ended time.Duration      // of the last poll, since boot
