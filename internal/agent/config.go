@@ -36,7 +36,7 @@ type Config struct {
 	Owner       *seed.Owner
 	RequireMark string // a file that the volume must have before anything is written, see seed.OnVolume
 	EtcdVersion string // of the etcd that will run here; "" if unknown
-	// AskVersion finds out EtcdVersion when it is first needed, because that takes time. It may be nil.
+	// AskVersion finds out EtcdVersion if that is unknown when a join needs it. It may be nil.
 	AskVersion func(context.Context) string
 
 	// For a directory with data.

@@ -15,7 +15,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
-	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -57,13 +56,11 @@ func (a *app) runExec(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	ask := func(ctx context.Context) string { return a.etcdVersion(ctx, path) }
-	switch {
-	case cfg.EtcdVersion != "":
-	case cfg.IfRunning != decision.Refuse || cfg.Restore != nil:
-		cfg.EtcdVersion = ask(c.Context)
-	default: // most runs do not need it
-		cfg.AskVersion = ask
+	if cfg.EtcdVersion == "" {
+		cfg.EtcdVersion = a.etcdVersion(c.Context, path)
+	}
+	if err := a.checkLaunch(&cfg, command); err != nil {
+		return err
 	}
 	cfg.Handoff.Check = func(h etcdconf.Handoff) error {
 		_, _, err := cfg.Etcd.Exec(h, command, a.Environ, "/dev/null") // the name of the resolved file does not matter here

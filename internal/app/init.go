@@ -50,6 +50,9 @@ func (a *app) runInit(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := a.checkLaunch(&cfg, nil); err != nil {
+		return err
+	}
 	r, err := agent.Init(c.Context, cfg, c.Bool("dry-run"))
 	if err != nil {
 		return err

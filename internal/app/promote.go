@@ -1,11 +1,9 @@
 package app
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strconv"
 	"syscall"
@@ -154,28 +152,4 @@ func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
 		return
 	}
 	a.log.Info("promoting this learner beside etcd", zap.Strings("args", args))
-}
-
-// versionTime is the time limit for etcd --version.
-const versionTime = 10 * time.Second
-
-// etcdVersion asks the etcd that will run for its version; "" if it gives none.
-func (a *app) etcdVersion(ctx context.Context, path string) string {
-	ctx, cancel := context.WithTimeout(ctx, versionTime)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, path, "--version").Output()
-	version := versionIn(string(out))
-	if err != nil || version == "" {
-		a.log.Warn(path+" does not print its version: it is unknown whether it can read the running cluster's data", zap.Error(err))
-	}
-	return version
-}
-
-// versionIn finds the version in the output of etcd --version.
-func versionIn(text string) string {
-	m := regexp.MustCompile(`(?m)^etcd Version: (\d+\.\d+\.\S+)`).FindStringSubmatch(text)
-	if m == nil {
-		return ""
-	}
-	return m[1]
 }

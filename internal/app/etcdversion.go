@@ -1,0 +1,63 @@
+package app
+
+import (
+	"context"
+	"os/exec"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
+)
+
+const (
+	// versionTime is the time limit for etcd --version.
+	versionTime = 10 * time.Second
+	// versionOnly keeps etcd from opening its data if a wrapper script drops --version. etcd prints
+	// its version before it reads its variables, and it exits on an invalid one.
+	versionOnly = "ETCD_HEARTBEAT_INTERVAL=version-only"
+)
+
+// etcdVersion runs etcd --version. If that prints no version, it logs a warning and returns "".
+func (a *app) etcdVersion(ctx context.Context, path string) string {
+	limited, cancel := context.WithTimeout(ctx, versionTime)
+	defer cancel()
+	cmd := exec.CommandContext(limited, path, "--version")
+	cmd.Env = slices.Concat(a.Environ, []string{versionOnly})
+	cmd.WaitDelay = 100 * time.Millisecond // a wrapper's child may keep the output open
+	cancelAsGroup(cmd)
+	out, err := cmd.Output()
+	version := versionIn(string(out))
+	if version == "" && ctx.Err() == nil {
+		warning := exit.Message{
+			Msg:   path + " does not print its version",
+			Note:  "The checks that depend on etcd's version are skipped.",
+			Hints: []string{"if it is a wrapper, let it pass --version to etcd"},
+		}
+		if err != nil {
+			warning.Details = []string{exit.Detail("error", err.Error())}
+		}
+		warning.Warn(a.log)
+	}
+	return version
+}
+
+// versionIn finds the version in the output of etcd --version.
+func versionIn(text string) string {
+	m := regexp.MustCompile(`(?m)^etcd Version: (\d+\.\d+\.\S+)`).FindStringSubmatch(text)
+	if m == nil {
+		return ""
+	}
+	return m[1]
+}
+
+// checkLaunch refuses a configuration with which this etcd would not start, before any wait and
+// before the cluster is changed. command is etcd's command line, or nil if this run does not start it.
+func (a *app) checkLaunch(cfg *agent.Config, command []string) error {
+	launch := etcdconf.Launch{Command: command, Environ: a.Environ, ConfigOut: cfg.Handoff.ConfigOut != ""}
+	warnings, err := cfg.Etcd.CheckVersion(cfg.EtcdVersion, launch)
+	cfg.Etcd.Warnings = append(cfg.Etcd.Warnings, warnings...)
+	return err
+}

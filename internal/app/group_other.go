@@ -1,0 +1,8 @@
+//go:build !unix
+
+package app
+
+import "os/exec"
+
+// cancelAsGroup does nothing on a system without process groups.
+func cancelAsGroup(*exec.Cmd) {}
