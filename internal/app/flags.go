@@ -151,6 +151,7 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 		Quorum: cmp.Or(c.String("bootstrap-quorum"), agent.QuorumAll), Without: c.StringSlice("without"), Report: a.report,
 		Handoff: handoff.Options{EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self")},
 	}
+	cfg.Discovery.NoBarrier = cfg.Quorum == agent.QuorumNone
 	if cfg.Handoff.EnvFile != "" && cfg.Handoff.ConfigOut == "" {
 		if err = etcd.CheckEnvFile(); err != nil {
 			return agent.Config{}, err

@@ -32,6 +32,9 @@ type Options struct {
 	SelfPort  uint16 // the port that discovery has for SelfIP; 0 if it was not given
 	SelfName  string
 	Interface string // see discovery.LocalAddrs
+	// NoBarrier is set if a new cluster starts without asking its members. Nothing would then notice
+	// two nodes with one copied initial-advertise-peer-urls, so that URL identifies no node among several.
+	NoBarrier bool
 	// Pod is set in a Kubernetes container. Only hints and the first pauses depend on it.
 	Pod bool
 

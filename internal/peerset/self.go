@@ -34,6 +34,9 @@ func (f *Finder) Match(peers []discovery.Peer) (Set, error) {
 	if err != nil {
 		return Set{}, err
 	}
+	if f.NoBarrier && max(len(peers), f.Size) > 1 {
+		local.PeerURLs = nil
+	}
 	f.Log.Debug("looking for this node among the peers", zap.Stringers("local", local.Addrs), zap.String("interface", f.Interface))
 	i, err := discovery.MatchSelf(peers, local)
 	if err != nil && local.Name == "" && f.HasData {
@@ -80,6 +83,7 @@ func (f *Finder) Local() (discovery.Local, error) {
 		NameHint: f.Etcd.Name,
 		Hostname: host,
 		Ports:    f.peerPorts(),
+		PeerURLs: f.Etcd.AdvertisePeerURLs,
 	}, nil
 }
 
