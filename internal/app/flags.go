@@ -267,6 +267,7 @@ func readOwner(c *cli.Context, cfg *agent.Config) (err error) {
 		if cfg.Owner, err = parseOwner(s); err != nil {
 			return fmt.Errorf("--owner %q: %w", s, err)
 		}
+		cfg.Handoff.Owner = cfg.Owner
 	}
 	return nil
 }

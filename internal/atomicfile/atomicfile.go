@@ -15,6 +15,15 @@ import (
 // link stays a link, and a file that is not regular (/dev/stdout, a pipe) is written to, never
 // replaced.
 func Write(path string, data []byte, mode os.FileMode) error {
+	return WriteOwned(path, data, mode, nil)
+}
+
+// Owner is the user and the group of a file.
+type Owner struct{ UID, GID int }
+
+// WriteOwned is like Write, and gives the new file to owner before it becomes visible. With nil, the
+// file belongs to this process. A file that is not regular keeps its owner.
+func WriteOwned(path string, data []byte, mode os.FileMode, owner *Owner) error {
 	if err := access.Planted(path); err != nil {
 		return err
 	}
@@ -38,6 +47,9 @@ func Write(path string, data []byte, mode os.FileMode) error {
 	_, err = f.Write(data)
 	if err == nil {
 		err = f.Chmod(mode)
+	}
+	if err == nil && owner != nil {
+		err = f.Chown(owner.UID, owner.GID)
 	}
 	if err == nil {
 		err = f.Sync()

@@ -23,6 +23,9 @@ type Options struct {
 	EnvFile    string // a file for systemd's EnvironmentFile=; "" for none
 	ConfigOut  string // a file for etcd's complete configuration; "" for none
 	ListenSelf bool   // etcd listens on this member's address instead of a wildcard
+	// Owner is etcd's user, or nil. It gets ConfigOut, which may be readable by its owner only. It does
+	// not get EnvFile, whose variables also reach commands that systemd runs as root.
+	Owner *seed.Owner
 	// Check refuses settings with which etcd cannot be started. It is set if this run goes on to
 	// start etcd itself.
 	Check func(etcdconf.Handoff) error
@@ -87,10 +90,18 @@ func (b *Builder) Write(h etcdconf.Handoff) error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.Write(b.ConfigOut, data, b.configMode()); err != nil {
+	if err := atomicfile.WriteOwned(b.ConfigOut, data, b.configMode(), b.configOwner()); err != nil {
 		return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "write the resolved configuration (--config-out)", Err: err}
 	}
 	return nil
+}
+
+// configOwner returns nil unless this process is root, because no other user can give a file away.
+func (b *Builder) configOwner() *atomicfile.Owner {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	return (*atomicfile.Owner)(b.Owner)
 }
 
 // configMode keeps the permissions of the static configuration file.
