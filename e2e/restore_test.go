@@ -274,6 +274,7 @@ func TestRestoreOneByte(t *testing.T) {
 	data[at] = 'V'
 	sum := sha256.Sum256(data[:len(data)-sha256.Size])
 	copy(data[len(data)-sha256.Size:], sum[:])
+	sum = sha256.Sum256(data) // messages show the sum of the whole file
 	c := newCluster(t, shape{size: 3, family: "4"})
 	c.CoreDNS(c.dns, c.zone)
 	c.hosts[2].Write("other.db", string(data))

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -35,13 +37,14 @@ func (a *agent) withContent(plan *seed.Plan) (*seed.Plan, error) {
 	case a.Restore == nil:
 		return plan, nil
 	case a.restoring():
+		a.warnOfV2Keys()
 		return plan.Staging(a.Restore.Source.Name()), nil
 	}
 	return plan.Restoring(a.staged, a.Restore.Bump)
 }
 
 // describeContent names the data that a plan's members start with, for the other members; "" for
-// none.
+// none. The text is only shown: members agree by the plan's digest.
 func describeContent(plan *seed.Plan) string {
 	r := plan.Restored
 	switch {
@@ -50,7 +53,7 @@ func describeContent(plan *seed.Plan) string {
 	case r.SHA256 == "":
 		return "a snapshot that it has not read yet"
 	}
-	text := "the snapshot with SHA-256 " + r.SHA256
+	text := "the snapshot with SHA-256 " + r.FileSum()
 	if r.Bump > 0 {
 		text += " and " + strconv.FormatUint(r.Bump, 10) + " more revisions"
 	}
@@ -117,6 +120,48 @@ func (a *agent) checkSnapshotVersion(s *seed.Staged) error {
 		return &exit.Error{Status: exit.Config, Reason: "snapshot-version", Msg: fmt.Sprintf("%s comes from etcd 3.%d, and etcd %s will run here, but etcd upgrades only from one minor to the next; restore with etcd 3.%d or 3.%d, then upgrade", s.Source, have, a.EtcdVersion, have, have+1)}
 	}
 	return nil
+}
+
+// warnOfV2Keys warns before a snapshot is read, and so also in a dry run. A recovery has its own
+// warning, because it can look at the old data.
+func (a *agent) warnOfV2Keys() {
+	if a.Etcd.EnableV2() && a.Restore.Source.Recovery() == nil {
+		a.warnOf(exit.Message{
+			Msg:   "v2 keys will be lost in a restore: enable-v2 is set, but a snapshot contains only v3 keys",
+			Hints: []string{"export the v2 keys from the old cluster, and write them again after the restore"},
+		})
+	}
+}
+
+// warnOfReadOnly warns of a snapshot with which the new cluster would reject writes.
+func (a *agent) warnOfReadOnly(c *seed.Content) {
+	snapshot := exit.Detail("snapshot", c.Source)
+	disarm := []string{a.Commands.Etcdctl(a.Etcd.OwnClientURLs()) + " alarm disarm"}
+	quota, set := a.Etcd.Quota()
+	if c.Size >= quota {
+		limit := fmt.Sprintf("%d bytes", quota)
+		if !set {
+			limit += " (etcd's default)"
+		}
+		a.warnOf(exit.Message{
+			Msg:      "the snapshot exceeds quota-backend-bytes, so the new cluster will reject writes",
+			Details:  []string{snapshot, exit.Detail("database", fmt.Sprintf("%d bytes", c.Size)), exit.Detail("quota", limit)},
+			Hints:    []string{fmt.Sprintf("set quota-backend-bytes to %d on every node, restart etcd, and run:", 2*c.Size)},
+			Commands: disarm,
+		})
+	}
+	if len(c.Alarms) == 0 {
+		return
+	}
+	m := exit.Message{
+		Msg:     "the snapshot contains an alarm (" + strings.Join(c.Alarms, ", ") + "), so the new cluster will reject writes",
+		Details: []string{snapshot}, Commands: disarm,
+	}
+	if slices.Contains(c.Alarms, "CORRUPT") {
+		m.Hints = []string{"the old members had different data: check that the snapshot is from a healthy member"}
+	}
+	m.Hints = append(m.Hints, "when etcd is running, run:")
+	a.warnOf(m)
 }
 
 // stage lets the source choose the snapshot, and reads it.
@@ -195,6 +240,7 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	if err = a.checkSnapshotVersion(staged); err != nil {
 		return err
 	}
+	a.warnOfReadOnly(&staged.Content)
 	staged.Rebirth = choice.Origin
 	a.staged, a.reading = staged, pace.Elapsed()
 	if err = a.reinspect(); err != nil { // the directory itself may be new
@@ -207,7 +253,7 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	if err != nil {
 		return err
 	}
-	a.Log.Info("the snapshot was read: waiting until all members have the same one", zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256),
+	a.Log.Info("the snapshot was read: waiting until all members have the same one", zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256), zap.String("file_sha256", staged.File),
 		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version), zap.Duration("took", pace.Elapsed().Round(time.Millisecond)))
 	a.plan, a.asked, a.pause = plan, false, 0
 	if a.barrier != nil {

@@ -3,12 +3,20 @@ package agent
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
@@ -237,5 +245,64 @@ func TestChoiceOverturned(t *testing.T) {
 	}
 	if must(t, a.stage(t.Context(), decision.Outcome{})); a.plan.Restored.SHA256 != "" {
 		t.Errorf("the plan still has the old snapshot: %v", a.plan)
+	}
+}
+
+// TestReadOnlyWarnings checks the warnings for a snapshot with which the cluster would reject writes.
+func TestReadOnlyWarnings(t *testing.T) {
+	t.Parallel()
+	data := clustertest.SnapshotOf(t, released(t).data)
+	data = data[:len(data)-sha256.Size]
+	for _, tt := range []struct {
+		name, quota string
+		alarm       bool
+		want        string
+	}{
+		{"healthy", "0", false, ""},
+		{"no quota", "-1", false, ""},
+		{"above the quota", "4096", false, "exceeds quota-backend-bytes"},
+		{"an alarm", "0", true, "contains an alarm (NOSPACE)"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			path := filepath.Join(t.TempDir(), "db")
+			must(t, os.WriteFile(path, data, 0o600))
+			if tt.alarm {
+				raiseNoSpace(t, path)
+			}
+			n := newLab(t, 1).nodes(t)[0]
+			n.flags = append(n.flags, etcdFlag("quota-backend-bytes", tt.quota))
+			file := seed.Snapshot{Name: "db", Unchecked: true, Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+				f, err := os.Open(path)
+				return f, -1, time.Time{}, err
+			}}
+			got := strings.Join(n.start(t, with(file)).ok().Warnings, "\n")
+			if !strings.Contains(got, tt.want) || strings.Contains(got, "etcdctl alarm disarm") != (tt.want != "") {
+				t.Errorf("want %q in the warnings: %s", tt.want, got)
+			}
+		})
+	}
+}
+
+// raiseNoSpace stores an alarm in a database, as etcd does.
+func raiseNoSpace(t *testing.T, path string) {
+	t.Helper()
+	db := backend.NewDefaultBackend(zap.NewNop(), path)
+	alarms := schema.NewAlarmBackend(zap.NewNop(), db)
+	alarms.CreateAlarmBucket()
+	alarms.MustPutAlarm(&etcdserverpb.AlarmMember{MemberID: 1, Alarm: etcdserverpb.AlarmType_NOSPACE})
+	must(t, db.Close())
+}
+
+// TestPeersSeeFileSum checks that peers are shown the sum that sha256sum prints, and that this sum is
+// not part of the digest by which they agree.
+func TestPeersSeeFileSum(t *testing.T) {
+	t.Parallel()
+	plan := newLab(t, 2).node(t, "m1").plan(t)
+	plan.Restored = &seed.Content{SHA256: "aaaa"}
+	before := barrierPlan(plan)
+	plan.Restored.File = "ffff"
+	if got := barrierPlan(plan); !strings.HasSuffix(got.Content, "SHA-256 ffff") || got.Digest != before.Digest {
+		t.Errorf("with the file's sum: %+v; without: %+v", got, before)
 	}
 }

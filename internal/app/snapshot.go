@@ -3,6 +3,7 @@ package app
 import (
 	"errors"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -65,6 +66,9 @@ func (a *app) runSnapshotStatus(c *cli.Context) error {
 	t.row("size", strconv.FormatInt(content.Size, 10)+" bytes")
 	if content.Version != "" {
 		t.row("etcd", content.Version)
+	}
+	if len(content.Alarms) > 0 {
+		t.row("alarms", strings.Join(content.Alarms, ", ")+" (a restored cluster rejects writes until etcdctl alarm disarm)")
 	}
 	digest := "right"
 	if !content.Verified {

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -27,7 +28,7 @@ const (
 // runTemporaryEtcd runs an etcd on a copy of a member's data, as a one-member cluster, until it has
 // applied the log up to index; then it stops it. Clients reach it only through a socket in a
 // directory that only its owner can enter, so no other user reads or writes the keys.
-func runTemporaryEtcd(ctx context.Context, path, version, dir string, index uint64) (err error) {
+func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint64) (err error) {
 	peer, err := loopbackURL(ctx)
 	if err != nil {
 		return err
@@ -43,11 +44,12 @@ func runTemporaryEtcd(ctx context.Context, path, version, dir string, index uint
 	var said bytes.Buffer
 	running, end := context.WithCancel(ctx)
 	defer end()
-	cmd := exec.CommandContext(running, path, "--name", "rebirth", "--data-dir", dir, "--force-new-cluster",
+	cmd := exec.CommandContext(running, b.EtcdPath, "--name", "rebirth", "--data-dir", dir, "--force-new-cluster",
 		"--listen-client-urls", "unix://"+socket, "--advertise-client-urls", peer, "--listen-peer-urls", peer,
 		"--heartbeat-interval", "20", "--election-timeout", "200",
 		"--quota-backend-bytes=-1") // with a quota, the writes at the end of the log would be dropped
-	if minor, _ := etcdconf.Minor(version); minor == 4 { // it stores its progress only when it writes a key or a snapshot
+	cmd.Args = append(cmd.Args, b.dataFlags()...)
+	if minor, _ := etcdconf.Minor(b.EtcdVersion); minor == 4 { // it stores its progress only when it writes a key or a snapshot
 		cmd.Args = append(cmd.Args, "--snapshot-count=1")
 	}
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
@@ -83,6 +85,16 @@ func runTemporaryEtcd(ctx context.Context, path, version, dir string, index uint
 			}
 		}
 	}
+}
+
+// dataFlags returns the member's own settings that the temporary etcd needs to open the data. If that
+// etcd prints no version, it is taken to be the one that wrote the data.
+func (b *recovery) dataFlags() []string {
+	minor, known := etcdconf.Minor(cmp.Or(b.EtcdVersion, b.version))
+	if !known {
+		return nil
+	}
+	return b.Node.Etcd.DataFlags(minor)
 }
 
 // earlyError is the end of an etcd that had not applied the whole log.

@@ -53,7 +53,7 @@ func (b *recovery) reopen(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Remove()) }()
-	err = runTemporaryEtcd(ctx, b.EtcdPath, b.EtcdVersion, c.Dir, b.here.Index)
+	err = b.runTemporaryEtcd(ctx, c.Dir, b.here.Index)
 	if early, ok := errors.AsType[*earlyError](err); ok {
 		err = b.explained(early)
 	}

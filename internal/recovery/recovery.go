@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/repair"
@@ -79,6 +81,7 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 			return nil, err
 		}
 	}
+	b.warnOfV2Keys(state)
 	etcd := *r.Node.Etcd
 	etcd.DataDir, etcd.WALDir, etcd.InitialClusterState = within, wal, ""
 	b.source.Name = "the newest data of the lost cluster"
@@ -91,6 +94,28 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 		return nil, err
 	}
 	return b.result(nil)
+}
+
+// warnOfV2Keys warns that the new cluster is built from the database, which has no v2 keys.
+func (b *recovery) warnOfV2Keys(state *seed.State) {
+	var evidence []string
+	if b.Node.Etcd.EnableV2() {
+		evidence = append(evidence, "enable-v2 is set")
+	}
+	if minor, _ := etcdconf.Minor(b.version); b.here != nil && minor <= 5 { // later releases have no v2 API
+		switch found, err := seed.HasV2Data(state); {
+		case err != nil:
+			b.Node.Log.Warn("cannot check whether this member has v2 keys, which a recovery does not keep", zap.Error(err))
+		case found:
+			evidence = append(evidence, b.dataDir+" contains v2 keys")
+		}
+	}
+	if len(evidence) > 0 {
+		exit.Message{
+			Msg: "v2 keys will be lost: a recovery keeps only v3 keys", Details: evidence,
+			Hints: []string{"to keep them, run etcd --force-new-cluster on the newest disk instead, and add the other members again"},
+		}.Warn(b.Node.Log)
+	}
 }
 
 func recoveredFrom(s *seed.State) *seed.Rebirth {
