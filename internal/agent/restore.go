@@ -188,7 +188,7 @@ func (a *agent) peers() Peers {
 		defer b.Close()
 		return b.Round(ctx), nil
 	}
-	return Peers{Facts: a.facts(), Barrier: a.barrier, Ask: ask, Warn: a.warn, OnWait: a.OnWait}
+	return Peers{Facts: a.facts(), Barrier: a.barrier, Ask: ask, Warn: a.warnOf, OnWait: a.OnWait}
 }
 
 // chooseAgain forgets the staged snapshot. From then on no member agrees to it.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -53,7 +54,7 @@ type Peers struct {
 	Barrier *barrier.Barrier // nil in a cluster of one
 	// Ask probes the members of another plan once.
 	Ask    func(context.Context, barrier.Plan) (barrier.View, error)
-	Warn   func(string)
+	Warn   func(exit.Message)
 	OnWait func(progress.Wait)
 }
 

@@ -90,7 +90,7 @@ func parseAtLeast(text string) (p seed.Past, err error) {
 // confirmation is the command that names the old cluster; none if there is no single cluster to
 // continue from, or if it still has its quorum.
 func (a *app) confirmation(r *recovery.Survey) []string {
-	if r.Newest == "" || r.Whole && r.Found > r.Voters/2 {
+	if r.Newest == "" || r.CanRestart() {
 		return nil
 	}
 	i := slices.IndexFunc(r.Members, func(m recovery.Disk) bool { return m.Name == r.Newest })
@@ -123,14 +123,27 @@ func (a *app) printRemains(r *recovery.Survey) {
 	if err := t.print(); err != nil {
 		return // the last lines say it
 	}
-	switch lost := r.Voters - r.Found; {
+	fmt.Fprintln(a.Out, surveyVerdict(r))
+}
+
+// surveyVerdict says whether a recovery is needed, and whether it can lose writes.
+func surveyVerdict(r *recovery.Survey) string {
+	disks := fmt.Sprintf("%d of the cluster's %d voters have their disks", r.Found, r.Voters)
+	switch {
 	case r.Newest == "":
-		fmt.Fprintln(a.Out, "there is no single cluster to continue from")
-	case r.Whole && r.Found > r.Voters/2:
-		fmt.Fprintf(a.Out, "%d of the cluster's %d voters have their disks, which is a quorum: nothing is lost, so just start etcd there (then replace the lost members)\n", r.Found, r.Voters)
+		return "there is no single cluster to continue from"
+	case r.CanRestart():
+		text := disks + ", which is a quorum: nothing is lost, so just start etcd there"
+		if r.Found < r.Voters {
+			text += " (then replace the lost members)\nif the peer URLs have changed, follow the output of a node that has data"
+		}
+		return text
+	case r.Whole && len(r.Moved) > 0:
+		return disks + ": no acknowledged write is lost\n" +
+			"the old cluster cannot regain its quorum, because these members have new peer URLs: " + strings.Join(r.Moved, ", ")
 	case r.Whole:
-		fmt.Fprintf(a.Out, "%d of the cluster's %d voters have their disks: no acknowledged write is lost\n", r.Found, r.Voters)
-	default:
-		fmt.Fprintf(a.Out, "%d of the cluster's %d voters have their disks: writes that only the other %d had acknowledged are lost, and it is impossible to know whether there are any\n", r.Found, r.Voters, lost)
+		return disks + ": no acknowledged write is lost"
 	}
+	return fmt.Sprintf("%s: writes that only the other %d had acknowledged are lost, and it is impossible to know whether there are any",
+		disks, r.Voters-r.Found)
 }

@@ -97,6 +97,9 @@ func (b *recovery) survey(f *diagnosis.Facts) (Survey, *Survivor) {
 		}
 	}
 	r, newest := Summarize(all)
+	if newest != nil {
+		r.Moved = moved(all, newest.Past.Voters, b.members, f.Plan.Members)
+	}
 	r.Members = append(r.Members, unknown...)
 	slices.SortFunc(r.Members, func(x, y Disk) int { return strings.Compare(x.Name, y.Name) })
 	b.OnSurvey(r)
@@ -194,7 +197,23 @@ func (b *recovery) noneElsewhere(ctx context.Context, peers agent.Peers) error {
 			e.Status = exit.Unsafe
 			return e
 		}
-		peers.Warn(p.Member.Name + " (" + strings.Join(p.Member.PeerURLs, ",") + ") was a member of the old cluster and is not in the records: it is unknown what its disk has")
+		if !b.hasDiskOf(p.Member.ID) {
+			peers.Warn(exit.Message{
+				Msg:     "old member " + p.Member.Name + " is not among the discovered peers, so its disk is not considered",
+				Details: []string{exit.Detail("peer URL", strings.Join(p.Member.PeerURLs, ","))},
+				Hints:   []string{"if that disk still exists, it may hold newer data: add its node to discovery"},
+			})
+		}
 	}
 	return nil
+}
+
+// hasDiskOf reports whether a node of this run holds the data of the old member with this ID.
+func (b *recovery) hasDiskOf(id string) bool {
+	for _, s := range b.reports {
+		if s.Past.MemberID == id {
+			return true
+		}
+	}
+	return b.past.MemberID == id
 }

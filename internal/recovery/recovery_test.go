@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
@@ -315,5 +316,38 @@ func TestChoosesAgain(t *testing.T) {
 	}
 	if _, err := b.Choose(t.Context(), reports(11)); !errors.Is(err, agent.ErrChooseAgain) || b.chosen {
 		t.Errorf("there is newer data: %v, chosen %t", err, b.chosen)
+	}
+}
+
+// TestCanRestart checks that only the voters that kept their peer URLs count for the old quorum.
+func TestCanRestart(t *testing.T) {
+	t.Parallel()
+	at := func(hosts string) (members []seed.Member) {
+		for i, host := range hosts {
+			members = append(members, seed.Member{ID: types.ID(i + 1), Name: "abc"[i : i+1], PeerURLs: []string{"http://" + string(host)}})
+		}
+		return members
+	}
+	voters := []string{"1", "2", "3"}
+	for _, tt := range []struct {
+		name, hosts string
+		disks       int
+		want        bool
+	}{
+		{"nothing changed", "xyz", 3, true},
+		{"one moved", "xyw", 3, true},
+		{"two swapped", "yxz", 3, false},
+		{"all moved", "uvw", 3, false},
+		{"the lost one moved", "xyw", 2, true},
+		{"one lost and another moved", "xwz", 2, false},
+	} {
+		var all []Survivor
+		for _, m := range at(tt.hosts)[:tt.disks] {
+			all = append(all, Survivor{Name: m.Name, Past: barrier.LogPosition{ClusterID: "c", MemberID: m.ID.String(), Voters: voters}})
+		}
+		r, _ := Summarize(all)
+		if r.Moved = moved(all, voters, at("xyz"), at(tt.hosts)); r.CanRestart() != tt.want {
+			t.Errorf("%s: %+v", tt.name, r)
+		}
 	}
 }

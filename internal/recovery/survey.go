@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -22,7 +23,13 @@ type Survey struct {
 	Found  int `json:"found"`
 	// Whole: each acknowledged write is on at least one of these disks, so the newest has it.
 	Whole bool `json:"whole"`
+	// Moved names the voters whose disks are here, but whose peer URLs have changed. The old cluster
+	// cannot reach them. Only a node that has data knows the old URLs.
+	Moved []string `json:"moved,omitempty"`
 }
+
+// CanRestart reports whether the old cluster regains its quorum if etcd is simply started.
+func (r *Survey) CanRestart() bool { return r.Found-len(r.Moved) >= etcdclient.Quorum(r.Voters) }
 
 // Disk says what one member has.
 type Disk struct {
@@ -85,6 +92,23 @@ func Summarize(all []Survivor) (r Survey, newest *Survivor) {
 	}
 	r.Whole = r.Found > r.Voters-etcdclient.Quorum(r.Voters) // every quorum has one of these disks
 	return r, newest
+}
+
+// moved returns the names of the voters that have a disk, but not at their stored peer URLs.
+func moved(all []Survivor, voters []string, stored, discovered []seed.Member) (names []string) {
+	for _, old := range stored {
+		hasDisk := func(s Survivor) bool { return s.Past.MemberID == old.ID.String() }
+		inPlace := func(s Survivor) bool {
+			return hasDisk(s) && slices.ContainsFunc(discovered, func(m seed.Member) bool {
+				return m.Name == s.Name && hosturl.Same(m.PeerURLs, old.PeerURLs)
+			})
+		}
+		if i := slices.IndexFunc(all, hasDisk); i >= 0 && slices.Contains(voters, old.ID.String()) && !slices.ContainsFunc(all, inPlace) {
+			names = append(names, all[i].Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // votes reports whether the member is a voter of the lost cluster: no learner, and not removed.
