@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
@@ -84,9 +85,6 @@ func TestClusterRefuses(t *testing.T) {
 		{"no root role, but no replace either", "cluster-runs", exit.Unsafe, decision.Join, func(f *clustertest.Fake, _ *etcdclient.Member) {
 			f.MayChangeErr = denied
 		}},
-		{"no room", "no-space", exit.Write, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) {
-			f.Set(1, func(s *etcdclient.Status) { s.DBSize = 1 << 60 })
-		}},
 		{"the last member of its minor", "etcd-too-old", exit.Config, decision.Replace, func(f *clustertest.Fake, m *etcdclient.Member) {
 			f.Unreachable[m.ID] = 1 << 20
 			for _, id := range []types.ID{1, 2} {
@@ -109,6 +107,17 @@ func TestClusterRefuses(t *testing.T) {
 				t.Errorf("the disk is %+v, removed members %v", s, f.Removed)
 			}
 		})
+	}
+}
+
+// TestNoRoomBeforeWait checks that a volume that is too small is reported before --replace-after.
+func TestNoRoomBeforeWait(t *testing.T) {
+	a, f, _ := polling(t)
+	a.onDisk(t)
+	a.ReplaceAfter = time.Hour
+	f.Set(1, func(s *etcdclient.Status) { s.DBSize = 1 << 60 })
+	if err := a.poll(t.Context()); exit.Of(err) != exit.Write || exit.Reason(err) != "no-space" {
+		t.Errorf("the first poll returned %v", err)
 	}
 }
 
