@@ -57,7 +57,8 @@ func (a *agent) copyFromDonor(ctx context.Context, moved func()) (dbcopy.Donor, 
 	}
 	spec := a.dirSpec()
 	return dbcopy.ForJoin(ctx, a.cluster.Cluster(), a.cluster.List, dbcopy.Options{
-		Spec: spec, EtcdVersion: a.EtcdVersion, Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Log: a.Log, OnData: moved,
+		Spec: spec, EtcdVersion: a.EtcdVersion, EnableV2: a.Etcd.EnableV2(),
+		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Log: a.Log, OnData: moved,
 		OnWait: func(w progress.Wait) { a.reportWait(ctx, progress.Interval, w) },
 		Plan:   func(staged *seed.Staged) (*seed.Plan, error) { return a.copiedPlan(spec, staged) },
 	})

@@ -24,6 +24,7 @@ import (
 type Options struct {
 	Spec        seed.Spec // of the directory that gets the database
 	EtcdVersion string    // of the etcd that will run here; "" if unknown
+	EnableV2    bool      // the etcd here serves the v2 API
 	Connect     etcdclient.Connect
 	Dial        etcdclient.DialFunc
 	// Plan makes the seed's plan from a copied database. It fails with seed.Changed if the
@@ -42,6 +43,9 @@ const retryPause = 200 * time.Millisecond
 // database. If the stream breaks off or is damaged, it tries another donor.
 func ForJoin(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.List, o Options) (Donor, error) {
 	candidates, need := donors(ctx, cluster, list)
+	if err := o.checkNoV2(ctx, cluster, candidates); err != nil {
+		return Donor{}, err
+	}
 	var failed error
 	for range maxTries {
 		donor, err := chooseDonor(candidates, o.EtcdVersion)
