@@ -1,0 +1,102 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/shrink"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+func (a *app) removeCommand() *cli.Command {
+	return &cli.Command{
+		Name:            "remove",
+		Usage:           "remove members from the running cluster without losing its quorum",
+		ArgsUsage:       "NAME|ID...",
+		HideHelpCommand: true,
+		Description: `Checks that the remaining voters keep a healthy quorum, moves the leadership to one
+of them if necessary, and removes the members one at a time. A member that is
+already gone counts as removed. Data directories are not touched.
+
+   etcdinit members remove --config-file /etc/etcd/etcd.yaml --size 3 etcd-4 etcd-5
+   etcdinit members remove --endpoints http://etcd-1:2379 --dry-run 8e9e05c52164694d
+
+A node that joins again keeps its name but gets a new ID, so scripts should use the ID.
+
+Exit statuses: 0 the members are gone; 20 wrong name, last voter or refused
+credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused.`,
+		Flags: append(membersFlags(time.Minute),
+			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be removed, but change nothing"}),
+		Action: a.runRemove,
+	}
+}
+
+// checkRemoveArgs refuses flags in the places where the parser would not apply them to remove.
+func (a *app) checkRemoveArgs(c *cli.Context) error {
+	const form = "etcdinit members remove [flags] NAME|ID..."
+	names := c.Args().Slice()
+	switch {
+	case a.args[slices.Index(a.args, "members")+1] != "remove":
+		return usageWithHints("flags must come after the word remove", "usage: "+form)
+	case slices.ContainsFunc(names, func(name string) bool { return flagName(name) != "" }):
+		return usageWithHints("flags must come before the member names", "usage: "+form)
+	case len(names) == 0 || slices.Contains(names, ""):
+		return usageWithHints("the name or ID of a member is missing", "usage: "+form)
+	}
+	return nil
+}
+
+func (a *app) runRemove(c *cli.Context) error {
+	if err := a.checkRemoveArgs(c); err != nil {
+		return err
+	}
+	cfg, err := a.membersConfig(c)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
+	defer cancel()
+	at := a.locate(ctx, cfg)
+	if exit.Of(at.err) == exit.Config {
+		return at.err
+	}
+	if at.err != nil && len(at.peers) == 0 && len(cfg.endpoints) == 0 && !sleep.Canceled(ctx) {
+		exit.Message{
+			Msg:     "discovery failed, so only the etcd on this host is asked for the members",
+			Details: []string{exit.Detail("error", exit.Describe(at.err).Msg)},
+		}.Warn(a.log)
+	}
+	result, err := shrink.Remove(ctx, shrink.Options{
+		Members: c.Args().Slice(), Endpoints: at.endpoints, Peers: at.peers, DryRun: c.Bool("dry-run"), Log: a.log, OnWait: a.progress.Show,
+		Connect: func(endpoints []string) (shrink.Cluster, error) { return etcdclient.Open(endpoints, at.access) },
+	})
+	if result == nil {
+		return err
+	}
+	return cmp.Or(err, a.print(result, removalText(result, err == nil)))
+}
+
+func removalText(r *shrink.Result, complete bool) string {
+	var lines []string
+	for _, m := range r.Members {
+		lines = append(lines, fmt.Sprintf("%s: %s", m, m.Outcome))
+	}
+	verb := "is"
+	if r.DryRun {
+		verb = "would be"
+	}
+	if r.NewLeader != "" {
+		lines = append(lines, "the new leader "+verb+" "+r.NewLeader)
+	}
+	if complete {
+		lines = append(lines, fmt.Sprintf("the number of voters in cluster %s %s %d", r.ClusterID, verb, r.Voters))
+	}
+	return strings.Join(lines, "\n")
+}
