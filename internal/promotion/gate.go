@@ -6,16 +6,16 @@ package promotion
 type Gate struct {
 	Listed, Learner bool
 	Answers         bool // its etcd answers on its own client port, as the member of this directory
-	Mute            bool // it has not answered for muteTime
-	Well            bool // it has no alarm, and the leader's term
-	Near            bool // it has applied what was committed before the check, except for maxLag entries
-	// VotersWell: most voters answer, and none of those has an alarm. A voter that is down may have
+	Stuck           bool // it has not answered for stuckTime
+	Healthy         bool // it has no alarm, and the leader's term
+	CaughtUp        bool // it has applied what was committed before the check, except for maxLag entries
+	// VotersHealthy: most voters answer, and none of those has an alarm. A voter that is down may have
 	// lost its disk. It is replaced only when there is no learner, so a learner that waited for it
 	// would wait forever. With one more healthy voter the cluster tolerates as many failures as
 	// before.
-	VotersWell bool
-	Verified   bool // its keys were compared, or that is not needed
-	Differs    bool // and they differ from the others' keys
+	VotersHealthy bool
+	Verified      bool // its keys were compared, or that is not needed
+	Differs       bool // and they differ from the others' keys
 }
 
 // Promote is the next step of a promotion.
@@ -39,9 +39,9 @@ func (g Gate) Next() Promote {
 		return PromoteGone
 	case !g.Learner:
 		return PromoteDone
-	case !g.Answers && g.Mute:
+	case !g.Answers && g.Stuck:
 		return PromoteNudge
-	case !g.Answers, !g.Well, !g.Near, !g.VotersWell:
+	case !g.Answers, !g.Healthy, !g.CaughtUp, !g.VotersHealthy:
 		return PromoteWait
 	case !g.Verified:
 		return PromoteVerify

@@ -36,10 +36,10 @@ const (
 	indexPause = 200 * time.Millisecond
 	// promotePause is the longest pause between two checks.
 	promotePause = time.Second
-	// muteTime: if a new member has not answered on its client port for this long while the
+	// stuckTime: if a new member has not answered on its client port for this long while the
 	// cluster has a leader, the cluster gets a new entry, which wakes the member. After a
 	// snapshot on an idle cluster, etcd 3.6 and 3.7 hang without it.
-	muteTime = 3 * time.Second
+	stuckTime = 3 * time.Second
 	// maxNudges is the number of such entries after which the time between them no longer
 	// grows.
 	maxNudges = 4
@@ -70,22 +70,22 @@ type Hasher interface {
 
 // Promotion is one run of a promotion.
 type Promotion struct {
-	opts       Options
-	conn       etcdclient.Connection
-	id         seed.Identity
-	list       etcdclient.List
-	mine       etcdclient.Member
-	leader     etcdclient.Member // at the last look
-	since      time.Duration     // when it was first found mute; 0: it answers
-	gone       time.Duration     // when the list first lacked it; 0: it has it
-	nudges     int
-	unanswered int           // promotions that failed
-	unseen     time.Duration // when a voter that may run the same minor first did not answer
-	alone      bool          // ask only this member's own etcd
-	why        string
-	checked    bool
-	differs    bool
-	split      bool // the voters differ from each other
+	opts             Options
+	conn             etcdclient.Connection
+	id               seed.Identity
+	list             etcdclient.List
+	mine             etcdclient.Member
+	leader           etcdclient.Member // at the last look
+	unreachableSince time.Duration     // when it was first found mute; 0: it answers
+	unlistedSince    time.Duration     // when the list first lacked it; 0: it has it
+	nudges           int
+	unanswered       int           // promotions that failed
+	voterDownSince   time.Duration // when a voter that may run the same minor first did not answer
+	alone            bool          // ask only this member's own etcd
+	why              string
+	compared         bool
+	differs          bool
+	split            bool // the voters differ from each other
 }
 
 // New returns a promotion of the given member that has not checked anything yet. Simulations
@@ -108,7 +108,7 @@ type State struct {
 
 // State returns what the promotion remembers.
 func (p *Promotion) State() State {
-	return State{UnreachableSince: p.since, Nudges: p.nudges, Compared: p.checked, Differs: p.differs, Alone: p.alone}
+	return State{UnreachableSince: p.unreachableSince, Nudges: p.nudges, Compared: p.compared, Differs: p.differs, Alone: p.alone}
 }
 
 // Run makes the learner of a data directory a voter as soon as that is safe. If the
@@ -126,12 +126,12 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 	defer p.conn.Close()
 	pause, start := minPause, time.Now()
 	for {
-		compared := p.checked
+		compared := p.compared
 		done, changed, err := p.Step(ctx)
 		if done || err != nil {
 			return changed, p.id, err
 		}
-		if p.checked && !compared {
+		if p.compared && !compared {
 			continue // there is nothing to wait for
 		}
 		if !cfg.Wait {
@@ -177,7 +177,7 @@ func (p *Promotion) notYet(before string) error {
 func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
 	gate, err := p.fillGate(ctx)
 	if err != nil {
-		return false, false, p.keepPassing(ctx, err)
+		return false, false, p.waitIfTemporary(ctx, err)
 	}
 	next := gate.Next()
 	p.opts.Log.Debug("promotion", zap.Any("gate", gate), zap.String("why", p.why))
@@ -185,17 +185,17 @@ func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
 	case PromoteDone:
 		return true, false, nil
 	case PromoteGone:
-		if p.gone = cmp.Or(p.gone, p.opts.Clock()); p.opts.Wait && p.opts.Clock()-p.gone < goneTime { // a list of etcd 3.4 can be old
+		if p.unlistedSince = cmp.Or(p.unlistedSince, p.opts.Clock()); p.opts.Wait && p.opts.Clock()-p.unlistedSince < goneTime { // a list of etcd 3.4 can be old
 			p.why = "the cluster does not list it"
 			return false, false, nil
 		}
 		return false, false, &exit.Error{Status: exit.Unsafe, Reason: "removed", Msg: fmt.Sprintf("member %s is not listed by cluster %s (asked at %s): it was removed, and the cluster can no longer use its data", p.id.MemberID, p.id.ClusterID, strings.Join(p.conn.Endpoints, ","))}
 	case PromoteNudge:
-		p.since, p.nudges = 0, p.nudges+1
+		p.unreachableSince, p.nudges = 0, p.nudges+1
 		p.opts.Log.Info("the new member does not answer, and the cluster is idle: writing an entry to wake it", zap.String("member_id", p.id.MemberID.String()))
-		return false, false, p.keepPassing(ctx, p.conn.Cluster.Touch(ctx))
+		return false, false, p.waitIfTemporary(ctx, p.conn.Cluster.Touch(ctx))
 	case PromoteVerify:
-		return false, false, p.keepPassing(ctx, p.verify(ctx))
+		return false, false, p.waitIfTemporary(ctx, p.verify(ctx))
 	case PromoteRefuse:
 		return false, false, p.removeDiffering(ctx)
 	case PromoteNow:
@@ -203,7 +203,7 @@ func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
 		defer cancel()
 		if err := p.conn.Cluster.Promote(change, p.id.MemberID, p.leader); err != nil {
 			p.unanswered++
-			return false, false, p.keepPassing(ctx, err)
+			return false, false, p.waitIfTemporary(ctx, err)
 		}
 		return true, true, nil
 	case PromoteWait:
@@ -211,8 +211,8 @@ func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
 	return false, false, nil
 }
 
-// keepPassing keeps a temporary error as the reason to wait.
-func (p *Promotion) keepPassing(ctx context.Context, err error) error {
+// waitIfTemporary keeps a temporary error as the reason to wait.
+func (p *Promotion) waitIfTemporary(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -248,13 +248,13 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 		return g, &exit.Error{Status: exit.Unsafe, Reason: "another-cluster", Msg: fmt.Sprintf("cluster %s answers at %s, and %s is of cluster %s", p.list.ClusterID, strings.Join(p.conn.Endpoints, ","), p.opts.Etcd.DataDir, p.id.ClusterID)}
 	}
 	if p.mine, g.Listed = p.list.ByID(p.id.MemberID); g.Listed {
-		p.gone = 0
+		p.unlistedSince = 0
 	}
 	if g.Learner = p.mine.IsLearner; !g.Listed || !g.Learner {
 		return g, nil
 	}
 	leader, unwell := p.askVoters(ctx)
-	if g.VotersWell = unwell == ""; !g.VotersWell {
+	if g.VotersHealthy = unwell == ""; !g.VotersHealthy {
 		p.why = unwell
 	}
 	if leader == nil {
@@ -263,18 +263,18 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 	own, err := p.ownStatus(ctx)
 	if err != nil {
 		now := p.opts.Clock()
-		p.why, p.since = err.Error(), cmp.Or(p.since, now)
-		g.Mute = now-p.since >= muteTime<<min(p.nudges, maxNudges)
+		p.why, p.unreachableSince = err.Error(), cmp.Or(p.unreachableSince, now)
+		g.Stuck = now-p.unreachableSince >= stuckTime<<min(p.nudges, maxNudges)
 		return g, nil // it is the reason to wait
 	}
-	p.since, g.Answers = 0, true
-	switch g.Well, g.Near = len(own.Errors) == 0 && own.Term == leader.Term, own.Applied+etcdclient.MaxLag >= leader.Committed; {
-	case !g.Well:
+	p.unreachableSince, g.Answers = 0, true
+	switch g.Healthy, g.CaughtUp = len(own.Errors) == 0 && own.Term == leader.Term, own.Applied+etcdclient.MaxLag >= leader.Committed; {
+	case !g.Healthy:
 		p.why = fmt.Sprintf("it is in term %d of %d, and says: %s", own.Term, leader.Term, strings.Join(own.Errors, ", "))
-	case !g.Near:
+	case !g.CaughtUp:
 		p.why = fmt.Sprintf("it has applied entry %d of %d", own.Applied, leader.Committed)
 	}
-	g.Verified, g.Differs = p.checked || p.opts.NoVerify, p.differs
+	g.Verified, g.Differs = p.compared || p.opts.NoVerify, p.differs
 	return g, nil
 }
 

@@ -27,11 +27,11 @@ func TestGate(t *testing.T) {
 	for n := range 1 << 9 {
 		bit := func(i int) bool { return n>>i&1 == 1 }
 		g := Gate{
-			Listed: bit(0), Learner: bit(1), Answers: bit(2), Mute: bit(3), Well: bit(4), Near: bit(5), VotersWell: bit(6), Verified: bit(7), Differs: bit(8),
+			Listed: bit(0), Learner: bit(1), Answers: bit(2), Stuck: bit(3), Healthy: bit(4), CaughtUp: bit(5), VotersHealthy: bit(6), Verified: bit(7), Differs: bit(8),
 		}
 		got := g.Next()
 		seen[got]++
-		safe := g.Listed && g.Learner && g.Answers && g.Well && g.Near && g.VotersWell && g.Verified && !g.Differs
+		safe := g.Listed && g.Learner && g.Answers && g.Healthy && g.CaughtUp && g.VotersHealthy && g.Verified && !g.Differs
 		if got == PromoteNow && !safe {
 			t.Errorf("promoted: %+v", g)
 		}
@@ -214,7 +214,7 @@ func TestPromoteNudge(t *testing.T) {
 	f := clustertest.New()
 	f.Unreachable[clustertest.LearnerID] = 1 << 20
 	now := time.Duration(0)
-	clock := func() time.Duration { now += muteTime / 2; return now }
+	clock := func() time.Duration { now += stuckTime / 2; return now }
 	if _, err := run(t.Context(), t, f, 30*time.Second, clock); err != nil || f.Touched == 0 {
 		t.Errorf("%v, %d entries", err, f.Touched)
 	}

@@ -34,9 +34,9 @@ func (p *Promotion) verify(ctx context.Context) error {
 	}
 	switch {
 	case err != nil:
-		return unanswered(err)
+		return cannotCompare(err)
 	case own.Revision < theirs.Revision && own.Applied >= theirs.Applied:
-		p.checked, p.differs = true, true
+		p.compared, p.differs = true, true
 		p.why = fmt.Sprintf("it has applied entry %d, as far as %s, and is at revision %d instead of %d", own.Applied, phrase.Member(with.Name, with.ID), own.Revision, theirs.Revision)
 		return nil
 	case own.Revision < theirs.Revision:
@@ -44,7 +44,7 @@ func (p *Promotion) verify(ctx context.Context) error {
 		return nil
 	case etcdconf.Older(theirs.Version, own.Version) || etcdconf.Older(own.Version, theirs.Version):
 		p.opts.Log.Warn("the hashes of the keys are not compared: no voter runs the same minor of etcd as the learner", zap.String("version", own.Version))
-		p.checked = true
+		p.compared = true
 		return nil
 	}
 	peers, err := p.opts.Peers()
@@ -73,7 +73,7 @@ func (p *Promotion) verify(ctx context.Context) error {
 		hashes[h.Hash] = true
 		seen = append(seen, fmt.Sprintf("that of %s is %d", phrase.Member(m.Name, m.ID), h.Hash))
 	}
-	p.checked, p.split = true, len(hashes) > 1
+	p.compared, p.split = true, len(hashes) > 1
 	if p.differs = p.split || !hashes[mine.Hash]; p.differs {
 		p.why = fmt.Sprintf("at revision %d the hash of its keys is %d, %s", theirs.Revision, mine.Hash, strings.Join(seen, ", "))
 	}
@@ -101,7 +101,7 @@ func (p *Promotion) compareAgain(ctx context.Context, with etcdclient.Member) (o
 	return own, theirs.Applied, err
 }
 
-func unanswered(err error) error {
+func cannotCompare(err error) error {
 	return &etcdclient.Error{Reason: etcdclient.Unreachable, What: "compare the keys", Err: err}
 }
 
@@ -111,7 +111,7 @@ func unanswered(err error) error {
 func (p *Promotion) voterToCompare(ctx context.Context) (with etcdclient.Member, theirs etcdclient.Status, same []etcdclient.Member, err error) {
 	own, err := p.ownStatus(ctx)
 	if err != nil {
-		return with, theirs, nil, unanswered(err)
+		return with, theirs, nil, cannotCompare(err)
 	}
 	var unseen error
 	best := -1
@@ -134,11 +134,11 @@ func (p *Promotion) voterToCompare(ctx context.Context) (with etcdclient.Member,
 		}
 	}
 	if best < 0 { // for a moment, no voter answers: that says nothing about the data
-		return with, theirs, nil, unanswered(unseen)
+		return with, theirs, nil, cannotCompare(unseen)
 	}
 	if best >= 2 || unseen == nil {
-		p.unseen = 0
-	} else if p.unseen = cmp.Or(p.unseen, p.opts.Clock()); p.opts.Clock()-p.unseen < voterTime { // the one that does not answer may run the same minor, but its disk may be lost
+		p.voterDownSince = 0
+	} else if p.voterDownSince = cmp.Or(p.voterDownSince, p.opts.Clock()); p.opts.Clock()-p.voterDownSince < voterTime { // the one that does not answer may run the same minor, but its disk may be lost
 		return with, theirs, nil, unseen
 	}
 	if len(same) > 2 { // two followers are enough: while a member computes its hash, it applies nothing

@@ -56,18 +56,18 @@ func Run(ctx context.Context, cfg Options, dry bool) (*seed.Plan, error) {
 }
 
 // check refuses unless all conditions hold now. source is the survivor that has applied most.
-func (cfg *Options) check(ctx context.Context, said func(Condition)) (list etcdclient.List, source string, err error) {
+func (cfg *Options) check(ctx context.Context, report func(Condition)) (list etcdclient.List, source string, err error) {
 	state, err := seed.Inspect(cfg.Spec.DataDir, cfg.Spec.WALDir)
 	if err != nil {
 		return list, "", err
 	}
-	seat := Preconditions{Empty: state.Kind == seed.Empty && state.DiskID == ""}
-	if list, source, err = cfg.Ask(ctx, &seat); err != nil {
+	pre := Preconditions{Empty: state.Kind == seed.Empty && state.DiskID == ""}
+	if list, source, err = cfg.Ask(ctx, &pre); err != nil {
 		return list, "", err
 	}
 	failed := ""
-	for _, c := range seat.Conditions() {
-		said(c)
+	for _, c := range pre.Conditions() {
+		report(c)
 		if !c.OK && failed == "" {
 			failed = c.What + ": " + c.Seen
 		}
@@ -83,13 +83,13 @@ func (cfg *Options) refused(failed string) error {
 }
 
 // Ask asks each survivor, and chooses the one that has applied most.
-func (cfg *Options) Ask(ctx context.Context, seat *Preconditions) (list etcdclient.List, source string, err error) {
+func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclient.List, source string, err error) {
 	var most uint64
-	seat.SameID, seat.Listed, seat.Voter, seat.Never, seat.Peers, seat.Unseen = true, true, true, true, true, true
+	pre.SameID, pre.Listed, pre.Voter, pre.Never, pre.Peers, pre.Unseen = true, true, true, true, true, true
 	answered := make(map[types.ID]bool)
 	var last error
 	for _, endpoint := range cfg.Endpoints {
-		l, s, aerr := cfg.askOne(ctx, endpoint, seat)
+		l, s, aerr := cfg.askOne(ctx, endpoint, pre)
 		if aerr != nil {
 			last = aerr
 			cfg.Log.Info("a member does not answer", zap.String("endpoint", endpoint), zap.Error(aerr))
@@ -99,36 +99,36 @@ func (cfg *Options) Ask(ctx context.Context, seat *Preconditions) (list etcdclie
 			continue
 		}
 		answered[s.MemberID] = true
-		seat.Answer++
-		seat.TooOld = seat.TooOld || !dbcopy.Usable(s.Version)
+		pre.Answer++
+		pre.TooOld = pre.TooOld || !dbcopy.Usable(s.Version)
 		if list.ClusterID != 0 && l.ClusterID != list.ClusterID {
-			seat.SameID = false
+			pre.SameID = false
 		}
 		m, listed := l.ByID(cfg.As)
-		seat.Listed = seat.Listed && listed
-		seat.Voter = seat.Voter && listed && !m.IsLearner
-		seat.Never = seat.Never && listed && !m.Started()
+		pre.Listed = pre.Listed && listed
+		pre.Voter = pre.Voter && listed && !m.IsLearner
+		pre.Never = pre.Never && listed && !m.Started()
 		if source == "" || s.Applied > most {
 			most, source, list = s.Applied, endpoint, l
 		}
 	}
-	if seat.Answer == 0 {
+	if pre.Answer == 0 {
 		return list, "", &exit.Error{Status: exit.Disagree, Reason: "no-survivor", Msg: "no member answers at " + strings.Join(cfg.Endpoints, ",") + ": start those that still have their data; if they run, they were restarted without a quorum, and then etcd answers no client: rescue --rebirth makes a new cluster from their data", Err: last}
 	}
 	for _, m := range list.Voters() {
-		seat.Voters++
+		pre.Voters++
 		if answered[m.ID] && m.ID != cfg.As {
-			seat.Started++
+			pre.Started++
 		}
 	}
-	seat.Suffices = seat.Started >= seat.Voters/2 // and the new one
+	pre.Suffices = pre.Started >= pre.Voters/2 // and the new one
 	return list, source, nil
 }
 
 // askOne asks one survivor. It counts as one without a quorum only if it says so itself, or if
 // it gives no answer in time and afterwards knows no leader. A call that fails for another
 // reason says nothing about the quorum.
-func (cfg *Options) askOne(ctx context.Context, endpoint string, seat *Preconditions) (list etcdclient.List, s etcdclient.Status, err error) {
+func (cfg *Options) askOne(ctx context.Context, endpoint string, pre *Preconditions) (list etcdclient.List, s etcdclient.Status, err error) {
 	link, err := cfg.Connect([]string{endpoint}, nil)
 	if err != nil {
 		return list, s, err
@@ -141,15 +141,15 @@ func (cfg *Options) askOne(ctx context.Context, endpoint string, seat *Precondit
 	if s, err = link.Status(ctx, endpoint); err != nil {
 		return list, s, err
 	}
-	silent := etcdclient.ReasonOf(lerr) == etcdclient.NoQuorum || errors.Is(lerr, context.DeadlineExceeded)
-	seat.Quorum = seat.Quorum || lerr == nil || !silent || s.Leader != 0
+	noQuorum := etcdclient.ReasonOf(lerr) == etcdclient.NoQuorum || errors.Is(lerr, context.DeadlineExceeded)
+	pre.Quorum = pre.Quorum || lerr == nil || !noQuorum || s.Leader != 0
 	peers, perr := link.Peers(ctx, endpoint)
 	if perr != nil {
 		cfg.Log.Warn("it is unknown which members have called", zap.String("endpoint", endpoint), zap.Error(perr))
-		seat.Peers = false
+		pre.Peers = false
 	}
 	if _, seen := peers[cfg.As]; seen {
-		seat.Unseen = false
+		pre.Unseen = false
 	}
 	return list, s, nil
 }
@@ -161,18 +161,18 @@ func (cfg *Options) take(ctx context.Context, spec seed.Spec, plan *seed.Plan, s
 	if err != nil {
 		return nil, err
 	}
-	fed, err := plan.Fed(staged)
+	copied, err := plan.Fed(staged)
 	if err == nil {
 		err = cfg.stillUnused(ctx, staged)
 	}
 	if err == nil {
-		err = fed.Apply(ctx, cfg.Log)
+		err = copied.Apply(ctx, cfg.Log)
 	}
 	if err != nil {
 		_, uerr := seed.Unstage(spec.DataDir, spec.WALDir)
 		return nil, errors.Join(err, uerr)
 	}
-	return fed, nil
+	return copied, nil
 }
 
 // stillUnused refuses if the survivors or the database say that an etcd has run as the member.

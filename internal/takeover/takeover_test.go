@@ -123,8 +123,8 @@ func TestRescueLateStart(t *testing.T) {
 	}
 }
 
-// TestSeatConditions: each single condition that fails is enough to refuse.
-func TestSeatConditions(t *testing.T) {
+// TestPreconditions: each single condition that fails is enough to refuse.
+func TestPreconditions(t *testing.T) {
 	t.Parallel()
 	whole := Preconditions{Empty: true, Answer: 1, SameID: true, Listed: true, Voter: true, Never: true, Peers: true, Unseen: true, Started: 1, Voters: 2, Suffices: true}
 	holds := func(s Preconditions) bool {
@@ -146,7 +146,7 @@ func TestSeatConditions(t *testing.T) {
 		s := whole
 		change(&s)
 		if holds(s) {
-			t.Errorf("%s: the seat is taken", name)
+			t.Errorf("%s: the pre is taken", name)
 		}
 	}
 }
@@ -202,16 +202,16 @@ func TestRescueAsks(t *testing.T) {
 		"that is not to be read": {askedMember{listErr: noQuorum, peersErr: cut}, false, true, false},
 	} {
 		cfg := Options{Log: zap.NewNop(), Connect: func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return &tt.s, nil }, As: 9, Endpoints: []string{"http://a:2379"}}
-		seat := Preconditions{Empty: true}
-		if _, _, err := cfg.Ask(t.Context(), &seat); err != nil {
+		pre := Preconditions{Empty: true}
+		if _, _, err := cfg.Ask(t.Context(), &pre); err != nil {
 			t.Fatal(err)
 		}
-		if seat.Quorum != tt.quorum || seat.Unseen != tt.unseen || seat.Peers != tt.peers {
-			t.Errorf("%s: %+v", name, seat)
+		if pre.Quorum != tt.quorum || pre.Unseen != tt.unseen || pre.Peers != tt.peers {
+			t.Errorf("%s: %+v", name, pre)
 		}
-		holds := !slices.ContainsFunc(seat.Conditions(), func(c Condition) bool { return !c.OK })
+		holds := !slices.ContainsFunc(pre.Conditions(), func(c Condition) bool { return !c.OK })
 		if want := !tt.quorum && tt.unseen && tt.peers; holds != want {
-			t.Errorf("%s: the seat is taken: %v; %+v", name, holds, seat.Conditions())
+			t.Errorf("%s: the pre is taken: %v; %+v", name, holds, pre.Conditions())
 		}
 	}
 }
