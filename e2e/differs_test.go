@@ -73,7 +73,7 @@ func TestDataDiffer(t *testing.T) {
 			joiner.MustRun(etcdinit, c.joinArgs("join", "--feed=off")...)
 			p := joiner.Etcd(version, "--config-file", "run.yaml")
 			r := joiner.Run(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml")
-			wantEnd(t, r, 45, "is not promoted", "the learner was removed", "for analysis")
+			wantEnd(t, r, 45, "is not promoted", "The learner was removed", "for analysis")
 			if now := list(t, all[0]); len(now) != 3 {
 				t.Errorf("members %v, want the three that were there", now)
 			}
@@ -162,7 +162,7 @@ func TestVotersDiffer(t *testing.T) {
 			h.MustRun(etcdinit, c.joinArgs("replace", "--replace-after", "0s")...)
 			h.Etcd(version, "--config-file", "run.yaml")
 			r := h.Run(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml")
-			wantEnd(t, r, 45, "the keys of the voters differ from each other", "nothing was changed")
+			wantEnd(t, r, 45, "the keys of the voters differ from each other", "Nothing was changed")
 			if now := list(t, c.hosts[leader]); len(now) != 3 || slices.IndexFunc(now, func(m listed) bool { return m.IsLearner }) < 0 {
 				t.Errorf("members %+v, want two voters and the learner", now)
 			}

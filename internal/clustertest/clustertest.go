@@ -3,6 +3,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -27,7 +28,8 @@ type Fake struct {
 	Unreachable        map[types.ID]int                 // how often a member does not answer at first
 	Early              map[types.ID][]etcdclient.Status // what it answers before status
 	Hashes             map[types.ID]etcdclient.Hash
-	Hashed             []int64 // the revisions that were hashed
+	Stored             map[types.ID]etcdclient.Hash // what a member returns instead, unless it is asked for its latest hash
+	Hashed             []int64                      // the revisions that were hashed
 	HashErr            error
 	PromoteErrs        []error // the result of each try; later ones succeed
 	ListErrs           []error
@@ -52,10 +54,13 @@ func New() *Fake {
 			{ID: 2, Name: "b", PeerURLs: []string{"http://b:2380"}, ClientURLs: []string{"http://b:2379"}},
 			{ID: LearnerID, Name: "c", PeerURLs: []string{"http://c:2380"}, ClientURLs: []string{"http://c:2379"}, IsLearner: true},
 		}},
-		Statuses: map[types.ID]etcdclient.Status{}, Early: map[types.ID][]etcdclient.Status{}, Unreachable: map[types.ID]int{}, Hashes: map[types.ID]etcdclient.Hash{},
+		Statuses: map[types.ID]etcdclient.Status{}, Early: map[types.ID][]etcdclient.Status{},
+		Unreachable: map[types.ID]int{}, Hashes: map[types.ID]etcdclient.Hash{},
 	}
 	for _, m := range f.Listed.Members {
-		f.Statuses[m.ID] = etcdclient.Status{MemberID: m.ID, Leader: 1, Version: "3.7.3", Term: 4, Committed: 9000, Applied: 9000, Revision: 5001, IsLearner: m.IsLearner}
+		f.Statuses[m.ID] = etcdclient.Status{
+			MemberID: m.ID, Leader: 1, Version: "3.7.3", Term: 4, Committed: 9000, Applied: 9000, Revision: 5001, IsLearner: m.IsLearner,
+		}
 		f.Hashes[m.ID] = etcdclient.Hash{Hash: 7, CompactRevision: -1}
 	}
 	return f
@@ -118,7 +123,7 @@ func (f *Fake) Status(_ context.Context, endpoint string) (etcdclient.Status, er
 // Promote implements etcdclient.Cluster.
 func (f *Fake) Promote(_ context.Context, id types.ID, leader etcdclient.Member) error {
 	if at := f.Statuses[leader.ID]; at.Leader != leader.ID {
-		return &etcdclient.Error{Reason: etcdclient.Other, What: "promote", Err: errors.New("the leader itself must be asked: another one may forget the user")}
+		return &etcdclient.Error{Reason: etcdclient.Other, What: "promote", Err: errors.New("only the leader may be asked")}
 	}
 	if err := next(&f.PromoteErrs); err != nil {
 		return err
@@ -169,7 +174,12 @@ func (f *Fake) Hash(_ context.Context, m etcdclient.Member, revision int64) (etc
 		f.HashErr = nil
 		return etcdclient.Hash{}, err
 	}
-	return f.Hashes[m.ID], nil
+	h := f.Hashes[m.ID]
+	if stored, ok := f.Stored[m.ID]; ok && revision != etcdclient.Latest {
+		h = stored
+	}
+	h.Revision = cmp.Or(revision, f.Statuses[m.ID].Revision)
+	return h, nil
 }
 
 // Snapshot returns the snapshot of a database that has applied entry 1, of term 1.

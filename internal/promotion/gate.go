@@ -6,9 +6,9 @@ package promotion
 type Gate struct {
 	Listed, Learner bool
 	Answers         bool // its etcd answers on its own client port, as the member of this directory
-	Stuck           bool // it has not answered for stuckTime
-	Healthy         bool // it has no alarm, and the leader's term
-	CaughtUp        bool // it has applied what was committed before the check, except for maxLag entries
+	Stuck           bool // it has been unreachable for stuckTime
+	Healthy         bool // it reports no error, and has the leader's term
+	CaughtUp        bool // it has applied what was committed before the check, except for etcdclient.MaxLag entries
 	// VotersHealthy: most voters answer, and none of those has an alarm. A voter that is down may have
 	// lost its disk. It is replaced only when there is no learner, so a learner that waited for it
 	// would wait forever. With one more healthy voter the cluster tolerates as many failures as

@@ -9,7 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -43,6 +44,8 @@ const (
 	// maxNudges is the number of such entries after which the time between them no longer
 	// grows.
 	maxNudges = 4
+	// slowStep is how long the first check may take before it is shown as a wait.
+	slowStep = time.Second
 	// hashTime limits a comparison; 1.25 GB take 0.8 s.
 	hashTime = time.Minute
 )
@@ -70,22 +73,26 @@ type Hasher interface {
 
 // Promotion is one run of a promotion.
 type Promotion struct {
-	opts             Options
-	conn             etcdclient.Connection
-	id               seed.Identity
-	list             etcdclient.List
-	mine             etcdclient.Member
-	leader           etcdclient.Member // at the last look
-	unreachableSince time.Duration     // when it was first found mute; 0: it answers
-	unlistedSince    time.Duration     // when the list first lacked it; 0: it has it
-	nudges           int
-	unanswered       int           // promotions that failed
-	voterDownSince   time.Duration // when a voter that may run the same minor first did not answer
-	alone            bool          // ask only this member's own etcd
-	why              string
-	compared         bool
-	differs          bool
-	split            bool // the voters differ from each other
+	opts   Options
+	conn   etcdclient.Connection
+	id     seed.Identity
+	list   etcdclient.List
+	mine   etcdclient.Member
+	leader etcdclient.Member // at the last check
+	why    reason            // why the last step did not promote
+
+	// These are times since boot, and 0 while the condition does not hold.
+	unreachableSince time.Duration // the learner does not answer
+	unlistedSince    time.Duration // the member list lacks the learner
+	voterDownSince   time.Duration // a voter that may run the learner's minor does not answer
+
+	nudges     int
+	unanswered int    // promotion requests that failed
+	alone      bool   // ask only this member's own etcd
+	compared   bool   // the keys were compared
+	differs    bool   // they differ
+	difference string // the evidence for that
+	split      bool   // the voters differ from each other
 }
 
 // New returns a promotion of the given member that has not checked anything yet. Simulations
@@ -125,30 +132,47 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 	}
 	defer p.conn.Close()
 	pause, start := minPause, time.Now()
-	for {
-		compared := p.compared
-		done, changed, err := p.Step(ctx)
+	for step := p.firstStep; ; step = p.Step {
+		compared, why := p.compared, p.why
+		done, changed, err := step(ctx)
 		if done || err != nil {
 			return changed, p.id, err
 		}
-		if p.compared && !compared {
+		if sleep.Over(ctx) && why.cause != "" {
+			p.why = why // the timeout has interrupted this step, so its failure is not the cause
+		} else if p.compared && !compared {
 			continue // there is nothing to wait for
 		}
 		if !cfg.Wait {
-			return false, p.id, p.notYet("")
+			return false, p.id, p.notYet(nil)
 		}
 		pause = min(2*pause, promotePause)
 		if time.Since(start) < soonTime {
 			pause = min(pause, soonPause)
 		}
-		p.opts.OnWait(progress.Wait{For: "the learner to have all data", Next: pause, Cause: p.why})
+		p.opts.OnWait(progress.Wait{For: "the promotion of this member", Cause: p.why.String()}.Within(ctx, pause))
 		switch err := sleep.For(ctx, pause); {
 		case err != nil && sleep.Expired(ctx):
-			return false, p.id, p.notYet(err.Error() + ": ")
+			return false, p.id, p.notYet(err)
 		case err != nil:
-			return false, p.id, fmt.Errorf("%w while waiting for a promotion: %s", err, p.why)
+			return false, p.id, fmt.Errorf("%w while waiting for a promotion: %s", err, p.why.cause)
 		}
 	}
+}
+
+// firstStep is Step, and shows a wait if that takes long. An unreachable cluster would otherwise
+// leave the command without any output until the first request times out.
+func (p *Promotion) firstStep(ctx context.Context) (done, changed bool, err error) {
+	timer, stop := context.WithCancel(ctx)
+	var showing sync.WaitGroup
+	showing.Go(func() {
+		if sleep.For(timer, slowStep) == nil {
+			p.opts.OnWait(progress.Wait{For: "the cluster to answer", Cause: "the first check is still running"}.Within(ctx, 0))
+		}
+	})
+	defer showing.Wait()
+	defer stop()
+	return p.Step(ctx)
 }
 
 // identify reads which member the directory holds. With Wait, it waits for the start that seeds an
@@ -162,15 +186,16 @@ func (p *Promotion) identify(ctx context.Context) (err error) {
 		p.opts.OnWait(progress.Wait{For: "this node to have a member's data", Next: soonPause, Cause: err.Error()})
 		switch serr := sleep.For(ctx, soonPause); {
 		case serr != nil && sleep.Expired(ctx):
-			return &exit.Error{Status: exit.Disagree, Reason: "not-yet", Msg: serr.Error() + ": " + err.Error()}
+			return &exit.Error{
+				Status: exit.Disagree, Reason: "not-yet", Err: err,
+				Msg:     "nothing to promote: the data directory has no member yet",
+				Details: []string{exit.Detail("gave up", serr.Error())},
+				Hints:   []string{"run etcdinit init or etcdinit exec on this node first"},
+			}
 		case serr != nil:
 			return fmt.Errorf("%w while waiting for a promotion: %s", serr, err.Error())
 		}
 	}
-}
-
-func (p *Promotion) notYet(before string) error {
-	return &exit.Error{Status: exit.Disagree, Reason: "not-yet", Msg: fmt.Sprintf("%smember %s of cluster %s is not promoted yet: %s", before, p.id.MemberID, p.id.ClusterID, p.why)}
 }
 
 // Step checks once and does what the result requires.
@@ -180,19 +205,21 @@ func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
 		return false, false, p.waitIfTemporary(ctx, err)
 	}
 	next := gate.Next()
-	p.opts.Log.Debug("promotion", zap.Any("gate", gate), zap.String("why", p.why))
+	p.opts.Log.Debug("promotion", zap.Any("gate", gate), zap.Stringer("why", p.why))
 	switch next {
 	case PromoteDone:
 		return true, false, nil
 	case PromoteGone:
-		if p.unlistedSince = cmp.Or(p.unlistedSince, p.opts.Clock()); p.opts.Wait && p.opts.Clock()-p.unlistedSince < goneTime { // a list of etcd 3.4 can be old
-			p.why = "the cluster does not list it"
+		p.unlistedSince = cmp.Or(p.unlistedSince, p.opts.Clock())
+		if p.opts.Wait && p.opts.Clock()-p.unlistedSince < goneTime { // a list of etcd 3.4 can be old
+			p.why = reason{cause: "the cluster does not list it"}
 			return false, false, nil
 		}
-		return false, false, &exit.Error{Status: exit.Unsafe, Reason: "removed", Msg: fmt.Sprintf("member %s is not listed by cluster %s (asked at %s): it was removed, and the cluster can no longer use its data", p.id.MemberID, p.id.ClusterID, strings.Join(p.conn.Endpoints, ","))}
+		return false, false, p.removed()
 	case PromoteNudge:
 		p.unreachableSince, p.nudges = 0, p.nudges+1
-		p.opts.Log.Info("the new member does not answer, and the cluster is idle: writing an entry to wake it", zap.String("member_id", p.id.MemberID.String()))
+		p.opts.Log.Info("the new member does not answer, and the cluster is idle: writing an entry to wake it",
+			zap.String("member_id", p.id.MemberID.String()))
 		return false, false, p.waitIfTemporary(ctx, p.conn.Cluster.Touch(ctx))
 	case PromoteVerify:
 		return false, false, p.waitIfTemporary(ctx, p.verify(ctx))
@@ -221,16 +248,19 @@ func (p *Promotion) waitIfTemporary(ctx context.Context, err error) error {
 	}
 	e, known := errors.AsType[*etcdclient.Error](err)
 	switch {
-	case !known:
+	case !known, exit.Refusal(err) != nil:
 		return err
 	case e.Reason == etcdclient.Denied:
 		return etcdclient.AccessDenied(p.conn.Endpoints, err)
 	case !e.Retryable():
-		return &exit.Error{Status: exit.Unsafe, Reason: "cluster-refused", Msg: "the running cluster does not promote this member", Err: err}
+		return &exit.Error{
+			Status: exit.Unsafe, Reason: "cluster-refused", Err: err,
+			Msg: "the cluster refuses to promote this member", Details: p.identity(),
+		}
 	}
-	p.why = err.Error()
+	p.why = requestFailed(e)
 	if e.Reason == etcdclient.Unreachable || e.Reason == etcdclient.NoQuorum {
-		p.alone = !p.alone && len(p.list.Members) == 0 // all members in the record may be gone
+		p.alone = !p.alone && len(p.list.Members) == 0 // all members in the seed metadata may be gone
 		p.conn.Close()
 	}
 	return nil
@@ -245,7 +275,7 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 		return g, err
 	}
 	if p.list.ClusterID != p.id.ClusterID {
-		return g, &exit.Error{Status: exit.Unsafe, Reason: "another-cluster", Msg: fmt.Sprintf("cluster %s answers at %s, and %s is of cluster %s", p.list.ClusterID, strings.Join(p.conn.Endpoints, ","), p.opts.Etcd.DataDir, p.id.ClusterID)}
+		return g, p.anotherCluster()
 	}
 	if p.mine, g.Listed = p.list.ByID(p.id.MemberID); g.Listed {
 		p.unlistedSince = 0
@@ -253,9 +283,9 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 	if g.Learner = p.mine.IsLearner; !g.Listed || !g.Learner {
 		return g, nil
 	}
-	leader, unwell := p.askVoters(ctx)
-	if g.VotersHealthy = unwell == ""; !g.VotersHealthy {
-		p.why = unwell
+	leader, problem := p.askVoters(ctx)
+	if g.VotersHealthy = problem.cause == ""; !g.VotersHealthy {
+		p.why = problem
 	}
 	if leader == nil {
 		return g, nil
@@ -263,49 +293,53 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 	own, err := p.ownStatus(ctx)
 	if err != nil {
 		now := p.opts.Clock()
-		p.why, p.unreachableSince = err.Error(), cmp.Or(p.unreachableSince, now)
+		p.why = reason{cause: "its etcd does not answer", detail: err.Error(), hint: "start etcd on this node, or read its log"}
+		p.unreachableSince = cmp.Or(p.unreachableSince, now)
 		g.Stuck = now-p.unreachableSince >= stuckTime<<min(p.nudges, maxNudges)
 		return g, nil // it is the reason to wait
 	}
 	p.unreachableSince, g.Answers = 0, true
-	switch g.Healthy, g.CaughtUp = len(own.Errors) == 0 && own.Term == leader.Term, own.Applied+etcdclient.MaxLag >= leader.Committed; {
+	g.Healthy, g.CaughtUp = len(own.Errors) == 0 && own.Term == leader.Term, own.Applied+etcdclient.MaxLag >= leader.Committed
+	switch {
+	case len(own.Errors) > 0:
+		p.why = p.unhealthy(p.mine, own)
 	case !g.Healthy:
-		p.why = fmt.Sprintf("it is in term %d of %d, and says: %s", own.Term, leader.Term, strings.Join(own.Errors, ", "))
+		p.why = reason{cause: fmt.Sprintf("it is in term %d of %d", own.Term, leader.Term)}
 	case !g.CaughtUp:
-		p.why = fmt.Sprintf("it has applied entry %d of %d", own.Applied, leader.Committed)
+		p.why = reason{cause: fmt.Sprintf("it has applied entry %d of %d", own.Applied, leader.Committed)}
 	}
 	g.Verified, g.Differs = p.compared || p.opts.NoVerify, p.differs
 	return g, nil
 }
 
-// askVoters returns the leader's status, nil if none is known, and why the voters are not well: an alarm,
-// or too few answers.
-func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, unwell string) {
-	unseen, answered := "", 0
+// askVoters returns the leader's status, or nil if it is unknown. If the voters are not healthy,
+// problem has the reason: an alarm, or too few answers.
+func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, problem reason) {
+	failure, answered := "", 0
 	voters := p.list.Voters()
 	for _, m := range voters {
 		s, err := p.conn.Cluster.StatusOf(ctx, m)
 		if err != nil {
-			unseen = err.Error()
+			failure = err.Error()
 			continue
 		}
 		answered++
 		if s.Leader != 0 && len(s.Errors) > 0 { // an alarm, which every member repeats
-			return nil, m.Name + " says: " + strings.Join(s.Errors, ", ")
+			return nil, p.unhealthy(m, s)
 		}
 		if s.Leader == s.MemberID {
 			leader, p.leader = &s, m
 		}
 	}
 	switch {
-	case leader == nil && unseen != "":
-		return nil, "none of the voters that answer is the leader: " + unseen
+	case leader == nil && failure != "":
+		return nil, reason{cause: "no reachable voter is the leader", detail: failure}
 	case leader == nil:
-		return nil, "the cluster has no leader"
-	case answered <= len(voters)/2:
-		return leader, unseen
+		return nil, reason{cause: "the cluster has no leader"}
+	case answered < etcdclient.Quorum(len(voters)):
+		return leader, reason{cause: fmt.Sprintf("only %d of %d voters are reachable", answered, len(voters)), detail: failure}
 	}
-	return leader, ""
+	return leader, reason{}
 }
 
 // ownStatus asks the etcd of this directory, at its published client URLs and at those that it
@@ -318,10 +352,10 @@ func (p *Promotion) ownStatus(ctx context.Context) (s etcdclient.Status, err err
 			return s, nil
 		}
 		if err == nil {
-			err = fmt.Errorf("at %s answers member %s", u, s.MemberID)
+			err = fmt.Errorf("member %s answers at %s", s.MemberID, u)
 		}
 	}
-	return s, fmt.Errorf("its etcd does not answer yet: %w", err)
+	return s, err
 }
 
 // connect opens a connection to all known client URLs of other members.
@@ -330,7 +364,7 @@ func (p *Promotion) connect() error {
 	if r := p.id.Record; r != nil {
 		for _, m := range r.Members {
 			if m.ID != p.id.MemberID {
-				urls = append(urls, m.ClientURLs...)
+				urls = append(urls, hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs)...)
 			}
 		}
 	}

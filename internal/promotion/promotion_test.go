@@ -2,6 +2,7 @@ package promotion
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -59,7 +60,7 @@ type hasher struct{ *clustertest.Fake }
 func (hasher) Close() {}
 
 // run promotes the learner in a directory that has joined f.
-func run(ctx context.Context, t *testing.T, f *clustertest.Fake, timeout time.Duration, clock func() time.Duration) (bool, error) {
+func run(ctx context.Context, t *testing.T, f *clustertest.Fake, timeout time.Duration, change func(*Options)) (bool, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	joined := seed.Joined{ClusterID: 0xc0ffee, Members: slices.Clone(f.Listed.Members)}
@@ -79,12 +80,16 @@ func run(ctx context.Context, t *testing.T, f *clustertest.Fake, timeout time.Du
 	if err != nil {
 		t.Fatal(err)
 	}
-	changed, _, err := Run(ctx, Options{
-		Etcd: &etcdconf.Config{DataDir: dir, ListenClientURLs: []string{"http://c:2379"}}, Wait: true, Timeout: timeout, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
+	opts := Options{
+		Etcd: &etcdconf.Config{DataDir: dir, ListenClientURLs: []string{"http://c:2379"}},
+		Wait: true, Timeout: timeout, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 		Connect: func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil },
 		Peers:   func() (Hasher, error) { return hasher{f}, nil },
-		Clock:   clock,
-	})
+	}
+	if change != nil {
+		change(&opts)
+	}
+	changed, _, err := Run(ctx, opts)
 	return changed, err
 }
 
@@ -92,6 +97,12 @@ func run(ctx context.Context, t *testing.T, f *clustertest.Fake, timeout time.Du
 func TestPromote(t *testing.T) {
 	passes := func(r etcdclient.Reason) error {
 		return &etcdclient.Error{Reason: r, What: "promote", Err: errors.New(r.String())}
+	}
+	compacted := func(f *clustertest.Fake) {
+		f.Stored = map[types.ID]etcdclient.Hash{1: {Hash: 5, CompactRevision: 12}, 2: {Hash: 5, CompactRevision: 12}}
+		for id := range f.Hashes {
+			f.Hashes[id] = etcdclient.Hash{Hash: 7, CompactRevision: 5001}
+		}
 	}
 	const votersDiffer = "the keys of the voters differ from each other"
 	for _, tt := range []struct {
@@ -112,9 +123,9 @@ func TestPromote(t *testing.T) {
 			f.ListErrs = []error{passes(etcdclient.NoQuorum), passes(etcdclient.Unreachable)}
 		}, 0, ""},
 		{"the peer port is not there yet", func(f *clustertest.Fake) { f.HashErr = passes(etcdclient.Unreachable) }, 0, ""},
-		{"removed", func(f *clustertest.Fake) { f.Listed.Members = f.Listed.Members[:2] }, exit.Unsafe, "is not listed by cluster c0ffee"},
+		{"removed", func(f *clustertest.Fake) { f.Listed.Members = f.Listed.Members[:2] }, exit.Unsafe, "was removed from its cluster"},
 		{"an old list at first", func(f *clustertest.Fake) { f.OldLists = 2 }, 0, ""},
-		{"another cluster answers", func(f *clustertest.Fake) { f.Listed.ClusterID = 9 }, exit.Unsafe, "cluster 9 answers"},
+		{"another cluster answers", func(f *clustertest.Fake) { f.Listed.ClusterID = 9 }, exit.Unsafe, "answered by: cluster 9"},
 		{"no access", func(f *clustertest.Fake) { f.ListErrs = []error{passes(etcdclient.Denied)} }, exit.Config, "ETCDINIT_USER"},
 		{"a voter is down", func(f *clustertest.Fake) { f.Unreachable[2] = 1 << 20 }, exit.Disagree, "no answer"},
 		{"one of three voters is down", func(f *clustertest.Fake) {
@@ -126,10 +137,25 @@ func TestPromote(t *testing.T) {
 				f.Set(id, func(s *etcdclient.Status) { s.Leader = 1 })
 			}
 			f.Unreachable[1] = 1 << 20
-		}, exit.Disagree, "none of the voters that answer is the leader: "},
+		}, exit.Disagree, "no reachable voter is the leader"},
 		{"an alarm", func(f *clustertest.Fake) {
-			f.Set(2, func(s *etcdclient.Status) { s.Errors = []string{"alarm:NOSPACE"} })
-		}, exit.Disagree, "b says: alarm:NOSPACE"},
+			f.Set(2, func(s *etcdclient.Status) {
+				s.Errors, s.Alarms = []string{"memberID:1 alarm:NOSPACE"}, []etcdclient.Alarm{{Kind: etcdclient.NoSpace, Member: 1}}
+			})
+		}, exit.Disagree, "quota-backend-bytes, then run etcdctl alarm disarm"},
+		{"a quiet, compacted cluster", compacted, 0, ""},
+		{"other keys in a quiet, compacted cluster", func(f *clustertest.Fake) {
+			compacted(f)
+			f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 8, CompactRevision: 5001}
+		}, exit.Differs, "at revision 5001 the hash of its keys is 8"},
+		{"latest hashes of different revisions are not compared", func(f *clustertest.Fake) {
+			compacted(f)
+			f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Revision = 5002 })
+			f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 8, CompactRevision: 5001}
+		}, exit.Disagree, "a compaction is under way"},
+		{"the peer certificate is rejected", func(f *clustertest.Fake) {
+			f.HashErr = &etcdclient.Error{Reason: etcdclient.Denied, What: "hash", Err: &tls.CertificateVerificationError{Err: errors.New("x")}}
+		}, exit.Config, "peer-trusted-ca-file"},
 		{"no leader", func(f *clustertest.Fake) {
 			for _, id := range []types.ID{1, 2} {
 				f.Set(id, func(s *etcdclient.Status) { s.Leader = 0 })
@@ -201,7 +227,7 @@ func TestPromote(t *testing.T) {
 				t.Errorf("removed %v", f.Removed)
 			}
 			for _, revision := range f.Hashed {
-				if revision != f.Statuses[2].Revision {
+				if revision != f.Statuses[2].Revision && revision != etcdclient.Latest {
 					t.Errorf("hashed at revision %d, and not at the voter's", revision)
 				}
 			}
@@ -215,7 +241,7 @@ func TestPromoteNudge(t *testing.T) {
 	f.Unreachable[clustertest.LearnerID] = 1 << 20
 	now := time.Duration(0)
 	clock := func() time.Duration { now += stuckTime / 2; return now }
-	if _, err := run(t.Context(), t, f, 30*time.Second, clock); err != nil || f.Touched == 0 {
+	if _, err := run(t.Context(), t, f, 30*time.Second, func(o *Options) { o.Clock = clock }); err != nil || f.Touched == 0 {
 		t.Errorf("%v, %d entries", err, f.Touched)
 	}
 }
@@ -228,5 +254,59 @@ func TestPromoteInterrupted(t *testing.T) {
 	time.AfterFunc(50*time.Millisecond, func() { cancel(errors.New("interrupted")) })
 	if _, err := run(ctx, t, f, 0, nil); err == nil || !strings.Contains(err.Error(), "interrupted while waiting for a promotion") {
 		t.Errorf("%v", err)
+	}
+}
+
+// hanging answers a number of member lists, and then none before its context ends.
+type hanging struct {
+	*clustertest.Fake
+	answers int
+}
+
+func (h *hanging) List(ctx context.Context) (etcdclient.List, error) {
+	if h.answers--; h.answers >= 0 {
+		return h.Fake.List(ctx)
+	}
+	<-ctx.Done()
+	return etcdclient.List{}, &etcdclient.Error{Reason: etcdclient.Unreachable, What: "list", Err: ctx.Err()}
+}
+
+func (h *hanging) connect([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return h, nil }
+
+func TestTimeoutReportsWhyItWaited(t *testing.T) {
+	t.Parallel()
+	f := clustertest.New()
+	f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Applied = 8000 })
+	_, err := run(t.Context(), t, f, 2*time.Second, func(o *Options) { o.Connect = (&hanging{f, 1}).connect })
+	if m := exit.Describe(err); !strings.HasSuffix(m.Msg, "it has applied entry 8000 of 9000") {
+		t.Error(m.Text())
+	}
+}
+
+func TestWaitIsShownDuringFirstRequest(t *testing.T) {
+	t.Parallel()
+	f, shown := clustertest.New(), errors.New("shown")
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	_, err := run(ctx, t, f, 30*time.Second, func(o *Options) {
+		o.Connect, o.OnWait = (&hanging{f, 0}).connect, func(progress.Wait) { cancel(shown) }
+	})
+	if !errors.Is(err, shown) {
+		t.Error(err)
+	}
+}
+
+func TestStoredWildcardURLs(t *testing.T) {
+	f := clustertest.New()
+	f.Listed.Members[0].ClientURLs, f.Listed.Members[2].IsLearner = []string{"http://0.0.0.0:2379"}, false
+	var asked []string
+	_, err := run(t.Context(), t, f, 30*time.Second, func(o *Options) {
+		o.Connect = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+			asked = endpoints
+			return f, nil
+		}
+	})
+	if err != nil || !slices.Equal(asked, []string{"http://a:2379", "http://b:2379"}) {
+		t.Errorf("asked %v: %v", asked, err)
 	}
 }

@@ -3,10 +3,8 @@ package promotion
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"go.uber.org/zap"
 
@@ -37,47 +35,84 @@ func (p *Promotion) verify(ctx context.Context) error {
 		return cannotCompare(err)
 	case own.Revision < theirs.Revision && own.Applied >= theirs.Applied:
 		p.compared, p.differs = true, true
-		p.why = fmt.Sprintf("it has applied entry %d, as far as %s, and is at revision %d instead of %d", own.Applied, phrase.Member(with.Name, with.ID), own.Revision, theirs.Revision)
+		p.difference = fmt.Sprintf("it has applied entry %d, like %s, but is at revision %d instead of %d",
+			own.Applied, phrase.Member(with.Name, with.ID), own.Revision, theirs.Revision)
 		return nil
 	case own.Revision < theirs.Revision:
-		p.why = fmt.Sprintf("it is at revision %d of %d", own.Revision, theirs.Revision)
+		p.why = reason{cause: fmt.Sprintf("it is at revision %d of %d", own.Revision, theirs.Revision)}
 		return nil
 	case etcdconf.Older(theirs.Version, own.Version) || etcdconf.Older(own.Version, theirs.Version):
-		p.opts.Log.Warn("the hashes of the keys are not compared: no voter runs the same minor of etcd as the learner", zap.String("version", own.Version))
+		exit.Message{
+			Msg:     "the learner's keys are not compared, because no reachable voter runs its minor of etcd",
+			Details: []string{exit.Detail("learner", own.Version), exit.Detail(phrase.Member(with.Name, with.ID), theirs.Version)},
+		}.Warn(p.opts.Log, zap.String("version", own.Version))
 		p.compared = true
 		return nil
 	}
+	return p.compareHashes(ctx, same, theirs.Revision)
+}
+
+// compareHashes compares the learner's keys with those of several voters, because its database may
+// be a copy of one voter's, with that voter's faults. The first row that matches applies:
+//
+//	at the given revision, all hashes have one compaction   compare them
+//	the latest hashes have one revision and one compaction  compare them
+//	otherwise                                               wait
+//
+// The first row matches while clients write. The second one is for a quiet cluster that is
+// compacted up to its latest revision. For that revision, older releases of etcd have no hash at
+// all. Newer ones return the hash that they stored while compacting, if they have one. It belongs to
+// the compaction before, and a learner that received a database never has it.
+func (p *Promotion) compareHashes(ctx context.Context, voters []etcdclient.Member, revision int64) error {
 	peers, err := p.opts.Peers()
 	if err != nil {
-		return err
+		return peerFailure(p.mine, err)
 	}
 	defer peers.Close()
 	here := p.mine // its own URL may not lead back to it: NAT without hairpin
-	here.PeerURLs = append(slices.Clone(here.PeerURLs), etcdconf.LocalURLs(p.opts.Etcd.PeerListeners())...)
-	mine, err := peers.Hash(ctx, here, theirs.Revision)
-	if err != nil {
+	here.PeerURLs = slices.Concat(here.PeerURLs, etcdconf.LocalURLs(p.opts.Etcd.PeerListeners()))
+	members := append([]etcdclient.Member{here}, voters...)
+	hashes, err := comparableHashes(ctx, peers, members, revision)
+	if hashes == nil && exit.Refusal(err) == nil {
+		hashes, err = comparableHashes(ctx, peers, members, etcdclient.Latest)
+	}
+	if hashes == nil {
+		p.why = reason{cause: "a compaction is under way"}
 		return err
 	}
-	// The learner's database may be a copy of one voter's, with its faults. So several voters are asked.
-	var seen []string
-	hashes := map[uint32]bool{}
-	for _, m := range same {
-		h, err := peers.Hash(ctx, m, theirs.Revision)
-		switch {
-		case err != nil:
-			return err
-		case h.CompactRevision != mine.CompactRevision:
-			p.why = "a compaction is under way"
-			return nil
+	mine, theirs := hashes[0], hashes[1:]
+	p.compared = true
+	p.split = slices.ContainsFunc(theirs, func(h etcdclient.Hash) bool { return h != theirs[0] })
+	if p.differs = p.split || !slices.Contains(theirs, mine); p.differs {
+		p.difference = fmt.Sprintf("at revision %d the hash of its keys is %d", mine.Revision, mine.Hash)
+		for i, m := range voters {
+			p.difference += fmt.Sprintf(", that of %s is %d", phrase.Member(m.Name, m.ID), theirs[i].Hash)
 		}
-		hashes[h.Hash] = true
-		seen = append(seen, fmt.Sprintf("that of %s is %d", phrase.Member(m.Name, m.ID), h.Hash))
-	}
-	p.compared, p.split = true, len(hashes) > 1
-	if p.differs = p.split || !hashes[mine.Hash]; p.differs {
-		p.why = fmt.Sprintf("at revision %d the hash of its keys is %d, %s", theirs.Revision, mine.Hash, strings.Join(seen, ", "))
 	}
 	return nil
+}
+
+// comparableHashes returns the hash of each member, or nil if they cannot be compared.
+func comparableHashes(ctx context.Context, peers Hasher, members []etcdclient.Member, revision int64) ([]etcdclient.Hash, error) {
+	var hashes []etcdclient.Hash
+	for _, m := range members {
+		h, err := peers.Hash(ctx, m, revision)
+		if err != nil {
+			return nil, peerFailure(m, err)
+		}
+		if hashes = append(hashes, h); h.Revision != hashes[0].Revision || h.CompactRevision != hashes[0].CompactRevision {
+			return nil, nil
+		}
+	}
+	return hashes, nil
+}
+
+// peerFailure ends the promotion if a request to a member's peer port has failed on a certificate.
+func peerFailure(m etcdclient.Member, err error) error {
+	if etcdclient.ReasonOf(err) == etcdclient.Denied {
+		return etcdclient.PeerAccessDenied(m.PeerURLs, err)
+	}
+	return err
 }
 
 // compareAgain reads again which entry belongs to the voter's earlier revision, and what the
@@ -108,7 +143,9 @@ func cannotCompare(err error) error {
 // voterToCompare is a voter whose revision the learner must have, if possible one with its minor of
 // etcd, because minors compute different hashes. A follower is better than the leader. same are
 // the voters with that minor, without the leader if there are two others.
-func (p *Promotion) voterToCompare(ctx context.Context) (with etcdclient.Member, theirs etcdclient.Status, same []etcdclient.Member, err error) {
+func (p *Promotion) voterToCompare(ctx context.Context) (
+	with etcdclient.Member, theirs etcdclient.Status, same []etcdclient.Member, err error,
+) {
 	own, err := p.ownStatus(ctx)
 	if err != nil {
 		return with, theirs, nil, cannotCompare(err)
@@ -138,7 +175,8 @@ func (p *Promotion) voterToCompare(ctx context.Context) (with etcdclient.Member,
 	}
 	if best >= 2 || unseen == nil {
 		p.voterDownSince = 0
-	} else if p.voterDownSince = cmp.Or(p.voterDownSince, p.opts.Clock()); p.opts.Clock()-p.voterDownSince < voterTime { // the one that does not answer may run the same minor, but its disk may be lost
+	} else if p.voterDownSince = cmp.Or(p.voterDownSince, p.opts.Clock()); p.opts.Clock()-p.voterDownSince < voterTime {
+		// The unreachable voter may run the same minor. The wait is limited, because its disk may be lost.
 		return with, theirs, nil, unseen
 	}
 	if len(same) > 2 { // two followers are enough: while a member computes its hash, it applies nothing
@@ -151,18 +189,23 @@ func (p *Promotion) voterToCompare(ctx context.Context) (with etcdclient.Member,
 // voted. Its disk stays as it is. If the voters themselves differ, it may be the learner that is
 // right, and nothing is removed.
 func (p *Promotion) removeDiffering(ctx context.Context) error {
+	e := &exit.Error{Status: exit.Differs, Details: append(p.identity(), exit.Detail("keys", p.difference))}
 	if p.split {
-		return &exit.Error{
-			Status: exit.Differs, Reason: "voters-differ",
-			Msg: fmt.Sprintf("member %s of cluster %s is not promoted: the keys of the voters differ from each other, so one of them has wrong data: %s; nothing was changed; find out whose data are right (etcdctl endpoint hashkv --cluster), and replace the members that differ from it, this one too",
-				p.id.MemberID, p.id.ClusterID, p.why),
+		e.Reason, e.Msg = "voters-differ", "this member is not promoted: the keys of the voters differ from each other"
+		e.Note = "One of the voters has wrong data. Nothing was changed."
+		e.Hints = []string{
+			"find out whose data is right (etcdctl endpoint hashkv --cluster), and replace every member that differs, this one too",
 		}
+		return e
 	}
-	e := &exit.Error{Status: exit.Differs, Reason: "data-differ", Msg: fmt.Sprintf("member %s of cluster %s is not promoted: %s; its data stay in %s for analysis", p.id.MemberID, p.id.ClusterID, p.why, p.opts.Etcd.DataDir)}
-	if err := p.conn.Cluster.Remove(ctx, p.id.MemberID); err != nil {
-		e.Msg += "; the learner is still listed"
-		return errors.Join(e, err)
+	e.Reason, e.Msg = "data-differ", "this member is not promoted: its keys differ from those of the voters"
+	kept := "Its data stays in " + p.opts.Etcd.DataDir + " for analysis."
+	e.Hints = []string{"stop etcd here, move the data directory aside, and start again with --if-running=join"}
+	if e.Err = p.conn.Cluster.Remove(ctx, p.id.MemberID); e.Err != nil {
+		e.Note = "The learner may still be listed, because its removal failed. " + kept
+		e.Hints = []string{"run etcdinit promote again to remove the learner"}
+		return e
 	}
-	e.Msg += "; the learner was removed"
+	e.Note = "The learner was removed. " + kept
 	return e
 }
