@@ -1,6 +1,9 @@
 package app
 
 import (
+	"context"
+	"errors"
+	"os"
 	"strings"
 	"testing"
 
@@ -20,5 +23,21 @@ func TestPromotion(t *testing.T) {
 	}
 	if got, want := strings.Join(promoteArgs(&etcdconf.Config{File: "/etcd.yaml"}), " "), "promote --wait --config-file /etcd.yaml"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
+	}
+}
+
+func TestWhileChildOf(t *testing.T) {
+	ctx, stop := whileChildOf(t.Context(), os.Getpid()) // not the parent
+	<-ctx.Done()
+	stop()
+	if !errors.Is(context.Cause(ctx), errParentGone) {
+		t.Errorf("another parent: %v", context.Cause(ctx))
+	}
+	for _, pid := range []int{os.Getppid(), 0} {
+		ctx, stop = whileChildOf(t.Context(), pid)
+		stop()
+		if errors.Is(context.Cause(ctx), errParentGone) {
+			t.Errorf("PID %d: %v", pid, context.Cause(ctx))
+		}
 	}
 }
