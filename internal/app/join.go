@@ -27,7 +27,8 @@ const skipVerify = "insecure-skip-tls-verify"
 
 // joinConfig reads the settings for a cluster that already runs.
 func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
-	cfg.IfRunning, cfg.ReplaceAfter = decision.IfRunning(cmp.Or(c.String("if-running"), string(decision.Refuse))), c.Duration("replace-after")
+	cfg.IfRunning = decision.IfRunning(cmp.Or(c.String("if-running"), string(decision.Refuse)))
+	cfg.ReplaceAfter = c.Duration("replace-after")
 	cfg.RequireMark, cfg.EtcdVersion = c.String("require-mark"), c.String("etcd-version")
 	var errs []error
 	switch cfg.IfRunning {
@@ -46,7 +47,9 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 		errs = append(errs, fmt.Errorf("--replace-after %s is negative", cfg.ReplaceAfter))
 	}
 	if cfg.IfRunning == decision.Replace && cfg.Timeout > 0 && cfg.Timeout <= cfg.ReplaceAfter {
-		errs = append(errs, fmt.Errorf("--timeout %s ends before --replace-after %s has passed: nothing would ever be replaced (0 = no limit)", cfg.Timeout, cfg.ReplaceAfter))
+		errs = append(errs, usageWithHints(
+			fmt.Sprintf("--timeout %s ends before --replace-after %s has passed", cfg.Timeout, cfg.ReplaceAfter),
+			"raise --timeout or set it to 0 (no limit); otherwise no member is ever replaced"))
 	}
 	if cfg.RequireMark != "" && filepath.Base(cfg.RequireMark) != cfg.RequireMark {
 		errs = append(errs, fmt.Errorf("--require-mark %q must be the name of a file, without a path", cfg.RequireMark))
@@ -63,7 +66,7 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 	return nil
 }
 
-// access says how to reach the client ports of a running cluster: by the command's own flags,
+// access returns how to reach the client ports of a running cluster: by the command's own flags,
 // if it has them, then by ETCDINIT_*, then by etcdctl's ETCDCTL_*, then by etcd's own client
 // TLS section.
 func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
@@ -77,17 +80,19 @@ func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, 
 		access.CertFile, access.KeyFile = cert, key
 	}
 	if (access.CertFile == "") != (access.KeyFile == "") {
-		return access, errors.New("ETCDINIT_CERT and ETCDINIT_KEY (or ETCDCTL_CERT and ETCDCTL_KEY) belong together")
+		return access, usageWithHints("only one of the client certificate and its key is set",
+			"set both ETCDINIT_CERT and ETCDINIT_KEY (or ETCDCTL_CERT and ETCDCTL_KEY)")
 	}
 	unchecked, err := strconv.ParseBool(cmp.Or(given(skipVerify), "false"))
 	if err != nil {
-		return access, fmt.Errorf("ETCDINIT_INSECURE_SKIP_TLS_VERIFY or ETCDCTL_INSECURE_SKIP_TLS_VERIFY is %q: it must be true or false", given(skipVerify))
+		return access, usageWithHints(fmt.Sprintf("%s is %q, but must be true or false", skipVerify, given(skipVerify)),
+			"correct ETCDINIT_INSECURE_SKIP_TLS_VERIFY or ETCDCTL_INSECURE_SKIP_TLS_VERIFY")
 	}
 	access.Insecure = access.Insecure || unchecked
 	if access.User != "" && access.Password == "" {
 		var found bool
 		if access.User, access.Password, found = strings.Cut(access.User, ":"); !found {
-			return access, fmt.Errorf("user %q has no password: write NAME:PASSWORD, or set ETCDINIT_PASSWORD", access.User)
+			return access, usageWithHints(fmt.Sprintf("user %q has no password", access.User), "write NAME:PASSWORD, or set ETCDINIT_PASSWORD")
 		}
 	}
 	return access, nil

@@ -18,6 +18,7 @@ import (
 )
 
 func (a *app) rescueCommand() *cli.Command {
+	const survivors = "client `URL`s of the members that still run (default: those of the discovered peers)"
 	return &cli.Command{
 		Name:  "rescue",
 		Usage: "restore a cluster that lost its quorum: after a wrong member add, or with most disks gone",
@@ -29,6 +30,8 @@ data of a member that still runs. Then start etcd there as usual.
 This is safe only if no etcd has ever run as that member. All conditions are
 checked and printed first; --dry-run stops there. It takes as long as it needs:
 --timeout limits only discovery, because members without a quorum answer slowly.
+With authentication it needs a client certificate of the user root, because etcd
+accepts no password without a quorum.
 
    etcdctl member list                       # the ID of the member that never started
    etcdinit rescue --as-member 8211f1d0f64f3269 --endpoints http://etcd-1.example.org:2379 \
@@ -38,21 +41,31 @@ checked and printed first; --dry-run stops there. It takes as long as it needs:
 than any snapshot. Stop etcd everywhere, and run this on all nodes at once. The
 members compare their data; a real etcd applies the newest log to its
 end, on a copy; all members of the new cluster start with the result.
-Old data are moved aside only when the new cluster is bound to all disks.
+Old data is moved aside only after all nodes have committed to the new cluster.
 
    etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 --dry-run
    etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 --old-cluster ID --at-least TERM/ENTRY
 
 Exit statuses: 0 done; 34 a member does not answer; 42 a condition does not hold, or
-an etcd runs; 43 the data are another cluster's; 44 they cannot be read.`,
-		Flags: slices.Concat(etcdFlags(), discoveryFlags(), accessFlags("client `URL`s of the members that still run (default: those of the records)"), []cli.Flag{
+an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
+		Flags: slices.Concat(etcdFlags(), discoveryFlags(), accessFlags(survivors), []cli.Flag{
 			&cli.StringFlag{Name: "as-member", Usage: "take the place of the member with this `ID`"},
 			&cli.BoolFlag{Name: "rebirth", Usage: "make a new cluster from the newest data that are left; run it on all nodes"},
 			&cli.StringFlag{Name: "old-cluster", Usage: "with --rebirth: the `ID` of the lost cluster, as printed by --dry-run"},
-			&cli.StringFlag{Name: "at-least", Usage: "with --rebirth: refuse data that end before `TERM/ENTRY` (--dry-run prints it), because a newer disk is missing now"},
+			&cli.StringFlag{
+				Name:  "at-least",
+				Usage: "with --rebirth: refuse data that end before `TERM/ENTRY` (--dry-run prints it), because a newer disk is missing now",
+			},
 			&cli.StringFlag{Name: "etcd", Value: "etcd", Usage: "with --rebirth: `PATH` of the etcd that opens a copy of the newest data"},
-			&cli.Uint64Flag{Name: "bump-revision", Value: 1_000_000_000, Usage: "with --rebirth: add `N` to the revision and mark everything before it as compacted, so that clients notice; 0 = off"},
-			&cli.StringFlag{Name: "require-mark", Usage: "with --rebirth: wait unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the directory or above it, so that an unmounted volume is not taken for a lost disk", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}},
+			&cli.Uint64Flag{
+				Name: "bump-revision", Value: 1_000_000_000,
+				Usage: "with --rebirth: add `N` to the revision and mark everything before it as compacted, so that clients notice; 0 = off",
+			},
+			&cli.StringFlag{
+				Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"},
+				Usage: "with --rebirth: wait unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the " +
+					"directory or above it, so that an unmounted volume is not taken for a lost disk",
+			},
 			ownerFlag(),
 			&cli.BoolFlag{Name: "dry-run", Usage: "only check and print the conditions"},
 			outputFlag(),
@@ -67,7 +80,7 @@ func (a *app) runRescue(c *cli.Context) error {
 	}
 	id, err := types.IDFromString(c.String("as-member"))
 	if err != nil || id == 0 {
-		return usage(errors.New("rescue needs --rebirth, or --as-member ID as etcdctl member list shows it"))
+		return usageWithHints("rescue needs --rebirth, or --as-member with a member ID", "etcdctl member list shows the IDs")
 	}
 	etcd, err := a.etcdConfig(c, nil)
 	cfg := agent.Config{Node: agent.Node{Etcd: etcd}}
@@ -80,6 +93,16 @@ func (a *app) runRescue(c *cli.Context) error {
 	access, err := a.access(c, cfg.Etcd)
 	if err = errors.Join(err, readOwner(c, &cfg)); err != nil {
 		return usage(err)
+	}
+	if access.User != "" && access.Password != "" {
+		return takeover.PasswordRefusal()
+	}
+	if etcd.EnableV2() {
+		exit.Message{
+			Msg:   "v2 keys will be lost on this member",
+			Note:  "enable-v2 is set. A rescue copies only the database, and etcd keeps v2 keys outside of it.",
+			Hints: []string{"once the cluster has a quorum, remove this member and join it again, so that the leader sends the v2 keys"},
+		}.Warn(a.log)
 	}
 	r := takeover.Options{
 		Spec: seed.Spec{DataDir: etcd.DataDir, WALDir: etcd.WALDir, Token: etcd.Token(), Owner: cfg.Owner},
@@ -123,7 +146,8 @@ func (a *app) runRescue(c *cli.Context) error {
 	if c.Bool("dry-run") {
 		what = "would seed"
 	}
-	if _, err := fmt.Fprintf(a.Out, "%s %s as member %s of cluster %s, at %v\n", what, plan.DataDir, plan.MemberID, plan.ClusterID, r.PeerURLs); err != nil {
+	_, err = fmt.Fprintf(a.Out, "%s %s as member %s of cluster %s, at %v\n", what, plan.DataDir, plan.MemberID, plan.ClusterID, r.PeerURLs)
+	if err != nil {
 		return unprinted(err)
 	}
 	if !c.Bool("dry-run") {
@@ -141,7 +165,8 @@ func identifyNode(ctx context.Context, node agent.Node, r *takeover.Options) err
 		if r.Name == "" || len(r.PeerURLs) == 0 {
 			return &exit.Error{
 				Status: exit.Config, Reason: "rescue",
-				Msg: "give --discovery, or this member's name and initial-advertise-peer-urls in etcd's configuration",
+				Msg:   "this member's name and peer URLs are unknown",
+				Hints: []string{"set --discovery, or set name and initial-advertise-peer-urls in etcd's configuration"},
 			}
 		}
 		return nil

@@ -7,7 +7,6 @@ package takeover
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -47,7 +46,8 @@ func Run(ctx context.Context, cfg Options, dry bool) (*seed.Plan, error) {
 		return nil, err
 	}
 	spec := cfg.Spec
-	joined := seed.Joined{ClusterID: list.ClusterID, Members: list.Members, Self: seed.Member{ID: cfg.As, Name: cfg.Name, PeerURLs: cfg.PeerURLs}}
+	self := seed.Member{ID: cfg.As, Name: cfg.Name, PeerURLs: cfg.PeerURLs}
+	joined := seed.Joined{ClusterID: list.ClusterID, Members: list.Members, Self: self}
 	plan, err := seed.NewRescue(spec, joined)
 	if err != nil || dry {
 		return plan, err
@@ -65,21 +65,58 @@ func (cfg *Options) check(ctx context.Context, report func(Condition)) (list etc
 	if list, source, err = cfg.Ask(ctx, &pre); err != nil {
 		return list, "", err
 	}
-	failed := ""
+	failed := Condition{OK: true}
 	for _, c := range pre.Conditions() {
 		report(c)
-		if !c.OK && failed == "" {
-			failed = c.What + ": " + c.Seen
+		if !c.OK && failed.OK {
+			failed = c
 		}
 	}
-	if failed != "" {
+	if !failed.OK {
 		return list, "", cfg.refused(failed)
 	}
 	return list, source, nil
 }
 
-func (cfg *Options) refused(failed string) error {
-	return &exit.Error{Status: exit.Unsafe, Reason: "no-rescue", Msg: fmt.Sprintf("not taking the place of member %s in %s: this condition is not met: %s; nothing was changed", cfg.As, cfg.Spec.DataDir, failed)}
+func (cfg *Options) refused(failed Condition) error {
+	return &exit.Error{
+		Status: exit.Unsafe, Reason: "no-rescue", Msg: "not taking over member " + cfg.As.String() + ": " + failed.cause,
+		Details: []string{
+			exit.Detail("required", failed.What), exit.Detail("seen", failed.Seen), exit.Detail("data directory", cfg.Spec.DataDir),
+		},
+		Note: "Nothing was changed.",
+	}
+}
+
+const useCertificate = "with authentication, set ETCDINIT_CERT and ETCDINIT_KEY to a client certificate of the user root"
+
+// PasswordRefusal is the error for a takeover with a password. A login needs a quorum, even if
+// authentication is off, and a takeover is only for a cluster without one.
+func PasswordRefusal() error {
+	return &exit.Error{
+		Status: exit.Config, Reason: "access", Msg: "rescue --as-member cannot use a password, because etcd accepts none without a quorum",
+		Note:  "Nothing was changed.",
+		Hints: []string{"remove --user, ETCDINIT_USER and ETCDCTL_USER", useCertificate, "without such a certificate, use rescue --rebirth"},
+	}
+}
+
+// noSurvivor is the error if every request has failed. failure is the most telling of their errors.
+func (cfg *Options) noSurvivor(failure error) error {
+	if etcdclient.ReasonOf(failure) == etcdclient.Denied {
+		e := etcdclient.AccessDenied(cfg.Endpoints, failure)
+		if etcdclient.NeedsUser(failure) { // the usual advice is a password
+			e.Hints = []string{useCertificate, "without such a certificate, use rescue --rebirth"}
+		}
+		return e
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: "no-survivor", Msg: "cannot ask any member of the cluster", Err: failure,
+		Details: []string{exit.Detail("asked at", strings.Join(cfg.Endpoints, ", "))},
+		Hints: []string{
+			"start the members that still have their data",
+			"an etcd that was restarted without a quorum serves no clients; in that case use rescue --rebirth",
+		},
+	}
 }
 
 // Ask asks each survivor, and chooses the one that has applied most.
@@ -91,8 +128,10 @@ func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclien
 	for _, endpoint := range cfg.Endpoints {
 		l, s, aerr := cfg.askOne(ctx, endpoint, pre)
 		if aerr != nil {
-			last = aerr
-			cfg.Log.Info("a member does not answer", zap.String("endpoint", endpoint), zap.Error(aerr))
+			if etcdclient.ReasonOf(last) != etcdclient.Denied {
+				last = aerr
+			}
+			cfg.Log.Info("cannot ask a member", zap.String("endpoint", endpoint), zap.Error(aerr))
 			continue
 		}
 		if answered[s.MemberID] {
@@ -113,7 +152,7 @@ func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclien
 		}
 	}
 	if pre.Answer == 0 {
-		return list, "", &exit.Error{Status: exit.Disagree, Reason: "no-survivor", Msg: "no member answers at " + strings.Join(cfg.Endpoints, ",") + ": start those that still have their data; if they run, they were restarted without a quorum, and then etcd answers no client: rescue --rebirth makes a new cluster from their data", Err: last}
+		return list, "", cfg.noSurvivor(last)
 	}
 	for _, m := range list.Voters() {
 		pre.Voters++
@@ -121,12 +160,12 @@ func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclien
 			pre.Started++
 		}
 	}
-	pre.Suffices = pre.Started >= pre.Voters/2 // and the new one
+	pre.Suffices = pre.Started+1 >= etcdclient.Quorum(pre.Voters)
 	return list, source, nil
 }
 
-// askOne asks one survivor. It counts as one without a quorum only if it says so itself, or if
-// it gives no answer in time and afterwards knows no leader. A call that fails for another
+// askOne asks one survivor. It counts as one without a quorum only if it reports that itself, or if
+// it gives no answer in time and afterwards knows no leader. A request that fails for another
 // reason says nothing about the quorum.
 func (cfg *Options) askOne(ctx context.Context, endpoint string, pre *Preconditions) (list etcdclient.List, s etcdclient.Status, err error) {
 	link, err := cfg.Connect([]string{endpoint}, nil)
@@ -143,9 +182,12 @@ func (cfg *Options) askOne(ctx context.Context, endpoint string, pre *Preconditi
 	}
 	noQuorum := etcdclient.ReasonOf(lerr) == etcdclient.NoQuorum || errors.Is(lerr, context.DeadlineExceeded)
 	pre.Quorum = pre.Quorum || lerr == nil || !noQuorum || s.Leader != 0
+	if lerr != nil && !noQuorum && s.Leader == 0 {
+		pre.QuorumErr = lerr
+	}
 	peers, perr := link.Peers(ctx, endpoint)
 	if perr != nil {
-		cfg.Log.Warn("it is unknown which members have called", zap.String("endpoint", endpoint), zap.Error(perr))
+		cfg.Log.Warn("cannot read from a member's metrics which peers have connected to it", zap.String("endpoint", endpoint), zap.Error(perr))
 		pre.Peers = false
 	}
 	if _, seen := peers[cfg.As]; seen {
@@ -175,10 +217,12 @@ func (cfg *Options) take(ctx context.Context, spec seed.Spec, plan *seed.Plan, s
 	return copied, nil
 }
 
-// stillUnused refuses if the survivors or the database say that an etcd has run as the member.
+// stillUnused refuses if the survivors or the database show that an etcd has run as the member.
 func (cfg *Options) stillUnused(ctx context.Context, staged *seed.Staged) error {
 	if m, _ := (etcdclient.List{Members: staged.Members}).ByID(cfg.As); m.Started() {
-		return cfg.refused("it has never run: it published itself while the database was read, so its disk exists somewhere")
+		return cfg.refused(Condition{
+			What: "it has never run", Seen: "it published itself while the database was read, so its disk exists somewhere", cause: hasRun,
+		})
 	}
 	_, _, err := cfg.check(ctx, func(Condition) {})
 	return err

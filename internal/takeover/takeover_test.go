@@ -215,3 +215,21 @@ func TestRescueAsks(t *testing.T) {
 		}
 	}
 }
+
+// TestSurvivorDenies: a member that rejects this node's credentials runs, and a password is no remedy.
+func TestSurvivorDenies(t *testing.T) {
+	t.Parallel()
+	cfg := Options{Log: zap.NewNop(), As: 2, Endpoints: []string{"http://m1:2379", "http://m2:2379"}}
+	cfg.Connect = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+		reason := etcdclient.Unreachable
+		if endpoints[0] == cfg.Endpoints[0] {
+			reason = etcdclient.Denied
+		}
+		return nil, &etcdclient.Error{Reason: reason, What: "list", Err: errors.New(reason.String())}
+	}
+	_, _, err := cfg.Ask(t.Context(), &Preconditions{})
+	clustertest.WantRefusal(t, err, exit.Config, "access", "client certificate of the user root")
+	if strings.Contains(err.Error(), "PASSWORD") {
+		t.Error(err)
+	}
+}
