@@ -9,6 +9,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/phrase"
 )
 
+// rejoin is the hint for a member that its cluster no longer lists.
+const rejoin = "stop etcd here, move the data directory aside, and start again with --if-running=join"
+
 // reason is why a learner is not promoted.
 type reason struct {
 	cause  string // a few words, in which "it" is the learner
@@ -87,7 +90,7 @@ func (p *Promotion) removed() error {
 		Status: exit.Unsafe, Reason: "removed", Msg: "this member was removed from its cluster",
 		Details: slices.Concat(p.identity(), []string{p.askedAt(), exit.Detail("data directory", p.opts.Etcd.DataDir)}),
 		Note:    "The cluster can no longer use this member's data.",
-		Hints:   []string{"stop etcd here, and start it again through etcdinit with --if-running=join"},
+		Hints:   []string{rejoin},
 	}
 }
 

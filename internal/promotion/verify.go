@@ -200,7 +200,7 @@ func (p *Promotion) removeDiffering(ctx context.Context) error {
 	}
 	e.Reason, e.Msg = "data-differ", "this member is not promoted: its keys differ from those of the voters"
 	kept := "Its data stays in " + p.opts.Etcd.DataDir + " for analysis."
-	e.Hints = []string{"stop etcd here, move the data directory aside, and start again with --if-running=join"}
+	e.Hints = []string{rejoin}
 	if e.Err = p.conn.Cluster.Remove(ctx, p.id.MemberID); e.Err != nil {
 		e.Note = "The learner may still be listed, because its removal failed. " + kept
 		e.Hints = []string{"run etcdinit promote again to remove the learner"}
