@@ -110,7 +110,7 @@ func (c *cluster) roll(procs []*lab.Proc, version string) {
 	c.t.Helper()
 	for i, h := range c.hosts {
 		procs[i].Stop()
-		h.MustRun(etcdinit, c.initArgs()...)
+		h.MustRun(etcdinit, c.initArgs("--etcd-version", version)...)
 		procs[i] = h.Etcd(version, "--config-file", "run.yaml")
 		c.Healthy(c.hosts...)
 	}

@@ -67,3 +67,9 @@ groups:
     annotations:
       summary: "{{ $labels.instance }}: etcdinit exits with {{ $value }} ({{ $labels.reason }})"
       description: "A human must act: journalctl -u etcd -u etcdinit has the commands."
+  - alert: EtcdinitCertificateExpires
+    expr: etcdinit_certificate_expiry_time_seconds - time() < 14 * 24 * 3600
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }}: {{ $labels.file }} has expired or expires within 14 days"
+      description: "Renew it. The metric shows the file as it was at etcd's last start."

@@ -146,3 +146,16 @@ tests:
       exp_annotations:
         summary: "b: etcdinit has been waiting for more than 10 minutes"
         description: "journalctl -u etcd -u etcdinit says for which member."
+- name: certificates with 13 and with 15 days left
+  interval: 1m
+  input_series:
+  - {series: 'etcdinit_certificate_expiry_time_seconds{instance="a",file="peer.crt"}', values: 1123200x5}
+  - {series: 'etcdinit_certificate_expiry_time_seconds{instance="a",file="ca.crt"}', values: 1296000x5}
+  alert_rule_test:
+  - alertname: EtcdinitCertificateExpires
+    eval_time: 2m
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a, file: peer.crt}
+      exp_annotations:
+        summary: "a: peer.crt has expired or expires within 14 days"
+        description: "Renew it. The metric shows the file as it was at etcd's last start."

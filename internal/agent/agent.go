@@ -41,6 +41,7 @@ type agent struct {
 
 	state    *seed.State                // the directory when it was last examined
 	examined atomic.Pointer[seed.State] // state; also read where peers are answered
+	verified *seed.State                // the last state that checkDisk has seen
 	disk     decision.Disk              // what state means
 	released bool                       // this run has removed the mark
 	seeded   bool                       // this run has written the seed
@@ -139,6 +140,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a := newAgent(cfg)
 	a.dry = dry
 	a.warnOfConfig()
+	a.warnOfExpiry()
 	a.unlimited = ctx
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended

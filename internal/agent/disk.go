@@ -97,6 +97,7 @@ func (a *agent) explainFailedWrite(err error) error {
 type dataDisk struct {
 	unchanged func(*seed.State) bool
 	inspect   func(dataDir, walDir string) (*seed.State, error)
+	verify    func(*seed.State) (*seed.State, error)
 	prepare   func(seed.Spec, *zap.Logger) error
 	apply     func(*seed.Plan, context.Context, *zap.Logger) error
 	note      func(seed.Spec, seed.Removal, *zap.Logger) error
@@ -107,8 +108,8 @@ type dataDisk struct {
 
 func thisDisk() *dataDisk {
 	return &dataDisk{
-		unchanged: sameFingerprint, inspect: seed.Inspect, prepare: seed.Prepare, apply: (*seed.Plan).Apply, note: seed.NoteRemoval,
-		release: seed.Release, unrelease: seed.Unrelease, withdraw: seed.Withdraw,
+		unchanged: sameFingerprint, inspect: seed.Inspect, verify: verifyLog, prepare: seed.Prepare, apply: (*seed.Plan).Apply,
+		note: seed.NoteRemoval, release: seed.Release, unrelease: seed.Unrelease, withdraw: seed.Withdraw,
 	}
 }
 

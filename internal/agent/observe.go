@@ -22,6 +22,9 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.inspectDisk(); err != nil {
 		return err
 	}
+	if err := a.checkDisk(ctx); err != nil {
+		return err
+	}
 	if err := a.takeLookup(); err != nil {
 		return err
 	}

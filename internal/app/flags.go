@@ -84,7 +84,7 @@ func seedFlags() []cli.Flag {
 		&cli.StringFlag{Name: "feed", Value: feedAuto, Usage: "`auto`: a joining node copies the database from a follower, which spares the leader; off: the leader sends everything", EnvVars: []string{"ETCDINIT_FEED"}, Category: groupSafe},
 		&cli.StringFlag{Name: "require-mark", Usage: "write nothing unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the directory or above it, so that an unmounted volume is not taken for a lost disk", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Category: groupSafe},
 		restartCheckFlag(),
-		&cli.StringFlag{Name: "etcd-version", Usage: "`VERSION` of the etcd that will run here; a node does not join a cluster whose data it cannot read (exec asks etcd itself)", EnvVars: []string{"ETCDINIT_ETCD_VERSION"}, Category: groupSafe},
+		etcdVersionFlag(),
 		&cli.StringFlag{Name: "restore-snapshot", Usage: "start the new cluster with the content of a snapshot: a `FILE` or an http(s) URL, the same on every node", EnvVars: []string{"ETCDINIT_RESTORE_SNAPSHOT"}, Category: groupBack},
 		&cli.Uint64Flag{Name: "restore-bump-revision", Value: 1_000_000_000, Usage: "add `N` to the snapshot's revision and mark everything before it as compacted, so that clients notice the restore; 0 = off", EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack},
 		&cli.StringFlag{Name: "restore-sha256", Usage: "accept only a snapshot file with this `SHA256` (as printed by sha256sum)", EnvVars: []string{"ETCDINIT_RESTORE_SHA256"}, Category: groupBack},
@@ -139,6 +139,7 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 	if err != nil {
 		return agent.Config{}, err
 	}
+	a.metrics.certificates = etcd.Certificates
 	cfg := agent.Config{
 		Node: agent.Node{
 			Etcd: etcd, Timeout: c.Duration("timeout"), Log: a.log, OnWait: a.progress.Show,

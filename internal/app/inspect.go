@@ -62,6 +62,7 @@ discovery source, it checks only the directory itself.
    etcdinit verify --data-dir /var/lib/etcd --deep`,
 		Flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{
 			&cli.BoolFlag{Name: "deep", Usage: "read every WAL record and every database page"},
+			etcdVersionFlag(),
 			outputFlag(),
 		}),
 		Action: a.runVerify,
@@ -75,6 +76,10 @@ func (a *app) runVerify(c *cli.Context) error {
 	}
 	state, err := seed.Verify(etcd.DataDir, etcd.WALDir, c.Bool("deep"))
 	if err != nil {
+		return err
+	}
+	local := agent.Config{Node: agent.Node{Etcd: etcd, Log: a.log}, EtcdVersion: c.String("etcd-version")}
+	if err = agent.CheckLocal(c.Context, local, state); err != nil {
 		return err
 	}
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/atomicfile"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -19,6 +20,8 @@ type metrics struct {
 	path   string // "": no metrics
 	start  time.Time
 	result *agent.Result // of a run that succeeded
+	// certificates is nil until the configuration has been read.
+	certificates func() []etcdconf.Certificate
 }
 
 // startMetrics records that a run has started.
@@ -46,6 +49,9 @@ func (a *app) writeMetrics(o *outcome) {
 func (m metrics) encode(v versions, o *outcome) []byte {
 	var buf bytes.Buffer
 	gauge := func(name, help string, lines ...string) {
+		if len(lines) == 0 {
+			return
+		}
 		fmt.Fprintf(&buf, "# HELP etcdinit_%[1]s %[2]s\n# TYPE etcdinit_%[1]s gauge\n", name, help)
 		for _, line := range lines {
 			fmt.Fprintf(&buf, "etcdinit_%s%s\n", name, line)
@@ -65,6 +71,13 @@ func (m metrics) encode(v versions, o *outcome) []byte {
 	gauge("end_time_seconds", "When the last run ended, in Unix time.", " "+seconds(time.Now()))
 	gauge("exit_status", "The exit status of the last run: 0 done, 30 to 34 retry, 20 and 40 to 45 a human must act.",
 		fmt.Sprintf("{reason=%s} %d", label(o.Reason), o.Status))
+	if m.certificates != nil {
+		var ends []string
+		for _, c := range m.certificates() {
+			ends = append(ends, fmt.Sprintf("{file=%s} %d", label(c.File), c.NotAfter.Unix()))
+		}
+		gauge("certificate_expiry_time_seconds", "When each certificate that the last run read expires, in Unix time.", ends...)
+	}
 	if r := o.Result; r != nil {
 		gauge("member", "What the last run did with the data directory, and its member.",
 			fmt.Sprintf("{action=%s,name=%s,member_id=%s,cluster_id=%s} 1", label(string(r.Action)), label(r.Name), label(r.MemberID), label(r.ClusterID)))

@@ -24,3 +24,10 @@ func readRestartCheck(c *cli.Context) (decision.RestartCheck, error) {
 		return "", usage(fmt.Errorf("--restart-check %q is not all, local or off", check))
 	}
 }
+
+func etcdVersionFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: "etcd-version", EnvVars: []string{"ETCDINIT_ETCD_VERSION"}, Category: groupSafe,
+		Usage: "`VERSION` of the etcd that will run here, to refuse data that it cannot use (exec asks etcd itself)",
+	}
+}

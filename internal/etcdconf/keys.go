@@ -57,7 +57,10 @@ func (k key) isPath() bool {
 }
 
 // The minors of etcd in the table.
-const oldestMinor, newestMinor = 4, 7
+const (
+	oldestMinor = 4
+	NewestMinor = 7
+)
 
 // keyTable has every setting of etcd 3.4 to 3.7, one per line: the flag, or "!" and the path in
 // the file if there is no flag; the kind, or the allowed texts; the minors that have the flag, and

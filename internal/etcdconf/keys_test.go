@@ -40,7 +40,7 @@ func TestTypesAsEmbedReadsThem(t *testing.T) {
 	t.Chdir(t.TempDir()) // etcd's parser opens log-outputs
 	const path = "etcd.yaml"
 	for name, k := range allKeys() {
-		if k.until != newestMinor || k.kind == anything || name == "log-level" {
+		if k.until != NewestMinor || k.kind == anything || name == "log-level" {
 			continue
 		}
 		for _, value := range wrongTypes() {
@@ -66,18 +66,18 @@ func TestTypesAsEmbedReadsThem(t *testing.T) {
 func TestTableIsWhole(t *testing.T) {
 	known := map[string]bool{}
 	for _, k := range allKeys() {
-		if k.since > 0 && k.until == newestMinor {
+		if k.since > 0 && k.until == NewestMinor {
 			known[k.yamlPath()] = true
 		}
 	}
 	for _, path := range embedKeys() {
 		if !known[path] {
-			t.Errorf("%s is etcd's, and not in the table as one of 3.%d", path, newestMinor)
+			t.Errorf("%s is etcd's, and not in the table as one of 3.%d", path, NewestMinor)
 		}
 		delete(known, path)
 	}
 	for path := range known {
-		t.Errorf("%s is in the table as one of 3.%d, and not etcd's", path, newestMinor)
+		t.Errorf("%s is in the table as one of 3.%d, and not etcd's", path, NewestMinor)
 	}
 }
 

@@ -78,7 +78,7 @@ func (v *versionCheck) newerThanTable() bool {
 // checkFlags refuses a flag on which etcd would exit. Variables do not matter here, because etcd
 // ignores unknown ones.
 func (v *versionCheck) checkFlags(command []string) error {
-	if v.minor < oldestMinor || v.minor > newestMinor {
+	if v.minor < oldestMinor || v.minor > NewestMinor {
 		return nil
 	}
 	all, err := arguments(command)
@@ -169,6 +169,11 @@ func (c *Config) enabled(flag string) bool {
 // EnableV2 reports whether the configuration sets enable-v2 to true. Only 3.4 and 3.5 have it.
 func (c *Config) EnableV2() bool { return c.enabled("enable-v2") }
 
+// NextClusterVersionCompatible reports whether etcd 3.4 is allowed to open the data of 3.5.
+func (c *Config) NextClusterVersionCompatible() bool {
+	return c.enabled("next-cluster-version-compatible")
+}
+
 // DataFlags returns the arguments that a temporary etcd of the given minor needs to open this
 // member's data and to apply its log as the member would. The quota is left to the caller.
 // max-request-bytes and max-txn-ops are not needed, because they limit only new requests.
@@ -184,7 +189,7 @@ func (c *Config) DataFlags(minor int) []string {
 				return !strings.HasPrefix(strings.TrimSpace(gate), "LeaseCheckpoint")
 			}), ",")
 		}
-		if value != "" && k.flagSince <= minor && min(minor, newestMinor) <= k.flagUntil {
+		if value != "" && k.flagSince <= minor && min(minor, NewestMinor) <= k.flagUntil {
 			args = append(args, "--"+flag+"="+value)
 		}
 	}

@@ -74,7 +74,7 @@ func (d *document) checkValue(k key, path string) error {
 }
 
 // everywhere reports whether each minor has the key.
-func (k key) everywhere() bool { return k.since == oldestMinor && k.until == newestMinor }
+func (k key) everywhere() bool { return k.since == oldestMinor && k.until == NewestMinor }
 
 // refusedBy names the minors that have the key.
 func (k key) refusedBy() string {
