@@ -51,7 +51,7 @@ func TestFedUnderFaults(t *testing.T) {
 				if status := p.Status(); status != 0 {
 					t.Fatalf("round %d: status %d", round, status)
 				}
-				fed += strings.Count(p.Log(), "fed: the database came from another member")
+				fed += strings.Count(p.Log(), "copied the database from another member")
 				etcd := c.comesIn(joiner, version)
 				acked = append(acked, stop()...)
 				c.SameHash(all...)

@@ -74,9 +74,9 @@ func TestFed(t *testing.T) {
 			res := joiner.Run(etcdinit, c.joinArgs("join", "--etcd-version", version+".30")...)
 			fed := version != "3.4"
 			if fed {
-				wantEnd(t, res, 0, "fed: the database came from another member")
+				wantEnd(t, res, 0, "copied the database from another member")
 			} else {
-				wantEnd(t, res, 0, "not fed: the leader sends the whole database")
+				wantEnd(t, res, 0, "no database copy: the leader sends all data")
 			}
 			joiner.MustRun(etcdinit, "inspect", "--config-file", "etcd.yaml")
 			start := time.Now()

@@ -99,7 +99,7 @@ func TestReplaceWithAuth(t *testing.T) {
 				old := c.idOf(other, lost)
 				joined := lost.WantStatus(0, etcdinit, c.joinArgs("replace", atOnce)...)
 				if version != "3.4" {
-					wantAll(t, "the join", output(joined), "fed: the database came")
+					wantAll(t, "the join", output(joined), "copied the database")
 				}
 				procs[2] = lost.Etcd(version, "--config-file", "run.yaml")
 				lost.MustRun(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml")
@@ -318,7 +318,7 @@ func TestStaysOut(t *testing.T) {
 	r := joiner.Run(etcdinit, c.joinArgs("join", "--etcd-version", "3.6.1")...)
 	wantEnd(t, r, 20, "etcd 3.6.1 will run here, but the cluster's data have the format of 3.7")
 	r = joiner.Run(etcdinit, c.joinArgs("join")...)
-	wantEnd(t, r, 40, "members give localhost as their own peer URL", "set initial-advertise-peer-urls on each of them", "the learner was removed again")
+	wantEnd(t, r, 40, "members give localhost as their own peer URL", "set initial-advertise-peer-urls on each of them", "The learner was removed again")
 	if now := list(t, all[0]); len(now) != 3 {
 		t.Errorf("members %v, want the three that were there", now)
 	}

@@ -137,7 +137,7 @@ func TestNameLeadsElsewhere(t *testing.T) {
 			other.RemoveMember(c.idOf(other, lost))
 			before = list(t, other)
 			r = lost.WantStatus(40, etcdinit, c.joinArgs("join")...)
-			wantAll(t, "the line", r.Stderr, "only 0 of its 2 voters call this node", "m1 has not called", "m2 has not called", "the learner was removed again")
+			wantAll(t, "the line", r.Stderr, "only 0 of its 2 voters call this node", "m1 has not called", "m2 has not called", "The learner was removed again")
 			if after := list(t, other); len(after) != len(before) {
 				t.Errorf("the members are %v, were %v", after, before)
 			}

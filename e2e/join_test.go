@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/promotion"
 )
 
 // joinArgs are the arguments with which init lets a node join a running cluster.
@@ -254,7 +255,7 @@ func TestNotReached(t *testing.T) {
 		t.Fatalf("members %v: the voter was removed, or is still there", got)
 	}
 	r = lost.WantStatus(40, etcdinit, c.joinArgs("join")...)
-	for _, want := range []string{"only 0 of its 2 voters call this node", "m1 has not called", "the learner was removed again"} {
+	for _, want := range []string{"only 0 of its 2 voters call this node", "m1 has not called", "The learner was removed again"} {
 		if !strings.Contains(r.Stderr, want) {
 			t.Errorf("the line does not say %q: %s", want, r.Stderr)
 		}
@@ -298,7 +299,7 @@ func TestDeadLearner(t *testing.T) {
 			res := all[3].Run(etcdinit, c.joinArgs("join", "--replace-after", "1h", "--timeout", "6s")...)
 			wantEnd(t, res, 34, "too many learner")
 			res = all[3].Run(etcdinit, c.joinArgs("join", "--replace-after", "3s")...)
-			wantEnd(t, res, 0, "removed a learner that kept this node out", strconv.FormatUint(dead, 16))
+			wantEnd(t, res, 0, "removed an unreachable learner", strconv.FormatUint(dead, 16))
 			all[3].Etcd(version, "--config-file", "run.yaml")
 			all[3].MustRun(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml")
 			c.Healthy(all[:4]...)

@@ -180,9 +180,9 @@ func restores(t *testing.T, s taken, version string, bump int64) {
 	c.resize(all)
 	c.UpdateCoreDNS(c.dns, c.zone)
 	joiner := all[3]
-	fed := "fed: the database came from another member"
+	fed := "copied the database from another member"
 	if version == "3.4" {
-		fed = "not fed: the leader sends the whole database"
+		fed = "no database copy: the leader sends all data"
 	}
 	wantEnd(t, joiner.Run(etcdinit, c.initArgs(args...)...), 0, fed)
 	joiner.Etcd(version, "--config-file", "run.yaml")
@@ -212,7 +212,7 @@ func TestPlainJoinAfterRestore(t *testing.T) {
 			c.resize(all)
 			c.UpdateCoreDNS(c.dns, c.zone)
 			joiner := all[1]
-			wantEnd(t, joiner.Run(etcdinit, c.joinArgs("join", "--feed=off")...), 0, "not fed: the leader sends the whole database")
+			wantEnd(t, joiner.Run(etcdinit, c.joinArgs("join", "--feed=off")...), 0, "no database copy: the leader sends all data")
 			c.comesIn(joiner, version)
 			c.Healthy(all...)
 			c.SameHash(all...)

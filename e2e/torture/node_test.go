@@ -213,7 +213,7 @@ func (n *node) run(ctx context.Context, args ...string) bool {
 	status := p.Status()
 	n.ended()
 	n.c.note("%s: %s ended with %d", n.Name, args[0], status)
-	if strings.Contains(p.Log(), "fed: the database came from another member") {
+	if strings.Contains(p.Log(), "copied the database from another member") {
 		n.c.fed.Add(1)
 	}
 	if n.c.loud && status != 0 {

@@ -24,24 +24,26 @@ func (a *agent) copyDatabase(ctx context.Context) error {
 	defer a.span("feed")()
 	a.copyTried = true
 	began := time.Now()
-	reading, moved, end := a.whileProgressing(ctx, 2*dbcopy.StallTime) // the reader notices a stall itself; the rest is for the last sync
+	// The reader notices a stall itself. The extra time is for the last sync.
+	reading, moved, end := a.whileProgressing(ctx, 2*dbcopy.StallTime)
 	defer end()
-	giver, err := a.copyFromDonor(reading, moved)
+	donor, err := a.copyFromDonor(reading, moved)
 	a.reading = time.Since(began)
+	a.OnWait(progress.Wait{})
 	if _, uerr := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); uerr != nil {
-		a.Log.Debug("the copy is still there", zap.Error(uerr))
+		a.Log.Debug("cannot delete the staged database", zap.Error(uerr))
 	}
 	switch {
 	case err == nil:
-		a.Log.Info("fed: the database came from another member", zap.String("from", giver.ID.String()), zap.String("at", giver.Endpoint),
-			zap.Int64("bytes", giver.Status.DBSize), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
+		a.Log.Info("copied the database from another member", zap.Stringer("from", donor.ID), zap.String("at", donor.Endpoint),
+			zap.Int64("bytes", donor.Status.DBSize), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
 	case sleep.Canceled(reading):
 		return a.stopped(reading)
 	case exit.IsSeed(err, seed.Write):
 		return err
 	case changedMeanwhile(err):
 	default:
-		a.Log.Info("not fed: the leader sends the whole database", zap.String("why", err.Error()))
+		a.Log.Info("no database copy: the leader sends all data", zap.String("why", err.Error()))
 	}
 	return a.reinspect()
 }

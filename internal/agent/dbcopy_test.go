@@ -21,8 +21,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// givers is a running cluster in which each endpoint sends a different snapshot.
-type givers struct {
+// donors is a running cluster in which each endpoint sends a different snapshot.
+type donors struct {
 	*clustertest.Fake
 	at     string
 	images map[string][]byte
@@ -31,7 +31,7 @@ type givers struct {
 	asked  *[]string
 }
 
-func (g givers) Snapshot(ctx context.Context) (io.ReadCloser, error) {
+func (g donors) Snapshot(ctx context.Context) (io.ReadCloser, error) {
 	*g.asked = append(*g.asked, g.at)
 	if g.slow {
 		return io.NopCloser(&dripping{ctx, bytes.NewReader(g.images[g.at]), 20}), nil
@@ -79,7 +79,7 @@ func TestFeedThrowsAway(t *testing.T) {
 			joined := seed.Joined{ClusterID: source.ClusterID, Members: source.Members}
 			f := clustertest.New()
 			f.Listed = etcdclient.List{ClusterID: source.ClusterID, Members: source.Members}
-			g := givers{Fake: f, images: map[string][]byte{}, asked: new([]string), slow: tt.name == "slow"}
+			g := donors{Fake: f, images: map[string][]byte{}, asked: new([]string), slow: tt.name == "slow"}
 			if tt.lags {
 				g.older = clustertest.Snapshot(t)
 			}

@@ -59,7 +59,7 @@ func (a *agent) poll(ctx context.Context) error {
 	}
 	if a.cluster.ShortLog && !a.copyTried {
 		a.copyTried = true
-		a.Log.Info("not fed: the cluster has few entries, and the leader sends them")
+		a.Log.Info("no database copy: the leader sends its short log")
 	}
 	for _, w := range diagnosis.JoinWarnings(&a.cluster.Status, a.Etcd) {
 		a.warn(w)
@@ -140,7 +140,8 @@ func (a *agent) noteRemoval() (bool, error) {
 	running := c.Running
 	err := a.holdingAnswers(func() error {
 		err := a.dir.note(a.spec(*a.found), seed.Removal{
-			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs, Invited: running.Mine == decision.NewLearner,
+			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs,
+			Invited: running.Mine == decision.NewLearner,
 		}, a.Log)
 		if err != nil && !changedMeanwhile(err) {
 			return err
@@ -199,7 +200,8 @@ func (a *agent) setAside() error {
 	if err != nil && !changedMeanwhile(err) {
 		return err
 	}
-	a.Log.Warn("the running cluster no longer lists this member, and it never ran: its seed is moved aside", zap.String("member_id", id.String()), zap.Strings("to", aside))
+	a.Log.Warn("moved the seed aside: its learner never ran, and the cluster no longer lists it",
+		zap.Stringer("member_id", id), zap.Strings("to", aside))
 	a.cluster.Listening, a.cluster.Invited = 0, false // the learner that this node was invited as is gone
 	return a.reinspectAndReset()
 }
@@ -211,13 +213,13 @@ func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, er
 	}
 	e := a.facts().Refusal(out)
 	if err := a.cluster.Cluster().Remove(ctx, a.state.MemberID); err != nil {
-		e.Msg += "; the learner is still listed, and its seed stays: the next run continues from there"
+		e.Note = "The learner could not be removed, so its seed stays. The next run continues from there."
 		return true, errors.Join(e, err)
 	}
 	a.Log.Warn("removed the learner from the running cluster", zap.String("member_id", a.state.MemberID.String()))
-	e.Msg += "; the learner was removed again"
+	e.Note = "The learner was removed again."
 	if old := a.cluster.Replaced; old != 0 {
-		e.Msg += ", and the old member " + old.String() + ", whose disk was lost, had been removed before: the cluster has one voter less"
+		e.Note += " The lost member " + old.String() + " had already been removed, so the cluster has one voter less."
 	}
 	if !a.state.Pending {
 		if err := a.dir.unrelease(a.state); err != nil {

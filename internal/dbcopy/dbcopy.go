@@ -56,7 +56,7 @@ func ForJoin(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.Li
 			return donor, err
 		}
 		failed = err
-		o.Log.Warn("a member's database was not usable and is deleted: asking another member",
+		o.Log.Warn("discarded an unusable database copy: trying another member",
 			zap.Stringer("from", donor.ID), zap.String("at", donor.Endpoint), zap.Error(err))
 		candidates = slices.DeleteFunc(candidates, func(d Donor) bool { return d.ID == donor.ID })
 	}
@@ -84,7 +84,7 @@ func (o *Options) replaceSeed(ctx context.Context, donor Donor, need uint64) err
 			return err
 		}
 		err = errors.New(err.Error()) // it is the database that is old; this directory has not changed
-		o.OnWait(progress.Wait{For: "a member that knows this one", Cause: err.Error()})
+		o.OnWait(progress.Wait{For: "a donor whose database lists this member", Cause: err.Error()})
 		if cause := sleep.For(ctx, retryPause); cause != nil {
 			return cause
 		}
@@ -119,7 +119,8 @@ func LogIsShort(leader etcdclient.Status, etcdVersion string) bool {
 // othersMayDoBetter reports whether only that member was the problem, so that another one may
 // do better.
 func othersMayDoBetter(ctx context.Context, err error) bool {
-	if _, none := errors.AsType[NoDonorError](err); none || ctx.Err() != nil || exit.Refusal(err) != nil || errors.Is(err, errors.ErrUnsupported) {
+	if _, none := errors.AsType[NoDonorError](err); none || ctx.Err() != nil || exit.Refusal(err) != nil ||
+		errors.Is(err, errors.ErrUnsupported) {
 		return false
 	}
 	e, ok := errors.AsType[*seed.Error](err)
@@ -128,15 +129,15 @@ func othersMayDoBetter(ctx context.Context, err error) bool {
 
 // donors asks each voter at each of its client URLs. need is the last entry that any of them
 // knows as committed: a database that has it also has this member.
-func donors(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.List) (givers []Donor, need uint64) {
+func donors(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.List) (found []Donor, need uint64) {
 	for _, m := range list.Voters() {
 		for _, endpoint := range m.ClientURLs {
 			// localhost or a load balancer may lead to another member
 			if s, err := cluster.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
-				givers, need = append(givers, Donor{m.ID, endpoint, s}), max(need, s.Committed)
+				found, need = append(found, Donor{m.ID, endpoint, s}), max(need, s.Committed)
 				break
 			}
 		}
 	}
-	return givers, need
+	return found, need
 }

@@ -14,7 +14,7 @@ const (
 	// maxTries is how often a database is read again if its term may not belong to its index,
 	// or if it does not have this member yet.
 	maxTries = 3
-	// smallDB is the size in bytes of a database that is read before anything can change.
+	// smallDB is the size in bytes below which a copy is so quick that the write rate is not measured.
 	smallDB = 64 << 20
 	// shortDB is the size in bytes of a database that takes longer to copy than the few entries
 	// that made it. An empty one has 20 kB.
@@ -44,10 +44,10 @@ func (n NoDonorError) Error() string { return string(n) }
 
 // chooseDonor takes the follower that has applied most, among the healthy ones with the same
 // leader. It takes the leader only if there is no follower and the database is small.
-func chooseDonor(givers []Donor, etcdHere string) (Donor, error) {
+func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
 	var best, leader *Donor
-	for i := range givers {
-		g := &givers[i]
+	for i := range candidates {
+		g := &candidates[i]
 		switch {
 		case len(g.Status.Errors) > 0 || g.Status.IsLearner || g.Status.Leader == 0:
 		case !Usable(g.Status.Version):
@@ -67,7 +67,8 @@ func chooseDonor(givers []Donor, etcdHere string) (Donor, error) {
 	case leader == nil:
 		return Donor{}, NoDonorError("no member is healthy enough to give its database")
 	case leader.Status.DBSize > leaderDB:
-		return Donor{}, NoDonorError(fmt.Sprintf("only the leader could give its database of %d MB, and it sends that to a joining member anyway", leader.Status.DBSize/1e6))
+		return Donor{}, NoDonorError(fmt.Sprintf("only the leader could give its database of %d MB, which it sends anyway",
+			leader.Status.DBSize/1e6))
 	}
 	return *leader, nil
 }

@@ -32,7 +32,7 @@ type reader struct {
 	spec   seed.Spec
 	log    *zap.Logger
 	onWait func(progress.Wait)
-	onData func()        // is called whenever data arrive; may be nil
+	onData func()        // is called whenever data arrives; may be nil
 	over   bool          // beside the pending seed of a joining member
 	slow   bool          // it may take as long as it needs: nothing else is written meanwhile
 	need   uint64        // the entry that the database must have applied
@@ -86,7 +86,7 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 		}
 		if before.Term == after.Term && staged.Term == after.Term {
 			if behind := after.Applied - min(after.Applied, staged.Index); !r.slow && behind > lateTail {
-				return nil, NoDonorError(fmt.Sprintf("%d entries came while the database was read: the leader would send it again", behind))
+				return nil, NoDonorError(fmt.Sprintf("%d entries arrived during the copy, so the leader would send it again", behind))
 			}
 			return staged, nil
 		}
@@ -96,11 +96,15 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 			return nil, err
 		}
 	}
-	msg := "the term of " + r.donor.Endpoint + " changed in each of three reads of its database (" + seen + ")"
-	if r.slow {
-		msg += "; nothing was changed; with pre-vote: false, a member without a quorum starts new terms all the time: then use rescue --rebirth"
+	e := &exit.Error{
+		Status: exit.Disagree, Reason: "term-changes", Msg: "the raft term changed during each of three copies of the database",
+		Details: []string{exit.Detail("donor", r.donor.Endpoint), exit.Detail("last copy", seen)},
 	}
-	return nil, &exit.Error{Status: exit.Disagree, Reason: "term-changes", Msg: msg}
+	if r.slow {
+		e.Note = "With pre-vote: false, a member without a quorum keeps starting new terms. Nothing was changed."
+		e.Hints = []string{"use etcdinit rescue --rebirth instead"}
+	}
+	return nil, e
 }
 
 // pace measures how many entries come per second. It asks the member twice if its database is
@@ -121,9 +125,9 @@ func (r *reader) pace(ctx context.Context) (etcdclient.Status, float64, error) {
 func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float64) (*seed.Staged, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	pace, began, patience := progress.NewPace(), time.Now(), cmp.Or(r.stall, StallTime)
+	pace, began, timeout := progress.NewPace(), time.Now(), cmp.Or(r.stall, StallTime)
 	// if the member is gone, its client retries forever
-	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing came for %s", patience)) })
+	stalled := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("no data received for %s", timeout)) })
 	defer stalled.Stop()
 	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
 		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
@@ -135,9 +139,10 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float
 			return body, -1, time.Time{}, err
 		},
 		Progress: func(read, _ int64) {
-			stalled.Reset(patience)
+			stalled.Reset(timeout)
 			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail && read >= smallDB {
-				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would come while %d MB are read and opened (%.0f a second), and the leader keeps 5000", n, status.DBSize/1e6, rate)))
+				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would arrive while %d MB are copied (%.0f a second), and the leader keeps 5000",
+					n, status.DBSize/1e6, rate)))
 			}
 			if text, due := pace.Text(read, status.DBSize); due && r.onWait != nil {
 				r.onWait(progress.Wait{For: "the database of a member", Cause: text})

@@ -31,7 +31,9 @@ const (
 )
 
 func (e Entry) String() string {
-	return [...]string{"no member", "a learner that has not started", "a learner that has started", "a voter that has not started", "a voter that has started"}[e]
+	return [...]string{
+		"no member", "a learner that has not started", "a learner that has started", "a voter that has not started", "a voter that has started",
+	}[e]
 }
 
 // Running is what a running cluster says on its client port.
@@ -135,7 +137,10 @@ func runningRows() []Row {
 		return rowOf(rule, "empty", peers, out, all(theirs, when), step, status, runs)
 	}
 	return []Row{
-		seen(RuleRunning, "an etcd outside the roster that I propose; `--if-running=refuse`, and no etcd lists me as a learner that has not started", "this disk does not belong to that cluster",
+		seen(RuleRunning,
+			"an etcd outside the roster that I propose; `--if-running=refuse`, and no etcd lists me as a learner that has not "+
+				"started",
+			"this disk does not belong to that cluster",
 			not(wanted), StepRefuse, exit.Unsafe),
 		seen(RuleDuplicate, "an etcd, and at my own URL another run of this member", "nothing is added: wait",
 			func(in *Input) bool { return in.View.Self == barrier.Duplicate }, StepWait, exit.Disagree),
@@ -145,9 +150,14 @@ func runningRows() []Row {
 			cluster(func(r *Running) bool { return r.Several }), StepWait, exit.Unsafe),
 		seen(RuleDenied, "the cluster requires a user or a certificate", "refused as a setting",
 			cluster(func(r *Running) bool { return r.Denied }), StepRefuse, exit.Config),
-		seen(RuleDead, "a learner that is in the records keeps this node out, and has not answered at its client and peer URLs for `--replace-after` (at least 10 s)", "it has no vote: it is removed, and this node tries again",
+		seen(RuleDead,
+			"a learner that is in the records keeps this node out, and has not answered at its client and peer URLs for "+
+				"`--replace-after` (at least 10 s)",
+			"it has no vote: it is removed, and this node tries again",
 			all(may(Join, Replace), cluster(func(r *Running) bool { return r.Dead })), StepRemoveLearner, 0),
-		seen(RuleRetryable, "the cluster does not answer, has no quorum, or accepts no new member now; no setting here is known to be wrong", "wait",
+		seen(RuleRetryable,
+			"the cluster does not answer, has no quorum, or accepts no new member now; no setting here is known to be wrong",
+			"wait",
 			cluster(func(r *Running) bool { return r.Retryable && !r.WrongVersion && !r.Full }), StepWait, exit.Disagree),
 		seen(RuleNewVoter, "my URL belongs to a voter that has not started", "a human must decide",
 			mine(NewVoter), StepRefuse, exit.Unsafe),
@@ -172,15 +182,28 @@ func runningRows() []Row {
 		seen(RuleTooManyLost, "my URL belongs to a voter that has started; more disks are lost, and the rest is no quorum or fewer than three",
 			"nothing is removed: wait",
 			all(mine(OldVoter), cluster((*Running).tooManyLost)), StepWait, exit.Disagree),
-		seen(RuleUnhealthy, "my URL belongs to a voter that has started; it still answers, or another voter is neither healthy nor lost, lags behind or does not call this process for it, or there is an alarm or a learner", "nothing is removed: wait",
+		seen(RuleUnhealthy,
+			"my URL belongs to a voter that has started; it still answers, or another voter is neither healthy nor lost, lags "+
+				"behind or does not call this process for it, or there is an alarm or a learner",
+			"nothing is removed: wait",
 			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.Healthy }))), StepWait, exit.Disagree),
-		seen(RuleGracePeriod, "my URL belongs to a voter that has started, all others are healthy or lost; for less than `--replace-after`", "nothing is removed: wait",
+		seen(RuleGracePeriod,
+			"my URL belongs to a voter that has started, all others are healthy or lost; for less than `--replace-after`",
+			"nothing is removed: wait",
 			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.GraceElapsed }))), StepWait, exit.Disagree),
-		seen(RuleReplace, "my URL belongs to a voter that has started, all others are healthy or lost; at two checks that were `--replace-after` apart", "the old member is removed, a learner added and seeded",
+		seen(RuleReplace,
+			"my URL belongs to a voter that has started, all others are healthy or lost; at two checks that were `--replace-after` "+
+				"apart",
+			"the old member is removed, a learner added and seeded",
 			mine(OldVoter), StepAddLearner, 0),
-		seen(RuleLearnerLost, "my URL belongs to a learner that has started and does not answer", "it has no vote: it is removed, added again and seeded",
+		seen(RuleLearnerLost,
+			"my URL belongs to a learner that has started and does not answer",
+			"it has no vote: it is removed, added again and seeded",
 			mine(OldLearner), StepAddLearner, 0),
-		seen(RuleTaken, "my URL belongs to a learner that has not started, and its ID is not on this disk", "it is removed, even while a voter is down (it has no vote, and a lost disk may wait for its removal), added again and seeded",
+		seen(RuleTaken,
+			"my URL belongs to a learner that has not started, and its ID is not on this disk",
+			"it is removed, even while a voter is down (it has no vote, and a lost disk may wait for its removal), added again and "+
+				"seeded",
 			mine(NewLearner), StepAddLearner, 0),
 		seen(RuleOthersFirst, "this run has removed my voter less than 10 s ago, and another voter whose disk is lost is still listed",
 			"wait: a learner would block the removal of that voter",
@@ -208,13 +231,17 @@ func joiningRows() []Row {
 			cluster(func(r *Running) bool { return r.Retryable || r.Several }), StepWait, exit.Disagree),
 		seen(RuleJoinGone, "the cluster does not list its ID, or no longer", "the seed is moved aside; then the disk counts as empty",
 			not(cluster(func(r *Running) bool { return r.OnDisk })), StepSetAside, 0),
-		seen(RuleJoinBegan, "the cluster lists its ID as a learner that has started and does not answer, and this seed was released", "etcd starts with it as it is: it was ended before it had written anything",
+		seen(RuleJoinBegan,
+			"the cluster lists its ID as a learner that has started and does not answer, and this seed was released",
+			"etcd starts with it as it is: it was ended before it had written anything",
 			cluster(func(r *Running) bool { return r.Ours && r.Mine == OldLearner && !r.Answers }), StepKeep, 0),
 		seen(RuleJoinStarted, "the cluster lists its ID as started, or as a voter", "a copy of this disk has run; this one must not",
 			cluster(func(r *Running) bool { return r.Mine != NewLearner }), StepRefuse, exit.Unsafe),
 		seen(RuleLocalhost, "members that call here have localhost as their own peer URL", "the learner is removed, the seed moved aside",
 			cluster(func(r *Running) bool { return r.Localhost }), StepGiveUp, exit.Unusable),
-		seen(RuleCopy, "a quorum of them calls here for this ID, and one of them can give its database", "the seed is replaced by one with that database",
+		seen(RuleCopy,
+			"a quorum of them calls here for this ID, and one of them can give its database",
+			"the seed is replaced by one with that database",
 			cluster(func(r *Running) bool { return r.Proved && r.CanCopy }), StepCopy, 0),
 		seen(RuleProved, "a quorum of them calls here for this ID", "released",
 			cluster(func(r *Running) bool { return r.Proved }), StepRelease, 0),

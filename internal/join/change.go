@@ -66,7 +66,7 @@ func (t *Tracker) AddLearner(ctx context.Context, n Node) (*seed.Joined, error) 
 	ids := []zap.Field{zap.Stringer("member_id", m.ID), zap.Stringer("cluster_id", list.ClusterID)}
 	if list.ClusterID != t.List.ClusterID {
 		if err := t.conn.Cluster.Remove(ctx, m.ID); err != nil {
-			n.Log.Warn("a learner was added to another cluster, and is still there", append(ids, zap.Error(err))...)
+			n.Log.Warn("added a learner to another cluster by mistake, and cannot remove it", append(ids, zap.Error(err))...)
 		}
 		t.Running.Asked = false
 		return nil, nil
@@ -108,7 +108,7 @@ func (t *Tracker) RemoveDeadLearner(ctx context.Context, n Node) error {
 		return t.noteRefusal(ctx, err)
 	}
 	t.Refused = nil
-	n.Log.Warn("removed a learner that kept this node out of the running cluster: it did not answer anywhere, and a learner has no vote",
+	n.Log.Warn("removed an unreachable learner that blocked this node",
 		zap.Stringer("member_id", dead.ID), zap.String("name", dead.Name), zap.Strings("peer_urls", dead.PeerURLs),
 		zap.Duration("replace_after", n.ReplaceAfter))
 	return nil

@@ -111,7 +111,8 @@ func TestRemovalBesideLostVoter(t *testing.T) {
 	if slices.Contains(c.Endpoints, "http://e:2379") {
 		t.Errorf("the lost voter is asked: %v", c.Endpoints)
 	}
-	if _, err := c.RemoveOwn(t.Context(), decision.RuleReplace); err != nil || !slices.Equal(c.fake.Removed, []types.ID{clustertest.LearnerID}) {
+	_, err := c.RemoveOwn(t.Context(), decision.RuleReplace)
+	if err != nil || !slices.Equal(c.fake.Removed, []types.ID{clustertest.LearnerID}) {
 		t.Fatalf("removed %v: %v", c.fake.Removed, err)
 	}
 	c.fake.Listed.Members = slices.Delete(c.fake.Listed.Members, 2, 3)
