@@ -28,7 +28,7 @@ func TestAdoption(t *testing.T) {
 			for i, h := range c.hosts {
 				procs[i].Stop()
 				refused := h.WantStatus(43, etcdinit, c.initArgs("--report", "report.json")...)
-				wantAll(t, "the refusal", output(refused), "this node's address, the records have its name", "start etcd here as it was started before")
+				wantAll(t, "the refusal", output(refused), "address-stored", "start etcd here as it was started before")
 				procs[i] = c.stockByAddress(h, version)
 				c.Healthy(c.hosts...)
 				for _, command := range c.commandsOf(h) {

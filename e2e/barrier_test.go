@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/agent"
 )
 
 // barrierArgs are init's arguments with the default quorum.
@@ -109,7 +110,7 @@ func TestBarrierLateThird(t *testing.T) {
 		early = append(early, h.Start(etcdinit, c.barrierArgs()...))
 	}
 	early[0].WaitLog("awaiting", 10*time.Second)
-	early[0].WaitLog("m3 (silent)", 10*time.Second)
+	early[0].WaitLog("m3 (unreachable)", 10*time.Second)
 	time.Sleep(time.Second)
 	for i, h := range c.hosts[:2] {
 		if !early[i].Running() {
@@ -132,7 +133,7 @@ func TestBarrierLateThird(t *testing.T) {
 func TestBarrierTimeout(t *testing.T) {
 	c := newBarrierCluster(t, shape{size: 3})
 	r := c.hosts[0].WantStatus(34, etcdinit, c.barrierArgs("--timeout", "3s")...)
-	wantAll(t, "the refusal", output(r), "timeout of 3s has passed", "m2 is silent", "m3 is silent", "nothing was written")
+	wantAll(t, "the refusal", output(r), "timeout of 3s has passed", "m2, m3: unreachable", "Nothing was written")
 	c.wantUntouched(c.hosts[0])
 }
 
@@ -166,10 +167,10 @@ func TestAcknowledgedWriteSurvives(t *testing.T) {
 			}
 			// With etcdinit: all others are down, then m3 is up. There is never a seed.
 			r := c.hosts[1].WantStatus(34, etcdinit, c.barrierArgs("--timeout", "3s")...)
-			wantAll(t, "with all others down", output(r), "m1 is silent", "m3 is silent")
+			wantAll(t, "with all others down", output(r), "m1, m3: unreachable")
 			m3 := c.hosts[2].Etcd(version, "--config-file", "run.yaml")
 			r = c.hosts[1].WantStatus(42, etcdinit, c.barrierArgs("--timeout", "20s")...)
-			wantAll(t, "with m3 up", output(r), "refusing to seed", "other members are running", "member remove", "member add m2 --learner")
+			wantAll(t, "with m3 up", output(r), "cluster-runs", "m2 has an empty data directory")
 			c.wantUntouched(c.hosts[1])
 			// Even a stock etcd with an empty disk can do no harm here: it computes another
 			// cluster ID than that of the birth, so m3 does not elect a leader with it.
@@ -208,7 +209,7 @@ func TestLostDisks(t *testing.T) {
 			}
 			for _, i := range tt.lost {
 				r := c.hosts[i].WantStatus(42, etcdinit, c.barrierArgs()...)
-				wantAll(t, "the refusal", output(r), "refusing to seed", c.clusterID(), "2380", "member remove")
+				wantAll(t, "the refusal", output(r), "cluster-runs", c.clusterID(), "2380")
 				c.wantUntouched(c.hosts[i])
 			}
 			for i, p := range procs {
@@ -322,9 +323,12 @@ func (c *cluster) back(h *lab.Host) {
 		}
 		return nil
 	})
-	if list := c.hosts[0].Etcdctl("member", "list"); strings.Count(list, "started") != 3 || strings.Contains(list, ", true") {
-		c.t.Errorf("not three voters:\n%s", list)
-	}
+	c.Eventually("three members vote", 30*time.Second, func() error { // exec promotes in the background
+		if list := c.hosts[0].Etcdctl("member", "list"); strings.Count(list, "started") != 3 || strings.Contains(list, ", true") {
+			return errors.New(list)
+		}
+		return nil
+	})
 }
 
 // TestRemovedMember: the data of a removed member are refused (43), and the member comes back by
@@ -406,7 +410,7 @@ func TestWaysBack(t *testing.T) {
 		{"a disk is lost, and the file says existing", func() {
 			m3.Wipe("data", "wal")
 			m3.Write("etcd.yaml", m3.Read("etcd.yaml")+"initial-cluster-state: existing\n")
-		}, again, 42, "the data of m3 are lost"},
+		}, again, 42, "m3 has an empty data directory"},
 		{"it was removed, and a voter was added", func() {
 			m3.Wipe("data", "wal")
 			c.remove(m3)
@@ -416,7 +420,7 @@ func TestWaysBack(t *testing.T) {
 				}
 				return nil
 			})
-		}, again, 42, "it lists http://m3.example.org:2380"},
+		}, again, 42, "members remove"},
 		{"it was removed while it was down", func() {
 			c.remove(m3)
 			m3.Etcd(version, "--config-file", "run.yaml").Wait(30 * time.Second) // the others say so
@@ -431,13 +435,14 @@ func TestWaysBack(t *testing.T) {
 		for _, printed := range regexp.MustCompile(`(?m)^ {2}\d\. (.*)$`).FindAllStringSubmatch(r.Stderr, -1) {
 			command := printed[1]
 			t.Log(command)
-			if strings.Contains(command, "member promote") { // printed by verify, which does not know the service
-				m3.MustRun(etcdinit, again...)
-				runs = m3.Etcd(version, "--config-file", "run.yaml")
-			}
 			if p := c.as(m3, version, command); p != nil {
 				runs = p
 			}
+		}
+		if tt.args[0] == "verify" { // it does not know the service, so a hint names the rest
+			m3.MustRun(etcdinit, append(again, "--if-running=join")...)
+			runs = m3.Etcd(version, "--config-file", "run.yaml")
+			m3.MustRun(etcdinit, "promote", "--wait", "--config-file", "etcd.yaml")
 		}
 		c.back(m3)
 	}
@@ -597,7 +602,7 @@ func TestBarrierCommittedStays(t *testing.T) {
 		c.wantDisk(h, committed)
 	}
 	r := c.hosts[0].WantStatus(34, etcdinit, c.barrierArgs("--timeout", "3s")...)
-	wantAll(t, "the refusal", output(r), "m2 is silent", "the seed in", "stays, not released")
+	wantAll(t, "the refusal", output(r), "unreachable", "The seed in", "stays, not released")
 	c.wantDisk(c.hosts[0], committed)
 	id := c.clusterID()
 	c.meet("3.6")
@@ -625,7 +630,7 @@ func TestFirstEditionSeed(t *testing.T) {
 	refused := func(c *cluster, h *lab.Host, words ...string) (commands []string) {
 		c.t.Helper()
 		r := h.WantStatus(34, etcdinit, c.barrierArgs("--timeout", "3s", "--report", "report.json")...)
-		wantAll(c.t, "the refusal", output(r), append(words, "it was made by an earlier version of etcdinit", "stays, not released")...)
+		wantAll(c.t, "the refusal", output(r), append(words, "first-edition-seed", "stays, not released")...)
 		if !pending(h) {
 			c.t.Errorf("%s was released", h.Name)
 		}
@@ -634,7 +639,7 @@ func TestFirstEditionSeed(t *testing.T) {
 	t.Run("released by its own cluster", func(t *testing.T) {
 		c := seeds(t)
 		id := c.clusterID()
-		refused(c, c.hosts[0], "m2 is silent")
+		refused(c, c.hosts[0], "m2: unreachable")
 		for _, h := range c.hosts[1:] {
 			h.Wipe("data/" + firstMark)
 			h.Etcd("3.6", "--config-file", "run.yaml")
@@ -721,7 +726,7 @@ func TestGrown(t *testing.T) {
 	for _, h := range more {
 		h.Write("etcd.yaml", c.config())
 		r := h.WantStatus(42, etcdinit, "init", "--config-file", "etcd.yaml", "--size", "5", "--timeout", "1m")
-		wantAll(t, "the refusal", output(r), "3 members", "cluster", "of 5 members", "member add "+h.Name+" --learner")
+		wantAll(t, "the refusal", output(r), "3 members", "discovered: 5 members", "--if-running=join")
 		c.wantUntouched(h)
 	}
 }
@@ -820,7 +825,7 @@ func TestCertificates(t *testing.T) {
 	second := c.hosts[1].Start(etcdinit, c.barrierArgs()...)
 	second.WaitLog("another CA", 10*time.Second) // its own certificate, at once
 	r := c.hosts[0].WantStatus(34, etcdinit, c.barrierArgs("--timeout", "5s")...)
-	wantAll(t, "the refusal", output(r), "m2 has a certificate that etcd refuses", "another CA", "does not know")
+	wantAll(t, "the refusal", output(r), "m2: bad certificate", "another CA", "does not know")
 }
 
 // TestSourceAddress: a wildcard certificate without PTR records, which etcd refuses, is
@@ -849,6 +854,6 @@ func TestProbe(t *testing.T) {
 	out := c.hosts[0].MustRun(etcdinit, "discover", "--probe", "--config-file", "etcd.yaml", "--size", "3")
 	wantAll(t, "the probe", out, "m2", "waiting", "m3", "silent")
 	dry := c.hosts[0].Run(etcdinit, c.barrierArgs("--dry-run")...)
-	wantAll(t, "the dry run", output(dry), "would wait", "m3 is silent")
+	wantAll(t, "the dry run", output(dry), "would wait", "m3: unreachable")
 	c.wantUntouched(c.hosts[0])
 }

@@ -30,7 +30,7 @@ func TestCopiedDisk(t *testing.T) {
 	}
 	before := twin.Tree("data")
 	r := twin.WantStatus(43, etcdinit, c.barrierArgs("--timeout", "20s")...)
-	wantAll(t, "the refusal", output(r), "m1", c.clusterIDOf(c.hosts[0]), "http://m1.example.org:2380", "copy of its disk")
+	wantAll(t, "the refusal", output(r), "m1", c.clusterIDOf(c.hosts[0]), "http://m1.example.org:2380", "is a copy of a member")
 	if twin.Tree("data") != before {
 		t.Error("the copy was written to")
 	}
@@ -64,7 +64,7 @@ func TestLateMount(t *testing.T) {
 			}
 			nodes := []*node{c.supervise(c.hosts[0], version, 0, c.barrierArgs()...), c.supervise(c.hosts[1], version, 0, c.barrierArgs()...)}
 			for _, n := range nodes {
-				n.init.WaitLog("m3 (silent)", 20*time.Second)
+				n.init.WaitLog("m3 (unreachable)", 20*time.Second)
 			}
 			volume(c.hosts[0])
 			volume(c.hosts[1])
@@ -115,7 +115,7 @@ func TestStartedOnPending(t *testing.T) {
 				n3 = c.supervise(c.hosts[2], tt.version, 0, c.barrierArgs()...)
 				n2.init.WaitLog("m3 has not committed yet", 20*time.Second)
 			}
-			n2.init.WaitLog("m1 (silent)", 20*time.Second)
+			n2.init.WaitLog("m1 (unreachable)", 20*time.Second)
 			c.staysIn(c.hosts[1], committed)
 			c.wantDisk(c.hosts[2], tt.third)
 			started := m1.Etcd(tt.version, "--name", "m1", "--data-dir", c.Home+"/data", "--initial-cluster-state", "existing",
@@ -184,9 +184,9 @@ func TestRosterLost(t *testing.T) {
 		}
 		waits := other.Start(etcdinit, c.barrierArgs("--timeout", "2m")...)
 		r := h.WantStatus(34, etcdinit, c.barrierArgs("--timeout", "6s", "--report", "report.json")...)
-		third.WaitLog("is bound to a roster with another disk for m3", 10*time.Second)
+		third.WaitLog("is committed to another disk for m3", 10*time.Second)
 		now := c.wantState(c.hosts[2], prepared)
-		wantAll(t, "the refusal of "+h.Name, output(r), "the first disk was lost, or its name now points to another host", now.Disk, "no write can have been acknowledged", "etcdinit withdraw")
+		wantAll(t, "the refusal of "+h.Name, output(r), "but this seed is committed to disk", now.Disk, "No write can have been acknowledged", "etcdinit withdraw")
 		if lost == "" {
 			lost = c.seat(h, now.MemberID)
 		}
@@ -315,7 +315,7 @@ func TestOneDirectoryTwice(t *testing.T) {
 				t.Errorf("%s ended with %d, want 20: %s", n.Name, n.status, n.init.Log())
 			}
 			if n.status == 20 {
-				wantAll(t, "the refusal of "+n.Name, n.init.Log(), "have one disk ID", c.preparedDisk(c.hosts[0]))
+				wantAll(t, "the refusal of "+n.Name, n.init.Log(), "the same disk ID", c.preparedDisk(c.hosts[0]))
 			}
 			c.wantUntouched(n.Host)
 		}
@@ -372,7 +372,7 @@ func TestVolumeLost(t *testing.T) {
 			others := []*node{c.supervise(c.hosts[1], "3.6", 0, c.barrierArgs("--timeout", "5s")...), c.supervise(c.hosts[2], "3.6", 0, c.barrierArgs("--timeout", "5s")...)}
 			before := m1.Tree("data") + m1.Tree("wal")
 			r := m1.WantStatus(44, etcdinit, c.barrierArgs("--timeout", "5s")...)
-			wantAll(t, "the refusal", output(r), "nothing was changed")
+			wantAll(t, "the refusal", output(r), "Nothing was changed")
 			if m1.Tree("data")+m1.Tree("wal") != before {
 				t.Error("something was written")
 			}

@@ -419,7 +419,7 @@ func TestKilledThenRefused(t *testing.T) {
 			}
 			before := lost.Tree("data")
 			r := lost.WantStatus(42, etcdinit, c.initArgs("--report", "report.json")...)
-			wantAll(t, "the refusal", r.Stderr, "an earlier run of etcdinit on this disk had removed m3 (ID "+old+")", "one member less")
+			wantAll(t, "the refusal", r.Stderr, "had removed m3 (ID "+old+")", "one member less")
 			if lost.Tree("data") != before {
 				t.Error("the refused run has written to the disk")
 			}

@@ -194,7 +194,7 @@ func TestTakenUp(t *testing.T) {
 	procs[2].Kill()
 	lost.Wipe("data", "run.yaml")
 	refused := lost.WantStatus(42, etcdinit, c.initArgs()...)
-	if !strings.Contains(refused.Stderr, "member remove") || !strings.Contains(refused.Stderr, "--learner") {
+	if !strings.Contains(refused.Stderr, "members remove") || !strings.Contains(refused.Stderr, "--if-running=join") {
 		t.Errorf("refused without the commands: %s", refused.Stderr)
 	}
 	time.Sleep(5 * time.Second)

@@ -96,12 +96,11 @@ func TestWithoutDiffers(t *testing.T) {
 			c.wantUntouched(c.hosts[i])
 		}
 	}
-	procs[1].WaitLog("m3 (silent)", 10*time.Second)
+	procs[1].WaitLog("m3 (unreachable)", 10*time.Second)
 	stay()
 	procs = append(procs, c.hosts[2].Start(etcdinit, c.barrierArgs()...))
-	const same = "give all members the same --without"
-	procs[0].WaitLog("m2 waits for m3, which this node leaves out (--without): "+same, 10*time.Second)
-	procs[1].WaitLog("m1 leaves out m3 (its --without), this node does not: "+same, 10*time.Second)
+	procs[0].WaitLog("waits for m3, which this node leaves out", 10*time.Second)
+	procs[1].WaitLog("leaves out m3, but this node does not", 10*time.Second)
 	stay()
 	kill(procs...)
 	var two []*lab.Proc

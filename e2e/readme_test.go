@@ -140,11 +140,11 @@ func TestReadme(t *testing.T) {
 		return nil
 	})
 
-	// A disk is lost: 42 and four commands.
+	// A disk is lost: 42 and the commands that replace the member.
 	running[all[1]][0].Kill()
 	all[1].Wipe("machine/lib/etcd")
 	lost := all[1].Run("sh", "-ec", strings.Replace(start, "--size 3", "--size 4", 1))
-	if lost.Status != 42 || strings.Count(lost.Stderr, "(export ETCDCTL_ENDPOINTS=") != 2 {
+	if lost.Status != 42 || !strings.Contains(lost.Stderr, "etcdinit members remove ") || !strings.Contains(lost.Stderr, "--if-running=join") {
 		t.Errorf("a lost disk: status %d\n%s", lost.Status, lost.Stderr)
 	}
 

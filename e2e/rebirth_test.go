@@ -256,7 +256,7 @@ func TestRebirthRefuses(t *testing.T) {
 	})
 	untouched("another cluster")
 	c.Each(c.hosts[:2], func(h *lab.Host) {
-		wantEnd(t, h.Run(etcdinit, args(old)...), 34, "m3 is silent", "nothing was changed")
+		wantEnd(t, h.Run(etcdinit, args(old)...), 34, "m3: unreachable", "nothing was changed")
 	})
 	untouched("a member that does not come")
 	wantEnd(t, c.hosts[2].Run(etcdinit, append(args(old), "--require-mark", "mounted")...), 42, "mounted")

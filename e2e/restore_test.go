@@ -370,7 +370,7 @@ func TestRestoreElsewhere(t *testing.T) {
 	c.Healthy(c.hosts...)
 	procs[2].Kill()
 	c.hosts[2].Wipe("data", "run.yaml")
-	wantEnd(t, c.hosts[2].Run(etcdinit, c.initArgs("--restore-snapshot", s.path)...), 42, "refusing to seed")
+	wantEnd(t, c.hosts[2].Run(etcdinit, c.initArgs("--restore-snapshot", s.path)...), 42, "cluster-runs")
 	if got := c.hosts[0].Get("alive"); got != "yes" {
 		t.Errorf("alive is %q", got)
 	}

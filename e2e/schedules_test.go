@@ -72,11 +72,11 @@ func TestTwoDisksOfOne(t *testing.T) {
 			if tt.split {
 				n3 = c.supervise(m3, tt.version, tt.late[2], args...)
 				ny = c.supervise(y, tt.version, tt.late[3], args...)
-				n2.init.WaitLog("two hosts are m1", 20*time.Second)
+				n2.init.WaitLog("sees another disk for m1", 20*time.Second)
 				c.namesBothDisks(n2, nx, ny)
 			} else {
-				nx.init.WaitLog("m3 (silent)", 20*time.Second)
-				n2.init.WaitLog("m3 (silent)", 20*time.Second)
+				nx.init.WaitLog("m3 (unreachable)", 20*time.Second)
+				n2.init.WaitLog("m3 (unreachable)", 20*time.Second)
 				moved()
 				time.Sleep(2 * time.Second)
 				n3 = c.supervise(m3, tt.version, tt.late[2], args...)
@@ -165,7 +165,7 @@ func TestFrozenAddress(t *testing.T) {
 	script := c.Script(c.dns, before.Answer)
 	old := x.Start(etcdinit, c.barrierArgs()...)
 	second := m2.Start(etcdinit, c.barrierArgs()...)
-	second.WaitLog("m3 (silent)", 20*time.Second)
+	second.WaitLog("m3 (unreachable)", 20*time.Second)
 	old.Kill()                                 // the pod is gone, and a new one starts on another host
 	script.Answer(func(q lab.Query) *dns.Msg { // m2's resolver does not know it yet
 		if q.From == m2 {
@@ -175,7 +175,7 @@ func TestFrozenAddress(t *testing.T) {
 	})
 	first, third := y.Start(etcdinit, c.barrierArgs()...), m3.Start(etcdinit, c.barrierArgs()...)
 	third.WaitLog("the disk has its ID", 20*time.Second) // all but m2 have found each other
-	second.WaitLog("m1 (silent)", 20*time.Second)
+	second.WaitLog("m1 (unreachable)", 20*time.Second)
 	script.Forget()
 	script.Answer(after.Answer)
 	var told time.Time
@@ -282,10 +282,10 @@ func TestFrozenRelease(t *testing.T) {
 	args := c.barrierArgs("--timeout", "80s")
 	ny := c.supervise(y, "3.6", 0, args...)
 	n2, n3 := c.supervise(others[0], "3.6", 0, args...), c.supervise(others[1], "3.6", 0, args...)
-	n2.init.WaitLog("the first disk was lost, or its name now points to another host", 15*time.Second)
+	n2.init.WaitLog("but this seed is committed to disk", 15*time.Second)
 	n2.init.WaitLog(c.diskOf(x), 15*time.Second)
 	n2.init.WaitLog(c.wantState(y, prepared).Disk, 15*time.Second)
-	ny.init.WaitLog("is bound to a roster with another disk for "+x.Name, 15*time.Second)
+	ny.init.WaitLog("is committed to another disk for "+x.Name, 15*time.Second)
 	if status := procs[frozen].Wait(40 * time.Second); status != 0 {
 		t.Fatalf("%s ended with %d after the thaw: %s", x.Name, status, procs[frozen].Log())
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/agent"
 )
 
 // sourceArgs are init's arguments if the configuration file does not name the source of the
@@ -346,7 +347,7 @@ func TestPluginSaysRetry(t *testing.T) {
 	}
 	agents[2].WaitLog("2 of 3 members are registered: m1 m2", 20*time.Second)
 	for _, agent := range agents[:2] {
-		agent.WaitLog("m3 (silent)", 20*time.Second)
+		agent.WaitLog("m3 (unreachable)", 20*time.Second)
 	}
 	time.Sleep(2 * time.Second) // it is asked again, and gives the same answer
 	for i, h := range c.hosts {
@@ -378,11 +379,11 @@ func TestPluginLies(t *testing.T) {
 		results[slices.Index(c.hosts, h)] = h.WantStatus(34, etcdinit, c.sourceArgs("exec:registry", "--timeout", "10s")...)
 	})
 	for i, want := range [][]string{
-		{"m2 plans another cluster", "-m3=http://m3.example.org:2380", "+dns=http://dns.example.org:2380"},
-		{"m1 plans another cluster", "-dns=http://dns.example.org:2380", "+m3=http://m3.example.org:2380", "dns is silent"},
-		{"m2 plans another cluster", "-m3=http://m3.example.org:2380", "+dns=http://dns.example.org:2380"},
+		{"plans another cluster", "-m3=http://m3.example.org:2380", "+dns=http://dns.example.org:2380"},
+		{"plans another cluster", "-dns=http://dns.example.org:2380", "+m3=http://m3.example.org:2380", "dns: unreachable"},
+		{"plans another cluster", "-m3=http://m3.example.org:2380", "+dns=http://dns.example.org:2380"},
 	} {
-		wantAll(t, c.hosts[i].Name, output(results[i]), append(want, "nothing was written")...)
+		wantAll(t, c.hosts[i].Name, output(results[i]), append(want, "Nothing was written")...)
 		c.wantUntouched(c.hosts[i])
 	}
 }

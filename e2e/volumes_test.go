@@ -65,7 +65,7 @@ func TestBoundVolumeMoves(t *testing.T) {
 	})
 	args := c.barrierArgs("--timeout", "40s")
 	nx, n2 := c.supervise(x, "3.6", 0, args...), c.supervise(m2, "3.6", 0, args...)
-	n2.init.WaitLog("the first disk was lost, or its name now points to another host", 20*time.Second)
+	n2.init.WaitLog("but this seed is committed to disk", 20*time.Second)
 	n3, ny := c.supervise(m3, "3.6", 0, args...), c.supervise(y, "3.6", 0, args...)
 	c.ended(n2, n3, ny)
 	for _, n := range []*node{n2, n3, ny} {
@@ -125,10 +125,10 @@ func TestRolledBack(t *testing.T) {
 					c.wantDisk(n.Host, committed)
 				}
 			}
-			rolledBack(34, "m3 is silent")
+			rolledBack(34, "m3: unreachable")
 			n3 := c.supervise(m3, version, 0, c.barrierArgs()...)
 			c.ended(n3)
-			rolledBack(42, "has already run and published itself")
+			rolledBack(42, "has already run")
 			for _, h := range two { // the disk with the writes still exists
 				c.carry(h, "data", h, "older")
 				c.carry(h, "newest", h, "data")
@@ -179,7 +179,7 @@ func TestSwappedLogs(t *testing.T) {
 		for _, h := range c.hosts[:2] {
 			before := h.Tree("data") + h.Tree("wal")
 			r := h.WantStatus(44, etcdinit, c.barrierArgs("--timeout", "5s")...)
-			wantAll(t, "the refusal of "+h.Name, output(r), "nothing was changed")
+			wantAll(t, "the refusal of "+h.Name, output(r), "Nothing was changed")
 			if h.Tree("data")+h.Tree("wal") != before {
 				t.Errorf("%s was written to", h.Name)
 			}

@@ -138,7 +138,7 @@ life() {
 		[ "$try" != 60 ] || fail "a new volume is not refused with 42"
 		sleep 1
 	done
-	grep -q 'member remove' "$work/last" || fail "the refusal does not say what to do"
+	grep -q 'ETCDINIT_IF_RUNNING=replace' "$work/last" || fail "the refusal does not say what to do"
 	echo "e2e/compose: $SECONDS s  a lost volume is refused"
 
 	run heal || fail "the members cannot be told to replace one"

@@ -158,7 +158,7 @@ func TestBase(t *testing.T) {
 		must(t, "kubectl apply -k %s", dir)
 		for _, name := range []string{"etcd-3", "etcd-4"} {
 			message := refused(t, "etcd", name, 42, 2*time.Minute)
-			if !strings.Contains(message, "member add") {
+			if !strings.Contains(message, "--if-running=join") {
 				t.Errorf("%s: the message does not say how to add a member: %s", name, message)
 			}
 		}
@@ -197,7 +197,7 @@ func TestBase(t *testing.T) {
 	step("one volume lost", func(t *testing.T) {
 		must(t, "kubectl -n etcd delete pvc data-etcd-2 --wait=false && kubectl -n etcd delete pod etcd-2")
 		message := refused(t, "etcd", "etcd-2", 42, 2*time.Minute)
-		for _, want := range []string{"member remove", "member add"} {
+		for _, want := range []string{"cluster-runs", "--if-running=replace"} {
 			if !strings.Contains(message, want) {
 				t.Errorf("the message does not say %q: %s", want, message)
 			}

@@ -373,7 +373,7 @@ func TestExec(t *testing.T) {
 		p := pods(t, "etcd")["etcd-2"]
 		for _, c := range p.Status.ContainerStatuses {
 			for _, s := range []state{c.State, c.LastState} {
-				if s.Terminated != nil && s.Terminated.ExitCode == 42 && strings.Contains(s.Terminated.Message, "member remove") {
+				if s.Terminated != nil && s.Terminated.ExitCode == 42 && strings.Contains(s.Terminated.Message, "--if-running=replace") {
 					return nil
 				}
 			}

@@ -144,26 +144,25 @@ lose_disk() {
 	on "$n" systemctl stop etcd
 	on "$n" sh -c 'rm -rf /var/lib/etcd/default'
 	! on "$n" systemctl start etcd 2>/dev/null || fail "etcd starts on an empty disk"
-	status_line "$1" 42 "$n" 'member remove' 'member add' etcd-2
+	status_line "$1" 42 "$n" 'members remove' 'ETCDINIT_IF_RUNNING=join' etcd-2
 	[ -z "$(on "$n" sh -c 'ls -A /var/lib/etcd/default 2>/dev/null')" ] || fail "something was written to the empty disk"
 	# What the README shows it with.
 	on "$n" sh -ec "$(block $readme "$1-status")" >"$dir/status.readme" 2>&1 || true
 	grep -qE 'status=42[/)]' "$dir/status.readme" || { cat "$dir/status.readme" >&2; fail "the README's command does not show the status"; }
 	on "$n" sh -ec "$(block $readme lines)" >"$dir/lines" || fail "the README's command for all lines fails"
-	grep -q 'refusing to seed' "$dir/lines" || { tail "$dir/lines" >&2; fail "the README's command for all lines does not show the refusal"; }
+	grep -q 'has an empty data directory' "$dir/lines" || { tail "$dir/lines" >&2; fail "the README's command for all lines does not show the refusal"; }
 }
 
 # heal: what the refusal of lose_disk says, by the README's commands.
 heal() {
-	local n=${machines[1]} commands
+	local n=${machines[1]} commands command
 	mapfile -t commands < <(printed)
 	[ ${#commands[@]} = 4 ] || fail "not four commands: ${commands[*]}"
-	on "${machines[0]}" timeout 60 sh -ec "${commands[0]}
-${commands[1]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the member cannot be removed and added"; }
-	[ "${commands[2]/ --no-block/}" = "systemctl restart --no-block etcd.service" ] || fail "the service is not started again by: ${commands[2]}"
-	on "$n" timeout 60 sh -ec "systemctl reset-failed etcd
-${commands[2]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the service does not start"; }
-	on "$n" timeout 60 sh -ec "${commands[3]}" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the new member is not promoted"; }
+	[[ ${commands[1]} == *"systemctl restart --no-block etcd.service" ]] || fail "the service is not started again by: ${commands[1]}"
+	on "$n" systemctl reset-failed etcd
+	for command in "${commands[@]}"; do
+		on "$n" timeout 60 sh -ec "$command" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "this fails: $command"; }
+	done
 	healthy "$1"
 }
 

@@ -87,7 +87,7 @@ func TestAddressStored(t *testing.T) {
 		m.ClientURLs = []string{"http://" + l.ip(i+1) + ":2379"}
 	})
 	_, err := n.start(t).end()
-	clustertest.WantRefusal(t, err, exit.Foreign, "address-stored", "belongs to infra1", "the records have its name")
+	clustertest.WantRefusal(t, err, exit.Foreign, "address-stored", "data of: infra1")
 	want := "ETCDCTL_ENDPOINTS=http://" + n.ip + ":2379 etcdctl member update " + n.state(t).MemberID.String() + " --peer-urls=" + l.peerURL("m1")
 	if e := exit.Refusal(err); len(e.Commands) != 1 || e.Commands[0] != want {
 		t.Errorf("got %q, want %q", e.Commands, want)

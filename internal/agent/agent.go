@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/peerset"
@@ -37,7 +38,7 @@ type agent struct {
 	waiting *lastWait
 	since   map[string]progress.Row // by name: the last state of each peer, and when it entered it
 	// lastSeen has, by member ID, why the run waited for a peer when that last answered.
-	lastSeen map[string]string
+	lastSeen map[string]diagnosis.Finding
 
 	state    *seed.State                // the directory when it was last examined
 	examined atomic.Pointer[seed.State] // state; also read where peers are answered

@@ -92,7 +92,7 @@ func TestLateMember(t *testing.T) {
 	nodes := newLab(t, 3).nodes(t)
 	list := startAll(t, nodes[:2])
 	for _, r := range list {
-		w := r.sees("2 of 3 members ready, awaiting m3 (silent)", "m3 is silent", nodes[2].peerURL("m3"))
+		w := r.sees("2 of 3 members ready, awaiting m3 (unreachable)", "m3: unreachable", nodes[2].peerURL("m3"))
 		if w.Left != 0 || w.Next <= 0 {
 			t.Errorf("without a deadline: %+v", w)
 		}
@@ -115,7 +115,7 @@ func TestPeerMovesWhileWaiting(t *testing.T) {
 		l := newLab(t, 2)
 		a := l.node(t, "m1")
 		run := a.start(t)
-		run.sees("awaiting m2 (silent)")
+		run.sees("awaiting m2 (unreachable)")
 		l.dns("m2", l.ip(9))
 		b := l.node(t, "m2")
 		moved := time.Now()
@@ -145,9 +145,9 @@ func TestPreparedPeerMoves(t *testing.T) {
 	}
 	lost := old.state(t).DiskID
 	runA, runOld := a.start(t), old.start(t)
-	runA.sees("awaiting", "m3 (silent)")
+	runA.sees("awaiting", "m3 (unreachable)")
 	runOld.stop(exit.SignalError{Signal: os.Interrupt})
-	if _, err := runOld.end(); exit.Of(err) != exit.Interrupted || !strings.Contains(err.Error(), "no member data was written") {
+	if _, err := runOld.end(); exit.Of(err) != exit.Interrupted || !strings.Contains(err.Error(), "No member data was written") {
 		t.Errorf("interrupted: %v", err)
 	}
 	l.dns("m2", l.ip(9))
@@ -204,7 +204,7 @@ func TestPlanChanges(t *testing.T) {
 	l.dns("m4", l.ip(4))
 	first := []*node{l.node(t, "m1"), l.node(t, "m2")}
 	list := startAll(t, first)
-	list[0].sees("awaiting m4 (silent)")
+	list[0].sees("awaiting m4 (unreachable)")
 	l.forget("m4")
 	l.dns("m3", l.ip(3))
 	third := l.node(t, "m3")
@@ -228,8 +228,8 @@ func TestPlansDiffer(t *testing.T) {
 	}
 	b.lab = other
 	rb := b.start(t)
-	r.sees("m2 plans another cluster", "-m3=", "+m4=")
-	rb.sees("m1 plans another cluster", "+m3=", "-m4=")
+	r.sees("m2: plans another cluster", "-m3=", "+m4=")
+	rb.sees("m1: plans another cluster", "+m3=", "-m4=")
 	for _, n := range []*node{a, b} {
 		if s := n.state(t); s.Kind != seed.Empty || s.DiskID != "" {
 			t.Errorf("%s: %+v", n.name, s)
@@ -243,8 +243,8 @@ func TestTokensDiffer(t *testing.T) {
 	nodes := newLab(t, 2).nodes(t)
 	nodes[1].flags = append(nodes[1].flags, etcdFlag("initial-cluster-token", "another"))
 	list := startAll(t, nodes)
-	list[0].sees("m2 plans another cluster", "another initial-cluster-token")
-	list[1].sees("m1 plans another cluster", "another initial-cluster-token")
+	list[0].sees("m2: plans another cluster", "another initial-cluster-token")
+	list[1].sees("m1: plans another cluster", "another initial-cluster-token")
 }
 
 // TestWithout: all members of the roster need the same names, or no disk is bound.
@@ -272,9 +272,9 @@ func TestWithout(t *testing.T) {
 		nodes := newLab(t, 3).nodes(t)
 		a := nodes[0].start(t, leaveOut("m3"))
 		b, c := nodes[1].start(t), nodes[2].start(t)
-		a.sees("m2 waits for m3, which this node leaves out (--without): give all members the same --without")
-		b.sees("m1 leaves out m3 (its --without), this node does not: give all members the same --without")
-		c.sees("m1 leaves out m3 (its --without)")
+		a.sees("m2: waits for m3, which this node leaves out")
+		b.sees("m1: leaves out m3, but this node does not", "give all members the same --without")
+		c.sees("m1: leaves out m3")
 		for _, n := range nodes {
 			if s := n.state(t); s.Kind != seed.Empty {
 				t.Errorf("%s is bound", n.name)
@@ -284,9 +284,9 @@ func TestWithout(t *testing.T) {
 	t.Run("wrong", func(t *testing.T) {
 		t.Parallel()
 		nodes := newLab(t, 3).nodes(t)
-		nodes[0].start(t, leaveOut("m2", "m3")).refused(exit.Config, "without", "it may name at most 1")
-		nodes[0].start(t, leaveOut("m1")).refused(exit.Config, "without", "not among the other members, which are m")
-		nodes[0].start(t, leaveOut("m9")).refused(exit.Config, "without", "--without m9: it is not among")
+		nodes[0].start(t, leaveOut("m2", "m3")).refused(exit.Config, "without", "may name at most 1")
+		nodes[0].start(t, leaveOut("m1")).refused(exit.Config, "without", "not among the other members")
+		nodes[0].start(t, leaveOut("m9")).refused(exit.Config, "without", "--without: m9")
 	})
 }
 
@@ -306,10 +306,10 @@ func TestTwoDisksOfOneMember(t *testing.T) {
 		time.Sleep(5 * time.Millisecond)
 		mine, other = string(nodes[0].state(t).DiskID), string(twin.state(t).DiskID)
 	}
-	list[0].sees("m3 sees another disk for m1 ("+other+", this node's is "+mine+")", "two hosts are m1")
-	list[1].sees("m3 reaches another disk as m1 (" + other + ") than this node (" + mine + ")")
-	list[2].sees("m2 reaches another disk as m1 (" + mine + ") than this node (" + other + ")")
-	second.sees("m2 sees another disk for m1 (" + mine)
+	list[0].sees("m3: sees another disk for m1: "+other+" there, "+mine+" here", "only one host is m1")
+	list[1].sees("sees another disk for m1: " + other + " there, " + mine + " here")
+	list[2].sees("sees another disk for m1: " + mine + " there, " + other + " here")
+	second.sees("m2: sees another disk for m1: " + mine)
 	for _, n := range append(slices.Clone(nodes), twin) {
 		if n.state(t).Kind != seed.Empty {
 			t.Errorf("%s at %s is bound", n.name, n.ip)
@@ -347,7 +347,7 @@ func TestSharedDisk(t *testing.T) {
 	// After the first member has seen it, the others may find that it is gone.
 	select {
 	case err := <-ended:
-		clustertest.WantRefusal(t, err, exit.Config, "disk-shared", "have one disk ID, "+string(disk), "m1", "m2", "nothing was seeded")
+		clustertest.WantRefusal(t, err, exit.Config, "disk-shared", string(disk), "m1", "m2")
 		runPrinted(t, err)
 	case <-time.After(labTime):
 		t.Error("nobody sees it")
@@ -392,7 +392,7 @@ func TestRestartInEveryState(t *testing.T) {
 		nodes[0].release(t)
 		list := startAll(t, nodes[1:])
 		for _, run := range list { // the others did not hear of it before the crash
-			run.sees("awaiting m1 (silent)")
+			run.sees("awaiting m1 (unreachable)")
 		}
 		cluster := nodes[0].state(t).ClusterID.String()
 		l.serve(t, nodes[0].ip, fakeEtcd(cluster, func() []listed { return nodes[0].list(t, "m1") }))

@@ -68,7 +68,7 @@ func TestVolumeLate(t *testing.T) {
 				n := newLab(t, 3).node(t, "m1")
 				begins.begin(t, n)
 				r := n.start(t)
-				r.sees("silent")
+				r.sees("unreachable")
 				return n, r
 			}
 			t.Run("a released member", func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestVolumeLate(t *testing.T) {
 				n.breakDNS(n.name, nil)
 				before := foreign(t)
 				n.mount(t, before)
-				r.refused(exit.Foreign, "foreign-data", "belongs to m1", "nothing was changed")
+				r.refused(exit.Foreign, "foreign-data", "data of: m1", "Nothing was changed")
 			})
 			t.Run("damaged data", func(t *testing.T) {
 				t.Parallel()
@@ -100,7 +100,7 @@ func TestVolumeLate(t *testing.T) {
 					t.Fatal(err)
 				}
 				n.mount(t, e.data)
-				r.refused(exit.Damaged, "damaged", "nothing was changed")
+				r.refused(exit.Damaged, "damaged", "Nothing was changed")
 			})
 			t.Run("vanishes", func(t *testing.T) {
 				t.Parallel()

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
@@ -41,6 +39,7 @@ func (a *agent) facts() *diagnosis.Facts {
 	}
 	if a.Restore != nil {
 		f.Recovery = a.Restore.Source.Recovery()
+		f.Restoring = f.Recovery == nil
 	}
 	return f
 }
@@ -49,16 +48,12 @@ func (a *agent) facts() *diagnosis.Facts {
 // commands need.
 func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	f := a.facts()
-	switch out.Rule {
-	case decision.RuleRemovedDisk:
-		f.Former = a.formerSelf(ctx)
-	case decision.RuleUnknownMembers, decision.RuleStaleDiscovery:
+	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
 		f.DeadUnknown = a.cluster.DeadUnknown(ctx)
-	default: // the other commands need no lookup
 	}
 	e := f.Refusal(out)
 	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == decision.RuleOtherRuns) {
-		e.Msg = context.Cause(ctx).Error() + ": " + e.Msg
+		e.Details = append(e.Details, exit.Detail("gave up", context.Cause(ctx).Error()))
 	}
 	return e
 }
@@ -82,11 +77,7 @@ func (a *agent) explainDiscovery(err error) error {
 
 // stopped is the error of a wait that was interrupted.
 func (a *agent) stopped(ctx context.Context) error {
-	why := ""
-	if _, cause := a.waiting.last(); cause != "" {
-		why = " (" + cause + ")"
-	}
-	return fmt.Errorf("%w while waiting for the other members%s: %s", context.Cause(ctx), why, a.facts().Committed())
+	return a.interruptedIn(context.Cause(ctx), "the other members")
 }
 
 // tooLate is the error of a run whose time ran out before a step.
@@ -113,38 +104,27 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 		what = "join the running cluster"
 	case decision.StepWait, decision.StepRelease, decision.StepRevoke, decision.StepKeep, decision.StepRefuse:
 	}
-	return &exit.Error{Status: exit.Disagree, Reason: "timeout", Msg: context.Cause(ctx).Error() + " before there was time to " + what + "; " + a.facts().Committed()}
-}
-
-// formerSelf is the name and the peer URLs of a member that may be missing in its own data: from
-// the record of its seed, or, if stock etcd made the data, from discovery.
-func (a *agent) formerSelf(ctx context.Context) seed.Member {
-	if self := a.state.Self; self != nil {
-		return *self
+	return &exit.Error{
+		Status: exit.Disagree, Reason: "timeout", Msg: "--timeout left no time to " + what,
+		Details: []string{exit.Detail("gave up", context.Cause(ctx).Error())}, Note: a.facts().Note(),
+		Hints: []string{"run again, with a longer --timeout if this repeats"},
 	}
-	if r := a.state.Record; r != nil && len(r.PeerURLs) > 0 {
-		return seed.Member{Name: r.Name, PeerURLs: r.PeerURLs}
-	}
-	provider, err := a.finder().Open()
-	if err != nil {
-		return seed.Member{}
-	}
-	found, err := a.findOnce(ctx, provider, false)
-	if err != nil {
-		a.Log.Info("discovery does not say which member this node was", zap.Error(err))
-		return seed.Member{}
-	}
-	return seed.Member{Name: found.Peer().Name, PeerURLs: found.Peer().PeerURLs}
 }
 
 // interrupted says what is left after a signal.
 func (a *agent) interrupted(cause error) error {
-	what, why := a.waiting.last()
+	what, _ := a.waiting.last()
+	return a.interruptedIn(cause, what)
+}
+
+// interruptedIn is the error of a signal during the wait for what. what is "" outside of a wait.
+func (a *agent) interruptedIn(cause error, what string) error {
+	e := &exit.Error{Status: exit.Of(cause), Reason: exit.Reason(cause), Note: a.facts().Note(), Err: cause}
 	if what != "" {
-		what = " while waiting for " + what
+		e.Err = fmt.Errorf("%w while waiting for %s", cause, what)
 	}
-	if what != "" && why != "" && !strings.Contains(cause.Error(), why) {
-		what += " (" + why + ")"
+	if _, why := a.waiting.last(); !strings.Contains(cause.Error(), why) {
+		e.Details = []string{why}
 	}
-	return fmt.Errorf("%w%s: %s", cause, what, a.facts().Committed())
+	return e
 }

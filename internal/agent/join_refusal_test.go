@@ -134,7 +134,7 @@ func TestStrangers(t *testing.T) {
 		want  []string
 		word  string
 	}{
-		{"two of its members", 2, []string{"member remove 8"}, "publish their records, or remove the dead ones"},
+		{"two of its members", 2, []string{" 8"}, "publish their records, or remove the dead ones"},
 		{"another cluster", 0, nil, "the records have none of them: it is another cluster"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

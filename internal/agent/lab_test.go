@@ -307,7 +307,7 @@ func (n *node) config(t *testing.T, change ...func(*Config)) Config {
 				return labSource{n.lab, u.Opaque}, nil
 			}},
 		},
-		Commands: repair.Commands{Rerun: []string{"systemctl restart etcd.service"}},
+		Commands: repair.Commands{Join: repair.Start{Run: []string{"etcdinit init --if-running=join"}}},
 		Log:      zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel)),
 	}}
 	for _, c := range change {

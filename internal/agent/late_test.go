@@ -274,7 +274,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 	})
 	t.Run("a restart at the deadline", func(t *testing.T) {
 		t.Parallel()
-		swapped(t).start(t, limit(2*time.Second)).refused(exit.Foreign, "foreign-data", "belongs to m1", "this node is m2")
+		swapped(t).start(t, limit(2*time.Second)).refused(exit.Foreign, "foreign-data", "data of: m1", "this node: m2")
 	})
 	t.Run("verify at the deadline", func(t *testing.T) {
 		t.Parallel()
@@ -282,7 +282,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), labTime)
 		defer cancel()
 		_, err := Check(ctx, n.config(t, limit(2*time.Second)).Node, n.state(t))
-		clustertest.WantRefusal(t, err, exit.Foreign, "foreign-data", "belongs to m1")
+		clustertest.WantRefusal(t, err, exit.Foreign, "foreign-data", "data of: m1")
 		if ctx.Err() != nil {
 			t.Error("--timeout is not obeyed")
 		}

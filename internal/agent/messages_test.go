@@ -84,7 +84,7 @@ func TestRows(t *testing.T) {
 	}
 	refused := barrier.ProbeResult{Detail: "connection refused"}
 	first := look(map[string]barrier.ProbeResult{"b": refused, "c": {Trust: barrier.BadCert, Detail: "it is for d"}})
-	if r := first["b"]; r.URL != "http://b.example.org:2380" || r.State != "silent" || r.Why != "connection refused" || r.Since.IsZero() {
+	if r := first["b"]; r.URL != "http://b.example.org:2380" || r.State != "unreachable" || r.Why != "connection refused" || r.Since.IsZero() {
 		t.Errorf("b: %+v", r)
 	}
 	if r := first["c"]; r.State != "bad certificate" || r.Why != "it is for d" {
@@ -93,7 +93,7 @@ func TestRows(t *testing.T) {
 	time.Sleep(2 * time.Millisecond)
 	second := look(map[string]barrier.ProbeResult{"b": {Detail: "no route to host"}, "c": refused})
 	if !second["b"].Since.Equal(first["b"].Since) || second["b"].Why != "no route to host" {
-		t.Errorf("b is silent since %v, and was since %v", second["b"].Since, first["b"].Since)
+		t.Errorf("b: unreachable since %v, and was since %v", second["b"].Since, first["b"].Since)
 	}
 	if !second["c"].Since.After(first["c"].Since) {
 		t.Error("c has changed, and its time has not")
@@ -126,19 +126,15 @@ func TestRehearse(t *testing.T) {
 	}
 }
 
-// TestCertificates checks that each finding about a peer's certificate is one warning.
+// TestCertificates checks that a problem is reported once, also if more peers turn out to have it.
 func TestCertificates(t *testing.T) {
-	a := newTestAgent(t, "a", "a", "b")
-	a.sees(map[string]barrier.ProbeResult{"b": {Trust: barrier.RefusesMine, Detail: "a is for d", Certs: []string{"it expired at noon"}}})
-	a.view.Peers[0].Refused = "it is revoked"
+	a := newTestAgent(t, "a", "a", "b", "c")
+	expired := barrier.ProbeResult{Trust: barrier.BadCert, Cause: barrier.CauseExpired, Detail: "it expired at noon"}
+	a.sees(map[string]barrier.ProbeResult{"b": expired})
 	a.warnOfCertificates()
+	a.sees(map[string]barrier.ProbeResult{"b": expired, "c": expired})
 	a.warnOfCertificates()
-	want := []string{
-		"peer b at http://b.example.org:2380: it expired at noon",
-		"peer b at http://b.example.org:2380 refuses this node's certificate: a is for d",
-		"peer b calls with a certificate that etcd refuses: it is revoked",
-	}
-	if !slices.Equal(a.warnings, want) {
+	if len(a.warnings) != 1 || !strings.Contains(a.warnings[0], "it expired at noon") {
 		t.Errorf("warnings %q", a.warnings)
 	}
 }

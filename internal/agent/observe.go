@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -276,16 +277,10 @@ func (a *agent) reportState(s *seed.State) {
 
 // warnOfCertificates reports each finding about a peer's certificate once.
 func (a *agent) warnOfCertificates() {
-	for i := range a.view.Peers {
-		p := &a.view.Peers[i]
-		for _, finding := range p.Last.Certs {
-			a.warn("peer " + p.Member.Name + " at " + p.Last.URL + ": " + finding)
-		}
-		if p.Last.Trust == barrier.RefusesMine {
-			a.warn("peer " + p.Member.Name + " at " + p.Last.URL + " refuses this node's certificate: " + p.Last.Detail)
-		}
-		if p.Refused != "" {
-			a.warn("peer " + p.Member.Name + " calls with a certificate that etcd refuses: " + p.Refused)
+	for _, m := range diagnosis.CertificateWarnings(a.view.Peers) {
+		if !a.warned[m.Msg] {
+			a.warned[m.Msg] = true
+			a.warnOf(m)
 		}
 	}
 }

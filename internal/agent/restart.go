@@ -303,6 +303,5 @@ func (a *agent) notRemoved(ctx context.Context) error {
 		return nil
 	}
 	f := a.facts()
-	f.Former = a.formerSelf(ctx)
 	return f.RemovedWhileDown(without)
 }

@@ -64,7 +64,7 @@ func TestRecordsOfData(t *testing.T) {
 		n.dns("m1", n.lab.ip(9))
 		n.dns("m2", n.ip)
 		before := tree(t, n.data)
-		n.start(t).refused(exit.Foreign, "foreign-data", "belongs to m1", "this node is m2", "attach the volume of m2")
+		n.start(t).refused(exit.Foreign, "foreign-data", "data of: m1", "this node: m2", "attach the volume of m2")
 		if tree(t, n.data) != before {
 			t.Error("the data have changed")
 		}
@@ -103,7 +103,7 @@ func TestRecordsOfData(t *testing.T) {
 			}
 			return list
 		}))
-		n.start(t).refused(exit.Foreign, "foreign-data", "lists it at the old URL", "ETCDCTL_ENDPOINTS=", " etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"))
+		n.start(t).refused(exit.Foreign, "foreign-data", "update it in the running cluster", "ETCDCTL_ENDPOINTS=", " etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"))
 		updated.Store(true) // a human has run that command
 		n.start(t).ok()
 	})
@@ -121,9 +121,9 @@ func TestRecordsOfData(t *testing.T) {
 		n := nobody(t)
 		cluster := n.state(t).ClusterID.String()
 		n.serve(t, n.lab.ip(9), fakeEtcd(cluster, func() []listed { return n.list(t, "m1", "m2") }))
-		n.start(t).refused(exit.Foreign, "disk-copied", "an etcd of its cluster "+cluster, n.lab.ip(9), "this is a copy of its disk, or two machines run as this member")
+		n.start(t).refused(exit.Foreign, "disk-copied", "an etcd of its cluster "+cluster, n.lab.ip(9), "is a copy of a member")
 	})
-	t.Run("nobody, this member runs elsewhere, and then discovery is silent", func(t *testing.T) {
+	t.Run("nobody, this member runs elsewhere, and then discovery: unreachable", func(t *testing.T) {
 		t.Parallel()
 		n := nobody(t)
 		n.ttl = 2 * time.Second
@@ -302,8 +302,8 @@ func TestFirstEdition(t *testing.T) {
 		t.Parallel()
 		n, _ := begin(t)
 		r := n.start(t, limit(4*time.Second))
-		r.sees("1 of 3 members ready, awaiting", "m2 (silent)", "m3 is silent")
-		r.refused(exit.Disagree, "first-edition-seed", "it was made by an earlier version of etcdinit", "m2 is silent", "mv "+n.data+"/member "+n.data+"/member.first-edition")
+		r.sees("1 of 3 members ready, awaiting", "m2 (unreachable)", "m3: unreachable")
+		r.refused(exit.Disagree, "first-edition-seed", "an earlier version of etcdinit", "m2, m3: unreachable", "mv "+n.data+"/member "+n.data+"/member.first-edition")
 		if !n.state(t).Pending {
 			t.Error("it was released")
 		}
@@ -327,7 +327,7 @@ func TestFirstEdition(t *testing.T) {
 		t.Parallel()
 		n, cluster := begin(t)
 		n.serve(t, n.lab.ip(2), fakeEtcd(cluster, func() []listed { return n.list(t, "m1", "m2") }))
-		n.start(t).refused(exit.Unsafe, "disk-copied", "has already run and published itself")
+		n.start(t).refused(exit.Unsafe, "disk-copied", "has already run")
 		if !n.state(t).Pending {
 			t.Error("it was released")
 		}
@@ -343,7 +343,7 @@ func TestFirstEdition(t *testing.T) {
 		t.Parallel()
 		n, _ := begin(t)
 		n.flags = append(n.flags, etcdFlag("initial-cluster-token", "another"))
-		n.start(t).refused(exit.Foreign, "another-token", "the initial-cluster-token another one, and the configuration says another")
+		n.start(t).refused(exit.Foreign, "another-token", "configured token: another")
 	})
 }
 
@@ -371,7 +371,7 @@ func TestNobodyAsked(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 1)
 		n := nodes[0]
-		n.start(t, none).refused(exit.Config, "pending", "bound to 3 disks and not released", "etcdinit withdraw")
+		n.start(t, none).refused(exit.Config, "pending", "3 disks", "etcdinit withdraw")
 		if !n.state(t).Pending {
 			t.Error("released")
 		}
@@ -385,9 +385,9 @@ func TestExisting(t *testing.T) {
 	nodes := newLab(t, 3).nodes(t)
 	n := nodes[2]
 	n.flags = append(n.flags, etcdFlag("initial-cluster-state", "existing"))
-	n.start(t).refused(exit.Unsafe, "initial-cluster-state-existing", "refusing to seed", "none answers (", "m1 is silent")
+	n.start(t).refused(exit.Unsafe, "initial-cluster-state-existing", "m1, m2: unreachable")
 	clusterOf(t, nodes, false)
-	n.start(t).refused(exit.Unsafe, "cluster-runs", "the data of m3 are lost")
+	n.start(t).refused(exit.Unsafe, "cluster-runs", "m3 has an empty data directory")
 	r := released(t)
 	r.flags = append(r.flags, etcdFlag("initial-cluster-state", "existing"))
 	r.start(t).ok()
@@ -453,7 +453,7 @@ func TestPackageDefault(t *testing.T) {
 	}
 	for _, size := range []int{3, 0} {
 		r := n.start(t, func(c *Config) { c.Discovery.Size = size; c.Discovery.Registry = sized(n) })
-		r.refused(exit.Foreign, "package-default", "that etcdinit seeded", "3-member cluster", "mv "+n.data)
+		r.refused(exit.Foreign, "package-default", "created by: etcdinit", "etcdctl snapshot save", "3-member cluster", "mv "+n.data)
 	}
 	// An etcd that a package starts leaves no record.
 	if err := os.Remove(filepath.Join(n.data, "member", "etcdinit-seed.json")); err != nil {
@@ -461,7 +461,7 @@ func TestPackageDefault(t *testing.T) {
 	}
 	for _, size := range []int{3, 0} {
 		r := n.start(t, func(c *Config) { c.Discovery.Size = size; c.Discovery.Registry = sized(n) })
-		r.refused(exit.Foreign, "package-default", "that the etcd package started", "3-member cluster", "systemctl stop etcd\nmv "+n.data)
+		r.refused(exit.Foreign, "package-default", "the etcd package", "3-member cluster", "systemctl stop etcd\nmv "+n.data)
 	}
 }
 
@@ -529,7 +529,7 @@ func TestPeersOverTLS(t *testing.T) {
 				r.ok()
 				return
 			}
-			r.refused(tt.status, "peer-scheme", "reaches m1 at http://m1.example.org", "https for peers", "nothing was changed")
+			r.refused(tt.status, "peer-scheme", "reaches m1 at http://m1.example.org", "https between peers", "Nothing was changed")
 		})
 	}
 	t.Run("a seed that was not released", func(t *testing.T) {

@@ -85,8 +85,8 @@ func TestRestoredBirth(t *testing.T) {
 	}
 	three := newLab(t, 3).nodes(t)
 	both := []*running{three[0].start(t, with(slow)), three[1].start(t, with(one), limit(4*time.Second))}
-	both[1].sees("m1 restores a snapshot that it has not read yet")
-	both[1].refused(exit.Disagree, "", "m3 is silent")
+	both[1].sees("m1: restores a snapshot that it has not read yet")
+	both[1].refused(exit.Disagree, "", "m3: unreachable")
 	if s := three[1].state(t); s.Kind != seed.Empty {
 		t.Errorf("%s is seeded", three[1].name)
 	}
@@ -196,7 +196,7 @@ func TestPeersSeeProgress(t *testing.T) {
 		return io.NopCloser(io.MultiReader(io.LimitReader(data, 1<<20-1), untilDue{}, io.LimitReader(data, 1), &dripping{ctx: ctx})), 50e6, time.Time{}, nil
 	}}
 	nodes[0].start(t, with(stuck)).sees("the snapshot large.db", "1 of 50 MB")
-	nodes[1].start(t, with(snapshotOf(t, released(t)))).sees("m1 restores a snapshot that it is still reading (1 of 50 MB")
+	nodes[1].start(t, with(snapshotOf(t, released(t)))).sees("m1: restores a snapshot that it is still reading (1 of 50 MB")
 }
 
 // untilDue is an empty reader that ends when the next report of progress is due.

@@ -63,13 +63,13 @@ func TestEtcdOfMyCluster(t *testing.T) {
 			}
 			return n.list(t, "m1", "m2", "m3")
 		}))
-		unchanged(t, n, exit.Unsafe, "disk-copied", "the etcd at "+n.peerURL("m2")+" says that m1", "has already run and published itself", "member remove "+n.id(t))
+		unchanged(t, n, exit.Unsafe, "disk-copied", "m1 has already run", n.peerURL("m2"), "members remove", " "+n.id(t)+"\n")
 	})
 	t.Run("it lists nobody", func(t *testing.T) {
 		t.Parallel()
 		n, cluster := begin(t)
 		n.serve(t, n.lab.ip(2), fakeEtcd(cluster, func() []listed { return nil }))
-		unchanged(t, n, exit.Disagree, "peers-disagree", "m2 is running, lists no members yet", "not released")
+		unchanged(t, n, exit.Disagree, "peers-disagree", "m2: running, lists no members yet", "not released")
 	})
 	t.Run("it has removed this member", func(t *testing.T) {
 		t.Parallel()
@@ -77,21 +77,21 @@ func TestEtcdOfMyCluster(t *testing.T) {
 		n.serve(t, n.lab.ip(2), fakeEtcd(cluster, func() []listed {
 			return slices.DeleteFunc(n.list(t, "m2", "m3"), func(l listed) bool { return l.name == "m1" })
 		}))
-		unchanged(t, n, exit.Unsafe, "removed", "does not list m1", "member add m1 --learner")
+		unchanged(t, n, exit.Unsafe, "removed", "m1 was removed", "--if-running=join")
 	})
 	t.Run("another cluster is there", func(t *testing.T) {
 		t.Parallel()
 		n, cluster := begin(t)
 		n.serve(t, n.lab.ip(2), fakeEtcd("c9", func() []listed { return n.list(t, "m2", "m3") }))
-		unchanged(t, n, exit.Unsafe, "another-cluster-runs", "timeout of 4s has passed", "bound to cluster "+cluster, "an etcd of cluster c9 runs at "+n.peerURL("m2"), "where m2 should run", "mv "+n.data+"/member ", "member remove")
+		unchanged(t, n, exit.Unsafe, "another-cluster-runs", "timeout of 4s has passed", "m2 of cluster "+cluster, "cluster c9", "mv "+n.data+"/member ", "members remove")
 		unlisted := newLab(t, 3).node(t, "m1")
 		unlisted.commit(t, labRoster(t, []*node{unlisted}, map[string]seed.DiskID{"m2": someDisk("b"), "m3": someDisk("c")}))
 		unlisted.serve(t, unlisted.lab.ip(2), fakeEtcd("c9", func() []listed {
 			return slices.DeleteFunc(unlisted.list(t, "m2"), func(l listed) bool { return l.name == "m1" })
 		}))
 		_, err := unlisted.start(t, limit(4*time.Second)).end()
-		clustertest.WantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "member add m1 --learner")
-		if strings.Contains(strings.Join(exit.Refusal(err).Commands, "\n"), "member remove") {
+		clustertest.WantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "--if-running=join")
+		if strings.Contains(strings.Join(exit.Refusal(err).Commands, "\n"), "members remove") {
 			t.Errorf("it is not listed there: %q", exit.Refusal(err).Commands)
 		}
 	})
@@ -118,7 +118,7 @@ func TestEtcdOfMyCluster(t *testing.T) {
 			}
 		}
 		l.serve(t, l.ip(3), fakeAgent(fixedAnswer(nodes[2].boundAnswer(t, barrier.Released, other, "n"))))
-		unchanged(t, nodes[0], exit.Disagree, "peers-disagree", "m3 is bound to another roster")
+		unchanged(t, nodes[0], exit.Disagree, "peers-disagree", "m3: is committed to another roster")
 	})
 }
 
@@ -135,8 +135,7 @@ func TestEtcdAtAMembersURL(t *testing.T) {
 			words []string
 		}{
 			{"lists this member", 2, func(t *testing.T, n *node) []listed { t.Helper(); return n.list(t, "m1", "m2", "m3") }, []string{
-				"refusing to seed", "etcd 3.6.1 of cluster c9 (3 members) answers at", "so the data of m1 are lost", "can destroy acknowledged writes",
-				"ENDPOINTS=" + clientURL("m3") + "," + clientURL("m2"), "member remove", "member add m1 --learner", "etcdinit promote --wait",
+				"m1 has an empty data directory", "c9, etcd 3.6.1, 3 members", "start m3 first",
 			}},
 			{"lists this member under another ID", 3, func(t *testing.T, n *node) []listed {
 				t.Helper()
@@ -147,16 +146,16 @@ func TestEtcdAtAMembersURL(t *testing.T) {
 					}
 				}
 				return all
-			}, []string{"so the data of m1 are lost", "member remove beef"}},
+			}, []string{"m1 has an empty data directory", "start m2 first"}},
 			{"does not list this member", 2, func(t *testing.T, n *node) []listed {
 				t.Helper()
 				return slices.DeleteFunc(n.list(t, "m2", "m3"), func(l listed) bool { return l.name == "m1" })
-			}, []string{"it does not list", "plans a cluster of 3 members", "add it as a learner, and the next start joins as that learner", "member add m1"}},
+			}, []string{"m1 is not a member", "discovered: 3 members", "--if-running=join"}},
 			{"is another cluster", 2, func(*testing.T, *node) []listed {
 				return []listed{{id: "e", name: "default", urls: []string{"http://192.0.2.9:2380"}, started: true}}
-			}, []string{"its members are default=http://192.0.2.9:2380, and the records have none of them", "another cluster", "member list"}},
-			{"lists nobody yet", 2, func(*testing.T, *node) []listed { return nil }, []string{"it does not list its members yet", "member remove"}},
-			{"at its own URL", 9, func(t *testing.T, n *node) []listed { t.Helper(); return n.list(t, "m1", "m2", "m3") }, []string{"m1 runs on another machine, or that URL leads to another member", "member list"}},
+			}, []string{"its members: default=http://192.0.2.9:2380", "another cluster", "member list"}},
+			{"lists nobody yet", 2, func(*testing.T, *node) []listed { return nil }, []string{"does not list its members yet", "members remove"}},
+			{"at its own URL", 9, func(t *testing.T, n *node) []listed { t.Helper(); return n.list(t, "m1", "m2", "m3") }, []string{"m1 runs on another machine", "member list"}},
 		} {
 			t.Run(map[bool]string{true: "prepared, ", false: "empty, "}[prepared]+tt.name, func(t *testing.T) {
 				t.Parallel()
@@ -175,14 +174,10 @@ func TestEtcdAtAMembersURL(t *testing.T) {
 						c.Discovery.SelfName = "m1"
 					}
 				})
-				words := tt.words
 				_, err := r.end()
-				if tt.name == "lists this member" { // in the order of the IDs
-					words = append(slices.Clone(words[:4]), words[5:]...)
-				}
-				clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", words...)
-				if e := exit.Refusal(err); e != nil && strings.Contains(e.Msg, early) != prepared {
-					t.Errorf("prepared: %t, and it says: %s", prepared, e.Msg)
+				clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", tt.words...)
+				if e := exit.Refusal(err); e != nil && strings.Contains(e.Note, early) != prepared {
+					t.Errorf("prepared: %t, and it says: %s", prepared, e.Note)
 				}
 				if now := tree(t, n.data); now != before {
 					t.Errorf("the directory has changed from\n%sto\n%s", before, now)
@@ -203,7 +198,7 @@ func TestBornElsewhere(t *testing.T) {
 		r := labRoster(t, nodes, nil)
 		nodes[0].lose(t)
 		l.serve(t, l.ip(2), fakeAgent(fixedAnswer(nodes[1].boundAnswer(t, barrier.Released, r, "n"))))
-		nodes[0].start(t).refused(exit.Unsafe, "cluster-runs", "was born with the disk "+string(r.Disk(nodes[0].id(t)))+" for m1, not with this disk", "member remove")
+		nodes[0].start(t).refused(exit.Unsafe, "cluster-runs", "original disk: "+string(r.Disk(nodes[0].id(t))), "members remove")
 	})
 	t.Run("without a disk of this member", func(t *testing.T) {
 		t.Parallel()
@@ -211,7 +206,7 @@ func TestBornElsewhere(t *testing.T) {
 		nodes := l.nodes(t)
 		r := labRoster(t, nodes[1:], nil)
 		l.serve(t, l.ip(2), fakeAgent(fixedAnswer(nodes[1].boundAnswer(t, barrier.Released, r, "n"))))
-		nodes[0].start(t).refused(exit.Unsafe, "cluster-runs", "was born without m1")
+		nodes[0].start(t).refused(exit.Unsafe, "cluster-runs", "was bootstrapped without m1")
 	})
 	t.Run("with a copy of this disk", func(t *testing.T) {
 		t.Parallel()
@@ -219,7 +214,7 @@ func TestBornElsewhere(t *testing.T) {
 		nodes := l.nodes(t)
 		r := labRoster(t, nodes, nil)
 		l.serve(t, l.ip(2), fakeAgent(fixedAnswer(nodes[1].boundAnswer(t, barrier.Released, r, "n"))))
-		nodes[0].start(t).refused(exit.Unsafe, "disk-copied", "its disk ID "+string(r.Disk(nodes[0].id(t)))+" is bound already", "m2, released")
+		nodes[0].start(t).refused(exit.Unsafe, "disk-copied", string(r.Disk(nodes[0].id(t))), "counted by: m2")
 		if nodes[0].state(t).Kind != seed.Empty {
 			t.Error("it was seeded")
 		}
@@ -260,11 +255,11 @@ func TestContradicted(t *testing.T) {
 			}
 			etcd.ServeHTTP(w, q)
 		}))
-		n.start(t).refused(exit.Unsafe, "disk-copied", "refusing to start etcd on "+n.data, "after the release, the etcd at "+n.peerURL("m2")+" lists m1", "marked as pending again")
+		n.start(t).refused(exit.Unsafe, "disk-copied", "listed as started by: "+n.peerURL("m2"), "marked as pending again")
 		if s := n.state(t); !s.Pending || s.ClusterID.String() != cluster {
 			t.Errorf("the mark is not back: %+v", s)
 		}
-		n.start(t).refused(exit.Unsafe, "disk-copied", "refusing to release")
+		n.start(t).refused(exit.Unsafe, "disk-copied", "has already run")
 		if !n.state(t).Pending {
 			t.Error("the second run has released it")
 		}
@@ -289,7 +284,7 @@ func TestContradicted(t *testing.T) {
 				continue
 			}
 			refused = true
-			clustertest.WantRefusal(t, err, exit.Unsafe, "disk-copied", "another run that is bound to the same roster (at "+l.ip(9), "answers at this member's own URL "+n.peerURL("m1"))
+			clustertest.WantRefusal(t, err, exit.Unsafe, "disk-copied", l.ip(9), "answers at this member's own URL "+n.peerURL("m1"))
 			break
 		}
 		if !refused || !n.state(t).Pending {
@@ -341,7 +336,7 @@ func TestLostSeat(t *testing.T) {
 		t.Error(err)
 	}
 	// If one of the disks does not answer, nothing is proven.
-	nodes[0].start(t, limit(4*time.Second)).refused(exit.Disagree, "peers-disagree", "m2 is silent")
+	nodes[0].start(t, limit(4*time.Second)).refused(exit.Disagree, "peers-disagree", "m2, m3: unreachable")
 }
 
 // TestLostSeats: so many disks of a roster are lost that the others can never show that no
@@ -355,7 +350,7 @@ func TestLostSeats(t *testing.T) {
 	}
 	list := startAll(t, nodes[1:])
 	aside := n.data + "/member.disks-lost"
-	n.start(t, limit(4*time.Second)).refused(exit.Disagree, "disks-lost", "bring one of those back if you can", "if they are lost for good", "mv "+n.data+"/member "+aside)
+	n.start(t, limit(4*time.Second)).refused(exit.Disagree, "disks-lost", "bring one of the lost disks back if you can", "if they are lost for good", "mv "+n.data+"/member "+aside)
 	if err := os.Rename(filepath.Join(n.data, "member"), aside); err != nil {
 		t.Fatal(err)
 	}
@@ -393,10 +388,10 @@ func TestWithdraw(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 2)
 		nodes[2].lose(t)
-		nodes[1].start(t).sees("m1 (silent)")
+		nodes[1].start(t).sees("m1 (unreachable)")
 		before := tree(t, nodes[0].data)
 		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(4*time.Second)).Node)
-		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "timeout of 4s has passed", "is not withdrawn", "m3 is silent", "m2", "must run its init")
+		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "timeout of 4s has passed", "is not withdrawn", "m3: unreachable", "m2", "must run its init")
 		if tree(t, nodes[0].data) != before {
 			t.Error("it was touched")
 		}
@@ -499,13 +494,13 @@ func TestDryRun(t *testing.T) {
 	t.Run("nobody is there", func(t *testing.T) {
 		t.Parallel()
 		res, err := dry(t, newLab(t, 3).node(t, "m1"))
-		want(t, res, err, WouldWait, "would wait: ", "m2 is silent", "m3 is silent")
+		want(t, res, err, WouldWait, "would wait: ", "m2, m3: unreachable")
 	})
 	t.Run("all are there", func(t *testing.T) {
 		t.Parallel()
 		nodes := newLab(t, 3).nodes(t)
 		for _, r := range startAll(t, nodes[1:]) {
-			r.sees("m1 (silent)")
+			r.sees("m1 (unreachable)")
 		}
 		res, err := dry(t, nodes[0])
 		want(t, res, err, WouldSeed)
@@ -524,7 +519,7 @@ func TestDryRun(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 1)
 		res, err := dry(t, nodes[0])
-		want(t, res, err, WouldWait, "m2 is silent")
+		want(t, res, err, WouldWait, "m2, m3: unreachable")
 	})
 	t.Run("pending, a peer is released", func(t *testing.T) {
 		t.Parallel()
@@ -538,7 +533,7 @@ func TestDryRun(t *testing.T) {
 		n := newLab(t, 3).node(t, "m1")
 		n.first(t)
 		res, err := dry(t, n)
-		want(t, res, err, WouldWait, "m2 is silent")
+		want(t, res, err, WouldWait, "m2, m3: unreachable")
 	})
 	t.Run("released", func(t *testing.T) {
 		t.Parallel()

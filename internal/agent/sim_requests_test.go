@@ -153,7 +153,7 @@ func (a *crowdAgent) config(t *testing.T, token, path string) Config {
 	}
 }
 
-// Discover asks one server, which is silent while it is dead.
+// Discover asks one server, which: unreachable while it is dead.
 func (a *crowdAgent) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	attempts := 2
 	if a.mute {

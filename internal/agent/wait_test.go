@@ -33,7 +33,7 @@ func interrupt() error { return exit.SignalError{Signal: os.Interrupt} }
 func TestDeadline(t *testing.T) {
 	t.Parallel()
 	const patience = 3 * time.Second
-	for committed, left := range []string{"nothing was written", "not released: the next run continues from there", "not released"} {
+	for committed, left := range []string{"Nothing was written", "not released: the next run continues from there", "not released"} {
 		t.Run(strconv.Itoa(committed)+" committed", func(t *testing.T) {
 			t.Parallel()
 			_, nodes, _ := pendingTrio(t, committed)
@@ -47,7 +47,7 @@ func TestDeadline(t *testing.T) {
 			if w.Left <= 0 || w.Left > patience {
 				t.Errorf("%v left of %v", w.Left, patience)
 			}
-			r.refused(exit.Disagree, "peers-disagree", "timeout of 3s has passed: not all 3 members agree to start", "m2 is silent", "m3 is silent", left)
+			r.refused(exit.Disagree, "peers-disagree", "timeout of 3s has passed", "cannot reach m2, m3", left)
 			list := startAll(t, nodes)
 			allOK(t, list)
 			wantBootstrapped(t, nodes...)
@@ -57,7 +57,7 @@ func TestDeadline(t *testing.T) {
 		t.Parallel()
 		nodes := newLab(t, 3).nodes(t)
 		disk := nodes[0].prepare(t)
-		nodes[0].start(t, limit(patience)).refused(exit.Disagree, "peers-disagree", "no member data was written")
+		nodes[0].start(t, limit(patience)).refused(exit.Disagree, "peers-disagree", "No member data was written")
 		allOK(t, startAll(t, nodes))
 		if record := wantBootstrapped(t, nodes...); record.Roster.Disk(nodes[0].id(t)) != disk {
 			t.Error("the next run has not gone on with the disk's ID")
@@ -105,7 +105,7 @@ func TestTooLate(t *testing.T) {
 		if !done {
 			t.Errorf("%s: it goes on", step)
 		}
-		clustertest.WantRefusal(t, err, exit.Disagree, "timeout", "timeout of 1ns has passed", word, "nothing was written")
+		clustertest.WantRefusal(t, err, exit.Disagree, "timeout", "timeout of 1ns has passed", word, "Nothing was written")
 	}
 	if _, err := os.Stat(n.data); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("something was written: %v", err)
@@ -136,20 +136,20 @@ func TestInterrupted(t *testing.T) {
 		name, wait, want string
 		begin            func(*testing.T) *node
 	}{
-		{"peers in discovery", "peers", "while waiting for …peers…: nothing was written", func(t *testing.T) *node {
+		{"peers in discovery", "peers", "while waiting for …peers…Nothing was written", func(t *testing.T) *node {
 			t.Helper()
 			n := newLab(t, 3).node(t, "m1")
 			n.dns("m3", "")
 			return n
 		}},
-		{"its own record", "this node's own record", "while waiting for this node's own record (no peer has a local address…: nothing was written", func(t *testing.T) *node {
+		{"its own record", "this node's own record", "while waiting for this node's own record…no peer has a local address…Nothing was written", func(t *testing.T) *node {
 			t.Helper()
 			n := newLab(t, 3).node(t, "m1")
 			n.ttl = time.Minute
 			n.dns("m1", n.lab.ip(9))
 			return n
 		}},
-		{"stale records", "stale records to expire", "nothing was written", func(t *testing.T) *node {
+		{"stale records", "stale records to expire", "Nothing was written", func(t *testing.T) *node {
 			t.Helper()
 			n := released(t)
 			n.ttl = time.Minute
@@ -157,23 +157,23 @@ func TestInterrupted(t *testing.T) {
 			n.dns("m2", n.ip)
 			return n
 		}},
-		{"the listen address", "the peer listen address", "while waiting for the peer listen address (the listen address …is in use by another program…: nothing was written", func(t *testing.T) *node {
+		{"the listen address", "the peer listen address", "while waiting for the peer listen address…the listen address …is in use by another program…Nothing was written", func(t *testing.T) *node {
 			t.Helper()
 			n := newLab(t, 3).node(t, "m1")
 			n.serve(t, n.ip, http.NotFoundHandler())
 			return n
 		}},
-		{"waiting", "m2 (silent)", "while waiting for the other members (…m2 is silent (…connection refused…: nothing was written", func(t *testing.T) *node {
+		{"waiting", "m2 (unreachable)", "while waiting for the other members…m2, m3: unreachable…connection refused…Nothing was written", func(t *testing.T) *node {
 			t.Helper()
 			return newLab(t, 3).node(t, "m1")
 		}},
-		{"prepared", "m2 (silent)", "while waiting for the other members (…m2 is silent …: no member data was written", func(t *testing.T) *node {
+		{"prepared", "m2 (unreachable)", "while waiting for the other members…m2, m3: unreachable…No member data was written", func(t *testing.T) *node {
 			t.Helper()
 			n := newLab(t, 3).node(t, "m1")
 			n.prepare(t)
 			return n
 		}},
-		{"committed", "m2 (silent)", "not released: the next run continues from there", func(t *testing.T) *node {
+		{"committed", "m2 (unreachable)", "not released: the next run continues from there", func(t *testing.T) *node {
 			t.Helper()
 			_, nodes, _ := pendingTrio(t, 1)
 			return nodes[0]
@@ -203,7 +203,7 @@ func TestInterrupted(t *testing.T) {
 		}))
 		r := n.start(t)
 		<-asked
-		signal(t, r, "while waiting for the other members: nothing was written")
+		signal(t, r, "while waiting for the other members…Nothing was written")
 	})
 	t.Run("in the seed", func(t *testing.T) {
 		t.Parallel()
@@ -213,7 +213,7 @@ func TestInterrupted(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(interrupt())
 		err := a.seedAlone(ctx, decision.Outcome{Rule: decision.RuleAlone})
-		if exit.Of(err) != exit.Interrupted || !strings.HasSuffix(err.Error(), ": nothing was written") {
+		if exit.Of(err) != exit.Interrupted || !strings.HasSuffix(err.Error(), "Nothing was written.") {
 			t.Errorf("got %v", err)
 		}
 		if _, err := os.Stat(n.data); !errors.Is(err, os.ErrNotExist) {
@@ -252,7 +252,7 @@ func TestListenAddressTaken(t *testing.T) {
 		l := newLab(t, 2)
 		n, twin := l.node(t, "m1"), l.node(t, "m1")
 		first := n.start(t)
-		first.sees("m2 (silent)")
+		first.sees("m2 (unreachable)")
 		second := twin.start(t)
 		second.sees("the peer listen address", "another etcdinit already runs here")
 	})
@@ -305,7 +305,7 @@ func TestPause(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 2).node(t, "m1")
 	r := n.start(t)
-	first := r.sees("m2 (silent)")
+	first := r.sees("m2 (unreachable)")
 	if first.Next < minPause || first.Next > 2*minPause {
 		t.Errorf("the first wait is %v", first.Next)
 	}

@@ -20,7 +20,7 @@ func TestWayOutWithoutTimeout(t *testing.T) {
 	nodes[2].lose(t)
 	list := startAll(t, nodes)
 	for _, r := range list[:2] {
-		r.sees("no write can have been acknowledged", "etcdinit withdraw")
+		r.sees("No write can have been acknowledged", "etcdinit withdraw")
 	}
 }
 
@@ -44,7 +44,7 @@ func TestWithoutTakenBack(t *testing.T) {
 	nodes := newLab(t, 3).nodes(t)
 	nodes[0].commit(t, labRoster(t, nodes[:2], nil))
 	first := nodes[0].start(t)
-	nodes[1].start(t, limit(2*time.Second)).refused(exit.Disagree, "peers-disagree", "leaves out m3: give this node the same --without m3")
+	nodes[1].start(t, limit(2*time.Second)).refused(exit.Disagree, "peers-disagree", "give this node the same --without m3")
 	allOK(t, []*running{first, nodes[1].start(t, leaveOut("m3"))})
 }
 
@@ -54,7 +54,7 @@ func TestWithoutOnBoundSeed(t *testing.T) {
 	t.Parallel()
 	_, nodes, _ := pendingTrio(t, 2)
 	for _, r := range startAll(t, nodes[:2], leaveOut("m3"), limit(2*time.Second)) {
-		r.refused(exit.Disagree, "without-bound", "--without has no effect here: this seed is bound to the disk of m3 too")
+		r.refused(exit.Disagree, "without-bound", "committed to: m3")
 		runPrinted(t, r.err)
 	}
 	allOK(t, startAll(t, nodes[:2], leaveOut("m3")))
@@ -83,7 +83,7 @@ func TestRecordsCorrectedAfterCommit(t *testing.T) {
 	l.dns("m4", l.ip(4))
 	others := startAll(t, []*node{nodes[1], l.node(t, "m4")})
 	r := nodes[0].start(t, limit(2*time.Second))
-	r.refused(exit.Disagree, "records-changed", "the records have other members than this seed (-m3=", "+m4=")
+	r.refused(exit.Disagree, "records-changed", "-m3=", "+m4=")
 	runPrinted(t, r.err)
 	allOK(t, append(others, nodes[0].start(t)))
 }
@@ -108,7 +108,7 @@ func TestLeftOutIsNotLost(t *testing.T) {
 	r := labRoster(t, nodes[:2], nil)
 	l.serve(t, l.ip(2), fakeAgent(fixedAnswer(nodes[1].boundAnswer(t, barrier.Released, r, "n"))))
 	_, err := nodes[2].start(t).end()
-	clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", "was born without m3")
+	clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", "was bootstrapped without m3")
 	if strings.Contains(err.Error(), "lost") {
 		t.Error(err)
 	}
@@ -119,7 +119,7 @@ func TestOnlyLooking(t *testing.T) {
 	t.Parallel()
 	nodes := newLab(t, 2).nodes(t)
 	r := nodes[1].start(t)
-	r.sees("m1 (silent)")
+	r.sees("m1 (unreachable)")
 	if _, _, err := Probe(t.Context(), nodes[0].config(t).Node); err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestStrangerAtPeersAddress(t *testing.T) {
 	}))
 	_, err := n.start(t, limit(time.Second)).end()
 	clustertest.WantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "billing-1", "it is another cluster", "member list")
-	if strings.Contains(strings.Join(exit.Refusal(err).Commands, "\n"), "member add") {
+	if strings.Contains(strings.Join(exit.Refusal(err).Commands, "\n"), "--if-running") {
 		t.Errorf("%q", exit.Refusal(err).Commands)
 	}
 }
@@ -154,7 +154,7 @@ func TestMostDisksEmpty(t *testing.T) {
 	l.serve(t, l.ip(1), fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t, "m1", "m2", "m3") }))
 	other := barrier.NewMachine(barrier.Start{Nonce: "n", Plan: barrierPlan(nodes[2].plan(t)), State: barrier.Waiting}).Answer()
 	l.serve(t, l.ip(3), fakeAgent(fixedAnswer(&other)))
-	nodes[1].start(t).refused(exit.Unsafe, "cluster-runs", "too many of its voters have lost their disks", "etcdinit rescue --rebirth --dry-run")
+	nodes[1].start(t).refused(exit.Unsafe, "cluster-runs", "too many voters have empty", "etcdinit rescue --rebirth --dry-run")
 }
 
 // TestPartialList: an etcd that has just restarted lists only some of its members. That shows neither
@@ -167,7 +167,7 @@ func TestPartialList(t *testing.T) {
 			nodes := l.nodes(t)
 			l.serve(t, nodes[(me+1)%3].ip, fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t)[:size] }))
 			_, err := nodes[me].start(t).end()
-			clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", "member remove "+nodes[me].id(t), "member add")
+			clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", "members remove", " "+nodes[me].id(t)+"\n", "--if-running=join")
 			if strings.Contains(err.Error(), "rebirth") {
 				t.Errorf("with a list of %d: %v", size, err)
 			}
@@ -199,5 +199,5 @@ func TestInitFirstEtcdLater(t *testing.T) {
 	t.Parallel()
 	_, nodes, _ := pendingTrio(t, 2)
 	nodes[0].release(t)
-	nodes[1].start(t, limit(time.Second)).refused(exit.Disagree, "peers-disagree", "has already succeeded, start etcd")
+	nodes[1].start(t, limit(time.Second)).refused(exit.Disagree, "peers-disagree", "has already succeeded")
 }

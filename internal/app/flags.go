@@ -20,7 +20,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/handoff"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/peerset"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -147,7 +146,7 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 				Registry: a.registry, Source: c.String("discovery"), Size: c.Int("size"), ResolvConf: c.String("resolv-conf"),
 				PluginDirs: c.StringSlice("plugin-dir"), SelfName: c.String("self-name"), Interface: c.String("interface"), Pod: a.pod(),
 			},
-			Commands: repair.Commands{Etcd: etcd, Rerun: a.again(c, etcd, command), Flags: givenFlags(c, etcd)},
+			Commands: a.repairCommands(c, etcd, command),
 		},
 		Quorum: cmp.Or(c.String("bootstrap-quorum"), agent.QuorumAll), Without: c.StringSlice("without"), Report: a.report,
 		Handoff: handoff.Options{EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self")},

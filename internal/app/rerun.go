@@ -8,18 +8,64 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/redact"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/shell"
 )
 
-// again lists the commands that start this run and its etcd again: the systemd service, if
-// there is one; nothing, if a container restarts automatically; otherwise this command line,
+// quickReplace is the --replace-after of a printed command. The operator who runs it has already
+// decided that the data is lost.
+const quickReplace = 10 * time.Second
+
+// repairCommands has what the messages of this run need to print commands.
+func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, command []string) repair.Commands {
+	commands := repair.Commands{Etcd: etcd, Rerun: a.rerun(c, etcd, command), Flags: givenFlags(c, etcd), Pod: a.pod()}
+	if len(commands.Rerun) == 0 || a.command != "init" && a.command != "exec" || c.Bool("dry-run") {
+		return commands
+	}
+	commands.Join = a.startWith(c, etcd, command, setting{"if-running", string(decision.Join)})
+	replace := []setting{{"if-running", string(decision.Replace)}, {"replace-after", quickReplace.String()}}
+	if limit := c.Duration("timeout"); limit > 0 && limit <= quickReplace {
+		replace = append(replace, setting{"timeout", "1m"})
+	}
+	commands.Replace = a.startWith(c, etcd, command, replace...)
+	switch decision.IfRunning(c.String("if-running")) {
+	case decision.Replace:
+		commands.Replace.Run, commands.Replace.Undo = commands.Rerun, nil
+		commands.Join = commands.Replace
+	case decision.Join:
+		commands.Join = repair.Start{Run: commands.Rerun}
+	case decision.Refuse:
+	}
+	return commands
+}
+
+// setting is a flag of etcdinit with its value.
+type setting struct{ name, value string }
+
+// startWith is the rerun with other settings. A systemd unit gets them through the environment of
+// the service manager, unless the unit has a value of its own, which would win.
+func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, command []string, settings ...setting) repair.Start {
+	unit := a.unit()
+	if unit == "" {
+		return repair.Start{Run: a.rerun(c, etcd, command, settings...)}
+	}
+	if c.IsSet("if-running") {
+		return repair.Start{}
+	}
+	return unitStart(unit, settings)
+}
+
+// rerun lists the commands that start this run and its etcd again: the systemd service, if there is
+// one; nothing, if a container restarts automatically; otherwise this command line with the settings,
 // and etcd with its handoff.
-func (a *app) again(c *cli.Context, etcd *etcdconf.Config, command []string) []string {
+func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, command []string, settings ...setting) []string {
 	if a.pod() || os.Getpid() == 1 {
 		return nil
 	}
@@ -29,7 +75,7 @@ func (a *app) again(c *cli.Context, etcd *etcdconf.Config, command []string) []s
 	if len(a.args) == 0 {
 		return nil
 	}
-	again := strings.Join(append(a.variables(), a.words()...), " ")
+	again := strings.Join(append(a.variables(), withSettings(a.words(), c.NArg(), settings)...), " ")
 	switch out, env := c.String("config-out"), c.String("env-file"); {
 	case len(command) > 0:
 		return []string{again + " &"}
@@ -43,6 +89,20 @@ func (a *app) again(c *cli.Context, etcd *etcdconf.Config, command []string) []s
 		return []string{again, strings.Join(append(a.variables(etcd.Given()...), "sh", "-c", script, "&"), " ")}
 	}
 	return []string{again}
+}
+
+// withSettings adds flags to a command line that ends in the given number of arguments. They come
+// after its other flags, because the last value of a flag wins.
+func withSettings(words []string, arguments int, settings []setting) []string {
+	end := max(len(words)-arguments, 1)
+	if words[end-1] == "--" {
+		end--
+	}
+	var flags []string
+	for _, s := range settings {
+		flags = append(flags, "--"+s.name+"="+s.value)
+	}
+	return slices.Concat(words[:end], flags, words[end:])
 }
 
 // words is this command line, quoted for a shell. A variable stands in the place of each secret.

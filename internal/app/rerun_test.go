@@ -1,10 +1,12 @@
 package app
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/repair"
 )
 
 func TestUnitOf(t *testing.T) {
@@ -78,5 +80,35 @@ func TestSecretURLs(t *testing.T) {
 	want := "env ETCDINIT_RESTORE_SNAPSHOT=" + reference("ETCDINIT_RESTORE_SNAPSHOT") + " ETCDINIT_SIZE=3"
 	if got := strings.Join(a.variables(), " "); got != want {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestWithSettings(t *testing.T) {
+	join := []setting{{"if-running", "join"}}
+	for _, tt := range []struct {
+		line      string
+		arguments int
+		want      string
+	}{
+		{"etcdinit init --if-running=refuse", 0, "etcdinit init --if-running=refuse --if-running=join"},
+		{"etcdinit exec --size 3 -- etcd --name a", 3, "etcdinit exec --size 3 --if-running=join -- etcd --name a"},
+		{"etcdinit exec etcd", 1, "etcdinit exec --if-running=join etcd"},
+	} {
+		if got := strings.Join(withSettings(strings.Fields(tt.line), tt.arguments, join), " "); got != tt.want {
+			t.Errorf("got %s, want %s", got, tt.want)
+		}
+	}
+}
+
+// TestUnitStart: the setting is taken away only after the promotion, when the unit has read it.
+func TestUnitStart(t *testing.T) {
+	c := repair.Commands{Etcd: &etcdconf.Config{File: "/etcd.yaml"}, Exec: true}
+	want := []string{
+		"systemctl set-environment ETCDINIT_IF_RUNNING=join && systemctl restart --no-block etcd.service",
+		"etcdinit promote --wait --config-file /etcd.yaml",
+		"systemctl unset-environment ETCDINIT_IF_RUNNING",
+	}
+	if got := c.Enter(unitStart("etcd.service", []setting{{"if-running", "join"}})); !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/shell"
 )
 
@@ -34,6 +35,16 @@ func (a *app) restartOf() []string {
 // restartNoBlock restarts a unit without waiting for it. A learner does not report to systemd that
 // it is ready, so with Type=notify a plain restart would block the promotion that follows it.
 func restartNoBlock(unit string) string { return "systemctl restart --no-block " + shell.Word(unit) }
+
+// unitStart restarts a unit with other settings, without a change to its files.
+func unitStart(unit string, settings []setting) repair.Start {
+	set, unset := "systemctl set-environment", "systemctl unset-environment"
+	for _, s := range settings {
+		variable := "ETCDINIT_" + envName(s.name)
+		set, unset = set+" "+variable+"="+s.value, unset+" "+variable
+	}
+	return repair.Start{Run: []string{set + " && " + restartNoBlock(unit)}, Undo: []string{unset}}
+}
 
 // unitOf reads a service's unit from /proc/PID/cgroup, for both versions of cgroups.
 func unitOf(cgroup string) string {

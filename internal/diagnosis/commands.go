@@ -5,96 +5,112 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/repair"
 )
 
-// etcdctl is the command with the endpoints and certificates that this node knows.
-func (f *Facts) etcdctl(peers []barrier.PeerView) string {
+// A node gets into a running cluster by one start with --if-running=join. What is printed for that
+// depends on who starts etcdinit:
+//
+//	a shell            the same command line with the flag
+//	systemd            the variable in the service manager's environment, and a restart of the unit
+//	anything else      no command; the hint names the flag and its variable
+
+// adviseJoin ends a message with the way into the running cluster. The hint begins with lead, such as
+// "to add this node". The commands in first come before the start.
+func (f *Facts) adviseJoin(e *exit.Error, lead string, peers []barrier.PeerView, first ...string) {
+	start := f.addition(peers)
+	e.Commands = slices.Concat(first, start)
+	switch {
+	case len(start) > 0:
+		e.Hints = append(e.Hints, lead+", run:")
+	case len(first) > 0:
+		e.Hints = append(e.Hints, lead+", run this and then "+f.startWith("join")+":")
+	default:
+		e.Hints = append(e.Hints, lead+", "+f.startWith("join"))
+	}
+}
+
+// startWith tells the operator to change --if-running where no command can do that.
+func (f *Facts) startWith(policy string) string {
+	text := "start with --if-running=" + policy + " (ETCDINIT_IF_RUNNING=" + policy + ")"
+	if !f.Commands.Exec {
+		text += ", followed by etcdinit promote"
+	}
+	return text
+}
+
+// endpoints are the client URLs of the other members.
+func (f *Facts) endpoints(peers []barrier.PeerView) []string {
 	var endpoints []string
 	for i := range peers {
 		for _, l := range peers[i].Last.Members {
-			for _, u := range l.ClientURLs {
-				if !slices.Contains(endpoints, u) && !hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) {
+			if hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) {
+				continue
+			}
+			for _, u := range hosturl.ReplaceWildcard(l.ClientURLs, l.PeerURLs) {
+				if !slices.Contains(endpoints, u) {
 					endpoints = append(endpoints, u)
 				}
 			}
 		}
 	}
-	if len(endpoints) == 0 { // it has published no client URL: take the port of this node's own configuration
+	if len(endpoints) == 0 { // none has published a client URL: take the port of this node's own configuration
 		for i := range peers {
 			endpoints = append(endpoints, f.Etcd.ClientURLsOn(peers[i].Host())...)
 		}
 	}
-	return f.Commands.Etcdctl(endpoints)
+	return endpoints
 }
 
-// aside moves a seed out of etcd's way: an etcd that finds it would start from it, whatever
-// its flags say. The log is moved too, because etcd empties the wal-dir when it makes a new
-// log.
+// etcdctl is the command with the endpoints and certificates that this node knows.
+func (f *Facts) etcdctl(peers []barrier.PeerView) string {
+	return f.Commands.Etcdctl(f.endpoints(peers))
+}
+
+// aside moves the data out of etcd's way, because etcd starts from any data that it finds.
 func (f *Facts) aside(suffix string) []string {
 	return repair.MoveAside(f.State, f.Etcd.WALDir, suffix)
 }
 
-// entry prints how this node joins a running cluster, in place of the entry that has its URLs,
-// if there is one.
-func (f *Facts) entry(peers []barrier.PeerView) []string {
-	for i := range peers {
-		list := peers[i].Last.Members
-		if !f.partial(list) && !slices.ContainsFunc(list, func(l barrier.Member) bool { return hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) }) {
-			return f.addition(peers)
-		}
-	}
-	return f.replacement(peers)
+// removal removes a member of the cluster that runs at the peers.
+func (f *Facts) removal(peers []barrier.PeerView, id string) string {
+	return f.Commands.Remove(f.endpoints(peers), id)
 }
 
-// replacement is member remove, then the commands of addition. It is for the entry that has
-// this node's URLs.
-func (f *Facts) replacement(peers []barrier.PeerView) []string {
-	id := f.Plan.MemberID.String()
+// ownRemoval removes the member that has this node's peer URLs. It returns nil if a complete member
+// list shows that there is none.
+func (f *Facts) ownRemoval(peers []barrier.PeerView) []string {
+	absent := false
 	for i := range peers {
-		for _, l := range peers[i].Last.Members {
-			if hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) {
-				id = l.ID
-			}
+		members := peers[i].Last.Members
+		if at := f.ownEntry(members); at >= 0 {
+			return []string{f.removal(peers, members[at].ID)}
 		}
+		absent = absent || !f.partial(members)
 	}
-	return append([]string{repair.Remove(f.etcdctl(peers), id)}, f.addition(peers)...)
+	if absent {
+		return nil
+	}
+	return []string{f.removal(peers, f.Plan.MemberID.String())}
 }
 
-// addition is member add as a learner, repeated in the same way until it is listed, a start of the
-// same service, and the promotion.
+// ownEntry is the index of the member with this node's peer URLs, or -1.
+func (f *Facts) ownEntry(members []barrier.Member) int {
+	return slices.IndexFunc(members, func(l barrier.Member) bool { return hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) })
+}
+
+// addition starts this node so that it joins, and promotes it. It returns nil if no command can do
+// that. A node joins a cluster of etcd 3.4 only if it states which etcd it runs.
 func (f *Facts) addition(peers []barrier.PeerView) []string {
-	return f.commandsBeside(peers).Add(f.etcdctl(peers), f.Plan.Self.Name, f.Plan.Self.PeerURLs)
-}
-
-// Comeback adds a removed member to its cluster again, on an empty disk. Its data name the other
-// members. If they do not say which member it was, the start with the empty disk prints the rest.
-func (f *Facts) Comeback() []string {
-	var endpoints []string
-	for _, m := range f.State.Members {
-		switch {
-		case m.ID == f.State.MemberID:
-		case len(m.ClientURLs) > 0:
-			endpoints = append(endpoints, m.ClientURLs...)
-		case len(m.PeerURLs) > 0: // not published yet
-			endpoints = append(endpoints, f.Etcd.ClientURLsOn(hosturl.Host(m.PeerURLs[0]))...)
-		}
-	}
-	aside := f.aside("removed")
-	name, peerURLs := f.Former.Name, f.Former.PeerURLs
-	if len(peerURLs) == 0 || len(endpoints) == 0 {
-		return append(aside, f.Commands.Rerun...)
-	}
-	return append(aside, f.Commands.Add(f.Commands.Etcdctl(endpoints), name, peerURLs)...)
-}
-
-// commandsBeside returns the commands for a rerun beside a running cluster. A node joins a cluster
-// of etcd 3.4 only if it states which etcd it runs.
-func (f *Facts) commandsBeside(peers []barrier.PeerView) repair.Commands {
+	c := f.Commands
 	old := slices.ContainsFunc(peers, func(p barrier.PeerView) bool { return etcdconf.Older(p.Last.Version, "3.5.0") })
 	if old && !f.StatesVersion {
-		return f.Commands.WithVersion()
+		c = c.WithVersion()
 	}
-	return f.Commands
+	return c.Enter(c.Join)
 }
+
+// Comeback moves the data of a removed member aside, and adds this node to its cluster again.
+func (f *Facts) Comeback() []string { return append(f.aside("removed"), f.addition(f.View.Peers)...) }

@@ -5,8 +5,8 @@ package diagnosis
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/join"
+	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
@@ -41,8 +42,7 @@ type Facts struct {
 	Seeded      bool        // this run has written the seed
 	Released    bool        // this run has released it
 	UnmarkedDir string      // a directory whose volume lacks the file of RequireMark
-	// Former has the name and peer URLs of a removed member, which its own data may lack.
-	Former seed.Member
+	Restoring   bool        // the run was given a snapshot
 
 	Discovered bool       // discovery has returned a complete answer
 	Addr       netip.Addr // the address by which this node was recognised in it
@@ -52,8 +52,8 @@ type Facts struct {
 	Mismatch error
 
 	View       barrier.View
-	BarrierAge time.Duration     // how long this node has answered its peers; 0 if it has not
-	LastSeen   map[string]string // by member ID: why the run waited for a peer when that last answered
+	BarrierAge time.Duration      // how long this node has answered its peers; 0 if it has not
+	LastSeen   map[string]Finding // by member ID: why the run waited for a peer when that last answered
 	Proof      barrier.Proof
 
 	Join        join.Status
@@ -68,40 +68,43 @@ func (f *Facts) Refusal(out decision.Outcome) *exit.Error {
 	if out.Rule != decision.RuleForeignDisk || e.Status == 0 {
 		e.Status = out.Status
 	}
-	switch out.Rule {
-	case decision.RuleRemovedDisk:
-		e.Commands = f.Comeback()
-	case decision.RuleUnknownMembers, decision.RuleStaleDiscovery:
+	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
 		for _, m := range f.DeadUnknown {
-			e.Commands = append(e.Commands, f.etcdctl(out.Peers)+" member remove "+m.ID.String())
+			e.Commands = append(e.Commands, f.removal(out.Peers, m.ID.String()))
 		}
-	default: // the others have their commands already
 	}
 	if e.Status == exit.Disagree {
-		e.Msg += "; " + f.place()
+		e.Details = append(e.Details, f.place()...)
 	}
 	return e
 }
 
 // Wait explains a decision to wait. The caller sets the times.
 func (f *Facts) Wait(out decision.Outcome) progress.Wait {
-	cause := f.Why(out)
-	if reason, text, commands := f.wayOut(); reason != "" { // without --timeout, no refusal would ever show it
-		cause += "; " + text + ": " + strings.Join(commands, " && ")
+	w := progress.Wait{For: f.joinAwaited(out), Cause: f.Why(out), Rows: f.rows(out)}
+	if w.For == "" {
+		w.Title = fmt.Sprintf("%d of %d members ready", len(f.Plan.Members)-len(out.Peers), len(f.Plan.Members))
+		w.For = w.Title
+		if len(w.Rows) > 0 {
+			w.For += ", awaiting " + phrase.List(w.Rows, ", ", func(r progress.Row) string { return r.Name + " (" + r.State + ")" })
+		}
 	}
-	return progress.Wait{For: f.awaited(out), Cause: cause, Rows: f.rows(out)}
+	if e := f.wayOut(); e != nil { // without --timeout, no refusal would ever show it
+		w.Cause += "; " + exit.Describe(e).String()
+	}
+	return w
 }
 
 // Awaited returns, by member ID, why the run waits for each peer. An unreachable peer keeps its
 // last reason. Members with the same --timeout exit one after the other, and the last one must
 // still report what they disagreed about.
-func (f *Facts) Awaited(out decision.Outcome) map[string]string {
-	seen := make(map[string]string)
+func (f *Facts) Awaited(out decision.Outcome) map[string]Finding {
+	seen := make(map[string]Finding)
 	for i := range out.Peers {
 		if p := &out.Peers[i]; unreachable(p) {
 			seen[p.Member.ID] = f.LastSeen[p.Member.ID]
 		} else {
-			seen[p.Member.ID] = f.standing(p)
+			seen[p.Member.ID] = f.finding(p)
 		}
 	}
 	return seen

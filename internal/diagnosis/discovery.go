@@ -3,7 +3,7 @@ package diagnosis
 import (
 	"cmp"
 	"errors"
-	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -18,20 +18,24 @@ type Identity struct {
 	Missing bool  // this node is not among the peers that discovery has returned so far
 }
 
-// DiscoveryFailed makes a refusal from a discovery error: what was asked, which node asked,
-// where its data are, and the read-only commands that ask again.
+// DiscoveryFailed makes a refusal from a discovery error. It keeps the error's cause, evidence and
+// hints, and adds what was asked, which node asked, and a command that asks again.
 func (f *Facts) DiscoveryFailed(err error, node Identity) error {
 	e, ok := errors.AsType[*discovery.Error](err)
 	if !ok || exit.Refusal(err) != nil {
 		return err
 	}
-	directory := ""
-	if f.State != nil { // otherwise this run only searches the members
-		directory = fmt.Sprintf(", its data-dir %s; %s", f.Etcd.DataDir, f.Committed())
-	}
+	m := exit.Describe(err)
 	refusal := &exit.Error{
-		Status: exit.Of(err), Reason: exit.Reason(err), Msg: "finding the members in " + strings.TrimSuffix(SourceName(f.Source), ":"),
-		Err: fmt.Errorf("%w%s; %s%s", err, ownRecordWords(e, node), nodeWords(node), directory),
+		Status: exit.Of(err), Reason: exit.Reason(err), Err: err,
+		Details: append(slices.Clone(m.Details), exit.Detail("source", strings.TrimSuffix(SourceName(f.Source), ":"))),
+	}
+	if e.Kind == discovery.NotSelf || node.Missing {
+		refusal.Details = append(refusal.Details, exit.Detail("this node", node.String()))
+	}
+	refusal.Details = append(refusal.Details, exit.Detail("own record", ownRecord(e, node)))
+	if f.State != nil { // otherwise this run only searches the members
+		refusal.Details, refusal.Note = append(refusal.Details, f.directory()), f.Note()
 	}
 	if e.Kind != discovery.Config && !f.Pod && f.Commands.Flags != "" { // in a pod there is no shell
 		refusal.Commands = []string{"etcdinit discover" + f.Commands.Flags}
@@ -39,32 +43,28 @@ func (f *Facts) DiscoveryFailed(err error, node Identity) error {
 	return refusal
 }
 
-// ownRecordWords warns if this node's own record is, or may be, among the missing ones: a
-// service that publishes it only when etcd is healthy would wait without limit.
-func ownRecordWords(e *discovery.Error, node Identity) string {
-	if e.Kind != discovery.Retry || len(e.Seen) == 0 {
-		return ""
-	}
-	const why = "it must exist before etcd starts, so a service that publishes it only when etcd runs or is healthy can never complete the set"
+// ownRecord warns if this node's own record is, or may be, among the missing ones. A service
+// that publishes it only when etcd is healthy would wait forever.
+func ownRecord(e *discovery.Error, node Identity) string {
+	const why = " (it must exist before etcd starts, not only when etcd is healthy)"
 	switch {
-	case !node.Missing:
+	case e.Kind != discovery.Retry || len(e.Seen) == 0 || !node.Missing:
 		return ""
 	case slices.ContainsFunc(e.Seen, func(p discovery.Peer) bool { return len(p.Addrs) == 0 }): // not looked up yet
-		return "; if this node's own record is among the missing ones: " + why
+		return "may be missing" + why
 	}
-	return "; this node's own record is among the missing ones: " + why
+	return "missing" + why
 }
 
-// nodeWords names this node by its addresses and names, by which it is found.
-func nodeWords(node Identity) string {
-	local, err := node.Local, node.Err
-	if err != nil {
-		return "this node (" + err.Error() + ")"
+// String returns the name and the addresses by which the node is found, as far as they are known.
+func (node *Identity) String() string {
+	if node.Err != nil {
+		return node.Err.Error()
 	}
-	name := cmp.Or(local.Name, local.NameHint, local.Hostname)
+	local := &node.Local
 	addrs := local.Addrs
 	if local.Explicit.IsValid() {
-		addrs = append(addrs[:0:0], local.Explicit)
+		addrs = []netip.Addr{local.Explicit}
 	}
 	var list []string
 	for _, addr := range addrs {
@@ -72,5 +72,5 @@ func nodeWords(node Identity) string {
 			list = append(list, addr.String())
 		}
 	}
-	return "this node is " + name + " (" + strings.Join(list, ", ") + ")"
+	return strings.TrimSpace(cmp.Or(local.Name, local.NameHint, local.Hostname) + inParentheses(strings.Join(list, ", ")))
 }

@@ -33,42 +33,109 @@ func Startable(s *seed.State) error {
 	switch {
 	case s.Rebirth != "":
 		return &exit.Error{
-			Status: exit.Unsafe, Reason: "rebirth-unfinished",
-			Msg: "etcdinit rescue --rebirth has not finished in " + s.DataDir + ": other members may run the new cluster already (its seed is in " + s.Rebirth + "), so do not start etcd here; " +
-				"run the same rescue command again, on every node",
+			Status: exit.Unsafe, Reason: "rebirth-unfinished", Msg: "etcdinit rescue --rebirth has not finished in " + s.DataDir,
+			Details: []string{exit.Detail("new seed", s.Rebirth)},
+			Note:    "Other members may already run the new cluster. Do not start etcd here.",
+			Hints:   []string{"run the same rescue command again, on every node"},
 		}
 	case s.Kind != seed.Valid:
 		return Sound(s)
 	case slices.Contains(s.Removed, s.MemberID):
-		return &exit.Error{Status: exit.Foreign, Reason: "removed", Msg: fmt.Sprintf("%s holds member %s, which was removed from cluster %s: etcd would not start from it; "+
-			"move this directory aside and add the member again (etcdctl member add --learner), or attach the right volume", s.DataDir, s.MemberID, s.ClusterID)}
+		e := removed(s)
+		e.Hints = append(e.Hints, "to add this node again, move "+filepath.Join(s.DataDir, "member")+" aside and start with --if-running=join")
+		return e
 	case s.Self == nil:
-		return &exit.Error{Status: exit.Foreign, Reason: "unnamed", Msg: fmt.Sprintf("%s holds the log of member %s of cluster %s, but not yet the member itself: it was added with etcdctl member add and has not caught up, so its name and URLs are not known here; "+
-			"start etcd once as etcdctl member add said (name, initial-cluster, initial-cluster-state existing)", s.DataDir, s.MemberID, s.ClusterID)}
+		return &exit.Error{
+			Status: exit.Foreign, Reason: "unnamed", Msg: s.DataDir + " belongs to a new member that has not caught up yet",
+			Details: []string{exit.Detail("member", s.MemberID.String()), exit.Detail("cluster", s.ClusterID.String())},
+			Note:    "The member was added with etcdctl. Its name and URLs are not in the data yet.",
+			Hints:   []string{"start etcd once with the settings that etcdctl member add printed (name, initial-cluster, initial-cluster-state)"},
+		}
 	}
 	return nil
 }
 
-// broken is the refusal for a directory that is not valid.
-func broken(s *seed.State) error {
-	if s.Misplaced {
-		e := &exit.Error{Status: exit.Damaged, Reason: "misplaced", Msg: s.Reason + "; nothing was changed: check that the volume is mounted, and that data-dir and wal-dir are the right paths"}
-		if s.LogLost {
-			e.Msg += "; if that volume is lost, move the rest aside, then remove and re-add this member"
-		}
-		return e
+// removed is the refusal for the data of a member that was removed, without the way back.
+func removed(s *seed.State) *exit.Error {
+	return &exit.Error{
+		Status: exit.Foreign, Reason: "removed",
+		Msg:   fmt.Sprintf("%s holds member %s, which was removed from cluster %s", s.DataDir, s.MemberID, s.ClusterID),
+		Note:  "etcd cannot start with this data. " + unchanged,
+		Hints: []string{"if this is the wrong volume, attach the right one"},
 	}
-	e := &exit.Error{Status: exit.Damaged, Reason: "damaged", Msg: "data directory is not valid: " + s.Reason + "; nothing was changed"}
+}
+
+// removedDisk is the refusal for data that records the removal of its own member.
+func (f *Facts) removedDisk() *exit.Error {
+	e := removed(f.State)
+	f.adviseJoin(e, "to add this node again", f.View.Peers, f.aside("removed")...)
+	return e
+}
+
+// RemovedWhileDown is the refusal for the data of a member that the given peers no longer list.
+func (f *Facts) RemovedWhileDown(peers []barrier.PeerView) *exit.Error {
+	e := removed(f.State)
+	e.Details = []string{exit.Detail("member", f.stored()), exit.Detail("not listed by", at(peers))}
+	f.adviseJoin(e, "to add this node again", peers, f.aside("removed")...)
+	return e
+}
+
+// broken is the refusal for a directory that is not valid.
+func broken(s *seed.State) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Damaged, Reason: "damaged", Msg: "the data directory " + s.DataDir + " is damaged", Details: []string{s.Reason}, Note: unchanged,
+	}
+	const replace = "move the member directory aside and start with --if-running=replace"
 	switch db := filepath.Join(s.DataDir, "member", "snap", "db"); {
+	case s.Misplaced:
+		e.Reason, e.Msg = "misplaced", "data-dir or wal-dir does not lead to this member's files"
+		e.Hints = []string{"check that the volume is mounted, and that data-dir and wal-dir are the right paths"}
+		if s.LogLost {
+			e.Hints = append(e.Hints, "if that volume is lost, move the rest aside and start with --if-running=replace")
+		}
 	case s.Rebuildable:
-		e.Msg += ": move the database aside, and the next start of etcd makes a new one from the log"
+		e.Hints = []string{"move the database aside, and etcd rebuilds it from the log at its next start:"}
 		e.Commands = []string{"mv " + shell.Word(db) + " " + shell.Word(db+".damaged")}
 	case s.LogLost:
-		e.Msg += ": move it aside and keep it for analysis, then remove and re-add this member (a member that lost its log must not come back under its old ID)"
+		e.Note = "A member that has lost its log must not return under its old ID. " + unchanged
+		e.Hints = []string{noQuorumLeft, othersRun + ", " + replace}
 	case s.ForeignOnly:
-		e.Commands = repair.MoveAside(s, "", "not-etcd")
+		e.Msg = "the member directory in " + s.DataDir + " contains only files that are not etcd's"
+		e.Hints, e.Commands = []string{"move it aside:"}, repair.MoveAside(s, "", "not-etcd")
 	}
 	return e
+}
+
+const (
+	othersRun    = "if a quorum of the other members is running"
+	noQuorumLeft = "if no quorum of members has intact data, restore a snapshot with --restore-snapshot"
+)
+
+// damaged is broken with the commands that replace the member.
+func (f *Facts) damaged() *exit.Error {
+	e := broken(f.State)
+	if s := f.State; s.Misplaced || s.Rebuildable || !s.LogLost {
+		return e
+	}
+	start := f.Commands.Enter(f.Commands.Replace)
+	switch {
+	case f.Size == 1: // an empty disk would start a new, empty cluster
+		e.Hints = []string{"move the member directory aside, and restore a snapshot with --restore-snapshot"}
+	case len(start) > 0:
+		e.Hints, e.Commands = []string{noQuorumLeft, othersRun + ", replace this member:"}, append(f.aside("damaged"), start...)
+	default:
+		e.Hints, e.Commands = []string{noQuorumLeft, othersRun + ", run this and then " + f.startWith("replace") + ":"}, f.aside("damaged")
+	}
+	return e
+}
+
+// unchanged ends the note of a refusal that has left a member's data alone.
+const unchanged = "Nothing was changed."
+
+// Note is Committed as a sentence, for the Note of an error.
+func (f *Facts) Note() string {
+	text := f.Committed()
+	return strings.ToUpper(text[:1]) + text[1:] + "."
 }
 
 // Committed says what an interrupted run leaves behind.
@@ -107,33 +174,56 @@ func (f *Facts) OnDisk(state *seed.State) string {
 	return "the data in " + dir + " are unchanged"
 }
 
-// packageDefault is the refusal for the one-member localhost cluster that a distribution's
-// package starts when it is installed. If it has a record, etcdinit has made it.
+// packageDefault is the refusal for a one-member cluster on localhost, such as the one that a
+// distribution's package starts when it is installed. It may have keys that somebody needs.
 func (f *Facts) packageDefault(size int) *exit.Error {
 	s := f.State
-	origin, commands := "that the etcd package started when it was installed", []string{"systemctl stop etcd"}
+	origin, commands := "the etcd package, or an etcd with default settings", []string{"systemctl stop etcd"}
 	if s.Record != nil {
-		origin, commands = "that etcdinit seeded", nil
+		origin, commands = "etcdinit", nil
 	}
 	return &exit.Error{
 		Status: exit.Foreign, Reason: "package-default",
-		Msg: fmt.Sprintf("%s holds the one-member cluster %s of %s at %s %s, not a member of this %d-member cluster; if it is not in use, stop it and move it aside, then run this again",
-			s.DataDir, s.ClusterID, phrase.Member(s.Self.Name, s.MemberID), strings.Join(s.Self.PeerURLs, ","), origin, size),
+		Msg: fmt.Sprintf("%s holds a one-member cluster on localhost, not a member of this %d-member cluster", s.DataDir, size),
+		Details: []string{
+			exit.Detail("member", f.stored()), exit.Detail("cluster", s.ClusterID.String()), exit.Detail("created by", origin),
+		},
+		Note: unchanged,
+		Hints: []string{
+			"to keep its keys, run etcdctl snapshot save FILE first, and start all members with --restore-snapshot FILE",
+			"to make room for the new member, stop that etcd and move its data aside:",
+		},
 		Commands: append(commands, f.aside("package-default")...),
 	}
 }
 
+// stored names the member in the data directory.
+func (f *Facts) stored() string {
+	return memberAt(f.State.Self.Name, f.State.MemberID, f.State.Self.PeerURLs)
+}
+
+func memberAt(name string, id fmt.Stringer, peerURLs []string) string {
+	return phrase.Member(name, id) + " at " + strings.Join(peerURLs, ",")
+}
+
+// neverReleased is the note about a pending seed that can be moved aside.
+const neverReleased = "The seed was never released, so no etcd has run on it."
+
 // otherToken is the refusal for a pending seed that was made for another token.
 func (f *Facts) otherToken() *exit.Error {
 	s := f.State
-	stored := "another one"
+	stored := ""
 	if s.Record != nil {
 		stored = s.Record.Token
 	}
 	return &exit.Error{
-		Reason: "another-token",
-		Msg: fmt.Sprintf("%s holds a seed that was never released, for %s of cluster %s with the initial-cluster-token %s, and the configuration says %s; set the token back, or move the seed aside: no etcd has run on it",
-			s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, stored, f.Etcd.Token()),
+		Reason: "another-token", Msg: "the seed in " + s.DataDir + " was made with another initial-cluster-token",
+		Details: []string{
+			exit.Detail("seed", f.stored()), exit.Detail("cluster", s.ClusterID.String()),
+			exit.Detail("stored token", stored), exit.Detail("configured token", f.Etcd.Token()),
+		},
+		Note:     neverReleased,
+		Hints:    []string{"set the token back, or move the seed aside:"},
 		Commands: f.aside("another-token"),
 	}
 }
@@ -144,46 +234,46 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 	if s.PackageDefault {
 		return f.packageDefault(len(plan.Members))
 	}
-	wanted := strings.Join(c.Wanted.PeerURLs, ",")
-	if s.Pending && s.Pristine && c.StoredSelf.Name == c.Wanted.Name { // otherwise it may be another node's volume
-		return &exit.Error{
-			Status: exit.Foreign, Reason: "foreign-seed",
-			Msg: fmt.Sprintf("%s holds a seed that was never released, for %s at %s of cluster %s, and this node is %s at %s; if that is right now, move the seed aside: no etcd has run on it",
-				s.DataDir, phrase.Member(c.StoredSelf.Name, s.MemberID), strings.Join(c.StoredSelf.PeerURLs, ","), s.ClusterID, phrase.Member(c.Wanted.Name, plan.MemberID), wanted),
-			Commands: f.aside("not-released"),
-		}
-	}
 	e := &exit.Error{
-		Status: exit.Foreign, Reason: "foreign-data",
-		Msg: fmt.Sprintf("volume %s belongs to %s at %s of cluster %s, this node is %s at %s: nothing was changed; ",
-			f.Etcd.DataDir, phrase.Member(c.StoredSelf.Name, s.MemberID), strings.Join(c.StoredSelf.PeerURLs, ","), s.ClusterID, phrase.Member(c.Wanted.Name, plan.MemberID), wanted),
+		Status: exit.Foreign, Reason: "foreign-data", Msg: s.DataDir + " belongs to another member", Note: unchanged,
+		Details: []string{
+			exit.Detail("data of", memberAt(c.StoredSelf.Name, s.MemberID, c.StoredSelf.PeerURLs)),
+			exit.Detail("this node", memberAt(c.Wanted.Name, plan.MemberID, c.Wanted.PeerURLs)),
+			exit.Detail("cluster", s.ClusterID.String()),
+		},
 	}
-	if AddressOf(c.StoredSelf.PeerURLs, record) {
-		e.Reason = "address-stored"
-		e.Msg += "the data have this node's address, the records have its name: start etcd here as it was started before, and run this command; then stop it, and start it with etcdinit again"
-		e.Commands = []string{
-			repair.Update(f.etcdctl([]barrier.PeerView{{Last: barrier.ProbeResult{URL: c.StoredSelf.PeerURLs[0]}}}), s.MemberID.String(), c.Wanted.PeerURLs),
-		}
-		return e
+	same := c.StoredSelf.Name == c.Wanted.Name
+	if same {
+		e.Msg = "the peer URL stored in " + s.DataDir + " differs from the discovered one"
 	}
-	correct := repair.Update(f.etcdctl(running), s.MemberID.String(), c.Wanted.PeerURLs)
-	switch same := c.StoredSelf.Name == c.Wanted.Name; {
+	update := func(ctl string) []string { return []string{repair.Update(ctl, s.MemberID.String(), c.Wanted.PeerURLs)} }
+	switch {
+	case same && s.Pending && s.Pristine: // with another name it may be another node's volume
+		e.Reason, e.Note = "foreign-seed", neverReleased
+		e.Hints, e.Commands = []string{"if the discovered URL is right, move the seed aside:"}, f.aside("not-released")
+	case AddressOf(c.StoredSelf.PeerURLs, record):
+		e.Reason, e.Msg = "address-stored", "the data in "+s.DataDir+" has this node's address, but discovery has its name"
+		e.Hints = []string{"start etcd here as it was started before, run this command, and then start it with etcdinit again:"}
+		e.Commands = update(f.Commands.Etcdctl(f.Etcd.ClientURLsOn(hosturl.Host(c.StoredSelf.PeerURLs[0]))))
 	case same && len(running) > 0:
-		e.Msg += "its cluster runs, and lists it at the old URL: if that has changed, tell the cluster, and start this again"
-		e.Commands = []string{correct}
+		e.Hints = []string{"if the URL has changed, update it in the running cluster and start again:"}
+		e.Commands = update(f.etcdctl(running))
 	case same:
-		e.Msg += "if this member's URL has changed, put the old record back, start the cluster, and change the URL there first (" + repair.Update("etcdctl", s.MemberID.String(), c.Wanted.PeerURLs) + "); if the " + f.volume() + " is left from an earlier cluster, use a fresh one"
+		e.Hints = []string{
+			"if the URL has changed, put the old record back, start the cluster, and change the URL there first: " + update("etcdctl")[0],
+			"if the " + f.volume() + " is left from an earlier cluster, use a fresh one",
+		}
 	default:
-		e.Msg += "attach the " + f.volume() + " of " + c.Wanted.Name + ", or give this node the address of " + c.StoredSelf.Name
-		if len(running) > 0 {
-			e.Msg += "; or, if " + c.StoredSelf.Name + " has got this new name, tell its cluster: " + correct
+		e.Hints = []string{"attach the " + f.volume() + " of " + c.Wanted.Name + ", or give this node the address of " + c.StoredSelf.Name}
+		if len(running) > 0 { // not a numbered command: with swapped volumes it would do harm
+			e.Hints = append(e.Hints, "only if "+c.StoredSelf.Name+" was renamed, update its URL: "+update(f.etcdctl(running))[0])
 		}
 	}
 	return e
 }
 
-// WrongScheme says why the peers of this member would call it in vain, because etcd now listens with TLS and
-// its URL is http, or the reverse; "" if that is not so. A cluster of one has no peers.
+// WrongScheme reports that the peers cannot reach this member, because etcd now listens with TLS and
+// its URL is http, or the reverse. It returns "" if that is not so. A cluster of one has no peers.
 func (f *Facts) WrongScheme() string {
 	if f.Disk != decision.DiskOurs || f.State.Self == nil || len(f.State.Members) < 2 {
 		return ""
@@ -192,16 +282,22 @@ func (f *Facts) WrongScheme() string {
 	if len(stored) == 0 || slices.ContainsFunc(stored, func(u string) bool { return strings.HasPrefix(u, scheme+"://") }) {
 		return ""
 	}
-	return fmt.Sprintf("the cluster reaches %s at %s, and etcd's configuration says %s for peers: the other members cannot reach it", f.State.Self.Name, strings.Join(stored, ","), scheme)
+	return fmt.Sprintf("the cluster reaches %s at %s, but etcd is configured for %s between peers",
+		f.State.Self.Name, strings.Join(stored, ","), scheme)
 }
 
 // SchemeRefusal is final if an etcd of the cluster has answered, and has no new URL for this member.
-func SchemeRefusal(words string, running []barrier.PeerView) *exit.Error {
-	const undo = "undo that change of the configuration; a running cluster changes between http and https as etcd's own documentation describes"
-	if len(running) == 0 {
-		return &exit.Error{Status: exit.Disagree, Reason: "peer-scheme", Msg: words + "; nothing was changed, and no other member answers, so it is unknown whether the cluster has a new URL for it; if it has none, " + undo}
+// evidence is from WrongScheme.
+func SchemeRefusal(evidence string, running []barrier.PeerView) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Config, Reason: "peer-scheme", Msg: "peer TLS was switched on or off, but this member's peer URL was not changed",
+		Details: []string{evidence}, Note: unchanged,
+		Hints: []string{"undo that change of the configuration, and follow etcd's documentation to switch between http and https"},
 	}
-	return &exit.Error{Status: exit.Config, Reason: "peer-scheme", Msg: words + "; nothing was changed: " + undo}
+	if len(running) == 0 {
+		e.Status, e.Note = exit.Disagree, "No other member answers, so it is unknown whether the cluster has a new URL. "+unchanged
+	}
+	return e
 }
 
 // volume names a data directory's storage, in the words of this environment.
@@ -231,16 +327,13 @@ func (f *Facts) copiedRefusal() *exit.Error {
 	if last.Kind == barrier.Etcd {
 		who = "an etcd of its cluster " + last.ClusterID
 	}
-	return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("%s holds %s, no record has this node's addresses, and %s answers at the member's URL %s (from %s): this is a copy of its disk, or two machines run as this member; nothing was changed; stop one of them, or wipe the copy (%s)",
-		s.DataDir, phrase.Member(s.Self.Name, s.MemberID), who, last.URL, last.Addr, f.Mismatch)}
-}
-
-// RemovedWhileDown is the refusal for the data of a member that the given peers no longer list.
-func (f *Facts) RemovedWhileDown(peers []barrier.PeerView) *exit.Error {
-	s := f.State
 	return &exit.Error{
-		Status: exit.Foreign, Reason: "removed", Commands: f.Comeback(),
-		Msg: fmt.Sprintf("%s holds %s, which was removed from cluster %s while it was down: the etcd at %s does not list it, and an etcd that starts with these data ends at once; start this node's service again after the member add",
-			s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, at(peers)),
+		Reason: "disk-copied", Msg: s.DataDir + " is a copy of a member that runs on another host",
+		Details: []string{
+			exit.Detail("data of", f.stored()), exit.Detail("its URL leads to", who+inParentheses(last.Addr)),
+			exit.Detail("discovery", exit.Describe(f.Mismatch).Msg),
+		},
+		Note:  unchanged,
+		Hints: []string{"two machines must not run as one member: stop one of them, or move the copy aside"},
 	}
 }

@@ -11,53 +11,62 @@ import (
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
-// hint explains waits that have a usual cause, but only if the symptom was seen.
-func (f *Facts) hint(peers []barrier.PeerView) string {
-	later, cut, source := len(peers) > 0, false, false
+// maxHints is the number of hints in one message.
+const maxHints = 3
+
+// podHint explains waits that have a usual cause in Kubernetes, but only if the symptom was seen.
+func (f *Facts) podHint(peers []barrier.PeerView) string {
+	if !f.Pod {
+		return ""
+	}
+	own := ordinal(f.Plan.Self.Name)
+	later, cut := len(peers) > 0 && own >= 0, false
 	for i := range peers {
 		p := &peers[i]
-		later = later && unreachable(p) && ordinal(p.Member.Name) > ordinal(f.Plan.Self.Name) && ordinal(f.Plan.Self.Name) >= 0
-		source = source || p.Last.Cause == barrier.CauseSourceAddress || p.RefusedCause == barrier.CauseSourceAddress
+		later = later && unreachable(p) && ordinal(p.Member.Name) > own
 		cut = cut || p.Last.Cause == barrier.CauseConnectionCut
 	}
-	uncalled := f.uncalledWords()
 	switch {
-	case uncalled != "":
-		return uncalled
-	case source:
-		return "etcd checks that a peer's certificate covers the address that it calls from: put the members' names or addresses into it, publish PTR records that match it, or set peer-skip-client-san-verification"
-	case !f.Pod:
 	case later:
-		return "only pods after this one do not answer: the StatefulSet needs podManagementPolicy: Parallel, because OrderedReady starts them only when this one is ready"
+		return "set podManagementPolicy: Parallel in the StatefulSet, because OrderedReady starts later pods only when this one is ready"
 	case cut:
-		return "connections are cut: the sidecar of a service mesh does not run yet during init containers, so exclude the peer port from the mesh, or run init as a sidecar after it"
+		return "a service mesh's sidecar does not run during init containers: exclude the peer port from the mesh, or run init as a sidecar"
 	}
 	return ""
 }
 
-// uncalledWords says that other nodes answer but none calls; "" if that is not so.
-func (f *Facts) uncalledWords() string {
-	if f.BarrierAge < uncalledTime || f.Dry || f.Disk == decision.DiskNoMetadata || f.reached() {
-		return ""
+// inboundBlocked reports that other nodes answer, but none connects to this one. It returns the zero
+// Finding if that is not so.
+func (f *Facts) inboundBlocked() Finding {
+	if f.BarrierAge < inboundTime || f.Dry || f.Disk == decision.DiskNoMetadata || f.reached() {
+		return Finding{}
 	}
-	var answer []string
+	var answering []barrier.PeerView
 	for i := range f.View.Peers {
 		p := &f.View.Peers[i]
 		switch {
 		case p.LeftOut:
 		case p.Contacted || p.Status.Etcd():
-			return ""
+			return Finding{}
 		case p.Status.Agrees() || p.Status == barrier.OtherPlan:
-			answer = append(answer, p.Member.Name)
+			answering = append(answering, *p)
 		}
 	}
-	if len(answer) == 0 || len(f.Plan.Self.PeerURLs) == 0 {
-		return ""
+	if len(answering) == 0 || len(f.Plan.Self.PeerURLs) == 0 {
+		return Finding{}
 	}
-	raw := f.Plan.Self.PeerURLs[0]
-	u, _ := hosturl.Split(raw) // a plan's URLs were checked before
-	return fmt.Sprintf("no peer calls this node, but %s can be reached from here: check that no firewall on this host drops port %d, and that %s leads to this node from the other nodes",
-		strings.Join(answer, ", "), u.Port, raw)
+	url := f.Plan.Self.PeerURLs[0]
+	return Finding{
+		rank: blocked, cause: "no peer can connect to this node",
+		problem: "no peer has connected, although this node reaches " + names(answering),
+		hint:    "check that no firewall on this host drops port " + port(url) + ", and that " + url + " leads here from the other nodes",
+	}
+}
+
+// port is the port of a peer URL of the plan, which was checked before.
+func port(url string) string {
+	u, _ := hosturl.Split(url)
+	return fmt.Sprint(u.Port)
 }
 
 // ordinal is only for a hint: no decision depends on a name.
@@ -70,8 +79,6 @@ func ordinal(name string) int {
 	return int(n)
 }
 
-const (
-	// uncalledTime is how long no peer has to call before that is reported: each agent asks every
-	// other one at least once in a few seconds.
-	uncalledTime = 5 * time.Second
-)
+// inboundTime is how long no peer has to connect before that is reported. Each agent asks every other
+// one at least once in a few seconds.
+const inboundTime = 5 * time.Second

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/repair"
 )
 
 const quotaWords = "quota-backend-bytes is %d here, and the cluster's database has %v bytes: with it, the new member would make the whole cluster read-only; give it the quota of the other members"
@@ -112,8 +111,7 @@ func (f *Facts) callerWords() string {
 
 // readdition is member remove and member add as a learner; the next start does the rest.
 func (f *Facts) readdition(out decision.Outcome) []string {
-	ctl := f.etcdctl(out.Peers)
-	return append([]string{repair.Remove(ctl, f.Join.Mine.ID.String())}, f.addition(out.Peers)...)
+	return append([]string{f.removal(out.Peers, f.Join.Mine.ID.String())}, f.addition(out.Peers)...)
 }
 
 // unfinishedRemovalWords describes what an earlier run has begun; "" if there was none.

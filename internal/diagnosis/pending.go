@@ -13,63 +13,93 @@ import (
 
 // disagreement is the refusal when the members have not agreed in time.
 func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
-	return &exit.Error{Reason: "peers-disagree", Msg: fmt.Sprintf("not all %d members agree to start: %s; %s", len(f.Plan.Members), f.Why(out), f.Committed())}
+	m := f.explain(out)
+	return &exit.Error{Reason: "peers-disagree", Msg: m.Msg, Details: m.Details, Note: f.Note(), Hints: m.Hints}
 }
 
-// pendingRefusal is the error of a pending seed whose time is over: what is missing, and the
-// way out if there is one.
+// pendingRefusal is the error of a pending seed at the timeout: what is missing, and the way out if
+// there is one.
 func (f *Facts) pendingRefusal(out decision.Outcome) *exit.Error {
 	e := f.disagreement(out)
 	if f.Disk == decision.DiskNoMetadata {
-		e.Reason = "first-edition-seed"
-		e.Msg += "; it was made by an earlier version of etcdinit: if none of its members was started, move it aside on every node"
-		e.Commands = f.aside("first-edition")
+		e.Reason, e.Commands = "first-edition-seed", f.aside("first-edition")
+		e.Hints = []string{"an earlier version of etcdinit made this seed: if none of its members was started, move it aside on every node:"}
 		return e
 	}
-	if reason, words, commands := f.wayOut(); reason != "" {
-		e.Reason, e.Commands = reason, commands
-		e.Msg += "; " + words
-	} else if !slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.Status != barrier.Unreachable }) {
-		e.Msg += "; where the same command has already succeeded, start etcd: this node then continues"
+	if way := f.wayOut(); way != nil {
+		way.Details = append(way.Details, e.Details...)
+		way.Note = strings.TrimSpace(way.Note + " " + e.Note)
+		return way
+	}
+	if !slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.Status != barrier.Unreachable }) {
+		hints := append([]string{"start etcd on the nodes where the same command has already succeeded, and this node continues"}, e.Hints...)
+		e.Hints = hints[:min(len(hints), maxHints)]
 	}
 	return e
 }
 
-// wayOut says how to give up a roster that cannot be completed, as far as the answers and the records
-// show that. A seed that was never released has no vote, so it can always be moved aside.
-func (f *Facts) wayOut() (reason, words string, commands []string) {
-	const everywhere = "move this seed aside on each node that is bound to this roster"
-	// Nothing is known about nodes that do not answer: they may have been released, and have data.
-	const pending = "move this seed aside on each node where etcdinit inspect says (pending); if it was released on any, that node may have data: start etcd there instead, and this node continues"
-	var bound []string
+// wayOut explains how to give up a roster that cannot be completed, as far as the answers and discovery
+// show that, or returns nil. A seed that was never released has no vote, so it can always be moved aside.
+func (f *Facts) wayOut() *exit.Error {
+	if f.Disk != decision.DiskPending {
+		return nil
+	}
+	// Nothing is known about unreachable nodes: they may have been released, and have data.
+	const (
+		released = "if the seed was released on any node, that node may have data: start etcd there, and this node continues"
+		pending  = "move the seed aside on each node where etcdinit inspect shows (pending)"
+	)
+	var committed []string
 	for _, m := range f.View.Plan.Members {
 		if slices.Contains(f.Without, m.Name) && f.View.Roster.Disk(m.ID) != "" {
-			bound = append(bound, m.Name)
+			committed = append(committed, m.Name)
 		}
 	}
 	switch diff := MemberDiff(f.Drift); {
-	case f.Disk != decision.DiskPending:
-		return "", "", nil
 	case f.Proof.Holds():
-		return "roster-lost", "no write can have been acknowledged: too many of its disks have never been released; withdraw the seed on each of these nodes, while init runs on the others", []string{f.Commands.Etcdinit("withdraw")}
+		return &exit.Error{
+			Reason: "roster-lost", Msg: "a disk was lost during the bootstrap, so the bootstrap cannot finish",
+			Note:     "No write can have been acknowledged, because too few disks were released.",
+			Hints:    []string{"withdraw the seed on each node that has it, while init runs on the others:"},
+			Commands: []string{f.Commands.Etcdinit("withdraw")},
+		}
 	case f.Proof.TooFew:
-		return "disks-lost", "the remaining disks cannot show whether a write was acknowledged on the lost ones: bring one of those back if you can; if they are lost for good, " + everywhere, f.aside("disks-lost")
-	case len(bound) > 0:
-		return "without-bound", "--without has no effect here: this seed is bound to the disk of " + strings.Join(bound, ", ") + " too; if that is lost for good, " + pending + "; then start again with --without", f.aside("disks-lost")
+		return &exit.Error{
+			Reason: "disks-lost", Msg: "most disks were lost during the bootstrap",
+			Note: "The remaining disks cannot show whether a write was acknowledged on the lost ones.",
+			Hints: []string{
+				"bring one of the lost disks back if you can", "if they are lost for good, move the seed aside on each node that has it:",
+			},
+			Commands: f.aside("disks-lost"),
+		}
+	case len(committed) > 0:
+		return &exit.Error{
+			Reason: "without-bound", Msg: "--without has no effect, because this seed is already committed to those disks",
+			Details:  []string{exit.Detail("committed to", strings.Join(committed, ", "))},
+			Hints:    []string{released, "if those disks are lost for good, " + pending + ", and start again with --without:"},
+			Commands: f.aside("disks-lost"),
+		}
 	case diff != "":
-		return "records-changed", "the records have other members than this seed (" + diff + "); if they are right, " + pending, f.aside("old-records")
+		return &exit.Error{
+			Reason: "records-changed", Msg: "discovery has other members than this seed",
+			Details:  []string{exit.Detail("difference", diff+" (- seed, + discovery)")},
+			Hints:    []string{released, "otherwise, if discovery is right, " + pending + ":"},
+			Commands: f.aside("old-records"),
+		}
 	}
-	return "", "", nil
+	return nil
 }
 
-// contradictionWords says what a check after the release has shown.
-func (f *Facts) contradictionWords(out decision.Outcome) string {
-	if len(out.Peers) > 0 {
-		return fmt.Sprintf("the etcd at %s lists %s as started", at(out.Peers), f.me())
+func (f *Facts) pendingWithoutQuorum() *exit.Error {
+	return &exit.Error{
+		Reason: "pending", Msg: "--bootstrap-quorum=none needs an empty directory, but " + f.Etcd.DataDir + " holds a pending seed",
+		Details:  []string{exit.Detail("committed to", fmt.Sprintf("%d disks", len(f.State.Record.Roster)))},
+		Hints:    []string{"start without that flag, or withdraw the seed:"},
+		Commands: []string{f.Commands.Etcdinit("withdraw")},
 	}
-	return fmt.Sprintf("another run that is bound to the same roster (at %s) answers at this member's own URL %s", f.View.SelfLast.Addr, f.View.SelfLast.URL)
 }
 
+// MemberDiff lists the members that only the data (-) and only discovery (+) has.
 func MemberDiff(c seed.Comparison) string {
 	var parts []string
 	for _, m := range c.Removed {

@@ -18,36 +18,43 @@ type Recovery struct {
 	Chosen  bool     // the members have agreed on the newest data
 }
 
-// untold says why this agent keeps the others from choosing the newest data; "" if it does
-// not.
-func (f *Facts) untold(p *barrier.PeerView) string {
+// recoveryFinding says why a peer keeps the others from choosing the newest data. It returns false if
+// the peer does not.
+func (f *Facts) recoveryFinding(p *barrier.PeerView) (Finding, bool) {
 	b := f.Recovery
 	if b == nil || b.Chosen || p.Last.Kind != barrier.Agent || p.Status == barrier.WrongMember {
-		return ""
+		return Finding{}, false
 	}
-	past, name := p.Last.Answer.LogPosition, p.Member.Name
-	switch {
-	case past == nil:
-		return name + " runs etcdinit without rescue --rebirth (" + p.Last.URL + "): run the same command there"
+	found := Finding{rank: mistake, cause: "the rescue command differs on %s", hint: "run the same command on every node"}
+	switch position := p.Last.Answer.LogPosition; {
+	case position == nil:
+		found.problem = "runs etcdinit without rescue --rebirth"
 	case !barrier.SameMembers(p.Last.Answer.Members, f.View.Plan.Members):
-		return name + " plans another cluster: " + f.planDiff(p.Last.Answer.Members)
-	case b.Of != 0 && past.Of == "":
-		return name + " only checks (--dry-run at " + p.Last.URL + ")"
-	case b.Of != 0 && past.Of != b.Of.String():
-		return fmt.Sprintf("%s brings back cluster %s, this node %s", name, past.Of, b.Of.String())
+		found = f.otherPlan(p.Last.Answer.Members)
+	case b.Of != 0 && position.Of == "":
+		found.problem = "only checks, with --dry-run"
+	case b.Of != 0 && position.Of != b.Of.String():
+		found.problem = fmt.Sprintf("recovers cluster %s, this node %s", position.Of, b.Of)
+	default:
+		found = waiting("has reported its data, but has not connected to this node yet")
 	}
-	return name + " has said what data it has, but has not called this node yet"
+	return found, true
 }
 
-// EtcdRuns is the refusal of a rebirth while an etcd runs.
+// EtcdRuns is the refusal of a recovery while an etcd runs.
 func (f *Facts) EtcdRuns(out decision.Outcome) *exit.Error {
 	peers := f.runningPeers(out)
 	b, last := f.Recovery, &peers[0].Last
-	e := &exit.Error{Reason: "etcd-runs", Msg: fmt.Sprintf("not starting a new cluster from the data that are left: an etcd of cluster %s runs at %s; nothing was changed; ", last.ClusterID, at(peers))}
-	if b.Of == 0 || last.ClusterID == b.Of.String() {
-		e.Msg += "stop etcd on every node first, so that nothing is written while the members compare what they have"
-		return e
+	e := &exit.Error{
+		Reason: "etcd-runs", Msg: "cannot recover the cluster while an etcd is running",
+		Details: []string{exit.Detail("cluster", last.ClusterID), exit.Detail("running at", at(peers))}, Note: unchanged,
+		Hints: []string{"stop etcd on every node first, so that nothing is written while the members compare their data"},
 	}
-	e.Msg += "that is not the lost cluster: if it is the new one, " + b.DataDir + " came too late for it: move " + filepath.Join(b.DataDir, "member") + " aside, and let this node join (init --if-running=join)"
+	if b.Of != 0 && last.ClusterID != b.Of.String() {
+		e.Msg = "an etcd is running that does not belong to the lost cluster"
+		e.Hints = []string{
+			"if it belongs to the recovered cluster, move " + filepath.Join(b.DataDir, "member") + " aside and start with --if-running=join",
+		}
+	}
 	return e
 }

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -13,79 +12,178 @@ import (
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/repair"
-	"github.com/etcdinit/etcdinit/seed"
 )
 
+// refuse chooses the message for a rule.
 func (f *Facts) refuse(out decision.Outcome) *exit.Error {
-	dir := f.Etcd.DataDir
 	switch out.Rule {
 	case decision.RuleDamaged:
-		return asExit(broken(f.State))
-	case decision.RuleRecovering, decision.RuleUnnamed, decision.RuleRemovedDisk:
+		return f.damaged()
+	case decision.RuleRecovering, decision.RuleUnnamed:
 		return asExit(Startable(f.State))
+	case decision.RuleRemovedDisk:
+		return f.removedDisk()
 	case decision.RulePackage:
 		return f.packageDefault(f.Size)
 	case decision.RuleOtherToken:
 		return f.otherToken()
 	case decision.RulePendingNone:
-		return &exit.Error{Reason: "pending", Msg: fmt.Sprintf("--bootstrap-quorum=none: %s holds a seed that is bound to %d disks and not released; none is for an empty directory", dir, len(f.State.Record.Roster)), Commands: []string{f.Commands.Etcdinit("withdraw")}}
+		return f.pendingWithoutQuorum()
 	case decision.RuleForeignDisk:
 		return asExit(f.Mismatch)
 	case decision.RuleNobodyTwice:
 		return f.copiedRefusal()
 	case decision.RuleWithout:
-		return &exit.Error{Reason: "without", Msg: f.badWithoutWords()}
+		return f.badWithout()
 	case decision.RuleExisting:
-		return &exit.Error{Reason: "initial-cluster-state-existing", Msg: "refusing to seed " + dir + ": it is empty, and initial-cluster-state is \"existing\", so this member belongs to a running cluster, but none answers (" + cmp.Or(f.Why(out), "the records name no other member") +
-			"); start this again when the other members run: it then joins as the learner that was added for this node, or prints the commands; to start a new cluster, set initial-cluster-state to new on every node"}
+		return f.noExistingCluster(out)
 	case decision.RuleRunning, decision.RuleOwnEtcd:
 		if f.Recovery != nil {
 			return f.EtcdRuns(out)
 		}
 		return f.runningRefusal(out)
 	case decision.RuleUnmarked:
-		return &exit.Error{Reason: "no-mark", Msg: fmt.Sprintf("refusing to seed %s: it is empty, and there is no file %s on the volume of %s (--require-mark): is the volume mounted?", dir, f.RequireMark, f.UnmarkedDir)}
+		return f.unmarked()
 	case decision.RuleCopied, decision.RuleEarly:
-		return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("refusing to seed %s: its disk ID %s is bound already: %s, released, counts it among the disks of cluster %s, so a copy of this disk was seeded elsewhere",
-			dir, f.State.DiskID, names(out.Peers), out.Peers[0].Last.Answer.ClusterID)}
+		return f.diskIDTaken(out)
 	case decision.RuleBootstrappedWithout:
-		p := &out.Peers[0]
-		if p.Last.Answer.Roster.Disk(f.Plan.MemberID.String()) == "" {
-			return &exit.Error{Reason: "cluster-runs", Msg: fmt.Sprintf("refusing to seed %s: cluster %s is released at %s and was born without %s (--without there): remove its entry and add it as a learner, and the next start joins as that learner",
-				dir, p.Last.Answer.ClusterID, at(out.Peers), f.me()), Commands: f.replacement(out.Peers)}
-		}
-		return &exit.Error{Reason: "cluster-runs", Msg: fmt.Sprintf("refusing to seed %s: cluster %s is released at %s and was born with %s for %s, not with this disk, so the data of %s are lost (or their volume is not mounted: then mount it and start this again), or another node has taken its place",
-			dir, p.Last.Answer.ClusterID, at(out.Peers), diskWords(p.Last.Answer.Roster.Disk(f.Plan.MemberID.String())), f.Plan.Self.Name, f.me()), Commands: f.replacement(out.Peers)}
+		return f.bootstrappedWithout(out)
 	case decision.RuleShared:
-		x, y, _ := f.View.Roster.Shared()
-		return &exit.Error{Reason: "disk-shared", Msg: fmt.Sprintf("%s and %s have one disk ID, %s: they share a directory, or the disk of one was copied from the other; nothing was seeded; give each member its own directory; if this one was copied, move its ID aside, and it gets a new one",
-			f.nameOf(x), f.nameOf(y), f.View.Roster.Disk(x)), Commands: repair.MoveDiskID(f.Etcd.DataDir)}
+		return f.sharedDisk()
 	case decision.RuleReplaced:
-		return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("refusing to release %s: the etcd at %s says that %s has already run and published itself, and it was not on this disk, which was seeded and never started: a copy of it runs elsewhere; "+
-			"if that other disk is gone, replace the member", dir, at(out.Peers), f.me()), Commands: append(f.aside("not-released"), f.replacement(out.Peers)...)}
+		return f.ranElsewhere(out)
 	case decision.RuleRemoved:
-		return &exit.Error{Reason: "removed", Msg: fmt.Sprintf("refusing to release %s: the cluster %s runs at %s and does not list %s, or no longer: it was removed before it first started; move %s aside and add it",
-			dir, f.State.ClusterID, at(out.Peers), f.me(), dir), Commands: append(f.aside("not-released"), f.addition(out.Peers)...)}
+		return f.removedBeforeStart(out)
 	case decision.RuleOtherRuns:
-		p := &out.Peers[0]
-		e := &exit.Error{Reason: "another-cluster-runs", Msg: fmt.Sprintf("the seed in %s is bound to cluster %s, and an etcd of cluster %s runs at %s, where %s should run: this roster cannot be completed; %s",
-			dir, f.State.ClusterID, p.Last.ClusterID, p.Last.URL, p.Member.Name, f.Committed())}
-		if f.strange(p.Last.Members) {
-			e.Msg += "; " + f.strangeWords(p.Last.Members)
-			e.Commands = []string{f.etcdctl(out.Peers) + " member list"}
-		} else {
-			e.Commands = append(f.aside("not-released"), f.entry(out.Peers)...)
-		}
-		return e
+		return f.otherClusterRuns(out)
 	case decision.RulePendingWait:
 		return f.pendingRefusal(out)
 	case decision.RuleWait:
 		return f.disagreement(out)
 	case decision.RuleContradicted:
-		return &exit.Error{Reason: "disk-copied", Msg: fmt.Sprintf("refusing to start etcd on %s: after the release, %s; it is marked as pending again; stop the other process, or move this directory aside",
-			dir, f.contradictionWords(out))}
+		return f.contradicted(out)
 	default:
 		return f.joinRefusal(out)
+	}
+}
+
+func (f *Facts) noExistingCluster(out decision.Outcome) *exit.Error {
+	return &exit.Error{
+		Reason: "initial-cluster-state-existing", Msg: `initial-cluster-state is "existing", but no running cluster answers`,
+		Details: append(f.explain(out).Details, f.directory()), Note: f.Note(),
+		Hints: []string{
+			"to join a cluster, start again when its other members are running",
+			"to start a new cluster, set initial-cluster-state to new on every node",
+		},
+	}
+}
+
+func (f *Facts) unmarked() *exit.Error {
+	return &exit.Error{
+		Reason: "no-mark", Msg: "the volume of " + f.UnmarkedDir + " lacks the file that --require-mark names",
+		Details: []string{exit.Detail("--require-mark", f.RequireMark), f.directory()}, Note: f.Note(),
+		Hints: []string{"if the volume is new, create the file on it", "otherwise check that the volume is mounted"},
+	}
+}
+
+func (f *Facts) diskIDTaken(out decision.Outcome) *exit.Error {
+	return &exit.Error{
+		Reason: "disk-copied", Msg: "a copy of this disk was already seeded elsewhere",
+		Details: []string{
+			f.directory(), exit.Detail("disk ID", string(f.State.DiskID)),
+			exit.Detail("counted by", names(out.Peers)), exit.Detail("cluster", out.Peers[0].Last.Answer.ClusterID),
+		},
+		Note:  f.Note(),
+		Hints: []string{"use the machine or volume that has the seeded copy"},
+	}
+}
+
+func (f *Facts) bootstrappedWithout(out decision.Outcome) *exit.Error {
+	answer := &out.Peers[0].Last.Answer
+	disk := answer.Roster.Disk(f.Plan.MemberID.String())
+	e := &exit.Error{
+		Reason: "cluster-runs", Msg: "the cluster was bootstrapped without " + f.short() + " (--without)",
+		Details: []string{
+			f.directory(), exit.Detail("cluster", answer.ClusterID), exit.Detail("released at", at(out.Peers)),
+			exit.Detail("original disk", string(disk)),
+		},
+		Note: f.Note(),
+	}
+	lead := "to add this node once the cluster is running"
+	if disk != "" {
+		e.Msg, e.Hints = "the cluster was bootstrapped with another disk for "+f.short(), []string{mountHint}
+		lead = "if that disk is lost and no other node has taken its place"
+	}
+	f.adviseJoin(e, lead, out.Peers, f.ownRemoval(out.Peers)...)
+	return e
+}
+
+func (f *Facts) sharedDisk() *exit.Error {
+	x, y, _ := f.View.Roster.Shared()
+	return &exit.Error{
+		Reason: "disk-shared", Msg: "two members have the same disk ID",
+		Details: []string{exit.Detail("members", f.nameOf(x)+", "+f.nameOf(y)), exit.Detail("disk ID", string(f.View.Roster.Disk(x)))},
+		Note:    f.Note(),
+		Hints: []string{
+			"if they share a directory, give each member its own",
+			"if this disk is a copy of the other, move its ID aside, and it gets a new one:",
+		},
+		Commands: repair.MoveDiskID(f.Etcd.DataDir),
+	}
+}
+
+func (f *Facts) ranElsewhere(out decision.Outcome) *exit.Error {
+	e := &exit.Error{
+		Reason: "disk-copied", Msg: f.short() + " has already run on a copy of this disk",
+		Details: []string{f.directory(), exit.Detail("member", f.me()), exit.Detail("listed as started by", at(out.Peers))},
+		Note:    neverReleased,
+		Hints:   []string{"if the other disk still exists, use that one"},
+	}
+	f.adviseJoin(e, "if the other disk is gone", out.Peers, append(f.aside("not-released"), f.ownRemoval(out.Peers)...)...)
+	return e
+}
+
+func (f *Facts) removedBeforeStart(out decision.Outcome) *exit.Error {
+	e := &exit.Error{
+		Reason: "removed", Msg: f.short() + " was removed from its cluster before it first started",
+		Details: []string{
+			f.directory(), exit.Detail("member", f.me()), exit.Detail("cluster", f.State.ClusterID.String()),
+			exit.Detail("not listed by", at(out.Peers)),
+		},
+		Note: neverReleased,
+	}
+	f.adviseJoin(e, "to add this node again", out.Peers, f.aside("not-released")...)
+	return e
+}
+
+func (f *Facts) otherClusterRuns(out decision.Outcome) *exit.Error {
+	p := &out.Peers[0]
+	e := &exit.Error{
+		Reason: "another-cluster-runs", Msg: "an etcd of another cluster runs at " + p.Last.URL,
+		Details: []string{
+			exit.Detail("expected", p.Member.Name+" of cluster "+f.State.ClusterID.String()), exit.Detail("found", "cluster "+p.Last.ClusterID),
+		},
+		Note: f.Note(),
+	}
+	if f.strange(p.Last.Members) {
+		f.adviseOnStrangeCluster(e, out.Peers, p.Last.Members)
+	} else {
+		f.adviseJoin(e, "to join that cluster instead", out.Peers, append(f.aside("not-released"), f.ownRemoval(out.Peers)...)...)
+	}
+	return e
+}
+
+// contradicted is the refusal after a release that a second check has disproved.
+func (f *Facts) contradicted(out decision.Outcome) *exit.Error {
+	seen := exit.Detail("listed as started by", at(out.Peers))
+	if last := &f.View.SelfLast; len(out.Peers) == 0 {
+		seen = exit.Detail("another run", "answers at this member's own URL "+last.URL+inParentheses(last.Addr))
+	}
+	return &exit.Error{
+		Reason: "disk-copied", Msg: "a copy of this disk was released at the same time",
+		Details: []string{f.directory(), exit.Detail("member", f.me()), seen},
+		Note:    "The seed is marked as pending again.",
+		Hints:   []string{"stop the other process, or move this directory aside"},
 	}
 }
 
@@ -97,13 +195,34 @@ func asExit(err error) *exit.Error {
 	return &exit.Error{Msg: err.Error()}
 }
 
-// place says which node this is, where its data are, and where the members were found.
-func (f *Facts) place() string {
-	text := "this node is " + f.Plan.Self.Name + " (" + strings.Join(f.Plan.Self.PeerURLs, ",") + "), its data-dir " + f.Etcd.DataDir
+// place is the evidence of which node this is, where its data is, and where the members were found.
+func (f *Facts) place() []string {
+	list := []string{exit.Detail("this node", f.Plan.Self.Name+inParentheses(strings.Join(f.Plan.Self.PeerURLs, ","))), f.directory()}
 	if f.Discovered {
-		text += ", the members come from " + SourceName(f.Source)
+		list = append(list, exit.Detail("source", SourceName(f.Source)))
 	}
-	return text
+	return list
+}
+
+func (f *Facts) directory() string { return exit.Detail("data directory", f.Etcd.DataDir) }
+
+// maxNames is the length of the names in a first line. Longer ones are left to the evidence.
+const maxNames = 32
+
+// short is this member's name for a first line.
+func (f *Facts) short() string {
+	if len(f.Plan.Self.Name) > maxNames {
+		return "this member"
+	}
+	return f.Plan.Self.Name
+}
+
+// inParentheses is a remark to append to a text, or "" if the remark is empty.
+func inParentheses(remark string) string {
+	if remark == "" {
+		return ""
+	}
+	return " (" + remark + ")"
 }
 
 // SourceName is a source without its parameters and password, which may be long or secret.
@@ -115,18 +234,21 @@ func SourceName(source string) string {
 	return hosturl.Shown(*u)
 }
 
-func (f *Facts) badWithoutWords() string {
-	given := strings.Join(f.Without, " --without ")
+func (f *Facts) badWithout() *exit.Error {
 	others := f.Others()
-	if len(others) == 0 {
-		return fmt.Sprintf("--without %s: %s is the only member", given, f.Plan.Self.Name)
+	e := &exit.Error{
+		Reason:  "without",
+		Details: []string{exit.Detail("--without", strings.Join(f.Without, ", ")), exit.Detail("other members", strings.Join(others, ", "))},
 	}
-	for _, name := range f.Without {
-		if !slices.Contains(others, name) {
-			return fmt.Sprintf("--without %s: it is not among the other members, which are %s", name, strings.Join(others, ", "))
-		}
+	switch {
+	case len(others) == 0:
+		e.Msg = "--without is set, but this node is the only member"
+	case slices.ContainsFunc(f.Without, func(name string) bool { return !slices.Contains(others, name) }):
+		e.Msg = "--without has a name that is not among the other members"
+	default:
+		e.Msg = fmt.Sprintf("--without may name at most %d of %d members, which is a minority", (len(f.Plan.Members)-1)/2, len(f.Plan.Members))
 	}
-	return fmt.Sprintf("--without %s: it may name at most %d of the other members of %s, which is a minority of %d", given, (len(f.Plan.Members)-1)/2, strings.Join(others, ", "), len(f.Plan.Members))
+	return e
 }
 
 func (f *Facts) me() string { return phrase.Member(f.Plan.Self.Name, f.Plan.MemberID) }
@@ -154,17 +276,15 @@ func (f *Facts) nameOf(id string) string {
 }
 
 func names(peers []barrier.PeerView) string {
-	return phrase.List(peers, ", ", func(p barrier.PeerView) string { return p.Member.Name })
+	list := make([]string, len(peers))
+	for i := range peers {
+		list[i] = peers[i].Member.Name
+	}
+	slices.Sort(list)
+	return strings.Join(list, ", ")
 }
 
 // at names the place of an answer.
 func at(peers []barrier.PeerView) string {
 	return phrase.List(peers, ", ", func(p barrier.PeerView) string { return p.Last.URL })
-}
-
-func diskWords(disk seed.DiskID) string {
-	if disk == "" {
-		return "no disk"
-	}
-	return "the disk " + string(disk)
 }

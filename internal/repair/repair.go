@@ -19,11 +19,15 @@ type Commands struct {
 	Access etcdclient.Access
 	// Rerun starts etcdinit and etcd again. It is empty if a supervisor does that.
 	Rerun []string
+	// Join and Replace are the same start with --if-running=join and --if-running=replace.
+	Join, Replace Start
 	// Flags are the run's flags for etcd and for discovery, also those that came from variables.
 	// Each begins with a space.
 	Flags string
 	// Exec is set if the run goes on to start etcd, and so also promotes a learner.
 	Exec bool
+	// Pod is set in a Kubernetes container.
+	Pod bool
 }
 
 // Etcdinit is a command of this program with the run's flags.
@@ -47,10 +51,28 @@ func (c Commands) Etcdctl(endpoints []string) string {
 	return strings.Join(append(words, "etcdctl"), " ")
 }
 
-// Remove removes a member. etcd refuses that for some seconds after a change, and it may answer
-// too late, so the command repeats until the member is no longer listed. ctl is from Etcdctl.
-func Remove(ctl, id string) string {
-	return loop(ctl, "until L=$(etcdctl member list) && ! echo \"$L\" | grep ^"+id+"; do etcdctl member remove "+id+" || sleep 2; done")
+// Remove removes the member with the given ID through the given client URLs. A pod has no shell, so
+// its command is for the etcdctl in the container of a running member.
+func (c Commands) Remove(endpoints []string, id string) string {
+	if c.Pod {
+		return c.Etcdctl(endpoints) + " member remove " + id
+	}
+	var words []string
+	if c.Access.User != "" { // the shell has the password, in this variable or in ETCDINIT_PASSWORD
+		words = append(words, "ETCDINIT_USER=${ETCDINIT_USER:-"+shell.Word(c.Access.User)+"}")
+	}
+	words = append(words, "etcdinit members remove")
+	for _, flag := range [][2]string{
+		{"endpoints", strings.Join(endpoints, ",")}, {"cacert", c.Access.CAFile}, {"cert", c.Access.CertFile}, {"key", c.Access.KeyFile},
+	} {
+		if flag[1] != "" {
+			words = append(words, "--"+flag[0]+"="+shell.Word(flag[1]))
+		}
+	}
+	if c.Access.Insecure {
+		words = append(words, "--insecure-skip-tls-verify")
+	}
+	return strings.Join(append(words, id), " ")
 }
 
 // Update changes a member's peer URLs in its cluster. ctl is from Etcdctl.
@@ -58,36 +80,29 @@ func Update(ctl, id string, peerURLs []string) string {
 	return ctl + " member update " + id + " --peer-urls=" + shell.Word(strings.Join(peerURLs, ","))
 }
 
-// loop runs a script in which every etcdctl has the variables of ctl.
-func loop(ctl, script string) string {
-	variables, found := strings.CutSuffix(ctl, " etcdctl")
-	if !found {
-		return script
-	}
-	return "(export " + variables + "; " + script + ")"
+// Start is one start of this node with another --if-running. It is the zero value if a shell cannot
+// change the settings of the run, as in a container.
+type Start struct {
+	Run []string // starts etcdinit and etcd
+	// Undo takes the setting away again. It is empty unless a supervisor keeps the setting.
+	Undo []string
 }
 
-// Add adds this node as a learner, starts it again and promotes it. ctl is from Etcdctl.
-func (c Commands) Add(ctl, name string, peerURLs []string) []string {
-	mine := "etcdctl member list | grep -Fw " + shell.Word(peerURLs[0])
-	add := "etcdctl member add " + shell.Word(name) + " --learner --peer-urls=" + shell.Word(strings.Join(peerURLs, ","))
-	list := append([]string{loop(ctl, "until "+mine+"; do "+add+" || sleep 2; done")}, c.Rerun...)
-	switch {
-	case len(c.Rerun) > 0:
-		return append(list, c.Promote())
-	case c.Exec:
-		return list
+// Enter makes this node a voter of its running cluster, with Join or Replace. It returns nil for
+// the zero Start.
+func (c Commands) Enter(s Start) []string {
+	if len(s.Run) == 0 || c.Exec && len(s.Undo) == 0 { // exec promotes its learner
+		return slices.Clone(s.Run)
 	}
-	// The container restarts automatically, and has no shell for etcdinit promote.
-	return append(list, loop(ctl, "until "+mine+" | grep false$; do etcdctl member promote $("+mine+" | cut -d, -f1) || sleep 2; done"))
+	return slices.Concat(s.Run, []string{c.Promote()}, s.Undo)
 }
 
-// WithVersion makes the rerun command state etcd's version, which a node needs to join a cluster
-// of etcd 3.4. A systemd unit states it already.
+// WithVersion makes Join state etcd's version, which a node needs to join a cluster of etcd 3.4. A
+// systemd unit states it already.
 func (c Commands) WithVersion() Commands {
-	if len(c.Rerun) > 0 && !strings.HasPrefix(c.Rerun[0], "systemctl ") {
-		c.Rerun = slices.Clone(c.Rerun)
-		c.Rerun[0] = `ETCDINIT_ETCD_VERSION="$(etcd --version | sed -n 's/^etcd Version: //p')" ` + c.Rerun[0]
+	if run := c.Join.Run; len(run) > 0 && !strings.HasPrefix(run[0], "systemctl ") {
+		c.Join.Run = slices.Clone(run)
+		c.Join.Run[0] = `ETCDINIT_ETCD_VERSION="$(etcd --version | sed -n 's/^etcd Version: //p')" ` + run[0]
 	}
 	return c
 }

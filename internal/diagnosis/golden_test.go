@@ -1,0 +1,237 @@
+package diagnosis
+
+import (
+	"flag"
+	"fmt"
+	"net/netip"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+var update = flag.Bool("update", false, "rewrite testdata/messages.golden")
+
+type probes = map[string]barrier.ProbeResult
+
+// TestGolden renders the refusal of every rule and of the common situations into one file, so that a
+// review sees each change of wording. It checks the form of each message.
+func TestGolden(t *testing.T) {
+	var all strings.Builder
+	place := regexp.MustCompile(`(https?:/)?/\S+`)
+	render := func(name string, err error) {
+		m := exit.Describe(err)
+		fmt.Fprintf(&all, "=== %s (status %d, %s)\n%s\n", name, exit.Of(err), exit.Reason(err), m.Text())
+		cause := strings.Replace(m.Msg, place.FindString(m.Msg), "", 1)
+		switch {
+		case exit.Reason(err) == "bug" || cause == "" || len(cause) > 100:
+			t.Errorf("%s: a first line of %d characters: %s", name, len(cause), m.Msg)
+		case len(m.Hints) > maxHints:
+			t.Errorf("%s: %d hints", name, len(m.Hints))
+		case strings.Contains(m.Text(), "%") || strings.Contains(m.Text(), "()"):
+			t.Errorf("%s: an empty fact or a verb of fmt:\n%s", name, m.Text())
+		case slices.ContainsFunc(m.Commands, func(c string) bool { return strings.Contains(c, "until ") }):
+			t.Errorf("%s: a shell loop: %q", name, m.Commands)
+		}
+	}
+	for _, s := range slices.Concat(barrierSituations(), runningSituations(), diskSituations()) {
+		render(s.name, s.refusal(newFacts(t, "a", "a", "b", "c")))
+	}
+	const path = "testdata/messages.golden"
+	if *update {
+		if err := os.WriteFile(path, []byte(all.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(path); err != nil || string(want) != all.String() {
+		t.Errorf("the messages differ from %s (%v): run go test ./internal/diagnosis -update, and review the difference", path, err)
+	}
+}
+
+// etcd is the answer of an etcd that lists the given members as started.
+func (*Facts) etcd(names ...string) barrier.ProbeResult {
+	r := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "c9", Version: "3.7.0"}
+	for _, name := range names {
+		host := "http://" + name + ".example.org"
+		r.Members = append(r.Members, barrier.Member{
+			ID: name + "1", Name: name, PeerURLs: []string{host + ":2380"}, ClientURLs: []string{host + ":2379"}, Started: true,
+		})
+	}
+	return r
+}
+
+// situation is what node a of three has seen when it gives up.
+type situation struct {
+	name    string
+	refusal func(*Facts) error
+}
+
+// after lets the decision table choose the refusal for the answers of the peers.
+func (f *Facts) after(peers probes, changes ...func()) error {
+	f.sees(peers)
+	for _, change := range changes {
+		change()
+	}
+	return f.Refusal(decision.Decide(f.input(true)))
+}
+
+func (f *Facts) peer(name string) *barrier.PeerView {
+	return &f.View.Peers[slices.IndexFunc(f.View.Peers, func(p barrier.PeerView) bool { return p.Member.Name == name })]
+}
+
+func agentIn(state barrier.State) barrier.ProbeResult {
+	return barrier.ProbeResult{Kind: barrier.Agent, Addr: "192.0.2.9:2380", Answer: barrier.Answer{State: state}}
+}
+
+func barrierSituations() []situation {
+	refused := barrier.ProbeResult{Cause: barrier.CauseConnectionRefused, Detail: "connection refused"}
+	timeout := barrier.ProbeResult{Cause: barrier.CauseTimeout, Detail: "no answer in time"}
+	up := agentIn(barrier.Waiting)
+	tls := func(trust barrier.Trust, cause barrier.Cause, detail string) barrier.ProbeResult {
+		return barrier.ProbeResult{Trust: trust, Cause: cause, Detail: detail}
+	}
+	seen := func(name string, peers probes) situation {
+		return situation{name, func(f *Facts) error { return f.after(peers) }}
+	}
+	// shown is for states of peer b that take several rounds to reach.
+	shown := func(name string, change func(*Facts, *barrier.PeerView)) situation {
+		return situation{name, func(f *Facts) error {
+			f.sees(probes{"b": up, "c": up})
+			change(f, f.peer("b"))
+			return f.Refusal(decision.Outcome{Rule: decision.RuleWait, Status: exit.Disagree, Peers: []barrier.PeerView{*f.peer("b")}})
+		}}
+	}
+	return []situation{
+		seen("no peer was started", probes{"b": refused, "c": refused}),
+		seen("a firewall drops packets to one peer", probes{"b": refused, "c": timeout}),
+		seen("one certificate for other names", probes{
+			"b": tls(barrier.BadCert, barrier.CauseWrongName, "the certificate does not cover b.example.org: it is for x"),
+			"c": tls(barrier.BadCert, barrier.CauseWrongName, "the certificate does not cover c.example.org: it is for x"),
+		}),
+		seen("an expired certificate", probes{"b": refused, "c": tls(barrier.BadCert, barrier.CauseExpired, "it expired at noon")}),
+		seen("this node's certificate is refused", probes{"b": tls(barrier.RefusesMine, barrier.CauseSourceAddress, "it is for x"), "c": up}),
+		seen("no TLS in common", probes{"b": tls(barrier.NoCommonTLS, barrier.CauseOther, "protocol version not supported"), "c": up}),
+		seen("a web server answers", probes{"b": {Kind: barrier.Garbage, Detail: "HTTP 418"}, "c": up}),
+		shown("a firewall on this host", func(f *Facts, _ *barrier.PeerView) { f.BarrierAge = time.Minute }),
+		shown("a firewall on the peer", func(_ *Facts, p *barrier.PeerView) { p.Status, p.Last, p.OneWay = barrier.Unreachable, timeout, true }),
+		shown("requests are refused here", func(_ *Facts, p *barrier.PeerView) { p.Refused = "it is revoked" }),
+		shown("another size", func(f *Facts, p *barrier.PeerView) {
+			p.Status, p.Last.Answer.Members = barrier.OtherPlan, f.etcd("a", "b").Members
+		}),
+		shown("the peer with another size has given up", func(f *Facts, p *barrier.PeerView) {
+			p.Status, p.Last.Answer.Members = barrier.OtherPlan, f.etcd("a", "b").Members
+			f.LastSeen = f.Awaited(decision.Outcome{Peers: []barrier.PeerView{*p}})
+			p.Status, p.Last = barrier.Unreachable, refused
+		}),
+		shown("a load balancer", func(f *Facts, p *barrier.PeerView) {
+			p.Status, p.Last.Answer.MemberID = barrier.WrongMember, f.peer("c").Member.ID
+		}),
+		shown("a peer is committed without this node", func(f *Facts, p *barrier.PeerView) {
+			p.Status, p.Last.Answer.Roster = barrier.IsCommitted, f.roster(map[string]seed.DiskID{"b": "b", "c": "c"})
+		}),
+		shown("a peer is committed to another disk of this node", func(f *Facts, p *barrier.PeerView) {
+			f.View.Disk, p.Status, p.Last.Answer.Roster = someDisk("a"), barrier.IsCommitted, f.roster(map[string]seed.DiskID{"a": "f"})
+		}),
+		{"--without names a majority", func(f *Facts) error { f.Without = []string{"b", "c"}; return f.after(nil) }},
+		{"this node is not discovered", func(f *Facts) error {
+			err := &discovery.Error{Kind: discovery.NotSelf, Msg: "no peer has a local address", Details: []string{"peers: b, c"}}
+			return f.DiscoveryFailed(err, Identity{Local: discovery.Local{Hostname: "vm", Explicit: netip.MustParseAddr("192.0.2.1")}})
+		}},
+		{"this node has no address", func(f *Facts) error {
+			err := &discovery.Error{Kind: discovery.NotSelf, Msg: "no peer has a local address", Hints: []string{"set --self-ip"}}
+			return f.DiscoveryFailed(err, Identity{Local: discovery.Local{Hostname: "vm"}})
+		}},
+	}
+}
+
+func runningSituations() []situation {
+	lost := func(name string, change func(*Facts)) situation {
+		return situation{name, func(f *Facts) error {
+			change(f)
+			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": f.etcd("a", "b", "c")})
+		}}
+	}
+	return []situation{
+		lost("a lost disk, with TLS and a user", func(f *Facts) {
+			a := &f.Commands.Access
+			a.CAFile, a.CertFile, a.KeyFile, a.User, a.Password = "/my ca.pem", "/c.pem", "/c.key", "root", "secret"
+		}),
+		lost("a lost disk under exec", func(f *Facts) {
+			f.Commands.Exec, f.Commands.Join.Run = true, []string{"etcdinit exec --if-running=join -- etcd &"}
+		}),
+		lost("a lost disk in a container", func(f *Facts) { f.Commands.Exec, f.Commands.Join = true, repair.Start{} }),
+		{"a lost disk beside etcd 3.4", func(f *Facts) error {
+			old := f.etcd("a", "b", "c")
+			old.Version = "3.4.23"
+			return f.after(probes{"b": old, "c": old})
+		}},
+		{"a lost disk, and another member is down", func(f *Facts) error { return f.after(probes{"b": f.etcd("a", "b", "c")}) }},
+		{"two lost disks", func(f *Facts) error {
+			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": agentIn(barrier.Waiting)})
+		}},
+		{"a restore with one disk forgotten", func(f *Facts) error {
+			f.Restoring = true
+			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": agentIn(barrier.Waiting)})
+		}},
+		{"a new node", func(f *Facts) error { return f.after(probes{"b": f.etcd("b", "c"), "c": f.etcd("b", "c")}) }},
+		{"an etcd that lists no members yet", func(f *Facts) error { return f.after(probes{"b": f.etcd()}) }},
+		{"an unrelated cluster", func(f *Facts) error { return f.after(probes{"b": f.etcd("billing")}) }},
+	}
+}
+
+func diskSituations() []situation {
+	damage := func(name string, change func(*Facts)) situation {
+		return situation{name, func(f *Facts) error {
+			f.Disk, f.State.Kind, f.State.Reason = decision.DiskDamaged, seed.Broken, "a file is damaged"
+			change(f)
+			return f.after(nil)
+		}}
+	}
+	pending := func(name string, change func(*Facts)) situation {
+		return situation{name, func(f *Facts) error {
+			f.sees(nil)
+			f.Disk, f.View.Roster = decision.DiskPending, f.roster(map[string]seed.DiskID{"a": "a", "b": "b", "c": "c"})
+			change(f)
+			return f.Refusal(decision.Outcome{Rule: decision.RulePendingWait, Status: exit.Disagree, Peers: f.View.Peers})
+		}}
+	}
+	foreign := func(name string, stored seed.Member) situation {
+		return situation{name, func(f *Facts) error {
+			return f.ForeignData(seed.Comparison{StoredSelf: stored, Wanted: f.Plan.Self}, f.Plan, discovery.Peer{}, nil)
+		}}
+	}
+	return []situation{
+		damage("a damaged log", func(f *Facts) { f.State.LogLost = true }),
+		damage("a damaged log of the only member", func(f *Facts) { f.State.LogLost, f.Size = true, 1 }),
+		damage("a damaged database", func(f *Facts) { f.State.Rebuildable = true }),
+		damage("a missing wal-dir", func(f *Facts) { f.State.Misplaced, f.State.LogLost = true, true }),
+		pending("a pending seed alone", func(*Facts) {}),
+		pending("a pending seed, most disks lost", func(f *Facts) { f.Proof.TooFew = true }),
+		pending("a pending seed and --without", func(f *Facts) { f.Without = []string{"c"} }),
+		pending("a pending seed and other records", func(f *Facts) { f.Drift.Added = []seed.Member{{Name: "d", PeerURLs: []string{"http://d:2380"}}} }),
+		pending("a seed of the first edition", func(f *Facts) { f.Disk = decision.DiskNoMetadata }),
+		foreign("another member's volume", seed.Member{Name: "b", PeerURLs: []string{"http://b.example.org:2380"}}),
+		foreign("another URL", seed.Member{Name: "a", PeerURLs: []string{"http://a.example.com:2380"}}),
+	}
+}
+
+// TestCertificateWarnings: one problem is one warning, however many peers have it.
+func TestCertificateWarnings(t *testing.T) {
+	f := newFacts(t, "a", "a", "b", "c")
+	bad := func(host string) barrier.ProbeResult {
+		return barrier.ProbeResult{Trust: barrier.BadCert, Cause: barrier.CauseWrongName, Detail: "it does not cover " + host}
+	}
+	f.sees(probes{"b": bad("b"), "c": bad("c")})
+	if got := CertificateWarnings(f.View.Peers); len(got) != 1 || !strings.HasPrefix(got[0].Evidence()[0], "b, c: ") {
+		t.Errorf("warnings %q", got)
+	}
+}
