@@ -18,7 +18,7 @@ func TestReadmes(t *testing.T) {
 	}
 	var seen []string
 	for _, d := range dirs {
-		if !d.IsDir() || slices.Contains([]string{"internal", "rendezvous", "testdata"}, d.Name()) {
+		if !d.IsDir() || slices.Contains([]string{"internal", "testdata"}, d.Name()) {
 			continue
 		}
 		seen = append(seen, d.Name())

@@ -94,18 +94,12 @@ func moduleRoot() (string, error) {
 // Build builds a command of this module as it is released (static, stripped)
 // into dir and returns its path; flags go to go build. TestMain calls it once.
 func Build(ctx context.Context, dir, pkg string, flags ...string) (string, error) {
-	return BuildTagged(ctx, dir, pkg, "", flags...)
-}
-
-// BuildTagged is Build with one more build tag. The flag -tags would replace those of a release.
-func BuildTagged(ctx context.Context, dir, pkg, tag string, flags ...string) (string, error) {
 	root, err := moduleRoot()
 	if err != nil {
 		return "", err
 	}
 	out := filepath.Join(dir, filepath.Base(pkg))
 	cmd := exec.CommandContext(ctx, filepath.Join(root, "tools", "compile"), slices.Concat([]string{"-o", out}, flags, []string{pkg})...)
-	cmd.Env = append(cmd.Environ(), "TAGS="+tag)
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("tools/compile %s: %w: %s", pkg, err, text)
 	}
