@@ -2,12 +2,7 @@
 
 package e2e
 
-import (
-	"strconv"
-	"strings"
-	"testing"
-	"time"
-)
+import "testing"
 
 // TestPromoteAfterCompaction: the cluster is compacted up to its latest revision, and no client
 // writes. A learner with a wrong value is removed, and one with the right keys is promoted.
@@ -22,32 +17,26 @@ func TestPromoteAfterCompaction(t *testing.T) {
 			c.CoreDNS(c.dns, c.zone)
 			c.init()
 			c.start(version)
-			const large = 12 // more than 1 MB, so that the learner copies the database
 			voter.Put("greeting", "right")
-			for i := range large {
-				voter.Put("large"+strconv.Itoa(i), strings.Repeat("x", 100<<10))
-			}
-			revision := strconv.Itoa(large + 2)
-			voter.Etcdctl("compact", "--physical", revision)
+			voter.Put("other", "value")
+			voter.Etcdctl("compact", "--physical", "3")
 			c.resize(all)
 			c.UpdateCoreDNS(c.dns, c.zone)
-			promote := []string{"promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml", "--size", "2"}
 
-			joiner.MustRun(etcdinit, c.joinArgs("join")...)
-			p := joiner.Etcd(version, "--config-file", "run.yaml")
-			c.Healthy(all...)
-			time.Sleep(time.Second) // it applies the log
-			p.Stop()
-			spoil(t, joiner.Path("data/member/snap/db"), "right", "wrong")
-			p = joiner.Etcd(version, "--config-file", "run.yaml")
-			wantEnd(t, joiner.Run(etcdinit, promote...), 45, "at revision "+revision+" the hash")
-			p.Kill()
-
-			joiner.Wipe("data", "run.yaml")
-			joiner.MustRun(etcdinit, c.joinArgs("join")...)
-			joiner.Etcd(version, "--config-file", "run.yaml")
-			wantEnd(t, joiner.Run(etcdinit, promote...), 0, "promoted after")
-			wantAll(t, "the status", voter.Etcdctl("endpoint", "status", "-w", "json"), `"revision":`+revision+",")
+			promoteWith := func(value string, status int, words string) {
+				joiner.Wipe("data", "run.yaml")
+				joiner.MustRun(etcdinit, c.joinArgs("join")...)
+				p := joiner.Etcd(version, "--config-file", "run.yaml")
+				c.Healthy(all...)
+				p.Stop() // it forgets the hash that it stored while compacting, like a learner that copied a database
+				spoil(t, joiner.Path("data/member/snap/db"), "right", value)
+				p = joiner.Etcd(version, "--config-file", "run.yaml")
+				wantEnd(t, joiner.Run(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml"), status, words)
+				wantAll(t, "the status", voter.Etcdctl("endpoint", "status", "-w", "json"), `"revision":3,`)
+				p.Kill()
+			}
+			promoteWith("wrong", 45, "at revision 3 the hash")
+			promoteWith("right", 0, "promoted after")
 		})
 	}
 }

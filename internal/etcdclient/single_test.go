@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 )
 
@@ -87,6 +88,35 @@ func TestStatusAfterRestart(t *testing.T) {
 		answers()
 		stop()
 		time.Sleep(50 * time.Millisecond) // gRPC dials again meanwhile, and waits a second after that failure
+	}
+}
+
+// hashServer is an etcd that fails every request for a hash.
+type hashServer struct {
+	etcdserverpb.UnimplementedMaintenanceServer
+	err error
+}
+
+func (h hashServer) HashKV(context.Context, *etcdserverpb.HashKVRequest) (*etcdserverpb.HashKVResponse, error) {
+	return nil, h.err
+}
+
+func TestMayChange(t *testing.T) {
+	mayChange := func(answer error) error {
+		l, s := listenAt(t, "127.0.0.1:0"), grpc.NewServer()
+		etcdserverpb.RegisterMaintenanceServer(s, hashServer{err: answer})
+		done := make(chan error, 1)
+		go func() { done <- s.Serve(l) }()
+		err := clientOf(t, "http://"+l.Addr().String()).MayChange(t.Context())
+		s.Stop()
+		<-done
+		return err
+	}
+	if err := mayChange(rpctypes.ErrGRPCFutureRev); err != nil {
+		t.Errorf("permitted: %v", err)
+	}
+	if err := mayChange(rpctypes.ErrGRPCPermissionDenied); ReasonOf(err) != Denied {
+		t.Errorf("not permitted: %v", err)
 	}
 }
 
