@@ -173,7 +173,9 @@ func accessFlags(endpoints string) []cli.Flag {
 		&cli.StringFlag{Name: "cert", Usage: "client certificate `FILE` (default: etcd's own)", EnvVars: []string{"ETCDINIT_CERT"}},
 		&cli.StringFlag{Name: "key", Usage: "key `FILE` of the client certificate (default: etcd's own)", EnvVars: []string{"ETCDINIT_KEY"}},
 		&cli.StringFlag{Name: "user", Usage: "`NAME[:PASSWORD]`, if the cluster has authentication on", EnvVars: []string{"ETCDINIT_USER"}},
-		&cli.StringFlag{Name: "password", Usage: "`PASSWORD` of the user; with it, --user is only the name", EnvVars: []string{"ETCDINIT_PASSWORD"}},
+		&cli.StringFlag{
+			Name: "password", Usage: "`PASSWORD` of the user; with it, --user is only the name", EnvVars: []string{"ETCDINIT_PASSWORD"},
+		},
 		&cli.BoolFlag{
 			Name: skipVerify, Usage: "accept any certificate at the client ports (unsafe: anyone can answer)",
 			EnvVars: []string{"ETCDINIT_INSECURE_SKIP_TLS_VERIFY", "ETCDCTL_INSECURE_SKIP_TLS_VERIFY"},

@@ -186,7 +186,8 @@ func (f *Fake) Hash(_ context.Context, m etcdclient.Member, revision int64) (etc
 func Snapshot(t *testing.T) []byte {
 	t.Helper()
 	dir := t.TempDir()
-	plan, err := seed.New(seed.Spec{DataDir: dir, Token: "t", Self: "a", Members: []seed.Member{{Name: "a", PeerURLs: []string{"http://192.0.2.1:2380"}}}})
+	members := []seed.Member{{Name: "a", PeerURLs: []string{"http://192.0.2.1:2380"}}}
+	plan, err := seed.New(seed.Spec{DataDir: dir, Token: "t", Self: "a", Members: members})
 	if err == nil {
 		err = plan.Apply(t.Context(), zap.NewNop())
 	}

@@ -85,7 +85,8 @@ func TestClientCertFileIsUsedForDialing(t *testing.T) {
 	server := ca.Issue("server", leaf(func(l *certtest.Leaf) { l.Usage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }))
 	client := ca.Issue("client", leaf(func(l *certtest.Leaf) { l.Usage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} }))
 	wantConnects(t, serveTLS(t, server), AccessOf(etcdconf.TLS{
-		CertFile: server.CertFile, KeyFile: server.KeyFile, ClientCertFile: client.CertFile, ClientKeyFile: client.KeyFile, TrustedCAFile: ca.Path,
+		CertFile: server.CertFile, KeyFile: server.KeyFile, ClientCertFile: client.CertFile, ClientKeyFile: client.KeyFile,
+		TrustedCAFile: ca.Path,
 	}, nil))
 }
 

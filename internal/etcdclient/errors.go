@@ -95,8 +95,8 @@ func reasonFor(err error) Reason {
 		rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutDueToConnectionLost, rpctypes.ErrTimeoutWaitAppliedIndex:
 		return NoQuorum
 	}
-	if known != nil && rpctypes.ErrorDesc(known) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner) { // rpctypes has no value for it
-		return Unreachable // another endpoint is needed
+	if known != nil && rpctypes.ErrorDesc(known) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner) {
+		return Unreachable // another endpoint is needed; rpctypes has no client-side value for this error
 	}
 	code := status.Code(err)
 	if e, ok := errors.AsType[rpctypes.EtcdError](err); ok {

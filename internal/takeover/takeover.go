@@ -167,7 +167,9 @@ func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclien
 // askOne asks one survivor. It counts as one without a quorum only if it reports that itself, or if
 // it gives no answer in time and afterwards knows no leader. A request that fails for another
 // reason says nothing about the quorum.
-func (cfg *Options) askOne(ctx context.Context, endpoint string, pre *Preconditions) (list etcdclient.List, s etcdclient.Status, err error) {
+func (cfg *Options) askOne(ctx context.Context, endpoint string, pre *Preconditions) (
+	list etcdclient.List, s etcdclient.Status, err error,
+) {
 	link, err := cfg.Connect([]string{endpoint}, nil)
 	if err != nil {
 		return list, s, err
