@@ -316,9 +316,9 @@ func TestStaysOut(t *testing.T) {
 	time.Sleep(5 * time.Second) // a younger cluster refuses member changes
 	joiner := all[3]
 	r := joiner.Run(etcdinit, c.joinArgs("join", "--etcd-version", "3.6.1")...)
-	wantEnd(t, r, 20, "etcd 3.6.1 will run here, but the cluster's data have the format of 3.7")
+	wantEnd(t, r, 20, "etcd 3.6.1 is too old for a cluster of version 3.7")
 	r = joiner.Run(etcdinit, c.joinArgs("join")...)
-	wantEnd(t, r, 40, "members give localhost as their own peer URL", "set initial-advertise-peer-urls on each of them", "The learner was removed again")
+	wantEnd(t, r, 40, "the members advertise localhost as their peer URL", "set initial-advertise-peer-urls on each of them", "The learner was removed again")
 	if now := list(t, all[0]); len(now) != 3 {
 		t.Errorf("members %v, want the three that were there", now)
 	}
@@ -353,7 +353,7 @@ func TestReplaceWithOtherClock(t *testing.T) {
 	args := append([]string{"--time", "--boottime", "1000000000", "--monotonic", "1000000000", etcdinit}, c.joinArgs("replace", "--replace-after", "6s")...)
 	p := lost.Start(unshare, args...)
 	c.Eventually("it waits", 20*time.Second, func() error {
-		if !strings.Contains(p.Log(), "the member is replaced after --replace-after 6s") {
+		if !strings.Contains(p.Log(), "is replaced after --replace-after 6s") {
 			return errors.New(p.Log())
 		}
 		return nil

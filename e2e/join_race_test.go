@@ -130,14 +130,14 @@ func TestNameLeadsElsewhere(t *testing.T) {
 			lost, other := c.hosts[2], c.hosts[0]
 			before := list(t, other)
 			r := lost.WantStatus(34, etcdinit, c.joinArgs("replace", atOnce, "--timeout", "8s")...)
-			wantAll(t, "the line", r.Stderr, "it sees another host behind that name")
+			wantAll(t, "the line", r.Stderr, "has not connected to this node")
 			if after := list(t, other); !slices.EqualFunc(before, after, func(a, b listed) bool { return a.ID == b.ID && a.IsLearner == b.IsLearner }) {
 				t.Errorf("the members are %v, were %v", after, before)
 			}
 			other.RemoveMember(c.idOf(other, lost))
 			before = list(t, other)
 			r = lost.WantStatus(40, etcdinit, c.joinArgs("join")...)
-			wantAll(t, "the line", r.Stderr, "only 0 of its 2 voters call this node", "m1 has not called", "m2 has not called", "The learner was removed again")
+			wantAll(t, "the line", r.Stderr, "only 0 of 2 voters connected to this node", "not connected", "The learner was removed again")
 			if after := list(t, other); len(after) != len(before) {
 				t.Errorf("the members are %v, were %v", after, before)
 			}

@@ -243,7 +243,7 @@ func TestNotReached(t *testing.T) {
 	time.Sleep(5 * time.Second)
 	lost.DropCalls(c.hosts[:2]...)
 	r := lost.WantStatus(34, etcdinit, c.joinArgs("replace", "--replace-after", "0s", "--timeout", "8s")...)
-	if !strings.Contains(r.Stderr, "does not call this node when it calls the member whose disk is lost") {
+	if !strings.Contains(r.Stderr, "has not connected to this node") {
 		t.Errorf("the line does not say who does not call: %s", r.Stderr)
 	}
 	for _, m := range list(t, c.hosts[0]) {
@@ -255,7 +255,7 @@ func TestNotReached(t *testing.T) {
 		t.Fatalf("members %v: the voter was removed, or is still there", got)
 	}
 	r = lost.WantStatus(40, etcdinit, c.joinArgs("join")...)
-	for _, want := range []string{"only 0 of its 2 voters call this node", "m1 has not called", "The learner was removed again"} {
+	for _, want := range []string{"only 0 of 2 voters connected to this node", "not connected", "The learner was removed again"} {
 		if !strings.Contains(r.Stderr, want) {
 			t.Errorf("the line does not say %q: %s", want, r.Stderr)
 		}

@@ -62,7 +62,7 @@ func (a *agent) poll(ctx context.Context) error {
 		a.Log.Info("no database copy: the leader sends its short log")
 	}
 	for _, w := range diagnosis.JoinWarnings(&a.cluster.Status, a.Etcd) {
-		a.warn(w)
+		a.warnOf(w)
 	}
 	return nil
 }

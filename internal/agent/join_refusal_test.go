@@ -134,8 +134,8 @@ func TestStrangers(t *testing.T) {
 		want  []string
 		word  string
 	}{
-		{"two of its members", 2, []string{" 8"}, "publish their records, or remove the dead ones"},
-		{"another cluster", 0, nil, "the records have none of them: it is another cluster"},
+		{"two of its members", 2, []string{" 8"}, "members that discovery does not list"},
+		{"another cluster", 0, nil, "discovery lists none of the running cluster's members"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -173,7 +173,7 @@ func TestJoiningRefused(t *testing.T) {
 			}
 			r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoCopy = true })
 			if tt.removed {
-				r.sees("call")
+				r.sees("not connected")
 				for _, m := range f.Listed.Members[:2] {
 					calls(t, "http://"+n.addr(n.ip), m.ID.String(), clustertest.LearnerID, "http://localhost:2380")
 				}
@@ -197,10 +197,10 @@ func TestOldRecords(t *testing.T) {
 	l.forget("m2")
 	l.dns("m2old", l.ip(2))
 	r := nodes[2].start(t, joinsAs(&changingCluster{f, 0}, decision.Join), func(c *Config) { c.NoCopy = true })
-	r.sees("the records do not have")
+	r.sees("discovery does not list")
 	l.forget("m2old")
 	l.dns("m2", l.ip(2))
-	r.sees("has not called")
+	r.sees("not connected")
 }
 
 // TestInvitedLate: the answer to the removal of the learner that was added for this node comes too
@@ -213,7 +213,7 @@ func TestInvitedLate(t *testing.T) {
 	mine := &f.Listed.Members[2]
 	mine.Name, mine.ClientURLs, mine.IsLearner = "", nil, true
 	f.Agreeing = 2
-	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, decision.Refuse), func(c *Config) { c.NoCopy = true }).sees("has not called")
+	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, decision.Refuse), func(c *Config) { c.NoCopy = true }).sees("not connected")
 }
 
 // TestLearnerStartedHere: the etcd of this disk has published itself as a learner, and was killed

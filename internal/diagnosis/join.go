@@ -1,12 +1,12 @@
 package diagnosis
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -14,127 +14,212 @@ import (
 	"github.com/etcdinit/etcdinit/internal/phrase"
 )
 
-const quotaWords = "quota-backend-bytes is %d here, and the cluster's database has %v bytes: with it, the new member would make the whole cluster read-only; give it the quota of the other members"
-
-// joinRefusal is refuse for the rows about a running cluster.
+// joinRefusal explains the rows about a running cluster.
 func (f *Facts) joinRefusal(out decision.Outcome) *exit.Error {
-	c, dir := &f.Join, f.Etcd.DataDir
-	me, urls := f.Plan.Self.Name, strings.Join(f.Plan.Self.PeerURLs, ",")
-	runs := fmt.Sprintf("cluster %s runs (%d members, asked at %s)", c.List.ClusterID, len(c.List.Members), strings.Join(c.Endpoints, ","))
-	fail := func(reason, format string, args ...any) *exit.Error {
-		return &exit.Error{Reason: reason, Msg: fmt.Sprintf(format, args...)}
+	switch out.Rule {
+	case decision.RuleDenied, decision.RuleJoinDenied:
+		return etcdclient.AccessDenied(f.Join.Endpoints, f.Join.Cause.Err)
+	case decision.RuleNewVoter, decision.RuleLost, decision.RuleLearnerRefuse, decision.RuleFew, decision.RuleUnlisted:
+		e := f.entryRefusal(out)
+		e.Note = f.joinNote(e.Note)
+		return e
+	default: // the others have no command that adds this node
+		reason, m := f.joinMessage(out)
+		return &exit.Error{Reason: reason, Msg: m.Msg, Details: m.Details, Note: f.joinNote(m.Note), Hints: m.Hints, Commands: m.Commands}
 	}
+}
+
+// joinMessage explains a wait for a running cluster, or a refusal that needs no membership change.
+func (f *Facts) joinMessage(out decision.Outcome) (reason string, m exit.Message) {
+	c, me := &f.Join, f.short()
 	switch out.Rule {
 	case decision.RuleDuplicate:
-		return fail("two-agents", "not adding %s to the running cluster: %s; %s", me, f.ownWords(), f.Committed())
-	case decision.RuleDenied, decision.RuleJoinDenied:
-		return etcdclient.AccessDenied(c.Endpoints, errors.New(f.joinCause()))
+		return "two-agents", exit.Message{Msg: "another etcdinit runs as " + me + ", so this node is not added", Details: []string{f.ownWords()}}
 	case decision.RuleRetryable, decision.RuleJoinRetryable:
-		return fail("cluster-not-ready", "the running cluster does not accept %s now: %s; %s", me, f.joinCause(), f.Committed())
+		return "cluster-not-ready", f.joinCause()
 	case decision.RuleSeveral:
-		return fail("several-clusters", "not adding %s: etcds of several clusters answer for the members of the records: %s", me, f.Why(out))
-	case decision.RuleNewVoter:
-		e := fail("voter-added", "refusing to seed %s: %s, and it lists %s as a voter that has not started (ID %s): etcdinit adds learners only, since a voter counts before it has any data; remove it, and add it as a learner", dir, runs, urls, c.Mine.ID)
-		e.Commands = f.readdition(out)
-		return e
-	case decision.RuleLost, decision.RuleLearnerRefuse:
-		e := fail("cluster-runs", "refusing to seed %s: it is empty, and %s and lists %s as %s at %s: the data of %s are gone (or their volume is not mounted: then mount it and start this again), and an empty member under its old ID can destroy acknowledged writes; remove it and add it as a learner (or let --if-running=replace do that)",
-			dir, runs, phrase.Member(c.Mine.Name, c.Mine.ID), c.Running.Mine, urls, me)
-		e.Commands = f.readdition(out)
-		return e
+		return "several-clusters", f.severalClusters(out)
 	case decision.RuleUnknownMembers, decision.RuleStaleDiscovery:
-		strangers := f.unknownMembers()
-		way := "; publish their records, or remove the dead ones"
-		if len(strangers) == len(c.List.Members) {
-			way = strangeCluster
-		}
-		return fail("members-without-records", "not adding %s: %s and has members that the records do not have: %s (the records: %s)%s", me, runs, strings.Join(strangers, "; "), strings.Join(f.planURLs(), ", "), way)
+		return "members-without-records", f.unknownMembers()
 	case decision.RuleWrongVersion:
-		return fail(versionReason(c.Cause.Kind), "not adding %s: %s", me, f.joinCause())
+		return versionReason(c.Cause.Kind), f.joinCause()
 	case decision.RuleQuota:
 		quota, _ := f.Etcd.Quota()
-		return fail("quota", quotaWords, quota, c.DBSize)
-	case decision.RuleFew:
-		e := fail("too-few-members", "not replacing %s: %s with %d voters: etcdinit removes a member only if the cluster has three voters or more", me, runs, len(c.List.Voters()))
-		e.Commands = f.readdition(out)
-		return e
-	case decision.RuleUnhealthy, decision.RuleTooManyLost, decision.RuleOthersFirst:
-		return fail("not-steady", "not replacing %s (ID %s), whose disk is lost: %s; %s", me, c.Mine.ID, f.joinCause(), f.Committed())
-	case decision.RuleGracePeriod:
-		return fail("not-ripe", "not replacing %s yet (ID %s, its disk is lost): %s; %s", me, c.Mine.ID, f.joinCause(), f.Committed())
-	case decision.RuleLearnerRuns:
-		return fail("runs-elsewhere", "refusing to seed %s: %s, and %s, a learner at %s, answers: it runs elsewhere, with another disk", dir, runs, phrase.Member(c.Mine.Name, c.Mine.ID), urls)
-	case decision.RuleUnlisted:
-		e := fail("cluster-runs", "refusing to seed %s: it is empty, and %s and does not list %s; add it as a learner (or let --if-running=join do that)%s", dir, runs, urls, f.unfinishedRemovalWords())
-		e.Commands = f.addition(out.Peers)
-		return e
-	case decision.RuleToJoin:
-		return fail("nobody-runs", "initial-cluster-state is \"existing\", so %s joins a running cluster, and none answers: %s; %s", me, f.Why(out), f.Committed())
-	case decision.RuleJoinStarted:
-		return fail("disk-copied", "refusing to release %s: %s and lists %s as %s, and it was not on this disk, which was seeded and never started: a copy of it runs elsewhere", dir, runs, phrase.Member(me, f.State.MemberID), c.Running.Mine)
-	case decision.RuleLocalhost:
-		return fail("members-on-localhost", "%s was added to cluster %s as a learner (ID %s), and members give localhost as their own peer URL (%s), so a new one would never find them; set initial-advertise-peer-urls on each of them, and restart them one by one",
-			me, f.State.ClusterID, f.State.MemberID, f.callerWords())
-	case decision.RuleUnreached:
-		return fail("not-reached", "%s was added to cluster %s as a learner (ID %s) at %s, but only %d of its %d voters call this node there within %s (%s): they see another host behind that name, or cannot reach this one",
-			me, f.State.ClusterID, f.State.MemberID, urls, c.Connected, len(c.List.Voters()), join.ContactTime, f.callerWords())
-	case decision.RuleJoinWait:
-		return fail("not-reached-yet", "%s was added to cluster %s as a learner (ID %s) at %s, and %d of its %d voters have called this node there (%s); %s",
-			me, f.State.ClusterID, f.State.MemberID, urls, c.Connected, len(c.List.Voters()), f.callerWords(), f.Committed())
-	default: // the others end no run
-		return fail("bug", "no words for the decision %q", out.Rule)
-	}
-}
-
-// planURLs lists the members of the plan with their URLs.
-func (f *Facts) planURLs() []string {
-	var list []string
-	for _, m := range f.Plan.Members {
-		list = append(list, m.Name+"="+strings.Join(m.PeerURLs, ","))
-	}
-	slices.Sort(list)
-	return list
-}
-
-// callerWords says which members have called this node, and which have not.
-func (f *Facts) callerWords() string {
-	return phrase.List(f.Join.List.Voters(), "; ", func(v etcdclient.Member) string {
-		word := "has not called"
-		for _, c := range f.Join.Callers {
-			if c.From == v.ID.String() {
-				word = "has called, as " + strings.Join(c.PeerURLs, ",")
-			}
+		return "quota", exit.Message{
+			Msg: "the cluster's database is larger than this node's quota-backend-bytes",
+			Details: []string{
+				exit.Detail("database", strconv.FormatInt(c.DBSize, 10)+" bytes"), exit.Detail("quota", strconv.FormatInt(quota, 10)+" bytes"),
+			},
+			Note: "This member would make the whole cluster read-only.", Hints: []string{quotaHint},
 		}
-		return cmp.Or(v.Name, phrase.Unnamed) + " " + word
-	})
-}
-
-// readdition is member remove and member add as a learner; the next start does the rest.
-func (f *Facts) readdition(out decision.Outcome) []string {
-	return append([]string{f.removal(out.Peers, f.Join.Mine.ID.String())}, f.addition(out.Peers)...)
-}
-
-// unfinishedRemovalWords describes what an earlier run has begun; "" if there was none.
-func (f *Facts) unfinishedRemovalWords() string {
-	r := f.Removal
-	if r == nil {
-		return ""
+	case decision.RuleTooManyLost:
+		return "not-steady", f.withLost(exit.Message{
+			Msg:      fmt.Sprintf("%d of %d voters have empty disks, too many to replace", len(c.OthersLost)+1, len(c.List.Voters())),
+			Hints:    []string{"if a volume is not mounted, mount it", "if the data is lost, stop etcd on every node and run on all of them:"},
+			Commands: []string{f.Commands.Etcdinit("rescue --rebirth --dry-run")},
+		})
+	case decision.RuleUnhealthy:
+		return "not-steady", f.withLost(f.joinCause())
+	case decision.RuleGracePeriod:
+		return "not-ripe", f.withLost(f.joinCause())
+	case decision.RuleOthersFirst:
+		return "cluster-not-ready", f.withLost(hinted("the other lost voters are removed before this node joins"))
+	case decision.RuleLearnerRuns:
+		return "runs-elsewhere", exit.Message{
+			Msg: me + " already runs as a learner on another host", Details: f.entryDetails(),
+			Hints: []string{stopOther},
+		}
+	case decision.RuleToJoin:
+		return "nobody-runs", exit.Message{
+			Msg: `initial-cluster-state is "existing", but no member of the cluster answers`, Details: f.explain(out).Details,
+			Hints: []string{"start the other members", "to bootstrap a new cluster, remove initial-cluster-state"},
+		}
+	case decision.RuleJoinStarted:
+		return "disk-copied", exit.Message{
+			Msg: me + " has already started from a copy of this disk", Details: f.entryDetails(),
+			Note:  "etcd has never run on this disk, and two etcds must not share a member ID.",
+			Hints: []string{"find the machine that has the copy, and keep only one of the two"},
+		}
+	case decision.RuleLocalhost:
+		return "members-on-localhost", exit.Message{
+			Msg: "the members advertise localhost as their peer URL, so a new member cannot reach them", Details: f.connections(),
+			Hints: []string{"set initial-advertise-peer-urls on each of them, and restart them one by one"},
+		}
+	case decision.RuleUnreached:
+		return "not-reached", exit.Message{
+			Msg:     fmt.Sprintf("only %d of %d voters connected to this node within %s", c.Connected, len(c.List.Voters()), join.ContactTime),
+			Details: f.connections(),
+			Hints:   []string{"check that the members resolve this peer URL to this host", "check that no firewall blocks its port"},
+		}
+	case decision.RuleJoinWait:
+		return "not-reached-yet", exit.Message{
+			Msg: fmt.Sprintf("%d of %d voters have connected to this node so far", c.Connected, len(c.List.Voters())), Details: f.connections(),
+		}
+	default: // the others end no run
+		return "bug", hinted(fmt.Sprintf("no message for the decision %q", out.Rule))
 	}
-	return fmt.Sprintf("; an earlier run of etcdinit on this disk had removed %s, whose disk was lost, and was killed before it added the new one: the cluster has one member less until you do", phrase.Member(r.Name, r.MemberID))
 }
 
-// joinWhy says why a node that is to join a running cluster must wait; "" if the decision was
-// about another wait.
+// entryRefusal explains a refusal that a membership change resolves.
+func (f *Facts) entryRefusal(out decision.Outcome) *exit.Error {
+	me := f.short()
+	e := &exit.Error{Reason: "cluster-runs", Details: f.entryDetails()}
+	switch out.Rule {
+	case decision.RuleUnlisted:
+		e.Msg = me + " is not a member of the running cluster"
+		e.Details = append(e.Details, f.unfinishedRemoval())
+		f.adviseJoin(e, "to add this node", out.Peers)
+		return e
+	case decision.RuleNewVoter:
+		e.Reason, e.Msg = "voter-added", me+" was added as a voter, but etcdinit joins only as a learner"
+		e.Note = "A voter counts for the quorum before it has any data."
+		f.adviseJoin(e, "to add it as a learner instead", out.Peers, f.removal(out.Peers, f.Join.Mine.ID.String()))
+		return e
+	case decision.RuleFew:
+		e.Reason, e.Msg = "too-few-members", fmt.Sprintf("%s is not replaced, because its cluster has fewer than %d voters", me, join.MinVoters)
+	default: // the disk of a voter or of a learner is lost
+		e.Msg = me + " has an empty data directory, but its cluster is running"
+		e.Note = "Starting empty under the old member ID could lose writes."
+	}
+	e.Hints = []string{mountHint}
+	f.adviseJoin(e, "if the data is lost", out.Peers, f.removal(out.Peers, f.Join.Mine.ID.String()))
+	return e
+}
+
+// entryDetails describes the cluster, and its entry at this node's peer URLs.
+func (f *Facts) entryDetails() []string {
+	c := &f.Join
+	details := []string{
+		f.directory(),
+		exit.Detail("cluster", fmt.Sprintf("%s, %d members", c.List.ClusterID, len(c.List.Members))),
+		exit.Detail("peer URL", strings.Join(f.Plan.Self.PeerURLs, ", ")),
+	}
+	if c.Running.Mine != decision.Absent {
+		details = append(details, exit.Detail("listed as", c.Mine.ID.String()+", "+c.Running.Mine.String()))
+	}
+	return details
+}
+
+// withLost adds the other voters whose disks are lost.
+func (f *Facts) withLost(m exit.Message) exit.Message {
+	if len(f.Join.OthersLost) > 0 {
+		m.Details = append(m.Details, exit.Detail("also lost", phrase.List(f.Join.OthersLost, ", ", f.memberName)))
+	}
+	return m
+}
+
+// severalClusters explains discovered peers that belong to different clusters.
+func (f *Facts) severalClusters(out decision.Outcome) exit.Message {
+	if !slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.Last.ClusterID != out.Peers[0].Last.ClusterID }) {
+		return f.joinCause() // the peer ports agree, and the client ports differ
+	}
+	m := hinted("the discovered peers belong to different clusters", "correct the discovery source, or stop the etcd that does not belong")
+	for i := range out.Peers {
+		p := &out.Peers[i]
+		m.Details = append(m.Details, exit.Detail(p.Member.Name, "cluster "+p.Last.ClusterID+" at "+p.Last.URL))
+	}
+	return m
+}
+
+// unknownMembers explains listed members that discovery lacks.
+func (f *Facts) unknownMembers() exit.Message {
+	unknown := join.Unknown(f.Join.List, f.Plan)
+	m := hinted("the running cluster has members that discovery does not list", "add them to the discovery source, or remove the dead ones")
+	if len(unknown) == len(f.Join.List.Members) {
+		m = hinted("discovery lists none of the running cluster's members",
+			"if it is another cluster, correct the discovery source or stop that etcd",
+			"if the members' URLs have changed, run etcdinit on them first, which prints how to update them")
+	}
+	for _, u := range unknown {
+		m.Details = append(m.Details, exit.Detail("not discovered", phrase.Member(u.Name, u.ID)+" at "+strings.Join(u.PeerURLs, ",")))
+	}
+	if len(f.DeadUnknown) > 0 {
+		m.Hints = []string{"add the members that should stay to the discovery source", "to remove those that do not run, run:"}
+	}
+	var discovered []string
+	for _, p := range f.Plan.Members {
+		discovered = append(discovered, p.Name+"="+strings.Join(p.PeerURLs, ","))
+	}
+	slices.Sort(discovered)
+	m.Details = append(m.Details, exit.Detail("discovered", strings.Join(discovered, ", ")))
+	return m
+}
+
+// connections lists the voters that have connected to this node's learner, and those that have not.
+func (f *Facts) connections() []string {
+	var connected, missing []string
+	for _, v := range f.Join.List.Voters() {
+		if i := slices.IndexFunc(f.Join.Callers, func(c barrier.Caller) bool { return c.From == v.ID.String() }); i >= 0 {
+			connected = append(connected, f.memberName(v)+" (as "+strings.Join(f.Join.Callers[i].PeerURLs, ",")+")")
+		} else {
+			missing = append(missing, f.memberName(v))
+		}
+	}
+	return []string{
+		exit.Detail("learner", f.State.MemberID.String()+" at "+strings.Join(f.Plan.Self.PeerURLs, ",")),
+		exit.Detail("connected", strings.Join(connected, ", ")),
+		exit.Detail("not connected", strings.Join(missing, ", ")),
+	}
+}
+
+// joinNote adds to a note what this run has changed, on the disk and in the cluster.
+func (f *Facts) joinNote(note string) string {
+	changed := f.Note()
+	if old := f.Join.Replaced; old != 0 {
+		changed = "This run has removed the lost member " + old.String() + ". The next run continues from there."
+	}
+	return strings.TrimSpace(note + " " + changed)
+}
+
+// joinWhy explains a wait for a running cluster on one line. It is "" for any other decision.
 func (f *Facts) joinWhy(out decision.Outcome) string {
 	switch out.Rule {
 	case decision.RuleUnmarked:
 		return f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?"
-	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleSeveral:
-		return f.joinCause()
-	case decision.RuleJoinWait:
-		return f.callerWords()
-	case decision.RuleStaleDiscovery:
-		return "the cluster has members that the records do not have: " + strings.Join(f.unknownMembers(), "; ")
+	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral, decision.RuleStaleDiscovery, decision.RuleJoinWait,
+		decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleOthersFirst:
+		_, m := f.joinMessage(out)
+		return m.String()
 	default: // the others do not wait for a running cluster
 		return ""
 	}
@@ -146,17 +231,19 @@ func (f *Facts) joinAwaited(out decision.Outcome) string {
 	case decision.RuleUnmarked:
 		return "the volume"
 	case decision.RuleDuplicate:
-		return "another run of this member to end"
+		return "another run of this member to exit"
 	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral:
 		return "the running cluster"
-	case decision.RuleUnhealthy, decision.RuleGracePeriod:
+	case decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod:
 		return "the replacement of a lost disk to be safe"
+	case decision.RuleOthersFirst:
+		return "the removal of the other lost voters"
 	case decision.RuleJoinWait:
-		return fmt.Sprintf("the members to call this node (%d of %d)", f.Join.Connected, len(f.Join.List.Voters()))
+		return fmt.Sprintf("the members to connect to this node (%d of %d)", f.Join.Connected, len(f.Join.List.Voters()))
 	case decision.RuleToJoin:
 		return "a running cluster"
 	case decision.RuleStaleDiscovery:
-		return "newer records"
+		return "discovery to list all members"
 	default: // the others do not wait for a running cluster
 		return ""
 	}

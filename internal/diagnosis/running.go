@@ -164,11 +164,6 @@ func (f *Facts) adviseOnStrangeCluster(e *exit.Error, peers []barrier.PeerView, 
 
 func memberURLs(m barrier.Member) string { return m.Name + "=" + strings.Join(m.PeerURLs, ",") }
 
-// downWords are for a running cluster without a quorum.
-func (f *Facts) downWords() string {
-	return "; too few of its voters run for that now: start the others first, or, if most disks are lost for good, stop etcd on every node and run on all of them: " + f.Commands.Etcdinit("rescue --rebirth --dry-run")
-}
-
 // withoutQuorum reports whether most voters of a running cluster are known not to run: this node is one
 // of them, and the others are in the records, and no etcd answers there; lost: their agents say that
 // their disks are empty, too.
@@ -204,10 +199,6 @@ func (f *Facts) partial(members []barrier.Member) bool {
 func (f *Facts) strange(members []barrier.Member) bool {
 	return len(members) > 0 && !slices.ContainsFunc(members, func(l barrier.Member) bool { return f.planned(l.PeerURLs) })
 }
-
-// strangeCluster explains a running cluster that has no member of the records.
-const strangeCluster = ", and the records have none of them: it is another cluster, or it knows its members by other URLs; in the first case, correct the records or stop that etcd; " +
-	"in the second, run etcdinit on its members first, which prints how to tell them the records' URLs"
 
 // planned reports whether a member that a running cluster lists is one of the plan's.
 func (f *Facts) planned(peerURLs []string) bool { return f.plannedName(peerURLs) != "" }
