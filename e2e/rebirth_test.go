@@ -249,14 +249,14 @@ func TestRebirthRefuses(t *testing.T) {
 	}
 	c.Each(c.hosts, func(h *lab.Host) {
 		if res := h.Run(etcdinit, args("abc123")...); h == c.hosts[2] {
-			wantEnd(t, res, 34, "not all members have said what data they have")
+			wantEnd(t, res, 34, "not all members have reported their data")
 		} else {
 			wantEnd(t, res, 43, "holds the data of cluster "+old+", not of abc123")
 		}
 	})
 	untouched("another cluster")
 	c.Each(c.hosts[:2], func(h *lab.Host) {
-		wantEnd(t, h.Run(etcdinit, args(old)...), 34, "m3: unreachable", "nothing was changed")
+		wantEnd(t, h.Run(etcdinit, args(old)...), 34, "m3: unreachable", "Nothing was changed")
 	})
 	untouched("a member that does not come")
 	wantEnd(t, c.hosts[2].Run(etcdinit, append(args(old), "--require-mark", "mounted")...), 42, "mounted")

@@ -43,9 +43,9 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 // observes and decides again.
 func changedMeanwhile(err error) bool { return exit.IsSeed(err, seed.Changed) }
 
-// checkWritable checks that this node lets the run write all files that it will write. It does
-// so before DNS and the peers are asked, and again before each write: a file that cannot be
-// written must not fail a run for which other members wait.
+// checkWritable checks that every output of the run can be written. It does so before DNS and the
+// peers are asked, and again before each write, because a file that cannot be written must not
+// fail a run for which other members wait.
 func (a *agent) checkWritable(step decision.Step) error {
 	if a.disk.Empty() {
 		user := -1
@@ -64,7 +64,11 @@ func (a *agent) checkWritable(step decision.Step) error {
 	for _, out := range []struct {
 		flag, path, reason string
 		inPlace            bool
-	}{{"--env-file", a.Handoff.EnvFile, "output", false}, {"--config-out", a.Handoff.ConfigOut, "output", false}, {"--report", a.Report, "report", true}} {
+	}{
+		{"--env-file", a.Handoff.EnvFile, "output", false},
+		{"--config-out", a.Handoff.ConfigOut, "output", false},
+		{"--report", a.Report, "report", true},
+	} {
 		if out.path == "" {
 			continue
 		}
@@ -79,8 +83,8 @@ func (a *agent) checkWritable(step decision.Step) error {
 	return seed.Ready(a.state, spec)
 }
 
-// explainFailedWrite adds to the error of a failed write what is committed, and that nothing
-// is lost.
+// explainFailedWrite adds to the error of a failed write what is committed, and that nothing is lost.
+// The long text of a seed error becomes a detail if its cause has a short name.
 func (a *agent) explainFailedWrite(err error) error {
 	if err == nil || exit.Of(err) != exit.Write || a.dry {
 		return err
@@ -89,7 +93,19 @@ func (a *agent) explainFailedWrite(err error) error {
 	if inspectErr != nil {
 		state = nil
 	}
-	return fmt.Errorf("%w; %s: the next run continues from there", err, a.facts().OnDisk(state))
+	e := exit.Error{Status: exit.Write, Reason: exit.Reason(err), Err: err}
+	if refused := exit.Refusal(err); refused != nil {
+		e.Commands = refused.Commands
+	} else {
+		e.Msg = map[string]string{
+			"read-only":  "etcd's volume is mounted read-only",
+			"no-space":   "etcd's volume does not have enough free space",
+			"permission": "no permission for etcd's data directory",
+		}[e.Reason]
+	}
+	e.Details = []string{exit.Detail("on disk", a.facts().OnDisk(state))}
+	e.Note = "The next run continues from there."
+	return &e
 }
 
 // dataDisk is the data directory as a run reads and changes it once it knows its members. The
@@ -116,6 +132,6 @@ func thisDisk() *dataDisk {
 // sameFingerprint reports whether a directory is unchanged since it was examined. It costs a few
 // system calls.
 func sameFingerprint(s *seed.State) bool {
-	sight, err := seed.Look(s.DataDir, s.WALDir)
-	return err == nil && sight == s.Sight
+	fingerprint, err := seed.Look(s.DataDir, s.WALDir)
+	return err == nil && fingerprint == s.Sight
 }

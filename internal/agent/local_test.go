@@ -22,7 +22,7 @@ func TestWritableAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := l.node(t, "m2").start(t, limit(labTime))
-	r.refused(exit.Write, "output", "--env-file "+out, "nothing is committed: the next run continues from there")
+	r.refused(exit.Write, "output", "--env-file "+out, "nothing is committed", "The next run continues")
 	if s := n.state(t); s.Kind != seed.Empty {
 		t.Errorf("the directory is %s", s.Kind)
 	}
@@ -43,7 +43,7 @@ func TestWriteFailsLate(t *testing.T) {
 	n.start(t).ok()
 	a.seeded = true
 	err := a.explainFailedWrite(&exit.Error{Status: exit.Write, Reason: "handoff", Msg: "write the handoff"})
-	want := "write the handoff; the seed in " + n.data + " is committed: the next run continues from there"
+	want := "write the handoff; on disk: the seed in " + n.data + " is committed; The next run continues from there."
 	if exit.Of(err) != exit.Write || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

@@ -168,7 +168,7 @@ func TestHandoffFaults(t *testing.T) {
 	n.start(t, func(c *Config) { c.Handoff.EnvFile = t.TempDir() }).refused(exit.Write, "output", "--env-file", "is a directory")
 	n.start(t, func(c *Config) { c.Handoff.ConfigOut = filepath.Join(os.DevNull, "x") }).refused(exit.Write, "output", "--config-out")
 	if _, err := os.Stat("/dev/full"); err == nil {
-		n.start(t, func(c *Config) { c.Handoff.EnvFile = "/dev/full" }).refused(exit.Write, "handoff", "--env-file", "the seed in "+n.data+" is committed: the next run continues from there")
+		n.start(t, func(c *Config) { c.Handoff.EnvFile = "/dev/full" }).refused(exit.Write, "handoff", "--env-file", "the seed in "+n.data+" is committed")
 	}
 	out := filepath.Join(t.TempDir(), "a", "etcd.yaml")
 	res := n.start(t, func(c *Config) {

@@ -60,15 +60,18 @@ func describeContent(plan *seed.Plan) string {
 	return text
 }
 
-// whileProgressing is a context for the read of a snapshot or of a member's database. When ctx ends because --timeout has passed,
-// the read goes on as long as data arrive: otherwise a slow download would begin again in each
-// run, and never end. moved must be called whenever data arrive, and patience is the longest
-// time between two such calls.
-func (a *agent) whileProgressing(ctx context.Context, patience time.Duration) (reading context.Context, moved, end func()) {
+// whileProgressing returns a context for reading a snapshot or a member's database. When ctx ends
+// because of --timeout, the read continues as long as data arrives. Otherwise a slow download would
+// start again in each run and never finish. The caller calls moved whenever data arrives, and stall is
+// the longest time allowed between two such calls.
+func (a *agent) whileProgressing(ctx context.Context, stall time.Duration) (reading context.Context, moved, end func()) {
 	reading, cancel := context.WithCancelCause(a.unlimited)
 	var last atomic.Pointer[time.Time]
 	stop := context.AfterFunc(ctx, func() {
-		for at := last.Load(); at != nil && sleep.For(reading, time.Until(at.Add(patience))) == nil && last.Load() != at; at = last.Load() {
+		for at := last.Load(); at != nil; at = last.Load() {
+			if sleep.For(reading, time.Until(at.Add(stall))) != nil || last.Load() == at {
+				break
+			}
 		}
 		cancel(context.Cause(ctx))
 	})
@@ -92,14 +95,30 @@ func (a *agent) reportRestored() {
 	r := a.state.Record
 	switch {
 	case a.seeded && r != nil && r.Restored != nil:
-		text := "the cluster starts with the content of the snapshot " + r.Restored.String()
-		if !r.Restored.Modified.IsZero() {
-			text += " (" + phrase.Age(time.Since(r.Restored.Modified)) + " old)"
-		}
-		a.warn(text)
+		a.warnOf(restoredMessage(r.Restored))
 	case a.Restore != nil && !a.seeded:
-		a.Log.Info("the existing data are kept: a snapshot is restored only if the disks of all members are empty", zap.String("snapshot", a.Restore.Source.Name()))
+		a.Log.Info("the existing data is kept: a snapshot is restored only if the disks of all members are empty",
+			zap.String("snapshot", a.Restore.Source.Name()))
 	}
+}
+
+// restoredMessage describes the snapshot that a new cluster starts with.
+func restoredMessage(c *seed.Content) exit.Message {
+	revision, taken := strconv.FormatInt(c.Revision, 10), ""
+	if c.Bump > 0 {
+		revision += fmt.Sprintf(" (+%d)", c.Bump)
+	}
+	if !c.Modified.IsZero() {
+		taken = c.Modified.Format(time.RFC3339) + " (" + phrase.Age(time.Since(c.Modified)) + " old)"
+	}
+	m := exit.Message{
+		Msg:     "the cluster starts with the content of the snapshot " + c.Source,
+		Details: []string{exit.Detail("revision", revision), exit.Detail("taken", taken), exit.Detail("SHA-256", c.FileSum())},
+	}
+	if c.Rebirth != nil {
+		m.Msg, m.Details = "the new cluster starts with recovered data", []string{exit.Detail("source", c.Source), m.Details[0]}
+	}
+	return m
 }
 
 // checkSnapshotVersion refuses a snapshot that the etcd here could not read: a newer one, or
@@ -107,17 +126,29 @@ func (a *agent) reportRestored() {
 func (a *agent) checkSnapshotVersion(s *seed.Staged) error {
 	minor, known := etcdconf.Minor(a.EtcdVersion)
 	have, ok := etcdconf.Minor(s.Version)
+	details := []string{exit.Detail("snapshot", s.Source)}
+	origin, fitting := fmt.Sprintf("the snapshot comes from etcd 3.%d", have), fmt.Sprintf("etcd 3.%d or 3.%d", have, have+1)
+	refuse := func(cause, hint string) error {
+		return &exit.Error{
+			Status: exit.Config, Reason: "snapshot-version", Msg: origin + ", and etcd " + a.EtcdVersion + " " + cause,
+			Details: details, Note: nothingSeeded, Hints: []string{hint},
+		}
+	}
 	switch {
-	case !ok || have == 0: // a cluster says 3.0 until its leader has heard the version of every member
-		a.warn(s.Source + " does not say which version of etcd it comes from: the etcd here must be able to read it")
-		return nil
+	case !ok || have == 0: // a cluster reports 3.0 until its leader knows the version of every member
+		a.warnOf(exit.Message{
+			Msg: "the snapshot does not record its etcd version, so compatibility is not checked", Details: details,
+			Hints: []string{"run the minor version that took the snapshot, or the next one"},
+		})
 	case !known:
-		a.warn(fmt.Sprintf("%s comes from etcd 3.%d; the version of the etcd here is unknown (--etcd-version): it must be 3.%d or 3.%d", s.Source, have, have, have+1))
-		return nil
+		a.warnOf(exit.Message{
+			Msg: origin + ", and the version of the etcd here is unknown", Details: details,
+			Hints: []string{"it must be " + fitting + "; set --etcd-version to have this checked"},
+		})
 	case have > minor:
-		return &exit.Error{Status: exit.Config, Reason: "snapshot-version", Msg: fmt.Sprintf("%s comes from etcd 3.%d, and etcd %s will run here, which cannot read newer data; use etcd 3.%d or 3.%d", s.Source, have, a.EtcdVersion, have, have+1)}
+		return refuse("cannot read newer data", "restore with "+fitting)
 	case have+1 < minor:
-		return &exit.Error{Status: exit.Config, Reason: "snapshot-version", Msg: fmt.Sprintf("%s comes from etcd 3.%d, and etcd %s will run here, but etcd upgrades only from one minor to the next; restore with etcd 3.%d or 3.%d, then upgrade", s.Source, have, a.EtcdVersion, have, have+1)}
+		return refuse("cannot skip a minor version", "restore with "+fitting+", then upgrade")
 	}
 	return nil
 }
@@ -181,7 +212,9 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 
 func (a *agent) peers() Peers {
 	ask := func(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
-		b, err := barrier.New(barrier.Config{Start: barrier.Start{Plan: plan, State: barrier.Waiting}, TLS: a.peerTLS(), Clock: a.clock, Log: a.Log})
+		b, err := barrier.New(barrier.Config{
+			Start: barrier.Start{Plan: plan, State: barrier.Waiting}, TLS: a.peerTLS(), Clock: a.clock, Log: a.Log,
+		})
 		if err != nil {
 			return barrier.View{}, settings("peer-tls", "cannot ask the old cluster's members", err)
 		}
@@ -210,9 +243,11 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	defer a.span("snapshot")()
 	a.staging.Store(true)
 	defer a.staging.Store(false)
+	a.OnWait(progress.Wait{})
 	s := choice.Snapshot
 	pace := progress.NewPace()
-	ctx, moved, end := a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is noticed after dbcopy.StallTime, and goes on
+	// A broken download is noticed after dbcopy.StallTime, and is then resumed.
+	ctx, moved, end := a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime))
 	defer end()
 	open := s.Open
 	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
@@ -253,8 +288,10 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	if err != nil {
 		return err
 	}
-	a.Log.Info("the snapshot was read: waiting until all members have the same one", zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256), zap.String("file_sha256", staged.File),
-		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version), zap.Duration("took", pace.Elapsed().Round(time.Millisecond)))
+	a.Log.Info("the snapshot was read: waiting until all members have the same one",
+		zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256), zap.String("file_sha256", staged.File),
+		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version),
+		zap.Duration("took", pace.Elapsed().Round(time.Millisecond)))
 	a.plan, a.asked, a.pause = plan, false, 0
 	if a.barrier != nil {
 		a.barrier.Replan(barrierPlan(plan))
@@ -262,13 +299,20 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	return nil
 }
 
-// notStaged handles an error in reading the snapshot; read says how much was read.
+// nothingSeeded is the note of every error that ends a restore before its commit.
+const nothingSeeded = "Nothing was seeded."
+
+// notStaged handles an error in reading the snapshot. read describes how much was read.
 func (a *agent) notStaged(ctx context.Context, err error, read string) error {
 	name := a.Restore.Source.Name()
 	failed, known := errors.AsType[*seed.Error](err)
 	switch {
 	case ctx.Err() != nil && exit.Refusal(err) == nil && sleep.Expired(ctx):
-		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: context.Cause(ctx).Error() + " while the snapshot " + name + " was read (" + read + "); nothing was seeded in " + a.Etcd.DataDir}
+		return &exit.Error{
+			Status: exit.Write, Reason: "snapshot-unreadable", Msg: "no more data arrives from the snapshot " + name,
+			Details: []string{exit.Detail("read", read), context.Cause(ctx).Error()}, Note: nothingSeeded,
+			Hints: []string{"check the server or the network mount that holds the snapshot"},
+		}
 	case ctx.Err() != nil && exit.Refusal(err) == nil:
 		return a.interrupted(context.Cause(ctx))
 	case errors.Is(err, ErrChooseAgain):
@@ -276,14 +320,22 @@ func (a *agent) notStaged(ctx context.Context, err error, read string) error {
 	case changedMeanwhile(err):
 		return a.reinspectAndReset()
 	case known && failed.Kind == seed.Invalid:
-		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: failed.Msg + "; nothing was seeded in " + a.Etcd.DataDir, Err: failed.Err}
+		unusable := &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: failed.Msg, Note: nothingSeeded, Err: failed.Err}
+		if failed.Err != nil { // with a detail, the underlying error gets its own line
+			unusable.Details = []string{exit.Detail("data directory", a.Etcd.DataDir)}
+		}
+		return unusable
 	case exit.Refusal(err) != nil: // the error of the source
 		refused := *exit.Refusal(err)
-		refused.Err = fmt.Errorf("%w; nothing was seeded in %s", cmp.Or(refused.Err, errors.New(name)), a.Etcd.DataDir)
+		refused.Note = cmp.Or(refused.Note, nothingSeeded)
 		return &refused
 	case known:
 		return err
 	default: // a disk or a network mount has failed
-		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "the snapshot could not be read to its end, and nothing was seeded in " + a.Etcd.DataDir + ": check the disk or the network mount that it is on, or restore another copy of it", Err: err}
+		return &exit.Error{
+			Status: exit.Write, Reason: "snapshot-unreadable", Msg: "the snapshot could not be read to its end",
+			Details: []string{exit.Detail("snapshot", name)}, Note: nothingSeeded, Err: err,
+			Hints: []string{"check the disk or the network mount that holds it, or restore another copy"},
+		}
 	}
 }

@@ -162,7 +162,7 @@ func TestSlowSnapshot(t *testing.T) {
 				t.Error("the read has ended before its time")
 			}
 			if parts < 10 {
-				clustertest.WantRefusal(t, err, exit.Write, "snapshot-unreadable", "timeout of 1s has passed while the snapshot slow.db was read")
+				clustertest.WantRefusal(t, err, exit.Write, "snapshot-unreadable", "no more data arrives from the snapshot slow.db")
 				cancel()
 				return
 			}

@@ -143,7 +143,7 @@ func (a *agent) writeHandoff(r *Result) error {
 }
 
 func (a *agent) handoff() *handoff.Builder {
-	return &handoff.Builder{Options: a.Handoff, Etcd: a.Etcd, Discovery: a.Discovery, Found: a.found, Warn: a.warn}
+	return &handoff.Builder{Options: a.Handoff, Etcd: a.Etcd, Discovery: a.Discovery, Found: a.found, Warn: a.warnOf}
 }
 
 // warnOfDifferences reports differences between the data and the records that are no reason to

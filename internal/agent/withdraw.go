@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
@@ -49,7 +48,11 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 		}
 	}
 	if a.disk != decision.DiskPending {
-		return nil, &exit.Error{Status: exit.Foreign, Reason: "not-pending", Msg: fmt.Sprintf("nothing to withdraw: %s is %s; only a seed that is bound to a roster and not released can be withdrawn", a.Etcd.DataDir, a.disk)}
+		return nil, &exit.Error{
+			Status: exit.Foreign, Reason: "not-pending", Msg: "nothing to withdraw: " + a.Etcd.DataDir + " holds no pending seed",
+			Details: []string{exit.Detail("state", a.disk.String())},
+			Note:    "Only a seed that is committed and not yet released can be withdrawn.",
+		}
 	}
 	if err := a.findContradiction(ctx); err != nil {
 		return nil, err
@@ -64,14 +67,18 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 			return nil, a.unproven(ctx)
 		}
 		if !a.unchanged() {
-			return nil, &exit.Error{Status: exit.Disagree, Reason: "not-proven", Msg: "nothing is withdrawn: " + a.Etcd.DataDir + " has changed meanwhile; run this again"}
+			return nil, &exit.Error{
+				Status: exit.Disagree, Reason: "not-proven", Msg: a.Etcd.DataDir + " changed while the members were being asked",
+				Note: "The seed is not withdrawn.", Hints: []string{"run this command again"},
+			}
 		}
 		a.proof.AddRound(&a.view, a.clock())
 		if a.proof.Holds() && a.mayAct() {
 			return a.dir.withdraw(a.state, a.Log)
 		}
 		a.scheduleLookup()
-		if a.sleep(ctx, barrier.ProofTime/4, progress.Wait{For: "the proof that no write was acknowledged", Cause: a.proof.Missing}) != nil {
+		wait := progress.Wait{For: "the proof that no write was acknowledged", Cause: a.proof.Missing}
+		if a.sleep(ctx, barrier.ProofTime/4, wait) != nil {
 			return nil, a.unproven(ctx)
 		}
 	}
@@ -90,7 +97,9 @@ func (a *agent) unproven(ctx context.Context) error {
 	}
 	return &exit.Error{
 		Status: exit.Disagree, Reason: "not-proven",
-		Msg: fmt.Sprintf("%s: the seed in %s is not withdrawn: it is not proven that no write was acknowledged under cluster %s: %s; every member of its roster must answer, and %s must run its init while you withdraw",
-			context.Cause(ctx), a.Etcd.DataDir, a.state.ClusterID, strings.TrimSuffix(a.proof.Missing+"; "+a.facts().Why(out), "; "), strings.Join(a.facts().Others(), ", ")),
+		Msg:     "cannot prove that cluster " + a.state.ClusterID.String() + " has never acknowledged a write",
+		Details: []string{exit.Detail("missing", a.proof.Missing), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error()},
+		Note:    "The seed in " + a.Etcd.DataDir + " is not withdrawn.",
+		Hints:   []string{"each of " + strings.Join(a.facts().Others(), ", ") + " must run its init while you withdraw"},
 	}
 }

@@ -37,7 +37,7 @@ type Builder struct {
 	Etcd      *etcdconf.Config
 	Discovery peerset.Options
 	Found     *peerset.Set // the last answer of discovery; nil if there is none
-	Warn      func(string)
+	Warn      func(exit.Message)
 }
 
 // For returns the settings with which etcd starts as the given member.
@@ -49,7 +49,11 @@ func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 	}
 	addr := b.ListenAddr(host)
 	if !addr.IsValid() {
-		b.Warn("--listen-self: this member's address is not known (without discovery, give --self-ip) or is not this host's (NAT): the listen URLs stay as they are")
+		b.Warn(exit.Message{
+			Msg:   "--listen-self: this member's address is not known or not local",
+			Note:  "The listen URLs stay as they are.",
+			Hints: []string{"if discovery is unavailable, set --self-ip", "behind NAT, remove --listen-self"},
+		})
 		return h
 	}
 	h.ListenPeerURLs = etcdconf.ListenSelf(b.Etcd.ListenPeerURLs, addr)
@@ -80,7 +84,7 @@ func (b *Builder) Write(h etcdconf.Handoff) error {
 			env = append(env, "ETCDINIT_DISCOVERY="+b.Discovery.Source+"\n"...)
 		}
 		if err := atomicfile.Write(b.EnvFile, env, 0o644); err != nil {
-			return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "write the handoff (--env-file)", Err: err}
+			return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "--env-file " + b.EnvFile + " cannot be written", Err: err}
 		}
 	}
 	if b.ConfigOut == "" {
@@ -91,7 +95,7 @@ func (b *Builder) Write(h etcdconf.Handoff) error {
 		return err
 	}
 	if err := atomicfile.WriteOwned(b.ConfigOut, data, b.configMode(), b.configOwner()); err != nil {
-		return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "write the resolved configuration (--config-out)", Err: err}
+		return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "--config-out " + b.ConfigOut + " cannot be written", Err: err}
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -15,7 +16,7 @@ import (
 // TestHandoff: the settings for etcd, from the content of the directory.
 func TestHandoff(t *testing.T) {
 	var warnings []string
-	b := &Builder{Etcd: &etcdconf.Config{}, Warn: func(w string) { warnings = []string{w} }}
+	b := &Builder{Etcd: &etcdconf.Config{}, Warn: func(w exit.Message) { warnings = []string{w.Msg} }}
 	self := &seed.Member{Name: "a", PeerURLs: []string{"http://192.0.2.7:2380"}}
 	b.Etcd.ListenPeerURLs, b.Etcd.ListenClientURLs = []string{"http://0.0.0.0:2380"}, []string{"http://0.0.0.0:2379"}
 	h := b.For(self)

@@ -52,7 +52,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 			return last, AtDeadline(err)
 		}
 		if mismatch == nil {
-			f.Log.Info("this node is not among the peers yet: checking its own addresses every second, and the records again and again", zap.String("seen", err.Error()))
+			f.Log.Info("this node is not among the peers yet: watching its addresses and discovery", zap.String("seen", err.Error()))
 		}
 		found, mismatch, err = f.watchOwnAddresses(ctx, peers, err)
 		switch {
@@ -72,8 +72,8 @@ func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
 	if e, ok := errors.AsType[*discovery.Error](err); !ok || e.Kind != discovery.NotSelf && e.Kind != discovery.Retry {
 		return false
 	}
-	told := f.SelfIP.IsValid() || f.SelfName != ""
-	return discovery.MaxTTL(peers) > 0 || !told
+	explicit := f.SelfIP.IsValid() || f.SelfName != ""
+	return discovery.MaxTTL(peers) > 0 || !explicit
 }
 
 // watchOwnAddresses checks whether new addresses of this host match a peer, until it is time
@@ -96,8 +96,8 @@ func (f *Finder) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, 
 	return Set{}, mismatch, nil
 }
 
-// RecheckAfter is when to ask for the records again. Caches may keep them for their TTL; 0 means
-// that there is no TTL, and is no reason to ask often.
+// RecheckAfter is the pause before the next lookup. Caches may keep an answer for its TTL. A TTL of 0
+// means that the source has none, which is no reason to ask often.
 func RecheckAfter(ttl time.Duration) time.Duration {
 	if ttl == 0 {
 		return maxRecheck
@@ -136,19 +136,18 @@ func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, sh
 	})
 }
 
-// Quick asks once. With patience, it asks until the budget is used up if a part of the set
-// is there and this node is not in it: on Kubernetes, a pod starts about a second before its
-// own record appears. If the set is complete without this node, it returns the set with Self
-// -1, and the error.
-func (f *Finder) Quick(ctx context.Context, provider discovery.Provider, patient bool) (Set, error) {
+// Quick asks once, for at most QuickTime. With retry, it keeps asking while the answer is partial and
+// lacks this node, because a Kubernetes pod starts about a second before its DNS record appears. If
+// the set is complete without this node, it returns the set with Self -1, and the error.
+func (f *Finder) Quick(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
 	ctx, cancel := context.WithTimeout(ctx, QuickTime)
 	defer cancel()
-	return f.Now(ctx, provider, patient)
+	return f.Now(ctx, provider, retry)
 }
 
 // Now asks once, without a time limit of its own. See Quick.
-func (f *Finder) Now(ctx context.Context, provider discovery.Provider, patient bool) (Set, error) {
-	peers, err := f.PeersNow(ctx, provider, patient)
+func (f *Finder) Now(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
+	peers, err := f.PeersNow(ctx, provider, retry)
 	if err != nil {
 		return Set{Peers: peers, Self: -1}, err
 	}
@@ -160,20 +159,21 @@ func (f *Finder) Now(ctx context.Context, provider discovery.Provider, patient b
 }
 
 // PeersNow is the answer of Now: the whole set, or a part of it with the error.
-func (f *Finder) PeersNow(ctx context.Context, provider discovery.Provider, patient bool) ([]discovery.Peer, error) {
+func (f *Finder) PeersNow(ctx context.Context, provider discovery.Provider, retry bool) ([]discovery.Peer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var last error
 	var seen []discovery.Peer
-	peers, err := discovery.Await(ctx, provider, discovery.AwaitOptions{Size: f.Size, Env: f.Env(), AsSeen: true, OnProgress: func(p discovery.Progress) {
+	onProgress := func(p discovery.Progress) {
 		last, seen = p.Err, p.Peers
-		if patient && p.Got > 0 {
+		if retry && p.Got > 0 {
 			if _, err := f.Match(p.Peers); err != nil {
 				return
 			}
 		}
 		cancel()
-	}})
+	}
+	peers, err := discovery.Await(ctx, provider, discovery.AwaitOptions{Size: f.Size, Env: f.Env(), AsSeen: true, OnProgress: onProgress})
 	if err != nil {
 		return seen, cmp.Or(last, err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
 )
@@ -95,7 +96,7 @@ func (f *Finder) Discover(ctx context.Context, waitForSelf bool) (*Set, error) {
 		return &Set{Peers: peers, Self: -1}, AtDeadline(err)
 	}
 	if err := f.CheckSwapped(found); err != nil {
-		f.Log.Warn(err.Error()) // init would wait, unless the directory has data
+		exit.Describe(err).Warn(f.Log) // init would wait, unless the directory has data
 	}
 	return &found, nil
 }
@@ -117,14 +118,17 @@ func (f *Finder) CheckPorts(found Set) error {
 	env, self := f.Env(), found.Peer()
 	for i, p := range found.Peers {
 		if env.ClientPort(p.Port) && (i == found.Self || p.Host != self.Host) {
-			return &discovery.Error{Kind: discovery.Unusable, Msg: fmt.Sprintf("the record of peer %s has port %d (%s), which is the client port (listen-client-urls); a peer's record needs the peer port %d",
-				p.Name, p.Port, strings.Join(p.PeerURLs, ", "), f.peerPorts()[0])}
+			return &discovery.Error{
+				Kind: discovery.Unusable, Msg: fmt.Sprintf("peer %s is listed with port %d, which is the client port", p.Name, p.Port),
+				Details: []string{exit.Detail("peer URL", strings.Join(p.PeerURLs, ", "))},
+				Hints:   []string{fmt.Sprintf("list it with the peer port %d (listen-peer-urls)", f.peerPorts()[0])},
+			}
 		}
 	}
 	return nil
 }
 
-// Endpoints are the client URLs in the records, or else each peer's host with the client
+// Endpoints are the discovered client URLs, or else each peer's host with the client
 // port of this node's own configuration.
 func (f *Finder) Endpoints(peers []discovery.Peer) []string {
 	var urls []string

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
-// matchNew finds the entry of a node without data. Only its addresses and its name can tell.
+// matchNew finds the entry of a node without data. Only its addresses and its settings identify it.
 func (f *Finder) matchNew(peers []discovery.Peer) (Set, error) {
 	found, err := f.Match(peers)
 	if err != nil {
@@ -40,7 +40,7 @@ func (f *Finder) Match(peers []discovery.Peer) (Set, error) {
 	f.Log.Debug("looking for this node among the peers", zap.Stringers("local", local.Addrs), zap.String("interface", f.Interface))
 	i, err := discovery.MatchSelf(peers, local)
 	if err != nil && local.Name == "" && f.HasData {
-		// if there are data, the name in them counts, not the one in the configuration
+		// The name in the data counts, not the one in the configuration.
 		local.NameHint = ""
 		if other, oerr := discovery.MatchSelf(peers, local); oerr == nil {
 			i, err = other, nil
@@ -66,8 +66,8 @@ func (f *Finder) Match(peers []discovery.Peer) (Set, error) {
 // Local is how this node can be recognised.
 func (f *Finder) Local() (discovery.Local, error) {
 	addrs, err := f.Addrs(f.Interface)
-	told := f.SelfName != "" || f.SelfIP.IsValid()
-	if err != nil && (!told || f.Interface != "") {
+	explicit := f.SelfName != "" || f.SelfIP.IsValid()
+	if err != nil && (!explicit || f.Interface != "") {
 		return discovery.Local{}, err // a node that was told which peer it is needs no list of its addresses
 	}
 	host, err := f.hostname()

@@ -21,6 +21,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
+// nothingChanged is the note of every refusal that leaves the old data in place.
+const nothingChanged = "Nothing was changed."
+
 // errSurveyed ends the agent of a run that only lists the members' data.
 var errSurveyed = errors.New("all members have reported their data")
 
@@ -28,7 +31,9 @@ var errSurveyed = errors.New("all members have reported their data")
 func (b *recovery) Name() string { return b.source.Name }
 
 // Announce lets the barrier report this disk's log position and serve its snapshot.
-func (b *recovery) Announce(cfg *barrier.Config) { cfg.LogPosition, cfg.Snapshot = &b.past, b.snapshot }
+func (b *recovery) Announce(cfg *barrier.Config) {
+	cfg.LogPosition, cfg.Snapshot = &b.position, b.snapshot
+}
 
 // Recovery implements agent.SnapshotSource.
 func (b *recovery) Recovery() *diagnosis.Recovery {
@@ -50,7 +55,7 @@ func (b *recovery) forget(why string) error {
 func (b *recovery) Choose(ctx context.Context, peers agent.Peers) (agent.Choice, error) {
 	switch {
 	case b.Outdated(&peers.Facts.View):
-		return agent.Choice{}, b.forget("a member has newer data than the chosen ones: the old cluster has run meanwhile")
+		return agent.Choice{}, b.forget("the old cluster has run again, and a member now has newer data")
 	case b.chosen:
 	case sleep.Expired(ctx):
 		return agent.Choice{}, b.timedOut(ctx, peers.Facts)
@@ -86,7 +91,7 @@ func (b *recovery) collect(view *barrier.View) (awaited []barrier.PeerView) {
 
 // survey summarizes the reports, and passes the result to OnSurvey.
 func (b *recovery) survey(f *diagnosis.Facts) (Survey, *Survivor) {
-	all := []Survivor{{Name: f.Plan.Self.Name, Past: b.past}}
+	all := []Survivor{{Name: f.Plan.Self.Name, Past: b.position}}
 	var unknown []Disk
 	for i := range f.View.Peers {
 		p := &f.View.Peers[i]
@@ -114,12 +119,22 @@ func (b *recovery) chooseNewest(ctx context.Context, peers agent.Peers) error {
 	_, newest := b.survey(peers.Facts)
 	switch {
 	case newest != nil && !newest.votes() && !newest.Past.Learner:
-		return &exit.Error{Status: exit.Unsafe, Reason: "only-removed", Msg: fmt.Sprintf("the newest data that are left are those of %s, which was removed from cluster %s, and no etcd starts from them; nothing was changed: bring back the disk of a member that was not removed, or restore a snapshot; without these data (move them aside on %s), the next newest are used",
-			newest.Name, newest.Past.ClusterID, newest.Name)}
+		return &exit.Error{
+			Status: exit.Unsafe, Reason: "only-removed",
+			Msg:  fmt.Sprintf("the newest data is on %s, which was removed from cluster %s", newest.Name, newest.Past.ClusterID),
+			Note: "etcd does not start from a removed member's data. " + nothingChanged,
+			Hints: []string{
+				"bring back the disk of a member that was not removed, or restore a snapshot",
+				"to use the next newest data, move the data on " + newest.Name + " aside",
+			},
+		}
 	case b.Of == 0:
 		return errSurveyed
 	case newest == nil:
-		return &exit.Error{Status: exit.Unsafe, Reason: "nothing-left", Msg: fmt.Sprintf("no member has data of cluster %s; nothing was changed: is a volume not mounted? If all are lost, restore a snapshot (init --restore-snapshot)", b.Of)}
+		return &exit.Error{
+			Status: exit.Unsafe, Reason: "nothing-left", Msg: "no member has data of cluster " + b.Of.String(), Note: nothingChanged,
+			Hints: []string{"check that the volumes are mounted", "if all disks are lost, restore a snapshot with init --restore-snapshot"},
+		}
 	}
 	id, err := types.IDFromString(newest.Past.MemberID)
 	if err != nil {
@@ -127,8 +142,15 @@ func (b *recovery) chooseNewest(ctx context.Context, peers agent.Peers) error {
 	}
 	found := seed.Past{ClusterID: b.Of, MemberID: id, Term: newest.Past.Term, Index: newest.Past.Index}
 	if b.AtLeast.Newer(found) {
-		return &exit.Error{Status: exit.Unsafe, Reason: "newest-missing", Msg: fmt.Sprintf("the newest data that are left, of %s, go to entry %d of term %d, and --at-least says entry %d of term %d: a disk that was there is missing; nothing was changed: mount its volume, or check with --dry-run what is left",
-			newest.Name, found.Index, found.Term, b.AtLeast.Index, b.AtLeast.Term)}
+		return &exit.Error{
+			Status: exit.Unsafe, Reason: "newest-missing", Msg: "the newest data is older than --at-least: a disk that was there is missing",
+			Details: []string{
+				exit.Detail("newest", fmt.Sprintf("%d/%d on %s", found.Term, found.Index, newest.Name)),
+				exit.Detail("--at-least", fmt.Sprintf("%d/%d", b.AtLeast.Term, b.AtLeast.Index)),
+			},
+			Note:  nothingChanged,
+			Hints: []string{"mount the missing volume", "run with --dry-run on all nodes to see what is left"},
+		}
 	}
 	b.newest, b.chosen = found, true
 	b.source = seed.Snapshot{Name: fmt.Sprintf("the data of %s, %s", newest.Name, &b.newest), Open: b.openOwn}
@@ -144,7 +166,7 @@ func (b *recovery) download(ctx context.Context, peers agent.Peers, from *Surviv
 	url := strings.TrimSuffix(from.URL, "/") + barrier.ContentPath
 	source := snapshot.At(b.source.Name, url, peers.Barrier.Transport(hosturl.Host(from.URL)))
 	source.OnRetry = func(err error) error {
-		peers.OnWait(progress.Wait{For: b.source.Name, Cause: from.Name + " is opening them: " + err.Error()}.Within(ctx, progress.Interval))
+		peers.OnWait(progress.Wait{For: b.source.Name, Cause: from.Name + " is preparing it: " + err.Error()}.Within(ctx, progress.Interval))
 		view := peers.Barrier.Round(ctx)
 		for i := range view.Peers {
 			p := &view.Peers[i]
@@ -153,7 +175,7 @@ func (b *recovery) download(ctx context.Context, peers agent.Peers, from *Surviv
 			}
 			if now, was := p.Last.Answer.LogPosition, &from.Past; now.ClusterID != was.ClusterID || now.MemberID != was.MemberID ||
 				now.Term != was.Term || now.Index != was.Index {
-				return b.forget("the member with the chosen data has lost them, or they were moved aside")
+				return b.forget("the chosen data is no longer on its member")
 			}
 		}
 		return nil
@@ -163,21 +185,25 @@ func (b *recovery) download(ctx context.Context, peers agent.Peers, from *Surviv
 
 // timedOut is the error if not all members have reported their data in time.
 func (b *recovery) timedOut(ctx context.Context, f *diagnosis.Facts) error {
-	remains, _ := b.survey(f)
+	survey, _ := b.survey(f)
 	var missing []string
-	for _, m := range remains.Members {
+	for _, m := range survey.Members {
 		if m.Unknown != "" {
 			missing = append(missing, m.Unknown)
 		}
 	}
-	return &exit.Error{Status: exit.Disagree, Reason: "peers-disagree", Msg: context.Cause(ctx).Error() + ": not all members have said what data they have: " + strings.Join(missing, "; ") + "; nothing was changed: run the same command on all nodes"}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: "peers-disagree", Msg: "not all members have reported their data",
+		Details: append(missing, context.Cause(ctx).Error()), Note: nothingChanged,
+		Hints: []string{"run the same command on all nodes at the same time"},
+	}
 }
 
 // noneElsewhere refuses if a member of the old cluster still runs that discovery no longer lists.
 // It may be part of a quorum.
 func (b *recovery) noneElsewhere(ctx context.Context, peers agent.Peers) error {
 	now := peers.Facts.Plan
-	plan := barrier.Plan{Digest: "members that are not in the records", Self: now.MemberID.String()}
+	plan := barrier.Plan{Digest: "old members that discovery does not list", Self: now.MemberID.String()}
 	for _, m := range b.members {
 		if !slices.ContainsFunc(now.Members, func(n seed.Member) bool { return n.ID == m.ID || hosturl.Same(n.PeerURLs, m.PeerURLs) }) {
 			plan.Members = append(plan.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs})
@@ -215,5 +241,5 @@ func (b *recovery) hasDiskOf(id string) bool {
 			return true
 		}
 	}
-	return b.past.MemberID == id
+	return b.position.MemberID == id
 }

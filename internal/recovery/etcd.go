@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// socket is where that etcd serves clients; etcd 3.4 requires a port in the name.
+	// socket is where the temporary etcd serves clients; etcd 3.4 requires a port in the name.
 	socket    = "client:0"
 	socketURL = "http://" + socket
 )
@@ -41,7 +41,7 @@ func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint6
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", within(home, socket))
 	}
-	var said bytes.Buffer
+	var output bytes.Buffer
 	running, end := context.WithCancel(ctx)
 	defer end()
 	cmd := exec.CommandContext(running, b.EtcdPath, "--name", "rebirth", "--data-dir", dir, "--force-new-cluster",
@@ -56,12 +56,15 @@ func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint6
 	if arch := os.Getenv("ETCD_UNSUPPORTED_ARCH"); arch != "" {
 		cmd.Env = append(cmd.Env, "ETCD_UNSUPPORTED_ARCH="+arch)
 	}
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = filepath.Dir(dir), &said, &said, diesWithParent()
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = filepath.Dir(dir), &output, &output, diesWithParent()
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, stopTime
 	runtime.LockOSThread() // it dies with the thread that started it
 	defer runtime.UnlockOSThread()
 	if err = cmd.Start(); err != nil {
-		return &exit.Error{Status: exit.Config, Reason: "etcd-missing", Msg: "the etcd for opening the newest data does not start (--etcd)", Err: err}
+		return &exit.Error{
+			Status: exit.Config, Reason: "etcd-missing", Msg: "cannot start the temporary etcd", Note: nothingChanged, Err: err,
+			Hints: []string{"set --etcd to the etcd that ran on this node"},
+		}
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
@@ -76,11 +79,11 @@ func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint6
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			return &earlyError{err: err, said: lastLine(said.String()), peer: peer, taken: !free(ctx, peer)}
+			return &earlyError{err: err, output: lastLine(output.String()), peer: peer, taken: !free(ctx, peer)}
 		case <-look.C:
 			if applied, aerr := link.Applied(running, socketURL); aerr == nil && applied >= index {
 				end()
-				<-ended // its data are checked afterwards
+				<-ended // its data is checked afterwards
 				return nil
 			}
 		}
@@ -97,17 +100,17 @@ func (b *recovery) dataFlags() []string {
 	return b.Node.Etcd.DataFlags(minor)
 }
 
-// earlyError is the end of an etcd that had not applied the whole log.
+// earlyError describes a temporary etcd that exited before it had applied the whole log.
 type earlyError struct {
-	err   error  // nil: it ended as if all was well
-	said  string // its last line
-	peer  string // its peer URL
-	taken bool   // another program listens at that URL
+	err    error  // nil if it exited with status 0
+	output string // its last line
+	peer   string // its peer URL
+	taken  bool   // another program listens at that URL
 }
 
 func (e *earlyError) Error() string {
 	if e.err == nil {
-		return "it ended with status 0"
+		return "it exited with status 0"
 	}
 	return e.err.Error()
 }
@@ -126,7 +129,7 @@ func free(ctx context.Context, peer string) bool {
 	return err == nil && l.Close() == nil
 }
 
-// loopbackURL has a port that is free now.
+// loopbackURL returns a URL with a port that is free now.
 func loopbackURL(ctx context.Context) (string, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -144,7 +147,7 @@ func lastLine(text string) string {
 }
 
 const (
-	// stopTime is how long that etcd may take to stop.
+	// stopTime is how long the temporary etcd may take to stop.
 	stopTime     = 30 * time.Second
 	pollInterval = 20 * time.Millisecond
 )

@@ -20,16 +20,16 @@ import (
 // program that should open them.
 func TestEtcdFails(t *testing.T) {
 	t.Parallel()
-	const aside = "move them aside"
+	const aside = "move it aside"
 	for _, tt := range []struct {
 		name, program, version string
 		damage                 bool
 		status                 exit.Status
 		reason, says           string
 	}{
-		{"older than the data", "exit 1", "3.6.9", false, exit.Config, "etcd-version", "belong to etcd 3.7, and"},
-		{"another program", "printf 'panic: no etcd\n\ngoroutine 1 [running]:\nmain()'; exit 2", "", false, exit.Config, "etcd-failed", "is the etcd that ran here (data of 3.7.0): panic: no etcd: exit status 2"},
-		{"it ends at once", "exit 0", "3.7.1", false, exit.Config, "etcd-failed", "keep them"},
+		{"older than the data", "exit 1", "3.6.9", false, exit.Config, "etcd-version", "belongs to etcd 3.7, and"},
+		{"another program", "printf 'panic: no etcd\n\ngoroutine 1 [running]:\nmain()'; exit 2", "", false, exit.Config, "etcd-failed", "line: panic: no etcd; error: exit status 2"},
+		{"it ends at once", "exit 0", "3.7.1", false, exit.Config, "etcd-failed", "keep the data"},
 		{"killed", "kill -9 $$", "3.7.1", false, exit.Write, "etcd-killed", "run this again"},
 		{"killed in a shell", "exit 137", "3.7.1", false, exit.Write, "etcd-killed", "run this again"},
 		{"the data are damaged", "echo panic; exit 2", "3.7.1", true, exit.Damaged, "data-unreadable", aside},

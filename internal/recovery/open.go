@@ -45,10 +45,15 @@ func (b *recovery) snapshot() (*os.File, error) {
 func (b *recovery) reopen(ctx context.Context) (err error) {
 	if etcdconf.Older(b.EtcdVersion, b.version) {
 		have, _ := etcdconf.Minor(b.version)
-		return &exit.Error{Status: exit.Config, Reason: "etcd-version", Msg: fmt.Sprintf("the newest data are here and belong to etcd 3.%d, and %s is etcd %s, which cannot read newer data: --etcd must be an etcd 3.%d", have, b.EtcdPath, b.EtcdVersion, have)}
+		return &exit.Error{
+			Status: exit.Config, Reason: "etcd-version",
+			Msg:     fmt.Sprintf("the newest data belongs to etcd 3.%d, and etcd %s cannot read newer data", have, b.EtcdVersion),
+			Details: []string{exit.Detail("--etcd", b.EtcdPath)}, Note: nothingChanged,
+			Hints: []string{fmt.Sprintf("set --etcd to an etcd 3.%d", have)},
+		}
 	}
 	began := time.Now()
-	c, err := seed.NewCopy(ctx, b.dataDir, b.walDir, *b.here, b.past.Learner)
+	c, err := seed.NewCopy(ctx, b.dataDir, b.walDir, *b.here, b.position.Learner)
 	if err != nil {
 		return err
 	}
@@ -64,30 +69,36 @@ func (b *recovery) reopen(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.Node.Log.Info("the newest data are here: etcd has applied the log to its end on a copy", zap.String("snapshot", path), zap.Uint64("index", b.here.Index), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
+	b.Node.Log.Info("the newest data is here: etcd has applied the log to its end on a copy",
+		zap.String("snapshot", path), zap.Uint64("index", b.here.Index), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
 	return nil
 }
 
-// explained says why etcd did not apply the whole log. The data are given up only if they are
-// proven to be damaged: they are the newest, and perhaps only the program is wrong.
-func (b *recovery) explained(e *earlyError) error {
-	const what = "etcd has not opened a copy of this node's data, which are the newest; nothing was changed; "
+// explained reports why the temporary etcd did not apply the whole log. It advises giving up the data
+// only if damage is found, because it is the newest data and the program may be at fault.
+func (b *recovery) explained(early *earlyError) error {
+	failure := func(status exit.Status, reason, cause, hint string, err error) error {
+		return &exit.Error{
+			Status: status, Reason: reason, Msg: cause, Note: nothingChanged, Hints: []string{hint}, Err: err,
+			Details: []string{
+				exit.Detail("--etcd", b.EtcdPath), exit.Detail("data version", b.version), exit.Detail("etcd's last line", early.output),
+			},
+		}
+	}
 	switch {
-	case e.taken:
-		return &exit.Error{Status: exit.Disagree, Reason: "port-taken", Msg: what + "another program has taken its port (" + e.peer + ") meanwhile: run this again", Err: e}
-	case e.killed():
-		return &exit.Error{Status: exit.Write, Reason: "etcd-killed", Msg: what + "it was killed, perhaps because there was not enough memory: run this again", Err: e}
+	case early.taken:
+		return failure(exit.Disagree, "port-taken", "another program took the temporary etcd's port "+early.peer, "run this again", early)
+	case early.killed():
+		return failure(exit.Write, "etcd-killed", "the temporary etcd was killed", "check that there is enough memory, and run this again", early)
 	}
 	_, err := seed.Verify(b.dataDir, b.walDir, true)
 	switch {
 	case exit.IsSeed(err, seed.Damaged):
-		return &exit.Error{Status: exit.Damaged, Reason: "data-unreadable", Msg: what + "if they cannot be repaired, move them aside, then the next newest data are used: " + e.said, Err: err}
+		return failure(exit.Damaged, "data-unreadable", "the newest data, in "+b.dataDir+", is damaged",
+			"if it cannot be repaired, move it aside and run this again to use the next newest data", err)
 	case err != nil:
 		return err
 	}
-	ran := "the etcd that ran here"
-	if b.version != "" {
-		ran += " (data of " + b.version + ")"
-	}
-	return &exit.Error{Status: exit.Config, Reason: "etcd-failed", Msg: what + "no damage was found in them, so keep them, and check that " + b.EtcdPath + " (--etcd) is " + ran + ": " + e.said, Err: e}
+	return failure(exit.Config, "etcd-failed", "the temporary etcd failed to open a copy of the newest data",
+		"no damage was found, so keep the data, and check that --etcd is the etcd that ran here", early)
 }

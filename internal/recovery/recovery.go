@@ -44,7 +44,7 @@ type recovery struct {
 	Options
 	dataDir, walDir string // of the old data
 	here            *seed.Past
-	past            barrier.LogPosition // what the other members get to know
+	position        barrier.LogPosition // what is reported to the other members
 	members         []seed.Member       // of the old cluster, according to this disk
 	version         string              // of the etcd that this disk's data belongs to
 
@@ -57,20 +57,22 @@ type recovery struct {
 }
 
 // Run starts a cluster that has lost most of its disks again, with the newest data that
-// are left. It runs on all nodes.
+// is left. It runs on all nodes.
 func Run(ctx context.Context, r Options) (*agent.Result, error) {
 	state, err := seed.Inspect(r.Node.Etcd.DataDir, r.Node.Etcd.WALDir)
 	if err != nil {
 		return nil, err
 	}
-	b := &recovery{Options: r, dataDir: r.Node.Etcd.DataDir, walDir: r.Node.Etcd.WALDir, reports: map[string]Survivor{}, answered: map[string]bool{}}
+	b := &recovery{
+		Options: r, dataDir: r.Node.Etcd.DataDir, walDir: r.Node.Etcd.WALDir, reports: map[string]Survivor{}, answered: map[string]bool{},
+	}
 	within, wal, err := seed.RebirthDirs(b.dataDir, b.walDir)
 	if err != nil {
 		return nil, err
 	}
 	switch done := recoveredFrom(state); {
 	case state.Rebirth != "":
-		if settled, err := b.goOn(state, within, wal); settled || err != nil {
+		if finished, err := b.resume(state, within, wal); finished || err != nil {
 			return b.result(err)
 		}
 	case done != nil && done.Of.ClusterID == r.Of:
@@ -125,10 +127,13 @@ func recoveredFrom(s *seed.State) *seed.Rebirth {
 	return s.Record.Restored.Rebirth
 }
 
-// goOn continues a rebirth that is bound here. If it is released, only the renames are left.
-func (b *recovery) goOn(old *seed.State, within, wal string) (settled bool, err error) {
+// resume continues a recovery that is committed here. If it is released, only the renames are left.
+func (b *recovery) resume(old *seed.State, within, wal string) (finished bool, err error) {
 	if b.Of == 0 {
-		return false, &exit.Error{Status: exit.Unsafe, Reason: "rebirth-unfinished", Msg: "a new cluster is bound to " + b.dataDir + " already, but does not have its final place yet: run this without --dry-run, on every node"}
+		return false, &exit.Error{
+			Status: exit.Unsafe, Reason: "rebirth-unfinished", Msg: "a recovery is already committed in " + b.dataDir + ", but not finished",
+			Hints: []string{"run the earlier command again on every node, with --old-cluster and without --dry-run"},
+		}
 	}
 	state, err := seed.Inspect(within, wal)
 	if err != nil {
@@ -144,7 +149,11 @@ func (b *recovery) goOn(old *seed.State, within, wal string) (settled bool, err 
 	}
 	made := recoveredFrom(state)
 	if made != nil && made.Of.ClusterID != b.Of {
-		return false, &exit.Error{Status: exit.Foreign, Reason: "another-cluster", Msg: fmt.Sprintf("%s is bound to a rebirth of cluster %s, not of %s; nothing was changed", b.dataDir, made.Of.ClusterID, b.Of)}
+		return false, &exit.Error{
+			Status: exit.Foreign, Reason: "another-cluster", Note: nothingChanged,
+			Msg:   fmt.Sprintf("%s holds an unfinished recovery of cluster %s, not of %s", b.dataDir, made.Of.ClusterID, b.Of),
+			Hints: []string{"to finish it, run this again with --old-cluster " + made.Of.ClusterID.String()},
+		}
 	}
 	if state.Kind != seed.Valid || !state.Pending || made == nil {
 		return true, b.Finish()
@@ -159,26 +168,33 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 		return err
 	}
 	if b.Of != 0 {
-		b.past.Of = b.Of.String()
+		b.position.Of = b.Of.String()
 	}
 	if state.Kind == seed.Empty {
 		return nil
 	}
 	if state.Pending {
-		return &exit.Error{Status: exit.Foreign, Reason: "pending", Msg: state.DataDir + " holds a seed that was never released: it has no data; move it aside, then this node counts as one without data"}
+		return &exit.Error{
+			Status: exit.Foreign, Reason: "pending", Msg: state.DataDir + " holds a seed that was never released", Note: nothingChanged,
+			Hints: []string{"move it aside, so that this node counts as one without data"},
+		}
 	}
 	if b.Of != 0 && state.ClusterID != b.Of {
-		return &exit.Error{Status: exit.Foreign, Reason: "another-cluster", Msg: fmt.Sprintf("%s holds the data of cluster %s, not of %s; nothing was changed: --dry-run, on all nodes, shows which cluster is there", state.DataDir, state.ClusterID, b.Of)}
+		return &exit.Error{
+			Status: exit.Foreign, Reason: "another-cluster", Note: nothingChanged,
+			Msg:   fmt.Sprintf("%s holds the data of cluster %s, not of %s", state.DataDir, state.ClusterID, b.Of),
+			Hints: []string{"check --old-cluster; --dry-run on all nodes shows the cluster on each disk"},
+		}
 	}
 	if b.here, err = seed.PastOf(state); err != nil {
 		return err
 	}
-	b.past.ClusterID, b.past.MemberID = b.here.ClusterID.String(), b.here.MemberID.String()
-	b.past.Term, b.past.Index, b.past.Learner = b.here.Term, b.here.Index, state.Self != nil && state.Self.IsLearner
+	b.position.ClusterID, b.position.MemberID = b.here.ClusterID.String(), b.here.MemberID.String()
+	b.position.Term, b.position.Index, b.position.Learner = b.here.Term, b.here.Index, state.Self != nil && state.Self.IsLearner
 	b.members, b.version = state.Members, state.Version
 	for _, m := range state.Members {
 		if !m.IsLearner {
-			b.past.Voters = append(b.past.Voters, m.ID.String())
+			b.position.Voters = append(b.position.Voters, m.ID.String())
 		}
 	}
 	return nil
@@ -194,7 +210,12 @@ func (b *recovery) Finish() error {
 	const suffix = "came-late"
 	e := &exit.Error{
 		Status: exit.Foreign, Reason: "changed-since-rebirth",
-		Msg: changed.Error() + "; the new cluster has started without them: mount the right volume and run this again, or give these data up for the new cluster: stop etcd, move them aside, and let this node join",
+		Msg:     "the old data in " + b.dataDir + " changed after the recovery was committed",
+		Details: []string{changed.Error()}, Note: "The new cluster has started without these changes.",
+		Hints: []string{
+			"if the wrong volume is mounted, mount the right one and run this again",
+			"otherwise stop etcd here, and move the data aside so that this node can join the new cluster:",
+		},
 	}
 	within, wal, err := seed.RebirthDirs(b.dataDir, b.walDir)
 	if err != nil {
@@ -212,7 +233,7 @@ func (b *recovery) Finish() error {
 	return e
 }
 
-// result says what is in the data directory now.
+// result describes what is in the data directory now.
 func (b *recovery) result(err error) (*agent.Result, error) {
 	if err != nil || b.Of == 0 {
 		return nil, err
@@ -225,7 +246,9 @@ func (b *recovery) result(err error) (*agent.Result, error) {
 		return nil, err
 	}
 	return &agent.Result{
-		Action: agent.Seeded, DataDir: s.DataDir, WALDir: b.walDir, ClusterID: s.ClusterID.String(), MemberID: s.MemberID.String(), Name: s.Self.Name, Members: s.Members,
-		Restored: s.Record.Restored, Message: fmt.Sprintf("%s has %s of the new cluster %s, with the data of cluster %s", s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, b.Of),
+		Action: agent.Seeded, DataDir: s.DataDir, WALDir: b.walDir, ClusterID: s.ClusterID.String(), MemberID: s.MemberID.String(),
+		Name: s.Self.Name, Members: s.Members, Restored: s.Record.Restored,
+		Message: fmt.Sprintf("%s has %s of the new cluster %s, with the data of cluster %s",
+			s.DataDir, phrase.Member(s.Self.Name, s.MemberID), s.ClusterID, b.Of),
 	}, nil
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// Survey says what is left of a cluster.
+// Survey describes what is left of a cluster.
 type Survey struct {
 	Members []Disk `json:"members"`
-	// Newest is the member whose data are used; "" if no member has any, or if there are data
+	// Newest is the member whose data is used; "" if no member has any, or if there is data
 	// of several clusters.
 	Newest string `json:"newest,omitempty"`
 	// Voters is the number of voters that the cluster had, and Found how many of their disks
 	// are here.
 	Voters int `json:"voters"`
 	Found  int `json:"found"`
-	// Whole: each acknowledged write is on at least one of these disks, so the newest has it.
+	// Whole is true if each acknowledged write is on at least one of these disks, so the newest has it.
 	Whole bool `json:"whole"`
 	// Moved names the voters whose disks are here, but whose peer URLs have changed. The old cluster
 	// cannot reach them. Only a node that has data knows the old URLs.
@@ -31,7 +31,7 @@ type Survey struct {
 // CanRestart reports whether the old cluster regains its quorum if etcd is simply started.
 func (r *Survey) CanRestart() bool { return r.Found-len(r.Moved) >= etcdclient.Quorum(r.Voters) }
 
-// Disk says what one member has.
+// Disk describes the data of one member.
 type Disk struct {
 	Name      string `json:"name"`
 	ClusterID string `json:"clusterID,omitempty"` // "": its disk is empty
@@ -48,8 +48,8 @@ type Survivor struct {
 	Past     barrier.LogPosition
 }
 
-// Reported reports whether a peer has said what its disk holds, and means the cluster of. With of
-// 0, any cluster counts.
+// Reported reports whether a peer has reported its disk for a recovery of the cluster of. If of is 0,
+// any cluster counts.
 func Reported(p *barrier.PeerView, view *barrier.View, of types.ID) bool {
 	a := &p.Last.Answer
 	return p.Last.Kind == barrier.Agent && p.Status != barrier.WrongMember && a.LogPosition != nil && (of == 0 || a.LogPosition.Of == of.String()) &&
@@ -71,7 +71,9 @@ func Summarize(all []Survivor) (r Survey, newest *Survivor) {
 	clusters, present := map[string]bool{}, map[string]bool{}
 	for i := range all {
 		s := &all[i]
-		r.Members = append(r.Members, Disk{Name: s.Name, ClusterID: s.Past.ClusterID, Term: s.Past.Term, Index: s.Past.Index, Learner: s.Past.Learner})
+		r.Members = append(r.Members, Disk{
+			Name: s.Name, ClusterID: s.Past.ClusterID, Term: s.Past.Term, Index: s.Past.Index, Learner: s.Past.Learner,
+		})
 		if s.Past.ClusterID == "" {
 			continue
 		}
