@@ -16,12 +16,15 @@ func (a *app) discoverCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "discover",
 		Usage: "print the members, and which of them this node is",
-		Description: `Finds the members as init does, and prints them. Reads no data directory and
-writes nothing. If this node is not among them, it waits only with --timeout.
+		Description: `Discovers the members as init does, and prints them. Reads no data directory and
+writes nothing. It waits for this node to appear only if --timeout is set.
 
    etcdinit discover --discovery-srv example.org --size 3
    etcdinit discover --discovery 'static:?peer=a=http://192.0.2.10:2380' --self-ip 192.0.2.10 -o json`,
-		Flags:  slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{outputFlag(), &cli.BoolFlag{Name: "probe", Usage: "also ask each peer what runs there now: etcdinit, etcd or nothing"}}),
+		Flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{
+			outputFlag(),
+			&cli.BoolFlag{Name: "probe", Usage: "also show what runs at each peer URL: etcdinit, etcd or nothing"},
+		}),
 		Action: a.runDiscover,
 	}
 }

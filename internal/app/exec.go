@@ -2,7 +2,6 @@ package app
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,13 +24,16 @@ func (a *app) execCommand() *cli.Command {
 		Name:      "exec",
 		Usage:     "run init, then etcd",
 		ArgsUsage: "-- etcd [etcd flags]",
-		Description: `Does what init does, then replaces itself by the command after --. etcd gets its
-missing settings as variables or, if it has a config file, in a copy of that file.
-exec reads etcd's own flags and config file from that command, so you give them
-only once. With --report, only errors of etcdinit are written, not those of etcd.
+		Description: `Runs init, then replaces itself with the command after --. etcd gets its missing
+settings as variables or, if it has a config file, in a copy of that file.
+
+exec reads etcd's flags and config file from that command, so you give them only
+once. It first runs the command with --version, unless --etcd-version is set.
+--report contains the errors of etcdinit, not those of etcd.
 
    etcdinit exec --size 3 -- etcd --config-file /etc/etcd/etcd.yaml
-   etcdinit exec --size 3 --discovery-srv example.org -- etcd --data-dir /var/lib/etcd --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379`,
+   etcdinit exec --size 3 --discovery-srv example.org -- etcd --data-dir /var/lib/etcd \
+     --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379`,
 		Flags:  slices.Concat(etcdFlags(), discoveryFlags(), seedFlags()),
 		Action: a.runExec,
 	}
@@ -40,11 +42,14 @@ only once. With --report, only errors of etcdinit are written, not those of etcd
 func (a *app) runExec(c *cli.Context) error {
 	command := c.Args().Slice()
 	if len(command) == 0 {
-		return usage(errors.New("exec needs the command to run: etcdinit exec [flags] -- etcd [etcd flags]"))
+		return usageWithHints("exec needs the command to run", "usage: etcdinit exec [flags] -- etcd [etcd flags]")
 	}
 	path, err := exec.LookPath(command[0])
 	if err != nil {
-		return usage(fmt.Errorf("exec: %w", err))
+		return &exit.Error{
+			Status: exit.Config, Reason: "usage", Msg: "cannot run the command after --", Err: err,
+			Hints: []string{"give the path of etcd, or add its directory to PATH"},
+		}
 	}
 	if err := etcdconf.CheckCommand(command); err != nil {
 		return err
@@ -73,7 +78,7 @@ func (a *app) runExec(c *cli.Context) error {
 	}
 	a.progress.Clear()
 	a.log.Info(r.Message, zap.String("member_id", r.MemberID), zap.String("cluster_id", r.ClusterID), zap.String("dir", r.DataDir))
-	// A report in a container's termination log would hide the reason if etcd ends one day,
+	// A report in a container's termination log would hide the reason if etcd exits later,
 	// because Kubernetes would not look at its last lines.
 	if a.report == terminationLog {
 		a.report = ""

@@ -48,7 +48,10 @@ func envName(flag string) string { return strings.ToUpper(strings.ReplaceAll(fla
 // knows which of them etcd would ignore.
 func etcdFlags() []cli.Flag {
 	flags := []cli.Flag{
-		&cli.StringFlag{Name: "config-file", Usage: "etcd's own configuration `FILE` (YAML), the same on every node (ETCD_CONFIG_FILE)", Category: groupEtcd},
+		&cli.StringFlag{
+			Name: "config-file", Category: groupEtcd,
+			Usage: "etcd's own configuration `FILE` (YAML), the same on every node (ETCD_CONFIG_FILE)",
+		},
 	}
 	for _, f := range etcdconf.Flags() {
 		if f.Bool {
@@ -62,43 +65,124 @@ func etcdFlags() []cli.Flag {
 
 func discoveryFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.IntFlag{Name: "size", Usage: "the new cluster has `N` members (required, unless static: lists them)", EnvVars: []string{"ETCDINIT_SIZE"}, Category: groupFind},
-		&cli.StringFlag{Name: "discovery", Usage: "source `URL`: srv://example.org, dns://etcd.example.org:2380, static:?peer=…, file:///etc/etcdinit/peers.yaml, https://example.org/peers.yaml, exec:NAME?key=value (default: srv:// of --discovery-srv)", EnvVars: []string{"ETCDINIT_DISCOVERY"}, Category: groupFind},
-		&cli.StringSliceFlag{Name: "dns-server", Usage: "ask the DNS server at `IP[:port]` instead of those in resolv.conf; may be repeated", EnvVars: []string{"ETCDINIT_DNS_SERVER"}, Category: groupFind},
-		&cli.StringFlag{Name: "resolv-conf", Value: "/etc/resolv.conf", Usage: "`FILE` with the DNS servers, read again before each try", EnvVars: []string{"ETCDINIT_RESOLV_CONF"}, Category: groupFind},
+		&cli.IntFlag{
+			Name: "size", EnvVars: []string{"ETCDINIT_SIZE"}, Category: groupFind,
+			Usage: "the new cluster has `N` members (required, unless static: lists them)",
+		},
+		&cli.StringFlag{
+			Name: "discovery", EnvVars: []string{"ETCDINIT_DISCOVERY"}, Category: groupFind,
+			Usage: "source `URL`: srv://example.org, dns://etcd.example.org:2380, static:?peer=…, file:///etc/etcdinit/peers.yaml, " +
+				"https://example.org/peers.yaml, exec:NAME?key=value (default: srv:// of --discovery-srv)",
+		},
+		&cli.StringSliceFlag{
+			Name: "dns-server", EnvVars: []string{"ETCDINIT_DNS_SERVER"}, Category: groupFind,
+			Usage: "ask the DNS server at `IP[:port]` instead of those in resolv.conf; may be repeated",
+		},
+		&cli.StringFlag{
+			Name: "resolv-conf", Value: "/etc/resolv.conf", EnvVars: []string{"ETCDINIT_RESOLV_CONF"}, Category: groupFind,
+			Usage: "`FILE` with the DNS servers, read again before each attempt",
+		},
 		pluginDirFlag(),
-		&cli.DurationFlag{Name: "timeout", Value: 10 * time.Minute, Usage: "give up after `DURATION`; 0 = no limit", EnvVars: []string{"ETCDINIT_TIMEOUT"}, Category: groupFind},
-		&cli.StringFlag{Name: "self-ip", Usage: "this node's `IP[:port]` in DNS, if no local interface has it (NAT, load balancer, mapped port)", EnvVars: []string{"ETCDINIT_SELF_IP"}, Category: groupSelf},
-		&cli.StringFlag{Name: "self-name", Usage: "this node is member `NAME`, whatever its addresses and ports are", EnvVars: []string{"ETCDINIT_SELF_NAME"}, Category: groupSelf},
-		&cli.StringFlag{Name: "interface", Usage: "use only the addresses of this `INTERFACE` or network (eth0, 10.0.0.0/8); separate several with commas; ! excludes one (!10.0.0.100)", EnvVars: []string{"ETCDINIT_INTERFACE"}, Category: groupSelf},
+		&cli.DurationFlag{
+			Name: "timeout", Value: 10 * time.Minute, EnvVars: []string{"ETCDINIT_TIMEOUT"}, Category: groupFind,
+			Usage: "give up after `DURATION`; 0 means no limit",
+		},
+		&cli.StringFlag{
+			Name: "self-ip", EnvVars: []string{"ETCDINIT_SELF_IP"}, Category: groupSelf,
+			Usage: "this node's `IP[:port]` in DNS, if no local interface has it (NAT, load balancer, mapped port)",
+		},
+		&cli.StringFlag{
+			Name: "self-name", EnvVars: []string{"ETCDINIT_SELF_NAME"}, Category: groupSelf,
+			Usage: "this node is member `NAME`, whatever its addresses and ports are",
+		},
+		&cli.StringFlag{
+			Name: "interface", EnvVars: []string{"ETCDINIT_INTERFACE"}, Category: groupSelf,
+			Usage: "use only the addresses of this `INTERFACE` or network (eth0, 10.0.0.0/8); separate several with commas; ! excludes one " +
+				"(!10.0.0.100)",
+		},
 	}
 }
 
 func seedFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "bootstrap-quorum", Value: agent.QuorumAll, Usage: "`all`: no etcd starts before all members agree; none: do not ask the other members, and use the cluster ID that etcd computes", EnvVars: []string{"ETCDINIT_BOOTSTRAP_QUORUM"}, Category: groupSafe},
-		&cli.StringSliceFlag{Name: "without", Usage: "start the cluster without member `NAME`, even if it answers (at most a minority; give all other members the same); it joins later", Category: groupSafe},
-		&cli.StringFlag{Name: "if-running", Value: string(decision.Refuse), Usage: "if this disk is empty but its cluster already runs: `refuse` (unless this node was already added as a learner), join (add it as a learner), or replace (also remove the member that lost this disk)", EnvVars: []string{"ETCDINIT_IF_RUNNING"}, Category: groupSafe},
-		&cli.DurationFlag{Name: "replace-after", Value: 5 * time.Minute, Usage: "with --if-running=replace: replace the member only after `DURATION`, if all others were healthy all that time; with join and replace: remove another learner that blocks this node after that time without an answer", EnvVars: []string{"ETCDINIT_REPLACE_AFTER"}, Category: groupSafe},
-		&cli.StringFlag{Name: "feed", Value: feedAuto, Usage: "`auto`: a joining node copies the database from a follower, which spares the leader; off: the leader sends everything", EnvVars: []string{"ETCDINIT_FEED"}, Category: groupSafe},
-		&cli.StringFlag{Name: "require-mark", Usage: "write nothing unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the directory or above it, so that an unmounted volume is not taken for a lost disk", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Category: groupSafe},
+		&cli.StringFlag{
+			Name: "bootstrap-quorum", Value: agent.QuorumAll, EnvVars: []string{"ETCDINIT_BOOTSTRAP_QUORUM"}, Category: groupSafe,
+			Usage: "`MODE` of a bootstrap: all (no etcd starts before all members agree) or none (skip the barrier, and use the cluster ID " +
+				"that etcd computes)",
+		},
+		&cli.StringSliceFlag{
+			Name: "without", Category: groupSafe,
+			Usage: "bootstrap without member `NAME`, which joins later; at most a minority, and the same on all other members",
+		},
+		&cli.StringFlag{
+			Name: "if-running", Value: string(decision.Refuse), EnvVars: []string{"ETCDINIT_IF_RUNNING"}, Category: groupSafe,
+			Usage: "`ACTION` if this disk is empty but its cluster is running: refuse (unless this node was already added as a learner), " +
+				"join (add it as a learner) or replace (also remove the member that lost this disk)",
+		},
+		&cli.DurationFlag{
+			Name: "replace-after", Value: 5 * time.Minute, EnvVars: []string{"ETCDINIT_REPLACE_AFTER"}, Category: groupSafe,
+			Usage: "wait for `DURATION` before a member is removed: the one that lost this disk (--if-running=replace), or an unreachable " +
+				"learner that blocks this node (join and replace)",
+		},
+		&cli.StringFlag{
+			Name: "feed", Value: feedAuto, EnvVars: []string{"ETCDINIT_FEED"}, Category: groupSafe,
+			Usage: "`MODE` of a joining node's database copy: auto (from a follower, which spares the leader) or off (the leader sends " +
+				"everything)",
+		},
+		&cli.StringFlag{
+			Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Category: groupSafe,
+			Usage: "write nothing unless the volumes of data-dir and wal-dir contain a `FILE` of this name, in the directory or above it " +
+				"(but not in /), so that an unmounted volume is not taken for a lost disk",
+		},
 		restartCheckFlag(),
 		etcdVersionFlag(),
-		&cli.StringFlag{Name: "restore-snapshot", Usage: "start the new cluster with the content of a snapshot: a `FILE` or an http(s) URL, the same on every node", EnvVars: []string{"ETCDINIT_RESTORE_SNAPSHOT"}, Category: groupBack},
-		&cli.Uint64Flag{Name: "restore-bump-revision", Value: 1_000_000_000, Usage: "add `N` to the snapshot's revision and mark everything before it as compacted, so that clients notice the restore; 0 = off", EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack},
-		&cli.StringFlag{Name: "restore-sha256", Usage: "accept only a snapshot file with this `SHA256` (as printed by sha256sum)", EnvVars: []string{"ETCDINIT_RESTORE_SHA256"}, Category: groupBack},
-		&cli.BoolFlag{Name: "restore-skip-hash-check", Usage: "accept a copy of a database file, which has no checksum at its end, or a snapshot with a wrong checksum", EnvVars: []string{"ETCDINIT_RESTORE_SKIP_HASH_CHECK"}, Category: groupBack},
+		&cli.StringFlag{
+			Name: "restore-snapshot", EnvVars: []string{"ETCDINIT_RESTORE_SNAPSHOT"}, Category: groupBack,
+			Usage: "start the new cluster with the content of a snapshot: a `FILE` or an http(s) URL, the same on every node",
+		},
+		&cli.Uint64Flag{
+			Name: "restore-bump-revision", Value: 1_000_000_000, EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack,
+			Usage: "add `N` to the snapshot's revision and mark everything before it as compacted, so that clients notice the restore; 0 " +
+				"turns this off",
+		},
+		&cli.StringFlag{
+			Name: "restore-sha256", EnvVars: []string{"ETCDINIT_RESTORE_SHA256"}, Category: groupBack,
+			Usage: "accept only a snapshot file with this `SHA256` (as printed by sha256sum)",
+		},
+		&cli.BoolFlag{
+			Name: "restore-skip-hash-check", EnvVars: []string{"ETCDINIT_RESTORE_SKIP_HASH_CHECK"}, Category: groupBack,
+			Usage: "accept a copy of a database file, which has no checksum at its end, or a snapshot with a wrong checksum",
+		},
 		ownerFlag(),
-		&cli.StringFlag{Name: "env-file", Usage: "write etcd's missing settings to `FILE`, for systemd's EnvironmentFile=", EnvVars: []string{"ETCDINIT_ENV_FILE"}, Category: groupOut},
-		&cli.StringFlag{Name: "config-out", Usage: "write etcd's complete configuration to `FILE`", EnvVars: []string{"ETCDINIT_CONFIG_OUT"}, Category: groupOut},
-		&cli.BoolFlag{Name: "listen-self", Usage: "make etcd listen on this member's address instead of 0.0.0.0 or [::]", EnvVars: []string{"ETCDINIT_LISTEN_SELF"}, Category: groupOut},
-		&cli.StringFlag{Name: "metrics-file", Usage: "write metrics to `FILE` (NAME.prom) for node_exporter's textfile collector", EnvVars: []string{"ETCDINIT_METRICS_FILE"}, Category: groupOut},
-		&cli.StringFlag{Name: "report", Usage: "write the result or the error to `FILE` as JSON, at most 4096 bytes (/dev/termination-log)", EnvVars: []string{"ETCDINIT_REPORT"}, Category: groupOut},
+		&cli.StringFlag{
+			Name: "env-file", EnvVars: []string{"ETCDINIT_ENV_FILE"}, Category: groupOut,
+			Usage: "write etcd's missing settings to `FILE`, for systemd's EnvironmentFile=",
+		},
+		&cli.StringFlag{
+			Name: "config-out", EnvVars: []string{"ETCDINIT_CONFIG_OUT"}, Category: groupOut,
+			Usage: "write etcd's complete configuration to `FILE`",
+		},
+		&cli.BoolFlag{
+			Name: "listen-self", EnvVars: []string{"ETCDINIT_LISTEN_SELF"}, Category: groupOut,
+			Usage: "make etcd listen on this member's address instead of 0.0.0.0 or [::]",
+		},
+		&cli.StringFlag{
+			Name: "metrics-file", EnvVars: []string{"ETCDINIT_METRICS_FILE"}, Category: groupOut,
+			Usage: "write metrics to `FILE` (NAME.prom) for node_exporter's textfile collector",
+		},
+		&cli.StringFlag{
+			Name: "report", EnvVars: []string{"ETCDINIT_REPORT"}, Category: groupOut,
+			Usage: "write the result or the error to `FILE` as JSON, at most 4096 bytes (/dev/termination-log)",
+		},
 	}
 }
 
 func ownerFlag() cli.Flag {
-	return &cli.StringFlag{Name: "owner", Usage: "written files belong to `USER[:GROUP]`, names or numbers (default: the data directory's owner)", EnvVars: []string{"ETCDINIT_OWNER"}, Category: groupOut}
+	return &cli.StringFlag{
+		Name: "owner", EnvVars: []string{"ETCDINIT_OWNER"}, Category: groupOut,
+		Usage: "give the data and the file of --config-out to `USER[:GROUP]`, names or numbers (default for the data: the data " +
+			"directory's owner)",
+	}
 }
 
 // etcdConfig reads etcd's configuration as etcd would. command is the etcd command line that
@@ -175,9 +259,10 @@ func checkConfig(c *cli.Context, cfg *agent.Config) error {
 	var errs []error
 	switch {
 	case cfg.Discovery.Source == "" && cfg.Etcd.DiscoverySRV == "" && cfg.Etcd.File != "":
-		errs = append(errs, fmt.Errorf("no discovery source: %s has no discovery-srv; add discovery-srv: DOMAIN, or give --discovery URL", cfg.Etcd.File))
+		errs = append(errs, usageWithHints("no discovery source: "+cfg.Etcd.File+" has no discovery-srv",
+			"add discovery-srv: DOMAIN to that file, or set --discovery URL"))
 	case cfg.Discovery.Source == "" && cfg.Etcd.DiscoverySRV == "":
-		errs = append(errs, errors.New("no discovery source: give --discovery-srv DOMAIN (or discovery-srv in etcd's configuration), or --discovery URL"))
+		errs = append(errs, usageWithHints("no discovery source", "set --discovery-srv DOMAIN, or --discovery URL"))
 	case cfg.Discovery.Source == "":
 		cfg.Discovery.Source = "srv://" + cfg.Etcd.DiscoverySRV
 	}
@@ -185,16 +270,17 @@ func checkConfig(c *cli.Context, cfg *agent.Config) error {
 		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", cfg.Discovery.Size))
 	}
 	if cfg.Discovery.Size == 0 && strings.HasPrefix(cfg.Discovery.Source, "srv:") {
-		errs = append(errs, errors.New("--size N is missing (or ETCDINIT_SIZE): SRV records do not say how many members the cluster should have, and a partial answer must never become a smaller cluster"))
+		errs = append(errs, usageWithHints("--size N is missing: SRV records do not show whether an answer is complete",
+			"set --size or ETCDINIT_SIZE to the number of members"))
 	}
 	if cfg.Timeout < 0 {
-		errs = append(errs, fmt.Errorf("--timeout %s is negative; 0 = no limit", cfg.Timeout))
+		errs = append(errs, fmt.Errorf("--timeout %s is negative; 0 means no limit", cfg.Timeout))
 	}
 	if cfg.Quorum != agent.QuorumAll && cfg.Quorum != agent.QuorumNone {
 		errs = append(errs, fmt.Errorf("--bootstrap-quorum %q is not all or none", cfg.Quorum))
 	}
 	if cfg.Quorum == agent.QuorumNone && len(cfg.Without) > 0 {
-		errs = append(errs, errors.New("--without with --bootstrap-quorum=none: with none, no member is asked anyway"))
+		errs = append(errs, usageWithHints("--without has no effect with --bootstrap-quorum=none", "remove one of the two flags"))
 	}
 	for _, s := range c.StringSlice("dns-server") {
 		if s == "" { // an empty variable
@@ -231,7 +317,8 @@ func outputsApart(c *cli.Context, configFile string) error {
 		here := place{"--" + flag, c.String(flag)}
 		for _, p := range places {
 			if here.path != "" && sameFile(here.path, p.path) {
-				return fmt.Errorf("%s %s is the file of %s and would overwrite it; choose another name", here.flag, here.path, p.flag)
+				return usageWithHints(fmt.Sprintf("%s %s is the file of %s and would overwrite it", here.flag, here.path, p.flag),
+					"choose another file for "+here.flag)
 			}
 		}
 		places = append(places, here)

@@ -2,7 +2,6 @@ package app
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -26,7 +25,8 @@ func (a *app) runRebirth(c *cli.Context) error {
 	r := recovery.Options{Node: cfg.Node, Owner: cfg.Owner, RequireMark: cfg.RequireMark, Bump: c.Uint64("bump-revision")}
 	if !c.Bool("dry-run") {
 		if r.Of, err = types.IDFromString(c.String("old-cluster")); err != nil || r.Of == 0 {
-			return usage(errors.New("rescue --rebirth needs --old-cluster ID: run it with --dry-run on all nodes first, which prints the data of each member, what may be missing, and that ID"))
+			return usageWithHints("rescue --rebirth needs --old-cluster ID",
+				"run it with --dry-run on all nodes first; that prints each member's data, what may be lost, and the ID")
 		}
 		if r.AtLeast, err = parseAtLeast(c.String("at-least")); err != nil {
 			return usage(err)
@@ -39,11 +39,11 @@ func (a *app) runRebirth(c *cli.Context) error {
 		}
 		r.EtcdVersion = a.etcdVersion(c.Context, r.EtcdPath)
 	}
-	var remains recovery.Survey
+	var survey recovery.Survey
 	r.OnSurvey = func(left recovery.Survey) {
 		a.progress.Clear()
-		if remains = left; !a.asJSON {
-			a.printRemains(&left)
+		if survey = left; !a.asJSON {
+			a.printSurvey(&left)
 		}
 	}
 	result, err := recovery.Run(c.Context, r)
@@ -53,14 +53,14 @@ func (a *app) runRebirth(c *cli.Context) error {
 	}
 	next := a.restartOf()
 	if result == nil {
-		next = a.confirmation(&remains)
+		next = a.confirmation(&survey)
 	}
 	if a.asJSON {
 		return a.printJSON(struct {
-			Remains  recovery.Survey `json:"remains"`
+			Survey   recovery.Survey `json:"remains"`
 			Result   *agent.Result   `json:"result,omitempty"`
 			Commands []string        `json:"commands"`
-		}{remains, result, next})
+		}{survey, result, next})
 	}
 	if result != nil {
 		fmt.Fprintln(a.Out, result.Message)
@@ -101,11 +101,12 @@ func (a *app) confirmation(r *recovery.Survey) []string {
 		}
 	}
 	newest := &r.Members[i]
-	return []string{strings.Join(append(line, "--old-cluster", newest.ClusterID, "--at-least", fmt.Sprintf("%d/%d", newest.Term, newest.Index)), " ")}
+	line = append(line, "--old-cluster", newest.ClusterID, "--at-least", fmt.Sprintf("%d/%d", newest.Term, newest.Index))
+	return []string{strings.Join(line, " ")}
 }
 
-// printRemains says what data each member has, and what cannot be known.
-func (a *app) printRemains(r *recovery.Survey) {
+// printSurvey lists the data of each member, and what a recovery can lose.
+func (a *app) printSurvey(r *recovery.Survey) {
 	t := a.table()
 	for _, m := range r.Members {
 		text := cmp.Or(m.Unknown, "no data")
@@ -121,7 +122,7 @@ func (a *app) printRemains(r *recovery.Survey) {
 		t.row(m.Name, text)
 	}
 	if err := t.print(); err != nil {
-		return // the last lines say it
+		return // the run reports a broken output when it ends
 	}
 	fmt.Fprintln(a.Out, surveyVerdict(r))
 }

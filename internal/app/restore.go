@@ -2,7 +2,6 @@ package app
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -33,13 +32,14 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 	a.snapshot = source.Name
 	sum := strings.ToLower(c.String("restore-sha256"))
 	if raw, err := hex.DecodeString(sum); sum != "" && (err != nil || len(raw) != 32) {
-		return usage(fmt.Errorf("--restore-sha256 %q is not a SHA-256: it has 64 hexadecimal digits, as printed by sha256sum", sum))
+		return usageWithHints("--restore-sha256 is not a SHA-256 sum", "give the 64 hexadecimal digits that sha256sum prints for the snapshot")
 	}
 	if bump := c.Uint64("restore-bump-revision"); bump > math.MaxInt64/2 {
 		return usage(fmt.Errorf("--restore-bump-revision %d: etcd's revisions end at %d", bump, int64(math.MaxInt64)))
 	}
 	if cfg.Quorum == agent.QuorumNone {
-		return usage(errors.New("--restore-snapshot with --bootstrap-quorum=none: with none, etcd computes the cluster ID, so members of the old cluster could join the new one; remove --bootstrap-quorum"))
+		return usageWithHints("--restore-snapshot is unsafe with --bootstrap-quorum=none",
+			"remove --bootstrap-quorum: with none, old members could get the same cluster ID and join the new cluster")
 	}
 	source.OnRetry = func(err error) error {
 		a.log.Warn("asking for the snapshot again", zap.Error(err))

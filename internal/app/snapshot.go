@@ -19,17 +19,20 @@ func (a *app) snapshotCommand() *cli.Command {
 		Usage: "check a snapshot before a restore",
 		Subcommands: []*cli.Command{{
 			Name:      "status",
-			Usage:     "check a snapshot and print what it has",
+			Usage:     "check a snapshot and print a summary",
 			ArgsUsage: "FILE",
-			Description: `Reads the whole file and checks it against the checksum at its end. Writes
-nothing. If the file is cut off, damaged, compressed or not a snapshot, the
-exit status is 40.
+			Description: `Reads the whole file and verifies the checksum at its end. Prints the revision,
+size, etcd version, alarms and members. Writes nothing. If the file is truncated,
+damaged, compressed or not a snapshot, the exit status is 40.
 
    etcdctl snapshot save backup.db
    etcdinit snapshot status backup.db
    etcdinit snapshot status -o json backup.db`,
 			Flags: []cli.Flag{
-				&cli.BoolFlag{Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"}, Usage: "accept a copy of a database file, which has no checksum at its end"},
+				&cli.BoolFlag{
+					Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"},
+					Usage: "accept a copy of a database file, which has no checksum at its end",
+				},
 				outputFlag(),
 			},
 			Action: a.runSnapshotStatus,
@@ -39,7 +42,7 @@ exit status is 40.
 
 func (a *app) runSnapshotStatus(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return usage(errors.New("snapshot status needs one file, after the flags: etcdinit snapshot status FILE"))
+		return usageWithHints("snapshot status needs exactly one file", "usage: etcdinit snapshot status [flags] FILE")
 	}
 	path := c.Args().First()
 	pace := progress.NewPace()
@@ -60,7 +63,7 @@ func (a *app) runSnapshotStatus(c *cli.Context) error {
 	}
 	t := a.table()
 	t.row("snapshot", content.Source)
-	t.row("taken", content.Modified.Format(time.RFC3339)+" (its file's time)")
+	t.row("taken", content.Modified.Format(time.RFC3339)+" (modification time of the file)")
 	t.row("revision", strconv.FormatInt(content.Revision, 10))
 	t.row("keys", strconv.FormatInt(content.Keys, 10)+" (old revisions too)")
 	t.row("size", strconv.FormatInt(content.Size, 10)+" bytes")

@@ -13,18 +13,18 @@ func (a *app) withdrawCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "withdraw",
 		Usage: "undo a seed whose cluster can never start",
-		Description: `A seed belongs to the disks that were there when it was written. If one of them
-is lost before the cluster has started, the other members wait for it without end.
-This command moves such a seed aside, so that the next init starts from the
-beginning. It deletes nothing.
+		Description: `A seed is tied to the disks that took part in the bootstrap. If one of them is
+lost before the cluster has started, the other members wait for it forever. This
+command moves such a seed aside, so that the next init starts over. It deletes
+nothing.
 
-It first proves that no client can have written anything. For that, every other
-member must answer: keep init running on the other nodes while you withdraw on
-this one, then do the same there.
+It first proves that no client can have written anything, which needs an answer
+from every other member. Keep init running on the other nodes while you withdraw
+on this one, then repeat that for each of them.
 
    etcdinit withdraw --config-file /etc/etcd/etcd.yaml --size 3
 
-Exit statuses: 0 done; 34 not proven in time; 43 there is no pending seed.`,
+Exit statuses: 0 done, 34 no proof before the timeout, 43 no pending seed.`,
 		Flags:  slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{outputFlag()}),
 		Action: a.runWithdraw,
 	}
