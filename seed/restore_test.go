@@ -215,7 +215,8 @@ func TestStageRefuses(t *testing.T) {
 	}{
 		{"empty", nil, "is empty"},
 		{"cut off", data[:len(data)/2+7], "cut off"},
-		{"cut off at a page", data[:8192], "no digest at its end"},
+		{"cut off at a page", data[:8192], "cut off after 8192"},
+		{"no digest", data[:len(data)-32], "no digest at its end"},
 		{"one bit", change(len(data) / 2), "digest is wrong"},
 		{"one bit of the digest", change(len(data) - 1), "digest is wrong"},
 		{"no digest", data[:len(data)-32], "--restore-skip-hash-check"},

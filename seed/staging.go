@@ -126,7 +126,9 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int
 	}
 	sum, err := copyInto(ctx, db, r, s, size)
 	if err == nil && s.SHA256 != "" && s.SHA256 != sum.File && s.SHA256 != sum.SHA256 {
-		err = invalid("%s is not the expected snapshot: its SHA-256 is %s, not %s", s.Name, sum.File, s.SHA256)
+		err = &Error{
+			Kind: Invalid, Msg: s.Name + " is not the expected snapshot", Err: fmt.Errorf("its SHA-256 is %s, not %s", sum.File, s.SHA256),
+		}
 	}
 	if err == nil {
 		walked := make(chan error, 1)
@@ -166,7 +168,7 @@ func snapshotDamage(name string, err error) error {
 	if _, failed := errors.AsType[syscall.Errno](err); failed || err == nil {
 		return err
 	}
-	return invalid("%s cannot be restored: the database in it is damaged: %v", name, err)
+	return &Error{Kind: Invalid, Msg: name + " cannot be restored: the database in it is damaged", Err: err}
 }
 
 // copyInto copies the data, or shares the blocks of a file if the file system can; then they

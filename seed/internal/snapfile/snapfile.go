@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"hash"
+	"hash/fnv"
 	"io"
 	"os"
 	"sync"
@@ -105,6 +106,7 @@ type copier struct {
 	hashing        sync.WaitGroup // counts the parts that are not hashed yet
 	tail           []byte         // the last bytes: they may be the digest
 	read           int64
+	declared       int64 // the size that the database needs according to its first pages; 0 if unknown
 	written, asked int64
 }
 
@@ -114,6 +116,7 @@ func (c *copier) take(b []byte) error {
 		if err := looksRight(b); err != nil {
 			return err
 		}
+		c.declared = declaredSize(b)
 	}
 	c.read += int64(len(b))
 	if len(b) >= digestSize {
@@ -154,21 +157,23 @@ func (c *copier) end(unchecked bool) (Sum, error) {
 	switch {
 	case c.read == 0:
 		return s, unusable("it is empty")
+	case c.read%sector == 0 && c.read < c.declared: // skipping the check would not help
+		return s, unusable("it was cut off after %d of at least %d bytes", c.read, c.declared)
 	case c.read%sector == 0:
 		if !unchecked {
-			return s, unusable("it is %d bytes long and has no digest at its end: it is a copy of a database, not a snapshot, or it was cut off; --restore-skip-hash-check accepts it as it is", c.read)
+			return s, unusable("it has no digest at its end (a db copy needs --restore-skip-hash-check)")
 		}
 		if err := c.put(c.tail); err != nil {
 			return s, err
 		}
 	case c.read%sector != digestSize:
-		return s, unusable("it is %d bytes long, which is not a whole number of pages, with or without a digest: it was cut off", c.read)
+		return s, unusable("it was cut off within a page, after %d bytes", c.read)
 	default:
 		want := hex.EncodeToString(c.tail)
 		got := c.sum()
 		s.Verified = want == got
 		if !s.Verified && !unchecked {
-			return s, unusable("its digest is wrong: the one at its end is SHA-256 %s, but its %d bytes have %s", want, c.written, got)
+			return s, unusable("its digest is wrong, so the file is damaged")
 		}
 	}
 	s.Size, s.SHA256 = c.written, c.sum()
@@ -177,6 +182,28 @@ func (c *copier) end(unchecked bool) (Sum, error) {
 	}
 	s.File = c.sum()
 	return s, nil
+}
+
+// declaredSize returns the size of the pages that a database uses, according to the newer of the two
+// meta pages at the start of b. It returns 0 if b contains no intact meta page.
+func declaredSize(b []byte) (size int64) {
+	const pageSizeAt, pagesAt, txAt, checksumAt, metaEnd = 24, 56, 64, 72, 80
+	if len(b) < metaEnd {
+		return 0
+	}
+	pageSize := int64(binary.NativeEndian.Uint32(b[pageSizeAt:]))
+	var newest uint64
+	for _, at := range []int64{0, pageSize} {
+		if at+metaEnd > int64(len(b)) {
+			break
+		}
+		meta, sum := b[at:], fnv.New64a()
+		_, _ = sum.Write(meta[magicAt:checksumAt]) // a hash never fails
+		if tx := binary.NativeEndian.Uint64(meta[txAt:]); tx >= newest && sum.Sum64() == binary.NativeEndian.Uint64(meta[checksumAt:]) {
+			newest, size = tx, pageSize*int64(binary.NativeEndian.Uint64(meta[pagesAt:]))
+		}
+	}
+	return size
 }
 
 // looksRight recognizes a database by its first page, and some other file types by theirs.
