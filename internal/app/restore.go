@@ -46,8 +46,10 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 		return nil
 	}
 	cfg.Restore = &agent.Restore{
-		Source: agent.FromSnapshot(seed.Snapshot{Name: source.Name, Open: source.Open, SHA256: sum, Unchecked: c.Bool("restore-skip-hash-check")}),
-		Bump:   c.Uint64("restore-bump-revision"),
+		Source: agent.FromSnapshot(seed.Snapshot{
+			Name: source.Name, Open: source.Open, SHA256: sum, Unchecked: c.Bool("restore-skip-hash-check"),
+		}),
+		Bump: c.Uint64("restore-bump-revision"),
 	}
 	return nil
 }

@@ -35,7 +35,9 @@ func (h hinted) Discover(ctx context.Context) ([]discovery.Peer, error) {
 		return peers, err
 	}
 	c := *e
-	c.Hints = append([]string{h.resolvConf + " has no cluster domain in its search list (svc.…): a pod with hostNetwork: true needs dnsPolicy: ClusterFirstWithHostNet"}, e.Hints...)
+	hint := h.resolvConf + " has no cluster domain in its search list (svc.…): " +
+		"a pod with hostNetwork: true needs dnsPolicy: ClusterFirstWithHostNet"
+	c.Hints = append([]string{hint}, e.Hints...)
 	return peers, &c
 }
 

@@ -28,7 +28,10 @@ func TestEtcdFails(t *testing.T) {
 		reason, says           string
 	}{
 		{"older than the data", "exit 1", "3.6.9", false, exit.Config, "etcd-version", "belongs to etcd 3.7, and"},
-		{"another program", "printf 'panic: no etcd\n\ngoroutine 1 [running]:\nmain()'; exit 2", "", false, exit.Config, "etcd-failed", "line: panic: no etcd; error: exit status 2"},
+		{
+			"another program", "printf 'panic: no etcd\n\ngoroutine 1 [running]:\nmain()'; exit 2", "", false,
+			exit.Config, "etcd-failed", "line: panic: no etcd; error: exit status 2",
+		},
 		{"it ends at once", "exit 0", "3.7.1", false, exit.Config, "etcd-failed", "keep the data"},
 		{"killed", "kill -9 $$", "3.7.1", false, exit.Write, "etcd-killed", "run this again"},
 		{"killed in a shell", "exit 137", "3.7.1", false, exit.Write, "etcd-killed", "run this again"},

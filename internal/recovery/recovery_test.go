@@ -12,7 +12,11 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v2store"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/barrier"
@@ -349,5 +353,34 @@ func TestCanRestart(t *testing.T) {
 		if r.Moved = moved(all, voters, at("xyz"), at(tt.hosts)); r.CanRestart() != tt.want {
 			t.Errorf("%s: %+v", tt.name, r)
 		}
+	}
+}
+
+// TestV2KeysOnDisk checks that a dry run finds v2 keys although the configuration lacks enable-v2.
+func TestV2KeysOnDisk(t *testing.T) {
+	t.Parallel()
+	n := newNodes(t, 1)[0]
+	must(t, n.plan(t).Apply(t.Context(), zap.NewNop()))
+	warnings := func() int {
+		core, logs := observer.New(zap.WarnLevel)
+		node := n.config(t, labTime)
+		node.Log = zap.New(core)
+		_, err := Run(t.Context(), Options{Node: node, OnSurvey: func(Survey) {}})
+		must(t, err)
+		return logs.FilterMessageSnippet("v2 keys will be lost").Len()
+	}
+	if warnings() != 0 {
+		t.Error("a warning without v2 keys")
+	}
+	store := v2store.New("/0", "/1")
+	_, err := store.Set("/1/service/leader", false, "pg1", v2store.TTLOptionSet{})
+	must(t, err)
+	data, err := store.Save()
+	must(t, err)
+	must(t, snap.New(zap.NewNop(), filepath.Join(n.data, "member", "snap")).SaveSnap(&raftpb.Snapshot{
+		Data: data, Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(1)), Term: new(uint64(1))},
+	}))
+	if warnings() != 1 {
+		t.Error("no warning about the v2 keys")
 	}
 }

@@ -52,8 +52,8 @@ type Survivor struct {
 // any cluster counts.
 func Reported(p *barrier.PeerView, view *barrier.View, of types.ID) bool {
 	a := &p.Last.Answer
-	return p.Last.Kind == barrier.Agent && p.Status != barrier.WrongMember && a.LogPosition != nil && (of == 0 || a.LogPosition.Of == of.String()) &&
-		barrier.SameMembers(a.Members, view.Plan.Members)
+	return p.Last.Kind == barrier.Agent && p.Status != barrier.WrongMember && a.LogPosition != nil &&
+		(of == 0 || a.LogPosition.Of == of.String()) && barrier.SameMembers(a.Members, view.Plan.Members)
 }
 
 // HasNewer reports whether a peer has newer data than chosen. The lost cluster was then started
