@@ -427,7 +427,7 @@ func TestWithdraw(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 1)
 		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(progress.Wait) { nodes[0].lose(t) } }).Node)
-		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "has changed meanwhile")
+		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "changed while")
 	})
 	t.Run("nothing to withdraw", func(t *testing.T) {
 		t.Parallel()

@@ -49,9 +49,8 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 	}
 	if a.disk != decision.DiskPending {
 		return nil, &exit.Error{
-			Status: exit.Foreign, Reason: "not-pending", Msg: "nothing to withdraw: " + a.Etcd.DataDir + " holds no pending seed",
-			Details: []string{exit.Detail("state", a.disk.String())},
-			Note:    "Only a seed that is committed and not yet released can be withdrawn.",
+			Status: exit.Foreign, Reason: "not-pending", Msg: "nothing to withdraw: " + a.Etcd.DataDir + " is " + a.disk.String(),
+			Note: "Only a seed that is committed and not yet released can be withdrawn.",
 		}
 	}
 	if err := a.findContradiction(ctx); err != nil {
