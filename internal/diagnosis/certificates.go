@@ -25,7 +25,7 @@ func certificateProblem(cause barrier.Cause) (problem, hint string) {
 // badCertificate is about a peer whose certificate etcd on this node would refuse.
 func badCertificate(cause barrier.Cause, detail string) Finding {
 	problem, hint := certificateProblem(cause)
-	return Finding{rank: mistake, cause: "the peer certificate of %s " + problem, problem: "bad certificate", example: detail, hint: hint}
+	return Finding{rank: mistake, cause: "the certificate of %s " + problem, problem: "bad certificate", example: detail, hint: hint}
 }
 
 // tlsFinding is about a peer with which the handshake fails.

@@ -25,18 +25,23 @@ func (f *Facts) DiscoveryFailed(err error, node Identity) error {
 	if !ok || exit.Refusal(err) != nil {
 		return err
 	}
-	m := exit.Describe(err)
-	refusal := &exit.Error{
-		Status: exit.Of(err), Reason: exit.Reason(err), Err: err,
-		Details: append(slices.Clone(m.Details), exit.Detail("source", strings.TrimSuffix(SourceName(f.Source), ":"))),
+	details := slices.Clone(exit.Describe(err).Details)
+	add := func(label, value string) { // in the form of discovery's own details
+		if value != "" {
+			details = append(details, label+": "+value)
+		}
 	}
+	add("source", strings.TrimSuffix(SourceName(f.Source), ":"))
 	if e.Kind == discovery.NotSelf || node.Missing {
-		refusal.Details = append(refusal.Details, exit.Detail("this node", node.String()))
+		add("this node", node.String())
 	}
-	refusal.Details = append(refusal.Details, exit.Detail("own record", ownRecord(e, node)))
+	add("own record", ownRecord(e, node))
+	refusal := &exit.Error{Status: exit.Of(err), Reason: exit.Reason(err), Err: err}
 	if f.State != nil { // otherwise this run only searches the members
-		refusal.Details, refusal.Note = append(refusal.Details, f.directory()), f.Note()
+		add("data directory", f.Etcd.DataDir)
+		refusal.Note = f.Note()
 	}
+	refusal.Details = details
 	if e.Kind != discovery.Config && !f.Pod && f.Commands.Flags != "" { // in a pod there is no shell
 		refusal.Commands = []string{"etcdinit discover" + f.Commands.Flags}
 	}

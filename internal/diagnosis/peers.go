@@ -113,7 +113,7 @@ func (g *group) detail() string {
 		}
 		slices.Sort(urls)
 	}
-	return exit.Detail(cmp.Or(names(g.peers), "this node"), g.evidence()+inParentheses(strings.Join(urls, ", ")))
+	return exit.Detail(cmp.Or(names(g.peers), "here"), g.evidence()+inParentheses(strings.Join(urls, ", ")))
 }
 
 func (found *Finding) evidence() string {

@@ -167,6 +167,9 @@ func (m Message) Body() string {
 	for _, hint := range hints {
 		b.WriteString("hint: " + hint + "\n")
 	}
+	if n := len(hints); n > 0 && len(m.Commands) > 0 && !strings.HasSuffix(hints[n-1], ":") {
+		b.WriteString("run:\n") // the commands do not belong to the last hint
+	}
 	for i, command := range m.Commands {
 		fmt.Fprintf(&b, "  %d. %s\n", i+1, command)
 	}

@@ -31,6 +31,7 @@ func TestDescribe(t *testing.T) {
 		{"joined errors", errors.Join(errors.New("a"), lookup), "a\n\n  also  no records: NXDOMAIN\n\nhint: check the domain\n"},
 		{"a plain error", errors.New("a\nb"), "a; b\n"},
 		{"only commands", &exit.Error{Msg: "m", Commands: []string{"id"}}, "m\n  1. id\n"},
+		{"a command after a hint", &exit.Error{Msg: "m", Hints: []string{"h"}, Commands: []string{"id"}}, "m\n\nhint: h\nrun:\n  1. id\n"},
 		{"a cause", &exit.Error{Msg: "cannot write", Err: errors.New("disk full")}, "cannot write: disk full\n"},
 		{"discovery's details", &discovery.Error{Msg: "m", Details: []string{"d"}}, "m\n\n  d\n"},
 		{"discovery", lookup, "no records: NXDOMAIN\n\nhint: check the domain\n"},
