@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/agent"
 )
 
 // barrierArgs are init's arguments with the default quorum.

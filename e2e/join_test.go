@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/promotion"
 )
 
 // joinArgs are the arguments with which init lets a node join a running cluster.

@@ -20,7 +20,6 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/agent"
 )
 
 // sourceArgs are init's arguments if the configuration file does not name the source of the
