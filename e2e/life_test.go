@@ -153,18 +153,7 @@ func TestLifeOfACluster(t *testing.T) {
 	stop(all[4])
 	records(all[:4], c.UpdateCoreDNS)
 	used["shrink"] = true
-	removal := ""
-	c.Eventually("the removal is printed", 20*time.Second, func() error {
-		res := all[0].Run("/bin/sh", "-c", strings.Replace(place(blocks["shrink"][0]), "etcdinit", etcdinit, 1))
-		for line := range strings.Lines(res.Stdout) {
-			if strings.Contains(line, "member remove") {
-				removal = strings.TrimSpace(line)
-				return nil
-			}
-		}
-		return os.ErrNotExist
-	})
-	c.as(all[0], version, removal)
+	c.as(all[0], version, strings.Replace(place(blocks["shrink"][0]), "MEMBER-NAME", all[4].Name, 1))
 	if n := len(list(t, all[0])); n != 4 {
 		t.Errorf("%d members, want 4", n)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
@@ -30,16 +31,25 @@ func TestMembersRemove(t *testing.T) {
 				return h.Run(etcdinit, slices.Concat(strings.Fields(command), []string{"--config-file", "etcd.yaml"}, more)...)
 			}
 
-			var report struct{ Members []struct{ Name, Role string } }
+			type row struct {
+				Role                               string
+				DBQuota                            int64
+				ClientCertExpires, PeerCertExpires time.Time
+			}
+			var report struct{ Members []row }
 			if res := run("members", "--size=5", "-o", "json"); json.Unmarshal([]byte(res.Stdout), &report) != nil {
 				t.Fatal(output(res))
 			}
-			at := slices.IndexFunc(report.Members, func(m struct{ Name, Role string }) bool { return m.Role == "leader" })
+			at := slices.IndexFunc(report.Members, func(m row) bool { return m.Role == "leader" })
 			if at < 0 {
 				t.Fatalf("no leader: %+v", report)
 			}
+			if m := report.Members[at]; m.DBQuota != 2<<30 || m.ClientCertExpires.IsZero() || m.PeerCertExpires.IsZero() {
+				t.Errorf("the quota or an expiry is missing: %+v", m)
+			}
 			leader, follower, stays := c.hosts[at], c.hosts[(at+1)%5], c.hosts[(at+2)%5]
 
+			wantEnd(t, run("members", "--size=5", "--user=root:wrong"), 20, "password")
 			wantEnd(t, run("members remove", "--size=5", "--user=root:wrong", leader.Name), 20)
 			wantEnd(t, run("members remove", "--size=5", "--dry-run", leader.Name), 0, "would be removed")
 			wantEnd(t, run("members remove", "--endpoints", leader.Endpoint(), leader.Name, follower.Name), 0, "the new leader is", " is 3")

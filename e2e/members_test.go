@@ -5,6 +5,7 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -102,6 +103,49 @@ func TestMembers(t *testing.T) {
 			if standing, _ = c.members(all[2], 0); len(standing) != 3 {
 				t.Errorf("back: %v", standing)
 			}
+		})
+	}
+}
+
+// TestMembersExplains: members recognizes a disk that was rolled back, and its commands clear a
+// NOSPACE alarm.
+func TestMembersExplains(t *testing.T) {
+	t.Parallel()
+	for _, version := range minors("3.6") {
+		t.Run(version, func(t *testing.T) {
+			c := newCluster(t, shape{size: 3, family: "4", extra: "quota-backend-bytes: 1000000\n"})
+			c.CoreDNS(c.dns, c.zone)
+			c.init()
+			h, old := c.hosts[0], c.hosts[2]
+			old.MustRun("cp", "-a", "data", "copy")
+			procs := c.start(version)
+			args := []string{"members", "--config-file", "etcd.yaml", "--size", "3"}
+
+			c.Eventually("the quota is reached", time.Minute, func() error {
+				if res := h.TryEtcdctl("put", "key", strings.Repeat("x", 100_000)); !strings.Contains(res.Stderr, "space exceeded") {
+					return fmt.Errorf("status %d: %s", res.Status, res.Stderr)
+				}
+				return nil
+			})
+			res := h.Run(etcdinit, args...)
+			wantEnd(t, res, 34, "NOSPACE", "/ 1.0 MB")
+			for line := range strings.Lines(res.Stdout) {
+				if command, ok := strings.CutPrefix(line, "  "); ok {
+					c.as(h, version, command)
+				}
+			}
+			h.Put("key", "fits")
+
+			// Only the leader that received an acknowledgment remembers it, so h must lead.
+			members := h.Members()
+			id := members[slices.IndexFunc(members, func(m lab.Member) bool { return m.Name == h.Name })].ID
+			for _, each := range c.hosts {
+				each.TryEtcdctl("move-leader", fmt.Sprintf("%x", id)) // only the leader accepts it
+			}
+			old.Put("key", "acknowledged")
+			procs[2].Kill()
+			old.MustRun("sh", "-ec", "rm -r data; mv copy data")
+			wantEnd(t, old.Run(etcdinit, args...), 34, "its disk was rolled back: the log ends")
 		})
 	}
 }

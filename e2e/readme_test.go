@@ -187,15 +187,7 @@ func TestReadme(t *testing.T) {
 	c.hosts = all[:2]
 	c.zone = c.records()
 	c.UpdateCoreDNS(c.dns, c.zone)
-	var removal string
-	c.Eventually("the removal is printed", 30*time.Second, func() error {
-		got := all[0].Run("sh", "-ec", r.span("etcdinit members"))
-		if removal = regexp.MustCompile(`.*member remove.*`).FindString(got.Stdout); removal == "" {
-			return errors.New(got.Stdout + got.Stderr)
-		}
-		return nil
-	})
-	all[0].MustRun("sh", "-ec", removal)
+	all[0].MustRun("sh", "-ec", strings.Replace(r.span("etcdinit members remove --config-file"), "NAME", all[2].Name, 1))
 	c.Eventually("two members", 10*time.Second, func() error {
 		if list := all[0].Run("sh", "-ec", "etcdctl member list").Stdout; strings.Count(list, "\n") != 2 {
 			return errors.New(list)

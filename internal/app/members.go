@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/drift"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/repair"
@@ -24,17 +25,17 @@ import (
 func (a *app) membersCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "members",
-		Usage: "compare DNS with the running cluster; print the command that fixes each difference",
-		Description: `Shows which members are in DNS, which are in the cluster, whether they are
-healthy, and the command that fixes each difference. Changes nothing. To remove a
-member, take out its DNS record, then run what this command prints.
+		Usage: "check the running cluster and print the fix for each problem; remove members",
+		Description: `Shows each member's role, version, database size, alarms and certificate expiry, and
+compares the members with discovery. For each problem it prints the cause and the
+fix. It changes nothing. To remove members, see etcdinit members remove --help.
 
    etcdinit members --config-file /etc/etcd/etcd.yaml --size 3
-   etcdinit members --config-file /etc/etcd/etcd.yaml --size 5 -o json
+   etcdinit members --endpoints http://etcd-1:2379 -o json
 
-Exit statuses: 0 DNS and the cluster agree; 34 they differ, or one of them did not
-answer. Without --timeout, it asks for 30 seconds.`,
-		Flags:  slices.Concat(etcdFlags(), discoveryFlags(), accessFlags("client `URL`s to ask instead of those in DNS"), []cli.Flag{outputFlag()}),
+Exit statuses: 0 no problem; 20 the credentials are refused; 34 there is a problem,
+or discovery or the cluster cannot be asked.`,
+		Flags: membersFlags(30 * time.Second),
 		Action: a.runMembers, Subcommands: []*cli.Command{a.removeCommand()},
 	}
 }
@@ -127,25 +128,23 @@ func (a *app) showIfSlow(ctx context.Context, what string) (end func()) {
 }
 
 func (a *app) runMembers(c *cli.Context) error {
-	cfg, err := a.agentConfig(c, nil)
+	cfg, err := a.membersConfig(c)
 	if err != nil {
 		return err
 	}
-	if !c.IsSet("timeout") {
-		cfg.Timeout = 30 * time.Second
-	}
-	if a.progress.Live() {
-		a.progress.Show(progress.Wait{For: "the answers of DNS and of the cluster", Left: cfg.Timeout, Next: cfg.Timeout})
-	}
-	report, err := drift.Compare(c.Context, drift.Options{
-		Finder:    &peerset.Finder{Options: cfg.Discovery, Etcd: cfg.Etcd, Log: a.log, OnWait: a.progress.Show},
-		Endpoints: endpoints(c), Connect: cfg.Connect, Commands: cfg.Commands, Timeout: cfg.Timeout,
+	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
+	defer cancel()
+	at := a.locate(ctx, cfg)
+	endWait := a.showIfSlow(ctx, "the members at "+strings.Join(at.endpoints, ", "))
+	report, err := drift.Compare(ctx, drift.Options{
+		Peers: at.peers, DiscoveryErr: at.err, Endpoints: at.endpoints, Commands: cfg.commands, Now: time.Now(),
+		Connect: func() (drift.Cluster, error) { return etcdclient.Open(at.endpoints, at.access) },
 	})
-	a.progress.Clear()
+	endWait()
 	if err != nil {
 		return err
 	}
-	return cmp.Or(a.printMembers(report), drift.Differs(report))
+	return cmp.Or(a.printMembers(report), report.Err())
 }
 
 func (a *app) printMembers(r *drift.Report) error {
@@ -153,34 +152,51 @@ func (a *app) printMembers(r *drift.Report) error {
 		return a.printJSON(r)
 	}
 	if r.ClusterID != "" {
-		fmt.Fprintf(a.Out, "cluster %s, %d of %d voters are healthy\n", r.ClusterID, r.Healthy, r.Voters)
+		fmt.Fprintln(a.Out, r.Summary())
 	}
-	t := a.table("NAME", "STATE", "RECORD", "ID", "IN THE CLUSTER", "ROLE", "VERSION", "DB", "APPLIED")
+	t := a.table("NAME", "STATE", "ID", "PEER URL", "ROLE", "VERSION", "DB / QUOTA", "APPLIED", "ALARMS", "CERT EXPIRES")
 	for _, m := range r.Members {
-		db, applied := "-", "-"
-		if m.Version != "" {
-			db, applied = fmt.Sprintf("%.1f MB", float64(m.DBSize)/1e6), strconv.FormatUint(m.Applied, 10)
-		}
-		t.row(m.Name, string(m.State), cmp.Or(strings.Join(m.RecordURLs, ","), "-"), cmp.Or(m.ID, "-"), cmp.Or(strings.Join(m.PeerURLs, ","), "-"),
-			cmp.Or(m.Role, "-"), cmp.Or(m.Version, "-"), db, applied)
+		t.row(memberCells(m)...)
 	}
 	if err := t.print(); err != nil {
 		return err
 	}
-	for _, m := range r.Members {
-		if m.Why == "" {
-			continue
-		}
-		if _, err := fmt.Fprintf(a.Out, "\n%s: %s\n", m.Name, m.Why); err != nil {
+	for _, finding := range r.Findings() {
+		if _, err := fmt.Fprint(a.Out, "\n"+findingText(finding)); err != nil {
 			return unprinted(err)
-		}
-		on := ""
-		if m.On != "" {
-			on = "   # on " + m.On
-		}
-		for _, command := range m.Commands {
-			fmt.Fprintf(a.Out, "  %s%s\n", command, on)
 		}
 	}
 	return nil
+}
+
+func memberCells(m drift.Row) []string {
+	var db, applied, expires string
+	if m.Version != "" {
+		db, applied = fmt.Sprintf("%.1f", float64(m.DBSize)/1e6), strconv.FormatUint(m.Applied, 10)
+		if m.DBQuota > 0 {
+			db += fmt.Sprintf(" / %.1f", float64(m.DBQuota)/1e6)
+		}
+		db += " MB"
+	}
+	if first := m.FirstExpiry(); !first.IsZero() {
+		expires = first.Format(time.DateOnly)
+	}
+	urls := cmp.Or(strings.Join(m.PeerURLs, ","), strings.Join(m.RecordURLs, ","))
+	cells := []string{m.Name, string(m.State), m.ID, urls, m.Role, m.Version, db, applied, strings.Join(m.Alarms, ","), expires}
+	for i := range cells {
+		cells[i] = cmp.Or(cells[i], "-")
+	}
+	return cells
+}
+
+// findingText prints the commands without numbers, so that a whole line can be pasted.
+func findingText(m exit.Message) string {
+	lines := []string{m.Msg}
+	for _, hint := range m.Hints {
+		lines = append(lines, "hint: "+hint)
+	}
+	for _, command := range m.Commands {
+		lines = append(lines, "  "+command)
+	}
+	return strings.Join(lines, "\n") + "\n"
 }

@@ -1,11 +1,13 @@
-// Package drift compares the discovered peers with the member list of the running cluster. It
-// reports each difference with the command that fixes it, and changes nothing. It implements
-// etcdinit members.
+// Package drift checks a running cluster and compares its members with the discovered peers. It
+// reports each problem with its cause and its fix, and changes nothing. It implements etcdinit
+// members.
+//
+// A failed request is reported as "cannot ask". It is never evidence that a member is missing or
+// that the quorum is lost.
 package drift
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -15,191 +17,214 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
-// State compares a member's record with the running cluster.
-type State string
-
-// The standings. All but the first are differences.
-const (
-	Same               State = "same"
-	Missing            State = "not in the cluster"
-	Unknown            State = "no record"
-	Moved              State = "another peer URL"
-	Unreachable        State = "silent"
-	Unhealthy          State = "unwell"
-	Unstarted          State = "never started"
-	Learner            State = "learner"
-	LearnerUnreachable State = "silent learner"
-)
-
-// Row is one member: what the records say, and what the running cluster says.
-type Row struct {
-	Name  string `json:"name"`
-	State State  `json:"standing"`
-	// Why says in words what differs.
-	Why string `json:"why,omitempty"`
-	// Commands fix the difference, in order. Each works as printed on any host that reaches
-	// the client ports; On is the node that a command is for, if it is for one node.
-	Commands []string `json:"commands,omitempty"`
-	On       string   `json:"on,omitempty"`
-
-	RecordURLs []string `json:"recordURLs,omitempty"` // peer URLs by the records
-	ID         string   `json:"id,omitempty"`
-	PeerURLs   []string `json:"peerURLs,omitempty"` // by the cluster
-	ClientURLs []string `json:"clientURLs,omitempty"`
-	Role       string   `json:"role,omitempty"` // leader, voter, learner
-	Version    string   `json:"version,omitempty"`
-	DBSize     int64    `json:"dbSize,omitempty"` // bytes
-	Applied    uint64   `json:"applied,omitempty"`
+// Cluster has the requests that a check needs. *etcdclient.Client implements it.
+type Cluster interface {
+	List(ctx context.Context) (etcdclient.List, error)
+	LocalList(ctx context.Context) (etcdclient.List, error)
+	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
+	Quota(ctx context.Context, endpoint string) (int64, error)
+	CertificateExpiry(ctx context.Context, url string) (time.Time, error)
+	Peers(ctx context.Context, endpoint string) (map[types.ID]etcdclient.Contact, error)
+	Acknowledged(ctx context.Context, endpoint string, member types.ID) (uint64, error)
+	Close() error
 }
 
-// Report shows the records and the running cluster side by side.
-type Report struct {
-	ClusterID string `json:"clusterID,omitempty"`
-	Members   []Row  `json:"members"`
-	// Records and Cluster say why one of the two is unknown.
-	Records string `json:"recordsError,omitempty"`
-	Cluster string `json:"clusterError,omitempty"`
-	// Healthy is how many of the Voters answer without an alarm.
-	Healthy int `json:"healthy"`
-	led     int // how many have a leader; one alarm makes all voters unhealthy
-	Voters  int `json:"voters"`
+// Options are the settings of a check.
+type Options struct {
+	// Peers is the answer of discovery, which may be incomplete if DiscoveryErr is set. Without
+	// either, the members are checked but not compared.
+	Peers        []discovery.Peer
+	DiscoveryErr error
+	Endpoints    []string                // client URLs
+	Connect      func() (Cluster, error) // connects to Endpoints
+	Commands     repair.Commands         // its Etcd also names this host's data directory
+	Now          time.Time
 }
 
-func (r *Report) noQuorum() bool { return r.Voters > 0 && r.led <= r.Voters/2 }
+// survey is everything that is known about the cluster. The report is made from it without I/O.
+type survey struct {
+	Options
+	list    etcdclient.List
+	listErr error
+	seen    map[types.ID]observation
+}
 
-// Differences counts the members that differ from the records.
-func (r *Report) Differences() int {
+// observation is what is known about one listed member. Zero values are unknown.
+type observation struct {
+	status                   etcdclient.Status
+	err                      error // of the status request
+	quota                    int64
+	clientExpiry, peerExpiry time.Time
+	leaderConnected          bool // the leader reaches its peer port; only read if err is set
+	// logEnd is the last entry in this host's data directory, if that belongs to the member.
+	// acknowledged is an entry that the member once had on its disk.
+	logEnd, acknowledged uint64
+}
+
+func (o observation) hasLeader() bool { return o.err == nil && o.status.Leader != 0 }
+
+func (o observation) peerCertExpired(now time.Time) bool {
+	return !o.peerExpiry.IsZero() && o.peerExpiry.Before(now)
+}
+
+func denied(err error) bool { return etcdclient.ReasonOf(err) == etcdclient.Denied }
+
+// Compare asks the running cluster and compares it with the discovered peers. If one of the two is
+// unknown, the report says so. If both are, that is an error.
+func Compare(ctx context.Context, o Options) (*Report, error) {
+	s := &survey{Options: o, seen: make(map[types.ID]observation)}
+	s.listErr = s.ask(ctx)
+	if sleep.Canceled(ctx) {
+		return nil, fmt.Errorf("%w while asking for the members", context.Cause(ctx))
+	}
+	if o.DiscoveryErr != nil && s.listErr != nil && !denied(s.listErr) {
+		discovered := exit.Describe(o.DiscoveryErr)
+		return nil, &exit.Error{
+			Status: exit.Disagree, Reason: "nothing-known", Msg: "cannot ask discovery or the cluster",
+			Details: slices.Concat(
+				[]string{exit.Detail("discovery", discovered.Msg)}, discovered.Details, []string{exit.Detail("cluster", s.listErr.Error())}),
+			Hints: slices.Concat(discovered.Hints[:min(len(discovered.Hints), 2)], []string{"to skip discovery, give only --endpoints"}),
+		}
+	}
+	return s.report(), nil
+}
+
+// ask lists the members and asks each of them. The statuses come first, because the timeout may end
+// the requests for the optional facts.
+func (s *survey) ask(ctx context.Context) error {
+	cluster, err := s.Connect()
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	if s.list, err = listMembers(ctx, cluster); err != nil {
+		return err
+	}
+	leaderURL := ""
+	for _, m := range s.list.Members {
+		status, err := cluster.StatusOf(ctx, m)
+		s.seen[m.ID] = observation{status: status, err: err}
+		if err == nil && status.Leader == m.ID {
+			leaderURL = m.ClientURLs[0]
+		}
+	}
+	for _, m := range s.list.Members {
+		if len(m.ClientURLs) > 0 && len(m.PeerURLs) > 0 {
+			s.seen[m.ID] = s.withDetails(ctx, cluster, m, leaderURL)
+		}
+	}
+	return nil
+}
+
+// listMembers falls back on one member's own list, which needs no quorum. The first request gets
+// only half of the time, because it blocks without a quorum.
+func listMembers(ctx context.Context, cluster Cluster) (etcdclient.List, error) {
+	var limit time.Duration
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = time.Until(deadline) / 2
+	}
+	half, cancel := sleep.WithTimeout(ctx, limit)
+	defer cancel()
+	list, err := cluster.List(half)
+	if err != nil && !denied(err) {
+		if local, localErr := cluster.LocalList(ctx); localErr == nil {
+			return local, nil
+		}
+	}
+	return list, err
+}
+
+// withDetails adds the optional facts to a member's observation. A fact whose request fails stays
+// unknown.
+func (s *survey) withDetails(ctx context.Context, cluster Cluster, m etcdclient.Member, leaderURL string) observation {
+	o := s.seen[m.ID]
+	o.peerExpiry = optional(cluster.CertificateExpiry(ctx, m.PeerURLs[0]))
+	if o.err == nil {
+		o.quota = optional(cluster.Quota(ctx, m.ClientURLs[0]))
+	}
+	if o.err == nil || denied(o.err) {
+		o.clientExpiry = optional(cluster.CertificateExpiry(ctx, m.ClientURLs[0]))
+		return o
+	}
+	if leaderURL == "" {
+		return o
+	}
+	o.leaderConnected = optional(cluster.Peers(ctx, leaderURL))[m.ID].Connected
+	etcd := s.Commands.Etcd
+	if own := optional(seed.Identify(etcd.DataDir, etcd.WALDir)); own.MemberID == m.ID && own.ClusterID == s.list.ClusterID {
+		// The leader is asked before the disk is read, so a log that grows meanwhile cannot look short.
+		o.acknowledged = optional(cluster.Acknowledged(ctx, leaderURL, m.ID))
+		o.logEnd = logEnd(etcd.DataDir, etcd.WALDir)
+	}
+	return o
+}
+
+// optional returns the zero value in place of an error.
+func optional[T any](value T, err error) T {
+	if err != nil {
+		var unknown T
+		return unknown
+	}
+	return value
+}
+
+// logEnd returns the index of the last entry in a data directory, or 0 if it cannot be read.
+func logEnd(dataDir, walDir string) uint64 {
+	state, err := seed.Inspect(dataDir, walDir)
+	if err != nil || state.Kind != seed.Valid {
+		return 0
+	}
+	position, err := seed.PastOf(state)
+	if err != nil {
+		return 0
+	}
+	return position.Index
+}
+
+// count returns how many of the voters match.
+func (s *survey) count(match func(etcdclient.Member, observation) bool) int {
 	n := 0
-	for _, m := range r.Members {
-		if m.State != Same {
+	for _, m := range s.list.Voters() {
+		if match(m, s.seen[m.ID]) {
 			n++
 		}
 	}
 	return n
 }
 
-// MemberStatus is what a listed member says about itself.
-type MemberStatus struct {
-	Status etcdclient.Status
-	Err    error
+// answered counts the voters that have reported their status.
+func (s *survey) answered() int {
+	return s.count(func(_ etcdclient.Member, o observation) bool { return o.err == nil })
 }
 
-// Options are the settings of a comparison.
-type Options struct {
-	Finder    *peerset.Finder
-	Endpoints []string // client URLs; without any, the discovered peers are asked
-	Connect   etcdclient.Connect
-	Commands  repair.Commands
-	Timeout   time.Duration // 0 means no limit
+// noQuorum reports that the voters that answer have no leader. It is false if the voters that
+// refuse this host's credentials could be a quorum by themselves.
+func (s *survey) noQuorum() bool {
+	return s.answered() > 0 && s.count(func(_ etcdclient.Member, o observation) bool { return o.hasLeader() }) == 0 &&
+		s.count(func(_ etcdclient.Member, o observation) bool { return denied(o.err) }) < etcdclient.Quorum(len(s.list.Voters()))
 }
 
-// Compare asks discovery and the running cluster, and changes nothing. If one side is unknown, the
-// report says so. If both are, that is an error.
-func Compare(ctx context.Context, o Options) (*Report, error) {
-	ctx, cancel := sleep.WithTimeout(ctx, o.Timeout)
-	defer cancel()
-	report := &Report{}
-	peers, err := o.discover(ctx)
-	if err != nil {
-		report.Records = err.Error()
-	}
-	endpoints := o.Endpoints
-	if len(endpoints) == 0 {
-		endpoints = o.Finder.Endpoints(peers)
-	}
-	found := &peerset.AddressBook{}
-	found.Update(peers)
-	list, seen, lerr := o.askCluster(ctx, endpoints, found.Dial)
-	if lerr != nil {
-		report.Cluster = lerr.Error()
-	} else {
-		report.ClusterID = list.ClusterID.String()
-	}
-	if sleep.Canceled(ctx) {
-		return nil, fmt.Errorf("%w while asking for the members", context.Cause(ctx))
-	}
-	if err != nil && lerr != nil {
-		return report, &exit.Error{Status: exit.Disagree, Reason: "nothing-known", Msg: "neither the records nor a running cluster are known: " + report.Records, Err: lerr}
-	}
-	side := sides{peers: peers, known: err == nil, list: list, asked: lerr == nil, seen: seen, ctl: o.Commands.Etcdctl(healthyEndpoints(list, seen, endpoints)), promote: o.Commands.Promote()}
-	report.Members = side.rows()
-	report.Healthy, report.led, report.Voters = side.healthy()
-	if report.noQuorum() { // every command needs a quorum
-		for i := range report.Members {
-			report.Members[i].Commands = nil
-		}
-	}
-	return report, nil
-}
+// compared reports whether discovery gave a complete answer.
+func (s *survey) compared() bool { return s.DiscoveryErr == nil && len(s.Peers) > 0 }
 
-// discover asks discovery once, and briefly: the cluster must be asked, too.
-func (o *Options) discover(ctx context.Context) ([]discovery.Peer, error) {
-	provider, err := o.Finder.Open()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
-	defer cancel()
-	return o.Finder.PeersNow(ctx, provider, false)
-}
-
-// askCluster lists the members and asks each of them.
-func (o *Options) askCluster(ctx context.Context, endpoints []string, dial etcdclient.DialFunc) (etcdclient.List, map[types.ID]MemberStatus, error) {
-	link, err := o.Connect(endpoints, dial)
-	if err != nil {
-		return etcdclient.List{}, nil, err
-	}
-	defer link.Close()
-	list, err := link.List(ctx)
-	if err != nil && ctx.Err() == nil { // without a quorum, a member still knows its own list
-		if local, lerr := link.LocalList(ctx); lerr == nil {
-			list, err = local, nil
-		}
-	}
-	if err != nil {
-		return list, nil, err
-	}
-	seen := make(map[types.ID]MemberStatus, len(list.Members))
-	for _, m := range list.Members {
-		s, err := link.StatusOf(ctx, m)
-		seen[m.ID] = MemberStatus{s, err}
-	}
-	return list, seen, nil
-}
-
-func healthyEndpoints(list etcdclient.List, seen map[types.ID]MemberStatus, otherwise []string) []string {
+// reachable returns the client URLs for printed commands: those of the voters that answer.
+func (s *survey) reachable() []string {
 	var urls []string
-	for _, m := range list.Members {
-		if s := seen[m.ID]; s.Err == nil && !m.IsLearner {
+	for _, m := range s.list.Voters() {
+		if s.seen[m.ID].err == nil {
 			urls = append(urls, m.ClientURLs...)
 		}
 	}
 	if len(urls) == 0 {
-		return otherwise
+		return s.Endpoints
 	}
 	slices.Sort(urls)
 	return slices.Compact(urls)
 }
 
-// Differs is the error for a report with differences; nil if there are none.
-func Differs(r *Report) error {
-	switch n := r.Differences(); {
-	case r.Cluster != "":
-		return &exit.Error{Status: exit.Disagree, Reason: "no-cluster", Msg: "no running cluster was found", Err: errors.New(r.Cluster)}
-	case r.Records != "":
-		return &exit.Error{Status: exit.Disagree, Reason: "no-records", Msg: "the records are not known", Err: errors.New(r.Records)}
-	case r.noQuorum():
-		return &exit.Error{
-			Status: exit.Disagree, Reason: "no-quorum",
-			Msg: fmt.Sprintf("the cluster has no quorum: %d of its %d voters have a leader; start the others; if most disks are lost for good, stop etcd on every node and run etcdinit rescue --rebirth --dry-run on all of them", r.led, r.Voters),
-		}
-	case n > 0:
-		return &exit.Error{Status: exit.Disagree, Reason: "members-differ", Msg: fmt.Sprintf("%d of %d members differ from the records", n, len(r.Members))}
-	}
-	return nil
-}
+func (s *survey) etcdctl() string { return s.Commands.Etcdctl(s.reachable()) }

@@ -1,133 +1,189 @@
 package drift
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/repair"
 )
 
-// TestMembersProduct: every state of a member in the records and in the cluster has its
-// standing and the commands that fix it. Two other members are healthy.
-func TestMembersProduct(t *testing.T) {
-	t.Parallel()
-	url := func(name string) []string { return []string{"http://" + name + ":2380"} }
-	silent, alarm := errors.New("connection refused"), etcdclient.Status{Errors: []string{"NOSPACE"}}
-	for _, record := range []bool{true, false} {
-		for _, listed := range []string{"", "voter", "learner"} {
-			for _, started := range []bool{true, false} {
-				for _, state := range []string{"well", "silent", "alarm"} {
-					for _, othersWell := range []bool{true, false} {
-						name := fmt.Sprint(record, listed, started, state, othersWell)
-						if listed == "" && (!started || state != "well" || !record) || !started && state != "silent" {
-							continue
-						}
-						s := sides{known: true, asked: true, ctl: "etcdctl --endpoints=E", promote: "etcdinit promote", seen: map[types.ID]MemberStatus{}}
-						for i, n := range []string{"a", "b"} {
-							s.peers = append(s.peers, discovery.Peer{Name: n, PeerURLs: url(n)})
-							id := types.ID(10 + i)
-							s.list.Members = append(s.list.Members, etcdclient.Member{ID: id, Name: n, PeerURLs: url(n), ClientURLs: []string{"http://" + n + ":2379"}})
-							s.seen[id] = MemberStatus{Status: etcdclient.Status{MemberID: id, Leader: 10}}
-						}
-						if !othersWell {
-							s.seen[11] = MemberStatus{Err: silent}
-						}
-						if record {
-							s.peers = append(s.peers, discovery.Peer{Name: "c", PeerURLs: url("c")})
-						}
-						if listed != "" {
-							m := etcdclient.Member{ID: 12, PeerURLs: url("c"), IsLearner: listed == "learner"}
-							if started {
-								m.Name, m.ClientURLs = "c", []string{"http://c:2379"}
-							}
-							s.list.Members = append(s.list.Members, m)
-							switch state {
-							case "silent":
-								s.seen[12] = MemberStatus{Err: silent}
-							case "alarm":
-								s.seen[12] = MemberStatus{Status: alarm}
-							default:
-								s.seen[12] = MemberStatus{Status: etcdclient.Status{MemberID: 12, Leader: 10}}
-							}
-						}
-						rows := s.rows()
-						if len(rows) != 3 {
-							t.Fatalf("%s: %d rows", name, len(rows))
-						}
-						i := slices.IndexFunc(rows, func(r Row) bool { return r.Name == "c" || r.Name == "(c)" })
-						if i < 0 {
-							t.Fatalf("%s: %+v", name, rows)
-						}
-						row := rows[i]
-						want, command := Same, ""
-						switch {
-						case listed == "":
-							want, command = Missing, "etcdctl --endpoints=E member add c --learner --peer-urls=http://c:2380"
-						case !record:
-							want, command = Unknown, "etcdctl --endpoints=E member remove c"
-							if listed == "voter" && !othersWell {
-								command = "" // without it there would be no quorum
-							}
-						case !started:
-							want, command = Unstarted, "etcdctl --endpoints=E member remove c"
-						case listed == "learner" && state == "silent":
-							want, command = LearnerUnreachable, "etcdctl --endpoints=E member remove c"
-						case listed == "learner":
-							want, command = Learner, "etcdinit promote"
-						case state == "silent":
-							want = Unreachable
-						case state == "alarm":
-							want = Unhealthy
-						}
-						if row.State != want || strings.Join(row.Commands, ";") != command || (row.Why == "") != (want == Same) {
-							t.Errorf("%s: %+v, want %s with %q", name, row, want, command)
-						}
-					}
-				}
+// healthySurvey has the voters a, b and c, whose IDs are their names. a leads.
+func healthySurvey() *survey {
+	s := &survey{seen: map[types.ID]observation{}}
+	s.Now, s.Commands = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), repair.Commands{Etcd: &etcdconf.Config{DataDir: "data"}}
+	for id := types.ID(0xa); id <= 0xc; id++ {
+		name := id.String()
+		host := "http://" + name
+		m := etcdclient.Member{ID: id, Name: name, PeerURLs: []string{host + ":2380"}, ClientURLs: []string{host + ":2379"}}
+		s.Peers = append(s.Peers, discovery.Peer{Name: name, PeerURLs: m.PeerURLs})
+		s.list.Members = append(s.list.Members, m)
+		s.seen[id] = observation{status: etcdclient.Status{MemberID: id, Leader: 0xa, Revision: 7}}
+	}
+	return s
+}
+
+type change = func(*survey)
+
+// observe changes the observations of the members whose names are the letters of names.
+func observe(names string, edit func(*observation)) change {
+	return func(s *survey) {
+		for _, m := range s.list.Members {
+			if o := s.seen[m.ID]; strings.Contains(names, m.ID.String()) {
+				edit(&o)
+				s.seen[m.ID] = o
 			}
 		}
 	}
 }
 
-// TestMembersMoved: a member that is listed at another URL than its record has.
-func TestMembersMoved(t *testing.T) {
+func refused() error {
+	return &etcdclient.Error{Reason: etcdclient.Unreachable, What: "ask", Err: errors.New("connection refused")}
+}
+
+func noUser() error {
+	return &etcdclient.Error{Reason: etcdclient.Denied, What: "ask", Err: rpctypes.ErrUserEmpty}
+}
+
+func failing(names string, err error) change {
+	return observe(names, func(o *observation) { *o = observation{err: err} })
+}
+
+func alarm(kind etcdclient.AlarmKind) change {
+	return observe("abc", func(o *observation) {
+		o.status.Errors, o.status.Alarms = []string{"alarm"}, []etcdclient.Alarm{{Kind: kind, Member: 0xc}}
+	})
+}
+
+func leaderless(names string) change {
+	return observe(names, func(o *observation) { o.status.Leader, o.status.Errors = 0, []string{"no leader"} })
+}
+
+// TestReport checks the state of member c, the reason and the advice in each situation.
+func TestReport(t *testing.T) {
 	t.Parallel()
-	s := sides{
-		known: true, asked: true, ctl: "etcdctl", seen: map[types.ID]MemberStatus{},
-		peers: []discovery.Peer{{Name: "a", PeerURLs: []string{"http://a:2380"}}},
-		list:  etcdclient.List{Members: []etcdclient.Member{{ID: 0xa, Name: "a", PeerURLs: []string{"http://192.0.2.1:2380"}, ClientURLs: []string{"http://a:2379"}}}},
+	const differ, remove = "members-differ", "etcdinit members remove"
+	down := failing("c", refused())
+	learner := func(s *survey) { s.list.Members[2].IsLearner = true }
+	unstarted := func(s *survey) { s.list.Members[2].Name, s.list.Members[2].ClientURLs = "", nil }
+	undiscovered := func(s *survey) { s.Peers = s.Peers[:2] }
+	moved := func(s *survey) { s.Peers[2].PeerURLs = []string{"http://[2001:db8::1]:2380"} }
+	partial := func(s *survey) { s.DiscoveryErr = errors.New("two peers") }
+	connected := observe("c", func(o *observation) { o.leaderConnected = true })
+	noList := func(err error) change { return func(s *survey) { s.list, s.listErr = etcdclient.List{}, err } }
+	peerCert := func(left time.Duration) change {
+		return observe("c", func(o *observation) { o.peerExpiry = healthySurvey().Now.Add(left) })
 	}
-	rows := s.rows()
-	if len(rows) != 1 || rows[0].State != Moved || rows[0].Commands[0] != "etcdctl member update a --peer-urls=http://a:2380" {
-		t.Errorf("%+v", rows)
+	logEnds := func(at uint64) change {
+		return observe("c", func(o *observation) { o.logEnd, o.acknowledged = at, 60 })
 	}
-	s.peers[0].PeerURLs = []string{"http://[2001:db8::1]:2380"} // brackets are a pattern for a shell
-	if rows = s.rows(); rows[0].Commands[0] != "etcdctl member update a --peer-urls='http://[2001:db8::1]:2380'" {
-		t.Errorf("%+v", rows)
-	}
-	s.peers, s.known = nil, false // without records, no member is a stranger
-	if rows = s.rows(); len(rows) != 1 || rows[0].State != Same {
-		t.Errorf("%+v", rows)
+	for _, tt := range []struct {
+		name        string
+		changes     []change
+		state       State
+		reason      string
+		want, never string
+	}{
+		{"healthy", []change{peerCert(1000 * time.Hour)}, Same, "", "3 of 3", "warning"},
+		{"endpoints alone", []change{func(s *survey) { s.Peers = nil }}, Same, "", "3 of 3", "discovery"},
+		{"partial discovery", []change{undiscovered, partial}, Same, "no-records", "two peers", remove},
+		{"missing", []change{func(s *survey) { s.list.Members = s.list.Members[:2] }}, Missing, differ, "member add c --learner", remove},
+		{"undiscovered", []change{undiscovered}, Unknown, differ, remove, "do not"},
+		{"undiscovered but needed", []change{undiscovered, failing("b", refused())}, Unknown, differ, "do not remove", remove},
+		{"undiscovered learner", []change{undiscovered, learner, failing("b", refused())}, Unknown, differ, remove, "do not"},
+		{"moved", []change{moved}, Moved, differ, "member update c --peer-urls='http://[2001:db8::1]:2380'", remove},
+		{"moved learner", []change{moved, learner}, Moved, differ, remove, "member update"},
+		{"another cluster", []change{func(s *survey) { s.Peers = []discovery.Peer{{Name: "x"}} }}, Unknown, differ, "another cluster", remove},
+		{"unstarted voter", []change{unstarted, down}, Unstarted, differ, remove, "cannot ask"},
+		{"unstarted learner", []change{unstarted, learner, down}, Unstarted, differ, remove, "quorum"},
+		{"learner", []change{learner}, Learner, differ, "etcdinit promote", remove},
+		{"unreachable learner", []change{learner, down}, LearnerUnreachable, differ, remove, "promote"},
+		{"unreachable", []change{down}, Unreachable, differ, "start etcd there", remove},
+		{"client port blocked", []change{down, connected}, Unreachable, differ, "firewall", "start etcd"},
+		{"only the peer port answers", []change{down, peerCert(1000 * time.Hour)}, Unreachable, differ, "see its log", "start etcd"},
+		{"rolled back", []change{down, logEnds(9)}, Unreachable, differ, "the log ends at entry 9", "start etcd"},
+		{"complete log", []change{down, logEnds(60)}, Unreachable, differ, "start etcd", "the log ends"},
+		{"unreadable log", []change{down, logEnds(0)}, Unreachable, differ, "start etcd", "the log ends"},
+		{"only the leader is reachable", []change{failing("bc", refused())}, Unreachable, differ, "2 could not be asked", "quorum"},
+		{"no quorum", []change{failing("ab", refused()), leaderless("c")}, Unhealthy, "no-quorum", "--rebirth", "replace"},
+		{"no election", []change{leaderless("abc")}, Unhealthy, "no-quorum", "peer ports", "--rebirth"},
+		{"the quorum refuses this host", []change{failing("ab", noUser()), leaderless("c")}, Unhealthy, differ, "ETCDINIT_USER", "quorum"},
+		{"no list", []change{noList(refused())}, NotAsked, "no-cluster", "connection refused", "no running cluster"},
+		{"list denied", []change{noList(noUser())}, NotAsked, "access", "ETCDINIT_USER", "start"},
+		{"statuses denied", []change{failing("abc", noUser())}, NotAsked, "access", "ETCDINIT_USER", "healthy"},
+		{"advertised URLs unreachable", []change{failing("abc", refused())}, NotAsked, "cannot-ask", "advertise-client-urls", "quorum"},
+		{"no space", []change{alarm(etcdclient.NoSpace)}, Unhealthy, "alarm", "compact --physical 7", "problem with"},
+		{"no space and a member down", []change{alarm(etcdclient.NoSpace), down}, Unreachable, differ, "alarm disarm", "3 of 3"},
+		{"corrupt", []change{alarm(etcdclient.Corrupt)}, Unhealthy, "alarm", "stop c ", "compact"},
+		{"nearly full", []change{observe("c", func(o *observation) { o.quota, o.status.DBSize = 1000, 850 })}, Same, "", "85%", "disarm"},
+		{"certificate expires", []change{peerCert(time.Hour)}, Same, "", "peer port certificate of c expires", "expired"},
+		{"certificate expired", []change{peerCert(-time.Hour), leaderless("c")}, Unhealthy, differ, "has expired", "firewall"},
+	} {
+		s := healthySurvey()
+		for _, apply := range tt.changes {
+			apply(s)
+		}
+		r := s.report()
+		text := fmt.Sprint(r.Summary(), r.Findings(), r.Err())
+		row := r.Members[slices.IndexFunc(r.Members, func(row Row) bool { return row.Name == "c" })]
+		if row.State != tt.state || exit.Reason(r.Err()) != tt.reason || !strings.Contains(text, tt.want) || strings.Contains(text, tt.never) {
+			t.Errorf("%s: state %q, reason %q: %s", tt.name, row.State, exit.Reason(r.Err()), text)
+		}
 	}
 }
 
-// TestMembersOfAnotherCluster: if the records have no member of a cluster, no command adds or removes
-// members there.
-func TestMembersOfAnotherCluster(t *testing.T) {
-	t.Parallel()
-	s := sides{known: true, asked: true, ctl: "etcdctl", seen: map[types.ID]MemberStatus{}, peers: []discovery.Peer{{Name: "a", PeerURLs: []string{"http://a:2380"}}}}
-	for id, name := range map[types.ID]string{1: "x", 2: "y", 3: "z"} {
-		s.list.Members = append(s.list.Members, etcdclient.Member{ID: id, Name: name, PeerURLs: []string{"http://" + name + ":2380"}, ClientURLs: []string{"http://" + name + ":2379"}})
-	}
-	for _, row := range s.rows() {
-		if len(row.Commands) > 0 || !strings.Contains(row.Why, "another cluster") {
-			t.Errorf("%+v", row)
+// withoutQuorum blocks on a linearizable list, as etcd does.
+type withoutQuorum struct{ Cluster }
+
+func (withoutQuorum) List(ctx context.Context) (etcdclient.List, error) {
+	<-ctx.Done()
+	return etcdclient.List{}, ctx.Err()
+}
+
+func (withoutQuorum) LocalList(ctx context.Context) (etcdclient.List, error) {
+	return etcdclient.List{ClusterID: 1}, ctx.Err()
+}
+
+func TestShortTimeoutLeavesTimeForTheLocalList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+		if list, err := listMembers(ctx, withoutQuorum{}); err != nil || list.ClusterID != 1 {
+			t.Errorf("%+v, %v", list, err)
 		}
+	})
+}
+
+// expiredMember serves an expired certificate.
+type expiredMember struct {
+	Cluster
+	expiry time.Time
+}
+
+func (e expiredMember) CertificateExpiry(context.Context, string) (time.Time, error) {
+	return e.expiry, nil
+}
+
+// TestExpiredMemberIsNotTakenForDown: the status request to such a member only times out.
+func TestExpiredMemberIsNotTakenForDown(t *testing.T) {
+	t.Parallel()
+	s := healthySurvey()
+	failing("c", refused())(s)
+	cluster := expiredMember{expiry: s.Now.Add(-time.Hour)}
+	s.seen[0xc] = s.withDetails(t.Context(), cluster, s.list.Members[2], "")
+	if row := s.rows()[2]; row.State != Unreachable || !strings.Contains(row.Why, "expired") || !row.FirstExpiry().Equal(cluster.expiry) {
+		t.Errorf("%+v", row)
 	}
 }

@@ -50,7 +50,7 @@ func (h health) problem(m etcdclient.Member) string {
 	case !m.Started():
 		return "has never started"
 	case a.err != nil:
-		return "cannot ask: " + a.err.Error()
+		return etcdclient.CannotAsk(m, a.err)
 	case a.status.Leader == 0:
 		return "has no leader"
 	}

@@ -56,8 +56,9 @@ func resolveOne(arg string, list etcdclient.List, peers []discovery.Peer) (Targe
 	if m, ok := list.ByID(id); ok && err == nil {
 		return listed(m), nil
 	}
+	discovered := func(m etcdclient.Member) bool { return discoveredName(m, peers) != "" }
 	isID := err == nil && len(arg) >= minIDLength
-	if !isID && len(peers) > 0 && !slices.ContainsFunc(list.Members, func(m etcdclient.Member) bool { return discoveredName(m, peers) != "" }) {
+	if !isID && len(peers) > 0 && !slices.ContainsFunc(list.Members, discovered) {
 		return Target{}, &exit.Error{
 			Status: exit.Unusable, Reason: "wrong-cluster", Msg: "discovery lists none of the members of cluster " + list.ClusterID.String(),
 			Hints: []string{"check --endpoints and ETCDCTL_ENDPOINTS", "if this is the right cluster, give the member's ID instead of its name"},

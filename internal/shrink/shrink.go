@@ -113,6 +113,7 @@ func Remove(ctx context.Context, o Options) (*Result, error) {
 	r := &removal{Options: o}
 	defer r.disconnect()
 	defer o.OnWait(progress.Wait{})
+	o.Log.Info("asking for the members", zap.Strings("endpoints", o.Endpoints))
 	var obstacle *exit.Error // the latest reason to wait
 	for attempt := 1; ; attempt++ {
 		done, err := r.round(ctx)
