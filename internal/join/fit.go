@@ -55,9 +55,12 @@ func (t *Tracker) checkSize(ctx context.Context) {
 // checkQuota finds a quota that is smaller than the cluster's database. The new member would raise
 // an alarm that makes the whole cluster read-only. If no quota is set here, etcd may get one in
 // another way, unless its configuration is complete.
+//
+// While a replacement waits for an alarm, the quota is not checked. The database may exceed the
+// quota of every member, and it shrinks when the operator ends the alarm.
 func (t *Tracker) checkQuota() {
 	quota, set := t.node.Etcd.Quota()
-	exceeds := t.DBSize >= quota
+	exceeds := t.DBSize >= quota && t.Cause.Kind != VoterAlarm
 	t.Running.Full = exceeds && (set || t.node.ConfigComplete)
 	t.MayExceedQuota = exceeds && !t.Running.Full
 }

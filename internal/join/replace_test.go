@@ -170,3 +170,17 @@ func TestWildcardClientURLs(t *testing.T) {
 		t.Errorf("endpoints %v, want %v", a.Endpoints, want)
 	}
 }
+
+// TestQuotaUnderAlarm checks that a full cluster is reported as such, and not as a wrong quota here.
+func TestQuotaUnderAlarm(t *testing.T) {
+	a, f := lostVoter(t)
+	a.in.ConfigComplete = true
+	f.Set(1, func(s *etcdclient.Status) { s.DBSize, s.Errors = 3<<30, []string{"alarm:NOSPACE"} })
+	if r := a.poll(t); r.Full || a.Cause.Kind != VoterAlarm {
+		t.Errorf("under the alarm: %+v, %+v", r, a.Cause)
+	}
+	f.Set(1, func(s *etcdclient.Status) { s.Errors = nil })
+	if r := a.poll(t); !r.Full {
+		t.Errorf("after the alarm: %+v", r)
+	}
+}
