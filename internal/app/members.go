@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/drift"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -35,7 +36,7 @@ fix. It changes nothing. To remove members, see etcdinit members remove --help.
 
 Exit statuses: 0 no problem; 20 the credentials are refused; 34 there is a problem,
 or discovery or the cluster cannot be asked.`,
-		Flags: membersFlags(30 * time.Second),
+		Flags:  membersFlags(30 * time.Second),
 		Action: a.runMembers, Subcommands: []*cli.Command{a.removeCommand()},
 	}
 }
@@ -71,15 +72,28 @@ func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 	if cfg.timeout < 0 {
 		return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 = no limit", cfg.timeout))
 	}
-	etcd, err := a.etcdConfig(c, nil)
+	etcd, err := a.clientConfig(c)
 	if err != nil {
 		return cfg, err
 	}
-	cfg.commands = repair.Commands{Etcd: etcd, Flags: givenFlags(c, etcd)}
+	cfg.commands = repair.Commands{Etcd: etcd, Pod: a.pod()}
 	if cfg.commands.Access, err = a.access(c, etcd); err != nil {
 		return cfg, usage(err)
 	}
 	return cfg, nil
+}
+
+// clientConfig reads etcd's configuration on a host that need not be a member. Its DataDir is ""
+// if none is given.
+func (a *app) clientConfig(c *cli.Context) (*etcdconf.Config, error) {
+	if cmp.Or(c.String("config-file"), c.String("data-dir"), a.lookupEnv("ETCD_CONFIG_FILE"), a.lookupEnv("ETCD_DATA_DIR")) != "" {
+		return a.etcdConfig(c, nil)
+	}
+	etcd, err := a.etcdConfig(c, []string{"etcd", "--data-dir=unused"}) // etcdconf requires one
+	if err == nil {
+		etcd.DataDir, a.dataDir = "", ""
+	}
+	return etcd, err
 }
 
 // location is where the running cluster is to be asked.

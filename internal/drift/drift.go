@@ -42,7 +42,7 @@ type Options struct {
 	DiscoveryErr error
 	Endpoints    []string                // client URLs
 	Connect      func() (Cluster, error) // connects to Endpoints
-	Commands     repair.Commands         // its Etcd also names this host's data directory
+	Commands     repair.Commands         // its Etcd names this host's data directory, if any
 	Now          time.Time
 }
 
@@ -156,6 +156,9 @@ func (s *survey) withDetails(ctx context.Context, cluster Cluster, m etcdclient.
 	}
 	o.leaderConnected = optional(cluster.Peers(ctx, leaderURL))[m.ID].Connected
 	etcd := s.Commands.Etcd
+	if etcd.DataDir == "" {
+		return o
+	}
 	if own := optional(seed.Identify(etcd.DataDir, etcd.WALDir)); own.MemberID == m.ID && own.ClusterID == s.list.ClusterID {
 		// The leader is asked before the disk is read, so a log that grows meanwhile cannot look short.
 		o.acknowledged = optional(cluster.Acknowledged(ctx, leaderURL, m.ID))

@@ -109,6 +109,7 @@ func TestReport(t *testing.T) {
 		{"unstarted voter", []change{unstarted, down}, Unstarted, differ, remove, "cannot ask"},
 		{"unstarted learner", []change{unstarted, learner, down}, Unstarted, differ, remove, "quorum"},
 		{"learner", []change{learner}, Learner, differ, "etcdinit promote", remove},
+		{"learner, no configuration", []change{learner, func(s *survey) { s.Commands.Etcd.DataDir = "" }}, Learner, differ, "promote", "--data"},
 		{"unreachable learner", []change{learner, down}, LearnerUnreachable, differ, remove, "promote"},
 		{"unreachable", []change{down}, Unreachable, differ, "start etcd there", remove},
 		{"client port blocked", []change{down, connected}, Unreachable, differ, "firewall", "start etcd"},

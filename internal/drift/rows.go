@@ -170,6 +170,8 @@ func (s *survey) health(m etcdclient.Member, name string) Row {
 			"remove it, then start its node with --if-running=join:").run(s.removal(m))
 	case o.err != nil:
 		return s.unanswered(m, row)
+	case m.IsLearner && s.Commands.Etcd.DataDir == "":
+		return row.with(Learner, "it is a learner and does not vote yet", "run etcdinit promote --wait with etcd's configuration on "+name)
 	case m.IsLearner:
 		row.On = name
 		return row.with(Learner, "it is a learner and does not vote yet", "run on "+name+":").run(s.Commands.Promote())
