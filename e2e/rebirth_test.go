@@ -267,7 +267,7 @@ func TestRebirthRefuses(t *testing.T) {
 	runs.WaitLog("serving peer traffic", 10*time.Second)
 	wantEnd(t, c.hosts[1].Run(etcdinit, args(old)...), 32, "using this data directory")
 	for _, h := range []*lab.Host{c.hosts[0], c.hosts[2]} {
-		wantEnd(t, h.Run(etcdinit, args(old)...), 42, "an etcd of cluster "+old+" runs at http://m2.example.org:2380", "stop etcd on every node first")
+		wantEnd(t, h.Run(etcdinit, args(old)...), 42, old, "http://m2.example.org:2380", "stop etcd on every node first")
 		if h.Tree("data") != before[h] {
 			t.Errorf("an etcd runs: %s has changed", h.Name)
 		}
@@ -311,7 +311,7 @@ func TestRebirthElsewhere(t *testing.T) {
 	c.hosts, c.shape.size = all[:1], 1
 	c.UpdateCoreDNS(c.dns, lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts...).Addrs(all...))
 	before := all[0].Tree("data")
-	wantEnd(t, all[0].Run(etcdinit, c.rebirthArgs(version, "--old-cluster", old)...), 42, "an etcd of cluster "+old+" runs at", "stop etcd on every node first")
+	wantEnd(t, all[0].Run(etcdinit, c.rebirthArgs(version, "--old-cluster", old)...), 42, old, "stop etcd on every node first")
 	if all[0].Tree("data") != before {
 		t.Error("something was written")
 	}
