@@ -296,7 +296,7 @@ func TestDeadLearner(t *testing.T) {
 				}
 			}
 			res := all[3].Run(etcdinit, c.joinArgs("join", "--replace-after", "1h", "--timeout", "6s")...)
-			wantEnd(t, res, 34, "too many learner")
+			wantEnd(t, res, 34, "another learner must become a voter first", strconv.FormatUint(dead, 16))
 			res = all[3].Run(etcdinit, c.joinArgs("join", "--replace-after", "3s")...)
 			wantEnd(t, res, 0, "removed an unreachable learner", strconv.FormatUint(dead, 16))
 			all[3].Etcd(version, "--config-file", "run.yaml")
