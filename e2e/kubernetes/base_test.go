@@ -171,7 +171,7 @@ func TestBase(t *testing.T) {
 		})
 		// It warns, unless it was faster than its own record.
 		out := must(t, "kubectl -n etcd logs etcd-0 -c etcdinit")
-		if !strings.Contains(out, "stored 3 members, discovered 5") && !strings.Contains(out, "but --size is 5") {
+		if !strings.Contains(out, "lists 3 members, and discovery has 5") && !strings.Contains(out, "but --size is 5") {
 			t.Errorf("the old member does not tell of the new ones: %s", out)
 		}
 		must(t, "kubectl apply -k deploy/kubernetes/base")

@@ -178,13 +178,13 @@ func TestRecordsOfData(t *testing.T) {
 		n := released(t)
 		n.dns("m4", n.lab.ip(4))
 		n.dns("m5", n.lab.ip(5))
-		wantWarning(t, n.start(t).ok(), "stored 3 members, discovered 5", "+m4=", "member add (--learner)")
+		wantWarning(t, n.start(t).ok(), "lists 3 members, and discovery has 5", "+m4=", "etcdinit members")
 	})
 	t.Run("fewer members", func(t *testing.T) {
 		t.Parallel()
 		n := released(t)
 		n.forget("m3")
-		wantWarning(t, n.start(t).ok(), "stored 3 members, discovered 2", "-m3=")
+		wantWarning(t, n.start(t).ok(), "lists 3 members, and discovery has 2", "-m3=")
 	})
 	t.Run("another configuration", func(t *testing.T) {
 		t.Parallel()

@@ -1,14 +1,13 @@
 package agent
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/handoff"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/repair"
@@ -151,20 +150,16 @@ func (a *agent) handoff() *handoff.Builder {
 func (a *agent) warnOfDifferences(c seed.Comparison, plan *seed.Plan) {
 	self := a.state.Self
 	if self.Name != c.Wanted.Name && (a.Etcd.Name == "" || a.Etcd.Name == self.Name) {
-		a.warn(fmt.Sprintf("the records call this member %s, its data call it %s: the stored name is used", c.Wanted.Name, self.Name))
+		a.warnOf(exit.Message{
+			Msg:     "discovery has another name for this member: the stored name is used",
+			Details: []string{exit.Detail("stored", self.Name), exit.Detail("discovered", c.Wanted.Name)},
+		})
 	}
 	if self.IsLearner {
 		return
 	}
 	if len(c.Added)+len(c.Removed) > 0 {
-		how := "member add (--learner) and member remove"
-		if len(c.Added) == len(c.Removed) && !slices.ContainsFunc(c.Added, func(m seed.Member) bool {
-			return !slices.ContainsFunc(c.Removed, func(r seed.Member) bool { return r.Name == m.Name })
-		}) {
-			how = "member update --peer-urls"
-		}
-		a.warn(fmt.Sprintf("stored %d members, discovered %d: %s; the stored value is used, a running cluster changes its members by %s",
-			len(a.state.Members), len(plan.Members), diagnosis.MemberDiff(c), how))
+		a.warnOf(diagnosis.MembersDiffer(a.state, c, len(plan.Members)))
 		return
 	}
 	for _, difference := range a.Etcd.Differences(*self, a.state.Members) {

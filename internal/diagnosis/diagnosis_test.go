@@ -329,3 +329,14 @@ func TestRefusalURLOrder(t *testing.T) {
 		t.Errorf("%s\n%s", e.Msg, commands)
 	}
 }
+
+// TestLeftOverMembers: only before 3.6 can the database have members that etcd does not use.
+func TestLeftOverMembers(t *testing.T) {
+	extra := seed.Comparison{Removed: []seed.Member{{Name: "old"}}}
+	for version, want := range map[string]bool{"3.4.0": true, "3.5.0": true, "3.6.0": false, "": false} {
+		text := MembersDiffer(&seed.State{ClusterVersion: version, Members: make([]seed.Member, 4)}, extra, 3).String()
+		if strings.Contains(text, "left over from a restore") != want {
+			t.Errorf("%q: %s", version, text)
+		}
+	}
+}
