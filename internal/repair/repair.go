@@ -63,7 +63,8 @@ func (c Commands) Remove(endpoints []string, id string) string {
 	}
 	words = append(words, "etcdinit members remove")
 	for _, flag := range [][2]string{
-		{"endpoints", strings.Join(endpoints, ",")}, {"cacert", c.Access.CAFile}, {"cert", c.Access.CertFile}, {"key", c.Access.KeyFile},
+		{"data-dir", c.Etcd.DataDir}, {"endpoints", strings.Join(endpoints, ",")},
+		{"cacert", c.Access.CAFile}, {"cert", c.Access.CertFile}, {"key", c.Access.KeyFile},
 	} {
 		if flag[1] != "" {
 			words = append(words, "--"+flag[0]+"="+shell.Word(flag[1]))
