@@ -111,6 +111,3 @@ func (f *Facts) addition(peers []barrier.PeerView) []string {
 	}
 	return c.Enter(c.Join)
 }
-
-// Comeback moves the data of a removed member aside, and adds this node to its cluster again.
-func (f *Facts) Comeback() []string { return append(f.aside("removed"), f.addition(f.View.Peers)...) }

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"net/netip"
@@ -11,10 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -43,6 +48,11 @@ func TestGolden(t *testing.T) {
 			t.Errorf("%s: a shell loop: %q", name, m.Commands)
 		}
 	}
+	for _, r := range decision.NewTable() {
+		if r.Status != exit.Done {
+			render("rule: "+string(r.Rule), refusalOfRule(t, r.Rule, r.Status))
+		}
+	}
 	for _, s := range slices.Concat(barrierSituations(), runningSituations(), diskSituations()) {
 		render(s.name, s.refusal(newFacts(t, "a", "a", "b", "c")))
 	}
@@ -55,6 +65,56 @@ func TestGolden(t *testing.T) {
 	if want, err := os.ReadFile(path); err != nil || string(want) != all.String() {
 		t.Errorf("the messages differ from %s (%v): run go test ./internal/diagnosis -update, and review the difference", path, err)
 	}
+}
+
+// refusalOfRule has plausible facts for any rule that ends a run.
+func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.Error {
+	t.Helper()
+	f := newFacts(t, "a", "a", "b", "c")
+	f.Size, f.Without, f.RequireMark, f.UnmarkedDir = 3, []string{"x"}, ".mounted", "/data"
+	s := f.State
+	s.Self, s.MemberID, s.ClusterID, s.DiskID = &f.Plan.Self, f.Plan.MemberID, 7, someDisk("a")
+	disks := f.roster(map[string]seed.DiskID{"a": "a", "b": "a", "c": "c"})
+	s.Record = &seed.Record{Token: "stored", Roster: disks}
+	f.sees(probes{"b": f.etcd("a", "b", "c"), "c": f.etcd("a", "b", "c")})
+	f.View.Roster = disks
+	f.View.SelfLast = barrier.ProbeResult{URL: f.Plan.Self.PeerURLs[0], Addr: "192.0.2.9:2380", ClusterID: "c9"}
+	f.Mismatch = &exit.Error{Reason: "foreign-data", Msg: "another member's"}
+	f.Join.Cause = join.Cause{Kind: join.RequestFailed, Err: errors.New("it does not answer")}
+	f.Join.Endpoints = []string{"http://b.example.org:2379"}
+	f.Join.List.ClusterID = 0xc9
+	for _, m := range f.Plan.Members {
+		member := etcdclient.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
+		f.Join.List.Members = append(f.Join.List.Members, member)
+		if m.ID == f.Plan.MemberID {
+			f.Join.Mine = member
+		}
+	}
+	switch rule {
+	case decision.RuleSeveral:
+		f.Join.Cause = join.Cause{Kind: join.OtherCluster, ClusterID: "77", URL: "http://c.example.org:2380"}
+	case decision.RuleWrongVersion:
+		f.EtcdVersion, f.Join.Cause = "3.5.0", join.Cause{Kind: join.EtcdTooOld, Version: "3.7.0", Member: f.Join.List.Members[0]}
+	case decision.RuleUnknownMembers, decision.RuleStaleDiscovery:
+		f.DeadUnknown = []etcdclient.Member{{ID: 0xd1, Name: "d", PeerURLs: []string{"http://d.example.org:2380"}}}
+		f.Join.List.Members = append(f.Join.List.Members, f.DeadUnknown...)
+	case decision.RuleRecovering:
+		s.Rebirth = "/data/.etcdinit-rebirth"
+	case decision.RuleDamaged:
+		s.Kind, s.Reason = seed.Broken, "the log is torn"
+	case decision.RuleUnnamed:
+		s.Kind, s.Self = seed.Valid, nil
+	case decision.RuleRemovedDisk:
+		s.Kind, s.Removed = seed.Valid, []types.ID{s.MemberID}
+	case decision.RuleDuplicate:
+		f.View.Self = barrier.Duplicate
+	default: // the facts above are enough
+	}
+	e := f.Refusal(decision.Outcome{Step: decision.StepRefuse, Rule: rule, Status: status, Peers: f.View.Peers[:1]})
+	if e.Status != status {
+		t.Errorf("%s: status %d, want %d", rule, e.Status, status)
+	}
+	return e
 }
 
 // etcd is the answer of an etcd that lists the given members as started.

@@ -82,7 +82,7 @@ func (f *Facts) unmarked() *exit.Error {
 	return &exit.Error{
 		Reason: "no-mark", Msg: "the volume of " + f.UnmarkedDir + " lacks the file that --require-mark names",
 		Details: []string{exit.Detail("--require-mark", f.RequireMark), f.directory()}, Note: f.Note(),
-		Hints: []string{"if the volume is new, create the file on it", "otherwise check that the volume is mounted"},
+		Hints: []string{mountHint, "if the right volume is mounted and new, create the file on it"},
 	}
 }
 
