@@ -1,6 +1,7 @@
 package barrier
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -68,4 +69,11 @@ func (b *Barrier) Callers(member, cluster string) (list []Caller) {
 	}
 	slices.SortFunc(list, func(x, y Caller) int { return strings.Compare(x.From, y.From) })
 	return list
+}
+
+// AllCallers lists every etcd that has sent a request here, for whichever member and cluster.
+func (b *Barrier) AllCallers() []Caller {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Values(b.raftClients))
 }
