@@ -423,7 +423,7 @@ func TestWaysBack(t *testing.T) {
 		{"it was removed while it was down", func() {
 			c.remove(m3)
 			m3.Etcd(version, "--config-file", "run.yaml").Wait(30 * time.Second) // the others say so
-			m3.MustRun(etcdinit, again...)                                       // the data do not say so
+			m3.WantStatus(43, etcdinit, again...)
 		}, []string{"verify", "--config-file", "etcd.yaml", "--size", "3"}, 43, "was removed from cluster"},
 	} {
 		t.Log(tt.name)

@@ -227,7 +227,7 @@ func TestMountErrorRolledOut(t *testing.T) {
 			c.works()
 			p.Kill()
 			attach(lost)
-			lost.MustRun(etcdinit, args()...) // a restart asks nobody
+			lost.MustRun(etcdinit, append(args(), "--restart-check=local")...)
 			old := lost.Etcd(version, "--config-file", "run.yaml")
 			old.Wait(30 * time.Second)
 			wantAll(t, "the etcd on the old disk", old.Log(), "the member has been permanently removed from the cluster")

@@ -2,8 +2,8 @@
 //
 // Init is one loop. It observes the directory, discovery and the peers, lets package decision choose
 // a step, and performs that step. The steps of a new cluster are in bootstrap.go and restore.go, those
-// for a directory with data in restart.go, and those for a running cluster in join.go. Every write to
-// the data directory during init happens in this package.
+// for a directory with data in restart.go, peercheck.go and rejoin.go, and those for a running cluster
+// in join.go. Every write to the data directory during init happens in this package.
 package agent
 
 import (
@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/decision"
@@ -61,6 +62,10 @@ type agent struct {
 	missing    time.Time     // until when caches may have records without this node, whose disk has data; zero: they have it
 	cached     time.Duration // the pause before those records are asked again; 0: they are final
 	messageEnd string        // for the message of a restart
+
+	lastLookup []discovery.Peer // the last answer of discovery for a directory with data, even an incomplete one
+	peerCheck  peerCheck
+	caller     barrier.EtcdAnswer // an etcd outside the plan that lists this node; the zero value if there is none
 
 	watcher       *peerset.Watcher // looks the records up while the agent waits
 	barrier       *barrier.Barrier // nil: peers get no answer
@@ -143,6 +148,9 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a.warnOfConfig()
 	a.warnOfExpiry()
 	a.unlimited = ctx
+	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && (a.Restore == nil || a.Restore.Source.Recovery() == nil) {
+		a.peerCheck.limit = restartRoundTime
+	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
 	defer func() { err = a.facts().Attach(a.explainFailedWrite(a.explainDiscovery(a.close(err))), a.rule) }()
@@ -185,6 +193,9 @@ func (a *agent) step(ctx context.Context, out decision.Outcome) (done bool, err 
 
 // act does one step. It reports whether the run is done.
 func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err error) {
+	if out.Rule == decision.RuleRestartAsk {
+		return false, a.checkPeers(ctx)
+	}
 	if a.dry {
 		return a.dryAct(ctx, out)
 	}
@@ -193,6 +204,9 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	}
 	if out.Step != decision.StepWait {
 		a.waiting.forget()
+	}
+	if startsCluster(out.Step) && a.heardUnlisted(ctx) {
+		return false, nil
 	}
 	if out.Step.Writes() { // the run has made progress
 		a.lastSeen = nil
@@ -207,6 +221,9 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepAwaitDiscovery:
 		return false, a.awaitDiscovery(ctx)
 	case decision.StepWait:
+		if out.Rule == decision.RuleRejoinWait {
+			return false, a.awaitRejoin(ctx)
+		}
 		return false, a.wait(ctx, out)
 	case decision.StepStage:
 		return false, a.stage(ctx, out)
@@ -227,6 +244,9 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepRemoveLearner:
 		return false, a.removeDeadLearner(ctx)
 	case decision.StepSetAside:
+		if a.disk != decision.DiskJoining {
+			return false, a.setDataAside()
+		}
 		return false, a.setAside()
 	case decision.StepGiveUp:
 		return a.giveUp(ctx, out)
@@ -238,7 +258,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		if sleep.Canceled(ctx) {
 			return true, a.stopped(ctx)
 		}
-		return true, a.refusal(ctx, out)
+		return true, a.refuse(ctx, out)
 	}
 	return true, fmt.Errorf("no act for the step %q", out.Step)
 }
@@ -258,6 +278,7 @@ func (a *agent) input(expired bool) decision.Input {
 		Disk: a.disk, Discovered: a.discovered, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.Running, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
 		Policy: decision.Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
 	}
+	in.Restart, in.UnlistedCaller = a.restartInput(), a.caller.Kind == barrier.Etcd
 	in.Running.Invited = a.cluster.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
 		in.Running.Invited = true // a run that was killed had taken the learner over
@@ -325,7 +346,10 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepProbe:
 		return false, a.probeOwn(ctx)
 	case decision.StepWait, decision.StepAwaitDiscovery:
-		a.dryAction, a.messageEnd = WouldWait, a.facts().Why(out)
+		a.dryAction, a.messageEnd = WouldWait, a.peerCheck.obstacle
+		if out.Rule != decision.RuleRejoinWait {
+			a.messageEnd = a.facts().Why(out)
+		}
 	case decision.StepPoll:
 		return false, a.poll(ctx)
 	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner, decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
@@ -333,7 +357,7 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepRelease, decision.StepKeep:
 		a.dryAction = WouldKeep
 	case decision.StepRevoke, decision.StepRefuse, decision.StepGiveUp:
-		return true, a.refusal(ctx, out)
+		return true, a.refuse(ctx, out)
 	}
 	return true, nil
 }

@@ -158,7 +158,7 @@ func (a *agent) barrierConfig() barrier.Config {
 		},
 		TLS: a.peerTLS(), Dial: a.dial, Bind: a.bind, Unchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
 	}
-	if cfg.Dial == nil {
+	if cfg.Dial == nil && a.watcher != nil {
 		cfg.Dial = a.watcher.Addrs.Dial
 	}
 	if a.Restore != nil {

@@ -89,7 +89,7 @@ func TestVolumeLate(t *testing.T) {
 				n.breakDNS(n.name, nil)
 				before := foreign(t)
 				n.mount(t, before)
-				r.refused(exit.Foreign, "foreign-data", "data of: m1", "Nothing was changed")
+				r.refused(exit.Foreign, "foreign-data")
 			})
 			t.Run("damaged data", func(t *testing.T) {
 				t.Parallel()

@@ -1,7 +1,10 @@
 package agent
 
 import (
+	"context"
+	"errors"
 	"flag"
+	"net"
 	"os"
 	"runtime/debug"
 	"testing"
@@ -14,6 +17,10 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "16"); err != nil {
 		os.Exit(1)
 	}
+	// The names of a lab exist only in its discovery source. A restart without that source looks them up here.
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("the tests have no name server")
+	}}
 	debug.SetGCPercent(800) // the simulations keep little and allocate much: a third of their time was the collector's
 	// If no server answers, a lookup by the system's resolver outlives the dial that needed
 	// it; it ends on its own.

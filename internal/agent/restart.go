@@ -45,7 +45,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 	patient := a.disk == decision.DiskOurs
 	var final time.Time // when a mismatch becomes final; zero: none seen yet
 	for {
-		found, err := a.findOnce(ctx, provider, patient)
+		found, err := a.lookUpStored(ctx, provider, patient)
 		switch {
 		case sleep.Canceled(ctx):
 			return a.interrupted(context.Cause(ctx))
@@ -55,7 +55,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		case err != nil:
 			a.mismatch = nil
 			a.noContradiction(found, err)
-			if !a.missing.IsZero() && a.discovered == decision.DiscoveredNothing { // what was seen before this look stands
+			if !a.missing.IsZero() && before != nil && a.discovered == decision.DiscoveredNothing { // what was seen before this look stands
 				a.discovered, a.mismatch = decision.DiscoveredNobody, before
 			}
 			if words := a.facts().WrongScheme(); words != "" {
@@ -131,10 +131,22 @@ func (a *agent) doubt(c seed.Comparison, plan *seed.Plan, found peerset.Set, run
 		}
 		return d
 	}
+	refusal := a.facts().ForeignData(c, plan, found.Peer(), running)
+	if len(running) == 0 && a.allMoved(plan) {
+		refusal = a.facts().AllMoved(c)
+	}
 	return doubt{
-		refusal: a.facts().ForeignData(c, plan, found.Peer(), running), lasts: discovery.MaxTTL(found.Peers), // caches may have the old addresses
+		refusal: refusal, lasts: discovery.MaxTTL(found.Peers), // caches may have the old addresses
 		wait: progress.Wait{For: "stale records to expire", Cause: "the records name " + c.Wanted.Name + " for this address, the data are " + c.StoredSelf.Name + "'s"},
 	}
+}
+
+// allMoved reports whether discovery has this member under its stored name, and none of the stored URLs.
+func (a *agent) allMoved(plan *seed.Plan) bool {
+	kept := slices.ContainsFunc(a.state.Members, func(stored seed.Member) bool {
+		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return barrier.ShareURL(stored.PeerURLs, m.PeerURLs) })
+	})
+	return !kept && a.disk == decision.DiskOurs && len(a.state.Members) > 1 && a.state.Self.Name == plan.Self.Name
 }
 
 // listing returns the etcds of this disk's cluster that list its member; moved: at the URLs that the
@@ -180,10 +192,49 @@ func (a *agent) storedToken() string {
 	return a.Etcd.Token()
 }
 
+// lookUpStored is one lookup for a directory with data. An answer with more peers than --size is
+// rejected by discovery, but its size does not matter for the question of which member this node is.
+// It is therefore fetched again without that limit, and counts if it contradicts the data.
+func (a *agent) lookUpStored(ctx context.Context, provider discovery.Provider, patient bool) (peerset.Set, error) {
+	found, err := a.findOnce(ctx, provider, patient)
+	seen := found.Peers
+	e, known := errors.AsType[*discovery.Error](err)
+	if known && e.Kind == discovery.Unusable && a.disk == decision.DiskOurs && a.RestartCheck != decision.CheckOff {
+		seen = a.lookUpAnySize(ctx)
+		if size := a.Discovery.Size; size > 0 && len(seen) > size {
+			if self, matchErr := a.finder().Match(seen); matchErr == nil && !barrier.ShareURL(self.Peer().PeerURLs, a.state.Self.PeerURLs) {
+				found, err = self, nil
+			}
+		}
+	}
+	if len(seen) > 0 {
+		a.lastLookup = seen
+	}
+	return found, err
+}
+
+// lookUpAnySize returns the peers that discovery has now, however many they are.
+func (a *agent) lookUpAnySize(ctx context.Context) []discovery.Peer {
+	finder := a.finder()
+	finder.Size = barrier.MaxMembers
+	provider, err := finder.Open()
+	if err != nil {
+		return nil
+	}
+	found, _ := finder.Quick(ctx, provider, false) // the error says that fewer peers were found
+	return found.Peers
+}
+
+// isNotSelf reports whether discovery has a complete answer that lacks this node.
+func isNotSelf(found peerset.Set, err error) bool {
+	e, ok := errors.AsType[*discovery.Error](err)
+	return ok && e.Kind == discovery.NotSelf && len(found.Peers) > 0
+}
+
 // noContradiction stores why discovery did not count in this restart.
 func (a *agent) noContradiction(found peerset.Set, err error) {
 	switch e, known := errors.AsType[*discovery.Error](err); {
-	case known && e.Kind == discovery.NotSelf && len(found.Peers) > 0:
+	case isNotSelf(found, err):
 		a.discovered, a.mismatch = decision.DiscoveredNobody, err
 		a.found = &found
 	case known && e.Kind == discovery.Unusable:
@@ -226,8 +277,12 @@ func (a *agent) probeOwn(ctx context.Context) error {
 // name or address. Then the loop asks for them again.
 func (a *agent) awaitDiscovery(ctx context.Context) error {
 	a.missing = a.cachedUntil()
-	if a.sleep(ctx, a.cached, progress.Wait{For: "stale records to expire", Cause: a.mismatch.Error()}) == nil {
-		a.discovered, a.asked = decision.DiscoveredUnasked, false
+	cause := "this member already answers at its own URL, from another machine"
+	if a.mismatch != nil {
+		cause = a.mismatch.Error()
+	}
+	if a.sleep(ctx, a.cached, progress.Wait{For: "stale records to expire", Cause: cause}) == nil {
+		a.discovered, a.asked, a.peerCheck.stale = decision.DiscoveredUnasked, false, true
 	} else if !sleep.Expired(ctx) {
 		return a.stopped(ctx)
 	}
@@ -237,7 +292,7 @@ func (a *agent) awaitDiscovery(ctx context.Context) error {
 // cachedUntil is when the first answer without this node expires: later answers of a cache have a
 // shorter TTL.
 func (a *agent) cachedUntil() time.Time {
-	return cmp.Or(a.missing, time.Now().Add(discovery.MaxTTL(a.found.Peers)))
+	return cmp.Or(a.missing, time.Now().Add(discovery.MaxTTL(a.lastLookup)))
 }
 
 // cachePause is how long to wait before records without this node are asked again; 0 if they are
@@ -247,7 +302,7 @@ func (a *agent) cachePause(ctx context.Context) time.Duration {
 	if left <= 0 || a.dry {
 		return 0
 	}
-	pause := min(peerset.RecheckAfter(discovery.MaxTTL(a.found.Peers)), max(left, peerset.MinRecheck))
+	pause := min(peerset.RecheckAfter(discovery.MaxTTL(a.lastLookup)), max(left, peerset.MinRecheck))
 	if deadline, limited := ctx.Deadline(); limited { // a last look that is cut off would hide what is known now
 		pause = min(pause, time.Until(deadline)-peerset.QuickTime)
 	}
@@ -258,7 +313,7 @@ func (a *agent) cachePause(ctx context.Context) time.Duration {
 // members, and writes nothing. It returns the warnings. A seed that is not released is no error.
 func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) {
 	a := newAgent(Config{Node: node})
-	a.dry = true
+	a.dry, a.unlimited, a.peerCheck.limit = true, ctx, barrier.RoundTime
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	a.warnOfConfig()
@@ -269,39 +324,8 @@ func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) 
 		if out.Step == decision.StepOpenBarrier {
 			return a.warnings, nil
 		}
-		done, err := a.dryAct(ctx, out)
-		switch {
-		case err != nil:
+		if done, err := a.act(ctx, out); done || err != nil {
 			return a.warnings, err
-		case done:
-			return a.warnings, a.notRemoved(ctx)
 		}
 	}
-}
-
-// notRemoved refuses the data of a member that was removed while it was down. The data do not say
-// so, and an etcd that starts with them ends at once.
-func (a *agent) notRemoved(ctx context.Context) error {
-	if a.disk != decision.DiskOurs {
-		return nil
-	}
-	view, err := a.askPeersOnce(ctx)
-	if err != nil {
-		a.Log.Info("the other members cannot be asked", zap.Error(err))
-		return nil
-	}
-	var without []barrier.PeerView
-	for i := range view.Peers {
-		switch p := &view.Peers[i]; {
-		case p.Status == barrier.Removed:
-			without = append(without, *p)
-		case p.Status.Etcd() && p.Status != barrier.OtherCluster:
-			return nil // an old list may lack this member
-		}
-	}
-	if len(without) == 0 {
-		return nil
-	}
-	f := a.facts()
-	return f.RemovedWhileDown(without)
 }

@@ -83,7 +83,7 @@ func TestRecordsOfData(t *testing.T) {
 	})
 	t.Run("the same name at another address", func(t *testing.T) {
 		t.Parallel()
-		n := released(t)
+		n := used(t)
 		other := newLab(t, 0)
 		other.subnet, other.port = n.subnet, n.port+1
 		for _, name := range n.names {
@@ -91,7 +91,7 @@ func TestRecordsOfData(t *testing.T) {
 		}
 		was := n.state(t)
 		n.lab = other
-		n.start(t).refused(exit.Foreign, "foreign-data", "etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"), "if the volume is left from an earlier cluster")
+		n.start(t).refused(exit.Foreign, "foreign-data", "etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"), "rescue --rebirth --dry-run")
 		var updated atomic.Bool
 		other.serve(t, other.ip(2), fakeEtcd(was.ClusterID.String(), func() (list []listed) {
 			for _, m := range was.Members {
@@ -143,8 +143,7 @@ func TestRecordsOfData(t *testing.T) {
 		t.Parallel()
 		n := nobody(t)
 		n.serve(t, n.lab.ip(9), fakeEtcd("c9", func() []listed { return n.list(t, "m1", "m2") }))
-		res := n.start(t).ok()
-		wantWarning(t, res, "at this member's own URL: running")
+		n.start(t).refused(exit.Foreign, "cluster-replaced", "c9")
 	})
 	t.Run("not usable", func(t *testing.T) {
 		t.Parallel()
@@ -516,7 +515,7 @@ func TestPeersOverTLS(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := released(t)
+			n := used(t)
 			list := n.list(t, "m1", "m2")
 			if tt.urls != nil {
 				for i := range list {

@@ -101,8 +101,9 @@ func (a *agent) outcome() *Result {
 	case a.seeded:
 		r.Action = Seeded
 	}
-	if s.Kind != seed.Valid {
-		if a.plan == nil { // it would wait for its volume first
+	if s.Kind != seed.Valid || s.Self == nil { // a dry run on the data of a removed member has no Self
+		if a.plan == nil { // it would wait for its volume first, or move its data aside
+			r.Message = string(r.Action) + " " + r.DataDir
 			return r
 		}
 		r.Plan, r.MemberID, r.Name, r.Members = a.plan, a.plan.MemberID.String(), a.plan.Self.Name, a.plan.Members
@@ -118,7 +119,9 @@ func (a *agent) outcome() *Result {
 	r.ClusterID, r.MemberID, r.Name, r.Members = s.ClusterID.String(), s.MemberID.String(), s.Self.Name, s.Members
 	r.Learner = s.Self.IsLearner
 	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
-	if !a.seeded {
+	if a.dryAction == WouldSeed && a.peerCheck.rejoin == decision.RejoinNow {
+		r.Message = "would move the data of " + phrase.Member(s.Self.Name, s.MemberID) + " aside and join again"
+	} else if !a.seeded {
 		r.Message = "already initialised as " + phrase.Member(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID + a.messageEnd
 		if s.Self.IsLearner {
 			r.Message += ", a learner"

@@ -185,6 +185,7 @@ func TestStaleRecordsAreNotFinal(t *testing.T) {
 	n := nodes[0]
 	n.commit(t, labRoster(t, nodes, nil))
 	n.release(t)
+	n.vote(t)
 	n.ip = l.ip(9)
 	n.serve(t, l.ip(1), fakeEtcd(n.state(t).ClusterID.String(), func() []listed { return n.list(t, "m1", "m2", "m3") })) // m2
 	r := n.start(t, byAddr(n.at))

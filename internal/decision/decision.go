@@ -53,7 +53,10 @@ type Input struct {
 	Asked      bool // View comes from a round after the last step
 	View       barrier.View
 	Running    Running // what the cluster that is in View says
-	Expired    bool    // --timeout has passed
+	Restart    Restart
+	Expired    bool // --timeout has passed
+	// UnlistedCaller is set if an etcd that is not in the plan lists this node's URL.
+	UnlistedCaller bool
 }
 
 // Step is what to do next.
@@ -64,7 +67,7 @@ const (
 	StepWait           Step = iota // waits a moment and looks again
 	StepFind                       // asks discovery
 	StepOpenBarrier                // starts to answer the peers, and to ask them
-	StepProbe                      // asks which process answers at this member's own URL
+	StepProbe                      // asks the peers once, or this member's own URL
 	StepAwaitDiscovery             // waits until caches may have newer records
 	StepStage                      // reads the snapshot that the new cluster starts with
 	StepPrepare                    // gives the disk its ID
@@ -75,7 +78,7 @@ const (
 	StepAddLearner                 // adds this node as a learner, in place of the member that has its URLs if there is one, and writes its seed
 	StepCopy                       // reads another member's database and puts it into the seed
 	StepRemoveLearner              // removes a dead learner that keeps this node out
-	StepSetAside                   // moves the seed of a learner aside if the cluster does not list it
+	StepSetAside                   // moves a seed or data aside that can never run
 	StepGiveUp                     // removes the learner, moves its seed aside, and refuses
 	StepRevoke                     // puts the mark back, and refuses
 	StepKeep                       // hands over the directory as it is: etcd may start

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/restart"
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
@@ -123,7 +124,7 @@ func expected(in *Input) (Step, exit.Status, Rule) {
 	case DiskDamaged:
 		return StepRefuse, 44, RuleDamaged
 	case DiskRemoved:
-		return StepRefuse, 43, RuleRemovedDisk
+		return e.restart()
 	case DiskUnnamed:
 		return StepRefuse, 43, RuleUnnamed
 	case DiskPackage:
@@ -220,6 +221,33 @@ func (e *expectation) data() (Step, exit.Status, Rule) {
 		}
 	case DiscoveredNothing, DiscoveredSelf:
 	}
+	return e.restart()
+}
+
+func (e *expectation) restart() (Step, exit.Status, Rule) {
+	r := e.in.Restart
+	switch {
+	case r.Due:
+		return StepProbe, 0, RuleRestartAsk
+	case r.Verdict == restart.Removed && r.Rejoin == RejoinNow:
+		return StepSetAside, 0, RuleRejoin
+	case r.Verdict == restart.Removed && r.Rejoin == RejoinLater:
+		return e.wait(34, RuleRejoinWait)
+	case e.in.Disk == DiskRemoved:
+		return StepRefuse, 43, RuleRemovedDisk
+	case r.Verdict == restart.Removed:
+		return StepRefuse, 43, RuleRemovedWhileDown
+	case r.Verdict == restart.Duplicate && e.in.Cached && !e.in.Expired:
+		return StepAwaitDiscovery, 0, RuleCopyCached
+	case r.Verdict == restart.Duplicate:
+		return StepRefuse, 43, RuleCopyRuns
+	case r.Verdict == restart.RolledBack && r.Rejoin == RejoinNow:
+		return StepSetAside, 0, RuleRolledBackReplace
+	case r.Verdict == restart.RolledBack:
+		return StepRefuse, 42, RuleRolledBack
+	case r.Verdict == restart.Replaced:
+		return StepRefuse, 43, RuleClusterReplaced
+	}
 	return StepKeep, 0, RuleKeep
 }
 
@@ -268,6 +296,8 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return e.wait(42, RuleUnmarked)
 	case in.Members == 0:
 		return StepFind, 0, RulePlan
+	case in.UnlistedCaller:
+		return StepRefuse, 42, RuleUnlistedCaller
 	case in.Policy.AskNobody && !in.Policy.Existing:
 		return StepSeedAlone, 0, RuleNone
 	case in.Members == 1 && !in.Policy.Existing && in.Restoring:
@@ -355,6 +385,9 @@ func (p *product) at(n int) *Input {
 	if p.other == nil {
 		p.plan, p.other = abc(), rosterFrom("x", "y", "z")
 	}
+	// Few rows depend on these, so they vary along with the digits instead of multiplying the product.
+	k := n / 97
+	check := Restart{Due: k%7 == 0, Verdict: restart.Verdict(k / 7 % int(restart.Removed+1)), Rejoin: Rejoin(k / 42 % 3)}
 	digit := func(base int) int {
 		d := n % base
 		n /= base
@@ -362,6 +395,7 @@ func (p *product) at(n int) *Input {
 	}
 	in := &p.in
 	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Discovered: Discovered(digit(6)), Asked: digit(2) == 0, Expired: digit(2) == 0}
+	in.Restart, in.UnlistedCaller = check, k%29 == 0
 	if in.Discovered > DiscoveredNobody {
 		in.Discovered, in.Cached = DiscoveredNobody, true
 	}

@@ -38,6 +38,7 @@ const (
 	RulePendingWait         Rule = "pending, some are missing"
 	RuleUnmarked            Rule = "no mark"
 	RulePlan                Rule = "plan not known"
+	RuleUnlistedCaller      Rule = "a cluster outside the plan runs"
 	RuleNone                Rule = "nobody asked"
 	RuleStageAlone          Rule = "one member, snapshot not read"
 	RuleAlone               Rule = "one member"
@@ -62,15 +63,13 @@ func NewTable() Table {
 	return slices.Concat(dataRows(), releasedRows(), pendingRows(), joiningRows(), emptyRows())
 }
 
-// dataRows decide without asking a peer.
+// dataRows decide about a directory with data.
 func dataRows() []Row {
-	return []Row{
+	return slices.Concat([]Row{
 		rowOf(RuleRecovering, "any, with a new birth of the cluster bound beside it (`rescue --rebirth`)", "not asked", "the rebirth must be finished; nothing is touched",
 			on(DiskRecovering), StepRefuse, exit.Unsafe),
 		rowOf(RuleDamaged, "half-written, mixed or corrupt", "not asked", "nothing is touched",
 			on(DiskDamaged), StepRefuse, exit.Damaged),
-		rowOf(RuleRemovedDisk, "of a member that was removed", "not asked", "nothing is touched",
-			on(DiskRemoved), StepRefuse, exit.Foreign),
 		rowOf(RuleUnnamed, "of a member that has not caught up and has no name yet", "not asked", "nothing is touched",
 			on(DiskUnnamed), StepRefuse, exit.Foreign),
 		rowOf(RulePackage, "the one-member cluster of a distribution's package, where more members are expected", "not asked", "nothing is touched",
@@ -91,9 +90,12 @@ func dataRows() []Row {
 			all(on(DiskUsed, DiskOurs), discovered(DiscoveredNobody), taken, func(in *Input) bool { return in.Cached && !in.Expired }), StepAwaitDiscovery, 0),
 		rowOf(RuleNobodyTwice, "data; discovery is complete and does not have this node", "at this member's own URL: an etcd of its cluster, or another run of this member", "a copy of the disk, or two machines",
 			all(on(DiskUsed, DiskOurs), discovered(DiscoveredNobody), taken), StepRefuse, exit.Foreign),
+	}, restartRows(), []Row{
+		rowOf(RuleRemovedDisk, "of a member that was removed", "not asked", "nothing is touched",
+			on(DiskRemoved), StepRefuse, exit.Foreign),
 		rowOf(RuleKeep, "data (with a warning if the seed was pending: etcd was started before the release)", "not asked", "etcd starts with it as it is",
 			on(DiskUsed, DiskOurs), StepKeep, 0),
-	}
+	})
 }
 
 // releasedRows check once more after the release.
@@ -140,6 +142,8 @@ func emptyRows() []Row {
 			all(empty, func(in *Input) bool { return in.Unmarked }), StepWait, exit.Unsafe),
 		rowOf(RulePlan, "empty", "not asked; the members are not known", "discovery is asked until it is complete",
 			all(empty, func(in *Input) bool { return in.Members == 0 }), StepFind, 0),
+		rowOf(RuleUnlistedCaller, "empty", "an etcd outside the plan has connected here, and lists this node's URL", "the plan is stale",
+			all(empty, func(in *Input) bool { return in.UnlistedCaller }), StepRefuse, exit.Unsafe),
 		rowOf(RuleNone, "empty", "not asked: `--bootstrap-quorum=none`", "seeded with the cluster ID that etcd computes",
 			all(empty, askNobody, not(existing)), StepSeedAlone, 0),
 		rowOf(RuleStageAlone, "empty; a snapshot must be restored and was not read yet", "N = 1: there are no other members", "it is read and stored beside the data",

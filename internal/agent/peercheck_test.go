@@ -1,0 +1,245 @@
+package agent
+
+import (
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/clustertest"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// used is the node m1 with data on which an etcd has run.
+func used(t *testing.T) *node {
+	t.Helper()
+	n := released(t)
+	n.vote(t)
+	return n
+}
+
+// othersRun serves the same etcd as m2 and m3.
+func (n *node) othersRun(t *testing.T, etcd http.Handler) {
+	t.Helper()
+	n.serve(t, n.lab.ip(2), etcd)
+	n.serve(t, n.lab.ip(3), etcd)
+}
+
+// answeringStreams makes an etcd answer the request for a raft stream with a status.
+func answeringStreams(status int, etcd http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/raft/stream/") {
+			w.WriteHeader(status)
+			return
+		}
+		etcd.ServeHTTP(w, r)
+	})
+}
+
+// withoutM1 is an etcd of the node's cluster that does not list it.
+func (n *node) withoutM1(t *testing.T, streamStatus int) http.Handler {
+	t.Helper()
+	list := slices.DeleteFunc(n.list(t, "m2", "m3"), func(l listed) bool { return l.name == "m1" })
+	return answeringStreams(streamStatus, fakeEtcd(n.state(t).ClusterID.String(), func() []listed { return list }))
+}
+
+func (n *node) allStarted(t *testing.T, cluster string) http.Handler {
+	t.Helper()
+	list := n.list(t, "m1", "m2", "m3")
+	return fakeEtcd(cluster, func() []listed { return list })
+}
+
+func (n *node) verify(t *testing.T) error {
+	t.Helper()
+	_, err := Check(t.Context(), n.config(t, limit(labTime)).Node, n.state(t))
+	return err
+}
+
+func ifRunning(policy decision.IfRunning) func(*Config) {
+	return func(c *Config) { c.IfRunning = policy }
+}
+
+func TestRestartBesideAnotherCluster(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.othersRun(t, n.allStarted(t, "c9"))
+	before, old := tree(t, n.data), n.state(t).ClusterID.String()
+	clustertest.WantRefusal(t, n.verify(t), exit.Foreign, "cluster-replaced", old, "c9")
+	n.startAs(t, true).refused(exit.Foreign, "cluster-replaced")
+	n.start(t, func(c *Config) { c.RestartCheck = decision.CheckLocal }).ok()
+	if tree(t, n.data) != before {
+		t.Error("the directory has changed before a real refusal")
+	}
+	n.start(t, ifRunning(decision.Replace)).refused(exit.Foreign, "cluster-replaced", old, "c9")
+	if notes, err := seed.ReadNotes(n.data); err != nil || len(notes.ReplacedBy) != 1 || notes.ReplacedBy[0] != 0xc9 {
+		t.Errorf("notes %+v, %v", notes, err)
+	}
+}
+
+// TestRestartWithANote: with one member of each cluster, only the note tells old from new.
+func TestRestartWithANote(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.serve(t, n.lab.ip(2), n.allStarted(t, "c9"))
+	n.serve(t, n.lab.ip(3), n.allStarted(t, n.state(t).ClusterID.String()))
+	n.start(t).ok()
+	must(t, seed.NoteReplaced(n.data, 0xc9))
+	n.start(t).refused(exit.Foreign, "cluster-replaced")
+}
+
+func TestRestartWithoutEvidence(t *testing.T) {
+	t.Parallel()
+	for name, etcd := range map[string]func(*testing.T, *node) http.Handler{
+		"garbage": func(*testing.T, *node) http.Handler { return http.NotFoundHandler() },
+		"no answer": func(*testing.T, *node) http.Handler {
+			return http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		},
+		"an old member list": func(t *testing.T, n *node) http.Handler { t.Helper(); return n.withoutM1(t, http.StatusNotFound) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := used(t)
+			n.othersRun(t, etcd(t, n))
+			if res := n.start(t, ifRunning(decision.Join)).ok(); res.Action != Kept || len(res.Warnings) > 0 {
+				t.Errorf("%+v", res)
+			}
+		})
+	}
+}
+
+// TestRestartOfAClone: --size is stale, so discovery has more peers than expected.
+func TestRestartOfAClone(t *testing.T) {
+	t.Parallel()
+	staleSize := func(c *Config) { c.Discovery.Size = 3 }
+	clone := func(t *testing.T, streamStatus int) *node {
+		t.Helper()
+		n := used(t)
+		n.serve(t, n.lab.ip(9), answeringStreams(streamStatus, n.allStarted(t, n.state(t).ClusterID.String())))
+		n.dns("m1", n.lab.ip(9))
+		n.dns("m4", n.lab.ip(4))
+		return n
+	}
+	t.Run("the original answers", func(t *testing.T) {
+		t.Parallel()
+		n := clone(t, http.StatusNotFound)
+		n.ttl = time.Second
+		r := n.start(t, staleSize)
+		r.sees("stale records to expire")
+		r.refused(exit.Foreign, "disk-copied", n.lab.ip(9))
+	})
+	t.Run("another member answers at a stale address", func(t *testing.T) {
+		t.Parallel()
+		clone(t, http.StatusPreconditionFailed).start(t, staleSize).ok()
+	})
+	t.Run("the original is down", func(t *testing.T) {
+		t.Parallel()
+		n := used(t)
+		n.dns("m1", n.lab.ip(9))
+		n.dns("m4", n.ip)
+		n.start(t, staleSize).refused(exit.Foreign, "foreign-data")
+	})
+}
+
+// wantMovedAside waits until a run has moved the member aside.
+func (n *node) wantMovedAside(t *testing.T, was *seed.State) {
+	t.Helper()
+	until(t, "the data is not moved aside", func() bool {
+		s, err := seed.Inspect(filepath.Join(n.data, "etcdinit-removed-"+was.MemberID.String()), "")
+		return err == nil && s.Kind == seed.Valid
+	})
+}
+
+func TestRestartOfARolledBackSeed(t *testing.T) {
+	t.Parallel()
+	n := released(t)
+	was := n.state(t)
+	n.othersRun(t, n.allStarted(t, was.ClusterID.String()))
+	clustertest.WantRefusal(t, n.verify(t), exit.Unsafe, "disk-rolled-back")
+	n.start(t, ifRunning(decision.Join)).refused(exit.Unsafe, "disk-rolled-back")
+	n.start(t, ifRunning(decision.Replace))
+	n.wantMovedAside(t, was)
+}
+
+func TestRestartOfARemovedMember(t *testing.T) {
+	t.Parallel()
+	removed := func(t *testing.T) *node {
+		t.Helper()
+		n := used(t)
+		n.othersRun(t, n.withoutM1(t, http.StatusGone))
+		return n
+	}
+	join := ifRunning(decision.Join)
+	t.Run("refuse", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		clustertest.WantRefusal(t, n.verify(t), exit.Foreign, "removed")
+		n.start(t).refused(exit.Foreign, "removed", "mv "+n.data+"/member ")
+	})
+	t.Run("join", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		was := n.state(t)
+		if res := n.startAs(t, true, join).ok(); res.Action != WouldSeed || n.state(t).Kind != seed.Valid {
+			t.Errorf("dry run: %+v", res)
+		}
+		n.start(t, join, func(c *Config) { c.ReplaceAfter = time.Second }).sees("--replace-after")
+		n.wantMovedAside(t, was)
+	})
+	t.Run("before --replace-after", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		n.start(t, join, limit(time.Second), func(c *Config) { c.ReplaceAfter = time.Hour }).refused(exit.Disagree, "rejoin-pending")
+	})
+	t.Run("without a quorum", func(t *testing.T) {
+		t.Parallel()
+		n := used(t)
+		n.serve(t, n.lab.ip(2), n.withoutM1(t, http.StatusGone))
+		n.start(t, join, limit(time.Second)).refused(exit.Disagree, "rejoin-pending", "no quorum")
+	})
+	t.Run("no longer discovered", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		n.forget("m1")
+		n.start(t, join).refused(exit.Foreign, "removed")
+	})
+	t.Run("its data differed", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		must(t, seed.NoteDiffers(n.data))
+		n.start(t, join).refused(exit.Foreign, "removed")
+	})
+}
+
+// TestStaleListOfOne: an etcd that is not in the list connects to the peer port before the bootstrap.
+func TestStaleListOfOne(t *testing.T) {
+	t.Parallel()
+	for _, listsNode := range []bool{true, false} {
+		n := newLab(t, 1).node(t, "m1")
+		caller := "http://" + n.addr(n.lab.ip(2))
+		list := []listed{{id: "b2", name: "m2", urls: []string{caller}, started: true}}
+		if listsNode {
+			list = append(list, listed{id: "a1", name: "m1", urls: []string{n.peerURL("m1")}, started: true})
+		}
+		n.serve(t, n.lab.ip(2), fakeEtcd("c9", func() []listed { return list }))
+		r := n.start(t, ifRunning(decision.Replace))
+		until(t, "the node does not listen", func() bool {
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.addr(n.ip)+"/raft/stream/message/b2", http.NoBody)
+			must(t, err)
+			req.Header = http.Header{"X-Server-From": {"b2"}, "X-Raft-To": {"a1"}, "X-Etcd-Cluster-Id": {"c9"}, "X-Peerurls": {caller}}
+			resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+			return err == nil && resp.Body.Close() == nil
+		})
+		if !listsNode {
+			r.ok()
+			continue
+		}
+		r.refused(exit.Unsafe, "cluster-runs", "c9", caller)
+		if s := n.state(t); s.Kind != seed.Empty {
+			t.Errorf("the directory is %s", s.Kind)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package decision
+
+import (
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/restart"
+)
+
+// Restart is the state of the check that asks the peers before etcd opens existing data. The zero
+// value lets etcd start.
+type Restart struct {
+	Due     bool // the peers must be asked first
+	Verdict restart.Verdict
+	Rejoin  Rejoin
+}
+
+// Rejoin says whether data that can never run again may be moved aside, so that the node joins anew.
+type Rejoin int
+
+// The values of Rejoin.
+const (
+	RejoinNever Rejoin = iota // --if-running does not allow it, or a precondition is not met
+	RejoinLater               // a quorum, discovery or --replace-after is awaited
+	RejoinNow                 // all preconditions are met
+)
+
+// The rows of a restart.
+const (
+	RuleRestartAsk        Rule = "data, peers not asked"
+	RuleCopyCached        Rule = "runs elsewhere, DNS may be stale"
+	RuleCopyRuns          Rule = "runs elsewhere"
+	RuleRejoin            Rule = "removed, joins again"
+	RuleRejoinWait        Rule = "removed, joins again later"
+	RuleRemovedWhileDown  Rule = "removed while down"
+	RuleRolledBackReplace Rule = "rolled back, counts as lost"
+	RuleRolledBack        Rule = "rolled back"
+	RuleClusterReplaced   Rule = "replaced by another cluster"
+)
+
+// restartRows act on the verdict of package restart.
+func restartRows() []Row {
+	data, anyData := on(DiskUsed, DiskOurs), on(DiskUsed, DiskOurs, DiskRemoved)
+	verdict := func(v restart.Verdict) cond { return func(in *Input) bool { return in.Restart.Verdict == v } }
+	rejoin := func(r Rejoin) cond { return func(in *Input) bool { return in.Restart.Rejoin == r } }
+	cached := func(in *Input) bool { return in.Cached && !in.Expired }
+	return []Row{
+		rowOf(RuleRestartAsk, "data, also of a removed member that may join again", "not asked yet; `--restart-check=all`",
+			"they are asked once, see [the restart check](restart.md)",
+			all(anyData, func(in *Input) bool { return in.Restart.Due }), StepProbe, 0),
+		rowOf(RuleCopyCached, "data", "this member answers at its own URL, for less than the records' TTL", "they are asked again",
+			all(data, verdict(restart.Duplicate), cached), StepAwaitDiscovery, 0),
+		rowOf(RuleCopyRuns, "data", "this member answers at its own URL", "a copy of the disk",
+			all(data, verdict(restart.Duplicate)), StepRefuse, exit.Foreign),
+		rowOf(RuleRejoin, "data", "a quorum reports this member as removed, and it may join again",
+			"the data is moved aside; then the disk counts as empty",
+			all(anyData, verdict(restart.Removed), rejoin(RejoinNow)), StepSetAside, 0),
+		rowOf(RuleRejoinWait, "data", "this member was removed; a quorum, discovery or `--replace-after` is awaited", "wait",
+			all(anyData, verdict(restart.Removed), rejoin(RejoinLater)), StepWait, exit.Disagree),
+		rowOf(RuleRemovedWhileDown, "data", "this member was removed, and may not join again", "nothing is touched",
+			all(data, verdict(restart.Removed)), StepRefuse, exit.Foreign),
+		rowOf(RuleRolledBackReplace, "a released seed that has never run", "this member is listed as started; `--if-running=replace`",
+			"the seed is moved aside; then the disk counts as empty",
+			all(data, verdict(restart.RolledBack), rejoin(RejoinNow)), StepSetAside, 0),
+		rowOf(RuleRolledBack, "a released seed that has never run", "this member is listed as started", "the disk of that member is lost",
+			all(data, verdict(restart.RolledBack)), StepRefuse, exit.Unsafe),
+		rowOf(RuleClusterReplaced, "data", "another cluster has taken this node's place", "the data stays, with a note of that cluster",
+			all(data, verdict(restart.Replaced)), StepRefuse, exit.Foreign),
+	}
+}
