@@ -85,7 +85,9 @@ func TestAwaitGrows(t *testing.T) {
 		if err != nil || len(peers) != 3 {
 			t.Fatal(peers, err)
 		}
-		want := []string{"1: 1 of 3, 1 peers, err true", "2: 1 of 3, 1 peers, err true", "3: 2 of 3, 2 peers, err true", "4: 3 of 3, 3 peers, err false"}
+		want := []string{
+			"1: 1 of 3, 1 peers, err true", "2: 1 of 3, 1 peers, err true", "3: 2 of 3, 2 peers, err true", "4: 3 of 3, 3 peers, err false",
+		}
 		if !slices.Equal(got, want) {
 			t.Errorf("progress %q, want %q", got, want)
 		}
@@ -106,10 +108,20 @@ func TestAwaitDeadline(t *testing.T) {
 		{"wrapped", answer{err: fmt.Errorf("source b: %w", notYet)}, discovery.Retry, []string{"source b: NXDOMAIN; gave up", "after 10s"}},
 		{"too few", answer{peers: zone3(1)}, discovery.Retry, []string{"found 1 peer, but --size is 3", "etcd-0.example.com", "Parallel"}},
 		{"no pod", answer{peers: zone3(1)}, discovery.Retry, []string{"found 1 peer, but --size is 3"}},
-		{"seen by the source", answer{err: &discovery.Error{Kind: discovery.Retry, Msg: "short", Seen: zone3(2)}}, discovery.Retry, []string{"Parallel"}},
+		{
+			"seen by the source",
+			answer{err: &discovery.Error{Kind: discovery.Retry, Msg: "short", Seen: zone3(2)}},
+			discovery.Retry,
+			[]string{"Parallel"},
+		},
 		{"none", answer{}, discovery.Retry, []string{"found 0 peers, but --size is 3"}},
 		{"a bare error", answer{err: errors.New("boom")}, discovery.Retry, []string{"boom"}},
-		{"turns", answer{err: &discovery.Error{Kind: discovery.Retry, AtDeadline: discovery.Unusable, Msg: "loop"}}, discovery.Unusable, []string{"loop", "after 10s"}},
+		{
+			"turns",
+			answer{err: &discovery.Error{Kind: discovery.Retry, AtDeadline: discovery.Unusable, Msg: "loop"}},
+			discovery.Unusable,
+			[]string{"loop", "after 10s"},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -287,7 +299,11 @@ func TestAwaitHints(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		start := time.Now()
-		p := &fake{answers: []answer{{err: &discovery.Error{Kind: discovery.Retry, Msg: "NXDOMAIN", Hints: []string{"publishNotReadyAddresses"}, Seen: zone3(1)}}}}
+		p := &fake{
+			answers: []answer{
+				{err: &discovery.Error{Kind: discovery.Retry, Msg: "NXDOMAIN", Hints: []string{"publishNotReadyAddresses"}, Seen: zone3(1)}},
+			},
+		}
 		_, err := discovery.Await(ctx, p, discovery.AwaitOptions{Size: 3, Env: discovery.Env{Pod: true}, OnProgress: func(p discovery.Progress) {
 			waited, text := time.Since(start), p.Err.Error()
 			hinted := strings.Contains(text, "publishNotReadyAddresses") && strings.Contains(text, "Parallel")
@@ -344,7 +360,12 @@ func TestAwaitFinal(t *testing.T) {
 		{"unusable", answer{err: &discovery.Error{Kind: discovery.Unusable, Msg: "bad"}}, discovery.Unusable, nil},
 		{"plugin", answer{err: &discovery.Error{Kind: discovery.Plugin, Msg: "bad"}}, discovery.Plugin, nil},
 		{"not self", answer{err: &discovery.Error{Kind: discovery.NotSelf, Msg: "bad"}}, discovery.NotSelf, nil},
-		{"too many", answer{peers: append(zone3(3), discovery.Peer{Host: "x.example.com", Port: 1, Addrs: zone3(1)[0].Addrs})}, discovery.Unusable, []string{"found 4 peers, but --size is 3", "x.example.com"}},
+		{
+			"too many",
+			answer{peers: append(zone3(3), discovery.Peer{Host: "x.example.com", Port: 1, Addrs: zone3(1)[0].Addrs})},
+			discovery.Unusable,
+			[]string{"found 4 peers, but --size is 3", "x.example.com"},
+		},
 		{"scheme", answer{peers: https}, discovery.Config, []string{"requires http;", "https://etcd-0.example.com:2380"}},
 	}
 	for _, tt := range tests {
@@ -367,13 +388,21 @@ func TestAwaitStale(t *testing.T) {
 		for _, tt := range []struct {
 			stale, after, want time.Duration // after: when the records are right; 0: never
 			asSeen             bool
-		}{{0, time.Second, 0, false}, {5 * time.Second, 2 * time.Second, 0, true}, {5 * time.Second, 0, 5 * time.Second, false}, {time.Hour, 0, 30 * time.Second, false}, {5 * time.Second, 4 * time.Second, -1, false}} {
+		}{
+			{0, time.Second, 0, false},
+			{5 * time.Second, 2 * time.Second, 0, true},
+			{5 * time.Second, 0, 5 * time.Second, false},
+			{time.Hour, 0, 30 * time.Second, false},
+			{5 * time.Second, 4 * time.Second, -1, false},
+		} {
 			start := time.Now()
 			provider := discoverer(func() ([]discovery.Peer, error) {
 				if tt.after > 0 && time.Since(start) >= tt.after {
 					return zone3(3), nil
 				}
-				return nil, &discovery.Error{Kind: discovery.Unusable, Msg: "found 4 peers, but --size is 3", Stale: min(tt.stale, max(tt.stale-time.Since(start), 1))} // as a cache counts
+				return nil, &discovery.Error{
+					Kind: discovery.Unusable, Msg: "found 4 peers, but --size is 3", Stale: min(tt.stale, max(tt.stale-time.Since(start), 1)),
+				} // as a cache counts
 			})
 			_, err := discovery.Await(t.Context(), provider, discovery.AwaitOptions{Size: 3, AsSeen: tt.asSeen})
 			took := time.Since(start)

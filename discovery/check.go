@@ -159,7 +159,7 @@ func checkAddrs(peers []Peer) error {
 		e := &Error{Kind: Retry, Msg: "no address for " + missing[0], Seen: peers}
 		if len(missing) > 1 {
 			e.Msg += fmt.Sprintf(" and %d more", len(missing)-1)
-			e.with("no address: " + strings.Join(missing, ", "))
+			e = e.with("no address: " + strings.Join(missing, ", "))
 		}
 		return e.with("resolved: " + cmp.Or(strings.Join(found, ", "), "none"))
 	}

@@ -222,9 +222,11 @@ func (e *Error) Error() string {
 		}
 		s += e.Err.Error()
 	}
+	var sSb225 strings.Builder
 	for _, detail := range e.Details {
-		s += "; " + detail
+		sSb225.WriteString("; " + detail)
 	}
+	s += sSb225.String()
 	if len(e.Hints) > 0 {
 		s += "; hint: " + strings.Join(e.Hints, "; ")
 	}

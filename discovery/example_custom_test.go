@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
-	"github.com/etcdinit/etcdinit/seed" //nolint:depguard // the one place that shows how a program brings the two together
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // inventory is our own source: names and addresses that the program already has.

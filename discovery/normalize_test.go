@@ -23,7 +23,10 @@ func TestAwaitSameOnEveryNode(t *testing.T) {
 		{Host: "etcd-1.example.com", Port: 2380, Addrs: []netip.Addr{addr("192.0.2.11")}},
 		{Host: "etcd-1.example.org", Port: 2380, Addrs: []netip.Addr{addr("192.0.2.12")}},
 		{Host: "2001:db8::13", Port: 2380, Addrs: []netip.Addr{addr("2001:db8::13")}},
-		{Host: "other.example.com", Name: "given", Port: 2380, Addrs: []netip.Addr{addr("192.0.2.14")}, ClientURLs: []string{"https://client.example.com:1"}},
+		{
+			Host: "other.example.com", Name: "given", Port: 2380, Addrs: []netip.Addr{addr("192.0.2.14")},
+			ClientURLs: []string{"https://client.example.com:1"},
+		},
 	}
 	await := func(peers []discovery.Peer) []discovery.Peer {
 		got, err := discovery.Await(t.Context(), &fake{answers: []answer{{peers: peers}}}, discovery.AwaitOptions{Size: 5, Env: env})

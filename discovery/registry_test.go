@@ -114,7 +114,8 @@ func TestOpen(t *testing.T) {
 // FuzzOpen: no source makes a factory panic; a source that opens once opens again.
 func FuzzOpen(f *testing.F) {
 	for _, s := range []string{
-		"srv://example.org?service=x", "static:?peer=a=http://a:1,http://b:2&peer=http://[::1]:1", "file:///a", "exec:x?y=z", "%", "srv://[::1%25x]?server=1",
+		"srv://example.org?service=x", "static:?peer=a=http://a:1,http://b:2&peer=http://[::1]:1", "file:///a", "exec:x?y=z", "%",
+		"srv://[::1%25x]?server=1",
 	} {
 		f.Add(s)
 	}

@@ -166,7 +166,9 @@ func isRandom(label string, place int, peers []Peer) bool {
 	switch {
 	case dashes >= 4 && regexp.MustCompile(`(^|[-_])[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}([-_]|$)`).MatchString(label):
 		return true // a UUID
-	case dashes >= 2 && regexp.MustCompile(`-[bcdfghjklmnpqrstvwxz]*[2456789][bcdfghjklmnpqrstvwxz2456789]*-[bcdfghjklmnpqrstvwxz2456789]{5}$`).MatchString(label):
+	case dashes >= 2 &&
+		regexp.MustCompile(`-[bcdfghjklmnpqrstvwxz]*[2456789][bcdfghjklmnpqrstvwxz2456789]*-[bcdfghjklmnpqrstvwxz2456789]{5}$`).MatchString(
+			label):
 		parts := strings.Split(label, "-")
 		if n := len(parts[len(parts)-2]); n >= 8 && n <= 10 {
 			return true // a pod of a Deployment
@@ -174,7 +176,8 @@ func isRandom(label string, place int, peers []Peer) bool {
 	}
 	all := words(label)
 	for i, w := range all {
-		drawn := i > 0 && i == len(all)-1 && len(w) == 5 && changes(w) >= 2 && strings.Trim(w, "bcdfghjklmnpqrstvwxz2456789") == "" // etcd-x7k2p, by Kubernetes
+		// etcd-x7k2p, by Kubernetes
+		drawn := i > 0 && i == len(all)-1 && len(w) == 5 && changes(w) >= 2 && strings.Trim(w, "bcdfghjklmnpqrstvwxz2456789") == ""
 		if isLongID(w) || (isID(w) || drawn) && !patterned(w, place, i, peers) {
 			return true
 		}
@@ -190,7 +193,8 @@ func words(label string) []string {
 // isID recognises words that look like IDs: long enough, with letters and digits mixed.
 func isID(word string) bool {
 	word = strings.NewReplacer("k8s", "", "k3s", "", "k0s", "").Replace(word)
-	return isLongID(word) || len(word) >= 10 && changes(word) >= 4 || len(word) >= 8 && changes(word) >= 2 && strings.Trim(word, hexDigits) == ""
+	return isLongID(word) || len(word) >= 10 && changes(word) >= 4 || len(word) >= 8 && changes(word) >= 2 && strings.Trim(word,
+		hexDigits) == ""
 }
 
 // isLongID recognises the IDs of containers and tasks, which no human would write.
@@ -242,7 +246,8 @@ func stableNameHint(p Peer, shared int) string {
 	labels := strings.Split(p.Host, ".")
 	switch {
 	case inConsul(labels):
-		return "Consul uses such a target if the service is registered with an address; remove that address, and the target is NODE.node.DC.consul"
+		return "Consul uses such a target if the service is registered with an address; " +
+			"remove that address, and the target is NODE.node.DC.consul"
 	case isHash(labels[0]) || slices.Contains(labels, "svc"):
 		return "set the pod's hostname and subdomain; a StatefulSet does so if its serviceName is the headless Service"
 	case swarm(labels):

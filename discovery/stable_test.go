@@ -57,7 +57,11 @@ func TestStableNames(t *testing.T) {
 		{"with zeros", "ip-192-000-002-010.example.com", nil, "its address"},
 		{"with zeros alone", "192000002010.example.com", nil, "its address"},
 		{"IPv6 without zeros", "2001-db8-0-0-0-0-0-10.example.com", []string{"2001:db8::10"}, "its address"},
-		{"IPv6 in nibbles", "0.1.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.example.com", []string{"2001:db8::10"}, "its address"},
+		{
+			"IPv6 in nibbles", "0.1.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.example.com",
+			[]string{"2001:db8::10"},
+			"its address",
+		},
 		{"dashed, IPv6", "2001-db8--10.example.com", []string{"2001:db8::10"}, "its address"},
 		{"dashed, IPv6 in full", "x.2001-0db8-0000-0000-0000-0000-0000-0010.example.com", []string{"2001:db8::10"}, "its address"},
 		{"reversed", "10-2-0-192.dsl.example.com", nil, "its address"},
@@ -74,7 +78,10 @@ func TestStableNames(t *testing.T) {
 		{"short IDs", "vps-0a1b2c3d.example.com vps-9f8e7d6c.example.com", nil, "a random ID"},
 		{"a Cluster API machine", "prod-control-plane-x7k2p.example.com prod-control-plane-lm4zt.example.com", nil, "a random ID"},
 		{"a Nomad task", "_nomad-task-3f4e5d6c-7b8a-4c1d-9e2f-0123456789ab-etcd-peer.example.com", nil, "a random ID"},
-		{"a task of a global service", "db_etcd.lb7djn8w5vqk2m3n4p5r6s7t8.k3j4h5lq0zvt8xv0aaymbvy1w.db_default", nil, "one service for each member"},
+		{
+			"a task of a global service", "db_etcd.lb7djn8w5vqk2m3n4p5r6s7t8.k3j4h5lq0zvt8xv0aaymbvy1w.db_default", nil,
+			"one service for each member",
+		},
 		{"a UUID", "8c5d3e2a-1b4f-4c6d-9e8f-0a1b2c3d4e5f.example.com", nil, "a random ID"},
 		{"a task, in the middle", "db_etcd.1.k3j4h5lq0zv.db_default db_etcd.2.p0o9i8u7y6t.db_default", nil, "one service for each member"},
 		{"a task of a service of one", "etcd1.1.k3j4h5lq0zvt8xv0aaymbvy1w.db_default", nil, "a random ID"},
@@ -120,7 +127,9 @@ func TestStableNames(t *testing.T) {
 
 // TestStableGivenName: a name from a source must be stable, too, whatever its host is.
 func TestStableGivenName(t *testing.T) {
-	set := []discovery.Peer{{Name: "etcd-c000020a", Host: "etcd-0.example.com", Port: 2380, Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}}}
+	set := []discovery.Peer{
+		{Name: "etcd-c000020a", Host: "etcd-0.example.com", Port: 2380, Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}},
+	}
 	_, err := discovery.Await(t.Context(), &fake{answers: []answer{{peers: set}}}, discovery.AwaitOptions{Size: 1})
 	if kind(err) != discovery.Unusable {
 		t.Errorf("got %v", err)

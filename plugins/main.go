@@ -77,7 +77,9 @@ func respond(ctx context.Context, in io.Reader, info Info, discover func(context
 	case req.Verb == VerbInfo:
 		return Response{Info: &info}
 	case req.Version != Version:
-		return Response{Error: asError(fmt.Errorf("the request is in version %d of the contract, this plugin speaks version %d", req.Version, Version))}
+		return Response{
+			Error: asError(fmt.Errorf("the request is in version %d of the contract, this plugin speaks version %d", req.Version, Version)),
+		}
 	case req.Verb != VerbDiscover:
 		return Response{Error: asError(fmt.Errorf("unknown verb %q, there are info and discover", req.Verb))}
 	}

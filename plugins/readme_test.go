@@ -102,7 +102,8 @@ func TestRules(t *testing.T) {
 	if len(rules) < 39 {
 		t.Errorf("only %d rules: %v", len(rules), rules)
 	}
-	files := slices.Concat(glob(t, "*.go"), glob(t, "plugintest/*.go"), glob(t, "../internal/run/*.go"), glob(t, "../discovery/execplugin/*.go"))
+	files := slices.Concat(glob(t, "*.go"), glob(t, "plugintest/*.go"), glob(t, "../internal/run/*.go"),
+		glob(t, "../discovery/execplugin/*.go"))
 	named := regexp.MustCompile(`breach\("([0-9.]+)"|\{"[a-z-]+", "([0-9.]+)", s\.|\(?[Rr]ules? (\d\.\d+)`)
 	n := 0
 	for _, f := range files {
@@ -160,22 +161,46 @@ func TestServe(t *testing.T) {
 		status   int
 	}{
 		{"info", `{"version":1,"verb":"info","later":1}`, nil, `{"version":1,"info":{"name":"x","version":"1","contractVersions":[1]}}`, 0},
-		{"info of a later version", `{"version":9,"verb":"info"}`, nil, `{"version":1,"info":{"name":"x","version":"1","contractVersions":[1]}}`, 0},
+		{
+			"info of a later version", `{"version":9,"verb":"info"}`, nil, `{"version":1,"info":{"name":"x","version":"1","contractVersions":[1]}}`,
+			0,
+		},
 		{"peers", ask, peers([]Peer{{Host: "a"}}, nil), `{"version":1,"peers":[{"host":"a"}]}`, 0},
 		{"nobody", ask, peers(nil, nil), `{"version":1,"peers":[]}`, 0},
-		{"retry", ask, peers([]Peer{{Host: "a"}}, Retryf(2500e6, "%d of 3", 1)), `{"version":1,"error":{"code":"retry","message":"1 of 3","retryAfter":2.5}}`, 1},
+		{
+			"retry", ask, peers([]Peer{{Host: "a"}}, Retryf(2500e6, "%d of 3", 1)),
+			`{"version":1,"error":{"code":"retry","message":"1 of 3","retryAfter":2.5}}`, 1,
+		},
 		{"retry at once", ask, peers(nil, Retryf(-1, "")), `{"version":1,"error":{"code":"retry","message":"an error without a message"}}`, 1},
 		{"no code", ask, peers(nil, &Error{Message: "m"}), `{"version":1,"error":{"code":"internal","message":"m"}}`, 1},
 		{"config", ask, peers(nil, Configf("no %s", "zone")), `{"version":1,"error":{"code":"config","message":"no zone"}}`, 1},
 		{"wrapped", ask, peers(nil, &wrapped{Configf("inner")}), `{"version":1,"error":{"code":"config","message":"outer: inner"}}`, 1},
 		{"other", ask, peers(nil, os.ErrNotExist), `{"version":1,"error":{"code":"internal","message":"file does not exist"}}`, 1},
-		{"deadline", ask, peers(nil, context.DeadlineExceeded), `{"version":1,"error":{"code":"retry","message":"context deadline exceeded"}}`, 1},
+		{
+			"deadline", ask, peers(nil, context.DeadlineExceeded), `{"version":1,"error":{"code":"retry","message":"context deadline exceeded"}}`, 1,
+		},
 		{"many lines", ask, peers(nil, Configf("a\n\tb\x00")), `{"version":1,"error":{"code":"config","message":"a b"}}`, 1},
-		{"panic", ask, func(context.Context, Request) ([]Peer, error) { panic("oh") }, `{"version":1,"error":{"code":"internal","message":"panic: oh"}}`, 1},
-		{"too much", ask, peers(big, nil), `{"version":1,"error":{"code":"internal","message":"the answer has 1680023 bytes, 1048576 are allowed"}}`, 1},
-		{"unknown verb", `{"version":1,"verb":"x"}`, nil, `{"version":1,"error":{"code":"internal","message":"unknown verb \"x\", there are info and discover"}}`, 1},
-		{"unknown version", `{"version":2,"verb":"discover"}`, nil, `{"version":1,"error":{"code":"internal","message":"the request is in version 2 of the contract, this plugin speaks version 1"}}`, 1},
-		{"nothing", "", nil, `{"version":1,"error":{"code":"internal","message":"read the request: stdin is empty: this is a plugin of etcdinit, which writes a request there"}}`, 1},
+		{
+			"panic", ask, func(context.Context, Request) ([]Peer, error) { panic("oh") },
+			`{"version":1,"error":{"code":"internal","message":"panic: oh"}}`, 1,
+		},
+		{
+			"too much", ask, peers(big, nil),
+			`{"version":1,"error":{"code":"internal","message":"the answer has 1680023 bytes, 1048576 are allowed"}}`, 1,
+		},
+		{
+			"unknown verb", `{"version":1,"verb":"x"}`, nil,
+			`{"version":1,"error":{"code":"internal","message":"unknown verb \"x\", there are info and discover"}}`, 1,
+		},
+		{
+			"unknown version", `{"version":2,"verb":"discover"}`, nil,
+			`{"version":1,"error":{"code":"internal","message":"the request is in version 2 of the contract, this plugin speaks version 1"}}`, 1,
+		},
+		{
+			"nothing", "", nil,
+			`{"version":1,"error":{"code":"internal","message":"read the request: stdin is empty: ` +
+				`this is a plugin of etcdinit, which writes a request there"}}`, 1,
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -189,7 +214,8 @@ func TestServe(t *testing.T) {
 	t.Run("ttl", func(t *testing.T) {
 		var out strings.Builder
 		slow := Info{Name: "x", Version: "1", TTL: 90 * time.Second}
-		if serve(t.Context(), strings.NewReader(ask), &out, slow, peers(nil, nil)) != 0 || out.String() != `{"version":1,"peers":[],"ttl":90}`+"\n" {
+		if serve(t.Context(), strings.NewReader(ask), &out, slow,
+			peers(nil, nil)) != 0 || out.String() != `{"version":1,"peers":[],"ttl":90}`+"\n" {
 			t.Error(out.String())
 		}
 	})

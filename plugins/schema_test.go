@@ -197,8 +197,14 @@ func TestResponses(t *testing.T) {
 		{name: "info", verb: VerbInfo, doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[1]}}`},
 		{name: "peers", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a"},{"host":"2001:db8::1"},{"host":"_x.a-b.example.org."}]}`},
 		{name: "nobody", verb: VerbDiscover, doc: `{"version":1,"peers":[]}`},
-		{name: "one host, two ports", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","port":1,"addrs":["192.0.2.1"]},{"host":"a","port":2,"addrs":["192.0.2.1"]}]}`},
-		{name: "one host, two ports in URLs", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a:1"]},{"host":"a","peerURLs":["http://a:2"]}]}`},
+		{
+			name: "one host, two ports", verb: VerbDiscover,
+			doc: `{"version":1,"peers":[{"host":"a","port":1,"addrs":["192.0.2.1"]},{"host":"a","port":2,"addrs":["192.0.2.1"]}]}`,
+		},
+		{
+			name: "one host, two ports in URLs", verb: VerbDiscover,
+			doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a:1"]},{"host":"a","peerURLs":["http://a:2"]}]}`,
+		},
 		{name: "unknown large number", verb: VerbDiscover, doc: `{"version":1,"peers":[],"x":1e999}`, beyond: true},
 		{name: "error", verb: VerbDiscover, status: 1, doc: `{"version":1,"error":{"code":"retry","message":"m","retryAfter":0.5}}`},
 		{name: "error in another version", verb: VerbDiscover, status: 1, doc: `{"version":7,"error":{"code":"internal","message":"m"}}`},
@@ -212,21 +218,40 @@ func TestResponses(t *testing.T) {
 		{name: "a list", verb: VerbDiscover, doc: `[]`, rule: "4"},
 		{name: "nothing", verb: VerbDiscover, doc: `{"version":1}`, rule: "2.9"},
 		{name: "null peers", verb: VerbDiscover, doc: `{"version":1,"peers":null}`, rule: "2.9"},
-		{name: "info and peers", verb: VerbDiscover, doc: `{"version":1,"peers":[],"info":{"name":"a","version":"1","contractVersions":[1]}}`, rule: "2.9"},
+		{
+			name: "info and peers", verb: VerbDiscover, doc: `{"version":1,"peers":[],"info":{"name":"a","version":"1","contractVersions":[1]}}`,
+			rule: "2.9",
+		},
 		{name: "wrong answer", verb: VerbInfo, doc: `{"version":1,"peers":[]}`, rule: "2.9", beyond: true},
 		{name: "status 0 with error", verb: VerbDiscover, doc: `{"version":1,"error":{"code":"retry","message":"m"}}`, rule: "2.9", beyond: true},
 		{name: "status 1 with peers", verb: VerbDiscover, status: 1, doc: `{"version":1,"peers":[]}`, rule: "2.9", beyond: true},
 		{name: "no code", verb: VerbDiscover, status: 1, doc: `{"version":1,"error":{"message":"m"}}`, rule: "5.2"},
 		{name: "no message", verb: VerbDiscover, status: 1, doc: `{"version":1,"error":{"code":"retry","message":" \n"}}`, rule: "5.1"},
-		{name: "negative retryAfter", verb: VerbDiscover, status: 1, doc: `{"version":1,"error":{"code":"retry","message":"m","retryAfter":-1}}`, rule: "5"},
-		{name: "retryAfter a string", verb: VerbDiscover, status: 1, doc: `{"version":1,"error":{"code":"retry","message":"m","retryAfter":"5"}}`, rule: "4"},
+		{
+			name: "negative retryAfter", verb: VerbDiscover, status: 1, doc: `{"version":1,"error":{"code":"retry","message":"m","retryAfter":-1}}`,
+			rule: "5",
+		},
+		{
+			name: "retryAfter a string", verb: VerbDiscover, status: 1,
+			doc: `{"version":1,"error":{"code":"retry","message":"m","retryAfter":"5"}}`, rule: "4",
+		},
 		{name: "negative ttl", verb: VerbDiscover, doc: `{"version":1,"peers":[],"ttl":-1}`, rule: "4.4"},
 		{name: "bad plugin name", verb: VerbInfo, doc: `{"version":1,"info":{"name":"A","version":"1","contractVersions":[1]}}`, rule: "1.1"},
 		{name: "no plugin version", verb: VerbInfo, doc: `{"version":1,"info":{"name":"a","contractVersions":[1]}}`, rule: "4"},
 		{name: "no contract versions", verb: VerbInfo, doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[]}}`, rule: "4"},
-		{name: "nameless parameter", verb: VerbInfo, doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[1],"parameters":[{}]}}`, rule: "4"},
-		{name: "parameter twice", verb: VerbInfo, doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[1],"parameters":[{"name":"x"},{"name":"x"}]}}`, rule: "4", beyond: true},
-		{name: "reserved parameter", verb: VerbInfo, doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[1],"parameters":[{"name":"etcdinit-x"}]}}`, rule: "3.3"},
+		{
+			name: "nameless parameter", verb: VerbInfo,
+			doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[1],"parameters":[{}]}}`, rule: "4",
+		},
+		{
+			name: "parameter twice", verb: VerbInfo,
+			doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[1],"parameters":[{"name":"x"},{"name":"x"}]}}`, rule: "4",
+			beyond: true,
+		},
+		{
+			name: "reserved parameter", verb: VerbInfo,
+			doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[1],"parameters":[{"name":"etcdinit-x"}]}}`, rule: "3.3",
+		},
 		{name: "no host", verb: VerbDiscover, doc: `{"version":1,"peers":[{"name":"a"}]}`, rule: "4"},
 		{name: "host in brackets", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"[2001:db8::1]"}]}`, rule: "4", beyond: true},
 		{name: "host is half an address", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"192.0.2"}]}`, rule: "4", beyond: true},
@@ -244,14 +269,39 @@ func TestResponses(t *testing.T) {
 		{name: "URL without port", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a"]}]}`, rule: "4"},
 		{name: "URL with path", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a:1/"]}]}`, rule: "4"},
 		{name: "URL of another scheme", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","clientURLs":["unix://a:1"]}]}`, rule: "4"},
-		{name: "two schemes", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a:1"]},{"host":"b","peerURLs":["https://b:1"]}]}`, rule: "4", beyond: true},
-		{name: "URL elsewhere", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://192.0.2.1:2380"]}]}`, rule: "4", beyond: true},
-		{name: "URL on another port", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","port":2380,"peerURLs":["http://a:2381"]}]}`, rule: "4", beyond: true},
-		{name: "URL on the port of another", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://192.0.2.1:2381","http://a:2380"]}]}`, rule: "4", beyond: true},
-		{name: "own URL and another", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"A.","port":2380,"peerURLs":["http://192.0.2.1:2380","http://a:2380"]}]}`},
-		{name: "URL of two peers", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","clientURLs":["http://lb:2379"]},{"host":"b","clientURLs":["http://LB:2379"]}]}`, rule: "4.2", beyond: true},
-		{name: "URL for peers and clients", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a:2379"],"clientURLs":["http://a:2379"]}]}`, rule: "4.2", beyond: true},
-		{name: "one name", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","name":"x"},{"host":"b","name":"X"}]}`, rule: "4.2", beyond: true},
+		{
+			name: "two schemes", verb: VerbDiscover,
+			doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a:1"]},{"host":"b","peerURLs":["https://b:1"]}]}`, rule: "4", beyond: true,
+		},
+		{
+			name: "URL elsewhere", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://192.0.2.1:2380"]}]}`, rule: "4",
+			beyond: true,
+		},
+		{
+			name: "URL on another port", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","port":2380,"peerURLs":["http://a:2381"]}]}`,
+			rule: "4", beyond: true,
+		},
+		{
+			name: "URL on the port of another", verb: VerbDiscover,
+			doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://192.0.2.1:2381","http://a:2380"]}]}`, rule: "4", beyond: true,
+		},
+		{
+			name: "own URL and another", verb: VerbDiscover,
+			doc: `{"version":1,"peers":[{"host":"A.","port":2380,"peerURLs":["http://192.0.2.1:2380","http://a:2380"]}]}`,
+		},
+		{
+			name: "URL of two peers", verb: VerbDiscover,
+			doc: `{"version":1,"peers":[{"host":"a","clientURLs":["http://lb:2379"]},{"host":"b","clientURLs":["http://LB:2379"]}]}`, rule: "4.2",
+			beyond: true,
+		},
+		{
+			name: "URL for peers and clients", verb: VerbDiscover,
+			doc: `{"version":1,"peers":[{"host":"a","peerURLs":["http://a:2379"],"clientURLs":["http://a:2379"]}]}`, rule: "4.2", beyond: true,
+		},
+		{
+			name: "one name", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","name":"x"},{"host":"b","name":"X"}]}`, rule: "4.2",
+			beyond: true,
+		},
 		{name: "the same host", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a"},{"host":"A."}]}`, rule: "4.2", beyond: true},
 		{name: "field twice", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","host":"b"}]}`, rule: "4.5", beyond: true},
 		{name: "field misspelt", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a","peerUrls":[]}]}`, rule: "4.5", beyond: true},
@@ -279,7 +329,8 @@ func TestResponses(t *testing.T) {
 // FuzzReadResponse: no output of a plugin causes a panic, and accepted output matches the
 // schema and survives a round trip.
 func FuzzReadResponse(f *testing.F) {
-	f.Add([]byte(`{"version":1,"peers":[{"host":"a.example.org","port":2380,"addrs":["192.0.2.10"],"peerURLs":["http://a.example.org:2380"]}],"ttl":3}`), 0)
+	f.Add([]byte(`{"version":1,"peers":[{"host":"a.example.org","port":2380,"addrs":["192.0.2.10"],`+
+		`"peerURLs":["http://a.example.org:2380"]}],"ttl":3}`), 0)
 	f.Add([]byte(`{"version":1,"error":{"code":"retry","message":"m","retryAfter":1}}`), 1)
 	f.Add([]byte(`{"version":1,"peers":[{"host":"a","name":"x"},{"host":"b","name":"x"}],"peers":[]}`), 0)
 	b, err := os.ReadFile("schema/response.json")

@@ -132,7 +132,8 @@ func (a *apply) clear() error {
 	}
 	aside, err := moveAside(a.dirs, a.unused)
 	if err == nil {
-		a.log.Warn(a.unused+" was made by an etcd that was started too early, and was never used: it is "+aside+" now", zap.String("from", a.unused), zap.String("to", aside))
+		a.log.Warn(a.unused+" was made by an etcd that was started too early, and was never used: it is "+aside+" now",
+			zap.String("from", a.unused), zap.String("to", aside))
 	}
 	return err
 }

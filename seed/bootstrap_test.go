@@ -170,7 +170,8 @@ func TestBorn(t *testing.T) {
 		d := mustPrepare(t, spec)
 		r := rosterOf(t, spec, d, "a")
 		p := computed.Born(r, true)
-		if p.ClusterID != types.ID(r.ClusterID(p.Digest())) || p.DiskID != d || computed.DiskID != "" || computed.Pending || p.Digest() != computed.Digest() {
+		if p.ClusterID != types.ID(r.ClusterID(p.Digest())) || p.DiskID != d || computed.DiskID != "" || computed.Pending ||
+			p.Digest() != computed.Digest() {
 			t.Errorf("%+v", p)
 		}
 		if err := p.Apply(t.Context(), nop); err != nil {
@@ -182,11 +183,14 @@ func TestBorn(t *testing.T) {
 			t.Fatal(err)
 		}
 		rec := st.Record
-		if st.ClusterID != p.ClusterID || !st.Pending || !st.Pristine || st.DiskID != "" || st.RecordProblem != "" || len(st.Leftovers)+len(st.Foreign) > 0 {
+		if st.ClusterID != p.ClusterID || !st.Pending || !st.Pristine || st.DiskID != "" || st.RecordProblem != "" ||
+			len(st.Leftovers)+len(st.Foreign) > 0 {
 			t.Errorf("%+v", st)
 		}
-		if rec == nil || rec.Kind != seed.RecordBirth || rec.ClusterID != p.ClusterID || rec.MemberID != p.MemberID || rec.DiskID != d || !rec.Roster.Equal(r) ||
-			rec.Token != "tok" || rec.PlanDigest != p.Digest() || rec.Name != "m1" || !slices.Equal(rec.PeerURLs, p.Self.PeerURLs) || !slices.Equal(rec.ClientURLs, p.Self.ClientURLs) {
+		if rec == nil || rec.Kind != seed.RecordBirth || rec.ClusterID != p.ClusterID || rec.MemberID != p.MemberID || rec.DiskID != d ||
+			!rec.Roster.Equal(r) ||
+			rec.Token != "tok" || rec.PlanDigest != p.Digest() || rec.Name != "m1" || !slices.Equal(rec.PeerURLs,
+			p.Self.PeerURLs) || !slices.Equal(rec.ClientURLs, p.Self.ClientURLs) {
 			t.Errorf("%+v", rec)
 		}
 		if err := seed.Confirm(st); err != nil {
@@ -217,8 +221,14 @@ func TestBornOn(t *testing.T) {
 			want     seed.ErrorKind
 		}{
 			{"pending, its own", spec, true, func(p *seed.Plan, d seed.DiskID) *seed.Plan { return p.Born(rosterOf(t, spec, d, "a"), true) }, 0},
-			{"pending, another", spec, true, func(p *seed.Plan, _ seed.DiskID) *seed.Plan { return p.Born(rosterOf(t, spec, other, "a"), true) }, seed.Changed},
-			{"pending, none", spec, false, func(p *seed.Plan, _ seed.DiskID) *seed.Plan { return p.Born(rosterOf(t, spec, other, "a"), true) }, seed.Changed},
+			{
+				"pending, another", spec, true, func(p *seed.Plan, _ seed.DiskID) *seed.Plan { return p.Born(rosterOf(t, spec, other, "a"), true) },
+				seed.Changed,
+			},
+			{
+				"pending, none", spec, false, func(p *seed.Plan, _ seed.DiskID) *seed.Plan { return p.Born(rosterOf(t, spec, other, "a"), true) },
+				seed.Changed,
+			},
 			{"alone, its own", solo, true, func(p *seed.Plan, d seed.DiskID) *seed.Plan { return p.Born(rosterOf(t, solo, d, "a"), false) }, 0},
 			{"alone, another", solo, true, func(p *seed.Plan, _ seed.DiskID) *seed.Plan { return p.Born(rosterOf(t, solo, other, "a"), false) }, 0},
 			{"alone, none", solo, false, func(p *seed.Plan, _ seed.DiskID) *seed.Plan { return p.Born(rosterOf(t, solo, other, "a"), false) }, 0},
@@ -316,13 +326,22 @@ func TestRecord(t *testing.T) {
 			replace(t, record(p.DataDir), `"version": 1`, `"version": 2`)
 		}, "its version is 2", "its version is 2", false},
 		{"null", func(t *testing.T, p *seed.Plan) { t.Helper(); write(t, record(p.DataDir), "null") }, "no version", "no version", false},
-		{"without a version", func(t *testing.T, p *seed.Plan) { t.Helper(); write(t, record(p.DataDir), "{}") }, "no version", "no version", false},
-		{"of an unknown kind", func(t *testing.T, p *seed.Plan) { t.Helper(); replace(t, record(p.DataDir), `"birth"`, `"x"`) }, `kind "x"`, `kind "x"`, false},
+		{
+			"without a version", func(t *testing.T, p *seed.Plan) { t.Helper(); write(t, record(p.DataDir), "{}") }, "no version", "no version",
+			false,
+		},
+		{
+			"of an unknown kind", func(t *testing.T, p *seed.Plan) { t.Helper(); replace(t, record(p.DataDir), `"birth"`, `"x"`) }, `kind "x"`,
+			`kind "x"`, false,
+		},
 		{"another disk", func(t *testing.T, p *seed.Plan) {
 			t.Helper()
 			replace(t, record(p.DataDir), `"diskID": "`+string(p.DiskID), `"diskID": "`+strings.Repeat("9", 32))
 		}, "does not have disk", "does not have disk", false},
-		{"another plan", func(t *testing.T, p *seed.Plan) { t.Helper(); replace(t, record(p.DataDir), p.Digest(), "x") }, "does not follow", "does not follow", false},
+		{
+			"another plan", func(t *testing.T, p *seed.Plan) { t.Helper(); replace(t, record(p.DataDir), p.Digest(), "x") }, "does not follow",
+			"does not follow", false,
+		},
 		{"too long", func(t *testing.T, p *seed.Plan) {
 			t.Helper()
 			write(t, record(p.DataDir), strings.Repeat(" ", 2<<20))

@@ -24,9 +24,11 @@ func classify(dirs layout, st *State, fd *found) error {
 		return broken("%s", l.refusal)
 	case dirs.separate && len(l.innerSegments) > 0 && len(l.segments) == 0:
 		inner := filepath.Join(dirs.data, innerWALDir)
-		return broken("%s holds the log (%d WAL segments), but wal-dir is %s, which has none: etcd would begin a new log there; if wal-dir is new, move the log: mv %s/*.wal %s/", inner, len(l.innerSegments), dirs.wal, inner, dirs.wal)
+		return broken("%s holds the log (%d WAL segments), but wal-dir is %s, which has none: etcd would begin a new log there; "+
+			"if wal-dir is new, move the log: mv %s/*.wal %s/", inner, len(l.innerSegments), dirs.wal, inner, dirs.wal)
 	case dirs.separate && len(l.innerSegments) > 0:
-		return broken("%s holds %d WAL segments, but wal-dir is %s (%d segments there): two logs, of which etcd would use the second; move the wrong one aside",
+		return broken("%s holds %d WAL segments, but wal-dir is %s (%d segments there): two logs, of which etcd would use the second; "+
+			"move the wrong one aside",
 			filepath.Join(dirs.data, innerWALDir), len(l.innerSegments), dirs.wal, len(l.segments))
 	case len(l.segments) == 0 && !l.db && len(l.snaps) == 0:
 		st.Kind, st.Pending = Empty, false
@@ -61,7 +63,8 @@ func (l *listing) bareDB(path string) (bool, error) {
 	showsUse := func(path string) bool {
 		return filepath.Base(path) != touchFile && filepath.Base(path) != "wal.tmp"
 	}
-	if l.metadata || l.pending || l.half || len(l.markers) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored, showsUse) || l.memberForeign || l.linked != "" {
+	if l.metadata || l.pending || l.half || len(l.markers) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored,
+		showsUse) || l.memberForeign || l.linked != "" {
 		return false, nil
 	}
 	bare, err := membersdb.Bare(path, lockWait)
@@ -76,7 +79,8 @@ func (l *listing) bareDB(path string) (bool, error) {
 func (l *listing) checkRemains(dirs layout, st *State) error {
 	member := filepath.Join(dirs.data, memberDir)
 	if l.linked != "" {
-		return broken("%s is a symbolic link in a directory without data: the seed cannot replace it; use its target as data-dir or wal-dir instead", l.linked)
+		return broken(
+			"%s is a symbolic link in a directory without data: the seed cannot replace it; use its target as data-dir or wal-dir instead", l.linked)
 	}
 	for _, path := range l.foreign {
 		if within(member, path) {

@@ -151,7 +151,9 @@ func clearSkeleton(dirs layout) error {
 			continue
 		}
 		if err := os.Remove(path); err != nil {
-			return &Error{Kind: Write, Msg: path + " is in the way of the seed; if it is a mount point, mount the volume at data-dir or use wal-dir", Err: err}
+			return &Error{
+				Kind: Write, Msg: path + " is in the way of the seed; if it is a mount point, mount the volume at data-dir or use wal-dir", Err: err,
+			}
 		}
 	}
 	return nil
@@ -171,7 +173,8 @@ func moveAside(dirs layout, member string) (aside string, err error) {
 		return "", err
 	}
 	if hasSegments(filepath.Join(aside, "wal")) || dirs.separate && hasSegments(dirs.wal) {
-		return "", errors.Join(&Error{Kind: Changed, Msg: "a log has appeared in " + dirs.wal + " meanwhile: run again"}, stage.Rename(aside, member))
+		return "", errors.Join(&Error{Kind: Changed, Msg: "a log has appeared in " + dirs.wal + " meanwhile: run again"},
+			stage.Rename(aside, member))
 	}
 	return aside, stage.Sync(dirs.data)
 }

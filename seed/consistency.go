@@ -18,13 +18,17 @@ func checkSameMember(dirs layout, l *listing, log *raftlog.Log, db *membersdb.Co
 	inDB := slices.ContainsFunc(db.Members, func(m *membership.Member) bool { return m.ID == log.Member })
 	switch {
 	case len(db.Members) > 0 && !inDB && !slices.Contains(db.Removed, log.Member) && !isJoinersLog(dirs, log):
-		return lost("%s is the log of member %s, but %s knows only %s: they do not belong together", dirs.wal, log.Member, path, idList(db.Members))
+		return lost("%s is the log of member %s, but %s knows only %s: they do not belong together",
+			dirs.wal, log.Member, path, idList(db.Members))
 	case log.Whole && db.ConsistentIndex > log.Last:
-		return lost("%s has applied index %d, but the log in %s ends at %d: they do not belong together", path, db.ConsistentIndex, dirs.wal, log.Last)
+		return lost("%s has applied index %d, but the log in %s ends at %d: they do not belong together",
+			path, db.ConsistentIndex, dirs.wal, log.Last)
 	case db.ConsistentIndex > 0 && log.FirstIndex > db.ConsistentIndex+1 && !l.receivedUpTo(log.FirstIndex-1):
-		return lost("%s has applied index %d, but the log in %s begins at %d: entries between them are lost", path, db.ConsistentIndex, dirs.wal, log.FirstIndex)
+		return lost("%s has applied index %d, but the log in %s begins at %d: entries between them are lost",
+			path, db.ConsistentIndex, dirs.wal, log.FirstIndex)
 	case log.Pristine && len(db.Members) > 0 && !sameIDs(log.Bootstrap, db.Members):
-		return lost("%s was written for the members %s, %s for %s: they do not belong together", dirs.wal, idList(log.Bootstrap), path, idList(db.Members))
+		return lost("%s was written for the members %s, %s for %s: they do not belong together",
+			dirs.wal, idList(log.Bootstrap), path, idList(db.Members))
 	}
 	return nil
 }

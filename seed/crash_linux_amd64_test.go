@@ -388,7 +388,8 @@ func (a *attempt) wantSeed(t *testing.T, kind string, d seed.DiskID) *seed.State
 		t.Fatalf("after the second run: %v", err)
 	}
 	if st.Kind != seed.Valid || !st.Pristine || !st.Compare(mustPlan(t, a.Spec)).SameMember || len(st.Leftovers) > 0 ||
-		st.Record == nil || st.Record.Kind != kind || st.Record.DiskID != d || a.Do != stepRelease && st.Pending == (kind == seed.RecordComputed || kind == seed.RecordRescue) {
+		st.Record == nil || st.Record.Kind != kind || st.Record.DiskID != d ||
+		a.Do != stepRelease && st.Pending == (kind == seed.RecordComputed || kind == seed.RecordRescue) {
 		t.Fatalf("after the second run: %+v, record %+v", st, st.Record)
 	}
 	if err := seed.Confirm(st); err != nil {
@@ -462,10 +463,16 @@ func TestConfirmReads(t *testing.T) {
 	for _, born := range []bool{false, true} {
 		root, spec := arrange(t, 1)
 		d := mustPrepare(t, spec)
-		want := []string{"data", "data/.etcdinit-disk", "data/.etcdinit-disk/*", "data/.etcdinit-disk/*/disk", "wal", "wal/.etcdinit-disk", "wal/.etcdinit-disk/*", "wal/.etcdinit-disk/*/disk"}
+		want := []string{
+			"data", "data/.etcdinit-disk", "data/.etcdinit-disk/*", "data/.etcdinit-disk/*/disk", "wal", "wal/.etcdinit-disk",
+			"wal/.etcdinit-disk/*", "wal/.etcdinit-disk/*/disk",
+		}
 		if born {
 			mustBearOn(t, spec, d, "a")
-			want = []string{"data", "data/member", "data/member/etcdinit-pending-*", "data/member/etcdinit-seed.json", "data/member/snap", "data/member/snap/db", "wal", "wal/" + firstSegment}
+			want = []string{
+				"data", "data/member", "data/member/etcdinit-pending-*", "data/member/etcdinit-seed.json", "data/member/snap", "data/member/snap/db",
+				"wal", "wal/" + firstSegment,
+			}
 		}
 		got := trace(t, helper{Spec: spec, Umask: -1, Do: stepConfirm}, root, action{})
 		if got.status != 0 {
@@ -576,7 +583,11 @@ func TestFileSystemAnswers(t *testing.T) {
 		{"no rename without replacing", action{key: "renameat2 " + staged[:len(staged)-1] + " #1", fail: syscall.EINVAL}, ""},
 		{"corrupt", action{key: "openat " + staged + "snap/db #1", fail: syscall.EUCLEAN}, "member/snap/db: structure needs cleaning"},
 		{"quota", action{key: "fallocate " + staged + "wal.tmp/" + firstSegment + " #1", fail: syscall.EDQUOT}, "no space (or quota) left"},
-		{"full after the log was written", action{key: "fsync " + staged + "wal/" + firstSegment + " #1", fail: syscall.ENOSPC}, "no space (or quota) left"},
+		{
+			"full after the log was written",
+			action{key: "fsync " + staged + "wal/" + firstSegment + " #1", fail: syscall.ENOSPC},
+			"no space (or quota) left",
+		},
 		{"became read-only", action{key: "renameat2 " + staged[:len(staged)-1] + " #1", fail: syscall.EROFS}, "is on a read-only file system"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -590,7 +601,8 @@ func TestFileSystemAnswers(t *testing.T) {
 				t.Fatal(err)
 			}
 			if tc.want != "" {
-				if got.status != 10+int(seed.Write) || !strings.Contains(got.stderr, tc.want) || !strings.Contains(got.stderr, spec.DataDir) || st.Kind != seed.Empty || len(st.Leftovers) > 0 {
+				if got.status != 10+int(seed.Write) || !strings.Contains(got.stderr, tc.want) || !strings.Contains(got.stderr,
+					spec.DataDir) || st.Kind != seed.Empty || len(st.Leftovers) > 0 {
 					t.Errorf("status %d, %q, left %+v", got.status, got.stderr, st)
 				}
 				return
@@ -673,7 +685,8 @@ func (a *attempt) failedCleanly(t *testing.T, got traced) {
 	case got.status == 0:
 		a.done(t)
 		return
-	case (a.Do == stepRelease || a.Do == stepWithdraw || a.Do == stepFeed || a.Do == stepSettle) && (kind == seed.Busy || kind == seed.Changed || kind == seed.Damaged):
+	case (a.Do == stepRelease || a.Do == stepWithdraw || a.Do == stepFeed || a.Do == stepSettle) &&
+		(kind == seed.Busy || kind == seed.Changed || kind == seed.Damaged):
 		// The inspection failed.
 	case kind != seed.Write:
 		t.Errorf("status %d: %s", got.status, got.stderr)

@@ -19,7 +19,7 @@ import (
 // after the copy.
 func (p *Plan) Fed(s *Staged) (*Plan, error) {
 	if p.kind != RecordJoin && p.kind != RecordRescue {
-		return nil, invalid("only a member of a running cluster is fed")
+		return nil, invalid("only a member of a running cluster can copy a database")
 	}
 	c := s.contents
 	if c == nil {

@@ -25,7 +25,9 @@ func host(t *testing.T, peer string, learner bool) (e *embed.Etcd, added types.I
 	t.Helper()
 	own, client := freeURL(t), freeURL(t)
 	dir := t.TempDir()
-	mustApply(t, seed.Spec{DataDir: dir, Token: "fed", Self: "one", Members: []seed.Member{{Name: "one", PeerURLs: []string{own}, ClientURLs: []string{client}}}})
+	mustApply(t, seed.Spec{
+		DataDir: dir, Token: "fed", Self: "one", Members: []seed.Member{{Name: "one", PeerURLs: []string{own}, ClientURLs: []string{client}}},
+	})
 	e = start(t, dir, "", "one", own, client)
 	t.Cleanup(e.Close)
 	for i := range 300 {
@@ -46,9 +48,12 @@ func host(t *testing.T, peer string, learner bool) (e *embed.Etcd, added types.I
 	if err != nil {
 		t.Fatal(err)
 	}
-	joined = seed.Joined{ClusterID: e.Server.Cluster().ID(), Self: seed.Member{ID: m.ID, Name: "two", PeerURLs: []string{peer}, IsLearner: learner}}
+	joined = seed.Joined{
+		ClusterID: e.Server.Cluster().ID(), Self: seed.Member{ID: m.ID, Name: "two", PeerURLs: []string{peer}, IsLearner: learner},
+	}
 	for _, l := range list {
-		joined.Members = append(joined.Members, seed.Member{ID: l.ID, Name: l.Name, PeerURLs: l.PeerURLs, ClientURLs: l.ClientURLs, IsLearner: l.IsLearner})
+		joined.Members = append(joined.Members,
+			seed.Member{ID: l.ID, Name: l.Name, PeerURLs: l.PeerURLs, ClientURLs: l.ClientURLs, IsLearner: l.IsLearner})
 	}
 	return e, m.ID, joined
 }
@@ -95,7 +100,9 @@ func TestFedBoots(t *testing.T) {
 	joiner := start(t, spec.DataDir, "", "two", peer, client)
 	defer joiner.Close()
 	for range 100 {
-		if got, err := joiner.Server.Range(t.Context(), &etcdserverpb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("m"), Serializable: true, CountOnly: true}); err == nil && got.Count == 301 {
+		if got, err := joiner.Server.Range(t.Context(),
+			&etcdserverpb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("m"), Serializable: true, CountOnly: true}); err == nil &&
+			got.Count == 301 {
 			return
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -147,7 +154,8 @@ func TestFedRefusesMeta(t *testing.T) {
 			t.Fatal(err)
 		}
 		sum := sha256.Sum256(changed)
-		if _, err := plan.Fed(mustStage(t, spec, whole(append(changed, sum[:]...)))); kindOf(err) != seed.Invalid || !strings.Contains(err.Error(), tt.want) {
+		if _, err := plan.Fed(mustStage(t, spec, whole(append(changed, sum[:]...)))); kindOf(err) != seed.Invalid ||
+			!strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.key, err, tt.want)
 		}
 	}
@@ -176,7 +184,8 @@ func TestRescueBoots(t *testing.T) {
 		t.Fatal(err)
 	}
 	st, err := seed.Verify(spec.DataDir, "", true)
-	if err != nil || st.Pending || !st.Pristine || st.Self == nil || st.Self.Name != "two" || st.Self.PeerURLs[0] != right || st.Record.Kind != seed.RecordRescue {
+	if err != nil || st.Pending || !st.Pristine || st.Self == nil || st.Self.Name != "two" || st.Self.PeerURLs[0] != right ||
+		st.Record.Kind != seed.RecordRescue {
 		t.Fatalf("%+v, %v", st, err)
 	}
 	two := start(t, spec.DataDir, "", "two", right, client)
@@ -187,7 +196,8 @@ func TestRescueBoots(t *testing.T) {
 	// known.
 	two.Close()
 	st, err = seed.Inspect(spec.DataDir, "")
-	if err != nil || st.Pristine || st.Self == nil || st.Self.PeerURLs[0] != right || !slices.Equal(st.ListedAt, []string{"http://127.0.0.1:1"}) {
+	if err != nil || st.Pristine || st.Self == nil || st.Self.PeerURLs[0] != right || !slices.Equal(st.ListedAt,
+		[]string{"http://127.0.0.1:1"}) {
 		t.Fatalf("after its first run: %+v, %v", st, err)
 	}
 	for _, now := range []string{right, freeURL(t)} {

@@ -168,7 +168,8 @@ func (t *diskIDDir) retire(dir *stage.Dir) error {
 	if err := stage.Sync(t.root()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.Remove(t.root()); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) { // the latter: it is not empty
+	// the latter: it is not empty
+	if err := os.Remove(t.root()); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return stage.Sync(t.side)

@@ -215,7 +215,9 @@ func TestOwnerOfDisk(t *testing.T) {
 		t.Fatal(stderr)
 	}
 	d := mustInspect(t, spec).DiskID
-	for path, mode := range map[string]os.FileMode{diskDir: 0o700, diskDir + "/" + string(d): 0o700, diskDir + "/" + string(d) + "/disk": 0o600} {
+	for path, mode := range map[string]os.FileMode{
+		diskDir: 0o700, diskDir + "/" + string(d): 0o700, diskDir + "/" + string(d) + "/disk": 0o600,
+	} {
 		own(filepath.Join(dir, path), mode)
 	}
 	roster := rosterOf(t, spec, d, "a")
@@ -264,9 +266,18 @@ func TestFileSystems(t *testing.T) {
 	}{
 		{name: "an empty mount point", data: "size=200m", wal: "-"},
 		{name: "a mount point each", data: "size=10m", wal: "size=200m"},
-		{name: "too small by far", data: "size=40m", wal: "-", message: []string{"needs 123 MiB for two WAL segments of 64 MB and the database, 40 MiB free"}},
-		{name: "too small for the next segment", data: "size=100m", wal: "-", message: []string{"needs 123 MiB for two WAL segments of 64 MB and the database, 100 MiB free"}},
-		{name: "wal-dir too small", data: "size=10m", wal: "size=100m", message: []string{"wal needs 123 MiB for two WAL segments of 64 MB and the database, 100 MiB free"}},
+		{
+			name: "too small by far", data: "size=40m", wal: "-",
+			message: []string{"needs 123 MiB for two WAL segments of 64 MB and the database, 40 MiB free"},
+		},
+		{
+			name: "too small for the next segment", data: "size=100m", wal: "-",
+			message: []string{"needs 123 MiB for two WAL segments of 64 MB and the database, 100 MiB free"},
+		},
+		{
+			name: "wal-dir too small", data: "size=10m", wal: "size=100m",
+			message: []string{"wal needs 123 MiB for two WAL segments of 64 MB and the database, 100 MiB free"},
+		},
 		{name: "read-only", data: "size=200m,ro", wal: "-", message: []string{"is on a read-only file system", "data"}},
 		{name: "wal-dir read-only", data: "size=10m", wal: "size=200m,ro", message: []string{"is on a read-only file system", "wal"}},
 	} {
@@ -366,7 +377,8 @@ func TestFedRoom(t *testing.T) {
 		opened = true
 		return nil, -1, time.Time{}, io.EOF
 	}
-	if _, err := seed.Stage(t.Context(), seed.Spec{DataDir: small}, s, nop); kindOf(err) != seed.Write || opened || !strings.Contains(err.Error(), "MiB free") {
+	if _, err := seed.Stage(t.Context(), seed.Spec{DataDir: small}, s,
+		nop); kindOf(err) != seed.Write || opened || !strings.Contains(err.Error(), "MiB free") {
 		t.Errorf("%v; opened: %v", err, opened)
 	}
 }

@@ -40,7 +40,8 @@ func Identify(dataDir, walDir string) (Identity, error) {
 		return Identity{}, &Error{Kind: Damaged, Msg: "data directory is not valid", Err: err}
 	}
 	found := Identity{MemberID: id.Member, ClusterID: id.Cluster}
-	if rec, err := openMetadata(filepath.Join(dirs.data, metadataFile)); err == nil && rec.MemberID == id.Member && rec.ClusterID == id.Cluster {
+	if rec, err := openMetadata(filepath.Join(dirs.data, metadataFile)); err == nil && rec.MemberID == id.Member &&
+		rec.ClusterID == id.Cluster {
 		found.Record = rec
 	}
 	return found, nil

@@ -144,7 +144,8 @@ func rebuildFromLog(dirs layout, st *State, l *listing, log *raftlog.Log) (*memb
 		return nil, readable(err)
 	}
 	if whole.FromDatabase {
-		return nil, lost("%s%s, and the member was restored from a snapshot, or fed by another member: what it began with is not in the log", missing, l.hint(dirs))
+		return nil, lost("%s%s, and the member was restored from a snapshot, or copied from another member: "+
+			"what it began with is not in the log", missing, l.hint(dirs))
 	}
 	st.LogAlone = true
 	return &membersdb.Contents{Members: whole.Members, Removed: whole.Removed}, nil
@@ -163,5 +164,6 @@ func explainDB(dirs layout, st *State, l *listing, log *raftlog.Log, err error) 
 			return broken("%s; the log in %s is complete from its first entry to %d", d.reason, dirs.wal, whole.Last)
 		}
 	}
-	return broken("%s; the log in %s is readable, so no vote is lost, but it does not have everything that was in the database: move the data aside, then remove this member and add it again", d.reason, dirs.wal)
+	return broken("%s; the log in %s is readable, so no vote is lost, but it does not have everything that was in the database: "+
+		"move the data aside, then remove this member and add it again", d.reason, dirs.wal)
 }

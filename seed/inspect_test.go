@@ -72,16 +72,22 @@ func TestInspect(t *testing.T) {
 				}
 			}
 		}},
-		{name: "log deleted", kind: seed.Broken, reason: []string{"member/snap/db exists but", "member/wal is missing or empty"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			remove(t, data+"/member/wal")
-		}},
-		{name: "log directory emptied", kind: seed.Broken, reason: []string{"member/snap/db exists but", "member/wal is missing or empty"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			remove(t, data+"/member/wal/"+firstSegment)
-		}},
+		{
+			name: "log deleted", kind: seed.Broken, reason: []string{"member/snap/db exists but", "member/wal is missing or empty"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				remove(t, data+"/member/wal")
+			},
+		},
+		{
+			name: "log directory emptied", kind: seed.Broken, reason: []string{"member/snap/db exists but", "member/wal is missing or empty"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				remove(t, data+"/member/wal/"+firstSegment)
+			},
+		},
 		{name: "a whole log alone", kind: seed.Valid, make: func(t *testing.T, data, wal string) {
 			t.Helper()
 			seeded(t, data, wal)
@@ -92,34 +98,47 @@ func TestInspect(t *testing.T) {
 				t.Errorf("%+v", st)
 			}
 		}},
-		{name: "a damaged database beside a whole log", kind: seed.Broken, reason: []string{"member/snap/db", "is complete from its first entry to "}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			write(t, data+"/member/snap/db", "no database")
-		}, check: func(t *testing.T, st *seed.State, data, wal string) {
-			t.Helper()
-			wantLost(false)(t, st, data, wal)
-			if !st.Rebuildable {
-				t.Error("not rebuildable")
-			}
-		}},
-		{name: "a damaged database, the log not whole", kind: seed.Broken, reason: []string{"member/snap/db", "so no vote is lost", "add it again"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			write(t, data+"/member/snap/db", "no database")
-			write(t, data+"/member/snap/0000000000000001-0000000000000004.snap", "x")
-		}, check: wantLost(false)},
-		{name: "a log alone that is not whole", kind: seed.Broken, reason: []string{"holds 1 WAL segments but", "member/snap/db is missing", "does not reach back"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			remove(t, data+"/member/snap/db")
-			write(t, data+"/member/snap/0000000000000001-0000000000000004.snap", "x")
-		}, check: wantLost(true)},
-		{name: "a pending seed without its database", kind: seed.Broken, reason: []string{"member/snap/db is missing", "no etcd has run on it"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			mustBear(t, trio(data, "m1"))
-			remove(t, data+"/member/snap/db")
-		}, check: wantLost(false)},
+		{
+			name: "a damaged database beside a whole log", kind: seed.Broken,
+			reason: []string{"member/snap/db", "is complete from its first entry to "}, make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				write(t, data+"/member/snap/db", "no database")
+			}, check: func(t *testing.T, st *seed.State, data, wal string) {
+				t.Helper()
+				wantLost(false)(t, st, data, wal)
+				if !st.Rebuildable {
+					t.Error("not rebuildable")
+				}
+			},
+		},
+		{
+			name: "a damaged database, the log not whole", kind: seed.Broken,
+			reason: []string{"member/snap/db", "so no vote is lost", "add it again"}, make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				write(t, data+"/member/snap/db", "no database")
+				write(t, data+"/member/snap/0000000000000001-0000000000000004.snap", "x")
+			}, check: wantLost(false),
+		},
+		{
+			name: "a log alone that is not whole", kind: seed.Broken,
+			reason: []string{"holds 1 WAL segments but", "member/snap/db is missing", "does not reach back"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				remove(t, data+"/member/snap/db")
+				write(t, data+"/member/snap/0000000000000001-0000000000000004.snap", "x")
+			}, check: wantLost(true),
+		},
+		{
+			name: "a pending seed without its database", kind: seed.Broken, reason: []string{"member/snap/db is missing", "no etcd has run on it"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				mustBear(t, trio(data, "m1"))
+				remove(t, data+"/member/snap/db")
+			}, check: wantLost(false),
+		},
 		{name: "a bare database", kind: seed.Empty, make: func(t *testing.T, data, _ string) {
 			t.Helper()
 			bareDB(t, data)
@@ -150,10 +169,13 @@ func TestInspect(t *testing.T) {
 				t.Errorf("%+v", st)
 			}
 		}},
-		{name: "foreign file in a member directory without data", kind: seed.Broken, reason: []string{"member/.DS_Store does not belong to etcd", "move it aside"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			write(t, data+"/member/.DS_Store", "x")
-		}, check: wantLost(false)},
+		{
+			name: "foreign file in a member directory without data", kind: seed.Broken,
+			reason: []string{"member/.DS_Store does not belong to etcd", "move it aside"}, make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				write(t, data+"/member/.DS_Store", "x")
+			}, check: wantLost(false),
+		},
 		{name: "a bare database beside a separate wal-dir", separate: true, kind: seed.Empty, make: func(t *testing.T, data, _ string) {
 			t.Helper()
 			bareDB(t, data, "meta", "members", "key")
@@ -161,26 +183,38 @@ func TestInspect(t *testing.T) {
 				return tx.Bucket([]byte("meta")).Put([]byte("consistent_index"), make([]byte, 8))
 			})
 		}},
-		{name: "a database that is not bare: an index", kind: seed.Broken, reason: []string{"the log is lost"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			bareDB(t, data, "meta")
-			bump(t, data)
-		}, check: wantLost(true)},
-		{name: "a database that is not bare: a key", kind: seed.Broken, reason: []string{"the log is lost"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			bareDB(t, data, "key")
-			edit(t, data, func(tx *bolt.Tx) error { return tx.Bucket([]byte("key")).Put([]byte("k"), []byte("v")) })
-		}},
-		{name: "a database that is not bare: a member", kind: seed.Broken, reason: []string{"the log is lost"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			bareDB(t, data, "members")
-			edit(t, data, func(tx *bolt.Tx) error { return tx.Bucket([]byte("members")).Put([]byte("1"), []byte("{}")) })
-		}},
-		{name: "a bare database beside what is left of a log", kind: seed.Broken, reason: []string{"the log is lost"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			bareDB(t, data)
-			write(t, data+"/member/wal/x.wal.broken", "")
-		}},
+		{
+			name: "a database that is not bare: an index", kind: seed.Broken, reason: []string{"the log is lost"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				bareDB(t, data, "meta")
+				bump(t, data)
+			}, check: wantLost(true),
+		},
+		{
+			name: "a database that is not bare: a key", kind: seed.Broken, reason: []string{"the log is lost"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				bareDB(t, data, "key")
+				edit(t, data, func(tx *bolt.Tx) error { return tx.Bucket([]byte("key")).Put([]byte("k"), []byte("v")) })
+			},
+		},
+		{
+			name: "a database that is not bare: a member", kind: seed.Broken, reason: []string{"the log is lost"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				bareDB(t, data, "members")
+				edit(t, data, func(tx *bolt.Tx) error { return tx.Bucket([]byte("members")).Put([]byte("1"), []byte("{}")) })
+			},
+		},
+		{
+			name: "a bare database beside what is left of a log", kind: seed.Broken, reason: []string{"the log is lost"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				bareDB(t, data)
+				write(t, data+"/member/wal/x.wal.broken", "")
+			},
+		},
 		{name: "proxy alone", kind: seed.Broken, reason: []string{"/proxy exists", "move "}, make: func(t *testing.T, data, _ string) {
 			t.Helper()
 			if err := os.MkdirAll(data+"/proxy", 0o700); err != nil {
@@ -205,88 +239,130 @@ func TestInspect(t *testing.T) {
 			movedAndLinked(t, data+"/member/wal")
 			movedAndLinked(t, data+"/member/snap")
 		}},
-		{name: "wal is a link, and there are no data", kind: seed.Broken, reason: []string{"/member/wal is a symbolic link in a directory without data"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			if err := os.MkdirAll(data+"/member/wal", 0o700); err != nil {
-				t.Fatal(err)
-			}
-			movedAndLinked(t, data+"/member/wal")
-		}, check: wantLost(false)},
-		{name: "a snapshot file alone", kind: seed.Broken, reason: []string{"0000000000000001-0000000000000004.snap exists but"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			write(t, data+"/member/snap/0000000000000001-0000000000000004.snap", "x")
-		}},
-		{name: "old log in wal-dir, empty data-dir", separate: true, kind: seed.Broken, reason: []string{"member/snap/db is missing", "populated: wal-dir", "empty: data-dir"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			remove(t, data+"/member")
-		}},
-		{name: "data-dir full, wal-dir empty", separate: true, kind: seed.Broken, reason: []string{"populated: data-dir", "empty: wal-dir"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			remove(t, wal+"/"+firstSegment)
-		}},
-		{name: "data-dir full with its own log, wal-dir empty", separate: true, kind: seed.Broken, reason: []string{"member/wal holds the log (1 WAL segments), but wal-dir is", "mv "}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			seeded(t, data, "")
-		}},
-		{name: "separate wal-dir, valid", separate: true, kind: seed.Valid, make: seeded, check: func(t *testing.T, st *seed.State, data, _ string) {
-			t.Helper()
-			if _, err := os.Stat(data + "/member/wal"); err == nil || !st.Pristine {
-				t.Errorf("member/wal exists, or %+v", st)
-			}
-		}},
-		{name: "log of another member", kind: seed.Broken, reason: []string{"is the log of member", "do not belong together"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			foreign := t.TempDir()
-			spec := trio(foreign, other)
-			spec.Token = "another"
-			mustApply(t, spec)
-			remove(t, data+"/member/wal")
-			rename(t, foreign+"/member/wal", data+"/member/wal")
-		}},
-		{name: "fresh log beside a used database", kind: seed.Broken, reason: []string{"has applied index 70, but the log", "ends at 3"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			edit(t, data, func(tx *bolt.Tx) error {
-				return tx.Bucket([]byte("meta")).Put([]byte("consistent_index"), []byte{0, 0, 0, 0, 0, 0, 0, 70})
-			})
-		}},
-		{name: "empty database file", kind: seed.Broken, reason: []string{"member/snap/db: file is empty"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			write(t, data+"/member/snap/db", "")
-		}},
-		{name: "truncated database", kind: seed.Broken, reason: []string{"member/snap/db: file is 8192 bytes", "it was truncated"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			if err := os.Truncate(data+"/member/snap/db", 8192); err != nil {
-				t.Fatal(err)
-			}
-		}},
-		{name: "empty log file", kind: seed.Broken, reason: []string{"no checksum record at offset 0"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			write(t, data+"/member/wal/"+firstSegment, "")
-		}},
-		{name: "log cut in its entries", kind: seed.Broken, reason: []string{"has applied index 3, but the log"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			if err := os.Truncate(data+"/member/wal/"+firstSegment, 150); err != nil {
-				t.Fatal(err)
-			}
-		}},
-		{name: "second segment without a header", kind: seed.Broken, reason: []string{"0000000000000001-0000000000000009.wal: no checksum record"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			write(t, data+"/member/wal/0000000000000001-0000000000000009.wal", strings.Repeat("\x00", 4096))
-		}},
-		{name: "a segment is missing", kind: seed.Broken, reason: []string{"segment 2 follows segment 0: one is missing"}, make: func(t *testing.T, data, wal string) {
-			t.Helper()
-			seeded(t, data, wal)
-			write(t, data+"/member/wal/0000000000000002-0000000000000009.wal", "x")
-		}},
+		{
+			name: "wal is a link, and there are no data", kind: seed.Broken,
+			reason: []string{"/member/wal is a symbolic link in a directory without data"}, make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				if err := os.MkdirAll(data+"/member/wal", 0o700); err != nil {
+					t.Fatal(err)
+				}
+				movedAndLinked(t, data+"/member/wal")
+			}, check: wantLost(false),
+		},
+		{
+			name: "a snapshot file alone", kind: seed.Broken, reason: []string{"0000000000000001-0000000000000004.snap exists but"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				write(t, data+"/member/snap/0000000000000001-0000000000000004.snap", "x")
+			},
+		},
+		{
+			name: "old log in wal-dir, empty data-dir", separate: true, kind: seed.Broken,
+			reason: []string{"member/snap/db is missing", "populated: wal-dir", "empty: data-dir"}, make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				remove(t, data+"/member")
+			},
+		},
+		{
+			name: "data-dir full, wal-dir empty", separate: true, kind: seed.Broken, reason: []string{"populated: data-dir", "empty: wal-dir"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				remove(t, wal+"/"+firstSegment)
+			},
+		},
+		{
+			name: "data-dir full with its own log, wal-dir empty", separate: true, kind: seed.Broken,
+			reason: []string{"member/wal holds the log (1 WAL segments), but wal-dir is", "mv "}, make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				seeded(t, data, "")
+			},
+		},
+		{
+			name: "separate wal-dir, valid", separate: true, kind: seed.Valid, make: seeded,
+			check: func(t *testing.T, st *seed.State, data, _ string) {
+				t.Helper()
+				if _, err := os.Stat(data + "/member/wal"); err == nil || !st.Pristine {
+					t.Errorf("member/wal exists, or %+v", st)
+				}
+			},
+		},
+		{
+			name: "log of another member", kind: seed.Broken, reason: []string{"is the log of member", "do not belong together"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				foreign := t.TempDir()
+				spec := trio(foreign, other)
+				spec.Token = "another"
+				mustApply(t, spec)
+				remove(t, data+"/member/wal")
+				rename(t, foreign+"/member/wal", data+"/member/wal")
+			},
+		},
+		{
+			name: "fresh log beside a used database", kind: seed.Broken, reason: []string{"has applied index 70, but the log", "ends at 3"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				edit(t, data, func(tx *bolt.Tx) error {
+					return tx.Bucket([]byte("meta")).Put([]byte("consistent_index"), []byte{0, 0, 0, 0, 0, 0, 0, 70})
+				})
+			},
+		},
+		{
+			name: "empty database file", kind: seed.Broken, reason: []string{"member/snap/db: file is empty"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				write(t, data+"/member/snap/db", "")
+			},
+		},
+		{
+			name: "truncated database", kind: seed.Broken, reason: []string{"member/snap/db: file is 8192 bytes", "it was truncated"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				if err := os.Truncate(data+"/member/snap/db", 8192); err != nil {
+					t.Fatal(err)
+				}
+			},
+		},
+		{
+			name: "empty log file", kind: seed.Broken, reason: []string{"no checksum record at offset 0"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				write(t, data+"/member/wal/"+firstSegment, "")
+			},
+		},
+		{
+			name: "log cut in its entries", kind: seed.Broken, reason: []string{"has applied index 3, but the log"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				if err := os.Truncate(data+"/member/wal/"+firstSegment, 150); err != nil {
+					t.Fatal(err)
+				}
+			},
+		},
+		{
+			name: "second segment without a header", kind: seed.Broken,
+			reason: []string{"0000000000000001-0000000000000009.wal: no checksum record"}, make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				write(t, data+"/member/wal/0000000000000001-0000000000000009.wal", strings.Repeat("\x00", 4096))
+			},
+		},
+		{
+			name: "a segment is missing", kind: seed.Broken, reason: []string{"segment 2 follows segment 0: one is missing"},
+			make: func(t *testing.T, data, wal string) {
+				t.Helper()
+				seeded(t, data, wal)
+				write(t, data+"/member/wal/0000000000000002-0000000000000009.wal", "x")
+			},
+		},
 		{name: "broken files beside living ones", kind: seed.Valid, make: func(t *testing.T, data, wal string) {
 			t.Helper()
 			seeded(t, data, wal)
@@ -301,30 +377,42 @@ func TestInspect(t *testing.T) {
 				t.Errorf("ignored %v, want %v", st.Ignored, want)
 			}
 		}},
-		{name: "nothing but broken files", kind: seed.Broken, reason: []string{"x.wal.broken exists, but neither", "an earlier use"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			write(t, data+"/member/wal/x.wal.broken", "")
-		}},
-		{name: "a stray .wal", kind: seed.Broken, reason: []string{"foo.wal is not the name of a WAL segment"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			write(t, data+"/member/wal/foo.wal", "")
-		}},
-		{name: "data-dir one level too deep", kind: seed.Broken, reason: []string{"looks like a member directory"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			outer := t.TempDir()
-			seeded(t, outer, "")
-			rename(t, outer+"/member", data)
-		}},
+		{
+			name: "nothing but broken files", kind: seed.Broken, reason: []string{"x.wal.broken exists, but neither", "an earlier use"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				write(t, data+"/member/wal/x.wal.broken", "")
+			},
+		},
+		{
+			name: "a stray .wal", kind: seed.Broken, reason: []string{"foo.wal is not the name of a WAL segment"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				write(t, data+"/member/wal/foo.wal", "")
+			},
+		},
+		{
+			name: "data-dir one level too deep", kind: seed.Broken, reason: []string{"looks like a member directory"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				outer := t.TempDir()
+				seeded(t, outer, "")
+				rename(t, outer+"/member", data)
+			},
+		},
 		{name: "data-dir is a file", kind: seed.Broken, reason: []string{"is not a directory"}, make: func(t *testing.T, data, _ string) {
 			t.Helper()
 			write(t, data, "x")
 		}},
-		{name: "data-dir is a dangling link", kind: seed.Broken, reason: []string{"is a symbolic link to something that does not exist"}, make: func(t *testing.T, data, _ string) {
-			t.Helper()
-			if err := os.Symlink(data+"-gone", data); err != nil {
-				t.Fatal(err)
-			}
-		}},
+		{
+			name: "data-dir is a dangling link", kind: seed.Broken, reason: []string{"is a symbolic link to something that does not exist"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				if err := os.Symlink(data+"-gone", data); err != nil {
+					t.Fatal(err)
+				}
+			},
+		},
 		{name: "member is a link", kind: seed.Broken, reason: []string{"member is a symbolic link"}, make: func(t *testing.T, data, _ string) {
 			t.Helper()
 			write(t, data+"/x", "")
@@ -345,7 +433,8 @@ func TestInspect(t *testing.T) {
 			appendState(t, data+"/member/wal/"+firstSegment)
 		}, check: func(t *testing.T, st *seed.State, data, _ string) {
 			t.Helper()
-			if c := st.Compare(mustPlan(t, trio(data, "m1"))); c.SameMember || !slices.Equal(st.Removed, []types.ID{0x4036b1db24775ea0}) || c.StoredSelf.ID != 0x4036b1db24775ea0 {
+			if c := st.Compare(mustPlan(t, trio(data, "m1"))); c.SameMember || !slices.Equal(st.Removed,
+				[]types.ID{0x4036b1db24775ea0}) || c.StoredSelf.ID != 0x4036b1db24775ea0 {
 				t.Errorf("%+v, %+v", st, c)
 			}
 		}},

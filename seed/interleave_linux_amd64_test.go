@@ -221,7 +221,8 @@ func (sc scenario) sleeper(t *testing.T, key string, m meanwhile) {
 // ended checks the end of a run that was disturbed by others.
 func (a *attempt) ended(t *testing.T, s said, got traced) {
 	t.Helper()
-	if got.status != 0 && got.status != 10+int(seed.Busy) && got.status != 10+int(seed.Changed) && (got.status != 10+int(seed.Write) || a.Do == stepBorn || a.Do == stepRelease) {
+	if got.status != 0 && got.status != 10+int(seed.Busy) && got.status != 10+int(seed.Changed) &&
+		(got.status != 10+int(seed.Write) || a.Do == stepBorn || a.Do == stepRelease) {
 		t.Errorf("status %d: %s", got.status, got.stderr)
 	}
 	if got.status == 0 && a.Do == stepRelease {
@@ -285,10 +286,11 @@ func TestHalfGrowsWhole(t *testing.T) {
 	segment, mark := filepath.Join(spec.WALDir, firstSegment), filepath.Join(spec.DataDir, "member", "etcdinit-no-wal-yet")
 	rename(t, segment, filepath.Join(root, "log"))
 	write(t, mark, "")
-	got := trace(t, helper{Spec: spec, Umask: -1, Do: stepClean}, root, action{key: "renameat2 /data/member #1", unlocked: true, pause: func() {
-		rename(t, filepath.Join(root, "log"), segment)
-		remove(t, mark)
-	}})
+	got := trace(t, helper{Spec: spec, Umask: -1, Do: stepClean}, root,
+		action{key: "renameat2 /data/member #1", unlocked: true, pause: func() {
+			rename(t, filepath.Join(root, "log"), segment)
+			remove(t, mark)
+		}})
 	if !got.hit || got.status != 10+int(seed.Busy) {
 		t.Errorf("hit %t, status %d: %s", got.hit, got.status, got.stderr)
 	}

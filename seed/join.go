@@ -34,7 +34,8 @@ func NewJoiner(spec Spec, joined Joined) (*Plan, error) {
 	}
 	self := joined.Self
 	if self.ID == 0 || joined.ClusterID == 0 || self.Name == "" || len(self.PeerURLs) == 0 {
-		return nil, invalid("a joining member needs its ID (%s), its cluster's (%s), a name (%q) and peer URLs (%v)", self.ID, joined.ClusterID, self.Name, self.PeerURLs)
+		return nil, invalid("a joining member needs its ID (%s), its cluster's (%s), a name (%q) and peer URLs (%v)",
+			self.ID, joined.ClusterID, self.Name, self.PeerURLs)
 	}
 	if !slices.ContainsFunc(joined.Members, func(m Member) bool { return m.ID == self.ID }) {
 		return nil, invalid("the members of a joining member's cluster must include the member itself, %s (%s)", self.ID, self.Name)

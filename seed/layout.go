@@ -106,7 +106,8 @@ func (l layout) withWAL(wal, data, at string) (layout, error) {
 	case at == data:
 		return layout{}, invalid("wal-dir %s is the data-dir itself: leave wal-dir out, or choose another directory for the WAL", wal)
 	case within(member, at):
-		return layout{}, invalid("wal-dir %s lies inside %s, which appears as a whole: leave wal-dir out, or choose a directory outside of it", wal, filepath.Join(l.data, memberDir))
+		return layout{}, invalid("wal-dir %s lies inside %s, which appears as a whole: leave wal-dir out, or choose a directory outside of it",
+			wal, filepath.Join(l.data, memberDir))
 	}
 	l.wal, l.separate = wal, true
 	return l, nil

@@ -118,7 +118,8 @@ func (l *listing) inData(dirs layout, path string, entry fs.DirEntry) {
 	case name == memberDir:
 		l.link(path, entry)
 	case name == proxyDir:
-		l.refuse("%s exists: no etcd starts from a data directory with both a member and a proxy (of the former v2 proxy); move %s aside", path, path)
+		l.refuse("%s exists: no etcd starts from a data directory with both a member and a proxy (of the former v2 proxy); move %s aside",
+			path, path)
 	case name == "lost+found", name == touchFile, name == diskDir: // for the latter, see readDiskIDDir
 	case name == removalName:
 		l.removal = true

@@ -57,8 +57,12 @@ func ownable(dirs layout, owner *Owner) error {
 		return nil
 	}
 	if euid := os.Geteuid(); euid > 0 && owner.UID != euid {
-		return &Error{Kind: Write, Msg: fmt.Sprintf("cannot give the files in %s to uid %d (--owner): this program runs as uid %d, and only root can change the owner; run it as root, or as uid %d",
-			dirs.data, owner.UID, euid, owner.UID)}
+		return &Error{
+			Kind: Write,
+			Msg: fmt.Sprintf("cannot give the files in %s to uid %d (--owner): this program runs as uid %d, and only root can change the owner; "+
+				"run it as root, or as uid %d",
+				dirs.data, owner.UID, euid, owner.UID),
+		}
 	}
 	for _, dir := range dirs.all() {
 		info, err := os.Stat(dir)
@@ -66,7 +70,11 @@ func ownable(dirs layout, owner *Owner) error {
 			continue // it is made with the right owner
 		}
 		if !writableBy(info, stage.Owner(*owner)) && info.Mode().Perm()&0o022 == 0 {
-			return &Error{Kind: Write, Msg: fmt.Sprintf("etcd's user %d:%d (--owner) cannot write in %s: chown %d:%d %s", owner.UID, owner.GID, describe(dir), owner.UID, owner.GID, dir)}
+			return &Error{
+				Kind: Write,
+				Msg: fmt.Sprintf("etcd's user %d:%d (--owner) cannot write in %s: chown %d:%d %s",
+					owner.UID, owner.GID, describe(dir), owner.UID, owner.GID, dir),
+			}
 		}
 	}
 	return nil

@@ -23,22 +23,37 @@ func TestNewRefuses(t *testing.T) {
 		{"no name", func(s *seed.Spec) { s.Members[1].Name = "" }, []string{"http://127.0.0.1:23802", "has no name"}},
 		{"control characters", func(s *seed.Spec) { s.Members[1].Name = "a\nb" }, []string{`"a\nb"`}},
 		{"duplicate name", func(s *seed.Spec) { s.Members[1].Name = "m1" }, []string{`two members are named "m1"`}},
-		{"duplicate URL", func(s *seed.Spec) { s.Members[1].PeerURLs = s.Members[0].PeerURLs }, []string{`"m1"`, `"m2"`, "same peer URL http://127.0.0.1:23801"}},
+		{
+			"duplicate URL", func(s *seed.Spec) { s.Members[1].PeerURLs = s.Members[0].PeerURLs },
+			[]string{`"m1"`, `"m2"`, "same peer URL http://127.0.0.1:23801"},
+		},
 		{"URL twice in one member", func(s *seed.Spec) {
 			s.Members[1].PeerURLs = []string{"http://192.0.2.1:2380", "http://192.0.2.1:2380"}
 		}, []string{"listed twice"}},
 		{"no peer URL", func(s *seed.Spec) { s.Members[1].PeerURLs = nil }, []string{`"m2"`, "no valid URLs"}},
 		{"self unknown", func(s *seed.Spec) { s.Self = "m9" }, []string{`"m9"`, "is not among the 3 members m1, m2, m3"}},
-		{"two learners", func(s *seed.Spec) { s.Members[0].IsLearner, s.Members[1].IsLearner = true, true }, []string{"2 learners, but etcd's max-learners is 1"}},
+		{
+			"two learners", func(s *seed.Spec) { s.Members[0].IsLearner, s.Members[1].IsLearner = true, true },
+			[]string{"2 learners, but etcd's max-learners is 1"},
+		},
 		{"all learners", func(s *seed.Spec) {
 			s.MaxLearners = 3
 			for i := range s.Members {
 				s.Members[i].IsLearner = true
 			}
 		}, []string{"all 3 members are learners"}},
-		{"IPv6 without brackets", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://2001:db8::10:2380"} }, []string{"http://2001:db8::10:2380", "IPv6 address must be in brackets: [2001:db8::10]"}},
-		{"IPv6 in another spelling", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://[2001:DB8::10]:2380"} }, []string{"not in lower case"}},
-		{"IPv6 with leading zeros", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://[2001:0db8::10]:2380"} }, []string{"is written 2001:db8::10"}},
+		{
+			"IPv6 without brackets", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://2001:db8::10:2380"} },
+			[]string{"http://2001:db8::10:2380", "IPv6 address must be in brackets: [2001:db8::10]"},
+		},
+		{
+			"IPv6 in another spelling", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://[2001:DB8::10]:2380"} },
+			[]string{"not in lower case"},
+		},
+		{
+			"IPv6 with leading zeros", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://[2001:0db8::10]:2380"} },
+			[]string{"is written 2001:db8::10"},
+		},
 		{"upper case", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://ETCD-0.example.com:2380"} }, []string{"not in lower case"}},
 		{"trailing dot", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://etcd-0.example.com.:2380"} }, []string{"ends in a dot"}},
 		{"no port", func(s *seed.Spec) { s.Members[1].PeerURLs = []string{"http://etcd-0.example.com"} }, []string{"port"}},

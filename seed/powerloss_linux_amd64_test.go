@@ -222,7 +222,8 @@ func TestPowerLoss(t *testing.T) {
 // changes: the state after the call differs from the one before it.
 func changes(c *call) bool {
 	switch c.nr {
-	case unix.SYS_MKDIRAT, unix.SYS_UNLINKAT, unix.SYS_RENAME, unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_LINKAT, unix.SYS_FSYNC, unix.SYS_FDATASYNC:
+	case unix.SYS_MKDIRAT, unix.SYS_UNLINKAT, unix.SYS_RENAME, unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_LINKAT, unix.SYS_FSYNC,
+		unix.SYS_FDATASYNC:
 		return c.errno == 0
 	case unix.SYS_OPENAT:
 		return c.errno == 0 && c.flags&unix.O_CREAT != 0

@@ -66,10 +66,11 @@ func bornBeside(t *testing.T, spec seed.Spec, here *seed.Past) {
 	}
 	source := trio(filepath.Join(t.TempDir(), "newest"), "m1")
 	mustApply(t, source)
-	staged, err := seed.Stage(t.Context(), within, seed.Snapshot{Name: "newest", Unchecked: true, Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
-		f, err := os.Open(filepath.Join(source.DataDir, "member", "snap", "db"))
-		return f, -1, time.Time{}, err
-	}}, nop)
+	staged, err := seed.Stage(t.Context(), within,
+		seed.Snapshot{Name: "newest", Unchecked: true, Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+			f, err := os.Open(filepath.Join(source.DataDir, "member", "snap", "db"))
+			return f, -1, time.Time{}, err
+		}}, nop)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +100,8 @@ func settles(t *testing.T, spec seed.Spec, old []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if st.Kind != seed.Valid || st.Rebirth != "" || len(st.Leftovers) > 0 || st.Record == nil || st.Record.Restored == nil || st.Record.Restored.Rebirth == nil {
+	if st.Kind != seed.Valid || st.Rebirth != "" || len(st.Leftovers) > 0 || st.Record == nil || st.Record.Restored == nil ||
+		st.Record.Restored.Rebirth == nil {
 		t.Fatalf("%+v", st)
 	}
 	aside, log := filepath.Join(spec.DataDir, "etcdinit-before-rebirth-abc"), "member/wal/"+firstSegment
@@ -148,7 +150,8 @@ func TestSettle(t *testing.T) {
 		for name, here := range map[string]*seed.Past{"nothing": nil, "an older log": &older} {
 			bornBeside(t, spec, here)
 			before := tree(t, spec.DataDir)
-			if _, err := seed.Settle(spec.DataDir, spec.WALDir, nop); kindOf(err) != seed.Foreign || !strings.Contains(err.Error(), "an etcd has run on them since") {
+			if _, err := seed.Settle(spec.DataDir, spec.WALDir, nop); kindOf(err) != seed.Foreign || !strings.Contains(err.Error(),
+				"an etcd has run on them since") {
 				t.Errorf("%s was there when the birth was bound, and now the data are moved: %v", name, err)
 			}
 			if !slices.Equal(before, tree(t, spec.DataDir)) {
@@ -187,7 +190,9 @@ func TestCopyKeepsTheEnd(t *testing.T) {
 	t.Parallel()
 	peer, client := freeURL(t), freeURL(t)
 	dir := t.TempDir()
-	mustApply(t, seed.Spec{DataDir: dir, Token: "end", Self: "solo", Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}, ClientURLs: []string{client}}}})
+	mustApply(t, seed.Spec{
+		DataDir: dir, Token: "end", Self: "solo", Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}, ClientURLs: []string{client}}},
+	})
 	e := start(t, dir, "", "solo", peer, client)
 	if _, err := e.Server.Put(t.Context(), &etcdserverpb.PutRequest{Key: []byte("k"), Value: []byte("committed")}); err != nil {
 		t.Fatal(err)
@@ -197,7 +202,9 @@ func TestCopyKeepsTheEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	put, err := proto.Marshal(&etcdserverpb.InternalRaftRequest{Header: &etcdserverpb.RequestHeader{ID: 77}, Put: &etcdserverpb.PutRequest{Key: []byte("k"), Value: []byte("accepted")}})
+	put, err := proto.Marshal(&etcdserverpb.InternalRaftRequest{
+		Header: &etcdserverpb.RequestHeader{ID: 77}, Put: &etcdserverpb.PutRequest{Key: []byte("k"), Value: []byte("accepted")},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -251,13 +258,18 @@ func TestDatabaseLags(t *testing.T) {
 	t.Parallel()
 	peer, client := freeURL(t), freeURL(t)
 	dir := t.TempDir()
-	mustApply(t, seed.Spec{DataDir: dir, Token: "lags", Self: "solo", Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}, ClientURLs: []string{client}}}})
+	mustApply(t, seed.Spec{
+		DataDir: dir, Token: "lags", Self: "solo", Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}, ClientURLs: []string{client}}},
+	})
 	e := start(t, dir, "", "solo", peer, client)
-	added := membership.Member{ID: 0x77, RaftAttributes: membership.RaftAttributes{PeerURLs: []string{"http://192.0.2.1:2380"}, IsLearner: true}}
+	added := membership.Member{
+		ID: 0x77, RaftAttributes: membership.RaftAttributes{PeerURLs: []string{"http://192.0.2.1:2380"}, IsLearner: true},
+	}
 	if _, err := e.Server.AddMember(t.Context(), added); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.Server.AddMember(t.Context(), membership.Member{ID: 0x78, RaftAttributes: membership.RaftAttributes{PeerURLs: []string{peer}, IsLearner: true}}); err == nil {
+	if _, err := e.Server.AddMember(t.Context(),
+		membership.Member{ID: 0x78, RaftAttributes: membership.RaftAttributes{PeerURLs: []string{peer}, IsLearner: true}}); err == nil {
 		t.Fatal("etcd accepts one peer URL twice")
 	}
 	e.Close()
@@ -269,7 +281,8 @@ func TestDatabaseLags(t *testing.T) {
 	if len(s.Members) != 1 {
 		t.Fatalf("the database has %+v", s.Members)
 	}
-	if _, err := seed.PastOf(s); err != nil || len(s.Members) != 2 || !s.Members[0].IsLearner || s.Self == nil || s.Self.Name != "solo" || s.Self.IsLearner {
+	if _, err := seed.PastOf(s); err != nil || len(s.Members) != 2 || !s.Members[0].IsLearner || s.Self == nil || s.Self.Name != "solo" ||
+		s.Self.IsLearner {
 		t.Errorf("members %+v, self %+v, %v", s.Members, s.Self, err)
 	}
 	past, err := seed.PastOf(mustInspect(t, seed.Spec{DataDir: dir}))
@@ -315,7 +328,9 @@ func TestRefusedLearner(t *testing.T) {
 func TestPromotionNotStored(t *testing.T) {
 	spec := trio(t.TempDir(), "m1")
 	past := oldData(t, spec)
-	promotion, err := proto.Marshal(&raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(uint64(1)), Context: []byte(`{"id":1,"isPromote":true}`)})
+	promotion, err := proto.Marshal(&raftpb.ConfChange{
+		Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(uint64(1)), Context: []byte(`{"id":1,"isPromote":true}`),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -325,7 +340,8 @@ func TestPromotionNotStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	edit(t, spec.DataDir, func(tx *bolt.Tx) error {
-		return errors.Join(tx.Bucket([]byte("members")).Put([]byte("1"), []byte(`{"id":1,"peerURLs":["http://192.0.2.9:2380"],"isLearner":true}`)),
+		return errors.Join(tx.Bucket([]byte("members")).Put([]byte("1"),
+			[]byte(`{"id":1,"peerURLs":["http://192.0.2.9:2380"],"isLearner":true}`)),
 			tx.Bucket([]byte("meta")).Put([]byte("consistent_index"), []byte{7: byte(past.Index + 1)}))
 	})
 	s := mustInspect(t, spec)
@@ -373,7 +389,9 @@ func TestCopyLeft(t *testing.T) {
 		if removed, err := seed.Clean(within.DataDir, within.WALDir); err != nil || !slices.Equal(removed, []string{filepath.Dir(c.Dir)}) {
 			t.Errorf("removed %v, %v", removed, err)
 		}
-		for path, want := range map[string]bool{c.Dir: false, snapshot: true, filepath.Join(spec.DataDir, rebirthDir, ".etcdinit-seed-0123456789abcdef"): true} {
+		for path, want := range map[string]bool{
+			c.Dir: false, snapshot: true, filepath.Join(spec.DataDir, rebirthDir, ".etcdinit-seed-0123456789abcdef"): true,
+		} {
 			if _, err := os.Stat(path); (err == nil) != want {
 				t.Errorf("%s: %v", path, err)
 			}
@@ -467,7 +485,8 @@ func accept(t *testing.T, dir string, last seed.Past, kind raftpb.EntryType, dat
 	if _, _, _, err = w.ReadAll(); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Save(&raftpb.HardState{}, []*raftpb.Entry{{Type: kind.Enum(), Term: new(last.Term), Index: new(last.Index + 1), Data: data}}); err != nil {
+	if err := w.Save(&raftpb.HardState{},
+		[]*raftpb.Entry{{Type: kind.Enum(), Term: new(last.Term), Index: new(last.Index + 1), Data: data}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.Close(); err != nil {

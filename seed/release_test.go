@@ -221,7 +221,9 @@ func TestWithdraw(t *testing.T) {
 			if spec.WALDir == "" {
 				segment = filepath.Join(aside[0], "member", "wal", firstSegment)
 			}
-			for _, path := range []string{segment, filepath.Join(aside[len(aside)-1], recordPath), filepath.Join(aside[len(aside)-1], "member", "snap", "db")} {
+			for _, path := range []string{
+				segment, filepath.Join(aside[len(aside)-1], recordPath), filepath.Join(aside[len(aside)-1], "member", "snap", "db"),
+			} {
 				if _, err := os.Stat(path); err != nil {
 					t.Error(err)
 				}

@@ -30,7 +30,8 @@ func TestNoteRemoval(t *testing.T) {
 	if st.Kind != seed.Empty || st.DiskID != "" || len(st.Leftovers)+len(st.Foreign) > 0 || st.Sight != before.Sight {
 		t.Errorf("a directory with a note is not what it was: %+v", st)
 	}
-	if r := st.Removal; r == nil || r.MemberID != 0xdef || r.ClusterID != 0xc0ffee || !r.Invited || r.Name != "" || !slices.Equal(r.PeerURLs, first.PeerURLs) {
+	if r := st.Removal; r == nil || r.MemberID != 0xdef || r.ClusterID != 0xc0ffee || !r.Invited || r.Name != "" || !slices.Equal(r.PeerURLs,
+		first.PeerURLs) {
 		t.Errorf("noted %+v, want %+v", st.Removal, second)
 	}
 	if removed, err := seed.Clean(spec.DataDir, ""); err != nil || len(removed) > 0 {
@@ -50,7 +51,10 @@ func TestNoteRemoval(t *testing.T) {
 func TestNoteRemovalLeft(t *testing.T) {
 	spec := trio(t.TempDir(), "m2")
 	path := filepath.Join(spec.DataDir, noteName)
-	for _, text := range []string{"", "no JSON", `{"version":2,"memberID":"1","clusterID":"2"}`, `{"version":1,"memberID":"x","clusterID":"2"}`, `{"version":1,"memberID":"1","clusterID":"x"}`} {
+	for _, text := range []string{
+		"", "no JSON", `{"version":2,"memberID":"1","clusterID":"2"}`, `{"version":1,"memberID":"x","clusterID":"2"}`,
+		`{"version":1,"memberID":"1","clusterID":"x"}`,
+	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

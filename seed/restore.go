@@ -17,13 +17,14 @@ import (
 func (p *Plan) Restoring(s *Staged, bump uint64) (*Plan, error) {
 	seeds, ok := p.content.(bootstrap)
 	if !ok {
-		return nil, invalid("only a birth restores a snapshot")
+		return nil, invalid("only a bootstrap restores a snapshot")
 	}
 	if s.dir == "" {
 		return nil, invalid("the snapshot %s is not staged: only the result of Stage can be restored", s.Source)
 	}
 	if latest := uint64(s.Revision); bump > math.MaxInt64-latest {
-		return nil, invalid("%s is at revision %d, which cannot be raised by %d: etcd's revisions end at %d", s.Source, latest, bump, int64(math.MaxInt64))
+		return nil, invalid("%s is at revision %d, which cannot be raised by %d: etcd's revisions end at %d",
+			s.Source, latest, bump, int64(math.MaxInt64))
 	}
 	b := *p
 	c := s.Content
@@ -58,7 +59,8 @@ func (r restored) data(dir string, id raftlog.Identity) error {
 		return err
 	}
 	n := uint64(len(r.members))
-	if err := snapfile.WritePoint(dir, id.Cluster, bootstrap{members: r.members}.unpublished(), "", n, 1, raftlog.Conf(r.members)); err != nil {
+	if err := snapfile.WritePoint(dir, id.Cluster, bootstrap{members: r.members}.unpublished(), "", n, 1,
+		raftlog.Conf(r.members)); err != nil {
 		return err
 	}
 	return stage.Remove(r.staged.dir)

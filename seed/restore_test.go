@@ -46,7 +46,9 @@ func aSnapshot(t *testing.T) (data []byte, revision int64) {
 	t.Helper()
 	peer, client := freeURL(t), freeURL(t)
 	dir := t.TempDir()
-	mustApply(t, seed.Spec{DataDir: dir, Token: "old", Self: "old", Members: []seed.Member{{Name: "old", PeerURLs: []string{peer}, ClientURLs: []string{client}}}})
+	mustApply(t, seed.Spec{
+		DataDir: dir, Token: "old", Self: "old", Members: []seed.Member{{Name: "old", PeerURLs: []string{peer}, ClientURLs: []string{client}}},
+	})
 	e := start(t, dir, "", "old", peer, client)
 	defer e.Close()
 	for i := range 20 {
@@ -102,7 +104,8 @@ func restoreBoots(t *testing.T, data []byte, revision int64, bump uint64, separa
 			spec.WALDir = filepath.Join(t.TempDir(), "wal")
 		}
 		staged := mustStage(t, spec, source(data))
-		if staged.Revision != revision || staged.Version == "" || len(staged.Members) != 1 || staged.Members[0].Name != "old" || !staged.Verified {
+		if staged.Revision != revision || staged.Version == "" || len(staged.Members) != 1 || staged.Members[0].Name != "old" ||
+			!staged.Verified {
 			t.Errorf("staged %+v", staged.Content)
 		}
 		disk := mustPrepare(t, spec) // which does not change the staged database
@@ -130,7 +133,8 @@ func restoreBoots(t *testing.T, data []byte, revision int64, bump uint64, separa
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !st.Pristine || !st.Pending || st.Record.Restored == nil || st.Record.Restored.Revision != revision || len(st.Members) != 3 || st.Self == nil ||
+		if !st.Pristine || !st.Pending || st.Record.Restored == nil || st.Record.Restored.Revision != revision || len(st.Members) != 3 ||
+			st.Self == nil ||
 			len(st.Leftovers)+len(st.Staged)+len(st.Foreign) > 0 {
 			t.Errorf("restored: %+v, record %+v", st, st.Record)
 		}
@@ -362,7 +366,8 @@ func TestDamagedPages(t *testing.T) {
 		_, err := seed.Stage(t.Context(), trio(t.TempDir(), "m1"), source(bad), nop)
 		_, rerr := seed.ReadSnapshot(t.Context(), path, false, nil)
 		for _, err := range []error{err, rerr} {
-			if (err == nil) != (name == "nothing") || err != nil && (kindOf(err) != seed.Invalid || !strings.Contains(err.Error(), "damaged") || !strings.Contains(err.Error(), `bucket "`)) {
+			if (err == nil) != (name == "nothing") ||
+				err != nil && (kindOf(err) != seed.Invalid || !strings.Contains(err.Error(), "damaged") || !strings.Contains(err.Error(), `bucket "`)) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -500,7 +505,8 @@ func TestReadSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, err := seed.ReadSnapshot(t.Context(), path, false, nil)
-	if err != nil || c.Revision != revision || c.Keys != 20 || c.Size != int64(len(data)-32) || len(c.Members) != 1 || c.File != fmt.Sprintf("%x", sha256.Sum256(data)) {
+	if err != nil || c.Revision != revision || c.Keys != 20 || c.Size != int64(len(data)-32) || len(c.Members) != 1 ||
+		c.File != fmt.Sprintf("%x", sha256.Sum256(data)) {
 		t.Errorf("%+v, %v", c, err)
 	}
 	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, data) {

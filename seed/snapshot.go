@@ -84,7 +84,8 @@ func (c *Content) FileSum() string { return cmp.Or(c.File, c.SHA256) }
 
 func contentOf(source string, modified time.Time, sum snapfile.Sum, c *membersdb.Contents) Content {
 	return Content{
-		Source: source, Modified: modified.UTC().Truncate(time.Second), SHA256: sum.SHA256, File: sum.File, Size: sum.Size, Verified: sum.Verified,
+		Source: source, Modified: modified.UTC().Truncate(time.Second), SHA256: sum.SHA256, File: sum.File, Size: sum.Size,
+		Verified: sum.Verified,
 		Revision: c.Revision, Version: versionOf(c), Keys: c.Keys, Members: fromEtcd(c.Members), Alarms: c.Alarms,
 	}
 }
@@ -113,7 +114,10 @@ func ReadSnapshot(ctx context.Context, path string, unchecked bool, progress fun
 		return nil, invalid("%s cannot be used: %s", path, bad.Msg)
 	}
 	if _, ok := errors.AsType[*sourceError](err); ok {
-		return nil, &Error{Kind: Invalid, Msg: "cannot read the snapshot to its end: check the disk or the network mount that it is on, or use another copy of it", Err: err}
+		return nil, &Error{
+			Kind: Invalid, Msg: "cannot read the snapshot to its end: check the disk or the network mount that it is on, or use another copy of it",
+			Err: err,
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -130,7 +134,10 @@ func ReadSnapshot(ctx context.Context, path string, unchecked bool, progress fun
 }
 
 func inUse(path string) error {
-	return &Error{Kind: Busy, Msg: path + " is in use by a running etcd (or another program): take a snapshot of it (etcdctl snapshot save)", Err: membersdb.ErrLocked}
+	return &Error{
+		Kind: Busy, Msg: path + " is in use by a running etcd (or another program): take a snapshot of it (etcdctl snapshot save)",
+		Err: membersdb.ErrLocked,
+	}
 }
 
 // source reads a snapshot and marks its errors: all others come from the disk that is written

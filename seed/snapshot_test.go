@@ -22,7 +22,9 @@ import (
 func TestSnapshotAlarmsAndSum(t *testing.T) {
 	t.Parallel()
 	data := seedSnapshotFile(t, func(tx *bolt.Tx) error {
-		for i, alarm := range []etcdserverpb.AlarmType{etcdserverpb.AlarmType_NOSPACE, etcdserverpb.AlarmType_CORRUPT, etcdserverpb.AlarmType_NOSPACE} {
+		for i, alarm := range []etcdserverpb.AlarmType{
+			etcdserverpb.AlarmType_NOSPACE, etcdserverpb.AlarmType_CORRUPT, etcdserverpb.AlarmType_NOSPACE,
+		} {
 			key, err := proto.Marshal(&etcdserverpb.AlarmMember{MemberID: uint64(i + 1), Alarm: alarm})
 			if err == nil {
 				err = tx.Bucket(schema.Alarm.Name()).Put(key, nil)
@@ -52,7 +54,7 @@ func TestSnapshotAlarmsAndSum(t *testing.T) {
 	write(t, filepath.Join(mustInspect(t, spec).Staged[0], "snapshot.json"), string(text))
 	reused := mustStage(t, spec, source(make([]byte, len(data)))) // the zeros are not read
 
-	fileSum, dbSum := fmt.Sprintf("%x", sha256.Sum256(data)), fmt.Sprintf("%x", data[len(data)-sha256.Size:])
+	fileSum, dbSum := fmt.Sprintf("%x", sha256.Sum256(data)), hex.EncodeToString(data[len(data)-sha256.Size:])
 	for name, c := range map[string]*seed.Content{"read": read, "staged": &staged.Content, "reused": &reused.Content} {
 		if !slices.Equal(c.Alarms, []string{"CORRUPT", "NOSPACE"}) || c.SHA256 != dbSum || c.FileSum() != fileSum {
 			t.Errorf("%s: %+v", name, *c)

@@ -45,14 +45,21 @@ func fits(path string, need int64, what string) error {
 	}
 	if known && free < need {
 		const mib = 1 << 20
-		return &Error{Kind: Write, Msg: fmt.Sprintf("%s needs %d MiB for %s, %d MiB free: use a larger volume", path, (need+mib-1)/mib, what, free/mib), Err: syscall.ENOSPC}
+		return &Error{
+			Kind: Write, Msg: fmt.Sprintf("%s needs %d MiB for %s, %d MiB free: use a larger volume", path, (need+mib-1)/mib, what, free/mib),
+			Err: syscall.ENOSPC,
+		}
 	}
 	files, known, err := stage.FreeFiles(nearest(path))
 	if err != nil {
 		return err
 	}
 	if known && files < filesNeeded {
-		return &Error{Kind: Write, Msg: fmt.Sprintf("%s needs %d files, but its file system has only %d free inodes: remove files there, or use another volume", path, filesNeeded, files), Err: syscall.ENOSPC}
+		return &Error{
+			Kind: Write,
+			Msg: fmt.Sprintf("%s needs %d files, but its file system has only %d free inodes: remove files there, or use another volume",
+				path, filesNeeded, files), Err: syscall.ENOSPC,
+		}
 	}
 	return nil
 }

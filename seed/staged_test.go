@@ -26,17 +26,20 @@ func snapshotPath(spec seed.Spec) string { return filepath.Join(filepath.Dir(spe
 
 // stagedStep does one of the steps with a snapshot.
 func stagedStep(ctx context.Context, spec seed.Spec, do string) error {
-	s := seed.Snapshot{Name: "snap.db", Unchecked: true, Whole: do != stepRestore, Over: do == stepFeed, Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
-		f, err := os.Open(snapshotPath(spec))
-		if err != nil {
-			return nil, 0, time.Time{}, &seed.Error{Kind: seed.Write, Msg: "the snapshot", Err: err}
-		}
-		info, err := f.Stat()
-		if err != nil {
-			return nil, 0, time.Time{}, errors.Join(err, f.Close())
-		}
-		return f, info.Size(), info.ModTime(), nil
-	}}
+	s := seed.Snapshot{
+		Name: "snap.db", Unchecked: true, Whole: do != stepRestore, Over: do == stepFeed,
+		Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+			f, err := os.Open(snapshotPath(spec))
+			if err != nil {
+				return nil, 0, time.Time{}, &seed.Error{Kind: seed.Write, Msg: "the snapshot", Err: err}
+			}
+			info, err := f.Stat()
+			if err != nil {
+				return nil, 0, time.Time{}, errors.Join(err, f.Close())
+			}
+			return f, info.Size(), info.ModTime(), nil
+		},
+	}
 	staged, err := seed.Stage(ctx, spec, s, zap.NewNop())
 	if err != nil {
 		return err

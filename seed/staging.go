@@ -151,7 +151,10 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int
 	if contents.Revision <= 0 { // it must not be opened: bbolt trusts its content
 		return nil, invalid("%s cannot be restored: the database in it is damaged: its last key cannot be read", s.Name)
 	}
-	staged := &Staged{Content: contentOf(s.Name, modified, sum, contents), dir: dir.Path(""), Index: contents.ConsistentIndex, Term: contents.Term, contents: contents}
+	staged := &Staged{
+		Content: contentOf(s.Name, modified, sum, contents), dir: dir.Path(""), Index: contents.ConsistentIndex, Term: contents.Term,
+		contents: contents,
+	}
 	text, err := json.MarshalIndent(staged.Content, "", "  ")
 	if err != nil {
 		return nil, err

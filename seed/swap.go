@@ -20,7 +20,7 @@ import (
 // committed. After a killed run, it continues where that run stopped.
 func Settle(dataDir, walDir string, log *zap.Logger) (aside []string, err error) {
 	if !stage.Supported {
-		return nil, unsupported("a rebirth")
+		return nil, unsupported("a recovery")
 	}
 	log = cmp.Or(log, zap.NewNop())
 	dirs, err := resolvedLayout(dataDir, walDir)
@@ -57,8 +57,8 @@ func (s *swap) run() error {
 	}
 	// While the new file is not in its final place, a file there is an old one. The log comes
 	// last: only with a log does etcd start as an existing member.
-	member, born := filepath.Join(s.dirs.data, memberDir), filepath.Join(s.in.data, memberDir)
-	if exists(born) && present(member) {
+	member, recovered := filepath.Join(s.dirs.data, memberDir), filepath.Join(s.in.data, memberDir)
+	if exists(recovered) && present(member) {
 		if err := s.away(s.dirs.data, member); err != nil {
 			return err
 		}
@@ -69,8 +69,8 @@ func (s *swap) run() error {
 			return err
 		}
 	}
-	if exists(born) {
-		if err := s.move(born, member); err != nil {
+	if exists(recovered) {
+		if err := s.move(recovered, member); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (s *swap) begin() error {
 		return damaged(st)
 	}
 	if st.Kind != Valid || st.Pending || st.Record == nil || st.Record.Restored == nil || st.Record.Restored.Rebirth == nil {
-		return &Error{Kind: Foreign, Msg: s.in.data + " holds no released rebirth; nothing was changed"}
+		return &Error{Kind: Foreign, Msg: s.in.data + " holds no released recovery; nothing was changed"}
 	}
 	made := st.Record.Restored.Rebirth
 	if err := unchanged(s.dirs, made.Here); err != nil {

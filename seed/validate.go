@@ -41,7 +41,8 @@ func buildMembers(spec Spec) ([]*membership.Member, error) {
 			byURL[u] = m.Name
 		}
 		if other, ok := byID[built.ID]; ok {
-			return nil, invalid("members %q and %q have the same ID %s: peer URLs and token %q are hashed to it", other, m.Name, built.ID, spec.Token)
+			return nil, invalid("members %q and %q have the same ID %s: peer URLs and token %q are hashed to it",
+				other, m.Name, built.ID, spec.Token)
 		}
 		byID[built.ID] = m.Name
 		if built.ID == 0 {
@@ -149,19 +150,19 @@ func (p *Plan) check() error {
 	if a, b, shared := p.Roster.Shared(); shared {
 		return invalid("members %s and %s have the same disk ID %s: they share a directory, or one is a copy", a, b, p.Roster.Disk(a))
 	}
-	for _, seat := range p.Roster {
-		if !seat.Disk.Valid() {
-			return invalid("%q is not a disk ID (of member %s)", seat.Disk, seat.Member)
+	for _, entry := range p.Roster {
+		if !entry.Disk.Valid() {
+			return invalid("%q is not a disk ID (of member %s)", entry.Disk, entry.Member)
 		}
-		if !slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID.String() == seat.Member }) {
-			return invalid("the roster has member %s, which is not in the plan", seat.Member)
+		if !slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID.String() == entry.Member }) {
+			return invalid("the roster has member %s, which is not in the plan", entry.Member)
 		}
 	}
 	switch {
 	case p.DiskID == "":
 		return invalid("the roster has no disk for member %s", p.MemberID)
 	case !p.Pending && len(p.Roster) != 1:
-		return invalid("only the birth of a single member needs no release, this one has %d", len(p.Roster))
+		return invalid("only the bootstrap of a single member needs no release, this one has %d", len(p.Roster))
 	}
 	return nil
 }

@@ -92,9 +92,11 @@ func (c *cluster) checkAddressesOf(m *member) error {
 
 func explain(m *member, port int, err error) error {
 	if runtime.GOOS == "darwin" && m.addr != netip.AddrFrom4([4]byte{127, 0, 0, 1}) {
-		return fmt.Errorf("%s cannot be bound (%w): this system has no loopback alias for it; add one: sudo ifconfig lo0 alias %s up", m.addr, err, m.addr)
+		return fmt.Errorf("%s cannot be bound (%w): this system has no loopback alias for it; add one: sudo ifconfig lo0 alias %s up",
+			m.addr, err, m.addr)
 	}
-	return fmt.Errorf("port %d of %s is in use (%w): stop the program that uses it, or choose other ports with --peer-port and --client-port", port, m.addr, err)
+	return fmt.Errorf("port %d of %s is in use (%w): stop the program that uses it, or choose other ports with --peer-port and --client-port",
+		port, m.addr, err)
 }
 
 // writeConfig writes the static configuration. Its data-dir is relative: each member's folder

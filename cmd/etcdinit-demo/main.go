@@ -69,7 +69,8 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	if err = c.writeConfig(); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "DNS server on %s answers %s with %d records.\nOne configuration for all %d members:\n\n%s\n", c.dns.Addr(), serverName, *members, *members, indent(c.config))
+	fmt.Fprintf(out, "DNS server on %s answers %s with %d records.\nOne configuration for all %d members:\n\n%s\n",
+		c.dns.Addr(), serverName, *members, *members, indent(c.config))
 	if err = c.boot(ctx, nil); err != nil {
 		return err
 	}
@@ -93,7 +94,8 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		fmt.Fprintf(out, "(%s)\n", time.Since(begin).Round(100*time.Millisecond))
 	}
 	if *keep {
-		fmt.Fprintf(out, "\nThe cluster stays up: etcdctl --endpoints %s member list\nStop it with Ctrl-C.\n", c.members[0].clientURL(c.clientPort))
+		fmt.Fprintf(out, "\nThe cluster stays up: etcdctl --endpoints %s member list\nStop it with Ctrl-C.\n",
+			c.members[0].clientURL(c.clientPort))
 		<-ctx.Done()
 	}
 	return nil

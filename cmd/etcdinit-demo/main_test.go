@@ -82,7 +82,8 @@ func TestStories(t *testing.T) {
 		t.Skip("etcd changes no members in a cluster's first five seconds; ETCDINIT_SLOW=1 runs this, as .ci/run does")
 	}
 	var out strings.Builder
-	err := run(t.Context(), []string{"--lose-disk", "--grow", "--restore", "--peer-port", freePort(t, 4), "--client-port", freePort(t, 4)}, &out)
+	err := run(t.Context(), []string{"--lose-disk", "--grow", "--restore", "--peer-port", freePort(t, 4), "--client-port", freePort(t, 4)},
+		&out)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}

@@ -96,7 +96,8 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	hosts, err := pass.Hosts(ctx, []string{p.host})
 	if err != nil {
 		if e, ok := errors.AsType[*discovery.Error](err); ok && p.env.Pod {
-			e.Hints = append(e.Hints, "on Kubernetes, a headless service needs publishNotReadyAddresses: true, otherwise its records appear only when the pods are ready")
+			e.Hints = append(e.Hints,
+				"on Kubernetes, a headless service needs publishNotReadyAddresses: true, otherwise its records appear only when the pods are ready")
 		}
 		return nil, err
 	}
@@ -110,12 +111,14 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 			Seen: p.byAddress(addrs, 0),
 		}
 		if len(addrs) == 1 && p.env.Kubernetes(p.host) {
-			e.Hints = slices.Insert(e.Hints, 0, "if that is the virtual address of the Service, the Service is not headless: it needs clusterIP: None")
+			e.Hints = slices.Insert(e.Hints, 0,
+				"if that is the virtual address of the Service, the Service is not headless: it needs clusterIP: None")
 		}
 		return nil, e
 	}
 	if p.names == byAddress {
-		return p.oneFamily(addrs, name.TTL, "names=address cannot tell which two belong to one member", "add family=4 or family=6, or remove names=address")
+		return p.oneFamily(addrs, name.TTL, "names=address cannot tell which two belong to one member",
+			"add family=4 or family=6, or remove names=address")
 	}
 	found, err := p.reverse(ctx, pass, addrs)
 	if err != nil {
@@ -196,7 +199,9 @@ func targets(a resolve.Answer) []string {
 
 // byName makes a peer from each host name that leads back to its address. All addresses of one
 // host name, for example of both families, are one peer.
-func (p *provider) byName(ctx context.Context, pass *resolve.Pass, addrs []netip.Addr, found map[netip.Addr]resolve.Answer, ttl time.Duration) ([]discovery.Peer, error) {
+func (p *provider) byName(
+	ctx context.Context, pass *resolve.Pass, addrs []netip.Addr, found map[netip.Addr]resolve.Answer, ttl time.Duration,
+) ([]discovery.Peer, error) {
 	var ask []string
 	for _, a := range addrs {
 		for _, name := range targets(found[a]) {
@@ -276,11 +281,13 @@ func (p *provider) choose(a netip.Addr, names []string, hosts map[string]resolve
 
 // unnamed is the set if no address has a name.
 func (p *provider) unnamed(addrs []netip.Addr, ttl time.Duration) ([]discovery.Peer, error) {
-	peers, err := p.oneFamily(addrs, ttl, "none has a name, so it is unknown which two belong to one member", "add family=4 or family=6, or publish PTR records")
+	peers, err := p.oneFamily(addrs, ttl, "none has a name, so it is unknown which two belong to one member",
+		"add family=4 or family=6, or publish PTR records")
 	if err != nil {
 		return nil, err
 	}
-	p.env.Log.Warn("the members are named by their addresses, because DNS has no names for them: a member whose address changes then counts as another member; publish PTR records, or add names=address",
+	p.env.Log.Warn("the members are named by their addresses, because DNS has no names for them: "+
+		"a member whose address changes then counts as another member; publish PTR records, or add names=address",
 		zap.String("host", p.host), zap.String("addresses", join(addrs)))
 	return peers, nil
 }

@@ -61,7 +61,8 @@ func TestDiscover(t *testing.T) {
 		{
 			name: "one reverse name missing", size: 3, source: "dns://etcd.example.org",
 			zone: forward3 + arpa + "10 5 PTR a.example.org.\n11 5 PTR b.example.org.\n",
-			kind: discovery.Retry, errs: []string{"no name: 192.0.2.12; answer: NXDOMAIN", "named: 192.0.2.10=a.example.org 192.0.2.11=b.example.org", "names=address"},
+			kind: discovery.Retry,
+			errs: []string{"no name: 192.0.2.12; answer: NXDOMAIN", "named: 192.0.2.10=a.example.org 192.0.2.11=b.example.org", "names=address"},
 		},
 		{
 			name: "names demanded", size: 3, source: "dns://etcd.example.org?names=reverse",
@@ -167,7 +168,8 @@ $ORIGIN 0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa.
 		{
 			name: "tasks of a swarm", size: 2, source: "dns://tasks.etcd",
 			zone: "tasks.etcd. 30 A 192.0.2.10\ntasks.etcd. 30 A 192.0.2.11\n" +
-				"db_etcd.1.k3j4h5lq0zvt8xv0aaymbvy1w.db_default. 30 A 192.0.2.10\ndb_etcd.2.p0o9i8u7y6tz3k2m1n4b5v6c7.db_default. 30 A 192.0.2.11\n" + arpa +
+				"db_etcd.1.k3j4h5lq0zvt8xv0aaymbvy1w.db_default. 30 A 192.0.2.10\ndb_etcd.2.p0o9i8u7y6tz3k2m1n4b5v6c7.db_default. 30 A 192.0.2.11\n" +
+				arpa +
 				"10 30 PTR db_etcd.1.k3j4h5lq0zvt8xv0aaymbvy1w.db_default.\n11 30 PTR db_etcd.2.p0o9i8u7y6tz3k2m1n4b5v6c7.db_default.\n",
 			kind: discovery.Unusable, errs: []string{"a random ID (k3j4h5lq0zvt8xv0aaymbvy1w)", "one service for each member"},
 		},

@@ -44,7 +44,8 @@ type provider struct {
 func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	name := source.Opaque
 	if source.Host != "" || source.Path != "" {
-		return nil, fmt.Errorf("want exec:NAME?key=value, with a name and not a path; this is %s", strings.TrimSuffix(source.Redacted(), "?"+source.RawQuery))
+		return nil, fmt.Errorf("want exec:NAME?key=value, with a name and not a path; this is %s",
+			strings.TrimSuffix(source.Redacted(), "?"+source.RawQuery))
 	}
 	if !plugins.ValidName(name) {
 		return nil, fmt.Errorf("%q is no plugin name: 1 to 64 of a-z, 0-9, '.', '_', '-', the first a letter or a digit", name)
@@ -118,7 +119,8 @@ func (p *provider) loadInfo(ctx context.Context) (plugins.Info, error) {
 	}
 	info := *x.Answer.Info
 	if !slices.Contains(info.ContractVersions, plugins.Version) {
-		return info, p.failure(discovery.Plugin, fmt.Sprintf("speaks versions %v of the plugin contract, this etcdinit only %d; install one that fits", info.ContractVersions, plugins.Version))
+		return info, p.failure(discovery.Plugin, fmt.Sprintf("speaks versions %v of the plugin contract, this etcdinit only %d; "+
+			"install one that fits", info.ContractVersions, plugins.Version))
 	}
 	p.env.Log.Debug("plugin introduced itself", zap.String("plugin", p.name), zap.String("version", info.Version))
 	p.info = &info
@@ -132,7 +134,8 @@ func (p *provider) checkParameters(known []plugins.Parameter) error {
 	}
 	for _, k := range known {
 		if _, ok := p.params[k.Name]; k.Required && !ok {
-			return p.failure(discovery.Config, fmt.Sprintf("needs the parameter %s (%s): exec:%s?%[1]s=…", k.Name, plugins.OneLine(k.Description, 120), p.name))
+			return p.failure(discovery.Config,
+				fmt.Sprintf("needs the parameter %s (%s): exec:%s?%[1]s=…", k.Name, plugins.OneLine(k.Description, 120), p.name))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.params)) {

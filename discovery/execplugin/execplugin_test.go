@@ -65,7 +65,10 @@ func TestDiscover(t *testing.T) {
 	}
 	want := []discovery.Peer{
 		{Host: "b.example.org", Port: 12380, Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.11")}, TTL: 7 * time.Second},
-		{Host: "a.example.org", Port: 2381, Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}, ClientURLs: []string{"http://a.example.org:2379"}, TTL: 7 * time.Second},
+		{
+			Host: "a.example.org", Port: 2381, Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")},
+			ClientURLs: []string{"http://a.example.org:2379"}, TTL: 7 * time.Second,
+		},
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got  %v\nwant %v", got, want)
@@ -92,7 +95,8 @@ esac
 	p := provide(t, "exec:named", discovery.Env{PluginDirs: []string{dir}, DNSServers: []netip.AddrPort{srv.Addr()}})
 	_, err := p.Discover(t.Context())
 	var e *discovery.Error
-	if !errors.As(err, &e) || e.Kind != discovery.Retry || !strings.Contains(err.Error(), "plugin named returned hosts") || !strings.Contains(err.Error(), "b.example.org") {
+	if !errors.As(err, &e) || e.Kind != discovery.Retry || !strings.Contains(err.Error(),
+		"plugin named returned hosts") || !strings.Contains(err.Error(), "b.example.org") {
 		t.Errorf("got %v", err)
 	}
 	srv.Zone(t, zone+"b 30 A 192.0.2.11\n")
@@ -195,7 +199,10 @@ func TestMisbehaviour(t *testing.T) {
 		after time.Duration
 		want  []string
 	}{
-		{name: "hangs.sh?timeout=300ms", kind: discovery.Retry, want: []string{"gave no answer within", "was killed", "last line on stderr: asking the registry", "deadline exceeded"}},
+		{
+			name: "hangs.sh?timeout=300ms", kind: discovery.Retry,
+			want: []string{"gave no answer within", "was killed", "last line on stderr: asking the registry", "deadline exceeded"},
+		},
 		{name: "info-hangs.sh?timeout=200ms", kind: discovery.Retry, want: []string{"gave no answer within", "was killed"}},
 		{name: "floods.sh", kind: discovery.Plugin, want: []string{"printed more than 1048576 bytes to stdout and was killed"}},
 		{name: "half.sh", kind: discovery.Plugin, want: []string{"breaks rule 2.3", "half a document", `a.exam"`}},
@@ -231,7 +238,10 @@ func TestMisbehaviour(t *testing.T) {
 		{name: "takes-none.sh?zone=a", kind: discovery.Config, want: []string{`has no parameter "zone"; it has: none`}},
 		{name: "no-interpreter.sh", kind: discovery.Plugin, want: []string{"its interpreter /nonexistent/interpreter -x is missing"}},
 		{name: "windows.sh", kind: discovery.Plugin, want: []string{"it has the line ends of Windows; sed -i 's/\\r$//' " + dir}},
-		{name: "world-writable.sh", kind: discovery.Plugin, want: []string{"is refused: everybody may write to it (mode 0757)", "chmod o-w " + dir}},
+		{
+			name: "world-writable.sh", kind: discovery.Plugin,
+			want: []string{"is refused: everybody may write to it (mode 0757)", "chmod o-w " + dir},
+		},
 		{name: "not-executable.sh", kind: discovery.Plugin, want: []string{"is not executable (mode 0644)", "chmod 755 " + dir}},
 		{name: "directory", kind: discovery.Plugin, want: []string{"is refused: it is not a regular file"}},
 		{name: "dangling", kind: discovery.Plugin, want: []string{"cannot be looked at", "no such file"}},
@@ -343,7 +353,8 @@ func TestSurroundings(t *testing.T) {
 	t.Setenv("ETCDINIT_TEST_HIDDEN", "no")
 	core, logs := observer.New(zap.DebugLevel)
 	dir := install(t)
-	p := provide(t, "exec:environment.sh?env=ETCDINIT_TEST_SEEN&env=ETCDINIT_TEST_UNSET", discovery.Env{PluginDirs: []string{dir}, Log: zap.New(core)})
+	p := provide(t, "exec:environment.sh?env=ETCDINIT_TEST_SEEN&env=ETCDINIT_TEST_UNSET",
+		discovery.Env{PluginDirs: []string{dir}, Log: zap.New(core)})
 	if _, err := p.Discover(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -374,7 +385,8 @@ func TestStderrIsBounded(t *testing.T) {
 }
 
 func TestRequest(t *testing.T) {
-	p, err := opened(mustParse(t, "exec:good.sh?a=%3C%26%3E&b=1&timeout=5s"), discovery.Env{PluginDirs: []string{install(t)}, Size: 3, Token: "t"})
+	p, err := opened(mustParse(t, "exec:good.sh?a=%3C%26%3E&b=1&timeout=5s"),
+		discovery.Env{PluginDirs: []string{install(t)}, Size: 3, Token: "t"})
 	if err != nil {
 		t.Fatal(err)
 	}

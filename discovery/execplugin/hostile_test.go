@@ -39,15 +39,20 @@ func (h hostile) peer(i int) map[string]any {
 		case 0:
 			p["name"] = h.pick("", "a,b", "a=b", "etcd-0", "ETCD-0", "a\nb", "é", strings.Repeat("x", 300), nil, 7)
 		case 1:
-			p["host"] = h.pick("", "ETCD-0.example.org.", "etcd-0.example.org", "[::1]", "a b", "127.0.0.1", "192.0.2.10", "::ffff:192.0.2.10", "192.0.2", "fe80::1", "0.0.0.0", strings.Repeat("a.", 200), nil, []any{})
+			p["host"] = h.pick("", "ETCD-0.example.org.", "etcd-0.example.org", "[::1]", "a b", "127.0.0.1", "192.0.2.10", "::ffff:192.0.2.10",
+				"192.0.2", "fe80::1", "0.0.0.0", strings.Repeat("a.", 200), nil, []any{})
 		case 2:
 			p["port"] = h.pick(0, -1, 65535, 65536, 1e18, 2380.5, "2380", nil)
 		case 3:
-			p["addrs"] = h.pick([]any{}, []any{"192.0.2.10"}, []any{"127.0.0.1"}, []any{"::1"}, []any{"fe80::1"}, []any{"fe80::1%eth0"}, []any{"224.0.0.1"}, []any{"255.255.255.255"}, []any{"0.0.0.0"}, []any{"x"}, []any{nil}, []any{"::ffff:192.0.2.10", "192.0.2.10"}, nil)
+			p["addrs"] = h.pick([]any{}, []any{"192.0.2.10"}, []any{"127.0.0.1"}, []any{"::1"}, []any{"fe80::1"}, []any{"fe80::1%eth0"},
+				[]any{"224.0.0.1"}, []any{"255.255.255.255"}, []any{"0.0.0.0"}, []any{"x"}, []any{nil}, []any{"::ffff:192.0.2.10", "192.0.2.10"}, nil)
 		case 4:
-			p["peerURLs"] = h.pick([]any{}, []any{"https://" + host + ":2380"}, []any{"http://etcd-0.example.org:2380"}, []any{"http://192.0.2.66:2380"}, []any{"http://x:0"}, []any{"http://x:2380/path"}, []any{"unix:///x"}, []any{"http://" + host + ":2380", "http://192.0.2.66:2380"}, []any{""})
+			p["peerURLs"] = h.pick([]any{}, []any{"https://" + host + ":2380"}, []any{"http://etcd-0.example.org:2380"},
+				[]any{"http://192.0.2.66:2380"}, []any{"http://x:0"}, []any{"http://x:2380/path"}, []any{"unix:///x"},
+				[]any{"http://" + host + ":2380", "http://192.0.2.66:2380"}, []any{""})
 		case 5:
-			p["clientURLs"] = h.pick([]any{}, []any{"http://etcd-0.example.org:2379"}, []any{"http://" + host + ":2380"}, []any{"javascript:1"}, []any{"http://user@x:1"})
+			p["clientURLs"] = h.pick([]any{}, []any{"http://etcd-0.example.org:2379"}, []any{"http://" + host + ":2380"}, []any{"javascript:1"},
+				[]any{"http://user@x:1"})
 		case 6:
 			delete(p, one(h, "name", "host", "port", "addrs", "peerURLs", "clientURLs"))
 		case 7:
@@ -72,7 +77,9 @@ func (h hostile) answer() (doc []byte, status int) {
 		fields["version"] = h.pick(0, 2, "1", nil)
 	}
 	if h.IntN(12) == 0 {
-		fields["error"] = map[string]any{"code": h.pick("retry", "config", "internal", "x", "", nil), "message": h.pick("m", "", "a\nb"), "retryAfter": h.pick(0, 1, -1, 1e300)}
+		fields["error"] = map[string]any{
+			"code": h.pick("retry", "config", "internal", "x", "", nil), "message": h.pick("m", "", "a\nb"), "retryAfter": h.pick(0, 1, -1, 1e300),
+		}
 		if h.IntN(2) == 0 {
 			delete(fields, "peers")
 		}
@@ -102,7 +109,9 @@ func (h hostile) answer() (doc []byte, status int) {
 // check itself.
 func TestHostilePlugin(t *testing.T) {
 	dir := install(t)
-	dns := dnstest.New(t, "$ORIGIN example.org.\n@ 3600 SOA ns host 1 2 3 4 5\netcd-0 30 A 192.0.2.10\netcd-1 30 A 192.0.2.11\netcd-2 30 A 127.0.0.1\n", dnstest.Faults{})
+	dns := dnstest.New(t,
+		"$ORIGIN example.org.\n@ 3600 SOA ns host 1 2 3 4 5\netcd-0 30 A 192.0.2.10\netcd-1 30 A 192.0.2.11\netcd-2 30 A 127.0.0.1\n",
+		dnstest.Faults{})
 	const tries, size = 5000, 3
 	accepted, kinds := 0, map[discovery.Kind]int{}
 	local := netip.MustParseAddr("192.0.2.11")
@@ -201,7 +210,8 @@ func rules(peers []discovery.Peer, size int) string {
 		}
 		for i, u := range append(p.PeerURLs, p.ClientURLs...) {
 			parsed, err := url.Parse(u)
-			if err != nil || parsed.Port() == "" || parsed.Port() == "0" || parsed.Path != "" || parsed.User != nil || parsed.Scheme != "http" && parsed.Scheme != "https" {
+			if err != nil || parsed.Port() == "" || parsed.Port() == "0" || parsed.Path != "" || parsed.User != nil ||
+				parsed.Scheme != "http" && parsed.Scheme != "https" {
 				return "the URL " + u
 			}
 			if !once("url "+u, fmt.Sprint(p.Name, i < len(p.PeerURLs))) {

@@ -79,32 +79,61 @@ func TestDiscover(t *testing.T) {
 		{name: "YAML", text: yaml3, want: want3},
 		{name: "JSON", text: json3, want: want3},
 		{name: "JSON in one line with newline", text: strings.ReplaceAll(json3, "\n", " ") + "\n", want: want3, size: 3},
-		{name: "fewer than the size", text: yaml3, size: 5, kind: discovery.Retry, texts: []string{"found 3 peers, but --size is 5; peers: 192.0.2.12, 192.0.2.11, "}},
+		{
+			name: "fewer than the size", text: yaml3, size: 5, kind: discovery.Retry,
+			texts: []string{"found 3 peers, but --size is 5; peers: 192.0.2.12, 192.0.2.11, "},
+		},
 		{name: "more than the size", text: yaml3, size: 2, kind: discovery.Unusable, texts: []string{"found 3 peers, but --size is 2"}},
 		{name: "empty", text: " \n", kind: discovery.Retry, texts: []string{"file is empty"}},
 		{name: "comments", text: "# soon\n", kind: discovery.Retry, texts: []string{"no content yet"}},
 		{name: "no peers", text: "peers: []\n", kind: discovery.Retry, texts: []string{"no peers yet"}},
 		{name: "half of the JSON", text: json3[:80], kind: discovery.Config, texts: []string{"may be half written", "attempt "}},
-		{name: "half a line of YAML", text: "peers:\n- name: a\n  ho", kind: discovery.Config, texts: []string{"may be half written", "attempt "}},
+		{
+			name: "half a line of YAML", text: "peers:\n- name: a\n  ho", kind: discovery.Config, texts: []string{"may be half written", "attempt "},
+		},
 		{name: "bad YAML", text: "peers:\n- name: [\n- x\n", kind: discovery.Config, texts: []string{"line "}},
 		{name: "a tab", text: "peers:\n\t- name: a\n", kind: discovery.Config, texts: []string{"line 2"}},
 		{name: "bad JSON", text: "{\"peers\": [\n{]}\n", kind: discovery.Config, texts: []string{"line 2: "}},
-		{name: "two JSON objects", text: "{\"peers\": [{\"host\":\"a\",\"port\":1}]}\n{}\n", kind: discovery.Config, texts: []string{"line 1: '{' follows"}},
+		{
+			name: "two JSON objects", text: "{\"peers\": [{\"host\":\"a\",\"port\":1}]}\n{}\n", kind: discovery.Config,
+			texts: []string{"line 1: '{' follows"},
+		},
 		{name: "two YAML documents", text: entry + "---\n" + entry, kind: discovery.Config, texts: []string{"more than one YAML document"}},
-		{name: "unknown key", text: "peers:\n- host: a.example.org\n  port: 1\n  prot: 2\n", kind: discovery.Config, texts: []string{"line 4", `"prot"`, "known are"}},
+		{
+			name: "unknown key", text: "peers:\n- host: a.example.org\n  port: 1\n  prot: 2\n", kind: discovery.Config,
+			texts: []string{"line 4", `"prot"`, "known are"},
+		},
 		{name: "unknown key at the top", text: "members:\n- host: a\n", kind: discovery.Config, texts: []string{"line 1", "members"}},
 		{name: "unknown key in JSON", text: "{\"peers\": [\n{\"prot\": 1}]}", kind: discovery.Config, texts: []string{`"prot"`}},
 		{name: "a list", text: "- a\n- b\n", kind: discovery.Config, texts: []string{"line 1"}},
 		{name: "not a port", text: "peers:\n- {host: a.example.org, port: many}\n", kind: discovery.Config, texts: []string{"line 2"}},
 		{name: "a port too large", text: "peers:\n- {host: a.example.org, port: 65536}\n", kind: discovery.Config, texts: []string{"line 2"}},
-		{name: "no port", text: "peers:\n- {name: b, host: a.example.org}\n", kind: discovery.Config, texts: []string{"line 2: peer 1 (b): no port"}},
+		{
+			name: "no port", text: "peers:\n- {name: b, host: a.example.org}\n", kind: discovery.Config,
+			texts: []string{"line 2: peer 1 (b): no port"},
+		},
 		{name: "no host", text: entry + "- name: b\n", kind: discovery.Config, texts: []string{"line 3: peer 2 (b): no host"}},
-		{name: "host and URLs", text: "peers:\n- {host: a, port: 1, peerURLs: [\"http://a:1\"]}\n", kind: discovery.Config, texts: []string{"one of the two"}},
-		{name: "host is a URL", text: "peers:\n- {host: \"http://a.example.org\", port: 1}\n", kind: discovery.Config, texts: []string{"peerURLs"}},
-		{name: "without brackets", text: "peers:\n- peerURLs: [\"http://2001:db8::10:2380\"]\n", kind: discovery.Config, texts: []string{"line 2", "IPv6 address must be in brackets"}},
-		{name: "bad client URL", text: "peers:\n- {host: a, port: 1, clientURLs: [a]}\n", kind: discovery.Config, texts: []string{"clientURLs", "no scheme"}},
+		{
+			name: "host and URLs", text: "peers:\n- {host: a, port: 1, peerURLs: [\"http://a:1\"]}\n", kind: discovery.Config,
+			texts: []string{"one of the two"},
+		},
+		{
+			name: "host is a URL", text: "peers:\n- {host: \"http://a.example.org\", port: 1}\n", kind: discovery.Config,
+			texts: []string{"peerURLs"},
+		},
+		{
+			name: "without brackets", text: "peers:\n- peerURLs: [\"http://2001:db8::10:2380\"]\n", kind: discovery.Config,
+			texts: []string{"line 2", "IPv6 address must be in brackets"},
+		},
+		{
+			name: "bad client URL", text: "peers:\n- {host: a, port: 1, clientURLs: [a]}\n", kind: discovery.Config,
+			texts: []string{"clientURLs", "no scheme"},
+		},
 		{name: "the same key twice", text: "peers:\n- {host: a, host: b, port: 1}\n", kind: discovery.Config, texts: []string{"line 2"}},
-		{name: "the same peer twice", text: entry + "- {name: b, host: 192.0.2.10, port: 2380}\n", size: 2, kind: discovery.Unusable, texts: []string{"listed twice"}},
+		{
+			name: "the same peer twice", text: entry + "- {name: b, host: 192.0.2.10, port: 2380}\n", size: 2, kind: discovery.Unusable,
+			texts: []string{"listed twice"},
+		},
 		{name: "no size", text: yaml3, size: -1, kind: discovery.Config, texts: []string{"--size"}},
 	}
 	for _, tt := range tests {
@@ -263,7 +292,9 @@ func TestPathWithSpecials(t *testing.T) {
 
 // FuzzParse: no file causes a panic; an accepted one follows the rules of parse.
 func FuzzParse(f *testing.F) {
-	for _, s := range []string{yaml3, json3, "peers:\n- {host: a, port: 1}", "{}", "peers: &a [*a]\n", "a: b\n", "\xff", "{\"peers\":[null]}", "peers: [~]\n"} {
+	for _, s := range []string{
+		yaml3, json3, "peers:\n- {host: a, port: 1}", "{}", "peers: &a [*a]\n", "a: b\n", "\xff", "{\"peers\":[null]}", "peers: [~]\n",
+	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {

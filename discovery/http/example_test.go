@@ -13,7 +13,8 @@ import (
 
 func ExampleNew() {
 	inventory := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"peers": [{"name": "a", "host": "192.0.2.10", "port": 2380}, {"name": "b", "host": "192.0.2.11", "port": 2380}]}`)
+		_, _ = io.WriteString(w,
+			`{"peers": [{"name": "a", "host": "192.0.2.10", "port": 2380}, {"name": "b", "host": "192.0.2.11", "port": 2380}]}`)
 	}))
 	defer inventory.Close()
 	env := discovery.Env{Size: 2}

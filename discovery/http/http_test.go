@@ -67,13 +67,21 @@ func TestAnswers(t *testing.T) {
 	}{
 		{name: "YAML", handler: reply(200, "", asYAML), size: 2, want: whole},
 		{name: "JSON", handler: reply(200, "Content-Type: application/json", asJSON), size: 2, want: whole},
-		{name: "too few", handler: reply(200, "", asYAML), size: 3, kind: discovery.Retry, errs: []string{"found 2 peers, but --size is 3; peers: 192.0.2.10, 192.0.2.11"}},
+		{
+			name: "too few", handler: reply(200, "", asYAML), size: 3, kind: discovery.Retry,
+			errs: []string{"found 2 peers, but --size is 3; peers: 192.0.2.10, 192.0.2.11"},
+		},
 		{name: "nothing there", handler: reply(404, "", ""), kind: discovery.Retry, errs: []string{"404 Not Found"}},
 		{name: "busy", handler: reply(503, "Retry-After: 7", ""), kind: discovery.Retry, after: 7 * time.Second, errs: []string{"503"}},
-		{name: "busy for long", handler: reply(429, "Retry-After: 99999999999", ""), kind: discovery.Retry, errs: []string{"429"}, after: 300 * time.Second},
+		{
+			name: "busy for long", handler: reply(429, "Retry-After: 99999999999", ""), kind: discovery.Retry, errs: []string{"429"},
+			after: 300 * time.Second,
+		},
 		{name: "empty", handler: reply(200, "", ""), kind: discovery.Retry, errs: []string{"empty"}},
 		{name: "nobody yet", handler: reply(200, "", "peers: []\n"), kind: discovery.Retry, errs: []string{"no peers yet"}},
-		{name: "cut short", handler: reply(200, "", asJSON[:40]), kind: discovery.Retry, at: discovery.Unusable, errs: []string{"ends too early"}},
+		{
+			name: "cut short", handler: reply(200, "", asJSON[:40]), kind: discovery.Retry, at: discovery.Unusable, errs: []string{"ends too early"},
+		},
 		{name: "not allowed", handler: reply(401, "", ""), kind: discovery.Config, errs: []string{"401 Unauthorized", "etcdinit-token-file"}},
 		{name: "not uploaded to S3 yet", handler: reply(403, "", ""), kind: discovery.Retry, at: discovery.Config, errs: []string{"403"}},
 		{name: "no Referer", handler: func(w http.ResponseWriter, r *http.Request) {
@@ -84,8 +92,14 @@ func TestAnswers(t *testing.T) {
 			}
 		}, size: 2, want: whole},
 		{name: "gone", handler: reply(410, "", ""), kind: discovery.Unusable, errs: []string{"410 Gone"}},
-		{name: "a page", handler: reply(200, "Content-Type: text/html; charset=utf-8", "<html>"), kind: discovery.Unusable, errs: []string{"a page (text/html)"}},
-		{name: "no document", handler: reply(200, "", "hello: world\n"), kind: discovery.Unusable, errs: []string{"not a peers document", "hello: world"}},
+		{
+			name: "a page", handler: reply(200, "Content-Type: text/html; charset=utf-8", "<html>"), kind: discovery.Unusable,
+			errs: []string{"a page (text/html)"},
+		},
+		{
+			name: "no document", handler: reply(200, "", "hello: world\n"), kind: discovery.Unusable,
+			errs: []string{"not a peers document", "hello: world"},
+		},
 		{name: "endless", handler: func(w http.ResponseWriter, _ *http.Request) {
 			for range 40 {
 				fmt.Fprintf(w, "%s", strings.Repeat("#", 64<<10))
@@ -95,7 +109,10 @@ func TestAnswers(t *testing.T) {
 			w.Header().Set("Content-Length", "1000")
 			fmt.Fprintf(w, "%s", asYAML)
 		}, kind: discovery.Retry, errs: []string{"no answer", "unexpected EOF"}},
-		{name: "circle", handler: func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/again", http.StatusFound) }, kind: discovery.Unusable, errs: []string{"more than 3 redirects"}},
+		{
+			name: "circle", handler: func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/again", http.StatusFound) },
+			kind: discovery.Unusable, errs: []string{"more than 3 redirects"},
+		},
 		{name: "moved", handler: func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/new" {
 				http.Redirect(w, r, "/new", http.StatusMovedPermanently)
@@ -167,7 +184,8 @@ func TestNobodyListens(t *testing.T) {
 	srv.Close()
 	_, err := open(t, srv.URL+"/p?secret=1", discovery.Env{}).Discover(t.Context())
 	var e *discovery.Error
-	if !errors.As(err, &e) || e.Kind != discovery.Retry || !strings.Contains(err.Error(), "connection refused") || strings.Contains(err.Error(), "secret") {
+	if !errors.As(err, &e) || e.Kind != discovery.Retry || !strings.Contains(err.Error(),
+		"connection refused") || strings.Contains(err.Error(), "secret") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -224,7 +242,8 @@ func TestTLSAndToken(t *testing.T) {
 	}
 	_, err := open(t, srv.URL+"/peers", discovery.Env{}).Discover(t.Context())
 	var e *discovery.Error
-	if !errors.As(err, &e) || e.Kind != discovery.Retry || e.AtDeadline != discovery.Unusable || !strings.Contains(err.Error(), "certificate") {
+	if !errors.As(err, &e) || e.Kind != discovery.Retry || e.AtDeadline != discovery.Unusable || !strings.Contains(err.Error(),
+		"certificate") {
 		t.Errorf("without the CA: %v", err)
 	}
 }
@@ -258,7 +277,8 @@ func TestRedirectsKeepCredentials(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := open(t, tt.source, discovery.Env{}).Discover(t.Context())
 			var e *discovery.Error
-			if !errors.As(err, &e) || e.Kind != discovery.Unusable || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "secret") || asked {
+			if !errors.As(err, &e) || e.Kind != discovery.Unusable || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(),
+				"secret") || asked {
 				t.Errorf("asked %v, got %v", asked, err)
 			}
 		})
@@ -344,7 +364,8 @@ func TestReadme(t *testing.T) {
 	doc := block("```yaml\n")
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "%s", doc) }))
 	defer srv.Close()
-	dns := dnstest.New(t, "$ORIGIN example.org.\n@ 3600 SOA ns host 1 2 3 4 5\netcd-a 30 A 192.0.2.10\netcd-b 30 A 192.0.2.11\n", dnstest.Faults{})
+	dns := dnstest.New(t, "$ORIGIN example.org.\n@ 3600 SOA ns host 1 2 3 4 5\netcd-a 30 A 192.0.2.10\netcd-b 30 A 192.0.2.11\n",
+		dnstest.Faults{})
 	peers, err := open(t, srv.URL, discovery.Env{Size: 3, DNSServers: []netip.AddrPort{dns.Addr()}}).Discover(t.Context())
 	if err != nil || len(peers) != 3 {
 		t.Errorf("got %v, %v", peers, err)

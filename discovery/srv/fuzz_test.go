@@ -17,7 +17,10 @@ import (
 // expected, and each occurs once.
 func FuzzRecords(f *testing.F) {
 	for _, rrs := range [][]string{
-		{"_etcd-server._tcp.example.com. 60 SRV 0 0 2380 etcd-0.example.com.", "_etcd-server._tcp.example.com. 60 SRV 1 0 2380 ETCD-0.example.com."},
+		{
+			"_etcd-server._tcp.example.com. 60 SRV 0 0 2380 etcd-0.example.com.",
+			"_etcd-server._tcp.example.com. 60 SRV 1 0 2380 ETCD-0.example.com.",
+		},
 		{"_etcd-server._tcp.example.com. 60 SRV 0 0 0 ."},
 		{"_etcd-server._tcp.example.com. 60 SRV 0 0 1 192.0.2.1."},
 		{"_etcd-server._tcp.example.com. 60 SRV 2380 0 1 a\\000b.example.com."},

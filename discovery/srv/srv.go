@@ -63,7 +63,8 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 			return err
 		}
 	}
-	o, err := resolve.ReadOptions(source.RawQuery, map[string]func(string) error{"service": into(&service), "name": into(&name), "client": into(&client)})
+	o, err := resolve.ReadOptions(source.RawQuery,
+		map[string]func(string) error{"service": into(&service), "name": into(&name), "client": into(&client)})
 	switch {
 	case err != nil:
 		return nil, err
@@ -106,7 +107,8 @@ func (p *provider) labels(service, name, client string) error {
 	tls := p.env.PeerScheme == "https"
 	p.service, p.other = ssl("etcd-server", tls), ssl("etcd-server", !tls)
 	if service != "" && service == p.other {
-		return fmt.Errorf("service=%s is not the label for %s, which the peers use according to etcd's configuration: change their TLS configuration, or remove the option", service, p.env.PeerScheme)
+		return fmt.Errorf("service=%s is not the label for %s, which the peers use according to etcd's configuration: "+
+			"change their TLS configuration, or remove the option", service, p.env.PeerScheme)
 	}
 	if service != "" {
 		p.service, p.other = service, ""
@@ -163,7 +165,8 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 func docker(pass *resolve.Pass, e *discovery.Error) error {
 	own := netip.AddrFrom4([4]byte{127, 0, 0, 11})
 	if slices.ContainsFunc(pass.Servers(), func(s netip.AddrPort) bool { return s.Addr() == own }) {
-		e.Hints = slices.Insert(e.Hints, 0, "127.0.0.11 is Docker's own DNS, which has no SRV records for containers: give them one network alias and use dns://ALIAS:2380, or list them (static:)")
+		e.Hints = slices.Insert(e.Hints, 0, "127.0.0.11 is Docker's own DNS, which has no SRV records for containers: "+
+			"give them one network alias and use dns://ALIAS:2380, or list them (static:)")
 	}
 	return e
 }
@@ -176,7 +179,8 @@ func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.A
 		e.Hints = append(e.Hints, fmt.Sprintf("check that %q is the right domain; a typo is the likeliest cause", p.domain))
 	}
 	if p.env.Pod {
-		e.Hints = append(e.Hints, "on Kubernetes, a headless service needs publishNotReadyAddresses: true, otherwise its records appear only when the pods are ready, and its port must be named "+p.service)
+		e.Hints = append(e.Hints, "on Kubernetes, a headless service needs publishNotReadyAddresses: "+
+			"true, otherwise its records appear only when the pods are ready, and its port must be named "+p.service)
 	}
 	if p.other == "" {
 		return e
@@ -234,7 +238,9 @@ func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, 
 		return err
 	}
 	if clientErr != nil {
-		p.dns.LogOnce(zap.WarnLevel, "client records", fmt.Sprintf("no client records: %v; client URLs are taken from listen-client-urls; client=off, or advertise-client-urls in etcd's configuration, avoids this question", clientErr))
+		p.dns.LogOnce(zap.WarnLevel, "client records",
+			fmt.Sprintf("no client records: %v; client URLs are taken from listen-client-urls; "+
+				"client=off, or advertise-client-urls in etcd's configuration, avoids this question", clientErr))
 		return nil
 	}
 	p.clients(clients, peers)
@@ -260,7 +266,8 @@ func (p *provider) clients(a resolve.Answer, peers []discovery.Peer) {
 				continue
 			}
 			if !p.listens(r.Port) {
-				p.dns.LogOnce(zap.WarnLevel, "client port "+strconv.Itoa(int(r.Port)), where+", but listen-client-urls has only port "+p.clientPorts()+": this is correct only if that port is mapped to it")
+				p.dns.LogOnce(zap.WarnLevel, "client port "+strconv.Itoa(int(r.Port)),
+					where+", but listen-client-urls has only port "+p.clientPorts()+": this is correct only if that port is mapped to it")
 			}
 			u := hosturl.URL{Scheme: p.env.ClientScheme, Host: peers[i].Host, Port: r.Port}
 			peers[i].ClientURLs = append(peers[i].ClientURLs, u.String())

@@ -192,8 +192,16 @@ func TestNobodyListens(t *testing.T) {
 		env   discovery.Env
 		texts []string
 	}{
-		{"connection refused", discovery.Env{Pod: true, DNSServers: []netip.AddrPort{dead}}, []string{dead.String() + ": connection refused", "mesh"}},
-		{"no nameserver", discovery.Env{ResolvConf: "/nonexistent/resolv.conf"}, []string{"no nameserver in /nonexistent/resolv.conf", "--dns-server"}},
+		{
+			"connection refused",
+			discovery.Env{Pod: true, DNSServers: []netip.AddrPort{dead}},
+			[]string{dead.String() + ": connection refused", "mesh"},
+		},
+		{
+			"no nameserver",
+			discovery.Env{ResolvConf: "/nonexistent/resolv.conf"},
+			[]string{"no nameserver in /nonexistent/resolv.conf", "--dns-server"},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

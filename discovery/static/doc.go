@@ -4,7 +4,8 @@
 //
 // A program asks it like this (the example has the rest):
 //
-//	provider, err := discovery.Registry{"static": static.New}.Open("static:?peer=a=http://192.0.2.10:2380&peer=b=http://192.0.2.11:2380", discovery.Env{})
+//	registry := discovery.Registry{"static": static.New}
+//	provider, err := registry.Open("static:?peer=a=http://192.0.2.10:2380&peer=b=http://192.0.2.11:2380", discovery.Env{})
 //	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{})
 //
 // README.md has the options and the errors.

@@ -49,7 +49,8 @@ c.example.org. 60 A 192.0.2.12
 			want: []string{"a a.example.org:2380 [192.0.2.10 2001:db8::10 2001:db8::99] [http://[2001:db8::99]:2380 http://a.example.org:2380] [] "},
 		},
 		{
-			name: "addresses need no DNS", source: "static:?peer=http://192.0.2.1:2380&peer=http://[2001:DB8::1]:2380", env: discovery.Env{ResolvConf: "/nonexistent"},
+			name: "addresses need no DNS", source: "static:?peer=http://192.0.2.1:2380&peer=http://[2001:DB8::1]:2380",
+			env: discovery.Env{ResolvConf: "/nonexistent"},
 			want: []string{
 				"192.0.2.1 192.0.2.1:2380 [192.0.2.1] [http://192.0.2.1:2380] [] ",
 				"2001:db8::1 2001:db8::1:2380 [2001:db8::1] [http://[2001:db8::1]:2380] [] ",
@@ -57,7 +58,8 @@ c.example.org. 60 A 192.0.2.12
 		},
 		{
 			name: "a host without address", source: "static:?peer=http://a.example.org:2380&peer=http://z.example.org:2380",
-			kind: discovery.Retry, texts: []string{"no A/AAAA record for z.example.org", "NXDOMAIN", "a.example.org=192.0.2.10", "dig A z.example.org"},
+			kind:  discovery.Retry,
+			texts: []string{"no A/AAAA record for z.example.org", "NXDOMAIN", "a.example.org=192.0.2.10", "dig A z.example.org"},
 		},
 		{
 			name: "no nameserver", source: "static:?peer=http://a.example.org:2380", env: discovery.Env{ResolvConf: "/nonexistent"},

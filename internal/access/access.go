@@ -61,7 +61,10 @@ func Planted(path string) error {
 	if trusted(link, dir) {
 		return nil
 	}
-	return &os.PathError{Op: "write", Path: path, Err: errors.New("is a symbolic link of another user in a directory where everybody may write; etcdinit does not follow it")}
+	return &os.PathError{
+		Op: "write", Path: path,
+		Err: errors.New("is a symbolic link of another user in a directory where everybody may write; etcdinit does not follow it"),
+	}
 }
 
 // nearest is path or its nearest existing parent.
@@ -76,7 +79,9 @@ func nearest(path string) (string, fs.FileInfo, error) {
 			return path, info, err
 		}
 		if _, lerr := os.Lstat(path); lerr == nil {
-			return "", nil, &os.PathError{Op: "write", Path: path, Err: fmt.Errorf("is a symbolic link to something that does not exist: %w", fs.ErrInvalid)}
+			return "", nil, &os.PathError{
+				Op: "write", Path: path, Err: fmt.Errorf("is a symbolic link to something that does not exist: %w", fs.ErrInvalid),
+			}
 		}
 		if filepath.Dir(path) == path {
 			return "", nil, err

@@ -25,18 +25,41 @@ func TestCheckAdvertise(t *testing.T) {
 		want           []string // none: no error
 	}{
 		{"absent", "", 3, peers, clients, nil},
-		{"equal", "initial-advertise-peer-urls: http://etcd-0.example.com:2380\nadvertise-client-urls: http://etcd-0.example.com:2379", 3, peers, clients, nil},
+		{
+			"equal", "initial-advertise-peer-urls: http://etcd-0.example.com:2380\nadvertise-client-urls: http://etcd-0.example.com:2379", 3, peers,
+			clients, nil,
+		},
 		{"equal but for case and dot", "initial-advertise-peer-urls: http://ETCD-0.example.com.:2380", 3, peers, clients, nil},
-		{"localhost", "initial-advertise-peer-urls: http://localhost:2380", 3, peers, clients, []string{"FILE:5: initial-advertise-peer-urls", "http://localhost:2380", "3 members", "discovery reports \"http://etcd-0.example.com:2380\""}},
-		{"loopback for clients", "advertise-client-urls: http://127.0.0.1:2379", 3, peers, clients, []string{"FILE:5: advertise-client-urls", "http://127.0.0.1:2379", "http://etcd-0.example.com:2379"}},
-		{"loopback for clients, unknown to discovery", "advertise-client-urls: http://[::1]:2379", 3, peers, nil, []string{"FILE:5: advertise-client-urls", "[::1]", "discovery does not have it"}},
-		{"another host", "initial-advertise-peer-urls: http://etcd-9.example.com:2380", 3, peers, clients, []string{"FILE:5: initial-advertise-peer-urls", "etcd-9", "etcd-0"}},
+		{
+			"localhost", "initial-advertise-peer-urls: http://localhost:2380", 3, peers, clients,
+			[]string{
+				"FILE:5: initial-advertise-peer-urls", "http://localhost:2380", "3 members", "discovery reports \"http://etcd-0.example.com:2380\"",
+			},
+		},
+		{
+			"loopback for clients", "advertise-client-urls: http://127.0.0.1:2379", 3, peers, clients,
+			[]string{"FILE:5: advertise-client-urls", "http://127.0.0.1:2379", "http://etcd-0.example.com:2379"},
+		},
+		{
+			"loopback for clients, unknown to discovery", "advertise-client-urls: http://[::1]:2379", 3, peers, nil,
+			[]string{"FILE:5: advertise-client-urls", "[::1]", "discovery does not have it"},
+		},
+		{
+			"another host", "initial-advertise-peer-urls: http://etcd-9.example.com:2380", 3, peers, clients,
+			[]string{"FILE:5: initial-advertise-peer-urls", "etcd-9", "etcd-0"},
+		},
 		{"another port", "initial-advertise-peer-urls: http://etcd-0.example.com:2390", 3, peers, clients, []string{"2390", "2380"}},
-		{"one too many", "initial-advertise-peer-urls: http://etcd-0.example.com:2380,http://10.0.0.1:2380", 3, peers, clients, []string{"10.0.0.1"}},
+		{
+			"one too many", "initial-advertise-peer-urls: http://etcd-0.example.com:2380,http://10.0.0.1:2380", 3, peers, clients,
+			[]string{"10.0.0.1"},
+		},
 		{"another host for clients", "advertise-client-urls: http://lb.example.com:2379", 3, peers, clients, nil},
 		{"clients unknown to discovery", "advertise-client-urls: http://lb.example.com:2379", 3, peers, nil, nil},
 		{"all on loopback", "initial-advertise-peer-urls: http://127.0.0.1:2380", 3, local, nil, nil},
-		{"localhost alone, discovery elsewhere", "initial-advertise-peer-urls: http://localhost:2380", 1, peers, clients, []string{"localhost", "etcd-0"}},
+		{
+			"localhost alone, discovery elsewhere", "initial-advertise-peer-urls: http://localhost:2380", 1, peers, clients,
+			[]string{"localhost", "etcd-0"},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -108,7 +131,11 @@ func TestListeners(t *testing.T) {
 		cl   string
 	}{
 		{"defaults", Config{}, "[http localhost 2380]", "[http localhost 2379]"},
-		{"given", Config{ListenPeerURLs: []string{"https://[::]:1"}, ListenClientURLs: []string{"http://10.0.0.1:2", "unix:///run/e.sock"}}, "[https :: 1]", "[http 10.0.0.1 2] [unix /run/e.sock 0]"},
+		{
+			"given",
+			Config{ListenPeerURLs: []string{"https://[::]:1"}, ListenClientURLs: []string{"http://10.0.0.1:2", "unix:///run/e.sock"}},
+			"[https :: 1]", "[http 10.0.0.1 2] [unix /run/e.sock 0]",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -137,7 +164,11 @@ func TestListeners(t *testing.T) {
 }
 
 func TestCheckInitialCluster(t *testing.T) {
-	three := []seed.Member{{Name: "a", PeerURLs: []string{"http://a.example.org:2380"}}, {Name: "b", PeerURLs: []string{"http://b.example.org:2380"}}, {Name: "c", PeerURLs: []string{"http://c.example.org:2380", "http://10.0.0.3:2380"}}}
+	three := []seed.Member{
+		{Name: "a", PeerURLs: []string{"http://a.example.org:2380"}},
+		{Name: "b", PeerURLs: []string{"http://b.example.org:2380"}},
+		{Name: "c", PeerURLs: []string{"http://c.example.org:2380", "http://10.0.0.3:2380"}},
+	}
 	tests := []struct {
 		name, list string
 		want       []string
@@ -145,7 +176,10 @@ func TestCheckInitialCluster(t *testing.T) {
 		{"absent", "", nil},
 		{"equal", "b=http://b.example.org:2380,a=http://a.example.org:2380,c=http://c.example.org:2380,c=http://10.0.0.3:2380", nil},
 		{"other names", "0=http://a.example.org:2380,1=http://B.example.org:2380,x=http://c.example.org:2380,x=http://10.0.0.3:2380", nil},
-		{"frozen with one member", "a=http://a.example.org:2380", []string{"FILE:5: initial-cluster", "1 members", "3 members", "http://b.example.org:2380"}},
+		{
+			"frozen with one member", "a=http://a.example.org:2380",
+			[]string{"FILE:5: initial-cluster", "1 members", "3 members", "http://b.example.org:2380"},
+		},
 		{"localhost", "default=http://localhost:2380", []string{"http://localhost:2380"}},
 	}
 	for _, tt := range tests {
@@ -164,7 +198,8 @@ func TestUnexpandedPaths(t *testing.T) {
 	for path, want := range map[string]string{
 		`"/var/lib/etcd"`: "a quote", "'/var/lib/etcd'": "a quote", "/var/lib/`hostname`": "a quote",
 		"$DATA/etcd": "a $", "${ETCD_DATA}": "a $", "$(DATA_DIR)/etcd": "a $", "/var/lib/$NAME": "a $",
-		"~/etcd": "a ~", "~etcd/data": "a ~", "/srv/~/etcd": "a ~", "{{ data_dir }}": "a brace", "/data/{a,b}": "a brace", " /var/lib/etcd": "a blank",
+		"~/etcd": "a ~", "~etcd/data": "a ~", "/srv/~/etcd": "a ~", "{{ data_dir }}": "a brace", "/data/{a,b}": "a brace",
+		" /var/lib/etcd":   "a blank",
 		"/var/lib/etcd/%i": "a %", "/data/etcd-*": "a wildcard", "/data/<name>": "a wildcard or a bracket", "/data/100%": "",
 		`/var/lib/my\ data`: "a backslash", "file:///var/lib/etcd": "a scheme",
 		"/var/lib/etcd": "", "data": "", "/backup~1/my data/etcd-0.2": "",
@@ -195,10 +230,16 @@ func TestCheckInitialAlone(t *testing.T) {
 		{"right", "initial-cluster: " + three + "\n", 3, nil},
 		{"size unknown", "initial-cluster: " + three + "\n", 0, nil},
 		{"another size", "initial-cluster: " + three + "\n", 5, []string{"FILE:5: initial-cluster", "lists 3 members", "size is 5"}},
-		{"one URL twice", "initial-cluster: a=http://a.example.org:2380,b=http://A.example.org:2380\n", 2, []string{"FILE:5: initial-cluster", "member a and to member b"}},
+		{
+			"one URL twice", "initial-cluster: a=http://a.example.org:2380,b=http://A.example.org:2380\n", 2,
+			[]string{"FILE:5: initial-cluster", "member a and to member b"},
+		},
 		{"https without TLS", "initial-cluster: a=https://a.example.org:2380\n", 1, []string{"FILE:5: initial-cluster", "peers use http"}},
 		{"own URL listed", "initial-cluster: " + three + "\ninitial-advertise-peer-urls: http://b.example.org:2380\n", 3, nil},
-		{"own URL not listed", "initial-cluster: " + three + "\ninitial-advertise-peer-urls: http://d.example.org:2380\n", 3, []string{"FILE:5: initial-cluster", "FILE:6: initial-advertise-peer-urls", "http://d.example.org:2380"}},
+		{
+			"own URL not listed", "initial-cluster: " + three + "\ninitial-advertise-peer-urls: http://d.example.org:2380\n", 3,
+			[]string{"FILE:5: initial-cluster", "FILE:6: initial-advertise-peer-urls", "http://d.example.org:2380"},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -213,15 +254,27 @@ func TestCheckInitialAlone(t *testing.T) {
 
 // changes in the configuration of an initialised member are reported, not silently ignored.
 func TestDifferences(t *testing.T) {
-	members := []seed.Member{{Name: "a", PeerURLs: []string{"http://a.example.org:2380"}}, {Name: "b", PeerURLs: []string{"http://b.example.org:2380"}}}
+	members := []seed.Member{
+		{Name: "a", PeerURLs: []string{"http://a.example.org:2380"}}, {Name: "b", PeerURLs: []string{"http://b.example.org:2380"}},
+	}
 	tests := []struct {
 		name, file string
 		want       []string
 	}{
 		{"nothing said", "", nil},
-		{"all equal", "name: a\ninitial-advertise-peer-urls: http://a.example.org:2380\ninitial-cluster: a=http://a.example.org:2380,b=http://b.example.org:2380\n", nil},
-		{"extra member", "initial-cluster: a=http://a.example.org:2380,b=http://b.example.org:2380,c=http://c.example.org:2380\n", []string{"initial-cluster"}},
-		{"name and urls", "name: b\ninitial-advertise-peer-urls: http://b.example.org:2380\nadvertise-client-urls: http://b.example.org:2379\n", []string{"name", "initial-advertise-peer-urls"}},
+		{
+			"all equal",
+			"name: a\ninitial-advertise-peer-urls: http://a.example.org:2380\n" +
+				"initial-cluster: a=http://a.example.org:2380,b=http://b.example.org:2380\n", nil,
+		},
+		{
+			"extra member", "initial-cluster: a=http://a.example.org:2380,b=http://b.example.org:2380,c=http://c.example.org:2380\n",
+			[]string{"initial-cluster"},
+		},
+		{
+			"name and urls", "name: b\ninitial-advertise-peer-urls: http://b.example.org:2380\nadvertise-client-urls: http://b.example.org:2379\n",
+			[]string{"name", "initial-advertise-peer-urls"},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -234,7 +287,8 @@ func TestDifferences(t *testing.T) {
 				t.Fatalf("got %q, want %q", got, tt.want)
 			}
 			for i, text := range got {
-				if !strings.HasPrefix(text, file+":") || !strings.Contains(text, tt.want[i]+" is ") || !strings.HasSuffix(text, "the stored value is used") {
+				if !strings.HasPrefix(text, file+":") || !strings.Contains(text, tt.want[i]+" is ") || !strings.HasSuffix(text,
+					"the stored value is used") {
 					t.Errorf("got %q, want one about %s", text, tt.want[i])
 				}
 			}

@@ -70,14 +70,18 @@ func (n *node) handoff() Handoff {
 
 // variables are the same on every node of a cluster.
 func (n *node) variables() []string {
-	return []string{"ETCD_DATA_DIR=" + n.data(), "ETCD_LISTEN_PEER_URLS=" + n.peer, "ETCD_LISTEN_CLIENT_URLS=" + n.client, "ETCD_SNAPSHOT_COUNT=5000", "ETCD_BACKEND_BATCH_INTERVAL=50ms", "ETCD_LOG_OUTPUTS=stderr"}
+	return []string{
+		"ETCD_DATA_DIR=" + n.data(), "ETCD_LISTEN_PEER_URLS=" + n.peer, "ETCD_LISTEN_CLIENT_URLS=" + n.client, "ETCD_SNAPSHOT_COUNT=5000",
+		"ETCD_BACKEND_BATCH_INTERVAL=50ms", "ETCD_LOG_OUTPUTS=stderr",
+	}
 }
 
 // static is the same as a file, plus the keys that bootstrap a stock cluster.
 func (n *node) static(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(n.dir, "etcd.yaml")
-	write(t, path, fmt.Sprintf("# the same on every node\ndata-dir: %s # here\nlisten-peer-urls: %s\nlisten-client-urls: %s\ninitial-cluster-state: new\ndiscovery-srv: nowhere.example.org\nfuture-key: 1\n", n.data(), n.peer, n.client))
+	write(t, path, fmt.Sprintf("# the same on every node\ndata-dir: %s # here\nlisten-peer-urls: %s\nlisten-client-urls: %s\n"+
+		"initial-cluster-state: new\ndiscovery-srv: nowhere.example.org\nfuture-key: 1\n", n.data(), n.peer, n.client))
 	return path
 }
 
@@ -199,7 +203,9 @@ func tail(s string) string { return s[max(0, len(s)-3000):] }
 // envFileOver is the environment that a unit gives etcd: an EnvironmentFile that would
 // bootstrap a stock cluster, then ours.
 func envFileOver(environ []string, file []byte) []string {
-	all := append([]string{"ETCD_NAME=other", "ETCD_INITIAL_CLUSTER=other=http://127.0.0.1:1", "ETCD_INITIAL_CLUSTER_STATE=new", "ETCD_DISCOVERY_SRV_NAME=x"}, environ...)
+	all := append([]string{
+		"ETCD_NAME=other", "ETCD_INITIAL_CLUSTER=other=http://127.0.0.1:1", "ETCD_INITIAL_CLUSTER_STATE=new", "ETCD_DISCOVERY_SRV_NAME=x",
+	}, environ...)
 	return append(all, strings.Split(strings.TrimSpace(string(file)), "\n")...) // in exec.Cmd the last value of a name counts, as in systemd
 }
 
@@ -242,7 +248,8 @@ func TestHandoffToRealEtcd(t *testing.T) {
 						t.Fatal(err)
 					}
 					args := resolvedFor(t, n, n.static(t), nil)
-					argv, env, err := c.Exec(n.handoff(), []string{"etcd", "--config-file", c.File}, []string{"ETCD_CONFIG_FILE=" + c.File}, strings.TrimPrefix(args[0], "--config-file="))
+					argv, env, err := c.Exec(n.handoff(), []string{"etcd", "--config-file", c.File}, []string{"ETCD_CONFIG_FILE=" + c.File},
+						strings.TrimPrefix(args[0], "--config-file="))
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -290,8 +297,11 @@ func TestPrecedenceOfRealEtcd(t *testing.T) {
 			t.Run("a file makes etcd ignore variables and flags", func(t *testing.T) {
 				n := newNode(t, minor)
 				path := filepath.Join(n.dir, "etcd.yaml")
-				write(t, path, fmt.Sprintf("name: file\ndata-dir: %s\nlisten-peer-urls: %s\nlisten-client-urls: %s\ninitial-advertise-peer-urls: %s\nadvertise-client-urls: %s\ninitial-cluster: file=%s\n", n.data(), n.peer, n.client, n.peer, n.client, n.peer))
-				n.started(t, []string{"--name=flag", "--config-file=" + path}, []string{"ETCD_NAME=variable", "ETCD_DATA_DIR=" + n.dir + "/elsewhere"}, "file")
+				write(t, path, fmt.Sprintf("name: file\ndata-dir: %s\nlisten-peer-urls: %s\nlisten-client-urls: %s\n"+
+					"initial-advertise-peer-urls: %s\nadvertise-client-urls: %s\ninitial-cluster: file=%s\n",
+					n.data(), n.peer, n.client, n.peer, n.client, n.peer))
+				n.started(t, []string{"--name=flag", "--config-file=" + path}, []string{"ETCD_NAME=variable", "ETCD_DATA_DIR=" + n.dir + "/elsewhere"},
+					"file")
 				if _, err := os.Stat(n.dir + "/elsewhere"); err == nil {
 					t.Error("etcd has looked at ETCD_DATA_DIR")
 				}
@@ -316,8 +326,9 @@ func TestPrecedenceOfRealEtcd(t *testing.T) {
 // value as the table says.
 func TestTypesAsEachMinorReadsThem(t *testing.T) {
 	wrong := map[kind][]string{
-		text: {"5", "[word]", "{a: b}"}, urls: {"5", "[word]"}, boolean: {"5", "word"}, integer: {"word", "1.5", "true"}, unsigned: {"-5", "word"},
-		short: {"4294967296", "'5m'"}, duration: {"'5m'", "5m"}, list: {"word", "[1]", "5"}, section: {"word", "[word]"},
+		text: {"5", "[word]", "{a: b}"}, urls: {"5", "[word]"}, boolean: {"5", "word"}, integer: {"word", "1.5", "true"},
+		unsigned: {"-5", "word"},
+		short:    {"4294967296", "'5m'"}, duration: {"'5m'", "5m"}, list: {"word", "[1]", "5"}, section: {"word", "[word]"},
 	}
 	for minor := oldestMinor; minor <= NewestMinor; minor++ {
 		t.Run(fmt.Sprintf("3.%d", minor), func(t *testing.T) {
@@ -372,7 +383,10 @@ func etcdWith(t *testing.T, bin, path, line string) string {
 	t.Helper()
 	var text strings.Builder
 	text.WriteString(line + "\n")
-	for key, value := range map[string]string{"data-dir": filepath.Join(filepath.Dir(path), "data"), "name": "a", "initial-cluster": "b=http://192.0.2.1:1", "log-level": "error", "listen-peer-urls": "http://127.0.0.1:0", "listen-client-urls": "http://127.0.0.1:0", "advertise-client-urls": "http://127.0.0.1:1"} {
+	for key, value := range map[string]string{
+		"data-dir": filepath.Join(filepath.Dir(path), "data"), "name": "a", "initial-cluster": "b=http://192.0.2.1:1", "log-level": "error",
+		"listen-peer-urls": "http://127.0.0.1:0", "listen-client-urls": "http://127.0.0.1:0", "advertise-client-urls": "http://127.0.0.1:1",
+	} {
 		if !strings.HasPrefix(line, key+":") {
 			text.WriteString(key + ": " + value + "\n")
 		}

@@ -111,8 +111,9 @@ func TestFilesThatEtcdRefuses(t *testing.T) {
 	for name, text := range map[string]string{
 		"not yaml": "a: b: c\n", "tab": "data-dir: /d\n\tname: a\n", "a list": "- a\n", "a word": "etcd\n",
 		"number as name": "name: 12\n", "boolean as name": "name: no\n", "float as token": "initial-cluster-token: 1.5\n",
-		"sequence as urls": "listen-peer-urls: [http://10.0.0.1:2380]\n", "text as boolean": "peer-transport-security: {client-cert-auth: maybe}\n",
-		"text as section": "peer-transport-security: x\n", "text as number": "max-learners: few\n", "fraction": "max-learners: 1.5\n",
+		"sequence as urls": "listen-peer-urls: [http://10.0.0.1:2380]\n",
+		"text as boolean":  "peer-transport-security: {client-cert-auth: maybe}\n",
+		"text as section":  "peer-transport-security: x\n", "text as number": "max-learners: few\n", "fraction": "max-learners: 1.5\n",
 		"state": "initial-cluster-state: exists\n", "listen on a name": "listen-peer-urls: http://a.example.org:2380\n",
 		"no host": "listen-client-urls: http://:2379\n", "no host advertised": "initial-advertise-peer-urls: http://:2380\n",
 		"section as name": "name: {a: b}\n", "unknown alias": "name: *a\n", "odd key": "{a: b}: c\n",
@@ -223,7 +224,8 @@ func parseAsEtcd(t *testing.T, args, environ []string) (*embed.Config, error) {
 	if err := fs.Parse(args); err != nil {
 		return nil, err
 	}
-	fatal := zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.FatalLevel), zap.WithFatalHook(zapcore.WriteThenPanic))
+	fatal := zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.FatalLevel),
+		zap.WithFatalHook(zapcore.WriteThenPanic))
 	if err := etcdflags.SetFlagsFromEnv(fatal, "ETCD", fs); err != nil {
 		return nil, err
 	}
@@ -328,7 +330,8 @@ func TestKnowsEtcdsFlags(t *testing.T) {
 // A URL list is accepted and ordered as etcd's own types do.
 func TestURLsAsEtcdReadsThem(t *testing.T) {
 	for _, list := range []string{
-		"http://10.0.0.1:2380", " https://[2001:db8::1]:2380 ,http://a:1", "unix://sock:1", "unix://sock:1:2", "unix://::1:2", "unixs:///run/etcd.sock", "HTTP://A.Example.org:2380",
+		"http://10.0.0.1:2380", " https://[2001:db8::1]:2380 ,http://a:1", "unix://sock:1", "unix://sock:1:2", "unix://::1:2",
+		"unixs:///run/etcd.sock", "HTTP://A.Example.org:2380",
 		"http://10.0.0.1", "http://10.0.0.1:2380/x", "ftp://10.0.0.1:21", "10.0.0.1:2380", "http://a:b", "", ",", "http://[::1:2380",
 	} {
 		want, etcdErr := types.NewURLs(strings.Split(list, ","))
@@ -355,10 +358,15 @@ func embedKeys() []string {
 		}
 		paths = append(paths, name)
 	}
-	paths = append(paths, "listen-peer-urls", "listen-client-urls", "listen-client-http-urls", "initial-advertise-peer-urls", "advertise-client-urls",
-		"cors", "host-whitelist", "client-transport-security", "peer-transport-security", "feature-gates", "socket-options.reuse-port", "socket-options.reuse-address")
+	paths = append(paths, "listen-peer-urls", "listen-client-urls", "listen-client-http-urls", "initial-advertise-peer-urls",
+		"advertise-client-urls",
+		"cors", "host-whitelist", "client-transport-security", "peer-transport-security", "feature-gates", "socket-options.reuse-port",
+		"socket-options.reuse-address")
 	for _, side := range []string{"client-transport-security.", "peer-transport-security."} {
-		for _, name := range []string{"cert-file", "key-file", "client-cert-file", "client-key-file", "client-cert-auth", "trusted-ca-file", "auto-tls", "allowed-cn", "allowed-hostname", "skip-client-san-verification"} {
+		for _, name := range []string{
+			"cert-file", "key-file", "client-cert-file", "client-key-file", "client-cert-auth", "trusted-ca-file", "auto-tls", "allowed-cn",
+			"allowed-hostname", "skip-client-san-verification",
+		} {
 			paths = append(paths, side+name)
 		}
 	}

@@ -133,7 +133,8 @@ func (d *document) index(prefix string, m *yamlv3.Node) error {
 		}
 		if first, twice := d.lines[name]; twice && k.Tag != "!!merge" {
 			if spelled[name] != k.Value {
-				return invalidf("%s:%d: key %q is the same as %q in line %d: etcd ignores upper and lower case", d.path, k.Line, k.Value, spelled[name], first)
+				return invalidf("%s:%d: key %q is the same as %q in line %d: etcd ignores upper and lower case",
+					d.path, k.Line, k.Value, spelled[name], first)
 			}
 			return invalidf("%s:%d: key %q occurs twice, first in line %d", d.path, k.Line, k.Value, first)
 		}

@@ -22,7 +22,10 @@ func (c *Config) CheckFiles(user int) error {
 		tls    TLS
 		prefix string
 		used   bool
-	}{{c.PeerTLS, "peer-", c.PeerTLS.CertFile != ""}, {c.ClientTLS, "", c.ClientTLS.CertFile != "" && slices.ContainsFunc(c.ListenClientURLs, secure)}} {
+	}{
+		{c.PeerTLS, "peer-", c.PeerTLS.CertFile != ""},
+		{c.ClientTLS, "", c.ClientTLS.CertFile != "" && slices.ContainsFunc(c.ListenClientURLs, secure)},
+	} {
 		if !side.used {
 			continue
 		}
@@ -41,7 +44,8 @@ func (c *Config) CheckFiles(user int) error {
 				continue
 			}
 			if _, err := tls.LoadX509KeyPair(cert, key); err != nil {
-				return invalid(fmt.Sprintf("%s is %s, %s is %s", c.place(side.prefix+pair+"cert-file"), cert, c.place(side.prefix+pair+"key-file"), key), err)
+				return invalid(fmt.Sprintf("%s is %s, %s is %s",
+					c.place(side.prefix+pair+"cert-file"), cert, c.place(side.prefix+pair+"key-file"), key), err)
 			}
 		}
 		if _, err := side.tls.info().ServerConfig(); err != nil { // etcd's own check

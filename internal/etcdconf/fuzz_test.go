@@ -26,7 +26,10 @@ func FuzzLoadFile(f *testing.F) {
 		in, _, _ = strings.Cut(in, "-- want.yaml --\n")
 		f.Add(in)
 	}
-	for _, text := range []string{"", "{}", "a: &a [*a]\ndata-dir: /d\n", "? [a]\n: b\n", "<<: 1\ndata-dir: /d\n", "data-dir: !!binary aGk=\n", "--- \n...\n---\n", "data-dir: /d\nname: !!str 1\n", "data-dir: /d\nname: |\n  a\n  b\n", "\ufeffdata-dir: /d\n"} {
+	for _, text := range []string{
+		"", "{}", "a: &a [*a]\ndata-dir: /d\n", "? [a]\n: b\n", "<<: 1\ndata-dir: /d\n", "data-dir: !!binary aGk=\n", "--- \n...\n---\n",
+		"data-dir: /d\nname: !!str 1\n", "data-dir: /d\nname: |\n  a\n  b\n", "\ufeffdata-dir: /d\n",
+	} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

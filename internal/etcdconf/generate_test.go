@@ -96,7 +96,8 @@ func (g generator) file(values map[string]string) string {
 			spelled = k.node(value).Value
 		case text, urls:
 			spelled = g.pick("'"+value+"'", `"`+value+`"`)
-			if regexp.MustCompile(`^[/.a-z][a-z0-9/.]*$|^http[^, ]*$`).MatchString(value) && !slices.Contains([]string{"no", "on", "null", "true", "yes"}, value) {
+			if regexp.MustCompile(`^[/.a-z][a-z0-9/.]*$|^http[^, ]*$`).MatchString(value) &&
+				!slices.Contains([]string{"no", "on", "null", "true", "yes"}, value) {
 				spelled = g.pick(spelled, value)
 			}
 		}

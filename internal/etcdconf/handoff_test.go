@@ -62,7 +62,10 @@ func TestCheckEnvFile(t *testing.T) {
 }
 
 func TestExecEnv(t *testing.T) {
-	before := []string{"PATH=/bin", "ETCD_NAME=old", "ETCD_INITIAL_CLUSTER=a=http://a.example.org:2380", "ETCD_INITIAL_CLUSTER_STATE=new", "ETCD_DISCOVERY_SRV=example.org", "ETCD_DATA_DIR=/d", "ETCD_DISCOVERY=", "ETCD_FORCE_NEW_CLUSTER=true"}
+	before := []string{
+		"PATH=/bin", "ETCD_NAME=old", "ETCD_INITIAL_CLUSTER=a=http://a.example.org:2380", "ETCD_INITIAL_CLUSTER_STATE=new",
+		"ETCD_DISCOVERY_SRV=example.org", "ETCD_DATA_DIR=/d", "ETCD_DISCOVERY=", "ETCD_FORCE_NEW_CLUSTER=true",
+	}
 	kept := slices.Clone(before)
 	got := ExecEnv(exampleHandoff("http"), before)
 	want := []string{
@@ -86,7 +89,10 @@ func TestExecFlags(t *testing.T) {
 		{"nothing", "etcd", "", nil},
 		{"two words", "etcd --data-dir /d -name a", "", []Flag{{"data-dir", "/d"}, {"name", "a"}}},
 		{"one word", "etcd --data-dir=/d -name=a=b", "", []Flag{{"data-dir", "/d"}, {"name", "a=b"}}},
-		{"booleans take no word", "etcd --peer-auto-tls --pre-vote --name a", "", []Flag{{"peer-auto-tls", "true"}, {"pre-vote", "true"}, {"name", "a"}}},
+		{
+			"booleans take no word", "etcd --peer-auto-tls --pre-vote --name a", "",
+			[]Flag{{"peer-auto-tls", "true"}, {"pre-vote", "true"}, {"name", "a"}},
+		},
 		{"boolean with a value", "etcd --peer-auto-tls=false --name a", "", []Flag{{"peer-auto-tls", "false"}, {"name", "a"}}},
 		{"file", "etcd --config-file /e.yaml", "/e.yaml", nil},
 		{"file with one dash", "etcd -config-file=/e.yaml", "/e.yaml", nil},
@@ -126,14 +132,53 @@ func TestExec(t *testing.T) {
 		wantEnv  []string
 	}{
 		{"environment", "", []Flag{{"data-dir", "/d"}}, h, "etcd --data-dir /d", nil, "", "etcd --data-dir /d", env},
-		{"our own flag is handed on", "", []Flag{{"data-dir", "/d"}, {"initial-cluster-token", "t"}, {"discovery-srv", "example.org"}}, h, "etcd", []string{"ETCD_DATA_DIR=/x"}, "", "etcd", append(slices.Clone(env), "ETCD_DATA_DIR=/d", "ETCD_INITIAL_CLUSTER_TOKEN=t")},
-		{"equal flags are taken out", "", []Flag{{"data-dir", "/d"}}, h, "etcd -name etcd-0 --data-dir=/d --initial-advertise-peer-urls=" + peer + " --initial-cluster-state existing", nil, "", "etcd --data-dir=/d", env},
-		{"empty bootstrap flags are taken out", "", []Flag{{"data-dir", "/d"}}, h, "etcd --data-dir /d --initial-cluster= --discovery-srv= --force-new-cluster=false --discovery-dial-timeout 3s", nil, "", "etcd --data-dir /d", env},
-		{"a variable that a flag shadows is taken out", "", []Flag{{"data-dir", "/d"}}, h, "etcd --data-dir /d", []string{"ETCD_DATA_DIR=/d", "A=b"}, "", "etcd --data-dir /d", append([]string{"A=b"}, env...)},
-		{"listen-self", "", []Flag{{"data-dir", "/d"}, {"listen-peer-urls", "http://0.0.0.0:2380"}}, narrow, "etcd --data-dir /d --listen-peer-urls http://0.0.0.0:2380", nil, "", "etcd --data-dir /d", []string{env[0], env[1], "ETCD_LISTEN_PEER_URLS=http://127.0.0.2:2380", env[2]}},
-		{"file in flag", "/e.yaml", nil, h, "etcd --config-file /e.yaml --logger zap", nil, "/run/e.yaml", "etcd --logger zap --config-file=/run/e.yaml", env},
+		{
+			"our own flag is handed on", "",
+			[]Flag{{"data-dir", "/d"}, {"initial-cluster-token", "t"}, {"discovery-srv", "example.org"}},
+			h,
+			"etcd",
+			[]string{"ETCD_DATA_DIR=/x"},
+			"", "etcd", append(slices.Clone(env), "ETCD_DATA_DIR=/d", "ETCD_INITIAL_CLUSTER_TOKEN=t"),
+		},
+		{
+			"equal flags are taken out", "",
+			[]Flag{{"data-dir", "/d"}},
+			h,
+			"etcd -name etcd-0 --data-dir=/d --initial-advertise-peer-urls=" + peer + " --initial-cluster-state existing", nil, "",
+			"etcd --data-dir=/d", env,
+		},
+		{
+			"empty bootstrap flags are taken out", "",
+			[]Flag{{"data-dir", "/d"}},
+			h,
+			"etcd --data-dir /d --initial-cluster= --discovery-srv= --force-new-cluster=false --discovery-dial-timeout 3s", nil, "",
+			"etcd --data-dir /d", env,
+		},
+		{
+			"a variable that a flag shadows is taken out", "",
+			[]Flag{{"data-dir", "/d"}},
+			h, "etcd --data-dir /d",
+			[]string{"ETCD_DATA_DIR=/d", "A=b"},
+			"", "etcd --data-dir /d", append([]string{"A=b"}, env...),
+		},
+		{
+			"listen-self", "",
+			[]Flag{{"data-dir", "/d"}, {"listen-peer-urls", "http://0.0.0.0:2380"}},
+			narrow,
+			"etcd --data-dir /d --listen-peer-urls http://0.0.0.0:2380", nil, "", "etcd --data-dir /d",
+			[]string{env[0], env[1], "ETCD_LISTEN_PEER_URLS=http://127.0.0.2:2380", env[2]},
+		},
+		{
+			"file in flag", "/e.yaml", nil, h, "etcd --config-file /e.yaml --logger zap", nil, "/run/e.yaml",
+			"etcd --logger zap --config-file=/run/e.yaml", env,
+		},
 		{"file in one word", "/e.yaml", nil, h, "etcd -config-file=/e.yaml", nil, "/run/e.yaml", "etcd --config-file=/run/e.yaml", env},
-		{"file in variable", "/e.yaml", nil, h, "etcd", []string{"ETCD_CONFIG_FILE=/e.yaml"}, "/run/e.yaml", "etcd --config-file=/run/e.yaml", env},
+		{
+			"file in variable", "/e.yaml", nil, h, "etcd",
+			[]string{"ETCD_CONFIG_FILE=/e.yaml"},
+			"/run/e.yaml", "etcd --config-file=/run/e.yaml",
+			env,
+		},
 		{"file here alone", "/e.yaml", nil, h, "etcd -- x", nil, "/run/e.yaml", "etcd --config-file=/run/e.yaml -- x", env},
 	}
 	for _, tt := range tests {
@@ -173,7 +218,8 @@ func etcdTakes(t *testing.T, argv, environ []string) {
 			t.Errorf("etcd exits: %v", r)
 		}
 	}()
-	e, err := parseAsEtcd(t, argv[1:], slices.DeleteFunc(slices.Clone(environ), func(kv string) bool { return !strings.HasPrefix(kv, "ETCD_") }))
+	e, err := parseAsEtcd(t, argv[1:],
+		slices.DeleteFunc(slices.Clone(environ), func(kv string) bool { return !strings.HasPrefix(kv, "ETCD_") }))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,12 +235,18 @@ func TestExecRefuses(t *testing.T) {
 		environ                      []string
 		want                         []string
 	}{
-		{"initial-cluster", "", "etcd --initial-cluster a=http://a.example.org:2380", "", nil, []string{"--initial-cluster ", "a=http://a.example.org:2380", "remove it"}},
+		{
+			"initial-cluster", "", "etcd --initial-cluster a=http://a.example.org:2380", "", nil,
+			[]string{"--initial-cluster ", "a=http://a.example.org:2380", "remove it"},
+		},
 		{"discovery", "", "etcd --discovery-srv example.org", "", nil, []string{"--discovery-srv", "example.org"}},
 		{"v2 discovery", "", "etcd --discovery https://discovery.example.org/x", "", nil, []string{"--discovery "}},
 		{"v3 discovery", "", "etcd --discovery-endpoints=http://10.0.0.1:2379", "", nil, []string{"--discovery-endpoints"}},
 		{"force new cluster", "", "etcd --force-new-cluster", "", nil, []string{"--force-new-cluster", "separate cluster"}},
-		{"peer urls", "", "etcd --initial-advertise-peer-urls=http://other.example.org:2380", "", nil, []string{"--initial-advertise-peer-urls", "other.example.org", "etcd-0.example.org"}},
+		{
+			"peer urls", "", "etcd --initial-advertise-peer-urls=http://other.example.org:2380", "", nil,
+			[]string{"--initial-advertise-peer-urls", "other.example.org", "etcd-0.example.org"},
+		},
 		{"malformed", "", "etcd --initial-advertise-peer-urls=here", "", nil, []string{"--initial-advertise-peer-urls", "http://host:port"}},
 		{"no value", "", "etcd --name", "", nil, []string{"--name"}},
 		{"another file", "/e.yaml", "etcd --config-file /f.yaml", "/run/e.yaml", nil, []string{"/e.yaml", "/f.yaml"}},
@@ -221,7 +273,10 @@ func TestListenSelf(t *testing.T) {
 		{"ipv4", "http://0.0.0.0:2380", "127.0.0.2", "http://127.0.0.2:2380"},
 		{"ipv6", "https://[::]:2380", "2001:db8::1", "https://[2001:db8::1]:2380"},
 		{"ipv6 wildcard, ipv4 member", "http://[::]:2380", "10.0.0.1", "http://10.0.0.1:2380"},
-		{"others stay", "http://10.0.0.9:2380 http://localhost:2380 unix://etcd.sock:1", "10.0.0.1", "http://10.0.0.9:2380 http://localhost:2380 unix://etcd.sock:1"},
+		{
+			"others stay", "http://10.0.0.9:2380 http://localhost:2380 unix://etcd.sock:1", "10.0.0.1",
+			"http://10.0.0.9:2380 http://localhost:2380 unix://etcd.sock:1",
+		},
 		{"both wildcards become one", "http://0.0.0.0:2380 http://[::]:2380", "10.0.0.1", "http://10.0.0.1:2380"},
 		{"no address", "http://0.0.0.0:2380", "", "http://0.0.0.0:2380"},
 	}

@@ -168,7 +168,9 @@ func used() []use {
 		{"wal-dir", "the `DIRECTORY` of the write-ahead log, if it is a separate one", func(c *Config) any { return &c.WALDir }},
 		{"listen-peer-urls", "`URLS` that etcd listens on for peers", func(c *Config) any { return &c.ListenPeerURLs }},
 		{"listen-client-urls", "`URLS` that etcd listens on for clients", func(c *Config) any { return &c.ListenClientURLs }},
-		{"initial-advertise-peer-urls", "this member's peer `URLS`, if you want to set them", func(c *Config) any { return &c.AdvertisePeerURLs }},
+		{
+			"initial-advertise-peer-urls", "this member's peer `URLS`, if you want to set them", func(c *Config) any { return &c.AdvertisePeerURLs },
+		},
 		{"advertise-client-urls", "this member's client `URLS`, if you want to set them", func(c *Config) any { return &c.AdvertiseClients }},
 		{"discovery-srv", "the `DOMAIN` whose SRV records list the members", func(c *Config) any { return &c.DiscoverySRV }},
 		{"discovery-srv-name", "the `SUFFIX` of the SRV service name", func(c *Config) any { return &c.DiscoverySRVName }},
@@ -187,7 +189,10 @@ func used() []use {
 		{"peer-cert-allowed-hostname", "the host `NAMES` that peers may have", func(c *Config) any { return &c.PeerTLS.AllowedHostname }},
 		{"peer-crl-file", "the `FILE` of revoked peer certificates", func(c *Config) any { return &c.PeerTLS.CRLFile }},
 		{"peer-skip-client-san-verification", "peers may call from any address", func(c *Config) any { return &c.PeerTLS.SkipClientSAN }},
-		{"experimental-peer-skip-client-san-verification", "peers may call from any address (etcd 3.4 to 3.6)", func(c *Config) any { return &c.PeerTLS.SkipClientSAN }},
+		{
+			"experimental-peer-skip-client-san-verification", "peers may call from any address (etcd 3.4 to 3.6)",
+			func(c *Config) any { return &c.PeerTLS.SkipClientSAN },
+		},
 		{"cipher-suites", "the TLS cipher `SUITES`", func(c *Config) any { return &c.CipherSuites }},
 		{"tls-min-version", "the lowest TLS `VERSION`", func(c *Config) any { return &c.TLSMinVersion }},
 		{"tls-max-version", "the highest TLS `VERSION`", func(c *Config) any { return &c.TLSMaxVersion }},
@@ -299,7 +304,8 @@ func (k key) checkText(value string) error {
 	number, err := strconv.Atoi(value)
 	_, noTime := time.ParseDuration(value)
 	switch {
-	case len(k.choices) > 0 && !slices.Contains(k.choices, value) && (k.flag != "log-level" || !slices.Contains(k.choices, strings.ToLower(value))):
+	case len(k.choices) > 0 && !slices.Contains(k.choices,
+		value) && (k.flag != "log-level" || !slices.Contains(k.choices, strings.ToLower(value))):
 		return invalidf("%q must be one of %s", value, strings.Join(k.choices, ", "))
 	case k.flag == "auto-compaction-retention" && (err != nil || number < 0) && noTime != nil:
 		return invalidf("%q is neither a whole number nor a duration such as 12h", value)

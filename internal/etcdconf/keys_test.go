@@ -52,7 +52,8 @@ func TestTypesAsEmbedReadsThem(t *testing.T) {
 			_, err := embed.ConfigFromFile(path)
 			unread := err != nil && (strings.Contains(err.Error(), "unmarshal") || strings.Contains(err.Error(), "invalid peer-transport-security"))
 			refused, warned, text := verdict(t, line)
-			if wrongType := strings.Contains(text, ": etcd reads ") || strings.Contains(text, ": etcd does not read "); unread != wrongType || wrongType && !refused && !warned {
+			if wrongType := strings.Contains(text, ": etcd reads ") || strings.Contains(text,
+				": etcd does not read "); unread != wrongType || wrongType && !refused && !warned {
 				t.Errorf("%s (%s): etcd says %v, the table %q", line, name, err, text)
 			}
 			if since := k.since == oldestMinor; unread && since && !refused {
@@ -84,26 +85,28 @@ func TestTableIsWhole(t *testing.T) {
 // TestStrays: keys that etcd would ignore are reported with the right ones.
 func TestStrays(t *testing.T) {
 	for line, want := range map[string]string{
-		"listen-peer-url: http://10.0.0.1:2380":                           "did you mean listen-peer-urls?",
-		"initial-cluster-tokn: t":                                         "did you mean initial-cluster-token?",
-		"data_dir: /d":                                                    "did you mean data-dir?",
-		"dataDir: /d":                                                     "did you mean data-dir?",
-		"ETCD_DATA_DIR: /d":                                               "did you mean data-dir?",
-		"anme: a":                                                         "did you mean name?",
-		"peer-transport-securty: {cert-file: c}":                          "did you mean peer-transport-security?",
-		"client_transport_security: {cert-file: c}":                       "did you mean client-transport-security?",
-		"peer-cert-file: c":                                               "belongs to peer-transport-security, as cert-file",
-		"peer-client-cert-auth: true":                                     "belongs to peer-transport-security, as client-cert-auth",
-		"cert-file: c":                                                    "belongs to client-transport-security, as cert-file",
-		"peer-auto-tls: true":                                             "belongs to peer-transport-security, as auto-tls",
-		"allowed-cn: [etcd]":                                              "belongs to client-transport-security, as allowed-cn or to peer-transport-security, as allowed-cn",
-		"peer-transport-security: {certfile: c}":                          "did you mean cert-file?",
-		"peer-transport-security: {ca-file: c}":                           "did you mean trusted-ca-file?",
-		"peer-transport-security: {listen-peer-urls: x}":                  "belongs to the top level",
-		"peer-transport-security: {peer-cert-file: x}":                    "belongs to peer-transport-security, as cert-file",
-		"client-transport-security: {cipher-suites: [x]}":                 "belongs to the top level",
-		"ca-file: c":                                                      "belongs to client-transport-security, as trusted-ca-file",
-		"quotaBackendByte: 1":                                             "quotaBackendByte: etcd does not know this key here and ignores it; hint: did you mean quota-backend-bytes?",
+		"listen-peer-url: http://10.0.0.1:2380":     "did you mean listen-peer-urls?",
+		"initial-cluster-tokn: t":                   "did you mean initial-cluster-token?",
+		"data_dir: /d":                              "did you mean data-dir?",
+		"dataDir: /d":                               "did you mean data-dir?",
+		"ETCD_DATA_DIR: /d":                         "did you mean data-dir?",
+		"anme: a":                                   "did you mean name?",
+		"peer-transport-securty: {cert-file: c}":    "did you mean peer-transport-security?",
+		"client_transport_security: {cert-file: c}": "did you mean client-transport-security?",
+		"peer-cert-file: c":                         "belongs to peer-transport-security, as cert-file",
+		"peer-client-cert-auth: true":               "belongs to peer-transport-security, as client-cert-auth",
+		"cert-file: c":                              "belongs to client-transport-security, as cert-file",
+		"peer-auto-tls: true":                       "belongs to peer-transport-security, as auto-tls",
+		"allowed-cn: [etcd]": "belongs to client-transport-security, " +
+			"as allowed-cn or to peer-transport-security, as allowed-cn",
+		"peer-transport-security: {certfile: c}":          "did you mean cert-file?",
+		"peer-transport-security: {ca-file: c}":           "did you mean trusted-ca-file?",
+		"peer-transport-security: {listen-peer-urls: x}":  "belongs to the top level",
+		"peer-transport-security: {peer-cert-file: x}":    "belongs to peer-transport-security, as cert-file",
+		"client-transport-security: {cipher-suites: [x]}": "belongs to the top level",
+		"ca-file: c": "belongs to client-transport-security, as trusted-ca-file",
+		"quotaBackendByte: 1": "quotaBackendByte: etcd does not know this key here and ignores " +
+			"it; hint: did you mean quota-backend-bytes?",
 		"initial-clustr-tokn: t":                                          "did you mean initial-cluster-token?",
 		"advertise-peer-urls: x":                                          "did you mean initial-advertise-peer-urls?",
 		"initial-advertise-client-urls: x":                                "did you mean advertise-client-urls?",
@@ -150,7 +153,8 @@ func values() (right, wrong []string) {
 	}
 	wrong = []string{
 		"log-level: verbose", "logger: logrus", "auto-compaction-mode: daily", "auto-compaction-retention: 1d", "auto-compaction-retention: '-1'",
-		"listen-metrics-urls: 0.0.0.0:2381", "heartbeat-interval: 0", "heartbeat-interval: 300", "election-timeout: 499", "election-timeout: 50001",
+		"listen-metrics-urls: 0.0.0.0:2381", "heartbeat-interval: 0", "heartbeat-interval: 300", "election-timeout: 499",
+		"election-timeout: 50001",
 		"cipher-suites: [TLS_NOPE]",
 	}
 	return right, wrong
@@ -160,11 +164,13 @@ func values() (right, wrong []string) {
 func TestValues(t *testing.T) {
 	right, wrong := values()
 	right = append(right, "log-level: INFO", "auth-token: simple", "cors: '*'", "cors: https://app.example.org:443") // but 3.4 panics at INFO
-	wrong = append(wrong, "auth-token: jwt", "auth-token: nope", "cors: https://app.example.org")                    // etcd notices it only when it has its log
+	// etcd notices it only when it has its log
+	wrong = append(wrong, "auth-token: jwt", "auth-token: nope", "cors: https://app.example.org")
 	for _, line := range append(right, wrong...) {
 		key, value, _ := strings.Cut(line, ": ")
 		_, _, inFile := load(t, static+line+"\n", nil)
-		_, asVariable := Load("", nil, []string{"ETCD_DATA_DIR=/d", "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", variable(key) + "=" + strings.Trim(value, "[]'")})
+		_, asVariable := Load("", nil,
+			[]string{"ETCD_DATA_DIR=/d", "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", variable(key) + "=" + strings.Trim(value, "[]'")})
 		for where, err := range map[string]error{":5: " + key: inFile, "variable " + variable(key): asVariable} {
 			if slices.Contains(right, line) && err != nil || slices.Contains(wrong, line) && (err == nil || !strings.Contains(err.Error(), where)) {
 				t.Errorf("%s: %v", line, err)
@@ -176,13 +182,14 @@ func TestValues(t *testing.T) {
 // TestVariables: wrong types and misspelt names of variables, which etcd refuses or ignores.
 func TestVariables(t *testing.T) {
 	for given, want := range map[string]string{
-		"ETCD_ELECTION_TIMEOUT=1s":                  "variable ETCD_ELECTION_TIMEOUT: \"1s\" is not a whole number",
-		"ETCD_QUOTA_BACKEND_BYTES=8G":               "not a whole number",
-		"ETCD_SNAPSHOT_COUNT=-1":                    "not a whole number",
-		"ETCD_STRICT_RECONFIG_CHECK=yes":            "neither true nor false",
-		"ETCD_GRPC_KEEPALIVE_TIMEOUT=5":             "not a duration such as 5m",
-		"ETCD_PEER_CA_FILE=/c":                      "its name is ETCD_PEER_TRUSTED_CA_FILE now",
-		"ETCD_PEER_CERT_FIL=/c":                     "variable ETCD_PEER_CERT_FIL: etcd does not know it and ignores it; hint: did you mean ETCD_PEER_CERT_FILE?",
+		"ETCD_ELECTION_TIMEOUT=1s":       "variable ETCD_ELECTION_TIMEOUT: \"1s\" is not a whole number",
+		"ETCD_QUOTA_BACKEND_BYTES=8G":    "not a whole number",
+		"ETCD_SNAPSHOT_COUNT=-1":         "not a whole number",
+		"ETCD_STRICT_RECONFIG_CHECK=yes": "neither true nor false",
+		"ETCD_GRPC_KEEPALIVE_TIMEOUT=5":  "not a duration such as 5m",
+		"ETCD_PEER_CA_FILE=/c":           "its name is ETCD_PEER_TRUSTED_CA_FILE now",
+		"ETCD_PEER_CERT_FIL=/c": "variable ETCD_PEER_CERT_FIL: etcd does not know it and ignores it; " +
+			"hint: did you mean ETCD_PEER_CERT_FILE?",
 		"ETCD_DATADIR=/x":                           "", // the right one is there
 		"ETCD_AUTO_COMPACTION_RETENTION=1":          "",
 		"ETCD_GRPC_KEEPALIVE_TIMEOUT=5s":            "",
@@ -210,7 +217,8 @@ func TestVariables(t *testing.T) {
 // TestQuota: etcd's flags and variables take numbers in any base, and so does its file.
 func TestQuota(t *testing.T) {
 	for _, value := range []string{"8589934592", "8_589_934_592", "0x200000000"} {
-		variables, err := Load("", nil, []string{"ETCD_DATA_DIR=/d", "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", "ETCD_QUOTA_BACKEND_BYTES=" + value})
+		variables, err := Load("", nil,
+			[]string{"ETCD_DATA_DIR=/d", "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", "ETCD_QUOTA_BACKEND_BYTES=" + value})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -236,8 +244,10 @@ func TestTypeWarns(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		file + `:5: peer-transport-security.allowed-cn: etcd reads a sequence of texts here, not a text; write [ "…", "…" ] (etcd 3.5 to 3.7 do not start with it; the others do not know the key)`,
-		file + ":6: feature-gates: etcd reads a text here, not a number; put it in quotes (etcd 3.6 to 3.7 do not start with it; the others do not know the key)",
+		file + `:5: peer-transport-security.allowed-cn: etcd reads a sequence of texts here, not a text; ` +
+			`write [ "…", "…" ] (etcd 3.5 to 3.7 do not start with it; the others do not know the key)`,
+		file + ":6: feature-gates: etcd reads a text here, not a number; put it in quotes (etcd 3.6 to 3.7 do not start with it; " +
+			"the others do not know the key)",
 	}
 	if fmt.Sprint(c.Warnings) != fmt.Sprint(want) {
 		t.Errorf("got %q", c.Warnings)

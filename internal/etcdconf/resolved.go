@@ -57,7 +57,9 @@ func checkResolved(path string, h Handoff, out []byte) error {
 				"the file sets "+strconv.Quote(got[f.Name]), "this member needs "+strconv.Quote(f.Value))
 		}
 	}
-	for _, flag := range []string{"initial-cluster", "discovery", "discovery-srv", "discovery-srv-name", "discovery-endpoints", "discovery-token", "discovery-config"} {
+	for _, flag := range []string{
+		"initial-cluster", "discovery", "discovery-srv", "discovery-srv-name", "discovery-endpoints", "discovery-token", "discovery-config",
+	} {
 		if got[flag] != "" {
 			return withHint(invalidf("%s: %s comes from a merge key (<<), so it cannot be removed", path, flag),
 				"write the keys without a merge")

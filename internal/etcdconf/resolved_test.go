@@ -68,10 +68,17 @@ func TestResolvedRefuses(t *testing.T) {
 		env        []string
 		want       []string
 	}{
-		{"initial-cluster in a merge", "x: &x {initial-cluster: a=http://a.example.org:2380}\n<<: *x\ndata-dir: /d\n", nil, []string{"initial-cluster", "merge key"}},
+		{
+			"initial-cluster in a merge", "x: &x {initial-cluster: a=http://a.example.org:2380}\n<<: *x\ndata-dir: /d\n", nil,
+			[]string{"initial-cluster", "merge key"},
+		},
 		{"discovery-srv in a merge", "x: &x {discovery-srv: example.org}\n<<: *x\ndata-dir: /d\n", nil, []string{"discovery-srv", "merge key"}},
 		{"anchor taken out", "discovery-srv: &d example.org\nx: *d\ndata-dir: /d\n", nil, []string{"anchor"}},
-		{"a flag that no file can say", "", []string{"ETCD_DATA_DIR=/d", "ETCD_PEER_CRL_FILE=crl.pem"}, []string{"variable ETCD_PEER_CRL_FILE", "--env-file"}},
+		{
+			"a flag that no file can say", "",
+			[]string{"ETCD_DATA_DIR=/d", "ETCD_PEER_CRL_FILE=crl.pem"},
+			[]string{"variable ETCD_PEER_CRL_FILE", "--env-file"},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -108,7 +115,8 @@ func TestResolvedFromFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := c.Resolved(Handoff{Name: "yes"})
-	const want = "data-dir: /d\npeer-transport-security:\n  cert-file: c\n  key-file: k\n  allowed-cn: [a, b]\n  skip-client-san-verification: true\nenable-grpc-gateway: true\nname: \"yes\"\ninitial-cluster-state: existing\n"
+	const want = "data-dir: /d\npeer-transport-security:\n  cert-file: c\n  key-file: k\n  allowed-cn: [a, b]\n" +
+		"  skip-client-san-verification: true\nenable-grpc-gateway: true\nname: \"yes\"\ninitial-cluster-state: existing\n"
 	if err != nil || string(got) != want {
 		t.Errorf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
@@ -121,7 +129,8 @@ func TestBare(t *testing.T) {
 		"etcd-0": true, "/var/lib/etcd": true, "a.b_c/d": true, "http://a.example:2380": true, "https://10.0.0.1:1": true,
 		"": false, "no": false, "Yes": false, "NULL": false, "on": false, "y": false,
 		"1": false, "1e3": false, "-a": false, ".5": false, "~": false, "a b": false, "a:b": false, "a#b": false, "a'": false,
-		"http://a": false, "http://:1": false, "http://[::1]:2380": false, "http://a:": false, "http://a:1/": false, "ftp://a:1": false, "a\n": false,
+		"http://a": false, "http://:1": false, "http://[::1]:2380": false, "http://a:": false, "http://a:1/": false, "ftp://a:1": false,
+		"a\n": false,
 	} {
 		if got := isBare(value); got != want {
 			t.Errorf("%q may stand without quotes: %v, want %v", value, got, want)

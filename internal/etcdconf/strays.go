@@ -88,8 +88,9 @@ func (k key) refusedBy() string {
 // reads reports whether etcd's parser accepts a value for this kind.
 func (k kind) reads(raw json.RawMessage) bool {
 	return json.Unmarshal(raw, map[kind]any{
-		text: new(string), urls: new(string), boolean: new(bool), integer: new(int64), duration: new(int64), unsigned: new(uint64), short: new(uint32),
-		list: new([]string), section: new(map[string]json.RawMessage), anything: new(any),
+		text: new(string), urls: new(string), boolean: new(bool), integer: new(int64), duration: new(int64), unsigned: new(uint64),
+		short: new(uint32),
+		list:  new([]string), section: new(map[string]json.RawMessage), anything: new(any),
 	}[k]) == nil
 }
 
@@ -152,7 +153,8 @@ func (d *document) buried(known map[string]key, section string) string {
 		switch _, top := known[name]; {
 		case !strings.Contains(name, "-"):
 			// A word like name can mean anything.
-		case slices.Contains([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-auth"}, name), strings.HasSuffix(name, "-transport-security"):
+		case slices.Contains([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-auth"}, name),
+			strings.HasSuffix(name, "-transport-security"):
 			return "etcd does not know this key and ignores it, so it runs without TLS" + hintSeparator +
 				name + " belongs to " + strings.Join(places(known, section, name), " or to ")
 		case top && !d.has(name):
@@ -187,7 +189,8 @@ func spot(path string) string {
 // without its first or last word.
 func nearest(known map[string]key, within, spelled string) string {
 	plain := strings.TrimPrefix(dashed(spelled), "etcd-")
-	if tls := strings.HasSuffix(within, "-transport-security"); tls && slices.Contains([]string{"ca", "ca-file", "cafile", "cacert", "ca-cert", "trusted-ca"}, plain) {
+	if tls := strings.HasSuffix(within,
+		"-transport-security"); tls && slices.Contains([]string{"ca", "ca-file", "cafile", "cacert", "ca-cert", "trusted-ca"}, plain) {
 		return "trusted-ca-file"
 	}
 	var names []string
@@ -196,7 +199,9 @@ func nearest(known map[string]key, within, spelled string) string {
 			names = append(names, leaf(path))
 		}
 	}
-	for _, s := range []string{plain, plain + "-file", plain + "-dir", plain + "-urls", "initial-" + plain, strings.TrimPrefix(plain, "initial-")} {
+	for _, s := range []string{
+		plain, plain + "-file", plain + "-dir", plain + "-urls", "initial-" + plain, strings.TrimPrefix(plain, "initial-"),
+	} {
 		if slices.Contains(names, s) {
 			return s
 		}

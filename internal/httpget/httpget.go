@@ -43,7 +43,7 @@ func CheckRedirect(req *http.Request, via []*http.Request, limit int) error {
 func RetryAfter(header http.Header) time.Duration {
 	value := header.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
-		return min(time.Duration(seconds)*time.Second, maxRetryAfter) //nolint:gosec // it has 32 bits
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
 	}
 	until, untilErr := http.ParseTime(value)
 	now, nowErr := http.ParseTime(header.Get("Date"))

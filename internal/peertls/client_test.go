@@ -60,12 +60,22 @@ func TestSources(t *testing.T) {
 		{"another address", nil, ip("192.0.2.99"), ptr("a.example.org."), []string{"192.0.2.99, and the call comes from 192.0.2.11"}},
 		{"another address, and a name of its own", []string{"a.example.org"}, ip("192.0.2.99"), host("a.example.org", from), nil},
 		{"a name that leads there", []string{"b.example.org", "a.example.org"}, nil, host("a.example.org", "192.0.2.12", from), nil},
-		{"a name that leads elsewhere", []string{"a.example.org"}, nil, host("a.example.org", "192.0.2.12"), []string{"a.example.org, and", "a.example.org: 192.0.2.12"}},
+		{
+			"a name that leads elsewhere",
+			[]string{"a.example.org"},
+			nil, host("a.example.org", "192.0.2.12"),
+			[]string{"a.example.org, and", "a.example.org: 192.0.2.12"},
+		},
 		{"a name by PTR", []string{"a.example.org"}, nil, ptr("a.example.org."), nil},
 		{"PTR of a name in it", []string{"example.org"}, nil, ptr("a.example.org."), []string{"PTR of 192.0.2.11: a.example.org."}},
 		{"wildcard by PTR", []string{"*.example.org"}, nil, ptr("a.example.org."), nil},
 		{"wildcard by PTR, two labels", []string{"*.example.org"}, nil, ptr("a.b.example.org."), nil},
-		{"wildcard without PTR", []string{"*.example.org"}, nil, host("a.example.org", from), []string{"*.example.org, and the call comes from 192.0.2.11", "no such host"}},
+		{
+			"wildcard without PTR",
+			[]string{"*.example.org"},
+			nil, host("a.example.org", from),
+			[]string{"*.example.org, and the call comes from 192.0.2.11", "no such host"},
+		},
 		{"a name that leads there, and PTR does not answer", []string{"a.example.org"}, nil, slow, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -148,11 +148,18 @@ func do(parent context.Context, c Call, dir string) (Result, error) {
 	case errors.Is(context.Cause(ctx), errFull):
 		return res, &Error{Reason: Flooded, Msg: fmt.Sprintf("printed more than %d bytes to stdout and was killed", plugins.MaxResponse)}
 	case killed && errors.Is(parent.Err(), context.DeadlineExceeded):
-		return res, &Error{Reason: TimedOut, Msg: fmt.Sprintf("gave no answer within %s and was killed", res.Took.Round(10*time.Millisecond)), Err: context.Cause(parent)}
+		return res, &Error{
+			Reason: TimedOut, Msg: fmt.Sprintf("gave no answer within %s and was killed", res.Took.Round(10*time.Millisecond)),
+			Err: context.Cause(parent),
+		}
 	case killed:
 		return res, context.Cause(parent)
 	case errors.Is(err, exec.ErrWaitDelay):
-		return res, &Error{Reason: HeldOpen, Msg: fmt.Sprintf("exited with status %d, but a process it left behind held its stdout or stderr open for another %s", res.Status, Grace)}
+		return res, &Error{
+			Reason: HeldOpen,
+			Msg: fmt.Sprintf("exited with status %d, but a process it left behind held its stdout or stderr open for another %s",
+				res.Status, Grace),
+		}
 	case signal != "":
 		return res, &Error{Reason: Killed, Msg: "was killed by signal " + signal}
 	case errors.As(err, &exit):
@@ -205,7 +212,8 @@ func Check(path string) error {
 		return refuse("%s is refused: everybody may write to it (mode %04o); chmod o-w %[1]s", path, st.Mode().Perm())
 	}
 	if unix && uid != 0 && uid != os.Geteuid() {
-		return refuse("%s is refused: it belongs to uid %d, not to root or to uid %d that etcdinit runs as; chown root %[1]s", path, uid, os.Geteuid())
+		return refuse("%s is refused: it belongs to uid %d, not to root or to uid %d that etcdinit runs as; chown root %[1]s",
+			path, uid, os.Geteuid())
 	}
 	if err := executable(path, st); err != nil {
 		return &Error{Reason: NotStarted, Msg: fmt.Sprintf("%s is not executable (mode %04o); chmod 755 %[1]s", path, st.Mode().Perm()), Err: err}

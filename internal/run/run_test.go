@@ -41,7 +41,10 @@ func TestDo(t *testing.T) {
 		{name: "stdin ends", script: "#!/bin/sh\nread a; read b || echo end", stdout: "end\n"},
 		{name: "hangs", script: "#!/bin/sh\nsleep 60", status: -1, reason: TimedOut},
 		{name: "ignores SIGTERM", script: "#!/bin/sh\ntrap '' TERM\nsleep 60 & wait; wait", status: -1, reason: TimedOut},
-		{name: "floods", script: "#!/bin/sh\nwhile :; do echo 0123456789012345678901234567890123456789012345678901234567890123456789; done", status: -1, reason: Flooded},
+		{
+			name: "floods", script: "#!/bin/sh\nwhile :; do echo 0123456789012345678901234567890123456789012345678901234567890123456789; done",
+			status: -1, reason: Flooded,
+		},
 		{name: "killed", script: "#!/bin/sh\nkill -SEGV $$", status: -1, reason: Killed},
 		{name: "leaves a child with stdout", script: "#!/bin/sh\nsleep 60 &", reason: HeldOpen},
 		{name: "leaves a child with stderr", script: "#!/bin/sh\nsleep 60 >/dev/null &", reason: HeldOpen},

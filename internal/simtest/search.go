@@ -37,6 +37,7 @@ type branching[W any, M Move] interface {
 	World[M]
 }
 
+// Move is one step from a world to the next.
 type Move interface {
 	comparable
 	Further() bool // it is not a fault

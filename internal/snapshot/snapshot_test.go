@@ -25,13 +25,16 @@ func TestParse(t *testing.T) {
 	t.Parallel()
 	for place, want := range map[string]string{
 		"/backup/a b?.db": "/backup/a b?.db", "relative.db": "relative.db", "file:///backup/x.db": "/backup/x.db",
-		"https://user:secret@example.org/x.db?sig=secret#y": "https://user:xxxxx@example.org/x.db", "http://example.org/x": "http://example.org/x",
+		"https://user:secret@example.org/x.db?sig=secret#y": "https://user:xxxxx@example.org/x.db",
+		"http://example.org/x":                              "http://example.org/x",
 	} {
 		if s, err := Parse(place); err != nil || s.Name != want {
 			t.Errorf("%s: %+v, %v", place, s, err)
 		}
 	}
-	for _, place := range []string{"ftp://example.org/x", "file://host/x", "https:///x", "s3://key:secret@bucket/x?secret", "https://user:secret%@example.org/x"} {
+	for _, place := range []string{
+		"ftp://example.org/x", "file://host/x", "https:///x", "s3://key:secret@bucket/x?secret", "https://user:secret%@example.org/x",
+	} {
 		if s, err := Parse(place); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %+v, %v", place, s, err)
 		}
@@ -187,7 +190,8 @@ func TestResumeRefuses(t *testing.T) {
 			}
 		})
 	}
-	if _, err := readAll(t, serve(t, func(w http.ResponseWriter, r *http.Request) { http.NotFound(w, r) }, nil)); statusOf(err) != exit.Unusable {
+	if _, err := readAll(t,
+		serve(t, func(w http.ResponseWriter, r *http.Request) { http.NotFound(w, r) }, nil)); statusOf(err) != exit.Unusable {
 		t.Errorf("404: %v", err)
 	}
 }

@@ -60,7 +60,8 @@ func (p plugin) discover(ctx context.Context, req plugins.Request) ([]plugins.Pe
 	case !ok:
 		return nil, plugins.Configf("provider=%s is not one of %s", args["provider"], strings.Join(slices.Sorted(maps.Keys(p.providers)), ", "))
 	case args["provider"] == "aws" && args["addr_type"] == "public_v6":
-		return nil, plugins.Configf("addr_type=public_v6 gives all IPv6 addresses of an instance, so the instances cannot be counted; use private_v4 or public_v4")
+		return nil, plugins.Configf("addr_type=public_v6 gives all IPv6 addresses of an instance, so the instances cannot be counted; " +
+			"use private_v4 or public_v4")
 	case req.Size == 0:
 		return nil, plugins.Configf("--size is missing: tags do not say how many members the cluster should have")
 	}
@@ -105,7 +106,7 @@ func ask(ctx context.Context, provider discover.Provider, args map[string]string
 				done <- answer{nil, fmt.Errorf("panic: %v", r)}
 			}
 		}()
-		addrs, err := provider.Addrs(args, log.New(os.Stderr, "", 0)) //nolint:forbidigo // go-discover wants one; etcdinit logs what comes on stderr
+		addrs, err := provider.Addrs(args, log.New(os.Stderr, "", 0)) //nolint:forbidigo // go-discover wants one, and etcdinit logs stderr
 		done <- answer{addrs, err}
 	}()
 	select {

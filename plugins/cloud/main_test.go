@@ -63,16 +63,32 @@ func TestDiscover(t *testing.T) {
 		want         string
 		code, err    string
 	}{
-		{name: "bare", params: "provider=test tag_value=eu", size: 3, want: "/192.0.2.10:0[192.0.2.10][] /192.0.2.11:0[192.0.2.11][] /192.0.2.12:0[192.0.2.12][]"},
 		{
-			name: "templates", size: 1, params: "provider=test tag_value=v6 peer-host=ip-{{.Dashed}}.example.org peer-name=etcd-{{.Last}} peer-port=12380 peer-scheme=https",
-			want: "etcd-10/ip-2001-db8--10.example.org:12380[2001:db8::10][https://ip-2001-db8--10.example.org:12380]",
+			name: "bare", params: "provider=test tag_value=eu", size: 3,
+			want: "/192.0.2.10:0[192.0.2.10][] /192.0.2.11:0[192.0.2.11][] /192.0.2.12:0[192.0.2.12][]",
 		},
-		{name: "URL of an address", size: 1, params: "provider=test tag_value=v6 peer-port=2380 peer-scheme=http", want: "/2001:db8::10:2380[2001:db8::10][http://[2001:db8::10]:2380]"},
-		{name: "too few", params: "provider=test tag_value=eu", size: 4, code: plugins.CodeRetry, err: "provider test found 3 of 4 instances: 192.0.2.10 192.0.2.11 192.0.2.12"},
+		{
+			name: "templates", size: 1,
+			params: "provider=test tag_value=v6 peer-host=ip-{{.Dashed}}.example.org peer-name=etcd-{{.Last}} peer-port=12380 peer-scheme=https",
+			want:   "etcd-10/ip-2001-db8--10.example.org:12380[2001:db8::10][https://ip-2001-db8--10.example.org:12380]",
+		},
+		{
+			name: "URL of an address", size: 1, params: "provider=test tag_value=v6 peer-port=2380 peer-scheme=http",
+			want: "/2001:db8::10:2380[2001:db8::10][http://[2001:db8::10]:2380]",
+		},
+		{
+			name: "too few", params: "provider=test tag_value=eu", size: 4, code: plugins.CodeRetry,
+			err: "provider test found 3 of 4 instances: 192.0.2.10 192.0.2.11 192.0.2.12",
+		},
 		{name: "the cloud says no", params: "provider=test tag_value=x", size: 3, code: plugins.CodeRetry, err: "provider test: no credentials"},
-		{name: "the provider panics", params: "provider=test tag_value=panic", size: 3, code: plugins.CodeRetry, err: "provider test: panic: nil map"},
-		{name: "several addresses for each instance", params: "provider=aws addr_type=public_v6", size: 3, code: plugins.CodeConfig, err: "cannot be counted"},
+		{
+			name: "the provider panics", params: "provider=test tag_value=panic", size: 3, code: plugins.CodeRetry,
+			err: "provider test: panic: nil map",
+		},
+		{
+			name: "several addresses for each instance", params: "provider=aws addr_type=public_v6", size: 3, code: plugins.CodeConfig,
+			err: "cannot be counted",
+		},
 		{name: "unknown provider", params: "provider=tset", size: 3, code: plugins.CodeConfig, err: "provider=tset is not one of aws, test"},
 		{name: "no provider", size: 3, code: plugins.CodeConfig, err: "provider= is not one of"},
 		{name: "no size", params: "provider=test tag_value=eu", code: plugins.CodeConfig, err: "--size is missing"},
@@ -80,7 +96,10 @@ func TestDiscover(t *testing.T) {
 		{name: "port", params: "provider=test peer-port=0", size: 3, code: plugins.CodeConfig, err: "peer-port=0 is not a port"},
 		{name: "scheme", params: "provider=test peer-scheme=tcp peer-port=1", size: 3, code: plugins.CodeConfig, err: "neither http nor https"},
 		{name: "scheme alone", params: "provider=test peer-scheme=http", size: 3, code: plugins.CodeConfig, err: "peer-scheme needs peer-port"},
-		{name: "template", params: "provider=test peer-host={{.Ip}}", size: 3, code: plugins.CodeConfig, err: "the fields are .IP, .Dashed, .Last"},
+		{
+			name: "template", params: "provider=test peer-host={{.Ip}}", size: 3, code: plugins.CodeConfig,
+			err: "the fields are .IP, .Dashed, .Last",
+		},
 		{name: "no address", params: "provider=test tag_value=odd", size: 1, err: `gave "ip-192-0-2-10"`},
 	}
 	for _, tt := range tests {
@@ -100,7 +119,8 @@ func TestDiscover(t *testing.T) {
 			}
 			var e *plugins.Error
 			errors.As(err, &e)
-			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) || tt.code != "" && (e == nil || e.Code != tt.code) {
+			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(),
+				tt.err) || tt.code != "" && (e == nil || e.Code != tt.code) {
 				t.Errorf("got %v, want %s %q", err, tt.code, tt.err)
 			}
 		})
@@ -142,5 +162,6 @@ func TestConformance(t *testing.T) {
 	if err := os.Symlink(bin, link); err != nil {
 		t.Fatal(err)
 	}
-	plugintest.Test(t, link, plugintest.Options{Parameters: map[string]string{"provider": "aws", "region": "eu-west-1", "tag_key": "etcd", "tag_value": "eu"}})
+	plugintest.Test(t, link,
+		plugintest.Options{Parameters: map[string]string{"provider": "aws", "region": "eu-west-1", "tag_key": "etcd", "tag_value": "eu"}})
 }

@@ -26,7 +26,10 @@ lonely
 		size              int
 		want, code, err   string
 	}{
-		{name: "three", text: three, match: "*.example.org", size: 3, want: "etcd-a.example.org[192.0.2.10] ETCD-B.example.org[192.0.2.11 2001:db8::11] etcd-c.example.org[192.0.2.12]"},
+		{
+			name: "three", text: three, match: "*.example.org", size: 3,
+			want: "etcd-a.example.org[192.0.2.10] ETCD-B.example.org[192.0.2.11 2001:db8::11] etcd-c.example.org[192.0.2.12]",
+		},
 		{name: "size not told", text: three, match: "etcd-a", want: "etcd-a[192.0.2.10]"},
 		{name: "too few", text: three, match: "etcd-[ac].*", size: 3, code: plugins.CodeRetry, err: "has 2 of 3 names that match etcd-[ac].*"},
 		{name: "default pattern", text: "192.0.2.10 etcd-0\n192.0.2.11 db\n", size: 1, want: "etcd-0[192.0.2.10]"},

@@ -177,7 +177,8 @@ func (q query) peers(all []discoveryv1.EndpointSlice) ([]plugins.Peer, error) {
 				return nil, err
 			}
 			if before := pods[p.Name]; before != nil && e.TargetRef != nil && before.UID != e.TargetRef.UID {
-				return nil, plugins.Retryf(again, "pods %s and %s of service %s both have the name %s", before.Name, e.TargetRef.Name, q.service, p.Name)
+				return nil, plugins.Retryf(again, "pods %s and %s of service %s both have the name %s",
+					before.Name, e.TargetRef.Name, q.service, p.Name)
 			}
 			pods[p.Name] = e.TargetRef
 			p.Port = port
@@ -241,7 +242,8 @@ func (q query) peer(e discoveryv1.Endpoint) (plugins.Peer, error) {
 		return plugins.Peer{Name: *e.NodeName, Host: e.Addresses[0], Addrs: e.Addresses[:1]}, nil
 	}
 	if e.Hostname == nil || *e.Hostname == "" {
-		return plugins.Peer{}, plugins.Configf("%s of service %s has no hostname: set hostname and subdomain, or use a StatefulSet whose serviceName is %[2]s; for hostNetwork, use names=node", pod, q.service)
+		return plugins.Peer{}, plugins.Configf("%s of service %s has no hostname: set hostname and subdomain, "+
+			"or use a StatefulSet whose serviceName is %[2]s; for hostNetwork, use names=node", pod, q.service)
 	}
 	return plugins.Peer{
 		Name:  *e.Hostname,

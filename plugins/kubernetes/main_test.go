@@ -59,7 +59,9 @@ func pod(words string) discoveryv1.Endpoint {
 }
 
 func slice(family discoveryv1.AddressType, ports string, pods ...string) discoveryv1.EndpointSlice {
-	s := discoveryv1.EndpointSlice{AddressType: family, ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{discoveryv1.LabelServiceName: "etcd"}}}
+	s := discoveryv1.EndpointSlice{
+		AddressType: family, ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{discoveryv1.LabelServiceName: "etcd"}},
+	}
 	for p := range strings.FieldsSeq(ports) {
 		name, digits, _ := strings.Cut(p, "=")
 		var n int32
@@ -88,7 +90,8 @@ func TestPeers(t *testing.T) {
 		{
 			name: "not ready pods of a StatefulSet", q: query{size: 3},
 			slices: []discoveryv1.EndpointSlice{slice(v4, "client=2379 peer=2380", three...)},
-			want:   "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10] etcd-1/etcd-1.etcd.db.svc.cluster.local:2380[192.0.2.11] etcd-2/etcd-2.etcd.db.svc.cluster.local:2380[192.0.2.12]",
+			want: "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10] etcd-1/etcd-1.etcd.db.svc.cluster.local:2380[192.0.2.11] " +
+				"etcd-2/etcd-2.etcd.db.svc.cluster.local:2380[192.0.2.12]",
 		},
 		{
 			name: "both families, in slices of one pod each", q: query{size: 1},
@@ -108,7 +111,8 @@ func TestPeers(t *testing.T) {
 		{
 			name: "the successor of one that is terminating", q: query{size: 3},
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd-0 192.0.2.99 +terminating"), slice(v4, "peer=2380", three...)},
-			want:   "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10] etcd-1/etcd-1.etcd.db.svc.cluster.local:2380[192.0.2.11] etcd-2/etcd-2.etcd.db.svc.cluster.local:2380[192.0.2.12]",
+			want: "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10] etcd-1/etcd-1.etcd.db.svc.cluster.local:2380[192.0.2.11] " +
+				"etcd-2/etcd-2.etcd.db.svc.cluster.local:2380[192.0.2.12]",
 		},
 		{
 			name: "one that is terminating lacks its hostname", q: query{size: 1},
@@ -288,7 +292,10 @@ func TestDiscover(t *testing.T) {
 		{name: "plain server", param: "server", value: "http://192.0.2.1", size: 3, code: plugins.CodeConfig, want: "not an https URL"},
 		{name: "nobody listens", param: "server", value: "https://127.0.0.1:1", size: 3, code: plugins.CodeRetry, want: "connection refused"},
 		{name: "forbidden", size: 3, answer: 403, code: plugins.CodeConfig, want: "the Role needs the verb list"},
-		{name: "unavailable", size: 3, answer: 503, code: plugins.CodeRetry, want: "list endpointslices of service etcd in namespace db at https://"},
+		{
+			name: "unavailable", size: 3, answer: 503, code: plugins.CodeRetry,
+			want: "list endpointslices of service etcd in namespace db at https://",
+		},
 		{name: "too few", size: 4, code: plugins.CodeRetry, want: "has 3 of 4 endpoints"},
 		{name: "complete", size: 3},
 	}

@@ -65,7 +65,8 @@ func (s *suite) infoUnknownFields(ctx context.Context) (string, error) {
 	case err != nil:
 		return "", err
 	case resp.Info.Name != s.info.Name || resp.Info.Version != s.info.Version:
-		return "", fmt.Errorf("info with fields of a later version says %s %s, before it said %s %s", resp.Info.Name, resp.Info.Version, s.info.Name, s.info.Version)
+		return "", fmt.Errorf("info with fields of a later version says %s %s, before it said %s %s",
+			resp.Info.Name, resp.Info.Version, s.info.Name, s.info.Version)
 	}
 	return "", nil
 }
@@ -143,9 +144,11 @@ func (s *suite) required(ctx context.Context) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("asked without %s: %w", strings.Join(names, ", "), err)
 	case resp.Error != nil && resp.Error.Code != plugins.CodeConfig:
-		return "", fmt.Errorf("asked without %s, which info says is required, the plugin gave the error code %q, it must be config: %s", strings.Join(names, ", "), resp.Error.Code, resp.Error.Message)
+		return "", fmt.Errorf("asked without %s, which info says is required, the plugin gave the error code %q, it must be config: %s",
+			strings.Join(names, ", "), resp.Error.Code, resp.Error.Message)
 	case resp.Error == nil:
-		return "", fmt.Errorf("asked without %s, which info says is required, the plugin gave %d peers", strings.Join(names, ", "), len(resp.Peers))
+		return "", fmt.Errorf("asked without %s, which info says is required, the plugin gave %d peers",
+			strings.Join(names, ", "), len(resp.Peers))
 	}
 	return plugins.OneLine(resp.Error.Message, 200), nil
 }
@@ -166,7 +169,8 @@ func (s *suite) discover(ctx context.Context) (string, error) {
 	}
 	s.peers = resp.Peers
 	if s.Size > 0 && len(resp.Peers) != s.Size {
-		return "", fmt.Errorf("discover gave %d peers (%s), %d were expected: a part must be an error", len(resp.Peers), hosts(resp.Peers), s.Size)
+		return "", fmt.Errorf("discover gave %d peers (%s), %d were expected: a part must be an error",
+			len(resp.Peers), hosts(resp.Peers), s.Size)
 	}
 	return fmt.Sprintf("%d peers: %s", len(resp.Peers), plugins.OneLine(hosts(resp.Peers), 200)), nil
 }
@@ -232,9 +236,11 @@ func (s *suite) invents(ctx context.Context) (string, error) {
 	case err != nil:
 		return "", err
 	case resp.Error != nil && resp.Error.Code != plugins.CodeRetry:
-		return "", fmt.Errorf("with a size of %d, discover was answered with the error code %q; of a set that is not complete it must be retry: %s", req.Size, resp.Error.Code, resp.Error.Message)
+		return "", fmt.Errorf("with a size of %d, discover was answered with the error code %q; "+
+			"of a set that is not complete it must be retry: %s", req.Size, resp.Error.Code, resp.Error.Message)
 	case len(resp.Peers) >= req.Size:
-		return "", fmt.Errorf("of %d members discover gave %d when it was asked for a size of %d: %s", len(s.peers), len(resp.Peers), req.Size, hosts(resp.Peers))
+		return "", fmt.Errorf("of %d members discover gave %d when it was asked for a size of %d: %s",
+			len(s.peers), len(resp.Peers), req.Size, hosts(resp.Peers))
 	}
 	return "", nil
 }

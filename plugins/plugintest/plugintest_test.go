@@ -44,19 +44,43 @@ func TestWrong(t *testing.T) {
 		{name: "error-with-status-0", check: "discover", reason: "rule 2.9 of the plugin contract: exit status 0 with an error: not yet"},
 		{name: "peers-with-status-1", check: "discover", reason: "exit status 1 with peers"},
 		{name: "peers-and-error", check: "discover", reason: "has peers and error at the same time"},
-		{name: "answers-any-verb", check: "unknown-verb", reason: "asked with the verb frobnicate, the plugin gave 3 peers; it must answer with an error"},
+		{
+			name: "answers-any-verb", check: "unknown-verb",
+			reason: "asked with the verb frobnicate, the plugin gave 3 peers; it must answer with an error",
+		},
 		{name: "any-version", check: "unknown-version", reason: "asked in version 99, the plugin gave 3 peers"},
-		{name: "hangs-on-empty-request", check: "empty-request", reason: "gave no answer within", opts: plugintest.Options{Timeout: 300 * time.Millisecond}},
-		{name: "refuses-unknown-fields", check: "discover-ignores-unknown-fields", reason: "with fields of a later version, discover was answered with an error (internal): what?"},
-		{name: "info-refuses-unknown-fields", check: "info-ignores-unknown-fields", reason: "info with fields of a later version was answered with an error"},
+		{
+			name: "hangs-on-empty-request", check: "empty-request", reason: "gave no answer within",
+			opts: plugintest.Options{Timeout: 300 * time.Millisecond},
+		},
+		{
+			name: "refuses-unknown-fields", check: "discover-ignores-unknown-fields",
+			reason: "with fields of a later version, discover was answered with an error (internal): what?",
+		},
+		{
+			name: "info-refuses-unknown-fields", check: "info-ignores-unknown-fields",
+			reason: "info with fields of a later version was answered with an error",
+		},
 		{name: "no-contract-version", check: "info", reason: "info has no contractVersions"},
 		{name: "contract-version-2", check: "info-contract-version", reason: "contractVersions is [2], version 1 is missing"},
 		{name: "name-is-a-path", check: "info", reason: `info has the name "../x"`},
 		{name: "takes-a-reserved-key", check: "info", reason: `rule 3.3 of the plugin contract: info has the parameter "timeout"`},
-		{name: "undocumented-parameter", check: "known-parameters", reason: "info does not list the parameter zone", opts: plugintest.Options{Parameters: zone}},
-		{name: "required-but-not", check: "required-parameters", reason: "asked without zone, which info says is required, the plugin gave 3 peers", opts: plugintest.Options{Parameters: zone}},
-		{name: "missing-parameter-is-internal", check: "required-parameters", reason: `the error code "internal", it must be config`, opts: plugintest.Options{Parameters: zone}},
-		{name: "part-of-the-set", check: "discover", reason: "discover gave 2 peers (192.0.2.10 192.0.2.11), 3 were expected: a part must be an error", opts: plugintest.Options{Size: 3}},
+		{
+			name: "undocumented-parameter", check: "known-parameters", reason: "info does not list the parameter zone",
+			opts: plugintest.Options{Parameters: zone},
+		},
+		{
+			name: "required-but-not", check: "required-parameters",
+			reason: "asked without zone, which info says is required, the plugin gave 3 peers", opts: plugintest.Options{Parameters: zone},
+		},
+		{
+			name: "missing-parameter-is-internal", check: "required-parameters", reason: `the error code "internal", it must be config`,
+			opts: plugintest.Options{Parameters: zone},
+		},
+		{
+			name: "part-of-the-set", check: "discover",
+			reason: "discover gave 2 peers (192.0.2.10 192.0.2.11), 3 were expected: a part must be an error", opts: plugintest.Options{Size: 3},
+		},
 		{name: "unknown-code", check: "discover", reason: `the error code "busy", there are retry, config and internal`},
 		{name: "host-with-port", check: "discover", reason: "the host is neither a host name nor an address without brackets"},
 		{name: "address-twice", check: "discover", reason: "have the same address, 192.0.2.10"},
@@ -156,7 +180,8 @@ func TestReference(t *testing.T) {
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		file := write(t, "hosts", "127.0.0.1 localhost\n192.0.2.10 etcd-a.example.org etcd-a\n192.0.2.11 etcd-b # second\n\n2001:db8::11 etcd-b\n192.0.2.12 web etcd-c\n")
+		file := write(t, "hosts",
+			"127.0.0.1 localhost\n192.0.2.10 etcd-a.example.org etcd-a\n192.0.2.11 etcd-b # second\n\n2001:db8::11 etcd-b\n192.0.2.12 web etcd-c\n")
 		plugintest.Test(t, bin, plugintest.Options{Size: 3, Parameters: map[string]string{"file": file, "match": "etcd-*"}})
 	})
 	t.Run("shell", func(t *testing.T) {
@@ -167,7 +192,8 @@ func TestReference(t *testing.T) {
 		if _, err := exec.LookPath("python3"); err != nil {
 			t.Skip("no python3 here")
 		}
-		file := write(t, "inventory", "web ansible_host=192.0.2.1\n[etcd]\netcd-a ansible_host=192.0.2.10 x=1\n# none\netcd-b.example.org\netcd-c ansible_host=2001:db8::12\n[web]\nweb\n")
+		file := write(t, "inventory", "web ansible_host=192.0.2.1\n[etcd]\netcd-a ansible_host=192.0.2.10 x=1\n# none\netcd-b.example.org\n"+
+			"etcd-c ansible_host=2001:db8::12\n[web]\nweb\n")
 		opts := plugintest.Options{Size: 3, Parameters: map[string]string{"file": file}}
 		if _, err := os.Stat("/usr/bin/python3"); err != nil { // where it is found without a PATH
 			opts.Env = []string{"PATH=" + os.Getenv("PATH")}

@@ -127,7 +127,8 @@ func withheld(msg *dns.Msg, r reading) bool {
 	}
 	if opt := msg.IsEdns0(); opt != nil {
 		for _, o := range opt.Option {
-			if e, ok := o.(*dns.EDNS0_EDE); ok && slices.Contains([]uint16{dns.ExtendedErrorCodeBlocked, dns.ExtendedErrorCodeCensored, dns.ExtendedErrorCodeFiltered}, e.InfoCode) {
+			if e, ok := o.(*dns.EDNS0_EDE); ok &&
+				slices.Contains([]uint16{dns.ExtendedErrorCodeBlocked, dns.ExtendedErrorCodeCensored, dns.ExtendedErrorCodeFiltered}, e.InfoCode) {
 				return true
 			}
 		}
@@ -194,7 +195,8 @@ func unanswered(pod bool, name string, qtype uint16, asked []netip.AddrPort, fai
 	e.Msg = fmt.Sprintf("cannot ask DNS for the %s records of %s", dns.TypeToString[qtype], name)
 	e.Details = append(e.Details, Query(name, qtype, example))
 	if domain := domainOf(name); servfail && !strings.Contains(domain, ".") {
-		e.Hints = append(e.Hints, fmt.Sprintf("%q is a single-label domain, which systemd-resolved does not resolve by default; ask the real server with --dns-server", domain))
+		e.Hints = append(e.Hints, fmt.Sprintf("%q is a single-label domain, which systemd-resolved does not resolve by default; "+
+			"ask the real server with --dns-server", domain))
 	}
 	if dead && pod {
 		e.Hints = append(e.Hints, "if a service mesh captures DNS, its sidecar may not run yet when an init container does")

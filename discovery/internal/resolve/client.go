@@ -200,7 +200,8 @@ func (p *Pass) read(path string) error {
 func wantsTCP(text []byte) bool {
 	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
-		if len(words) > 0 && words[0] == "options" && slices.ContainsFunc(words[1:], func(w string) bool { return w == "use-vc" || w == "usevc" || w == "tcp" }) {
+		if len(words) > 0 && words[0] == "options" && slices.ContainsFunc(words[1:],
+			func(w string) bool { return w == "use-vc" || w == "usevc" || w == "tcp" }) {
 			return true
 		}
 	}

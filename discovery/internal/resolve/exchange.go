@@ -140,7 +140,8 @@ func (p *Pass) ask(ctx context.Context, server nameserver, q, plain *dns.Msg) (*
 	msg, err := p.roundTrip(ctx, server, q, plain, "udp")
 	if plain != nil && msg != nil && msg.Id == plain.Id {
 		p.noEDNS.Store(server.AddrPort, true)
-		p.LogOnce(zap.InfoLevel, "EDNS0 "+server.String(), server.String()+" did not answer a question with EDNS0, but the same one without it: asking without it (dig +noedns)")
+		p.LogOnce(zap.InfoLevel, "EDNS0 "+server.String(),
+			server.String()+" did not answer a question with EDNS0, but the same one without it: asking without it (dig +noedns)")
 		q = plain
 	}
 	if err == nil && !msg.Truncated {

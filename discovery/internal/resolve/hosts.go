@@ -159,7 +159,8 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 		default:
 			known := AsError(err)
 			known.Hints = nil
-			p.LogOnce(zap.WarnLevel, name+dns.TypeToString[types[i]], fmt.Sprintf("the %s records of %s are unknown, using only its other addresses: %v", dns.TypeToString[types[i]], name, known))
+			p.LogOnce(zap.WarnLevel, name+dns.TypeToString[types[i]],
+				fmt.Sprintf("the %s records of %s are unknown, using only its other addresses: %v", dns.TypeToString[types[i]], name, known))
 			h.TTL = max(h.TTL, time.Second) // the answer may change soon
 		}
 	}
@@ -193,7 +194,10 @@ func withheldHints(answers []Answer) []string {
 	if i < 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s answers like a resolver that withholds private addresses (DNS rebind protection): exempt the domain there (dnsmasq: rebind-domain-ok, unbound: private-domain), or ask the zone's own server with --dns-server", answers[i].Server)}
+	return []string{
+		fmt.Sprintf("%s answers like a resolver that withholds private addresses (DNS rebind protection): exempt the domain there (dnsmasq: "+
+			"rebind-domain-ok, unbound: private-domain), or ask the zone's own server with --dns-server", answers[i].Server),
+	}
 }
 
 func (h *Host) add(a Answer) {

@@ -32,7 +32,8 @@ b.example.com. 60 A 192.0.2.11
 // pass is a pass with servers that are already running.
 func pass(t *testing.T, timeout time.Duration, servers ...netip.AddrPort) *Pass {
 	t.Helper()
-	p, err := New(discovery.Env{Log: zap.NewNop(), DNSServers: servers, LocalAddrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}}, Options{}).Pass()
+	p, err := New(discovery.Env{Log: zap.NewNop(), DNSServers: servers, LocalAddrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}},
+		Options{}).Pass()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +77,12 @@ func TestServersInTurn(t *testing.T) {
 		{"silence does not", dnstest.Faults{Silent: true}, zone, Found},
 		{"a truncated answer does not", dnstest.Faults{NoTCP: true, Rewrite: func(m *dns.Msg) { m.Truncated = true }}, zone, Found},
 		{"garbage does not", dnstest.Faults{Raw: func(b []byte) []byte { return b[:len(b)-9] }}, zone, Found},
-		{"an answer to another question does not", dnstest.Faults{Rewrite: func(m *dns.Msg) { m.Question[0].Name = "c.example.com." }}, zone, Found},
+		{
+			"an answer to another question does not",
+			dnstest.Faults{Rewrite: func(m *dns.Msg) { m.Question[0].Name = "c.example.com." }},
+			zone,
+			Found,
+		},
 		{"an answer with another ID does not", dnstest.Faults{Rewrite: func(m *dns.Msg) { m.Id++ }}, zone, Found},
 	}
 	for _, tt := range tests {
@@ -498,7 +504,9 @@ func FuzzRead(f *testing.F) {
 // TestExampleServer: the command to paste asks a server that answers, if there is one.
 func TestExampleServer(t *testing.T) {
 	dead, says := netip.MustParseAddrPort("192.0.2.1:53"), netip.MustParseAddrPort("192.0.2.2:53")
-	failures := map[netip.AddrPort]*failure{dead: {text: "silence", timedOut: true, rcode: -1}, says: {text: "REFUSED", rcode: dns.RcodeRefused}}
+	failures := map[netip.AddrPort]*failure{
+		dead: {text: "silence", timedOut: true, rcode: -1}, says: {text: "REFUSED", rcode: dns.RcodeRefused},
+	}
 	for _, tt := range []struct {
 		asked []netip.AddrPort
 		want  string

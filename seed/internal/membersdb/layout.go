@@ -26,7 +26,9 @@ const (
 
 // allBuckets are those that every etcd makes at its first start, in its order.
 func allBuckets() []string {
-	return []string{bucketKey, bucketMeta, "lease", bucketAlarm, bucketCluster, bucketMembers, bucketMembersRemoved, "auth", "authUsers", "authRoles"}
+	return []string{
+		bucketKey, bucketMeta, "lease", bucketAlarm, bucketCluster, bucketMembers, bucketMembersRemoved, "auth", "authUsers", "authRoles",
+	}
 }
 
 // memberKey is a member's key in the buckets of members: its ID as etcd prints it.

@@ -186,7 +186,10 @@ func (p *pageFile) page(id uint64) (*page, error) {
 	}
 	order := binary.NativeEndian
 	number, overflow := order.Uint64(data), uint64(order.Uint32(data[12:]))
-	pg := &page{id: id, flags: order.Uint16(data[8:]), count: int(order.Uint16(data[10:])), size: (1 + overflow) * uint64(p.pageSize), data: data, file: p}
+	pg := &page{
+		id: id, flags: order.Uint16(data[8:]), count: int(order.Uint16(data[10:])), size: (1 + overflow) * uint64(p.pageSize), data: data,
+		file: p,
+	}
 	switch {
 	case number != id:
 		return nil, fmt.Errorf("page %d: has the number %d in its header", id, number)

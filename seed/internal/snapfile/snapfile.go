@@ -247,7 +247,9 @@ const (
 // WritePoint writes TERM-INDEX.snap to dir: the members at the point where the log continues,
 // and the cluster's version ("" for none). Without it, etcd up to 3.6 does not start from a
 // log that begins after a snapshot, and no etcd sends its database to a joining member.
-func WritePoint(dir string, cluster types.ID, members []*membership.Member, version string, index, term uint64, conf *raftpb.ConfState) (err error) {
+func WritePoint(
+	dir string, cluster types.ID, members []*membership.Member, version string, index, term uint64, conf *raftpb.ConfState,
+) (err error) {
 	// etcd's packages panic on unexpected data.
 	defer func() {
 		if r := recover(); r != nil {

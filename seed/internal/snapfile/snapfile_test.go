@@ -32,7 +32,8 @@ func withDigest(b []byte) []byte {
 // sums are those of sha256sum.
 func TestCopyPieces(t *testing.T) {
 	t.Parallel()
-	for _, pages := range []int{1, 2, 2048, 2049, 4096, 3 * buffers * chunk / sector} { // around the size of one read, and each buffer several times
+	// around the size of one read, and each buffer several times
+	for _, pages := range []int{1, 2, 2048, 2049, 4096, 3 * buffers * chunk / sector} {
 		data := withDigest(database(pages))
 		for name, r := range map[string]*bytes.Reader{"at once": bytes.NewReader(data), "half by half": bytes.NewReader(data)} {
 			var w bytes.Buffer
@@ -73,7 +74,9 @@ func TestCopyUnchecked(t *testing.T) {
 // FuzzCopy: every input is a complete snapshot or an *Error, and never causes a panic. If it
 // is accepted, it has the digest at its end.
 func FuzzCopy(f *testing.F) {
-	for _, seed := range [][]byte{nil, []byte("x"), []byte("<html>"), {0x1f, 0x8b}, database(1), withDigest(database(1)), withDigest(database(3))[:700]} {
+	for _, seed := range [][]byte{
+		nil, []byte("x"), []byte("<html>"), {0x1f, 0x8b}, database(1), withDigest(database(1)), withDigest(database(3))[:700],
+	} {
 		f.Add(seed, false)
 		f.Add(seed, true)
 	}
