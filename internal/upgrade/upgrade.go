@@ -3,12 +3,15 @@
 // With the etcd that will run at 3.N, the first row that matches counts:
 //
 //	N or the cluster version is unknown                 start
-//	the cluster version is below 3.(N-1)                refuse: a minor is skipped
-//	the storage version is above 3.N                    refuse: the database has a newer schema
-//	the cluster version is 3.(N-1) or 3.N               start
+//	a voter, and the cluster version is below 3.(N-1)   refuse: a minor is skipped
+//	N is 6 or more, and the storage version is above    refuse: the database has a newer schema
+//	the cluster version is at most 3.N                  start
 //	a downgrade to 3.N is enabled                       start
 //	3.4 on 3.5 with next-cluster-version-compatible     start
 //	otherwise                                           refuse: the cluster has not been downgraded
+//
+// A learner that replays the log passes through the cluster's earlier versions. etcd 3.5 neither reads
+// nor removes the storage version.
 package upgrade
 
 import (
@@ -38,9 +41,9 @@ func Check(e Etcd, s *seed.State) error {
 	switch {
 	case !known || cluster == 0: // a new cluster has version 3.0 until its members have compared theirs
 		return nil
-	case cluster < here-1:
+	case cluster < here-1 && (s.Self == nil || !s.Self.IsLearner):
 		return skipped(e, s, cluster, here)
-	case storage > here:
+	case here >= 6 && storage > here:
 		return lowered(e, s, storage, here)
 	case cluster <= here, target == here, here == 4 && cluster == 5 && e.NextCompatible:
 		return nil

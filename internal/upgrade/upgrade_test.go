@@ -11,7 +11,7 @@ import (
 func TestCheck(t *testing.T) {
 	for _, tc := range []struct {
 		name, etcd, cluster, storage, target string
-		next                                 bool
+		next, learner                        bool
 		reason, says                         string
 	}{
 		{name: "unknown etcd", cluster: "3.6.0", storage: "3.6.0"},
@@ -20,6 +20,8 @@ func TestCheck(t *testing.T) {
 		{name: "same minor", etcd: "3.6.16", cluster: "3.6.0", storage: "3.6.0"},
 		{name: "next minor", etcd: "3.6.16", cluster: "3.5.0"},
 		{name: "next minor, unknown to etcdinit", etcd: "3.8.0-alpha.0", cluster: "3.7.0", storage: "3.7.0"},
+		{name: "a learner in the middle of the log", etcd: "3.7.3", cluster: "3.5.0", learner: true},
+		{name: "3.5 on a restored snapshot of 3.6", etcd: "3.5.35", cluster: "3.5.0", storage: "3.6.0"},
 		{name: "one skipped", etcd: "3.6.16", cluster: "3.4.0", reason: "etcd-too-new", says: "to 3.5, then to 3.6"},
 		{name: "two skipped", etcd: "v3.7", cluster: "3.4.0", reason: "etcd-too-new", says: "to 3.5, then to 3.6, then to 3.7"},
 		{name: "lowered", etcd: "3.5.35", cluster: "3.6.0", storage: "3.6.0", reason: "etcd-too-old", says: "downgrade enable 3.5"},
@@ -36,6 +38,7 @@ func TestCheck(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			state := &seed.State{ClusterVersion: tc.cluster, StorageVersion: tc.storage, DowngradeTarget: tc.target}
+			state.Self = &seed.Member{IsLearner: tc.learner}
 			err := Check(Etcd{Version: tc.etcd, NextCompatible: tc.next}, state)
 			if got := exit.Reason(err); got != tc.reason {
 				t.Fatalf("reason = %q (%v), want %q", got, err, tc.reason)
