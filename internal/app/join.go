@@ -51,7 +51,7 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 			fmt.Sprintf("--timeout %s ends before --replace-after %s has passed", cfg.Timeout, cfg.ReplaceAfter),
 			"raise --timeout or set it to 0 (no limit); otherwise no member is ever replaced"))
 	}
-	if cfg.RequireMark != "" && filepath.Base(cfg.RequireMark) != cfg.RequireMark {
+	if mark := cfg.RequireMark; mark == "." || mark == ".." || mark != "" && filepath.Base(mark) != mark {
 		errs = append(errs, fmt.Errorf("--require-mark %q must be the name of a file, without a path", cfg.RequireMark))
 	}
 	access, err := a.access(c, cfg.Etcd)

@@ -59,6 +59,9 @@ type recovery struct {
 // Run starts a cluster that has lost most of its disks again, with the newest data that
 // is left. It runs on all nodes.
 func Run(ctx context.Context, r Options) (*agent.Result, error) {
+	if err := checkMounted(r); err != nil {
+		return nil, err
+	}
 	state, err := seed.Inspect(r.Node.Etcd.DataDir, r.Node.Etcd.WALDir)
 	if err != nil {
 		return nil, err
@@ -96,6 +99,20 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 		return nil, err
 	}
 	return b.result(nil)
+}
+
+// checkMounted refuses a volume without the file of --require-mark. A recovery reads the old data only
+// once, so it must not wait for a mount: the newest log could be reported as missing.
+func checkMounted(r Options) error {
+	for _, dir := range []string{r.Node.Etcd.DataDir, r.Node.Etcd.WALDir} {
+		if r.RequireMark != "" && dir != "" && !seed.OnVolume(dir, r.RequireMark) {
+			return &exit.Error{
+				Status: exit.Unsafe, Reason: "no-mark", Msg: "the volume of " + dir + " has no file " + r.RequireMark + " (--require-mark)",
+				Note: "Nothing was changed.", Hints: []string{"mount the volume, then run the recovery again", "if the volume is new, create the file on it"},
+			}
+		}
+	}
+	return nil
 }
 
 // warnOfV2Keys warns that the new cluster is built from the database, which has no v2 keys.
