@@ -303,6 +303,16 @@ func (c *cluster) step(ctx context.Context, st step) {
 		c.misadd(ctx, c.node(st.at))
 	case correct:
 		c.correct(ctx, c.node(st.at))
+	case shelve:
+		c.node(st.at).shelve()
+	case remount:
+		c.node(st.at).remount()
+	case clone:
+		c.node(st.at).clone(c.node(st.others[0]))
+	case retire:
+		c.node(st.at).retire()
+	case expel:
+		c.expel(ctx, c.node(st.at))
 	case released, seeded, serving, refused:
 		c.await(ctx, st)
 	}

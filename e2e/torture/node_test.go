@@ -48,6 +48,7 @@ type node struct {
 	away    bool          // the volume is detached
 	shadows int
 	copied  *disk // the older copy
+	shelved *disk // the disk that remount brings back
 }
 
 // disk is a data directory, for the checks.
@@ -55,6 +56,7 @@ type disk struct {
 	id    int
 	ran   bool // an etcd was started on it
 	lost  bool
+	stale bool // no etcd may start from it
 	added bool // its member was added to the running cluster
 }
 
@@ -171,6 +173,9 @@ func (n *node) begin(ctx context.Context, etcd bool, program string, args ...str
 		args = append([]string{"-D", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync,fdatasync", "-e", delay, program}, args...)
 		program = n.c.Tool("strace")
 	}
+	if etcd && n.disk.stale {
+		n.c.found("stale start", "%s: etcd starts on disk %d", n.Name, n.disk.id)
+	}
 	if etcd {
 		n.disk.ran = true
 		n.etcdAt, n.etcdOn = n.c.now(), n.disk
@@ -231,6 +236,9 @@ func (n *node) run(ctx context.Context, args ...string) bool {
 		return true
 	case status == 20 || status >= 40 && status <= 45:
 		n.no = status
+		if args[0] == "init" && n.healthy(p.Log()) {
+			n.c.found("wrong refusal", "%s: init ended with %d:\n%s", n.Name, status, last(p.Log(), 12))
+		}
 	case status == 1 || status == 2:
 		n.c.found("bug", "%s: %s ended with %d:\n%s", n.Name, args[0], status, last(p.Log(), 20))
 	}

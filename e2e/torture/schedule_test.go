@@ -43,6 +43,11 @@ const (
 	ruin    op = "ruin"    // the power fails everywhere, and the disks of others are lost; without a snapshot, a rebirth uses the remaining ones
 	misadd  op = "misadd"  // adds the member as a voter with a wrong URL; at's loop takes its place by a rescue
 	correct op = "correct" // corrects that URL
+	shelve  op = "shelve"  // keeps a copy of the disk, from which no etcd may start
+	remount op = "remount" // exchanges the disk and that copy
+	clone   op = "clone"   // at gets a copy of the disk of others[0], from which no etcd may start
+	retire  op = "retire"  // the host never starts again
+	expel   op = "expel"   // removes the member
 	// These wait for a condition, but not longer than the step's time.
 	released op = "released" // init has said that etcd may start
 	seeded   op = "seeded"   // the disk has a log
@@ -158,6 +163,8 @@ func kinds() []kind {
 		{"restored", (*generator).restored},
 		{"reborn", (*generator).reborn},
 		{"rescued", (*generator).rescued},
+		{"returned", (*generator).returned},
+		{"impostors", (*generator).impostors},
 	}
 }
 
