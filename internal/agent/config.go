@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"context"
 	"time"
 
 	"go.uber.org/zap"
@@ -36,8 +35,6 @@ type Config struct {
 	Owner       *seed.Owner
 	RequireMark string // a file that the volume must have before anything is written, see seed.OnVolume
 	EtcdVersion string // of the etcd that will run here; "" if unknown
-	// AskVersion finds out EtcdVersion if that is unknown when a join needs it. It may be nil.
-	AskVersion func(context.Context) string
 
 	// For a directory with data.
 	RestartCheck decision.RestartCheck

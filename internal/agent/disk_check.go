@@ -1,17 +1,17 @@
 package agent
 
 import (
-	"context"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/restart"
 	"github.com/etcdinit/etcdinit/internal/upgrade"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // checkDisk runs the checks of a restart that need no peer. Damage changes the state of the directory,
 // so that the decision table refuses it. An etcd that does not fit the data is an error.
-func (a *agent) checkDisk(ctx context.Context) error {
+func (a *agent) checkDisk() error {
 	hasRun := a.disk == decision.DiskOurs || a.disk == decision.DiskUsed
 	if !hasRun || a.RestartCheck == decision.CheckOff || a.verified == a.state {
 		return nil
@@ -26,7 +26,7 @@ func (a *agent) checkDisk(ctx context.Context) error {
 	if state.Kind != seed.Valid {
 		return nil
 	}
-	return a.checkEtcdVersion(ctx)
+	return a.checkEtcdVersion()
 }
 
 // verifyLog returns the state unchanged if its log fits its database, and otherwise a broken state.
@@ -44,15 +44,21 @@ func verifyLog(state *seed.State) (*seed.State, error) {
 }
 
 // checkEtcdVersion refuses an etcd that skips a minor or is too old for the data.
-func (a *agent) checkEtcdVersion(ctx context.Context) error {
-	if a.state.ClusterVersion == "" {
-		return nil
-	}
-	version := a.etcdVersion(ctx)
-	if m, ok := upgrade.UntestedWarning(version); ok {
+func (a *agent) checkEtcdVersion() error {
+	if m, ok := upgrade.UntestedWarning(a.EtcdVersion); ok {
 		a.warnOf(m)
 	}
-	return upgrade.Check(upgrade.Etcd{Version: version, NextCompatible: a.Etcd.NextClusterVersionCompatible()}, a.state)
+	return upgrade.Check(upgrade.Etcd{Version: a.EtcdVersion, NextCompatible: a.Etcd.NextClusterVersionCompatible()}, a.state)
+}
+
+// warnOfOldPeers warns of each member whose release is too old for an upgrade to this node's etcd.
+func (a *agent) warnOfOldPeers(peers []restart.Peer) {
+	for _, p := range peers {
+		m, ok := upgrade.PatchWarning(a.EtcdVersion, p.Name, p.Answer.Version)
+		if ok && p.Answer.ClusterID == a.state.ClusterID.String() {
+			a.warnOf(m)
+		}
+	}
 }
 
 // warnOfExpiry warns of each of this member's certificates that has expired or soon will.
@@ -68,9 +74,9 @@ func (a *agent) warnOfExpiry() {
 }
 
 // CheckLocal checks the certificates and the etcd version of a valid directory, as a restart does.
-func CheckLocal(ctx context.Context, cfg Config, state *seed.State) error {
+func CheckLocal(cfg Config, state *seed.State) error {
 	a := newAgent(cfg)
 	a.setState(state)
 	a.warnOfExpiry()
-	return a.checkEtcdVersion(ctx)
+	return a.checkEtcdVersion()
 }

@@ -18,7 +18,7 @@ import (
 // facts collects what the agent knows, for a message.
 func (a *agent) facts() *diagnosis.Facts {
 	f := &diagnosis.Facts{
-		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, StatesVersion: a.EtcdVersion != "" || a.AskVersion != nil,
+		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion,
 		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: a.dry, Commands: a.Commands,
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),

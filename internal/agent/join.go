@@ -21,18 +21,10 @@ import (
 func (a *agent) joinNode() join.Node {
 	return join.Node{
 		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Check != nil,
-		EtcdVersion: a.EtcdVersion, AskVersion: a.etcdVersion,
-		Plan: a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.copyTried && !a.state.Fed,
+		EtcdVersion: a.EtcdVersion,
+		Plan:        a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.copyTried && !a.state.Fed,
 		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
 	}
-}
-
-// etcdVersion returns the version of the etcd that will run here. It asks that etcd at most once.
-func (a *agent) etcdVersion(ctx context.Context) string {
-	if a.EtcdVersion == "" && a.AskVersion != nil {
-		a.EtcdVersion, a.AskVersion = a.AskVersion(ctx), nil
-	}
-	return a.EtcdVersion
 }
 
 // isJoiner reports whether the directory belongs to a member that was added to a running

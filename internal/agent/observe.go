@@ -23,7 +23,7 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.inspectDisk(); err != nil {
 		return err
 	}
-	if err := a.checkDisk(ctx); err != nil {
+	if err := a.checkDisk(); err != nil {
 		return err
 	}
 	if err := a.takeLookup(); err != nil {

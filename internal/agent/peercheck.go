@@ -63,7 +63,9 @@ func (a *agent) checkPeers(ctx context.Context) error {
 		return err
 	}
 	disk := a.restartDisk()
-	result := restart.Decide(disk, a.askEtcds(a.unlimited, disk))
+	peers := a.askEtcds(a.unlimited, disk)
+	a.warnOfOldPeers(peers)
+	result := restart.Decide(disk, peers)
 	if sleep.Canceled(ctx) {
 		return a.interrupted(context.Cause(ctx))
 	}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -241,5 +242,22 @@ func TestStaleListOfOne(t *testing.T) {
 		if s := n.state(t); s.Kind != seed.Empty {
 			t.Errorf("the directory is %s", s.Kind)
 		}
+	}
+}
+
+func TestRestartBesideAnOldPatch(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	etcd := n.allStarted(t, n.state(t).ClusterID.String())
+	n.othersRun(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/version" {
+			fmt.Fprint(w, `{"etcdserver":"3.5.21","etcdcluster":"3.5.0"}`)
+			return
+		}
+		etcd.ServeHTTP(w, r)
+	}))
+	res := n.start(t, func(c *Config) { c.EtcdVersion = "3.6.16" }).ok()
+	if len(res.Warnings) == 0 || !strings.Contains(res.Warnings[0], "runs etcd 3.5.21, but an upgrade to 3.6 needs 3.5.26") {
+		t.Errorf("warnings = %q, want one about the patch release", res.Warnings)
 	}
 }

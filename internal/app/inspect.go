@@ -79,7 +79,7 @@ func (a *app) runVerify(c *cli.Context) error {
 		return err
 	}
 	local := agent.Config{Node: agent.Node{Etcd: etcd, Log: a.log}, EtcdVersion: c.String("etcd-version")}
-	if err = agent.CheckLocal(c.Context, local, state); err != nil {
+	if err = agent.CheckLocal(local, state); err != nil {
 		return err
 	}
 	switch {

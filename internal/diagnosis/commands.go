@@ -106,7 +106,7 @@ func (f *Facts) ownEntry(members []barrier.Member) int {
 func (f *Facts) addition(peers []barrier.PeerView) []string {
 	c := f.Commands
 	old := slices.ContainsFunc(peers, func(p barrier.PeerView) bool { return etcdconf.Older(p.Last.Version, "3.5.0") })
-	if old && !f.StatesVersion {
+	if old && f.EtcdVersion == "" {
 		c = c.WithVersion()
 	}
 	return c.Enter(c.Join)

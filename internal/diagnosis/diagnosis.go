@@ -33,8 +33,6 @@ type Facts struct {
 	Pod          bool // this is a Kubernetes container
 	Dry          bool // the run answers no peer and writes nothing
 	Commands     repair.Commands
-	// StatesVersion is set if a rerun knows the version of its etcd.
-	StatesVersion bool
 
 	Disk        decision.Disk
 	State       *seed.State // nil if the run does not read the directory

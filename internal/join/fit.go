@@ -69,9 +69,6 @@ func (t *Tracker) checkQuota() {
 func (t *Tracker) checkVersion(ctx context.Context) {
 	n := &t.node
 	joins := n.IfRunning != decision.Refuse || t.Running.Mine == decision.NewLearner
-	if joins && n.EtcdVersion == "" && n.AskVersion != nil {
-		n.EtcdVersion = n.AskVersion(ctx)
-	}
 	var cause Cause
 	switch t.VersionUnknown = joins && n.EtcdVersion == ""; {
 	case t.VersionUnknown:

@@ -5,7 +5,6 @@
 package join
 
 import (
-	"context"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -50,8 +49,6 @@ type Node struct {
 	// ConfigComplete is set if etcd can get no setting that Etcd lacks.
 	ConfigComplete bool
 	EtcdVersion    string // of the etcd that will run here; "" if unknown
-	// AskVersion is called if the version is needed and unknown. It may be nil.
-	AskVersion func(context.Context) string
 
 	Plan  *seed.Plan
 	View  barrier.View
