@@ -400,7 +400,7 @@ func TestExistingJoins(t *testing.T) {
 	startAll(t, nodes[1:], func(c *Config) { c.IfRunning = decision.Join })
 	n := nodes[0]
 	n.flags = append(n.flags, etcdFlag("initial-cluster-state", "existing"))
-	n.start(t, limit(3*time.Second), func(c *Config) { c.IfRunning = decision.Join }).refused(exit.Disagree, "", "nothing was written")
+	n.start(t, limit(3*time.Second), func(c *Config) { c.IfRunning = decision.Join }).refused(exit.Disagree, "", "Nothing was written")
 	if s := n.state(t); s.Kind != seed.Empty || s.DiskID != "" {
 		t.Errorf("a node that is to join has %+v", s)
 	}

@@ -72,18 +72,11 @@ func (f *Facts) removedDisk() *exit.Error {
 	return e
 }
 
-// RemovedWhileDown is the refusal for the data of a member that the given peers no longer list.
-func (f *Facts) RemovedWhileDown(peers []barrier.PeerView) *exit.Error {
-	e := removed(f.State)
-	e.Details = []string{exit.Detail("member", f.stored()), exit.Detail("not listed by", at(peers))}
-	f.adviseJoin(e, "to add this node again", peers, f.aside("removed")...)
-	return e
-}
-
 // broken is the refusal for a directory that is not valid.
 func broken(s *seed.State) *exit.Error {
 	e := &exit.Error{
-		Status: exit.Damaged, Reason: "damaged", Msg: "the data directory " + s.DataDir + " is damaged", Details: []string{s.Reason}, Note: unchanged,
+		Status: exit.Damaged, Reason: "damaged", Msg: "the data directory " + s.DataDir + " is damaged",
+		Details: []string{s.Reason}, Note: unchanged,
 	}
 	const replace = "move the member directory aside and start with --if-running=replace"
 	switch db := filepath.Join(s.DataDir, "member", "snap", "db"); {

@@ -21,6 +21,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/restart"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -73,7 +74,7 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 	f := newFacts(t, "a", "a", "b", "c")
 	f.Size, f.Without, f.RequireMark, f.UnmarkedDir = 3, []string{"x"}, ".mounted", "/data"
 	s := f.State
-	s.Self, s.MemberID, s.ClusterID, s.DiskID = &f.Plan.Self, f.Plan.MemberID, 7, someDisk("a")
+	s.Self, s.MemberID, s.ClusterID, s.DiskID = &f.Plan.Self, f.Plan.MemberID, 0xe2ea3732fb78ebca, someDisk("a")
 	disks := f.roster(map[string]seed.DiskID{"a": "a", "b": "a", "c": "c"})
 	s.Record = &seed.Record{Token: "stored", Roster: disks}
 	f.sees(probes{"b": f.etcd("a", "b", "c"), "c": f.etcd("a", "b", "c")})
@@ -82,7 +83,7 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 	f.Mismatch = &exit.Error{Reason: "foreign-data", Msg: "another member's"}
 	f.Join.Cause = join.Cause{Kind: join.RequestFailed, Err: errors.New("it does not answer")}
 	f.Join.Endpoints = []string{"http://b.example.org:2379"}
-	f.Join.List.ClusterID = 0xc9
+	f.Join.List.ClusterID = 0xc9c9c9c9c9c9c9c9
 	for _, m := range f.Plan.Members {
 		member := etcdclient.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
 		f.Join.List.Members = append(f.Join.List.Members, member)
@@ -90,7 +91,22 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 			f.Join.Mine = member
 		}
 	}
+	verdict := restart.Result{Witnesses: []restart.Peer{
+		{Name: "b", URLs: f.peer("b").Member.PeerURLs, Answer: barrier.EtcdAnswer{ProbeResult: f.peer("b").Last}},
+	}}
 	switch rule {
+	case decision.RuleCopyRuns: // the check before a restart has a function for each of its rules
+		return f.RunsElsewhere(verdict)
+	case decision.RuleRejoinWait:
+		return f.RejoinPending("--replace-after has not passed")
+	case decision.RuleRemovedWhileDown:
+		return f.RemovedByPeers(verdict)
+	case decision.RuleRolledBack:
+		return f.RolledBack(verdict)
+	case decision.RuleClusterReplaced:
+		return f.ClusterReplaced(verdict)
+	case decision.RuleUnlistedCaller:
+		return f.UnlistedCaller(verdict.Witnesses[0].Answer)
 	case decision.RuleSeveral:
 		f.Join.Cause = join.Cause{Kind: join.OtherCluster, ClusterID: "77", URL: "http://c.example.org:2380"}
 	case decision.RuleWrongVersion:
@@ -119,7 +135,7 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 
 // etcd is the answer of an etcd that lists the given members as started.
 func (*Facts) etcd(names ...string) barrier.ProbeResult {
-	r := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "c9", Version: "3.7.0"}
+	r := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "c9c9c9c9c9c9c9c9", Version: "3.7.0"}
 	for _, name := range names {
 		host := "http://" + name + ".example.org"
 		r.Members = append(r.Members, barrier.Member{
@@ -277,7 +293,9 @@ func diskSituations() []situation {
 		pending("a pending seed alone", func(*Facts) {}),
 		pending("a pending seed, most disks lost", func(f *Facts) { f.Proof.TooFew = true }),
 		pending("a pending seed and --without", func(f *Facts) { f.Without = []string{"c"} }),
-		pending("a pending seed and other records", func(f *Facts) { f.Drift.Added = []seed.Member{{Name: "d", PeerURLs: []string{"http://d:2380"}}} }),
+		pending("a pending seed and other records", func(f *Facts) {
+			f.Drift.Added = []seed.Member{{Name: "d", PeerURLs: []string{"http://d:2380"}}}
+		}),
 		pending("a seed of the first edition", func(f *Facts) { f.Disk = decision.DiskNoMetadata }),
 		foreign("another member's volume", seed.Member{Name: "b", PeerURLs: []string{"http://b.example.org:2380"}}),
 		foreign("another URL", seed.Member{Name: "a", PeerURLs: []string{"http://a.example.com:2380"}}),

@@ -192,7 +192,8 @@ func (f *Facts) withoutQuorum(members []barrier.Member) (down, lost bool) {
 // partial reports that a member list may be only the beginning of one. After a restart, etcd 3.4 and
 // 3.5 add the members again one by one, and their client URLs after that.
 func (f *Facts) partial(members []barrier.Member) bool {
-	return len(members) < len(f.Plan.Members) && !slices.ContainsFunc(members, func(m barrier.Member) bool { return m.Started || !f.planned(m.PeerURLs) })
+	return len(members) < len(f.Plan.Members) &&
+		!slices.ContainsFunc(members, func(m barrier.Member) bool { return m.Started || !f.planned(m.PeerURLs) })
 }
 
 // strange reports whether a running cluster has no member of the records.
