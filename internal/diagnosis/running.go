@@ -140,8 +140,9 @@ func (f *Facts) adviseWithoutQuorum(e *exit.Error, running []barrier.PeerView, l
 	e.Commands = []string{f.Commands.Etcdinit("rescue --rebirth --dry-run")}
 	switch {
 	case f.Restoring:
-		e.Msg = "cannot restore the snapshot while a member still runs with its old data"
-		e.Hints = []string{restoreHint(running), "to keep that member's data instead" + rescue}
+		e.Msg = "cannot restore the snapshot until the old data is moved aside on every node"
+		e.Hints = []string{restoreHint(running), "to keep that member's data instead, see etcdinit rescue --help"}
+		e.Commands = nil // a recovery would bring back the state that the operator wants to leave
 	case lost || len(missing) == 0:
 		e.Msg = "too many voters have empty data directories, so the cluster has lost its quorum"
 		e.Hints = []string{mountHint, "if the disks are lost for good" + rescue}
