@@ -2,12 +2,15 @@ package agent
 
 import (
 	"fmt"
+	"errors"
 	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/decision"
@@ -188,6 +191,24 @@ func TestRestartOfARemovedMember(t *testing.T) {
 			t.Errorf("dry run: %+v", res)
 		}
 		n.start(t, join, func(c *Config) { c.ReplaceAfter = time.Second }).sees("--replace-after")
+		n.wantMovedAside(t, was)
+	})
+	t.Run("its own data records the removal", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		was := n.state(t)
+		db, err := bolt.Open(filepath.Join(n.data, "member", "snap", "db"), 0o600, nil)
+		must(t, err)
+		must(t, errors.Join(db.Update(func(tx *bolt.Tx) error {
+			id := []byte(was.MemberID.String())
+			return errors.Join(tx.Bucket([]byte("members")).Delete(id), tx.Bucket([]byte("members_removed")).Put(id, []byte("removed")))
+		}), db.Close()))
+		n.start(t).refused(exit.Foreign, "removed")
+		n.start(t, join, limit(time.Second), func(c *Config) { c.ReplaceAfter = time.Hour }).refused(exit.Disagree, "rejoin-pending")
+		if res := n.startAs(t, true, join).ok(); res.Action != WouldSeed {
+			t.Errorf("dry run: %+v", res)
+		}
+		n.start(t, join)
 		n.wantMovedAside(t, was)
 	})
 	t.Run("before --replace-after", func(t *testing.T) {
