@@ -23,7 +23,9 @@ func TestSetAside(t *testing.T) {
 			mustBear(t, spec)
 			before := mustInspect(t, spec)
 			write(t, filepath.Join(before.WALDir, "0.tmp"), "")
-			for _, err := range []error{seed.NoteReplaced(spec.DataDir, 0xabc), seed.NoteReplaced(spec.DataDir, 0xabc), seed.NoteDiffers(spec.DataDir)} {
+			for _, err := range []error{
+				seed.NoteReplaced(spec.DataDir, 0xabc), seed.NoteReplaced(spec.DataDir, 0xabc), seed.NoteDiffers(spec.DataDir),
+			} {
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -122,7 +122,10 @@ func newAgent(cfg Config) *agent {
 	if cfg.clock == nil {
 		cfg.clock = boottime.Now
 	}
-	return &agent{Config: cfg, unlimited: context.Background(), warned: make(map[string]bool), waiting: last, since: make(map[string]progress.Row)}
+	return &agent{
+		Config: cfg, unlimited: context.Background(), waiting: last,
+		warned: make(map[string]bool), since: make(map[string]progress.Row),
+	}
 }
 
 // minReplaceAfter is a --replace-after that may not outlast a late mount.
@@ -148,7 +151,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a.warnOfConfig()
 	a.warnOfExpiry()
 	a.unlimited = ctx
-	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && (a.Restore == nil || a.Restore.Source.Recovery() == nil) {
+	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
 		a.peerCheck.limit = restartRoundTime
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
@@ -275,8 +278,11 @@ func (a *agent) holdingAnswers(step func() error) error {
 // input is all that is known, for the decision.
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
-		Disk: a.disk, Discovered: a.discovered, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.Running, Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
-		Policy: decision.Policy{AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning},
+		Disk: a.disk, Discovered: a.discovered, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.Running,
+		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
+		Policy: decision.Policy{
+			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning,
+		},
 	}
 	in.Restart, in.UnlistedCaller = a.restartInput(), a.caller.Kind == barrier.Etcd
 	in.Running.Invited = a.cluster.Invited
@@ -291,6 +297,9 @@ func (a *agent) input(expired bool) decision.Input {
 	}
 	return in
 }
+
+// recovers reports whether this run is part of rescue --rebirth.
+func (a *agent) recovers() bool { return a.Restore != nil && a.Restore.Source.Recovery() != nil }
 
 // close frees what the run holds.
 func (a *agent) close(err error) error {
@@ -352,7 +361,8 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 		}
 	case decision.StepPoll:
 		return false, a.poll(ctx)
-	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner, decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
+	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner,
+		decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
 		a.dryAction = WouldSeed
 	case decision.StepRelease, decision.StepKeep:
 		a.dryAction = WouldKeep

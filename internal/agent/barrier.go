@@ -111,7 +111,8 @@ func (a *agent) reloadCA() (again bool, err error) {
 // inspectAfterPause examines a directory again while another process changes it. What that
 // process leaves unfinished is then finished or removed.
 func (a *agent) inspectAfterPause(ctx context.Context) error {
-	if err := a.sleep(ctx, peerset.MinRecheck, progress.Wait{For: "the other process to finish", Cause: "another process changes it"}); err != nil && !sleep.Expired(ctx) {
+	wait := progress.Wait{For: "the other process to finish", Cause: "another process changes it"}
+	if err := a.sleep(ctx, peerset.MinRecheck, wait); err != nil && !sleep.Expired(ctx) {
 		return a.interrupted(err)
 	}
 	if err := a.removeLeftovers(); err != nil {
@@ -126,7 +127,9 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenE
 	if taken.By.Kind == barrier.Etcd {
 		return &exit.Error{
 			Status: exit.Unsafe, Reason: "etcd-runs-here",
-			Msg: taken.Error() + ", while " + a.Etcd.DataDir + " is " + a.disk.String() + "; stop it, or give this run the data-dir that it uses",
+			Msg:     "an etcd already listens on this node's peer port",
+			Details: []string{taken.Error(), a.Etcd.DataDir + " is " + a.disk.String()},
+			Hints:   []string{"stop that etcd, or set data-dir to the directory that it uses"},
 		}
 	}
 	a.blocked = taken
@@ -142,10 +145,15 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenE
 
 // noListenAddress is the error of a run that did not get its listen address in time.
 func (a *agent) noListenAddress(cause error) error {
-	e := &exit.Error{Status: exit.Disagree, Reason: "listen-address-taken", Msg: cause.Error() + ": " + a.blocked.Error() + "; " + a.facts().Committed()}
+	e := &exit.Error{
+		Status: exit.Disagree, Reason: "listen-address-taken", Msg: "the peer listen address is in use",
+		Details: []string{a.blocked.Error(), cause.Error(), a.facts().Committed()},
+		Hints:   []string{"stop the program that uses the address, or correct listen-peer-urls"},
+	}
 	if a.blocked.Absent() {
 		e.Reason = "listen-address-absent"
-		e.Msg += "; etcd cannot listen there either: bring the address up, or correct listen-peer-urls"
+		e.Msg = "this host does not have the peer listen address"
+		e.Hints = []string{"bring the address up, or correct listen-peer-urls"}
 	}
 	return e
 }
@@ -182,7 +190,8 @@ func (a *agent) barrierConfig() barrier.Config {
 		}
 	case decision.DiskNoMetadata, decision.DiskUsed, decision.DiskOurs:
 		cfg.State, cfg.ClusterID = barrier.Committed, a.state.ClusterID.String()
-	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
+	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage,
+		decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
 	}
 	for _, l := range a.Etcd.PeerListeners() {
 		if !l.Unix() {
@@ -213,7 +222,10 @@ func (a *agent) checkOwnCert() {
 		a.warn("this member's own peer certificate: " + finding)
 	}
 	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && peertls.IsPEMCRL(list) {
-		a.warn("peer-crl-file " + list + " is in PEM: etcd before 3.6 reads it, and a newer one refuses every peer (openssl crl -outform DER makes the other form; --etcd-version says which etcd will run)")
+		a.warnOf(exit.Message{
+			Msg:   "peer-crl-file " + list + " is in PEM, with which etcd 3.6 and later refuse every peer",
+			Hints: []string{"convert it with openssl crl -outform DER, or set --etcd-version if an older etcd will run"},
+		})
 	}
 	if a.peerTLS().Unchecked() {
 		a.warn("auto-tls for peers: no certificate is checked, so every host that reaches the peer port can claim to be a peer")
@@ -234,7 +246,9 @@ func (a *agent) peerTLS() peertls.Config {
 // askPeersOnce asks all members once and answers none: for a run that changes nothing.
 func (a *agent) askPeersOnce(ctx context.Context) (barrier.View, error) {
 	if a.watcher == nil {
-		a.watcher = peerset.NewWatcher(ctx, a.Log, func(context.Context) (peerset.Set, error) { return peerset.Set{}, errors.New("asked once only") })
+		a.watcher = peerset.NewWatcher(ctx, a.Log, func(context.Context) (peerset.Set, error) {
+			return peerset.Set{}, errors.New("asked once only")
+		})
 	}
 	if a.found != nil {
 		a.watcher.Addrs.Update(a.found.Peers)

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -63,7 +64,10 @@ func (a *agent) commit(ctx context.Context) error {
 func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	plan := a.plan
 	if out.Rule == decision.RuleNone {
-		a.warn("--bootstrap-quorum=none: no peer is asked; a member that lost its disk is NOT detected, and seeding it again can destroy acknowledged writes")
+		a.warnOf(exit.Message{
+			Msg:     "--bootstrap-quorum=none: no peer is asked, so a lost disk is NOT detected",
+			Details: []string{"seeding a member again after it has lost its disk can destroy acknowledged writes"},
+		})
 	} else {
 		disk := cmp.Or(a.state.DiskID, roster.NewDiskID())
 		plan = plan.Born(seed.Roster{{Member: plan.MemberID.String(), Disk: disk}}, false)
@@ -102,7 +106,10 @@ func (a *agent) release(out decision.Outcome) error {
 	}
 	a.Log.Info("released: etcd may start", zap.String("rule", string(out.Rule)), zap.String("dir", a.state.DataDir))
 	for _, name := range a.leftOut() {
-		a.warn("released without " + name + ", which the roster leaves out: it must join by etcdctl member remove and member add --learner")
+		a.warnOf(exit.Message{
+			Msg:   "released without " + name + ", which the roster leaves out",
+			Hints: []string{"to add it later, run etcdinit members remove " + name + ", and start it with --if-running=join"},
+		})
 	}
 	if a.barrier != nil {
 		a.barrier.Released()

@@ -258,7 +258,7 @@ func TestWithout(t *testing.T) {
 			if len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0], "released without m3") {
 				t.Errorf("warnings %q", res.Warnings)
 			}
-			if again := r.n.start(t, leaveOut("m3")).ok(); len(again.Warnings) != 1 || !strings.Contains(again.Warnings[0], "take it away now") {
+			if again := r.n.start(t, leaveOut("m3")).ok(); len(again.Warnings) != 1 || !strings.Contains(again.Warnings[0], "remove the flag now") {
 				t.Errorf("at the second start: %q", again.Warnings)
 			}
 		}

@@ -26,7 +26,7 @@ const (
 // lists this node's URL. The plan is then stale, and a bootstrap would start a second cluster. Only a
 // cluster that nodes can join is expected to outgrow its list, so only then is there a wait.
 func (a *agent) heardUnlisted(ctx context.Context) bool {
-	if a.Quorum == QuorumNone || a.Restore != nil && a.Restore.Source.Recovery() != nil {
+	if a.Quorum == QuorumNone || a.recovers() {
 		return false
 	}
 	b, wait := a.barrier, time.Duration(0)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -36,7 +37,11 @@ const (
 // not start.
 func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
 	if n := len(found.Peers); n > barrier.MaxMembers && a.Quorum != QuorumNone { // no peer would accept its answers
-		return nil, settings("too-many-members", fmt.Sprintf("%s has %d members, and etcdinit starts at most %d; etcd works best with 3, 5 or 7", diagnosis.SourceName(a.Discovery.Source), n, barrier.MaxMembers), nil)
+		return nil, &exit.Error{
+			Status: exit.Config, Reason: "too-many-members",
+			Msg:   fmt.Sprintf("%s has %d members, and etcdinit starts at most %d", diagnosis.SourceName(a.Discovery.Source), n, barrier.MaxMembers),
+			Hints: []string{"etcd works best with 3, 5 or 7 members"},
+		}
 	}
 	self := found.Peer()
 	if err := a.finder().CheckPorts(found); err != nil {
@@ -87,10 +92,22 @@ func (a *agent) adviseOn(f peerset.Set, plan *seed.Plan) {
 		a.warn(fmt.Sprintf("even number of members (%d): it tolerates no more failures than %d would", n, n-1))
 	}
 	if a.Quorum == QuorumNone && a.Etcd.TokenIsDefault() {
-		a.warn("initial-cluster-token is the default (" + a.Etcd.Token() + "): with --bootstrap-quorum=none, two clusters with equal peer URLs get equal IDs and mistake each other's members; set a new token for each new cluster")
+		a.warnOf(exit.Message{
+			Msg: "initial-cluster-token is the default (" + a.Etcd.Token() + "), so the cluster ID is not unique",
+			Details: []string{
+				"with --bootstrap-quorum=none, two clusters with the same peer URLs and token accept each other's members",
+			},
+			Hints: []string{"set a new token for each new cluster"},
+		})
 	}
 	if name := a.Etcd.Name; name != "" && name != plan.Self.Name {
-		a.warn("name is " + name + " in etcd's configuration, the records name this member " + plan.Self.Name + ": the records' name is used")
+		a.warnOf(exit.Message{
+			Msg: "etcd's configuration has another name for this member: the discovered name is used",
+			Details: []string{
+				exit.Detail("configured", name),
+				exit.Detail("discovered", plan.Self.Name),
+			},
+		})
 	}
 }
 
@@ -224,13 +241,14 @@ func (a *agent) takeLookup() error {
 		plan, err = a.planFor(*found)
 	}
 	if err != nil { // it may be wrong only for a moment
-		a.warn("the new answer of discovery is not used: " + err.Error())
+		a.warnOf(exit.Message{Msg: "the new answer of discovery is not used", Details: []string{err.Error()}})
 		return nil
 	}
 	last := a.plan
 	a.found, a.plan = found, plan
 	if plan.Digest() != last.Digest() || plan.MemberID != last.MemberID {
-		a.Log.Info("the answer of discovery has changed: planning again", zap.Int("members", len(plan.Members)), zap.String("member_id", plan.MemberID.String()))
+		a.Log.Info("the answer of discovery has changed: planning again",
+			zap.Int("members", len(plan.Members)), zap.String("member_id", plan.MemberID.String()))
 		a.asked, a.view, a.pause = false, barrier.View{}, 0
 	}
 	switch {

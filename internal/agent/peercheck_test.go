@@ -1,8 +1,8 @@
 package agent
 
 import (
-	"fmt"
 	"errors"
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"slices"

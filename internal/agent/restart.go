@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -66,7 +66,7 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		plan, err := seed.New(a.spec(found))
 		if err != nil { // a restart never depends on discovery
 			a.discovered, a.mismatch = decision.DiscoveredNothing, nil
-			a.warn("the data that are here are kept, and not compared with discovery: " + err.Error())
+			a.warnOfDiscovery(err)
 			return nil
 		}
 		c := a.state.Compare(plan)
@@ -83,8 +83,14 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		}
 		if a.listedElsewhere(c, found) {
 			a.found, a.discovered, a.mismatch = &found, decision.DiscoveredSelf, nil
-			a.warn(fmt.Sprintf("the data that are here have this member's peer URL %s, which is %s now; tell the cluster when it runs: %s",
-				strings.Join(c.StoredSelf.PeerURLs, ","), strings.Join(plan.Self.PeerURLs, ","), repair.Update(a.Commands.Etcdctl(a.Etcd.OwnClientURLs()), a.state.MemberID.String(), plan.Self.PeerURLs)))
+			a.warnOf(exit.Message{
+				Msg: "this member's stored peer URL differs from the discovered one",
+				Details: []string{
+					exit.Detail("stored", strings.Join(c.StoredSelf.PeerURLs, ",")),
+					exit.Detail("discovered", strings.Join(plan.Self.PeerURLs, ",")),
+				},
+				Hints: []string{"when the cluster runs, update the URL: " + a.updateCommand(plan.Self.PeerURLs)},
+			})
 			return nil
 		}
 		d := a.doubt(c, plan, found, running)
@@ -92,7 +98,8 @@ func (a *agent) findContradiction(ctx context.Context) error {
 		now := time.Now()
 		if final.IsZero() {
 			final = now.Add(max(d.lasts, peerset.MinRecheck))
-			a.Log.Info("the data that are here may be another member's, or its URL has changed: asking again", zap.String("seen", d.wait.Cause), zap.Duration("for_at_most", d.lasts))
+			a.Log.Info("the data may be another member's, or its URL has changed: asking again",
+				zap.String("seen", d.wait.Cause), zap.Duration("for_at_most", d.lasts))
 		}
 		if d.lasts > 0 && now.Before(final) {
 			next := discovery.BeforeDeadline(ctx, min(peerset.RecheckAfter(d.lasts), max(final.Sub(now), peerset.MinRecheck)))
@@ -113,7 +120,8 @@ func (a *agent) findContradiction(ctx context.Context) error {
 // address instead of its name, or, in a cluster of one, with http instead of https.
 func (a *agent) listedElsewhere(c seed.Comparison, found peerset.Set) bool {
 	return c.StoredSelf.Name == c.Wanted.Name && a.facts().WrongScheme() == "" &&
-		(diagnosis.AddressOf(c.StoredSelf.PeerURLs, found.Peer()) || a.disk == decision.DiskOurs && schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
+		(diagnosis.AddressOf(c.StoredSelf.PeerURLs, found.Peer()) ||
+			a.disk == decision.DiskOurs && schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
 }
 
 // doubt is a reason to think that the data here do not belong to this node.
@@ -137,7 +145,10 @@ func (a *agent) doubt(c seed.Comparison, plan *seed.Plan, found peerset.Set, run
 	}
 	return doubt{
 		refusal: refusal, lasts: discovery.MaxTTL(found.Peers), // caches may have the old addresses
-		wait: progress.Wait{For: "stale records to expire", Cause: "the records name " + c.Wanted.Name + " for this address, the data are " + c.StoredSelf.Name + "'s"},
+		wait: progress.Wait{
+			For:   "stale records to expire",
+			Cause: "the records name " + c.Wanted.Name + " for this address, the data are " + c.StoredSelf.Name + "'s",
+		},
 	}
 }
 
@@ -180,7 +191,13 @@ func (a *agent) listing(ctx context.Context, found peerset.Set, plan *seed.Plan)
 // discovery.
 func (a *agent) otherTokenUsed() {
 	if stored := a.storedToken(); stored != a.Etcd.Token() {
-		a.warn("initial-cluster-token is " + a.Etcd.Token() + ", the data were made for " + stored + ": etcd no longer uses it, and the cluster ID keeps other clusters out")
+		a.warnOf(exit.Message{
+			Msg: "initial-cluster-token differs from the stored one, and has no effect on existing data",
+			Details: []string{
+				exit.Detail("configured", a.Etcd.Token()),
+				exit.Detail("stored", stored),
+			},
+		})
 	}
 }
 
@@ -239,12 +256,22 @@ func (a *agent) noContradiction(found peerset.Set, err error) {
 		a.found = &found
 	case known && e.Kind == discovery.Unusable:
 		a.discovered = decision.DiscoveredNothing
-		a.warn("discovery does not agree with the data that are here, which are kept: " + err.Error())
+		a.warnOfDiscovery(err)
 	default:
 		a.discovered = decision.DiscoveredNothing
 		a.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", err.Error()))
 	}
 	a.messageEnd = ", DNS not used"
+}
+
+// warnOfDiscovery reports an answer of discovery that does not fit the data.
+func (a *agent) warnOfDiscovery(err error) {
+	a.warnOf(exit.Message{Msg: "discovery does not agree with the existing data", Details: []string{err.Error()}})
+}
+
+// updateCommand changes this member's peer URLs in its cluster.
+func (a *agent) updateCommand(peerURLs []string) string {
+	return repair.Update(a.Commands.Etcdctl(a.Etcd.OwnClientURLs()), a.state.MemberID.String(), peerURLs)
 }
 
 // schemeSwapped reports whether the URLs have the same hosts and ports, and http for https or the reverse.
@@ -265,11 +292,7 @@ func (a *agent) probeOwn(ctx context.Context) error {
 		return err
 	}
 	a.view, a.asked, a.cached = view, true, a.cachePause(ctx)
-	if view.Self == barrier.Unreachable {
-		a.warn("discovery does not agree with the data that are here, which are kept: " + a.mismatch.Error())
-	} else {
-		a.warn("discovery does not agree with the data that are here: " + a.mismatch.Error() + "; at this member's own URL: " + view.Self.String())
-	}
+	a.warnOfDiscovery(a.mismatch)
 	return nil
 }
 

@@ -114,7 +114,7 @@ func TestRecordsOfData(t *testing.T) {
 		if res.Action != Kept {
 			t.Errorf("%+v", res)
 		}
-		wantWarning(t, res, "discovery does not agree with the data that are here, which are kept", "no peer has a local address")
+		wantWarning(t, res, "discovery does not agree with the existing data", "no peer has a local address")
 	})
 	t.Run("nobody, and this member runs elsewhere", func(t *testing.T) {
 		t.Parallel()
@@ -150,7 +150,7 @@ func TestRecordsOfData(t *testing.T) {
 		n := released(t)
 		n.breakDNS("m1", &discovery.Error{Kind: discovery.Unusable, Msg: "two peers have one name"})
 		res := n.start(t).ok()
-		wantWarning(t, res, "which are kept: two peers have one name")
+		wantWarning(t, res, "two peers have one name")
 		if !strings.Contains(res.Message, "DNS not used") {
 			t.Error(res.Message)
 		}
@@ -220,7 +220,7 @@ func TestToken(t *testing.T) {
 			}
 			n.flags = append(n.flags, etcdFlag("initial-cluster-token", "another"))
 			res := n.start(t).ok()
-			wantWarning(t, res, "initial-cluster-token is another, the data were made for "+labToken)
+			wantWarning(t, res, "initial-cluster-token differs", "another", labToken)
 			if res.Action != Kept || len(res.Warnings) != 1 {
 				t.Errorf("%+v", res)
 			}
@@ -258,7 +258,7 @@ func TestEtcdHasRun(t *testing.T) {
 		t.Errorf("dry run: %+v, %v, pending: %t", dry, err, n.state(t).Pending)
 	}
 	res := n.start(t).ok()
-	wantWarning(t, res, "was not released, but an etcd has run on it", "Check that etcd starts only after etcdinit has finished")
+	wantWarning(t, res, "was not released, but an etcd has run on it", "check that etcd starts only after etcdinit has finished")
 	if s := n.state(t); res.Action != Kept || s.Pending || s.Pristine {
 		t.Errorf("%+v, pending: %t", res, s.Pending)
 	}

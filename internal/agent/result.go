@@ -10,7 +10,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/handoff"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -72,11 +71,17 @@ func (a *agent) result() (*Result, error) {
 	if !a.dry {
 		a.reportRestored()
 		if a.disk == decision.DiskOurs && !a.seeded && len(a.Without) > 0 {
-			a.warn("--without is only for the first start: take it away now; if other disks are lost one day, it could start a new, empty cluster without the disk that still has the data")
+			a.warnOf(exit.Message{
+				Msg:     "--without is only for the first start",
+				Details: []string{"if other disks are lost, it could start a new, empty cluster without the disk that has the data"},
+				Hints:   []string{"remove the flag now"},
+			})
 		}
 		if s := a.state; len(s.ListedAt) > 0 {
-			a.warn("the cluster still has this member's wrong URL " + strings.Join(s.ListedAt, ",") + "; when it has a quorum again, correct the URL: " +
-				repair.Update(a.Commands.Etcdctl(a.Etcd.OwnClientURLs()), s.MemberID.String(), s.Self.PeerURLs))
+			a.warnOf(exit.Message{
+				Msg:   "the cluster still has this member's wrong URL " + strings.Join(s.ListedAt, ","),
+				Hints: []string{"when it has a quorum again, correct the URL: " + a.updateCommand(s.Self.PeerURLs)},
+			})
 		}
 		if len(a.state.Staged) > 0 {
 			if _, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
@@ -134,7 +139,10 @@ func (a *agent) outcome() *Result {
 // that, it removes the mark of a directory on which an etcd has run.
 func (a *agent) writeHandoff(r *Result) error {
 	if a.disk == decision.DiskUsed {
-		a.warn(a.state.DataDir + " was not released, but an etcd has run on it. It is kept. Check that etcd starts only after etcdinit has finished")
+		a.warnOf(exit.Message{
+			Msg:   a.state.DataDir + " was not released, but an etcd has run on it, so it is kept",
+			Hints: []string{"check that etcd starts only after etcdinit has finished"},
+		})
 		if err := a.dir.release(a.state); err != nil {
 			return err
 		}

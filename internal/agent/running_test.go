@@ -553,7 +553,7 @@ func TestDryRun(t *testing.T) {
 		n.dns("m1", n.lab.ip(9))
 		res, err := dry(t, n)
 		want(t, res, err, WouldKeep)
-		wantWarning(t, res, "which are kept")
+		wantWarning(t, res, "discovery does not agree")
 	})
 }
 

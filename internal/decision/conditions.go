@@ -42,7 +42,8 @@ func askNobody(in *Input) bool { return in.Policy.AskNobody }
 
 // taken reports whether another process answers at this member's own URL as this member.
 func taken(in *Input) bool {
-	return slices.Contains([]barrier.PeerStatus{barrier.Duplicate, barrier.Inconclusive, barrier.Unstarted, barrier.Started, barrier.Removed}, in.View.Self)
+	self := in.View.Self
+	return self == barrier.Duplicate || self.Etcd() && self != barrier.OtherCluster
 }
 
 // duplicate reports whether another run that is bound to my roster answers at my own URL.

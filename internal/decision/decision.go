@@ -75,7 +75,7 @@ const (
 	StepSeedAlone                  // writes the seed without the mark and waits for no other member
 	StepRelease                    // removes the mark
 	StepPoll                       // asks the running cluster on its client port
-	StepAddLearner                 // adds this node as a learner, in place of the member that has its URLs if there is one, and writes its seed
+	StepAddLearner                 // adds this node as a learner, in place of any member with its URLs, and writes its seed
 	StepCopy                       // reads another member's database and puts it into the seed
 	StepRemoveLearner              // removes a dead learner that keeps this node out
 	StepSetAside                   // moves a seed or data aside that can never run
@@ -86,7 +86,10 @@ const (
 )
 
 func (s Step) String() string {
-	return [...]string{"wait", "find", "open barrier", "probe", "await records", "stage", "prepare", "commit", "seed alone", "release", "consult", "admit", "feed", "clear", "set aside", "give up", "revoke", "keep", "refuse"}[s]
+	return [...]string{
+		"wait", "find", "open barrier", "probe", "await records", "stage", "prepare", "commit", "seed alone", "release",
+		"consult", "admit", "feed", "clear", "set aside", "give up", "revoke", "keep", "refuse",
+	}[s]
 }
 
 // Writes reports whether a step writes to the directory.

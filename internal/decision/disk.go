@@ -23,7 +23,8 @@ const (
 
 func (d Disk) String() string {
 	return [...]string{
-		"empty", "empty, with a disk ID", "seeded and not released", "seeded by an earlier version and not released", "seeded to join a running cluster", "released",
+		"empty", "empty, with a disk ID", "seeded and not released", "seeded by an earlier version and not released",
+		"seeded to join a running cluster", "released",
 		"not released, but an etcd has run on it", "a member's data", "a member's data without its name", "data of a removed member",
 		"a cluster that a package started", "seeded for another token and not released", "an unfinished rebirth of the cluster", "damaged",
 	}[d]

@@ -72,7 +72,9 @@ func (w *world) check(p *process) Result {
 	var peers []Peer
 	for i := range w.nodes {
 		stored := slices.Contains(p.members, i)
-		peers = append(peers, Peer{URLs: url(i), Own: url(i)[0] == p.disk.PeerURLs[0], Stored: stored, Voter: stored, Discovered: true, Pending: true})
+		peers = append(peers, Peer{
+			URLs: url(i), Own: url(i)[0] == p.disk.PeerURLs[0], Stored: stored, Voter: stored, Discovered: true, Pending: true,
+		})
 	}
 	for _, i := range w.Perm(len(peers)) {
 		peers[i].Answer, peers[i].Pending = w.answer(i, p.disk), false
