@@ -332,7 +332,7 @@ func TestRebirthLast(t *testing.T) {
 	last := c.hosts[0]
 	c.backToPending(last, old)
 	args := c.rebirthArgs(version, "--old-cluster", old)
-	wantEnd(t, last.Run(etcdinit, append(args, "--timeout", "3s")...), 34, "where the same command has already succeeded, start etcd")
+	wantEnd(t, last.Run(etcdinit, append(args, "--timeout", "3s")...), 34, "where the same command has already succeeded")
 	waits := last.Start(etcdinit, args...)
 	c.Each(c.hosts[1:], func(h *lab.Host) {
 		h.MustRun(etcdinit, c.initArgs()...)
