@@ -638,7 +638,7 @@ func TestFirstEditionSeed(t *testing.T) {
 	t.Run("released by its own cluster", func(t *testing.T) {
 		c := seeds(t)
 		id := c.clusterID()
-		refused(c, c.hosts[0], "m2: unreachable")
+		refused(c, c.hosts[0], "m2, m3: unreachable")
 		for _, h := range c.hosts[1:] {
 			h.Wipe("data/" + firstMark)
 			h.Etcd("3.6", "--config-file", "run.yaml")

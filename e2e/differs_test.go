@@ -78,6 +78,7 @@ func TestDataDiffer(t *testing.T) {
 				t.Errorf("members %v, want the three that were there", now)
 			}
 			p.Kill()
+			wantEnd(t, joiner.Run(etcdinit, c.joinArgs("join", atOnce)...), 43, "may have been removed as a learner")
 			if !seeded(joiner) {
 				t.Error("its data are gone")
 			}

@@ -5,6 +5,7 @@ package e2e
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
@@ -39,11 +40,16 @@ func TestRestartCheck(t *testing.T) {
 			c.remove(m3)
 			wantEnd(t, m3.Run(etcdinit, c.initArgs()...), 43, "was removed from cluster")
 			m3.MustRun(etcdinit, c.joinArgs("join", atOnce, "--etcd-version", version+".0")...)
-			c.comesIn(m3, version)
+			procs[2] = c.comesIn(m3, version)
 			c.works()
 			if _, err := m3.Stat(filepath.Join("data", "etcdinit-removed-"+id, "member", "snap", "db")); err != nil {
 				t.Errorf("the old data was not kept: %v", err)
 			}
+
+			// A running member applies its own removal. Then only its log shows that it was promoted.
+			c.remove(m3)
+			procs[2].Wait(30 * time.Second)
+			m3.MustRun(etcdinit, c.joinArgs("join", atOnce, "--etcd-version", version+".0")...)
 		})
 	}
 }

@@ -13,17 +13,12 @@ import (
 )
 
 // Notes are files in member/, so they move with the data. Only their names have a meaning.
-const (
-	replacedPrefix = "etcdinit-replaced-by-"
-	differsName    = "etcdinit-data-differs"
-)
+const replacedPrefix = "etcdinit-replaced-by-"
 
 // Notes are findings of earlier runs about a member's data.
 type Notes struct {
 	// ReplacedBy are the clusters because of which a start was refused.
 	ReplacedBy []types.ID
-	// Differs means that the member was removed because its keys differed from those of the voters.
-	Differs bool
 }
 
 // ReadNotes returns the notes in a data directory that has a member.
@@ -34,7 +29,6 @@ func ReadNotes(dataDir string) (Notes, error) {
 	}
 	var notes Notes
 	for _, entry := range entries {
-		notes.Differs = notes.Differs || entry.Name() == differsName
 		if text, ok := strings.CutPrefix(entry.Name(), replacedPrefix); ok {
 			if id, err := types.IDFromString(text); err == nil {
 				notes.ReplacedBy = append(notes.ReplacedBy, id)
@@ -47,12 +41,6 @@ func ReadNotes(dataDir string) (Notes, error) {
 // NoteReplaced records durably that another cluster has taken the place of this member's.
 func NoteReplaced(dataDir string, by types.ID) error {
 	return writeNote(dataDir, replacedPrefix+by.String(), "etcdinit: this data is not started while cluster "+by.String()+" answers\n")
-}
-
-// NoteDiffers records durably that the member's keys differ from those of the voters. Such data is
-// kept in place for analysis.
-func NoteDiffers(dataDir string) error {
-	return writeNote(dataDir, differsName, "etcdinit: this data differed from the voters' data, and is kept for analysis\n")
 }
 
 func writeNote(dataDir, name, text string) error {

@@ -24,13 +24,13 @@ func TestSetAside(t *testing.T) {
 			before := mustInspect(t, spec)
 			write(t, filepath.Join(before.WALDir, "0.tmp"), "")
 			for _, err := range []error{
-				seed.NoteReplaced(spec.DataDir, 0xabc), seed.NoteReplaced(spec.DataDir, 0xabc), seed.NoteDiffers(spec.DataDir),
+				seed.NoteReplaced(spec.DataDir, 0xabc), seed.NoteReplaced(spec.DataDir, 0xabc),
 			} {
 				if err != nil {
 					t.Fatal(err)
 				}
 			}
-			if notes, err := seed.ReadNotes(spec.DataDir); err != nil || !notes.Differs || !slices.Equal(notes.ReplacedBy, []types.ID{0xabc}) {
+			if notes, err := seed.ReadNotes(spec.DataDir); err != nil || !slices.Equal(notes.ReplacedBy, []types.ID{0xabc}) {
 				t.Errorf("notes %+v, %v", notes, err)
 			}
 			if _, err := seed.SetAside(before); kindOf(err) != seed.Changed {

@@ -178,10 +178,15 @@ func (a *agent) askEtcds(ctx context.Context, d restart.Disk) []restart.Peer {
 	return peers
 }
 
-// isOwnAddr reports whether host:port has the address by which discovery has recognised this node.
+// isOwnAddr reports whether host:port has the address of this host by which discovery has recognised it.
+// An address from --self-ip does not count, because a clone has the same flag.
 func (a *agent) isOwnAddr(hostPort string) bool {
 	addr, err := netip.ParseAddrPort(hostPort)
-	return err == nil && a.discovered == decision.DiscoveredSelf && addr.Addr().Unmap() == a.found.Addr
+	if err != nil || a.discovered != decision.DiscoveredSelf || addr.Addr().Unmap() != a.found.Addr {
+		return false
+	}
+	local, err := a.finder().Local()
+	return err == nil && slices.Contains(local.Addrs, a.found.Addr)
 }
 
 // refuse returns the error for a decision that ends the run.

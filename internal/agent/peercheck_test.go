@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -135,6 +136,12 @@ func TestRestartOfAClone(t *testing.T) {
 		r.sees("stale records to expire")
 		r.refused(exit.Foreign, "disk-copied", n.lab.ip(9))
 	})
+	t.Run("--self-ip is that of the original", func(t *testing.T) {
+		t.Parallel()
+		n := clone(t, http.StatusNotFound)
+		n.forget("m4")
+		n.start(t, func(c *Config) { c.Discovery.SelfIP = netip.MustParseAddr(n.lab.ip(9)) }).refused(exit.Foreign, "disk-copied")
+	})
 	t.Run("another member answers at a stale address", func(t *testing.T) {
 		t.Parallel()
 		clone(t, http.StatusPreconditionFailed).start(t, staleSize).ok()
@@ -226,12 +233,6 @@ func TestRestartOfARemovedMember(t *testing.T) {
 		t.Parallel()
 		n := removed(t)
 		n.forget("m1")
-		n.start(t, join).refused(exit.Foreign, "removed")
-	})
-	t.Run("its data differed", func(t *testing.T) {
-		t.Parallel()
-		n := removed(t)
-		must(t, seed.NoteDiffers(n.data))
 		n.start(t, join).refused(exit.Foreign, "removed")
 	})
 }

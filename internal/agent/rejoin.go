@@ -52,9 +52,7 @@ func (a *agent) mayRejoin() (_ decision.Rejoin, obstacle string) {
 	switch {
 	case !a.joins(), !removed && (c.result.Verdict != restart.RolledBack || a.IfRunning != decision.Replace):
 		return decision.RejoinNever, ""
-	case c.notes.Differs:
-		return decision.RejoinNever, "its data differed from that of the voters, and is kept for analysis"
-	case a.isJoiner() && (a.state.Self == nil || a.state.Self.IsLearner):
+	case a.wasLearner():
 		return decision.RejoinNever, "it may have been removed as a learner whose data differed from that of the voters"
 	case a.discovered == decision.DiscoveredNothing && removed:
 		return decision.RejoinLater, "discovery has no complete answer"
@@ -78,11 +76,21 @@ func (a *agent) mayRejoin() (_ decision.Rejoin, obstacle string) {
 	return decision.RejoinNow, ""
 }
 
-// graceLeft is how long a removed member still waits before it joins again. A learner does not wait.
-func (a *agent) graceLeft() time.Duration {
-	if self := a.state.Self; self != nil && self.IsLearner {
-		return 0
+// wasLearner reports whether the member may never have voted. promote removes a learner whose data differs
+// (status 45), and cannot leave a note, because it usually has the directory read-only.
+func (a *agent) wasLearner() bool {
+	if self := a.state.Self; self != nil {
+		return self.IsLearner
 	}
+	if !a.isJoiner() {
+		return false
+	}
+	voter, err := seed.WasVoter(a.state)
+	return err != nil || !voter
+}
+
+// graceLeft is how long a removed member still waits before it joins again.
+func (a *agent) graceLeft() time.Duration {
 	return a.ReplaceAfter - (a.clock() - a.peerCheck.removedSince)
 }
 

@@ -22,7 +22,7 @@ func (f *Facts) ClusterReplaced(r restart.Result) *exit.Error {
 		Note:    "Starting it could put two clusters behind the same names. The data was not changed.",
 		Hints: []string{
 			"if the wrong volume is mounted, mount the right one and start again",
-			"if this data is the one to keep, stop the other cluster's members, or start once with --restart-check=local",
+			"if this data is the one to keep, stop the other cluster's members, and remove the file member/etcdinit-replaced-by-" + r.Cluster(),
 		},
 	}
 	f.adviseRestartEmpty(e, "to join the running cluster", "old-cluster", r)

@@ -26,7 +26,8 @@ const minIDLength = 12
 //	a name, but discovery lists none of the members      refused: this may be another cluster
 //	the name of several members                          refused
 //	the name of a member                                 that member
-//	discovery's name for a member's peer URLs            that member; one that never started has no name
+//	discovery's name for a member that never started     that member
+//	discovery's name for a member with another name      refused
 //	the name of a discovered peer                        not a member
 //	a member's host, or its name or ID misspelled        refused
 //	anything else                                        not a member
@@ -65,10 +66,13 @@ func resolveOne(arg string, list etcdclient.List, peers []discovery.Peer) (Targe
 		}
 	}
 	named := matching(list, func(m etcdclient.Member) bool { return nameOf(m, peers) == arg })
-	if len(named) == 0 {
-		named = matching(list, func(m etcdclient.Member) bool { return discoveredName(m, peers) == arg })
-	}
+	renamed := matching(list, func(m etcdclient.Member) bool { return discoveredName(m, peers) == arg })
 	switch {
+	case len(named) == 0 && len(renamed) > 0: // otherwise a repeated command could remove a second member
+		return Target{}, &exit.Error{
+			Status: exit.Config, Reason: "ambiguous-member", Msg: "discovery's " + arg + " has the name " + renamed[0].Name + " in the cluster",
+			Hints: []string{"if you mean that member, give its ID " + renamed[0].ID.String()},
+		}
 	case len(named) > 1:
 		return Target{}, &exit.Error{
 			Status: exit.Config, Reason: "ambiguous-member", Msg: fmt.Sprintf("%d members are named %s", len(named), arg),
