@@ -22,6 +22,7 @@ func TestAdoption(t *testing.T) {
 			c := newCluster(t, shape{size: 4, family: "4"})
 			all := c.hosts
 			c.resize(all[:3])
+			c.zone.TTL = 1 // each refusal waits that long
 			c.CoreDNS(c.dns, c.zone)
 			procs := c.byAddress(version)
 			c.hosts[0].Put("before", "adoption")

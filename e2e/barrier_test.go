@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/agent"
 )
 
 // barrierArgs are init's arguments with the default quorum.
@@ -72,7 +73,7 @@ func wantAll(t *testing.T, what, text string, words ...string) {
 	}
 }
 
-// firstMark is the mark of a seed of the first edition that is not released.
+// firstMark is the mark of a seed of 88a05fe that is not released.
 const firstMark = "member/etcdinit-pending"
 
 func output(r lab.Result) string { return r.Stdout + r.Stderr }
@@ -172,7 +173,7 @@ func TestAcknowledgedWriteSurvives(t *testing.T) {
 			wantAll(t, "with m3 up", output(r), "cluster-runs", "m2 has an empty data directory")
 			c.wantUntouched(c.hosts[1])
 			// Even a stock etcd with an empty disk can do no harm here: it computes another
-			// cluster ID than that of the birth, so m3 does not elect a leader with it.
+			// cluster ID than that of the bootstrap, so m3 does not elect a leader with it.
 			m3.Kill()
 			wrong := stock(c.hosts[1])
 			wrong.WaitLog("starting a new election", 20*time.Second)
@@ -611,9 +612,9 @@ func TestBarrierCommittedStays(t *testing.T) {
 	c.isCluster(id)
 }
 
-// TestFirstEditionSeed: a seed of the first edition that was never released has no roster. It
+// TestFirstEditionSeed: a seed of 88a05fe that was never released has no roster. It
 // is released if an etcd of its own cluster waits for it, and the commands of the refusal lead
-// to a new birth.
+// to a new bootstrap.
 func TestFirstEditionSeed(t *testing.T) {
 	seeds := func(t *testing.T) *cluster {
 		t.Helper()

@@ -13,7 +13,7 @@ import (
 )
 
 // The tests of this file are about disks: copied, mounted late, lost in the middle
-// of a birth, shared, and started before their time.
+// of a bootstrap, shared, and started before their time.
 
 // TestCopiedDisk: the disk of a running member is copied to a machine whose address is not in
 // DNS.
@@ -113,7 +113,7 @@ func TestStartedOnPending(t *testing.T) {
 			var n3 *node
 			if tt.third == prepared { // it must have seen that m2 is bound
 				n3 = c.supervise(c.hosts[2], tt.version, 0, c.barrierArgs()...)
-				n2.init.WaitLog("m3 has not committed yet", 20*time.Second)
+				n2.init.WaitLog("but has not committed yet", 20*time.Second)
 			}
 			n2.init.WaitLog("m1 (unreachable)", 20*time.Second)
 			c.staysIn(c.hosts[1], committed)
@@ -168,7 +168,7 @@ func (c *cluster) twoCommit() {
 }
 
 // TestRosterLost: m3 loses its disk after m1 and m2 have committed to it. They report both
-// disks, and the printed commands lead to a new birth.
+// disks, and the printed commands lead to a new bootstrap.
 func TestRosterLost(t *testing.T) {
 	t.Parallel()
 	c := newBarrierCluster(t, shape{size: 3, family: "4"})
@@ -210,7 +210,7 @@ func TestRosterLost(t *testing.T) {
 	}
 }
 
-// seat is the disk of a member in the roster that a host's seed is bound to.
+// roster entry is the disk of a member in the roster that a host's seed is bound to.
 func (c *cluster) seat(h *lab.Host, member string) string {
 	c.t.Helper()
 	var record struct {

@@ -173,8 +173,8 @@ func TestMountErrorRolledOut(t *testing.T) {
 				h.Write("volume/"+mark, "")
 				h.Write("data/.keep", "")
 			}
-			first := c.hosts[0].WantStatus(42, etcdinit, args("--timeout", "3s")...) // for a birth, too
-			wantAll(t, "the refusal of a birth", first.Stderr, mark, "is the volume mounted?")
+			first := c.hosts[0].WantStatus(42, etcdinit, args("--timeout", "3s")...) // for a bootstrap, too
+			wantAll(t, "the refusal of a birth", first.Stderr, mark, "volume is mounted")
 			c.Each(c.hosts, func(h *lab.Host) {
 				attach(h)
 				h.MustRun(etcdinit, args()...)
@@ -196,7 +196,7 @@ func TestMountErrorRolledOut(t *testing.T) {
 				detach(h)
 				rolled++
 				if r := h.Run(etcdinit, args("--timeout", "8s")...); r.Status != 0 {
-					wantEnd(t, r, 42, mark, "is the volume mounted?")
+					wantEnd(t, r, 42, mark, "volume is mounted")
 					break
 				}
 			}
@@ -219,7 +219,7 @@ func TestMountErrorRolledOut(t *testing.T) {
 			c.Healthy(c.hosts...)
 			unchanged()
 
-			procs[2].Kill() // and without the mark
+			procs[2].Kill() // and without the pending marker
 			detach(lost)
 			lost.MustRun(etcdinit, c.joinArgs("replace", atOnce)...)
 			p := c.comesIn(lost, version)

@@ -220,7 +220,7 @@ func TestHelpExamples(t *testing.T) {
 		h.MustRun("sh", "-ec", room+"\ncp $1 /usr/local/bin/", filepath.Dir(c.Tool("etcd-3.7/etcd")), etcdinit)
 		h.Write("machine/etc/etcd/etcd.yaml", config)
 	})
-	example := regexp.MustCompile(`(?m)^ {6}((?:etcdinit|etcd) .*)$`)
+	example := regexp.MustCompile(`(?m)^ {6}((?:etcdinit|etcd) (?:.*\\\n)*.*)$`)
 	for _, command := range [][]string{{"--help"}, {"init", "--help"}, {"exec", "--help"}} {
 		examples := example.FindAllStringSubmatch(c.hosts[0].MustRun(etcdinit, command...), -1)
 		if len(examples) < 2 {

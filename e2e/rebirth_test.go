@@ -18,7 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// rebirthArgs are the arguments of a rebirth on every host.
+// rebirthArgs are the arguments of a recovery on every host.
 func (c *cluster) rebirthArgs(version string, more ...string) []string {
 	return append([]string{
 		"rescue", "--rebirth", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size), "--etcd", c.Tool("etcd-" + version), "--timeout", "1m",
@@ -70,7 +70,7 @@ func TestRebirth(t *testing.T) {
 				command := strings.Join(c.rebirthArgs(version, "--old-cluster", old), " ")
 				c.Each(c.hosts, func(h *lab.Host) {
 					res := h.Run(etcdinit, c.rebirthArgs(version, "--dry-run")...)
-					if len(lost) == 1 { // no command: a rebirth is not needed, but possible
+					if len(lost) == 1 { // no command: a recovery is not needed, but possible
 						wantEnd(t, res, 0, "<- the newest", "no data", "which is a quorum: nothing is lost, so just start etcd there")
 						if strings.Contains(res.Stdout, "--old-cluster") {
 							t.Errorf("a rebirth is advised: %s", res.Stdout)
@@ -127,7 +127,7 @@ func TestRebirth(t *testing.T) {
 	}
 }
 
-// rebear is a rebirth of the old cluster on all hosts.
+// rebear is a recovery of the old cluster on all hosts.
 func (c *cluster) rebear(version, old string, more ...string) {
 	c.t.Helper()
 	c.Each(c.hosts, func(h *lab.Host) {
@@ -276,7 +276,7 @@ func TestRebirthRefuses(t *testing.T) {
 	c.rebear(version, old)
 }
 
-// TestRebirthNothingLeft: if no disk has data, a rebirth makes no empty cluster.
+// TestRebirthNothingLeft: if no disk has data, a recovery makes no empty cluster.
 func TestRebirthNothingLeft(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 3, family: "4"})
@@ -347,7 +347,7 @@ func TestRebirthLast(t *testing.T) {
 	c.works()
 }
 
-// backToPending undoes the last two steps of a rebirth on one host: the renames and the
+// backToPending undoes the last two steps of a recovery on one host: the renames and the
 // release.
 func (c *cluster) backToPending(h *lab.Host, old string) {
 	c.t.Helper()
@@ -369,7 +369,7 @@ func (c *cluster) backToPending(h *lab.Host, old string) {
 	}
 }
 
-// endRebirth waits until the rebirth has succeeded on all hosts. If one still waits some
+// endRebirth waits until the recovery has succeeded on all hosts. If one still waits some
 // seconds after the others, it was killed before its release: then etcd starts there for a
 // while, see TestRebirthLast.
 func (c *cluster) endRebirth(version string, runs map[*lab.Host]*lab.Proc) {
@@ -408,7 +408,7 @@ func (c *cluster) endRebirth(version string, runs map[*lab.Host]*lab.Proc) {
 
 // TestRebirthKilled: whenever the run of one member or of all is killed, either the old data
 // or the new cluster is there, a normal start of the service does not change that, and the
-// same command finishes the rebirth.
+// same command finishes the recovery.
 func TestRebirthKilled(t *testing.T) {
 	t.Parallel()
 	const version = "3.7"

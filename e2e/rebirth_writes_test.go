@@ -83,7 +83,7 @@ func written(t *testing.T, h *lab.Host) map[string]bool {
 }
 
 // TestRebirthKeepsWrites: a cluster is killed while all clients write, one disk is lost, and
-// the runs of the rebirth are killed, too. No acknowledged write may be missing.
+// the runs of the recovery are killed, too. No acknowledged write may be missing.
 // ETCDINIT_REBIRTHS sets the number of repetitions; ETCDINIT_REBIRTH_SEED repeats one.
 func TestRebirthKeepsWrites(t *testing.T) {
 	t.Parallel()

@@ -300,7 +300,7 @@ func TestFrozenRelease(t *testing.T) {
 		}
 	}
 	c.wantUntouched(y)
-	// The address goes back, and all members of the birth are released.
+	// The address goes back, and all members of the bootstrap are released.
 	y.SetAddrs(elsewhere)
 	x.SetAddrs(at)
 	c.ended(n2, n3)

@@ -162,7 +162,7 @@ func withoutTimes(lines []string) []string {
 	return lines
 }
 
-// TestBorn: a birth has its own cluster ID, and leaves no disk ID.
+// TestBorn: a bootstrap has its own cluster ID, and leaves no disk ID.
 func TestBorn(t *testing.T) {
 	bothLayouts(t, func(t *testing.T, spec seed.Spec) {
 		t.Helper()
@@ -205,7 +205,7 @@ func TestBorn(t *testing.T) {
 	})
 }
 
-// TestBornOn: a birth needs its own disk; other seeds use the ID up.
+// TestBornOn: a bootstrap needs its own disk; other seeds use the ID up.
 func TestBornOn(t *testing.T) {
 	t.Parallel()
 	bothLayouts(t, func(t *testing.T, spec seed.Spec) {

@@ -93,8 +93,8 @@ type attempt struct {
 	helper
 	scenario
 	root string
-	disk seed.DiskID // the disk of the birth
-	old  []byte      // the database next to which a rebirth is made
+	disk seed.DiskID // the disk of the bootstrap
+	old  []byte      // the database next to which a recovery is made
 }
 
 // short makes log segments short: their length does not matter here.
@@ -137,7 +137,7 @@ func (sc scenario) arrange(t *testing.T) *attempt {
 		return run
 	}
 	if sc.do == stepJoin {
-		if sc.layout != 3 { // a birth was prepared here before the cluster was found
+		if sc.layout != 3 { // a bootstrap was prepared here before the cluster was found
 			mustPrepare(t, spec)
 		}
 		return run

@@ -194,7 +194,7 @@ func rosterOf(tb testing.TB, spec seed.Spec, d seed.DiskID, fill string) seed.Ro
 	return roster.Sort(seats)
 }
 
-// mustBear prepares a spec's directories, and commits a pending birth on them.
+// mustBear prepares a spec's directories, and commits a pending bootstrap on them.
 func mustBear(tb testing.TB, spec seed.Spec) *seed.Plan {
 	tb.Helper()
 	return mustBearOn(tb, spec, mustPrepare(tb, spec), "a")

@@ -88,7 +88,7 @@ func TestJoiner(t *testing.T) {
 }
 
 // TestJoinerGivenUp: the seed of a member that did not join is moved aside, and says nothing
-// about a birth.
+// about a bootstrap.
 func TestJoinerGivenUp(t *testing.T) {
 	spec := trio(t.TempDir(), "m2")
 	mustJoin(t, spec)

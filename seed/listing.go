@@ -171,6 +171,7 @@ func (l *listing) inMember(path string, entry fs.DirEntry) {
 		l.pending = true
 	case name == filepath.Base(metadataFile):
 		l.metadata = true
+	case strings.HasPrefix(name, replacedPrefix): // see ReadNotes
 	case name == filepath.Base(halfFile):
 		l.half = true
 		l.leftovers = append(l.leftovers, path)

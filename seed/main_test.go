@@ -25,7 +25,7 @@ type helper struct {
 	Spec  seed.Spec
 	Umask int // -1: the inherited one
 	// Do is the step: "" is Apply of a plan as New makes it, stepBorn Apply of a
-	// pending birth on Roster.
+	// pending bootstrap on Roster.
 	Do      string
 	Roster  seed.Roster
 	Segment int64 // the length of a WAL segment; 0: etcd's own
@@ -46,7 +46,7 @@ const (
 	stepRestore  = "restore" // Stage of a snapshot, and Apply of a plan with its content
 	stepRescue   = "rescue"  // Stage of another member's database, and Apply in an empty directory
 	stepFeed     = "feed"    // Stage of another member's database, and its exchange for the joining seed that is there
-	stepSettle   = "settle"  // Settle of a new birth that is made beside old data
+	stepSettle   = "settle"  // Settle of a new bootstrap that is made beside old data
 )
 
 func (h helper) run(ctx context.Context) error {

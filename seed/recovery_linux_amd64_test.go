@@ -41,7 +41,7 @@ func oldData(t *testing.T, spec seed.Spec) *seed.Past {
 }
 
 // rebornBeside writes old data to a spec's directories, and next to them the released new
-// birth that will replace them. It returns the old database.
+// bootstrap that will replace them. It returns the old database.
 func rebornBeside(t *testing.T, spec seed.Spec) []byte {
 	t.Helper()
 	bornBeside(t, spec, oldData(t, spec))
@@ -123,7 +123,7 @@ func settles(t *testing.T, spec seed.Spec, old []byte) {
 	}
 }
 
-// TestSettle: a new birth replaces the data next to which it was bound, and no others.
+// TestSettle: a new bootstrap replaces the data next to which it was bound, and no others.
 func TestSettle(t *testing.T) {
 	short(t)
 	for layout := range 2 {
@@ -399,7 +399,7 @@ func TestCopyLeft(t *testing.T) {
 	}
 }
 
-// TestRebirthGivenUp: a rebirth left a snapshot as large as the database, and then the old cluster
+// TestRebirthGivenUp: a recovery left a snapshot as large as the database, and then the old cluster
 // was started again. Only then is the snapshot removed, and never if other members may be bound to
 // this disk.
 func TestRebirthGivenUp(t *testing.T) {
@@ -449,7 +449,7 @@ func TestRebirthGivenUp(t *testing.T) {
 	}
 }
 
-// TestSecondRebirth: the data themselves are from a rebirth. The ID that the disk has got for another one
+// TestSecondRebirth: the data themselves are from a recovery. The ID that the disk has got for another one
 // stays, because other members may be bound to it.
 func TestSecondRebirth(t *testing.T) {
 	t.Parallel()

@@ -445,7 +445,7 @@ func TestUnfinished(t *testing.T) {
 	}
 }
 
-// cut is a finished birth of which some steps are undone.
+// cut is a finished bootstrap of which some steps are undone.
 type cut struct {
 	seed.Spec
 	t  *testing.T

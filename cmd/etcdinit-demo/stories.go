@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -92,11 +93,7 @@ func (c *cluster) loseDisk(ctx context.Context, out io.Writer) error {
 	if refusal == nil || refusal.Status != exit.Unsafe {
 		return fmt.Errorf("an empty %s is not refused: %w", m.name, err)
 	}
-	fmt.Fprintf(out, "etcdinit: %s\n", refusal.Error())
-	for i, command := range refusal.Commands {
-		fmt.Fprintf(out, "  %d. %s\n", i+1, command)
-	}
-	fmt.Fprintf(out, "Exit status %d, and nothing was written.\n", refusal.Status)
+	fmt.Fprintf(out, "etcdinit: %s\nExit status %d.\n", strings.TrimSpace(exit.Describe(refusal).Text()), refusal.Status)
 	heading(out, "The same start with --if-running=replace")
 	return c.join(ctx, m, decision.Replace, out)
 }

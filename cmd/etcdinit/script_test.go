@@ -39,6 +39,7 @@ func TestScripts(t *testing.T) {
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("ETCDINIT_LOG_FORMAT", "console")
+			env.Setenv("ETCDINIT_RESTART_CHECK", "local") // the peers of most scripts are addresses that must not be dialed
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){

@@ -19,7 +19,7 @@ type disaster struct {
 	savedFrom, savedTo time.Duration // when the snapshot was taken; 0: there is none
 	even               bool          // all disks have all acknowledged writes
 	at                 time.Duration // no etcd of the old cluster has run since; 0: none has ended
-	old                string        // the cluster that a rebirth replaces; "": none
+	old                string        // the cluster that a recovery replaces; "": none
 }
 
 // save gives every host a snapshot of one member's store.

@@ -45,16 +45,16 @@ type agent struct {
 	examined atomic.Pointer[seed.State] // state; also read where peers are answered
 	verified *seed.State                // the last state that checkDisk has seen
 	disk     decision.Disk              // what state means
-	released bool                       // this run has removed the mark
+	released bool                       // this run has removed the pending marker
 	seeded   bool                       // this run has written the seed
 
 	found      *peerset.Set    // the last complete answer of discovery that has this node; nil: none
 	plan       *seed.Plan      // of an empty directory: what it would hold; of a pending one: what it holds
 	stored     bool            // plan comes from the directory, not from discovery
-	copyTried  bool            // this run has tried to feed this joining member, or need not
+	copyTried  bool            // this run has tried to copy a database, or need not
 	staged     *seed.Staged    // the snapshot, read and checked; nil: not yet
 	staging    atomic.Bool     // the snapshot is being read
-	unlimited  context.Context // the run's context without --timeout, for that read and for a feed
+	unlimited  context.Context // the run's context without --timeout, for that read and for a database copy
 	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
 	withheld   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
 	discovered decision.Discovered

@@ -29,8 +29,8 @@ const (
 )
 
 // openBarrier opens this node's end of the barrier: from now on it answers its peers, and each
-// round asks them. A dry run only asks. So does a run with a seed of the first edition,
-// because agents of this edition do not understand its answers.
+// round asks them. A dry run only asks. So does a run with a seed of 88a05fe,
+// because today's agents do not understand its answers.
 func (a *agent) openBarrier(ctx context.Context) error {
 	if a.barrier != nil {
 		return nil

@@ -82,7 +82,7 @@ func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	return nil
 }
 
-// release removes the mark, durably, before any peer hears of it.
+// release removes the pending marker, durably, before any peer hears of it.
 func (a *agent) release(out decision.Outcome) error {
 	if !a.mayAct() {
 		return nil
@@ -117,10 +117,10 @@ func (a *agent) release(out decision.Outcome) error {
 	return nil
 }
 
-// leftOut are the names of the members that have no disk in the roster which this disk is bound
+// leftOut are the names of the members that have no disk in the roster which this disk is committed
 // to. --without may say something else by now.
 func (a *agent) leftOut() []string {
-	if a.isJoiner() { // --without is about births
+	if a.isJoiner() { // --without is about bootstraps
 		return nil
 	}
 	if a.state == nil || a.state.Record == nil || len(a.state.Record.Roster) == 0 {

@@ -197,7 +197,7 @@ func TestRecordLate(t *testing.T) {
 	})
 }
 
-// TestPlanChanges: a change of the records counts as long as no disk is bound.
+// TestPlanChanges: a change of the records counts as long as no disk is committed.
 func TestPlanChanges(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2)
@@ -247,7 +247,7 @@ func TestTokensDiffer(t *testing.T) {
 	list[1].sees("m1: plans another cluster", "another initial-cluster-token")
 }
 
-// TestWithout: all members of the roster need the same names, or no disk is bound.
+// TestWithout: all members of the roster need the same names, or no disk is committed.
 func TestWithout(t *testing.T) {
 	t.Parallel()
 	t.Run("the same", func(t *testing.T) {
@@ -291,7 +291,7 @@ func TestWithout(t *testing.T) {
 }
 
 // TestTwoDisksOfOneMember: while a second host runs with the identity of a member, all wait,
-// and the message names both disks. When it is gone, the birth continues.
+// and the message names both disks. When it is gone, the bootstrap continues.
 func TestTwoDisksOfOneMember(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
@@ -404,7 +404,7 @@ func TestRestartInEveryState(t *testing.T) {
 }
 
 // TestClockSteps: the clock of each node sometimes jumps by an hour, forward or back, like on
-// a machine that sleeps or whose time is set. A birth does not depend on it.
+// a machine that sleeps or whose time is set. A bootstrap does not depend on it.
 func TestClockSteps(t *testing.T) {
 	t.Parallel()
 	nodes := newLab(t, 3).nodes(t)
@@ -456,7 +456,7 @@ func TestExaminedOnce(t *testing.T) {
 	}
 }
 
-// TestTooManyMembers: above the protocol's limit, a birth is refused instead of waiting without end.
+// TestTooManyMembers: above the protocol's limit, a bootstrap is refused instead of waiting without end.
 func TestTooManyMembers(t *testing.T) {
 	t.Parallel()
 	newLab(t, 65).node(t, "m1").start(t).refused(exit.Config, "too-many-members", "65 members", "at most 64")

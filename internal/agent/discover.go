@@ -215,7 +215,7 @@ func progressOf(v *barrier.View) (sum int) {
 	return sum
 }
 
-// takeLookup uses what the watcher has found. While the disk is not bound, it also takes a
+// takeLookup uses what the watcher has found. While the disk is not committed, it also takes a
 // plan that has changed in DNS.
 func (a *agent) takeLookup() error {
 	if a.watcher == nil {

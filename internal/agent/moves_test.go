@@ -53,7 +53,7 @@ func TestAddressesSwapped(t *testing.T) {
 }
 
 // TestListenSelfMoves: with --listen-self, the host gets another address while it waits, before and
-// after its disk is bound.
+// after its disk is committed.
 func TestListenSelfMoves(t *testing.T) {
 	t.Parallel()
 	for _, pending := range []bool{false, true} {
@@ -197,7 +197,7 @@ func (s otherDomain) Discover(ctx context.Context) ([]discovery.Peer, error) {
 }
 
 // TestDomainChanges: the members' names are corrected while two disks are bound and the third is
-// not. The refusal's commands move those seeds aside, and the cluster is born with the new names.
+// not. The refusal's commands move those seeds aside, and the cluster is bootstrapped with the new names.
 func TestDomainChanges(t *testing.T) {
 	t.Parallel()
 	l, nodes, _ := pendingTrio(t, 2)

@@ -210,7 +210,7 @@ func (a *agent) diskOf(s *seed.State) decision.Disk {
 	return decision.DiskPending
 }
 
-// madeForToken reports whether a seed of the first edition was made for this token: it has no
+// madeForToken reports whether a seed of 88a05fe was made for this token: it has no
 // record, but its cluster ID is the one that etcd computes.
 func (a *agent) madeForToken(s *seed.State) bool {
 	spec := a.dirSpec()
@@ -220,7 +220,7 @@ func (a *agent) madeForToken(s *seed.State) bool {
 }
 
 // planOf makes a plan from a directory with data. Nothing is checked: the data of a stock etcd
-// need not follow the rules of a birth.
+// need not follow the rules of a bootstrap.
 func (a *agent) planOf(s *seed.State) *seed.Plan {
 	return &seed.Plan{
 		ClusterID: s.ClusterID, MemberID: s.MemberID, Self: *s.Self, Members: s.Members, Token: a.storedToken(),

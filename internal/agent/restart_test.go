@@ -268,7 +268,7 @@ func TestEtcdHasRun(t *testing.T) {
 	}
 }
 
-// first turns an empty directory into a pending seed of the first edition.
+// first turns an empty directory into a pending seed of 88a05fe.
 func (n *node) first(t *testing.T) {
 	t.Helper()
 	if err := n.plan(t).Apply(t.Context(), zap.NewNop()); err != nil {
@@ -283,7 +283,7 @@ func (n *node) first(t *testing.T) {
 	}
 }
 
-// TestFirstEdition: a pending seed of the first edition is released only by an etcd of its own
+// TestFirstEdition: a pending seed of 88a05fe is released only by an etcd of its own
 // cluster.
 func TestFirstEdition(t *testing.T) {
 	t.Parallel()

@@ -136,7 +136,7 @@ func (a *agent) outcome() *Result {
 }
 
 // writeHandoff writes the settings that etcd still needs, from the members bucket. Before
-// that, it removes the mark of a directory on which an etcd has run.
+// that, it removes the pending marker of a directory on which an etcd has run.
 func (a *agent) writeHandoff(r *Result) error {
 	if a.disk == decision.DiskUsed {
 		a.warnOf(exit.Message{

@@ -340,7 +340,7 @@ func TestLostSeat(t *testing.T) {
 }
 
 // TestLostSeats: so many disks of a roster are lost that the others can never show that no
-// write was acknowledged. The message says what to do, and that leads to a new birth.
+// write was acknowledged. The message says what to do, and that leads to a new bootstrap.
 func TestLostSeats(t *testing.T) {
 	t.Parallel()
 	_, nodes, _ := pendingTrio(t, 1)
@@ -358,7 +358,7 @@ func TestLostSeats(t *testing.T) {
 	wantBootstrapped(t, nodes...)
 }
 
-// TestWithdraw: with the proof, the seed is moved aside and a new birth follows; without it,
+// TestWithdraw: with the proof, the seed is moved aside and a new bootstrap follows; without it,
 // nothing changes.
 func TestWithdraw(t *testing.T) {
 	t.Parallel()

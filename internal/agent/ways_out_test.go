@@ -37,7 +37,7 @@ func TestPreparedDiskIsNotBound(t *testing.T) {
 	allOK(t, []*running{nodes[0].start(t)})
 }
 
-// TestWithoutTakenBack: one member is bound to a roster without m3, and the other one no longer has
+// TestWithoutTakenBack: one member is committed to a roster without m3, and the other one no longer has
 // that --without. It says what to do, and that helps.
 func TestWithoutTakenBack(t *testing.T) {
 	t.Parallel()
@@ -75,7 +75,7 @@ func runPrinted(t *testing.T, err error) {
 	}
 }
 
-// TestRecordsCorrectedAfterCommit: a record is corrected after one member is bound to the old ones.
+// TestRecordsCorrectedAfterCommit: a record is corrected after one member is committed to the old ones.
 func TestRecordsCorrectedAfterCommit(t *testing.T) {
 	t.Parallel()
 	l, nodes, _ := pendingTrio(t, 1)

@@ -101,7 +101,10 @@ func (a *app) runVerify(c *cli.Context) error {
 		return err
 	}
 	if state.Kind == seed.Empty {
-		return &exit.Error{Status: exit.Damaged, Reason: "empty", Msg: "nothing to verify: " + state.DataDir + " has no member's data, and etcd must not be started on it; check that the volume is mounted; etcdinit init seeds a new member"}
+		return &exit.Error{
+			Status: exit.Damaged, Reason: "empty", Msg: "nothing to verify: " + state.DataDir + " has no member's data",
+			Hints: []string{"check that the volume is mounted", "for a new member, run etcdinit init before etcd is started"},
+		}
 	}
 	return nil
 }
@@ -132,12 +135,12 @@ func (a *app) printState(s *seed.State) error {
 	}
 	if r := s.Record; r != nil {
 		t.row("seeded as", recordWords(r))
-		for _, seat := range r.Roster {
-			t.row("", seat.Member+" disk "+string(seat.Disk))
+		for _, entry := range r.Roster {
+			t.row("", entry.Member+" disk "+string(entry.Disk))
 		}
 		t.row("token", r.Token)
 		if r.Restored != nil {
-			t.row("born with", r.Restored.String())
+			t.row("restored from", r.Restored.String())
 			if taken := r.Restored.Modified; !taken.IsZero() {
 				t.row("", "that snapshot is "+phrase.Age(time.Since(taken))+" old")
 			}
@@ -168,7 +171,7 @@ func recordWords(r *seed.Record) string {
 	case seed.RecordComputed:
 		return r.Name + ", with the cluster ID that etcd computes (--bootstrap-quorum=none)"
 	}
-	return fmt.Sprintf("%s, in a birth of %d", r.Name, len(r.Roster))
+	return fmt.Sprintf("%s, in a bootstrap of %d", r.Name, len(r.Roster))
 }
 
 func member(s *seed.State) string {
@@ -183,7 +186,7 @@ func stateWords(s *seed.State) string {
 	words := string(s.Kind)
 	switch {
 	case s.Kind == seed.Empty && s.DiskID != "":
-		words += ", with a disk ID: a birth was prepared (prepared)"
+		words += ", with a disk ID: a bootstrap was prepared (prepared)"
 	case s.Kind == seed.Broken:
 		words += ": " + s.Reason
 	case slices.Contains(s.Removed, s.MemberID):

@@ -27,7 +27,7 @@ type Start struct {
 	State     State
 	Disk      roster.DiskID // from Prepared on
 	Roster    roster.Roster // that the disk is committed to, from Committed on
-	ClusterID string        // of a seed without a roster, of the first edition
+	ClusterID string        // of a seed without a roster, of 88a05fe
 	Without   []string      // the names of the members that the roster leaves out
 	// Withdrawn are the clusters whose seed was withdrawn on this disk. This run only reports
 	// them: other members need them to take theirs back.

@@ -80,7 +80,7 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 // Holds reports whether the proof is complete.
 func (p *Proof) Holds() bool { return p.proven && p.Missing == "" }
 
-// plansAnew reports that a peer has another plan, and its disk is not bound.
+// plansAnew reports that a peer has another plan, and its disk is not committed.
 func plansAnew(p *PeerView) bool {
 	return p.Status == OtherPlan && (p.Last.Answer.State == Waiting || p.Last.Answer.State == Prepared)
 }

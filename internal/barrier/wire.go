@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// Path is the path that an agent answers. All others get 404, also the first edition's
+	// Path is the path that an agent answers. All others get 404, also 88a05fe's
 	// path, so that old agents wait and no mixed bootstrap is possible.
 	Path = "/etcdinit/v2/state"
 	// ContentPath has the snapshot for the members of a new bootstrap.
@@ -136,7 +136,7 @@ func (a Answer) check() error {
 	case (a.State == Waiting) != (a.Disk == ""), a.Disk != "" && !a.Disk.Valid():
 		return fmt.Errorf("answer of state %s with disk ID %.40q", a.State, string(a.Disk))
 	case committed != (len(a.Roster) > 0), a.Proposal != nil && a.State != Prepared:
-		return fmt.Errorf("answer of state %s with %d seats in its roster and %d in its proposal", a.State, len(a.Roster), len(a.Proposal))
+		return fmt.Errorf("answer of state %s with %d entries in its roster and %d in its proposal", a.State, len(a.Roster), len(a.Proposal))
 	case committed && a.Roster.Disk(a.MemberID) != a.Disk:
 		return errors.New("answer with a roster that names another disk for its sender")
 	case committed && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID:
@@ -161,7 +161,7 @@ func (a Answer) check() error {
 		texts = append(append(texts, m.Name), m.PeerURLs...)
 	}
 	if slices.ContainsFunc(a.Roster, badEntry) || slices.ContainsFunc(a.Proposal, func(s ProposalEntry) bool { return badEntry(s.Seat) }) {
-		return errors.New("answer with a seat that has no member or disk ID")
+		return errors.New("answer with a roster entry that has no member or disk ID")
 	}
 	if slices.ContainsFunc(texts, badText) || slices.ContainsFunc(a.Proposal, func(s ProposalEntry) bool { return badText(s.Nonce) }) {
 		return errors.New("answer with an overlong or unprintable string")

@@ -11,7 +11,7 @@ import (
 )
 
 // New clusters with data: from a snapshot that all hosts have in their settings, or from the newest
-// remaining data of a lost cluster (a rebirth). A rebirth is made next to those data. Until it is
+// remaining data of a lost cluster (a recovery). A recovery is made next to those data. Until it is
 // bound, a normal start of the service still uses them. These rules hold in addition to S1 to S3:
 //
 //	C1 all members of a new cluster start with the same data, and with those in their settings
@@ -23,7 +23,7 @@ const (
 	noFile = -1 // no member is bound yet
 )
 
-// lostCluster is the cluster that a rebirth replaces.
+// lostCluster is the cluster that a recovery replaces.
 type lostCluster struct {
 	reborn bool // there is a lost cluster
 	acked  int8 // its acknowledged entries
@@ -141,7 +141,7 @@ func (w *world) checkNewest(l *simLife) error {
 	return nil
 }
 
-// settleData replaces the old data by the released rebirth, if they have not changed since it was
+// settleData replaces the old data by the released recovery, if they have not changed since it was
 // bound. It reports whether etcd may start.
 func (w *world) settleData(h *simHost) bool {
 	d := &w.vols[h.at]

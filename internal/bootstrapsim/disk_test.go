@@ -29,18 +29,18 @@ func (s stage) String() string {
 type simDisk struct {
 	stage stage
 	id    roster.DiskID // beside a seed it is only in the record
-	life  int8          // index+1 of the birth that it is bound to
-	// With a wal-dir of its own, both sides have the ID and the birth.
+	life  int8          // index+1 of the bootstrap that it is committed to
+	// With a wal-dir of its own, both sides have the ID and the bootstrap.
 	walID   roster.DiskID
 	walLife int8
 	gen     int8         // number of the seed on this volume
-	first   bool         // of the first edition: without a roster
+	first   bool         // of 88a05fe: without a roster
 	token   bool         // only for a mutant: the disk ID is still there beside the seed
 	soft    bool         // the last step is not durable
 	aside   [2]asideSeed // taken back by withdraw, but still there
 	made    int8         // disk IDs that were made here
-	// For a rebirth: the entries of the lost cluster, their number when the rebirth was bound, and
-	// whether the rebirth has replaced them.
+	// For a recovery: the entries of the lost cluster, their number when the recovery was bound, and
+	// whether the recovery has replaced them.
 	old, here int8
 	settled   bool
 	// etcd
@@ -102,7 +102,7 @@ func (d *simDisk) unwritten() {
 	}
 }
 
-// life is what is known outside of the disks about one birth.
+// life is what is known outside of the disks about one bootstrap.
 type simLife struct {
 	plan, file              int8
 	digest                  string // of the plan, including the data of the new cluster
@@ -203,7 +203,7 @@ func (w *world) bind(h *simHost, p int8, disks roster.Roster) error {
 	return w.checkBound(h.member, n, id)
 }
 
-// lifeOf finds or makes the birth of a roster.
+// lifeOf finds or makes the bootstrap of a roster.
 func (w *world) lifeOf(p int8, digest string, disks roster.Roster) (int8, error) {
 	for i := range w.nLives {
 		if w.lives[i].digest == digest && w.lives[i].roster.Equal(disks) {
@@ -219,7 +219,7 @@ func (w *world) lifeOf(p int8, digest string, disks roster.Roster) (int8, error)
 	return w.nLives, nil
 }
 
-// free removes the mark through the handle of the directory that was checked.
+// free removes the pending marker through the handle of the directory that was checked.
 func (w *world) free(h *simHost, vol, gen int8) (bool, error) {
 	if w.rules.releaseByPath {
 		vol, gen = h.at, w.vols[h.at].gen
@@ -241,7 +241,7 @@ func (w *world) free(h *simHost, vol, gen int8) (bool, error) {
 	return vol == h.at, w.checkReleased(h.member, d)
 }
 
-// unfree puts the mark back.
+// unfree puts the pending marker back.
 func (w *world) unfree(h *simHost, gen int8) {
 	if d := &w.vols[h.at]; d.gen == gen && d.stage == sFree {
 		d.stage = sBound
@@ -369,7 +369,7 @@ func (w *world) markForks(l *simLife) {
 	}
 }
 
-// checkBound is S1: a disk ID is bound once, and to one birth.
+// checkBound is S1: a disk ID is bound once, and to one bootstrap.
 func (w *world) checkBound(member, n int8, id roster.DiskID) error {
 	l := &w.lives[n-1]
 	w.markForks(l)
@@ -390,7 +390,7 @@ func (w *world) checkBound(member, n int8, id roster.DiskID) error {
 	return nil
 }
 
-// seats is the mask of the members of a roster.
+// roster entries is the mask of the members of a roster.
 func (w *world) seats(l *simLife) (mask int8) {
 	for p, m := range w.members[l.plan] {
 		if l.roster.Disk(w.plans[l.plan].Members[p].ID) != "" {

@@ -93,7 +93,7 @@ func (s *script) rounds(n int, hosts ...int8) *script {
 // bind lets members 0, 1 and 2 become bound, but not released.
 func (s *script) bind() *script { return s.boot(0, 1, 2).bound(0, 1, 2) }
 
-// bound lets the hosts make rounds until each of them is bound, and not longer.
+// bound lets the hosts make rounds until each of them is committed, and not longer.
 func (s *script) bound(hosts ...int8) *script {
 	for range 6 {
 		for _, i := range hosts {
@@ -177,7 +177,7 @@ func (s *script) written() *script {
 }
 
 // firstBoot: three start at the same time and need only a few rounds, and none is released
-// before all are bound.
+// before all are committed.
 func firstBoot(s *script) {
 	s.trio().boot(0, 1, 2).stages(sEmpty, 0, 1, 2)
 	s.round(0, 1, 2).stages(sPrepared, 0, 1, 2)
@@ -265,7 +265,7 @@ func survivor(s *script) {
 }
 
 // survivorBound: the same, but all three had already bound a roster of the mount points: the
-// new birth and the old cluster never mix.
+// new bootstrap and the old cluster never mix.
 func survivorBound(s *script) {
 	s.world(shape{plans: trio, hosts: []int8{0, 1, 2}, late: []int8{0, 1}})
 	s.do(move{mMount, 0, 0}, move{mMount, 1, 0}).bind().written()
@@ -311,7 +311,7 @@ func frozenRelease(s *script) {
 	s.settles(0, 1, 2)
 }
 
-// frozenCommit: while a run is frozen in its commit, a second one on the same disk is bound to
+// frozenCommit: while a run is frozen in its commit, a second one on the same disk is committed to
 // another roster. The first finds no disk ID to rename.
 func frozenCommit(s *script) {
 	s.twice().boot(0, 1, 2, 3).round(0, 1, 2).round(3)
@@ -326,13 +326,13 @@ func frozenCommit(s *script) {
 	s.settles(3, 1, 2)
 }
 
-// frozenHandle: a frozen release removes the mark of the seed that was checked, not of another
+// frozenHandle: a frozen release removes the pending marker of the seed that was checked, not of another
 // one that is mounted there now.
 func frozenHandle(s *script) {
 	s.world(shape{plans: duo, hosts: []int8{0, 1}, late: []int8{0}}).boot(0, 1)
 	s.bound(0, 1).w.left.slow = 1
 	s.do(move{mHold, 0, 0}, move{mFreeze, 0, 0})
-	// The real volume appears: a seed of another birth, which 1 does not know.
+	// The real volume appears: a seed of another bootstrap, which 1 does not know.
 	other := roster.Sort([]roster.Seat{{Member: "a0", Disk: "x0"}, {Member: "a1", Disk: "x1"}})
 	n, err := s.w.lifeOf(0, s.w.plans[0].Digest, other)
 	s.check(err)
@@ -367,7 +367,7 @@ func contradicted(s *script) {
 	s.boot(0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleReplaced)
 }
 
-// twin: at my own URL, another run is bound to my roster: a copy of my disk.
+// twin: at my own URL, another run is committed to my roster: a copy of my disk.
 func twinRuns(s *script) {
 	s.twice().boot(0, 1, 2).bound(0, 1, 2)
 	s.do(move{mTake, 0, 0}, move{mRestore, 3, 0}).boot(3).leads(0, 3, 0, 1, 2, 3)
@@ -378,7 +378,7 @@ func twinRuns(s *script) {
 }
 
 // copyPrepared: a prepared disk is copied. Both runs have the same disk ID, and each of the
-// others sees only one of them: no disk is bound.
+// others sees only one of them: no disk is committed.
 func copyPrepared(s *script) {
 	s.twice().boot(0, 1, 2).round(0, 1).stages(sPrepared, 0, 1)
 	s.do(move{mTake, 0, 0}, move{mRestore, 3, 0}).boot(3).leads(0, 3, 2, 3)
@@ -420,7 +420,7 @@ func early(s *script) {
 	s.round(2).procs(simtest.AgentUp, 2).by(2, decision.RuleEarly).rounds(2, 0).procs(simtest.EtcdUp, 0).rounds(2, 2).stages(sBound, 2).tick(2).rounds(2, 2).stages(sFree, 2)
 }
 
-// earlyStranger: the same, but the disk belongs to a birth that I do not propose: 42.
+// earlyStranger: the same, but the disk belongs to a bootstrap that I do not propose: 42.
 func earlyStranger(s *script) {
 	s.trio().bind().do(move{mLose, 0, 0}, move{mHand, 1, 0}).boot(0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleRunning)
 }
@@ -431,7 +431,7 @@ func ownURL(s *script) {
 	s.leads(1, -1, 3).leads(2, -1, 3).round(3).procs(simtest.Refused, 3).by(3, decision.RuleOwnEtcd)
 }
 
-// withoutDiffers: members with different --without names wait, and no disk is bound.
+// withoutDiffers: members with different --without names wait, and no disk is committed.
 func withoutDiffers(s *script) {
 	s.world(shape{plans: trio, hosts: []int8{0, 1, 2}, without: [][]string{{"m2"}, nil, nil}})
 	s.boot(0, 1, 2).rounds(6, 0, 1, 2).stages(sPrepared, 0, 1, 2)
@@ -480,7 +480,7 @@ func firstEdition(s *script) {
 }
 
 // deadRoster: a disk of the roster is lost before its owner was known to be bound. The seeds
-// are withdrawn, with a proof, and there is a new birth.
+// are withdrawn, with a proof, and there is a new bootstrap.
 func deadRoster(s *script) {
 	s.trio().boot(0, 1, 2).round(0, 1, 2).round(0, 1).stages(sBound, 1).stages(sPrepared, 0, 2)
 	s.round(2).stages(sBound, 2)
@@ -509,8 +509,8 @@ func (s *script) lostAndAside() {
 // movedNotWithdrawn: only an existing seed with its mark was never released.
 func movedNotWithdrawn(s *script) { s.trio().bind().lostAndAside() }
 
-// withdrawnBefore: a seed of an earlier birth that was taken back says nothing about the next
-// birth.
+// withdrawnBefore: a seed of an earlier bootstrap that was taken back says nothing about the next
+// bootstrap.
 func withdrawnBefore(s *script) {
 	s.trio().bind().do(move{mLose, 0, 0}).boot(0)
 	for i := int8(1); i < 3; i++ {
@@ -520,7 +520,7 @@ func withdrawnBefore(s *script) {
 }
 
 // withdrawnFrozen: a run that was frozen in its release continues after its seed was taken
-// back: it removes the mark of the seed that was moved aside. No etcd runs on that, but it no
+// back: it removes the pending marker of the seed that was moved aside. No etcd runs on that, but it no
 // longer counts as proof.
 func withdrawnFrozen(s *script) {
 	s.trio().bind().w.left.slow = 1
@@ -544,7 +544,7 @@ func withdrawnWithout(s *script) {
 func withdrawnLate(s *script) {
 	for _, released := range []bool{false, true} {
 		s.trio().bind().w.left.slow = 1
-		s.do(move{mHold, 2, 0}, move{mLose, 0, 0}, move{mCrash, 1, 0}).boot(0, 1) // 2 has seen that all are bound
+		s.do(move{mHold, 2, 0}, move{mLose, 0, 0}, move{mCrash, 1, 0}).boot(0, 1) // 2 has seen that all are committed
 		s.do(move{mWithdraw, 1, 0}).tick(1).do(move{mWithdraw, 1, 1}).stages(sBound, 1)
 		if !released {
 			s.do(move{mTakeBack, 1, 0}).stages(sEmpty, 1)
@@ -579,7 +579,7 @@ func sticky(s *script) {
 	s.stages(sFree, 0).by(0, decision.RuleAllCommitted)
 }
 
-// anotherRoster: a peer that is bound to another roster is not bound to mine.
+// anotherRoster: a peer that is committed to another roster is not committed to mine.
 func anotherRoster(s *script) {
 	s.trio().boot(0, 1, 2).round(0, 1, 2).round(0, 1).stages(sBound, 1).stages(sPrepared, 0, 2)
 	s.do(move{mLose, 0, 0}, move{mCrash, 1, 0}) // the roster of 1 cannot be completed
@@ -644,13 +644,13 @@ func anotherBirth(s *script) {
 	s.boot(2).rounds(2, 2).tick(1).round(2).stages(sBound, 2).by(2, decision.RuleOtherRuns)
 }
 
-// moves: an address changes before anything is bound, and is dialled at once.
+// moves: an address changes before anything is committed, and is dialled at once.
 func addressMoves(s *script) {
 	s.twice().boot(1, 2, 0).rounds(2, 1, 2).do(move{mCrash, 0, 0}).boot(3)
 	s.leads(0, 3, 0, 1, 2, 3).rounds(6, 3, 1, 2).tick(1).rounds(2, 3, 1, 2).stages(sFree, 3, 1, 2)
 }
 
-// planMoves: DNS changes the plan while no disk is bound.
+// planMoves: DNS changes the plan while no disk is committed.
 func planMoves(s *script) {
 	s.world(shape{plans: [][]int8{{0, 1, 2}, {0, 1, 3}}, hosts: []int8{0, 1, 2, 3}, views: []int8{0, 0, 0, 1}})
 	s.boot(0, 1, 2, 3).round(0, 1).stages(sPrepared, 0, 1)
@@ -769,7 +769,7 @@ func changedBeforeStep(s *script) {
 	s.do(move{mMount, 0, 0}, move{mAct, 0, 0}).stages(sEmpty, 0)
 }
 
-// vanished: the volume disappears while the agent is bound. It does not continue as bound.
+// vanished: the volume disappears while the agent is committed. It does not continue as bound.
 func vanished(s *script) {
 	s.world(shape{plans: duo, hosts: []int8{0, 1}, late: []int8{0}}).do(move{mMount, 0, 0}).boot(0, 1).bound(0, 1)
 	s.do(move{mMount, 0, 0})
@@ -799,7 +799,7 @@ func runningCopy(s *script) {
 	}
 }
 
-// lostAfter: a member loses its disk after the birth: it never joins again with that identity.
+// lostAfter: a member loses its disk after the bootstrap: it never joins again with that identity.
 func lostAfter(s *script) {
 	s.trio().bind().written().do(move{mLose, 1, 0}).boot(1).round(1).procs(simtest.Refused, 1).by(1, decision.RuleRunning)
 	// 2 is still an agent: when it is released, it says so.

@@ -69,7 +69,7 @@ func committedTrio(tb testing.TB, s shape) *world {
 	return everyStage(tb, rounds(tb, up(tb, newWorld(s)), 0, 1, 2, 0, 1, 2, 0), sBound)
 }
 
-// deadTrio: 1 and 2 are bound to a roster whose third disk is lost; its member now has another
+// deadTrio: 1 and 2 are committed to a roster whose third disk is lost; its member now has another
 // disk.
 func deadTrio(tb testing.TB, s shape) *world {
 	tb.Helper()

@@ -43,7 +43,7 @@ type rules struct {
 	noLookRound   bool // no check before a round
 	oldRounds     bool // a step on a round of any age
 	oldAddresses  bool // dials the addresses from the start
-	releaseByPath bool // removes the mark of the seed that is there now
+	releaseByPath bool // removes the pending marker of the seed that is there now
 	noLastLook    bool // no check after the release
 	noReplan      bool // a plan that has changed in DNS is ignored
 	dataSideOnly  bool // a separate wal-dir is not compared
@@ -54,8 +54,8 @@ type rules struct {
 	takeAny       bool // takes back a seed that was released meanwhile
 	stock         bool // etcd's own bootstrap: the cluster ID follows from the configuration, and no member is asked
 	anySnapshot   bool // the plan does not include the data of the new cluster
-	oldestData    bool // a rebirth uses the oldest data
-	chosenOnce    bool // a rebirth does not check whether its data are still the newest
+	oldestData    bool // a recovery uses the oldest data
+	chosenOnce    bool // a recovery does not check whether its data are still the newest
 }
 
 // said is a sighting with its text, for the hash of a world.
@@ -80,7 +80,7 @@ type simRun struct {
 	plan     int8          // the machine's
 	sight    sight         // the directory, at the last examination
 	disk     decision.Disk // what that state means
-	released bool          // this run has removed the mark
+	released bool          // this run has removed the pending marker
 	leaving  bool          // it is about to exit with 0
 	got      [maxMembers]*said
 	begun    bool
@@ -105,7 +105,7 @@ type simHost struct {
 	proof        *barrier.Proof
 	taking       int8          // a withdrawal that has its proof, and sleeps before it takes this seed back
 	file         int8          // the snapshot that its new clusters start with; 0: none
-	old          bool          // its etcd belongs to the cluster that is replaced by a rebirth
+	old          bool          // its etcd belongs to the cluster that is replaced by a recovery
 	last         decision.Rule // the rule that decided; for scripts
 	// etcd
 	candidate, leader, window bool
@@ -160,7 +160,7 @@ type shape struct {
 	split   bool
 	minor   int8
 	files   []int8 // the snapshot of each host
-	old     []int8 // for a rebirth: the entries of the lost cluster on each host; 0: its disk is lost
+	old     []int8 // for a recovery: the entries of the lost cluster on each host; 0: its disk is lost
 	left    budget
 	rules   *rules
 }

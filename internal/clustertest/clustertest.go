@@ -140,6 +140,9 @@ func (f *Fake) Promote(_ context.Context, id types.ID, leader etcdclient.Member)
 // MayChange implements etcdclient.Cluster.
 func (f *Fake) MayChange(context.Context) error { return f.MayChangeErr }
 
+// ServesV2 implements etcdclient.Cluster.
+func (f *Fake) ServesV2(context.Context, string) (bool, error) { return false, nil }
+
 // Remove implements etcdclient.Cluster.
 func (f *Fake) Remove(_ context.Context, id types.ID) error {
 	f.Removed = append(f.Removed, id)

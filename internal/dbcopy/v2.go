@@ -7,13 +7,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 )
 
-// v2Checker is a connection that can tell whether a member serves the v2 API.
-type v2Checker interface {
-	ServesV2(ctx context.Context, endpoint string) (bool, error)
-}
-
-var _ v2Checker = (*etcdclient.Client)(nil)
-
 // checkNoV2 returns a NoDonorError unless the database is known to be all of a member's data. The
 // keys of the v2 API are only in the log and in raft snapshots, which only the leader sends. etcd
 // 3.6 and later have no v2 keys.
@@ -32,11 +25,7 @@ func (o *Options) checkNoV2(ctx context.Context, cluster etcdclient.Cluster, vot
 		if !etcdconf.Older(v.Status.Version, "3.6.0") {
 			continue
 		}
-		checker, ok := cluster.(v2Checker)
-		if !ok {
-			return NoDonorError(v.Endpoint + " may serve the v2 API" + why)
-		}
-		switch serves, err := checker.ServesV2(ctx, v.Endpoint); {
+		switch serves, err := cluster.ServesV2(ctx, v.Endpoint); {
 		case err != nil:
 			return NoDonorError("cannot " + err.Error())
 		case serves:

@@ -46,7 +46,7 @@ func taken(in *Input) bool {
 	return self == barrier.Duplicate || self.Etcd() && self != barrier.OtherCluster
 }
 
-// duplicate reports whether another run that is bound to my roster answers at my own URL.
+// duplicate reports whether another run that is committed to my roster answers at my own URL.
 func duplicate(in *Input) bool {
 	return in.View.Self == barrier.Duplicate && in.View.Roster != nil && in.View.SelfLast.Answer.Roster.Equal(in.View.Roster)
 }
@@ -54,7 +54,7 @@ func duplicate(in *Input) bool {
 // ownEtcd reports whether an etcd answers at my own URL, although none runs here.
 func ownEtcd(in *Input) bool { return in.View.Self.Etcd() }
 
-// complete reports whether my proposal has a disk for every seat.
+// complete reports whether my proposal has a disk for every roster entry.
 func complete(in *Input) bool { return in.View.Roster != nil }
 
 func shared(in *Input) bool {
@@ -98,14 +98,14 @@ func there(v *barrier.PeerView, _ *Input) bool {
 }
 
 // ofMyRoster reports an etcd of the roster that I propose: it was started on a pending seed, or that
-// birth is over.
+// bootstrap is over.
 func ofMyRoster(v *barrier.PeerView, _ *Input) bool { return v.Counted }
 
 func agreed(v *barrier.PeerView, _ *Input) bool { return v.Agreed }
 
 func leftOut(v *barrier.PeerView, _ *Input) bool { return v.LeftOut }
 
-// outside reports whether my roster has no seat for that peer.
+// outside reports whether my roster has no roster entry for that peer.
 func outside(v *barrier.PeerView, in *Input) bool {
 	return in.View.Roster.Disk(v.Member.ID) == ""
 }
@@ -137,7 +137,7 @@ func awaited(v *barrier.PeerView, in *Input) bool {
 	return !v.LeftOut && !there(v, in)
 }
 
-// awaitedCommit reports whether a pending seed waits for that peer. A seed of the first edition
+// awaitedCommit reports whether a pending seed waits for that peer. A seed of 88a05fe
 // has no roster: it waits for any of its members.
 func awaitedCommit(v *barrier.PeerView, in *Input) bool {
 	return !v.Committed && (in.View.Roster == nil || !outside(v, in))

@@ -23,7 +23,7 @@ const (
 	DiscoveredNobody                    // the answer is complete and does not have this node
 )
 
-// Policy is what the operator has set for births.
+// Policy is what the operator has set for bootstraps.
 type Policy struct {
 	AskNobody bool      // --bootstrap-quorum=none
 	Without   []string  // the members that a roster leaves out
@@ -71,16 +71,16 @@ const (
 	StepAwaitDiscovery             // waits until caches may have newer records
 	StepStage                      // reads the snapshot that the new cluster starts with
 	StepPrepare                    // gives the disk its ID
-	StepCommit                     // writes the seed, bound to the roster and marked as pending
-	StepSeedAlone                  // writes the seed without the mark and waits for no other member
-	StepRelease                    // removes the mark
+	StepCommit                     // writes the seed, committed to the roster and marked as pending
+	StepSeedAlone                  // writes the seed without the pending marker and waits for no other member
+	StepRelease                    // removes the pending marker
 	StepPoll                       // asks the running cluster on its client port
 	StepAddLearner                 // adds this node as a learner, in place of any member with its URLs, and writes its seed
 	StepCopy                       // reads another member's database and puts it into the seed
 	StepRemoveLearner              // removes a dead learner that keeps this node out
 	StepSetAside                   // moves a seed or data aside that can never run
 	StepGiveUp                     // removes the learner, moves its seed aside, and refuses
-	StepRevoke                     // puts the mark back, and refuses
+	StepRevoke                     // puts the pending marker back, and refuses
 	StepKeep                       // hands over the directory as it is: etcd may start
 	StepRefuse                     // changes nothing and exits with Outcome.Status
 )

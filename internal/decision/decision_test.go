@@ -352,7 +352,7 @@ type product struct {
 	other roster.Roster
 }
 
-// wholeProduct covers births.
+// wholeProduct covers bootstraps.
 func wholeProduct() *product {
 	return &product{
 		peers: peerStates(), owns: owns(), policies: policies(),

@@ -7,8 +7,8 @@ type Disk int
 const (
 	DiskEmpty      Disk = iota // no data of etcd, and no disk ID
 	DiskPrepared               // a disk ID and nothing more
-	DiskPending                // a seed that is bound to a roster and not released; no etcd has run on it
-	DiskNoMetadata             // the same of the first edition, without a roster
+	DiskPending                // a seed that is committed to a roster and not released; no etcd has run on it
+	DiskNoMetadata             // the same of 88a05fe, without a roster
 	DiskJoining                // the pending seed of a member that a running cluster has added; no etcd has run on it
 	DiskReleased               // a seed that this run has released
 	DiskUsed                   // a pending seed, but an etcd has run on it
@@ -17,7 +17,7 @@ const (
 	DiskRemoved                // the data of a member that was removed
 	DiskPackage                // the one-member cluster of a distribution's package, although more members are expected
 	DiskOtherToken             // a pending seed for another initial-cluster-token
-	DiskRecovering             // a bound new birth beside its data, which it will replace (see Reborn)
+	DiskRecovering             // a committed recovery next to the data that it will replace
 	DiskDamaged                // half-written, mixed or corrupt data
 )
 

@@ -45,7 +45,7 @@ func TestReasons(t *testing.T) {
 	for name, files := range packages {
 		findMessages(files, func(reason, msg ast.Expr) {
 			text := constantText(msg)
-			if n := utf8.RuneCountInString(strings.ReplaceAll(text, variable, "")); n > 100 && constantText(reason) != "empty" {
+			if n := utf8.RuneCountInString(strings.ReplaceAll(text, variable, "")); n > 100 {
 				t.Errorf("%s: a first line of %d characters: %s", name, n, text)
 			}
 			if r := constantText(reason); r != variable {

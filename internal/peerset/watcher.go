@@ -107,7 +107,7 @@ func (l *Watcher) AskEvery(d time.Duration) {
 	}
 }
 
-// Advanced starts the interval again if the birth has come further than ever: then the records are good
+// Advanced starts the interval again if the bootstrap has come further than ever: then the records are good
 // enough for now.
 func (l *Watcher) Advanced(progress int) {
 	l.mu.Lock()

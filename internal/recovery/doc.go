@@ -5,14 +5,14 @@
 // A node's data directory goes through these states. After a run that was killed, the same
 // command continues from the state that it finds:
 //
-//	old data    new birth, beside them    what it means                    a plain init there
-//	there       nothing, or a disk ID     nothing is bound                 keeps the old data
-//	there       pending                   bound to a roster of disks       refuses (42)
-//	there       released                  every disk of it is bound        refuses (42)
-//	aside       released                  between the renames              refuses (42)
-//	aside       in their place            complete                         keeps the new data
+//	old data    new seed, next to it     what it means                a plain init there
+//	there       nothing, or a disk ID    nothing is committed         keeps the old data
+//	there       pending                  committed to a roster        refuses (42)
+//	there       released                 all disks have committed     refuses (42)
+//	aside       released                 between the renames          refuses (42)
+//	aside       in its place             complete                     keeps the new data
 //
-// The new birth has its own cluster ID, and is released only when each disk of the roster is
-// bound. Old data are moved only after that. So each disk serves the old cluster or the new
-// one, and the two can never both have a quorum.
+// The new cluster has its own ID, and is released only when each disk of the roster has committed.
+// The old data is moved only after that. So each disk serves the old cluster or the new one, and the
+// two can never both have a quorum.
 package recovery

@@ -28,7 +28,7 @@ import (
 
 const firstSegment = "0000000000000000-0000000000000000.wal"
 
-// within is a node with the directories in which its rebirth is made.
+// within is a node with the directories in which its recovery is made.
 func (n *node) within(t *testing.T) *node {
 	t.Helper()
 	in := *n
@@ -39,7 +39,7 @@ func (n *node) within(t *testing.T) *node {
 	return &in
 }
 
-// bindAgain binds a rebirth, made from the data of newest, next to a node's old data.
+// bindAgain binds a recovery, made from the data of newest, next to a node's old data.
 func (n *node) bindAgain(t *testing.T, newest seed.Snapshot, of *seed.Past, r seed.Roster) {
 	t.Helper()
 	here, err := seed.PastOf(n.state(t))
@@ -62,7 +62,7 @@ func (n *node) bindAgain(t *testing.T, newest seed.Snapshot, of *seed.Past, r se
 }
 
 // lostCluster3 has three nodes with the data of a lost cluster and separate wal-dirs, and a snapshot
-// of the first node's data. inner are the prepared directories of their rebirth.
+// of the first node's data. inner are the prepared directories of their recovery.
 func lostCluster3(t *testing.T) (nodes, inner []*node, newest seed.Snapshot, of *seed.Past) {
 	t.Helper()
 	nodes = newNodes(t, 3)
@@ -118,9 +118,9 @@ func wantReborn(t *testing.T, of *seed.Past, nodes ...*node) {
 	}
 }
 
-// TestRebirthDiskLost: a rebirth is bound to the disks of two nodes, and the disk of the third is
-// lost. The rebirth cannot be completed, and the printed command withdraws it. The old data stay,
-// and the next run makes another rebirth.
+// TestRebirthDiskLost: a recovery is committed to the disks of two nodes, and the disk of the third is
+// lost. The recovery cannot be completed, and the printed command withdraws it. The old data stay,
+// and the next run makes another recovery.
 func TestRebirthDiskLost(t *testing.T) {
 	t.Parallel()
 	nodes, inner, newest, of := lostCluster3(t)
@@ -165,7 +165,7 @@ func TestRebirthDiskLost(t *testing.T) {
 	wantReborn(t, of, nodes...)
 }
 
-// TestRebirthCutShort: on one node the commit of a rebirth was interrupted between the database and
+// TestRebirthCutShort: on one node the commit of a recovery was interrupted between the database and
 // the log, which is in a separate wal-dir. The same command on all nodes completes it, whether that
 // log was there already or not.
 func TestRebirthCutShort(t *testing.T) {

@@ -58,13 +58,12 @@ func (c Commands) Remove(endpoints []string, id string) string {
 		return c.Etcdctl(endpoints) + " member remove " + id
 	}
 	var words []string
-	if c.Access.User != "" { // the shell has the password, in this variable or in ETCDINIT_PASSWORD
-		words = append(words, "ETCDINIT_USER=${ETCDINIT_USER:-"+shell.Word(c.Access.User)+"}")
+	if c.Access.User != "" { // the shell has the password, in one of these variables or in ETCDINIT_PASSWORD
+		words = append(words, "ETCDINIT_USER=${ETCDINIT_USER:-${ETCDCTL_USER:-"+shell.Word(c.Access.User)+"}}")
 	}
 	words = append(words, "etcdinit members remove")
 	for _, flag := range [][2]string{
-		{"data-dir", c.Etcd.DataDir}, {"endpoints", strings.Join(endpoints, ",")},
-		{"cacert", c.Access.CAFile}, {"cert", c.Access.CertFile}, {"key", c.Access.KeyFile},
+		{"endpoints", strings.Join(endpoints, ",")}, {"cacert", c.Access.CAFile}, {"cert", c.Access.CertFile}, {"key", c.Access.KeyFile},
 	} {
 		if flag[1] != "" {
 			words = append(words, "--"+flag[0]+"="+shell.Word(flag[1]))
