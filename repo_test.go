@@ -34,7 +34,8 @@ func files(t *testing.T) []string {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (slices.Contains([]string{".git", ".cache", "bin", "dist"}, name) || strings.HasPrefix(d.Name(), ".test-")): // deploy's tests make and remove those
+			// deploy's tests make and remove those
+		case d.IsDir() && (slices.Contains([]string{".git", ".cache", "bin", "dist"}, name) || strings.HasPrefix(d.Name(), ".test-")):
 			return fs.SkipDir
 		case d.Type().IsRegular():
 			found = append(found, filepath.ToSlash(name))
@@ -142,7 +143,8 @@ func direct(mod string) []string {
 }
 
 func TestDirect(t *testing.T) {
-	const mod = "module example.org/a\n\ngo 1.26.0\n\nrequire example.org/b v1.0.0\n\nrequire (\n\texample.org/c/v2 v2.0.0\n\texample.org/d v1.0.0 // indirect\n)\n"
+	const mod = "module example.org/a\n\ngo 1.26.0\n\nrequire example.org/b v1.0.0\n\nrequire (\n\texample.org/c/v2 v2.0.0\n" +
+		"\texample.org/d v1.0.0 // indirect\n)\n"
 	if got, want := direct(mod), []string{"example.org/b", "example.org/c/v2"}; !slices.Equal(got, want) {
 		t.Errorf("direct = %v, want %v", got, want)
 	}

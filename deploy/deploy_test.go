@@ -59,7 +59,8 @@ func commandLine(t *testing.T) (flags map[string]map[string]bool, variables map[
 type use struct{ command, flag string }
 
 var (
-	called      = regexp.MustCompile(`\betcdinit((?: +--?[a-z-]+(?:[= ][^ -]\S*)?)*) +(init|exec|discover|verify|inspect|members|withdraw|promote|rescue)\b([^\n]*)`)
+	called = regexp.MustCompile(
+		`\betcdinit((?: +--?[a-z-]+(?:[= ][^ -]\S*)?)*) +(init|exec|discover|verify|inspect|members|withdraw|promote|rescue)\b([^\n]*)`)
 	flagOnLine  = regexp.MustCompile(`(?:^|[\s"'\[,])(--?[a-z][a-z0-9-]*)`)
 	listed      = regexp.MustCompile(`(?m)^\s*(?:args|command):\s*\n?((?:\s*- [^\n]*\n)+)|(?:args|command|entrypoint): *\[([^\]]*)\]`)
 	continued   = regexp.MustCompile(`\\\n\s*`)
@@ -106,7 +107,9 @@ func uses(text string) []use {
 // The alerts are what Prometheus reads, and each fires when it should and not otherwise.
 func TestAlertRules(t *testing.T) {
 	promtool := tool(t, "promtool", "none")
-	for _, args := range [][]string{{"check", "rules", "monitoring/etcdinit.rules.yaml"}, {"test", "rules", "monitoring/etcdinit.rules_test.yaml"}} {
+	for _, args := range [][]string{
+		{"check", "rules", "monitoring/etcdinit.rules.yaml"}, {"test", "rules", "monitoring/etcdinit.rules_test.yaml"},
+	} {
 		if out, err := run(promtool, args...); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 		}
@@ -120,7 +123,10 @@ func TestUsesFindsFlags(t *testing.T) {
 	}{
 		{"shell", "etcdinit init --size 3 \\\n   --dry-run && etcd --name x\n", []use{{"init", "--size"}, {"init", "--dry-run"}}},
 		{"unit", "ExecStart=/usr/bin/etcdinit exec --size=3 -- /usr/bin/etcd --config-file f\n", []use{{"exec", "--size"}}},
-		{"list", "        args:\n        - init\n        - --timeout=0\n        - --nonsense\n        env:\n", []use{{"init", "--timeout"}, {"init", "--nonsense"}}},
+		{
+			"list", "        args:\n        - init\n        - --timeout=0\n        - --nonsense\n        env:\n",
+			[]use{{"init", "--timeout"}, {"init", "--nonsense"}},
+		},
 		{"flow", `    command: ["exec", "--size", "3", "--", "etcd", "--foo"]`, []use{{"exec", "--size"}}},
 		{"prose", "`etcdinit inspect -o json` and --other", []use{{"inspect", "-o"}}},
 		{"none", "etcd --name a", nil},

@@ -69,7 +69,8 @@ func kustomize(t *testing.T, dir string) map[string]object {
 // chart renders the chart as the release etcd in the namespace etcd.
 func chart(t *testing.T, args ...string) map[string]object {
 	t.Helper()
-	out, err := run(tool(t, "helm", "helm/helm"), append([]string{"template", "etcd", "helm", "--skip-tests", "--kube-version", kubeVersion, "--namespace", "etcd"}, args...)...)
+	out, err := run(tool(t, "helm", "helm/helm"),
+		append([]string{"template", "etcd", "helm", "--skip-tests", "--kube-version", kubeVersion, "--namespace", "etcd"}, args...)...)
 	if err != nil {
 		t.Fatalf("helm template %v: %v", args, err)
 	}
@@ -165,7 +166,9 @@ func substance(t *testing.T, all map[string]object) map[string]object {
 			if meta, ok := get(o, where...).(object); ok {
 				for _, kind := range []string{"labels", "annotations"} {
 					if m, ok := meta[kind].(object); ok {
-						for _, key := range []string{"helm.sh/chart", "app.kubernetes.io/managed-by", "app.kubernetes.io/version", "checksum/config", "etcdinit-heal", "etcdinit-tls"} {
+						for _, key := range []string{
+							"helm.sh/chart", "app.kubernetes.io/managed-by", "app.kubernetes.io/version", "checksum/config", "etcdinit-heal", "etcdinit-tls",
+						} {
 							delete(m, key)
 						}
 						if len(m) == 0 {
@@ -221,12 +224,28 @@ func TestChartEqualsKustomize(t *testing.T) {
 		{"IPv6", "kubernetes/overlays/ipv6", []string{"--set", "ipFamily=IPv6"}},
 		{"exec", "kubernetes/overlays/exec", []string{"--set", "etcdinit.exec=true,image.repository=etcdinit-etcd"}},
 		{"heal", with("../components/heal"), []string{"--set", "etcdinit.ifRunning=replace"}},
-		{"heal, then TLS", with("../components/heal, ../components/tls"), []string{"--set", "etcdinit.ifRunning=replace,tls.enabled=true,tls.issuerRef.name=etcd"}},
-		{"TLS, then heal", with("../components/tls, ../components/heal"), []string{"--set", "etcdinit.ifRunning=replace,tls.enabled=true,tls.issuerRef.name=etcd"}},
-		{"heal and exec", with("../components/heal, ../components/exec"), []string{"--set", "etcdinit.ifRunning=replace,etcdinit.exec=true,image.repository=etcdinit-etcd"}},
+		{
+			"heal, then TLS", with("../components/heal, ../components/tls"),
+			[]string{"--set", "etcdinit.ifRunning=replace,tls.enabled=true,tls.issuerRef.name=etcd"},
+		},
+		{
+			"TLS, then heal", with("../components/tls, ../components/heal"),
+			[]string{"--set", "etcdinit.ifRunning=replace,tls.enabled=true,tls.issuerRef.name=etcd"},
+		},
+		{
+			"heal and exec", with("../components/heal, ../components/exec"),
+			[]string{"--set", "etcdinit.ifRunning=replace,etcdinit.exec=true,image.repository=etcdinit-etcd"},
+		},
 		{"a snapshot on a volume", with("../components/restore"), []string{"-f", restore}},
-		{"a snapshot on a volume, exec", with("../components/restore, ../components/exec"), []string{"-f", restore, "--set", "etcdinit.exec=true,image.repository=etcdinit-etcd"}},
-		{"a snapshot from a URL", with("") + "configMapGenerator:\n- {name: etcd, behavior: merge, literals: ['restore-snapshot=https://backup.example.org/etcd.db']}\n", []string{"--set", "etcdinit.restoreSnapshot=https://backup.example.org/etcd.db"}},
+		{
+			"a snapshot on a volume, exec", with("../components/restore, ../components/exec"),
+			[]string{"-f", restore, "--set", "etcdinit.exec=true,image.repository=etcdinit-etcd"},
+		},
+		{
+			"a snapshot from a URL",
+			with("") + "configMapGenerator:\n- {name: etcd, behavior: merge, literals: ['restore-snapshot=https://backup.example.org/etcd.db']}\n",
+			[]string{"--set", "etcdinit.restoreSnapshot=https://backup.example.org/etcd.db"},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -360,7 +379,8 @@ func TestComponents(t *testing.T) {
 				if e.Name() == "exec" && more != "" {
 					t.SkipNow()
 				}
-				all := overlay(t, "namespace: prod\nresources: [../base]\ncomponents: [../components/"+e.Name()+more+"]\ntransformers: [../parameters]\n")
+				all := overlay(t,
+					"namespace: prod\nresources: [../base]\ncomponents: [../components/"+e.Name()+more+"]\ntransformers: [../parameters]\n")
 				c := config(t, all, "ConfigMap prod/etcd")
 				for _, key := range []string{"discovery-srv", "initial-cluster-token"} {
 					if c[key] != "etcd.prod.svc.cluster.local" {
@@ -374,7 +394,8 @@ func TestComponents(t *testing.T) {
 					where = "containers"
 				}
 				env := fmt.Sprint(get(spec, where, 0, "env"))
-				if has := strings.Contains(env, "ETCDINIT_SELF_NAME") && strings.Contains(env, "srv://example.org"); has != (e.Name() == "loadbalancer") || !strings.Contains(env, "ETCDINIT_SIZE") {
+				if has := strings.Contains(env, "ETCDINIT_SELF_NAME") && strings.Contains(env,
+					"srv://example.org"); has != (e.Name() == "loadbalancer") || !strings.Contains(env, "ETCDINIT_SIZE") {
 					t.Errorf("the variables in %s: %s", where, env)
 				}
 				inits := fmt.Sprint(get(spec, "initContainers"))
@@ -412,14 +433,16 @@ func TestSidecarThatPromotes(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.resources+" "+tt.components, func(t *testing.T) {
 			found := 0
-			for name, o := range overlay(t, "namespace: prod\nresources: ["+tt.resources+"]\ncomponents: ["+tt.components+"]\ntransformers: [../parameters]\n") {
+			for name, o := range overlay(t,
+				"namespace: prod\nresources: ["+tt.resources+"]\ncomponents: ["+tt.components+"]\ntransformers: [../parameters]\n") {
 				inits, _ := get(o, "spec", "template", "spec", "initContainers").([]any)
 				if len(inits) == 0 {
 					continue
 				}
 				found++
 				first, sidecar := inits[0], inits[len(inits)-1]
-				if len(inits) != 2 || get(first, "name") != "etcdinit" || get(sidecar, "name") != "promote" || get(sidecar, "restartPolicy") != "Always" {
+				if len(inits) != 2 || get(first, "name") != "etcdinit" || get(sidecar, "name") != "promote" || get(sidecar,
+					"restartPolicy") != "Always" {
 					t.Errorf("%s: the init containers are %v", name, inits)
 				}
 				for _, key := range []string{"image", "securityContext", "terminationMessagePolicy", "resources"} {
@@ -498,7 +521,9 @@ transformers: [../parameters]
 // The promises that people read the manifests for.
 func TestManifestsAreRestricted(t *testing.T) {
 	t.Parallel()
-	for _, dir := range []string{"base", "named", "overlays/tls", "overlays/ipv6", "overlays/exec", "overlays/members-1", "overlays/members-5"} {
+	for _, dir := range []string{
+		"base", "named", "overlays/tls", "overlays/ipv6", "overlays/exec", "overlays/members-1", "overlays/members-5",
+	} {
 		t.Run(dir, func(t *testing.T) {
 			pods := 0
 			for name, o := range kustomize(t, "kubernetes/"+dir) {
@@ -600,7 +625,8 @@ func TestChartOptions(t *testing.T) {
 	digest := "sha256:" + strings.Repeat("0123456789abcdef", 4)
 	all := chart(t, "--set", "image.registry=mirror.example.org:5000/etcd,image.digest="+digest+",etcdinit.image.registry=mirror.example.org",
 		"--set", "extraVolumes[0].name=ca,extraVolumes[0].secret.secretName=ca,extraVolumeMounts[0].name=ca,extraVolumeMounts[0].mountPath=/ca",
-		"--set", "networkPolicy.enabled=true,networkPolicy.clients[0].podSelector.matchLabels.app=api,etcdinit.ifRunning=replace,podMonitor.enabled=true,podMonitor.labels.team=db")
+		"--set", "networkPolicy.enabled=true,networkPolicy.clients[0].podSelector.matchLabels.app=api,etcdinit.ifRunning=replace,"+
+			"podMonitor.enabled=true,podMonitor.labels.team=db")
 	spec := get(all["StatefulSet etcd/etcd"], "spec", "template", "spec")
 	policy, monitor := get(all["NetworkPolicy etcd/etcd"], "spec"), all["PodMonitor etcd/etcd"]
 	for what, got := range map[string][2]any{
@@ -650,22 +676,26 @@ func TestChartNotes(t *testing.T) {
 	}
 	notes := func(set string) string {
 		t.Helper()
-		out, err := run(helm, "template", "etcd", dir, "--namespace", "etcd", "--kube-version", kubeVersion, "--show-only", "templates/notes.yaml", "--set", set)
+		out, err := run(helm, "template", "etcd", dir, "--namespace", "etcd", "--kube-version", kubeVersion, "--show-only",
+			"templates/notes.yaml", "--set", set)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return out
 	}
-	if text := notes("members=3"); strings.Contains(text, "WARNING") || !strings.Contains(text, "Exit status 42 means") || !strings.Contains(text, "test etcd") {
+	if text := notes("members=3"); strings.Contains(text, "WARNING") || !strings.Contains(text,
+		"Exit status 42 means") || !strings.Contains(text, "test etcd") {
 		t.Error(text)
 	}
 	if text := notes("members=4"); !strings.Contains(text, "WARNING: 4 members survive no more failures than 3") {
 		t.Error(text)
 	}
-	if text := notes("etcdinit.ifRunning=replace,etcdinit.replaceAfter=1h"); strings.Contains(text, "status 42") || !strings.Contains(text, "replaced automatically, after 1h in which") {
+	if text := notes("etcdinit.ifRunning=replace,etcdinit.replaceAfter=1h"); strings.Contains(text, "status 42") || !strings.Contains(text,
+		"replaced automatically, after 1h in which") {
 		t.Error(text)
 	}
-	if text := notes("members=1,tls.enabled=true,tls.existingSecret=mine"); strings.Contains(text, "WARNING") || !strings.Contains(text, "the CA of the Secret mine") {
+	if text := notes("members=1,tls.enabled=true,tls.existingSecret=mine"); strings.Contains(text, "WARNING") || !strings.Contains(text,
+		"the CA of the Secret mine") {
 		t.Error(text)
 	}
 }
@@ -675,7 +705,10 @@ func TestChartNotes(t *testing.T) {
 func TestChartOnOldKubernetes(t *testing.T) {
 	t.Parallel()
 	helm := tool(t, "helm", "helm/helm")
-	for set, want := range map[string]string{"etcdinit.ifRunning=refuse": "", "etcdinit.ifRunning=join": "from 1.29 on", "etcdinit.ifRunning=join,etcdinit.exec=true,image.repository=both": ""} {
+	for set, want := range map[string]string{
+		"etcdinit.ifRunning=refuse": "", "etcdinit.ifRunning=join": "from 1.29 on",
+		"etcdinit.ifRunning=join,etcdinit.exec=true,image.repository=both": "",
+	} {
 		_, err := run(helm, "template", "etcd", "helm", "--kube-version", "1.28.9", "--set", set)
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", set, err, want)
@@ -686,7 +719,10 @@ func TestChartOnOldKubernetes(t *testing.T) {
 func TestChartLint(t *testing.T) {
 	t.Parallel()
 	helm := tool(t, "helm", "helm/helm")
-	for _, args := range [][]string{nil, {"--set", "tls.enabled=true,tls.existingSecret=x"}, {"--set", "hostNetwork=true,members=1"}, {"--set", "etcdinit.ifRunning=join"}, {"--set", "etcdinit.exec=true,image.repository=both,tls.enabled=true,tls.existingSecret=x"}} {
+	for _, args := range [][]string{
+		nil, {"--set", "tls.enabled=true,tls.existingSecret=x"}, {"--set", "hostNetwork=true,members=1"}, {"--set", "etcdinit.ifRunning=join"},
+		{"--set", "etcdinit.exec=true,image.repository=both,tls.enabled=true,tls.existingSecret=x"},
+	} {
 		if out, err := run(helm, append([]string{"lint", "--strict", "--kube-version", kubeVersion, "helm"}, args...)...); err != nil {
 			t.Errorf("helm lint %v: %v\n%s", args, err, out)
 		}

@@ -93,7 +93,8 @@ func (c *cluster) clientsByTLS(version string, procs []*lab.Proc) {
 	c.PKI(c.hosts, c.zone)
 	for _, h := range c.hosts {
 		text := strings.Replace(h.Read("etcd.yaml"), "listen-client-urls: http:", "listen-client-urls: https:", 1)
-		h.Write("etcd.yaml", text+fmt.Sprintf("client-transport-security:\n  cert-file: %[1]s/pki/member.crt\n  key-file: %[1]s/pki/member.key\n  trusted-ca-file: %[1]s/pki/ca.crt\n", c.Home))
+		h.Write("etcd.yaml", text+fmt.Sprintf("client-transport-security:\n  cert-file: %[1]s/pki/member.crt\n"+
+			"  key-file: %[1]s/pki/member.key\n  trusted-ca-file: %[1]s/pki/ca.crt\n", c.Home))
 	}
 	c.init()
 	c.start(version)

@@ -20,12 +20,13 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/agent"
 )
 
 // barrierArgs are init's arguments with the default quorum.
 func (c *cluster) barrierArgs(more ...string) []string {
-	return append([]string{"init", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size), "--config-out", "run.yaml", "--timeout", "1m"}, more...)
+	return append([]string{
+		"init", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size), "--config-out", "run.yaml", "--timeout", "1m",
+	}, more...)
 }
 
 func newBarrierCluster(t *testing.T, s shape) *cluster {
@@ -161,7 +162,8 @@ func TestAcknowledgedWriteSurvives(t *testing.T) {
 				for _, m := range c.hosts {
 					members = append(members, fmt.Sprintf("%s=http://%s.example.org:2380", m.Name, m.Name))
 				}
-				return h.Etcd(version, "--name", h.Name, "--data-dir", c.Home+"/data", "--initial-cluster", strings.Join(members, ","), "--initial-cluster-token", "e2e",
+				return h.Etcd(version, "--name", h.Name, "--data-dir", c.Home+"/data", "--initial-cluster", strings.Join(members, ","),
+					"--initial-cluster-token", "e2e",
 					"--initial-advertise-peer-urls", "http://"+h.Name+".example.org:2380", "--listen-peer-urls", "http://0.0.0.0:2380",
 					"--listen-client-urls", "http://0.0.0.0:2379", "--advertise-client-urls", "http://"+h.Name+".example.org:2379")
 			}
@@ -247,10 +249,16 @@ type wayToRun struct {
 func waysToRun() []wayToRun {
 	const envFile = "sh -c 'set -a; . ./etcd.env; exec etcd'"
 	return []wayToRun{
-		{"a file", false, "etcdinit init --config-file etcd.yaml --size 3 --config-out run.yaml --report report.json", "etcd --config-file run.yaml"},
+		{
+			"a file", false, "etcdinit init --config-file etcd.yaml --size 3 --config-out run.yaml --report report.json",
+			"etcd --config-file run.yaml",
+		},
 		{"variables", true, "etcdinit init --config-out run.yaml --report report.json", "etcd --config-file run.yaml"},
 		{"variables and env-file", true, "etcdinit init --env-file etcd.env --report report.json", envFile},
-		{"flags and env-file", false, "etcdinit init FLAGS --size 3 --discovery-srv example.org --env-file etcd.env --report report.json", "env VARIABLES " + envFile},
+		{
+			"flags and env-file", false, "etcdinit init FLAGS --size 3 --discovery-srv example.org --env-file etcd.env --report report.json",
+			"env VARIABLES " + envFile,
+		},
 		{"exec and a file", false, "", "etcdinit exec --size 3 --report report.json -- etcd --config-file etcd.yaml"},
 		{"exec and variables", true, "", "etcdinit exec --report report.json -- etcd"},
 	}
@@ -505,7 +513,8 @@ func (c *cluster) path(version string) string {
 // TestBarrierViews: DNS gives the hosts different answers, then the same.
 func TestBarrierViews(t *testing.T) {
 	c := newCluster(t, shape{size: 3})
-	wrong := lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts[0], c.hosts[1], c.dns).Addrs(c.hosts[0], c.hosts[1], c.dns)
+	wrong := lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts[0], c.hosts[1], c.dns).Addrs(c.hosts[0], c.hosts[1],
+		c.dns)
 	zone := lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts...).Addrs(c.hosts...)
 	good, bad := c.dns, c.host("dns2")
 	c.CoreDNS(good, zone)
@@ -742,7 +751,8 @@ func TestLiveEtcdSurvivesListener(t *testing.T) {
 			procs := c.start(version)
 			procs[2].Kill()
 			// An agent of another cluster's third member has its address.
-			agent := c.hosts[2].Start(etcdinit, "init", "--data-dir", c.Home+"/other", "--listen-peer-urls", "http://0.0.0.0:2380", "--listen-client-urls", "http://0.0.0.0:2379",
+			agent := c.hosts[2].Start(etcdinit, "init", "--data-dir", c.Home+"/other", "--listen-peer-urls", "http://0.0.0.0:2380",
+				"--listen-client-urls", "http://0.0.0.0:2379",
 				"--initial-cluster-token", "other", "--timeout", "1m", "--self-name", "m3",
 				"--discovery", "static:?peer=m3=http://m3.example.org:2380&peer=x=http://192.0.2.1:2380&peer=y=http://192.0.2.2:2380")
 			agent.WaitLog("awaiting", 10*time.Second)
@@ -842,7 +852,8 @@ func TestSourceAddress(t *testing.T) {
 	}
 	c.Each(c.hosts, func(h *lab.Host) {
 		r := h.WantStatus(34, etcdinit, c.barrierArgs("--timeout", "6s")...)
-		wantAll(t, "the refusal of "+h.Name, output(r), "refuses this node's certificate", "*.example.org, and the call comes from "+h.Addr4().String(), "peer-skip-client-san-verification")
+		wantAll(t, "the refusal of "+h.Name, output(r), "refuses this node's certificate",
+			"*.example.org, and the call comes from "+h.Addr4().String(), "peer-skip-client-san-verification")
 	})
 }
 

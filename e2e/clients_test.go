@@ -67,7 +67,8 @@ func TestClientsReadme(t *testing.T) {
 			t.Errorf("the page has no line for status %s and %q", status, words)
 		}
 		r := run("3.6", text)
-		if want := map[string]int{"1": 1, "128": 128}[status]; r.Status != want || !strings.Contains(r.Stdout+r.Stderr, words) || strings.Count(r.Stdout, instead) > 0 {
+		if want := map[string]int{"1": 1, "128": 128}[status]; r.Status != want || !strings.Contains(r.Stdout+r.Stderr,
+			words) || strings.Count(r.Stdout, instead) > 0 {
 			t.Errorf("%s: status %d, want %d and %q\n%s%s", text, r.Status, want, words, r.Stdout, r.Stderr)
 		}
 	}

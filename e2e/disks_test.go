@@ -186,7 +186,8 @@ func TestRosterLost(t *testing.T) {
 		r := h.WantStatus(34, etcdinit, c.barrierArgs("--timeout", "6s", "--report", "report.json")...)
 		third.WaitLog("is committed to another disk for m3", 10*time.Second)
 		now := c.wantState(c.hosts[2], prepared)
-		wantAll(t, "the refusal of "+h.Name, output(r), "but this seed is committed to disk", now.Disk, "No write can have been acknowledged", "etcdinit withdraw")
+		wantAll(t, "the refusal of "+h.Name, output(r), "but this seed is committed to disk", now.Disk, "No write can have been acknowledged",
+			"etcdinit withdraw")
 		if lost == "" {
 			lost = c.seat(h, now.MemberID)
 		}
@@ -369,7 +370,10 @@ func TestVolumeLost(t *testing.T) {
 			}
 			m1 := c.hosts[0]
 			m1.Wipe(lost)
-			others := []*node{c.supervise(c.hosts[1], "3.6", 0, c.barrierArgs("--timeout", "5s")...), c.supervise(c.hosts[2], "3.6", 0, c.barrierArgs("--timeout", "5s")...)}
+			others := []*node{
+				c.supervise(c.hosts[1], "3.6", 0, c.barrierArgs("--timeout", "5s")...),
+				c.supervise(c.hosts[2], "3.6", 0, c.barrierArgs("--timeout", "5s")...),
+			}
 			before := m1.Tree("data") + m1.Tree("wal")
 			r := m1.WantStatus(44, etcdinit, c.barrierArgs("--timeout", "5s")...)
 			wantAll(t, "the refusal", output(r), "Nothing was changed")

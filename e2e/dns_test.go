@@ -160,10 +160,12 @@ func TestNothingIsSeededFromAWrongSet(t *testing.T) {
 			return lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts...).Addrs(c.hosts[:2]...)
 		}, 30},
 		{"one more than asked for", func(c *cluster) *lab.Zone {
-			return lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, slices.Concat(c.hosts, []*lab.Host{c.dns})...).Addrs(slices.Concat(c.hosts, []*lab.Host{c.dns})...)
+			return lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380,
+				slices.Concat(c.hosts, []*lab.Host{c.dns})...).Addrs(slices.Concat(c.hosts, []*lab.Host{c.dns})...)
 		}, 40},
 		{"this host is not among them", func(c *cluster) *lab.Zone {
-			return lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, slices.Concat(c.hosts[1:], []*lab.Host{c.dns})...).Addrs(slices.Concat(c.hosts[1:], []*lab.Host{c.dns})...)
+			return lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380,
+				slices.Concat(c.hosts[1:], []*lab.Host{c.dns})...).Addrs(slices.Concat(c.hosts[1:], []*lab.Host{c.dns})...)
 		}, 41},
 		{"the other service only", func(c *cluster) *lab.Zone {
 			return lab.NewZone("example.org", time.Second).SRV("_etcd-server-ssl", 2380, c.hosts...).Addrs(c.hosts...)

@@ -53,7 +53,10 @@ func TestReplaceWithAuth(t *testing.T) {
 			file(ca, "root", "root")
 			file(c.NewCA("stranger"), "stranger", "root")
 			client := func(name string) map[string]string {
-				return map[string]string{"ETCDINIT_CACERT": c.Home + "/pki/ca.crt", "ETCDINIT_CERT": c.Home + "/pki/" + name + ".crt", "ETCDINIT_KEY": c.Home + "/pki/" + name + ".key"}
+				return map[string]string{
+					"ETCDINIT_CACERT": c.Home + "/pki/ca.crt", "ETCDINIT_CERT": c.Home + "/pki/" + name + ".crt",
+					"ETCDINIT_KEY": c.Home + "/pki/" + name + ".key",
+				}
 			}
 			set := func(vars map[string]string) {
 				lost.Clearenv()
@@ -85,7 +88,8 @@ func TestReplaceWithAuth(t *testing.T) {
 					t.Errorf("%s: the password is told: %s", name, r.Stderr)
 				}
 			}
-			if after := list(t, other); !slices.EqualFunc(before, after, func(a, b listed) bool { return a.ID == b.ID && a.IsLearner == b.IsLearner }) {
+			if after := list(t, other); !slices.EqualFunc(before, after,
+				func(a, b listed) bool { return a.ID == b.ID && a.IsLearner == b.IsLearner }) {
 				t.Errorf("the members are %v, were %v", after, before)
 			}
 			c.wantUntouched(lost)
@@ -234,8 +238,10 @@ func TestAnotherClusterInFront(t *testing.T) {
 			c.init()
 			procs := c.start(version)
 			addr := front.Addr4().String()
-			front.Etcd(version, "--name", "front", "--data-dir", "other", "--listen-peer-urls", "http://"+addr+":2380", "--listen-client-urls", "http://"+addr+":2379",
-				"--advertise-client-urls", "http://"+addr+":2379", "--initial-advertise-peer-urls", "http://"+addr+":2380", "--initial-cluster", "front=http://"+addr+":2380", "--initial-cluster-token", "front")
+			front.Etcd(version, "--name", "front", "--data-dir", "other", "--listen-peer-urls", "http://"+addr+":2380", "--listen-client-urls",
+				"http://"+addr+":2379",
+				"--advertise-client-urls", "http://"+addr+":2379", "--initial-advertise-peer-urls", "http://"+addr+":2380", "--initial-cluster",
+				"front=http://"+addr+":2380", "--initial-cluster-token", "front")
 			c.Healthy(front)
 			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
 			procs[2].Kill()
@@ -276,7 +282,8 @@ func TestRecordsLag(t *testing.T) {
 			procs[2].Kill()
 			lost.Wipe("data", "run.yaml")
 			r := lost.WantStatus(40, etcdinit, c.joinArgs("replace", atOnce, "--report", "report.json")...)
-			wantAll(t, "the refusal", r.Stderr, "http://m9.example.org:2380", "m1=http://m1.example.org:2380, m2=http://m2.example.org:2380, m3=http://m3.example.org:2380")
+			wantAll(t, "the refusal", r.Stderr, "http://m9.example.org:2380",
+				"m1=http://m1.example.org:2380, m2=http://m2.example.org:2380, m3=http://m3.example.org:2380")
 			if n := len(list(t, other)); n != 4 {
 				t.Errorf("%d members, want 4", n)
 			}
@@ -318,7 +325,8 @@ func TestStaysOut(t *testing.T) {
 	r := joiner.Run(etcdinit, c.joinArgs("join", "--etcd-version", "3.6.1")...)
 	wantEnd(t, r, 20, "etcd 3.6.1 is too old for a cluster of version 3.7")
 	r = joiner.Run(etcdinit, c.joinArgs("join")...)
-	wantEnd(t, r, 40, "the members advertise localhost as their peer URL", "set initial-advertise-peer-urls on each of them", "The learner was removed again")
+	wantEnd(t, r, 40, "the members advertise localhost as their peer URL", "set initial-advertise-peer-urls on each of them",
+		"The learner was removed again")
 	if now := list(t, all[0]); len(now) != 3 {
 		t.Errorf("members %v, want the three that were there", now)
 	}
@@ -350,7 +358,8 @@ func TestReplaceWithOtherClock(t *testing.T) {
 	procs[2].Kill()
 	lost.Wipe("data", "run.yaml")
 	start := time.Now()
-	args := append([]string{"--time", "--boottime", "1000000000", "--monotonic", "1000000000", etcdinit}, c.joinArgs("replace", "--replace-after", "6s")...)
+	args := append([]string{"--time", "--boottime", "1000000000", "--monotonic", "1000000000", etcdinit},
+		c.joinArgs("replace", "--replace-after", "6s")...)
 	p := lost.Start(unshare, args...)
 	c.Eventually("it waits", 20*time.Second, func() error {
 		if !strings.Contains(p.Log(), "is replaced after --replace-after 6s") {

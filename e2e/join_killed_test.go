@@ -23,7 +23,8 @@ import (
 
 // peerList is the member list of the etcd at a host's peer port. It needs no quorum.
 func (c *cluster) peerList(ctx context.Context, h *lab.Host) ([]listed, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+netip.AddrPortFrom(h.Addr4(), 2380).String()+"/members", http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+netip.AddrPortFrom(h.Addr4(), 2380).String()+"/members",
+		http.NoBody)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,9 @@ import (
 
 // trioWithTwinOf3 is a running cluster of three whose third disk is lost, and a second machine
 // that should become m3. answer decides which host sees which records.
-func trioWithTwinOf3(t *testing.T, version string, answer func(c *cluster, twin *lab.Host, q lab.Query) *lab.Zone) (c *cluster, twin *lab.Host, procs []*lab.Proc) {
+func trioWithTwinOf3(
+	t *testing.T, version string, answer func(c *cluster, twin *lab.Host, q lab.Query) *lab.Zone,
+) (c *cluster, twin *lab.Host, procs []*lab.Proc) {
 	t.Helper()
 	c = newCluster(t, shape{size: 3, family: "4"})
 	twin = c.host("m3b")
@@ -131,7 +133,8 @@ func TestNameLeadsElsewhere(t *testing.T) {
 			before := list(t, other)
 			r := lost.WantStatus(34, etcdinit, c.joinArgs("replace", atOnce, "--timeout", "8s")...)
 			wantAll(t, "the line", r.Stderr, "has not connected to this node")
-			if after := list(t, other); !slices.EqualFunc(before, after, func(a, b listed) bool { return a.ID == b.ID && a.IsLearner == b.IsLearner }) {
+			if after := list(t, other); !slices.EqualFunc(before, after,
+				func(a, b listed) bool { return a.ID == b.ID && a.IsLearner == b.IsLearner }) {
 				t.Errorf("the members are %v, were %v", after, before)
 			}
 			other.RemoveMember(c.idOf(other, lost))

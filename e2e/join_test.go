@@ -75,7 +75,8 @@ func TestReplace(t *testing.T) {
 			if got := lost.Get("before"); got != "lost" {
 				t.Errorf("the key is %q", got)
 			}
-			if out := c.hosts[0].MustRun(etcdinit, "discover", "--probe", "--config-file", "etcd.yaml", "--size", "3", "-o", "json"); strings.Count(out, `"running"`) != 2 {
+			if out := c.hosts[0].MustRun(etcdinit, "discover", "--probe", "--config-file", "etcd.yaml", "--size", "3", "-o",
+				"json"); strings.Count(out, `"running"`) != 2 {
 				t.Errorf("the others run, even with other IDs: %s", out)
 			}
 		})
@@ -135,7 +136,8 @@ func TestNoRoomForTheDatabase(t *testing.T) {
 	procs[2].Kill()
 	lost.Wipe("data", "run.yaml")
 	time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
-	args := append([]string{"-m", "sh", "-c", `mkdir "$0" && mount -t tmpfs -o size=4m none "$0" && exec "$@"`, c.Home + "/data", etcdinit}, c.joinArgs("replace", "--replace-after", "0s")...)
+	args := append([]string{"-m", "sh", "-c", `mkdir "$0" && mount -t tmpfs -o size=4m none "$0" && exec "$@"`, c.Home + "/data", etcdinit},
+		c.joinArgs("replace", "--replace-after", "0s")...)
 	wantEnd(t, lost.Run("unshare", args...), 31, "use a larger volume", "nothing is committed")
 	if after := list(t, c.hosts[0]); !reflect.DeepEqual(after, before) {
 		t.Errorf("the members were %+v, and are %+v", before, after)

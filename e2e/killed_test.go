@@ -155,7 +155,8 @@ func TestBarrierKilledInEachState(t *testing.T) {
 					break // no agent is held now
 				}
 				after := c.wantState(c.hosts[i], before[i].State)
-				if after.Nonce == before[i].Nonce || after.Disk != before[i].Disk || after.ClusterID != before[i].ClusterID || after.Digest != before[i].Digest {
+				if after.Nonce == before[i].Nonce || after.Disk != before[i].Disk || after.ClusterID != before[i].ClusterID ||
+					after.Digest != before[i].Digest {
 					t.Errorf("%s said %+v, and after the kill %+v", c.hosts[i].Name, before[i], after)
 				}
 			}

@@ -21,7 +21,8 @@ func TestLeftovers(t *testing.T) {
 
 			// Started before there was a seed: it ends, and leaves an unused database.
 			h.Write("early.yaml", strings.ReplaceAll(c.config(), "discovery-srv: example.org\n", "name: m1\ninitial-cluster-state: existing\n"+
-				"initial-advertise-peer-urls: http://m1.example.org:2380\ninitial-cluster: m1=http://m1.example.org:2380,m2=http://192.0.2.2:2380\nadvertise-client-urls: http://m1.example.org:2379\n"))
+				"initial-advertise-peer-urls: http://m1.example.org:2380\ninitial-cluster: m1=http://m1.example.org:2380,m2=http://192.0.2.2:2380\n"+
+				"advertise-client-urls: http://m1.example.org:2379\n"))
 			early := h.Etcd(version, "--config-file", "early.yaml")
 			if status := early.Wait(30 * time.Second); status == 0 {
 				t.Fatalf("it ended with 0: %s", early.Log())
@@ -42,7 +43,8 @@ func TestLeftovers(t *testing.T) {
 			if err := os.Mkdir(h.Path("data"), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			r = h.Run("unshare", "-m", "sh", "-c", `mount -t tmpfs -o size=40m none "$1"; "$0" --data-dir "$1"; cp -r "$1/member" "$2"`, c.Tool("etcd-"+version), h.Path("data"), h.Path("full"))
+			r = h.Run("unshare", "-m", "sh", "-c", `mount -t tmpfs -o size=40m none "$1"; "$0" --data-dir "$1"; cp -r "$1/member" "$2"`,
+				c.Tool("etcd-"+version), h.Path("data"), h.Path("full"))
 			if err := os.Rename(h.Path("full"), h.Path("data/member")); err != nil {
 				t.Fatal(err, output(r))
 			}

@@ -33,7 +33,8 @@ func TestGoBack(t *testing.T) {
 	t.Parallel()
 	const version = "3.7"
 	blocks := blocksOf(t, "../docs/restore.md")
-	paths := strings.NewReplacer("/etc/etcd/", "", "/run/etcd/etcd.yaml", "run.yaml", "/backup/", "", "/var/lib/etcd/default", "data", "/var/lib/etcd/", "")
+	paths := strings.NewReplacer("/etc/etcd/", "", "/run/etcd/etcd.yaml", "run.yaml", "/backup/", "", "/var/lib/etcd/default", "data",
+		"/var/lib/etcd/", "")
 	c := newCluster(t, shape{size: 3, family: "4"})
 	c.CoreDNS(c.dns, c.zone)
 	c.init()
@@ -64,7 +65,8 @@ func TestLifeOfACluster(t *testing.T) {
 	all := c.hosts
 	old := "" // the cluster that is lost on the way
 	place := func(command string) string {
-		return strings.NewReplacer("/etc/etcd/etcd.yaml", "etcd.yaml", "/run/etcd/etcd.yaml", "run.yaml", "/backup/etcd.db", "backup.db", "OLD-CLUSTER-ID", old).Replace(command)
+		return strings.NewReplacer("/etc/etcd/etcd.yaml", "etcd.yaml", "/run/etcd/etcd.yaml", "run.yaml", "/backup/etcd.db", "backup.db",
+			"OLD-CLUSTER-ID", old).Replace(command)
 	}
 	var mu sync.Mutex // several hosts at once
 	used, procs := map[string]bool{}, map[*lab.Host]*lab.Proc{}

@@ -63,7 +63,8 @@ func TestMembers(t *testing.T) {
 			if len(standing) != 3 || standing["m2"] != "same" {
 				t.Errorf("a whole cluster: %v", standing)
 			}
-			if out := all[1].MustRun(etcdinit, "members", "--config-file", "etcd.yaml", "--size", "3"); !strings.Contains(out, "3 of 3 voters are healthy") {
+			if out := all[1].MustRun(etcdinit, "members", "--config-file", "etcd.yaml", "--size", "3"); !strings.Contains(out,
+				"3 of 3 voters are healthy") {
 				t.Errorf("printed: %s", out)
 			}
 

@@ -67,7 +67,8 @@ func TestNoHairpin(t *testing.T) {
 			h.SetAddrs(inside)
 			h.MustRun(c.Tool("ip"), "route", "add", "198.51.100.0/24", "via", private(1).String())
 			gateway.MustRun(c.Tool("ip"), "addr", "add", outside+"/32", "dev", "eth0")
-			nat("PREROUTING", "-d", outside, "-p", "tcp", "--dport", "2380", "!", "-s", inside.String(), "-j", "DNAT", "--to", netip.AddrPortFrom(inside, 2380).String())
+			nat("PREROUTING", "-d", outside, "-p", "tcp", "--dport", "2380", "!", "-s", inside.String(), "-j", "DNAT", "--to",
+				netip.AddrPortFrom(inside, 2380).String())
 			h.Setenv("ETCDINIT_SELF_IP", outside)
 		}
 		c.CoreDNS(c.dns, zone)

@@ -28,7 +28,8 @@ func TestPluginsReadmeBoots(t *testing.T) {
 		t.Fatal(err)
 	}
 	files, run, boot := map[string]string{}, "", []string{}
-	for _, m := range regexp.MustCompile("(?s)\n```(sh run|sh boot|(?:sh|yaml) file=([\\w.]+))\n(.*?\n)```").FindAllStringSubmatch(string(text), -1) {
+	for _, m := range regexp.MustCompile("(?s)\n```(sh run|sh boot|(?:sh|yaml) file=([\\w.]+))\n(.*?\n)```").FindAllStringSubmatch(
+		string(text), -1) {
 		switch m[1] {
 		case "sh run":
 			run += m[3]
@@ -100,7 +101,8 @@ func (c *cluster) image(h *lab.Host) (in []string) {
 }
 
 // inDerivedImage copies the plugin like COPY: it belongs to root.
-const inDerivedImage = "mount -o remount,bind,rw image && install -m 755 plugin image/opt/etcdinit/plugins/hosts && mount -o remount,bind,ro image"
+const inDerivedImage = "mount -o remount,bind,rw image && install -m 755 plugin image/opt/etcdinit/plugins/hosts && mount -o " +
+	"remount,bind,ro image"
 
 // inEmptyDir runs an init container as a user in an emptyDir, which belongs to root and where
 // everybody may write; then it is mounted read-only.

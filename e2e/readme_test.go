@@ -349,7 +349,8 @@ func zipModule(name, root, prefix string) (err error) {
 		}
 		if d.IsDir() {
 			_, nested := os.Stat(filepath.Join(path, "go.mod"))
-			if base := filepath.Base(path); path != root && (nested == nil || base == ".git" || base == ".cache" || base == "bin" || base == "dist") {
+			if base := filepath.Base(path); path != root &&
+				(nested == nil || base == ".git" || base == ".cache" || base == "bin" || base == "dist") {
 				return fs.SkipDir
 			}
 			return nil

@@ -21,7 +21,8 @@ import (
 // rebirthArgs are the arguments of a recovery on every host.
 func (c *cluster) rebirthArgs(version string, more ...string) []string {
 	return append([]string{
-		"rescue", "--rebirth", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size), "--etcd", c.Tool("etcd-" + version), "--timeout", "1m",
+		"rescue", "--rebirth", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size), "--etcd", c.Tool("etcd-" + version),
+		"--timeout", "1m",
 	}, more...)
 }
 
@@ -168,7 +169,10 @@ func TestRebirthNewest(t *testing.T) {
 		wantEnd(t, h.Run(etcdinit, c.rebirthArgs(version, "--old-cluster", old)...), 0, "m2", "<- the newest", "of the new cluster")
 	})
 	for _, h := range c.hosts[1:] {
-		for _, name := range []string{"data/etcdinit-before-rebirth-" + old + "/member/snap/db", "wal/etcdinit-before-rebirth-" + old + "/0000000000000000-0000000000000000.wal"} {
+		for _, name := range []string{
+			"data/etcdinit-before-rebirth-" + old + "/member/snap/db",
+			"wal/etcdinit-before-rebirth-" + old + "/0000000000000000-0000000000000000.wal",
+		} {
 			if _, err := h.Stat(name); err != nil {
 				t.Errorf("%s: %v", h.Name, err)
 			}
@@ -214,7 +218,8 @@ func TestRebirthLearner(t *testing.T) {
 			c.hosts[0].Wipe("data", "run.yaml")
 			c.hosts[1].Wipe("data", "run.yaml")
 			c.Each(c.hosts, func(h *lab.Host) {
-				wantEnd(t, h.Run(etcdinit, c.rebirthArgs(version, "--old-cluster", old)...), 0, "a learner  <- the newest", "0 of the cluster's 2 voters", "of the new cluster")
+				wantEnd(t, h.Run(etcdinit, c.rebirthArgs(version, "--old-cluster", old)...), 0, "a learner  <- the newest",
+					"0 of the cluster's 2 voters", "of the new cluster")
 			})
 			c.init()
 			c.start(version)
@@ -355,7 +360,10 @@ func (c *cluster) backToPending(h *lab.Host, old string) {
 	if err := os.MkdirAll(within, 0o700); err != nil {
 		c.t.Fatal(err)
 	}
-	for _, move := range [][2]string{{h.Path("data/member"), filepath.Join(within, "member")}, {h.Path("data/etcdinit-before-rebirth-" + old + "/member"), h.Path("data/member")}} {
+	for _, move := range [][2]string{
+		{h.Path("data/member"), filepath.Join(within, "member")},
+		{h.Path("data/etcdinit-before-rebirth-" + old + "/member"), h.Path("data/member")},
+	} {
 		if err := os.Rename(move[0], move[1]); err != nil {
 			c.t.Fatal(err)
 		}
@@ -419,8 +427,10 @@ func TestRebirthKilled(t *testing.T) {
 	args := c.rebirthArgs(version, "--old-cluster", old)
 	stages := map[string]int{}
 	for i, sign := range []string{
-		".etcdinit-rebirth/.etcdinit-seed-*/etcd/member/wal", ".etcdinit-rebirth/snapshot-*", ".etcdinit-rebirth/data/.etcdinit-seed-*/snapshot.json",
-		".etcdinit-rebirth/data/.etcdinit-disk", ".etcdinit-rebirth/data/member", ".etcdinit-rebirth/settling", "etcdinit-before-rebirth-*/member", "member/etcdinit-seed.json",
+		".etcdinit-rebirth/.etcdinit-seed-*/etcd/member/wal", ".etcdinit-rebirth/snapshot-*",
+		".etcdinit-rebirth/data/.etcdinit-seed-*/snapshot.json",
+		".etcdinit-rebirth/data/.etcdinit-disk", ".etcdinit-rebirth/data/member", ".etcdinit-rebirth/settling",
+		"etcdinit-before-rebirth-*/member", "member/etcdinit-seed.json",
 	} {
 		for _, victims := range [][]*lab.Host{{c.hosts[i%2]}, c.hosts} {
 			for _, h := range c.hosts {

@@ -29,7 +29,8 @@ func TestRescue(t *testing.T) {
 
 			rescue := func(id string, more ...string) lab.Result {
 				return two.Run(etcdinit, append([]string{
-					"rescue", "--as-member", id, "--endpoints", "http://m1.example.org:2379", "--config-file", "etcd.yaml", "--size", "2", "--timeout", "20s",
+					"rescue", "--as-member", id, "--endpoints", "http://m1.example.org:2379", "--config-file", "etcd.yaml", "--size", "2", "--timeout",
+					"20s",
 				}, more...)...)
 			}
 			// While there is a quorum, there is nothing to rescue, and the place of a member
@@ -64,7 +65,8 @@ func TestRescue(t *testing.T) {
 			if _, err := two.Stat("data"); err == nil {
 				t.Error("a dry run has written something")
 			}
-			documented := strings.NewReplacer("MEMBER-ID", id, "etcd-1.", "m1.", "/etc/etcd/", "").Replace(blocksOf(t, "../docs/life-of-a-cluster.md")["rescue"][0])
+			documented := strings.NewReplacer("MEMBER-ID", id, "etcd-1.", "m1.", "/etc/etcd/",
+				"").Replace(blocksOf(t, "../docs/life-of-a-cluster.md")["rescue"][0])
 			res = two.Run(etcdinit, strings.Fields(documented)[1:]...)
 			wantEnd(t, res, 0, "seeded", "member update "+id+" --peer-urls=http://m2.example.org:2380")
 			wantEnd(t, rescue(id), 42, "NO  the data directory here is empty")

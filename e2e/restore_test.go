@@ -140,7 +140,10 @@ func restores(t *testing.T, s taken, version string, bump int64) {
 	all := c.hosts
 	c.resize(all[:3])
 	c.CoreDNS(c.dns, c.zone)
-	args := []string{"--restore-snapshot", s.path, "--restore-bump-revision", strconv.FormatInt(bump, 10), "--etcd-version", version + ".0", "--if-running", "join"}
+	args := []string{
+		"--restore-snapshot", s.path, "--restore-bump-revision", strconv.FormatInt(bump, 10), "--etcd-version", version + ".0", "--if-running",
+		"join",
+	}
 	start := time.Now()
 	c.Each(c.hosts, func(h *lab.Host) {
 		res := h.Run(etcdinit, c.initArgs(args...)...)

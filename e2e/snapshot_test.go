@@ -52,15 +52,18 @@ func TestSnapshotStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum := sha256.Sum256(data)
-	if !ours.Verified || ours.Revision != s.revision || ours.Revision != theirs.Revision || ours.Size != theirs.Size || ours.Version != theirs.Version || ours.File != hex.EncodeToString(sum[:]) {
+	if !ours.Verified || ours.Revision != s.revision || ours.Revision != theirs.Revision || ours.Size != theirs.Size ||
+		ours.Version != theirs.Version || ours.File != hex.EncodeToString(sum[:]) {
 		t.Errorf("%+v, etcdutl %+v, SHA-256 %x", ours, theirs, sum)
 	}
 	wantEnd(t, h.Run(etcdinit, "snapshot", "status", s.path), 0, "m1 http://m1.example.org:2380", "right")
 
 	wrong := strings.Repeat("0", len(ours.File))
-	wantEnd(t, h.Run(etcdinit, c.initArgs("--restore-snapshot", s.path, "--restore-sha256", wrong)...), 40, "is not the expected snapshot", ours.File, wrong)
+	wantEnd(t, h.Run(etcdinit, c.initArgs("--restore-snapshot", s.path, "--restore-sha256", wrong)...), 40, "is not the expected snapshot",
+		ours.File, wrong)
 	c.wantUntouched(h)
-	wantEnd(t, h.Run(etcdinit, c.initArgs("--restore-snapshot", s.path, "--restore-sha256", ours.File)...), 0, "the cluster starts with the content of the snapshot")
+	wantEnd(t, h.Run(etcdinit, c.initArgs("--restore-snapshot", s.path, "--restore-sha256", ours.File)...), 0,
+		"the cluster starts with the content of the snapshot")
 	c.start("3.6")
 	if got := h.Get("key7"); got != "value157" {
 		t.Errorf("key7 is %q", got)
@@ -86,7 +89,8 @@ func TestRestoreCopy(t *testing.T) {
 	h.Write("copy.db", old.hosts[0].Read("data/member/snap/db"))
 	wantEnd(t, h.Run(etcdinit, c.initArgs("--restore-snapshot", "copy.db")...), 40, "--restore-skip-hash-check")
 	c.wantUntouched(h)
-	wantEnd(t, h.Run(etcdinit, c.initArgs("--restore-snapshot", "copy.db", "--restore-skip-hash-check")...), 0, "the cluster starts with the content of the snapshot copy.db")
+	wantEnd(t, h.Run(etcdinit, c.initArgs("--restore-snapshot", "copy.db", "--restore-skip-hash-check")...), 0,
+		"the cluster starts with the content of the snapshot copy.db")
 	c.start("3.6")
 	if got := h.Get("before"); got != "the copy" {
 		t.Errorf("the key is %q", got)

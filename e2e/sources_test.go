@@ -236,13 +236,14 @@ func useHTTPS(c *cluster) (source string, after func()) {
 		t.Fatal(err)
 	}
 	const token = "e2e-token"
-	web := c.serveWeb(443, &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}}, func(w http.ResponseWriter, req *http.Request) {
-		if req.Header.Get("Authorization") != "Bearer "+token {
-			http.Error(w, "no", http.StatusUnauthorized)
-			return
-		}
-		_, _ = io.WriteString(w, c.document()) // the client may be gone
-	})
+	web := c.serveWeb(443, &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}},
+		func(w http.ResponseWriter, req *http.Request) {
+			if req.Header.Get("Authorization") != "Bearer "+token {
+				http.Error(w, "no", http.StatusUnauthorized)
+				return
+			}
+			_, _ = io.WriteString(w, c.document()) // the client may be gone
+		})
 	c.everywhere("registry/ca.pem", ca.PEM())
 	c.everywhere("registry/wrong", "another-token\n")
 	c.everywhere("registry/token", token+"\n")

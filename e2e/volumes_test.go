@@ -207,7 +207,8 @@ func TestLateWithdrawal(t *testing.T) {
 	empty.WaitLog("the disk has its ID", 20*time.Second)
 	n2.init.WaitLog("2 of 3 members ready, awaiting m3", 20*time.Second)
 	first.Kill() // m2 knows that m1 is bound
-	withdraw := m1.Start("/usr/bin/strace", "-f", "-qq", "-o", "/dev/null", "-e", "trace=renameat2", "-e", "inject=renameat2:delay_enter=30000000:when=1",
+	withdraw := m1.Start("/usr/bin/strace", "-f", "-qq", "-o", "/dev/null", "-e", "trace=renameat2", "-e",
+		"inject=renameat2:delay_enter=30000000:when=1",
 		etcdinit, "withdraw", "--config-file", "etcd.yaml", "--size", "3", "--timeout", "50s")
 	c.Eventually("the proof is made", 20*time.Second, func() error {
 		if dirs := m1.Run("/bin/sh", "-c", "ls -d data/etcdinit-withdrawn-*"); dirs.Status != 0 {

@@ -71,7 +71,8 @@ func TestZonesFitComposeFile(t *testing.T) {
 			t.Errorf("%d members: the containers are %v, the SRV records name %v", test.size, names, targets)
 		}
 	}
-	if domain := "discovery-srv: example.org\n"; !strings.Contains(read(t, "etcd.yaml"), domain) || !strings.HasPrefix(read(t, "dns/Corefile"), "example.org {") {
+	if domain := "discovery-srv: example.org\n"; !strings.Contains(read(t, "etcd.yaml"),
+		domain) || !strings.HasPrefix(read(t, "dns/Corefile"), "example.org {") {
 		t.Error("etcd.yaml and the zone have different domains")
 	}
 }

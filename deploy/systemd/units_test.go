@@ -24,7 +24,9 @@ func TestHardenedAlike(t *testing.T) {
 	const opening = "# This needs no privileges, and writes only to the data directory."
 	const reading = "# It reads the configuration and the data directory, and writes nothing."
 	var first []string
-	for _, name := range []string{"debian/etcdinit.conf", "config-file/etcdinit.conf", "oneshot/etcdinit.service", "exec/etcd.service", "promote/etcdinit-promote.service"} {
+	for _, name := range []string{
+		"debian/etcdinit.conf", "config-file/etcdinit.conf", "oneshot/etcdinit.service", "exec/etcd.service", "promote/etcdinit-promote.service",
+	} {
 		all := lines(t, name)
 		from := slices.IndexFunc(all, func(line string) bool { return line == opening || line == reading })
 		if from < 0 {
@@ -94,13 +96,16 @@ func TestEtcdVersion(t *testing.T) {
 // form writes down. These must cancel the file, which would override them.
 func TestPromotionHasEtcdsSettings(t *testing.T) {
 	unit := lines(t, "promote/etcdinit-promote.service")
-	file, variables := slices.Index(unit, "Environment=ETCD_CONFIG_FILE=/etc/etcd/etcd.yaml"), slices.Index(unit, "EnvironmentFile=-/run/etcdinit/settings")
+	file, variables := slices.Index(unit, "Environment=ETCD_CONFIG_FILE=/etc/etcd/etcd.yaml"),
+		slices.Index(unit, "EnvironmentFile=-/run/etcdinit/settings")
 	if file < 0 || variables < 0 || !slices.Contains(unit, "ExecStart=/usr/bin/etcdinit promote --wait") {
 		t.Errorf("the unit reads only one kind of settings:\n%s", strings.Join(unit, "\n"))
 	}
-	got := strings.Fields(shell(t, "debian/etcdinit.conf", "settings", "ETCD_DATA_DIR=/var/lib/etcd/default", "ETCD_CERT_FILE=/etc/etcd/a.crt", "HOME=/"))
+	got := strings.Fields(shell(t, "debian/etcdinit.conf", "settings", "ETCD_DATA_DIR=/var/lib/etcd/default",
+		"ETCD_CERT_FILE=/etc/etcd/a.crt", "HOME=/"))
 	slices.Sort(got)
-	if want := []string{"ETCD_CERT_FILE=/etc/etcd/a.crt", "ETCD_CONFIG_FILE=", "ETCD_DATA_DIR=/var/lib/etcd/default"}; !slices.Equal(got, want) {
+	if want := []string{"ETCD_CERT_FILE=/etc/etcd/a.crt", "ETCD_CONFIG_FILE=", "ETCD_DATA_DIR=/var/lib/etcd/default"}; !slices.Equal(got,
+		want) {
 		t.Errorf("the debian form writes down %q, want %q", got, want)
 	}
 }

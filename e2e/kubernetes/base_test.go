@@ -99,7 +99,8 @@ func TestBase(t *testing.T) {
 
 	step("configuration changed", func(t *testing.T) {
 		before := pods(t, "etcd")
-		dir := kustomization(t, "changed", "namespace: etcd\nresources: [../base]\ntransformers: [../parameters]\nconfigMapGenerator:\n- {name: etcd, behavior: merge, files: [etcd.yaml]}\n")
+		dir := kustomization(t, "changed", "namespace: etcd\nresources: [../base]\ntransformers: [../parameters]\nconfigMapGenerator:\n"+
+			"- {name: etcd, behavior: merge, files: [etcd.yaml]}\n")
 		must(t, "{ cat deploy/kubernetes/base/etcd.yaml; echo 'heartbeat-interval: 150'; echo 'election-timeout: 1500'; } > %s/etcd.yaml", dir)
 		must(t, "kubectl apply -k %s", dir)
 		lowest := 3
@@ -123,7 +124,8 @@ func TestBase(t *testing.T) {
 			t.Errorf("at worst %d members were ready, want 2", lowest)
 		}
 		same(t, "etcd-2")
-		if out := must(t, "kubectl -n etcd logs etcd-0 -c etcd"); !strings.Contains(out, "150ms") && !strings.Contains(out, `"heartbeat-interval":"150`) {
+		if out := must(t, "kubectl -n etcd logs etcd-0 -c etcd"); !strings.Contains(out, "150ms") && !strings.Contains(out,
+			`"heartbeat-interval":"150`) {
 			t.Error("etcd does not run with the changed heartbeat interval")
 		}
 	})
@@ -154,7 +156,8 @@ func TestBase(t *testing.T) {
 		shrink()
 
 		// The replicas and the members, as a kustomization does it.
-		dir := kustomization(t, "five", "namespace: etcd\nresources: [../base]\ncomponents: [../components/members-5]\ntransformers: [../parameters]\n")
+		dir := kustomization(t, "five",
+			"namespace: etcd\nresources: [../base]\ncomponents: [../components/members-5]\ntransformers: [../parameters]\n")
 		must(t, "kubectl apply -k %s", dir)
 		for _, name := range []string{"etcd-3", "etcd-4"} {
 			message := refused(t, "etcd", name, 42, 2*time.Minute)
@@ -185,7 +188,8 @@ func TestBase(t *testing.T) {
 		eventually(t, 3*time.Minute, "every member is back", func() error {
 			for name, p := range pods(t, "etcd") {
 				was := before[name]
-				if !p.ready() || p.Metadata.UID == was.Metadata.UID && p.Status.ContainerStatuses[0].RestartCount == was.Status.ContainerStatuses[0].RestartCount {
+				if !p.ready() ||
+					p.Metadata.UID == was.Metadata.UID && p.Status.ContainerStatuses[0].RestartCount == was.Status.ContainerStatuses[0].RestartCount {
 					return fmt.Errorf("%s: %+v", name, p.Status)
 				}
 			}

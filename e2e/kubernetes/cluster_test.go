@@ -107,7 +107,8 @@ func pause(t *testing.T, d time.Duration) {
 // it, with its volumes, when the test is over.
 func namespace(t *testing.T, name string) {
 	t.Helper()
-	must(t, `kubectl create namespace %[1]s && kubectl label namespace %[1]s etcdinit-e2e=yes pod-security.kubernetes.io/enforce=restricted`, name)
+	must(t, `kubectl create namespace %[1]s && kubectl label namespace %[1]s etcdinit-e2e=yes pod-security.kubernetes.io/enforce=restricted`,
+		name)
 	forget(t, name)
 }
 
@@ -120,13 +121,15 @@ func forget(t *testing.T, name string) {
 			cmd := exec.Command("bash", "-c", fmt.Sprintf(`
 kubectl -n %[1]s get all,pvc,endpointslices -o wide
 kubectl -n %[1]s get events --sort-by=.lastTimestamp | tail -n 40
-for pod in $(kubectl -n %[1]s get pods -o name); do echo "== $pod"; kubectl -n %[1]s logs --all-containers --tail=25 $pod; kubectl -n %[1]s logs --all-containers --tail=25 -p $pod; done 2>&1
+for pod in $(kubectl -n %[1]s get pods -o name); do echo "== $pod"; kubectl -n %[1]s logs --all-containers --tail=25 $pod
+  kubectl -n %[1]s logs --all-containers --tail=25 -p $pod; done 2>&1
 tail -n 15 %[2]s/log/coredns.log`, name, dir))
 			out, _ := cmd.CombinedOutput()
 			t.Logf("the namespace at the end:\n%s", out)
 		}
 		// The pods first, since a namespace waits for their whole grace period.
-		cmd := exec.Command("bash", "-c", fmt.Sprintf("kubectl -n %[1]s delete deployments,statefulsets,pods --all --grace-period=1 --timeout=60s && kubectl delete namespace %[1]s --timeout=90s", name))
+		cmd := exec.Command("bash", "-c", fmt.Sprintf("kubectl -n %[1]s delete deployments,statefulsets,pods --all --grace-period=1 "+
+			"--timeout=60s && kubectl delete namespace %[1]s --timeout=90s", name))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("delete the namespace %s: %v\n%s", name, err, out)
 		}

@@ -58,7 +58,8 @@ transformers: [../parameters]
 
 	must(t, "kubectl -n hosts delete pods --all")
 	onNodes()
-	if after := members(t, "hosts", "etcd-2"); fmt.Sprint(after.Members) != fmt.Sprint(before.Members) || after.Header.ClusterID != before.Header.ClusterID {
+	if after := members(t, "hosts",
+		"etcd-2"); fmt.Sprint(after.Members) != fmt.Sprint(before.Members) || after.Header.ClusterID != before.Header.ClusterID {
 		t.Errorf("members before %v, after %v", before, after)
 	}
 	client := http.Client{Timeout: 5 * time.Second}
@@ -282,7 +283,8 @@ func (b *balancer) step(ctx context.Context) error {
 		name, address := s.Metadata.Name, b.address(s.Metadata.Name)
 		if len(s.Status.LoadBalancer.Ingress) == 0 {
 			patch := fmt.Sprintf(`{"status": {"loadBalancer": {"ingress": [{"ip": %q}]}}}`, address)
-			if out, err := exec.CommandContext(ctx, "kubectl", "-n", b.ns, "patch", "service", name, "--subresource=status", "-p", patch).CombinedOutput(); err != nil {
+			if out, err := exec.CommandContext(ctx, "kubectl", "-n", b.ns, "patch", "service", name, "--subresource=status", "-p",
+				patch).CombinedOutput(); err != nil {
 				return fmt.Errorf("%w: %s", err, out)
 			}
 		}
@@ -300,7 +302,8 @@ func (b *balancer) step(ctx context.Context) error {
 					continue
 				}
 				for _, p := range slice.Ports {
-					rules = append(rules, fmt.Sprintf("-A BALANCER -d %s/32 -p tcp -m tcp --dport %d -j DNAT --to-destination %s:%d", address, p.Port, e.Addresses[0], p.Port))
+					rules = append(rules,
+						fmt.Sprintf("-A BALANCER -d %s/32 -p tcp -m tcp --dport %d -j DNAT --to-destination %s:%d", address, p.Port, e.Addresses[0], p.Port))
 				}
 			}
 		}
@@ -318,7 +321,8 @@ func (b *balancer) step(ctx context.Context) error {
 	}
 	dir, _ := work(b.t)
 	b.serial++
-	text := fmt.Sprintf("@ 60 IN SOA ns hostmaster %d 60 60 60 5\n@ 60 IN NS ns\nns 60 IN A 10.221.0.2\n%s\n", b.serial, strings.Join(zone, "\n"))
+	text := fmt.Sprintf("@ 60 IN SOA ns hostmaster %d 60 60 60 5\n@ 60 IN NS ns\nns 60 IN A 10.221.0.2\n%s\n",
+		b.serial, strings.Join(zone, "\n"))
 	if err := os.WriteFile(filepath.Join(dir, "zone"), []byte(text), 0o600); err != nil {
 		return err
 	}

@@ -63,7 +63,8 @@ func TestPlugin(t *testing.T) {
 	}
 
 	// etcd itself has no token.
-	if out := must(t, `kubectl -n plugin get pod etcd-0 -o jsonpath='{.spec.containers[0].volumeMounts[*].mountPath}'`); strings.Contains(out, "serviceaccount") {
+	if out := must(t, `kubectl -n plugin get pod etcd-0 -o jsonpath='{.spec.containers[0].volumeMounts[*].mountPath}'`); strings.Contains(out,
+		"serviceaccount") {
 		t.Errorf("etcd's container has the token: %s", out)
 	}
 
@@ -88,7 +89,8 @@ func TestPlugin(t *testing.T) {
 	must(t, "kubectl -n plugin delete pvc --all && kubectl -n plugin delete rolebinding etcdinit-plugin-kubernetes")
 	reclaim(t)
 	must(t, "kubectl -n plugin scale statefulset etcd --replicas=3")
-	if message := refused(t, "plugin", "etcd-0", 20, time.Minute); !strings.Contains(message, "forbidden") || !strings.Contains(message, "rbac.yaml") {
+	if message := refused(t, "plugin", "etcd-0", 20, time.Minute); !strings.Contains(message, "forbidden") || !strings.Contains(message,
+		"rbac.yaml") {
 		t.Errorf("the message does not say what it may not: %s", message)
 	}
 }

@@ -48,9 +48,12 @@ func TestTimeToQuorum(t *testing.T) {
 		{"stock flags, an idle init container", "the same, after an init container that does nothing", func(t *testing.T, ns string) {
 			applyBase(t, ns, stock(ns, "Parallel", "/readyz", idleInit))
 		}},
-		{"stock flags, OrderedReady", "the same, one pod after the other; ready must then mean only alive, or the first pod waits without limit", func(t *testing.T, ns string) {
-			applyBase(t, ns, stock(ns, "OrderedReady", "/livez", noInit))
-		}},
+		{
+			"stock flags, OrderedReady", "the same, one pod after the other; ready must then mean only alive, or the first pod waits without limit",
+			func(t *testing.T, ns string) {
+				applyBase(t, ns, stock(ns, "OrderedReady", "/livez", noInit))
+			},
+		},
 		{"learners, one by one", "`member add --learner`, start, `member promote`, twice", func(t *testing.T, ns string) {
 			grow(t, api, ns)
 		}},
@@ -104,13 +107,15 @@ const closeWays = 4
 // applyBase applies the base in a namespace, with a patch of the StatefulSet.
 func applyBase(t *testing.T, ns, patch string) {
 	t.Helper()
-	must(t, "kubectl apply -k %s", kustomization(t, "quorum", "namespace: "+ns+"\nresources: [../base]\n"+patch+"transformers: [../parameters]\n"))
+	must(t, "kubectl apply -k %s",
+		kustomization(t, "quorum", "namespace: "+ns+"\nresources: [../base]\n"+patch+"transformers: [../parameters]\n"))
 }
 
 // The changes to the base's init container for stock etcd.
 const (
 	noInit   = "{op: remove, path: /spec/template/spec/initContainers}"
-	idleInit = "{op: remove, path: /spec/template/spec/initContainers/0/env}\n    - {op: replace, path: /spec/template/spec/initContainers/0/args, value: [version]}"
+	idleInit = "{op: remove, path: /spec/template/spec/initContainers/0/env}\n" +
+		"    - {op: replace, path: /spec/template/spec/initContainers/0/args, value: [version]}"
 )
 
 // stock changes the base to what people write with only etcd's own flags.
@@ -151,7 +156,8 @@ func grow(t *testing.T, api *api, ns string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := kustomization(t, "grow", "namespace: "+ns+"\nresources: [../base]\npatches:\n- patch: |\n    {$patch: delete, apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd}}\n")
+	dir := kustomization(t, "grow", "namespace: "+ns+
+		"\nresources: [../base]\npatches:\n- patch: |\n    {$patch: delete, apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd}}\n")
 	must(t, "kubectl apply -k %s", dir)
 	var cluster []string
 	for i := range 3 {
@@ -165,7 +171,8 @@ func grow(t *testing.T, api *api, ns string) {
 		if i == 0 {
 			text = strings.Replace(text, "--initial-cluster-state=existing", "--initial-cluster-state=new", 1)
 		}
-		text += fmt.Sprintf("---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-%s}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}}\n", name)
+		text += fmt.Sprintf("---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-%s}, spec: {accessModes: "+
+			"[ReadWriteOnce], resources: {requests: {storage: 8Gi}}}}\n", name)
 		file := filepath.Join(source, dir, name+".yaml")
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -198,7 +205,12 @@ func newAPI(t *testing.T) *api {
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
 	return &api{
-		kube: http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, MinVersion: tls.VersionTLS12}}},
+		kube: http.Client{
+			Timeout: 5 * time.Second,
+			Transport: &http.Transport{
+				TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, MinVersion: tls.VersionTLS12},
+			},
+		},
 		etcd: http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}},
 		url:  "https://10.221.0.2:6443",
 	}
@@ -206,7 +218,8 @@ func newAPI(t *testing.T) *api {
 
 // addresses returns the addresses of the pods that have one.
 func (a *api) addresses(ctx context.Context, ns string) ([]string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.url+"/api/v1/namespaces/"+ns+"/pods?labelSelector=app.kubernetes.io/name=etcd", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		a.url+"/api/v1/namespaces/"+ns+"/pods?labelSelector=app.kubernetes.io/name=etcd", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -388,7 +401,11 @@ func steps(results []result) string {
 
 // TestSteps needs no cluster.
 func TestSteps(t *testing.T) {
-	with := &timeline{Spans: []span{{"a", "DNS", "discover", 0, 10}, {"a", "etcdinit", "seed", 10, 20}, {"b", "DNS", "discover", 5, 35}, {"c", "DNS", "discover", 0, 900}}}
+	with := &timeline{
+		Spans: []span{
+			{"a", "DNS", "discover", 0, 10}, {"a", "etcdinit", "seed", 10, 20}, {"b", "DNS", "discover", 5, 35}, {"c", "DNS", "discover", 0, 900},
+		},
+	}
 	without := &timeline{Spans: []span{{"a", "etcd", "start", 100, 300}}}
 	want := "| step, ms | with | without |\n|---|---:|---:|\n| DNS: discover | 30 |  |\n| etcd: start |  | 200 |\n"
 	if got := steps([]result{{Name: "with", runs: []*timeline{with}}, {Name: "without", runs: []*timeline{without}}}); got != want {
@@ -409,14 +426,17 @@ func report(t *testing.T, results []result) {
 	table.WriteString("| way | median | runs | fastest | quartiles | slowest | what it is |\n|---|---:|---:|---:|---:|---:|---|\n")
 	for _, r := range results {
 		at := func(q float64) float64 { return quantile(r.Seconds, q) }
-		fmt.Fprintf(&table, "| %s | %.2f s | %d | %.2f s | %.2f to %.2f s | %.2f s | %s |\n", r.Name, at(0.5), len(r.Seconds), at(0), at(0.25), at(0.75), at(1), r.Note)
+		fmt.Fprintf(&table, "| %s | %.2f s | %d | %.2f s | %.2f to %.2f s | %.2f s | %s |\n",
+			r.Name, at(0.5), len(r.Seconds), at(0), at(0.25), at(0.75), at(1), r.Note)
 	}
 	t.Logf("from apply to the first write of three members:\n%s", table.String())
 	out := os.Getenv("ETCDINIT_K8S_OUT")
 	if out == "" {
 		return
 	}
-	for name, text := range map[string]string{"time-to-quorum.md": table.String(), "time-to-quorum.svg": plot(results), "steps.md": steps(results[:closeWays])} {
+	for name, text := range map[string]string{
+		"time-to-quorum.md": table.String(), "time-to-quorum.svg": plot(results), "steps.md": steps(results[:closeWays]),
+	} {
 		if err := os.WriteFile(filepath.Join(out, name), []byte(text), 0o644); err != nil {
 			t.Error(err)
 		}
@@ -439,11 +459,15 @@ func plot(results []result) string {
 	x := func(seconds float64) float64 { return left + seconds/most*width }
 	height := row*len(results) + 70
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %d" font-family="sans-serif" font-size="13">`+"\n", left+width+60, height)
-	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="10" y="22" font-weight="bold">From kubectl apply to the first write of three members</text>`+"\n")
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %d" font-family="sans-serif" font-size="13">`+"\n",
+		left+width+60, height)
+	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="10" y="22" font-weight="bold">From kubectl apply to the `+
+		`first write of three members</text>`+"\n")
 	bottom := row*len(results) + 40
 	for s := 0.0; s <= most; s += step {
-		fmt.Fprintf(&b, `<line x1="%.1f" y1="34" x2="%.1f" y2="%d" stroke="#ddd"/><text x="%.1f" y="%d" text-anchor="middle" fill="#555">%g s</text>`+"\n", x(s), x(s), bottom, x(s), bottom+18, s)
+		fmt.Fprintf(&b,
+			`<line x1="%.1f" y1="34" x2="%.1f" y2="%d" stroke="#ddd"/><text x="%.1f" y="%d" text-anchor="middle" fill="#555">%g s</text>`+"\n",
+			x(s), x(s), bottom, x(s), bottom+18, s)
 	}
 	for i, r := range results {
 		median := quantile(r.Seconds, 0.5)

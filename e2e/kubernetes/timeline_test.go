@@ -118,8 +118,10 @@ func eachLine(t *testing.T, path string, fn func(string)) {
 var (
 	kubeletLine = regexp.MustCompile(`^[IWE](\d{4} [0-9:.]+) .*?\] (.*)`)
 	runtimeLine = regexp.MustCompile(`^time="([^"]+)" level=\w+ msg="((?:[^"\\]|\\.)*)"(?: id=(\w+))?`)
-	ranSandbox  = regexp.MustCompile(`^RunPodSandbox for &PodSandboxMetadata\{Name:\S+,Uid:([0-9a-f-]+),.*?\}(?: returns sandbox id \\"(\w+)\\")?$`)
-	inSandbox   = regexp.MustCompile(`^CreateContainer within sandbox \\"(\w+)\\" for (?:container )?&ContainerMetadata\{Name:([^,]+),.*?\}(?: returns container id \\"(\w+)\\")?$`)
+	ranSandbox  = regexp.MustCompile(
+		`^RunPodSandbox for &PodSandboxMetadata\{Name:\S+,Uid:([0-9a-f-]+),.*?\}(?: returns sandbox id \\"(\w+)\\")?$`)
+	inSandbox = regexp.MustCompile(`^CreateContainer within sandbox \\"(\w+)\\" for (?:container ` +
+		`)?&ContainerMetadata\{Name:([^,]+),.*?\}(?: returns container id \\"(\w+)\\")?$`)
 	startedLine = regexp.MustCompile(`^StartContainer for \\"(\w+)\\" returns successfully$`)
 )
 
@@ -287,7 +289,8 @@ func (l *timeline) picture() string {
 				}
 				wide := max(x(s.To)-x(s.From), 1)
 				words := fmt.Sprintf("%s, %.0f ms", s.What, s.To-s.From)
-				fmt.Fprintf(&b, `<rect x="%.1f" y="%.0f" width="%.1f" height="%d" fill="%s" fill-opacity=".3" stroke="%s"><title>%s</title></rect>`+"\n", x(s.From), y, wide, row-3, lane[1], lane[1], html.EscapeString(words))
+				fmt.Fprintf(&b, `<rect x="%.1f" y="%.0f" width="%.1f" height="%d" fill="%s" fill-opacity=".3" stroke="%s"><title>%s</title></rect>`+
+					"\n", x(s.From), y, wide, row-3, lane[1], lane[1], html.EscapeString(words))
 				if wide > 5.6*float64(len(words)) {
 					text(x(s.From)+4, y+11, "start", "#111827", words)
 				}
@@ -345,12 +348,17 @@ func TestTimeline(t *testing.T) {
 		},
 		"log/containerd.log": {
 			`time="` + utc(1100) + `" level=info msg="RunPodSandbox for &PodSandboxMetadata{Name:etcd-0,Uid:05-48,Namespace:etcd,Attempt:0,}"`,
-			`time="` + utc(1700) + `" level=info msg="RunPodSandbox for &PodSandboxMetadata{Name:etcd-0,Uid:05-48,Namespace:etcd,Attempt:0,} returns sandbox id \"441a\""`,
-			`time="` + utc(1750) + `" level=info msg="CreateContainer within sandbox \"441a\" for container &ContainerMetadata{Name:etcd,Attempt:0,}"`,
-			`time="` + utc(1800) + `" level=info msg="CreateContainer within sandbox \"441a\" for &ContainerMetadata{Name:etcd,Attempt:0,} returns container id \"90f0\""`,
+			`time="` + utc(1700) +
+				`" level=info msg="RunPodSandbox for &PodSandboxMetadata{Name:etcd-0,Uid:05-48,Namespace:etcd,Attempt:0,} returns sandbox id \"441a\""`,
+			`time="` + utc(1750) +
+				`" level=info msg="CreateContainer within sandbox \"441a\" for container &ContainerMetadata{Name:etcd,Attempt:0,}"`,
+			`time="` + utc(1800) +
+				`" level=info msg="CreateContainer within sandbox \"441a\" for &ContainerMetadata{Name:etcd,Attempt:0,} returns container id \"90f0\""`,
 			`time="` + utc(2000) + `" level=info msg="StartContainer for \"90f0\" returns successfully"`,
 		},
-		"kubelet/root/pods/05-48/containers/etcd/1a2b": {`{"spans":[{"step":"discover","start":"` + utc(2010) + `","ms":90},{"step":"rendezvous","start":"` + utc(2100) + `","ms":50.5}]}`},
+		"kubelet/root/pods/05-48/containers/etcd/1a2b": {
+			`{"spans":[{"step":"discover","start":"` + utc(2010) + `","ms":90},{"step":"rendezvous","start":"` + utc(2100) + `","ms":50.5}]}`,
+		},
 		"kubelet/podlogs/etcd_etcd-0_05-48/etcd/0.log": {
 			utc(2011) + ` stderr F {"level":"info","msg":"waiting for 2 of 3 peers"}`,
 			utc(2200) + ` stderr F {"level":"info","caller":"etcdmain/etcd.go:40","msg":"Running: "}`,
@@ -380,7 +388,8 @@ func TestTimeline(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	if picture := l.picture(); !strings.Contains(picture, "<title>start, election, 200 ms</title>") || !strings.Contains(strings.Join(l.Log, "\n"), "waiting for 2 of 3") {
+	if picture := l.picture(); !strings.Contains(picture,
+		"<title>start, election, 200 ms</title>") || !strings.Contains(strings.Join(l.Log, "\n"), "waiting for 2 of 3") {
 		t.Errorf("the picture:\n%s\nthe log:\n%v", picture, l.Log)
 	}
 }

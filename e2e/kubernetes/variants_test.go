@@ -35,7 +35,8 @@ transformers: [../parameters]
 		return nil
 	})
 	for name, p := range pods(t, "unpublished") {
-		if len(p.Status.InitContainerStatuses) != 1 || p.Status.InitContainerStatuses[0].State.Running == nil || p.Status.InitContainerStatuses[0].RestartCount != 0 {
+		if len(p.Status.InitContainerStatuses) != 1 || p.Status.InitContainerStatuses[0].State.Running == nil ||
+			p.Status.InitContainerStatuses[0].RestartCount != 0 {
 			t.Errorf("%s does not wait: %+v", name, p.Status.InitContainerStatuses)
 		}
 	}
@@ -75,7 +76,8 @@ transformers: [../parameters]
 
 func TestOneMember(t *testing.T) {
 	namespace(t, "single")
-	must(t, "kubectl apply -k %s", kustomization(t, "single", "namespace: single\nresources: [../base]\ncomponents: [../components/members-1]\ntransformers: [../parameters]\n"))
+	must(t, "kubectl apply -k %s", kustomization(t, "single",
+		"namespace: single\nresources: [../base]\ncomponents: [../components/members-1]\ntransformers: [../parameters]\n"))
 	allReady(t, "single", 1, time.Minute)
 	etcdctl(t, "single", "etcd-0", "put a b")
 	must(t, "kubectl -n single delete pod etcd-0")
@@ -89,7 +91,8 @@ func TestIPv6(t *testing.T) {
 	control(t, "family", "46")
 	t.Cleanup(func() { control(t, "family", "4") })
 	namespace(t, "six")
-	must(t, "kubectl apply -k %s", kustomization(t, "six", "namespace: six\nresources: [../base]\ncomponents: [../components/ipv6]\ntransformers: [../parameters]\n"))
+	must(t, "kubectl apply -k %s",
+		kustomization(t, "six", "namespace: six\nresources: [../base]\ncomponents: [../components/ipv6]\ntransformers: [../parameters]\n"))
 	allReady(t, "six", 3, 2*time.Minute)
 	if out := etcdctl(t, "six", "etcd-0", "endpoint health --cluster"); strings.Count(out, "is healthy") != 3 {
 		t.Errorf("not three healthy members: %s", out)
@@ -104,18 +107,21 @@ func TestIPv6(t *testing.T) {
 // Certificate.
 func TestTLS(t *testing.T) {
 	namespace(t, "tls")
-	dir := kustomization(t, "secure", "namespace: tls\nresources: [../base]\ncomponents: [../components/tls, ../components/heal]\ntransformers: [../parameters]\n")
+	dir := kustomization(t, "secure",
+		"namespace: tls\nresources: [../base]\ncomponents: [../components/tls, ../components/heal]\ntransformers: [../parameters]\n")
 	must(t, `
 kubectl kustomize %[1]s > %[1]s/all.yaml
 names=$(awk '/^  dnsNames:/ { on = 1; next } /^  - / { if (on) print "DNS:" $2; next } { on = 0 }' %[1]s/all.yaml | paste -sd , -)
 cd %[1]s
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout ca.key -out ca.crt -days 2 -subj /CN=etcd-ca 2>/dev/null
 openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout tls.key -out tls.csr -subj /CN=etcd 2>/dev/null
-openssl x509 -req -in tls.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 2 -out tls.crt -extfile <(printf 'subjectAltName=%%s,IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n' "$names") 2>/dev/null
+openssl x509 -req -in tls.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 2 -out tls.crt \
+  -extfile <(printf 'subjectAltName=%%s,IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n' "$names") 2>/dev/null
 kubectl -n tls create secret generic etcd-tls --from-file=ca.crt --from-file=tls.crt --from-file=tls.key
 kubectl apply -f <(awk 'BEGIN { RS = "---\n"; ORS = "---\n" } !/kind: Certificate/' all.yaml)`, dir)
 	allReady(t, "tls", 3, 2*time.Minute)
-	if out := etcdctl(t, "tls", "etcd-0", "endpoint health --cluster"); strings.Count(out, "is healthy") != 3 || !strings.Contains(out, "https://etcd-2.etcd.tls.svc.cluster.local:2379") {
+	if out := etcdctl(t, "tls", "etcd-0", "endpoint health --cluster"); strings.Count(out, "is healthy") != 3 || !strings.Contains(out,
+		"https://etcd-2.etcd.tls.svc.cluster.local:2379") {
 		t.Errorf("not three healthy members by https: %s", out)
 	}
 	eventually(t, time.Minute, "the sidecar has asked etcd by https", func() error {
@@ -151,7 +157,8 @@ func TestNamed(t *testing.T) {
 	all := byHost(allReady(t, "named", 3, 2*time.Minute))
 	before := members(t, "named", all["alfa"].Metadata.Name)
 	etcdctl(t, "named", all["bravo"].Metadata.Name, "put a b")
-	must(t, "kubectl -n named scale deployment etcd-alfa etcd-bravo etcd-charlie --replicas=0 && kubectl -n named wait --for=delete pod -l app.kubernetes.io/name=etcd --timeout=1m")
+	must(t, "kubectl -n named scale deployment etcd-alfa etcd-bravo etcd-charlie --replicas=0 && kubectl -n named wait --for=delete pod -l "+
+		"app.kubernetes.io/name=etcd --timeout=1m")
 	for _, member := range []string{"bravo", "charlie", "alfa"} {
 		must(t, "kubectl -n named scale deployment etcd-%s --replicas=1", member)
 		pause(t, 2*time.Second)
@@ -166,8 +173,10 @@ func TestNamed(t *testing.T) {
 	}
 
 	// alfa and bravo get each other's volume.
-	must(t, "kubectl -n named scale deployment etcd-alfa etcd-bravo --replicas=0 && kubectl -n named wait --for=delete pod -l 'etcd-member in (alfa, bravo)' --timeout=1m")
-	claim := `kubectl -n named patch deployment etcd-%s --type=strategic -p '{"spec": {"replicas": 1, "template": {"spec": {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "etcd-%s"}}]}}}}'`
+	must(t, "kubectl -n named scale deployment etcd-alfa etcd-bravo --replicas=0 && kubectl -n named wait --for=delete pod -l 'etcd-member "+
+		"in (alfa, bravo)' --timeout=1m")
+	claim := `kubectl -n named patch deployment etcd-%s --type=strategic -p '{"spec": {"replicas": 1, "template": {"spec": {"volumes": ` +
+		`[{"name": "data", "persistentVolumeClaim": {"claimName": "etcd-%s"}}]}}}}'`
 	must(t, claim, "alfa", "bravo")
 	must(t, claim, "bravo", "alfa")
 	for member, other := range map[string]string{"alfa": "bravo", "bravo": "alfa"} {
@@ -194,7 +203,8 @@ func TestNamed(t *testing.T) {
 		}
 	}
 	// After the correction everything works, with the data.
-	must(t, "kubectl -n named scale deployment etcd-alfa etcd-bravo --replicas=0 && kubectl -n named wait --for=delete pod -l 'etcd-member in (alfa, bravo)' --timeout=1m")
+	must(t, "kubectl -n named scale deployment etcd-alfa etcd-bravo --replicas=0 && kubectl -n named wait --for=delete pod -l 'etcd-member "+
+		"in (alfa, bravo)' --timeout=1m")
 	must(t, claim, "alfa", "alfa")
 	must(t, claim, "bravo", "bravo")
 	all = byHost(allReady(t, "named", 3, 2*time.Minute))
@@ -213,9 +223,11 @@ configMapGenerator:
   literals: [replace-after=5s]
 transformers: [../parameters]
 `)
-	const rollout = "kubectl apply -k %s && for m in alfa bravo charlie; do kubectl -n named rollout status deployment/etcd-$m --timeout=3m; done"
+	const rollout = "kubectl apply -k %s && for m in alfa bravo charlie; " +
+		"do kubectl -n named rollout status deployment/etcd-$m --timeout=3m; done"
 	must(t, rollout, heal)
-	must(t, "kubectl -n named scale deployment etcd-bravo --replicas=0 && kubectl -n named wait --for=delete pod -l etcd-member=bravo --timeout=1m && kubectl -n named delete pvc etcd-bravo")
+	must(t, "kubectl -n named scale deployment etcd-bravo --replicas=0 && kubectl -n named wait --for=delete pod -l etcd-member=bravo "+
+		"--timeout=1m && kubectl -n named delete pvc etcd-bravo")
 	must(t, rollout, heal)
 	all = byHost(allReady(t, "named", 3, 2*time.Minute))
 	eventually(t, time.Minute, "bravo votes again, and nobody did anything", func() error {
@@ -230,10 +242,12 @@ transformers: [../parameters]
 // API server accepts the network policies of NETWORK.md.
 func TestAccepted(t *testing.T) {
 	namespace(t, "accepted")
-	if _, err := sh(t, "kubectl -n accepted run root --image=localhost/pause:1 --dry-run=server"); err == nil || !strings.Contains(err.Error(), "restricted") {
+	if _, err := sh(t,
+		"kubectl -n accepted run root --image=localhost/pause:1 --dry-run=server"); err == nil || !strings.Contains(err.Error(), "restricted") {
 		t.Errorf("a pod that is not restricted is accepted: %v", err)
 	}
-	must(t, "awk '/^```yaml/ { on = 1; next } /^```/ { on = 0 } on' deploy/kubernetes/NETWORK.md | kubectl -n accepted apply --dry-run=server -f -")
+	must(t,
+		"awk '/^```yaml/ { on = 1; next } /^```/ { on = 0 } on' deploy/kubernetes/NETWORK.md | kubectl -n accepted apply --dry-run=server -f -")
 }
 
 // The chart, with the commands of its README.
@@ -270,7 +284,8 @@ func TestHelm(t *testing.T) {
 	must(t, "helm upgrade etcd deploy/helm --namespace etcd --reuse-values --set etcdinit.ifRunning=replace,etcdinit.replaceAfter=5s")
 	restarted(t, "etcd", first)
 	must(t, "kubectl -n etcd delete pvc data-etcd-1 --wait=false && kubectl -n etcd delete pod etcd-1")
-	eventually(t, 3*time.Minute, "etcd-1 votes again, and nobody did anything", func() error { return voters(t, "etcd", "etcd-0", 3, "etcd-1", before) })
+	eventually(t, 3*time.Minute, "etcd-1 votes again, and nobody did anything",
+		func() error { return voters(t, "etcd", "etcd-0", 3, "etcd-1", before) })
 }
 
 // restarted waits until every pod is ready and another one than before.
@@ -349,7 +364,8 @@ transformers: [../parameters]
 	before := members(t, ns, "etcd-0")
 	pause(t, 6*time.Second) // etcd changes no members of a cluster that is younger
 	must(t, "kubectl -n heal delete pvc data-etcd-1 --wait=false && kubectl -n heal delete pod etcd-1")
-	eventually(t, 3*time.Minute, "etcd-1 votes again, and nobody did anything", func() error { return voters(t, ns, "etcd-0", 3, "etcd-1", before) })
+	eventually(t, 3*time.Minute, "etcd-1 votes again, and nobody did anything",
+		func() error { return voters(t, ns, "etcd-0", 3, "etcd-1", before) })
 	allReady(t, ns, 3, 2*time.Minute)
 	if got := etcdctl(t, ns, "etcd-1", "get greeting --print-value-only"); got != "hello" {
 		t.Errorf("the key is %q on the new volume, want hello", got)
@@ -387,7 +403,8 @@ func TestDisaster(t *testing.T) {
 	}
 	lose := func() {
 		t.Helper()
-		must(t, "kubectl -n disaster delete statefulset/etcd --timeout=90s && kubectl -n disaster delete pods --all --timeout=90s && kubectl -n disaster delete pvc --all --timeout=90s")
+		must(t, "kubectl -n disaster delete statefulset/etcd --timeout=90s && kubectl -n disaster delete pods --all --timeout=90s && kubectl "+
+			"-n disaster delete pvc --all --timeout=90s")
 		reclaim(t)
 	}
 	apply("")

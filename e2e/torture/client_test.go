@@ -35,10 +35,16 @@ func (c *cluster) newClient(n *node) *client {
 	conn, err := grpc.NewClient("passthrough:///127.0.0.1:2379",
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return n.Dial(ctx, "tcp", addr) }),
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: time.Second, Backoff: backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.2, MaxDelay: 100 * time.Millisecond}}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			MinConnectTimeout: time.Second,
+			Backoff:           backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.2, MaxDelay: 100 * time.Millisecond},
+		}),
 		grpc.WithDisableRetry(), grpc.WithDisableServiceConfig())
 	c.must(err)
-	k := &client{n: n, id: len(c.clients), rng: rand.New(rand.NewPCG(c.s.seed, 1000+uint64(len(c.clients)))), conn: conn, kv: pb.NewKVClient(conn), seen: map[string]string{}}
+	k := &client{
+		n: n, id: len(c.clients), rng: rand.New(rand.NewPCG(c.s.seed, 1000+uint64(len(c.clients)))), conn: conn, kv: pb.NewKVClient(conn),
+		seen: map[string]string{},
+	}
 	if len(c.clients) == 0 && c.s.seed%3 != 0 {
 		k.fill = 12
 	}
@@ -164,7 +170,9 @@ func (k *client) call(ctx context.Context, r *record) {
 }
 
 func swapRequest(r *record) *pb.TxnRequest {
-	is := &pb.Compare{Key: []byte(r.key), Result: pb.Compare_EQUAL, Target: pb.Compare_VALUE, TargetUnion: &pb.Compare_Value{Value: []byte(r.old)}}
+	is := &pb.Compare{
+		Key: []byte(r.key), Result: pb.Compare_EQUAL, Target: pb.Compare_VALUE, TargetUnion: &pb.Compare_Value{Value: []byte(r.old)},
+	}
 	if r.old == "" {
 		is.Target, is.TargetUnion = pb.Compare_VERSION, &pb.Compare_Version{}
 	}

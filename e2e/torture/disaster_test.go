@@ -165,7 +165,8 @@ func (n *node) takePlace(ctx context.Context) bool {
 	if n.as == 0 || n.seeded() {
 		return true
 	}
-	done := n.run(ctx, "rescue", "--as-member", strconv.FormatUint(n.as, 16), "--config-file", "etcd.yaml", "--size", strconv.Itoa(n.c.s.size), "--timeout", n.habits.timeout)
+	done := n.run(ctx, "rescue", "--as-member", strconv.FormatUint(n.as, 16), "--config-file", "etcd.yaml", "--size",
+		strconv.Itoa(n.c.s.size), "--timeout", n.habits.timeout)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.no == 42 {

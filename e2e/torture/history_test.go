@@ -291,7 +291,8 @@ func twins(records []record) []string {
 		if !there {
 			first[at] = r
 		} else if before.disk != r.disk {
-			findings = append(findings, fmt.Sprintf("in cluster %x, %s has answered from disk %d:\n  %s\nand from disk %d:\n  %s", r.cluster, r.member, before.disk, &before, r.disk, &r))
+			findings = append(findings, fmt.Sprintf("in cluster %x, %s has answered from disk %d:\n  %s\nand from disk %d:\n  %s",
+				r.cluster, r.member, before.disk, &before, r.disk, &r))
 			first[at] = r
 		}
 	}

@@ -39,7 +39,10 @@ func TestContradictions(t *testing.T) {
 		{"not swapped, for an unknown write", []record{at(w("a", ok), 0, 1), at(w("b", unknown), 2, 3), at(not("a", "c", "b"), 4, 5)}, false},
 		{"both swapped", []record{at(cas("", "b", true, ok), 2, 5), at(cas("", "c", true, ok), 2, 5)}, true},
 		{"an unknown swap that is seen", []record{at(cas("", "b", false, unknown), 0, 1), at(rd("b"), 4, 5)}, false},
-		{"an unknown swap of an unknown write", []record{at(w("a", unknown), 0, 1), at(cas("a", "b", false, unknown), 2, 3), at(rd("b"), 4, 5)}, false},
+		{
+			"an unknown swap of an unknown write", []record{at(w("a", unknown), 0, 1), at(cas("a", "b", false, unknown), 2, 3), at(rd("b"), 4, 5)},
+			false,
+		},
 		{"an unknown swap that cannot be", []record{at(w("a", ok), 0, 1), at(cas("", "b", false, unknown), 2, 3), at(rd("b"), 4, 5)}, true},
 		{"another key", []record{at(w("a", ok), 0, 1), {action: get, key: "other", call: 2, ret: 3}}, false},
 		{"a member's own store may lag", []record{at(w("a", ok), 0, 1), at(record{action: get, serializable: true}, 2, 3)}, false},
@@ -104,7 +107,9 @@ func TestTwins(t *testing.T) {
 	r := func(cluster uint64, member string, disk int) record {
 		return record{action: get, cluster: cluster, member: member, disk: disk}
 	}
-	good := []record{r(1, "m1", 1), r(1, "m2", 2), r(1, "m1", 1), r(2, "m1", 3), r(1, "m2", 0), {outcome: failed, cluster: 1, member: "m1", disk: 7}}
+	good := []record{
+		r(1, "m1", 1), r(1, "m2", 2), r(1, "m1", 1), r(2, "m1", 3), r(1, "m2", 0), {outcome: failed, cluster: 1, member: "m1", disk: 7},
+	}
 	if got := twins(good); len(got) != 0 {
 		t.Errorf("every member has one disk in its cluster, and the findings are %q", got)
 	}

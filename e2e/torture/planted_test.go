@@ -71,8 +71,9 @@ func plants() []plant {
 			kind: "down", want: []string{"removed early"},
 		},
 		{
-			name: "a new cluster without the snapshot in its settings", bodies: []body{{"internal/agent/restore.go", "withContent", `{ return plan, nil }`}},
-			kind: "restored", want: []string{"contradiction"},
+			name:   "a new cluster without the snapshot in its settings",
+			bodies: []body{{"internal/agent/restore.go", "withContent", `{ return plan, nil }`}},
+			kind:   "restored", want: []string{"contradiction"},
 		},
 		{
 			// Either of the two alone takes the newest data, or none.
@@ -93,7 +94,8 @@ func plants() []plant {
 	}
 	c := f.staged.contents
 	c.ConsistentIndex += 20
-	return errors.Join(snapfile.WritePoint(dir, id.Cluster, c.Members, c.ClusterVersion, c.ConsistentIndex, c.Term, f.conf), stage.Remove(f.staged.dir))
+	err := snapfile.WritePoint(dir, id.Cluster, c.Members, c.ClusterVersion, c.ConsistentIndex, c.Term, f.conf)
+	return errors.Join(err, stage.Remove(f.staged.dir))
 }`},
 			},
 			kind: "heal", versions: []string{"3.5", "3.6", "3.7"}, want: []string{"differs", "apart", "contradiction", "panic"},

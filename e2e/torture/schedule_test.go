@@ -40,7 +40,8 @@ const (
 	kept    op = "kept"    // for the step's time, no process may remove the member
 	save    op = "save"    // each host gets a snapshot of the store of the host at, and new clusters start with it from now on
 	rest    op = "rest"    // no client writes until all members have the same store, or the step's time is over
-	ruin    op = "ruin"    // the power fails everywhere, and the disks of others are lost; without a snapshot, a recovery uses the remaining ones
+	// the power fails everywhere, and the disks of others are lost; without a snapshot, a recovery uses the remaining ones
+	ruin    op = "ruin"
 	misadd  op = "misadd"  // adds the member as a voter with a wrong URL; at's loop takes its place by a rescue
 	correct op = "correct" // corrects that URL
 	shelve  op = "shelve"  // keeps a copy of the disk, from which no etcd may start
@@ -108,7 +109,8 @@ type schedule struct {
 
 func (s *schedule) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d: %s, etcd %s, %d members (%d at first), --if-running=%s, spare hosts %v, CoreDNS %t, all must come up %t\n", s.seed, s.kind, s.version, s.size, s.first(), s.policy, s.spares, s.coredns, s.up)
+	fmt.Fprintf(&b, "seed %d: %s, etcd %s, %d members (%d at first), --if-running=%s, spare hosts %v, CoreDNS %t, all must come up %t\n",
+		s.seed, s.kind, s.version, s.size, s.first(), s.policy, s.spares, s.coredns, s.up)
 	for _, name := range s.hosts() {
 		fmt.Fprintf(&b, "  %-4s %+v\n", name, s.habits[name])
 	}

@@ -243,5 +243,6 @@ func (a *tally) print(t *testing.T) {
 	if fed == 0 && len(a.verdicts) >= defaultSeeds {
 		t.Error("no joining member was fed, so the run proves too little")
 	}
-	t.Logf("torture: %d schedules, %d with acknowledged writes (%d in all), %d members fed, %d schedules with findings", len(a.verdicts), wrote, acked, fed, bad)
+	t.Logf("torture: %d schedules, %d with acknowledged writes (%d in all), %d members fed, %d schedules with findings",
+		len(a.verdicts), wrote, acked, fed, bad)
 }

@@ -52,7 +52,10 @@ func TestAdopted(t *testing.T) {
 		{"other names, name in the configuration", []etcdconf.Flag{etcdFlag("name", "infra1")}, func(*lab, int, *seed.Member) {}, nil},
 		{"other names, the records' name in the configuration", []etcdconf.Flag{etcdFlag("name", "m1")}, func(*lab, int, *seed.Member) {}, nil},
 		{"--self-name", nil, func(*lab, int, *seed.Member) {}, func(c *Config) { c.Discovery.SelfName = "m1" }},
-		{"a name in the configuration that the records give another", []etcdconf.Flag{etcdFlag("name", "m2")}, func(*lab, int, *seed.Member) {}, nil},
+		{
+			"a name in the configuration that the records give another", []etcdconf.Flag{etcdFlag("name", "m2")}, func(*lab, int, *seed.Member) {},
+			nil,
+		},
 		{"one more URL", nil, func(_ *lab, _ int, m *seed.Member) {
 			m.PeerURLs = append(m.PeerURLs, "http://alias-"+m.Name+".example.org:2380")
 		}, nil},
@@ -69,7 +72,8 @@ func TestAdopted(t *testing.T) {
 			}
 			res := n.start(t, change...).ok()
 			named := slices.DeleteFunc(slices.Clone(res.Warnings), func(w string) bool { return !strings.Contains(w, "infra1") })
-			if res.Action != Kept || res.Name != "infra1" || res.Handoff.Name != "infra1" || len(named) != 1 || !strings.Contains(named[0], "m1") && !strings.Contains(named[0], "m2") {
+			if res.Action != Kept || res.Name != "infra1" || res.Handoff.Name != "infra1" || len(named) != 1 || !strings.Contains(named[0],
+				"m1") && !strings.Contains(named[0], "m2") {
 				t.Errorf("%s as %s, %q", res.Action, res.Name, res.Warnings)
 			}
 		})
@@ -88,7 +92,8 @@ func TestAddressStored(t *testing.T) {
 	})
 	_, err := n.start(t).end()
 	clustertest.WantRefusal(t, err, exit.Foreign, "address-stored", "data of: infra1")
-	want := "ETCDCTL_ENDPOINTS=http://" + n.ip + ":2379 etcdctl member update " + n.state(t).MemberID.String() + " --peer-urls=" + l.peerURL("m1")
+	want := "ETCDCTL_ENDPOINTS=http://" + n.ip + ":2379 etcdctl member update " + n.state(t).MemberID.String() + " --peer-urls=" +
+		l.peerURL("m1")
 	if e := exit.Refusal(err); len(e.Commands) != 1 || e.Commands[0] != want {
 		t.Errorf("got %q, want %q", e.Commands, want)
 	}
@@ -104,7 +109,8 @@ func TestAddressStoredUnderTheName(t *testing.T) {
 		m.Name, m.PeerURLs = l.names[i], []string{"http://" + l.addr(l.ip(i+1))}
 	})
 	res := n.start(t).ok()
-	if len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0], " etcdctl member update "+n.state(t).MemberID.String()+" --peer-urls="+l.peerURL("m1")) {
+	if len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0],
+		" etcdctl member update "+n.state(t).MemberID.String()+" --peer-urls="+l.peerURL("m1")) {
 		t.Errorf("%q", res.Warnings)
 	}
 }

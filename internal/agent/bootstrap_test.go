@@ -45,7 +45,8 @@ func TestFirstBoot(t *testing.T) {
 			}
 			for _, n := range nodes {
 				r, s := results[n.name], n.state(t)
-				if r.Action != Seeded || r.Name != n.name || r.MemberID != n.id(t) || r.ClusterID != record.ClusterID.String() || r.DataDir != n.data || len(r.Members) != size {
+				if r.Action != Seeded || r.Name != n.name || r.MemberID != n.id(t) || r.ClusterID != record.ClusterID.String() ||
+					r.DataDir != n.data || len(r.Members) != size {
 					t.Errorf("%s: %+v", n.name, r)
 				}
 				if len(r.Warnings) > 0 || len(r.Spans) == 0 || !strings.HasPrefix(r.Message, "seeded "+n.name) {
@@ -64,7 +65,8 @@ func TestFirstBoot(t *testing.T) {
 			}
 			l.breakDNS(nodes[0].name, &discovery.Error{Kind: discovery.Retry, Msg: "no DNS"})
 			again := nodes[0].start(t).ok()
-			if again.Action != Kept || !strings.Contains(again.Message, "already initialised as m1") || !strings.Contains(again.Message, "DNS not used") || again.ClusterID != record.ClusterID.String() {
+			if again.Action != Kept || !strings.Contains(again.Message, "already initialised as m1") || !strings.Contains(again.Message,
+				"DNS not used") || again.ClusterID != record.ClusterID.String() {
 				t.Errorf("restarted: %+v", again)
 			}
 		})

@@ -138,7 +138,8 @@ func TestFeedThrowsAway(t *testing.T) {
 func TestNotCopiedWithWALDir(t *testing.T) {
 	a := newTestAgent(t, "a", "a", "b")
 	a.Etcd.WALDir = t.TempDir()
-	if _, err := a.copyFromDonor(t.Context(), func() {}); !errors.As(err, new(dbcopy.NoDonorError)) || !strings.Contains(err.Error(), "separate wal-dir") {
+	if _, err := a.copyFromDonor(t.Context(), func() {}); !errors.As(err, new(dbcopy.NoDonorError)) || !strings.Contains(err.Error(),
+		"separate wal-dir") {
 		t.Errorf("with a wal-dir: %v", err)
 	}
 }

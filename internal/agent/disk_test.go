@@ -79,7 +79,8 @@ func TestVolumeLate(t *testing.T) {
 				e.release(t)
 				n.mount(t, e.data)
 				res := r.ok()
-				if res.Action != Kept || res.ClusterID != record.ClusterID.String() || res.DiskID != record.DiskID || !strings.Contains(res.Message, "already initialised as m1") {
+				if res.Action != Kept || res.ClusterID != record.ClusterID.String() || res.DiskID != record.DiskID || !strings.Contains(res.Message,
+					"already initialised as m1") {
 					t.Errorf("got %+v", res)
 				}
 			})

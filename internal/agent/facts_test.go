@@ -19,7 +19,8 @@ func TestFacts(t *testing.T) {
 		t.Fatalf("no facts: %v", err)
 	}
 	f := e.Facts
-	if f.Rule != string(decision.RulePendingWait) || f.DataDir != nodes[0].data || f.Self.Name != "m1" || f.Self.DiskID != r.Disk(nodes[0].id(t)) {
+	if f.Rule != string(decision.RulePendingWait) || f.DataDir != nodes[0].data || f.Self.Name != "m1" ||
+		f.Self.DiskID != r.Disk(nodes[0].id(t)) {
 		t.Errorf("this node: %+v", f)
 	}
 	peers := map[string]exit.Member{}

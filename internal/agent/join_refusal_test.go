@@ -77,7 +77,10 @@ func TestClusterRefuses(t *testing.T) {
 		policy       decision.IfRunning
 		says         func(f *clustertest.Fake, mine *etcdclient.Member)
 	}{
-		{"a voter was added", "voter-added", exit.Unsafe, decision.Join, func(_ *clustertest.Fake, m *etcdclient.Member) { m.Name, m.ClientURLs = "", nil }},
+		{
+			"a voter was added", "voter-added", exit.Unsafe, decision.Join,
+			func(_ *clustertest.Fake, m *etcdclient.Member) { m.Name, m.ClientURLs = "", nil },
+		},
 		{"an old etcd", "etcd-too-old", exit.Config, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) {
 			f.Set(1, func(s *etcdclient.Status) { s.StorageVersion = "3.8" })
 		}},
@@ -91,10 +94,22 @@ func TestClusterRefuses(t *testing.T) {
 				f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = "3.8.0", "3.7.0" })
 			}
 		}},
-		{"one of two", "too-few-members", exit.Unsafe, decision.Replace, func(f *clustertest.Fake, _ *etcdclient.Member) { f.Listed.Members = f.Listed.Members[1:] }},
-		{"a learner that answers", "runs-elsewhere", exit.Unsafe, decision.Replace, func(_ *clustertest.Fake, m *etcdclient.Member) { m.IsLearner = true }},
-		{"invited, and has started since", "cluster-runs", exit.Unsafe, decision.Refuse, func(f *clustertest.Fake, m *etcdclient.Member) { m.IsLearner, f.Unreachable[m.ID] = true, 1<<20 }},
-		{"invited, and removed since", "cluster-runs", exit.Unsafe, decision.Refuse, func(f *clustertest.Fake, _ *etcdclient.Member) { f.Listed.Members = f.Listed.Members[:2] }},
+		{
+			"one of two", "too-few-members", exit.Unsafe, decision.Replace,
+			func(f *clustertest.Fake, _ *etcdclient.Member) { f.Listed.Members = f.Listed.Members[1:] },
+		},
+		{
+			"a learner that answers", "runs-elsewhere", exit.Unsafe, decision.Replace,
+			func(_ *clustertest.Fake, m *etcdclient.Member) { m.IsLearner = true },
+		},
+		{
+			"invited, and has started since", "cluster-runs", exit.Unsafe, decision.Refuse,
+			func(f *clustertest.Fake, m *etcdclient.Member) { m.IsLearner, f.Unreachable[m.ID] = true, 1<<20 },
+		},
+		{
+			"invited, and removed since", "cluster-runs", exit.Unsafe, decision.Refuse,
+			func(f *clustertest.Fake, _ *etcdclient.Member) { f.Listed.Members = f.Listed.Members[:2] },
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -126,7 +141,9 @@ func TestNoRoomBeforeWait(t *testing.T) {
 func TestStrangers(t *testing.T) {
 	t.Parallel()
 	stranger := func(id types.ID, name string) etcdclient.Member {
-		return etcdclient.Member{ID: id, Name: name, PeerURLs: []string{"http://" + name + ":2380"}, ClientURLs: []string{"http://" + name + ":2379"}}
+		return etcdclient.Member{
+			ID: id, Name: name, PeerURLs: []string{"http://" + name + ":2380"}, ClientURLs: []string{"http://" + name + ":2379"},
+		}
 	}
 	for _, tt := range []struct {
 		name  string
@@ -242,7 +259,10 @@ func TestLearnerStartedHere(t *testing.T) {
 // join writes the seed of a learner.
 func (n *node) join(t *testing.T, f *clustertest.Fake, mine *etcdclient.Member) {
 	t.Helper()
-	joined := seed.Joined{ClusterID: f.Listed.ClusterID, Members: slices.Clone(f.Listed.Members), Self: seed.Member{ID: mine.ID, Name: n.name, PeerURLs: mine.PeerURLs, IsLearner: true}}
+	joined := seed.Joined{
+		ClusterID: f.Listed.ClusterID, Members: slices.Clone(f.Listed.Members),
+		Self: seed.Member{ID: mine.ID, Name: n.name, PeerURLs: mine.PeerURLs, IsLearner: true},
+	}
 	plan, err := seed.NewJoiner(n.spec(), joined)
 	if err == nil {
 		err = plan.Apply(t.Context(), zap.NewNop())

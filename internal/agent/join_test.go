@@ -81,7 +81,9 @@ func call(ctx context.Context, url, from string, to types.ID, peerURLs string) e
 	if err != nil {
 		return err
 	}
-	for name, value := range map[string]string{"X-Server-From": from, "X-Raft-To": to.String(), "X-Etcd-Cluster-ID": "c0ffee", "X-PeerURLs": peerURLs} {
+	for name, value := range map[string]string{
+		"X-Server-From": from, "X-Raft-To": to.String(), "X-Etcd-Cluster-ID": "c0ffee", "X-PeerURLs": peerURLs,
+	} {
 		req.Header.Set(name, value)
 	}
 	resp, err := http.DefaultClient.Do(req)
@@ -108,7 +110,8 @@ func TestRemoveAgain(t *testing.T) {
 	a, f, _ := polling(t)
 	a.onDisk(t)
 	a.mustPoll(t)
-	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); removed || err != nil || len(f.Removed) > 0 {
+	if removed, err := a.removeOwnEntry(t.Context(),
+		decision.Outcome{Rule: decision.RuleReplace}); removed || err != nil || len(f.Removed) > 0 {
 		t.Errorf("removed %v by lists that do not agree: %v", f.Removed, err)
 	}
 	if a.cluster.Running.Asked {
@@ -116,13 +119,15 @@ func TestRemoveAgain(t *testing.T) {
 	}
 	f.Agreeing = 2
 	a.mustPoll(t)
-	if removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplace}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
+	if removed, err := a.removeOwnEntry(t.Context(),
+		decision.Outcome{Rule: decision.RuleReplace}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
 		t.Errorf("removed %t, %v: %v", removed, f.Removed, err)
 	}
 	if a.cluster.Replaced != clustertest.LearnerID {
 		t.Error("what was removed is forgotten")
 	}
-	if st, err := seed.Inspect(a.Etcd.DataDir, ""); err != nil || st.Removal == nil || st.Removal.MemberID != clustertest.LearnerID || st.Removal.Invited {
+	if st, err := seed.Inspect(a.Etcd.DataDir,
+		""); err != nil || st.Removal == nil || st.Removal.MemberID != clustertest.LearnerID || st.Removal.Invited {
 		t.Errorf("nothing on the disk tells of it: %+v, %v", st, err)
 	}
 }
@@ -170,7 +175,8 @@ func TestCutShort(t *testing.T) {
 		if got := a.unfinishedRemoval() != nil; got != tt.want {
 			t.Errorf("%s: cut short: %t", name, got)
 		}
-		if got := strings.Contains(a.facts().Refusal(decision.Outcome{Rule: decision.RuleUnlisted}).Error(), "had removed c (ID "); got != tt.want {
+		if got := strings.Contains(a.facts().Refusal(decision.Outcome{Rule: decision.RuleUnlisted}).Error(),
+			"had removed c (ID "); got != tt.want {
 			t.Errorf("%s: the refusal names the removal: %t", name, got)
 		}
 		for _, invited := range []bool{false, true} {

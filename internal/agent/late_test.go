@@ -176,7 +176,8 @@ func TestSwapped(t *testing.T) {
 	})
 	t.Run("it is told by name", func(t *testing.T) {
 		t.Parallel()
-		if res := swapped(t).start(t, alone, called("m2"), func(c *Config) { c.Discovery.SelfName = "m1" }, limit(labTime)).ok(); res.Name != "m1" {
+		if res := swapped(t).start(t, alone, called("m2"), func(c *Config) { c.Discovery.SelfName = "m1" },
+			limit(labTime)).ok(); res.Name != "m1" {
 			t.Errorf("it is %s", res.Name)
 		}
 	})

@@ -56,7 +56,9 @@ func (o *offCluster) Remove(ctx context.Context, id types.ID) error {
 
 func (o *offCluster) AddLearner(ctx context.Context, urls []string) (etcdclient.Member, etcdclient.List, error) {
 	if slices.ContainsFunc(o.Listed.Members, func(m etcdclient.Member) bool { return m.IsLearner }) {
-		return etcdclient.Member{}, etcdclient.List{}, &etcdclient.Error{Reason: etcdclient.LearnerLimit, What: "add", Err: context.DeadlineExceeded}
+		return etcdclient.Member{}, etcdclient.List{}, &etcdclient.Error{
+			Reason: etcdclient.LearnerLimit, What: "add", Err: context.DeadlineExceeded,
+		}
 	}
 	return o.changingCluster.AddLearner(ctx, urls)
 }
@@ -96,7 +98,8 @@ func TestMachineOff(t *testing.T) {
 			if tt.invited {
 				f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 77, PeerURLs: []string{me.peerURL(me.name)}, IsLearner: true})
 			}
-			r := me.start(t, joinsAs(o, decision.Replace), limit(time.Minute), func(c *Config) { c.EtcdVersion, c.ReplaceAfter = "3.7.3", time.Second })
+			r := me.start(t, joinsAs(o, decision.Replace), limit(time.Minute),
+				func(c *Config) { c.EtcdVersion, c.ReplaceAfter = "3.7.3", time.Second })
 			for start := time.Now(); o.removed.Load() == 0; time.Sleep(200 * time.Millisecond) {
 				if time.Since(start) > 40*time.Second {
 					t.Fatalf("nothing was removed; it waits for %+v", r.last())

@@ -24,7 +24,8 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(800) // the simulations keep little and allocate much: a third of their time was the collector's
 	// If no server answers, a lookup by the system's resolver outlives the dial that needed
 	// it; it ends on its own.
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net.(*Resolver).lookupIPAddr.func1"), goleak.IgnoreAnyFunction("net.(*Resolver).lookupIPAddr.func2"),
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net.(*Resolver).lookupIPAddr.func1"),
+		goleak.IgnoreAnyFunction("net.(*Resolver).lookupIPAddr.func2"),
 		goleak.IgnoreAnyFunction("net.(*Resolver).goLookupIPCNAMEOrder.func3"), goleak.IgnoreAnyFunction("net.(*Resolver).tryOneName"))
 }
 

@@ -30,13 +30,19 @@ func newTestAgent(t *testing.T, self string, names ...string) *agent {
 	t.Helper()
 	spec := seed.Spec{DataDir: filepath.Join(t.TempDir(), "data"), Token: "t", Self: self}
 	for _, name := range names {
-		spec.Members = append(spec.Members, seed.Member{Name: name, PeerURLs: []string{"http://" + name + ".example.org:2380"}, ClientURLs: []string{clientURL(name)}})
+		spec.Members = append(spec.Members,
+			seed.Member{Name: name, PeerURLs: []string{"http://" + name + ".example.org:2380"}, ClientURLs: []string{clientURL(name)}})
 	}
 	plan, err := seed.New(spec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := newAgent(Config{Node: Node{Etcd: &etcdconf.Config{DataDir: spec.DataDir, InitialClusterToken: "t"}, Discovery: peerset.Options{Source: "srv://example.org"}, Log: zap.NewNop()}})
+	a := newAgent(Config{
+		Node: Node{
+			Etcd: &etcdconf.Config{DataDir: spec.DataDir, InitialClusterToken: "t"}, Discovery: peerset.Options{Source: "srv://example.org"},
+			Log: zap.NewNop(),
+		},
+	})
 	a.plan = plan
 	a.state = &seed.State{Kind: seed.Empty, DataDir: spec.DataDir}
 	return a
@@ -115,7 +121,8 @@ func TestRehearse(t *testing.T) {
 	a.checkOwnCert()
 	a.Etcd.PeerTLS.AutoTLS = true // with the files, etcd ignores it
 	a.checkOwnCert()
-	if len(a.warnings) != 1 || !strings.HasPrefix(a.warnings[0], "this member's own peer certificate: ") || !strings.Contains(a.warnings[0], "/nonexistent/cert.pem") {
+	if len(a.warnings) != 1 || !strings.HasPrefix(a.warnings[0], "this member's own peer certificate: ") || !strings.Contains(a.warnings[0],
+		"/nonexistent/cert.pem") {
 		t.Errorf("warnings %q", a.warnings)
 	}
 	if err := a.openBarrier(t.Context()); exit.Of(err) != exit.Config {
@@ -168,7 +175,8 @@ func TestHandoffFaults(t *testing.T) {
 	n.start(t, func(c *Config) { c.Handoff.EnvFile = t.TempDir() }).refused(exit.Write, "output", "--env-file", "is a directory")
 	n.start(t, func(c *Config) { c.Handoff.ConfigOut = filepath.Join(os.DevNull, "x") }).refused(exit.Write, "output", "--config-out")
 	if _, err := os.Stat("/dev/full"); err == nil {
-		n.start(t, func(c *Config) { c.Handoff.EnvFile = "/dev/full" }).refused(exit.Write, "handoff", "--env-file", "the seed in "+n.data+" is committed")
+		n.start(t, func(c *Config) { c.Handoff.EnvFile = "/dev/full" }).refused(exit.Write, "handoff", "--env-file",
+			"the seed in "+n.data+" is committed")
 	}
 	out := filepath.Join(t.TempDir(), "a", "etcd.yaml")
 	res := n.start(t, func(c *Config) {

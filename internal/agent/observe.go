@@ -254,7 +254,8 @@ func (a *agent) reportState(s *seed.State) {
 	if len(s.Ignored) > 0 {
 		a.Log.Info("leftovers beside the data are ignored", zap.Strings("paths", s.Ignored))
 	}
-	if foreign := slices.DeleteFunc(slices.Clone(s.Foreign), func(p string) bool { return strings.HasSuffix(p, "lost+found") }); len(foreign) > 0 {
+	if foreign := slices.DeleteFunc(slices.Clone(s.Foreign),
+		func(p string) bool { return strings.HasSuffix(p, "lost+found") }); len(foreign) > 0 {
 		a.Log.Info("files that are not etcd's are left alone", zap.Strings("paths", foreign))
 	}
 	if s.Kind == seed.Empty {
@@ -268,7 +269,8 @@ func (a *agent) reportState(s *seed.State) {
 		a.warn(s.DataDir + " has a complete log and no database: it is kept, and etcd makes a new database from the log")
 	}
 	if s.Unused != "" {
-		a.warn(s.Unused + " was made by an etcd that was started too early, and was never used: it counts as empty, and is moved aside before the seed is written")
+		a.warn(s.Unused +
+			" was made by an etcd that was started too early, and was never used: it counts as empty, and is moved aside before the seed is written")
 	}
 	if s.RecordProblem != "" {
 		a.warn(s.RecordProblem)

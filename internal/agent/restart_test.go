@@ -91,7 +91,8 @@ func TestRecordsOfData(t *testing.T) {
 		}
 		was := n.state(t)
 		n.lab = other
-		n.start(t).refused(exit.Foreign, "foreign-data", "etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"), "rescue --rebirth --dry-run")
+		n.start(t).refused(exit.Foreign, "foreign-data", "etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"),
+			"rescue --rebirth --dry-run")
 		var updated atomic.Bool
 		other.serve(t, other.ip(2), fakeEtcd(was.ClusterID.String(), func() (list []listed) {
 			for _, m := range was.Members {
@@ -103,7 +104,8 @@ func TestRecordsOfData(t *testing.T) {
 			}
 			return list
 		}))
-		n.start(t).refused(exit.Foreign, "foreign-data", "update it in the running cluster", "ETCDCTL_ENDPOINTS=", " etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"))
+		n.start(t).refused(exit.Foreign, "foreign-data", "update it in the running cluster", "ETCDCTL_ENDPOINTS=",
+			" etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"))
 		updated.Store(true) // a human has run that command
 		n.start(t).ok()
 	})
@@ -161,7 +163,9 @@ func TestRecordsOfData(t *testing.T) {
 		began := time.Now()
 		res := n.start(t, func(c *Config) {
 			c.Discovery.Source = "silent:x"
-			c.Discovery.Registry = discovery.Registry{"silent": func(*url.URL, discovery.Env) (discovery.Provider, error) { return silentSource{}, nil }}
+			c.Discovery.Registry = discovery.Registry{
+				"silent": func(*url.URL, discovery.Env) (discovery.Provider, error) { return silentSource{}, nil },
+			}
 		}).ok()
 		if took := time.Since(began); took >= 2*time.Second || !strings.Contains(res.Message, "DNS not used") {
 			t.Errorf("after %s: %s", took, res.Message)
@@ -302,7 +306,8 @@ func TestFirstEdition(t *testing.T) {
 		n, _ := begin(t)
 		r := n.start(t, limit(4*time.Second))
 		r.sees("1 of 3 members ready, awaiting", "m2 (unreachable)", "m3: unreachable")
-		r.refused(exit.Disagree, "first-edition-seed", "an earlier version of etcdinit", "m2, m3: unreachable", "mv "+n.data+"/member "+n.data+"/member.first-edition")
+		r.refused(exit.Disagree, "first-edition-seed", "an earlier version of etcdinit", "m2, m3: unreachable",
+			"mv "+n.data+"/member "+n.data+"/member.first-edition")
 		if !n.state(t).Pending {
 			t.Error("it was released")
 		}

@@ -193,7 +193,8 @@ func TestPeersSeeProgress(t *testing.T) {
 	nodes := newLab(t, 2).nodes(t)
 	stuck := seed.Snapshot{Name: "large.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 		data := &clustertest.Endless{}
-		return io.NopCloser(io.MultiReader(io.LimitReader(data, 1<<20-1), untilDue{}, io.LimitReader(data, 1), &dripping{ctx: ctx})), 50e6, time.Time{}, nil
+		return io.NopCloser(io.MultiReader(io.LimitReader(data, 1<<20-1), untilDue{}, io.LimitReader(data, 1),
+			&dripping{ctx: ctx})), 50e6, time.Time{}, nil
 	}}
 	nodes[0].start(t, with(stuck)).sees("the snapshot large.db", "1 of 50 MB")
 	nodes[1].start(t, with(snapshotOf(t, released(t)))).sees("m1: restores a snapshot that it is still reading (1 of 50 MB")

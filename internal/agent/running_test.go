@@ -83,7 +83,8 @@ func TestEtcdOfMyCluster(t *testing.T) {
 		t.Parallel()
 		n, cluster := begin(t)
 		n.serve(t, n.lab.ip(2), fakeEtcd("c9", func() []listed { return n.list(t, "m2", "m3") }))
-		unchanged(t, n, exit.Unsafe, "another-cluster-runs", "timeout of 4s has passed", "m2 of cluster "+cluster, "cluster c9", "mv "+n.data+"/member ", "members remove")
+		unchanged(t, n, exit.Unsafe, "another-cluster-runs", "timeout of 4s has passed", "m2 of cluster "+cluster, "cluster c9",
+			"mv "+n.data+"/member ", "members remove")
 		unlisted := newLab(t, 3).node(t, "m1")
 		unlisted.commit(t, labRoster(t, []*node{unlisted}, map[string]seed.DiskID{"m2": someDisk("b"), "m3": someDisk("c")}))
 		unlisted.serve(t, unlisted.lab.ip(2), fakeEtcd("c9", func() []listed {
@@ -155,7 +156,10 @@ func TestEtcdAtAMembersURL(t *testing.T) {
 				return []listed{{id: "e", name: "default", urls: []string{"http://192.0.2.9:2380"}, started: true}}
 			}, []string{"its members: default=http://192.0.2.9:2380", "another cluster", "member list"}},
 			{"lists nobody yet", 2, func(*testing.T, *node) []listed { return nil }, []string{"does not list its members yet", "members remove"}},
-			{"at its own URL", 9, func(t *testing.T, n *node) []listed { t.Helper(); return n.list(t, "m1", "m2", "m3") }, []string{"m1 runs on another machine", "member list"}},
+			{
+				"at its own URL", 9, func(t *testing.T, n *node) []listed { t.Helper(); return n.list(t, "m1", "m2", "m3") },
+				[]string{"m1 runs on another machine", "member list"},
+			},
 		} {
 			t.Run(map[bool]string{true: "prepared, ", false: "empty, "}[prepared]+tt.name, func(t *testing.T) {
 				t.Parallel()
@@ -324,13 +328,15 @@ func TestLostSeat(t *testing.T) {
 	now := string(nodes[2].prepare(t))
 	list := startAll(t, nodes[:2], limit(8*time.Second))
 	third := nodes[2].start(t)
-	list[0].sees("the roster of this seed names disk "+lost+" for m3", "disk "+now+" answers at", "the first disk was lost, or its name now points to another host")
+	list[0].sees("the roster of this seed names disk "+lost+" for m3", "disk "+now+" answers at",
+		"the first disk was lost, or its name now points to another host")
 	third.sees("is bound to a roster with another disk for m3 (" + lost)
 	for _, run := range list {
 		run.sees("etcdinit withdraw")
 	}
 	list[0].stop(interrupt()) // the member that ends last still prints the way out
-	list[1].refused(exit.Disagree, "roster-lost", "no write can have been acknowledged", "withdraw the seed on each of these nodes", "etcdinit withdraw")
+	list[1].refused(exit.Disagree, "roster-lost", "no write can have been acknowledged", "withdraw the seed on each of these nodes",
+		"etcdinit withdraw")
 	third.stop(interrupt())
 	if _, err := third.end(); exit.Of(err) != exit.Interrupted {
 		t.Error(err)
@@ -350,7 +356,8 @@ func TestLostSeats(t *testing.T) {
 	}
 	list := startAll(t, nodes[1:])
 	aside := n.data + "/member.disks-lost"
-	n.start(t, limit(4*time.Second)).refused(exit.Disagree, "disks-lost", "bring one of the lost disks back if you can", "if they are lost for good", "mv "+n.data+"/member "+aside)
+	n.start(t, limit(4*time.Second)).refused(exit.Disagree, "disks-lost", "bring one of the lost disks back if you can",
+		"if they are lost for good", "mv "+n.data+"/member "+aside)
 	if err := os.Rename(filepath.Join(n.data, "member"), aside); err != nil {
 		t.Fatal(err)
 	}
@@ -391,7 +398,8 @@ func TestWithdraw(t *testing.T) {
 		nodes[1].start(t).sees("m1 (unreachable)")
 		before := tree(t, nodes[0].data)
 		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(4*time.Second)).Node)
-		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "timeout of 4s has passed", "is not withdrawn", "m3: unreachable", "m2", "must run its init")
+		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "timeout of 4s has passed", "is not withdrawn", "m3: unreachable", "m2",
+			"must run its init")
 		if tree(t, nodes[0].data) != before {
 			t.Error("it was touched")
 		}
@@ -426,7 +434,8 @@ func TestWithdraw(t *testing.T) {
 	t.Run("the directory changes", func(t *testing.T) {
 		t.Parallel()
 		_, nodes, _ := pendingTrio(t, 1)
-		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(progress.Wait) { nodes[0].lose(t) } }).Node)
+		_, err := Withdraw(t.Context(),
+			nodes[0].config(t, limit(labTime), func(c *Config) { c.OnWait = func(progress.Wait) { nodes[0].lose(t) } }).Node)
 		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "changed while")
 	})
 	t.Run("nothing to withdraw", func(t *testing.T) {
@@ -451,7 +460,8 @@ func TestDryRun(t *testing.T) {
 		t.Helper()
 		out := t.TempDir()
 		before := tree(t, n.data)
-		res, err := Init(t.Context(), n.config(t, append(change, func(c *Config) { c.Handoff.EnvFile, c.Timeout = out+"/env", labTime })...), true)
+		res, err := Init(t.Context(), n.config(t, append(change, func(c *Config) { c.Handoff.EnvFile, c.Timeout = out+"/env", labTime })...),
+			true)
 		if now := tree(t, n.data); now != before {
 			t.Errorf("the directory has changed from\n%sto\n%s", before, now)
 		}
@@ -620,7 +630,10 @@ func TestProbe(t *testing.T) {
 	}
 	for i := range view.Peers {
 		p := &view.Peers[i]
-		want := map[string]string{"m2": "etcdinit of member " + nodes[1].id(t) + ", committed, disk " + string(r[0].Disk) + ", cluster ", "m3": "etcd 3.6.1 of cluster c9, 4 members", "m4": "connection refused"}[p.Member.Name]
+		want := map[string]string{
+			"m2": "etcdinit of member " + nodes[1].id(t) + ", committed, disk " + string(r[0].Disk) + ", cluster ",
+			"m3": "etcd 3.6.1 of cluster c9, 4 members", "m4": "connection refused",
+		}[p.Member.Name]
 		if got := diagnosis.Seen(p); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %s, want %s", p.Member.Name, got, want)
 		}
@@ -633,7 +646,8 @@ func TestProbe(t *testing.T) {
 	if exit.Of(err) != exit.NotSelf || found == nil || found.Self != -1 || len(found.Peers) != 4 {
 		t.Errorf("nobody: %+v, %v", found, err)
 	}
-	if _, err := Discover(t.Context(), n.config(t, func(c *Config) { c.Discovery.Source = "gone:x" }).Node, false); exit.Of(err) != exit.Config {
+	if _, err := Discover(t.Context(), n.config(t, func(c *Config) { c.Discovery.Source = "gone:x" }).Node,
+		false); exit.Of(err) != exit.Config {
 		t.Errorf("no such source: %v", err)
 	}
 }

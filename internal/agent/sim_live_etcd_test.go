@@ -408,7 +408,10 @@ func (l *liveLink) Status(_ context.Context, endpoint string) (s etcdclient.Stat
 	if !ok {
 		return s, refusedBy(etcdclient.Unreachable, "status")
 	}
-	s = etcdclient.Status{MemberID: memberNumber(d.id), Version: "3.7.0", StorageVersion: "3.7.0", Term: 2, Committed: uint64(d.have) * 1000, Applied: uint64(d.have) * 1000, Revision: int64(d.have)}
+	s = etcdclient.Status{
+		MemberID: memberNumber(d.id), Version: "3.7.0", StorageVersion: "3.7.0", Term: 2, Committed: uint64(d.have) * 1000,
+		Applied: uint64(d.have) * 1000, Revision: int64(d.have),
+	}
 	_, _, _, leader := w.quorum()
 	switch {
 	case leader < 0 && !w.hosts[host].slow:

@@ -43,7 +43,8 @@ type liveMove struct {
 
 func (m liveMove) String() string {
 	names := [...]string{
-		"boot", "round", "promote", "cut", "meet", "crash", "lose", "mount", "slow", "route", "moved", "tick", "long", "write", "invite", "seat", "expel", "clone", "rescue",
+		"boot", "round", "promote", "cut", "meet", "crash", "lose", "mount", "slow", "route", "moved", "tick", "long", "write", "invite", "seat",
+		"expel", "clone", "rescue",
 	}
 	return fmt.Sprintf("%s(%d,%d,%d)", names[m.kind], m.a, m.b, m.c)
 }
@@ -299,7 +300,8 @@ func (w *live) operate(m liveMove) {
 		}
 		return
 	}
-	if voters, up, _, _ := w.quorum(); m.kind == liveExpel || up < voters || slices.ContainsFunc(w.members(w.size), func(o liveMember) bool { return o.learner }) {
+	if voters, up, _, _ := w.quorum(); m.kind == liveExpel || up < voters || slices.ContainsFunc(w.members(w.size),
+		func(o liveMember) bool { return o.learner }) {
 		return
 	}
 	kind := entryLearner
@@ -333,7 +335,8 @@ func (w *live) Hash(s maphash.Seed) uint64 {
 		out = append(out, byte(w.slot[id]), byte(w.ran[id]>>8), byte(w.ran[id]))
 	}
 	l := &w.left
-	out = append(out, byte(l.boot), byte(l.crash), byte(l.lose), byte(l.cut), byte(l.meet), byte(l.tick), byte(l.long), byte(l.slow), byte(l.mount), byte(l.route), byte(l.op), byte(l.write), byte(l.clone), byte(l.rescue))
+	out = append(out, byte(l.boot), byte(l.crash), byte(l.lose), byte(l.cut), byte(l.meet), byte(l.tick), byte(l.long), byte(l.slow),
+		byte(l.mount), byte(l.route), byte(l.op), byte(l.write), byte(l.clone), byte(l.rescue))
 	return maphash.Bytes(s, out)
 }
 
@@ -355,7 +358,8 @@ func (w *live) age(since time.Duration) byte {
 
 func (w *live) hashHost(out []byte, i int8) []byte {
 	h := &w.hosts[i]
-	out = append(out, byte(h.at), byte(h.proc), w.age(seconds(h.since)), simtest.Bit(h.slow), simtest.Bit(h.hung), byte(h.reached), byte(h.reached>>8), simtest.Bit(h.met), simtest.Bit(h.twin), byte(h.due-w.now))
+	out = append(out, byte(h.at), byte(h.proc), w.age(seconds(h.since)), simtest.Bit(h.slow), simtest.Bit(h.hung), byte(h.reached),
+		byte(h.reached>>8), simtest.Bit(h.met), simtest.Bit(h.twin), byte(h.due-w.now))
 	for m := range w.slots {
 		out = append(out, byte(w.route[i][m]))
 	}
@@ -373,8 +377,10 @@ func (w *live) hashHost(out []byte, i int8) []byte {
 	}
 	a := h.run
 	c := &a.cluster
-	out = append(out, 'a', simtest.Bit(a.state == w.disks[h.at].state), byte(a.disk), byte(a.discovered), simtest.Bit(a.stored), simtest.Bit(a.released), byte(c.Lost), w.age(c.LostSince), byte(c.DeadLearner.ID), w.age(c.DeadSince),
-		w.age(c.Listening), w.age(c.Gone), simtest.Bit(c.Invited), byte(c.Replaced), simtest.Bit(c.Refused != nil), byte(etcdclient.ReasonOf(c.Refused)))
+	out = append(out, 'a', simtest.Bit(a.state == w.disks[h.at].state), byte(a.disk), byte(a.discovered), simtest.Bit(a.stored),
+		simtest.Bit(a.released), byte(c.Lost), w.age(c.LostSince), byte(c.DeadLearner.ID), w.age(c.DeadSince),
+		w.age(c.Listening), w.age(c.Gone), simtest.Bit(c.Invited), byte(c.Replaced), simtest.Bit(c.Refused != nil),
+		byte(etcdclient.ReasonOf(c.Refused)))
 	out = append(out, w.age(c.RemovedAt), byte(len(c.LostWith)))
 	for _, id := range c.LostWith {
 		out = append(out, byte(id))

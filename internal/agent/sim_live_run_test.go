@@ -54,7 +54,8 @@ func (w *live) calmReason(at livePlaces) string {
 			return "another machine has the data"
 		case i >= 0 && !list[i].learner && voters < join.MinVoters:
 			return "too few voters"
-		case i >= 0 && !list[i].learner && policy != decision.Replace, i < 0 && policy == decision.Refuse && !w.asked[m], i >= 0 && list[i].started && policy == decision.Refuse:
+		case i >= 0 && !list[i].learner && policy != decision.Replace, i < 0 && policy == decision.Refuse && !w.asked[m],
+			i >= 0 && list[i].started && policy == decision.Refuse:
 			return "refused"
 		case blocked && policy == decision.Refuse:
 			return "refused, with a dead learner in the way"
@@ -216,9 +217,14 @@ func liveStarts() []liveStart {
 	left := []liveMove{{kind: liveLose, a: 2}, {kind: liveExpel, a: 2}}
 	return []liveStart{
 		{name: "a lost disk, killed", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, lose: 1, cut: 2, tick: 2, long: 2}, nil)},
-		{name: "a lost disk, a crash", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 2, lose: 1, long: 2, write: 1}, nil)},
+		{
+			name: "a lost disk, a crash", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 2, lose: 1, long: 2, write: 1}, nil),
+		},
 		{name: "two lost disks", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 3}, nil)},
-		{name: "a lost disk, one lags behind", whole: true, shape: trio(decision.Replace, liveBudget{boot: 2, lose: 1, long: 2, slow: 2, write: 1}, nil)},
+		{
+			name: "a lost disk, one lags behind", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 2, lose: 1, long: 2, slow: 2, write: 1}, nil),
+		},
 		{name: "a lost disk, the runs meet", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 2, meet: 1}, nil)},
 		{name: "five, a lost disk and a crash", whole: true, shape: five(liveBudget{boot: 3, lose: 1, crash: 2, long: 2}, unchanged)},
 		{name: "five, two lost disks, killed", whole: true, before: twoLost, shape: five(liveBudget{boot: 3, cut: 1, long: 2}, unchanged)},
@@ -232,40 +238,105 @@ func liveStarts() []liveStart {
 			name: "five, a lost disk and a late volume", whole: true, before: append(oneLost, liveMove{kind: liveCrash, a: 4}),
 			shape: five(liveBudget{boot: 2, mount: 1, tick: 3}, func(s *liveShape) { s.late = []int8{4} }),
 		},
-		{name: "a volume is late", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 2, mount: 2, tick: 3, long: 1}, func(s *liveShape) { s.late = []int8{1, 2} })},
-		{name: "volumes that never come, with marks", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, crash: 3, mount: 4, long: 2}, func(s *liveShape) { s.late, s.marks = []int8{0, 1, 2}, true })},
+		{
+			name: "a volume is late", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 4, crash: 2, mount: 2, tick: 3, long: 1}, func(s *liveShape) { s.late = []int8{1, 2} }),
+		},
+		{
+			name: "volumes that never come, with marks", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 4, crash: 3, mount: 4, long: 2},
+				func(s *liveShape) { s.late, s.marks = []int8{0, 1, 2}, true }),
+		},
 		{name: "refused, and changed manually", whole: true, shape: trio(decision.Refuse, liveBudget{boot: 3, lose: 1, op: 3, cut: 2}, nil)},
-		{name: "joins, and members are changed manually", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, lose: 1, op: 2, cut: 1, long: 1}, nil)},
-		{name: "two machines of one", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, route: 1, long: 2, tick: 1}, twin(decision.Replace))},
-		{name: "two machines of one meet", whole: true, before: left, shape: trio(decision.Join, liveBudget{boot: 3, route: 1, meet: 1, long: 1}, twin(decision.Join))},
-		{name: "a joining disk is cloned", whole: true, before: left, shape: trio(decision.Join, liveBudget{boot: 4, crash: 2, clone: 1, tick: 2}, twin(decision.Join))},
-		{name: "three grow to five", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, cut: 1, long: 1}, grown(5, decision.Join))},
-		{name: "a learner that lags behind", whole: true, shape: trio(decision.Join, liveBudget{boot: 2, slow: 2, write: 2, tick: 1}, grown(4, decision.Join))},
-		{name: "three grow to four, killed", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, cut: 2, crash: 1, long: 1}, grown(4, decision.Join))},
-		{name: "a disk is lost while a node joins", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, long: 2}, grown(4, decision.Replace))},
-		{name: "a disk is lost while an invited node joins", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, op: 1, long: 2}, func(s *liveShape) {
-			grown(4, decision.Replace)(s)
-			s.policies[3] = decision.Refuse
-		})},
-		{name: "a dead learner in the way", whole: true, shape: trio(decision.Join, liveBudget{boot: 2, op: 1, long: 2, crash: 1}, func(s *liveShape) {
-			s.slots, s.hosts, s.policies = 5, []int8{0, 1, 2, 3}, same(4, decision.Join)
-		})},
-		{name: "a voter that never started", whole: true, shape: trio(decision.Replace, liveBudget{boot: 4, lose: 1, crash: 1, mount: 2, long: 2}, func(s *liveShape) { s.asleep, s.late = 3, []int8{2} })},
-		{name: "lists of etcd 3.4", whole: true, shape: trio(decision.Replace, liveBudget{boot: 2, lose: 1, slow: 2, op: 1, long: 2}, func(s *liveShape) { s.old = true })},
+		{
+			name: "joins, and members are changed manually", whole: true,
+			shape: trio(decision.Join, liveBudget{boot: 3, lose: 1, op: 2, cut: 1, long: 1}, nil),
+		},
+		{
+			name: "two machines of one", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, route: 1, long: 2, tick: 1}, twin(decision.Replace)),
+		},
+		{
+			name: "two machines of one meet", whole: true, before: left,
+			shape: trio(decision.Join, liveBudget{boot: 3, route: 1, meet: 1, long: 1}, twin(decision.Join)),
+		},
+		{
+			name: "a joining disk is cloned", whole: true, before: left,
+			shape: trio(decision.Join, liveBudget{boot: 4, crash: 2, clone: 1, tick: 2}, twin(decision.Join)),
+		},
+		{
+			name: "three grow to five", whole: true,
+			shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, cut: 1, long: 1}, grown(5, decision.Join)),
+		},
+		{
+			name: "a learner that lags behind", whole: true,
+			shape: trio(decision.Join, liveBudget{boot: 2, slow: 2, write: 2, tick: 1}, grown(4, decision.Join)),
+		},
+		{
+			name: "three grow to four, killed", whole: true,
+			shape: trio(decision.Join, liveBudget{boot: 3, cut: 2, crash: 1, long: 1}, grown(4, decision.Join)),
+		},
+		{
+			name: "a disk is lost while a node joins", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, long: 2}, grown(4, decision.Replace)),
+		},
+		{
+			name: "a disk is lost while an invited node joins", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, op: 1, long: 2}, func(s *liveShape) {
+				grown(4, decision.Replace)(s)
+				s.policies[3] = decision.Refuse
+			}),
+		},
+		{
+			name: "a dead learner in the way", whole: true,
+			shape: trio(decision.Join, liveBudget{boot: 2, op: 1, long: 2, crash: 1}, func(s *liveShape) {
+				s.slots, s.hosts, s.policies = 5, []int8{0, 1, 2, 3}, same(4, decision.Join)
+			}),
+		},
+		{
+			name: "a voter that never started", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 4, lose: 1, crash: 1, mount: 2, long: 2},
+				func(s *liveShape) { s.asleep, s.late = 3, []int8{2} }),
+		},
+		{
+			name: "lists of etcd 3.4", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 2, lose: 1, slow: 2, op: 1, long: 2}, func(s *liveShape) { s.old = true }),
+		},
 		{
 			name: "a name moves while its member joins", whole: true, before: left,
-			shape: trio(decision.Join, liveBudget{boot: 2, route: 1, crash: 1, tick: 1}, func(s *liveShape) { twin(decision.Join)(s); s.idle = true }),
+			shape: trio(decision.Join, liveBudget{boot: 2, route: 1, crash: 1, tick: 1},
+				func(s *liveShape) { twin(decision.Join)(s); s.idle = true }),
 		},
 		{
 			name: "a learner is promoted while another machine takes its place", whole: true,
-			before: append(left, liveMove{kind: liveBoot, a: 2}, liveMove{kind: liveMoved, a: 2}, liveMove{kind: livePromote, a: 2}, liveMove{kind: liveTick}, liveMove{kind: liveTick}),
-			shape:  trio(decision.Join, liveBudget{boot: 1, meet: 1, tick: 1, long: 1}, func(s *liveShape) { twin(decision.Join)(s); s.idle, s.hidden = true, true }),
+			before: append(left, liveMove{kind: liveBoot, a: 2}, liveMove{kind: liveMoved, a: 2}, liveMove{kind: livePromote, a: 2},
+				liveMove{kind: liveTick}, liveMove{kind: liveTick}),
+			shape: trio(decision.Join, liveBudget{boot: 1, meet: 1, tick: 1, long: 1},
+				func(s *liveShape) { twin(decision.Join)(s); s.idle, s.hidden = true, true }),
 		},
-		{name: "an idle cluster", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, tick: 4, write: 1}, func(s *liveShape) { grown(4, decision.Join)(s); s.idle = true })},
-		{name: "a cluster without its old keys", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 2, tick: 1}, func(s *liveShape) { s.hollow = true })},
-		{name: "a cluster without its old keys feeds", whole: true, shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, long: 2, slow: 1, write: 1}, func(s *liveShape) { s.hollow, s.feeds = true, true })},
-		{name: "a voter is added that never comes, and its place is taken", whole: true, shape: trio(decision.Refuse, liveBudget{boot: 1, crash: 2, lose: 1, op: 1, long: 1, rescue: 1, write: 1}, grown(4, decision.Refuse))},
-		{name: "members on localhost", whole: true, shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, long: 1, tick: 2}, func(s *liveShape) { grown(4, decision.Join)(s); s.local = true })},
+		{
+			name: "an idle cluster", whole: true,
+			shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, tick: 4, write: 1},
+				func(s *liveShape) { grown(4, decision.Join)(s); s.idle = true }),
+		},
+		{
+			name: "a cluster without its old keys", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 3, lose: 2, long: 2, tick: 1}, func(s *liveShape) { s.hollow = true }),
+		},
+		{
+			name: "a cluster without its old keys feeds", whole: true,
+			shape: trio(decision.Replace, liveBudget{boot: 3, lose: 1, cut: 1, long: 2, slow: 1, write: 1},
+				func(s *liveShape) { s.hollow, s.feeds = true, true }),
+		},
+		{
+			name: "a voter is added that never comes, and its place is taken", whole: true,
+			shape: trio(decision.Refuse, liveBudget{boot: 1, crash: 2, lose: 1, op: 1, long: 1, rescue: 1, write: 1}, grown(4, decision.Refuse)),
+		},
+		{
+			name: "members on localhost", whole: true,
+			shape: trio(decision.Join, liveBudget{boot: 3, crash: 1, long: 1, tick: 2},
+				func(s *liveShape) { grown(4, decision.Join)(s); s.local = true }),
+		},
 	}
 }
 
@@ -331,7 +402,10 @@ func TestSimulationLiveWalks(t *testing.T) {
 // voting.
 func liveWalk(rng *rand.Rand) liveShape {
 	few := func(n int) int8 { return int8(rng.IntN(n + 1)) }
-	s := liveShape{voters: 3, slots: 3 + few(2), old: rng.IntN(4) == 0, idle: rng.IntN(4) == 0, hollow: rng.IntN(8) == 0, feeds: rng.IntN(2) == 0, local: rng.IntN(16) == 0}
+	s := liveShape{
+		voters: 3, slots: 3 + few(2), old: rng.IntN(4) == 0, idle: rng.IntN(4) == 0, hollow: rng.IntN(8) == 0, feeds: rng.IntN(2) == 0,
+		local: rng.IntN(16) == 0,
+	}
 	for m := range s.slots {
 		s.hosts = append(s.hosts, m)
 	}

@@ -216,11 +216,19 @@ func newLive(s *liveShape) (*live, error) {
 func (s *liveShape) prepare() error {
 	var peers []discovery.Peer
 	for m := range s.slots {
-		peers = append(peers, discovery.Peer{Name: simtest.MemberName(m), Host: simtest.MemberName(m), Port: 2380, PeerURLs: []string{peerURL(m)}, ClientURLs: []string{clientURL(simtest.MemberName(m))}})
+		peers = append(peers, discovery.Peer{
+			Name: simtest.MemberName(m), Host: simtest.MemberName(m), Port: 2380, PeerURLs: []string{peerURL(m)},
+			ClientURLs: []string{clientURL(simtest.MemberName(m))},
+		})
 	}
 	for m := range s.slots {
 		found := peerset.Set{Peers: peers, Self: int(m)}
-		a := newAgent(Config{Node: Node{Etcd: &etcdconf.Config{DataDir: "/data", InitialClusterToken: "t", AdvertiseClients: []string{clientURL(simtest.MemberName(m))}}, Discovery: peerset.Options{Source: "static:"}, Log: zap.NewNop()}})
+		a := newAgent(Config{
+			Node: Node{
+				Etcd:      &etcdconf.Config{DataDir: "/data", InitialClusterToken: "t", AdvertiseClients: []string{clientURL(simtest.MemberName(m))}},
+				Discovery: peerset.Options{Source: "static:"}, Log: zap.NewNop(),
+			},
+		})
 		plan, err := seed.New(a.spec(found))
 		if err != nil {
 			return err
@@ -241,8 +249,12 @@ func emptyState() *seed.State { return &seed.State{Kind: seed.Empty, DataDir: "/
 // dataOf is what Inspect says about a directory on which an etcd has run.
 func (w *live) dataOf(id int8) *seed.State {
 	m := w.slot[id]
-	self := seed.Member{ID: memberNumber(id), Name: simtest.MemberName(m), PeerURLs: []string{peerURL(m)}, ClientURLs: []string{clientURL(simtest.MemberName(m))}}
-	return &seed.State{Kind: seed.Valid, DataDir: "/data", MemberID: self.ID, ClusterID: liveCluster, Self: &self, Members: []seed.Member{self}}
+	self := seed.Member{
+		ID: memberNumber(id), Name: simtest.MemberName(m), PeerURLs: []string{peerURL(m)}, ClientURLs: []string{clientURL(simtest.MemberName(m))},
+	}
+	return &seed.State{
+		Kind: seed.Valid, DataDir: "/data", MemberID: self.ID, ClusterID: liveCluster, Self: &self, Members: []seed.Member{self},
+	}
 }
 
 func (w *live) diskID(vol int8) int16 { return int16(vol+1)<<8 | int16(w.disks[vol].gen) }
@@ -341,7 +353,8 @@ func (w *live) seeded(i int8, p *seed.Plan) error {
 func seededState(p *seed.Plan) *seed.State {
 	self := p.Self
 	return &seed.State{
-		Kind: seed.Valid, DataDir: p.DataDir, MemberID: p.MemberID, ClusterID: p.ClusterID, Self: &self, Members: p.Members, Record: p.Record(), Pending: true, Pristine: true,
+		Kind: seed.Valid, DataDir: p.DataDir, MemberID: p.MemberID, ClusterID: p.ClusterID, Self: &self, Members: p.Members, Record: p.Record(),
+		Pending: true, Pristine: true,
 	}
 }
 
@@ -418,7 +431,8 @@ func (w *live) round(i int8) (err error) {
 		case decision.StepKeep:
 			w.startEtcd(i)
 			return nil
-		case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepStage, decision.StepRevoke, decision.StepProbe, decision.StepAwaitDiscovery:
+		case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepStage, decision.StepRevoke, decision.StepProbe,
+			decision.StepAwaitDiscovery:
 			if w.dataLeft() {
 				w.broken("S3: host %d goes on to a birth by %q, while a quorum has its data", i, out.Rule)
 			}
@@ -428,7 +442,8 @@ func (w *live) round(i int8) (err error) {
 			w.feed(i)
 			a.copyTried, a.cluster.Running.Asked = true, false
 			continue
-		case decision.StepPoll, decision.StepAddLearner, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp, decision.StepRelease, decision.StepRefuse:
+		case decision.StepPoll, decision.StepAddLearner, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp,
+			decision.StepRelease, decision.StepRefuse:
 		}
 		done, err := a.act(w.ctx, out)
 		e := exit.Refusal(err)

@@ -92,7 +92,8 @@ func TestSimulationDeadDNS(t *testing.T) {
 		if last > 10*time.Second {
 			t.Errorf("the last of %d agents is released %v after DNS is back", len(agents), last)
 		}
-		t.Logf("%d agents: each server was asked %d times by each, and all are released %v after it is back", len(agents), asked/len(agents), last)
+		t.Logf("%d agents: each server was asked %d times by each, and all are released %v after it is back",
+			len(agents), asked/len(agents), last)
 	})
 }
 
@@ -107,7 +108,10 @@ func runCrowd(t *testing.T, clusters, size int, dead time.Duration) []*crowdAgen
 		peers := make([]discovery.Peer, size)
 		for i := range peers {
 			ip := netip.AddrFrom4([4]byte{10, byte(n >> 8), byte(n), byte(i + 1)})
-			peers[i] = discovery.Peer{Name: "m" + strconv.Itoa(i), Host: ip.String(), Port: 2380, Addrs: []netip.Addr{ip}, PeerURLs: []string{"http://" + ip.String() + ":2380"}, TTL: time.Minute, AsIs: true}
+			peers[i] = discovery.Peer{
+				Name: "m" + strconv.Itoa(i), Host: ip.String(), Port: 2380, Addrs: []netip.Addr{ip},
+				PeerURLs: []string{"http://" + ip.String() + ":2380"}, TTL: time.Minute, AsIs: true,
+			}
 		}
 		for i := range peers {
 			a := &crowdAgent{crowd: c, peers: peers, self: i}
@@ -134,7 +138,8 @@ func (a *crowdAgent) config(t *testing.T, token, path string) Config {
 	t.Helper()
 	me := a.peers[a.self]
 	etcd, err := etcdconf.Load("", []etcdconf.Flag{
-		etcdFlag("data-dir", path), etcdFlag("initial-cluster-token", token), etcdFlag("listen-peer-urls", me.PeerURLs[0]), etcdFlag("listen-client-urls", "http://"+me.Host+":2379"),
+		etcdFlag("data-dir", path), etcdFlag("initial-cluster-token", token), etcdFlag("listen-peer-urls", me.PeerURLs[0]),
+		etcdFlag("listen-client-urls", "http://"+me.Host+":2379"),
 	}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -99,7 +99,8 @@ func TestTooLate(t *testing.T) {
 	<-ctx.Done()
 	for step, word := range map[decision.Step]string{
 		decision.StepFind: "ask discovery", decision.StepOpenBarrier: "ask the other members", decision.StepProbe: "ask the other members",
-		decision.StepPrepare: "write the seed", decision.StepCommit: "write the seed", decision.StepSeedAlone: "write the seed", decision.StepRelease: "release",
+		decision.StepPrepare: "write the seed", decision.StepCommit: "write the seed", decision.StepSeedAlone: "write the seed",
+		decision.StepRelease: "release",
 	} {
 		done, err := a.act(ctx, decision.Outcome{Step: step})
 		if !done {
@@ -142,13 +143,17 @@ func TestInterrupted(t *testing.T) {
 			n.dns("m3", "")
 			return n
 		}},
-		{"its own record", "this node's own record", "while waiting for this node's own record…no peer has a local address…Nothing was written", func(t *testing.T) *node {
-			t.Helper()
-			n := newLab(t, 3).node(t, "m1")
-			n.ttl = time.Minute
-			n.dns("m1", n.lab.ip(9))
-			return n
-		}},
+		{
+			"its own record", "this node's own record",
+			"while waiting for this node's own record…no peer has a local address…Nothing was written",
+			func(t *testing.T) *node {
+				t.Helper()
+				n := newLab(t, 3).node(t, "m1")
+				n.ttl = time.Minute
+				n.dns("m1", n.lab.ip(9))
+				return n
+			},
+		},
 		{"stale records", "stale records to expire", "Nothing was written", func(t *testing.T) *node {
 			t.Helper()
 			n := released(t)
@@ -157,22 +162,32 @@ func TestInterrupted(t *testing.T) {
 			n.dns("m2", n.ip)
 			return n
 		}},
-		{"the listen address", "the peer listen address", "while waiting for the peer listen address…the listen address …is in use by another program…Nothing was written", func(t *testing.T) *node {
-			t.Helper()
-			n := newLab(t, 3).node(t, "m1")
-			n.serve(t, n.ip, http.NotFoundHandler())
-			return n
-		}},
-		{"waiting", "m2 (unreachable)", "while waiting for the other members…m2, m3: unreachable…connection refused…Nothing was written", func(t *testing.T) *node {
-			t.Helper()
-			return newLab(t, 3).node(t, "m1")
-		}},
-		{"prepared", "m2 (unreachable)", "while waiting for the other members…m2, m3: unreachable…No member data was written", func(t *testing.T) *node {
-			t.Helper()
-			n := newLab(t, 3).node(t, "m1")
-			n.prepare(t)
-			return n
-		}},
+		{
+			"the listen address", "the peer listen address",
+			"while waiting for the peer listen address…the listen address …is in use by another program…Nothing was written",
+			func(t *testing.T) *node {
+				t.Helper()
+				n := newLab(t, 3).node(t, "m1")
+				n.serve(t, n.ip, http.NotFoundHandler())
+				return n
+			},
+		},
+		{
+			"waiting", "m2 (unreachable)", "while waiting for the other members…m2, m3: unreachable…connection refused…Nothing was written",
+			func(t *testing.T) *node {
+				t.Helper()
+				return newLab(t, 3).node(t, "m1")
+			},
+		},
+		{
+			"prepared", "m2 (unreachable)", "while waiting for the other members…m2, m3: unreachable…No member data was written",
+			func(t *testing.T) *node {
+				t.Helper()
+				n := newLab(t, 3).node(t, "m1")
+				n.prepare(t)
+				return n
+			},
+		},
 		{"committed", "m2 (unreachable)", "not released: the next run continues from there", func(t *testing.T) *node {
 			t.Helper()
 			_, nodes, _ := pendingTrio(t, 1)
@@ -262,7 +277,8 @@ func TestListenAddressTaken(t *testing.T) {
 		n.flags = append(n.flags, etcdFlag("listen-peer-urls", "http://192.0.2.77:"+strconv.Itoa(int(n.port))))
 		r := n.start(t, limit(2*time.Second))
 		r.sees("the peer listen address", "192.0.2.77", "on no interface of this host yet")
-		r.refused(exit.Disagree, "listen-address-absent", "timeout of 2s has passed", "192.0.2.77", "correct listen-peer-urls", "nothing was written")
+		r.refused(exit.Disagree, "listen-address-absent", "timeout of 2s has passed", "192.0.2.77", "correct listen-peer-urls",
+			"nothing was written")
 	})
 }
 

@@ -38,7 +38,8 @@ func TestFail(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &got); err != nil {
 			t.Fatalf("%v in %s", err, text)
 		}
-		if got.Msg+got.Message != "init: refusing to seed" || got.Status != 42 || got.Reason != "cluster-runs" || len(got.Commands) != 2 || got.Facts.DataDir != "/d" {
+		if got.Msg+got.Message != "init: refusing to seed" || got.Status != 42 || got.Reason != "cluster-runs" || len(got.Commands) != 2 ||
+			got.Facts.DataDir != "/d" {
 			t.Errorf("%+v", got)
 		}
 		if !slices.Equal(got.Details, []string{"cluster: e2", "Nothing was changed."}) || !slices.Equal(got.Hints, []string{"run:"}) {
@@ -116,7 +117,9 @@ func TestReportKeepsCommands(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			data := encodeReport(outcome{Message: "m", Status: exit.Unsafe, Commands: commands, Facts: &exit.Facts{DataDir: bulk[0]}, Result: &tt.result})
+			data := encodeReport(outcome{
+				Message: "m", Status: exit.Unsafe, Commands: commands, Facts: &exit.Facts{DataDir: bulk[0]}, Result: &tt.result,
+			})
 			var got outcome
 			if err := json.Unmarshal(data, &got); err != nil || len(data) > reportLimit || !slices.Equal(got.Commands, commands) {
 				t.Errorf("%d bytes, %v, %d commands", len(data), err, len(got.Commands))

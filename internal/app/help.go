@@ -18,7 +18,10 @@ const fewFlags = 12
 // mainFlags are the flags that matter most to a reader of the help, the most important ones
 // first. --help shows the first ten that a command has.
 func mainFlags() []string {
-	return []string{"config-file", "wait", "stay", "endpoints", "no-verify", "user", "size", "discovery", "as-member", "rebirth", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run", "data-dir", "report", "probe", "deep", "output"}
+	return []string{
+		"config-file", "wait", "stay", "endpoints", "no-verify", "user", "size", "discovery", "as-member", "rebirth", "if-running",
+		"restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run", "data-dir", "report", "probe", "deep", "output",
+	}
 }
 
 // shortHelp gives a command --help-all, and one with many flags a short --help.

@@ -131,7 +131,8 @@ func (a *app) printState(s *seed.State) error {
 		t.row("disk ID", string(s.DiskID))
 	}
 	if r := s.Removal; r != nil {
-		t.row("cut short", fmt.Sprintf("a run that was removing member %s (%s) of cluster %s, to add this node again", r.MemberID, cmp.Or(r.Name, "never started"), r.ClusterID))
+		t.row("cut short", fmt.Sprintf("a run that was removing member %s (%s) of cluster %s, to add this node again",
+			r.MemberID, cmp.Or(r.Name, "never started"), r.ClusterID))
 	}
 	if r := s.Record; r != nil {
 		t.row("seeded as", recordWords(r))

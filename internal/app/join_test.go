@@ -27,9 +27,15 @@ func TestAccess(t *testing.T) {
 		{name: "password alone", args: "--user a:b --password c", want: login{user: "a:b", password: "c"}},
 		{name: "an empty password", args: "--user root:", want: login{user: "root"}},
 		{name: "no password", args: "--user root", err: `user "root" has no password`},
-		{name: "etcdctl's variables", environ: "ETCDCTL_USER=root ETCDCTL_PASSWORD=c ETCDCTL_INSECURE_SKIP_TLS_VERIFY=true", want: login{"root", "c", true}},
+		{
+			name: "etcdctl's variables", environ: "ETCDCTL_USER=root ETCDCTL_PASSWORD=c ETCDCTL_INSECURE_SKIP_TLS_VERIFY=true",
+			want: login{"root", "c", true},
+		},
 		{name: "our variables first", environ: "ETCDCTL_USER=root:a ETCDINIT_USER=own:b", want: login{user: "own", password: "b"}},
-		{name: "flags first", args: "--user root --insecure-skip-tls-verify=false", environ: "ETCDINIT_USER=own ETCDINIT_PASSWORD=b ETCDINIT_INSECURE_SKIP_TLS_VERIFY=1", want: login{user: "root", password: "b"}},
+		{
+			name: "flags first", args: "--user root --insecure-skip-tls-verify=false",
+			environ: "ETCDINIT_USER=own ETCDINIT_PASSWORD=b ETCDINIT_INSECURE_SKIP_TLS_VERIFY=1", want: login{user: "root", password: "b"},
+		},
 		{name: "any certificate", args: "--insecure-skip-tls-verify", want: login{unchecked: true}},
 	} {
 		for _, command := range []string{"promote", "init"} {

@@ -15,7 +15,10 @@ import (
 func inMemory(data []byte) (path string, err error) {
 	defer func() {
 		if err != nil {
-			err = &exit.Error{Status: exit.Write, Reason: "output", Msg: "pass the resolved configuration in memory (--config-out writes it to a file instead)", Err: err}
+			err = &exit.Error{
+				Status: exit.Write, Reason: "output", Msg: "pass the resolved configuration in memory (--config-out writes it to a file instead)",
+				Err: err,
+			}
 		}
 	}()
 	fd, err := unix.MemfdCreate("etcd.yaml", 0)

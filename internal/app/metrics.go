@@ -80,7 +80,8 @@ func (m metrics) encode(v versions, o *outcome) []byte {
 	}
 	if r := o.Result; r != nil {
 		gauge("member", "What the last run did with the data directory, and its member.",
-			fmt.Sprintf("{action=%s,name=%s,member_id=%s,cluster_id=%s} 1", label(string(r.Action)), label(r.Name), label(r.MemberID), label(r.ClusterID)))
+			fmt.Sprintf("{action=%s,name=%s,member_id=%s,cluster_id=%s} 1",
+				label(string(r.Action)), label(r.Name), label(r.MemberID), label(r.ClusterID)))
 		sums, order := map[string]float64{}, []string(nil)
 		for _, s := range r.Spans {
 			if _, seen := sums[s.Step]; !seen {

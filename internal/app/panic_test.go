@@ -12,7 +12,8 @@ import (
 // TestPanic: a panic is a bug with status 1, and says so.
 func TestPanic(t *testing.T) {
 	var stderr strings.Builder
-	status := Run(panickingContext{}, []string{"etcdinit", "discover", "--data-dir", "d", "--size", "1", "--discovery", "srv://example.org"}, IO{Out: &strings.Builder{}, Err: &stderr})
+	status := Run(panickingContext{}, []string{"etcdinit", "discover", "--data-dir", "d", "--size", "1", "--discovery", "srv://example.org"},
+		IO{Out: &strings.Builder{}, Err: &stderr})
 	if status != exit.Bug || !strings.Contains(stderr.String(), "etcdinit: bug: boom") {
 		t.Errorf("status %d, stderr %q", status, stderr.String())
 	}

@@ -21,7 +21,8 @@ import (
 
 func pluginDirFlag() cli.Flag {
 	return &cli.StringSliceFlag{
-		Name: "plugin-dir", Usage: "look for exec: plugins in `DIR`; may be repeated (default: " + strings.Join(execplugin.DefaultDirs(), ", ") + ")",
+		Name:    "plugin-dir",
+		Usage:   "look for exec: plugins in `DIR`; may be repeated (default: " + strings.Join(execplugin.DefaultDirs(), ", ") + ")",
 		EnvVars: []string{"ETCDINIT_PLUGIN_DIR"}, Category: groupFind,
 	}
 }

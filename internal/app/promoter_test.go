@@ -18,10 +18,12 @@ func TestPromotion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := strings.Join(promoteArgs(etcd), " "), "promote --wait --data-dir=/before --peer-auto-tls=true --wal-dir=/variable"; got != want {
+	if got, want := strings.Join(promoteArgs(etcd), " "),
+		"promote --wait --data-dir=/before --peer-auto-tls=true --wal-dir=/variable"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
-	if got, want := strings.Join(promoteArgs(&etcdconf.Config{File: "/etcd.yaml"}), " "), "promote --wait --config-file /etcd.yaml"; got != want {
+	if got, want := strings.Join(promoteArgs(&etcdconf.Config{File: "/etcd.yaml"}), " "),
+		"promote --wait --config-file /etcd.yaml"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

@@ -83,5 +83,6 @@ func readmeTable(t *testing.T) string {
 			fmt.Fprintf(&ours, "| `--%s` | %s | %s |\n", name, variable, usage)
 		}
 	}
-	return "\netcd's own, each also as its `ETCD_*` variable: " + strings.TrimSpace(etcd.String()) + ".\n\n| flag | variable | meaning |\n|---|---|---|\n" + ours.String() + "\n"
+	return "\netcd's own, each also as its `ETCD_*` variable: " + strings.TrimSpace(etcd.String()) +
+		".\n\n| flag | variable | meaning |\n|---|---|---|\n" + ours.String() + "\n"
 }

@@ -51,7 +51,8 @@ func (a *app) versionCommand() *cli.Command {
 		Flags:       []cli.Flag{outputFlag()},
 		Action: func(*cli.Context) error {
 			v := readVersions(a.Version, a.Revision)
-			return a.print(v, fmt.Sprintf("etcdinit version: %s\nRevision: %s\netcd module: %s\nGo version: %s\nPlatform: %s", v.Version, cmp.Or(v.Revision, "unknown (built without its repository)"), v.Etcd, v.Go, v.Platform))
+			return a.print(v, fmt.Sprintf("etcdinit version: %s\nRevision: %s\netcd module: %s\nGo version: %s\nPlatform: %s",
+				v.Version, cmp.Or(v.Revision, "unknown (built without its repository)"), v.Etcd, v.Go, v.Platform))
 		},
 	}
 }

@@ -220,7 +220,8 @@ func TestBarrierConnections(t *testing.T) {
 	var dials atomic.Int32
 	var now atomic.Int64
 	a := openAt(t, Config{
-		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Clock: func() time.Duration { return time.Duration(now.Load()) },
+		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]},
+		Clock: func() time.Duration { return time.Duration(now.Load()) },
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if "http://"+addr == urls[1] {
 				dials.Add(1)
@@ -268,7 +269,8 @@ func TestOwnURL(t *testing.T) {
 	var now atomic.Int64
 	var own atomic.Int32
 	a := openAt(t, Config{
-		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Clock: func() time.Duration { return time.Duration(now.Load()) },
+		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]},
+		Clock: func() time.Duration { return time.Duration(now.Load()) },
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if "http://"+addr == urls[0] {
 				own.Add(1)
@@ -404,7 +406,8 @@ func withCommitted(t *testing.T) (a, b, c *Barrier) {
 	t.Helper()
 	urls := freeURLs(t, "http", 3)
 	plan := planAt(urls, 2)
-	c, err := Open(t.Context(), Config{Start: Start{Plan: plan, State: Committed, Disk: diskAt("a2"), Roster: rosterAt(plan)}, Listen: []string{urls[2]}, Log: logger(t)})
+	c, err := Open(t.Context(),
+		Config{Start: Start{Plan: plan, State: Committed, Disk: diskAt("a2"), Roster: rosterAt(plan)}, Listen: []string{urls[2]}, Log: logger(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -665,7 +668,8 @@ func TestBarrierAct(t *testing.T) {
 func TestDirectoryChanged(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	var changed atomic.Bool
-	a := openAt(t, Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Unchanged: func() bool { return !changed.Load() }})
+	a := openAt(t,
+		Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Unchanged: func() bool { return !changed.Load() }})
 	if status, _ := ask(t, urls[0]); status != http.StatusOK || woken(a) {
 		t.Fatalf("status %d while nothing has changed", status)
 	}
@@ -764,7 +768,8 @@ func TestDistantOwnURL(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	var now atomic.Int64
 	a := openAt(t, Config{
-		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Clock: func() time.Duration { return time.Duration(now.Load()) },
+		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]},
+		Clock: func() time.Duration { return time.Duration(now.Load()) },
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if "http://"+addr == urls[0] {
 				time.Sleep(4 * selfWaitShort)
@@ -839,12 +844,14 @@ func TestNew(t *testing.T) {
 func TestNewWaitsForOwnURL(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	startAt(t, urls, 0, peertls.Config{})
-	slow := Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if "http://"+addr == urls[0] {
-			time.Sleep(10 * selfWaitShort)
-		}
-		return (&net.Dialer{}).DialContext(ctx, network, addr)
-	}}
+	slow := Config{
+		Start: Start{Plan: planAt(urls, 0), State: Waiting}, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if "http://"+addr == urls[0] {
+				time.Sleep(10 * selfWaitShort)
+			}
+			return (&net.Dialer{}).DialContext(ctx, network, addr)
+		},
+	}
 	b, err := New(slow)
 	if err != nil {
 		t.Fatal(err)
@@ -906,7 +913,9 @@ func TestUnexpectedResponses(t *testing.T) {
 	plan := planAt([]string{"http://127.0.0.1:1", "http://127.0.0.1:2"}, 0)
 	member := func(id string) string {
 		r := rosterAt(plan)
-		a := Answer{Format: Format, Digest: "d", MemberID: id, Nonce: "n", State: Committed, Disk: r.Disk(id), ClusterID: text(r.ClusterID("d")), Roster: r}
+		a := Answer{
+			Format: Format, Digest: "d", MemberID: id, Nonce: "n", State: Committed, Disk: r.Disk(id), ClusterID: text(r.ClusterID("d")), Roster: r,
+		}
 		data, err := json.Marshal(a)
 		if err != nil {
 			t.Fatal(err)
@@ -933,7 +942,10 @@ func TestUnexpectedResponses(t *testing.T) {
 		{"another member's agent", ok(member("a0")), WrongMember, ""},
 		{"a web server", ok("<html>hello</html>"), Unknown, "not an agent's JSON"},
 		{"a newer agent", ok(`{"format":9}`), Unknown, "same version"},
-		{"an agent of the first edition", ok(`{"format":1,"digest":"d","clusterID":"c1","memberID":"a1","nonce":"n","state":"committed"}`), Unknown, "same version"},
+		{
+			"an agent of the first edition", ok(`{"format":1,"digest":"d","clusterID":"c1","memberID":"a1","nonce":"n","state":"committed"}`),
+			Unknown, "same version",
+		},
 		{"a flood", ok(strings.Repeat("x", 2*maxAnswer)), Unknown, "more than"},
 		{"404 for all", http.NotFound, Unknown, "neither"},
 		{"403 for all", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }, Unknown, "neither"},
@@ -943,7 +955,10 @@ func TestUnexpectedResponses(t *testing.T) {
 		{"busy", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, Unreachable, "busy"},
 		{"hangs up", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, Unreachable, "closed the connection"},
 		{"etcd of mine", etcd("00000000000000c1", `[{"id":160,"name":"m0","peerURLs":[]}]`), Unstarted, ""},
-		{"etcd of mine that has run as me", etcd("c1", `[{"id":160,"name":"m0","peerURLs":[],"clientURLs":["http://192.0.2.1:2379"]}]`), Started, ""},
+		{
+			"etcd of mine that has run as me", etcd("c1", `[{"id":160,"name":"m0","peerURLs":[],"clientURLs":["http://192.0.2.1:2379"]}]`), Started,
+			"",
+		},
 		{"etcd of mine without me", etcd("c1", `[{"id":161,"name":"m1","peerURLs":[],"clientURLs":["http://192.0.2.1:2379"]}]`), Removed, ""},
 		{"etcd of mine that lists nobody", etcd("c1", `[]`), Inconclusive, ""},
 		{"etcd of mine, null", etcd("c1", `null`), Inconclusive, ""},

@@ -35,10 +35,19 @@ func TestRefusals(t *testing.T) {
 		{"nothing is asked", func(_, _ *peertls.Config) {}, "", ""},
 		{"allowed name", func(here, _ *peertls.Config) { here.AllowedCN = "me,peer" }, "", ""},
 		{"a name with a comma", func(here, _ *peertls.Config) { here.AllowedCN = "not,peer" }, "", ""},
-		{"not an allowed name", func(here, _ *peertls.Config) { here.AllowedCN = "me,mine" }, `common name "peer", and allowed-cn is me,mine`, `common name "peer", and allowed-cn is me,mine`},
+		{
+			"not an allowed name", func(here, _ *peertls.Config) { here.AllowedCN = "me,mine" }, `common name "peer", and allowed-cn is me,mine`,
+			`common name "peer", and allowed-cn is me,mine`,
+		},
 		{"allowed host", func(here, _ *peertls.Config) { here.AllowedHostname = "etcd.example.org,127.0.0.1" }, "", ""},
-		{"not an allowed host", func(here, _ *peertls.Config) { here.AllowedHostname = "etcd.example.org" }, "is for 127.0.0.1, and allowed-hostname is etcd.example.org", "allowed-hostname is etcd.example.org"},
-		{"revoked", func(here, _ *peertls.Config) { here.CRLFile = ca.Revoke("crl.der", false, 7, 2) }, "", "is revoked: peer-crl-file " + ca.Dir + "/crl.der names its serial number 2"},
+		{
+			"not an allowed host", func(here, _ *peertls.Config) { here.AllowedHostname = "etcd.example.org" },
+			"is for 127.0.0.1, and allowed-hostname is etcd.example.org", "allowed-hostname is etcd.example.org",
+		},
+		{
+			"revoked", func(here, _ *peertls.Config) { here.CRLFile = ca.Revoke("crl.der", false, 7, 2) }, "",
+			"is revoked: peer-crl-file " + ca.Dir + "/crl.der names its serial number 2",
+		},
 		{"revoked, in PEM", func(here, _ *peertls.Config) { here.CRLFile = ca.Revoke("crl.pem", true, 2) }, "", "is revoked"},
 		{"not revoked", func(here, _ *peertls.Config) { here.CRLFile = ca.Revoke("none.der", false, 7) }, "", ""},
 		{"not revoked, in PEM", func(here, _ *peertls.Config) { here.CRLFile = ca.Revoke("nonepem.pem", true, 7) }, "", ""},
@@ -83,13 +92,16 @@ func TestRefusals(t *testing.T) {
 			mine := judge.Round(t.Context()).Peers[0]
 			theirs := judged.Round(t.Context()).Peers[0]
 			again := judge.View().Peers[0]
-			if tt.seen == "" && (mine.Status != IsWaiting || mine.Last.Trust != Trusted) || tt.seen != "" && (mine.Status != Unreachable || mine.Last.Trust != BadCert || mine.Summary() != "bad certificate" || !strings.Contains(mine.Last.Detail, tt.seen)) {
+			if tt.seen == "" && (mine.Status != IsWaiting || mine.Last.Trust != Trusted) ||
+				tt.seen != "" && (mine.Status != Unreachable || mine.Last.Trust != BadCert || mine.Summary() != "bad certificate" ||
+					!strings.Contains(mine.Last.Detail, tt.seen)) {
 				t.Errorf("dialled, it is %s: %s", mine.Summary(), mine.Last.Detail)
 			}
 			if tt.informed == "" && (theirs.Last.Trust == RefusesMine || again.Refused != "") {
 				t.Errorf("its calls are refused: %s, %s", theirs.Last.Detail, again.Refused)
 			}
-			if tt.informed != "" && (theirs.Status != Unreachable || theirs.Last.Trust != RefusesMine || !strings.Contains(theirs.Last.Detail, tt.informed) || !strings.Contains(again.Refused, tt.informed)) {
+			if tt.informed != "" && (theirs.Status != Unreachable || theirs.Last.Trust != RefusesMine || !strings.Contains(theirs.Last.Detail,
+				tt.informed) || !strings.Contains(again.Refused, tt.informed)) {
 				t.Errorf("its calls: %s: %s; here: %s", theirs.Summary(), theirs.Last.Detail, again.Refused)
 			}
 		})
@@ -106,8 +118,14 @@ func TestCommonTLS(t *testing.T) {
 		here, there func(*peertls.Config)
 		want        Trust
 	}{
-		{"1.3 and up to 1.2", func(c *peertls.Config) { c.MinVersion = "TLS1.3" }, func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, NoCommonTLS},
-		{"up to 1.2 and 1.3", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, func(c *peertls.Config) { c.MinVersion = "TLS1.3" }, NoCommonTLS},
+		{
+			"1.3 and up to 1.2", func(c *peertls.Config) { c.MinVersion = "TLS1.3" }, func(c *peertls.Config) { c.MaxVersion = "TLS1.2" },
+			NoCommonTLS,
+		},
+		{
+			"up to 1.2 and 1.3", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, func(c *peertls.Config) { c.MinVersion = "TLS1.3" },
+			NoCommonTLS,
+		},
 		{"1.2 both", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, func(c *peertls.Config) { c.MinVersion = "TLS1.2" }, Trusted},
 		{"no suite for the key", func(c *peertls.Config) {
 			c.MaxVersion, c.CipherSuites = "TLS1.2", suite(tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256)
@@ -124,7 +142,8 @@ func TestCommonTLS(t *testing.T) {
 			me := startAt(t, urls, 0, here)
 			startAt(t, urls, 1, there)
 			p := me.Round(t.Context()).Peers[0]
-			if p.Last.Trust != tt.want || (p.Status == Unreachable) != (tt.want != Trusted) || (p.Summary() == "no TLS in common") != (tt.want == NoCommonTLS) {
+			if p.Last.Trust != tt.want || (p.Status == Unreachable) != (tt.want != Trusted) ||
+				(p.Summary() == "no TLS in common") != (tt.want == NoCommonTLS) {
 				t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
 			}
 		})
@@ -145,12 +164,16 @@ func TestFilesWin(t *testing.T) {
 	if both.Unchecked() || !(peertls.Config{Auto: true}).Unchecked() {
 		t.Error("which one counts?")
 	}
-	elsewhere := ca.Issue("elsewhere", certtest.Leaf{IPs: []net.IP{net.IPv4(127, 0, 0, 9)}, Before: -time.Hour, After: time.Hour, Usage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}})
+	elsewhere := ca.Issue("elsewhere", certtest.Leaf{
+		IPs: []net.IP{net.IPv4(127, 0, 0, 9)}, Before: -time.Hour, After: time.Hour,
+		Usage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	})
 	elsewhere.Auto = true
 	urls := freeURLs(t, "https", 2)
 	me := startAt(t, urls, 0, both)
 	startAt(t, urls, 1, elsewhere)
-	if p := me.Round(t.Context()).Peers[0]; p.Last.Trust != BadCert || !slices.ContainsFunc(p.Last.Certs, func(f string) bool { return strings.Contains(f, "does not cover 127.0.0.1") }) {
+	if p := me.Round(t.Context()).Peers[0]; p.Last.Trust != BadCert || !slices.ContainsFunc(p.Last.Certs,
+		func(f string) bool { return strings.Contains(f, "does not cover 127.0.0.1") }) {
 		t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
 	}
 }

@@ -174,7 +174,8 @@ func TestRehearsalAgainstEtcd(t *testing.T) {
 	}
 	me, peer := issue("me", nil), issue("peer", nil)
 	far := issue("far", func(l *certtest.Leaf) { l.IPs = []net.IP{net.IPv4(192, 0, 2, 9)} })
-	revoked, listPEM, unrevoked, unrevokedPEM := ca.Revoke("crl.der", false, 2), ca.Revoke("crl.pem", true, 2), ca.Revoke("none.der", false, 7), ca.Revoke("unrevoked-list.pem", true, 7)
+	revoked, listPEM, unrevoked, unrevokedPEM := ca.Revoke("crl.der", false, 2), ca.Revoke("crl.pem", true, 2),
+		ca.Revoke("none.der", false, 7), ca.Revoke("unrevoked-list.pem", true, 7)
 	upTo12 := func(c *tls.Config) {
 		c.MaxVersion, c.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}
 	}
@@ -195,7 +196,10 @@ func TestRehearsalAgainstEtcd(t *testing.T) {
 		{"another address", nil, far, nil, nil},
 		{"another address, skipped", func(c *peertls.Config) { c.SkipClientSAN = true }, far, nil, nil},
 		{"localhost by name", nil, issue("local", names("localhost")), nil, nil},
-		{"localhost by name beside another address", nil, issue("local", func(l *certtest.Leaf) { l.Names, l.IPs = []string{"localhost"}, []net.IP{net.IPv4(192, 0, 2, 9)} }), nil, nil},
+		{
+			"localhost by name beside another address", nil,
+			issue("local", func(l *certtest.Leaf) { l.Names, l.IPs = []string{"localhost"}, []net.IP{net.IPv4(192, 0, 2, 9)} }), nil, nil,
+		},
 		{"a name that leads nowhere", nil, issue("nowhere", names("etcd.invalid")), nil, nil},
 		{"wildcard without PTR", nil, issue("wild", names("*.invalid")), nil, nil},
 		{"server only", nil, issue("server", usage(x509.ExtKeyUsageServerAuth)), nil, nil},
@@ -218,9 +222,15 @@ func TestRehearsalAgainstEtcd(t *testing.T) {
 		{"no revocation list", func(c *peertls.Config) { c.CRLFile = ca.Path }, peer, []string{"3.6", "3.7"}, nil},
 		{"1.3 and up to 1.2", func(c *peertls.Config) { c.MinVersion = "TLS1.3" }, peer, []string{"3.5", "3.6", "3.7"}, upTo12},
 		{"up to 1.2", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"}, upTo12},
-		{"up to 1.2 and 1.3", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"}, func(c *tls.Config) { c.MinVersion = tls.VersionTLS13 }},
+		{
+			"up to 1.2 and 1.3", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"},
+			func(c *tls.Config) { c.MinVersion = tls.VersionTLS13 },
+		},
 		{"its cipher suite", func(c *peertls.Config) { c.CipherSuites = []string{"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"} }, peer, nil, upTo12},
-		{"another cipher suite", func(c *peertls.Config) { c.CipherSuites = []string{"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"} }, peer, nil, upTo12},
+		{
+			"another cipher suite", func(c *peertls.Config) { c.CipherSuites = []string{"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"} }, peer, nil,
+			upTo12,
+		},
 	} {
 		minors := tt.minors
 		if minors == nil {
@@ -292,7 +302,8 @@ func TestRehearsalAgainstEtcd(t *testing.T) {
 				etcdTakesCall, _ := speaks(t.Context(), urls[1]+"/version", caller)
 				if agentTakesCall != etcdTakesCall || agentTakesPeer != etcdTakesPeer {
 					stop()
-					t.Errorf("its calls: taken by the agent %t, by etcd %t; dialled: taken by the agent %t, by etcd %t\n%s", agentTakesCall, etcdTakesCall, agentTakesPeer, etcdTakesPeer, lastLines(out.String()))
+					t.Errorf("its calls: taken by the agent %t, by etcd %t; dialled: taken by the agent %t, by etcd %t\n%s",
+						agentTakesCall, etcdTakesCall, agentTakesPeer, etcdTakesPeer, lastLines(out.String()))
 				}
 			})
 		}

@@ -323,7 +323,8 @@ func TestCommitted(t *testing.T) {
 		})
 	}
 	// Sightings before this member's own commit count, if they are of the same roster.
-	m := NewMachine(start(Prepared)).Observe(round(c, committedTo(agentAt("c2", "1", Committed), abc(diskX, diskB, diskC))), 0).Commit(allThree())
+	m := NewMachine(start(Prepared)).Observe(round(c, committedTo(agentAt("c2", "1", Committed), abc(diskX, diskB, diskC))),
+		0).Commit(allThree())
 	if v := m.View(); !v.Peers[0].Committed || v.Peers[1].Committed {
 		t.Errorf("after the commit: b %t, c %t", v.Peers[0].Committed, v.Peers[1].Committed)
 	}
@@ -367,7 +368,8 @@ func TestStableList(t *testing.T) {
 	}
 	slow := round(etcdAt("b1", at(0, none).id, none...))
 	slow.Took = RoundTime // its answers may be that old
-	if m := NewMachine(start(Committed)).Observe(round(etcdAt("b1", at(0, none).id, none...)), 0); m.Observe(slow, RoundTime+stableListTime/2).View().Peers[0].StableList {
+	if m := NewMachine(start(Committed)).Observe(round(etcdAt("b1", at(0, none).id, none...)),
+		0); m.Observe(slow, RoundTime+stableListTime/2).View().Peers[0].StableList {
 		t.Error("the duration of a round counts as time between two rounds")
 	}
 	// A member that the roster leaves out is not awaited, but must be listed.
@@ -417,10 +419,12 @@ func TestAnswer(t *testing.T) {
 		s := start(state)
 		s.Without = []string{"x"}
 		a := NewMachine(s).Observe(round(b, c), 0).Answer()
-		if a.Format != 2 || a.State != state || a.MemberID != "a1" || a.Nonce != "me" || a.Digest != "d" || len(a.Members) != 3 || len(a.Without) != 1 {
+		if a.Format != 2 || a.State != state || a.MemberID != "a1" || a.Nonce != "me" || a.Digest != "d" || len(a.Members) != 3 ||
+			len(a.Without) != 1 {
 			t.Errorf("%s: %+v", state, a)
 		}
-		if (a.Disk != "") != (state != Waiting) || (a.Proposal != nil) != (state == Prepared) || (a.Roster != nil) != (state == Committed || state == Released) || (a.ClusterID != "") != (a.Roster != nil) {
+		if (a.Disk != "") != (state != Waiting) || (a.Proposal != nil) != (state == Prepared) ||
+			(a.Roster != nil) != (state == Committed || state == Released) || (a.ClusterID != "") != (a.Roster != nil) {
 			t.Errorf("%s: %+v", state, a)
 		}
 		if a.Roster != nil && a.ClusterID != mine() {
@@ -468,7 +472,8 @@ func TestMachineIsAValue(t *testing.T) {
 }
 
 func TestStatusNames(t *testing.T) {
-	if Duplicate.String() != "another run of this member" || Removed.String() != "running, does not list this member" || !IsReleased.Agrees() || OtherCluster.Agrees() || !Removed.Etcd() || ThisRun.Etcd() {
+	if Duplicate.String() != "another run of this member" || Removed.String() != "running, does not list this member" ||
+		!IsReleased.Agrees() || OtherCluster.Agrees() || !Removed.Etcd() || ThisRun.Etcd() {
 		t.Error("standings are shifted")
 	}
 }
@@ -501,10 +506,12 @@ func TestMachineString(t *testing.T) {
 		agentAt("b1", "nb", Waiting), agentAt("b1", "n2", Waiting),
 		b, elsewhere, agentAt("b1", "n2", Prepared), proposing(b, all), proposing(b, proposed("other", "nb", "nc")), proposing(b, all[:2]),
 		withDigest(b, "x"), withMember(b, "c2"),
-		agentAt("b1", "nb", Committed), committedTo(agentAt("b1", "nb", Committed), abc(diskA, diskB, diskX)), committedTo(agentAt("b1", "nb", Committed), abc(diskA, diskX, diskC)),
+		agentAt("b1", "nb", Committed), committedTo(agentAt("b1", "nb", Committed), abc(diskA, diskB, diskX)),
+		committedTo(agentAt("b1", "nb", Committed), abc(diskA, diskX, diskC)),
 		agentAt("b1", "nb", Released), committedTo(agentAt("b1", "nb", Released), abc(diskA, diskB, diskX)),
 		etcdAt("b1", mine()), etcdAt("b1", mine(), Member{ID: "a1"}), etcdAt("b1", mine(), Member{ID: "a1", Started: true}),
-		etcdAt("b1", mine(), Member{ID: "b1", Started: true}), etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1", Started: true}, Member{ID: "c2", Started: true}),
+		etcdAt("b1", mine(), Member{ID: "b1", Started: true}),
+		etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1", Started: true}, Member{ID: "c2", Started: true}),
 		etcdAt("b1", "c9"), etcdAt("b1", "c8", Member{ID: "a1"}),
 	}
 	c := proposing(agentAt("c2", "nc", Prepared), all)
@@ -513,7 +520,8 @@ func TestMachineString(t *testing.T) {
 		machines = append(machines, NewMachine(start(state)), NewMachine(start(state)).Observe(round(unreachable("b1"), unreachable("c2")), 0))
 		for _, s := range sightings {
 			once := NewMachine(start(state)).Observe(round(s, c), time.Second)
-			machines = append(machines, once, once.Observe(round(s, c), time.Hour), once.Observe(round(s, unreachable("c2")), time.Hour), once.Observe(round(unreachable("b1"), c), time.Second))
+			machines = append(machines, once, once.Observe(round(s, c), time.Hour), once.Observe(round(s, unreachable("c2")), time.Hour),
+				once.Observe(round(unreachable("b1"), c), time.Second))
 		}
 	}
 	texts := make(map[string]string)
@@ -522,7 +530,8 @@ func TestMachineString(t *testing.T) {
 		text := fmt.Append(nil, v.State, v.Disk, v.Roster, v.ClusterID, v.Fresh, v.Self, a.Proposal)
 		for _, p := range v.Peers {
 			reply := p.Last.Answer
-			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.Counted, p.Committed, p.StableList, reply.Nonce, reply.Disk, reply.Proposal, reply.Roster)
+			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.Counted, p.Committed, p.StableList, reply.Nonce, reply.Disk,
+				reply.Proposal, reply.Roster)
 		}
 		known := string(text)
 		if other, ok := texts[m.String()]; ok && other != known {

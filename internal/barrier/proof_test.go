@@ -69,22 +69,72 @@ func TestProof(t *testing.T) {
 		want    bool
 		missing string
 	}{
-		{"two looks at enough", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}}, time.Second, true, ""},
+		{
+			"two looks at enough", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}}, time.Second, true,
+			"",
+		},
 		{"one look", []peers{{"b": pending(run1), "c": pending(run1)}}, time.Second, false, ""},
-		{"two looks at once", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}}, time.Second - 1, false, ""},
-		{"too few", []peers{{"b": pending(run1)}, {"b": pending(run1)}}, time.Second, false, "only 2 of its disks answer as pending or withdrawn, 3 are needed"},
-		{"one is silent", []peers{{"b": pending(run1), "c": pending(run1), "d": is(Unreachable)}, {"b": pending(run1), "c": pending(run1), "d": is(Unreachable)}}, time.Second, false, "d is silent"},
-		{"one is silent in between", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": is(Unreachable)}, {"b": pending(run1), "c": pending(run1)}}, time.Second, false, ""},
-		{"one is silent now", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1), "e": is(Unknown)}}, time.Second, false, "e is unknown"},
+		{
+			"two looks at once", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}}, time.Second - 1,
+			false, "",
+		},
+		{
+			"too few", []peers{{"b": pending(run1)}, {"b": pending(run1)}}, time.Second, false,
+			"only 2 of its disks answer as pending or withdrawn, 3 are needed",
+		},
+		{
+			"one is silent",
+			[]peers{{"b": pending(run1), "c": pending(run1), "d": is(Unreachable)}, {"b": pending(run1), "c": pending(run1), "d": is(Unreachable)}},
+			time.Second, false, "d is silent",
+		},
+		{
+			"one is silent in between",
+			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": is(Unreachable)}, {"b": pending(run1), "c": pending(run1)}},
+			time.Second, false, "",
+		},
+		{
+			"one is silent now",
+			[]peers{
+				{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)},
+				{"b": pending(run1), "c": pending(run1), "e": is(Unknown)},
+			}, time.Second, false, "e is unknown",
+		},
 		{"another run", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}}, time.Second, false, ""},
-		{"another run, and a third look", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}}, time.Second, true, ""},
-		{"one has come", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1), "d": pending(run1)}}, time.Second, false, ""},
-		{"one is released", []peers{{"b": pending(run1), "c": pending(run1), "d": is(IsReleased)}, {"b": pending(run1), "c": pending(run1), "d": is(IsReleased)}}, time.Second, false, "d is released"},
-		{"an etcd runs", []peers{{"b": pending(run1), "c": pending(run1), "d": is(OtherCluster)}, {"b": pending(run1), "c": pending(run1), "d": is(OtherCluster)}}, time.Second, false, "d is running"},
+		{
+			"another run, and a third look",
+			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}},
+			time.Second, true, "",
+		},
+		{
+			"one has come", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1), "d": pending(run1)}},
+			time.Second, false, "",
+		},
+		{
+			"one is released",
+			[]peers{{"b": pending(run1), "c": pending(run1), "d": is(IsReleased)}, {"b": pending(run1), "c": pending(run1), "d": is(IsReleased)}},
+			time.Second, false, "d is released",
+		},
+		{
+			"an etcd runs",
+			[]peers{
+				{"b": pending(run1), "c": pending(run1), "d": is(OtherCluster)}, {"b": pending(run1), "c": pending(run1), "d": is(OtherCluster)},
+			}, time.Second, false, "d is running",
+		},
 		{"bound to another roster", []peers{{"b": pending(run1), "c": bound}, {"b": pending(run1), "c": bound}}, time.Second, false, "only 2"},
-		{"withdrawn, and waits", []peers{{"b": pending(run1), "c": withdrawn(IsWaiting)}, {"b": pending(run1), "c": withdrawn(IsWaiting)}}, time.Second, true, ""},
-		{"withdrawn, and is prepared", []peers{{"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}, {"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}}, time.Second, true, ""},
-		{"withdrawn, and released under another roster", []peers{{"b": pending(run1), "c": withdrawn(IsReleased)}, {"b": pending(run1), "c": withdrawn(IsReleased)}}, time.Second, false, "c is released"},
+		{
+			"withdrawn, and waits", []peers{{"b": pending(run1), "c": withdrawn(IsWaiting)}, {"b": pending(run1), "c": withdrawn(IsWaiting)}},
+			time.Second, true, "",
+		},
+		{
+			"withdrawn, and is prepared",
+			[]peers{{"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}, {"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}}, time.Second,
+			true, "",
+		},
+		{
+			"withdrawn, and released under another roster",
+			[]peers{{"b": pending(run1), "c": withdrawn(IsReleased)}, {"b": pending(run1), "c": withdrawn(IsReleased)}}, time.Second, false,
+			"c is released",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var p Proof
@@ -107,9 +157,11 @@ func TestProof(t *testing.T) {
 			after  time.Duration
 			want   bool
 		}{
-			"proven":          {[]peers{enough, enough}, ended, time.Second, true},
-			"too few disks":   {[]peers{{"b": pending(run1)}}, ended, time.Second, true},
-			"a disk is back":  {[]peers{{}}, peers{"b": func(p *PeerView) { p.Last.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(Unreachable)}, time.Second, false},
+			"proven":        {[]peers{enough, enough}, ended, time.Second, true},
+			"too few disks": {[]peers{{"b": pending(run1)}}, ended, time.Second, true},
+			"a disk is back": {
+				[]peers{{}}, peers{"b": func(p *PeerView) { p.Last.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(Unreachable)}, time.Second, false,
+			},
 			"not proven yet":  {[]peers{enough}, ended, time.Second, false},
 			"long ago":        {[]peers{enough, enough}, ended, adviceTime, false},
 			"all answer":      {[]peers{enough, enough}, enough, time.Second, false},

@@ -36,14 +36,16 @@ func TestListenFaults(t *testing.T) {
 // TestTaken: which process has the listen address.
 func TestTaken(t *testing.T) {
 	start := func(url string) error {
-		_, err := Open(t.Context(), Config{Start: Start{Plan: planAt([]string{url, "http://127.0.0.1:1"}, 0), State: Waiting}, Listen: []string{url}, Log: logger(t)})
+		_, err := Open(t.Context(),
+			Config{Start: Start{Plan: planAt([]string{url, "http://127.0.0.1:1"}, 0), State: Waiting}, Listen: []string{url}, Log: logger(t)})
 		return err
 	}
 	urls := freeURLs(t, "http", 2)
 	startAt(t, urls, 0, peertls.Config{})
 	var taken *ListenError
 	err := start(urls[0])
-	if !errors.As(err, &taken) || taken.By.Kind != Agent || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "another etcdinit already runs here") {
+	if !errors.As(err, &taken) || taken.By.Kind != Agent || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(),
+		"another etcdinit already runs here") {
 		t.Errorf("by an agent: %v", err)
 	}
 	for _, tt := range []struct {
@@ -77,7 +79,10 @@ func (blocked) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 // TestSent: an answer that was not sent does not count.
 func TestSent(t *testing.T) {
 	sent := 0
-	s := &server{busy: make(chan struct{}, 1), checker: &peertls.Checker{}, answer: func(announcement, bool) (*Answer, func()) { return &Answer{}, func() { sent++ } }}
+	s := &server{
+		busy: make(chan struct{}, 1), checker: &peertls.Checker{},
+		answer: func(announcement, bool) (*Answer, func()) { return &Answer{}, func() { sent++ } },
+	}
 	serve := func(w http.ResponseWriter) {
 		s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path, http.NoBody))
 	}
@@ -160,7 +165,10 @@ func TestOptionsOfAll(t *testing.T) {
 
 // TestOverload: beyond the limit of requests, 503.
 func TestOverload(t *testing.T) {
-	s := &server{busy: make(chan struct{}, 1), checker: &peertls.Checker{}, answer: func(announcement, bool) (*Answer, func()) { return &Answer{}, func() {} }}
+	s := &server{
+		busy: make(chan struct{}, 1), checker: &peertls.Checker{},
+		answer: func(announcement, bool) (*Answer, func()) { return &Answer{}, func() {} },
+	}
 	s.busy <- struct{}{}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path, http.NoBody))
@@ -186,7 +194,10 @@ func TestSlowLoris(t *testing.T) {
 	}
 	closeIt(t, l)
 	url := "http://127.0.0.1:" + port
-	b, err := Open(t.Context(), Config{Start: Start{Plan: planAt([]string{url, "http://127.0.0.1:1"}, 0), State: Waiting}, Listen: []string{"http://0.0.0.0:" + port}, Log: logger(t)})
+	b, err := Open(t.Context(), Config{
+		Start: Start{Plan: planAt([]string{url, "http://127.0.0.1:1"}, 0), State: Waiting}, Listen: []string{"http://0.0.0.0:" + port},
+		Log: logger(t),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,10 @@ func TestCertificateFindings(t *testing.T) {
 	}{
 		{"good", ca.Issue("good", certtest.Loopback()), nil},
 		{"another host's", ca.Issue("elsewhere", elsewhere), []string{"does not cover 127.0.0.1", "etcd-1.example.org"}},
-		{"no SAN", ca.Issue("nosan", certtest.Leaf{Before: -time.Hour, After: time.Hour, Usage: certtest.BothUsages()}), []string{"does not cover 127.0.0.1", "no SAN"}},
+		{
+			"no SAN", ca.Issue("nosan", certtest.Leaf{Before: -time.Hour, After: time.Hour, Usage: certtest.BothUsages()}),
+			[]string{"does not cover 127.0.0.1", "no SAN"},
+		},
 		{"expired", ca.Issue("expired", expired), []string{"expired at "}},
 		{"not yet", ca.Issue("early", early), []string{"valid only from", "clock"}},
 		{"client only", ca.Issue("client", client), []string{"serverAuth"}},
@@ -108,13 +111,17 @@ func TestBadTLSFiles(t *testing.T) {
 	}{
 		{"no such file", peertls.Config{CertFile: "/nonexistent/cert.pem", KeyFile: good.KeyFile}, "/nonexistent/cert.pem"},
 		{"another key", peertls.Config{CertFile: good.CertFile, KeyFile: other.KeyFile}, other.KeyFile},
-		{"a CA without a certificate", peertls.Config{CertFile: good.CertFile, KeyFile: good.KeyFile, CAFile: good.KeyFile}, "holds no certificate"},
+		{
+			"a CA without a certificate", peertls.Config{CertFile: good.CertFile, KeyFile: good.KeyFile, CAFile: good.KeyFile},
+			"holds no certificate",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if own := strings.Join(peertls.CheckOwnCert(tt.tls, "127.0.0.1", time.Now()), "\n"); !strings.Contains(own, tt.want) {
 				t.Errorf("own findings: %q", own)
 			}
-			if _, err := New(Config{Start: Start{Plan: planAt([]string{"http://127.0.0.1:1"}, 0)}, TLS: tt.tls}); err == nil || !strings.Contains(err.Error(), tt.want) {
+			if _, err := New(Config{Start: Start{Plan: planAt([]string{"http://127.0.0.1:1"}, 0)}, TLS: tt.tls}); err == nil ||
+				!strings.Contains(err.Error(), tt.want) {
 				t.Errorf("start: %v", err)
 			}
 		})

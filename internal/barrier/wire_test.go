@@ -10,7 +10,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/roster"
 )
 
-const good = `{"format":2,"digest":"d","memberID":"a1","nonce":"n","state":"waiting","members":[{"id":"a1","name":"a","peerURLs":["http://192.0.2.1:2380"]}]}`
+const good = `{"format":2,"digest":"d","memberID":"a1","nonce":"n","state":"waiting","members":[{"id":"a1","name":"a",` +
+	`"peerURLs":["http://192.0.2.1:2380"]}]}`
 
 // goodIn is a complete answer in a state, as JSON.
 func goodIn(tb testing.TB, state State, change func(*Answer)) string {
@@ -118,7 +119,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		committed := a.State == Committed || a.State == Released
-		if !validID(a.MemberID) || a.Digest == "" || a.Nonce == "" || len(a.Members) > MaxMembers || committed && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID {
+		if !validID(a.MemberID) || a.Digest == "" || a.Nonce == "" || len(a.Members) > MaxMembers ||
+			committed && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID {
 			t.Fatalf("accepted %+v", a)
 		}
 		out, err := json.Marshal(a)

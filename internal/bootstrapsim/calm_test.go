@@ -124,7 +124,8 @@ func (w world) calm(at places, plan int8, backwards bool) (class string, err err
 		}
 	}
 	if reason == "" {
-		return "", fmt.Errorf("L1: all is calm, no disk of a roster is lost or moved, and after %d rounds not all are released\n%s", simtest.CalmRounds, w.dump())
+		return "", fmt.Errorf("L1: all is calm, no disk of a roster is lost or moved, and after %d rounds not all are released\n%s",
+			simtest.CalmRounds, w.dump())
 	}
 	return reason, nil
 }
@@ -234,12 +235,15 @@ func (w *world) dump() string {
 	for i := range w.n {
 		h := &w.hosts[i]
 		d := &w.vols[h.at]
-		fmt.Fprintf(&b, "host %d (member %d, view %d, volume %d): %v, disk %v %s life %d wal %s/%d gen %d ran %t pub %b term %d log %v, intent %v, routes %v, knows %s\n",
-			i, h.member, h.view, h.at, h.proc, d.stage, d.id, d.life, d.walID, d.walLife, d.gen, d.ran, d.pub, d.term, d.log[:d.logLen], h.intent, w.route[i][:4], h.known)
+		fmt.Fprintf(&b, "host %d (member %d, view %d, volume %d): %v, disk %v %s life %d wal %s/%d gen %d ran %t pub %b term %d log %v, "+
+			"intent %v, routes %v, knows %s\n",
+			i, h.member, h.view, h.at, h.proc, d.stage, d.id, d.life, d.walID, d.walLife, d.gen, d.ran, d.pub, d.term, d.log[:d.logLen], h.intent,
+			w.route[i][:4], h.known)
 	}
 	for i := range w.nLives {
 		l := &w.lives[i]
-		fmt.Fprintf(&b, "life %d: %s plan %d %v bound %b released %b forked %b lost %b entries %b hand %t\n", i+1, l.cluster, l.plan, l.roster, l.bound, l.released, l.forked, l.lost, l.entries, l.hand)
+		fmt.Fprintf(&b, "life %d: %s plan %d %v bound %b released %b forked %b lost %b entries %b hand %t\n",
+			i+1, l.cluster, l.plan, l.roster, l.bound, l.released, l.forked, l.lost, l.entries, l.hand)
 	}
 	return b.String()
 }

@@ -199,7 +199,10 @@ func (w *world) bind(h *simHost, p int8, disks roster.Roster) error {
 		return err
 	}
 	d.gen++
-	*d = simDisk{stage: sBound, id: id, life: n, walID: id, walLife: n, gen: d.gen, made: d.made, term: 1, soft: w.rules.sayEarly, token: w.rules.keepToken, aside: d.aside, old: d.old, here: d.old}
+	*d = simDisk{
+		stage: sBound, id: id, life: n, walID: id, walLife: n, gen: d.gen, made: d.made, term: 1, soft: w.rules.sayEarly,
+		token: w.rules.keepToken, aside: d.aside, old: d.old, here: d.old,
+	}
 	return w.checkBound(h.member, n, id)
 }
 

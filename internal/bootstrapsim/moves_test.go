@@ -50,7 +50,8 @@ const (
 
 var moveNames = [...]string{
 	"boot", "round", "hold", "probe", "drop", "act", "torn", "freeze", "thaw", "leave", "crash", "power", "lose", "half", "aside", "mount",
-	"take", "restore", "hand", "flip", "route", "move", "tick", "withdraw", "take back", "settle", "campaign", "grant", "write", "ack", "publish", "plain boot", "old write",
+	"take", "restore", "hand", "flip", "route", "move", "tick", "withdraw", "take back", "settle", "campaign", "grant", "write", "ack",
+	"publish", "plain boot", "old write",
 }
 
 type move struct {
@@ -67,7 +68,8 @@ func (m move) Further() bool {
 		return m.b < 0
 	case mBoot, mAct, mLeave, mThaw, mWithdraw, mTakeBack, mSettle, mCampaign, mGrant, mWrite, mAck, mPublish:
 		return true
-	case mHold, mProbe, mDrop, mTorn, mFreeze, mCrash, mPower, mLose, mHalf, mAside, mMount, mTake, mRestore, mHand, mFlip, mRoute, mMove, mTick, mPlain, mOldWrite:
+	case mHold, mProbe, mDrop, mTorn, mFreeze, mCrash, mPower, mLose, mHalf, mAside, mMount, mTake, mRestore, mHand, mFlip, mRoute, mMove,
+		mTick, mPlain, mOldWrite:
 	}
 	return false
 }
@@ -429,7 +431,8 @@ func (w *world) Hash(seed maphash.Seed) uint64 {
 	}
 	for i := range w.nLives {
 		l := &w.lives[i]
-		out = append(append(out, l.cluster...), byte(l.bound), byte(l.released), byte(l.forked), simtest.Bit(l.hand), byte(l.lost), byte(l.entries))
+		out = append(append(out, l.cluster...), byte(l.bound), byte(l.released), byte(l.forked), simtest.Bit(l.hand), byte(l.lost),
+			byte(l.entries))
 		for k := range l.leaders {
 			out = append(out, byte(l.leaders[k]), byte(l.entryTerm[k]))
 		}
@@ -442,13 +445,16 @@ func (w *world) Hash(seed maphash.Seed) uint64 {
 	}
 	out = append(hashDisk(out, &w.snap), byte(w.snapOf), byte(w.snapped), byte(w.next), byte(w.now), byte(w.lost.acked), byte(w.lost.disks))
 	l := &w.left
-	out = append(out, byte(l.boot), byte(l.crash), byte(l.lose), byte(l.drop), byte(l.flip), byte(l.route), byte(l.move), byte(l.term), byte(l.write), byte(l.slow),
-		byte(l.freeze), byte(l.torn), byte(l.mount), byte(l.copy), byte(l.hand), byte(l.tick), byte(l.withdraw), byte(l.half), byte(l.aside), byte(l.plain))
+	out = append(out, byte(l.boot), byte(l.crash), byte(l.lose), byte(l.drop), byte(l.flip), byte(l.route), byte(l.move), byte(l.term),
+		byte(l.write), byte(l.slow),
+		byte(l.freeze), byte(l.torn), byte(l.mount), byte(l.copy), byte(l.hand), byte(l.tick), byte(l.withdraw), byte(l.half), byte(l.aside),
+		byte(l.plain))
 	return maphash.Bytes(seed, out)
 }
 
 func (w *world) hashHost(out []byte, h *simHost) []byte {
-	out = append(out, byte(h.view), byte(h.at), byte(h.proc), byte(h.runs), simtest.Bit(h.candidate), simtest.Bit(h.leader), simtest.Bit(h.window), byte(h.votes), byte(h.match))
+	out = append(out, byte(h.view), byte(h.at), byte(h.proc), byte(h.runs), simtest.Bit(h.candidate), simtest.Bit(h.leader),
+		simtest.Bit(h.window), byte(h.votes), byte(h.match))
 	out = hashRun(out, &h.simRun)
 	if h.zombie != nil {
 		out = append(hashRun(out, &h.zombie.run), 'z', byte(h.zombie.vol))
@@ -462,7 +468,8 @@ func (w *world) hashHost(out []byte, h *simHost) []byte {
 }
 
 func hashRun(out []byte, r *simRun) []byte {
-	out = append(append(out, r.nonce...), byte(r.plan), byte(r.disk), simtest.Bit(r.released), simtest.Bit(r.leaving), simtest.Bit(r.begun), byte(r.intent), byte(r.gen), simtest.Bit(r.answer == nil))
+	out = append(append(out, r.nonce...), byte(r.plan), byte(r.disk), simtest.Bit(r.released), simtest.Bit(r.leaving), simtest.Bit(r.begun),
+		byte(r.intent), byte(r.gen), simtest.Bit(r.answer == nil))
 	if r.begun || r.intent != decision.StepWait {
 		out = append(out, byte(r.began))
 	}
@@ -485,7 +492,8 @@ func hashRun(out []byte, r *simRun) []byte {
 
 func hashDisk(out []byte, d *simDisk) []byte {
 	out = append(append(append(out, byte(d.stage), byte(d.life), byte(d.walLife), byte(d.gen), byte(d.made)), d.id...), d.walID...)
-	out = append(out, simtest.Bit(d.first), simtest.Bit(d.token), simtest.Bit(d.soft), simtest.Bit(d.ran), byte(d.term), byte(d.vote), byte(d.logLen), byte(d.pub), byte(d.departed), byte(d.old), byte(d.here), simtest.Bit(d.settled))
+	out = append(out, simtest.Bit(d.first), simtest.Bit(d.token), simtest.Bit(d.soft), simtest.Bit(d.ran), byte(d.term), byte(d.vote),
+		byte(d.logLen), byte(d.pub), byte(d.departed), byte(d.old), byte(d.here), simtest.Bit(d.settled))
 	for _, s := range d.aside {
 		out = append(out, byte(s.life), byte(s.gen), simtest.Bit(s.marked))
 	}

@@ -166,7 +166,10 @@ func mutants() []mutant {
 		}}},
 
 		// Rule 5.
-		{"5: an empty disk and a running cluster", "a disk lost after the birth", without(decision.RuleOwnEtcd, decision.RuleRunning, decision.RuleBootstrappedWithout)},
+		{
+			"5: an empty disk and a running cluster", "a disk lost after the birth",
+			without(decision.RuleOwnEtcd, decision.RuleRunning, decision.RuleBootstrappedWithout),
+		},
 		{"5: an etcd at my own URL too", "an etcd at my own URL", rules{view: func(_ *world, _ *simHost, v *view) {
 			if v.Self.Etcd() {
 				v.Self = barrier.Unreachable
@@ -180,7 +183,10 @@ func mutants() []mutant {
 		// Rule 7.
 		{"7: two looks a second apart", "a dead roster is withdrawn", rules{quickProof: true}},
 		{"7: a proof", "no proof, no withdrawal", rules{anyProof: true}},
-		{"7: a seed that was taken back counts", "a dead roster is withdrawn", rules{answer: func(_ *world, _ *simHost, a *barrier.Answer) { a.Withdrawn = nil }}},
+		{
+			"7: a seed that was taken back counts", "a dead roster is withdrawn",
+			rules{answer: func(_ *world, _ *simHost, a *barrier.Answer) { a.Withdrawn = nil }},
+		},
 		{"7: it counts by its mark", "moved aside, and not taken back", rules{unmarked: true}},
 		{"7: it counts as long as it has its mark", "taken back while a release is frozen", rules{unmarked: true}},
 		{"7: it counts under its own cluster", "taken back before this birth", rules{sight: func(w *world, _ *simHost, s *sight) {

@@ -49,7 +49,9 @@ func (w *world) hand(i int8) error {
 func (w *world) listed(h *simHost) *said {
 	d := &w.vols[h.at]
 	l := &w.lives[d.life-1]
-	s := &said{ProbeResult: barrier.ProbeResult{Peer: w.idOf(l.plan, h.member), Kind: barrier.Etcd, ClusterID: l.cluster}, text: "etcd " + l.cluster}
+	s := &said{
+		ProbeResult: barrier.ProbeResult{Peer: w.idOf(l.plan, h.member), Kind: barrier.Etcd, ClusterID: l.cluster}, text: "etcd " + l.cluster,
+	}
 	if h.window && w.minor == 0 {
 		return s
 	}
@@ -202,7 +204,8 @@ func (w *world) elected(c *simHost, d *simDisk, l *simLife) error {
 	}
 	for e, t := range l.entryTerm {
 		if l.entries&(1<<e) != 0 && t < d.term && have&(1<<e) == 0 {
-			return fmt.Errorf("S3: an acknowledged write is lost: leader %d of term %d of %s lacks entry %d of term %d", c.member, d.term, l.cluster, e, t)
+			return fmt.Errorf("S3: an acknowledged write is lost: leader %d of term %d of %s lacks entry %d of term %d",
+				c.member, d.term, l.cluster, e, t)
 		}
 	}
 	return nil

@@ -417,7 +417,8 @@ func early(s *script) {
 	// The third is frozen meanwhile, and wakes when the first is released and still answers.
 	s.trio().boot(0, 1, 2).round(0, 1, 2).round(0, 1).round(0).stages(sBound, 0, 1).stages(sPrepared, 2)
 	s.do(move{mHand, 1, 0}).tick(1).round(0).tick(2).round(0).stages(sFree, 0).by(0, decision.RuleUnstarted)
-	s.round(2).procs(simtest.AgentUp, 2).by(2, decision.RuleEarly).rounds(2, 0).procs(simtest.EtcdUp, 0).rounds(2, 2).stages(sBound, 2).tick(2).rounds(2, 2).stages(sFree, 2)
+	s.round(2).procs(simtest.AgentUp, 2).by(2, decision.RuleEarly).rounds(2, 0).procs(simtest.EtcdUp, 0).rounds(2, 2).stages(sBound,
+		2).tick(2).rounds(2, 2).stages(sFree, 2)
 }
 
 // earlyStranger: the same, but the disk belongs to a bootstrap that I do not propose: 42.

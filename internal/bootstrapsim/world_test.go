@@ -177,7 +177,8 @@ func newWorld(s shape) *world {
 	for p, ms := range s.plans {
 		plan := barrier.Plan{Digest: "plan" + strconv.Itoa(p)}
 		for _, m := range ms {
-			plan.Members = append(plan.Members, barrier.Member{ID: w.idOf(int8(p), m), Name: simtest.MemberName(m), PeerURLs: []string{"http://" + simtest.MemberName(m)}})
+			plan.Members = append(plan.Members,
+				barrier.Member{ID: w.idOf(int8(p), m), Name: simtest.MemberName(m), PeerURLs: []string{"http://" + simtest.MemberName(m)}})
 		}
 		w.plans = append(w.plans, plan)
 	}
@@ -293,7 +294,9 @@ func (w *world) begin(i int8) error {
 		return w.startEtcd(i)
 	case decision.StepRefuse:
 		w.refuse(h)
-	case decision.StepWait, decision.StepFind, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepRelease, decision.StepRevoke, decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepStage, decision.StepPrepare,
+		decision.StepCommit, decision.StepSeedAlone, decision.StepRelease, decision.StepRevoke, decision.StepPoll, decision.StepAddLearner,
+		decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d: without asking, %v by %q", i, out.Step, out.Rule)
 	}
 	return nil
@@ -320,7 +323,8 @@ func (w *world) openBarrier(h *simHost) {
 		start.State, start.Disk, start.Roster = barrier.Committed, d.id, w.lives[d.life-1].roster
 	case decision.DiskNoMetadata:
 		start.State, start.ClusterID = barrier.Committed, w.lives[d.life-1].cluster
-	case decision.DiskEmpty, decision.DiskJoining, decision.DiskReleased, decision.DiskUsed, decision.DiskOurs, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
+	case decision.DiskEmpty, decision.DiskJoining, decision.DiskReleased, decision.DiskUsed, decision.DiskOurs, decision.DiskUnnamed,
+		decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
 	}
 	h.routes = w.route[w.hostOf(h)]
 	w.set(h, barrier.NewMachine(start))
@@ -505,7 +509,8 @@ func (w *world) decideFor(i int8) error {
 	h := &w.hosts[i]
 	v := w.viewOf(h)
 	in := decision.Input{
-		Disk: h.disk, Discovered: decision.DiscoveredNothing, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without}, Asked: v.Fresh, View: v, Restoring: w.restoring(h),
+		Disk: h.disk, Discovered: decision.DiscoveredNothing, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without},
+		Asked: v.Fresh, View: v, Restoring: w.restoring(h),
 	}
 	out := w.decide(&in)
 	h.last = out.Rule
@@ -520,7 +525,8 @@ func (w *world) decideFor(i int8) error {
 		}
 		h.leaving = true
 	case decision.StepWait:
-	case decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepSeedAlone, decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepSeedAlone,
+		decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d: after a round, %v by %q", i, out.Step, out.Rule)
 	}
 	return nil
@@ -585,7 +591,9 @@ func (w *world) do(i, vol int8) error {
 	case decision.StepRevoke:
 		w.unfree(h, gen)
 		w.refuse(h)
-	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery,
+		decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepPoll, decision.StepAddLearner, decision.StepCopy,
+		decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d has no act for %v", i, step)
 	}
 	return nil
@@ -632,7 +640,9 @@ func (w *world) thaw(i int8) error {
 		return err
 	case decision.StepRevoke:
 		w.unfree(&ghost, z.run.gen)
-	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepStage, decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
+	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepStage,
+		decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepPoll, decision.StepAddLearner, decision.StepCopy,
+		decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 	}
 	return nil
 }

@@ -59,7 +59,8 @@ func TestChooseGiver(t *testing.T) {
 	} {
 		got, err := chooseDonor(tt.givers, tt.here)
 		var none NoDonorError
-		if uint64(got.ID) != tt.want || (err != nil) != (tt.why != "") || err != nil && (!errors.As(err, &none) || !strings.Contains(err.Error(), tt.why)) {
+		if uint64(got.ID) != tt.want || (err != nil) != (tt.why != "") ||
+			err != nil && (!errors.As(err, &none) || !strings.Contains(err.Error(), tt.why)) {
 			t.Errorf("%s: %+v, %v; want %d, %q", tt.name, got, err, tt.want, tt.why)
 		}
 	}
@@ -150,7 +151,9 @@ func TestReaderTerm(t *testing.T) {
 		{"too many came meanwhile", []etcdclient.Status{at(1, 1, 1), at(1, 1, lateTail+2)}, 0, 1, "would send it again"},
 	} {
 		link := &scripted{statuses: tt.statuses, image: func() io.Reader { return bytes.NewReader(data) }}
-		r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: t.TempDir()}, log: zap.NewNop(), need: tt.need}
+		r := reader{
+			link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: t.TempDir()}, log: zap.NewNop(), need: tt.need,
+		}
 		_, err := r.read(t.Context())
 		if (err == nil) != (tt.why == "") || err != nil && !strings.Contains(err.Error(), tt.why) || link.opened != tt.opened {
 			t.Errorf("%s: %v after %d reads, want %q after %d", tt.name, err, link.opened, tt.why, tt.opened)
@@ -177,7 +180,8 @@ func TestReaderOverflow(t *testing.T) {
 		t.Errorf("the progress was %q", shown)
 	}
 	var none NoDonorError
-	if !errors.As(err, &none) || !strings.Contains(err.Error(), "and the leader keeps 5000") || stream.Offset < smallDB || stream.Offset > 2*smallDB {
+	if !errors.As(err, &none) || !strings.Contains(err.Error(),
+		"and the leader keeps 5000") || stream.Offset < smallDB || stream.Offset > 2*smallDB {
 		t.Errorf("%v after %d bytes", err, stream.Offset)
 	}
 	if st, err := seed.Inspect(dir, ""); err != nil || len(st.Staged)+len(st.Leftovers) > 0 {
@@ -213,7 +217,10 @@ func TestReaderFrozen(t *testing.T) {
 	for name, piece := range map[string][]byte{"in the middle": data[:len(data)/2], "from the start": nil} {
 		dir := t.TempDir()
 		link := &frozenMember{scripted{statuses: []etcdclient.Status{{MemberID: 1, Term: 1}}}, piece}
-		r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop(), stall: 200 * time.Millisecond}
+		r := reader{
+			link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop(),
+			stall: 200 * time.Millisecond,
+		}
 		if _, err := r.read(t.Context()); err == nil || !strings.Contains(err.Error(), "no data received for 200ms") {
 			t.Errorf("%s: %v", name, err)
 		}

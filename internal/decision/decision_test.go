@@ -21,7 +21,9 @@ const simulation = "ETCDINIT_SIMULATION"
 var updateTable = flag.Bool("update-table", false, "rewrite the decision table in docs/design")
 
 func abc() barrier.Plan {
-	return barrier.Plan{Digest: "d", Self: "a1", Members: []barrier.Member{{ID: "a1", Name: "a"}, {ID: "b1", Name: "b"}, {ID: "c1", Name: "c"}}}
+	return barrier.Plan{
+		Digest: "d", Self: "a1", Members: []barrier.Member{{ID: "a1", Name: "a"}, {ID: "b1", Name: "b"}, {ID: "c1", Name: "c"}},
+	}
 }
 
 func rosterFrom(a, b, c roster.DiskID) (r roster.Roster) {
@@ -366,18 +368,21 @@ func wholeProduct() *product {
 func joinProduct() *product {
 	var few []barrier.PeerView
 	for _, v := range peerStates() {
-		if v.Status == barrier.Unreachable && !v.LeftOut && !v.Committed || v.Status == barrier.OtherCluster && !v.Agreed && !v.Committed || v.Status == barrier.IsReleased && v.Committed {
+		if v.Status == barrier.Unreachable && !v.LeftOut && !v.Committed || v.Status == barrier.OtherCluster && !v.Agreed && !v.Committed ||
+			v.Status == barrier.IsReleased && v.Committed {
 			few = append(few, v)
 		}
 	}
 	return &product{
 		peers: few, owns: []own{{barrier.ThisRun, false}, {barrier.Duplicate, false}, {barrier.OtherCluster, false}}, policies: policies(),
-		rosters: []roster.Roster{nil}, members: []int{3, 1, 0}, running: runnings(), unmarked: []bool{false, false, false, true}, restoring: []bool{false, false, true},
+		rosters: []roster.Roster{nil}, members: []int{3, 1, 0}, running: runnings(), unmarked: []bool{false, false, false, true},
+		restoring: []bool{false, false, true},
 	}
 }
 
 func (p *product) size() int {
-	return len(p.peers) * len(p.peers) * len(p.owns) * len(p.policies) * len(p.rosters) * len(p.members) * len(p.running) * len(p.unmarked) * len(p.restoring) * 2 * 2 * 6 * int(DiskDamaged+1)
+	return len(p.peers) * len(p.peers) * len(p.owns) * len(p.policies) * len(p.rosters) * len(p.members) * len(p.running) * len(
+		p.unmarked) * len(p.restoring) * 2 * 2 * 6 * int(DiskDamaged+1)
 }
 
 // at returns input n; it is valid until the next call.
@@ -550,7 +555,10 @@ func TestDecideMissingPeer(t *testing.T) {
 	plan := abc()
 	one := []barrier.PeerView{{Member: plan.Members[1], Status: barrier.IsPrepared, Agreed: true, Committed: true}}
 	for disk, want := range map[Disk]Rule{DiskEmpty: RuleWait, DiskPrepared: RuleWait, DiskPending: RulePendingWait} {
-		in := Input{Disk: disk, Discovered: DiscoveredNothing, Members: 3, Asked: true, View: barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: one}}
+		in := Input{
+			Disk: disk, Discovered: DiscoveredNothing, Members: 3, Asked: true,
+			View: barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: one},
+		}
 		if got := Decide(in); got.Rule != want {
 			t.Errorf("disk %v: %v by %q, want %q", disk, got.Step, got.Rule, want)
 		}
@@ -570,9 +578,15 @@ func TestDecideAbout(t *testing.T) {
 		{"silent", DiskEmpty, barrier.IsWaiting, barrier.Unreachable, nil, []string{"c"}},
 		{"another plan", DiskEmpty, barrier.OtherPlan, barrier.Unreachable, nil, []string{"b", "c"}},
 		{"left out", DiskEmpty, barrier.Unreachable, barrier.Unreachable, func(b, _ *barrier.PeerView) { b.LeftOut = true }, []string{"c"}},
-		{"another proposal", DiskPrepared, barrier.IsPrepared, barrier.IsPrepared, func(b, _ *barrier.PeerView) { b.Agreed = true }, []string{"c"}},
+		{
+			"another proposal", DiskPrepared, barrier.IsPrepared, barrier.IsPrepared, func(b, _ *barrier.PeerView) { b.Agreed = true },
+			[]string{"c"},
+		},
 		{"runs", DiskEmpty, barrier.OtherCluster, barrier.Unreachable, nil, []string{"b"}},
-		{"runs, and is counted", DiskPrepared, barrier.OtherCluster, barrier.IsPrepared, func(b, _ *barrier.PeerView) { b.Counted, b.Agreed = true, true }, []string{"c"}},
+		{
+			"runs, and is counted", DiskPrepared, barrier.OtherCluster, barrier.IsPrepared,
+			func(b, _ *barrier.PeerView) { b.Counted, b.Agreed = true, true }, []string{"c"},
+		},
 		{"released without me", DiskEmpty, barrier.IsReleased, barrier.IsWaiting, nil, []string{"b"}},
 		{"not bound", DiskPending, barrier.IsCommitted, barrier.IsCommitted, func(_, c *barrier.PeerView) { c.Committed = true }, []string{"b"}},
 		{"another cluster", DiskPending, barrier.IsCommitted, barrier.OtherCluster, nil, []string{"c"}},

@@ -49,7 +49,8 @@ func runnings() []Running {
 		{Asked: true, Mine: NewLearner, OnDisk: true, Late: true},
 	}
 	for mine := Absent; mine <= OldVoter; mine++ {
-		list = append(list, Running{Asked: true, Mine: mine}, Running{Asked: true, Mine: mine, OnDisk: true}, Running{Asked: true, Mine: mine, Full: true})
+		list = append(list, Running{Asked: true, Mine: mine}, Running{Asked: true, Mine: mine, OnDisk: true},
+			Running{Asked: true, Mine: mine, Full: true})
 	}
 	return list
 }

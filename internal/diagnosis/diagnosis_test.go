@@ -53,7 +53,9 @@ func barrierPlan(plan *seed.Plan) barrier.Plan {
 
 // input is what the decision table would get with these facts.
 func (f *Facts) input(expired bool) decision.Input {
-	return decision.Input{Disk: f.Disk, Members: len(f.Plan.Members), Policy: decision.Policy{Without: f.Without}, Asked: true, View: f.View, Expired: expired}
+	return decision.Input{
+		Disk: f.Disk, Members: len(f.Plan.Members), Policy: decision.Policy{Without: f.Without}, Asked: true, View: f.View, Expired: expired,
+	}
 }
 
 func someDisk(digit string) seed.DiskID { return seed.DiskID(strings.Repeat(digit, 32)) }
@@ -107,13 +109,25 @@ func TestHints(t *testing.T) {
 	}{
 		{"the first pod, and no other", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, ordered},
 		{"the second pod, the first waits", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": waiting, "etcd-2": refused}, ordered},
-		{"by number, not by letter", "etcd-9", []string{"etcd-8", "etcd-9", "etcd-10"}, map[string]barrier.ProbeResult{"etcd-8": waiting, "etcd-10": refused}, ordered},
+		{
+			"by number, not by letter", "etcd-9", []string{"etcd-8", "etcd-9", "etcd-10"},
+			map[string]barrier.ProbeResult{"etcd-8": waiting, "etcd-10": refused}, ordered,
+		},
 		{"pods before this one are silent", "etcd-2", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-1": refused}, ""},
 		{"pods on both sides are silent", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-2": refused}, ""},
-		{"a later pod answers, and not with this plan", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": {Kind: barrier.Garbage, Detail: "HTTP 404"}, "etcd-2": refused}, ""},
-		{"a later pod has a bad certificate", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": {Trust: barrier.BadCert, Detail: "it is for etcd-9"}, "etcd-2": refused}, ""},
+		{
+			"a later pod answers, and not with this plan", "etcd-0", pods,
+			map[string]barrier.ProbeResult{"etcd-1": {Kind: barrier.Garbage, Detail: "HTTP 404"}, "etcd-2": refused}, "",
+		},
+		{
+			"a later pod has a bad certificate", "etcd-0", pods,
+			map[string]barrier.ProbeResult{"etcd-1": {Trust: barrier.BadCert, Detail: "it is for etcd-9"}, "etcd-2": refused}, "",
+		},
 		{"names without numbers", "a", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"b": refused, "c": refused}, ""},
-		{"this name has no number", "etcd-x", []string{"etcd-x", "etcd-1", "etcd-2"}, map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, ""},
+		{
+			"this name has no number", "etcd-x", []string{"etcd-x", "etcd-1", "etcd-2"},
+			map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, "",
+		},
 		{"a name that ends in a dash", "etcd-", []string{"etcd-", "etcd-1"}, map[string]barrier.ProbeResult{"etcd-1": refused}, ""},
 		{"connections are closed", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": refused, "c": closed}, sidecar},
 		{"connections are reset", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": reset, "c": refused}, sidecar},
@@ -175,7 +189,10 @@ func TestInboundBlocked(t *testing.T) {
 		dry   bool
 		want  string
 	}{
-		{"both answer", map[string]barrier.ProbeResult{"b": waiting, "c": waiting}, "", time.Minute, false, "check that no firewall on this host drops port 2380, and that http://a.example.org:2380 leads"},
+		{
+			"both answer", map[string]barrier.ProbeResult{"b": waiting, "c": waiting}, "", time.Minute, false,
+			"check that no firewall on this host drops port 2380, and that http://a.example.org:2380 leads",
+		},
 		{"one answers", map[string]barrier.ProbeResult{"b": waiting}, "", time.Minute, false, "no firewall"},
 		{"too early", map[string]barrier.ProbeResult{"b": waiting}, "", time.Second, false, ""},
 		{"one has called", map[string]barrier.ProbeResult{"b": waiting, "c": waiting}, "c", time.Minute, false, ""},
@@ -217,8 +234,14 @@ func TestOwnWords(t *testing.T) {
 	}{
 		{"mine", barrier.ProbeResult{}, barrier.ThisRun, ""},
 		{"silent", barrier.ProbeResult{Detail: "connection refused"}, barrier.Unreachable, "does not lead to it (connection refused)"},
-		{"double", barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{State: barrier.Prepared, Disk: someDisk("b")}}, barrier.Duplicate, "two agents have the identity of a"},
-		{"astray", barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{MemberID: "beef"}}, barrier.WrongMember, "leads to member beef (192.0.2.9:1)"},
+		{
+			"double", barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{State: barrier.Prepared, Disk: someDisk("b")}},
+			barrier.Duplicate, "two agents have the identity of a",
+		},
+		{
+			"astray", barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{MemberID: "beef"}}, barrier.WrongMember,
+			"leads to member beef (192.0.2.9:1)",
+		},
 		{"an etcd", barrier.ProbeResult{ClusterID: "c9"}, barrier.OtherCluster, "an etcd of cluster c9 answers at http://a.example.org:2380"},
 		{"another plan", barrier.ProbeResult{Addr: "192.0.2.9:1"}, barrier.OtherPlan, "an etcdinit with another plan answers"},
 	} {
@@ -280,8 +303,14 @@ func TestStartable(t *testing.T) {
 		{"empty", seed.State{Kind: seed.Empty}, "", ""},
 		{"ours", seed.State{Kind: seed.Valid, MemberID: 1, Self: self}, "", ""},
 		{"another member was removed", seed.State{Kind: seed.Valid, MemberID: 1, Self: self, Removed: []types.ID{2}}, "", ""},
-		{"removed", seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2, Removed: []types.ID{1}}, "removed", "/d holds member 1, which was removed from cluster 2"},
-		{"a joiner that has not caught up", seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2}, "unnamed", "has not caught up"},
+		{
+			"removed", seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2, Removed: []types.ID{1}}, "removed",
+			"/d holds member 1, which was removed from cluster 2",
+		},
+		{
+			"a joiner that has not caught up", seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2}, "unnamed",
+			"has not caught up",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -302,7 +331,8 @@ func TestStartable(t *testing.T) {
 	if err := Sound(&seed.State{Kind: seed.Broken, Reason: "proxy"}); strings.Contains(err.Error(), "--if-running=replace") {
 		t.Errorf("nothing that was voted is lost: %v", err)
 	}
-	clustertest.WantRefusal(t, Sound(&seed.State{Kind: seed.Broken, Reason: "torn", Misplaced: true}), exit.Damaged, "misplaced", "check that the volume is mounted")
+	clustertest.WantRefusal(t, Sound(&seed.State{Kind: seed.Broken, Reason: "torn", Misplaced: true}), exit.Damaged, "misplaced",
+		"check that the volume is mounted")
 }
 
 // TestRefusalURLOrder: a running cluster may list this member's URLs in another order than discovery.
@@ -319,13 +349,17 @@ func TestRefusalURLOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "77", Members: []barrier.Member{
-		{ID: "abc", Name: "a", PeerURLs: []string{"http://10.1.0.1:2380", "http://10.0.0.1:2380"}, ClientURLs: []string{"http://10.0.0.1:2379"}, Started: true},
+		{
+			ID: "abc", Name: "a", PeerURLs: []string{"http://10.1.0.1:2380", "http://10.0.0.1:2380"}, ClientURLs: []string{"http://10.0.0.1:2379"},
+			Started: true,
+		},
 		{ID: "b", Name: "b", PeerURLs: []string{"http://b:2380"}, ClientURLs: []string{"http://b:2379"}, Started: true},
 		{ID: "c", Name: "c", PeerURLs: []string{"http://c:2380"}, ClientURLs: []string{"http://c:2379"}, Started: true},
 	}}
 	f.sees(map[string]barrier.ProbeResult{"b": s, "c": s})
 	e := f.Refusal(decision.Decide(f.input(false)))
-	if commands := strings.Join(e.Commands, "\n"); !strings.HasSuffix(e.Commands[0], " abc") || strings.Contains(commands, "http://10.0.0.1:2379") {
+	if commands := strings.Join(e.Commands, "\n"); !strings.HasSuffix(e.Commands[0], " abc") || strings.Contains(commands,
+		"http://10.0.0.1:2379") {
 		t.Errorf("%s\n%s", e.Msg, commands)
 	}
 }

@@ -146,7 +146,9 @@ func TestHash(t *testing.T) {
 	for _, bad := range []struct {
 		status int
 		text   string
-	}{{http.StatusBadRequest, "mvcc: required revision has been compacted"}, {http.StatusInternalServerError, ""}, {http.StatusOK, "no JSON"}} {
+	}{
+		{http.StatusBadRequest, "mvcc: required revision has been compacted"}, {http.StatusInternalServerError, ""}, {http.StatusOK, "no JSON"},
+	} {
 		status, answer = bad.status, bad.text
 		if _, err := p.Hash(t.Context(), m, 2); ReasonOf(err) != Unreachable {
 			t.Errorf("HTTP %d %q: %v", bad.status, bad.text, err)

@@ -24,7 +24,10 @@ etcd_network_peer_received_bytes_total{From="fd422379fda50e48"} 540
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("%v, %v; want %v", got, err, want)
 	}
-	for _, text := range []string{"", "go_goroutines 8\n", head + "etcd_network_active_peers{Remote=\"zz\"} 1\n", head + "etcd_network_peer_received_bytes_total{From=\"1\"} many\n"} {
+	for _, text := range []string{
+		"", "go_goroutines 8\n", head + "etcd_network_active_peers{Remote=\"zz\"} 1\n",
+		head + "etcd_network_peer_received_bytes_total{From=\"1\"} many\n",
+	} {
 		if got, err := activePeers(strings.NewReader(text)); err == nil {
 			t.Errorf("%q gives %v", text, got)
 		}

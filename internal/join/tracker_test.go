@@ -75,7 +75,10 @@ func TestSteady(t *testing.T) {
 		{"all are healthy", func(*testNode, *clustertest.Fake) {}, GracePeriod},
 		{"it runs elsewhere", func(_ *testNode, f *clustertest.Fake) { f.Unreachable[clustertest.LearnerID] = 0 }, StillAnswers},
 		{"another voter is silent", func(_ *testNode, f *clustertest.Fake) { f.Unreachable[2] = 1 << 20 }, VoterUnreachable},
-		{"another voter lags behind", func(_ *testNode, f *clustertest.Fake) { f.Set(2, func(s *etcdclient.Status) { s.Applied = 8000 }) }, Lagging},
+		{
+			"another voter lags behind", func(_ *testNode, f *clustertest.Fake) { f.Set(2, func(s *etcdclient.Status) { s.Applied = 8000 }) },
+			Lagging,
+		},
 		{"an alarm", func(_ *testNode, f *clustertest.Fake) {
 			f.Set(1, func(s *etcdclient.Status) { s.Errors = []string{"alarm:CORRUPT"} })
 		}, VoterAlarm},
@@ -127,7 +130,8 @@ func TestNotDead(t *testing.T) {
 	if says := a.poll(t); !says.Healthy || !says.GraceElapsed {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
-	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 20} // its name points here, so no voter is connected to it, but it calls them
+	// its name points here, so no voter is connected to it, but it calls them
+	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 20}
 	if says := a.poll(t); says.Healthy || says.GraceElapsed || !a.blames(StillSends, "a") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
@@ -186,7 +190,9 @@ func TestConsultRefuses(t *testing.T) {
 	if says := a.poll(t); !says.UnknownMembers {
 		t.Errorf("%+v", says)
 	}
-	a.in.View.Peers = []barrier.PeerView{{Status: barrier.OtherCluster, Last: barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "bad", URL: "http://a:2380"}}}
+	a.in.View.Peers = []barrier.PeerView{
+		{Status: barrier.OtherCluster, Last: barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "bad", URL: "http://a:2380"}},
+	}
 	if says := a.poll(t); !says.Several || a.Cause.Kind != OtherCluster || a.Cause.ClusterID != "bad" {
 		t.Errorf("another cluster on the client port: %+v, %+v", says, a.Cause)
 	}
@@ -222,8 +228,9 @@ func TestInTouch(t *testing.T) {
 		peers map[types.ID]etcdclient.Contact
 		want  bool
 	}{
-		"connected": {map[types.ID]etcdclient.Contact{9: {Connected: true}}, true}, "no longer": {map[types.ID]etcdclient.Contact{9: {Connected: false}}, false},
-		"never": {map[types.ID]etcdclient.Contact{}, false}, "not known": {nil, true},
+		"connected": {map[types.ID]etcdclient.Contact{9: {Connected: true}}, true},
+		"no longer": {map[types.ID]etcdclient.Contact{9: {Connected: false}}, false},
+		"never":     {map[types.ID]etcdclient.Contact{}, false}, "not known": {nil, true},
 	} {
 		a, f := lostVoter(t)
 		f.Contacts = tt.peers
@@ -358,7 +365,8 @@ func TestVersionFits(t *testing.T) {
 
 // TestVersionsDiffer: the result does not depend on which voter is asked first.
 func TestVersionsDiffer(t *testing.T) {
-	settled, joined := etcdclient.Status{Version: "3.7.3", StorageVersion: "3.7.0"}, etcdclient.Status{Version: "3.7.3", StorageVersion: "3.5.0"}
+	settled, joined := etcdclient.Status{Version: "3.7.3", StorageVersion: "3.7.0"},
+		etcdclient.Status{Version: "3.7.3", StorageVersion: "3.5.0"}
 	for _, tt := range []struct {
 		name, here string
 		voters     [2]etcdclient.Status
@@ -423,7 +431,8 @@ func TestLeaderCalls(t *testing.T) {
 	a, f := lostVoter(t)
 	a.in.Disk, a.in.State.MemberID, a.in.State.ClusterID = decision.DiskJoining, clustertest.LearnerID, f.Listed.ClusterID
 	f.Listed.Members[2].IsLearner, f.Listed.Members[2].Name, f.Listed.Members[2].ClientURLs = true, "", nil
-	f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
+	f.Listed.Members = append(f.Listed.Members,
+		etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
 	a.request("2", clustertest.LearnerID, "http://b:2380")
 	a.request("3", clustertest.LearnerID, "http://d:2380")
 	if says := a.poll(t); says.Proved {

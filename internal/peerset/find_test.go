@@ -29,7 +29,10 @@ func (g *growing) Discover(context.Context) ([]discovery.Peer, error) {
 func TestQuick(t *testing.T) {
 	t.Parallel()
 	peer := func(name, ip string) discovery.Peer {
-		return discovery.Peer{Name: name, Host: name + ".example.org", Port: 2380, Addrs: []netip.Addr{netip.MustParseAddr(ip)}, PeerURLs: []string{"http://" + name + ".example.org:2380"}}
+		return discovery.Peer{
+			Name: name, Host: name + ".example.org", Port: 2380, Addrs: []netip.Addr{netip.MustParseAddr(ip)},
+			PeerURLs: []string{"http://" + name + ".example.org:2380"},
+		}
 	}
 	me, other, third := peer("m1", "192.0.2.1"), peer("m2", "192.0.2.2"), peer("m3", "192.0.2.3")
 	for _, tt := range []struct {

@@ -23,7 +23,8 @@ import (
 func peersAt(addrs ...string) []discovery.Peer {
 	var list []discovery.Peer
 	for i, a := range addrs {
-		list = append(list, discovery.Peer{Name: "m" + strconv.Itoa(i), Host: "M" + strconv.Itoa(i) + ".example.org", Addrs: []netip.Addr{netip.MustParseAddr(a)}})
+		list = append(list,
+			discovery.Peer{Name: "m" + strconv.Itoa(i), Host: "M" + strconv.Itoa(i) + ".example.org", Addrs: []netip.Addr{netip.MustParseAddr(a)}})
 	}
 	return list
 }

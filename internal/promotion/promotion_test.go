@@ -28,7 +28,8 @@ func TestGate(t *testing.T) {
 	for n := range 1 << 9 {
 		bit := func(i int) bool { return n>>i&1 == 1 }
 		g := Gate{
-			Listed: bit(0), Learner: bit(1), Answers: bit(2), Stuck: bit(3), Healthy: bit(4), CaughtUp: bit(5), VotersHealthy: bit(6), Verified: bit(7), Differs: bit(8),
+			Listed: bit(0), Learner: bit(1), Answers: bit(2), Stuck: bit(3), Healthy: bit(4), CaughtUp: bit(5), VotersHealthy: bit(6),
+			Verified: bit(7), Differs: bit(8),
 		}
 		got := g.Next()
 		seen[got]++
@@ -129,7 +130,8 @@ func TestPromote(t *testing.T) {
 		{"no access", func(f *clustertest.Fake) { f.ListErrs = []error{passes(etcdclient.Denied)} }, exit.Config, "ETCDINIT_USER"},
 		{"a voter is down", func(f *clustertest.Fake) { f.Unreachable[2] = 1 << 20 }, exit.Disagree, "no answer"},
 		{"one of three voters is down", func(f *clustertest.Fake) {
-			f.Listed.Members = slices.Insert(f.Listed.Members, 2, etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
+			f.Listed.Members = slices.Insert(f.Listed.Members, 2,
+				etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
 			f.Unreachable[3] = 1 << 20
 		}, 0, ""},
 		{"the leader is asked in vain", func(f *clustertest.Fake) {
@@ -164,22 +166,35 @@ func TestPromote(t *testing.T) {
 		{"it lags behind", func(f *clustertest.Fake) {
 			f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Applied, s.Revision = 8000, 4001 })
 		}, exit.Disagree, "has applied entry 8000 of 9000"},
-		{"it is in an older term", func(f *clustertest.Fake) { f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Term = 3 }) }, exit.Disagree, "in term 3 of 4"},
+		{
+			"it is in an older term", func(f *clustertest.Fake) { f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Term = 3 }) },
+			exit.Disagree, "in term 3 of 4",
+		},
 		{"other keys", func(f *clustertest.Fake) {
 			f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 8, CompactRevision: -1}
 		}, exit.Differs, "the hash of its keys is 8"},
 		// Its database may be a copy of the wrong one.
-		{"the leader has other keys than the follower and the learner", func(f *clustertest.Fake) { f.Hashes[1] = etcdclient.Hash{Hash: 8, CompactRevision: -1} }, exit.Differs, votersDiffer},
-		{"the follower has other keys than the leader and the learner", func(f *clustertest.Fake) { f.Hashes[2] = etcdclient.Hash{Hash: 8, CompactRevision: -1} }, exit.Differs, votersDiffer},
+		{
+			"the leader has other keys than the follower and the learner",
+			func(f *clustertest.Fake) { f.Hashes[1] = etcdclient.Hash{Hash: 8, CompactRevision: -1} }, exit.Differs, votersDiffer,
+		},
+		{
+			"the follower has other keys than the leader and the learner",
+			func(f *clustertest.Fake) { f.Hashes[2] = etcdclient.Hash{Hash: 8, CompactRevision: -1} }, exit.Differs, votersDiffer,
+		},
 		{"two followers spare the leader the work", func(f *clustertest.Fake) {
-			f.Listed.Members = slices.Insert(f.Listed.Members, 2, etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
+			f.Listed.Members = slices.Insert(f.Listed.Members, 2,
+				etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
 			f.Statuses[3], f.Hashes[3] = f.Statuses[2], f.Hashes[2]
 			f.Set(3, func(s *etcdclient.Status) { s.MemberID = 3 })
 			f.Hashes[1] = etcdclient.Hash{Hash: 8, CompactRevision: -1}
 		}, 0, ""},
 		// An empty member has applied all entries of a log that seems to begin with the
 		// restored database, and has the same hash as the others at its own revision, 1.
-		{"no keys at all", func(f *clustertest.Fake) { f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Revision = 1 }) }, exit.Differs, "is at revision 1 instead of 5001"},
+		{
+			"no keys at all", func(f *clustertest.Fake) { f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Revision = 1 }) },
+			exit.Differs, "is at revision 1 instead of 5001",
+		},
 		{"no keys at all, and no voter of the same minor", func(f *clustertest.Fake) {
 			f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Revision, s.Version = 1, "3.6.1" })
 		}, exit.Differs, "is at revision 1 instead of 5001"},
@@ -223,7 +238,8 @@ func TestPromote(t *testing.T) {
 			if f.Promoted != (tt.status == 0 && !voted) || changed != f.Promoted {
 				t.Errorf("promoted %t, changed %t", f.Promoted, changed)
 			}
-			if want := tt.status == exit.Differs && tt.words != votersDiffer; (len(f.Removed) == 1 && f.Removed[0] == clustertest.LearnerID) != want {
+			if want := tt.status == exit.Differs &&
+				tt.words != votersDiffer; (len(f.Removed) == 1 && f.Removed[0] == clustertest.LearnerID) != want {
 				t.Errorf("removed %v", f.Removed)
 			}
 			for _, revision := range f.Hashed {

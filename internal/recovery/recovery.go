@@ -108,7 +108,8 @@ func checkMounted(r Options) error {
 		if r.RequireMark != "" && dir != "" && !seed.OnVolume(dir, r.RequireMark) {
 			return &exit.Error{
 				Status: exit.Unsafe, Reason: "no-mark", Msg: "the volume of " + dir + " has no file " + r.RequireMark + " (--require-mark)",
-				Note: "Nothing was changed.", Hints: []string{"mount the volume, then run the recovery again", "if the volume is new, create the file on it"},
+				Note:  "Nothing was changed.",
+				Hints: []string{"mount the volume, then run the recovery again", "if the volume is new, create the file on it"},
 			}
 		}
 	}

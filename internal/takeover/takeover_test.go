@@ -77,8 +77,14 @@ func TestRescueLateStart(t *testing.T) {
 	}{
 		{"it stays off", func(*lastMember, []byte) {}, ""},
 		{"it leads", func(s *lastMember, _ []byte) { s.leader = s.as }, "the cluster has no quorum"},
-		{"it was connected, and is gone again", func(s *lastMember, _ []byte) { s.peers = map[types.ID]etcdclient.Contact{s.as: {}} }, "none of them was connected to it since it started"},
-		{"it published itself, and the survivor was restarted", func(s *lastMember, published []byte) { s.data = published }, "it published itself while the database was read"},
+		{
+			"it was connected, and is gone again", func(s *lastMember, _ []byte) { s.peers = map[types.ID]etcdclient.Contact{s.as: {}} },
+			"none of them was connected to it since it started",
+		},
+		{
+			"it published itself, and the survivor was restarted", func(s *lastMember, published []byte) { s.data = published },
+			"it published itself while the database was read",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -100,7 +106,10 @@ func TestRescueLateStart(t *testing.T) {
 				}
 			}
 			s.late = func() { tt.late(s, clustertest.SnapshotOf(t, source)) }
-			cfg := Options{Spec: seed.Spec{DataDir: here}, Log: zap.NewNop(), As: s.as, Endpoints: []string{"http://m1.example.org:2379"}, Name: "m2", PeerURLs: peerURLs, OnCondition: func(Condition) {}}
+			cfg := Options{
+				Spec: seed.Spec{DataDir: here}, Log: zap.NewNop(), As: s.as, Endpoints: []string{"http://m1.example.org:2379"}, Name: "m2",
+				PeerURLs: peerURLs, OnCondition: func(Condition) {},
+			}
 			cfg.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return s, nil }
 			_, err = Run(t.Context(), cfg, false)
 			state, inspectErr := seed.Inspect(here, "")
@@ -126,7 +135,10 @@ func TestRescueLateStart(t *testing.T) {
 // TestPreconditions: each single condition that fails is enough to refuse.
 func TestPreconditions(t *testing.T) {
 	t.Parallel()
-	whole := Preconditions{Empty: true, Answer: 1, SameID: true, Listed: true, Voter: true, Never: true, Peers: true, Unseen: true, Started: 1, Voters: 2, Suffices: true}
+	whole := Preconditions{
+		Empty: true, Answer: 1, SameID: true, Listed: true, Voter: true, Never: true, Peers: true, Unseen: true, Started: 1, Voters: 2,
+		Suffices: true,
+	}
 	holds := func(s Preconditions) bool {
 		for _, c := range s.Conditions() {
 			if !c.OK {
@@ -139,9 +151,12 @@ func TestPreconditions(t *testing.T) {
 		t.Error("all hold, and it is refused")
 	}
 	for name, change := range map[string]func(*Preconditions){
-		"data here": func(s *Preconditions) { s.Empty = false }, "nobody": func(s *Preconditions) { s.Answer = 0 }, "two clusters": func(s *Preconditions) { s.SameID = false },
-		"an old etcd": func(s *Preconditions) { s.TooOld = true }, "a quorum": func(s *Preconditions) { s.Quorum = true }, "not listed": func(s *Preconditions) { s.Listed = false }, "a learner": func(s *Preconditions) { s.Voter = false },
-		"has run": func(s *Preconditions) { s.Never = false }, "not known who called": func(s *Preconditions) { s.Peers = false }, "it was connected": func(s *Preconditions) { s.Unseen = false }, "not enough": func(s *Preconditions) { s.Suffices = false },
+		"data here": func(s *Preconditions) { s.Empty = false }, "nobody": func(s *Preconditions) { s.Answer = 0 },
+		"two clusters": func(s *Preconditions) { s.SameID = false },
+		"an old etcd":  func(s *Preconditions) { s.TooOld = true }, "a quorum": func(s *Preconditions) { s.Quorum = true },
+		"not listed": func(s *Preconditions) { s.Listed = false }, "a learner": func(s *Preconditions) { s.Voter = false },
+		"has run": func(s *Preconditions) { s.Never = false }, "not known who called": func(s *Preconditions) { s.Peers = false },
+		"it was connected": func(s *Preconditions) { s.Unseen = false }, "not enough": func(s *Preconditions) { s.Suffices = false },
 	} {
 		s := whole
 		change(&s)
@@ -191,17 +206,26 @@ func TestRescueAsks(t *testing.T) {
 		unseen bool
 		peers  bool
 	}{
-		"no quorum":              {askedMember{listErr: noQuorum}, false, true, true},
-		"no answer in time":      {askedMember{listErr: late}, false, true, true},
-		"a quorum":               {askedMember{leader: 1}, true, true, true},
-		"the connection is cut":  {askedMember{listErr: cut}, true, true, true},
-		"there is a leader":      {askedMember{listErr: noQuorum, leader: 1}, true, true, true},
-		"it was connected":       {askedMember{listErr: noQuorum, peers: map[types.ID]etcdclient.Contact{9: {Connected: false}}}, false, false, true},
-		"it is connected":        {askedMember{listErr: noQuorum, peers: map[types.ID]etcdclient.Contact{9: {Connected: true}}}, false, false, true},
-		"another one is":         {askedMember{listErr: noQuorum, peers: map[types.ID]etcdclient.Contact{8: {Connected: true}}}, false, true, true},
+		"no quorum":             {askedMember{listErr: noQuorum}, false, true, true},
+		"no answer in time":     {askedMember{listErr: late}, false, true, true},
+		"a quorum":              {askedMember{leader: 1}, true, true, true},
+		"the connection is cut": {askedMember{listErr: cut}, true, true, true},
+		"there is a leader":     {askedMember{listErr: noQuorum, leader: 1}, true, true, true},
+		"it was connected": {
+			askedMember{listErr: noQuorum, peers: map[types.ID]etcdclient.Contact{9: {Connected: false}}}, false, false, true,
+		},
+		"it is connected": {
+			askedMember{listErr: noQuorum, peers: map[types.ID]etcdclient.Contact{9: {Connected: true}}}, false, false, true,
+		},
+		"another one is": {
+			askedMember{listErr: noQuorum, peers: map[types.ID]etcdclient.Contact{8: {Connected: true}}}, false, true, true,
+		},
 		"that is not to be read": {askedMember{listErr: noQuorum, peersErr: cut}, false, true, false},
 	} {
-		cfg := Options{Log: zap.NewNop(), Connect: func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return &tt.s, nil }, As: 9, Endpoints: []string{"http://a:2379"}}
+		cfg := Options{
+			Log: zap.NewNop(), Connect: func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return &tt.s, nil }, As: 9,
+			Endpoints: []string{"http://a:2379"},
+		}
 		pre := Preconditions{Empty: true}
 		if _, _, err := cfg.Ask(t.Context(), &pre); err != nil {
 			t.Fatal(err)

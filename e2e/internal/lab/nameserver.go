@@ -70,7 +70,8 @@ func (l *Lab) Dnsmasq(h *Host, zone *Zone) *Proc {
 	l.t.Helper()
 	args := []string{
 		"--no-daemon", "--conf-file=/dev/null", "--no-hosts", "--no-resolv", "--user=root", "--pid-file=", "--log-queries",
-		"--bind-interfaces", "--listen-address=" + phrase.List(h.Addrs(), ",", netip.Addr.String), "--local=/" + zone.Origin + "/", fmt.Sprintf("--local-ttl=%d", zone.TTL),
+		"--bind-interfaces", "--listen-address=" + phrase.List(h.Addrs(), ",", netip.Addr.String), "--local=/" + zone.Origin + "/",
+		fmt.Sprintf("--local-ttl=%d", zone.TTL),
 	}
 	for _, r := range zone.srv {
 		args = append(args, fmt.Sprintf("--srv-host=%s,%s,%d", r.service, r.target, r.port))

@@ -98,7 +98,8 @@ func (z *Zone) records() []string {
 
 // file is the zone as a master file with this serial.
 func (z *Zone) file(serial int) string {
-	return fmt.Sprintf("$ORIGIN %[1]s.\n@ %[2]d IN SOA ns.%[1]s. hostmaster.%[1]s. %[3]d 3600 600 86400 1\n@ %[2]d IN NS ns.%[1]s.\nns %[2]d IN A 192.0.2.53\n%[4]s\n",
+	return fmt.Sprintf("$ORIGIN %[1]s.\n@ %[2]d IN SOA ns.%[1]s. hostmaster.%[1]s. %[3]d 3600 600 86400 1\n@ %[2]d IN NS ns.%[1]s.\n"+
+		"ns %[2]d IN A 192.0.2.53\n%[4]s\n",
 		z.Origin, z.TTL, serial, strings.Join(z.records(), "\n"))
 }
 
