@@ -223,7 +223,7 @@ func TestEveryPackageHasAComment(t *testing.T) {
 
 // withoutCodeBlocks returns Markdown without its fenced blocks, where nothing is a link or a heading.
 func withoutCodeBlocks(text string) string {
-	return regexp.MustCompile("(?ms)^[ \t]*```.*?^[ \t]*```").ReplaceAllString(text, "")
+	return regexp.MustCompile("(?ms)^[ \t]*```.*?\n[ \t]*```").ReplaceAllString(text, "")
 }
 
 // links returns the targets of a document's inline links, link definitions and HTML attributes.
@@ -251,7 +251,8 @@ func anchors(text string) []string {
 			}
 			return -1
 		}, match[1])
-		if seen[anchor]++; seen[anchor] > 1 {
+		seen[anchor]++
+		if seen[anchor] > 1 {
 			anchor += "-" + strconv.Itoa(seen[anchor]-1)
 		}
 		found = append(found, anchor)

@@ -720,7 +720,10 @@ func TestChartLint(t *testing.T) {
 	t.Parallel()
 	helm := tool(t, "helm", "helm/helm")
 	for _, args := range [][]string{
-		nil, {"--set", "tls.enabled=true,tls.existingSecret=x"}, {"--set", "hostNetwork=true,members=1"}, {"--set", "etcdinit.ifRunning=join"},
+		nil,
+		{"--set", "tls.enabled=true,tls.existingSecret=x"},
+		{"--set", "hostNetwork=true,members=1"},
+		{"--set", "etcdinit.ifRunning=join"},
 		{"--set", "etcdinit.exec=true,image.repository=both,tls.enabled=true,tls.existingSecret=x"},
 	} {
 		if out, err := run(helm, append([]string{"lint", "--strict", "--kube-version", kubeVersion, "helm"}, args...)...); err != nil {

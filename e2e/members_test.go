@@ -141,7 +141,7 @@ func TestMembersExplains(t *testing.T) {
 			members := h.Members()
 			id := members[slices.IndexFunc(members, func(m lab.Member) bool { return m.Name == h.Name })].ID
 			for _, each := range c.hosts {
-				each.TryEtcdctl("move-leader", fmt.Sprintf("%x", id)) // only the leader accepts it
+				each.TryEtcdctl("move-leader", strconv.FormatUint(id, 16)) // only the leader accepts it
 			}
 			old.Put("key", "acknowledged")
 			procs[2].Kill()

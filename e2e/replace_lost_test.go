@@ -69,13 +69,15 @@ func firstExited(t *testing.T, c *cluster, procs map[*lab.Host]*lab.Proc) (first
 	t.Helper()
 	c.Eventually("one node joins", time.Minute, func() error {
 		var logs string
+		var logsSb72 strings.Builder
 		for h, p := range procs {
 			if !p.Running() {
 				first = h
 				return nil
 			}
-			logs += p.Log()
+			logsSb72.WriteString(p.Log())
 		}
+		logs += logsSb72.String()
 		return errors.New(logs)
 	})
 	return first

@@ -198,7 +198,7 @@ func reserveAddresses(t *testing.T) {
 }
 
 func (f compatFixture) walDir(m rune) string {
-	if _, err := os.Stat(filepath.Join(f.root, "a/wal")); err != nil {
+	if _, err := os.Stat(filepath.Join(f.root, "a", "wal")); err != nil {
 		return ""
 	}
 	return filepath.Join(f.root, string(m), "wal")

@@ -49,7 +49,7 @@ func TestNoSecretInOutput(t *testing.T) {
 			"echo":        "#!/bin/sh\ncat >&2\necho '{\"version\":1,\"peers\":[]}'\n",
 			"secret.yaml": strings.NewReplacer("HOST", host).Replace("discovery-password: zq\nlisten-client-urls: http://u:zq@HOST\n"),
 		} {
-			if err := os.WriteFile(name, []byte(text), 0o700); err != nil { //nolint:gosec // the plugin must be executable
+			if err := os.WriteFile(name, []byte(text), 0o700); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -78,7 +78,7 @@ func checkNoSecret(t *testing.T, command string, env []string) {
 	for _, kv := range env { // the flag parser reads the process's environment
 		name, value, _ := strings.Cut(kv, "=")
 		t.Setenv(name, value)
-		defer os.Unsetenv(name) //nolint:errcheck,gocritic,revive // at the end of this run; t.Setenv restores it later
+		defer os.Unsetenv(name) //nolint:errcheck,gocritic // at the end of this run; t.Setenv restores it later
 	}
 	app.Run(t.Context(), args, app.IO{Out: &stdout, Err: &stderr, Environ: env})
 	for line := range bytes.Lines(stderr.Bytes()) {
@@ -87,16 +87,18 @@ func checkNoSecret(t *testing.T, command string, env []string) {
 		}
 	}
 	all := stdout.String() + stderr.String()
+	var allSb90 strings.Builder
 	for _, name := range []string{"report.json", "m.prom", "env"} {
 		text, err := fs.ReadFile(os.DirFS("."), name)
 		if err == nil {
-			all += string(text)
+			allSb90.WriteString(string(text))
 			err = os.Remove(filepath.Clean(name))
 		}
 		if err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)
 		}
 	}
+	all += allSb90.String()
 	if strings.Contains(strings.ToLower(all), "zq") {
 		t.Errorf("%s %s: the output contains the secret:\n%s", env, command, all)
 	}

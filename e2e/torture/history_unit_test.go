@@ -40,7 +40,8 @@ func TestContradictions(t *testing.T) {
 		{"both swapped", []record{at(cas("", "b", true, ok), 2, 5), at(cas("", "c", true, ok), 2, 5)}, true},
 		{"an unknown swap that is seen", []record{at(cas("", "b", false, unknown), 0, 1), at(rd("b"), 4, 5)}, false},
 		{
-			"an unknown swap of an unknown write", []record{at(w("a", unknown), 0, 1), at(cas("a", "b", false, unknown), 2, 3), at(rd("b"), 4, 5)},
+			"an unknown swap of an unknown write",
+			[]record{at(w("a", unknown), 0, 1), at(cas("a", "b", false, unknown), 2, 3), at(rd("b"), 4, 5)},
 			false,
 		},
 		{"an unknown swap that cannot be", []record{at(w("a", ok), 0, 1), at(cas("", "b", false, unknown), 2, 3), at(rd("b"), 4, 5)}, true},

@@ -40,7 +40,7 @@ const (
 	kept    op = "kept"    // for the step's time, no process may remove the member
 	save    op = "save"    // each host gets a snapshot of the store of the host at, and new clusters start with it from now on
 	rest    op = "rest"    // no client writes until all members have the same store, or the step's time is over
-	// the power fails everywhere, and the disks of others are lost; without a snapshot, a recovery uses the remaining ones
+	// the power fails everywhere, and the disks of others are lost; without a snapshot, a recovery uses the remaining ones.
 	ruin    op = "ruin"
 	misadd  op = "misadd"  // adds the member as a voter with a wrong URL; at's loop takes its place by a rescue
 	correct op = "correct" // corrects that URL

@@ -53,7 +53,9 @@ func TestAdopted(t *testing.T) {
 		{"other names, the records' name in the configuration", []etcdconf.Flag{etcdFlag("name", "m1")}, func(*lab, int, *seed.Member) {}, nil},
 		{"--self-name", nil, func(*lab, int, *seed.Member) {}, func(c *Config) { c.Discovery.SelfName = "m1" }},
 		{
-			"a name in the configuration that the records give another", []etcdconf.Flag{etcdFlag("name", "m2")}, func(*lab, int, *seed.Member) {},
+			"a name in the configuration that the records give another",
+			[]etcdconf.Flag{etcdFlag("name", "m2")},
+			func(*lab, int, *seed.Member) {},
 			nil,
 		},
 		{"one more URL", nil, func(_ *lab, _ int, m *seed.Member) {

@@ -86,7 +86,8 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
 	}
 	if step == decision.StepStage { // the source may know which members it has waited for
-		if _, err := a.Restore.Source.Choose(ctx, a.peers()); exit.Refusal(err) != nil {
+		_, err := a.Restore.Source.Choose(ctx, a.peers())
+		if exit.Refusal(err) != nil {
 			return err
 		}
 	}

@@ -97,12 +97,11 @@ func call(ctx context.Context, url, from string, to types.ID, peerURLs string) e
 	return nil
 }
 
-func (a *agent) mustPoll(t *testing.T) decision.Running {
+func (a *agent) mustPoll(t *testing.T) {
 	t.Helper()
 	if err := a.poll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return a.cluster.Running
 }
 
 // TestRemoveAgain: before a member is removed, a quorum of the member lists is checked again.

@@ -244,7 +244,8 @@ func TestChoiceOverturned(t *testing.T) {
 	if source.outdated = true; !a.restoring() {
 		t.Error("an outdated snapshot would be used")
 	}
-	if must(t, a.stage(t.Context(), decision.Outcome{})); a.plan.Restored.SHA256 != "" {
+	must(t, a.stage(t.Context(), decision.Outcome{}))
+	if a.plan.Restored.SHA256 != "" {
 		t.Errorf("the plan still has the old snapshot: %v", a.plan)
 	}
 }

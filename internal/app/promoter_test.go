@@ -36,7 +36,7 @@ func TestWhileChildOf(t *testing.T) {
 		t.Errorf("another parent: %v", context.Cause(ctx))
 	}
 	for _, pid := range []int{os.Getppid(), 0} {
-		ctx, stop = whileChildOf(t.Context(), pid)
+		ctx, stop := whileChildOf(t.Context(), pid)
 		stop()
 		if errors.Is(context.Cause(ctx), errParentGone) {
 			t.Errorf("PID %d: %v", pid, context.Cause(ctx))

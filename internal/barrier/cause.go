@@ -96,6 +96,8 @@ func (s *ProbeResult) fail(err error) {
 }
 
 // The TLS alerts with which a server refuses a client certificate (RFC 8446, section 6).
+//
+//nolint:errname // the names are those of the RFC
 const (
 	alertBadCertificate         tls.AlertError = 42
 	alertUnsupportedCertificate tls.AlertError = 43
@@ -114,7 +116,7 @@ func classifyAlert(alert error) (Trust, Cause) {
 	if number.Kind() != reflect.Uint8 {
 		return NoCommonTLS, CauseOther
 	}
-	switch tls.AlertError(number.Uint()) { //nolint:gosec // the value is a uint8
+	switch tls.AlertError(number.Uint()) {
 	case alertCertificateExpired:
 		return RefusesMine, CauseExpired
 	case alertUnknownCA:

@@ -223,7 +223,8 @@ func TestRehearsalAgainstEtcd(t *testing.T) {
 		{"1.3 and up to 1.2", func(c *peertls.Config) { c.MinVersion = "TLS1.3" }, peer, []string{"3.5", "3.6", "3.7"}, upTo12},
 		{"up to 1.2", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"}, upTo12},
 		{
-			"up to 1.2 and 1.3", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, peer, []string{"3.5", "3.6", "3.7"},
+			"up to 1.2 and 1.3", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, peer,
+			[]string{"3.5", "3.6", "3.7"},
 			func(c *tls.Config) { c.MinVersion = tls.VersionTLS13 },
 		},
 		{"its cipher suite", func(c *peertls.Config) { c.CipherSuites = []string{"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"} }, peer, nil, upTo12},

@@ -70,16 +70,22 @@ func TestProof(t *testing.T) {
 		missing string
 	}{
 		{
-			"two looks at enough", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}}, time.Second, true,
+			"two looks at enough",
+			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}},
+			time.Second, true,
 			"",
 		},
 		{"one look", []peers{{"b": pending(run1), "c": pending(run1)}}, time.Second, false, ""},
 		{
-			"two looks at once", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}}, time.Second - 1,
+			"two looks at once",
+			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}},
+			time.Second - 1,
 			false, "",
 		},
 		{
-			"too few", []peers{{"b": pending(run1)}, {"b": pending(run1)}}, time.Second, false,
+			"too few",
+			[]peers{{"b": pending(run1)}, {"b": pending(run1)}},
+			time.Second, false,
 			"only 2 of its disks answer as pending or withdrawn, 3 are needed",
 		},
 		{
@@ -95,9 +101,11 @@ func TestProof(t *testing.T) {
 		{
 			"one is silent now",
 			[]peers{
-				{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)},
+				{"b": pending(run1), "c": pending(run1)},
+				{"b": pending(run1), "c": pending(run1)},
 				{"b": pending(run1), "c": pending(run1), "e": is(Unknown)},
-			}, time.Second, false, "e is unknown",
+			},
+			time.Second, false, "e is unknown",
 		},
 		{"another run", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}}, time.Second, false, ""},
 		{
@@ -106,7 +114,8 @@ func TestProof(t *testing.T) {
 			time.Second, true, "",
 		},
 		{
-			"one has come", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1), "d": pending(run1)}},
+			"one has come",
+			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1), "d": pending(run1)}},
 			time.Second, false, "",
 		},
 		{
@@ -118,21 +127,25 @@ func TestProof(t *testing.T) {
 			"an etcd runs",
 			[]peers{
 				{"b": pending(run1), "c": pending(run1), "d": is(OtherCluster)}, {"b": pending(run1), "c": pending(run1), "d": is(OtherCluster)},
-			}, time.Second, false, "d is running",
+			},
+			time.Second, false, "d is running",
 		},
 		{"bound to another roster", []peers{{"b": pending(run1), "c": bound}, {"b": pending(run1), "c": bound}}, time.Second, false, "only 2"},
 		{
-			"withdrawn, and waits", []peers{{"b": pending(run1), "c": withdrawn(IsWaiting)}, {"b": pending(run1), "c": withdrawn(IsWaiting)}},
+			"withdrawn, and waits",
+			[]peers{{"b": pending(run1), "c": withdrawn(IsWaiting)}, {"b": pending(run1), "c": withdrawn(IsWaiting)}},
 			time.Second, true, "",
 		},
 		{
 			"withdrawn, and is prepared",
-			[]peers{{"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}, {"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}}, time.Second,
+			[]peers{{"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}, {"b": withdrawn(IsPrepared), "c": withdrawn(IsWaiting)}},
+			time.Second,
 			true, "",
 		},
 		{
 			"withdrawn, and released under another roster",
-			[]peers{{"b": pending(run1), "c": withdrawn(IsReleased)}, {"b": pending(run1), "c": withdrawn(IsReleased)}}, time.Second, false,
+			[]peers{{"b": pending(run1), "c": withdrawn(IsReleased)}, {"b": pending(run1), "c": withdrawn(IsReleased)}},
+			time.Second, false,
 			"c is released",
 		},
 	} {

@@ -61,7 +61,8 @@ type server struct {
 }
 
 func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error),
-	answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header), z *zap.Logger) (*server, error) {
+	answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header), z *zap.Logger,
+) (*server, error) {
 	s := &server{
 		busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent),
 		checker: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft,

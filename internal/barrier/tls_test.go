@@ -112,7 +112,8 @@ func TestBadTLSFiles(t *testing.T) {
 		{"no such file", peertls.Config{CertFile: "/nonexistent/cert.pem", KeyFile: good.KeyFile}, "/nonexistent/cert.pem"},
 		{"another key", peertls.Config{CertFile: good.CertFile, KeyFile: other.KeyFile}, other.KeyFile},
 		{
-			"a CA without a certificate", peertls.Config{CertFile: good.CertFile, KeyFile: good.KeyFile, CAFile: good.KeyFile},
+			"a CA without a certificate",
+			peertls.Config{CertFile: good.CertFile, KeyFile: good.KeyFile, CAFile: good.KeyFile},
 			"holds no certificate",
 		},
 	} {

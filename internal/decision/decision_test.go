@@ -585,7 +585,8 @@ func TestDecideAbout(t *testing.T) {
 		{"runs", DiskEmpty, barrier.OtherCluster, barrier.Unreachable, nil, []string{"b"}},
 		{
 			"runs, and is counted", DiskPrepared, barrier.OtherCluster, barrier.IsPrepared,
-			func(b, _ *barrier.PeerView) { b.Counted, b.Agreed = true, true }, []string{"c"},
+			func(b, _ *barrier.PeerView) { b.Counted, b.Agreed = true, true },
+			[]string{"c"},
 		},
 		{"released without me", DiskEmpty, barrier.IsReleased, barrier.IsWaiting, nil, []string{"b"}},
 		{"not bound", DiskPending, barrier.IsCommitted, barrier.IsCommitted, func(_, c *barrier.PeerView) { c.Committed = true }, []string{"b"}},

@@ -110,23 +110,29 @@ func TestHints(t *testing.T) {
 		{"the first pod, and no other", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, ordered},
 		{"the second pod, the first waits", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": waiting, "etcd-2": refused}, ordered},
 		{
-			"by number, not by letter", "etcd-9", []string{"etcd-8", "etcd-9", "etcd-10"},
-			map[string]barrier.ProbeResult{"etcd-8": waiting, "etcd-10": refused}, ordered,
+			"by number, not by letter", "etcd-9",
+			[]string{"etcd-8", "etcd-9", "etcd-10"},
+			map[string]barrier.ProbeResult{"etcd-8": waiting, "etcd-10": refused},
+			ordered,
 		},
 		{"pods before this one are silent", "etcd-2", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-1": refused}, ""},
 		{"pods on both sides are silent", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-2": refused}, ""},
 		{
 			"a later pod answers, and not with this plan", "etcd-0", pods,
-			map[string]barrier.ProbeResult{"etcd-1": {Kind: barrier.Garbage, Detail: "HTTP 404"}, "etcd-2": refused}, "",
+			map[string]barrier.ProbeResult{"etcd-1": {Kind: barrier.Garbage, Detail: "HTTP 404"}, "etcd-2": refused},
+			"",
 		},
 		{
 			"a later pod has a bad certificate", "etcd-0", pods,
-			map[string]barrier.ProbeResult{"etcd-1": {Trust: barrier.BadCert, Detail: "it is for etcd-9"}, "etcd-2": refused}, "",
+			map[string]barrier.ProbeResult{"etcd-1": {Trust: barrier.BadCert, Detail: "it is for etcd-9"}, "etcd-2": refused},
+			"",
 		},
 		{"names without numbers", "a", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"b": refused, "c": refused}, ""},
 		{
-			"this name has no number", "etcd-x", []string{"etcd-x", "etcd-1", "etcd-2"},
-			map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, "",
+			"this name has no number", "etcd-x",
+			[]string{"etcd-x", "etcd-1", "etcd-2"},
+			map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused},
+			"",
 		},
 		{"a name that ends in a dash", "etcd-", []string{"etcd-", "etcd-1"}, map[string]barrier.ProbeResult{"etcd-1": refused}, ""},
 		{"connections are closed", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": refused, "c": closed}, sidecar},
@@ -190,7 +196,9 @@ func TestInboundBlocked(t *testing.T) {
 		want  string
 	}{
 		{
-			"both answer", map[string]barrier.ProbeResult{"b": waiting, "c": waiting}, "", time.Minute, false,
+			"both answer",
+			map[string]barrier.ProbeResult{"b": waiting, "c": waiting},
+			"", time.Minute, false,
 			"check that no firewall on this host drops port 2380, and that http://a.example.org:2380 leads",
 		},
 		{"one answers", map[string]barrier.ProbeResult{"b": waiting}, "", time.Minute, false, "no firewall"},
@@ -235,11 +243,14 @@ func TestOwnWords(t *testing.T) {
 		{"mine", barrier.ProbeResult{}, barrier.ThisRun, ""},
 		{"silent", barrier.ProbeResult{Detail: "connection refused"}, barrier.Unreachable, "does not lead to it (connection refused)"},
 		{
-			"double", barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{State: barrier.Prepared, Disk: someDisk("b")}},
+			"double",
+			barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{State: barrier.Prepared, Disk: someDisk("b")}},
 			barrier.Duplicate, "two agents have the identity of a",
 		},
 		{
-			"astray", barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{MemberID: "beef"}}, barrier.WrongMember,
+			"astray",
+			barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{MemberID: "beef"}},
+			barrier.WrongMember,
 			"leads to member beef (192.0.2.9:1)",
 		},
 		{"an etcd", barrier.ProbeResult{ClusterID: "c9"}, barrier.OtherCluster, "an etcd of cluster c9 answers at http://a.example.org:2380"},
@@ -304,11 +315,15 @@ func TestStartable(t *testing.T) {
 		{"ours", seed.State{Kind: seed.Valid, MemberID: 1, Self: self}, "", ""},
 		{"another member was removed", seed.State{Kind: seed.Valid, MemberID: 1, Self: self, Removed: []types.ID{2}}, "", ""},
 		{
-			"removed", seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2, Removed: []types.ID{1}}, "removed",
+			"removed",
+			seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2, Removed: []types.ID{1}},
+			"removed",
 			"/d holds member 1, which was removed from cluster 2",
 		},
 		{
-			"a joiner that has not caught up", seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2}, "unnamed",
+			"a joiner that has not caught up",
+			seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2},
+			"unnamed",
 			"has not caught up",
 		},
 	}

@@ -152,11 +152,8 @@ type situation struct {
 }
 
 // after lets the decision table choose the refusal for the answers of the peers.
-func (f *Facts) after(peers probes, changes ...func()) error {
+func (f *Facts) after(peers probes) error {
 	f.sees(peers)
-	for _, change := range changes {
-		change()
-	}
 	return f.Refusal(decision.Decide(f.input(true)))
 }
 

@@ -66,7 +66,7 @@ func (f *Facts) inboundBlocked() Finding {
 // port is the port of a peer URL of the plan, which was checked before.
 func port(url string) string {
 	u, _ := hosturl.Split(url)
-	return fmt.Sprint(u.Port)
+	return strconv.FormatUint(uint64(u.Port), 10)
 }
 
 // ordinal is only for a hint: no decision depends on a name.

@@ -76,7 +76,7 @@ func reasonFor(err error) Reason {
 		return Denied
 	}
 	known := etcdError(err)
-	switch known { //nolint:errorlint // etcdError has unwrapped it
+	switch known {
 	case rpctypes.ErrUnhealthy, rpctypes.ErrMemberNotEnoughStarted:
 		return Unhealthy
 	case rpctypes.ErrTooManyLearners:

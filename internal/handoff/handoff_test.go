@@ -69,24 +69,34 @@ func TestAdvertisedClients(t *testing.T) {
 		want   string
 	}{
 		{
-			"the configuration", []etcdconf.Flag{{Name: "advertise-client-urls", Value: "http://lb.example.org:80"}},
-			[]string{"http://m1.example.org:2379"}, []string{"http://m1.example.org:2379"}, "http://lb.example.org:80",
+			"the configuration",
+			[]etcdconf.Flag{{Name: "advertise-client-urls", Value: "http://lb.example.org:80"}},
+			[]string{"http://m1.example.org:2379"},
+			[]string{"http://m1.example.org:2379"},
+			"http://lb.example.org:80",
 		},
 		{"discovery", nil, []string{"http://m1.example.org:12379"}, []string{"http://m1.example.org:2379"}, "http://m1.example.org:12379"},
 		{"silent, as stored", nil, nil, []string{"http://m1.example.org:2379"}, "http://m1.example.org:2379"},
 		{"silent, another name stored", nil, nil, []string{"http://public.example.org:32379"}, "http://public.example.org:32379"},
 		{
-			"silent, another port now", []etcdconf.Flag{{Name: "listen-client-urls", Value: "http://0.0.0.0:4001"}}, nil,
-			[]string{"http://m1.example.org:2379"}, "http://m1.example.org:4001",
+			"silent, another port now",
+			[]etcdconf.Flag{{Name: "listen-client-urls", Value: "http://0.0.0.0:4001"}},
+			nil,
+			[]string{"http://m1.example.org:2379"},
+			"http://m1.example.org:4001",
 		},
 		{
 			"silent, TLS now", append([]etcdconf.Flag{{Name: "listen-client-urls", Value: "https://0.0.0.0:2379"}}, tls...), nil,
-			[]string{"http://public.example.org:2379"}, "https://m1.example.org:2379",
+			[]string{"http://public.example.org:2379"},
+			"https://m1.example.org:2379",
 		},
 		{"nothing stored", nil, nil, nil, "http://m1.example.org:2379"},
 		{
-			"a socket alone", []etcdconf.Flag{{Name: "listen-client-urls", Value: "unix://localhost:1"}}, nil,
-			[]string{"http://m1.example.org:2379"}, "http://m1.example.org:2379",
+			"a socket alone",
+			[]etcdconf.Flag{{Name: "listen-client-urls", Value: "unix://localhost:1"}},
+			nil,
+			[]string{"http://m1.example.org:2379"},
+			"http://m1.example.org:2379",
 		},
 	} {
 		flags := append([]etcdconf.Flag{{Name: "data-dir", Value: "/d"}, {Name: "listen-client-urls", Value: "http://0.0.0.0:2379"}}, tt.flags...)

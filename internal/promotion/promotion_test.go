@@ -280,7 +280,8 @@ type hanging struct {
 }
 
 func (h *hanging) List(ctx context.Context) (etcdclient.List, error) {
-	if h.answers--; h.answers >= 0 {
+	h.answers--
+	if h.answers >= 0 {
 		return h.Fake.List(ctx)
 	}
 	<-ctx.Done()

@@ -39,7 +39,10 @@ func (c Commands) Etcdctl(endpoints []string) string {
 	var words []string
 	for _, v := range [][2]string{
 		{"ENDPOINTS", strings.Join(endpoints, ",")},
-		{"CACERT", c.Access.CAFile}, {"CERT", c.Access.CertFile}, {"KEY", c.Access.KeyFile}, {"USER", c.Access.User},
+		{"CACERT", c.Access.CAFile},
+		{"CERT", c.Access.CertFile},
+		{"KEY", c.Access.KeyFile},
+		{"USER", c.Access.User},
 	} {
 		if v[1] != "" {
 			words = append(words, "ETCDCTL_"+v[0]+"="+shell.Word(v[1]))
