@@ -68,17 +68,15 @@ func TestTwoOfFiveReplaced(t *testing.T) {
 func firstExited(t *testing.T, c *cluster, procs map[*lab.Host]*lab.Proc) (first *lab.Host) {
 	t.Helper()
 	c.Eventually("one node joins", time.Minute, func() error {
-		var logs string
-		var logsSb72 strings.Builder
+		var logs strings.Builder
 		for h, p := range procs {
 			if !p.Running() {
 				first = h
 				return nil
 			}
-			logsSb72.WriteString(p.Log())
+			logs.WriteString(p.Log())
 		}
-		logs += logsSb72.String()
-		return errors.New(logs)
+		return errors.New(logs.String())
 	})
 	return first
 }

@@ -86,19 +86,18 @@ func checkNoSecret(t *testing.T, command string, env []string) {
 			t.Errorf("%s %s: a log line is not JSON: %s", env, command, line)
 		}
 	}
-	all := stdout.String() + stderr.String()
-	var allSb90 strings.Builder
+	var files strings.Builder
 	for _, name := range []string{"report.json", "m.prom", "env"} {
 		text, err := fs.ReadFile(os.DirFS("."), name)
 		if err == nil {
-			allSb90.WriteString(string(text))
+			files.Write(text)
 			err = os.Remove(filepath.Clean(name))
 		}
 		if err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)
 		}
 	}
-	all += allSb90.String()
+	all := stdout.String() + stderr.String() + files.String()
 	if strings.Contains(strings.ToLower(all), "zq") {
 		t.Errorf("%s %s: the output contains the secret:\n%s", env, command, all)
 	}

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
