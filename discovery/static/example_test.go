@@ -9,8 +9,8 @@ import (
 )
 
 func ExampleNew() {
-	provider, err := discovery.Registry{"static": static.New}.Open("static:?peer=a=http://192.0.2.10:2380&peer=b=http://192.0.2.11:2380",
-		discovery.Env{})
+	registry := discovery.Registry{"static": static.New}
+	provider, err := registry.Open("static:?peer=a=http://192.0.2.10:2380&peer=b=http://192.0.2.11:2380", discovery.Env{})
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -255,6 +255,14 @@ func runningSituations() []situation {
 			f.Restoring = true
 			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": agentIn(barrier.Waiting)})
 		}},
+		{"different snapshots", func(f *Facts) error {
+			content := func(digit string) string { return "the snapshot with SHA-256 " + strings.Repeat(digit, 64) }
+			b, c := agentIn(barrier.Waiting), agentIn(barrier.Waiting)
+			b.Answer.Content, c.Answer.Content = content("b"), content("c")
+			f.sees(probes{"b": b, "c": c})
+			f.View.Plan.Content, f.peer("b").Status, f.peer("c").Status = content("a"), barrier.OtherPlan, barrier.OtherPlan
+			return f.Refusal(decision.Decide(f.input(true)))
+		}},
 		{"a new node", func(f *Facts) error { return f.after(probes{"b": f.etcd("b", "c"), "c": f.etcd("b", "c")}) }},
 		{"an etcd that lists no members yet", func(f *Facts) error { return f.after(probes{"b": f.etcd()}) }},
 		{"an unrelated cluster", func(f *Facts) error { return f.after(probes{"b": f.etcd("billing")}) }},

@@ -210,12 +210,11 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 	b.position.ClusterID, b.position.MemberID = b.here.ClusterID.String(), b.here.MemberID.String()
 	b.position.Term, b.position.Index, b.position.Learner = b.here.Term, b.here.Index, state.Self != nil && state.Self.IsLearner
 	b.members, b.version = state.Members, state.Version
-	for _, m := range state.Members {
-		if !m.IsLearner {
-			b.position.Voters = append(b.position.Voters, m.ID.String())
-		}
+	voters, err := seed.Voters(state)
+	for _, m := range voters {
+		b.position.Voters = append(b.position.Voters, m.ID.String())
 	}
-	return nil
+	return err
 }
 
 // Finish replaces the old data by the released seed.

@@ -24,16 +24,9 @@ var ErrCorrupt = errors.New("the snapshot file is corrupt")
 // HasV2Keys reports whether the v2 store in the .snap file at path has keys of users. It also
 // returns the index of the last entry that the store has applied.
 func HasV2Keys(path string) (has bool, index uint64, err error) {
-	data, err := regular.Read(path, snapLimit)
+	snapshot, err := read(path)
 	if err != nil {
 		return false, 0, err
-	}
-	var file snappb.Snapshot
-	var snapshot raftpb.Snapshot
-	if proto.Unmarshal(data, &file) != nil || len(file.GetData()) == 0 ||
-		crc32.Checksum(file.GetData(), crc32.MakeTable(crc32.Castagnoli)) != file.GetCrc() ||
-		proto.Unmarshal(file.GetData(), &snapshot) != nil {
-		return false, 0, fmt.Errorf("%s: %w", path, ErrCorrupt)
 	}
 	var store struct {
 		Root struct {
@@ -47,4 +40,25 @@ func HasV2Keys(path string) (has bool, index uint64, err error) {
 	}
 	keys := store.Root.Children[strings.TrimPrefix(keysPrefix, "/")]
 	return len(keys.Children) > 0, snapshot.GetMetadata().GetIndex(), nil
+}
+
+// Voters returns the voters that the .snap file at path lists.
+func Voters(path string) ([]uint64, error) {
+	snapshot, err := read(path)
+	return snapshot.GetMetadata().GetConfState().GetVoters(), err
+}
+
+func read(path string) (*raftpb.Snapshot, error) {
+	data, err := regular.Read(path, snapLimit)
+	if err != nil {
+		return nil, err
+	}
+	var file snappb.Snapshot
+	var snapshot raftpb.Snapshot
+	if proto.Unmarshal(data, &file) != nil || len(file.GetData()) == 0 ||
+		crc32.Checksum(file.GetData(), crc32.MakeTable(crc32.Castagnoli)) != file.GetCrc() ||
+		proto.Unmarshal(file.GetData(), &snapshot) != nil {
+		return nil, fmt.Errorf("%s: %w", path, ErrCorrupt)
+	}
+	return &snapshot, nil
 }
