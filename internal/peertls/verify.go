@@ -78,10 +78,12 @@ func checkChain(chain []*x509.Certificate, roots *x509.CertPool, host string, no
 	_, err := leaf.Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: intermediates(chain), CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
+	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
 	switch _, unknown := errors.AsType[x509.UnknownAuthorityError](err); {
 	case unknown:
 		add(UnknownAuthority, "the certificate of %s is signed by %s, which the peer trusted CA does not know",
 			leaf.Subject.String(), leaf.Issuer.String())
+	case invalid.Reason == x509.Expired && !at.Equal(now): // a CA's dates say nothing at a time that is not now
 	case err != nil:
 		add(OtherProblem, "the certificate of %s: %v", leaf.Subject.String(), err)
 	}
