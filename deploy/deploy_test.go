@@ -169,7 +169,7 @@ func TestFlagsAndVariablesExist(t *testing.T) {
 		}
 		for _, name := range named.FindAllString(string(data), -1) {
 			checked++
-			if !variables[name] {
+			if !variables[name] && !strings.HasPrefix(name, "ETCDINIT_BENCH_") { // those belong to make bench
 				t.Errorf("%s: etcdinit knows no variable %s", path, name)
 			}
 		}

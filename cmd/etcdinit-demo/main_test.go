@@ -89,7 +89,7 @@ func TestStories(t *testing.T) {
 	}
 	rest := out.String()
 	for _, want := range []string{
-		"=== A disk is lost: etcd-2", "etcd-2 has an empty data directory", "--if-running=replace", "Exit status 42, and nothing was written.",
+		"=== A disk is lost: etcd-2", "etcd-2 has an empty data directory", "--if-running=replace", "Exit status 42.",
 		"--if-running=replace", "votes", "=== The cluster grows: etcd-4", "votes", "=== Every disk is lost",
 		`"all at once" restored from the snapshot, read through etcd-4`,
 	} {

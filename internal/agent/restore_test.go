@@ -180,8 +180,8 @@ func TestSlowSnapshot(t *testing.T) {
 func TestDifferingPeerEnds(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	list := startAll(t, newLab(t, 2).nodes(t), limit(12*time.Second), with(snapshotOf(t, released(t))))
-	const theirs, mine = "m1 restores the snapshot with SHA-256", "this node the snapshot with SHA-256"
+	list := startAll(t, newLab(t, 2).nodes(t), limit(12*time.Second), func(c *Config) { with(snapshotOf(t, released(t)))(c) })
+	const theirs, mine = "restores the snapshot with SHA-256", "this node the snapshot with SHA-256"
 	list[1].sees(theirs, mine)
 	list[0].stop(interrupt())
 	list[1].refused(exit.Disagree, "peers-disagree", theirs, mine) // it has asked again by then

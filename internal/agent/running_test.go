@@ -328,14 +328,13 @@ func TestLostSeat(t *testing.T) {
 	now := string(nodes[2].prepare(t))
 	list := startAll(t, nodes[:2], limit(8*time.Second))
 	third := nodes[2].start(t)
-	list[0].sees("the roster of this seed names disk "+lost+" for m3", "disk "+now+" answers at",
-		"the first disk was lost, or its name now points to another host")
-	third.sees("is bound to a roster with another disk for m3 (" + lost)
+	list[0].sees("has disk "+now+", but this seed is committed to disk "+lost)
+	third.sees("is committed to another disk for m3: " + lost)
 	for _, run := range list {
 		run.sees("etcdinit withdraw")
 	}
 	list[0].stop(interrupt()) // the member that ends last still prints the way out
-	list[1].refused(exit.Disagree, "roster-lost", "no write can have been acknowledged", "withdraw the seed on each of these nodes",
+	list[1].refused(exit.Disagree, "roster-lost", "No write can have been acknowledged", "withdraw the seed on each node",
 		"etcdinit withdraw")
 	third.stop(interrupt())
 	if _, err := third.end(); exit.Of(err) != exit.Interrupted {

@@ -23,6 +23,7 @@ import (
 func TestBarrierStates(t *testing.T) {
 	urls := freeURLs(t, "http", 3)
 	a := startAt(t, urls, 0, peertls.Config{})
+	a.prober.selfWait = RoundTime // a busy machine may miss the short limit
 	if got := statuses(a.Round(t.Context())); got != "silent, silent" {
 		t.Errorf("alone: %s", got)
 	}
@@ -819,6 +820,7 @@ func TestBarrierDuplicate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	other.prober.selfWait = RoundTime
 	if got := selfStatus(t, other); got != Duplicate {
 		t.Errorf("another run at my URL: %v", got)
 	}

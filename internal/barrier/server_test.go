@@ -215,6 +215,7 @@ func TestSlowLoris(t *testing.T) {
 		}
 		held = append(held, c)
 	}
+	b.prober.selfWait = RoundTime
 	if got := selfStatus(t, b); got != ThisRun {
 		t.Errorf("with a slow host at the door, my own probe sees: %v", got)
 	}

@@ -75,8 +75,8 @@ func TestParse(t *testing.T) {
 		{"another cluster ID", in(Committed, func(a *Answer) { a.ClusterID = "c1" }), "not its roster's"},
 		{"no cluster ID", in(Released, func(a *Answer) { a.ClusterID = "" }), "not its roster's"},
 		{"a cluster ID of another plan", in(Released, func(a *Answer) { a.Digest = "e" }), "not its roster's"},
-		{"a seat without a member", in(Prepared, func(a *Answer) { a.Proposal[1].Member = "" }), "seat"},
-		{"a seat without a disk", in(Prepared, func(a *Answer) { a.Proposal[1].Disk = "x" }), "seat"},
+		{"a seat without a member", in(Prepared, func(a *Answer) { a.Proposal[1].Member = "" }), "roster entry"},
+		{"a seat without a disk", in(Prepared, func(a *Answer) { a.Proposal[1].Disk = "x" }), "roster entry"},
 		{"an escape in a run", in(Prepared, func(a *Answer) { a.Proposal[1].Nonce = "\x1b" }), "unprintable"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
