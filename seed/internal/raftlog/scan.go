@@ -147,7 +147,7 @@ func (s *scanner) record(size, padding int64) error {
 		s.crc = crc32.Update(s.crc, s.table, part)
 		unread -= int64(len(part))
 	}
-	if uint64(s.crc) != header[recordCRC] {
+	if sum := uint32(header[recordCRC]); s.crc != sum { // protobuf also drops the upper bits
 		return errRecord
 	}
 	_, err = s.r.Discard(len(part) + int(padding))
