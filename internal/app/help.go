@@ -45,11 +45,14 @@ func (a *app) shortHelp(c *cli.Command, fullName string) {
 	if len(flags) <= fewFlags {
 		return
 	}
+	byName := make(map[string]cli.Flag)
+	for _, f := range flags {
+		byName[f.Names()[0]] = f // Names runs a regular expression, and this runs at every start
+	}
 	var short []cli.Flag
 	for _, name := range mainFlags() {
-		i := slices.IndexFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == name })
-		if i >= 0 && len(short) < 10 {
-			short = append(short, flags[i])
+		if f, ok := byName[name]; ok && len(short) < 10 {
+			short = append(short, f)
 		}
 	}
 	c.CustomHelpTemplate = quoted(helpHead(c, fullName) + "\nFLAGS:\n" + flagTable(append(short, every)))
