@@ -82,3 +82,12 @@ func inflate(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 }
+
+func TestExpiredBeforeItsCAWasValid(t *testing.T) {
+	leaf := certtest.Loopback()
+	leaf.Before, leaf.After = -100*time.Hour, -50*time.Hour
+	findings := peertls.CheckOwnCert(certtest.NewAuthority(t, "ca").Issue("old", leaf), "127.0.0.1", time.Now())
+	if len(findings) != 1 || !strings.Contains(findings[0], "expired at") {
+		t.Errorf("findings = %q, want only the expiry", findings)
+	}
+}
