@@ -45,6 +45,7 @@ type storedState struct {
 
 // TestStoredDataOpens takes each state from inspect to a running cluster.
 func TestStoredDataOpens(t *testing.T) {
+	skipIfShort(t)
 	reserveAddresses(t)
 	for _, state := range []storedState{
 		{archive: "88a05fe/staging", members: "a"},
@@ -177,6 +178,15 @@ func (f compatFixture) finishRebirth(t *testing.T) {
 	}
 	// The new data is already written, so the temporary etcd must not be needed again.
 	f.mustJSON(t, "rescue --rebirth --etcd false --at-least 1/1 --old-cluster "+string(old), f.flags('a'))
+}
+
+// skipIfShort keeps tests that start many processes out of the run with the race detector, where each
+// process waits a second before it exits.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("skipped with -short")
+	}
 }
 
 func compatHost(m rune) string { return fmt.Sprintf("127.0.88.%d", m-'a'+1) }
