@@ -113,7 +113,7 @@ func TestStartedOnPending(t *testing.T) {
 			var n3 *node
 			if tt.third == prepared { // it must have seen that m2 is bound
 				n3 = c.supervise(c.hosts[2], tt.version, 0, c.barrierArgs()...)
-				n2.init.WaitLog("but has not committed yet", 20*time.Second)
+				n3.init.WaitLog("m2 (committed)", 20*time.Second)
 			}
 			n2.init.WaitLog("m1 (unreachable)", 20*time.Second)
 			c.staysIn(c.hosts[1], committed)

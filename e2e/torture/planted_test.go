@@ -37,7 +37,7 @@ func plants() []plant {
 	const birth = "internal/roster/roster.go"
 	computed := body{birth, "ClusterID", `{
 	var b strings.Builder
-	b.WriteString(planDigest)
+	fmt.Fprint(&b, planDigest)
 	for _, s := range r {
 		b.WriteString(s.Member)
 	}
@@ -94,8 +94,10 @@ func plants() []plant {
 	}
 	c := f.staged.contents
 	c.ConsistentIndex += 20
-	err := snapfile.WritePoint(dir, id.Cluster, c.Members, c.ClusterVersion, c.ConsistentIndex, c.Term, f.conf)
-	return errors.Join(err, stage.Remove(f.staged.dir))
+	if err := snapfile.WritePoint(dir, id.Cluster, c.Members, c.ClusterVersion, c.ConsistentIndex, c.Term, f.conf); err != nil {
+		return err
+	}
+	return stage.Remove(f.staged.dir)
 }`},
 			},
 			kind: "heal", versions: []string{"3.5", "3.6", "3.7"}, want: []string{"differs", "apart", "contradiction", "panic"},
