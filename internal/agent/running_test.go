@@ -328,7 +328,7 @@ func TestLostSeat(t *testing.T) {
 	now := string(nodes[2].prepare(t))
 	list := startAll(t, nodes[:2], limit(8*time.Second))
 	third := nodes[2].start(t)
-	list[0].sees("has disk "+now+", but this seed is committed to disk "+lost)
+	list[0].sees("has disk " + now + ", but this seed is committed to disk " + lost)
 	third.sees("is committed to another disk for m3: " + lost)
 	for _, run := range list {
 		run.sees("etcdinit withdraw")

@@ -161,14 +161,14 @@ func (f *Facts) peer(name string) *barrier.PeerView {
 	return &f.View.Peers[slices.IndexFunc(f.View.Peers, func(p barrier.PeerView) bool { return p.Member.Name == name })]
 }
 
-func agentIn(state barrier.State) barrier.ProbeResult {
-	return barrier.ProbeResult{Kind: barrier.Agent, Addr: "192.0.2.9:2380", Answer: barrier.Answer{State: state}}
+func waitingAgent() barrier.ProbeResult {
+	return barrier.ProbeResult{Kind: barrier.Agent, Addr: "192.0.2.9:2380", Answer: barrier.Answer{State: barrier.Waiting}}
 }
 
 func barrierSituations() []situation {
 	refused := barrier.ProbeResult{Cause: barrier.CauseConnectionRefused, Detail: "connection refused"}
 	timeout := barrier.ProbeResult{Cause: barrier.CauseTimeout, Detail: "no answer in time"}
-	up := agentIn(barrier.Waiting)
+	up := waitingAgent()
 	tls := func(trust barrier.Trust, cause barrier.Cause, detail string) barrier.ProbeResult {
 		return barrier.ProbeResult{Trust: trust, Cause: cause, Detail: detail}
 	}
@@ -249,15 +249,15 @@ func runningSituations() []situation {
 		}},
 		{"a lost disk, and another member is down", func(f *Facts) error { return f.after(probes{"b": f.etcd("a", "b", "c")}) }},
 		{"two lost disks", func(f *Facts) error {
-			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": agentIn(barrier.Waiting)})
+			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": waitingAgent()})
 		}},
 		{"a restore with one disk forgotten", func(f *Facts) error {
 			f.Restoring = true
-			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": agentIn(barrier.Waiting)})
+			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": waitingAgent()})
 		}},
 		{"different snapshots", func(f *Facts) error {
 			content := func(digit string) string { return "the snapshot with SHA-256 " + strings.Repeat(digit, 64) }
-			b, c := agentIn(barrier.Waiting), agentIn(barrier.Waiting)
+			b, c := waitingAgent(), waitingAgent()
 			b.Answer.Content, c.Answer.Content = content("b"), content("c")
 			f.sees(probes{"b": b, "c": c})
 			f.View.Plan.Content, f.peer("b").Status, f.peer("c").Status = content("a"), barrier.OtherPlan, barrier.OtherPlan

@@ -77,7 +77,7 @@ func reasonFor(err error) Reason {
 	}
 	known := etcdError(err)
 	switch known {
-	case rpctypes.ErrUnhealthy, rpctypes.ErrMemberNotEnoughStarted:
+	case rpctypes.ErrUnhealthy, rpctypes.ErrMemberNotEnoughStarted: //nolint:errorlint // etcdError has unwrapped it
 		return Unhealthy
 	case rpctypes.ErrTooManyLearners:
 		return LearnerLimit
