@@ -180,15 +180,6 @@ func (f compatFixture) finishRebirth(t *testing.T) {
 	f.mustJSON(t, "rescue --rebirth --etcd false --at-least 1/1 --old-cluster "+string(old), f.flags('a'))
 }
 
-// skipIfShort keeps tests that start many processes out of the run with the race detector, where each
-// process waits a second before it exits.
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("skipped with -short")
-	}
-}
-
 func compatHost(m rune) string { return fmt.Sprintf("127.0.88.%d", m-'a'+1) }
 
 // reserveAddresses waits until no other test process uses the fixtures' addresses. They are part
