@@ -1,6 +1,7 @@
 #!/bin/bash
 # Records one fixture with a released binary. README.md explains how to use it.
 # Usage: record.sh ETCDINIT SCENARIO ARCHIVE
+# shellcheck disable=SC2046 # dirs, listen and flags print several arguments
 set -eu
 if [ $$ != 1 ]; then
   # Private namespaces provide fixed ports and a neutral path, and end all processes at the exit.
@@ -19,7 +20,7 @@ export ETCDCTL_ENDPOINTS=http://127.0.88.1:21379
 dirs() { echo --data-dir "$PWD/$1/data" ${separate_wal:+--wal-dir "$PWD/$1/wal"}; }
 listen() { echo --listen-peer-urls "http://${host[$1]}:21380" --listen-client-urls "http://${host[$1]}:21379"; }
 flags() {
-  local source=static:? m
+  local source='static:?' m
   for m in $members; do source+="peer=$m=http://${host[$m]}:21380&"; done
   echo "$(dirs "$1") $(listen "$1")" --self-ip "${host[$1]}" --discovery "${source%&}"
 }
