@@ -1,6 +1,7 @@
 # Alerts about etcdinit: from kube-state-metrics for the manifests and the chart, and from
-# node_exporter's textfile collector for hosts (etcdinit init --metrics-file). For alerts about
-# etcd itself, see https://github.com/etcd-io/etcd/tree/main/contrib/mixin.
+# node_exporter's textfile collector for hosts (--metrics-file). One alert needs etcd's own
+# metrics. For alerts about etcd itself, see
+# https://github.com/etcd-io/etcd/tree/main/contrib/mixin.
 groups:
 - name: etcdinit-kubernetes
   rules:
@@ -32,6 +33,28 @@ groups:
     annotations:
       summary: "{{ $labels.namespace }}/{{ $labels.pod }}: {{ $labels.container }} fails again and again"
       description: "kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} -c {{ $labels.container }} --previous says why; 20 and 40 to 45 need a human."
+  # The container promote has no probe, so it is ready while it waits. The learner's etcd is not.
+  - alert: EtcdinitMemberNotReady
+    expr: |
+      max by (namespace, pod) (kube_pod_container_status_ready{container="etcd"}) == 0
+      and max by (namespace, pod) (kube_pod_init_container_status_ready{container="etcdinit"}) == 1
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.pod }}: etcdinit is done, but etcd has not been ready for more than 10 minutes"
+      description: "If the member is a learner, kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} -c promote shows why it is not promoted."
+  # The threshold suits an hourly schedule. A CronJob that never succeeded counts from its creation.
+  - alert: EtcdinitCronJobNoRecentSnapshot
+    expr: |
+      time() - (
+        max by (namespace, cronjob) (kube_cronjob_status_last_successful_time{cronjob=~".*etcd.*-backup"})
+        or max by (namespace, cronjob) (kube_cronjob_created{cronjob=~".*etcd.*-backup"})
+      ) > 3 * 3600
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.cronjob }}: no snapshot for {{ $value | humanizeDuration }}"
+      description: "kubectl -n {{ $labels.namespace }} describe cronjob {{ $labels.cronjob }} lists the jobs. The log of the last job has the cause."
   # One container per member (the component exec, etcdinit.exec in the chart).
   - alert: EtcdinitPodNotReady
     expr: |
@@ -73,3 +96,29 @@ groups:
     annotations:
       summary: "{{ $labels.instance }}: {{ $labels.file }} has expired or expires within 14 days"
       description: "Renew it. The metric shows the file as it was at etcd's last start."
+  # The threshold suits the hourly etcdinit-snapshot.timer.
+  - alert: EtcdinitNoRecentSnapshot
+    expr: time() - max by (instance) (etcdinit_snapshot_last_success_timestamp_seconds > 0) > 3 * 3600
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }}: no snapshot for {{ $value | humanizeDuration }}"
+      description: "journalctl -u etcdinit-snapshot has the cause. If it has no recent run, check systemctl status etcdinit-snapshot.timer."
+  # A backup that never worked has no time that could grow old. Remove this alert if another tool takes your snapshots.
+  - alert: EtcdinitNoSnapshot
+    expr: max by (instance) (etcdinit_member) unless on (instance) etcdinit_snapshot_last_success_timestamp_seconds > 0
+    for: 3h
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }}: this member has never reported a snapshot"
+      description: "Check that etcdinit-snapshot.timer is enabled, and that its service succeeds and has ETCDINIT_METRICS_FILE."
+# From etcd's own metrics, on hosts and on Kubernetes. Before etcd 3.5.19 a learner's pod is ready, so only this alert sees it.
+- name: etcdinit-etcd
+  rules:
+  - alert: EtcdinitLearnerStuck
+    expr: etcd_server_is_learner == 1
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }}: etcd has been a learner for more than 30 minutes"
+      description: "A learner has no vote and blocks the next replacement. The log of etcd, etcdinit-promote or the container promote shows why it waits."

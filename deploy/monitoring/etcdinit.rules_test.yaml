@@ -159,3 +159,83 @@ tests:
       exp_annotations:
         summary: "a: peer.crt has expired or expires within 14 days"
         description: "Renew it. The metric shows the file as it was at etcd's last start."
+- name: a learner that is never promoted, one that is, and a pod whose init container still waits
+  interval: 1m
+  input_series:
+  - {series: 'kube_pod_init_container_status_ready{namespace="etcd",pod="etcd-0",container="etcdinit"}', values: 1x20}
+  - {series: 'kube_pod_init_container_status_ready{namespace="etcd",pod="etcd-0",container="promote"}', values: 1x20}
+  - {series: 'kube_pod_container_status_ready{namespace="etcd",pod="etcd-0",container="etcd"}', values: 0x20}
+  - {series: 'kube_pod_init_container_status_ready{namespace="etcd",pod="etcd-1",container="etcdinit"}', values: 1x20}
+  - {series: 'kube_pod_container_status_ready{namespace="etcd",pod="etcd-1",container="etcd"}', values: 0x5 1x15}
+  - {series: 'kube_pod_init_container_status_ready{namespace="etcd",pod="etcd-2",container="etcdinit"}', values: 0x20}
+  - {series: 'kube_pod_container_status_ready{namespace="etcd",pod="etcd-2",container="etcd"}', values: 0x20}
+  alert_rule_test:
+  - {alertname: EtcdinitMemberNotReady, eval_time: 9m, exp_alerts: []}
+  - alertname: EtcdinitMemberNotReady
+    eval_time: 11m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: etcd, pod: etcd-0}
+      exp_annotations:
+        summary: "etcd/etcd-0: etcdinit is done, but etcd has not been ready for more than 10 minutes"
+        description: "If the member is a learner, kubectl -n etcd logs etcd-0 -c promote shows why it is not promoted."
+- name: by etcd's own metric, a learner that is never promoted and one that is
+  interval: 1m
+  input_series:
+  - {series: 'etcd_server_is_learner{instance="a"}', values: 1x40}
+  - {series: 'etcd_server_is_learner{instance="b"}', values: 1x20 0x20}
+  alert_rule_test:
+  - {alertname: EtcdinitLearnerStuck, eval_time: 29m, exp_alerts: []}
+  - alertname: EtcdinitLearnerStuck
+    eval_time: 31m
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a}
+      exp_annotations:
+        summary: "a: etcd has been a learner for more than 30 minutes"
+        description: "A learner has no vote and blocks the next replacement. The log of etcd, etcdinit-promote or the container promote shows why it waits."
+- name: CronJobs that succeed, stopped succeeding, never succeeded, and belong to another program
+  interval: 1m
+  input_series:
+  - {series: 'kube_cronjob_created{namespace="good",cronjob="etcd-backup"}', values: 0x300}
+  - {series: 'kube_cronjob_status_last_successful_time{namespace="good",cronjob="etcd-backup"}', values: 0+60x300}
+  - {series: 'kube_cronjob_created{namespace="stopped",cronjob="my-etcd-backup"}', values: 0x300}
+  - {series: 'kube_cronjob_status_last_successful_time{namespace="stopped",cronjob="my-etcd-backup"}', values: _x60 3600x240}
+  - {series: 'kube_cronjob_created{namespace="never",cronjob="etcd-backup"}', values: 0x300}
+  - {series: 'kube_cronjob_created{namespace="other",cronjob="postgres-backup"}', values: 0x300}
+  alert_rule_test:
+  - {alertname: EtcdinitCronJobNoRecentSnapshot, eval_time: 3h, exp_alerts: []}
+  - alertname: EtcdinitCronJobNoRecentSnapshot
+    eval_time: 5h
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: stopped, cronjob: my-etcd-backup}
+      exp_annotations:
+        summary: "stopped/my-etcd-backup: no snapshot for 4h 0m 0s"
+        description: "kubectl -n stopped describe cronjob my-etcd-backup lists the jobs. The log of the last job has the cause."
+    - exp_labels: {severity: critical, namespace: never, cronjob: etcd-backup}
+      exp_annotations:
+        summary: "never/etcd-backup: no snapshot for 5h 0m 0s"
+        description: "kubectl -n never describe cronjob etcd-backup lists the jobs. The log of the last job has the cause."
+- name: hosts whose snapshots succeed, stopped succeeding, and never succeeded
+  interval: 1m
+  input_series:
+  - {series: 'etcdinit_member{instance="good",name="etcd-1"}', values: 1x300}
+  - {series: 'etcdinit_snapshot_last_success_timestamp_seconds{instance="good"}', values: _x60 3600+60x240}
+  - {series: 'etcdinit_member{instance="stopped",name="etcd-2"}', values: 1x300}
+  - {series: 'etcdinit_snapshot_last_success_timestamp_seconds{instance="stopped"}', values: _x60 3600x240}
+  - {series: 'etcdinit_member{instance="never",name="etcd-3"}', values: 1x300}
+  alert_rule_test:
+  - {alertname: EtcdinitNoRecentSnapshot, eval_time: 4h, exp_alerts: []}
+  - {alertname: EtcdinitNoSnapshot, eval_time: 179m, exp_alerts: []}
+  - alertname: EtcdinitNoRecentSnapshot
+    eval_time: 5h
+    exp_alerts:
+    - exp_labels: {severity: critical, instance: stopped}
+      exp_annotations:
+        summary: "stopped: no snapshot for 4h 0m 0s"
+        description: "journalctl -u etcdinit-snapshot has the cause. If it has no recent run, check systemctl status etcdinit-snapshot.timer."
+  - alertname: EtcdinitNoSnapshot
+    eval_time: 5h
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: never}
+      exp_annotations:
+        summary: "never: this member has never reported a snapshot"
+        description: "Check that etcdinit-snapshot.timer is enabled, and that its service succeeds and has ETCDINIT_METRICS_FILE."
