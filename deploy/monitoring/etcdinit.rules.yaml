@@ -111,7 +111,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }}: this member has never reported a snapshot"
-      description: "Check that etcdinit-snapshot.timer is enabled, and that its service succeeds and has ETCDINIT_METRICS_FILE."
+      description: "Check that etcdinit-snapshot.service has succeeded, and that node_exporter reads /var/lib/etcdinit/snapshot.prom."
 # From etcd's own metrics, on hosts and on Kubernetes. Before etcd 3.5.19 a learner's pod is ready, so only this alert sees it.
 - name: etcdinit-etcd
   rules:

@@ -238,4 +238,4 @@ tests:
     - exp_labels: {severity: warning, instance: never}
       exp_annotations:
         summary: "never: this member has never reported a snapshot"
-        description: "Check that etcdinit-snapshot.timer is enabled, and that its service succeeds and has ETCDINIT_METRICS_FILE."
+        description: "Check that etcdinit-snapshot.service has succeeded, and that node_exporter reads /var/lib/etcdinit/snapshot.prom."
