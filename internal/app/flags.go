@@ -153,6 +153,7 @@ func seedFlags() []cli.Flag {
 			Name: "restore-skip-hash-check", EnvVars: []string{"ETCDINIT_RESTORE_SKIP_HASH_CHECK"}, Category: groupBack,
 			Usage: "accept a copy of a database file, which has no checksum at its end, or a snapshot with a wrong checksum",
 		},
+		s3InstanceRoleFlag(groupBack),
 		ownerFlag(),
 		&cli.StringFlag{
 			Name: "env-file", EnvVars: []string{"ETCDINIT_ENV_FILE"}, Category: groupOut,
