@@ -91,7 +91,8 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	if n := len(args); n > 0 && args[n-1] == "--generate-bash-completion" && slices.Contains(args, "--") {
 		return exit.Done
 	}
-	err := a.cli().RunContext(ctx, args)
+	program := a.cli()
+	err := program.RunContext(ctx, flagsFirst(program, args))
 	if err == nil && a.unknown != "" {
 		err = a.noCommand(a.unknown)
 	}

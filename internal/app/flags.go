@@ -213,7 +213,8 @@ func (a *app) agentConfig(c *cli.Context, command []string) (agent.Config, error
 	if path := c.String("report"); !a.isInput(path, c, command) { // a refusal is reported, too
 		a.report = path
 	}
-	if path := c.String("metrics-file"); !c.Bool("dry-run") && !a.isInput(path, c, command) {
+	// snapshot save has metrics of its own.
+	if path := c.String("metrics-file"); a.command != saveName && !c.Bool("dry-run") && !a.isInput(path, c, command) {
 		a.startMetrics(path)
 		if path != "" && !strings.HasSuffix(path, ".prom") {
 			a.log.Warn("--metrics-file " + path + ": node_exporter reads only files whose names end in .prom")

@@ -19,6 +19,7 @@ const fewFlags = 12
 // first. --help shows the first ten that a command has.
 func mainFlags() []string {
 	return []string{
+		"keep", "keep-for", "min-age", "compress", // only snapshot save has these
 		"config-file", "wait", "stay", "endpoints", "no-verify", "user", "size", "discovery", "as-member", "rebirth", "if-running",
 		"restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run", "data-dir", "report", "probe", "deep", "output",
 	}

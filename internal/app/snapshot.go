@@ -16,8 +16,8 @@ import (
 func (a *app) snapshotCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "snapshot",
-		Usage: "check a snapshot before a restore",
-		Subcommands: []*cli.Command{{
+		Usage: "save, list and check snapshots",
+		Subcommands: []*cli.Command{a.snapshotSaveCommand(), a.snapshotListCommand(), {
 			Name:      "status",
 			Usage:     "check a snapshot and print a summary",
 			ArgsUsage: "FILE",

@@ -12,6 +12,9 @@ func IsMissing(err error) bool { return exit.Reason(err) == "backup-missing" }
 // IsChanged reports whether a file was replaced or deleted after it was listed.
 func IsChanged(err error) bool { return exit.Reason(err) == "backup-changed" }
 
+// IsDenied reports whether the credentials are wrong or lack a permission.
+func IsDenied(err error) bool { return exit.Reason(err) == "backup-denied" }
+
 // IsTemporary reports whether the same call may succeed later without a change of the settings.
 func IsTemporary(err error) bool { return exit.Reason(err) == "backup-unavailable" }
 

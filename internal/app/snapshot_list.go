@@ -1,0 +1,134 @@
+package app
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+func (a *app) snapshotListCommand() *cli.Command {
+	return &cli.Command{
+		Name:            "list",
+		Usage:           "list the snapshots in a directory or in S3",
+		ArgsUsage:       "LOCATION",
+		HideHelpCommand: true,
+		Description: `Lists the snapshots that snapshot save wrote, the newest last. Other files come
+first, with their modification time. It reads no file and changes nothing.
+
+   etcdinit snapshot list /var/backups/etcd
+   etcdinit snapshot list s3://backups/etcd -o json
+
+Exit statuses: 0 listed, even if there is no snapshot; 20 wrong location or refused
+credentials; 31 the location cannot be listed now.`,
+		Flags: []cli.Flag{
+			s3InstanceRoleFlag(""),
+			&cli.DurationFlag{
+				Name: "timeout", Value: time.Minute, EnvVars: []string{"ETCDINIT_TIMEOUT"}, Usage: "give up after `DURATION`; 0 means no limit",
+			},
+			outputFlag(),
+		},
+		Action: a.runSnapshotList,
+	}
+}
+
+// storeArgument returns the store that the command's only argument names.
+func (a *app) storeArgument(c *cli.Context) (backup.Store, error) {
+	if c.NArg() != 1 {
+		return nil, usageWithHints("snapshot "+a.command+" needs exactly one location, a directory or s3://bucket/prefix",
+			"usage: etcdinit snapshot "+a.command+" [flags] LOCATION")
+	}
+	at, err := backup.ParseLocation(c.Args().First())
+	if err != nil {
+		return nil, usage(err)
+	}
+	return backup.NewStore(at, a.s3Options(c)), nil
+}
+
+// fileJSON is any file in a location.
+type fileJSON struct {
+	Name string    `json:"name"`
+	Path string    `json:"path"` // for --restore-snapshot
+	Time time.Time `json:"time"` // from the name if it has one, or else the modification time
+	Size int64     `json:"size"`
+}
+
+// snapshotJSON is a file that snapshot save wrote.
+type snapshotJSON struct {
+	fileJSON
+	ClusterID   string             `json:"clusterID"`
+	Revision    int64              `json:"revision"`
+	Compression backup.Compression `json:"compression"`
+}
+
+type listingJSON struct {
+	Location   string         `json:"location"`
+	Snapshots  []snapshotJSON `json:"snapshots"`
+	OtherFiles []fileJSON     `json:"otherFiles"`
+}
+
+func describeSnapshot(at backup.Location, s backup.Snapshot) snapshotJSON {
+	return snapshotJSON{
+		fileJSON:  fileJSON{Name: s.File.Name, Path: at.Join(s.File.Name), Time: s.Time, Size: s.File.Size},
+		ClusterID: s.ClusterID.String(), Revision: s.Revision, Compression: s.Compression,
+	}
+}
+
+func (a *app) runSnapshotList(c *cli.Context) error {
+	store, err := a.storeArgument(c)
+	if err != nil {
+		return err
+	}
+	if c.Duration("timeout") < 0 {
+		return usage(fmt.Errorf("--timeout %s is negative; 0 means no limit", c.Duration("timeout")))
+	}
+	ctx, cancel := sleep.WithTimeout(c.Context, c.Duration("timeout"))
+	defer cancel()
+	at := store.Location()
+	endWait := a.showIfSlow(ctx, "the listing of "+at.String())
+	files, err := store.List(ctx)
+	endWait()
+	if err != nil {
+		return err
+	}
+	listing := listingJSON{Location: at.String(), Snapshots: []snapshotJSON{}, OtherFiles: []fileJSON{}}
+	for _, f := range files {
+		if name, ok := backup.ParseName(f.Name); ok {
+			listing.Snapshots = append(listing.Snapshots, describeSnapshot(at, backup.Snapshot{Name: name, File: f}))
+			continue
+		}
+		listing.OtherFiles = append(listing.OtherFiles, fileJSON{Name: f.Name, Path: at.Join(f.Name), Time: f.Modified.UTC(), Size: f.Size})
+	}
+	if a.asJSON || len(files) == 0 {
+		return a.print(listing, "no snapshots in "+at.String())
+	}
+	t := a.table("NAME", "TIME", "AGE", "CLUSTER", "REVISION", "SIZE")
+	for _, f := range listing.OtherFiles {
+		t.row(fileCells(f, "-", "-")...)
+	}
+	for _, s := range listing.Snapshots {
+		t.row(fileCells(s.fileJSON, s.ClusterID, strconv.FormatInt(s.Revision, 10))...)
+	}
+	return t.print()
+}
+
+func fileCells(f fileJSON, cluster, revision string) []string {
+	name, age := f.Name, "future"
+	if strings.ContainsFunc(name, unicode.IsControl) {
+		name = strconv.Quote(name)
+	}
+	if d := time.Since(f.Time); d > -time.Minute { // clocks differ a little
+		age = phrase.Age(max(d, 0))
+	}
+	return []string{name, f.Time.Format(time.RFC3339), age, cluster, revision, megabytes(f.Size)}
+}
+
+// megabytes formats a size. It rounds up, so that only an empty file has 0.0 MB.
+func megabytes(size int64) string { return fmt.Sprintf("%.1f MB", float64((size+1e5-1)/1e5)/10) }

@@ -1,0 +1,62 @@
+package app
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/atomicfile"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/saver"
+	"github.com/etcdinit/etcdinit/internal/smallfile"
+)
+
+const snapshotMetricPrefix = "etcdinit_snapshot_"
+
+// writeSnapshotMetrics writes the --metrics-file of snapshot save. result is nil if the run failed.
+// The last success then stays in the file. If there was none, its time is 0, so that an alert on
+// its age also fires for a backup that has never worked.
+func (a *app) writeSnapshotMetrics(path string, result *saver.Result) {
+	if path == "" {
+		return
+	}
+	if !strings.HasSuffix(path, ".prom") {
+		a.log.Warn("--metrics-file " + path + ": node_exporter reads only files whose names end in .prom")
+	}
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+		// init and exec have the same variable, and may share a file of variables with this command.
+		if old, err := smallfile.Read(path); err != nil || !bytes.Contains(old, []byte(snapshotMetricPrefix)) {
+			exit.Message{
+				Msg:   "--metrics-file " + path + " has other content, so it was not overwritten",
+				Hints: []string{"give snapshot save a metrics file of its own"},
+			}.Warn(a.log)
+			return
+		}
+		if result == nil {
+			return
+		}
+	}
+	if err := atomicfile.Write(path, encodeSnapshotMetrics(result), 0o644); err != nil {
+		a.log.Warn("cannot write the metrics (--metrics-file)", zap.Error(err))
+	}
+}
+
+func encodeSnapshotMetrics(r *saver.Result) []byte {
+	var buf bytes.Buffer
+	gauge := func(name, help, value string) {
+		fmt.Fprintf(&buf, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s %[3]s\n", snapshotMetricPrefix+name, help, value)
+	}
+	taken := "0"
+	if r != nil {
+		taken = seconds(r.Time)
+	}
+	gauge("last_success_timestamp_seconds", "When the last snapshot of the cluster was taken, in Unix time; 0 if none is known.", taken)
+	if r != nil {
+		gauge("last_size_bytes", "The size of the last snapshot as it is stored.", fmt.Sprint(r.File.Size))
+		gauge("last_duration_seconds", "How long it took to save the last snapshot.", fmt.Sprintf("%.3f", r.Took.Seconds()))
+	}
+	return buf.Bytes()
+}

@@ -1,0 +1,203 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/saver"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+const (
+	saveName  = "save"
+	groupSave = "saving and pruning:"
+)
+
+func (a *app) snapshotSaveCommand() *cli.Command {
+	return &cli.Command{
+		Name:            saveName,
+		Usage:           "save a snapshot of the running cluster to a directory or to S3",
+		ArgsUsage:       "LOCATION",
+		HideHelpCommand: true,
+		Description: `Reads a snapshot from a healthy follower, or else from the leader, and verifies its
+checksum. The file appears only when it is complete. LOCATION is an existing
+directory or s3://bucket/prefix. S3 is configured by AWS's variables and files.
+
+   etcdinit snapshot save /var/backups/etcd --config-file /etc/etcd/etcd.yaml --size 3
+   etcdinit snapshot save s3://backups/etcd --endpoints http://etcd-1:2379 --keep 24
+
+Nothing is deleted without --keep or --keep-for. With both, a snapshot stays if
+either one keeps it. Snapshots of other clusters are never deleted. --timeout does
+not interrupt a transfer that is making progress.
+
+Exit statuses: 0 saved or skipped; 20 wrong location or refused credentials;
+31 the location cannot be written now; 34 no healthy member.`,
+		Flags:  slices.Concat(membersFlags(time.Minute), saveFlags()),
+		Action: a.runSnapshotSave,
+	}
+}
+
+func saveFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.IntFlag{
+			Name: "keep", Base: 10, EnvVars: []string{"ETCDINIT_KEEP"}, Category: groupSave,
+			Usage: "after saving, delete all but the newest `N` snapshots of this cluster",
+		},
+		&cli.StringFlag{
+			Name: "keep-for", EnvVars: []string{"ETCDINIT_KEEP_FOR"}, Category: groupSave,
+			Usage: "after saving, delete the snapshots of this cluster that are older than `DURATION` (36h, 7d)",
+		},
+		&cli.StringFlag{
+			Name: "min-age", EnvVars: []string{"ETCDINIT_MIN_AGE"}, Category: groupSave,
+			Usage: "skip the run if this cluster has a snapshot younger than `DURATION`, so that every node can have the same timer",
+		},
+		&cli.StringFlag{
+			Name: "compress", EnvVars: []string{"ETCDINIT_COMPRESS"}, Category: groupSave,
+			Usage: "compress the snapshot with `FORMAT`: gzip, zstd or none (default: none)",
+		},
+		&cli.StringFlag{
+			Name: "metrics-file", EnvVars: []string{"ETCDINIT_METRICS_FILE"}, Category: groupSave,
+			Usage: "write the time, size and duration of the last snapshot to `FILE` (NAME.prom) for node_exporter",
+		},
+		s3InstanceRoleFlag(groupSave),
+	}
+}
+
+func (a *app) runSnapshotSave(c *cli.Context) error {
+	result, err := a.saveSnapshot(c)
+	a.writeSnapshotMetrics(c.String("metrics-file"), result)
+	return err
+}
+
+// saveSnapshot saves and prints the result. There is a result with an error if only pruning failed.
+func (a *app) saveSnapshot(c *cli.Context) (*saver.Result, error) {
+	store, err := a.storeArgument(c)
+	if err != nil {
+		return nil, err
+	}
+	policy, policyErr := readPolicy(c)
+	compression, compressionErr := readCompression(c)
+	if err = errors.Join(policyErr, compressionErr); err != nil {
+		return nil, usage(err)
+	}
+	cfg, err := a.membersConfig(c)
+	if err != nil {
+		return nil, err
+	}
+	result, err := saver.Save(c.Context, saver.Options{
+		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(cfg), Timeout: cfg.timeout,
+		Log: a.log, OnWait: a.progress.Show,
+	})
+	if result == nil {
+		return nil, err
+	}
+	return result, cmp.Or(err, a.printSaved(store.Location(), result))
+}
+
+// saveLocator asks discovery. If that fails, the backup goes on with the etcd on this host.
+func (a *app) saveLocator(cfg membersConfig) func(context.Context) (saver.Cluster, error) {
+	warned := false
+	return func(ctx context.Context) (saver.Cluster, error) {
+		at := a.locate(ctx, cfg)
+		if at.err != nil && (exit.Of(at.err) == exit.Config || len(at.endpoints) == 0) {
+			return saver.Cluster{}, at.err
+		}
+		if at.err != nil && len(at.peers) == 0 && len(cfg.endpoints) == 0 && !warned && !sleep.Over(ctx) {
+			warned = true
+			exit.Message{
+				Msg:     "discovery failed, so only the etcd on this host is asked for the members",
+				Details: []string{exit.Detail("error", exit.Describe(at.err).Msg)},
+			}.Warn(a.log)
+		}
+		return saver.Cluster{Endpoints: at.endpoints, Connect: func(endpoints []string) (etcdclient.Cluster, error) {
+			return etcdclient.Open(endpoints, at.access)
+		}}, nil
+	}
+}
+
+func readPolicy(c *cli.Context) (backup.Policy, error) {
+	keepFor, keepForErr := readDays(c, "keep-for")
+	minAge, minAgeErr := readDays(c, "min-age")
+	policy := backup.Policy{Keep: c.Int("keep"), KeepFor: keepFor, MinAge: minAge}
+	switch err := errors.Join(keepForErr, minAgeErr); {
+	case err != nil:
+		return policy, err
+	case c.IsSet("keep") && policy.Keep < 1:
+		return policy, usageWithHints(fmt.Sprintf("--keep %d: at least one snapshot must be kept", policy.Keep),
+			"to keep all snapshots, leave out --keep and --keep-for")
+	case c.String("keep-for") != "" && keepFor == 0:
+		return policy, usageWithHints("--keep-for must be longer than 0", "to keep all snapshots, leave out --keep and --keep-for")
+	}
+	return policy, nil
+}
+
+// readDays reads a duration that may start with a number of days. It is 0 if the flag is not set.
+func readDays(c *cli.Context, flag string) (time.Duration, error) {
+	text := c.String(flag)
+	d, ok := parseDays(text)
+	if !ok {
+		return 0, fmt.Errorf("--%s %q is not a duration such as 50m, 36h or 7d", flag, text)
+	}
+	return d, nil
+}
+
+func parseDays(text string) (time.Duration, bool) {
+	const day = 24 * time.Hour
+	number, rest, hasDays := strings.Cut(text, "d")
+	if !hasDays {
+		number, rest = "0", text
+	}
+	days, daysErr := strconv.ParseUint(number, 10, 16) // 179 years
+	d, err := time.ParseDuration(cmp.Or(rest, "0"))
+	if daysErr != nil || err != nil || d < 0 || d > math.MaxInt64-time.Duration(days)*day {
+		return 0, false
+	}
+	return time.Duration(days)*day + d, true
+}
+
+func readCompression(c *cli.Context) (backup.Compression, error) {
+	compression := cmp.Or(backup.Compression(c.String("compress")), backup.Uncompressed)
+	if !slices.Contains([]backup.Compression{backup.Uncompressed, backup.Gzip, backup.Zstd}, compression) {
+		return "", fmt.Errorf("--compress %q is not gzip, zstd or none", compression)
+	}
+	return compression, nil
+}
+
+// savedJSON is the result of snapshot save.
+type savedJSON struct {
+	Action string `json:"action"` // saved or skipped
+	snapshotJSON
+	Seconds  float64  `json:"seconds"`
+	Member   string   `json:"member,omitempty"`
+	Endpoint string   `json:"endpoint,omitempty"`
+	Deleted  []string `json:"deleted"`
+}
+
+func (a *app) printSaved(at backup.Location, r *saver.Result) error {
+	out := savedJSON{
+		Action: "saved", snapshotJSON: describeSnapshot(at, r.Snapshot), Seconds: r.Took.Round(time.Millisecond).Seconds(),
+		Member: r.Member, Endpoint: r.Endpoint, Deleted: append([]string{}, r.Deleted...),
+	}
+	if r.Skipped {
+		out.Action = "skipped"
+		return a.print(out, fmt.Sprintf("skipped: %s is only %s old (--min-age)", out.Path, phrase.Age(time.Since(r.Time))))
+	}
+	text := fmt.Sprintf("saved %s (%s from %s in %s)", out.Path, megabytes(out.Size), r.Member, r.Took.Round(time.Millisecond))
+	for _, name := range r.Deleted {
+		text += "\ndeleted " + at.Join(name)
+	}
+	return a.print(out, text)
+}
