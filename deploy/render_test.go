@@ -70,7 +70,7 @@ func kustomize(t *testing.T, dir string) map[string]object {
 func chart(t *testing.T, args ...string) map[string]object {
 	t.Helper()
 	out, err := run(tool(t, "helm", "helm/helm"),
-		append([]string{"template", "etcd", "helm", "--skip-tests", "--kube-version", kubeVersion, "--namespace", "etcd"}, args...)...)
+		append([]string{"template", "etcd", "helm", "--no-hooks", "--kube-version", kubeVersion, "--namespace", "etcd"}, args...)...)
 	if err != nil {
 		t.Fatalf("helm template %v: %v", args, err)
 	}
@@ -167,7 +167,8 @@ func substance(t *testing.T, all map[string]object) map[string]object {
 				for _, kind := range []string{"labels", "annotations"} {
 					if m, ok := meta[kind].(object); ok {
 						for _, key := range []string{
-							"helm.sh/chart", "app.kubernetes.io/managed-by", "app.kubernetes.io/version", "checksum/config", "etcdinit-heal", "etcdinit-tls",
+							"helm.sh/chart", "app.kubernetes.io/managed-by", "app.kubernetes.io/version", "checksum/config", "checksum/pod",
+							"etcdinit-heal", "etcdinit-tls",
 						} {
 							delete(m, key)
 						}
@@ -191,11 +192,18 @@ func substance(t *testing.T, all map[string]object) map[string]object {
 // restoreValues is a file with the values that the chart's page has for a snapshot on a volume.
 func restoreValues(t *testing.T) string {
 	t.Helper()
-	documents := snippets(t, pages(t)["helm"])
-	if len(documents) != 1 {
-		t.Fatalf("the chart's page has %d snippets of YAML, want one", len(documents))
+	for _, document := range snippets(t, pages(t)["helm"]) {
+		if get(document, "etcdinit", "restoreSnapshot") != nil {
+			return valuesFile(t, document)
+		}
 	}
-	data, err := yaml.Marshal(documents[0])
+	t.Fatal("the chart's page has no snippet with etcdinit.restoreSnapshot")
+	return ""
+}
+
+func valuesFile(t *testing.T, values any) string {
+	t.Helper()
+	data, err := yaml.Marshal(values)
 	if err != nil {
 		t.Fatal(err)
 	}

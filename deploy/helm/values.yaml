@@ -1,5 +1,5 @@
-# The members of a new cluster. This number does not change a running cluster: new members
-# refuse with status 42 until they are added (see etcdinit.ifRunning).
+# The number of members. If you raise it, the new pods exit with status 42 until they are added
+# (see etcdinit.ifRunning). If you lower it, a hook first removes the last members from the cluster.
 members: 3
 
 # The DNS domain of the Kubernetes cluster.
@@ -7,6 +7,17 @@ clusterDomain: cluster.local
 
 # Names of the objects; by default the release's name, with "etcd" in it.
 fullnameOverride: ""
+# Replaces "etcd" in the names and in the selector. Each further alias of this chart needs one.
+nameOverride: ""
+# For all objects and pods, but not for the claims.
+commonLabels: {}
+commonAnnotations: {}
+
+# Usually set by a parent chart. The chart's own registry and storageClass take precedence.
+global:
+  imageRegistry: ""
+  imagePullSecrets: []
+  storageClass: ""
 
 # Distinguishes this cluster from others, also from an earlier one with the same names.
 # Default: the members' domain, which has release and namespace.
@@ -70,17 +81,104 @@ tls:
   # A cert-manager Certificate with the right names, from this issuer ({name: …, kind: …}).
   issuerRef: {}
 
+auth:
+  # Creates the user root and turns authentication on. Setting it to false does not turn it off.
+  enabled: false
+  # A Secret with root's password, and its key (default: password).
+  existingSecret: ""
+  existingSecretPasswordKey: ""
+  jwt:
+    # Unlike etcd's default tokens, these stay valid when a member restarts.
+    enabled: true
+    ttl: 10m
+    # A Secret with the private key, its key (default: key.pem) and the algorithm (default: RS256).
+    # Without it, the chart generates a key. Set it if you deploy with helm template or Argo CD.
+    existingSecret: ""
+    existingSecretKey: ""
+    signMethod: ""
+
+backup:
+  # A CronJob saves snapshots to s3.url or to existingClaim.
+  enabled: false
+  schedule: "17 * * * *"
+  timeZone: ""
+  suspend: false
+  # Kubernetes stops a run that takes longer.
+  deadlineSeconds: 3000
+  # Retention by number (0: none) and by age, such as 168h. With neither, nothing is deleted.
+  keep: 48
+  keepFor: ""
+  # gzip or zstd.
+  compress: ""
+  # If the volumes of all members are empty, the cluster starts from the newest snapshot.
+  restore: false
+  # With restore: start an empty cluster if there is no snapshot, as at the first installation.
+  # Set it to false once there is a snapshot. That restarts no member.
+  allowEmpty: true
+  s3:
+    # s3://bucket/prefix
+    url: ""
+    # For servers other than Amazon's.
+    endpoint: ""
+    region: ""
+    # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For web identity, use serviceAccount.
+    existingSecret: ""
+    # Get credentials from the node's metadata service.
+    instanceRole: false
+  # A claim that exists before the installation. With restore, it must be ReadWriteMany.
+  existingClaim: ""
+  # The subdirectory on that claim; by default the name of the StatefulSet.
+  directory: ""
+
+bitnami:
+  # Takes over a release of Bitnami's chart, with its names, claims, Secrets and user. See README.md.
+  enabled: false
+  # The labels that select its pods. Needed only if Helm cannot read them from its StatefulSet.
+  selector: {}
+
+# The hooks, the backup and helm test.
+jobs:
+  # When the hook that removes members runs before an upgrade: auto (if members is lowered),
+  # always (for Argo CD, after the first sync) or never (then it does not run before a rollback either).
+  scaleDown: auto
+  # How long a hook waits for the cluster. Keep it below helm's --timeout.
+  timeout: 4m
+  # For example, to keep a service mesh from adding a sidecar that never exits.
+  podAnnotations: {}
+  podLabels: {}
+
+# The Service for clients.
+service:
+  type: ClusterIP
+  annotations: {}
+  labels: {}
+  # 0: Kubernetes chooses.
+  nodePort: 0
+  loadBalancerSourceRanges: []
+
+# Of the members and the backup. Neither uses the Kubernetes API.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+
+# As in a StatefulSet: type (RollingUpdate or OnDelete) and rollingUpdate.partition.
+updateStrategy: {}
+
 # IPv6 or IPv4 for Services with one family; default: the cluster's setting.
 ipFamily: ""
 
 # Members use the addresses of their nodes, one member per node.
 hostNetwork: false
 
+# Only whenDeleted and whenScaled can be changed after the installation.
 persistence:
   size: 8Gi
   # By default the cluster's default class; "-" means no class.
   storageClass: ""
   accessModes: [ReadWriteOnce]
+  annotations: {}
+  labels: {}
   # What happens to the volumes: Retain or Delete.
   whenDeleted: Retain
   whenScaled: Retain
@@ -94,8 +192,9 @@ podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
 
-# The user and group of all processes and the group of the volumes. On OpenShift, set runAsUser,
-# runAsGroup and fsGroup to null: the platform chooses.
+# Leaves runAsUser, runAsGroup and fsGroup to the platform.
+openshift: false
+# The user and group of all processes and the group of the volumes.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -117,15 +216,23 @@ podLabels: {}
 # More volumes of the pods, and their mount points in all containers.
 extraVolumes: []
 extraVolumeMounts: []
+# More variables for etcd's container, such as GOMEMLIMIT. etcd's own settings belong in config.
+extraEnv: []
+# More containers in each member's pod, and more objects in the release. All three are templates.
+# The init containers run before etcdinit.
+extraInitContainers: []
+extraContainers: []
+extraDeploy: []
 
 networkPolicy:
   # Allows traffic between peers, from clients to the client port, and to DNS. Needs a network that
-  # enforces policies. It allows nothing else: a URL in etcdinit.restoreSnapshot needs another policy for
-  # egress to that server.
+  # enforces policies. A restore from a URL or from S3 needs a rule in extraEgress.
   enabled: false
   # Who may connect to the client port and to the metrics port: lists of NetworkPolicyPeer; empty: everybody.
   clients: []
   metrics: []
+  # More egress rules for the members.
+  extraEgress: []
 
 podMonitor:
   # For the Prometheus operator, on the port metrics.

@@ -1,28 +1,48 @@
-{{- define "etcd.fullname" -}}
-{{- if .Values.fullnameOverride -}}
-{{- .Values.fullnameOverride | trunc 52 | trimSuffix "-" -}}
-{{- else if contains "etcd" .Release.Name -}}
-{{- .Release.Name | trunc 52 | trimSuffix "-" -}}
-{{- else -}}
-{{- printf "%s-etcd" (.Release.Name | trunc 47) -}}
+{{- /* Every template begins with this. All templates of a chart share one root, so it runs once. */ -}}
+{{- define "etcd.prepare" -}}
+{{- if not (hasKey . "prepared") -}}
+{{- $_ := set . "prepared" true -}}
+{{- include "etcd.fill" (list .Values (include "etcd.laterDefaults" . | fromYaml)) -}}
+{{- include "etcd.validate" . -}}
+{{- include "etcd.lookup" . -}}
+{{- if .live }}{{ include "etcd.validateUpgrade" . }}{{ end -}}
 {{- end -}}
 {{- end -}}
 
-{{- define "etcd.selectorLabels" -}}
-app.kubernetes.io/instance: {{ .Release.Name }}
-app.kubernetes.io/name: etcd
+{{- /* helm upgrade --reuse-values ignores our values.yaml, so the defaults that chart 1.0.0 lacks are repeated here. */ -}}
+{{- define "etcd.laterDefaults" -}}
+global: {}
+auth:
+  jwt: {enabled: true, ttl: 10m}
+backup:
+  schedule: "17 * * * *"
+  {{- if not (hasKey .Values "openshift") }}{{/* Otherwise values.yaml was read, and keep is null on purpose. */}}
+  keep: 48
+  {{- end }}
+  deadlineSeconds: 3000
+  allowEmpty: true
+  s3: {}
+bitnami: {}
+jobs: {scaleDown: auto, timeout: 4m}
+service: {type: ClusterIP}
+serviceAccount: {}
+updateStrategy: {}
 {{- end -}}
 
-{{- define "etcd.labels" -}}
-{{ include "etcd.selectorLabels" . }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-app.kubernetes.io/version: {{ .Values.image.tag | trunc 63 | quote }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- /* Adds the keys that a map lacks: (list MAP DEFAULTS). Helm's merge would also replace false and 0. */ -}}
+{{- define "etcd.fill" -}}
+{{- $map := first . -}}
+{{- range $key, $default := last . -}}
+{{- if kindIs "invalid" (index $map $key) -}}
+{{- $_ := set $map $key $default -}}
+{{- else if kindIs "map" $default -}}
+{{- include "etcd.fill" (list (index $map $key) $default) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
-{{- /* The domain under which the headless Service publishes SRV records. */ -}}
-{{- define "etcd.domain" -}}
-{{ include "etcd.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- define "etcd.dataMount" -}}
+{{ if .Values.bitnami.enabled }}/bitnami/etcd{{ else }}/var/lib/etcd{{ end }}
 {{- end -}}
 
 {{- define "etcd.listenHost" -}}
@@ -59,7 +79,7 @@ capabilities:
 # etcd's own configuration, the same for every member.
 discovery-srv: {{ include "etcd.domain" . | quote }}
 initial-cluster-token: {{ default (include "etcd.domain" .) .Values.initialClusterToken | quote }}
-data-dir: /var/lib/etcd/data
+data-dir: {{ include "etcd.dataMount" . }}/data
 listen-peer-urls: {{ include "etcd.scheme" . }}://{{ include "etcd.listenHost" . }}:2380
 listen-client-urls: {{ include "etcd.scheme" . }}://{{ include "etcd.listenHost" . }}:2379
 listen-metrics-urls: http://{{ include "etcd.listenHost" . }}:2381
@@ -72,6 +92,9 @@ listen-metrics-urls: http://{{ include "etcd.listenHost" . }}:2381
   client-cert-auth: true
 {{- end }}
 {{- end }}
+{{- if include "etcd.jwt" . }}
+auth-token: {{ printf "jwt,priv-key=/etc/etcd-jwt/key.pem,sign-method=%s,ttl=%s" (include "etcd.jwtMethod" .) .Values.auth.jwt.ttl | quote }}
+{{- end }}
 {{- range $key, $value := .Values.config }}
 {{- if not (kindIs "invalid" $value) }}
 {{ $key }}: {{ $value | toJson }}
@@ -79,17 +102,54 @@ listen-metrics-urls: http://{{ include "etcd.listenHost" . }}:2381
 {{- end }}
 {{- end -}}
 
-{{- /* An image, from a mirror if image.registry names one, by digest if it has one. */ -}}
+{{- /* An image, from a mirror if one is named, by digest if it has one: (list ROOT IMAGE). */ -}}
 {{- define "etcd.image" -}}
-{{- $repository := .repository -}}
-{{- if .registry -}}
-{{- $repository = printf "%s/%s" .registry (regexReplaceAll "^[^/]*[.:][^/]*/" .repository "") -}}
+{{- $image := last . -}}
+{{- $repository := $image.repository -}}
+{{- with $image.registry | default (first .).Values.global.imageRegistry -}}
+{{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^[^/]*[.:][^/]*/" $repository "") -}}
 {{- end -}}
-{{- if .digest -}}
-{{ $repository }}@{{ .digest }}
+{{- if $image.digest -}}
+{{ $repository }}@{{ $image.digest }}
 {{- else -}}
-{{ $repository }}:{{ .tag }}
+{{ $repository }}:{{ $image.tag }}
 {{- end -}}
+{{- end -}}
+
+{{- /* What the members' pods and those of Jobs have in common. */ -}}
+{{- define "etcd.podSettings" -}}
+automountServiceAccountToken: false
+# Service links would set variables that begin with ETCD_, which etcd reads.
+enableServiceLinks: false
+{{- $secrets := list }}
+{{- range concat (.Values.imagePullSecrets | default list) (.Values.global.imagePullSecrets | default list) }}
+{{- $secrets = append $secrets (kindIs "string" . | ternary (dict "name" .) .) }}
+{{- end }}
+{{- with uniq $secrets }}
+imagePullSecrets: {{- toYaml . | nindent 0 }}
+{{- end }}
+{{- with include "etcd.podSecurityContext" . }}
+securityContext: {{- . | nindent 2 }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end -}}
+
+{{- /* Bitnami's files belong to user 1001, and fsGroup does not reach every kind of volume. */ -}}
+{{- define "etcd.podSecurityContext" -}}
+{{- $context := deepCopy (.Values.podSecurityContext | default dict) -}}
+{{- range $key := list "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- if or $.Values.openshift (kindIs "invalid" (index $context $key)) -}}
+{{- $_ := unset $context $key -}}
+{{- else if and $.Values.bitnami.enabled (eq (int (index $context $key)) 65532) -}}
+{{- $_ := set $context $key 1001 -}}
+{{- end -}}
+{{- end -}}
+{{- if $context }}{{ toYaml $context }}{{ end -}}
 {{- end -}}
 
 {{- /* The version of etcd's image: as given, or from the tag if that is a version of etcd. With a digest, the tag says nothing. */ -}}
@@ -101,55 +161,25 @@ listen-metrics-urls: http://{{ include "etcd.listenHost" . }}:2381
 {{- end -}}
 {{- end -}}
 
+{{- /* "true" if etcd's version is known to the patch and within a range: (list ROOT RANGE). */ -}}
+{{- define "etcd.versionIn" -}}
+{{- with regexFind "^3[.][0-9]+[.][0-9]+" (include "etcd.version" (first .)) -}}
+{{- if semverCompare (last $) . }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "etcd.lacksLivez" -}}
+{{ include "etcd.versionIn" (list . "<3.4.29 || >=3.5.0 <3.5.11") }}
+{{- end -}}
+
+{{- /* "true" if the readiness probe of this etcd passes on a learner. */ -}}
+{{- define "etcd.learnerIsReady" -}}
+{{- if or (hasPrefix "3.4" (include "etcd.version" .)) (include "etcd.versionIn" (list . "<3.5.19")) }}true{{ end -}}
+{{- end -}}
+
 {{- /* "true" if a sidecar makes a new member a voter; with exec, etcdinit does that itself. */ -}}
 {{- define "etcd.promoted" -}}
 {{- if and (has .Values.etcdinit.ifRunning (list "join" "replace")) (not .Values.etcdinit.exec) -}}true{{- end -}}
-{{- end -}}
-
-{{- /* Checks the form of a value: (list NAME VALUE REGEXP WORDS). The schema would only print the regular expression. */ -}}
-{{- define "etcd.form" -}}
-{{- if and (not (kindIs "invalid" (index . 1))) (not (regexMatch (printf "^(%s)$" (index . 2)) (toString (index . 1)))) -}}
-{{- fail (printf "%s: %q must be %s" (index . 0) (toString (index . 1)) (index . 3)) -}}
-{{- end -}}
-{{- end -}}
-
-{{- /* Errors for values of the wrong form, and for those that contradict etcdinit; values.schema.json checks the types. */ -}}
-{{- define "etcd.validate" -}}
-{{- $label := "[a-z0-9]([-a-z0-9]*[a-z0-9])?" -}}
-{{- $time := "([0-9]+([.][0-9]+)?(ms|s|m|h))+" -}}
-{{- include "etcd.form" (list "clusterDomain" .Values.clusterDomain (printf "%s([.]%s)*" $label $label) "a DNS name in lower case, without a dot at the end, such as cluster.local") -}}
-{{- include "etcd.form" (list "fullnameOverride" .Values.fullnameOverride "([a-z]([-a-z0-9]*[a-z0-9])?)?" "lower-case letters, digits and dashes, with a letter first and no dash last") -}}
-{{- range $name, $image := dict "image" .Values.image "etcdinit.image" .Values.etcdinit.image -}}
-{{- $image = default dict $image -}}
-{{- include "etcd.form" (list (print $name ".registry") $image.registry "[^/]*(/.*[^/])?" "a host, or a host and a path, without a slash at the end") -}}
-{{- include "etcd.form" (list (print $name ".digest") $image.digest "(sha256:[0-9a-f]{64})?" "sha256: and 64 hexadecimal digits") -}}
-{{- end -}}
-{{- include "etcd.form" (list "image.command" .Values.image.command "/.*" "an absolute path") -}}
-{{- include "etcd.form" (list "etcdinit.command" .Values.etcdinit.command "/.*" "an absolute path") -}}
-{{- include "etcd.form" (list "etcdinit.timeout" .Values.etcdinit.timeout (print "0|" $time) "a time with its unit, such as 10m, or 0 for no limit") -}}
-{{- include "etcd.form" (list "etcdinit.replaceAfter" .Values.etcdinit.replaceAfter (printf "(%s)?" $time) "a time with its unit, such as 5m") -}}
-{{- include "etcd.form" (list "persistence.size" .Values.persistence.size "[0-9]+([.][0-9]+)?(Ki|Mi|Gi|Ti|k|M|G|T)?" "a size such as 8Gi") -}}
-{{- include "etcd.form" (list "podMonitor.interval" .Values.podMonitor.interval "[0-9]+(ms|s|m|h)" "a time with its unit, such as 30s") -}}
-{{- if not (kindIs "invalid" .Values.replicaCount) -}}
-{{- fail "replicaCount: this chart calls it members, because it is the number of members of a new cluster: set members instead" -}}
-{{- end -}}
-{{- range $key, $value := .Values.config -}}
-{{- include "etcd.form" (list "config" $key "[a-z0-9-]+" "a key of etcd's configuration file: lower-case letters, digits and dashes") -}}
-{{- if has $key (list "peer-transport-security" "client-transport-security") -}}
-{{- fail (printf "config.%s: TLS is set with tls.enabled and tls.existingSecret or tls.issuerRef" $key) -}}
-{{- else if or (hasPrefix "initial-" $key) (hasPrefix "listen-" $key) (has $key (list "name" "data-dir" "wal-dir" "discovery-srv" "discovery-srv-name" "discovery" "force-new-cluster" "advertise-client-urls")) -}}
-{{- fail (printf "config.%s: remove it. The configuration is the same for every member, and etcdinit and this chart set who a member is and where it listens" $key) -}}
-{{- end -}}
-{{- end -}}
-{{- if and .Values.etcdinit.exec (eq .Values.image.repository "gcr.io/etcd-development/etcd") -}}
-{{- fail "etcdinit.exec needs an image with both programs: set image.repository (deploy/kubernetes/README.md, One container per member)" -}}
-{{- end -}}
-{{- if and (include "etcd.promoted" .) (semverCompare "<1.29.0-0" .Capabilities.KubeVersion.Version) -}}
-{{- fail (printf "etcdinit.ifRunning=%s needs a sidecar, which Kubernetes has from 1.29 on: upgrade Kubernetes, or set etcdinit.exec=true, which needs none" .Values.etcdinit.ifRunning) -}}
-{{- end -}}
-{{- if and .Values.tls.enabled .Values.tls.existingSecret .Values.tls.issuerRef -}}
-{{- fail "tls.existingSecret and tls.issuerRef: set one of the two" -}}
-{{- end -}}
 {{- end -}}
 
 {{- /* What an empty member does if its cluster already runs, and the snapshot for a new cluster. */ -}}
@@ -164,4 +194,10 @@ listen-metrics-urls: http://{{ include "etcd.listenHost" . }}:2381
 {{- end }}
 - name: ETCDINIT_RESTORE_SNAPSHOT
   valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: restore-snapshot, optional: true}}
+{{- if .Values.backup.restore }}
+- name: ETCDINIT_RESTORE_ALLOW_EMPTY
+  valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: restore-allow-empty, optional: true}}
+{{- with include "etcd.s3Env" . }}{{ . | nindent 0 }}{{ end }}
+{{- end }}
+{{- with include "etcd.authEnv" . }}{{ . | nindent 0 }}{{ end }}
 {{- end -}}

@@ -1,10 +1,8 @@
+{{- include "etcd.prepare" . }}
 {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) }}
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata:
-  name: {{ include "etcd.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "etcd.labels" . | nindent 4 }}
+metadata: {{- include "etcd.metadata" (dict "root" .) | nindent 2 }}
 spec:
   secretName: {{ include "etcd.tlsSecret" . }}
   issuerRef: {{- toYaml .Values.tls.issuerRef | nindent 4 }}
@@ -14,8 +12,8 @@ spec:
     rotationPolicy: Always
   # A wildcard alone works only with reverse lookups.
   dnsNames:
-  - {{ include "etcd.fullname" . }}-client.{{ .Release.Namespace }}.svc
-  - {{ include "etcd.fullname" . }}-client.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+  - {{ include "etcd.clientService" . }}.{{ .Release.Namespace }}.svc
+  - {{ include "etcd.clientService" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
   {{- range until (int (max 5 .Values.members)) }}
   - {{ include "etcd.fullname" $ }}-{{ . }}.{{ include "etcd.domain" $ }}
   {{- end }}

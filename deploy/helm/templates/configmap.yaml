@@ -1,9 +1,7 @@
+{{- include "etcd.prepare" . }}
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ include "etcd.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "etcd.labels" . | nindent 4 }}
+metadata: {{- include "etcd.metadata" (dict "root" .) | nindent 2 }}
 data:
   domain: {{ include "etcd.domain" . }}
   members: {{ .Values.members | quote }}
@@ -16,8 +14,16 @@ data:
   {{- with include "etcd.version" . }}
   etcd-version: {{ . | quote }}
   {{- end }}
-  {{- with .Values.etcdinit.restoreSnapshot }}
-  restore-snapshot: {{ . | quote }}
+  {{- if .Values.etcdinit.restoreSnapshot }}
+  restore-snapshot: {{ .Values.etcdinit.restoreSnapshot | quote }}
+  {{- else if .Values.backup.restore }}
+  restore-snapshot: {{ include "etcd.backupLocation" . | quote }}
+  {{- if .Values.backup.allowEmpty }}
+  restore-allow-empty: "true"
+  {{- end }}
+  {{- end }}
+  {{- with include "etcd.backupClaimPath" . }}
+  backup-directory: {{ . | quote }}
   {{- end }}
   etcd.yaml: |
     {{- include "etcd.config" . | nindent 4 }}

@@ -1,10 +1,8 @@
+{{- include "etcd.prepare" . }}
 {{- if .Values.networkPolicy.enabled }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ include "etcd.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "etcd.labels" . | nindent 4 }}
+metadata: {{- include "etcd.metadata" (dict "root" .) | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{- include "etcd.selectorLabels" . | nindent 6 }}
@@ -21,9 +19,9 @@ spec:
     - {port: 2379}
     {{- with .Values.networkPolicy.clients }}
     from: {{- toYaml . | nindent 4 }}
-    - podSelector: # of helm test
+    - podSelector: # of the Jobs and of helm test
         matchLabels:
-          app.kubernetes.io/component: test
+          etcdinit-client-of: {{ include "etcd.fullname" $ | quote }}
     {{- end }}
   - ports:
     - {port: 2381}
@@ -42,4 +40,5 @@ spec:
     - {port: 53, protocol: TCP}
     - {port: 5353, protocol: UDP} # where OpenShift's DNS pods listen
     - {port: 5353, protocol: TCP}
+  {{- with .Values.networkPolicy.extraEgress }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}

@@ -1,10 +1,8 @@
+{{- include "etcd.prepare" . }}
 {{- if .Values.podDisruptionBudget.enabled }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "etcd.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "etcd.labels" . | nindent 4 }}
+metadata: {{- include "etcd.metadata" (dict "root" .) | nindent 2 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
   # A member that is not ready already counts as unavailable, so its node can be drained.

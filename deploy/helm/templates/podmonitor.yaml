@@ -1,12 +1,8 @@
+{{- include "etcd.prepare" . }}
 {{- if .Values.podMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  name: {{ include "etcd.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "etcd.labels" . | nindent 4 }}
-    {{- with .Values.podMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "etcd.metadata" (dict "root" . "labels" .Values.podMonitor.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{- include "etcd.selectorLabels" . | nindent 6 }}

@@ -1,32 +1,30 @@
+{{- include "etcd.prepare" . }}
+{{- $name := printf "%s-test" (include "etcd.fullname" .) }}
+{{- $pod := include "etcd.jobPodMetadata" (list . "test") | fromYaml }}
+{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $endpoint := printf "%s://%s.%s.svc:2379" (include "etcd.scheme" .) (include "etcd.clientService" .) .Release.Namespace }}
 # helm test: every member of the cluster is healthy, asked through the clients' Service.
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ include "etcd.fullname" . }}-test
-  namespace: {{ .Release.Namespace }}
-  # Not the members' labels: the Services must not find this pod.
-  labels:
-    app.kubernetes.io/component: test
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- toYaml $pod.labels | nindent 4 }}
+  annotations: {{- include "etcd.merged" (list $hook $pod.annotations) | nindent 4 }}
 spec:
+  {{- if .Values.auth.enabled }}
+  {{- /* etcdctl cannot read a password from a file, and would keep the newline at the end of a Secret. */}}
+  {{- include "etcd.clientPod" (dict "root" . "name" "health" "args" (list "members" (print "--endpoints=" $endpoint))) | nindent 2 }}
+  {{- else }}
   restartPolicy: Never
-  automountServiceAccountToken: false
-  enableServiceLinks: false
-  {{- with .Values.imagePullSecrets }}
-  imagePullSecrets: {{- toYaml . | nindent 2 }}
-  {{- end }}
-  {{- with .Values.podSecurityContext }}
-  securityContext: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "etcd.podSettings" . | nindent 2 }}
   containers:
   - name: health
-    image: {{ include "etcd.image" .Values.image | quote }}
+    image: {{ include "etcd.image" (list . .Values.image) | quote }}
     imagePullPolicy: {{ .Values.image.pullPolicy }}
     command:
     - {{ dir .Values.image.command }}/etcdctl
-    - --endpoints={{ include "etcd.scheme" . }}://{{ include "etcd.fullname" . }}-client.{{ .Release.Namespace }}.svc:2379
+    - --endpoints={{ $endpoint }}
     {{- if .Values.tls.enabled }}
     - --cacert=/etc/etcd-tls/ca.crt
     - --cert=/etc/etcd-tls/tls.crt
@@ -35,6 +33,9 @@ spec:
     - endpoint
     - health
     - --cluster
+    # For ETCDCTL_USER, if authentication was turned on outside of the chart.
+    envFrom:
+    - secretRef: {name: {{ $name }}, optional: true}
     securityContext: {{- include "etcd.containerSecurityContext" . | nindent 6 }}
     resources:
       requests: {cpu: 10m, memory: 32Mi}
@@ -42,9 +43,6 @@ spec:
     {{- if .Values.tls.enabled }}
     volumeMounts:
     - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
-  volumes:
-  - name: tls
-    secret:
-      secretName: {{ include "etcd.tlsSecret" . }}
-      defaultMode: 0440
+  volumes: {{- include "etcd.credentialVolumes" . | nindent 2 }}
     {{- end }}
+  {{- end }}

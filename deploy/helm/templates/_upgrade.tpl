@@ -1,0 +1,72 @@
+{{- /* Checks against the StatefulSet in the cluster (.live). They run before Helm changes anything. */ -}}
+{{- define "etcd.validateUpgrade" -}}
+{{- $service := .live.spec.serviceName -}}
+{{- if ne $service (include "etcd.headlessService" .) -}}
+{{- $fix := hasSuffix "-headless" $service | ternary "For a release of Bitnami's chart, set bitnami.enabled=true" "Set bitnami.enabled=false" -}}
+{{- fail (printf "the members' names are under the Service %s, which cannot change to %s. %s" $service (include "etcd.headlessService" .) $fix) -}}
+{{- end -}}
+{{- if and .Values.bitnami.enabled (not (dig "metadata" "annotations" "checksum/pod" "" .live)) -}}
+{{- include "etcd.validateTakeover" . -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* The first upgrade from Bitnami's chart changes nothing but the pods. */ -}}
+{{- define "etcd.validateTakeover" -}}
+{{- $etcd := first .live.spec.template.spec.containers -}}
+{{- $env := dict -}}
+{{- range $etcd.env }}{{ $_ := set $env .name (.value | default "") }}{{ end -}}
+{{- if ne (int .live.spec.replicas) (int .Values.members) -}}
+{{- fail (printf "Bitnami's release has %d replicas. Set members=%d, and change it after the takeover" (int .live.spec.replicas) (int .live.spec.replicas)) -}}
+{{- end -}}
+{{- $theirs := regexFind ":v?3[.][0-9]+" $etcd.image | trimAll ":v" -}}
+{{- $ours := regexFind "^3[.][0-9]+" (include "etcd.version" .) -}}
+{{- if and $theirs $ours (ne $theirs $ours) -}}
+{{- fail (printf "Bitnami's release runs etcd %s. Set image.tag to a release of %s, and upgrade etcd after the takeover" $theirs $theirs) -}}
+{{- end -}}
+{{- if and (or (hasKey $env "ETCD_ROOT_PASSWORD") (hasKey $env "ETCD_ROOT_PASSWORD_FILE")) (not .Values.auth.enabled) -}}
+{{- fail "Bitnami's release has a root password. Set auth.enabled=true" -}}
+{{- end -}}
+{{- range $name := list "ETCD_LISTEN_PEER_URLS" "ETCD_LISTEN_CLIENT_URLS" -}}
+{{- $url := get $env $name -}}
+{{- if and $url (not (hasPrefix (printf "%s://" (include "etcd.scheme" $)) $url)) -}}
+{{- fail (printf "Bitnami's release has %s=%s. tls.enabled must match it, and applies to both peers and clients" $name $url) -}}
+{{- end -}}
+{{- end -}}
+{{- if dig "lifecycle" "preStop" "" $etcd -}}
+{{- if not (has .Values.etcdinit.ifRunning (list "join" "replace")) -}}
+{{- fail "Bitnami's pods remove their members when they stop. Set etcdinit.ifRunning=replace, so that they join again" -}}
+{{- else if include "etcd.learnerIsReady" . -}}
+{{- fail "Bitnami's pods remove their members when they stop, and the rollout waits for each to vote only with etcd 3.5.19 or later. Raise image.tag" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /*
+Refuses a rollout that would cost the quorum: (list ROOT CHECKSUM). With podManagementPolicy Parallel, the
+controller restarts the last pod without looking at the others. The first matching row decides.
+
+  the new strategy is OnDelete                                 no pod restarts
+  the template is unchanged, and OnDelete held nothing back    no pod restarts
+  more members are ready than a quorum                         one may stop
+  fewer are ready than a quorum                                nothing to lose, and the upgrade may be the fix
+  there are fewer than three members                           every restart interrupts them
+  the last pod is not ready                                    the controller replaces it first, and waits for it
+  otherwise                                                    refuse
+*/ -}}
+{{- define "etcd.validateRollout" -}}
+{{- $root := first . -}}
+{{- $name := include "etcd.fullname" $root -}}
+{{- $replicas := int $root.live.spec.replicas -}}
+{{- $ready := int (dig "status" "readyReplicas" 0 $root.live) -}}
+{{- $changed := ne (last .) (dig "metadata" "annotations" "checksum/pod" "" $root.live) -}}
+{{- $changed = or $changed (eq (dig "spec" "updateStrategy" "type" "" $root.live) "OnDelete") -}}
+{{- $rolls := ne ($root.Values.updateStrategy.type | default "") "OnDelete" -}}
+{{- if and $changed $rolls (eq $ready (int (add1 (div $replicas 2)))) (ge $replicas 3) -}}
+{{- $last := lookup "v1" "Pod" $root.Release.Namespace (printf "%s-%d" $name (sub $replicas 1)) -}}
+{{- range dig "status" "conditions" list $last -}}
+{{- if and (eq .type "Ready") (eq .status "True") -}}
+{{- fail (printf "only %d of %d members of %s are ready, and restarting another one would cost the quorum. Nothing was changed. Fix the member first. If the fix needs this upgrade, add --set updateStrategy.type=OnDelete, and then delete the pod that is not ready" $ready $replicas $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
