@@ -695,6 +695,12 @@ func TestChartNotes(t *testing.T) {
 		"Exit status 42 means") || !strings.Contains(text, "test etcd") {
 		t.Error(text)
 	}
+	if text := notes("etcdinit.replaceAfter=1m"); !strings.Contains(text, "WARNING: etcdinit.replaceAfter has no effect") {
+		t.Error(text)
+	}
+	if text := notes("etcdinit.ifRunning=join,image.tag=v3.5.18"); !strings.Contains(text, "a learner counts as ready") {
+		t.Error(text)
+	}
 	if text := notes("members=4"); !strings.Contains(text, "WARNING: 4 members survive no more failures than 3") {
 		t.Error(text)
 	}

@@ -56,6 +56,7 @@
 {{- include "etcd.needs" (list "service" .Values.service (list "nodePort") (ne .Values.service.type "ClusterIP") "service.type=NodePort or LoadBalancer") -}}
 {{- include "etcd.needs" (list "service" .Values.service (list "loadBalancerSourceRanges") (eq .Values.service.type "LoadBalancer") "service.type=LoadBalancer") -}}
 {{- include "etcd.needs" (list "bitnami" .Values.bitnami (list "selector") .Values.bitnami.enabled "bitnami.enabled=true") -}}
+{{- include "etcd.needs" (list "updateStrategy" .Values.updateStrategy (list "rollingUpdate") (ne (toString .Values.updateStrategy.type) "OnDelete") "updateStrategy.type=RollingUpdate") -}}
 {{- range .Values.extraEnv -}}
 {{- if and (hasPrefix "ETCD_" .name) (not (has .name (list "ETCD_UNSUPPORTED_ARCH" "ETCD_VERIFY" "ETCD_CLIENT_DEBUG"))) -}}
 {{- fail (printf "extraEnv: etcd ignores %s because it has a configuration file. Set config.%s" .name (trimPrefix "ETCD_" .name | lower | replace "_" "-")) -}}

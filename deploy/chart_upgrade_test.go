@@ -1,0 +1,346 @@
+package deploy
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// released is the chart as it was published in version 1.0.0. Never edit it.
+const released = "testdata/chart-1.0.0"
+
+// upgrade renders an upgrade of the release etcd against an API server that has these objects.
+func upgrade(t *testing.T, live map[string]object, dir string, args ...string) (map[string]object, error) {
+	t.Helper()
+	answers := map[string]any{}
+	for path, kinds := range map[string][]string{"/api/v1": {"ConfigMap", "Pod", "Secret"}, "/apis/apps/v1": {"StatefulSet"}} {
+		var resources []object
+		for _, kind := range kinds {
+			plural := strings.ToLower(kind) + "s"
+			resources = append(resources, object{"name": plural, "kind": kind, "namespaced": true})
+			for _, o := range live {
+				if o["kind"] == kind {
+					answers[fmt.Sprintf("%s/namespaces/etcd/%s/%s", path, plural, at(o, "metadata/name"))] = o
+				}
+			}
+		}
+		answers[path] = object{"kind": "APIResourceList", "resources": resources}
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer, ok := answers[r.URL.Path]
+		if !ok {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		if err := json.NewEncoder(w).Encode(answer); err != nil {
+			t.Error(err)
+		}
+	}))
+	defer server.Close()
+	kubeconfig := valuesFile(t, parse(t, `
+clusters: [{name: test, cluster: {server: "`+server.URL+`"}}]
+contexts: [{name: test, context: {cluster: test}}]
+current-context: test`))
+	return template(t, "etcd", dir, append([]string{"--is-upgrade", "--dry-run=server", "--kubeconfig", kubeconfig}, args...)...)
+}
+
+func mustUpgrade(t *testing.T, live map[string]object, dir string, args ...string) map[string]object {
+	t.Helper()
+	all, err := upgrade(t, live, dir, args...)
+	if err != nil {
+		t.Fatalf("helm upgrade %v: %v", args, err)
+	}
+	return all
+}
+
+// unchanged reports the differences that would fail an upgrade, restart a member or cut off a client.
+func unchanged(t *testing.T, before, after map[string]object) {
+	t.Helper()
+	for name, o := range before {
+		for _, key := range []string{"spec", "data"} {
+			// The chart's own clients have new labels, and helm test has new variables.
+			if o["kind"] != "Pod" && o["kind"] != "NetworkPolicy" && !reflect.DeepEqual(o[key], after[name][key]) {
+				t.Errorf("%s: %s was\n%v\nand is\n%v", name, key, o[key], after[name][key])
+			}
+		}
+		if after[name] == nil {
+			t.Errorf("%s is gone", name)
+		}
+	}
+}
+
+// everyValue sets each value of the released chart to something other than its default.
+const everyValue = `
+enabled: true
+global: {other: 1}
+members: 5
+clusterDomain: k8s.example
+fullnameOverride: store
+initialClusterToken: second
+config: {heartbeat-interval: 200, auto-compaction-mode: null}
+image: {registry: mirror.example.org, repository: etcd, tag: v3.5.21, pullPolicy: Always, command: /bin/etcd,
+  digest: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}
+etcdinit:
+  image: {registry: mirror.example.org, repository: init, tag: v1, pullPolicy: Never, digest: ""}
+  exec: false
+  command: /bin/etcdinit
+  timeout: 10m
+  ifRunning: replace
+  replaceAfter: 1m
+  etcdVersion: "3.5"
+  restoreSnapshot: /restore/etcd.db
+  env: [{name: ETCDINIT_USER, value: root}]
+  resources: {limits: {memory: 1Gi}}
+imagePullSecrets: [{name: pull}]
+tls: {enabled: true, existingSecret: "", issuerRef: {name: ca, kind: ClusterIssuer, group: cert-manager.io}}
+ipFamily: IPv6
+hostNetwork: true
+persistence: {size: 1Gi, storageClass: "-", accessModes: [ReadWriteOncePod], whenDeleted: Delete, whenScaled: Delete}
+resources: {limits: {cpu: 2}}
+podDisruptionBudget: {enabled: true, maxUnavailable: 20%}
+podSecurityContext: {runAsUser: null, fsGroup: 0}
+terminationGracePeriodSeconds: 5
+priorityClassName: high
+nodeSelector: {disk: ssd}
+tolerations: [{operator: Exists}]
+topologySpreadConstraints: [{topologyKey: rack}]
+affinity: {nodeAffinity: {}}
+podAnnotations: {a: b}
+podLabels: {c: d}
+extraVolumes: [{name: restore, persistentVolumeClaim: {claimName: restore}}]
+extraVolumeMounts: [{name: restore, mountPath: /restore}]
+networkPolicy: {enabled: true, clients: [{podSelector: {}}], metrics: [{podSelector: {}}]}
+podMonitor: {enabled: true, labels: {e: f}, interval: 1m}
+`
+
+func TestChartKeepsReleasedValues(t *testing.T) {
+	t.Parallel()
+	var covers func(path string, schema, values any)
+	covers = func(path string, schema, values any) {
+		properties, _ := get(schema, "properties").(object)
+		for key, property := range properties {
+			if value := get(values, key); value != nil {
+				covers(path+key+".", property, value)
+			} else if !strings.HasSuffix(path, "resources.") && key != "replicaCount" {
+				t.Errorf("everyValue lacks %s%s", path, key)
+			}
+		}
+	}
+	schema, err := os.ReadFile(released + "/values.schema.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	covers("", parse(t, string(schema)), parse(t, everyValue))
+
+	every := valuesFile(t, parse(t, everyValue))
+	for _, tt := range [][]string{
+		{"etcd"},
+		{"app"},
+		{strings.Repeat("a", 53)},
+		{"etcd", "-f", every},
+		{"etcd", "-f", every, "--set", "etcdinit.exec=true,tls.issuerRef=null,tls.existingSecret=certs"},
+		{"etcd", "--set", "etcdinit.replaceAfter=1m,podMonitor.labels.a=b,networkPolicy.clients[0].podSelector.matchLabels.a=b"},
+	} {
+		unchanged(t, mustTemplate(t, tt[0], released, tt[1:]...), mustTemplate(t, tt[0], "helm", tt[1:]...))
+	}
+}
+
+// helm upgrade --reuse-values renders today's templates with the values.yaml of the release.
+func TestChartWithReusedValues(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("helm")); err != nil {
+		t.Fatal(err)
+	}
+	values, err := os.ReadFile(released + "/values.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "values.yaml"), values, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, set := range []string{"members=3", withAuth + ",auth.jwt.existingSecret=key," + withClaim + ",backup.restore=true"} {
+		unchanged(t, mustTemplate(t, "etcd", "helm", "--set", set), mustTemplate(t, "etcd", dir, "--set", set))
+	}
+}
+
+// The released chart ignored aliases and global.storageClass. What they would change is immutable.
+func TestChartKeepsReleasedSubchart(t *testing.T) {
+	t.Parallel()
+	const values = "{global: {storageClass: fast}, main: {fullnameOverride: main}}"
+	before := mustTemplate(t, "etcd", parent(t, released, values, "main"))
+	unchanged(t, before, mustUpgrade(t, before, parent(t, "helm", values, "main")))
+
+	before = mustTemplate(t, "app", parent(t, released, "", "main"))
+	unchanged(t, before, mustTemplate(t, "app", parent(t, "helm", "", "main")))
+}
+
+func TestChartRemovesMembersBeforeTheirPods(t *testing.T) {
+	t.Parallel()
+	five := chart(t, "--set", "members=5")
+	for _, tt := range []struct {
+		live        map[string]object
+		set, events string
+	}{
+		{five, "members=3", "pre-upgrade,pre-rollback"},
+		{nil, "members=3", "pre-upgrade,pre-rollback"},
+		{five, "members=5", "pre-rollback"},
+		{five, "members=5,jobs.scaleDown=always", "pre-upgrade,pre-rollback"},
+	} {
+		hook := mustUpgrade(t, tt.live, "helm", "--set", tt.set)["Job etcd/etcd-scale-down"]
+		expect(t, hook, map[string]string{
+			"metadata/annotations/helm.sh~hook":             tt.events,
+			"spec/template/spec/containers/scale-down/args": "[members, remove, --down-to=" + tt.set[len("members="):][:1] + ", --timeout=4m]",
+		})
+	}
+	expect(t, mustTemplate(t, "etcd", "helm")["Job etcd/etcd-scale-down"], map[string]string{
+		"metadata/annotations/helm.sh~hook": "pre-rollback",
+	})
+}
+
+func TestChartRefusesRolloutThatCostsTheQuorum(t *testing.T) {
+	t.Parallel()
+	const change, refusal = "etcdinit.ifRunning=replace", "would cost the quorum"
+	for _, tt := range []struct {
+		name           string
+		members, ready int
+		lastReady      string
+		before, after  string
+		want           string
+	}{
+		{"one of three is down", 3, 2, "True", "", change, refusal},
+		{"two of five are down", 5, 3, "True", "", change, refusal},
+		{"back from OnDelete too early", 3, 2, "True", "updateStrategy.type=OnDelete", "", refusal},
+		{"all are ready", 3, 3, "True", "", change, ""},
+		{"one of five is down", 5, 4, "True", "", change, ""},
+		{"the last one is down", 3, 2, "False", "", change, ""},
+		{"no quorum", 3, 1, "True", "", change, ""},
+		{"a single member", 1, 1, "True", "", change, ""},
+		{"no restart", 3, 2, "True", change, change + ",etcdinit.replaceAfter=1m", ""},
+		{"OnDelete", 3, 2, "True", "", change + ",updateStrategy.type=OnDelete", ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			members := fmt.Sprintf("members=%d,", tt.members)
+			live := chart(t, "--set", members+tt.before)
+			live["StatefulSet etcd/etcd"]["status"] = object{"readyReplicas": tt.ready}
+			live["last"] = parse(t, fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {name: etcd-%d}, "+
+				"status: {conditions: [{type: Ready, status: %q}]}}", tt.members-1, tt.lastReady)).(object)
+			_, err := upgrade(t, live, "helm", "--set", members+tt.after)
+			refused(t, err, tt.want)
+		})
+	}
+}
+
+func TestChartUpgradeKeepsKeyAndDirectory(t *testing.T) {
+	t.Parallel()
+	const set, hook = withAuth + "," + withClaim, "Job etcd/etcd-backup-dir"
+	before := chart(t, "--set", set)
+	after := mustUpgrade(t, before, "helm", "--set", set)
+	unchanged(t, before, after)
+	if after[hook] != nil {
+		t.Error("an ordinary upgrade creates the directory for snapshots, even on a wrong volume")
+	}
+	if mustUpgrade(t, chart(t), "helm", "--set", set)[hook] == nil {
+		t.Error("the upgrade that turns backups on does not create their directory")
+	}
+}
+
+// bitnami has the objects of a release in the layout of Bitnami's chart. Before version 9, its
+// selector had no component, and before version 11 its pods had a preStop hook.
+func bitnami(t *testing.T, old bool) map[string]object {
+	t.Helper()
+	component, hook := ", app.kubernetes.io/component: etcd", ""
+	if old {
+		component, hook = "", "lifecycle: {preStop: {exec: {command: [prestop.sh]}}}"
+	}
+	return objects(t, `
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: etcd, namespace: etcd}
+spec:
+  replicas: 3
+  serviceName: etcd-headless
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {app.kubernetes.io/name: etcd, app.kubernetes.io/instance: etcd`+component+`}}
+  template:
+    spec:
+      containers:
+      - name: etcd
+        image: docker.io/bitnami/etcd:3.5.21-debian-12-r0
+        env: [{name: ETCD_ROOT_PASSWORD_FILE, value: /password}, {name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380"}]
+        `+hook+`
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}, storageClassName: local}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: etcd, namespace: etcd, annotations: {meta.helm.sh/release-name: etcd}}
+data: {etcd-root-password: c2VjcmV0}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: etcd-jwt-token, namespace: etcd, annotations: {meta.helm.sh/release-name: etcd}}
+data: {jwt-token.pem: a2V5}
+`)
+}
+
+const takeover = "bitnami.enabled=true,auth.enabled=true,image.tag=v3.5.26,etcdinit.ifRunning=replace"
+
+func TestChartTakesOverBitnami(t *testing.T) {
+	t.Parallel()
+	for _, old := range []bool{false, true} {
+		before := bitnami(t, old)
+		after := mustUpgrade(t, before, "helm", "--set", takeover)
+		for name, paths := range map[string][]string{
+			"StatefulSet etcd/etcd":      {"spec/selector", "spec/serviceName", "spec/podManagementPolicy", "spec/volumeClaimTemplates"},
+			"Secret etcd/etcd":           {"data"},
+			"Secret etcd/etcd-jwt-token": {"data"},
+		} {
+			for _, path := range paths {
+				if got, want := at(after[name], path), at(before[name], path); !reflect.DeepEqual(got, want) {
+					t.Errorf("%s: %s is %v, want %v", name, path, got, want)
+				}
+			}
+		}
+		expect(t, podSpec(after["StatefulSet etcd/etcd"]), map[string]string{
+			"securityContext/runAsUser": "1001", "securityContext/fsGroup": "1001",
+			"containers/etcd/volumeMounts/data/mountPath": "/bitnami/etcd",
+			"volumes/root-password/secret/secretName":     "etcd",
+			"volumes/root-password/secret/items":          "[{key: etcd-root-password, path: password}]",
+			"volumes/jwt/secret/secretName":               "etcd-jwt-token",
+			"volumes/jwt/secret/items":                    "[{key: jwt-token.pem, path: key.pem}]",
+		})
+		expect(t, config(t, after, "ConfigMap etcd/etcd"), map[string]string{
+			"data-dir": "/bitnami/etcd/data", "discovery-srv": "etcd-headless.etcd.svc.cluster.local",
+			"auth-token": "jwt,priv-key=/etc/etcd-jwt/key.pem,sign-method=RS256,ttl=10m",
+		})
+		expect(t, after["Service etcd/etcd-headless"], map[string]string{"spec/clusterIP": "None", "spec/ports/etcd-server/targetPort": "2380"})
+		expect(t, after["Service etcd/etcd"], map[string]string{"spec/clusterIP": "null", "spec/ports/client/targetPort": "2379"})
+		// After the takeover, these may change.
+		mustUpgrade(t, after, "helm", "--set", takeover+",members=5,image.tag=v3.6.16")
+	}
+}
+
+func TestChartRefusesUnsafeTakeover(t *testing.T) {
+	t.Parallel()
+	for set, want := range map[string]string{
+		"bitnami.enabled=false,auth.enabled=false": "set bitnami.enabled=true",
+		"members=5":                 "Set members=3",
+		"image.tag=v3.6.16":         "a release of 3.5",
+		"image.tag=v3.5.18":         "3.5.19 or later",
+		"auth.enabled=false":        "Set auth.enabled=true",
+		"etcdinit.ifRunning=refuse": "Set etcdinit.ifRunning=replace",
+		withTLS:                     "tls.enabled must match",
+	} {
+		_, err := upgrade(t, bitnami(t, true), "helm", "--set", takeover, "--set", set)
+		refused(t, err, want)
+	}
+}
