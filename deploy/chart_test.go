@@ -111,10 +111,10 @@ const (
 
 func TestChartBackupToClaim(t *testing.T) {
 	t.Parallel()
-	all := mustTemplate(t, "etcd", "helm", "--set", withClaim+",backup.restore=true,backup.keepFor=168h,backup.compress=zstd")
+	all := mustTemplate(t, "etcd", "helm", "--set", withClaim+",backup.restore=true,backup.keepFor=7d,backup.compress=zstd")
 	expect(t, all["CronJob etcd/etcd-backup"], map[string]string{"spec/concurrencyPolicy": "Forbid", "spec/suspend": "false"})
 	expect(t, podSpec(all["CronJob etcd/etcd-backup"]), map[string]string{
-		"containers/backup/args":                "[snapshot, save, /backup/etcd, --keep=48, --keep-for=168h, --compress=zstd]",
+		"containers/backup/args":                "[snapshot, save, /backup/etcd, --keep=48, --keep-for=7d, --compress=zstd]",
 		"containers/backup/volumeMounts/backup": "{name: backup, mountPath: /backup}",
 		"volumes/backup/persistentVolumeClaim":  "{claimName: snapshots}",
 	})
@@ -406,8 +406,6 @@ events: {nameOverride: events, image: {registry: own.example.org}, imagePullSecr
 func TestChartPageValues(t *testing.T) {
 	t.Parallel()
 	for _, document := range snippets(t, pages(t)["helm"]) {
-		if get(document, "dependencies") == nil {
-			mustTemplate(t, "etcd", "helm", "-f", valuesFile(t, document))
-		}
+		mustTemplate(t, "etcd", "helm", "-f", valuesFile(t, document))
 	}
 }

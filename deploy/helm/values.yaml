@@ -105,7 +105,8 @@ backup:
   suspend: false
   # Kubernetes stops a run that takes longer.
   deadlineSeconds: 3000
-  # Retention by number (0: none) and by age, such as 168h. With neither, nothing is deleted.
+  # Retention by number (0: none) and by age, such as 7d. A snapshot stays if either keeps it.
+  # With neither, nothing is deleted.
   keep: 48
   keepFor: ""
   # gzip or zstd.

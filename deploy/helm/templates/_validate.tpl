@@ -25,7 +25,7 @@
 {{- include "etcd.form" (list "nameOverride" .Values.nameOverride "([a-z]([-a-z0-9]{0,38}[a-z0-9])?)?" "at most 40 lower-case letters, digits and dashes, with a letter first and no dash last") -}}
 {{- include "etcd.form" (list "jobs.timeout" .Values.jobs.timeout $time "a time with its unit, such as 4m") -}}
 {{- include "etcd.form" (list "auth.jwt.ttl" .Values.auth.jwt.ttl $time "a time with its unit, such as 10m") -}}
-{{- include "etcd.form" (list "backup.keepFor" .Values.backup.keepFor (printf "(%s)?" $time) "a time with its unit, such as 168h") -}}
+{{- include "etcd.form" (list "backup.keepFor" .Values.backup.keepFor (printf "([0-9]+d|%s)?" $time) "a time with its unit, such as 36h or 7d") -}}
 {{- include "etcd.form" (list "backup.schedule" .Values.backup.schedule "@[a-z]+( [0-9hms]+)?|[^ =]+( +[^ ]+){4}" "a cron schedule of five fields, such as 17 * * * *") -}}
 {{- include "etcd.form" (list "backup.directory" .Values.backup.directory "([A-Za-z0-9][-A-Za-z0-9_.]*(/[A-Za-z0-9][-A-Za-z0-9_.]*)*)?" "a relative path of letters, digits, dots, dashes and underscores") -}}
 {{- include "etcd.form" (list "backup.s3.url" .Values.backup.s3.url "(s3://[^/]+(/.*)?)?" "s3://BUCKET/PREFIX") -}}
