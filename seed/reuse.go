@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
@@ -22,25 +23,48 @@ import (
 func reuse(ctx context.Context, dirs layout, s Snapshot, r io.Reader, size int64, modified time.Time) (*Staged, error) {
 	for _, dir := range stagedIn(dirs) {
 		staged, err := openStaged(dir)
-		if err != nil || staged.Source != s.Name || modified.IsZero() || !staged.Modified.Equal(modified.UTC().Truncate(time.Second)) ||
-			!staged.Verified && !s.Unchecked || s.SHA256 != "" && s.SHA256 != staged.File && s.SHA256 != staged.SHA256 ||
+		if err != nil || !staged.satisfies(s) || modified.IsZero() || !staged.Modified.Equal(modified.UTC().Truncate(time.Second)) ||
 			size >= 0 && size != staged.Size && size != staged.Size+sha256.Size || s.SHA256 == "" && !staged.mayBe(r) {
 			continue
 		}
-		sum, err := hashOf(ctx, filepath.Join(dir, stagedDB), staged.Size, withTotal(staged.Size, s.Progress))
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		if err != nil || sum != staged.SHA256 {
-			continue
-		}
-		// Earlier releases did not list the alarms in the description.
-		if db, err := membersdb.Read(filepath.Join(dir, stagedDB), lockWait); err == nil {
-			staged.Alarms = db.Alarms
+		if staged.intact(ctx, s.Progress) {
 			return staged, nil
 		}
 	}
-	return nil, nil // nothing was staged
+	return nil, context.Cause(ctx) // nothing was staged
+}
+
+// intact hashes a database that an earlier run has staged.
+func (s *Staged) intact(ctx context.Context, progress func(read, size int64)) bool {
+	path := filepath.Join(s.dir, stagedDB)
+	if sum, err := hashOf(ctx, path, s.Size, withTotal(s.Size, progress)); err != nil || sum != s.SHA256 {
+		return false
+	}
+	db, err := membersdb.Read(path, lockWait)
+	if err == nil {
+		s.Alarms = db.Alarms // earlier releases did not list them in the description
+	}
+	return err == nil
+}
+
+// FindStaged returns the copy of s that an earlier run has staged, without opening s. It is for a
+// snapshot that no longer exists. It returns nil if there is no intact copy.
+func FindStaged(ctx context.Context, spec Spec, s Snapshot) (*Staged, error) {
+	dirs, err := newLayout(spec.DataDir, spec.WALDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range stagedIn(dirs) {
+		if staged, err := openStaged(dir); err == nil && staged.satisfies(s) && staged.intact(ctx, s.Progress) {
+			return staged, nil
+		}
+	}
+	return nil, context.Cause(ctx)
+}
+
+// satisfies reports whether s was read from want, and passed its checks.
+func (s *Staged) satisfies(want Snapshot) bool {
+	return s.Source == want.Name && (s.Verified || want.Unchecked) && slices.Contains([]string{"", s.File, s.SHA256}, want.SHA256)
 }
 
 // mayBe reports whether a source with the same name, size and time may still have this content. Two

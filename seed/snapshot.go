@@ -19,7 +19,8 @@ type Snapshot struct {
 	// Name is the file or URL, for messages and the seed metadata.
 	Name string
 	// Open begins the stream. Size is its length in bytes, or -1 if unknown; modified is when
-	// it was taken, or zero if unknown.
+	// it was taken, or zero if unknown. A stream that is unpacked from a file can have a method
+	// FileSum() string, which returns the SHA-256 of that file after the stream's end.
 	Open func(context.Context) (r io.ReadCloser, size int64, modified time.Time, err error)
 	// SHA256 is the required checksum of the whole stream, in hexadecimal; "" for any.
 	SHA256 string

@@ -33,6 +33,14 @@ func (l layout) space(db int64) error {
 	return errors.Join(fits(l.data, db, what), fits(l.wal, wal, what))
 }
 
+// spare is how many bytes a staged database must leave free in the data directory.
+func (l layout) spare() int64 {
+	if l.separate {
+		return rewriteRoom
+	}
+	return 2*raftlog.SegmentSize() + rewriteRoom
+}
+
 // filesNeeded is more than the number of files and directories of a seed at any time, plus
 // what etcd adds at its first start.
 const filesNeeded = 32

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -88,11 +89,18 @@ func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Stag
 	if err = a.makeRoom(max(size, s.Room)); err != nil {
 		return nil, err
 	}
+	var fitting io.Reader = r
+	if _, isFile := r.(*os.File); size < 0 && !isFile && !s.Whole {
+		if fitting, err = limitToFree(r, s.Name, a.dirs.data, a.dirs.spare()); err != nil {
+			return nil, a.explain(err)
+		}
+	}
 	dir, err := stage.New(a.dirs.data)
 	if err != nil {
 		return nil, a.explain(err)
 	}
-	staged, err := fill(ctx, dir, r, s, size, modified)
+	file, _ := r.(packed) //nolint:errcheck // nil if it is not
+	staged, err := fill(ctx, dir, fitting, file, s, size, modified)
 	if err != nil {
 		return nil, errors.Join(a.explainCopy(ctx, s, err), dir.Remove())
 	}
@@ -113,19 +121,24 @@ func (a *apply) explainCopy(ctx context.Context, s Snapshot, err error) error {
 		return invalid("%s cannot be restored: %s", s.Name, bad.Msg)
 	}
 	if _, read := errors.AsType[*sourceError](err); read || errors.Is(err, context.Cause(ctx)) {
-		return err
+		return tooLargeOr(err)
 	}
 	return a.explain(err)
 }
 
-// fill copies the database, reads its content, and makes both files durable.
-func fill(ctx context.Context, dir *stage.Dir, r io.Reader, s Snapshot, size int64, modified time.Time) (*Staged, error) {
+// fill copies the database, reads its content, and makes both files durable. file is the packed
+// file that r comes from, or nil.
+func fill(ctx context.Context, dir *stage.Dir, r io.Reader, file packed, s Snapshot, size int64, modified time.Time) (*Staged, error) {
 	db, err := dir.Create(stagedDB)
 	if err != nil {
 		return nil, err
 	}
 	sum, err := copyInto(ctx, db, r, s, size)
-	if err == nil && s.SHA256 != "" && s.SHA256 != sum.File && s.SHA256 != sum.SHA256 {
+	stream := sum.File
+	if file != nil {
+		sum.File = file.FileSum()
+	}
+	if err == nil && !slices.Contains([]string{"", sum.File, stream, sum.SHA256}, s.SHA256) {
 		err = &Error{
 			Kind: Invalid, Msg: s.Name + " is not the expected snapshot", Err: fmt.Errorf("its SHA-256 is %s, not %s", sum.File, s.SHA256),
 		}

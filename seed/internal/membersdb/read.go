@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -248,13 +249,50 @@ func (p *pageFile) lastRevision(pg *page, depth int) (int64, error) {
 
 // Count is Read that also visits every page, and counts the keys.
 func Count(path string, wait time.Duration) (*Contents, error) {
-	return view(path, wait, func(p *pageFile) (*Contents, error) {
-		c, err := p.contents()
-		if err == nil {
-			c.Keys, err = p.walk()
-		}
-		return c, err
-	})
+	return view(path, wait, (*pageFile).count)
+}
+
+// CountIn is Count for a file that no other process uses.
+func CountIn(f *os.File) (*Contents, error) {
+	p, err := pagesOf(f)
+	if err != nil {
+		return nil, err
+	}
+	return p.count()
+}
+
+func (p *pageFile) count() (*Contents, error) {
+	c, err := p.contents()
+	if err == nil {
+		c.Keys, err = p.walk()
+	}
+	return c, err
+}
+
+// Revision returns the latest revision in a database of unknown size. It reads few pages, because
+// f may have to unpack a stream again for each.
+func Revision(f io.ReaderAt) (int64, error) {
+	const maxSize = 256 << 30 // limits the memory for a walk
+	p, err := openPages(f, maxSize)
+	if err != nil {
+		return 0, err
+	}
+	p.size = int64(p.pages) * p.pageSize
+	buckets, err := p.buckets()
+	if err != nil {
+		return 0, err
+	}
+	c := &Contents{}
+	if err = p.eachInBucket(buckets[bucketMeta], c.meta); err != nil {
+		return 0, fmt.Errorf("bucket %q: %w", bucketMeta, err)
+	}
+	if err = p.readKeys(c, buckets[bucketKey]); err != nil {
+		return 0, fmt.Errorf("bucket %q: %w", bucketKey, err)
+	}
+	if c.Revision <= 0 {
+		return 0, errors.New("its last key cannot be read")
+	}
+	return c.Revision, nil
 }
 
 // Walkable visits every page in use of the database in f, and reads its keys, but not their

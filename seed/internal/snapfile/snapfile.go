@@ -116,7 +116,7 @@ func (c *copier) take(b []byte) error {
 		if err := looksRight(b); err != nil {
 			return err
 		}
-		c.declared = declaredSize(b)
+		c.declared = DeclaredSize(b)
 	}
 	c.read += int64(len(b))
 	if len(b) >= digestSize {
@@ -184,9 +184,9 @@ func (c *copier) end(unchecked bool) (Sum, error) {
 	return s, nil
 }
 
-// declaredSize returns the size of the pages that a database uses, according to the newer of the two
+// DeclaredSize returns the size of the pages that a database uses, according to the newer of the two
 // meta pages at the start of b. It returns 0 if b contains no intact meta page.
-func declaredSize(b []byte) (size int64) {
+func DeclaredSize(b []byte) (size int64) {
 	const pageSizeAt, pagesAt, txAt, checksumAt, metaEnd = 24, 56, 64, 72, 80
 	if len(b) < metaEnd {
 		return 0
@@ -206,9 +206,14 @@ func declaredSize(b []byte) (size int64) {
 	return size
 }
 
+// IsDatabase reports whether b is the beginning of a bbolt database.
+func IsDatabase(b []byte) bool {
+	return len(b) >= magicAt+4 && binary.NativeEndian.Uint32(b[magicAt:]) == magic
+}
+
 // looksRight recognizes a database by its first page, and some other file types by theirs.
 func looksRight(b []byte) error {
-	if len(b) >= magicAt+4 && binary.NativeEndian.Uint32(b[magicAt:]) == magic {
+	if IsDatabase(b) {
 		return nil
 	}
 	what := "it does not begin like a bbolt database"
