@@ -202,6 +202,13 @@ func (b *Barrier) SetContent(content string) {
 	b.machine.Plan.Content = content
 }
 
+// SetRestore changes the choice that this agent announces.
+func (b *Barrier) SetRestore(r Restore) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.machine.Restore = r
+}
+
 // Replan sets another plan; only before the disk is committed.
 func (b *Barrier) Replan(p Plan) {
 	b.step(func(m Machine) Machine { return m.Replan(p) })

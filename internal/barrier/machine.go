@@ -35,6 +35,8 @@ type Start struct {
 	// LogPosition is what this disk has of a cluster that a recovery restores. This run only reports
 	// it.
 	LogPosition *LogPosition
+	// Restore is this member's choice for a restore. This run only reports it.
+	Restore Restore
 }
 
 // Machine has what an agent knows. It is a value: no method changes its receiver. It does no
@@ -367,7 +369,10 @@ func (m Machine) Answer() Answer {
 	a := Answer{
 		Format: Format, Digest: m.Plan.Digest, MemberID: m.Plan.Self, Nonce: m.Nonce, State: m.State,
 		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn,
-		Members: m.Plan.Members, Content: m.Plan.Content, LogPosition: m.LogPosition,
+		Members: m.Plan.Members, Content: sanitize(m.Plan.Content), LogPosition: m.LogPosition, Restore: m.Restore,
+	}
+	if badText(a.Restore.Snapshot) { // a file may have any name, and peers would drop the whole answer
+		a.Restore.Snapshot = ""
 	}
 	if m.committed() {
 		a.ClusterID, a.Roster = m.ClusterID, m.Roster

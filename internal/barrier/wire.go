@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,7 +53,21 @@ type Answer struct {
 	Content string `json:"content,omitempty"`
 	// LogPosition is set if the run restores a cluster that has lost its quorum.
 	LogPosition *LogPosition `json:"past,omitempty"`
+	// Restore is the sender's choice for a restore. Earlier releases neither send nor read it.
+	Restore Restore `json:"restore,omitzero"`
 }
+
+// Restore has the parts of a restore that the configuration leaves open. No rule of the barrier
+// uses it: members agree by the digest.
+type Restore struct {
+	// Snapshot is the name of a file in the sender's location; "" if it has chosen none.
+	Snapshot string `json:"snapshot,omitempty"`
+	// Bump is the default bump that the sender uses; 0 if its bump is fixed.
+	Bump uint64 `json:"bump,omitempty"`
+}
+
+// MaxBump limits a bump, so that etcd's revisions do not overflow.
+const MaxBump = math.MaxInt64 / 2
 
 // LogPosition is what the sender's disk has of an earlier cluster.
 type LogPosition struct {
@@ -144,6 +159,8 @@ func (a Answer) check() error {
 	case len(a.Members) > MaxMembers, len(a.Roster) > MaxMembers, len(a.Proposal) > MaxMembers,
 		len(a.Without) > MaxMembers, len(a.Withdrawn) > MaxMembers:
 		return fmt.Errorf("answer with more than %d members", MaxMembers)
+	case a.Restore.Bump > MaxBump:
+		return fmt.Errorf("answer with a bump of %d", a.Restore.Bump)
 	}
 	if err := a.LogPosition.check(); err != nil {
 		return err
@@ -153,7 +170,7 @@ func (a Answer) check() error {
 			return errors.New("answer with a withdrawn cluster that has no ID")
 		}
 	}
-	texts := append([]string{a.Digest, a.Nonce, a.Content}, a.Without...)
+	texts := append([]string{a.Digest, a.Nonce, a.Content, a.Restore.Snapshot}, a.Without...)
 	for _, m := range a.Members {
 		if !validID(m.ID) || len(m.PeerURLs) > MaxMembers {
 			return errors.New("answer with a member that has no ID")
