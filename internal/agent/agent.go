@@ -63,6 +63,10 @@ type agent struct {
 	cached     time.Duration // the pause before those records are asked again; 0: they are final
 	messageEnd string        // for the message of a restart
 
+	heard  answers // what the peers have chosen for a restore
+	bump   uint64  // of the restore, as far as it is agreed
+	chosen locationChoice
+
 	lastLookup []discovery.Peer // the last answer of discovery for a directory with data, even an incomplete one
 	peerCheck  peerCheck
 	caller     barrier.EtcdAnswer // an etcd outside the plan that lists this node; the zero value if there is none
@@ -122,10 +126,14 @@ func newAgent(cfg Config) *agent {
 	if cfg.clock == nil {
 		cfg.clock = boottime.Now
 	}
-	return &agent{
+	a := &agent{
 		Config: cfg, unlimited: context.Background(), waiting: last,
-		warned: make(map[string]bool), since: make(map[string]progress.Row),
+		warned: make(map[string]bool), since: make(map[string]progress.Row), heard: make(answers),
 	}
+	if cfg.Restore != nil {
+		a.bump = cfg.Restore.Bump
+	}
+	return a
 }
 
 // minReplaceAfter is a --replace-after that may not outlast a late mount.

@@ -162,7 +162,7 @@ func (a *agent) noListenAddress(cause error) error {
 func (a *agent) barrierConfig() barrier.Config {
 	cfg := barrier.Config{
 		Start: barrier.Start{
-			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(),
+			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(), Restore: a.announcedChoice(),
 		},
 		TLS: a.peerTLS(), Dial: a.dial, Bind: a.bind, Unchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
 	}
@@ -183,6 +183,7 @@ func (a *agent) barrierConfig() barrier.Config {
 	case decision.DiskPending:
 		cfg.State, cfg.Disk, cfg.Roster = barrier.Committed, a.state.Record.DiskID, a.state.Record.Roster
 		cfg.Plan.Digest, cfg.Plan.Content = a.state.Record.PlanDigest, describeContent(&seed.Plan{Restored: a.state.Record.Restored})
+		cfg.Restore = committedChoice(a.state.Record.Restored)
 	case decision.DiskJoining:
 		cfg.Joining = true
 		if a.callers != nil { // the members call a new one at once, and try again 100 ms later

@@ -85,6 +85,11 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	if step == decision.StepOpenBarrier && a.blocked != nil {
 		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
 	}
+	if step == decision.StepStage && a.usesLocation() {
+		if err := a.locationTimeout(ctx); err != nil {
+			return err
+		}
+	}
 	if step == decision.StepStage { // the source may know which members it has waited for
 		_, err := a.Restore.Source.Choose(ctx, a.peers())
 		if exit.Refusal(err) != nil {

@@ -45,7 +45,7 @@ func (a *agent) observe(ctx context.Context) error {
 	a.view, a.asked = view, view.Fresh
 	a.warnOfCertificates()
 	a.scheduleLookup()
-	return nil
+	return a.followPeers()
 }
 
 // maxCuts is how often a round that was cut off is repeated: addresses may change at each lookup.

@@ -23,24 +23,30 @@ import (
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// restoring reports whether the new cluster here needs the snapshot, and it was not read yet.
+// restoring reports whether the new cluster here needs the snapshot, and it was not read yet or
+// may have to be chosen again.
 func (a *agent) restoring() bool {
-	return a.Restore != nil && a.disk.Empty() && (a.staged == nil || !a.staged.There() || a.Restore.Source.Outdated(&a.view))
+	return a.Restore != nil && a.disk.Empty() && (a.unread() || a.choiceInDoubt())
+}
+
+func (a *agent) unread() bool {
+	return !a.chosen.empty && (a.staged == nil || !a.staged.There() || a.Restore.Source.Outdated(&a.view))
 }
 
 // withContent adds to a plan the data that the members start with.
 func (a *agent) withContent(plan *seed.Plan) (*seed.Plan, error) {
 	switch {
-	case a.Restore == nil:
+	case a.Restore == nil, a.chosen.empty:
 		return plan, nil
-	case a.restoring():
+	case a.disk.Empty() && a.unread():
 		a.warnOfV2Keys()
 		return plan.Staging(a.Restore.Source.Name()), nil
 	}
-	return plan.Restoring(a.staged, a.Restore.Bump)
+	return plan.Restoring(a.staged, a.bump)
 }
 
 // describeContent names the data that a plan's members start with, for the other members; "" for
@@ -96,6 +102,8 @@ func (a *agent) reportRestored() {
 	switch {
 	case a.seeded && r != nil && r.Restored != nil:
 		a.warnOf(restoredMessage(r.Restored))
+	case a.seeded && a.chosen.empty && r != nil && r.Kind != seed.RecordJoin:
+		a.warn("the cluster starts empty: there is no snapshot in " + a.Restore.Source.Name() + " (--restore-allow-empty)")
 	case a.Restore != nil && !a.seeded:
 		a.Log.Info("the existing data is kept: a snapshot is restored only if the disks of all members are empty",
 			zap.String("snapshot", a.Restore.Source.Name()))
@@ -166,7 +174,7 @@ func (a *agent) warnOfV2Keys() {
 
 // warnOfReadOnly warns of a snapshot with which the new cluster would reject writes.
 func (a *agent) warnOfReadOnly(c *seed.Content) {
-	snapshot := exit.Detail("snapshot", c.Source)
+	source := exit.Detail("snapshot", c.Source)
 	disarm := []string{a.Commands.Etcdctl(a.Etcd.OwnClientURLs()) + " alarm disarm"}
 	quota, set := a.Etcd.Quota()
 	if c.Size >= quota {
@@ -176,7 +184,7 @@ func (a *agent) warnOfReadOnly(c *seed.Content) {
 		}
 		a.warnOf(exit.Message{
 			Msg:      "the snapshot exceeds quota-backend-bytes, so the new cluster will reject writes",
-			Details:  []string{snapshot, exit.Detail("database", fmt.Sprintf("%d bytes", c.Size)), exit.Detail("quota", limit)},
+			Details:  []string{source, exit.Detail("database", fmt.Sprintf("%d bytes", c.Size)), exit.Detail("quota", limit)},
 			Hints:    []string{fmt.Sprintf("set quota-backend-bytes to %d on every node, restart etcd, and run:", 2*c.Size)},
 			Commands: disarm,
 		})
@@ -186,7 +194,7 @@ func (a *agent) warnOfReadOnly(c *seed.Content) {
 	}
 	m := exit.Message{
 		Msg:     "the snapshot contains an alarm (" + strings.Join(c.Alarms, ", ") + "), so the new cluster will reject writes",
-		Details: []string{snapshot}, Commands: disarm,
+		Details: []string{source}, Commands: disarm,
 	}
 	if slices.Contains(c.Alarms, "CORRUPT") {
 		m.Hints = []string{"the old members had different data: check that the snapshot is from a healthy member"}
@@ -206,6 +214,8 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 	case len(choice.Awaited) > 0:
 		out.Peers = choice.Awaited
 		return a.wait(ctx, out)
+	case a.usesLocation():
+		return a.stageFromLocation(ctx, out, choice.Snapshot)
 	}
 	return a.stageSnapshot(ctx, choice)
 }
@@ -228,12 +238,19 @@ func (a *agent) peers() Peers {
 func (a *agent) chooseAgain(why error) error {
 	a.Log.Warn(why.Error())
 	a.staged = nil
+	return a.replan()
+}
+
+// replan makes the plan again after its content has changed. The peers must then be asked again.
+func (a *agent) replan() error {
 	plan, err := a.planFor(*a.found)
 	if err != nil {
 		return err
 	}
 	a.plan, a.asked = plan, false
-	a.barrier.Replan(barrierPlan(plan))
+	if a.barrier != nil {
+		a.barrier.Replan(barrierPlan(plan))
+	}
 	return nil
 }
 
@@ -252,7 +269,9 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	open := s.Open
 	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 		r, size, modified, err := open(ctx)
-		if _, isFile := r.(*os.File); err == nil && !isFile { // a file may be cloned, and its reads are large
+		if p, isPacked := r.(packedStream); isPacked {
+			r = watchedPacked{progress.Reader{ReadCloser: r, OnData: moved}, p}
+		} else if _, isFile := r.(*os.File); err == nil && !isFile { // a file may be cloned, and its reads are large
 			r = progress.Reader{ReadCloser: r, OnData: moved}
 		}
 		return r, size, modified, err
@@ -270,41 +289,53 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 	}
 	staged, err := seed.Stage(ctx, a.dirSpec(), s, a.Log)
 	if err != nil {
-		return a.notStaged(ctx, err, pace.Last())
+		return a.notStaged(ctx, s.Name, err, pace.Last())
 	}
+	staged.Rebirth = choice.Origin
+	return a.useStaged(staged, pace.Elapsed())
+}
+
+// useStaged checks a snapshot that was read in the given time, and proposes it to the peers.
+func (a *agent) useStaged(staged *seed.Staged, took time.Duration) (err error) {
 	if err = a.checkSnapshotVersion(staged); err != nil {
 		return err
 	}
 	a.warnOfReadOnly(&staged.Content)
-	staged.Rebirth = choice.Origin
-	a.staged, a.reading = staged, pace.Elapsed()
+	if taken, ok := snapshot.Taken(staged.Source); ok { // a copy of the file has a later time
+		staged.Modified = taken
+	}
+	a.staged, a.chosen.obstacle = staged, nil
+	a.reading += took
 	if err = a.reinspect(); err != nil { // the directory itself may be new
 		return err
 	}
 	if !a.disk.Empty() {
 		return a.reset()
 	}
-	plan, err := a.planFor(*a.found)
-	if err != nil {
+	if err = a.replan(); err != nil {
 		return err
 	}
 	a.Log.Info("the snapshot was read: waiting until all members have the same one",
 		zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256), zap.String("file_sha256", staged.File),
 		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version),
-		zap.Duration("took", pace.Elapsed().Round(time.Millisecond)))
-	a.plan, a.asked, a.pause = plan, false, 0
-	if a.barrier != nil {
-		a.barrier.Replan(barrierPlan(plan))
-	}
+		zap.Duration("took", took.Round(time.Millisecond)))
+	a.pause = 0
 	return nil
+}
+
+// packedStream is a snapshot that is unpacked while it is read. See seed.Snapshot.
+type packedStream interface{ FileSum() string }
+
+type watchedPacked struct {
+	progress.Reader
+	packedStream
 }
 
 // nothingSeeded is the note of every error that ends a restore before its commit.
 const nothingSeeded = "Nothing was seeded."
 
 // notStaged handles an error in reading the snapshot. read describes how much was read.
-func (a *agent) notStaged(ctx context.Context, err error, read string) error {
-	name := a.Restore.Source.Name()
+func (a *agent) notStaged(ctx context.Context, name string, err error, read string) error {
 	failed, known := errors.AsType[*seed.Error](err)
 	switch {
 	case ctx.Err() != nil && exit.Refusal(err) == nil && sleep.Expired(ctx):

@@ -138,10 +138,16 @@ func seedFlags() []cli.Flag {
 		etcdVersionFlag(),
 		&cli.StringFlag{
 			Name: "restore-snapshot", EnvVars: []string{"ETCDINIT_RESTORE_SNAPSHOT"}, Category: groupBack,
-			Usage: "start the new cluster with the content of a snapshot: a `FILE` or an http(s) URL, the same on every node",
+			Usage: "start the new cluster with a snapshot: a file, an http(s) URL, or the newest in a `LOCATION` (a directory or " +
+				"s3://bucket/prefix); the same on every node",
+		},
+		&cli.BoolFlag{
+			Name: "restore-allow-empty", EnvVars: []string{"ETCDINIT_RESTORE_ALLOW_EMPTY"}, Category: groupBack,
+			Usage: "start an empty cluster if the location of --restore-snapshot exists and has no snapshot",
 		},
 		&cli.Uint64Flag{
-			Name: "restore-bump-revision", Value: 1_000_000_000, EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack,
+			Name: "restore-bump-revision", Value: agent.MinBump, EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack,
+			DefaultText: "at least 1000000000, growing with time",
 			Usage: "add `N` to the snapshot's revision and mark everything before it as compacted, so that clients notice the restore; 0 " +
 				"turns this off",
 		},

@@ -1,24 +1,32 @@
 package app
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
+
+// s3Attempts is low, because a restore repeats failed requests itself and reports each failure.
+const s3Attempts = 2
 
 // restoreConfig reads the settings of a restore.
 func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 	place := c.String("restore-snapshot")
 	if place == "" {
-		for _, name := range []string{"restore-sha256", "restore-skip-hash-check", "restore-bump-revision"} {
+		for _, name := range []string{"restore-sha256", "restore-skip-hash-check", "restore-bump-revision", "restore-allow-empty"} {
 			if a.onCommandLine(name) {
 				return usage(fmt.Errorf("--%s is only for a restore, but there is no --restore-snapshot", name))
 			}
@@ -34,24 +42,85 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 	if raw, err := hex.DecodeString(sum); sum != "" && (err != nil || len(raw) != 32) {
 		return usageWithHints("--restore-sha256 is not a SHA-256 sum", "give the 64 hexadecimal digits that sha256sum prints for the snapshot")
 	}
-	if bump := c.Uint64("restore-bump-revision"); bump > math.MaxInt64/2 {
+	if bump := c.Uint64("restore-bump-revision"); bump > barrier.MaxBump {
 		return usage(fmt.Errorf("--restore-bump-revision %d: etcd's revisions end at %d", bump, int64(math.MaxInt64)))
 	}
 	if cfg.Quorum == agent.QuorumNone {
 		return usageWithHints("--restore-snapshot is unsafe with --bootstrap-quorum=none",
 			"remove --bootstrap-quorum: with none, old members could get the same cluster ID and join the new cluster")
 	}
-	source.OnRetry = func(err error) error {
-		a.log.Warn("asking for the snapshot again", zap.Error(err))
-		return nil
+	if source.IsWeb() && c.Bool("restore-allow-empty") {
+		return usageWithHints("--restore-allow-empty needs a directory or an s3:// location, because a web server cannot be listed",
+			"remove --restore-allow-empty")
 	}
+	a.connectSource(c, source)
 	cfg.Restore = &agent.Restore{
 		Source: agent.FromSnapshot(seed.Snapshot{
 			Name: source.Name, Open: source.Open, SHA256: sum, Unchecked: c.Bool("restore-skip-hash-check"),
 		}),
 		Bump: c.Uint64("restore-bump-revision"),
 	}
+	if !source.IsWeb() {
+		cfg.Restore.Location = &agent.Location{Source: source, AllowEmpty: c.Bool("restore-allow-empty")}
+	}
+	if len(cfg.Commands.Rerun) > 0 && a.unit() == "" { // the settings of a unit or a container cannot be changed by a command
+		source.Command = func(place string) string {
+			return a.rerun(c, cfg.Etcd, c.Args().Slice(), setting{"restore-snapshot", shell.Word(place)})[0]
+		}
+	}
+	if !c.IsSet("restore-bump-revision") {
+		cfg.Restore.Bump, cfg.Restore.AgreeOnBump = agent.DefaultBump(time.Now()), true
+	}
 	return nil
+}
+
+// connectSource gives a source what it needs to download a snapshot.
+func (a *app) connectSource(c *cli.Context, source *snapshot.Source) {
+	source.S3 = a.s3Options(c)
+	source.S3.Attempts = s3Attempts
+	source.OnRetry = func(err error) error {
+		a.log.Warn("asking for the snapshot again", zap.Error(err))
+		return nil
+	}
+}
+
+// readSnapshot checks the snapshot that a restore from place would use.
+func (a *app) readSnapshot(c *cli.Context, place string, onRead func(read, size int64)) (*seed.Content, error) {
+	source, err := snapshot.Parse(place)
+	if err != nil {
+		return nil, usage(err)
+	}
+	source.S3 = a.s3Options(c)
+	retries := 0
+	source.OnRetry = func(err error) error { // this command has no --timeout
+		const maxRetries = 5
+		if retries++; retries <= maxRetries {
+			return nil
+		}
+		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "cannot download the snapshot " + source.Name, Err: err}
+	}
+	s := seed.Snapshot{Name: source.Name, Open: source.Open, Unchecked: c.Bool("skip-hash-check"), Progress: onRead}
+	if source.IsLocation() {
+		listing, err := source.List(c.Context)
+		if err != nil {
+			return nil, err
+		}
+		newest, err := listing.Newest(c.Context, time.Now(), func() {})
+		if err != nil {
+			return nil, err
+		}
+		for _, w := range newest.Warnings {
+			w.Warn(a.log)
+		}
+		if newest.Name == "" {
+			return nil, source.EmptyError()
+		}
+		s.Name, s.Open = listing.Path(newest.Name), listing.Opener(newest.Name)
+	}
+	if !source.IsWeb() && snapshot.IsPlainFile(s.Name) {
+		return seed.ReadSnapshot(c.Context, s.Name, s.Unchecked, onRead)
+	}
+	return seed.ReadStream(c.Context, s, cmp.Or(a.lookupEnv("TMPDIR"), "/tmp"))
 }
 
 // onCommandLine reports whether a flag was typed, and does not come from a variable that may

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -22,8 +23,12 @@ func (a *app) snapshotCommand() *cli.Command {
 			Usage:     "check a snapshot and print a summary",
 			ArgsUsage: "FILE",
 			Description: `Reads the whole file and verifies the checksum at its end. Prints the revision,
-size, etcd version, alarms and members. Writes nothing. If the file is truncated,
-damaged, compressed or not a snapshot, the exit status is 40.
+size, etcd version, alarms and members. If the file is truncated, damaged or not a
+snapshot, the exit status is 40.
+
+FILE may also be a URL, a directory or s3://bucket/prefix. In a location, the
+snapshot that a restore would choose is checked. A download or a file packed with
+gzip, zstd or zip needs room for a temporary copy in $TMPDIR.
 
    etcdctl snapshot save backup.db
    etcdinit snapshot status backup.db
@@ -33,6 +38,7 @@ damaged, compressed or not a snapshot, the exit status is 40.
 					Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"},
 					Usage: "accept a copy of a database file, which has no checksum at its end",
 				},
+				s3InstanceRoleFlag(""),
 				outputFlag(),
 			},
 			Action: a.runSnapshotStatus,
@@ -46,9 +52,9 @@ func (a *app) runSnapshotStatus(c *cli.Context) error {
 	}
 	path := c.Args().First()
 	pace := progress.NewPace()
-	content, err := seed.ReadSnapshot(c.Context, path, c.Bool("skip-hash-check"), func(read, size int64) {
+	content, err := a.readSnapshot(c, path, func(read, size int64) {
 		if text, due := pace.Text(read, size); due {
-			a.progress.Show(progress.Wait{For: "the snapshot " + path, Cause: text, Next: time.Second})
+			a.progress.Show(progress.Wait{For: "the snapshot", Cause: text, Next: time.Second})
 		}
 	})
 	a.progress.Clear()
@@ -58,12 +64,18 @@ func (a *app) runSnapshotStatus(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	origin := " (modification time of the file)"
+	if taken, ok := snapshot.Taken(content.Source); ok {
+		content.Modified, origin = taken, " (from the name of the file)"
+	}
 	if a.asJSON {
 		return a.printJSON(content)
 	}
 	t := a.table()
 	t.row("snapshot", content.Source)
-	t.row("taken", content.Modified.Format(time.RFC3339)+" (modification time of the file)")
+	if !content.Modified.IsZero() {
+		t.row("taken", content.Modified.Format(time.RFC3339)+origin)
+	}
 	t.row("revision", strconv.FormatInt(content.Revision, 10))
 	t.row("keys", strconv.FormatInt(content.Keys, 10)+" (old revisions too)")
 	t.row("size", strconv.FormatInt(content.Size, 10)+" bytes")

@@ -219,7 +219,7 @@ func (f *Facts) finding(p *barrier.PeerView) Finding {
 		if theirs, ours := last.Answer.Content, f.View.Plan.Content; theirs != ours {
 			return Finding{
 				rank: mistake, cause: "the snapshot to restore differs on %s",
-				hint:    "give every node the same --restore-snapshot, and wait until each has read it",
+				hint:    "give every node the same --restore-snapshot, check that all see the same files, and wait until each has read it",
 				problem: "restores " + cmp.Or(theirs, "nothing") + ", this node " + cmp.Or(ours, "nothing"), sum: shortSum(theirs),
 			}
 		}

@@ -1,6 +1,6 @@
-// Package snapshot opens the snapshot to restore, from a file, a web server or another member.
-// It resumes downloads that break, and reports failures with their exit status. Package seed
-// verifies the content.
+// Package snapshot opens the snapshot to restore, from a file, a web server or another member, or
+// chooses it in a directory or a bucket. It resumes downloads that break, unpacks gzip, zstd and zip,
+// and reports failures with their exit status. Package seed verifies the content.
 package snapshot
 
 import (
@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/httpget"
@@ -31,39 +32,59 @@ const (
 	maxRedirects = 10
 )
 
-// Source is a file or a URL.
+// Source is a file, a URL or a location.
 type Source struct {
 	// Name is the path, or the URL without its password and parameters.
 	Name   string
 	place  string
-	client *http.Client // nil: a file
+	client *http.Client // nil: a file or a location
+	at     backup.Location
+	stores []backup.Store // of at and of its parent; nil before the first listing
 	stall  time.Duration
 	// longest is the longest wait before the next try.
 	longest time.Duration
 	// OnRetry, if not nil, is called with the reason before a stream is requested again. If it
 	// returns an error, the read ends.
 	OnRetry func(error) error
+	// S3 has the settings for an s3:// URL.
+	S3 backup.S3Options
+	// Command, if not nil, returns the command that restores the given file instead.
+	Command func(place string) string
 }
 
-// Parse reads the value of --restore-snapshot: a path, file:///path, or an http or https URL.
+// Parse reads the value of --restore-snapshot: a path, file:///path, or an http, https or s3 URL.
 // It opens nothing.
 func Parse(place string) (*Source, error) {
+	if strings.HasPrefix(strings.ToLower(place), "s3://") {
+		at, err := backup.ParseLocation(place)
+		if err != nil {
+			return nil, fmt.Errorf("--restore-snapshot: %w", err)
+		}
+		return &Source{Name: at.String(), place: place, at: at}, nil
+	}
 	u, err := url.Parse(place)
 	if err != nil && (strings.HasPrefix(place, "http://") || strings.HasPrefix(place, "https://")) { // err may show a password
 		return nil, errors.New("--restore-snapshot is not a valid URL; in a password, write % as %25, / as %2F and ? as %3F")
 	}
 	if err != nil || !strings.Contains(place, "://") {
-		return &Source{Name: place, place: place}, nil // a path may have any character
+		return local(place), nil // a path may have any character
 	}
 	switch {
 	case u.Scheme == "file" && (u.Host == "" || u.Host == "localhost") && u.Path != "":
-		return &Source{Name: u.Path, place: u.Path}, nil
+		return local(u.Path), nil
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
 		transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // it is one, as net/http documents
 		return &Source{Name: hosturl.Shown(*u), place: place, client: newClient(transport), stall: stallTime, longest: pauseMax}, nil
 	}
-	return nil, fmt.Errorf("--restore-snapshot %s: want a path, or a URL with file, http or https", hosturl.Shown(*u))
+	return nil, fmt.Errorf("--restore-snapshot %s: want a path, or a URL with s3, file, http or https", hosturl.Shown(*u))
 }
+
+func local(path string) *Source {
+	return &Source{Name: path, place: path, at: backup.Location{Dir: path}}
+}
+
+// Path is the path or the s3:// URL of a file in the location.
+func (s *Source) Path(name string) string { return s.at.Join(name) }
 
 // At is a snapshot that another member has or is making, with its own transport.
 func At(name, place string, transport http.RoundTripper) *Source {
@@ -76,11 +97,35 @@ func newClient(transport http.RoundTripper) *http.Client {
 	}}
 }
 
-// Open begins to read. size is -1 if it is unknown, and modified is zero. A server that does
+// Open begins to read one file, and unpacks it. size is -1 if it is unknown, and modified is zero. A server that does
 // not answer, or breaks off, is asked again until ctx ends; the stream continues where it
 // broke, if the server still has the same file. An error that no retry can fix is an
 // *exit.Error.
 func (s *Source) Open(ctx context.Context) (r io.ReadCloser, size int64, modified time.Time, err error) {
+	if r, size, modified, err = s.openRaw(ctx); err != nil {
+		return nil, 0, time.Time{}, err
+	}
+	r, size, err = unpack(s.Name, r, size)
+	return r, size, modified, err
+}
+
+// IsPlainFile reports whether place, a path or an s3:// URL, is a path that needs no unpacking. A path
+// that cannot be read counts as plain.
+func IsPlainFile(place string) bool {
+	if strings.HasPrefix(place, "s3://") {
+		return false
+	}
+	r, _, _, err := local(place).openFile()
+	if err != nil {
+		return true
+	}
+	defer r.Close()
+	head := make([]byte, signatureSize)
+	n, _ := io.ReadFull(r, head)
+	return packingOf(head[:n]) == unpacked
+}
+
+func (s *Source) openRaw(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 	if s.client == nil {
 		return s.openFile()
 	}

@@ -1,0 +1,134 @@
+package agent
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// The members of a restore must use the same snapshot and the same bump. Both are part of the plan's
+// digest, so members that differ never commit. This file only makes them converge: each member
+// announces its choice, and follows the first row that applies.
+//
+//	the last answers of this run show       snapshot          default bump
+//	a committed peer that restores          that peer's       that peer's
+//	a peer that restores and has no offer   (the next rows)   MinBump, as in earlier releases
+//	a peer with a lower member ID           the lowest's      the lowest's
+//	anything else                           its own choice    its own offer
+
+const (
+	// MinBump is the smallest default bump.
+	MinBump = 1_000_000_000
+	// bumpInterval is the time in which the default bump grows by one. No etcd writes that fast, so a
+	// later restore of the same snapshot begins above every revision that an earlier one reached.
+	bumpInterval = 10 * time.Microsecond
+)
+
+// DefaultBump is the bump that a member offers at the given time.
+func DefaultBump(now time.Time) uint64 {
+	epoch := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+	return MinBump + uint64(max(now.Sub(epoch), 0)/bumpInterval)
+}
+
+// answers has the last answer of each peer's agent in this run, by member ID. A peer that is
+// unreachable for a moment keeps its entry, so that no choice changes back and forth.
+type answers map[string]barrier.Answer
+
+func (heard answers) update(view *barrier.View) {
+	for i := range view.Peers {
+		switch p := &view.Peers[i]; {
+		case p.Status.Agrees(), p.Status == barrier.OtherPlan:
+			heard[p.Member.ID] = p.Last.Answer
+		case p.Status.Etcd():
+			delete(heard, p.Member.ID)
+		}
+	}
+}
+
+// restoring lists the answers of the peers that restore, in ascending order of their IDs. lower is
+// how many of them have a lower ID than this member.
+func (heard answers) restoring(view *barrier.View) (list []barrier.Answer, lower int) {
+	for _, m := range view.Plan.Members {
+		answer, ok := heard[m.ID]
+		leftOut := slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool { return p.Member.ID == m.ID && p.LeftOut })
+		switch {
+		case m.ID == view.Plan.Self:
+			lower = len(list)
+		case ok && !leftOut && (answer.Content != "" || answer.Restore != barrier.Restore{}):
+			list = append(list, answer)
+		}
+	}
+	return list, lower
+}
+
+func isCommitted(a barrier.Answer) bool { return len(a.Roster) > 0 }
+
+// followed returns the choice that this member follows, or false if it makes its own.
+func (heard answers) followed(view *barrier.View) (barrier.Restore, bool) {
+	list, lower := heard.restoring(view)
+	if at := slices.IndexFunc(list, isCommitted); at >= 0 {
+		return list[at].Restore, true
+	}
+	if lower > 0 {
+		return list[0].Restore, true
+	}
+	return barrier.Restore{}, false
+}
+
+// bump returns the default bump of a member with the given offer.
+func (heard answers) bump(view *barrier.View, offer uint64) uint64 {
+	list, _ := heard.restoring(view)
+	if !slices.ContainsFunc(list, isCommitted) && slices.ContainsFunc(list, func(a barrier.Answer) bool { return a.Restore.Bump == 0 }) {
+		return MinBump
+	}
+	if choice, ok := heard.followed(view); ok {
+		return max(choice.Bump, MinBump)
+	}
+	return offer
+}
+
+// followPeers takes the last round into account.
+func (a *agent) followPeers() error {
+	if a.Restore == nil || !a.disk.Empty() || !a.asked {
+		return nil
+	}
+	a.heard.update(&a.view)
+	if !a.Restore.AgreeOnBump {
+		return nil
+	}
+	bump := a.heard.bump(&a.view, a.Restore.Bump)
+	if bump == a.bump {
+		return nil
+	}
+	a.bump = bump
+	a.barrier.SetRestore(a.announcedChoice())
+	if a.staged == nil { // the bump is not in the plan yet
+		return nil
+	}
+	return a.replan()
+}
+
+// announcedChoice is what this member tells its peers about the restore.
+func (a *agent) announcedChoice() (choice barrier.Restore) {
+	if a.Restore != nil && a.Restore.AgreeOnBump {
+		choice.Bump = a.bump
+	}
+	choice.Snapshot = a.chosen.name
+	return choice
+}
+
+// committedChoice is the choice that a pending seed was made with.
+func committedChoice(c *seed.Content) (choice barrier.Restore) {
+	if c == nil || c.Rebirth != nil {
+		return choice
+	}
+	choice.Bump = c.Bump
+	if !strings.HasPrefix(c.Source, "http://") && !strings.HasPrefix(c.Source, "https://") { // a URL's path may be a secret
+		choice.Snapshot = path.Base(c.Source)
+	}
+	return choice
+}

@@ -1,0 +1,278 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/dbcopy"
+	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// A member that restores from a location follows the first row that applies. choice.go says whom it
+// follows, and package snapshot which file is the newest.
+//
+//	the followed peer   the location                         step
+//	names a snapshot    has it                               read it
+//	names a snapshot    lacks it, or cannot be listed        use a copy that an earlier run staged, or wait
+//	names none          (a member has not answered yet)      wait, without touching the location
+//	names none          cannot be listed                     wait
+//	names none          still has the last choice            keep it, although a newer one has appeared
+//	names none          has a snapshot                       read the newest
+//	names none          is empty                             start empty if that is allowed, or refuse
+//
+// "Empty" is never taken from a peer. A member that sees snapshots does not start without them.
+
+// relistInterval is how often a member checks that its choice still exists, while peers disagree.
+const relistInterval = 5 * time.Second
+
+// Location is a directory or a bucket from which the members choose a snapshot.
+type Location struct {
+	Source *snapshot.Source
+	// AllowEmpty starts an empty cluster if the location has no snapshot. Source then counts as a
+	// location even if it is a path that does not exist.
+	AllowEmpty bool
+}
+
+// locationChoice is what this member has chosen in a location.
+type locationChoice struct {
+	name     string // "" if there is no choice, or the location is empty
+	empty    bool   // the cluster starts without a snapshot
+	followed bool   // name comes from a peer
+	listed   time.Time
+	obstacle error // why the last attempt had to wait for the location, or nil
+}
+
+// usesLocation reports whether the snapshot is chosen from a location. It may look at a local path.
+func (a *agent) usesLocation() bool {
+	l := a.Restore.Location
+	return l != nil && (l.AllowEmpty || a.chosen.name != "" || l.Source.IsLocation())
+}
+
+// choiceInDoubt reports whether the choice in a location must be checked again.
+func (a *agent) choiceInDoubt() bool {
+	c := &a.chosen
+	if c.name == "" && !c.empty {
+		return false
+	}
+	peer, follows := a.heard.followed(&a.view)
+	switch {
+	case peer.Snapshot != "":
+		return peer.Snapshot != c.name
+	case c.followed && !follows: // the seed that had this snapshot was withdrawn
+		return true
+	}
+	disagrees := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.OtherPlan && !p.LeftOut })
+	return disagrees && time.Since(c.listed) > relistInterval
+}
+
+// unheard are the peers that may still have data, or have not learned yet that this member has none.
+// The second condition lets all members report a refusal, and not only the one that exits first.
+func (a *agent) unheard() []barrier.PeerView {
+	return slices.DeleteFunc(slices.Clone(a.view.Peers), func(p barrier.PeerView) bool {
+		_, heard := a.heard[p.Member.ID]
+		return p.LeftOut || heard && p.Answered
+	})
+}
+
+// stageFromLocation makes one attempt to choose and read a snapshot. It never waits for long, so that
+// the loop notices a running cluster. template has the checks that the snapshot must pass.
+func (a *agent) stageFromLocation(ctx context.Context, out decision.Outcome, template seed.Snapshot) error {
+	peer, follows := a.heard.followed(&a.view)
+	if peer.Snapshot != "" {
+		return a.followSnapshot(ctx, peer.Snapshot, template)
+	}
+	if a.chosen.followed && !follows {
+		return a.setChoice(locationChoice{})
+	}
+	if out.Peers = a.unheard(); len(out.Peers) > 0 {
+		a.chosen.listed = time.Now()
+		return a.wait(ctx, out)
+	}
+	ready := a.chosen.empty || a.staged != nil && a.staged.There()
+	listing, err := a.listLocation(ctx)
+	switch {
+	case ready && (err != nil || listing.Has(a.chosen.name)):
+		return nil
+	case err != nil:
+		return a.awaitLocation(ctx, err)
+	}
+	newest, err := a.newestIn(ctx, listing)
+	switch {
+	case exit.Of(err) == exit.Unusable:
+		return withNote(err)
+	case err != nil:
+		return a.awaitLocation(ctx, err)
+	case newest.Name == "":
+		return a.startEmpty()
+	}
+	if err = a.setChoice(locationChoice{name: newest.Name}); err != nil {
+		return err
+	}
+	err = a.stageListed(ctx, listing, template)
+	if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
+		listing.AdviseBefore(e, newest.Before)
+	}
+	return err
+}
+
+// followSnapshot reads the snapshot that a peer has chosen.
+func (a *agent) followSnapshot(ctx context.Context, name string, template seed.Snapshot) error {
+	if err := a.setChoice(locationChoice{name: name, followed: true, obstacle: a.chosen.obstacle}); err != nil {
+		return err
+	}
+	source := a.Restore.Location.Source
+	listing, err := a.listLocation(ctx)
+	if err == nil && listing.Has(name) {
+		err = a.stageListed(ctx, listing, template)
+		if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
+			if newest, failed := a.newestIn(ctx, listing); failed == nil && newest.Name == name {
+				listing.AdviseBefore(e, newest.Before)
+			}
+		}
+		return err
+	}
+	template.Name = source.Path(name)
+	if staged, _ := seed.FindStaged(ctx, a.dirSpec(), template); staged != nil { //nolint:errcheck // the wait reports an ended context
+		return a.useStaged(staged, 0)
+	}
+	if err == nil {
+		err = &exit.Error{
+			Status: exit.Disagree, Reason: "snapshot-not-shared", Msg: "another member restores a snapshot that is not in " + source.Name,
+			Details: []string{exit.Detail("snapshot", name)},
+			Hints: []string{
+				"all nodes must see the same location: check the mount, or the bucket and the endpoint",
+				"if the snapshot was deleted after a member committed to it, put it back or run etcdinit withdraw there",
+			},
+		}
+	}
+	return a.awaitLocation(ctx, err)
+}
+
+// stageListed reads the chosen file. If that is gone, the next attempt lists the location again.
+func (a *agent) stageListed(ctx context.Context, listing *snapshot.Listing, s seed.Snapshot) error {
+	s.Name, s.Open = listing.Path(a.chosen.name), listing.Opener(a.chosen.name)
+	a.chosen.obstacle = nil
+	err := a.stageSnapshot(ctx, Choice{Snapshot: s})
+	if backup.IsChanged(err) {
+		return a.awaitLocation(ctx, err)
+	}
+	return err
+}
+
+func (a *agent) listLocation(ctx context.Context) (*snapshot.Listing, error) {
+	const limit = time.Minute
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	defer func() { a.chosen.listed = time.Now() }()
+	return a.Restore.Location.Source.List(ctx)
+}
+
+// newestIn chooses a snapshot. Comparing packed files can take long, and does not count for --timeout.
+func (a *agent) newestIn(ctx context.Context, listing *snapshot.Listing) (snapshot.Choice, error) {
+	pace := progress.NewPace()
+	reading, moved, end := a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime))
+	defer end()
+	newest, err := listing.Newest(reading, time.Now(), func() {
+		moved()
+		if _, due := pace.Text(0, -1); due && pace.Elapsed() > time.Second {
+			a.reportWait(reading, progress.Interval, progress.Wait{For: a.awaitedLocation(), Cause: "comparing their revisions"})
+		}
+	})
+	if err == nil {
+		a.reading += pace.Elapsed()
+		for _, w := range newest.Warnings {
+			a.warnOf(w)
+		}
+	}
+	return newest, err
+}
+
+// startEmpty handles a location without a snapshot.
+func (a *agent) startEmpty() error {
+	if l := a.Restore.Location; !l.AllowEmpty {
+		e := l.Source.EmptyError()
+		e.Hints = append(e.Hints, "for a first start without a snapshot, set --restore-allow-empty (ETCDINIT_RESTORE_ALLOW_EMPTY=true)")
+		return withNote(e)
+	}
+	return a.setChoice(locationChoice{empty: true})
+}
+
+// setChoice announces a choice. If it is another one, no member agrees to the old one any more.
+func (a *agent) setChoice(c locationChoice) error {
+	old := a.chosen
+	a.chosen, a.chosen.listed = c, old.listed
+	if c.name == old.name && c.empty == old.empty {
+		return nil
+	}
+	if c.name != "" {
+		a.Log.Info("chose a snapshot", zap.String("snapshot", c.name), zap.Bool("chosen_by_peer", c.followed))
+	}
+	if a.barrier != nil {
+		a.barrier.SetRestore(a.announcedChoice())
+	}
+	a.staged, a.pause = nil, 0
+	return a.replan()
+}
+
+// awaitLocation waits a moment before the next attempt.
+func (a *agent) awaitLocation(ctx context.Context, obstacle error) error {
+	if exit.Reason(obstacle) == "backup-settings" { // they are read only once
+		return withNote(obstacle)
+	}
+	if exit.Refusal(obstacle) == nil && ctx.Err() == nil {
+		obstacle = &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "cannot read " + a.awaitedLocation(), Err: obstacle}
+	}
+	if exit.Refusal(obstacle) != nil && (ctx.Err() == nil || a.chosen.obstacle == nil) { // the end of the time is no cause
+		a.chosen.obstacle = obstacle
+	}
+	if a.barrier != nil && a.unread() {
+		a.barrier.SetContent("a snapshot that it cannot get from its location")
+	}
+	a.chosen.listed = time.Now()
+	a.pause = min(max(2*a.pause, maxPause/8), maxPause)
+	a.reportWait(ctx, a.pause, progress.Wait{For: a.awaitedLocation(), Cause: obstacle.Error()})
+	a.awaitNews(ctx, a.pause)
+	if sleep.Canceled(ctx) {
+		return a.interrupted(context.Cause(ctx))
+	}
+	return nil
+}
+
+func (a *agent) awaitedLocation() string { return "the snapshots in " + a.Restore.Location.Source.Name }
+
+// locationTimeout is the error of a run whose time ran out while it waited to choose a snapshot. It is
+// nil if the run did not wait for that.
+func (a *agent) locationTimeout(ctx context.Context) error {
+	if e := exit.Refusal(a.chosen.obstacle); e != nil {
+		late := *e
+		late.Details = append(slices.Clone(e.Details), exit.Detail("gave up", context.Cause(ctx).Error()))
+		return withNote(&late)
+	}
+	awaited := a.unheard()
+	if a.chosen.empty || a.staged != nil {
+		awaited = slices.DeleteFunc(slices.Clone(a.view.Peers), func(p barrier.PeerView) bool { return p.LeftOut || p.Status.Agrees() })
+	}
+	if len(awaited) == 0 {
+		return nil
+	}
+	return a.refusal(ctx, decision.Outcome{Step: decision.StepRefuse, Rule: decision.RuleWait, Status: exit.Disagree, Peers: awaited})
+}
+
+// withNote adds to a refusal that nothing was seeded.
+func withNote(err error) error {
+	if e, ok := errors.AsType[*exit.Error](err); ok && e.Note == "" {
+		e.Note = nothingSeeded
+	}
+	return err
+}

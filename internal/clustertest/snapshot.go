@@ -1,0 +1,37 @@
+package clustertest
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	bolt "go.etcd.io/bbolt"
+)
+
+// SnapshotAt returns a snapshot with one entry for each revision from 2 up to the given one.
+func SnapshotAt(t *testing.T, revision uint64) []byte {
+	t.Helper()
+	dir, empty := t.TempDir(), Snapshot(t)
+	path := filepath.Join(dir, "member", "snap", "db")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, empty[:len(empty)-sha256.Size], 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	db, err := bolt.Open(path, 0o600, &bolt.Options{NoSync: true, NoFreelistSync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = db.Update(func(tx *bolt.Tx) (err error) {
+		for r := uint64(2); r <= revision && err == nil; r++ {
+			key := append(binary.BigEndian.AppendUint64(nil, r), '_', 0, 0, 0, 0, 0, 0, 0, 0)
+			err = tx.Bucket([]byte("key")).Put(key, make([]byte, 1000))
+		}
+		return err
+	})
+	if err = errors.Join(err, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return SnapshotOf(t, dir)
+}

@@ -1,0 +1,168 @@
+package snapshot
+
+import (
+	"context"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+// IsLocation reports whether the snapshot must be chosen from a listing. It sends no request, so
+// every s3:// URL counts as a location. A path that does not exist counts only if it ends in a slash.
+func (s *Source) IsLocation() bool {
+	if s.client != nil {
+		return false
+	}
+	if s.at.IsS3() || strings.HasSuffix(s.place, "/") {
+		return true
+	}
+	info, err := os.Stat(s.place)
+	return err == nil && info.IsDir()
+}
+
+// IsWeb reports whether the source is an http or https URL, which cannot be listed.
+func (s *Source) IsWeb() bool { return s.client != nil }
+
+// EmptyError is the refusal of a location that has no snapshot.
+func (s *Source) EmptyError() *exit.Error {
+	e := unusable("snapshot-location-empty", "there is no snapshot in "+s.Name)
+	e.Hints = []string{"check the location; a volume that is not mounted looks empty"}
+	return e
+}
+
+// Listing is the content of a location at one time.
+type Listing struct {
+	source *Source
+	store  backup.Store
+	files  []backup.Entry
+	single bool // the source names this one file
+}
+
+// List reads the names in the location. If the source names one file instead, the listing has only
+// that file. An error never means that the location is empty.
+func (s *Source) List(ctx context.Context) (*Listing, error) {
+	parent, name := s.at.Split()
+	if s.stores == nil {
+		s.stores = []backup.Store{backup.NewStore(s.at, s.S3), backup.NewStore(parent, s.S3)}
+	}
+	folder, around := s.stores[0], s.stores[1]
+	mayBeFile := name != "" && !strings.HasSuffix(s.place, "/")
+	_, ours := backup.ParseName(name)
+	var listErr error
+	if !ours || !mayBeFile {
+		var files []backup.Entry
+		if files, listErr = folder.List(ctx); listErr == nil && (len(files) > 0 || !mayBeFile) {
+			return &Listing{source: s, store: folder, files: files}, nil
+		}
+		if !mayBeFile || backup.IsTemporary(listErr) && s.at.IsS3() {
+			return nil, listErr
+		}
+	}
+	switch file, err := around.Stat(ctx, name); {
+	case err == nil && (ours || file.Size > 0): // some servers show a folder as an empty object
+		return &Listing{source: s, store: around, files: []backup.Entry{file}, single: true}, nil
+	case listErr != nil:
+		return nil, listErr
+	case ours, backup.IsTemporary(err), err != nil && exit.Refusal(err) == nil:
+		return nil, err
+	}
+	return &Listing{source: s, store: folder}, nil // a policy for the prefix may deny the request for the object
+}
+
+// Path is the path or the s3:// URL of a file in the location.
+func (l *Listing) Path(name string) string { return l.store.Location().Join(name) }
+
+// Has reports whether the listing has a file of this name.
+func (l *Listing) Has(name string) bool {
+	_, found := l.find(name)
+	return found
+}
+
+func (l *Listing) find(name string) (backup.Entry, bool) {
+	at := slices.IndexFunc(l.files, func(f backup.Entry) bool { return f.Name == name })
+	if at < 0 {
+		return backup.Entry{Name: name}, false
+	}
+	return l.files[at], true
+}
+
+// Opener returns the function that opens a file of the listing, like Source.Open. If the file is
+// replaced or deleted meanwhile, backup.IsChanged is true for the error.
+func (l *Listing) Opener(name string) func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+	file, _ := l.find(name)
+	return func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		var raw io.ReadCloser
+		var err error
+		if l.store.Location().IsS3() {
+			o := &object{ctx: ctx, listing: l, file: file}
+			raw, err = o, o.resume(nil)
+		} else {
+			raw, err = l.store.Open(ctx, file, 0)
+		}
+		if err != nil {
+			return nil, 0, time.Time{}, err
+		}
+		r, size, err := unpack(l.Path(name), raw, file.Size)
+		return r, size, file.Modified, err
+	}
+}
+
+// object is the stream of an S3 object. It continues where a connection broke.
+type object struct {
+	ctx     context.Context // of one stream; io.Reader has no other way to pass it
+	listing *Listing
+	file    backup.Entry
+	body    io.ReadCloser
+	read    int64
+	pause   time.Duration
+}
+
+func (o *object) Read(p []byte) (int, error) {
+	for {
+		n, err := o.body.Read(p)
+		o.read += int64(n)
+		if n > 0 {
+			o.pause = 0
+		}
+		if !backup.IsTemporary(err) {
+			return n, err
+		}
+		_ = o.body.Close() // it is broken
+		if err = o.resume(err); err != nil || n > 0 {
+			return n, err
+		}
+	}
+}
+
+// resume requests the rest until a response begins. failure is why the last request failed, or nil.
+func (o *object) resume(failure error) error {
+	for {
+		if failure != nil {
+			if onRetry := o.listing.source.OnRetry; onRetry != nil {
+				if err := onRetry(failure); err != nil {
+					return err
+				}
+			}
+			o.pause = min(max(2*o.pause, pauseMin/4), pauseMax)
+			if sleep.For(o.ctx, o.pause) != nil {
+				return failure
+			}
+		}
+		body, err := o.listing.store.Open(o.ctx, o.file, o.read)
+		if err == nil {
+			o.body = body
+		}
+		if !backup.IsTemporary(err) {
+			return err
+		}
+		failure = err
+	}
+}
+
+func (o *object) Close() error { return o.body.Close() }

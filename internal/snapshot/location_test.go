@@ -1,0 +1,192 @@
+package snapshot
+
+import (
+	"archive/zip"
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/backup/s3test"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
+	"github.com/etcdinit/etcdinit/internal/exit"
+)
+
+// day returns a day of one month. The tests run on day 20.
+func day(n int) time.Time { return time.Date(2026, time.March, n, 0, 0, 0, 0, time.UTC) }
+
+// stored is a file that was written on a day.
+type stored struct {
+	name string
+	day  int
+	data []byte
+}
+
+func ours(n int, cluster types.ID, revision int64) stored {
+	return stored{backup.Name{Time: day(n), ClusterID: cluster, Revision: revision}.String(), n, []byte("never opened")}
+}
+
+func TestNewest(t *testing.T) {
+	t.Parallel()
+	low, high := clustertest.SnapshotAt(t, 5), clustertest.SnapshotAt(t, 3000)
+	junk := bytes.Repeat([]byte("junk"), minDatabase)
+	const empty = -1
+	for _, tt := range []struct {
+		name         string
+		files        []stored
+		want, before int    // indexes in files
+		reason       string // of a refusal
+		commands     []int
+	}{
+		{name: "nothing", want: empty, before: empty},
+		{name: "only notes", files: []stored{{"README", 1, []byte("backups")}, {"empty", 2, nil}}, want: empty, before: empty},
+		{name: "an unknown format is not empty", files: []stored{{"db.age", 1, junk}}, reason: "snapshot-unusable"},
+		{name: "our last", files: []stored{ours(1, 1, 10), ours(2, 1, 20), ours(3, 1, 20), {"notes", 9, junk}}, want: 2, before: 1},
+		{name: "after a restore", files: []stored{ours(1, 1, 10), ours(2, 2, 1e9)}, want: 1, before: 0},
+		{
+			name: "started empty by accident", files: []stored{ours(1, 1, 10), ours(2, 1, 20), ours(3, 2, 1), ours(4, 2, 2)},
+			reason: "snapshot-ambiguous", commands: []int{1, 3},
+		},
+		{name: "a name in the future", files: []stored{ours(1, 1, 10), ours(3, 1, 30), ours(28, 1, 20)}, want: 1, before: 0},
+		{name: "highest revision", files: []stored{{"a", 1, high}, {"b", 2, low}}, want: 0, before: 1},
+		{name: "the last name wins a tie", files: []stored{{"a", 2, low}, {"b", 1, low}}, want: 1, before: 0},
+		{
+			name:  "only five are compared",
+			files: []stored{{"a", 1, high}, {"b", 2, low}, {"c", 3, low}, {"d", 4, low}, {"e", 5, low}, {"f", 6, low}}, want: 5, before: 4,
+		},
+		{
+			name: "other files do not count among the five",
+			files: []stored{
+				{"a", 1, high}, {"b", 2, low}, {"c", 3, junk}, {"d.tar.gz", 4, gzipped(t, junk)}, {"e", 5, nil}, {"f.part", 6, high}, {"g", 7, junk},
+			},
+			want: 0, before: 1,
+		},
+		{
+			name:  "packed",
+			files: []stored{{"a.zip", 1, zipped(t, zip.Deflate, high, "a")}, {"b.gz", 2, gzipped(t, low)}, {"c.zst", 3, zstded(t, low)}},
+			want:  0, before: 2,
+		},
+		{name: "the newest is cut off", files: []stored{{"a", 1, low}, {"b", 2, high[:50000]}}, reason: "snapshot-unusable", commands: []int{0}},
+		{
+			name: "the newest cannot be unpacked", files: []stored{{"a", 1, low}, {"b", 2, gzipped(t, high)[:30]}},
+			reason: "snapshot-unusable", commands: []int{0},
+		},
+		{name: "an older one is cut off", files: []stored{{"a", 1, high[:50000]}, {"b", 2, low}}, want: 1, before: empty},
+		{name: "we took over from another tool", files: []stored{{"db", 1, low}, ours(2, 1, 6)}, want: 1, before: 0},
+		{name: "and started empty", files: []stored{{"db", 1, low}, ours(2, 1, 1)}, reason: "snapshot-ambiguous", commands: []int{0, 1}},
+		{name: "an old file was copied in", files: []stored{ours(1, 1, 6), {"db", 2, low}}, want: 0, before: 1},
+		{name: "a newer one was saved by hand", files: []stored{ours(1, 1, 6), {"db", 2, high}}, want: 1, before: 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			for _, f := range tt.files {
+				path := filepath.Join(dir, f.name)
+				must(t, os.WriteFile(path, f.data, 0o600), os.Chtimes(path, day(f.day), day(f.day)))
+			}
+			s := local(dir)
+			s.Command = filepath.Base
+			listing, err := s.List(t.Context())
+			must(t, err)
+			got, err := listing.Newest(t.Context(), day(20), func() {})
+			nameOf := func(i int) string {
+				if i == empty {
+					return ""
+				}
+				return tt.files[i].name
+			}
+			if tt.reason == "" {
+				if err != nil || got.Name != nameOf(tt.want) || got.Before != nameOf(tt.before) {
+					t.Errorf("%+v, %v; want %q, and %q before it", got, err, nameOf(tt.want), nameOf(tt.before))
+				}
+				return
+			}
+			clustertest.WantRefusal(t, err, exit.Unusable, tt.reason)
+			if !slices.EqualFunc(exit.Refusal(err).Commands, tt.commands, func(c string, i int) bool { return c == nameOf(i) }) {
+				t.Errorf("commands for %q, want for the files %v", exit.Refusal(err).Commands, tt.commands)
+			}
+		})
+	}
+}
+
+func inBucket(t *testing.T, server *s3test.Server, key string) *Source {
+	t.Helper()
+	s, err := Parse("s3://" + s3test.Bucket + "/" + key)
+	must(t, err)
+	s.S3 = backup.S3Options{Getenv: server.Getenv, Attempts: 1}
+	return s
+}
+
+func TestBucket(t *testing.T) {
+	t.Parallel()
+	server, high := s3test.Start(t), clustertest.SnapshotAt(t, 3000)
+	server.Put(t, "prod/a", high)
+	server.Put(t, "prod/b.gz", gzipped(t, clustertest.SnapshotAt(t, 5)))
+	for key, want := range map[string]string{"prod": "a", "prod/": "a", "prod/b.gz": "b.gz", "pro": "", "": ""} {
+		listing, err := inBucket(t, server, key).List(t.Context())
+		must(t, err)
+		if got, err := listing.Newest(t.Context(), time.Now(), func() {}); err != nil || got.Name != want {
+			t.Errorf("%q: %+v, %v; want %q", key, got, err, want)
+		}
+	}
+	if _, err := inBucket(t, server, "prod/"+ours(1, 1, 1).name).List(t.Context()); !backup.IsMissing(err) {
+		t.Errorf("a snapshot that does not exist is not an empty location: %v", err)
+	}
+
+	listing, err := inBucket(t, server, "prod").List(t.Context())
+	must(t, err)
+	var requests atomic.Int32
+	server.SetHook(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		switch requests.Add(1) {
+		case 1: // breaks off in the middle
+			whole := httptest.NewRecorder()
+			next.ServeHTTP(whole, r)
+			for name, values := range whole.Header() {
+				w.Header()[name] = values
+			}
+			_, _ = w.Write(whole.Body.Bytes()[:100_000])
+		case 2:
+			s3test.Fail(w, r, http.StatusServiceUnavailable, "SlowDown")
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+	r, _, _, err := listing.Opener("a")(t.Context())
+	must(t, err)
+	got, err := io.ReadAll(r)
+	if must(t, err, r.Close()); !bytes.Equal(got, high) || requests.Load() != 3 {
+		t.Errorf("%d of %d bytes in %d requests", len(got), len(high), requests.Load())
+	}
+
+	for code, status := range map[string]int{"AccessDenied": http.StatusForbidden, "SlowDown": http.StatusServiceUnavailable} {
+		server.SetHook(func(w http.ResponseWriter, r *http.Request, _ http.Handler) { s3test.Fail(w, r, status, code) })
+		if _, err = inBucket(t, server, "prod").List(t.Context()); err == nil || !strings.Contains(err.Error(), code) {
+			t.Errorf("a listing that fails with %s: %v", code, err)
+		}
+		if got, err := listing.Newest(t.Context(), time.Now(), func() {}); err == nil || exit.Of(err) == exit.Unusable {
+			t.Errorf("files that fail with %s are neither skipped nor damaged: %+v, %v", code, got, err)
+		}
+	}
+}
+
+func TestTaken(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]time.Time{
+		ours(3, 1, 1).name: day(3), "db-2026-03-04_00-00": day(4), "snapshot_2026-03-05_000000.db.gz": day(5),
+		"etcd-snapshot-node-1-1772755200.zip": day(6), "nightly.db": {}, "db-2026-13-04_00-00": {},
+	} {
+		if got, ok := Taken("s3://b/p/" + name); !got.Equal(want) || ok == want.IsZero() {
+			t.Errorf("%s: %v, want %v", name, got, want)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// candidate is a snapshot in a location.
+type candidate struct {
+	file     backup.Entry
+	revision int64
+	damage   error // why the revision cannot be read, or nil
+}
+
+// examine reads the revision of a file that another tool wrote. It returns nil for a file that is no
+// snapshot, and an error only if the location fails. onData is called whenever data arrives.
+func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func()) (*candidate, error) {
+	pages := &pageReader{ctx: ctx, listing: l, file: file, onData: onData}
+	defer pages.close()
+	head := make([]byte, 20)
+	if n, _ := pages.ReadAt(head, 0); pages.failure == nil && !seed.BeginsLikeSnapshot(head[:n]) {
+		return nil, nil
+	}
+	c := &candidate{file: file}
+	c.revision, c.damage = seed.SnapshotRevision(pages)
+	if pages.failure != nil && exit.Of(pages.failure) != exit.Unusable {
+		return nil, pages.failure
+	}
+	return c, nil
+}
+
+// pageReader reads parts of a snapshot in any order, without a copy on disk. To go back in a packed
+// file, it unpacks the file again from its beginning.
+type pageReader struct {
+	ctx     context.Context // io.ReaderAt has no other way to pass it
+	listing *Listing
+	file    backup.Entry
+	onData  func()
+
+	stream   io.ReadCloser // nil before the first read
+	position int64
+	plain    bool  // the file is known not to be packed
+	failure  error // the last error other than the end of the file
+}
+
+func (p *pageReader) ReadAt(b []byte, offset int64) (n int, err error) {
+	if err = p.seek(offset); err == nil {
+		n, err = io.ReadFull(p.stream, b)
+		p.position += int64(n)
+	}
+	if err != nil {
+		p.close()
+		if exit.Refusal(err) != nil || !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+			p.failure = err
+		}
+	}
+	return n, err
+}
+
+func (p *pageReader) seek(offset int64) error {
+	const near = 1 << 20 // reading this much is quicker than another request
+	if p.stream == nil || offset < p.position || p.plain && offset > p.position+near {
+		if err := p.reopen(offset); err != nil {
+			return err
+		}
+	}
+	for p.position < offset {
+		n, err := io.CopyN(io.Discard, p.stream, min(offset-p.position, near))
+		if p.position += n; err != nil {
+			return err
+		}
+		if p.ctx.Err() != nil {
+			return context.Cause(p.ctx)
+		}
+	}
+	return nil
+}
+
+// reopen opens the file at offset if it is plain, and otherwise at its beginning.
+func (p *pageReader) reopen(offset int64) error {
+	p.close()
+	if !p.plain {
+		offset = 0
+	}
+	r, err := p.listing.store.Open(p.ctx, p.file, offset)
+	if err == nil && !p.plain {
+		var size int64
+		r, size, err = unpack(p.listing.Path(p.file.Name), r, p.file.Size)
+		p.plain = err == nil && size >= 0
+	}
+	if err == nil {
+		p.stream, p.position = progress.Reader{ReadCloser: r, OnData: p.onData}, offset
+	}
+	return err
+}
+
+func (p *pageReader) close() {
+	if p.stream != nil {
+		_ = p.stream.Close() // it was only read
+		p.stream = nil
+	}
+}
