@@ -25,7 +25,7 @@ func (a *app) etcdVersion(ctx context.Context, path string) string {
 	limited, cancel := context.WithTimeout(ctx, versionTime)
 	defer cancel()
 	cmd := exec.CommandContext(limited, path, "--version")
-	cmd.Env = slices.Concat(a.Environ, []string{versionOnly})
+	cmd.Env = slices.Concat(withoutCredentials(a.Environ), []string{versionOnly})
 	cmd.WaitDelay = 100 * time.Millisecond // a wrapper's child may keep the output open
 	cancelAsGroup(cmd)
 	out, err := cmd.Output()

@@ -120,7 +120,7 @@ func (a *app) become(ctx context.Context, cfg agent.Config, r *agent.Result, pat
 			return err
 		}
 	}
-	argv, env, err := cfg.Etcd.Exec(r.Handoff, command, a.Environ, resolved)
+	argv, env, err := cfg.Etcd.Exec(r.Handoff, command, withoutCredentials(a.Environ), resolved)
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,8 @@ keeps it and does not depend on DNS. It never deletes data.
 
 To join a running cluster, init connects to its client ports. It uses
 $ETCDINIT_CACERT, $ETCDINIT_CERT, $ETCDINIT_KEY and $ETCDINIT_USER (name:password),
-otherwise etcdctl's $ETCDCTL_* variables, otherwise etcd's own certificate.
+otherwise etcdctl's $ETCDCTL_* variables, otherwise etcd's own certificate. The
+password can also come from the file in $ETCDINIT_PASSWORD_FILE.
 
 Exit statuses (retry after 30 to 34; the others need an operator):
    0   done

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -71,11 +70,11 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 // TLS section.
 func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
 	given := func(name string) string {
-		variable := envName(name)
-		return cmp.Or(c.String(name), a.lookupEnv("ETCDINIT_"+variable), a.lookupEnv("ETCDCTL_"+variable))
+		value, _ := a.accessSetting(c, name)
+		return value
 	}
 	access := etcdclient.AccessOf(etcd.ClientTLS, etcd.ClientListeners())
-	access.CAFile, access.User, access.Password = cmp.Or(given("cacert"), access.CAFile), given("user"), given("password")
+	access.CAFile = cmp.Or(given("cacert"), access.CAFile)
 	if cert, key := given("cert"), given("key"); cert != "" || key != "" {
 		access.CertFile, access.KeyFile = cert, key
 	}
@@ -89,11 +88,6 @@ func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, 
 			"correct ETCDINIT_INSECURE_SKIP_TLS_VERIFY or ETCDCTL_INSECURE_SKIP_TLS_VERIFY")
 	}
 	access.Insecure = access.Insecure || unchecked
-	if access.User != "" && access.Password == "" {
-		var found bool
-		if access.User, access.Password, found = strings.Cut(access.User, ":"); !found {
-			return access, usageWithHints(fmt.Sprintf("user %q has no password", access.User), "write NAME:PASSWORD, or set ETCDINIT_PASSWORD")
-		}
-	}
-	return access, nil
+	err = a.readLogin(c, &access)
+	return access, err
 }

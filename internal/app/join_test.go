@@ -1,6 +1,7 @@
 package app
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -16,6 +17,14 @@ func TestAccess(t *testing.T) {
 	type login struct {
 		user, password string
 		unchecked      bool
+	}
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{
+		"plain": " a:b \n", "windows": "\ufeffpä\r\n\r\n", "empty": "\n", "two": "a\nb\n", "wide": "a\x00b\x00", "large": strings.Repeat("a", 5000),
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for _, tt := range []struct {
 		name, args, environ string
@@ -36,6 +45,17 @@ func TestAccess(t *testing.T) {
 			name: "flags first", args: "--user root --insecure-skip-tls-verify=false",
 			environ: "ETCDINIT_USER=own ETCDINIT_PASSWORD=b ETCDINIT_INSECURE_SKIP_TLS_VERIFY=1", want: login{user: "root", password: "b"},
 		},
+		{name: "a file", args: "--user own --password-file plain", want: login{user: "own", password: " a:b "}},
+		{name: "a file alone is root's", environ: "ETCDINIT_PASSWORD_FILE=windows", want: login{user: "root", password: "pä"}},
+		{name: "a file's flag first", args: "--password-file windows", environ: "ETCDINIT_USER=own:b", want: login{user: "own", password: "pä"}},
+		{name: "a password's flag first", args: "--user own:b", environ: "ETCDINIT_PASSWORD_FILE=none", want: login{user: "own", password: "b"}},
+		{name: "a file before etcdctl", environ: "ETCDINIT_PASSWORD_FILE=windows ETCDCTL_PASSWORD=c", want: login{user: "root", password: "pä"}},
+		{name: "a file and a password", environ: "ETCDINIT_PASSWORD_FILE=plain ETCDINIT_PASSWORD=c", err: "both a password and"},
+		{name: "a missing file", environ: "ETCDINIT_PASSWORD_FILE=none", err: "cannot read the password file"},
+		{name: "an empty file", args: "--password-file empty", err: "is empty"},
+		{name: "two lines", args: "--password-file two", err: "more than one line"},
+		{name: "UTF-16", args: "--password-file wide", err: "not UTF-8"},
+		{name: "a large file", args: "--password-file large", err: "too large"},
 		{name: "any certificate", args: "--insecure-skip-tls-verify", want: login{unchecked: true}},
 	} {
 		for _, command := range []string{"promote", "init"} {

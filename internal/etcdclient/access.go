@@ -27,6 +27,7 @@ import (
 type Access struct {
 	CertFile, KeyFile, CAFile string
 	User, Password            string
+	PasswordFile              string // where Password was read, for the commands that messages print
 	// Insecure accepts any server certificate. It is set only if the user asks for that, or if
 	// the configuration lets etcd generate its own (auto-tls).
 	Insecure bool

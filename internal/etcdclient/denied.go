@@ -84,7 +84,8 @@ func userProblem(err error) exit.Message {
 	case errors.Is(known, rpctypes.ErrUserEmpty):
 		return problem("the cluster requires authentication, but no user is set", setUser)
 	case errors.Is(known, rpctypes.ErrAuthFailed):
-		return problem("the cluster rejects the user name or the password", "correct ETCDINIT_USER (NAME:PASSWORD) or ETCDINIT_PASSWORD")
+		return problem("the cluster rejects the user name or the password",
+			"correct ETCDINIT_USER (NAME:PASSWORD), ETCDINIT_PASSWORD or the password file")
 	case errors.Is(known, rpctypes.ErrUserNotFound):
 		return problem("the common name of this node's client certificate is not an etcd user", setUser)
 	case errors.Is(known, rpctypes.ErrPermissionDenied):

@@ -48,6 +48,9 @@ func (c Commands) Etcdctl(endpoints []string) string {
 			words = append(words, "ETCDCTL_"+v[0]+"="+shell.Word(v[1]))
 		}
 	}
+	if c.Access.PasswordFile != "" && !c.Pod { // a pod has no shell, and etcdctl prompts for the password
+		words = append(words, `ETCDCTL_PASSWORD="$(tr -d '\r' <`+shell.Word(c.Access.PasswordFile)+`)"`)
+	}
 	if c.Access.Insecure {
 		words = append(words, "ETCDCTL_INSECURE_SKIP_TLS_VERIFY=true")
 	}
@@ -61,10 +64,10 @@ func (c Commands) Remove(endpoints []string, id string) string {
 		return c.Etcdctl(endpoints) + " member remove " + id
 	}
 	var words []string
-	if c.Access.User != "" { // the shell has the password, in one of these variables or in ETCDINIT_PASSWORD
+	if c.Access.User != "" && c.Access.PasswordFile == "" { // the shell has the password, in one of these variables or in ETCDINIT_PASSWORD
 		words = append(words, "ETCDINIT_USER=${ETCDINIT_USER:-${ETCDCTL_USER:-"+shell.Word(c.Access.User)+"}}")
 	}
-	words = append(words, "etcdinit members remove")
+	words = append(words, "etcdinit members remove"+c.loginFlags())
 	for _, flag := range [][2]string{
 		{"endpoints", strings.Join(endpoints, ",")}, {"cacert", c.Access.CAFile}, {"cert", c.Access.CertFile}, {"key", c.Access.KeyFile},
 	} {
@@ -76,6 +79,14 @@ func (c Commands) Remove(endpoints []string, id string) string {
 		words = append(words, "--insecure-skip-tls-verify")
 	}
 	return strings.Join(append(words, id), " ")
+}
+
+// loginFlags are the flags for a password in a file, each with a space before it.
+func (c Commands) loginFlags() string {
+	if c.Access.PasswordFile == "" {
+		return ""
+	}
+	return " --user=" + shell.Word(c.Access.User) + " --password-file=" + shell.Word(c.Access.PasswordFile)
 }
 
 // Update changes a member's peer URLs in its cluster. ctl is from Etcdctl.
@@ -112,7 +123,7 @@ func (c Commands) WithVersion() Commands {
 
 // Promote makes this node's learner a voter.
 func (c Commands) Promote() string {
-	command := "etcdinit promote --wait"
+	command := "etcdinit promote --wait" + c.loginFlags()
 	if c.Etcd.File != "" {
 		return command + " --config-file " + shell.Word(c.Etcd.File)
 	}

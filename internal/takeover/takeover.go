@@ -95,8 +95,11 @@ const useCertificate = "with authentication, set ETCDINIT_CERT and ETCDINIT_KEY 
 func PasswordRefusal() error {
 	return &exit.Error{
 		Status: exit.Config, Reason: "access", Msg: "rescue --as-member cannot use a password, because etcd accepts none without a quorum",
-		Note:  "Nothing was changed.",
-		Hints: []string{"remove --user, ETCDINIT_USER and ETCDCTL_USER", useCertificate, "without such a certificate, use rescue --rebirth"},
+		Note: "Nothing was changed.",
+		Hints: []string{
+			"remove --user, --password-file, ETCDINIT_USER, ETCDINIT_PASSWORD_FILE and ETCDCTL_USER", useCertificate,
+			"without such a certificate, use rescue --rebirth",
+		},
 	}
 }
 

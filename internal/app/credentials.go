@@ -1,0 +1,102 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/redact"
+	"github.com/etcdinit/etcdinit/internal/smallfile"
+)
+
+// passwordFileLimit is the size in bytes of the largest password file.
+const passwordFileLimit = 4 << 10
+
+// origin is where a setting comes from. A higher one wins.
+type origin int
+
+const (
+	unset origin = iota
+	fromEtcdctl
+	fromVariable
+	fromFlag
+)
+
+// accessSetting returns a flag of the command, or else its ETCDINIT_* or ETCDCTL_* variable.
+func (a *app) accessSetting(c *cli.Context, name string) (string, origin) {
+	value, ours, theirs := c.String(name), a.lookupEnv("ETCDINIT_"+envName(name)), a.lookupEnv("ETCDCTL_"+envName(name))
+	switch {
+	case value != "" && value != ours:
+		return value, fromFlag
+	case ours != "":
+		return ours, fromVariable
+	case theirs != "":
+		return theirs, fromEtcdctl
+	}
+	return "", unset
+}
+
+// readLogin sets the user and the password. A password file without a user is root's.
+func (a *app) readLogin(c *cli.Context, access *etcdclient.Access) error {
+	user, userFrom := a.accessSetting(c, "user")
+	password, passwordFrom := a.accessSetting(c, "password")
+	file, fileFrom := a.accessSetting(c, "password-file")
+	if password == "" {
+		var found bool
+		if user, password, found = strings.Cut(user, ":"); found {
+			passwordFrom = userFrom
+		}
+	}
+	switch {
+	case fileFrom > passwordFrom:
+		var err error
+		if password, err = readPassword(file); err != nil {
+			return err
+		}
+		user, access.PasswordFile = cmp.Or(user, etcdclient.Root), file
+	case fileFrom != unset && fileFrom == passwordFrom:
+		return usageWithHints("both a password and a password file are set", "remove one of the two")
+	case user != "" && passwordFrom == unset:
+		return usageWithHints(fmt.Sprintf("user %q has no password", user),
+			"write NAME:PASSWORD, or set ETCDINIT_PASSWORD or ETCDINIT_PASSWORD_FILE")
+	}
+	access.User, access.Password = user, password
+	return nil
+}
+
+// readPassword returns the only line of a file. Spaces are part of the password.
+func readPassword(path string) (string, error) {
+	const hint = "set --password-file or ETCDINIT_PASSWORD_FILE to a readable file with the password as its only line"
+	data, err := smallfile.ReadUpTo(path, passwordFileLimit)
+	if err != nil {
+		return "", usageWithHints("cannot read the password file: "+err.Error(), hint)
+	}
+	password := strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n")
+	switch {
+	case password == "":
+		return "", usageWithHints("the password file "+path+" is empty", hint)
+	case !utf8.ValidString(password) || strings.Contains(password, "\x00"):
+		return "", usageWithHints("the password file "+path+" is not UTF-8 text", hint)
+	case strings.ContainsAny(password, "\r\n"):
+		return "", usageWithHints("the password file "+path+" has more than one line", hint)
+	}
+	return password, nil
+}
+
+// withoutCredentials returns the environment for etcd, which needs none of etcdinit's credentials.
+// They would stay readable in /proc and in core dumps for as long as etcd runs.
+func withoutCredentials(environ []string) []string {
+	credentials := []string{
+		"ETCDINIT_USER", "ETCDINIT_PASSWORD", "ETCDINIT_PASSWORD_FILE", "ETCDCTL_USER", "ETCDCTL_PASSWORD",
+		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN",
+	}
+	return slices.DeleteFunc(slices.Clone(environ), func(kv string) bool {
+		name, value, _ := strings.Cut(kv, "=")
+		return slices.Contains(credentials, name) || strings.HasPrefix(name, "ETCDINIT_") && redact.Setting(name, value)
+	})
+}
