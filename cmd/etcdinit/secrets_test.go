@@ -31,6 +31,7 @@ func TestNoSecretInOutput(t *testing.T) {
 		"--endpoints=http://u:SECRET@HOST", "--listen-client-urls=http://HOST?x=SECRET", "--discovery=http://HOST/p?x=SECRET",
 		"--discovery=http://u:SECRET@HOST/p", "--discovery=exec:echo?token=SECRET", "--restore-snapshot=http://u:SECRET/x@HOST/s",
 		"--restore-snapshot http://HOST/s?SECRET", "--config-file=secret.yaml",
+		"ETCDINIT_PASSWORD_FILE=two-lines",
 	}
 	const node = " --data-dir=data --discovery=static:?peer=a=http://127.0.0.1:1 --self-ip=127.0.0.1 --timeout=20ms"
 	const files = " --report=report.json --metrics-file=m.prom --env-file=env --bootstrap-quorum=none --dry-run"
@@ -38,16 +39,20 @@ func TestNoSecretInOutput(t *testing.T) {
 		"init" + node + files + " FLAGS", "exec" + node + " --report=report.json --require-mark=none FLAGS -- true --discovery-password SECRET",
 		"discover" + node + " FLAGS", "members" + node + " FLAGS", "verify" + node + " FLAGS", "withdraw" + node + " FLAGS",
 		"rescue --rebirth --dry-run" + node + " FLAGS", "inspect --data-dir=data FLAGS", "promote --data-dir=data FLAGS", "version FLAGS",
+		"auth enable" + node + " FLAGS",
 	}
 	once := []string{
 		"plugins call echo token=SECRET", "plugins call -o json echo env=API_TOKEN url=http://u:SECRET@HOST",
-		"plugins call echo --password=SECRET", "snapshot status http://u:SECRET@HOST/s?sig=SECRET",
+		"plugins call echo --password=SECRET", "snapshot status http://u:SECRET@HOST/s?sig=SECRET", "auth enable SECRET",
+		"auth enable --password-file=password" + node, "members --password-file=password" + node,
 	}
 	for _, secret := range []string{"zq", `Zq7"long<secret`} {
 		t.Chdir(t.TempDir())
 		plant := strings.NewReplacer("SECRET", secret, "HOST", host).Replace
 		for name, text := range map[string]string{
 			"echo":        "#!/bin/sh\ncat >&2\necho '{\"version\":1,\"peers\":[]}'\n",
+			"password":    secret + "\n",
+			"two-lines":   secret + "\n" + secret,
 			"secret.yaml": strings.NewReplacer("HOST", host).Replace("discovery-password: zq\nlisten-client-urls: http://u:zq@HOST\n"),
 		} {
 			if err := os.WriteFile(name, []byte(text), 0o700); err != nil {

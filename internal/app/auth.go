@@ -1,0 +1,78 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/auth"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+func (a *app) authCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "auth",
+		Usage: "turn on etcd's authentication",
+		Subcommands: []*cli.Command{{
+			Name:            "enable",
+			Usage:           "create the user root and turn authentication on",
+			HideHelpCommand: true,
+			Description: `Waits for the cluster, creates the user root and turns authentication on. You can
+run it any number of times, and on several nodes at once. It never changes an
+existing password. The password comes from --password-file or ETCDINIT_PASSWORD.
+
+   etcdinit auth enable --config-file /etc/etcd/etcd.yaml --size 3 --password-file /etc/etcd/root-password
+   ETCDINIT_PASSWORD_FILE=/run/secrets/root etcdinit auth enable --endpoints http://etcd-1:2379
+
+Exit statuses: 0 authentication is on, and root has this password; 20 root has
+another password; 34 no quorum within --timeout; 40 etcd refused.`,
+			Flags:  membersFlags(10 * time.Minute),
+			Action: a.runAuthEnable,
+		}},
+	}
+}
+
+func (a *app) runAuthEnable(c *cli.Context) error {
+	if c.Args().Present() { // not shown: it may be the password
+		return usageWithHints("auth enable takes no arguments", seeHelp("auth enable"))
+	}
+	cfg, err := a.membersConfig(c)
+	if err != nil {
+		return err
+	}
+	login := cfg.commands.Access
+	switch {
+	case login.User != "" && login.User != etcdclient.Root:
+		return usageWithHints("auth enable is for the user root, but another user is set", "remove --user, ETCDINIT_USER and ETCDCTL_USER")
+	case login.Password == "":
+		return usageWithHints("the password for root is missing", "set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD")
+	}
+	cfg.commands.Access.User, cfg.commands.Access.Password = "", ""
+	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
+	defer cancel()
+	result, err := auth.Enable(ctx, auth.Options{
+		Password: login.Password, Log: a.log, OnWait: a.progress.Show,
+		Connect: func(ctx context.Context) (auth.Cluster, []string, error) {
+			at := a.locate(ctx, cfg)
+			if exit.Of(at.err) == exit.Config {
+				return nil, nil, at.err
+			}
+			if at.err != nil && len(at.endpoints) == 0 {
+				return nil, nil, fmt.Errorf("discovery: %w", at.err)
+			}
+			cluster, err := etcdclient.Open(at.endpoints, at.access)
+			return cluster, at.endpoints, err
+		},
+	})
+	if err != nil {
+		return err
+	}
+	if result.Changed {
+		return a.print(result, "authentication is on now")
+	}
+	return a.print(result, "authentication is already on")
+}
