@@ -19,7 +19,7 @@ func (a *app) removeCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "remove",
 		Usage:           "remove members from the running cluster without losing its quorum",
-		ArgsUsage:       "NAME|ID...",
+		ArgsUsage:       "NAME|ID... | --down-to N",
 		HideHelpCommand: true,
 		Description: `Checks that the remaining voters keep a healthy quorum, moves the leadership to one
 of them if necessary, and removes the members one at a time. A member that is
@@ -27,12 +27,18 @@ already gone counts as removed. Data directories are not touched.
 
    etcdinit members remove --config-file /etc/etcd/etcd.yaml --size 3 etcd-4 etcd-5
    etcdinit members remove --endpoints http://etcd-1:2379 --dry-run 8e9e05c52164694d
+   etcdinit members remove --endpoints http://etcd-1:2379 --down-to 3
 
 A node that joins again keeps its name but gets a new ID, so scripts should use the ID.
+
+--down-to N keeps the first N members by name (etcd-9 comes before etcd-10). Of a
+StatefulSet, it keeps the pods with ordinals below N. If there is nothing to
+remove, it needs no quorum, only one member that answers.
 
 Exit statuses: 0 the members are gone; 20 wrong name, last voter or refused
 credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused.`,
 		Flags: append(membersFlags(time.Minute),
+			&cli.IntFlag{Name: "down-to", Usage: "remove all but the first `N` members, instead of named ones"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be removed, but change nothing"}),
 		Action: a.runRemove,
 	}
@@ -47,6 +53,12 @@ func (a *app) checkRemoveArgs(c *cli.Context) error {
 		return usageWithHints("flags must come after the word remove", "usage: "+form)
 	case slices.ContainsFunc(names, func(name string) bool { return flagName(name) != "" }):
 		return usageWithHints("flags must come before the member names", "usage: "+form)
+	case c.IsSet("down-to") && len(names) > 0:
+		return usageWithHints("--down-to cannot be combined with member names", "remove one of the two")
+	case c.IsSet("down-to") && c.Int("down-to") < 1:
+		return usage(fmt.Errorf("--down-to %d: a cluster has at least one member", c.Int("down-to")))
+	case c.IsSet("down-to"):
+		return nil
 	case len(names) == 0 || slices.Contains(names, ""):
 		return usageWithHints("the name or ID of a member is missing", "usage: "+form)
 	}
@@ -75,6 +87,7 @@ func (a *app) runRemove(c *cli.Context) error {
 	}
 	result, err := shrink.Remove(ctx, shrink.Options{
 		Members: c.Args().Slice(), Endpoints: at.endpoints, Peers: at.peers, DryRun: c.Bool("dry-run"), Log: a.log, OnWait: a.progress.Show,
+		DownTo: c.Int("down-to"), LocalMembers: at.access.LocalMembers,
 		Connect: func(endpoints []string) (shrink.Cluster, error) { return etcdclient.Open(endpoints, at.access) },
 	})
 	if result == nil {
@@ -88,6 +101,9 @@ func removalText(r *shrink.Result, complete bool) string {
 	for _, m := range r.Members {
 		lines = append(lines, fmt.Sprintf("%s: %s", m, m.Outcome))
 	}
+	if complete && len(r.Members) == 0 {
+		lines = append(lines, "there is no member to remove")
+	}
 	verb := "is"
 	if r.DryRun {
 		verb = "would be"
@@ -95,7 +111,7 @@ func removalText(r *shrink.Result, complete bool) string {
 	if r.NewLeader != "" {
 		lines = append(lines, "the new leader "+verb+" "+r.NewLeader)
 	}
-	if complete {
+	if complete && !r.Unconfirmed {
 		lines = append(lines, fmt.Sprintf("the number of voters in cluster %s %s %d", r.ClusterID, verb, r.Voters))
 	}
 	return strings.Join(lines, "\n")

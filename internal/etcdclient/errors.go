@@ -122,6 +122,10 @@ func etcdError(err error) error {
 		return nil
 	}
 	switch message { // before etcd 3.6, the maintenance service sends these untranslated
+	case context.DeadlineExceeded.Error(): // etcd 3.4's own end of a login without a quorum
+		if status.Code(err) == codes.Unknown {
+			return rpctypes.ErrTimeout
+		}
 	case "auth: user name is empty":
 		return rpctypes.ErrUserEmpty
 	case "auth: user not found":

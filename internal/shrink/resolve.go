@@ -50,20 +50,14 @@ func resolve(args []string, list etcdclient.List, peers []discovery.Peer) ([]Tar
 }
 
 func resolveOne(arg string, list etcdclient.List, peers []discovery.Peer) (Target, *exit.Error) {
-	listed := func(m etcdclient.Member) Target {
-		return Target{Name: nameOf(m, peers), ID: m.ID.String(), Outcome: NotRemoved, id: m.ID}
-	}
+	listed := func(m etcdclient.Member) Target { return targetOf(m, peers) }
 	id, err := types.IDFromString(arg)
 	if m, ok := list.ByID(id); ok && err == nil {
 		return listed(m), nil
 	}
-	discovered := func(m etcdclient.Member) bool { return discoveredName(m, peers) != "" }
 	isID := err == nil && len(arg) >= minIDLength
-	if !isID && len(peers) > 0 && !slices.ContainsFunc(list.Members, discovered) {
-		return Target{}, &exit.Error{
-			Status: exit.Unusable, Reason: "wrong-cluster", Msg: "discovery lists none of the members of cluster " + list.ClusterID.String(),
-			Hints: []string{"check --endpoints and ETCDCTL_ENDPOINTS", "if this is the right cluster, give the member's ID instead of its name"},
-		}
+	if !isID && undiscovered(list, peers) {
+		return Target{}, wrongCluster(list)
 	}
 	named := matching(list, func(m etcdclient.Member) bool { return nameOf(m, peers) == arg })
 	renamed := matching(list, func(m etcdclient.Member) bool { return discoveredName(m, peers) == arg })
@@ -93,6 +87,22 @@ func resolveOne(arg string, list etcdclient.List, peers []discovery.Peer) (Targe
 		return Target{ID: id.String(), Outcome: Absent}, nil
 	}
 	return Target{Name: arg, Outcome: Absent}, nil
+}
+
+func targetOf(m etcdclient.Member, peers []discovery.Peer) Target {
+	return Target{Name: nameOf(m, peers), ID: m.ID.String(), Outcome: NotRemoved, id: m.ID}
+}
+
+// undiscovered reports whether discovery has peers, and none of them is a member.
+func undiscovered(list etcdclient.List, peers []discovery.Peer) bool {
+	return len(peers) > 0 && !slices.ContainsFunc(list.Members, func(m etcdclient.Member) bool { return discoveredName(m, peers) != "" })
+}
+
+func wrongCluster(list etcdclient.List) *exit.Error {
+	return &exit.Error{
+		Status: exit.Unusable, Reason: "wrong-cluster", Msg: "discovery lists none of the members of cluster " + list.ClusterID.String(),
+		Hints: []string{"check --endpoints and ETCDCTL_ENDPOINTS", "if this is the right cluster, give the member's ID instead of its name"},
+	}
 }
 
 func matching(list etcdclient.List, match func(etcdclient.Member) bool) []etcdclient.Member {

@@ -1,10 +1,11 @@
 // Package shrink removes members from a running cluster without losing its quorum. It implements
 // etcdinit members remove, and never touches a data directory.
 //
-// The arguments are resolved to member IDs once (see resolve). Each round then asks the cluster
-// again and takes the first row that matches:
+// The arguments are resolved to member IDs once (see resolve); --down-to chooses the members in each
+// round (see surplus). Each round asks the cluster again and takes the first row that matches:
 //
 //	the credentials are refused                      stop with status 20
+//	no quorum, and no member knows a surplus one     done (only with --down-to)
 //	the request for the member list fails            wait
 //	none of the members is listed                    done
 //	no voter would remain                            stop with status 20
@@ -19,6 +20,7 @@
 package shrink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -51,13 +53,16 @@ type Cluster interface {
 // Options are the settings of a removal.
 type Options struct {
 	Members   []string // names or member IDs
+	DownTo    int      // if it is not 0, the surplus members of a cluster of this size leave instead
 	Endpoints []string // client URLs
 	// Peers are the discovered peers, if any are known. They name the members that never started.
 	Peers   []discovery.Peer
 	Connect func(endpoints []string) (Cluster, error)
-	DryRun  bool
-	Log     *zap.Logger
-	OnWait  func(progress.Wait)
+	// LocalMembers asks one endpoint for its members, without a quorum. Only DownTo needs it.
+	LocalMembers func(ctx context.Context, endpoint string) (etcdclient.List, error)
+	DryRun       bool
+	Log          *zap.Logger
+	OnWait       func(progress.Wait)
 }
 
 // Outcome is what happened to one member.
@@ -95,6 +100,8 @@ type Result struct {
 	Members   []Target `json:"members"`
 	NewLeader string   `json:"newLeader,omitempty"` // the voter that got the leadership
 	Voters    int      `json:"voters"`              // how many remain without these members
+	// Unconfirmed is set if there was nothing to remove according to single members, but no quorum confirmed it.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // removal is the state of one run.
@@ -131,7 +138,7 @@ func Remove(ctx context.Context, o Options) (*Result, error) {
 			obstacle = err
 		}
 		o.OnWait(progress.Wait{
-			For: "the removal of " + strings.Join(o.Members, ", "), Attempt: attempt,
+			For: "the removal of " + cmp.Or(strings.Join(o.Members, ", "), "surplus members"), Attempt: attempt,
 			Cause: exit.Message{Msg: obstacle.Msg, Details: obstacle.Details}.String(),
 		}.Within(ctx, retryAfter))
 		if sleep.For(ctx, retryAfter) != nil && !sleep.Canceled(ctx) {
@@ -145,7 +152,16 @@ func Remove(ctx context.Context, o Options) (*Result, error) {
 func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 	list, err := r.list(ctx)
 	if err != nil {
+		if r.DownTo > 0 && r.result == nil && err.Status == exit.Disagree && r.fitsWithoutQuorum(ctx) {
+			exit.Message{Msg: "no quorum confirms the member list, but no reachable member knows a surplus one", Details: err.Details}.Warn(r.Log)
+			return true, nil
+		}
 		return false, err
+	}
+	if r.DownTo > 0 {
+		if err := r.addSurplus(list); err != nil {
+			return false, err
+		}
 	}
 	leaving, staying := r.split(list)
 	r.result.Voters = len(staying)
@@ -212,6 +228,11 @@ func (r *removal) change(ctx context.Context, m etcdclient.Member, h health, hea
 
 // list asks for the members, and resolves the arguments against the first answer.
 func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error) {
+	if deadline, ok := ctx.Deadline(); ok && r.DownTo > 0 && r.result == nil { // leaves time for fitsWithoutQuorum
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
 	var err error
 	if r.cluster == nil {
 		err = r.connect(r.Endpoints)
@@ -227,7 +248,7 @@ func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error
 		if refusal != nil {
 			return list, refusal
 		}
-		r.result = &Result{ClusterID: list.ClusterID.String(), DryRun: r.DryRun, Members: targets}
+		r.result = &Result{ClusterID: list.ClusterID.String(), DryRun: r.DryRun, Members: append([]Target{}, targets...)}
 		for _, warning := range warnings(targets, list, r.Peers) {
 			warning.Warn(r.Log)
 		}
@@ -256,6 +277,10 @@ func (r *removal) split(list etcdclient.List) (leaving, staying []etcdclient.Mem
 		case t != nil && t.Outcome != Removed: // the list of etcd 3.4 may lag behind a removal
 			leaving = append(leaving, m)
 		}
+	}
+	if r.DownTo > 0 { // the last one first, so that an interrupted run leaves no gap
+		turn := func(m etcdclient.Member) int { return slices.Index(r.result.Members, *r.target(m.ID)) }
+		slices.SortFunc(leaving, func(x, y etcdclient.Member) int { return turn(x) - turn(y) })
 	}
 	return leaving, staying
 }
