@@ -90,7 +90,8 @@ func TestStories(t *testing.T) {
 	rest := out.String()
 	for _, want := range []string{
 		"=== A disk is lost: etcd-2", "etcd-2 has an empty data directory", "--if-running=replace", "Exit status 42.",
-		"--if-running=replace", "votes", "=== The cluster grows: etcd-4", "votes", "=== Every disk is lost",
+		"--if-running=replace", "votes", "=== The cluster grows: etcd-4", "votes",
+		"=== A backup: etcdinit snapshot save", "saved etcd-", "=== Every disk is lost",
 		`"all at once" restored from the snapshot, read through etcd-4`,
 	} {
 		_, after, ok := strings.Cut(rest, want)

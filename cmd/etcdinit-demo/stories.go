@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,11 +12,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/promotion"
+	"github.com/etcdinit/etcdinit/internal/saver"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
@@ -112,19 +113,18 @@ func (c *cluster) grow(ctx context.Context, out io.Writer) error {
 	return c.join(ctx, m, decision.Join, out)
 }
 
-// restore: every disk is lost, and the same start with a snapshot restores the keys in a new
-// cluster.
+// restore saves a snapshot and loses every disk. The same start with the snapshots' location then
+// restores the keys in a new cluster.
 func (c *cluster) restore(ctx context.Context, out io.Writer) error {
-	file := filepath.Join(c.dir, "snapshot.db")
-	if err := c.snapshot(ctx, file); err != nil {
-		return err
-	}
-	source, err := snapshot.Parse(file)
+	location := filepath.Join(c.dir, "snapshots")
+	heading(out, "A backup: etcdinit snapshot save %s", location)
+	saved, err := c.save(ctx, location)
 	if err != nil {
 		return err
 	}
+	fmt.Fprintf(out, "saved %s from %s\n", saved.File.Name, saved.Member)
 	old := c.members[0].result.ClusterID
-	heading(out, "Every disk is lost. There is a snapshot, and all start with --restore-snapshot.")
+	heading(out, "Every disk is lost. All start with --restore-snapshot %s", location)
 	c.stop()
 	for _, m := range c.members {
 		if err := os.RemoveAll(m.dir); err != nil { // these are the disks that are lost
@@ -133,7 +133,10 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 		m.etcd, m.spans = nil, nil
 	}
 	err = c.boot(ctx, func(cfg *agent.Config) {
-		cfg.Restore = &agent.Restore{Bump: 1_000_000_000, Source: agent.FromSnapshot(seed.Snapshot{Name: file, Open: source.Open})}
+		cfg.Restore = &agent.Restore{
+			Source: agent.FromSnapshot(seed.Snapshot{Name: location}), Location: &agent.Location{Source: snapshot.Local(location)},
+			Bump: agent.DefaultBump(time.Now()), AgreeOnBump: true,
+		}
 	})
 	if err != nil {
 		return err
@@ -142,21 +145,20 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 	return c.show(ctx, out, "restored from the snapshot")
 }
 
-// snapshot saves the cluster's content.
-func (c *cluster) snapshot(ctx context.Context, file string) (err error) {
-	client, err := etcdclient.Open([]string{c.members[0].clientURL(c.clientPort)}, etcdclient.Access{})
-	if err != nil {
-		return err
+// save creates a directory and saves a snapshot in it, as etcdinit snapshot save does.
+func (c *cluster) save(ctx context.Context, location string) (*saver.Result, error) {
+	if err := os.MkdirAll(location, 0o700); err != nil {
+		return nil, err
 	}
-	defer func() { err = errors.Join(err, client.Close()) }()
-	from, err := client.Snapshot(ctx)
-	if err != nil {
-		return err
+	at := saver.Cluster{
+		Endpoints: []string{c.members[0].clientURL(c.clientPort)},
+		Connect: func(endpoints []string) (etcdclient.Cluster, error) {
+			return etcdclient.Open(endpoints, etcdclient.Access{})
+		},
 	}
-	to, err := os.Create(file)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(to, from)
-	return errors.Join(err, from.Close(), to.Close())
+	return saver.Save(ctx, saver.Options{
+		Store: backup.NewStore(backup.Location{Dir: location}, backup.S3Options{}), Compression: backup.Uncompressed,
+		Locate:  func(context.Context) (saver.Cluster, error) { return at, nil },
+		Timeout: patience, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
+	})
 }

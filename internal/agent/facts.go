@@ -39,7 +39,7 @@ func (a *agent) facts() *diagnosis.Facts {
 	}
 	if a.Restore != nil {
 		f.Recovery = a.Restore.Source.Recovery()
-		f.Restoring = f.Recovery == nil
+		f.Restoring = f.Recovery == nil && !a.Restore.Location.standing()
 	}
 	return f
 }

@@ -44,6 +44,10 @@ type Location struct {
 	AllowEmpty bool
 }
 
+// standing reports, without any I/O, whether l is known to be a location. Such a setting stays in the
+// configuration, and does not show that the operator wants to discard the data that is left.
+func (l *Location) standing() bool { return l != nil && (l.AllowEmpty || l.Source.NamesLocation()) }
+
 // locationChoice is what this member has chosen in a location.
 type locationChoice struct {
 	name     string // "" if there is no choice, or the location is empty

@@ -267,6 +267,9 @@ func TestLocationUntouched(t *testing.T) {
 	lost.sees("m2", "unreachable") // the running members may be out of reach at first
 	l.serve(t, l.ip(2), fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t, "m1", "m2", "m3") }))
 	lost.refused(exit.Unsafe, "cluster-runs")
+	if text := lost.err.Error(); strings.Contains(text, "snapshot") {
+		t.Errorf("a lost disk is no reason to go back to a snapshot: %s", text)
+	}
 }
 
 func TestFollowed(t *testing.T) {

@@ -14,6 +14,31 @@ const good = `{"format":2,"digest":"d","memberID":"a1","nonce":"n","state":"wait
 	`"peerURLs":["http://192.0.2.1:2380"]}]}`
 
 // goodIn is a complete answer in a state, as JSON.
+// TestRestoreField checks that the field is left out unless it is set, and that its values are limited.
+func TestRestoreField(t *testing.T) {
+	t.Parallel()
+	start := Start{Nonce: "n", State: Waiting, Plan: Plan{Digest: "d", Self: "a1"}}
+	for _, tt := range []struct {
+		sent, want Restore
+		valid      bool
+	}{
+		{Restore{}, Restore{}, true},
+		{Restore{Snapshot: "a.db", Bump: 7}, Restore{Snapshot: "a.db", Bump: 7}, true},
+		{Restore{Snapshot: "a\nb", Bump: 7}, Restore{Bump: 7}, true},
+		{Restore{Bump: MaxBump + 1}, Restore{Bump: MaxBump + 1}, false},
+	} {
+		start.Restore = tt.sent
+		data, err := json.Marshal(NewMachine(start).Answer())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := parseAnswer(data)
+		if got.Restore != tt.want || (err == nil) != tt.valid || strings.Contains(string(data), "restore") == (tt.want == Restore{}) {
+			t.Errorf("%s: %+v, %v", data, got.Restore, err)
+		}
+	}
+}
+
 func goodIn(tb testing.TB, state State, change func(*Answer)) string {
 	tb.Helper()
 	m := NewMachine(start(state)).Observe(round(agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)), 0)

@@ -40,7 +40,7 @@ type Facts struct {
 	Seeded      bool        // this run has written the seed
 	Released    bool        // this run has released it
 	UnmarkedDir string      // a directory whose volume lacks the file of RequireMark
-	Restoring   bool        // the run was given a snapshot
+	Restoring   bool        // the run was given one snapshot, so the operator probably wants to go back to it
 
 	Discovered bool       // discovery has returned a complete answer
 	Addr       netip.Addr // the address by which this node was recognised in it

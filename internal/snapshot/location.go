@@ -19,11 +19,19 @@ func (s *Source) IsLocation() bool {
 	if s.client != nil {
 		return false
 	}
-	if s.at.IsS3() || strings.HasSuffix(s.place, "/") {
+	if s.at.IsS3() || s.NamesLocation() {
 		return true
 	}
 	info, err := os.Stat(s.place)
 	return err == nil && info.IsDir()
+}
+
+// NamesLocation reports whether the text alone suggests a location: a path that ends in a slash, or an
+// s3:// URL that does not end in the name of one of our snapshots.
+func (s *Source) NamesLocation() bool {
+	_, name := s.at.Split()
+	_, ours := backup.ParseName(name)
+	return s.client == nil && (strings.HasSuffix(s.place, "/") || s.at.IsS3() && !ours)
 }
 
 // IsWeb reports whether the source is an http or https URL, which cannot be listed.

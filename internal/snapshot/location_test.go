@@ -3,6 +3,7 @@ package snapshot
 import (
 	"archive/zip"
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -47,6 +48,7 @@ func TestNewest(t *testing.T) {
 		want, before int    // indexes in files
 		reason       string // of a refusal
 		commands     []int
+		warning      string
 	}{
 		{name: "nothing", want: empty, before: empty},
 		{name: "only notes", files: []stored{{"README", 1, []byte("backups")}, {"empty", 2, nil}}, want: empty, before: empty},
@@ -57,6 +59,7 @@ func TestNewest(t *testing.T) {
 			name: "started empty by accident", files: []stored{ours(1, 1, 10), ours(2, 1, 20), ours(3, 2, 1), ours(4, 2, 2)},
 			reason: "snapshot-ambiguous", commands: []int{1, 3},
 		},
+		{name: "the revision went back", files: []stored{ours(1, 1, 10), ours(2, 1, 5)}, want: 1, before: 0, warning: "higher revision"},
 		{name: "a name in the future", files: []stored{ours(1, 1, 10), ours(3, 1, 30), ours(28, 1, 20)}, want: 1, before: 0},
 		{name: "highest revision", files: []stored{{"a", 1, high}, {"b", 2, low}}, want: 0, before: 1},
 		{name: "the last name wins a tie", files: []stored{{"a", 2, low}, {"b", 1, low}}, want: 1, before: 0},
@@ -81,7 +84,7 @@ func TestNewest(t *testing.T) {
 			name: "the newest cannot be unpacked", files: []stored{{"a", 1, low}, {"b", 2, gzipped(t, high)[:30]}},
 			reason: "snapshot-unusable", commands: []int{0},
 		},
-		{name: "an older one is cut off", files: []stored{{"a", 1, high[:50000]}, {"b", 2, low}}, want: 1, before: empty},
+		{name: "an older one is cut off", files: []stored{{"a", 1, high[:50000]}, {"b", 2, low}}, want: 1, before: empty, warning: "a is skipped"},
 		{name: "we took over from another tool", files: []stored{{"db", 1, low}, ours(2, 1, 6)}, want: 1, before: 0},
 		{name: "and started empty", files: []stored{{"db", 1, low}, ours(2, 1, 1)}, reason: "snapshot-ambiguous", commands: []int{0, 1}},
 		{name: "an old file was copied in", files: []stored{ours(1, 1, 6), {"db", 2, low}}, want: 0, before: 1},
@@ -94,7 +97,7 @@ func TestNewest(t *testing.T) {
 				path := filepath.Join(dir, f.name)
 				must(t, os.WriteFile(path, f.data, 0o600), os.Chtimes(path, day(f.day), day(f.day)))
 			}
-			s := local(dir)
+			s := Local(dir)
 			s.Command = filepath.Base
 			listing, err := s.List(t.Context())
 			must(t, err)
@@ -106,7 +109,7 @@ func TestNewest(t *testing.T) {
 				return tt.files[i].name
 			}
 			if tt.reason == "" {
-				if err != nil || got.Name != nameOf(tt.want) || got.Before != nameOf(tt.before) {
+				if err != nil || got.Name != nameOf(tt.want) || got.Before != nameOf(tt.before) || !strings.Contains(fmt.Sprint(got.Warnings), tt.warning) {
 					t.Errorf("%+v, %v; want %q, and %q before it", got, err, nameOf(tt.want), nameOf(tt.before))
 				}
 				return

@@ -61,6 +61,12 @@ func (l *Listing) Newest(ctx context.Context, now time.Time, onData func()) (Cho
 	if len(ours)+len(others) == 0 {
 		return choice, l.checkEmpty(skipped)
 	}
+	if newest, older, found := backup.Outranked(ours); found && older.ClusterID == newest.ClusterID && !newest.Time.After(now) {
+		choice.Warnings = append(choice.Warnings, exit.Message{
+			Msg:     "an older snapshot of the same cluster ID has a higher revision than the newest",
+			Details: []string{exit.Detail("older", older.File.Name), exit.Detail("newest", newest.File.Name)},
+		})
+	}
 	var intact []candidate
 	for _, c := range others {
 		if c.damage == nil {

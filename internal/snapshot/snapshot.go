@@ -67,11 +67,11 @@ func Parse(place string) (*Source, error) {
 		return nil, errors.New("--restore-snapshot is not a valid URL; in a password, write % as %25, / as %2F and ? as %3F")
 	}
 	if err != nil || !strings.Contains(place, "://") {
-		return local(place), nil // a path may have any character
+		return Local(place), nil // a path may have any character
 	}
 	switch {
 	case u.Scheme == "file" && (u.Host == "" || u.Host == "localhost") && u.Path != "":
-		return local(u.Path), nil
+		return Local(u.Path), nil
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
 		transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // it is one, as net/http documents
 		return &Source{Name: hosturl.Shown(*u), place: place, client: newClient(transport), stall: stallTime, longest: pauseMax}, nil
@@ -79,7 +79,8 @@ func Parse(place string) (*Source, error) {
 	return nil, fmt.Errorf("--restore-snapshot %s: want a path, or a URL with s3, file, http or https", hosturl.Shown(*u))
 }
 
-func local(path string) *Source {
+// Local is a file or a directory on this host.
+func Local(path string) *Source {
 	return &Source{Name: path, place: path, at: backup.Location{Dir: path}}
 }
 
@@ -115,7 +116,7 @@ func IsPlainFile(place string) bool {
 	if strings.HasPrefix(place, "s3://") {
 		return false
 	}
-	r, _, _, err := local(place).openFile()
+	r, _, _, err := Local(place).openFile()
 	if err != nil {
 		return true
 	}
