@@ -28,33 +28,6 @@ func blocksOf(t *testing.T, page string) map[string][]string {
 	return blocks
 }
 
-// TestGoBack runs the commands of docs/restore.md: a cluster that still has its disks goes back to a snapshot.
-func TestGoBack(t *testing.T) {
-	t.Parallel()
-	const version = "3.7"
-	blocks := blocksOf(t, "../docs/restore.md")
-	paths := strings.NewReplacer("/etc/etcd/", "", "/run/etcd/etcd.yaml", "run.yaml", "/backup/", "", "/var/lib/etcd/default", "data",
-		"/var/lib/etcd/", "")
-	c := newCluster(t, shape{size: 3, family: "4"})
-	c.CoreDNS(c.dns, c.zone)
-	c.init()
-	procs := c.start(version)
-	c.hosts[0].Put("state", "old")
-	c.hosts[0].Etcdctl("snapshot", "save", "saved.db")
-	c.hosts[0].Put("state", "new")
-	for i, h := range c.hosts {
-		procs[i].Kill()
-		h.Write("etcd.db", c.hosts[0].Read("saved.db"))
-	}
-	for _, name := range []string{"status", "aside", "restore"} {
-		c.Each(c.hosts, func(h *lab.Host) { c.as(h, version, paths.Replace(strings.Join(blocks[name], "\n"))) })
-	}
-	c.start(version)
-	if got := c.hosts[1].Get("state"); got != "old" || len(blocks) != 3 {
-		t.Errorf("the key is %q; the page has %d blocks", got, len(blocks))
-	}
-}
-
 // TestLifeOfACluster runs the page word for word, except for the two paths of the
 // configuration, from the first start until etcdinit is removed.
 func TestLifeOfACluster(t *testing.T) {

@@ -66,7 +66,7 @@ func TestRescue(t *testing.T) {
 				t.Error("a dry run has written something")
 			}
 			documented := strings.NewReplacer("MEMBER-ID", id, "etcd-1.", "m1.", "/etc/etcd/",
-				"").Replace(blocksOf(t, "../docs/life-of-a-cluster.md")["rescue"][0])
+				"").Replace(blocksOf(t, "../docs/backup.md")["rescue"][0])
 			res = two.Run(etcdinit, strings.Fields(documented)[1:]...)
 			wantEnd(t, res, 0, "seeded", "member update "+id+" --peer-urls=http://m2.example.org:2380")
 			wantEnd(t, rescue(id), 42, "NO  the data directory here is empty")

@@ -1,0 +1,67 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+)
+
+// TestBackupPage runs the commands of docs/backup.md. A cluster goes back to a snapshot, and is then
+// rebuilt from one disk.
+func TestBackupPage(t *testing.T) {
+	t.Parallel()
+	const version = "3.7"
+	blocks, location := blocksOf(t, "../docs/backup.md"), t.TempDir()
+	c := newCluster(t, shape{size: 3, family: "4"})
+	old := ""
+	run := func(hosts []*lab.Host, names ...string) {
+		t.Helper()
+		paths := strings.NewReplacer("/etc/etcd/", "", "/run/etcd/etcd.yaml", "run.yaml", "/backup/etcd", location,
+			"/var/lib/etcd/default", "data", "/var/lib/etcd/", "", "OLD-CLUSTER-ID", old)
+		for _, name := range names {
+			if len(blocks[name]) == 0 {
+				t.Fatalf("the page has no block %q", name)
+			}
+			c.Each(hosts, func(h *lab.Host) { c.as(h, version, paths.Replace(strings.Join(blocks[name], " && "))) })
+			delete(blocks, name)
+		}
+	}
+	var procs []*lab.Proc
+	stop := func() {
+		for _, p := range procs {
+			p.Kill()
+		}
+	}
+	c.CoreDNS(c.dns, c.zone)
+	c.init()
+	procs = c.start(version)
+	c.hosts[0].Put("state", "old")
+	c.SameHash(c.hosts...) // the follower that is saved has the key
+	run(c.hosts[:1], "save", "status")
+	c.hosts[0].Put("state", "new")
+	stop()
+	run(c.hosts, "aside", "restore")
+	procs = c.start(version)
+	if got := c.hosts[1].Get("state"); got != "old" {
+		t.Errorf("after the restore the key is %q", got)
+	}
+
+	c.hosts[0].Put("state", "not in a snapshot")
+	stop()
+	for _, h := range c.hosts[1:] {
+		h.Wipe("data", "run.yaml")
+	}
+	old = clusterOf(t, c.hosts[0])
+	run(c.hosts, "remains", "rebirth")
+	c.start(version)
+	if got := c.hosts[1].Get("state"); got != "not in a snapshot" {
+		t.Errorf("after the recovery the key is %q", got)
+	}
+	delete(blocks, "rescue") // it needs a cluster of one: TestRescue runs it
+	if len(blocks) > 0 {
+		t.Errorf("blocks that were not run: %v", blocks)
+	}
+}
