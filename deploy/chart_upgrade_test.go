@@ -48,7 +48,11 @@ func upgrade(t *testing.T, live map[string]object, dir string, args ...string) (
 clusters: [{name: test, cluster: {server: "`+server.URL+`"}}]
 contexts: [{name: test, context: {cluster: test}}]
 current-context: test`))
-	return template(t, "etcd", dir, append([]string{"--is-upgrade", "--dry-run=server", "--kubeconfig", kubeconfig}, args...)...)
+	all, err := template(t, "etcd", dir, append([]string{"--is-upgrade", "--dry-run=server", "--kubeconfig", kubeconfig}, args...)...)
+	if err != nil && strings.Contains(err.Error(), "cluster reachability check failed") {
+		t.Skip("Helm 4 needs a complete API server for this: build the pinned helm with tools/build")
+	}
+	return all, err
 }
 
 func mustUpgrade(t *testing.T, live map[string]object, dir string, args ...string) map[string]object {

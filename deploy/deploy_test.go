@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// commandLine builds etcdinit and returns, for each command, the flags that
-// its help lists, and every variable of any command.
+// commandLine builds etcdinit and returns, for each command, the flags of it and
+// of its subcommands, and every variable of any command.
 func commandLine(t *testing.T) (flags map[string]map[string]bool, variables map[string]bool) {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "etcdinit")
@@ -29,17 +29,19 @@ func commandLine(t *testing.T) (flags map[string]map[string]bool, variables map[
 	flag := regexp.MustCompile(`(?m)^ +(?:-\w, )?(--[a-z][a-z0-9-]+)(?:.*?, (-\w)\b)?`)
 	variable := regexp.MustCompile(`\$(ETCDINIT_[A-Z_]+)`)
 	flags, variables = map[string]map[string]bool{}, map[string]bool{"ETCDINIT_LOG_LEVEL": true, "ETCDINIT_LOG_FORMAT": true}
-	_, list, _ := strings.Cut(help("--help"), "\nCOMMANDS:\n")
-	list, _, _ = strings.Cut(list, "\n\n")
-	for line := range strings.Lines(list) {
-		command, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if command == "help," {
-			continue
-		}
-		text := help(command, "--help")
+	allHelp := func(command ...string) string {
+		text := help(append(command, "--help")...)
 		if strings.Contains(text, "--help-all") { // this shows only the flags that matter
-			text = help(command, "--help-all")
+			return help(append(command, "--help-all")...)
 		}
+		return text
+	}
+	for _, command := range commandsIn(help("--help")) {
+		texts := []string{allHelp(command)}
+		for _, subcommand := range commandsIn(texts[0]) {
+			texts = append(texts, allHelp(command, subcommand))
+		}
+		text := strings.Join(texts, "\n")
 		flags[command] = map[string]bool{"--log-level": true, "--log-format": true, "--help": true}
 		for _, match := range flag.FindAllStringSubmatch(text, -1) {
 			flags[command][match[1]] = true
@@ -55,12 +57,26 @@ func commandLine(t *testing.T) (flags map[string]map[string]bool, variables map[
 	return flags, variables
 }
 
+// commandsIn returns the commands that a help text lists.
+func commandsIn(help string) []string {
+	_, list, _ := strings.Cut(help, "\nCOMMANDS:\n")
+	list, _, _ = strings.Cut(list, "\n\n")
+	var commands []string
+	for line := range strings.Lines(list) {
+		if command, _, _ := strings.Cut(strings.TrimSpace(line), " "); command != "help," {
+			commands = append(commands, command)
+		}
+	}
+	return commands
+}
+
 // use is a command of etcdinit with flags somewhere in a text.
 type use struct{ command, flag string }
 
 var (
 	called = regexp.MustCompile(
-		`\betcdinit((?: +--?[a-z-]+(?:[= ][^ -]\S*)?)*) +(init|exec|discover|verify|inspect|members|withdraw|promote|rescue)\b([^\n]*)`)
+		`\betcdinit((?: +--?[a-z-]+(?:[= ][^ -]\S*)?)*) +` +
+			`(init|exec|discover|verify|inspect|members|withdraw|promote|rescue|snapshot|auth)\b([^\n]*)`)
 	flagOnLine  = regexp.MustCompile(`(?:^|[\s"'\[,])(--?[a-z][a-z0-9-]*)`)
 	listed      = regexp.MustCompile(`(?m)^\s*(?:args|command):\s*\n?((?:\s*- [^\n]*\n)+)|(?:args|command|entrypoint): *\[([^\]]*)\]`)
 	continued   = regexp.MustCompile(`\\\n\s*`)
