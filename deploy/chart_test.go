@@ -121,9 +121,10 @@ func TestChartBackupToClaim(t *testing.T) {
 	expect(t, all["ConfigMap etcd/etcd"], map[string]string{"data/restore-snapshot": "/backup/etcd", "data/restore-allow-empty": `"true"`})
 	// Only the hook has a subPath. In any other pod, it would create the directory on a wrong volume.
 	expect(t, podSpec(all["StatefulSet etcd/etcd"]), map[string]string{
-		"initContainers/etcdinit/volumeMounts/backup":                                            "{name: backup, mountPath: /backup, readOnly: true}",
+		"initContainers/etcdinit/volumeMounts/backup": "{name: backup, mountPath: /backup, readOnly: true}",
+		"containers/etcd/volumeMounts/backup":         "null",
+
 		"initContainers/etcdinit/env/ETCDINIT_RESTORE_ALLOW_EMPTY/valueFrom/configMapKeyRef/key": "restore-allow-empty",
-		"containers/etcd/volumeMounts/backup":                                                    "null",
 	})
 	expect(t, podSpec(all["Job etcd/etcd-backup-dir"]), map[string]string{"containers/backup-dir/volumeMounts/backup/subPath": "etcd"})
 
@@ -347,7 +348,8 @@ extraDeploy:
 			"labels: {app.kubernetes.io/instance: etcd, app.kubernetes.io/name: store}}",
 	})
 	expect(t, podSpec(sts), map[string]string{
-		"securityContext":                      "{runAsNonRoot: true, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}",
+		"securityContext": "{runAsNonRoot: true, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}",
+
 		"containers/etcd/env/GOMEMLIMIT/value": "2GiB", "containers/proxy/image": "etcd-proxy", "initContainers/chown/image": "busybox",
 	})
 	expect(t, all["Service etcd/etcd-store-client"], map[string]string{

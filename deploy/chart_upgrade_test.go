@@ -278,7 +278,11 @@ spec:
       containers:
       - name: etcd
         image: docker.io/bitnami/etcd:3.5.21-debian-12-r0
-        env: [{name: ETCD_ROOT_PASSWORD_FILE, value: /password}, {name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380"}]
+        env:
+        - {name: ETCD_ROOT_PASSWORD_FILE, value: /password}
+        - {name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380"}
+        - {name: ETCD_QUOTA_BACKEND_BYTES, value: "4294967296"}
+        - {name: ETCD_HEARTBEAT_INTERVAL, value: "150"}
         `+hook+`
   volumeClaimTemplates:
   - metadata: {name: data}
@@ -296,7 +300,8 @@ data: {jwt-token.pem: a2V5}
 `)
 }
 
-const takeover = "bitnami.enabled=true,auth.enabled=true,image.tag=v3.5.26,etcdinit.ifRunning=replace"
+const takeover = "bitnami.enabled=true,auth.enabled=true,image.tag=v3.5.26,etcdinit.ifRunning=replace," +
+	"config.quota-backend-bytes=4294967296,config.heartbeat-interval=150"
 
 func TestChartTakesOverBitnami(t *testing.T) {
 	t.Parallel()
@@ -337,12 +342,14 @@ func TestChartRefusesUnsafeTakeover(t *testing.T) {
 	t.Parallel()
 	for set, want := range map[string]string{
 		"bitnami.enabled=false,auth.enabled=false": "set bitnami.enabled=true",
-		"members=5":                 "Set members=3",
-		"image.tag=v3.6.16":         "a release of 3.5",
-		"image.tag=v3.5.18":         "3.5.19 or later",
-		"auth.enabled=false":        "Set auth.enabled=true",
-		"etcdinit.ifRunning=refuse": "Set etcdinit.ifRunning=replace",
-		withTLS:                     "tls.enabled must match",
+		"config.quota-backend-bytes=2147483648":    "Set config.quota-backend-bytes=4294967296",
+		"config.heartbeat-interval=null":           "has heartbeat-interval 150",
+		"members=5":                                "Set members=3",
+		"image.tag=v3.6.16":                        "a release of 3.5",
+		"image.tag=v3.5.18":                        "3.5.19 or later",
+		"auth.enabled=false":                       "Set auth.enabled=true",
+		"etcdinit.ifRunning=refuse":                "Set etcdinit.ifRunning=replace",
+		withTLS:                                    "tls.enabled must match",
 	} {
 		_, err := upgrade(t, bitnami(t, true), "helm", "--set", takeover, "--set", set)
 		refused(t, err, want)

@@ -32,6 +32,18 @@
 {{- fail (printf "Bitnami's release has %s=%s. tls.enabled must match it, and applies to both peers and clients" $name $url) -}}
 {{- end -}}
 {{- end -}}
+{{- /* A lower quota can make the cluster read-only, and history that is compacted is gone. */ -}}
+{{- $config := include "etcd.config" . | fromYaml -}}
+{{- $quota := get $env "ETCD_QUOTA_BACKEND_BYTES" | int64 -}}
+{{- if gt $quota (get $config "quota-backend-bytes" | default 2147483648 | int64) -}}
+{{- fail (printf "Bitnami's release has a higher quota. Set config.quota-backend-bytes=%d, and keep resources.limits.memory above it" $quota) -}}
+{{- end -}}
+{{- range $key := list "auto-compaction-mode" "auto-compaction-retention" "heartbeat-interval" "election-timeout" -}}
+{{- $was := printf "ETCD_%s" $key | upper | replace "-" "_" | get $env -}}
+{{- if and $was (ne $was (get $config $key | include "etcd.text")) -}}
+{{- fail (printf "Bitnami's release has %s %s. Set config.%s to the same, and change it after the takeover" $key $was $key) -}}
+{{- end -}}
+{{- end -}}
 {{- if dig "lifecycle" "preStop" "" $etcd -}}
 {{- if not (has .Values.etcdinit.ifRunning (list "join" "replace")) -}}
 {{- fail "Bitnami's pods remove their members when they stop. Set etcdinit.ifRunning=replace, so that they join again" -}}
