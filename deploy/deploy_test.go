@@ -41,6 +41,9 @@ func commandLine(t *testing.T) (flags map[string]map[string]bool, variables map[
 		for _, subcommand := range commandsIn(texts[0]) {
 			texts = append(texts, allHelp(command, subcommand))
 		}
+		if command == "members" { // its help has no list of commands
+			texts = append(texts, allHelp(command, "remove"))
+		}
 		text := strings.Join(texts, "\n")
 		flags[command] = map[string]bool{"--log-level": true, "--log-format": true, "--help": true}
 		for _, match := range flag.FindAllStringSubmatch(text, -1) {
