@@ -96,17 +96,17 @@ groups:
     annotations:
       summary: "{{ $labels.instance }}: {{ $labels.file }} has expired or expires within 14 days"
       description: "Renew it. The metric shows the file as it was at etcd's last start."
-  # The threshold suits the hourly etcdinit-snapshot.timer.
+  # The threshold suits the hourly etcdinit-snapshot.timer. The time is 0 if every run has failed.
   - alert: EtcdinitNoRecentSnapshot
-    expr: time() - max by (instance) (etcdinit_snapshot_last_success_timestamp_seconds > 0) > 3 * 3600
+    expr: time() - max by (instance) (etcdinit_snapshot_last_success_timestamp_seconds) > 3 * 3600
     for: 5m
     labels: {severity: critical}
     annotations:
-      summary: "{{ $labels.instance }}: no snapshot for {{ $value | humanizeDuration }}"
+      summary: "{{ $labels.instance }}: no recent snapshot"
       description: "journalctl -u etcdinit-snapshot has the cause. If it has no recent run, check systemctl status etcdinit-snapshot.timer."
-  # A backup that never worked has no time that could grow old. Remove this alert if another tool takes your snapshots.
+  # A backup that never ran has no time that could grow old. Remove this alert if another tool takes your snapshots.
   - alert: EtcdinitNoSnapshot
-    expr: max by (instance) (etcdinit_member) unless on (instance) etcdinit_snapshot_last_success_timestamp_seconds > 0
+    expr: max by (instance) (etcdinit_member) unless on (instance) etcdinit_snapshot_last_success_timestamp_seconds
     for: 3h
     labels: {severity: warning}
     annotations:

@@ -214,13 +214,14 @@ tests:
       exp_annotations:
         summary: "never/etcd-backup: no snapshot for 5h 0m 0s"
         description: "kubectl -n never describe cronjob etcd-backup lists the jobs. The log of the last job has the cause."
-- name: hosts whose snapshots succeed, stopped succeeding, and never succeeded
+- name: hosts whose snapshots succeed, stopped succeeding, always failed, and never ran
   interval: 1m
   input_series:
   - {series: 'etcdinit_member{instance="good",name="etcd-1"}', values: 1x300}
   - {series: 'etcdinit_snapshot_last_success_timestamp_seconds{instance="good"}', values: _x60 3600+60x240}
   - {series: 'etcdinit_member{instance="stopped",name="etcd-2"}', values: 1x300}
   - {series: 'etcdinit_snapshot_last_success_timestamp_seconds{instance="stopped"}', values: _x60 3600x240}
+  - {series: 'etcdinit_snapshot_last_success_timestamp_seconds{instance="failed"}', values: _x250 0x50}
   - {series: 'etcdinit_member{instance="never",name="etcd-3"}', values: 1x300}
   alert_rule_test:
   - {alertname: EtcdinitNoRecentSnapshot, eval_time: 4h, exp_alerts: []}
@@ -230,7 +231,11 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical, instance: stopped}
       exp_annotations:
-        summary: "stopped: no snapshot for 4h 0m 0s"
+        summary: "stopped: no recent snapshot"
+        description: "journalctl -u etcdinit-snapshot has the cause. If it has no recent run, check systemctl status etcdinit-snapshot.timer."
+    - exp_labels: {severity: critical, instance: failed}
+      exp_annotations:
+        summary: "failed: no recent snapshot"
         description: "journalctl -u etcdinit-snapshot has the cause. If it has no recent run, check systemctl status etcdinit-snapshot.timer."
   - alertname: EtcdinitNoSnapshot
     eval_time: 5h
