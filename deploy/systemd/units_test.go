@@ -21,14 +21,15 @@ func lines(t *testing.T, name string) []string {
 
 // All forms are hardened alike.
 func TestHardenedAlike(t *testing.T) {
-	const opening = "# This needs no privileges, and writes only to the data directory."
+	const opening = "# This needs no privileges, and writes only "
 	const reading = "# It reads the configuration and the data directory, and writes nothing."
 	var first []string
 	for _, name := range []string{
 		"debian/etcdinit.conf", "config-file/etcdinit.conf", "oneshot/etcdinit.service", "exec/etcd.service", "promote/etcdinit-promote.service",
+		"snapshot/etcdinit-snapshot.service",
 	} {
 		all := lines(t, name)
-		from := slices.IndexFunc(all, func(line string) bool { return line == opening || line == reading })
+		from := slices.IndexFunc(all, func(line string) bool { return strings.HasPrefix(line, opening) || line == reading })
 		if from < 0 {
 			t.Fatalf("%s is not hardened", name)
 		}
@@ -141,6 +142,21 @@ func TestPromotionStartsBeforeEtcdIsReady(t *testing.T) {
 		mocks := "systemctl() { echo " + state + "; }; sleep() { exit 1; }; "
 		if err := exec.CommandContext(t.Context(), "/bin/sh", "-c", mocks+script).Run(); (err == nil) != starts {
 			t.Errorf("etcd.service is in state %s: got %v, want the promotion to start: %t", state, err, starts)
+		}
+	}
+}
+
+// The size and the credentials are set once, so every unit that runs etcdinit must read that file.
+func TestSharedSettings(t *testing.T) {
+	units, err := filepath.Glob("*/etcd*")
+	if err != nil || len(units) == 0 {
+		t.Fatal("no units:", err)
+	}
+	for _, unit := range units {
+		all := lines(t, unit)
+		runs := slices.ContainsFunc(all, func(line string) bool { return strings.Contains(line, "=/usr/bin/etcdinit ") })
+		if runs && !slices.Contains(all, "EnvironmentFile=-/etc/etcd/etcdinit.env") {
+			t.Errorf("%s does not read /etc/etcd/etcdinit.env", unit)
 		}
 	}
 }
