@@ -24,6 +24,8 @@ contents:
 - {src: "${STAGE}/etcdinit", dst: /usr/bin/etcdinit, expand: true, file_info: {mode: 0755}}
 - {src: deploy/systemd/oneshot/etcdinit.service, dst: /usr/lib/systemd/system/etcdinit.service, file_info: {mode: 0644}}
 - {src: deploy/systemd/promote/etcdinit-promote.service, dst: /usr/lib/systemd/system/etcdinit-promote.service, file_info: {mode: 0644}}
+- {src: deploy/systemd/snapshot/etcdinit-snapshot.service, dst: /usr/lib/systemd/system/etcdinit-snapshot.service, file_info: {mode: 0644}}
+- {src: deploy/systemd/snapshot/etcdinit-snapshot.timer, dst: /usr/lib/systemd/system/etcdinit-snapshot.timer, file_info: {mode: 0644}}
 - {src: deploy/systemd/sysusers.conf, dst: /usr/lib/sysusers.d/etcdinit.conf, file_info: {mode: 0644}}
 - {src: deploy/systemd/tmpfiles.conf, dst: /usr/lib/tmpfiles.d/etcdinit.conf, file_info: {mode: 0644}}
 - {dst: /usr/lib/etcdinit/plugins, type: dir, file_info: {mode: 0755}}
@@ -36,6 +38,7 @@ contents:
 - {src: "${STAGE}/changelog.gz", dst: /usr/share/doc/etcdinit/changelog.gz, expand: true, file_info: {mode: 0644}}
 - {src: "${STAGE}/lintian", dst: /usr/share/lintian/overrides/etcdinit, expand: true, packager: deb, file_info: {mode: 0644}}
 - {src: deploy/systemd/README.md, dst: /usr/share/doc/etcdinit/README.systemd.md, file_info: {mode: 0644}}
+- {src: docs/install-systemd.md, dst: /usr/share/doc/etcdinit/install-systemd.md, file_info: {mode: 0644}}
 - {src: deploy/systemd/debian, dst: /usr/share/doc/etcdinit/examples/debian, type: tree}
 - {src: deploy/systemd/config-file, dst: /usr/share/doc/etcdinit/examples/config-file, type: tree}
 - {src: deploy/systemd/oneshot, dst: /usr/share/doc/etcdinit/examples/oneshot, type: tree}

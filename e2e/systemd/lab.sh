@@ -60,8 +60,9 @@ machine() {
 	echo 'nameserver 192.0.2.53' >"$dir/$1/tree/etc/resolv.conf"
 }
 
-# boot N: start its systemd, in a cgroup of its own.
+# boot N: start its systemd, in a cgroup of its own. All machines share the volume /var/backups/etcd.
 boot() {
+	mkdir -p "$dir/shared"
 	(
 		for tree in /sys/fs/cgroup/systemd /sys/fs/cgroup/unified /sys/fs/cgroup; do
 			[ -w "$tree/cgroup.procs" ] || continue
@@ -69,7 +70,7 @@ boot() {
 			echo "$BASHPID" >"$tree/$lab-$1/cgroup.procs"
 		done
 		exec setsid systemd-nspawn --quiet --register=no --keep-unit --machine="$lab-$1" -D "$dir/$1/tree" --network-namespace-path="/run/netns/$lab-$1" \
-			--resolv-conf=off --timezone=off --link-journal=no --console=passive -b
+			--resolv-conf=off --timezone=off --link-journal=no --console=passive --bind="$dir/shared:/var/backups/etcd" -b
 	) >>"$dir/$1/console" 2>&1 </dev/null &
 	booted[$1]=$!
 }

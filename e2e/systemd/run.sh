@@ -2,14 +2,15 @@
 # run.sh: the units of deploy/systemd on real systemd: three booted Debian machines and a DNS server.
 #
 # First Debian's etcd-server, whose package starts its own cluster, then a current etcd with
-# each of the other forms, and with TLS. The commands are those of deploy/systemd/README.md and
-# deploy/packages/README.md, word for word and all of them.
+# each of the other forms, then the production example (production.sh). The commands are those of
+# docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
+# all of them.
 #
-#   ETCDINIT_SYSTEMD_ONLY=drill  only the disaster drill: write, snapshot, lose all disks, restore
-#   ETCDINIT_SYSTEMD_ONLY=tls    only the cluster with TLS: its lost disks, and its new machines
+#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian forms production drill retries packages
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar)
 #
-# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, and apt-get for Debian's etcd.
+# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, prometheus, promtool, and
+# apt-get for Debian's etcd and node_exporter.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "e2e/systemd: needs root" >&2; exit 20; }
@@ -21,7 +22,7 @@ finish() {
 	lab_down || true
 	if [ "$1" = 0 ]; then rm -rf "$dir"; else
 		for n in "${!booted[@]}"; do rm -rf "${dir:?}/$n"/{tree,work}; done
-		rm -rf "${dir:?}"/{base,source}
+		rm -rf "${dir:?}"/{base,source,clone,release}
 		echo "e2e/systemd: the logs and what the machines wrote are in $dir" >&2
 	fi
 	exit "$1"
@@ -31,15 +32,18 @@ trap 'finish 130' INT
 trap 'finish 143' TERM
 
 readme=deploy/systemd/README.md
-# The release that the pages name, and the one after it.
-version=$(sed -n 's/.*go install [^ ]*@v\([0-9.]*[0-9]\).*/\1/p' README.md)
-later=${version%.*}.$((${version##*.} + 1))
+manual=docs/install-systemd.md
 packages=deploy/packages/README.md
+# The release to which the machines upgrade from a build without a version.
+release=$(sed -n 's/^make packages VERSION=v//p' $packages)
+settings=/etc/etcd/etcdinit.env
 ran=$dir/ran
 # shellcheck source=e2e/readme.sh
 . e2e/readme.sh
+# shellcheck source=e2e/systemd/production.sh
+. e2e/systemd/production.sh
 
-# The block that checks the cluster, and how etcdctl reaches a machine's own etcd.
+# The manual's block that checks the cluster, and how etcdctl reaches a machine's own etcd.
 health=health etcdctl=(etcdctl --endpoints=http://localhost:2379)
 
 # ctl I ARGUMENT...: etcdctl on the machine with this index.
@@ -49,14 +53,14 @@ ctl() {
 	on "$n" "${etcdctl[@]}" "$@"
 }
 
-# records [LABEL]: the README's records with this SRV label, for the current machines; those after the
-# third get the like.
+# records [-ssl]: the manual's records, without or with TLS, for the current machines. Those after the third
+# get copies of the third's.
 records() {
-	local n
-	printf 'port=53\nlisten-address=192.0.2.53\nbind-interfaces\n' >"$dir/dns.conf"
-	grep -E "^(local=|host-record=|srv-host=${1:-_etcd-server}\._tcp)" $readme | sed "s/192\.0\.2\.11/192.0.2.${machines[0]}/; s/192\.0\.2\.12/192.0.2.${machines[1]}/; s/192\.0\.2\.13/192.0.2.${machines[2]}/" >>"$dir/dns.conf"
-	for ((n = 4; n <= ${#machines[@]}; n++)); do
-		printf 'srv-host=%s._tcp.example.org,etcd-%d.example.org,2380\nhost-record=etcd-%d.example.org,192.0.2.%d\n' "${1:-_etcd-server}" $n $n "${machines[n - 1]}"
+	local n lines
+	printf 'port=53\nlisten-address=192.0.2.53\nbind-interfaces\n%s\n' "$(grep '^local=' $manual)" >"$dir/dns.conf"
+	lines=$(grep -E "^(host-record=|srv-host=_etcd-(server|client)${1-}\._tcp)" $manual)
+	for ((n = 1; n <= ${#machines[@]}; n++)); do
+		grep -F "etcd-$((n < 3 ? n : 3)).example.org" <<<"$lines" | sed "s/etcd-3\./etcd-$n./; s/192\.0\.2\.1[123]/192.0.2.${machines[n - 1]}/"
 	done >>"$dir/dns.conf"
 	dns_down
 	dns_up "$dir/dns.conf"
@@ -68,14 +72,14 @@ start_machines() {
 	for n in "${machines[@]}"; do
 		machine "$n"
 		mkdir -p "$dir/$n/tree/srv/etcdinit/dist/packages"
-		cp "$dir"/source/dist/packages/*.deb "$dir/$n/tree/srv/etcdinit/dist/packages/"
+		cp "$dir"/clone/*.deb "$dir/$n/tree/srv/etcdinit/dist/packages/"
 		boot "$n"
 	done
 	for n in "${machines[@]}"; do until_ok 60 "the boot of machine $n" on "$n" systemctl is-system-running; done
 }
 
-# install_package: etcdinit's .deb, by the README's command.
-install_package() { every sh -c "$(block $packages deb)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not install"; }; }
+# install_package: etcdinit's .deb, by the manual's command.
+install_package() { every sh -c "$(block $manual deb)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not install"; }; }
 
 # install_etcd: the current etcd, as from its release.
 install_etcd() {
@@ -83,12 +87,12 @@ install_etcd() {
 	for n in "${machines[@]}"; do install -m 0755 "$tools"/etcd-3.7/{etcd,etcdctl} "$dir/$n/tree/usr/bin/"; done
 }
 
-# set_up FORM: the README's commands.
-set_up() { every sh -ec "$(block $readme "$1")" 2>"$dir/enable" || { cat "$dir/enable" >&2; on "${machines[0]}" systemctl status etcd etcdinit --no-pager --full >&2; fail "$1: the commands fail"; }; }
+# set_up BLOCK [PAGE]: a page's commands, on all machines at once.
+set_up() { every sh -ec "$(block "${2-$readme}" "$1")" 2>"$dir/enable" || { cat "$dir/enable" >&2; on "${machines[0]}" systemctl status etcd etcdinit --no-pager --full >&2; fail "$1: the commands fail"; }; }
 
 # healthy KEY: the first three answer, all are one cluster, and what the second was told as KEY the last knows.
 healthy() {
-	until_ok 60 "a healthy cluster" on "${machines[0]}" sh -ec "$(block $readme $health)"
+	until_ok 60 "a healthy cluster" on "${machines[0]}" sh -ec "$(block $manual $health | sed "s/--size 3/--size ${#machines[@]}/")"
 	[ "$(ctl -1 get --print-value-only "$1")" = "of $1" ] || fail "the key $1 is not there"
 	# shellcheck disable=SC2046 # a number each
 	[ "$(ctl 0 member list | cut -d , -f 3 | sort | tr -d '\n')" = "$(printf ' etcd-%d' $(seq ${#machines[@]}))" ] || fail "not the members of the records"
@@ -126,13 +130,19 @@ exposure() {
 }
 exposed=0
 
-# reboot_without_dns: all at once. etcdinit has finished on each, and etcd runs; whether
+# reboot_all: all machines at once.
+reboot_all() {
+	local n
+	every systemctl reboot 2>/dev/null || true
+	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; boot "$n"; done
+}
+
+# reboot_without_dns: etcdinit has finished on each, and etcd runs; whether
 # the members find each other is up to who else knows their names.
 reboot_without_dns() {
 	local n
 	dns_down
-	every systemctl reboot 2>/dev/null || true
-	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; boot "$n"; done
+	reboot_all
 	for n in "${machines[@]}"; do
 		until_ok 60 "etcd on machine $n after the reboot" on "$n" sh -c '[ "$(cat /proc/$(systemctl show etcd -P MainPID)/comm)" = etcd ]'
 	done
@@ -153,7 +163,7 @@ lose_disk() {
 	grep -q 'has an empty data directory' "$dir/lines" || { tail "$dir/lines" >&2; fail "the README's command for all lines does not show the refusal"; }
 }
 
-# heal: what the refusal of lose_disk says, by the README's commands.
+# heal KEY: run the commands that the refusal of lose_disk prints.
 heal() {
 	local n=${machines[1]} commands command
 	mapfile -t commands < <(printed)
@@ -166,16 +176,14 @@ heal() {
 	healthy "$1"
 }
 
-# heal_alone KEY [UNIT]: a disk is lost, and the same service brings its member back, by the setting that
-# the README names, in the unit that runs etcdinit. The exec form promotes its member itself; for the
+# heal_alone KEY: a disk is lost, and the same service brings its member back, by the setting that
+# the README names. The exec form promotes its member itself; for the
 # others there is a unit.
 heal_alone() {
-	local n=${machines[2]} unit=${2-etcd} before after
+	local n=${machines[2]} before after
 	before=$(ctl 0 member list | grep etcd-3 | cut -d , -f 1)
-	on "$n" sh -ec "$(block $readme replace | sed "s/etcd\.service/$unit.service/g")" || fail "the README's command for the replacement fails"
-	on "$n" sh -ec "mkdir -p /run/systemd/system/$unit.service.d
-printf '[Service]\nEnvironment=ETCDINIT_REPLACE_AFTER=5s\n' >/run/systemd/system/$unit.service.d/zz.conf
-systemctl daemon-reload; systemctl stop etcd; rm -rf /var/lib/etcd/default"
+	on "$n" sh -ec "$(block $readme replace)" || fail "the README's command for the replacement fails"
+	on "$n" sh -ec "echo ETCDINIT_REPLACE_AFTER=5s >>$settings; systemctl stop etcd; rm -rf /var/lib/etcd/default"
 	[ "${form-}" = exec ] || on "$n" sh -ec "$(block $readme promote)" || fail "the README's command for the promotion fails"
 	on "$n" timeout 60 systemctl start etcd || { on "$n" systemctl status etcd --no-pager --full >&2; fail "the lost member does not come back by itself"; }
 	until_ok 60 "the new member votes by itself" votes etcd-3
@@ -183,7 +191,7 @@ systemctl daemon-reload; systemctl stop etcd; rm -rf /var/lib/etcd/default"
 	healthy "$1"
 	after=$(ctl 0 member list | grep etcd-3 | cut -d , -f 1)
 	[ "$before" != "$after" ] || fail "the member is back under its old ID"
-	on "$n" sh -ec "rm -rf /run/systemd/system/$unit.service.d /etc/systemd/system/$unit.service.d/replace.conf; systemctl daemon-reload"
+	on "$n" sh -ec "head -n -2 $settings >/run/settings; cat /run/settings >$settings"
 }
 votes() { ctl 0 member list | grep "$1.*false\$"; }
 
@@ -191,7 +199,7 @@ votes() { ctl 0 member list | grep "$1.*false\$"; }
 # setting that the README names. Old watches end, and leases are kept.
 disaster() {
 	local n revision lease setting
-	setting=$(grep -o 'Environment=ETCDINIT_RESTORE_SNAPSHOT=[^`]*' $readme) || fail "$readme names no setting for a snapshot"
+	setting=$(grep -o 'ETCDINIT_RESTORE_SNAPSHOT=[^`]*' $readme) || fail "$readme names no setting for a snapshot"
 	revision=$(ctl 0 get "$1" -w json | jq .header.revision)
 	lease=$(ctl 0 lease grant 3600 | cut -d ' ' -f 2)
 	ctl 0 put leased kept --lease="$lease" >/dev/null
@@ -199,15 +207,14 @@ disaster() {
 	every sh -c 'systemctl stop etcd; rm -rf /var/lib/etcd/default'
 	for n in "${machines[@]}"; do
 		install -D -m 0644 "$dir/${machines[0]}/tree/srv/etcd.db" "$dir/$n/tree${setting##*=}"
-		on "$n" sh -ec "mkdir -p /run/systemd/system/etcd.service.d
-printf '[Service]\n%s\n' '$setting' >/run/systemd/system/etcd.service.d/zz.conf; systemctl daemon-reload"
+		on "$n" sh -ec "echo '$setting' >>$settings"
 	done
 	every systemctl start etcd || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "the cluster does not come back"; }
 	healthy "$1"
 	on "${machines[1]}" timeout 10 "${etcdctl[@]}" watch "$1" --rev="$revision" >"$dir/last" 2>&1 || true
 	grep -q 'has been compacted' "$dir/last" || { cat "$dir/last" >&2; fail "a watch of the old cluster goes on"; }
 	ctl 1 lease timetolive "$lease" --keys | grep -q leased || fail "the lease is gone"
-	every sh -ec 'rm -rf /run/systemd/system/etcd.service.d; systemctl daemon-reload; systemctl restart etcd'
+	every sh -ec "rm $settings; systemctl restart etcd"
 	healthy "$1"
 }
 
@@ -260,61 +267,211 @@ rm -r "/run/systemd/system/$unit.d"
 systemctl daemon-reload' "$@"
 }
 
-# with_tls: the README's cluster with TLS. A lost disk comes back by the commands of its refusal, and another
-# one by itself.
-with_tls() {
-	local n
-	health=tls-health etcdctl=(env ETCDCTL_CACERT=/etc/etcd/tls/ca.crt ETCDCTL_CERT=/etc/etcd/tls/tls.crt ETCDCTL_KEY=/etc/etcd/tls/tls.key etcdctl --endpoints=https://localhost:2379)
-	records _etcd-server-ssl
-	here "$(block $readme certificates)" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "the README's certificates cannot be made"; }
-	copy_certificates
-	set_up tls
-	put tls
-	healthy tls
-	! on "${machines[0]}" etcdctl --endpoints=http://localhost:2379 get tls 2>/dev/null || fail "etcd answers without TLS"
-	lose_disk etcd
-	heal tls
-	heal_alone tls
-	step "TLS: healthy; a lost member is back by the refusal's own commands, and another by itself"
-
-	every sh -ec "$(block $readme grow)"
-	machines+=(24 25)
-	records _etcd-server-ssl
-	join_with_tls 24 25
-	healthy tls
-	step "TLS: two new machines have joined, and vote"
-
-	on 23 systemctl poweroff
-	wait "${booted[23]}" || true
-	unset "booted[23]"
-	machines[2]=26
-	records _etcd-server-ssl
-	join_with_tls 26
-	healthy tls
-	step "TLS: a new machine has the place of one that is gone"
-	machines=(21 22 26)
-}
-copy_certificates() {
-	local n
-	for n in "${machines[@]}"; do cp "$dir"/source/{ca.crt,tls.crt,tls.key} "$dir/$n/tree/srv/etcdinit/"; done
-}
-
-# join_with_tls N...: new machines are set up by the README's commands, and become voters.
-join_with_tls() {
-	local all=("${machines[@]}") n
-	machines=("$@")
+# with_debian: Debian's etcd-server, with the drop-in for a service that variables configure.
+with_debian() {
+	machines=(11 12 13)
+	records
 	start_machines
-	install_package >/dev/null
-	install_etcd
-	copy_certificates
-	every sh -ec "$(block $readme grow)"
-	every sh -ec "$(block $readme replace)"
-	every sh -ec 'printf "[Service]\nEnvironment=ETCDINIT_REPLACE_AFTER=5s\n" >/etc/systemd/system/etcd.service.d/zz.conf'
-	set_up tls
-	machines=("${all[@]}")
-	for n in "$@"; do until_ok 60 "the vote of machine $n" votes_itself "$n"; done
+	step "booted: systemd $(on 11 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p')"
+	for n in "${machines[@]}"; do cp "$dir"/etcd-*.deb "$dir/$n/tree/srv/"; done
+	every sh -c 'dpkg -i /srv/etcd-server*.deb /srv/etcd-client*.deb >/srv/dpkg.log 2>&1' || { on 11 cat /srv/dpkg.log >&2; fail "Debian's package does not install"; }
+	for n in "${machines[@]}"; do
+		until_ok 30 "the cluster that the package starts" on "$n" sh -c "systemctl is-active etcd && etcdctl --endpoints=http://localhost:2379 member list | grep host-$n"
+	done
+	exposure etcd.service "etcd.service as it comes"
+	install_package
+	step "Debian's etcd-server is installed and runs a cluster of one on each"
+	! every sh -ec "$(block $readme debian)" 2>/dev/null || fail "the cluster of Debian's package was taken for ours"
+	for n in "${machines[@]}"; do status_line etcd 43 "$n" "host-$n" '1. systemctl stop etcd' '2. mv /var/lib/etcd/default/member '; done
+	verified etcd.service
+	exposure etcd.service "(debian/etcdinit.conf)"
+	advice=$(printed)
+	step "refused with 43; followed: ${advice//$'\n'/; }"
+	every sh -ec "$advice"
+	every systemctl restart etcd || { on 11 systemctl status etcd --no-pager --full >&2; fail "etcd does not start"; }
+	on 11 sh -ec "$(block $manual health)" >/dev/null 2>&1 || fail "not healthy"
+	put debian
+	healthy debian
+	for n in "${machines[@]}"; do
+		[ -z "$(on "$n" systemctl show etcd -P StatusText)" ] || fail "etcd runs, and its status still speaks of waiting"
+		! on "$n" sh -ec "$(block $readme etcd-status)" | grep -q 'status=4' || fail "etcd runs, and its status shows a failure"
+	done
+	step "healthy: etcd $(on 11 etcd --version | sed -n 's/^etcd Version: //p')"
+	# With the names in the hosts file, etcd needs no DNS either.
+	hosts=$(sed -n 's/^host-record=\([^,]*\),\(.*\)/\2 \1/p' "$dir/dns.conf")
+	every sh -c "echo '$hosts' >>/etc/hosts"
+	reboot_without_dns
+	healthy debian
+	step "all rebooted without DNS: healthy, the data are there"
+	records
+	two_rows
+	healthy debian
+	heal_alone debian
+	step "a lost member is back, by itself"
+	one_snapshot
+	step "the packaged service has saved a snapshot of etcd 3.4"
+	lose_disk etcd
+	step "a lost disk is refused with 42"
+	every systemctl poweroff 2>/dev/null || true
+	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; unset "booted[$n]"; done
 }
-votes_itself() { on "$1" "${etcdctl[@]}" endpoint status -w fields | grep '"IsLearner" : false'; }
+
+# current_machines: three machines with the package and the current etcd.
+current_machines() {
+	machines=(21 22 23)
+	records
+	start_machines
+	install_etcd
+	install_package
+	[ "$(on 21 stat -c %U:%G:%a /var/lib/etcd)" = etcd:etcd:700 ] || fail "the .deb made no directory of etcd's"
+	for unit in etcdinit.service etcdinit-snapshot.timer; do
+		[ "$(on 21 systemctl is-enabled $unit)" = disabled ] || fail "the .deb enables $unit"
+	done
+	step "booted three more, with etcd $("$tools/etcd-3.7/etcd" --version | sed -n 's/^etcd Version: //p')"
+}
+
+# alone: a lone machine waits for the others, longer than systemd gives it. One whose messages systemd
+# ignores is ended.
+alone() {
+	for n in 21 22; do
+		on "$n" sh -ec "$(block $readme config-file | sed 's/ && systemctl enable etcd && systemctl restart etcd//')"
+		on "$n" sh -c 'mkdir -p /run/systemd/system/etcd.service.d && printf "[Service]\nTimeoutStartSec=6\n" >/run/systemd/system/etcd.service.d/zz.conf'
+	done
+	on 22 sh -c 'printf "NotifyAccess=none\nRestart=no\n" >>/run/systemd/system/etcd.service.d/zz.conf'
+	for n in 21 22; do on "$n" sh -c 'systemctl daemon-reload; systemctl start --no-block etcd'; done
+	verified etcd.service
+	exposure etcd.service "(config-file/etcdinit.conf)"
+	until_ok 30 "the end of a start that asks for no time" on 22 sh -c '[ "$(systemctl show etcd -P Result)" = timeout ]'
+	sleep 6
+	[ "$(on 21 systemctl show etcd -P ActiveState)" = activating ] || fail "systemd ended a start that asked for more time"
+	on 21 systemctl show etcd -P StatusText | grep -q '^etcdinit: waiting: ' || fail "the status does not say what is waited for"
+	step "alone: $(on 21 systemctl show etcd -P StatusText | cut -c 1-100)"
+	every sh -c 'systemctl stop etcd 2>/dev/null; rm -rf /run/systemd/system/etcd.service.d; systemctl daemon-reload; systemctl reset-failed' || true
+}
+
+clear_machines() {
+	every sh -c 'systemctl disable --now etcd etcdinit etcdinit-promote etcdinit-snapshot.timer 2>/dev/null
+rm -rf /etc/systemd/system/etcd* /var/lib/etcd/* /var/lib/etcdinit/* /run/etcdinit /etc/etcd/etcdinit.env; systemctl daemon-reload; systemctl reset-failed' || true
+	records
+}
+
+# upgrade: the new .deb on machines that run etcd with the old one's unit enabled.
+upgrade() {
+	local before n
+	before=$(on 21 systemctl show etcd -P MainPID)
+	for n in "${machines[@]}"; do
+		rm "$dir/$n"/tree/srv/etcdinit/dist/packages/*
+		cp "$dir"/release/*.deb "$dir/$n/tree/srv/etcdinit/dist/packages/"
+	done
+	every sh -c "$(block $manual deb)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not upgrade"; }
+	[ "$(on 21 systemctl show etcd -P MainPID)" = "$before" ] || fail "the upgrade restarted etcd"
+	[ "$(on 21 systemctl is-enabled etcdinit)" = enabled ] || fail "the upgrade disabled etcdinit.service"
+	on 21 etcdinit version | grep -qF "v$release" || fail "the upgrade brought no new version"
+	on 21 systemctl restart etcd || fail "etcd does not start after the upgrade"
+	healthy oneshot
+}
+
+# forms: each form of the units, through a reboot and a lost disk.
+forms() {
+	for form in config-file oneshot exec; do
+		unit=etcd
+		[ $form = config-file ] || clear_machines
+		case $form in
+		oneshot)
+			unit=etcdinit
+			every install -m 0644 /usr/share/doc/etcdinit/examples/config-file/etcd.service /etc/systemd/system/etcd.service
+			;;
+		esac
+		if [ $form = exec ]; then set_up exec $manual; else set_up $form; fi
+		put $form
+		healthy $form
+		verified etcd.service
+		case $form in
+		oneshot)
+			verified etcdinit.service
+			exposure etcdinit.service "(oneshot/etcdinit.service)"
+			before=$(on 21 systemctl show etcd -P MainPID)
+			on 21 systemctl start etcdinit || true
+			sleep 12 # longer than RestartSec=
+			[ "$(on 21 systemctl show etcd -P MainPID)" = "$before" ] || fail "a start of etcdinit.service beside etcd restarts etcd"
+			;;
+		exec) exposure etcd.service "(exec/etcd.service)" ;;
+		esac
+		[ "$(on 21 stat -c %U:%a /var/lib/etcd)" = etcd:700 ] || fail "$form: /var/lib/etcd is $(on 21 stat -c %U:%a /var/lib/etcd)"
+		reboot_without_dns
+		records
+		healthy $form
+		[ $form != oneshot ] || upgrade
+		[ $form = config-file ] || heal_alone $form
+		lose_disk $unit
+		if [ $form = config-file ]; then
+			heal $form
+			step "the lost member is back, by the refusal's own commands"
+			heal_alone $form
+			step "another lost member is back, by itself"
+			rebirth $form
+			step "two disks are lost, and the cluster is back from the third"
+			disaster $form
+			step "all disks are lost, and the cluster is back from a snapshot"
+		fi
+		case $form in
+		oneshot | exec) [ "$(on 22 systemctl show $unit -P NRestarts)" = 0 ] || fail "$form: 42 was tried again" ;;
+		esac
+		step "$form: healthy, healthy after a reboot without DNS, 42 for a lost disk"
+	done
+}
+
+# retries: what passes by itself is tried again, and what needs a human is not.
+retries() {
+	clear_machines
+	on 21 sh -ec "$(block $manual exec | sed 's/ && systemctl enable etcd && systemctl restart etcd//')"
+	for unit in etcd.service etcdinit.service; do
+		again=$(retried $unit 20 30 31 32 33 34 40 41 42 43 44 45)
+		[ "$again" = "30 31 32 33 34 " ] || fail "$unit is tried again after: $again"
+	done
+	# The promotion needs an etcd.service that runs. Like a learner in an idle cluster, this one never gets ready.
+	on 21 sh -ec 'mkdir -p /run/systemd/system/etcd.service.d
+printf "[Service]\nType=notify\nTimeoutStartSec=infinity\nExecStart=\nExecStart=/bin/sleep infinity\n" >/run/systemd/system/etcd.service.d/zz.conf
+systemctl daemon-reload; systemctl start --no-block etcd'
+	if on 21 systemctl show etcdinit-promote -P After | grep -Fw etcd.service; then fail "the promotion waits until etcd is ready"; fi
+	again=$(retried etcdinit-promote.service 20 34 42 43 44 45)
+	[ "$again" = "34 " ] || fail "the promotion is tried again after: $again"
+	step "30 to 34 are tried again, 20 and 40 to 45 are not"
+}
+
+# purge: the .deb is purged with its units enabled. Nothing of etcd's is lost, and nothing dangles.
+purge() {
+	on 21 sh -c "echo data >/var/lib/etcd/kept; systemctl enable etcdinit etcdinit-promote; systemctl enable --now etcdinit-snapshot.timer" 2>/dev/null
+	on 21 sh -c "$(block $packages purge)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not purge"; }
+	[ "$(on 21 cat /var/lib/etcd/kept)" = data ] || fail "the purge removed data"
+	on 21 getent passwd etcd >/dev/null || fail "the purge removed the user who owns the data"
+	[ -z "$(on 21 sh -c 'ls -d /usr/bin/etcdinit /etc/systemd/system/etcd.service.*/etcdinit* /etc/systemd/system/timers.target.wants/etcdinit* /usr/share/doc/etcdinit /usr/share/man/man8/etcdinit* 2>/dev/null')" ] || fail "the purge left something"
+	[ "$(on 21 systemctl show etcdinit-snapshot.timer -P ActiveState)" = inactive ] || fail "the purge did not stop the timer"
+	step "the .deb: installed, upgraded under a running etcd, purged; the data stay"
+}
+
+# with_rpm: the .rpm, into roots of their own. A bare one has no /proc, like that of an image in the making.
+with_rpm() {
+	cp -r "$dir/clone" "$dir/source/dist/packages"
+	machine 32
+	into=32
+	here "$(block $manual rpm)" 2>"$dir/rpm" && ! grep -q 'scriptlet failed' "$dir/rpm" || { cat "$dir/rpm" >&2; fail "the .rpm does not install into a bare root"; }
+	machine 31
+	mount -t proc proc "$dir/31/tree/proc"
+	into=31
+	here "$(block $manual rpm)" || fail "the .rpm does not install"
+	[ "$(chroot "$dir/31/tree" stat -c %U:%G:%a /var/lib/etcd)" = etcd:etcd:700 ] || fail "the .rpm's script made no user or directory"
+	rpm --root "$dir/31/tree" -V --nodeps etcdinit || fail "the .rpm's files are not what it says"
+	rm "$dir"/source/dist/packages/*
+	cp "$dir"/release/*.rpm "$dir/source/dist/packages/"
+	here "$(block $manual rpm)" || fail "the .rpm does not upgrade"
+	chroot "$dir/31/tree" etcdinit version | grep -qF "v$release" || fail "the .rpm's upgrade brought no new version"
+	here "$(block $packages rpm-remove)" || fail "the .rpm does not go"
+	[ ! -e "$dir/31/tree/usr/bin/etcdinit" ] || fail "the .rpm left its program"
+	[ -d "$dir/31/tree/var/lib/etcd" ] || fail "the .rpm removed data"
+	step "the .rpm: installed with its scripts, upgraded, removed"
+	echo "ci: the .rpm was installed into Debian's root; that of an RPM distribution needs its repositories, which Debian's packages do not have"
+}
 
 step "build"
 lab_root "${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}"
@@ -324,7 +481,8 @@ tar -C "$dir/base" -xpf "${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}"
 # and installs into the root of the machine $into.
 mkdir "$dir/source"
 cp -r Makefile LICENSE CHANGELOG.md go.mod go.sum cmd discovery internal plugins seed deploy "$dir/source/"
-mkdir "$dir/source/tools"
+mkdir "$dir/source/tools" "$dir/source/docs"
+cp $manual "$dir/source/docs/"
 cp -r tools/build tools/compile tools/packages tools/nfpm "$dir/source/tools/"
 here() {
 	ran "$1"
@@ -336,210 +494,42 @@ here() {
 	)
 }
 epoch=$(git log -1 --format=%ct 2>/dev/null || echo 0)
-build=$(block $packages build)
-for commands in "$build" "${build//$version/$later}"; do here "$commands" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }; done
-if [ -n "${ETCDINIT_SYSTEMD_ONLY-}" ]; then
-	machines=(21 22 23)
-	lab_net "${machines[@]}" 24 25 26
-	records
-	start_machines
-	install_package
-	install_etcd
-	case $ETCDINIT_SYSTEMD_ONLY in
-	tls) form='exec' && with_tls ;;
-	drill)
-		set_up exec
-		put drill
-		healthy drill
-		disaster drill
-		step "all disks are lost, and the cluster is back from a snapshot"
-		;;
-	esac
-	exit
-fi
-(cd "$dir" && apt-get -qq download etcd-server etcd-client >apt.log 2>&1) || { cat "$dir/apt.log" >&2; fail "Debian's etcd-server could not be fetched"; }
+# build PAGE FOLDER: build the packages by the page's command, and move them to this folder.
+build() {
+	here "$(block "$1" build)" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
+	mv "$dir/source/dist/packages" "$dir/$2"
+}
+# wanted PART...: whether one of these parts is to be run.
+wanted() {
+	local part
+	for part in "$@"; do [[ " ${ETCDINIT_SYSTEMD_ONLY:-$part} " != *" $part "* ]] || return 0; done
+	return 1
+}
+build $manual clone
+! wanted forms packages || build $packages release
+(cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
+	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
 lab_net 11 12 13 21 22 23 24 25 26
 
-machines=(11 12 13)
-records
-start_machines
-step "booted: systemd $(on 11 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p')"
-for n in "${machines[@]}"; do cp "$dir"/etcd-*.deb "$dir/$n/tree/srv/"; done
-every sh -c 'dpkg -i /srv/etcd-server*.deb /srv/etcd-client*.deb >/srv/dpkg.log 2>&1' || { on 11 cat /srv/dpkg.log >&2; fail "Debian's package does not install"; }
-for n in "${machines[@]}"; do
-	until_ok 30 "the cluster that the package starts" on "$n" sh -c "systemctl is-active etcd && etcdctl --endpoints=http://localhost:2379 member list | grep host-$n"
-done
-exposure etcd.service "etcd.service as it comes"
-install_package
-step "Debian's etcd-server is installed and runs a cluster of one on each"
-! every sh -ec "$(block $readme debian)" 2>/dev/null || fail "the cluster of Debian's package was taken for ours"
-for n in "${machines[@]}"; do status_line etcd 43 "$n" "host-$n" '1. systemctl stop etcd' '2. mv /var/lib/etcd/default/member '; done
-verified etcd.service
-exposure etcd.service "(debian/etcdinit.conf)"
-advice=$(printed)
-step "refused with 43; followed: ${advice//$'\n'/; }"
-every sh -ec "$advice"
-every systemctl restart etcd || { on 11 systemctl status etcd --no-pager --full >&2; fail "etcd does not start"; }
-on 11 sh -ec "$(block $readme health)" >/dev/null 2>&1 || fail "not healthy"
-put debian
-healthy debian
-for n in "${machines[@]}"; do
-	[ -z "$(on "$n" systemctl show etcd -P StatusText)" ] || fail "etcd runs, and its status still speaks of waiting"
-	! on "$n" sh -ec "$(block $readme etcd-status)" | grep -q 'status=4' || fail "etcd runs, and its status shows a failure"
-done
-step "healthy: etcd $(on 11 etcd --version | sed -n 's/^etcd Version: //p')"
-# With the names in the hosts file, etcd needs no DNS either.
-hosts=$(sed -n 's/^host-record=\([^,]*\),\(.*\)/\2 \1/p' "$dir/dns.conf")
-every sh -c "echo '$hosts' >>/etc/hosts"
-reboot_without_dns
-healthy debian
-step "all rebooted without DNS: healthy, the data are there"
-records
-two_rows
-healthy debian
-heal_alone debian
-step "a lost member is back, by itself"
-lose_disk etcd
-step "a lost disk is refused with 42"
-every systemctl poweroff 2>/dev/null || true
-for n in "${machines[@]}"; do wait "${booted[$n]}" || true; unset "booted[$n]"; done
-
-machines=(21 22 23)
-records
-start_machines
-install_etcd
-# README.md has the same command, in the folder of the file.
-grep -qxF "$(block $packages deb | sed 's|dist/packages/||')" README.md || fail "README.md installs the package by another command than $packages"
-install_package
-[ "$(on 21 stat -c %U:%G:%a /var/lib/etcd)" = etcd:etcd:700 ] || fail "the .deb made no directory of etcd's"
-on 21 etcdinit version | grep -qF "v$version" || fail "the .deb brings another version: $(on 21 etcdinit version)"
-[ "$(on 21 systemctl is-enabled etcdinit)" = disabled ] || fail "the .deb enables a service"
-step "booted three more, with etcd $("$tools/etcd-3.7/etcd" --version | sed -n 's/^etcd Version: //p')"
-
-# A lone machine waits for the others, longer than systemd gives it; one whose messages systemd
-# ignores is ended.
-for n in 21 22; do
-	on "$n" sh -ec "$(block $readme config-file | sed 's/ && systemctl enable etcd && systemctl restart etcd//')"
-	on "$n" sh -c 'mkdir -p /run/systemd/system/etcd.service.d && printf "[Service]\nTimeoutStartSec=6\n" >/run/systemd/system/etcd.service.d/zz.conf'
-done
-on 22 sh -c 'printf "NotifyAccess=none\nRestart=no\n" >>/run/systemd/system/etcd.service.d/zz.conf'
-for n in 21 22; do on "$n" sh -c 'systemctl daemon-reload; systemctl start --no-block etcd'; done
-verified etcd.service
-exposure etcd.service "(config-file/etcdinit.conf)"
-until_ok 30 "the end of a start that asks for no time" on 22 sh -c '[ "$(systemctl show etcd -P Result)" = timeout ]'
-sleep 6
-[ "$(on 21 systemctl show etcd -P ActiveState)" = activating ] || fail "systemd ended a start that asked for more time"
-on 21 systemctl show etcd -P StatusText | grep -q '^etcdinit: waiting: ' || fail "the status does not say what is waited for"
-step "alone: $(on 21 systemctl show etcd -P StatusText | cut -c 1-100)"
-every sh -c 'systemctl stop etcd 2>/dev/null; rm -rf /run/systemd/system/etcd.service.d; systemctl daemon-reload; systemctl reset-failed' || true
-
-clear_machines() {
-	every sh -c 'systemctl disable --now etcd etcdinit etcdinit-promote 2>/dev/null; rm -rf /etc/systemd/system/etcd* /var/lib/etcd/* /run/etcdinit; systemctl daemon-reload; systemctl reset-failed' || true
-	records
-}
-
-# upgrade: the new .deb on machines that run etcd with the old one's unit enabled.
-upgrade() {
-	local before
-	before=$(on 21 systemctl show etcd -P MainPID)
-	every sh -c "$(block $packages deb | sed "s/$version/$later/")" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not upgrade"; }
-	[ "$(on 21 systemctl show etcd -P MainPID)" = "$before" ] || fail "the upgrade restarted etcd"
-	[ "$(on 21 systemctl is-enabled etcdinit)" = enabled ] || fail "the upgrade disabled etcdinit.service"
-	on 21 etcdinit version | grep -qF "v$later" || fail "the upgrade brought no new version"
-	on 21 systemctl restart etcd || fail "etcd does not start after the upgrade"
-	healthy oneshot
-}
-
-for form in config-file oneshot exec; do
-	unit=etcd
-	[ $form = config-file ] || clear_machines
-	case $form in
-	oneshot)
-		unit=etcdinit
-		every install -m 0644 /usr/share/doc/etcdinit/examples/config-file/etcd.service /etc/systemd/system/etcd.service
-		;;
-	esac
-	set_up $form
-	put $form
-	healthy $form
-	verified etcd.service
-	case $form in
-	oneshot)
-		verified etcdinit.service
-		exposure etcdinit.service "(oneshot/etcdinit.service)"
-		before=$(on 21 systemctl show etcd -P MainPID)
-		on 21 systemctl start etcdinit || true
-		sleep 12 # longer than RestartSec=
-		[ "$(on 21 systemctl show etcd -P MainPID)" = "$before" ] || fail "a start of etcdinit.service beside etcd restarts etcd"
-		;;
-	exec) exposure etcd.service "(exec/etcd.service)" ;;
-	esac
-	[ "$(on 21 stat -c %U:%a /var/lib/etcd)" = etcd:700 ] || fail "$form: /var/lib/etcd is $(on 21 stat -c %U:%a /var/lib/etcd)"
-	reboot_without_dns
-	records
-	healthy $form
-	[ $form != oneshot ] || upgrade
-	[ $form = config-file ] || heal_alone $form $unit
-	lose_disk $unit
-	if [ $form = config-file ]; then
-		heal $form
-		step "the lost member is back, by the refusal's own commands"
-		heal_alone $form
-		step "another lost member is back, by itself"
-		rebirth $form
-		step "two disks are lost, and the cluster is back from the third"
-		disaster $form
-		step "all disks are lost, and the cluster is back from a snapshot"
-	fi
-	case $form in
-	oneshot | exec) [ "$(on 22 systemctl show $unit -P NRestarts)" = 0 ] || fail "$form: 42 was tried again" ;;
-	esac
-	step "$form: healthy, healthy after a reboot without DNS, 42 for a lost disk"
-done
-clear_machines
-with_tls
-
-# What passes by itself is tried again, and what needs a human is not.
-clear_machines
-on 21 sh -ec "$(block $readme exec | sed 's/ && systemctl enable etcd && systemctl restart etcd//')"
-for unit in etcd.service etcdinit.service; do
-	again=$(retried $unit 20 30 31 32 33 34 40 41 42 43 44 45)
-	[ "$again" = "30 31 32 33 34 " ] || fail "$unit is tried again after: $again"
-done
-# The promotion needs an etcd.service that runs. Like a learner in an idle cluster, this one never gets ready.
-on 21 sh -ec 'mkdir -p /run/systemd/system/etcd.service.d
-printf "[Service]\nType=notify\nTimeoutStartSec=infinity\nExecStart=\nExecStart=/bin/sleep infinity\n" >/run/systemd/system/etcd.service.d/zz.conf
-systemctl daemon-reload; systemctl start --no-block etcd'
-if on 21 systemctl show etcdinit-promote -P After | grep -Fw etcd.service; then fail "the promotion waits until etcd is ready"; fi
-again=$(retried etcdinit-promote.service 20 34 42 43 44 45)
-[ "$again" = "34 " ] || fail "the promotion is tried again after: $again"
-step "30 to 34 are tried again, 20 and 40 to 45 are not"
-# Purged, with its services enabled: nothing of etcd's is lost, and nothing dangles.
-on 21 sh -c "echo data >/var/lib/etcd/kept; systemctl enable etcdinit etcdinit-promote" 2>/dev/null
-on 21 sh -c "$(block $packages purge)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not purge"; }
-[ "$(on 21 cat /var/lib/etcd/kept)" = data ] || fail "the purge removed data"
-on 21 getent passwd etcd >/dev/null || fail "the purge removed the user who owns the data"
-[ -z "$(on 21 sh -c 'ls -d /usr/bin/etcdinit /etc/systemd/system/etcd.service.*/etcdinit* /usr/share/doc/etcdinit /usr/share/man/man8/etcdinit* 2>/dev/null')" ] || fail "the purge left something"
-step "the .deb: installed, upgraded under a running etcd, purged; the data stay"
-
-# The .rpm, into roots of their own; a bare one has no /proc, as that of an image in the making.
-machine 32
-into=32
-here "$(block $packages rpm)" 2>"$dir/rpm" && ! grep -q 'scriptlet failed' "$dir/rpm" || { cat "$dir/rpm" >&2; fail "the .rpm does not install into a bare root"; }
-machine 31
-mount -t proc proc "$dir/31/tree/proc"
-into=31
-here "$(block $packages rpm)" || fail "the .rpm does not install"
-[ "$(chroot "$dir/31/tree" stat -c %U:%G:%a /var/lib/etcd)" = etcd:etcd:700 ] || fail "the .rpm's script made no user or directory"
-rpm --root "$dir/31/tree" -V --nodeps etcdinit || fail "the .rpm's files are not what it says"
-rpm --root "$dir/31/tree" --nodeps -U "$dir"/source/dist/packages/etcdinit-"$later"-1.*.rpm || fail "the .rpm does not upgrade"
-chroot "$dir/31/tree" etcdinit version | grep -qF "v$later" || fail "the .rpm's upgrade brought no new version"
-here "$(block $packages rpm-remove)" || fail "the .rpm does not go"
-[ ! -e "$dir/31/tree/usr/bin/etcdinit" ] || fail "the .rpm left its program"
-[ -d "$dir/31/tree/var/lib/etcd" ] || fail "the .rpm removed data"
-step "the .rpm: installed with its scripts, upgraded, removed"
-echo "ci: the .rpm was installed into Debian's root; that of an RPM distribution needs its repositories, which Debian's packages do not have"
+if wanted debian; then with_debian; fi
+current_machines
+if wanted forms; then
+	alone
+	forms
+fi
+if wanted production drill; then
+	production
+	drill
+fi
+if wanted production; then production_changes; fi
+if wanted retries; then retries; fi
+if wanted packages; then
+	purge
+	with_rpm
+fi
+[ $exposed = 0 ] || fail "an exposure differs from the README's"
+[ -z "${ETCDINIT_SYSTEMD_ONLY-}" ] || exit 0
+complete $manual
 complete $readme
 complete $packages
-[ $exposed = 0 ] || fail "an exposure differs from the README's"
-echo "ci: three machines with systemd $(on 21 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p'): Debian's etcd 3.4 from its package's own cluster, etcd 3.7 as exec, also with TLS, config-file and oneshot"
+echo "ci: three machines with systemd $(on 21 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p'): Debian's etcd 3.4 from its package's own cluster, etcd 3.7 as exec, config-file and oneshot, and the production example"

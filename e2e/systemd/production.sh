@@ -1,0 +1,198 @@
+# production.sh: the production example of docs/install-systemd.md, and its disaster drill. To be sourced by run.sh.
+# shellcheck shell=bash
+# shellcheck disable=SC2154,SC2034 # run.sh sets and reads the variables
+
+location=/var/backups/etcd/snapshots
+
+# must N BLOCK: the manual's commands on one machine.
+must() { on "$1" sh -ec "$(block "$manual" "$2")" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "$2: the commands fail"; }; }
+
+# snapshots: the names of the files on the shared volume.
+snapshots() { ls -A "$dir/shared/snapshots"; }
+
+# save N: run the packaged service once.
+save() { on "$1" systemctl start etcdinit-snapshot || { on "$1" journalctl -u etcdinit-snapshot -n 30 >&2; fail "the snapshot service fails"; }; }
+
+# one_snapshot: without any setting, the service refuses a missing directory, and saves once it is there.
+one_snapshot() {
+	local n=${machines[0]}
+	! on "$n" systemctl start etcdinit-snapshot 2>/dev/null || fail "a snapshot was saved without its directory"
+	on "$n" journalctl -u etcdinit-snapshot >"$dir/last"
+	grep -F "$location" "$dir/last" | grep -qE 'not exist|no such' || { cat "$dir/last" >&2; fail "the missing directory is not the cause"; }
+	[ -z "$(ls -A "$dir/shared")" ] || fail "the snapshot service wrote to a volume without its directory"
+	must "$n" location
+	save "$n"
+	[ "$(snapshots | wc -l)" = 1 ] || fail "not one snapshot: $(snapshots)"
+	rm -r "$dir/shared/snapshots"
+}
+
+# configure: copy the secrets to the current machines, and run the manual's commands there.
+configure() {
+	local n
+	for n in "${machines[@]}"; do cp "$dir"/source/{ca.crt,tls.crt,tls.key,jwt.key,root-password,app.crt,app.key} "$dir/$n/tree/srv/etcdinit/"; done
+	set_up configure "$manual"
+}
+
+# gives QUERY VALUE: Prometheus, on the first machine, answers with this value.
+gives() {
+	ip netns exec "$lab-${machines[0]}" promtool query instant -o json http://127.0.0.1:9090 "$1" | tee /dev/stderr |
+		jq -e --arg want "$2" '.[0].value[1] == $want'
+}
+
+# monitor: Debian's node_exporter on all machines, and Prometheus with the manual's configuration on the first.
+monitor() {
+	local n root=$dir/${machines[0]}/tree/srv/prometheus
+	for n in "${machines[@]}"; do cp "$dir"/prometheus-node-exporter_*.deb "$dir/$n/tree/srv/"; done
+	every sh -c 'dpkg -i /srv/prometheus-node-exporter_*.deb' >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "node_exporter does not install"; }
+	set_up metrics "$manual"
+	mkdir "$root"
+	cp "$(command -v prometheus)" deploy/monitoring/etcdinit.rules.yaml "$root/"
+	{
+		echo 'global: {scrape_interval: 5s, evaluation_interval: 5s}'
+		sed -n '/^```yaml$/,/^```$/{//!p}' "$manual"
+	} >"$root/prometheus.yml"
+	on "${machines[0]}" systemd-run --quiet --unit=prometheus --working-directory=/srv/prometheus /srv/prometheus/prometheus \
+		--config.file=prometheus.yml --storage.tsdb.path=data --web.listen-address=127.0.0.1:9090
+}
+
+# production: the example, from its certificates to its alerts.
+production() {
+	local first=${machines[0]} n
+	form='exec'
+	clear_machines
+	records -ssl
+	here "$(block "$manual" certificates)" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "the manual's certificates cannot be made"; }
+	health=members
+	etcdctl=(env ETCDCTL_CACERT=/etc/etcd/tls/ca.crt ETCDCTL_CERT=/etc/etcd/tls/tls.crt ETCDCTL_KEY=/etc/etcd/tls/tls.key
+		ETCDCTL_USER="root:$(cat "$dir/source/root-password")" etcdctl --endpoints=https://localhost:2379)
+	configure
+	must "$first" location
+	set_up first-start "$manual"
+	must "$first" auth
+	must "${machines[1]}" client
+	put production
+	healthy production
+	verified etcd.service etcdinit-snapshot.service etcdinit-snapshot.timer
+	exposure etcdinit-snapshot.service "[snapshot/etcdinit-snapshot.service]"
+	! on "$first" etcdctl --endpoints=http://localhost:2379 get production 2>/dev/null || fail "etcd answers without TLS"
+	confined
+	step "production: TLS and authentication are on, and the client has found the cluster by its SRV records"
+
+	monitor
+	until_ok 90 "the metrics of three members" gives 'count(etcd_server_is_learner == 0)' 3
+	until_ok 60 "the alert for members without a snapshot" gives 'count(ALERTS{alertname="EtcdinitNoSnapshot"})' 3
+	for n in "${machines[@]}"; do must "$n" backups; done
+	[ "$(snapshots | wc -l)" = 1 ] || fail "three machines did not save one snapshot: $(snapshots)"
+	grep -qF "$(snapshots)" "$dir/last" || fail "the last machine does not list the first one's snapshot"
+	until_ok 60 "a recent snapshot on every machine" gives 'count(time() - etcdinit_snapshot_last_success_timestamp_seconds < 600)' 3
+	until_ok 60 "the end of all alerts" gives 'count(ALERTS) or vector(0)' 0
+	until_ok 30 "metrics files that node_exporter accepts" gives 'sum(node_textfile_scrape_error)' 0
+	on "$first" systemctl stop prometheus
+	every systemctl disable --quiet --now prometheus-node-exporter
+	step "production: one machine has saved a snapshot, all report it, and Prometheus has no alert"
+}
+
+# confined: the client's certificate gives access to its own keys only.
+confined() {
+	on "${machines[1]}" sh -ec "$(block "$manual" client | sed 's|/app/|/other/|')" >"$dir/last" 2>&1 || true
+	grep -q 'permission denied' "$dir/last" || { cat "$dir/last" >&2; fail "the client is not confined to its keys"; }
+}
+
+# saved_up_to REVISION: a snapshot on the shared volume has this revision.
+saved_up_to() {
+	on "${machines[0]}" etcdinit snapshot status "$location/$(ls "$dir/shared/snapshots" | tail -n 1)" -o json | jq -e ".revision >= $1"
+}
+
+# drill: write, let the timers save, destroy all disks, boot the unchanged machines, and read everything back.
+drill() {
+	local n revision before
+	for n in $(seq 100); do echo "put /app/$n $RANDOM$RANDOM"; done | sed '1s/^/\n/; $s/$/\n\n/' >"$dir/writes"
+	ctl 0 txn --interactive=false <"$dir/writes" >/dev/null
+	revision=$(ctl 0 get production -w json | jq .header.revision)
+	before=$(ctl 0 get '' --prefix)
+	[ "$(grep -c '^/app/' <<<"$before")" = 101 ] || fail "the drill's keys were not written"
+	# The same timers, with seconds in place of an hour. /run does not survive the reboot.
+	every sh -ec 'cd /run/systemd/system; mkdir etcdinit-snapshot.timer.d etcdinit-snapshot.service.d
+printf "[Timer]\nOnCalendar=\nOnCalendar=*:*:0/10\nRandomizedDelaySec=0\nAccuracySec=1s\n" >etcdinit-snapshot.timer.d/zz.conf
+printf "[Service]\nEnvironment=ETCDINIT_MIN_AGE=5s\n" >etcdinit-snapshot.service.d/zz.conf
+systemctl daemon-reload; systemctl restart etcdinit-snapshot.timer'
+	until_ok 90 "a snapshot by the timers" saved_up_to "$revision"
+	every sh -ec 'systemctl stop etcdinit-snapshot.timer etcdinit-snapshot.service etcd; rm -rf /var/lib/etcd/* /var/lib/etcdinit/*'
+
+	# The shared volume is not mounted: its mount point is an empty directory.
+	mv "$dir/shared/snapshots" "$dir/unmounted"
+	every systemctl start --no-block etcd
+	for n in "${machines[@]}"; do
+		until_ok 60 "a message about the missing directory" on "$n" sh -c "journalctl _SYSTEMD_INVOCATION_ID=\$(systemctl show etcd -P InvocationID) | grep -E '$location.*(not exist|no such)'"
+	done
+	every sh -ec '! systemctl --quiet is-active etcd && [ ! -e /var/lib/etcd/default/member ]' || fail "a cluster starts without the shared volume"
+	every systemctl stop etcd
+	mv "$dir/unmounted" "$dir/shared/snapshots"
+	step "drill: the timers have saved; with all disks lost and the volume missing, no cluster starts"
+
+	reboot_all
+	healthy production
+	for n in 0 1 2; do [ "$(ctl $n get '' --prefix --consistency=s)" = "$before" ] || fail "the restored cluster has other keys"; done
+	[ "$(ctl 0 get production -w json | jq .header.revision)" -ge $((revision + 1000000000)) ] || fail "the revision was not raised"
+	must "${machines[1]}" client
+	confined
+	every systemctl --quiet is-active etcdinit-snapshot.timer || fail "the timer does not run after a boot"
+	before=$(snapshots)
+	save "${machines[0]}"
+	[ -n "$(comm -13 <(echo "$before") <(snapshots))" ] || fail "the restored cluster is not backed up"
+	[ -z "$(comm -23 <(echo "$before") <(snapshots))" ] || fail "a snapshot of the lost cluster is gone"
+	step "drill: the unchanged machines have booted, and every key, user and role is back"
+}
+
+# production_changes: lost disks and new machines, with TLS and authentication.
+production_changes() {
+	local n=${machines[1]}
+	# etcd has taken the settings that show only in its log.
+	on "$n" systemctl restart etcd
+	on "$n" journalctl -b -u etcd >"$dir/journal"
+	grep -q '"bootstrap-defrag-threshold-bytes":104857600' "$dir/journal" || fail "etcd does not consider a defragmentation at its start"
+	grep -q '"auto-compaction-retention":"1h0m0s"' "$dir/journal" || fail "etcd does not compact"
+	! grep -q 'simple token is not cryptographically signed' "$dir/journal" || fail "etcd does not use JWT"
+	! grep -qFf "$dir/source/root-password" "$dir/journal" || fail "the root password is in the journal"
+
+	on "$n" sed -i /ETCDINIT_IF_RUNNING/d "$settings"
+	lose_disk etcd
+	heal production
+	heal_alone production
+	step "production: a lost member is back by the refusal's own commands, and another by itself"
+
+	set_up grow
+	machines+=(24 25)
+	records -ssl
+	join_production 24 25
+	healthy production
+	step "production: two new machines have joined, and vote"
+
+	on 23 systemctl poweroff
+	wait "${booted[23]}" || true
+	unset "booted[23]"
+	machines[2]=26
+	records -ssl
+	join_production 26
+	healthy production
+	save 26
+	step "production: a new machine has the place of one that is gone"
+	for n in 24 25; do on "$n" systemctl stop etcd; done
+	machines=(21 22 26)
+}
+
+# join_production N...: new machines are set up by the manual's commands, and become voters.
+join_production() {
+	local all=("${machines[@]}") n
+	machines=("$@")
+	start_machines
+	install_package
+	install_etcd
+	configure
+	set_up grow
+	every sh -ec "echo ETCDINIT_REPLACE_AFTER=5s >>$settings; systemctl start etcd" ||
+		{ on "$1" systemctl status etcd --no-pager --full >&2; fail "a new machine does not start"; }
+	machines=("${all[@]}")
+	for n in "$@"; do until_ok 60 "the vote of machine $n" votes_itself "$n"; done
+}
+votes_itself() { on "$1" "${etcdctl[@]}" endpoint status -w fields | grep '"IsLearner" : false'; }
