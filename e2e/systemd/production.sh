@@ -121,21 +121,25 @@ systemctl daemon-reload; systemctl restart etcdinit-snapshot.timer'
 
 	# The shared volume is not mounted: its mount point is an empty directory.
 	mv "$dir/shared/snapshots" "$dir/unmounted"
-	every systemctl start --no-block etcd
+	reboot_all
 	for n in "${machines[@]}"; do
 		until_ok 60 "a message about the missing directory" on "$n" sh -c "journalctl _SYSTEMD_INVOCATION_ID=\$(systemctl show etcd -P InvocationID) | grep -E '$location.*(not exist|no such)'"
 	done
 	every sh -ec '! systemctl --quiet is-active etcd && [ ! -e /var/lib/etcd/default/member ]' || fail "a cluster starts without the shared volume"
-	every systemctl stop etcd
-	mv "$dir/unmounted" "$dir/shared/snapshots"
 	step "drill: the timers have saved; with all disks lost and the volume missing, no cluster starts"
 
-	reboot_all
+	# The volume is mounted late, while the services wait in their sandboxes.
+	mkdir "$dir/shared/late"
+	mv "$dir/unmounted" "$dir/shared/late/snapshots"
+	every mount --bind /var/backups/etcd/late /var/backups/etcd
+	until_ok 90 "the restore" every systemctl is-active etcd
 	healthy production
 	for n in 0 1 2; do [ "$(ctl $n get '' --prefix --consistency=s)" = "$before" ] || fail "the restored cluster has other keys"; done
 	[ "$(ctl 0 get production -w json | jq .header.revision)" -ge $((revision + 1000000000)) ] || fail "the revision was not raised"
 	must "${machines[1]}" client
 	confined
+	every umount /var/backups/etcd
+	mv "$dir/shared/late/snapshots" "$dir/shared/"
 	every systemctl --quiet is-active etcdinit-snapshot.timer || fail "the timer does not run after a boot"
 	before=$(snapshots)
 	save "${machines[0]}"
