@@ -233,7 +233,10 @@ func TestMountErrorRolledOut(t *testing.T) {
 			lost.MustRun(etcdinit, append(args(), "--restart-check=local")...)
 			old := lost.Etcd(version, "--config-file", "run.yaml")
 			old.Wait(30 * time.Second)
-			wantAll(t, "the etcd on the old disk", old.Log(), "the member has been permanently removed from the cluster")
+			// It panics if the heartbeat for its successor, which has the same URL, arrives first.
+			if !strings.Contains(old.Log(), "is out of range [lastIndex") {
+				wantAll(t, "the etcd on the old disk", old.Log(), "the member has been permanently removed from the cluster")
+			}
 			var state struct {
 				MemberID string   `json:"memberID"`
 				Removed  []string `json:"removed"`
