@@ -73,14 +73,15 @@ func (c *Connection) Close() {
 	}
 }
 
-// firstChangeTime limits the first attempt at a membership change.
-const firstChangeTime = 100 * time.Millisecond
+// firstChangeTime limits the first attempt at a membership change. It must be enough for a slow disk:
+// a learner whose ID arrives too late has to be removed and added again.
+const firstChangeTime = time.Second
 
 // ChangeContext limits the time for a membership change, after the given number of attempts that
 // got no answer. While an earlier change is not applied yet, raft drops a new one, and etcd
 // reports that only after seven seconds. So the first attempts are short.
 func ChangeContext(ctx context.Context, unanswered int) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, min(firstChangeTime<<min(unanswered, 7), CallTime))
+	return context.WithTimeout(ctx, min(firstChangeTime<<min(unanswered, 3), CallTime))
 }
 
 // MaxLag is how many entries a healthy member may be behind the leader.
