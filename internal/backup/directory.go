@@ -124,9 +124,13 @@ func (d directory) createUnfinished() (*os.File, error) {
 	return f, d.failure("write to", d.at.Dir, err)
 }
 
-// syncDir makes a rename durable. Some network and FUSE file systems cannot sync a directory.
+// syncDir makes a rename durable. Some network and FUSE file systems cannot sync a directory, and
+// neither can a user who may only write to it.
 func syncDir(path string) error {
 	dir, err := os.Open(path)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
