@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 
 	"go.uber.org/zap"
@@ -55,7 +56,7 @@ func encodeSnapshotMetrics(r *saver.Result) []byte {
 	}
 	gauge("last_success_timestamp_seconds", "When the last snapshot of the cluster was taken, in Unix time; 0 if none is known.", taken)
 	if r != nil {
-		gauge("last_size_bytes", "The size of the last snapshot as it is stored.", fmt.Sprint(r.File.Size))
+		gauge("last_size_bytes", "The size of the last snapshot as it is stored.", strconv.FormatInt(r.File.Size, 10))
 		gauge("last_duration_seconds", "How long it took to save the last snapshot.", fmt.Sprintf("%.3f", r.Took.Seconds()))
 	}
 	return buf.Bytes()

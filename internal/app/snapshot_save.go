@@ -195,9 +195,9 @@ func (a *app) printSaved(at backup.Location, r *saver.Result) error {
 		out.Action = "skipped"
 		return a.print(out, fmt.Sprintf("skipped: %s is only %s old (--min-age)", out.Path, phrase.Age(time.Since(r.Time))))
 	}
-	text := fmt.Sprintf("saved %s (%s from %s in %s)", out.Path, megabytes(out.Size), r.Member, r.Took.Round(time.Millisecond))
+	lines := []string{fmt.Sprintf("saved %s (%s from %s in %s)", out.Path, megabytes(out.Size), r.Member, r.Took.Round(time.Millisecond))}
 	for _, name := range r.Deleted {
-		text += "\ndeleted " + at.Join(name)
+		lines = append(lines, "deleted "+at.Join(name))
 	}
-	return a.print(out, text)
+	return a.print(out, strings.Join(lines, "\n"))
 }

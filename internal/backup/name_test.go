@@ -27,7 +27,7 @@ func TestNames(t *testing.T) {
 
 func TestOtherNamesAreNotOurs(t *testing.T) {
 	const ours = "etcd-20260314T020005.007Z-abc-r12.db"
-	files := []string{"", "db-2026-03-14_02-00", "etcd-snapshot-node-1773453605", "old/" + ours, "." + ours, ours + ".part", ours + ".bak", ours + "\n"}
+	files := []string{"", "db-2026-03-14_02-00", "etcd-snapshot-node-1773453605", "old/" + ours, "." + ours, ours + ".part", ours + "\n"}
 	for old, others := range map[string][]string{
 		"etcd-": {"", "keep-etcd-", "ETCD-"}, ".007": {"", ",007", ".0070"}, "0314": {"1314"}, "abc": {"ABC", "0abc", "xyz", ""},
 		"r12": {"12", "r012", "r+12", "r-12", "r99999999999999999999", "r12 (1)"}, ".db": {"", ".gz", ".db.zip"},

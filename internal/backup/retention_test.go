@@ -13,8 +13,9 @@ import (
 const (
 	ours   types.ID = 0xa
 	theirs types.ID = 0xb
-	hour            = time.Hour
 )
+
+const hour = time.Hour
 
 var noon = time.Date(2026, 3, 14, 12, 0, 0, 0, time.UTC)
 
@@ -42,24 +43,31 @@ func TestExpired(t *testing.T) {
 		{"1 negative values are no policy", Policy{Keep: -1, KeepFor: -hour}, hourly, nil},
 		{"4 the snapshot itself", Policy{KeepFor: time.Nanosecond}, nil, []Snapshot{hourly[0]}},
 		{
-			"5 later ones stay and do not count", Policy{Keep: 2},
-			[]Snapshot{taken(-time.Millisecond, ours, 100), taken(-9000*hour, ours, 5), hourly[0]}, []Snapshot{hourly[1]},
+			"5 later ones stay and do not count",
+			Policy{Keep: 2},
+			[]Snapshot{taken(-time.Millisecond, ours, 100), taken(-9000*hour, ours, 5), hourly[0]},
+			[]Snapshot{hourly[1]},
 		},
 		{"5 the same time, a higher revision", Policy{Keep: 1}, []Snapshot{taken(0, ours, 1000)}, []Snapshot{taken(0, ours, 99)}},
 		{
-			"6 another cluster stays and does not count", Policy{Keep: 2},
-			[]Snapshot{taken(time.Minute, theirs, 1), taken(99*hour, theirs, 1), hourly[0]}, []Snapshot{hourly[1]},
+			"6 another cluster stays and does not count",
+			Policy{Keep: 2},
+			[]Snapshot{taken(time.Minute, theirs, 1), taken(99*hour, theirs, 1), hourly[0]},
+			[]Snapshot{hourly[1]},
 		},
 		{
-			"7 a higher revision stays and does not count", Policy{Keep: 2},
-			[]Snapshot{taken(time.Minute, ours, 101), taken(99*hour, ours, 5000), hourly[0]}, []Snapshot{hourly[1]},
+			"7 a higher revision stays and does not count",
+			Policy{Keep: 2},
+			[]Snapshot{taken(time.Minute, ours, 101), taken(99*hour, ours, 5000), hourly[0]},
+			[]Snapshot{hourly[1]},
 		},
 		{"7 an idle cluster is pruned", Policy{Keep: 1}, nil, []Snapshot{taken(hour, ours, 100)}},
 		{"8 an empty file does not count", Policy{Keep: 2}, []Snapshot{emptied(taken(time.Minute, ours, 95)), hourly[0]}, []Snapshot{hourly[1]}},
 		{"9 keep", Policy{Keep: 2}, hourly[:1], []Snapshot{hourly[2], hourly[1]}},
 		{"9 keep more than there are", Policy{Keep: 5}, hourly, nil},
 		{
-			"9 runs at the same moment count as one", Policy{Keep: 2, MinAge: 30 * time.Minute},
+			"9 runs at the same moment count as one",
+			Policy{Keep: 2, MinAge: 30 * time.Minute},
 			[]Snapshot{taken(time.Millisecond, ours, 100), taken(time.Second, ours, 99), hourly[0], taken(hour+time.Second, ours, 90)},
 			[]Snapshot{hourly[1]},
 		},

@@ -113,7 +113,7 @@ func TestMissingBucket(t *testing.T) {
 	s := NewStore(Location{Bucket: "other"}, S3Options{Getenv: s3test.Start(t).Getenv})
 	_, err := s.List(t.Context())
 	wantReason(t, err, exit.Config, "backup-missing")
-	wantReason(t, put(t.Context(), s, "f", []byte("data")), exit.Config, "backup-missing")
+	wantReason(t, put(t.Context(), s, []byte("data")), exit.Config, "backup-missing")
 }
 
 func TestFailedUploadIsAborted(t *testing.T) {
@@ -138,7 +138,7 @@ func TestFailedUploadIsAborted(t *testing.T) {
 			server, s := startS3(t)
 			server.Put(t, "prod/earlier", []byte("intact"))
 			server.SetHook(tt.hook)
-			wantReason(t, put(t.Context(), s, "f", data), tt.status, tt.reason)
+			wantReason(t, put(t.Context(), s, data), tt.status, tt.reason)
 			wantNames(t, s, "earlier")
 			wantNothingUnfinished(t, s)
 		})
@@ -159,7 +159,7 @@ func TestPartIsSentAgain(t *testing.T) {
 		}
 	}))
 	s, data := NewStore(Location{Bucket: s3test.Bucket}, S3Options{Getenv: server.Getenv}), random(minPartSize+100)
-	must(t, put(t.Context(), s, "f", data))
+	must(t, put(t.Context(), s, data))
 	if got, err := get(t.Context(), s, wantNames(t, s, "f")[0], 0); err != nil || !bytes.Equal(got, data) || tries.Load() != 3 {
 		t.Errorf("%d bytes after %d tries, %v", len(got), tries.Load(), err)
 	}

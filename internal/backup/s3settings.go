@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -18,8 +19,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
-// credentialsTime limits one request for temporary credentials.
-const credentialsTime = 20 * time.Second
+const (
+	// credentialsTime limits one request for temporary credentials.
+	credentialsTime = 20 * time.Second
+	// awsEndpoint is the default. minio-go replaces its host by that of the bucket's region.
+	awsEndpoint = "https://s3.amazonaws.com"
+)
 
 // S3Options say how to reach S3. All other settings are AWS's variables and files.
 type S3Options struct {
@@ -53,7 +58,7 @@ func (o S3Options) connect() (*minio.Core, error) {
 	if err != nil {
 		return nil, err
 	}
-	endpoint, err := parseEndpoint(cmp.Or(o.env("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"), profile["endpoint_url"], "https://s3.amazonaws.com"))
+	endpoint, err := parseEndpoint(cmp.Or(o.env("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"), profile["endpoint_url"], awsEndpoint))
 	if err != nil {
 		return nil, err
 	}
@@ -130,9 +135,7 @@ func (o S3Options) readProfile() (map[string]string, error) {
 			return nil, badSettings(path+" is not a valid AWS "+file.base+" file", nil, "each line must be [section] or name = value")
 		}
 		for _, section := range []string{name, "profile " + name} {
-			for key, value := range parsed.Section(section).KeysHash() {
-				settings[key] = value
-			}
+			maps.Copy(settings, parsed.Section(section).KeysHash())
 		}
 	}
 	if len(settings) == 0 && name != "default" {

@@ -29,8 +29,9 @@ func random(n int) []byte {
 	return data
 }
 
-func put(ctx context.Context, s Store, name string, data []byte) error {
-	return s.Put(ctx, name, 0, func(w io.Writer) error {
+// put stores the file "f".
+func put(ctx context.Context, s Store, data []byte) error {
+	return s.Put(ctx, "f", 0, func(w io.Writer) error {
 		for chunk := range slices.Chunk(data, 1e6) {
 			if _, err := w.Write(chunk); err != nil {
 				return err
@@ -121,7 +122,7 @@ func TestPutAndOpen(t *testing.T) {
 		t.Helper()
 		for _, size := range []int{100, minPartSize, 2 * minPartSize, (partBuffers+1)*minPartSize + 1} {
 			data := random(size)
-			must(t, put(t.Context(), s, "f", data))
+			must(t, put(t.Context(), s, data))
 			found, err := s.Stat(t.Context(), "f")
 			must(t, err)
 			for offset, file := range map[int]Entry{0: wantNames(t, s, "f")[0], size - 7: found, size: found} {
@@ -138,7 +139,7 @@ func TestOpenRefusesAnotherFile(t *testing.T) {
 		t.Helper()
 		plant("prod/f")
 		file := wantNames(t, s, "f")[0]
-		must(t, put(t.Context(), s, "f", []byte("another file")))
+		must(t, put(t.Context(), s, []byte("another file")))
 		if got, err := get(t.Context(), s, file, 2); !IsChanged(err) {
 			t.Errorf("replaced: %q, %v", got, err)
 		}
@@ -208,7 +209,7 @@ func TestDirectoryErrors(t *testing.T) {
 		s := NewStore(Location{Dir: dir + "/" + name}, S3Options{})
 		_, err := s.List(t.Context())
 		wantReason(t, err, exit.Config, reason)
-		wantReason(t, put(t.Context(), s, "f", nil), exit.Config, reason)
+		wantReason(t, put(t.Context(), s, nil), exit.Config, reason)
 	}
 	s := NewStore(Location{Dir: dir}, S3Options{})
 	wantNames(t, s, "file")
@@ -220,7 +221,7 @@ func TestDirectoryErrors(t *testing.T) {
 
 func TestFilesArePrivate(t *testing.T) {
 	dir := t.TempDir()
-	must(t, put(t.Context(), NewStore(Location{Dir: dir}, S3Options{}), "f", []byte("secrets")))
+	must(t, put(t.Context(), NewStore(Location{Dir: dir}, S3Options{}), []byte("secrets")))
 	if info, err := os.Stat(dir + "/f"); err != nil || info.Mode() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}

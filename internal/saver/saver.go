@@ -199,6 +199,13 @@ func (r *run) prune(ctx context.Context, list []backup.Snapshot, result *Result)
 // warn reports the states in which a restore from this location would not take the latest data.
 func (r *run) warn(list []backup.Snapshot) {
 	at := r.Store.Location()
+	if n := len(list); n > 0 && time.Until(list[n-1].Time) > time.Hour {
+		exit.Message{
+			Msg: "the newest snapshot is dated in the future", Details: []string{exit.Detail("snapshot", at.Join(list[n-1].File.Name))},
+			Hints: []string{"check the clocks of this host and of the one that saved it, and move the snapshot away if its date is wrong"},
+		}.Warn(r.Log)
+		return // every later snapshot would seem to outrank it
+	}
 	if newest, older, found := backup.Outranked(list); found {
 		m := exit.Message{
 			Msg:     "an older snapshot has a higher revision than the newest",
@@ -211,11 +218,5 @@ func (r *run) warn(list []backup.Snapshot) {
 		}
 		m.Hints = append(m.Hints, "otherwise move the older snapshots away, and give each cluster its own location")
 		m.Warn(r.Log)
-	}
-	if n := len(list); n > 0 && time.Until(list[n-1].Time) > time.Hour {
-		exit.Message{
-			Msg: "the newest snapshot is dated in the future", Details: []string{exit.Detail("snapshot", at.Join(list[n-1].File.Name))},
-			Hints: []string{"check the clocks of this host and of the one that saved it, and move the snapshot away if its date is wrong"},
-		}.Warn(r.Log)
 	}
 }

@@ -354,7 +354,7 @@ func TestFutureSnapshotCausesAWarningAndNoSkip(t *testing.T) {
 	w.Policy = backup.Policy{MinAge: 100 * time.Hour, Keep: 1}
 	future := w.plant(-24*time.Hour, clusterID, 1)
 	w.wantFiles(w.save().File.Name, future)
-	if w.logs.FilterMessageSnippet("dated in the future").Len() != 1 {
+	if w.logs.FilterMessageSnippet("dated in the future").Len() != 1 || w.logs.Len() != 1 {
 		t.Errorf("warnings: %v", w.logs.All())
 	}
 }
