@@ -44,6 +44,8 @@ func (t tools) path(name string) (string, error) {
 	switch {
 	case name == "coredns":
 		path = filepath.Join(t.dir, name, name)
+	case name == "seaweedfs":
+		path = filepath.Join(t.dir, name, "weed")
 	case strings.HasPrefix(name, "etcd-") && strings.Contains(name, "/"):
 		path = filepath.Join(t.dir, name)
 	case strings.HasPrefix(name, "etcd-"):

@@ -1,0 +1,101 @@
+//go:build e2e
+
+package bench
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+)
+
+const inS3 = "s3://" + lab.Bucket + "/etcd"
+
+// BenchmarkSave measures saving a large snapshot, against etcdctl. For S3, curl then uploads
+// etcdctl's file in one request and without a checksum, which is the least that any tool does.
+func BenchmarkSave(b *testing.B) {
+	bin := build(b)
+	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
+	for _, to := range []string{"directory", "S3", "S3-zstd"} {
+		b.Run(fmt.Sprintf("MB=%d/to=%s", megabytes, to), func(b *testing.B) {
+			l := lab.New(b)
+			server, h := l.Host("m1"), l.Host("client")
+			snapshot := writeSnapshot(b, bin.current, server, megabytes)
+			server.MustRun(bin.current, initAlone(server, "--listen-client-urls", "http://0.0.0.0:2379", "--etcd-version", "3.7.0",
+				"--restore-snapshot", snapshot, "--config-out", "run.yaml")...)
+			server.Wipe("snapshot.db")
+			server.Etcd("3.7", "--config-file", "run.yaml")
+			l.Healthy(server)
+
+			endpoints := "--endpoints=" + server.Endpoint()
+			save := []string{"snapshot", "save", endpoints, "out"}
+			peer := [][]string{{l.Tool("etcd-3.7/etcdctl"), endpoints, "snapshot", "save", "out/snapshot.db"}}
+			clean := func() {}
+			if to != "directory" {
+				s3 := l.SeaweedFS(l.Host("s3"))
+				save[3] = inS3
+				peer = append(peer, append([]string{"curl"}, s3.Curl("etcd/snapshot.db", "--upload-file", "out/snapshot.db")...))
+				clean = func() { // SeaweedFS frees the space of deleted objects late, but that of a bucket at once
+					h.MustRun("curl", s3.Curl("", "--request", "DELETE")...)
+					h.MustRun("curl", s3.Curl("", "--request", "PUT")...)
+				}
+			}
+			measure := func(commands ...[]string) sample {
+				defer clean()
+				defer h.Wipe("out")
+				h.MustRun("mkdir", "out")
+				return inTurn(b, h, commands...)
+			}
+			others := []variant{{"etcdctl", func() sample { return measure(peer...) }}}
+			if format, ok := strings.CutPrefix(to, "S3-"); ok { // for its memory; the values compress too well for its time to count
+				save, others = append(save, "--compress", format), nil
+			}
+			bin.compare(b, func(etcdinit string) sample { return measure(append([]string{etcdinit}, save...)) }, others...)
+		})
+	}
+}
+
+// BenchmarkFromS3 measures the restore of one member from S3, against a download with curl
+// followed by etcdutl.
+func BenchmarkFromS3(b *testing.B) {
+	bin := build(b)
+	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
+	b.Run(fmt.Sprintf("MB=%d", megabytes), func(b *testing.B) {
+		const key = "etcd/etcd-20260101T000000.000Z-1-r2.db"
+		l := lab.New(b)
+		h := l.Host("m1")
+		s3 := l.SeaweedFS(l.Host("s3"))
+		h.MustRun("curl", s3.Curl(key, "--upload-file", writeSnapshot(b, bin.current, h, megabytes))...)
+		h.Wipe("snapshot.db")
+		measure := func(commands ...[]string) sample {
+			defer h.Wipe("data", "snapshot.db")
+			return inTurn(b, h, commands...)
+		}
+		bin.compare(b, func(etcdinit string) sample {
+			return measure(append([]string{etcdinit}, initAlone(h, "--etcd-version", "3.7.0", "--restore-snapshot", inS3)...))
+		}, variant{"etcdutl", func() sample {
+			return measure(append([]string{"curl"}, s3.Curl(key, "--output", "snapshot.db")...), []string{
+				l.Tool("etcd-3.7/etcdutl"), "snapshot", "restore", "snapshot.db", "--data-dir", "data",
+				"--bump-revision", "1000000000", "--mark-compacted",
+			})
+		}})
+	})
+}
+
+// inTurn runs commands one after the other, and returns their total time and their highest memory.
+// It first writes out what earlier runs left in the page cache.
+func inTurn(b *testing.B, h *lab.Host, commands ...[]string) sample {
+	b.Helper()
+	h.MustRun("sync")
+	total := sample{}
+	for _, command := range commands {
+		began := time.Now()
+		p := h.Start(command[0], command[1:]...)
+		total["memory-B"] = max(total["memory-B"], peakMemory(p))
+		succeed(b, p)
+		total[timeUnit] += float64(p.Ended().Sub(began))
+	}
+	return total
+}
