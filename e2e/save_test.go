@@ -1,0 +1,114 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+)
+
+// savedSnapshot is the JSON of snapshot save, and of an entry of snapshot list.
+type savedSnapshot struct {
+	Action    string    `json:"action"`
+	Name      string    `json:"name"`
+	Path      string    `json:"path"`
+	Time      time.Time `json:"time"`
+	Size      int64     `json:"size"`
+	ClusterID string    `json:"clusterID"`
+	Revision  int64     `json:"revision"`
+	Member    string    `json:"member"`
+	Deleted   []string  `json:"deleted"`
+}
+
+func (c *cluster) saveArgs(location string, more ...string) []string {
+	return append([]string{"snapshot", "save", location, "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size)}, more...)
+}
+
+// save runs snapshot save on a host. It must succeed.
+func (c *cluster) save(h *lab.Host, location string, more ...string) (s savedSnapshot) {
+	c.t.Helper()
+	if err := json.Unmarshal([]byte(h.MustRun(etcdinit, c.saveArgs(location, append(more, "-o", "json")...)...)), &s); err != nil {
+		c.t.Fatal(err)
+	}
+	return s
+}
+
+// listSaved returns the names that snapshot list prints, the oldest first. There must be no other file.
+func (c *cluster) listSaved(h *lab.Host, location string) (names []string) {
+	c.t.Helper()
+	var list struct{ Snapshots, OtherFiles []savedSnapshot }
+	err := json.Unmarshal([]byte(h.MustRun(etcdinit, "snapshot", "list", location, "-o", "json")), &list)
+	if err != nil || len(list.OtherFiles) > 0 {
+		c.t.Fatalf("%+v, %v", list, err)
+	}
+	for _, s := range list.Snapshots {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+func (c *cluster) wantSaved(h *lab.Host, location string, want ...string) {
+	c.t.Helper()
+	if got := c.listSaved(h, location); !slices.Equal(got, want) {
+		c.t.Errorf("%s has %q, want %q", location, got, want)
+	}
+}
+
+// TestSave: with only the configuration of the members, the command saves what etcdutl restores,
+// from a follower and with the last write. A second run is skipped, and a third prunes the first.
+func TestSave(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 3, tls: true})
+	c.CoreDNS(c.dns, c.zone)
+	c.boot("3.6")
+	h := c.hosts[0]
+	h.MustRun("mkdir", "backups")
+	h.Put("last", "write")
+	first := c.save(h, "backups", "--metrics-file", "saved.prom")
+
+	var status []struct {
+		Status struct {
+			Header struct {
+				ClusterID uint64 `json:"cluster_id"`
+				MemberID  uint64 `json:"member_id"`
+				Revision  int64  `json:"revision"`
+			}
+			Leader uint64
+		}
+	}
+	source := c.hosts[slices.IndexFunc(c.hosts, func(h *lab.Host) bool { return h.Name == first.Member })]
+	if err := json.Unmarshal([]byte(source.Etcdctl("endpoint", "status", "-w", "json")), &status); err != nil {
+		t.Fatal(err)
+	}
+	s := status[0].Status
+	if want := fmt.Sprintf("Z-%x-r%d.db", s.Header.ClusterID, s.Header.Revision); !strings.HasSuffix(first.Name, want) ||
+		first.Action != "saved" || s.Leader == s.Header.MemberID {
+		t.Errorf("%+v, want a name that ends in %s from a follower: %+v", first, want, s)
+	}
+	if info, err := h.Stat(first.Path); err != nil || info.Mode() != 0o600 || info.Size() != first.Size {
+		t.Errorf("%v, %v", info, err)
+	}
+	h.MustRun(c.Tool("etcd-3.6/etcdutl"), "snapshot", "restore", first.Path, "--data-dir", "restored")
+	wantAll(t, "the snapshot", h.MustRun(c.Tool("etcd-3.6/etcdutl"), "snapshot", "status", first.Path, "-w", "json"), `"revision":2,`)
+
+	if skipped := c.save(h, "backups", "--min-age", "1h", "--metrics-file", "skipped.prom"); skipped.Action != "skipped" {
+		t.Errorf("%+v", skipped)
+	}
+	for _, file := range []string{"saved.prom", "skipped.prom"} {
+		wantAll(t, file, h.Read(file), fmt.Sprintf("\netcdinit_snapshot_last_success_timestamp_seconds %d.", first.Time.Unix()),
+			fmt.Sprintf("\netcdinit_snapshot_last_size_bytes %d\n", first.Size), "\netcdinit_snapshot_last_duration_seconds ")
+	}
+
+	third := c.save(h, "backups", "--keep", "1", "--compress", "zstd")
+	c.wantSaved(h, "backups", third.Name)
+	if !slices.Equal(third.Deleted, []string{first.Name}) || third.Size >= first.Size {
+		t.Errorf("%+v", third)
+	}
+}
