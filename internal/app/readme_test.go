@@ -57,6 +57,11 @@ func readmeTable(t *testing.T) string {
 	for _, c := range program.Commands {
 		lists = append(lists, c.Flags)
 	}
+	for _, c := range program.Commands {
+		for _, sub := range c.Subcommands {
+			lists = append(lists, sub.Flags)
+		}
+	}
 	for i, flags := range append(lists, program.Flags) {
 		for _, f := range flags {
 			name := f.Names()[0]
