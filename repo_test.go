@@ -321,29 +321,38 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 	}
 }
 
-// Each block of commands in README.md is run by a test, word for word. A comment before the block
+// Each block of commands in these pages is run by a test, word for word. A comment before the block
 // names the place: "stages" for .ci/stages, or a folder whose README.md has the same block and its
-// own test. Any other name belongs to e2e/readme_test.go, which fails if it does not run the block.
+// own test. Any other name belongs to the page's runner, which must ask for it.
 func TestReadmeCommandsAreRun(t *testing.T) {
-	readme, stages := read(t, "README.md"), read(t, ".ci/stages")
-	blocks := regexp.MustCompile("(?s)\n([^\n]*)\n```sh\n(.*?\n)```").FindAllStringSubmatch(readme, -1)
-	if len(blocks) == 0 {
-		t.Error("found no block of commands in README.md")
-	}
-	for _, block := range blocks {
-		name, commands := strings.TrimSuffix(strings.TrimPrefix(block[1], "<!-- run: "), " -->"), block[2]
-		switch {
-		case name == block[1]:
-			t.Errorf("a block of README.md does not say where it is run:\n%s", commands)
-		case name == "stages":
-			for command := range strings.Lines(commands) {
-				if !strings.Contains(stages, "\n\t"+command) {
-					t.Errorf("no stage runs what README.md says: %s", command)
+	stages := read(t, ".ci/stages")
+	for page, runner := range map[string]string{
+		"README.md":                  "e2e/readme_test.go",
+		"docs/operations.md":         "e2e/operations_test.go",
+		"docs/install-compose.md":    "e2e/compose/run.sh",
+		"docs/install-kubernetes.md": "e2e/kubernetes/kind.sh",
+	} {
+		blocks := regexp.MustCompile("(?s)\n *([^\n]*)\n *```sh\n(.*?\n) *```").FindAllStringSubmatch(read(t, page), -1)
+		if len(blocks) == 0 {
+			t.Errorf("found no block of commands in %s", page)
+		}
+		for _, block := range blocks {
+			name, commands := strings.TrimSuffix(strings.TrimPrefix(block[1], "<!-- run: "), " -->"), block[2]
+			switch {
+			case name == block[1]:
+				t.Errorf("a block of %s does not say where it is run:\n%s", page, commands)
+			case name == "stages":
+				for command := range strings.Lines(commands) {
+					if !strings.Contains(stages, "\n\t"+command) {
+						t.Errorf("no stage runs what %s says: %s", page, command)
+					}
 				}
-			}
-		case strings.HasPrefix(name, "deploy/"):
-			if !strings.Contains(read(t, name+"/README.md"), "\n```sh\n"+commands+"```") {
-				t.Errorf("%s/README.md does not have these commands of README.md:\n%s", name, commands)
+			case strings.HasPrefix(name, "deploy/"):
+				if !strings.Contains(read(t, name+"/README.md"), "\n```sh\n"+commands+"```") {
+					t.Errorf("%s/README.md does not have these commands of %s:\n%s", name, page, commands)
+				}
+			case !regexp.MustCompile(`(block\("|\brun )` + regexp.QuoteMeta(name) + `\b`).MatchString(read(t, runner)):
+				t.Errorf("%s does not run the block %s of %s", runner, name, page)
 			}
 		}
 	}
@@ -354,7 +363,7 @@ func TestOneVersion(t *testing.T) {
 	installed := regexp.MustCompile(`(?:etcdinit(?:/releases/download/|:|@|-)v|etcdinit_|etcdinit\n +newTag: v|    tag: v)(\d+\.\d+\.\d+)`)
 	found := make(map[string][]string)
 	for _, name := range files(t) {
-		if name != "README.md" && !strings.HasPrefix(name, "deploy/") {
+		if name != "README.md" && !strings.HasPrefix(name, "deploy/") && !strings.HasPrefix(name, "docs/") {
 			continue
 		}
 		for _, match := range installed.FindAllStringSubmatch(read(t, name), -1) {

@@ -1,5 +1,5 @@
 // Package seed writes a member's data directory before its first start, and reads existing
-// ones. README.md is the specification of the files, of each step that changes them, and of
+// ones. docs/design/files.md specifies the files, each step that changes them, and
 // what a crash leaves after each.
 //
 // A stock etcd that finds a write-ahead log starts as an existing member. So this package

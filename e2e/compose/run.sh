@@ -2,9 +2,9 @@
 # run.sh: the compose file of deploy/compose with a real Docker engine: three members and CoreDNS,
 # by docker-compose 1.29 and by Docker Compose 2 (tools/compose).
 #
-# The commands are those of deploy/compose/README.md, word for word and all of them. The engine runs
-# in its own network namespace and folder; both are removed at the end. No registry is needed: the
-# images in the files are made here.
+# The commands are those of docs/install-compose.md and deploy/compose/README.md, word for word and all
+# of them. The engine runs in its own network namespace and folder; both are removed at the end. No
+# registry is needed: the images in the files are made here.
 #
 # Needs root, dockerd, containerd, runc, docker, docker-compose, ip, iptables, go, jq, script, busybox (static).
 set -euo pipefail
@@ -57,9 +57,10 @@ export DOCKER_HOST=unix://$work/docker.sock DOCKER_CONFIG=$work/config DOCKER_BU
 
 # The images, with the names from the files and the README.
 CGO_ENABLED=0 go build -trimpath -o "$work/bin/" ./e2e/kubernetes/archive
-readme=deploy/compose/README.md
+readme=$work/pages.md
+cat docs/install-compose.md deploy/compose/README.md >"$readme"
 etcd=$(sed -n 's/^ARG ETCD=//p' deploy/compose/Dockerfile) dns=$(sed -n 's/^ *image: \(coredns.*\)/\1/p' deploy/compose/docker-compose.yml)
-other=$(block $readme images | sed -n 's/.* ETCD=\([^ ]*\).*/\1/p') released=$(block $readme images | sed -n 's/.* ETCDINIT=\([^ ]*\).*/\1/p')
+other=$(block "$readme" images | sed -n 's/.* ETCD=\([^ ]*\).*/\1/p')
 "$work/bin/archive" "$etcd" "$work/etcd.tar" /usr/local/bin/etcd "$tools/etcd-3.6/etcd=/usr/local/bin/etcd" "$tools/etcd-3.6/etcdctl=/usr/local/bin/etcdctl"
 "$work/bin/archive" "$other" "$work/other.tar" /usr/local/bin/etcd "$tools/etcd-3.5/etcd=/usr/local/bin/etcd" "$tools/etcd-3.5/etcdctl=/usr/local/bin/etcdctl"
 "$work/bin/archive" "$dns" "$work/dns.tar" /coredns "$tools/coredns/coredns=/coredns"
@@ -76,7 +77,6 @@ cp -r .dockerignore Dockerfile go.mod go.sum cmd discovery internal plugins seed
 mkdir "$work/source/deploy" "$work/source/tools"
 cp tools/compile "$work/source/tools/"
 cp -r deploy/compose "$work/source/deploy/"
-readme=$work/source/$readme
 cd "$work/source"
 # "docker compose in version 2", says the README.
 ln -s "$tools/compose/docker-compose" "$work/config/cli-plugins/docker-compose"
@@ -186,7 +186,6 @@ life() {
 	mv dns/members-3.old dns/members-3
 	echo "e2e/compose: $SECONDS s  a new machine has the place of an old one"
 
-	docker tag etcdinit "$released"
 	run images || fail "other images cannot be used"
 	healthy
 	version=$(docker-compose exec -T etcd-1 etcd --version | sed -n 's/^etcd Version: //p')
@@ -199,5 +198,4 @@ for program in '' "$work/v2:"; do
 	PATH=$program$path
 	life
 done
-cd "$work/source"
-complete deploy/compose/README.md
+complete "$readme"

@@ -2,7 +2,7 @@
 # kind.sh: the manifests on a kind cluster: three members, a key written and read, a lost volume refused
 # with 42. run.sh tests all variants, and needs no kind.
 #
-# Needs docker, kind and kubectl.
+# Needs docker, make, kind and kubectl.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 name=etcdinit-$$
@@ -11,13 +11,19 @@ export KUBECONFIG=$work/kubeconfig
 trap 'kind delete cluster --name "$name" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 fail() { echo "kind: $*" >&2; kubectl -n etcd get pods -o wide >&2 || true; kubectl -n etcd logs -l app.kubernetes.io/name=etcd --all-containers --prefix --tail=20 >&2 || true; exit 1; }
 
-image=$(sed -n 's/^ *image: \(ghcr.io[^ ]*etcdinit\)$/\1/p' deploy/kubernetes/base/statefulset.yaml)
-tag=$(kubectl kustomize deploy/kubernetes/base | sed -n "s|^ *image: \($image.*\)|\1|p")
-docker build -t "$tag" .
+# shellcheck source=e2e/readme.sh
+. e2e/readme.sh
+# run NAME: the first block with that name in the quick start, word for word.
+run() {
+	local commands
+	commands=$(block docs/install-kubernetes.md "$1")
+	KIND_CLUSTER_NAME=$name bash -euc "$commands"
+}
+
+run image
 kind create cluster --name "$name" --wait 2m
-kind load docker-image --name "$name" "$tag"
-# README.md's commands, word for word.
-bash -euc "$(sed -n '/^<!-- run: deploy\/kubernetes -->$/,/^```$/{/^kubectl/p}' README.md)"
+run load
+run deploy/kubernetes
 kubectl -n etcd rollout status statefulset/etcd --timeout=5m || fail "the members do not become ready"
 kubectl -n etcd exec etcd-0 -c etcd -- etcdctl put greeting hello
 [ "$(kubectl -n etcd exec etcd-2 -c etcd -- etcdctl get --print-value-only greeting)" = hello ] || fail "the key is not there"

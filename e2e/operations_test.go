@@ -1,0 +1,224 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+)
+
+const operationsPage = "../docs/operations.md"
+
+// TestOperationsMembers runs the tasks of docs/operations.md that change members: a stock cluster is
+// adopted, gets a new machine, grows, shrinks, and goes back to stock etcd.
+func TestOperationsMembers(t *testing.T) {
+	t.Parallel()
+	p, m := readPage(t, operationsPage), newMachines(t, 6)
+	m.Setenv("ETCDINIT_REPLACE_AFTER", "2s")
+	check, first := p.block("check"), m.hosts[0]
+
+	var initial []string
+	for _, h := range m.hosts {
+		initial = append(initial, fmt.Sprintf("%s=http://%s:2380", h.Name, h.Addr4()))
+	}
+	own := func(h *lab.Host) string {
+		return fmt.Sprintf("name: %s\nadvertise-client-urls: http://%s:2379\n", h.Name, h.Addr4())
+	}
+	for _, h := range m.hosts {
+		h.Write("stock.yaml", strings.Replace(m.config, "discovery-srv: example.org", "initial-cluster: "+strings.Join(initial, ","), 1)+
+			own(h)+fmt.Sprintf("initial-advertise-peer-urls: http://%s:2380\n", h.Addr4()))
+		m.launch(h, "etcd --config-file stock.yaml")
+	}
+	m.await("etcdctl put greeting hello")
+	m.await("etcdctl endpoint health --cluster")
+	ids := m.memberIDs()
+	for _, h := range m.hosts {
+		m.await(strings.NewReplacer("MEMBER-ID", ids[h.Name], "etcd-1", h.Name).Replace(p.block("update")))
+	}
+	for _, h := range m.hosts {
+		m.stop(h)
+		h.Write("machine/etc/etcd/etcd.yaml", m.config+own(h))
+		m.launch(h, p.block("start"))
+		m.await(check)
+	}
+	if got := m.memberIDs(); !maps.Equal(got, ids) {
+		t.Fatalf("the adoption changed the members from %v to %v", ids, got)
+	}
+
+	fresh := m.all[5]
+	fresh.Name = m.all[2].Name
+	m.stop(m.all[2])
+	m.all[2] = fresh
+	m.publish(m.all[:3])
+	m.launch(fresh, p.block("replace"))
+	m.await(check)
+	m.wantKey(fresh, "greeting", "hello")
+	if m.memberIDs()[fresh.Name] == ids[fresh.Name] {
+		t.Fatal("the new machine has the old member's ID")
+	}
+
+	m.publish(m.all[:5])
+	m.Each(m.all[3:5], func(h *lab.Host) { m.launch(h, p.block("grow")) })
+	m.await(strings.Replace(check, "--size 3", "--size 5", 1))
+
+	m.publish(m.all[:3])
+	m.sh(first, p.block("shrink"))
+	m.await(check)
+
+	m.stop(fresh)
+	m.launch(fresh, p.block("leave"))
+	m.wantKey(fresh, "greeting", "hello")
+	m.await(check)
+	p.wantAllRun("certificate", "trust", "distrust", "auth") // TestOperationsMaintenance
+}
+
+// memberIDs returns the ID of each member by its name.
+func (m *machines) memberIDs() map[string]string {
+	m.t.Helper()
+	ids := map[string]string{}
+	for line := range strings.Lines(m.await("etcdctl member list")) {
+		fields := strings.Split(line, ", ")
+		ids[fields[2]] = fields[0]
+	}
+	return ids
+}
+
+// maintenance is a cluster with mutual TLS, for the other tasks of docs/operations.md.
+type maintenance struct {
+	*machines
+
+	page  *page
+	check string
+}
+
+// TestOperationsMaintenance upgrades a cluster, rotates its certificates and its CA, turns on
+// authentication, and recovers from a full quota.
+func TestOperationsMaintenance(t *testing.T) {
+	onlyInFullStage(t)
+	m := &maintenance{machines: newMachines(t, 3), page: readPage(t, operationsPage)}
+	m.check = m.page.block("check")
+	m.shape.tls = true
+	m.publish(m.all)
+	config := strings.ReplaceAll(m.config, "http:", "https:") + "quota-backend-bytes: 8388608\n"
+	for _, side := range []string{"client", "peer"} {
+		config += side + "-transport-security: {cert-file: /etc/etcd/tls/tls.crt, key-file: /etc/etcd/tls/tls.key, " +
+			"trusted-ca-file: /etc/etcd/tls/ca.crt, client-cert-auth: true}\n"
+	}
+	m.Setenv("ETCDCTL_ENDPOINTS", "https://localhost:2379")
+	for name, file := range map[string]string{"CACERT": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"} {
+		m.Setenv("ETCDCTL_"+name, "/etc/etcd/tls/"+file)
+	}
+	ca := m.NewCA("old")
+	m.Each(m.hosts, func(h *lab.Host) {
+		h.Write("machine/etc/etcd/etcd.yaml", config)
+		h.Write("machine/etc/etcd/tls/ca.crt", ca.PEM())
+		m.certify(h, ca, time.Now().AddDate(0, 1, 0))
+		m.install(h, "3.5")
+		m.launch(h, m.page.block("start"))
+	})
+	m.await(m.check)
+	m.sh(m.hosts[0], "etcdctl put greeting hello")
+
+	m.upgrade()
+	m.rotate(ca)
+	m.authenticate()
+	m.fillQuota()
+	m.wantKey(m.hosts[2], "greeting", "hello")
+}
+
+func (m *maintenance) install(h *lab.Host, version string) {
+	m.sh(h, "install "+filepath.Dir(m.Tool("etcd-"+version+"/etcd"))+"/etcd /usr/local/bin/")
+}
+
+func (m *maintenance) certify(h *lab.Host, ca *lab.CA, until time.Time) {
+	cert, key := ca.Issue([]string{m.zone.FQDN(h), "localhost"}, func(c *x509.Certificate) { c.NotAfter = until })
+	h.Write("tls.crt", cert)
+	h.Write("tls.key", key)
+	m.sh(h, m.page.block("certificate"))
+}
+
+// roll changes and restarts one member at a time.
+func (m *maintenance) roll(change func(h *lab.Host)) {
+	for _, h := range m.hosts {
+		change(h)
+		m.stop(h)
+		m.launch(h, m.page.block("start"))
+		m.await(m.check)
+	}
+}
+
+func (m *maintenance) upgrade() {
+	last := m.hosts[2]
+	m.stop(last)
+	m.install(last, "3.7")
+	if got := last.WantStatus(20, "sh", "-ec", m.page.block("start")); !strings.Contains(got.Stderr, "etcd-too-new") {
+		m.t.Fatalf("a skipped minor: %s", got.Stderr)
+	}
+	m.install(last, "3.5")
+	m.launch(last, m.page.block("start"))
+	m.await(m.check)
+
+	m.roll(func(h *lab.Host) { m.install(h, "3.6") })
+	m.await(`[ "$(etcdctl endpoint status --cluster -w fields | grep -c '"StorageVersion" : "3.6')" = 3 ]`)
+}
+
+func (m *maintenance) rotate(ca *lab.CA) {
+	until := time.Now().AddDate(1, 0, 0).UTC()
+	m.Each(m.hosts, func(h *lab.Host) { m.certify(h, ca, until) })
+	if out := m.await(m.check + " -o json"); strings.Count(out, until.Format(time.DateOnly)) < len(m.hosts) {
+		m.t.Fatalf("without a restart, not every member has the new certificate:\n%s", out)
+	}
+
+	ca = m.NewCA("new")
+	m.roll(func(h *lab.Host) {
+		h.Write("new-ca.crt", ca.PEM())
+		m.sh(h, m.page.block("trust"))
+	})
+	m.Each(m.hosts, func(h *lab.Host) { m.certify(h, ca, until) })
+	m.roll(func(h *lab.Host) { m.sh(h, m.page.block("distrust")) })
+}
+
+func (m *maintenance) authenticate() {
+	first := m.hosts[0]
+	first.Write("machine/etc/etcd/root-password", "correct horse\n")
+	m.sh(first, m.page.block("auth"))
+	m.sh(first, m.page.block("auth"))
+	if got := first.Run("sh", "-ec", "etcdctl get greeting"); got.Status == 0 {
+		m.t.Fatal("a client without a user can still read")
+	}
+	m.check += " --password-file /etc/etcd/root-password"
+	m.await(m.check)
+}
+
+func (m *maintenance) fillQuota() {
+	first := m.hosts[0]
+	const asRoot = "export ETCDCTL_USER='root:correct horse'; "
+	first.Write("megabyte", strings.Repeat("x", 1<<20))
+	out := m.sh(first, asRoot+"for i in $(seq 50); do etcdctl put filler <megabyte 2>&1 || break; done")
+	if !strings.Contains(out, "database space exceeded") {
+		m.t.Fatalf("the quota is not full: %s", out)
+	}
+	m.sh(first, asRoot+"etcdctl get greeting; etcdctl del filler")
+
+	var report struct {
+		Alarms []struct {
+			Commands []string `json:"commands"`
+		} `json:"alarms"`
+	}
+	out = first.WantStatus(34, "sh", "-ec", m.check+" -o json").Stdout
+	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Alarms) != 1 || len(report.Alarms[0].Commands) != 3 {
+		m.t.Fatalf("want one alarm with three commands: %v\n%s", err, out)
+	}
+	m.sh(first, strings.Join(report.Alarms[0].Commands, "\n"))
+	m.await(m.check)
+	m.Setenv("ETCDCTL_USER", "root:correct horse")
+	m.sh(first, "etcdctl put filler <megabyte")
+}
