@@ -99,7 +99,7 @@ func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Stag
 	if err != nil {
 		return nil, a.explain(err)
 	}
-	file, _ := r.(packed) //nolint:errcheck // nil if it is not
+	file, _ := r.(packed) // nil if it is not
 	staged, err := fill(ctx, dir, fitting, file, s, size, modified)
 	if err != nil {
 		return nil, errors.Join(a.explainCopy(ctx, s, err), dir.Remove())

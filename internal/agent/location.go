@@ -76,8 +76,12 @@ func (a *agent) choiceInDoubt() bool {
 	case c.followed && !follows: // the seed that had this snapshot was withdrawn
 		return true
 	}
-	disagrees := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.OtherPlan && !p.LeftOut })
-	return disagrees && time.Since(c.listed) > relistInterval
+	return a.peersDiffer() && time.Since(c.listed) > relistInterval
+}
+
+// peersDiffer reports whether a peer has another plan. It does not wake this agent when it changes it.
+func (a *agent) peersDiffer() bool {
+	return slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.OtherPlan && !p.LeftOut })
 }
 
 // unheard are the peers that may still have data, or have not learned yet that this member has none.
@@ -147,7 +151,7 @@ func (a *agent) followSnapshot(ctx context.Context, name string, template seed.S
 		return err
 	}
 	template.Name = source.Path(name)
-	if staged, _ := seed.FindStaged(ctx, a.dirSpec(), template); staged != nil { //nolint:errcheck // the wait reports an ended context
+	if staged, _ := seed.FindStaged(ctx, a.dirSpec(), template); staged != nil { // the wait reports an ended context
 		return a.useStaged(staged, 0)
 	}
 	if err == nil {
@@ -169,7 +173,8 @@ func (a *agent) stageListed(ctx context.Context, listing *snapshot.Listing, s se
 	a.chosen.obstacle = nil
 	err := a.stageSnapshot(ctx, Choice{Snapshot: s})
 	if backup.IsChanged(err) {
-		return a.awaitLocation(ctx, err)
+		gone := exit.Refusal(err) // its hint is for commands that do not retry
+		return a.awaitLocation(ctx, &exit.Error{Status: gone.Status, Reason: gone.Reason, Msg: gone.Msg})
 	}
 	return err
 }

@@ -1,6 +1,11 @@
 package agent
 
 import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -112,7 +117,8 @@ func TestRestoreTwice(t *testing.T) {
 func TestDefaultBump(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2027, time.May, 1, 0, 0, 0, 0, time.UTC)
-	if unset, growth := DefaultBump(time.Unix(0, 0)), DefaultBump(now.Add(time.Second))-DefaultBump(now); unset != MinBump || growth != 100_000 {
+	unset, growth := DefaultBump(time.Unix(0, 0)), DefaultBump(now.Add(time.Second))-DefaultBump(now)
+	if unset != MinBump || growth != 100_000 {
 		t.Errorf("%d with a clock that is not set, and %d more in a second", unset, growth)
 	}
 }
@@ -232,6 +238,26 @@ func TestNewestDamaged(t *testing.T) {
 		}
 	}
 	wantUnseeded(t, nodes...)
+}
+
+// TestPackedSum: --restore-sha256 takes the sum of the packed or of the unpacked file.
+func TestPackedSum(t *testing.T) {
+	t.Parallel()
+	data, path := clustertest.SnapshotAt(t, 5), filepath.Join(t.TempDir(), "db.gz")
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, err := w.Write(data)
+	must(t, errors.Join(err, w.Close(), os.WriteFile(path, packed.Bytes(), 0o600)))
+	sumOf := func(file []byte) string { return fmt.Sprintf("%x", sha256.Sum256(file)) }
+	pinned := func(file []byte) func(*Config) {
+		return with(seed.Snapshot{Name: path, Open: snapshot.Local(path).Open, SHA256: sumOf(file)})
+	}
+	for _, file := range [][]byte{packed.Bytes(), data} {
+		if got := byID(t, 1)[0].start(t, pinned(file)).ok().Restored; got.File != sumOf(packed.Bytes()) {
+			t.Errorf("SHA-256 %s is not that of the file", got.File)
+		}
+	}
+	byID(t, 1)[0].start(t, pinned(nil)).refused(exit.Unusable, "snapshot-unusable", "not the expected snapshot")
 }
 
 // TestCannotList: a bucket that does not answer is not empty.

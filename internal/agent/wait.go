@@ -56,7 +56,7 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 
 // wait reports what is missing, then waits for news, or for a time that grows.
 func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
-	if out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty {
+	if out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty && (a.Restore == nil || !a.peersDiffer()) {
 		a.pause = min(max(4*a.pause, minPause), longPause)
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)

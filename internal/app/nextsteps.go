@@ -26,7 +26,7 @@ func (a *app) nextSteps(err error) []string {
 		return nil
 	}
 	reason := exit.Reason(err)
-	if strings.HasPrefix(reason, "snapshot-") && a.snapshot != "" {
+	if (strings.HasPrefix(reason, "snapshot-") || strings.HasPrefix(reason, "backup-")) && a.snapshot != "" {
 		if reason == "snapshot-missing" && !strings.Contains(a.snapshot, "://") {
 			return []string{"ls -la " + shell.Word(nearest(filepath.Dir(a.snapshot)))}
 		}

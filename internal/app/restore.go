@@ -94,7 +94,8 @@ func (a *app) readSnapshot(c *cli.Context, place string, onRead func(read, size 
 	retries := 0
 	source.OnRetry = func(err error) error { // this command has no --timeout
 		const maxRetries = 5
-		if retries++; retries <= maxRetries {
+		retries++
+		if retries <= maxRetries {
 			return nil
 		}
 		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "cannot download the snapshot " + source.Name, Err: err}

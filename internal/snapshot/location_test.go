@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -84,7 +85,10 @@ func TestNewest(t *testing.T) {
 			name: "the newest cannot be unpacked", files: []stored{{"a", 1, low}, {"b", 2, gzipped(t, high)[:30]}},
 			reason: "snapshot-unusable", commands: []int{0},
 		},
-		{name: "an older one is cut off", files: []stored{{"a", 1, high[:50000]}, {"b", 2, low}}, want: 1, before: empty, warning: "a is skipped"},
+		{
+			name: "an older one is cut off", files: []stored{{"a", 1, high[:50000]}, {"b", 2, low}},
+			want: 1, before: empty, warning: "a is skipped",
+		},
 		{name: "we took over from another tool", files: []stored{{"db", 1, low}, ours(2, 1, 6)}, want: 1, before: 0},
 		{name: "and started empty", files: []stored{{"db", 1, low}, ours(2, 1, 1)}, reason: "snapshot-ambiguous", commands: []int{0, 1}},
 		{name: "an old file was copied in", files: []stored{ours(1, 1, 6), {"db", 2, low}}, want: 0, before: 1},
@@ -109,7 +113,8 @@ func TestNewest(t *testing.T) {
 				return tt.files[i].name
 			}
 			if tt.reason == "" {
-				if err != nil || got.Name != nameOf(tt.want) || got.Before != nameOf(tt.before) || !strings.Contains(fmt.Sprint(got.Warnings), tt.warning) {
+				if err != nil || got.Name != nameOf(tt.want) || got.Before != nameOf(tt.before) ||
+					!strings.Contains(fmt.Sprint(got.Warnings), tt.warning) {
 					t.Errorf("%+v, %v; want %q, and %q before it", got, err, nameOf(tt.want), nameOf(tt.before))
 				}
 				return
@@ -154,9 +159,7 @@ func TestBucket(t *testing.T) {
 		case 1: // breaks off in the middle
 			whole := httptest.NewRecorder()
 			next.ServeHTTP(whole, r)
-			for name, values := range whole.Header() {
-				w.Header()[name] = values
-			}
+			maps.Copy(w.Header(), whole.Header())
 			_, _ = w.Write(whole.Body.Bytes()[:100_000])
 		case 2:
 			s3test.Fail(w, r, http.StatusServiceUnavailable, "SlowDown")
@@ -167,7 +170,8 @@ func TestBucket(t *testing.T) {
 	r, _, _, err := listing.Opener("a")(t.Context())
 	must(t, err)
 	got, err := io.ReadAll(r)
-	if must(t, err, r.Close()); !bytes.Equal(got, high) || requests.Load() != 3 {
+	must(t, err, r.Close())
+	if !bytes.Equal(got, high) || requests.Load() != 3 {
 		t.Errorf("%d of %d bytes in %d requests", len(got), len(high), requests.Load())
 	}
 
