@@ -19,7 +19,8 @@ import (
 // surplus returns the members that a cluster of n has no place for, the last one first. The first
 // row that matches counts:
 //
-//	all members are pods of one StatefulSet    those with an ordinal of n or more
+//	all members are pods of one StatefulSet    those with an ordinal of n or more; refused if no
+//	                                           member or peer has the ordinal 0
 //	there are at most n members                none
 //	the n-th name is also the next one         refused
 //	anything else                              all but the first n by name, with numbers in numeric order
@@ -30,7 +31,11 @@ func surplus(n int, list etcdclient.List, peers []discovery.Peer) ([]etcdclient.
 	members := slices.Clone(list.Members)
 	if ordinals, ok := podOrdinals(list); ok {
 		slices.SortFunc(members, func(x, y etcdclient.Member) int { return ordinals[y.PeerURLs[0]] - ordinals[x.PeerURLs[0]] })
-		return slices.DeleteFunc(members, func(m etcdclient.Member) bool { return ordinals[m.PeerURLs[0]] < n }), nil
+		members = slices.DeleteFunc(members, func(m etcdclient.Member) bool { return ordinals[m.PeerURLs[0]] < n })
+		if len(members) > 0 && !hasFirstPod(list, peers) { // the StatefulSet may begin at another ordinal
+			return nil, ambiguous(n, list, peers)
+		}
+		return members, nil
 	}
 	if len(members) <= n {
 		return nil, nil
@@ -38,13 +43,27 @@ func surplus(n int, list etcdclient.List, peers []discovery.Peer) ([]etcdclient.
 	order := func(x, y etcdclient.Member) int { return compareNames(nameOf(x, peers), nameOf(y, peers)) }
 	slices.SortFunc(members, order)
 	if order(members[n-1], members[n]) == 0 {
-		return nil, &exit.Error{
-			Status: exit.Config, Reason: "ambiguous-member", Msg: fmt.Sprintf("the names do not tell which %d members come first", n),
-			Details: memberDetails(list, peers), Hints: []string{"give the IDs of the members instead of --down-to"},
-		}
+		return nil, ambiguous(n, list, peers)
 	}
 	slices.Reverse(members[n:])
 	return members[n:], nil
+}
+
+func ambiguous(n int, list etcdclient.List, peers []discovery.Peer) *exit.Error {
+	return &exit.Error{
+		Status: exit.Config, Reason: "ambiguous-member", Msg: fmt.Sprintf("the names do not tell which %d members come first", n),
+		Details: memberDetails(list, peers), Hints: []string{"give the IDs of the members instead of --down-to"},
+	}
+}
+
+// hasFirstPod reports whether a member or a discovered peer has the ordinal 0.
+func hasFirstPod(list etcdclient.List, peers []discovery.Peer) bool {
+	first := func(host string) bool {
+		pod, _, _ := strings.Cut(host, ".")
+		return strings.HasSuffix(pod, "-0")
+	}
+	return slices.ContainsFunc(list.Members, func(m etcdclient.Member) bool { return first(hosturl.Host(m.PeerURLs[0])) }) ||
+		slices.ContainsFunc(peers, func(p discovery.Peer) bool { return first(p.Host) })
 }
 
 // podOrdinals returns the ordinals by first peer URL, if all hosts are SET-ORDINAL.SERVICE.NAMESPACE.svc.
@@ -84,12 +103,16 @@ func compareNames(x, y string) int {
 }
 
 // addSurplus makes targets of the surplus members. It runs in each round, so that a member that
-// joins meanwhile is removed too.
+// joins meanwhile is removed too, and one that has got its name meanwhile may stay.
 func (r *removal) addSurplus(list etcdclient.List) *exit.Error {
 	members, refusal := surplus(r.DownTo, list, r.Peers)
 	if len(members) > 0 && undiscovered(list, r.Peers) {
 		return wrongCluster(list)
 	}
+	r.result.Members = slices.DeleteFunc(r.result.Members, func(t Target) bool {
+		_, listed := list.ByID(t.id)
+		return listed && t.Outcome == NotRemoved && !slices.ContainsFunc(members, func(m etcdclient.Member) bool { return m.ID == t.id })
+	})
 	for _, m := range members {
 		if r.target(m.ID) == nil {
 			r.result.Members = append(r.result.Members, targetOf(m, r.Peers))

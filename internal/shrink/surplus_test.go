@@ -32,6 +32,7 @@ func TestSurplus(t *testing.T) {
 		{"pods", pods, "etcd-10 etcd-9 etcd-0", 10, "etcd-10", ""},
 		{"a pod is being replaced", pods, "etcd-0 etcd-2 etcd-3", 3, "etcd-3", ""},
 		{"a pod has not started", pods, "etcd-0 (etcd-1) etcd-2 (etcd-3) etcd-4", 3, "etcd-4 etcd-3", ""},
+		{"pods that begin at 1", pods, "etcd-1 etcd-2 etcd-3", 3, "", "ambiguous-member"},
 		{"two StatefulSets", pods, "a-0 a-1 b-7", 3, "", ""},
 		{"a Service for each member", ".prod.svc.cluster.local", "etcd-1 etcd-2 etcd-3", 3, "", ""},
 	} {
@@ -52,6 +53,20 @@ func TestSurplus(t *testing.T) {
 		if strings.Join(got, " ") != tt.want || (refusal != nil) != (tt.reason != "") || refusal != nil && refusal.Reason != tt.reason {
 			t.Errorf("%s: got %v, %v", tt.name, got, refusal)
 		}
+	}
+}
+
+func TestSurplusMemberStarts(t *testing.T) {
+	r := removal{Options: Options{DownTo: 3}, result: &Result{}}
+	list := newModel(t, 5).list
+	for _, name := range []string{"", list.Members[1].Name} {
+		list.Members[1].Name = name
+		if refusal := r.addSurplus(list); refusal != nil {
+			t.Fatal(refusal)
+		}
+	}
+	if len(r.result.Members) != 2 || r.target(list.Members[1].ID) != nil {
+		t.Errorf("targets: %v", r.result.Members)
 	}
 }
 
