@@ -48,6 +48,7 @@ func (a *agent) facts() *diagnosis.Facts {
 // commands need.
 func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	f := a.facts()
+	f.Restoring = f.Restoring && !a.usesLocation() // a directory that was named without a slash
 	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
 		f.DeadUnknown = a.cluster.DeadUnknown(ctx)
 	}

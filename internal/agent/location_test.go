@@ -292,10 +292,16 @@ func TestLocationUntouched(t *testing.T) {
 	lost := nodes[0].start(t, static...)
 	lost.sees("m2", "unreachable") // the running members may be out of reach at first
 	l.serve(t, l.ip(2), fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t, "m1", "m2", "m3") }))
-	lost.refused(exit.Unsafe, "cluster-runs")
-	if text := lost.err.Error(); strings.Contains(text, "snapshot") {
-		t.Errorf("a lost disk is no reason to go back to a snapshot: %s", text)
+	wantLostDisk := func() {
+		t.Helper()
+		lost.refused(exit.Unsafe, "cluster-runs")
+		if text := lost.err.Error(); strings.Contains(text, "snapshot") {
+			t.Errorf("a lost disk is no reason to go back to a snapshot: %s", text)
+		}
 	}
+	wantLostDisk()
+	lost = nodes[0].start(t, from(t, t.TempDir())) // only the disk shows that this is a location
+	wantLostDisk()
 }
 
 func TestFollowed(t *testing.T) {
