@@ -210,11 +210,11 @@ func (r *run) warn(list []backup.Snapshot) {
 		m := exit.Message{
 			Msg:     "an older snapshot has a higher revision than the newest",
 			Details: []string{exit.Detail("newest", at.Join(newest.File.Name)), exit.Detail("older", at.Join(older.File.Name))},
+			Note:    "A restore from this location will refuse to choose between them.",
 			Hints:   []string{"if this cluster started empty by accident, restore the older snapshot"},
 		}
 		if older.ClusterID != newest.ClusterID {
 			m.Msg = "an older snapshot of another cluster has a higher revision than the newest"
-			m.Note = "A restore from this location will refuse to choose between them."
 		}
 		m.Hints = append(m.Hints, "otherwise move the older snapshots away, and give each cluster its own location")
 		m.Warn(r.Log)

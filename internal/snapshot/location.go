@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -77,10 +78,16 @@ func (s *Source) List(ctx context.Context) (*Listing, error) {
 		return &Listing{source: s, store: around, files: []backup.Entry{file}, single: true}, nil
 	case listErr != nil:
 		return nil, listErr
-	case ours, backup.IsTemporary(err), err != nil && exit.Refusal(err) == nil:
+	case ours, backup.IsTemporary(err), err != nil && (exit.Refusal(err) == nil || namesSnapshot(name)):
 		return nil, err
 	}
 	return &Listing{source: s, store: folder}, nil // a policy for the prefix may deny the request for the object
+}
+
+// namesSnapshot reports whether a name is more likely that of a snapshot than that of a folder.
+func namesSnapshot(name string) bool {
+	_, dated := Taken(name)
+	return dated || slices.Contains([]string{".db", ".snap", ".gz", ".zst", ".zip"}, path.Ext(name))
 }
 
 // Path is the path or the s3:// URL of a file in the location.

@@ -60,13 +60,20 @@ func TestNewest(t *testing.T) {
 			name: "started empty by accident", files: []stored{ours(1, 1, 10), ours(2, 1, 20), ours(3, 2, 1), ours(4, 2, 2)},
 			reason: "snapshot-ambiguous", commands: []int{1, 3},
 		},
-		{name: "the revision went back", files: []stored{ours(1, 1, 10), ours(2, 1, 5)}, want: 1, before: 0, warning: "higher revision"},
+		{name: "the revision went back", files: []stored{ours(1, 1, 10), ours(2, 1, 5)}, reason: "snapshot-ambiguous", commands: []int{0, 1}},
 		{name: "a name in the future", files: []stored{ours(1, 1, 10), ours(3, 1, 30), ours(28, 1, 20)}, want: 1, before: 0},
 		{name: "highest revision", files: []stored{{"a", 1, high}, {"b", 2, low}}, want: 0, before: 1},
 		{name: "the last name wins a tie", files: []stored{{"a", 2, low}, {"b", 1, low}}, want: 1, before: 0},
 		{
 			name:  "only five are compared",
 			files: []stored{{"a", 1, high}, {"b", 2, low}, {"c", 3, low}, {"d", 4, low}, {"e", 5, low}, {"f", 6, low}}, want: 5, before: 4,
+		},
+		{
+			name: "a copy has changed the modification times",
+			files: []stored{
+				{"db-2026-03-16_00-00", 1, high}, {"b", 2, low}, {"c", 3, low}, {"d", 4, low}, {"e", 5, low}, {"f", 6, low},
+			},
+			want: 0, before: 5,
 		},
 		{
 			name: "other files do not count among the five",
@@ -147,8 +154,10 @@ func TestBucket(t *testing.T) {
 			t.Errorf("%q: %+v, %v; want %q", key, got, err, want)
 		}
 	}
-	if _, err := inBucket(t, server, "prod/"+ours(1, 1, 1).name).List(t.Context()); !backup.IsMissing(err) {
-		t.Errorf("a snapshot that does not exist is not an empty location: %v", err)
+	for _, name := range []string{ours(1, 1, 1).name, "db-2026-03-04_00-00", "nightly.db"} {
+		if _, err := inBucket(t, server, "prod/"+name).List(t.Context()); !backup.IsMissing(err) {
+			t.Errorf("%s does not exist, and is not an empty location: %v", name, err)
+		}
 	}
 
 	listing, err := inBucket(t, server, "prod").List(t.Context())

@@ -14,16 +14,15 @@ import (
 )
 
 // Listing.Newest follows this table. "Ours" are the files with the names of `snapshot save`. They are
-// ordered by name and never opened. "Others" are the five most recently modified files that begin like
-// a database, also after unpacking. The best of them has the highest revision, and then the last name.
+// ordered by name and never opened. "Others" are the five newest files that begin like a database, also
+// after unpacking. The best of them has the highest revision, and then the last name.
 //
 //	the location has                                                  result
 //	no snapshot, but a file that is large enough to be one            refused
 //	no snapshot                                                       empty
 //	as its newest file one of the others, with no readable revision   refused, naming the one before
 //	as its newest file one of the others                              the best of the others and our last
-//	an older snapshot of another or an unknown cluster with a
-//	  higher revision than our last                                   refused, naming both
+//	an older snapshot with a higher revision than our last            refused, naming both
 //	our last, dated in the future                                     the highest revision of its cluster
 //	anything else                                                     our last
 
@@ -61,12 +60,6 @@ func (l *Listing) Newest(ctx context.Context, now time.Time, onData func()) (Cho
 	if len(ours)+len(others) == 0 {
 		return choice, l.checkEmpty(skipped)
 	}
-	if newest, older, found := backup.Outranked(ours); found && older.ClusterID == newest.ClusterID && !newest.Time.After(now) {
-		choice.Warnings = append(choice.Warnings, exit.Message{
-			Msg:     "an older snapshot of the same cluster ID has a higher revision than the newest",
-			Details: []string{exit.Detail("older", older.File.Name), exit.Detail("newest", newest.File.Name)},
-		})
-	}
 	var intact []candidate
 	for _, c := range others {
 		if c.damage == nil {
@@ -77,7 +70,7 @@ func (l *Listing) Newest(ctx context.Context, now time.Time, onData func()) (Cho
 			Msg: "the damaged snapshot " + l.Path(c.file.Name) + " is skipped", Details: []string{c.damage.Error()},
 		})
 	}
-	if len(ours) > 0 && (len(others) == 0 || !others[0].file.Modified.After(ours[len(ours)-1].Time)) {
+	if len(ours) > 0 && (len(others) == 0 || !written(others[0].file).After(ours[len(ours)-1].Time)) {
 		choice.Name, choice.Before, err = l.lastOfOurs(ours, intact, now)
 		return choice, err
 	}
@@ -115,7 +108,7 @@ func (l *Listing) others(ctx context.Context, onData func()) (found []candidate,
 		return ours
 	})
 	slices.SortFunc(files, func(a, b backup.Entry) int {
-		return cmp.Or(b.Modified.Compare(a.Modified), strings.Compare(b.Name, a.Name))
+		return cmp.Or(written(b).Compare(written(a)), strings.Compare(b.Name, a.Name))
 	})
 	for _, file := range files {
 		if len(found) == compared {
@@ -135,6 +128,14 @@ func (l *Listing) others(ctx context.Context, onData func()) (found []candidate,
 		}
 	}
 	return found, skipped, nil
+}
+
+// written prefers the time in a file's name, because a copy of a folder changes the modification times.
+func written(file backup.Entry) time.Time {
+	if taken, ok := Taken(file.Name); ok {
+		return taken
+	}
+	return file.Modified
 }
 
 // checkEmpty refuses a location whose files may be snapshots in an unknown format.
@@ -169,6 +170,9 @@ func (l *Listing) lastOfOurs(ours []backup.Snapshot, older []candidate, now time
 			before = s.File.Name
 		}
 	}
+	if newest, s, found := backup.Outranked(ours); found && !newest.Time.After(now) { // also of the same cluster ID
+		rivals, cluster[s.File.Name] = append(rivals, candidate{file: s.File, revision: s.Revision}), s.ClusterID.String()
+	}
 	if len(rivals) == 0 {
 		return last.File.Name, before, nil
 	}
@@ -179,10 +183,10 @@ func (l *Listing) lastOfOurs(ours []backup.Snapshot, older []candidate, now time
 	describe := func(name, cluster string, revision int64) string {
 		return fmt.Sprintf("%s (cluster %s, revision %d)", name, cmp.Or(cluster, "unknown"), revision)
 	}
-	e := unusable("snapshot-ambiguous", "an older snapshot of another cluster has a higher revision than the newest in "+l.source.Name,
+	e := unusable("snapshot-ambiguous", "an older snapshot has a higher revision than the newest in "+l.source.Name,
 		exit.Detail("older", describe(rival.file.Name, cluster[rival.file.Name], rival.revision)),
 		exit.Detail("newest", describe(last.File.Name, last.ClusterID.String(), last.Revision)))
-	e.Hints = []string{"the newest may be from a cluster that started empty by accident, or two clusters share this location"}
+	e.Hints = []string{"a cluster may have started empty by accident, two clusters may share this location, or a clock was wrong"}
 	l.advise(e, "to restore the older or the newest one", rival.file.Name, last.File.Name)
 	return "", "", e
 }
