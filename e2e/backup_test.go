@@ -4,9 +4,6 @@ package e2e
 
 import (
 	"crypto/rand"
-	"encoding/base64"
-	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -15,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,24 +41,11 @@ func withS3(t *testing.T, version string) (*cluster, []*lab.Proc, *lab.S3) {
 // writeMegabytes writes data that does not compress.
 func (c *cluster) writeMegabytes(n int) {
 	c.t.Helper()
-	h, value := c.hosts[0], make([]byte, 1e6)
-	client := h.HTTP(nil)
-	for i := range n {
-		rand.Read(value)
-		body := fmt.Sprintf(`{"key":%q,"value":%q}`,
-			base64.StdEncoding.EncodeToString(fmt.Append(nil, "large", i)), base64.StdEncoding.EncodeToString(value))
-		c.Eventually("a large write", time.Minute, func() error {
-			resp, err := client.Post(h.Endpoint()+"/v3/kv/put", "application/json", strings.NewReader(body))
-			if err != nil {
-				return err
-			}
-			defer resp.Body.Close()
-			if resp.StatusCode != http.StatusOK {
-				return errors.New(resp.Status)
-			}
-			return nil
-		})
-	}
+	const script = `for i in $(seq "$1"); do
+		head -c 1000000 /dev/urandom | "$0" --endpoints "$2" --command-timeout 30s put "large$i" || exit
+	done`
+	h := c.hosts[0]
+	h.MustRun("sh", "-c", script, c.Tool("etcd-3.6/etcdctl"), strconv.Itoa(n), h.Endpoint())
 }
 
 // TestBackupAndRestore: every minor saves to S3, loses all disks, and starts again with the same
