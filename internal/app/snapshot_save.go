@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +25,9 @@ import (
 const (
 	saveName  = "save"
 	groupSave = "saving and pruning:"
+	// saveMemory is a soft limit. Without it, the heap grows to twice the buffers of the upload and
+	// the compressor, which is too much for a container with 128 MiB.
+	saveMemory = 64 << 20
 )
 
 func (a *app) snapshotSaveCommand() *cli.Command {
@@ -77,6 +81,9 @@ func saveFlags() []cli.Flag {
 }
 
 func (a *app) runSnapshotSave(c *cli.Context) error {
+	if a.lookupEnv("GOMEMLIMIT") == "" {
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(saveMemory))
+	}
 	result, err := a.saveSnapshot(c)
 	a.writeSnapshotMetrics(c.String("metrics-file"), result)
 	return err

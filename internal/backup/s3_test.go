@@ -126,7 +126,7 @@ func TestFailedUploadIsAborted(t *testing.T) {
 	}{
 		{"503 in the middle", on("^PUT partNumber=[2-9]", fail(503, "SlowDown")), exit.Write, "backup-unavailable"},
 		{"403 in the middle", on("^PUT partNumber=2", fail(403, "AccessDenied")), exit.Config, "backup-denied"},
-		{"full at the last part", on("^PUT partNumber=6", fail(507, "XMinioStorageFull")), exit.Write, "no-space"},
+		{"full at the last part", on("^PUT partNumber=5", fail(507, "XMinioStorageFull")), exit.Write, "no-space"},
 		{"an error with status 200 at the end", on("^POST uploadId", fail(200, "InternalError")), exit.Write, "backup-unavailable"},
 		{"damage in transit", on("^PUT partNumber=1", func(w http.ResponseWriter, r *http.Request, server http.Handler) {
 			body, _ := io.ReadAll(r.Body) // a short body fails too

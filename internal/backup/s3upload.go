@@ -16,7 +16,7 @@ import (
 
 const (
 	// An upload holds at most partBuffers parts in memory, and sends them at the same time.
-	partBuffers = 4
+	partBuffers = 3
 	// minPartSize is the size of a part for snapshots of up to 40 GB.
 	minPartSize = 8 << 20
 	// plannedParts is half of S3's limit, because the size is only a hint.
