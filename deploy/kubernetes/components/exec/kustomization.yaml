@@ -9,3 +9,6 @@ images:
   newName: etcdinit-etcd
 patches:
 - path: statefulset.yaml
+# The settings that components/backup-restore gave to the init container.
+- path: backup-restore.yaml
+  target: {kind: StatefulSet, annotationSelector: etcdinit-backup-restore}

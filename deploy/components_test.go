@@ -1,0 +1,62 @@
+package deploy
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// The members restore from where the CronJob saves, and only etcdinit's container gets the S3 keys.
+func TestBackupComponents(t *testing.T) {
+	t.Parallel()
+	tests := []struct {
+		resources, components string
+		workload, containers  string // where etcdinit runs
+		claim                 bool
+	}{
+		{"base", "backup backup-restore", "StatefulSet prod/etcd", "initContainers", false},
+		{"base", "backup backup-restore exec", "StatefulSet prod/etcd", "containers", false},
+		{"base", "heal tls backup-volume backup-restore", "StatefulSet prod/etcd", "initContainers", true},
+		{"named", "backup-volume backup-restore", "Deployment prod/etcd-bravo", "initContainers", true},
+	}
+	location := func(container any, name string) string {
+		list, _ := get(container, "env").([]any)
+		for _, variable := range list {
+			if get(variable, "name") == name {
+				from := get(variable, "valueFrom", "configMapKeyRef")
+				return fmt.Sprint(get(from, "name"), " ", get(from, "key"))
+			}
+		}
+		return ""
+	}
+	for _, tt := range tests {
+		t.Run(tt.resources+" "+tt.components, func(t *testing.T) {
+			t.Parallel()
+			all := overlay(t, "namespace: prod\nresources: [../"+tt.resources+"]\ntransformers: [../parameters]\n"+
+				"components: [../components/"+strings.ReplaceAll(tt.components, " ", ", ../components/")+"]\n"+
+				"configMapGenerator: [{name: etcd-backup, literals: [location=/backup], options: {disableNameSuffixHash: true}}]\n")
+			job := get(all["CronJob prod/etcd-backup"], "spec", "jobTemplate", "spec", "template")
+			members := get(all[tt.workload], "spec", "template", "spec")
+			save, restore := get(job, "spec", "containers", 0), get(members, tt.containers, 0)
+			const want = "etcd-backup location"
+			if to, from := location(save, "LOCATION"), location(restore, "ETCDINIT_RESTORE_SNAPSHOT"); to != want || from != want {
+				t.Errorf("the job saves to %q and the members restore from %q, want %q", to, from, want)
+			}
+			for name, container := range map[string]any{"the job": save, "etcdinit": restore} {
+				mounted := strings.Contains(fmt.Sprint(get(container, "volumeMounts")), "mountPath:/backup")
+				if secret := get(container, "envFrom", 0, "secretRef", "name"); secret != "etcd-backup" || mounted != tt.claim {
+					t.Errorf("%s has the Secret %v and the mounts %v", name, secret, get(container, "volumeMounts"))
+				}
+			}
+			if from := get(members, "containers", 0, "envFrom"); tt.containers != "containers" && from != nil {
+				t.Errorf("etcd's container has %v", from)
+			}
+			if get(job, "metadata", "labels", "app.kubernetes.io/name") == "etcd" {
+				t.Error("the members' Services select the job's pod")
+			}
+			if image := fmt.Sprint(get(save, "image")); !strings.HasPrefix(image, "ghcr.io/etcdinit/etcdinit:v") {
+				t.Errorf("the job's image is %s", image)
+			}
+		})
+	}
+}
