@@ -355,3 +355,14 @@ func TestChartRefusesUnsafeTakeover(t *testing.T) {
 		refused(t, err, want)
 	}
 }
+
+// Kubernetes keeps a pod template's service account unless an upgrade names another one, and Helm deletes the old one.
+func TestChartLeavesServiceAccount(t *testing.T) {
+	t.Parallel()
+	live := mustTemplate(t, "etcd", "helm", "--set", withS3+",serviceAccount.create=true")
+	all := mustUpgrade(t, live, "helm", "--set", withS3)
+	const account = "spec/template/spec/serviceAccountName"
+	expect(t, all["StatefulSet etcd/etcd"], map[string]string{account: "default"})
+	expect(t, all["CronJob etcd/etcd-backup"], map[string]string{"spec/jobTemplate/" + account: "default"})
+	expect(t, mustTemplate(t, "etcd", "helm", "--set", "bitnami.enabled=true")["StatefulSet etcd/etcd"], map[string]string{account: "default"})
+}

@@ -44,8 +44,8 @@ Only the backup uses the service account, which may not exist yet when a hook ru
 {{- end -}}
 restartPolicy: Never
 {{ include "etcd.podSettings" $root }}
-{{- if and $backup (include "etcd.serviceAccountName" $root) }}
-serviceAccountName: {{ include "etcd.serviceAccountName" $root | quote }}
+{{- if $backup }}
+serviceAccountName: {{ include "etcd.serviceAccountName" $root | default "default" | quote }}
 {{- end }}
 containers:
 - {{ include "etcd.jobContainer" (list $root .name) | indent 2 | trim }}

@@ -8,7 +8,9 @@ metadata:
   annotations: {{- include "etcd.merged" (list .Values.podAnnotations $checksum .Values.commonAnnotations) | nindent 4 }}
 spec:
   {{- include "etcd.podSettings" . | nindent 2 }}
-  {{- with include "etcd.serviceAccountName" . }}
+  {{- /* If the field were only left out, the API server would restore the old account from its alias serviceAccount. */}}
+  {{- $hadAccount := or .Values.bitnami.enabled (dig "spec" "template" "spec" "serviceAccountName" "" (.live | default dict)) }}
+  {{- with include "etcd.serviceAccountName" . | default (empty $hadAccount | ternary "" "default") }}
   serviceAccountName: {{ . | quote }}
   {{- end }}
   terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
