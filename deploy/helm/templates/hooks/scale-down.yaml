@@ -3,10 +3,12 @@
 Removes the last members from the cluster before their pods are deleted. A rollback runs the hooks that were stored
 with its target, so every revision has this one. An upgrade that is known to delete no pod skips it, so that a
 cluster that is down can still be fixed. Argo CD renders every sync as an installation, and would run the hook
-before the cluster exists.
+before the cluster exists. If the StatefulSet was deleted, the ConfigMap still has the number of members.
 */}}
 {{- if ne .Values.jobs.scaleDown "never" }}
-{{- $lowers := and .Release.IsUpgrade (or (not .live) (gt (int .live.spec.replicas) (int .Values.members))) }}
+{{- $had := lookup "v1" "ConfigMap" .Release.Namespace (include "etcd.fullname" .) | dig "data" "members" 0 }}
+{{- with .live }}{{ $had = .spec.replicas }}{{ end }}
+{{- $lowers := and .Release.IsUpgrade (or (and (not .live) (not $had)) (gt (int $had) (int .Values.members))) }}
 {{- $events := or $lowers (eq .Values.jobs.scaleDown "always") | ternary "pre-upgrade,pre-rollback" "pre-rollback" }}
 {{- $args := list "members" "remove" (printf "--down-to=%d" (int .Values.members)) (printf "--timeout=%s" .Values.jobs.timeout) }}
 {{ include "etcd.hook" (list . "scale-down" $events) }}
