@@ -229,6 +229,10 @@ func TestBase(t *testing.T) {
 		readme.elsewhere("One container per member", 0) // e2e/docker/run.sh
 		readme.elsewhere("One container per member", 1) // TestExec
 		readme.elsewhere("Fewer members", 0)            // TestHeal
+		for n := range 2 {
+			readme.elsewhere("Backups", n)                          // TestDrillKustomize
+			readme.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown
+		}
 		must(t, "kubectl delete namespace etcd --timeout=90s")
 		reclaim(t)
 		readme.run(t, "Members with names", 0)

@@ -29,13 +29,16 @@ func work(t *testing.T) (dir, source string) {
 	return dir, filepath.Join(dir, "source")
 }
 
+// nodeAddress is the first node, where CoreDNS and the servers of a test listen.
+const nodeAddress = "10.221.0.2"
+
 // sh runs a shell script in the copy of the project, like a user who has just cloned it, and
 // returns the output.
 func sh(t *testing.T, script string) (string, error) {
 	t.Helper()
 	_, source := work(t)
 	// A cleanup runs commands too, and the test's context has ended by then.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 8*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir = source
@@ -128,8 +131,8 @@ tail -n 15 %[2]s/log/coredns.log`, name, dir))
 			t.Logf("the namespace at the end:\n%s", out)
 		}
 		// The pods first, since a namespace waits for their whole grace period.
-		cmd := exec.Command("bash", "-c", fmt.Sprintf("kubectl -n %[1]s delete deployments,statefulsets,pods --all --grace-period=1 "+
-			"--timeout=60s && kubectl delete namespace %[1]s --timeout=90s", name))
+		cmd := exec.Command("bash", "-c", fmt.Sprintf("kubectl -n %[1]s delete cronjobs,jobs,deployments,statefulsets,pods --all "+
+			"--grace-period=1 --timeout=60s && kubectl delete namespace %[1]s --timeout=90s", name))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("delete the namespace %s: %v\n%s", name, err, out)
 		}
@@ -142,6 +145,7 @@ func reclaim(t *testing.T) {
 	t.Helper()
 	dir, _ := work(t)
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", `
+exec 9>"$1/run/reclaim.lock" && flock 9 # tests may run side by side on a cluster that was kept
 kubectl get pv -o json | jq -r '.items[] | select(.status.phase == "Released") | .metadata.name' | while read -r pv; do
 	find "$1/pv/${pv#pv-}" -mindepth 1 -delete
 	kubectl patch pv "$pv" --type=json -p '[{"op": "remove", "path": "/spec/claimRef"}]'
@@ -149,6 +153,12 @@ done`, "reclaim", dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("reclaim the volumes: %v\n%s", err, out)
 	}
+}
+
+// loseVolume destroys the volume of one member of a StatefulSet.
+func loseVolume(t *testing.T, ns, name string) {
+	t.Helper()
+	must(t, "kubectl -n %[1]s delete pvc data-%[2]s --wait=false && kubectl -n %[1]s delete pod %[2]s", ns, name)
 }
 
 // kustomization writes a kustomization next to the base, like a user who changes something,
@@ -282,18 +292,20 @@ func etcdctl(t *testing.T, ns, pod, command string) string {
 	return must(t, "kubectl -n %s exec %s -c etcd -- etcdctl %s", ns, pod, command)
 }
 
-// member is what etcd says about a member.
+// memberList is etcd's answer to "member list".
 type memberList struct {
 	Header struct {
 		ClusterID uint64 `json:"cluster_id"`
 	}
-	Members []struct {
-		ID         uint64
-		Name       string
-		PeerURLs   []string
-		ClientURLs []string
-		IsLearner  bool
-	}
+	Members []member
+}
+
+type member struct {
+	ID         uint64
+	Name       string
+	PeerURLs   []string
+	ClientURLs []string
+	IsLearner  bool
 }
 
 // members asks a pod's etcd for the members.

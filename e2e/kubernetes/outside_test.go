@@ -179,8 +179,8 @@ func fetch(t *testing.T, client *http.Client, endpoint string) string {
 	return got.Kvs[0].Value
 }
 
-// balancer does what a cloud does for a namespace's Services of type LoadBalancer (an address
-// that leads to the endpoints), and what external-dns does for their annotation.
+// balancer gives each Service of type LoadBalancer an address, as a cloud does, and publishes its
+// annotation, as external-dns does. kube-proxy forwards the address to the pod.
 type balancer struct {
 	t       *testing.T
 	ns      string
@@ -191,13 +191,7 @@ type balancer struct {
 // newBalancer starts a balancer, which ends with the test.
 func newBalancer(t *testing.T, ns string) *balancer {
 	t.Helper()
-	must(t, `
-ip route add 10.223.0.0/24 dev node0
-iptables -t nat -N BALANCER
-iptables -t nat -A PREROUTING -j BALANCER
-iptables -t nat -A OUTPUT -j BALANCER
-# Otherwise the answer to a pod would not come from the address that it asked.
-iptables -t nat -A POSTROUTING -s 10.222.0.0/24 -d 10.222.0.0/24 -j MASQUERADE`)
+	must(t, "ip route add 10.223.0.0/24 dev node0")
 	b := &balancer{t: t, ns: ns, serial: time.Now().Unix()}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan struct{})
@@ -216,16 +210,7 @@ iptables -t nat -A POSTROUTING -s 10.222.0.0/24 -d 10.222.0.0/24 -j MASQUERADE`)
 	t.Cleanup(func() {
 		cancel()
 		<-ended
-		out, err := exec.Command("bash", "-euc", `
-iptables -t nat -D POSTROUTING -s 10.222.0.0/24 -d 10.222.0.0/24 -j MASQUERADE
-iptables -t nat -D PREROUTING -j BALANCER
-iptables -t nat -D OUTPUT -j BALANCER
-iptables -t nat -F BALANCER
-iptables -t nat -X BALANCER
-ip route del 10.223.0.0/24`).CombinedOutput()
-		if err != nil {
-			t.Errorf("the load balancer's traces: %v: %s", err, out)
-		}
+		must(t, "ip route del 10.223.0.0/24")
 	})
 	return b
 }
@@ -236,7 +221,7 @@ func (*balancer) address(service string) string {
 	return "10.223.0.1" + n
 }
 
-// step updates rules, Services and zone.
+// step updates the Services and the zone.
 func (b *balancer) step(ctx context.Context) error {
 	var services struct {
 		Items []struct {
@@ -259,23 +244,7 @@ func (b *balancer) step(ctx context.Context) error {
 	if err := b.get(ctx, "services", &services); err != nil {
 		return err
 	}
-	var endpoints struct {
-		Items []struct {
-			Metadata struct{ Labels map[string]string }
-			Ports    []struct {
-				Name string
-				Port int
-			}
-			Endpoints []struct {
-				Addresses  []string
-				Conditions struct{ Ready *bool }
-			}
-		}
-	}
-	if err := b.get(ctx, "endpointslices", &endpoints); err != nil {
-		return err
-	}
-	var rules, zone []string
+	var zone []string
 	for _, s := range services.Items {
 		if s.Spec.Type != "LoadBalancer" {
 			continue
@@ -293,36 +262,16 @@ func (b *balancer) step(ctx context.Context) error {
 		for _, p := range s.Spec.Ports {
 			zone = append(zone, fmt.Sprintf("_%s._tcp 5 IN SRV 0 0 %d %s", p.Name, p.Port, host))
 		}
-		for _, slice := range endpoints.Items {
-			if slice.Metadata.Labels["kubernetes.io/service-name"] != name {
-				continue
-			}
-			for _, e := range slice.Endpoints {
-				if e.Conditions.Ready != nil && !*e.Conditions.Ready || len(e.Addresses) == 0 {
-					continue
-				}
-				for _, p := range slice.Ports {
-					rules = append(rules,
-						fmt.Sprintf("-A BALANCER -d %s/32 -p tcp -m tcp --dport %d -j DNAT --to-destination %s:%d", address, p.Port, e.Addresses[0], p.Port))
-				}
-			}
-		}
 	}
-	slices.Sort(rules)
 	slices.Sort(zone)
-	wanted := strings.Join(slices.Concat(rules, zone), "\n")
+	wanted := strings.Join(zone, "\n")
 	if wanted == b.applied {
 		return nil
-	}
-	cmd := exec.CommandContext(ctx, "iptables-restore", "--noflush")
-	cmd.Stdin = strings.NewReader("*nat\n:BALANCER - [0:0]\n" + strings.Join(rules, "\n") + "\nCOMMIT\n")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("iptables-restore: %w: %s", err, out)
 	}
 	dir, _ := work(b.t)
 	b.serial++
 	text := fmt.Sprintf("@ 60 IN SOA ns hostmaster %d 60 60 60 5\n@ 60 IN NS ns\nns 60 IN A 10.221.0.2\n%s\n",
-		b.serial, strings.Join(zone, "\n"))
+		b.serial, wanted)
 	if err := os.WriteFile(filepath.Join(dir, "zone"), []byte(text), 0o600); err != nil {
 		return err
 	}

@@ -216,19 +216,26 @@ func newAPI(t *testing.T) *api {
 	}
 }
 
-// addresses returns the addresses of the pods that have one.
-func (a *api) addresses(ctx context.Context, ns string) ([]string, error) {
+// pods returns the members' pods.
+func (a *api) pods(ctx context.Context, ns string) ([]pod, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
 		a.url+"/api/v1/namespaces/"+ns+"/pods?labelSelector=app.kubernetes.io/name=etcd", nil)
 	if err != nil {
 		return nil, err
 	}
 	var list struct{ Items []pod }
-	if err := answer(&a.kube, req, &list); err != nil {
+	err = answer(&a.kube, req, &list)
+	return list.Items, err
+}
+
+// addresses returns the addresses of the pods that have one.
+func (a *api) addresses(ctx context.Context, ns string) ([]string, error) {
+	all, err := a.pods(ctx, ns)
+	if err != nil {
 		return nil, err
 	}
 	var found []string
-	for _, p := range list.Items {
+	for _, p := range all {
 		if p.Status.PodIP != "" {
 			found = append(found, p.Status.PodIP)
 		}

@@ -13,7 +13,8 @@ import (
 // page is a README whose commands are all run word for word.
 type page struct {
 	path   string
-	blocks map[string][]string
+	blocks map[string][]string // shell
+	yaml   map[string][]string
 	used   map[string]bool
 }
 
@@ -22,7 +23,7 @@ var (
 	fence   = regexp.MustCompile("^```(.*)$")
 )
 
-// read splits a README into its shell blocks, by the heading above them.
+// read splits a README into its shell and YAML blocks, by the heading above them.
 func read(t *testing.T, path string) *page {
 	t.Helper()
 	_, source := work(t)
@@ -30,7 +31,7 @@ func read(t *testing.T, path string) *page {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &page{path: path, blocks: map[string][]string{}, used: map[string]bool{}}
+	p := &page{path: path, blocks: map[string][]string{}, yaml: map[string][]string{}, used: map[string]bool{}}
 	title, block, inside := "", []string(nil), ""
 	for line := range strings.Lines(string(data)) {
 		line = strings.TrimSuffix(line, "\n")
@@ -38,8 +39,11 @@ func read(t *testing.T, path string) *page {
 		case match != nil && inside == "":
 			inside, block = match[1]+" ", nil
 		case match != nil:
-			if inside == "sh " {
+			switch inside {
+			case "sh ":
 				p.blocks[title] = append(p.blocks[title], strings.Join(block, "\n"))
+			case "yaml ":
+				p.yaml[title] = append(p.yaml[title], strings.Join(block, "\n")+"\n")
 			}
 			inside = ""
 		case inside != "":
@@ -63,6 +67,24 @@ func (p *page) run(t *testing.T, title string, n int) string {
 		t.Fatalf("%s, %q: %v", p.path, title, err)
 	}
 	return out
+}
+
+// runIn is run for a cluster in another namespace than etcd.
+func (p *page) runIn(t *testing.T, ns, title string, n int) string {
+	t.Helper()
+	if n >= len(p.blocks[title]) {
+		t.Fatalf("%s: no block %d of commands under %q", p.path, n, title)
+	}
+	return must(t, "%s", strings.NewReplacer("-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(p.blocks[title][n]))
+}
+
+// snippet returns the n-th YAML block under a heading.
+func (p *page) snippet(t *testing.T, title string, n int) string {
+	t.Helper()
+	if n >= len(p.yaml[title]) {
+		t.Fatalf("%s: no block %d of YAML under %q", p.path, n, title)
+	}
+	return p.yaml[title][n]
 }
 
 // elsewhere marks a block that another test runs.

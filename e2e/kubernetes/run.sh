@@ -8,7 +8,8 @@
 #   ETCDINIT_K8S_BENCH=5    measure the time to a quorum as well, each way five times
 #   ETCDINIT_K8S_OUT        where its table, its plot and the timeline of each run go (.cache/kubernetes)
 #
-# Needs root, containerd, runc, the CNI plugins, openssl, jq, iproute2, and for the image dockerd.
+# Needs root, containerd, runc, the CNI plugins, openssl, jq, iproute2, for the image dockerd and busybox,
+# and the tools kubernetes, helm, etcd-3.5, etcd-3.6 and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD
@@ -34,6 +35,15 @@ CGO_ENABLED=0 go build -trimpath -o "$dir/images/" ./e2e/kubernetes/archive ./e2
 "$dir/images/archive" localhost/pause:1 "$dir/images/pause.tar" /pause "$dir/images/pause=/pause"
 bash e2e/docker/images.sh | tee "$dir/images/log"
 cp "$(tail -n 1 "$dir/images/log")"/*.tar "$dir/images/"
+# For the takeover of a Bitnami release: etcd with a shell, for its hook, and an etcd of the older minor.
+for minor in 3.5 3.6; do
+	tool=$ETCDINIT_TOOLS_DIR/etcd-$minor
+	programs=("$tool/etcd=/usr/local/bin/etcd" "$tool/etcdctl=/usr/local/bin/etcdctl")
+	"$dir/images/archive" "localhost/bitnami-layout:$minor" "$dir/images/bitnami-$minor.tar" /usr/local/bin/etcd "${programs[@]}" \
+		"$(command -v busybox)=/bin/sh"
+	[ $minor = 3.6 ] || "$dir/images/archive" "gcr.io/etcd-development/etcd:v$("$tool/etcd" --version | sed -n 's/^etcd Version: //p')" \
+		"$dir/images/etcd-$minor.tar" /usr/local/bin/etcd "${programs[@]}"
+done
 
 cp -r deploy "$dir/source/"
 mkdir -p "$dir/source/plugins"
@@ -53,7 +63,7 @@ export ETCDINIT_K8S_DIR=$dir ETCDINIT_K8S_OUT=${ETCDINIT_K8S_OUT-$root/.cache/ku
 mkdir -p "$ETCDINIT_K8S_OUT"
 status=0
 cd e2e/kubernetes
-"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-35m}" "$@" &
+"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-70m}" "$@" &
 tests=$!
 wait $tests || status=$?
 finish $status

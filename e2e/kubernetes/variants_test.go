@@ -108,7 +108,9 @@ func TestIPv6(t *testing.T) {
 func TestTLS(t *testing.T) {
 	namespace(t, "tls")
 	dir := kustomization(t, "secure",
-		"namespace: tls\nresources: [../base]\ncomponents: [../components/tls, ../components/heal]\ntransformers: [../parameters]\n")
+		"namespace: tls\nresources: [../base]\ncomponents: [../components/tls, ../components/heal, ../components/backup-volume]\n"+
+			"configMapGenerator: [{name: etcd-backup, literals: [location=/backup]}]\ntransformers: [../parameters]\n")
+	backups := sharedClaim(t, "tls", "etcd-backup")
 	must(t, `
 kubectl kustomize %[1]s > %[1]s/all.yaml
 names=$(awk '/^  dnsNames:/ { on = 1; next } /^  - / { if (on) print "DNS:" $2; next } { on = 0 }' %[1]s/all.yaml | paste -sd , -)
@@ -130,6 +132,8 @@ kubectl apply -f <(awk 'BEGIN { RS = "---\n"; ORS = "---\n" } !/kind: Certificat
 		}
 		return nil
 	})
+	read(t, "deploy/kubernetes/README.md").runIn(t, "tls", "Backups", 1)
+	must(t, "$ETCDINIT_TOOLS_DIR/etcd-3.6/etcdutl snapshot status $(ls %s/*.db | tail -n 1)", backups)
 	must(t, "kubectl -n tls delete pod etcd-1")
 	allReady(t, "tls", 3, 2*time.Minute)
 }
@@ -262,7 +266,6 @@ func TestHelm(t *testing.T) {
 	if out := readme.run(t, "Two commands", 1); !strings.Contains(out, "hello") {
 		t.Errorf("the key is not there: %s", out)
 	}
-	proxied(t, "etcd", "etcd-client", 2379)
 	if out := readme.run(t, "Two commands", 2); !strings.Contains(out, "Succeeded") {
 		t.Errorf("helm test: %s", out)
 	}
@@ -305,7 +308,10 @@ func restarted(t *testing.T, ns string, first map[string]pod) {
 // another ID than before.
 func voters(t *testing.T, ns, through string, want int, lost string, before memberList) error {
 	t.Helper()
-	now := members(t, ns, through)
+	return members(t, ns, through).voters(want, lost, before)
+}
+
+func (now memberList) voters(want int, lost string, before memberList) error {
 	n := 0
 	for _, m := range now.Members {
 		for _, was := range before.Members {
@@ -321,24 +327,6 @@ func voters(t *testing.T, ns, through string, want int, lost string, before memb
 		return fmt.Errorf("%d of %d members vote, want %d", n, len(now.Members), want)
 	}
 	return nil
-}
-
-// proxied does what kube-proxy would do for a port of a Service, with one of its pods, because
-// this lab has no kube-proxy.
-func proxied(t *testing.T, ns, service string, port int) {
-	t.Helper()
-	rule := must(t, `
-address=$(kubectl -n %[1]s get service %[2]s -o 'jsonpath={.spec.clusterIP}')
-pod=$(kubectl -n %[1]s get endpointslices -l kubernetes.io/service-name=%[2]s -o 'jsonpath={.items[0].endpoints[0].addresses[0]}')
-rules="PREROUTING -d $address -p tcp --dport %[3]d -j DNAT --to-destination $pod:%[3]d"
-iptables -t nat -A $rules
-iptables -t nat -A POSTROUTING -s 10.222.0.0/24 -d "$pod" -j MASQUERADE
-echo "$rules;POSTROUTING -s 10.222.0.0/24 -d $pod -j MASQUERADE"`, ns, service, port)
-	t.Cleanup(func() {
-		for r := range strings.SplitSeq(strings.TrimSpace(rule), ";") {
-			must(t, "iptables -t nat -D %s", r)
-		}
-	})
 }
 
 // TestHeal: a volume is lost, and the member comes back automatically with another ID. Then
@@ -378,8 +366,7 @@ transformers: [../parameters]
 		t.Errorf("the key is %q on the fifth member, want hello", got)
 	}
 
-	fewer := read(t, "deploy/kubernetes/README.md").blocks["Fewer members"][0]
-	must(t, "%s", strings.ReplaceAll(fewer, "-n etcd", "-n "+ns))
+	read(t, "deploy/kubernetes/README.md").runIn(t, ns, "Fewer members", 0)
 	must(t, "kubectl apply -k %s", overlay("heal", "../components/heal"))
 	must(t, "kubectl -n heal wait --for=delete pod/etcd-3 pod/etcd-4 --timeout=1m && kubectl -n heal delete pvc data-etcd-3 data-etcd-4")
 	must(t, "kubectl -n heal rollout status statefulset/etcd --timeout=3m")

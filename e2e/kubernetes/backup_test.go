@@ -1,0 +1,209 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// everyMinute shortens the schedule of a kustomization.
+const everyMinute = `patches:
+- target: {kind: CronJob}
+  patch: '[{"op": "replace", "path": "/spec/schedule", "value": "* * * * *"}]'
+`
+
+// drill writes, lets the schedule save, destroys the volumes of all members, and reads everything back.
+// The function destroy also starts the unchanged configuration again.
+func drill(t *testing.T, ns, password string, destroy func()) *client {
+	t.Helper()
+	allReady(t, ns, 3, 4*time.Minute)
+	c := connect(t, ns, password, service("etcd-client", ns))
+	c.fill(t, 200)
+	before := c.voters(t, 3, "", memberList{})
+	scheduled(t, ns)
+
+	old := pods(t, ns)
+	destroy()
+	allReady(t, ns, 3, 5*time.Minute)
+	restarted(t, ns, old)
+	c.verify(t)
+	if after := c.voters(t, 3, "", before); after.Header.ClusterID == before.Header.ClusterID {
+		t.Errorf("the cluster ID is still %x: the volumes were not destroyed", after.Header.ClusterID)
+	}
+	c.fill(t, 1)
+	return c
+}
+
+// scheduled waits for the success of a job that the CronJob starts from now on.
+func scheduled(t *testing.T, ns string) {
+	t.Helper()
+	since := time.Now()
+	eventually(t, 4*time.Minute, ns+": the schedule has saved a snapshot", func() error {
+		pause(t, 2*time.Second)
+		var list struct {
+			Items []struct {
+				Metadata struct {
+					CreationTimestamp time.Time
+					OwnerReferences   []struct{ Kind string }
+				}
+				Status struct{ Succeeded, Failed int }
+			}
+		}
+		if err := json.Unmarshal([]byte(must(t, "kubectl -n %s get jobs -o json", ns)), &list); err != nil {
+			return err
+		}
+		for _, job := range list.Items {
+			if len(job.Metadata.OwnerReferences) == 1 && job.Metadata.CreationTimestamp.After(since) && job.Status.Succeeded == 1 {
+				return nil
+			}
+		}
+		return fmt.Errorf("the jobs are %+v", list.Items)
+	})
+}
+
+// destroyMembers deletes the StatefulSet etcd, if it is still there, and the data of all its members.
+func destroyMembers(t *testing.T, ns string) {
+	t.Helper()
+	must(t, `kubectl -n %[1]s delete statefulset etcd --ignore-not-found --cascade=foreground --timeout=2m
+kubectl -n %[1]s delete pvc data-etcd-{0,1,2} --timeout=2m`, ns)
+	reclaim(t)
+}
+
+// loseAllVolumes leaves the StatefulSet in place, which starts its pods on new volumes.
+func loseAllVolumes(t *testing.T, ns string) {
+	t.Helper()
+	must(t, "kubectl -n %[1]s delete pvc data-etcd-{0,1,2} --wait=false && kubectl -n %[1]s delete pod etcd-{0,1,2}", ns)
+}
+
+// sharedClaim creates a ReadWriteMany claim and returns its directory on the node.
+func sharedClaim(t *testing.T, ns, name string) string {
+	t.Helper()
+	volume := must(t, `kubectl -n %[1]s apply -f - >&2 <<END
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: %[2]s}
+spec: {accessModes: [ReadWriteMany], storageClassName: shared, resources: {requests: {storage: 1Gi}}}
+END
+kubectl -n %[1]s wait pvc/%[2]s --for=jsonpath='{.status.phase}'=Bound --timeout=1m >&2
+kubectl -n %[1]s get pvc %[2]s -o jsonpath='{.spec.volumeName}'`, ns, name)
+	dir, _ := work(t)
+	return filepath.Join(dir, "pv", strings.TrimPrefix(volume, "pv-"))
+}
+
+// TestDrillKustomize runs the README's kustomization and commands, with a real S3 server.
+func TestDrillKustomize(t *testing.T) {
+	const ns = "drill"
+	readme := read(t, "deploy/kubernetes/README.md")
+	namespace(t, ns)
+	s3 := startS3(t)
+	must(t, "printf '%%s\\n' AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_REGION=us-east-1 AWS_ENDPOINT_URL=%s >s3.env",
+		s3Key, s3Secret, s3Endpoint)
+	readme.runIn(t, ns, "Backups", 0)
+	text := strings.NewReplacer("namespace: etcd", "namespace: "+ns, "keep=24", "keep=2").Replace(readme.snippet(t, "Backups", 0))
+	dir := kustomization(t, ns, text+everyMinute)
+	must(t, "kubectl apply -k %s", dir)
+	drill(t, ns, "", func() {
+		destroyMembers(t, ns)
+		must(t, "kubectl apply -k %s", dir)
+	})
+
+	// The new cluster keeps two snapshots of its own, and deletes none of its predecessor's.
+	must(t, `kubectl -n %s patch cronjob etcd-backup -p '{"spec": {"suspend": true}}'`, ns)
+	id := fmt.Sprintf("%x", members(t, ns, "etcd-0").Header.ClusterID)
+	split := func() (own, others []string) {
+		for _, name := range objects(t, s3, "etcd/") {
+			if strings.Contains(name, id) {
+				own = append(own, name)
+			} else {
+				others = append(others, name)
+			}
+		}
+		return own, others
+	}
+	_, earlier := split()
+	for range 3 {
+		readme.runIn(t, ns, "Backups", 1)
+	}
+	own, others := split()
+	if len(own) != 2 || !strings.HasSuffix(own[0], ".zst") || len(others) == 0 || len(others) != len(earlier) {
+		t.Errorf("the bucket has %v and %v, want two compressed snapshots and %v", own, others, earlier)
+	}
+}
+
+// TestDrillKustomizeVolume saves to a claim, with one container for each member.
+func TestDrillKustomizeVolume(t *testing.T) {
+	const ns = "drill-volume"
+	namespace(t, ns)
+	sharedClaim(t, ns, "etcd-backup")
+	apply := func(literals string) {
+		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+`
+resources: [../base]
+components: [../components/backup-volume, ../components/backup-restore, ../components/exec]
+configMapGenerator:
+- {name: etcd-backup, literals: [`+literals+`], options: {disableNameSuffixHash: true}}
+transformers: [../parameters]
+`+everyMinute))
+	}
+	apply("location=/backup")
+	eventually(t, 2*time.Minute, "an empty location is refused", func() error {
+		out, err := sh(t, "kubectl -n "+ns+" logs etcd-0")
+		if !strings.Contains(out, "restore-allow-empty") || pods(t, ns)["etcd-0"].ready() {
+			return fmt.Errorf("%s %w", out, err)
+		}
+		return nil
+	})
+	apply("location=/backup, allow-empty=true")
+	allReady(t, ns, 3, 4*time.Minute)
+	apply("location=/backup")
+	drill(t, ns, "", func() { loseAllVolumes(t, ns) })
+}
+
+// TestDrillChart saves to S3 with authentication on. The release is uninstalled, too, so that only the
+// bucket and the user's Secrets are left.
+func TestDrillChart(t *testing.T) {
+	const ns = "drill-chart"
+	namespace(t, ns)
+	startS3(t)
+	must(t, "kubectl -n %s create secret generic s3 --from-literal=AWS_ACCESS_KEY_ID=%s --from-literal=AWS_SECRET_ACCESS_KEY=%s",
+		ns, s3Key, s3Secret)
+	install := "install etcd deploy/helm " + withAuth(t, ns) + " --set backup.enabled=true,backup.restore=true,backup.schedule='* * * * *' " +
+		"--set backup.s3.url=s3://backups/chart,backup.s3.region=us-east-1,backup.s3.existingSecret=s3,backup.s3.endpoint=" + s3Endpoint
+	helm(t, ns, install)
+	drill(t, ns, rootPassword, func() {
+		helm(t, ns, "uninstall etcd")
+		destroyMembers(t, ns)
+		helm(t, ns, install)
+	})
+	needsUser(t, ns, "etcd-0")
+}
+
+// TestDrillChartVolume saves to a claim. A claim that has lost its directory is not taken for an empty one.
+func TestDrillChartVolume(t *testing.T) {
+	const ns = "drill-chart-volume"
+	namespace(t, ns)
+	volume := sharedClaim(t, ns, "backups")
+	helm(t, ns, "install etcd deploy/helm --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups,"+
+		"backup.schedule='* * * * *'")
+	c := drill(t, ns, "", func() { loseAllVolumes(t, ns) })
+
+	scheduled(t, ns)
+	must(t, "mv %[1]s/etcd %[1]s/elsewhere", volume)
+	destroyMembers(t, ns)
+	helm(t, ns, "upgrade etcd deploy/helm --reuse-values")
+	for _, name := range []string{"etcd-0", "etcd-1", "etcd-2"} {
+		eventually(t, 2*time.Minute, name+" reports the missing directory", func() error {
+			if out := logs(t, ns, name); !strings.Contains(out, "does not exist") {
+				return fmt.Errorf("its log is %q", out)
+			}
+			return nil
+		})
+	}
+	must(t, "mv -T %[1]s/elsewhere %[1]s/etcd", volume)
+	allReady(t, ns, 3, 4*time.Minute)
+	c.verify(t)
+}

@@ -1,0 +1,156 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	// rootPassword has characters that a shell, YAML or a user:password pair could misread.
+	rootPassword = `r00t: "pass" $word`
+	// healQuickly replaces a lost volume without the usual five minutes.
+	healQuickly = "--set etcdinit.ifRunning=replace,etcdinit.replaceAfter=5s"
+)
+
+// helm runs a command of helm in a namespace.
+func helm(t *testing.T, ns, command string) string {
+	t.Helper()
+	return must(t, "helm --namespace %s %s", ns, command)
+}
+
+// withAuth creates the Secret with root's password and returns the values that use it.
+func withAuth(t *testing.T, ns string) string {
+	t.Helper()
+	must(t, "kubectl -n %s create secret generic etcd-root --from-literal=password='%s'", ns, rootPassword)
+	return "--set auth.enabled=true,auth.existingSecret=etcd-root"
+}
+
+// needsUser fails unless etcd refuses a write without a user.
+func needsUser(t *testing.T, ns, name string) {
+	t.Helper()
+	_, err := sh(t, fmt.Sprintf("kubectl -n %s exec %s -c etcd -- etcdctl --user= --password= put anonymous write", ns, name))
+	if err == nil || !strings.Contains(err.Error(), "user name is empty") {
+		t.Errorf("a write without a user: %v, want a refusal", err)
+	}
+}
+
+// rolledOut waits until all n pods of the StatefulSet etcd have its newest template and are ready.
+func rolledOut(t *testing.T, ns string, n int) {
+	t.Helper()
+	eventually(t, 8*time.Minute, ns+": the rollout is complete", func() error {
+		_, err := sh(t, "kubectl -n "+ns+" rollout status statefulset/etcd --timeout=2m")
+		return err
+	})
+	allReady(t, ns, n, 2*time.Minute)
+}
+
+// untouched fails if one of these pods was replaced or is being deleted.
+func untouched(t *testing.T, ns string, before map[string]pod, names ...string) {
+	t.Helper()
+	now := pods(t, ns)
+	for _, name := range names {
+		if p := now[name]; p.Metadata.UID != before[name].Metadata.UID || p.Metadata.DeletionTimestamp != nil {
+			t.Errorf("%s was restarted", name)
+		}
+	}
+}
+
+// TestChartUpgrade upgrades a release of the chart 1.0.0. No member restarts for that, and the new
+// values work afterwards.
+func TestChartUpgrade(t *testing.T) {
+	const ns = "upgrade"
+	namespace(t, ns)
+	helm(t, ns, "install etcd deploy/testdata/chart-1.0.0 "+healQuickly)
+	first := allReady(t, ns, 3, 3*time.Minute)
+	c := connect(t, ns, "", service("etcd-client", ns))
+	before := c.voters(t, 3, "", memberList{})
+
+	c.during(t, "upgrades and a rollback", func() {
+		for _, command := range []string{"upgrade etcd deploy/helm --reuse-values", "rollback etcd 1", "upgrade etcd deploy/helm " + healQuickly} {
+			helm(t, ns, command)
+			rolledOut(t, ns, 3)
+			untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
+		}
+	}).atLeast(t, 3, 3)
+
+	// Turning authentication on restarts the members, for JWT.
+	helm(t, ns, "upgrade etcd deploy/helm --reuse-values --wait "+withAuth(t, ns))
+	rolledOut(t, ns, 3)
+	needsUser(t, ns, "etcd-0")
+	root := connect(t, ns, rootPassword, service("etcd-client", ns))
+	root.written = c.written
+	root.verify(t)
+	if after := root.voters(t, 3, "", before); fmt.Sprint(after) != fmt.Sprint(before) {
+		t.Errorf("members before the upgrade %v, after it %v", before, after)
+	}
+}
+
+// TestChartAuth changes the members of a cluster with authentication, while a client writes.
+func TestChartAuth(t *testing.T) {
+	const ns = "auth"
+	namespace(t, ns)
+	helm(t, ns, "install etcd deploy/helm "+healQuickly+" "+withAuth(t, ns))
+	allReady(t, ns, 3, 3*time.Minute)
+	needsUser(t, ns, "etcd-1")
+	c := connect(t, ns, rootPassword, service("etcd-client", ns))
+	before := c.voters(t, 3, "", memberList{})
+	token, err := c.Authenticate(t.Context(), "root", rootPassword)
+	if err != nil || strings.Count(token.Token, ".") != 2 {
+		t.Fatalf("the token is no JWT: %v", err)
+	}
+	if out := helm(t, ns, "test etcd"); !strings.Contains(out, "Succeeded") {
+		t.Errorf("helm test: %s", out)
+	}
+
+	c.during(t, "a lost volume", func() {
+		loseVolume(t, ns, "etcd-1")
+		c.voters(t, 3, "etcd-1", before)
+		allReady(t, ns, 3, 2*time.Minute)
+	}).atLeast(t, 2, 2)
+
+	const key = "kubectl -n " + ns + " get secret etcd-jwt -o jsonpath='{.data}' | sha256sum"
+	signing, three := must(t, key), pods(t, ns)
+	c.during(t, "growing to five", func() {
+		helm(t, ns, "upgrade etcd deploy/helm --reuse-values --set members=5")
+		c.voters(t, 5, "", before)
+		allReady(t, ns, 5, 3*time.Minute)
+	}).atLeast(t, 3, 3)
+	c.during(t, "a rollback to three", func() {
+		helm(t, ns, "rollback etcd 1")
+		c.voters(t, 3, "", before)
+		allReady(t, ns, 3, 3*time.Minute)
+	}).atLeast(t, 3, 3)
+	untouched(t, ns, three, "etcd-0", "etcd-1", "etcd-2")
+	if must(t, key) != signing {
+		t.Error("the key that signs tokens has changed")
+	}
+}
+
+// TestChartFewerMembers lowers members from three to one, which ends the quorum unless etcd removes
+// the two before their pods go.
+func TestChartFewerMembers(t *testing.T) {
+	const ns = "fewer"
+	namespace(t, ns)
+	helm(t, ns, "install etcd deploy/helm "+healQuickly)
+	first := allReady(t, ns, 3, 3*time.Minute)
+	c := connect(t, ns, "", service("etcd-client", ns))
+	before := c.voters(t, 3, "", memberList{})
+	c.during(t, "three members to one", func() {
+		helm(t, ns, "upgrade etcd deploy/helm --reuse-values --set members=1")
+		allReady(t, ns, 1, 3*time.Minute)
+		c.voters(t, 1, "", before)
+	})
+	untouched(t, ns, first, "etcd-0")
+	c.fill(t, 1)
+
+	// The claims of the removed members are still there, with their data.
+	c.during(t, "one member to three", func() {
+		helm(t, ns, "upgrade etcd deploy/helm --reuse-values --set members=3")
+		c.voters(t, 3, "etcd-2", before)
+		allReady(t, ns, 3, 3*time.Minute)
+	})
+}

@@ -1,0 +1,203 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+// client is an application in the cluster: it reaches etcd by the names in the cluster's DNS, and
+// remembers every write that etcd has acknowledged.
+type client struct {
+	*clientv3.Client
+	ns      string
+	written []string
+}
+
+// connect returns a client, which is root if it has a password.
+func connect(t *testing.T, ns, password string, endpoints ...string) *client {
+	t.Helper()
+	config := clientConfig(endpoints)
+	if password != "" {
+		config.Username, config.Password = "root", password
+	}
+	c := &client{ns: ns}
+	eventually(t, 2*time.Minute, "a client has connected", func() (err error) {
+		c.Client, err = clientv3.New(config)
+		return err
+	})
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func clientConfig(endpoints []string) clientv3.Config {
+	dialer := net.Dialer{Timeout: 2 * time.Second, Resolver: &net.Resolver{
+		PreferGo: true,
+		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return (&net.Dialer{}).DialContext(ctx, network, net.JoinHostPort(nodeAddress, "53"))
+		},
+	}}
+	return clientv3.Config{
+		Endpoints: endpoints, Logger: zap.NewNop(), DialTimeout: 10 * time.Second,
+		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 5 * time.Second,
+		DialOptions: []grpc.DialOption{
+			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+				return dialer.DialContext(ctx, "tcp", address)
+			}),
+			// gRPC's default pause grows to two minutes, which would count as etcd's stall.
+			grpc.WithConnectParams(grpc.ConnectParams{
+				Backoff: backoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1.5, MaxDelay: time.Second}, MinConnectTimeout: 5 * time.Second,
+			}),
+		},
+	}
+}
+
+// service is the client URL of a Service, or of a pod under a headless Service.
+func service(name, ns string) string { return "http://" + name + "." + ns + ".svc.cluster.local:2379" }
+
+// put writes one more key, whose value is its name.
+func (c *client) put(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	key := fmt.Sprintf("written/%06d", len(c.written))
+	if _, err := c.Put(ctx, key, key); err != nil {
+		return err
+	}
+	c.written = append(c.written, key)
+	return nil
+}
+
+// fill writes n more keys.
+func (c *client) fill(t *testing.T, n int) {
+	t.Helper()
+	want := len(c.written) + n
+	eventually(t, 2*time.Minute, fmt.Sprintf("%d keys are written", n), func() (err error) {
+		for err == nil && len(c.written) < want {
+			err = c.put(t.Context())
+		}
+		return err
+	})
+}
+
+// verify fails unless every acknowledged write can be read.
+func (c *client) verify(t *testing.T) {
+	t.Helper()
+	var got *clientv3.GetResponse
+	eventually(t, 2*time.Minute, "the keys are read", func() (err error) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		got, err = c.Get(ctx, "written/", clientv3.WithPrefix())
+		return err
+	})
+	values := map[string]string{}
+	for _, kv := range got.Kvs {
+		values[string(kv.Key)] = string(kv.Value)
+	}
+	lost := slices.DeleteFunc(slices.Clone(c.written), func(key string) bool { return values[key] == key })
+	if len(lost) != 0 || len(c.written) == 0 {
+		t.Fatalf("%d of %d acknowledged writes are lost: %.200s", len(lost), len(c.written), fmt.Sprint(lost))
+	}
+}
+
+// list returns the members, sorted by name.
+func (c *client) list(ctx context.Context) (memberList, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	var list memberList
+	got, err := c.MemberList(ctx)
+	if err != nil {
+		return list, err
+	}
+	list.Header.ClusterID = got.Header.ClusterId
+	for _, m := range got.Members {
+		list.Members = append(list.Members, member{m.ID, m.Name, m.PeerURLs, m.ClientURLs, m.IsLearner})
+	}
+	slices.SortFunc(list.Members, func(a, b member) int { return cmp.Compare(a.Name, b.Name) })
+	return list, nil
+}
+
+// voters waits until the cluster consists of n voters. The member lost, if there is one, must have
+// another ID than before.
+func (c *client) voters(t *testing.T, n int, lost string, before memberList) memberList {
+	t.Helper()
+	var list memberList
+	eventually(t, 4*time.Minute, fmt.Sprintf("%s: %d members vote", c.ns, n), func() (err error) {
+		if list, err = c.list(t.Context()); err != nil {
+			return err
+		}
+		return list.voters(n, lost, before)
+	})
+	return list
+}
+
+// worst is the worst that a client has seen during a change.
+type worst struct {
+	stall         time.Duration // between two acknowledged writes
+	ready, voters int
+}
+
+// during writes all the time while change runs, and then verifies all writes.
+func (c *client) during(t *testing.T, what string, change func()) worst {
+	t.Helper()
+	api, before := newAPI(t), len(c.written)
+	seen := worst{ready: 99, voters: 99}
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	stop := func() { cancel(); running.Wait() }
+	defer stop() // also if change ends the test
+	repeat := func(every time.Duration, f func()) {
+		running.Go(func() {
+			for sleep.For(ctx, every) == nil {
+				f()
+			}
+		})
+	}
+	last := time.Now()
+	repeat(50*time.Millisecond, func() {
+		err := c.put(ctx)
+		if seen.stall = max(seen.stall, time.Since(last)); err == nil {
+			last = time.Now()
+		}
+	})
+	repeat(250*time.Millisecond, func() {
+		if all, err := api.pods(ctx, c.ns); err == nil {
+			seen.ready = min(seen.ready, len(slices.DeleteFunc(all, func(p pod) bool { return !p.ready() })))
+		}
+	})
+	repeat(250*time.Millisecond, func() {
+		if list, err := c.list(ctx); err == nil {
+			seen.voters = min(seen.voters, len(slices.DeleteFunc(list.Members, func(m member) bool { return m.IsLearner })))
+		}
+	})
+	change()
+	stop()
+	t.Logf("%s: %d writes, longest stall %.1f s; at worst %d pods ready and %d voters",
+		what, len(c.written)-before, seen.stall.Seconds(), seen.ready, seen.voters)
+	if len(c.written) == before || seen.ready == 99 || seen.voters == 99 {
+		t.Fatalf("%s: nothing was written or observed", what)
+	}
+	c.verify(t)
+	return seen
+}
+
+// atLeast fails if fewer pods were ready, or fewer members voted, at any time.
+func (w worst) atLeast(t *testing.T, ready, voters int) {
+	t.Helper()
+	if w.ready < ready || w.voters < voters {
+		t.Errorf("at worst %d pods were ready and %d members voted, want at least %d and %d", w.ready, w.voters, ready, voters)
+	}
+}

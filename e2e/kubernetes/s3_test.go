@@ -1,0 +1,70 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// The S3 server of these tests, which pods reach at the node's address.
+const (
+	s3Port     = "8333"
+	s3Host     = nodeAddress + ":" + s3Port
+	s3Endpoint = "http://" + s3Host
+	s3Bucket   = "backups"
+	s3Key      = "drill"
+	s3Secret   = "not-a-real-secret"
+)
+
+// startS3 runs SeaweedFS with an empty bucket in the cluster's network namespace, until the test ends.
+func startS3(t *testing.T) *minio.Client {
+	t.Helper()
+	dir, _ := work(t)
+	log, err := os.Create(filepath.Join(dir, "log/seaweedfs.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	cmd := exec.CommandContext(t.Context(), "../../tools/seaweedfs/serve", t.TempDir(), nodeAddress, s3Port)
+	cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+s3Key, "AWS_SECRET_ACCESS_KEY="+s3Secret)
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
+
+	s3, err := minio.New(s3Host, &minio.Options{Creds: credentials.NewStaticV4(s3Key, s3Secret, ""), Region: "us-east-1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, 2*time.Minute, "SeaweedFS stores objects", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		_ = s3.MakeBucket(ctx, s3Bucket, minio.MakeBucketOptions{}) // an earlier try may have made it
+		_, err := s3.PutObject(ctx, s3Bucket, "probe", strings.NewReader("x"), 1, minio.PutObjectOptions{})
+		return err
+	})
+	return s3
+}
+
+// objects returns the names in the bucket under a prefix.
+func objects(t *testing.T, s3 *minio.Client, prefix string) []string {
+	t.Helper()
+	var names []string
+	for object := range s3.ListObjects(t.Context(), s3Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		if object.Err != nil {
+			t.Fatal(object.Err)
+		}
+		names = append(names, object.Key)
+	}
+	return names
+}
