@@ -60,7 +60,7 @@ func TestOperationsMembers(t *testing.T) {
 	m.publish(m.all[:3])
 	m.launch(fresh, p.block("replace"))
 	m.await(check)
-	m.wantKey(fresh, "greeting", "hello")
+	m.wantGreeting(fresh)
 	if m.memberIDs()[fresh.Name] == ids[fresh.Name] {
 		t.Fatal("the new machine has the old member's ID")
 	}
@@ -75,7 +75,7 @@ func TestOperationsMembers(t *testing.T) {
 
 	m.stop(fresh)
 	m.launch(fresh, p.block("leave"))
-	m.wantKey(fresh, "greeting", "hello")
+	m.wantGreeting(fresh)
 	m.await(check)
 	p.wantAllRun("certificate", "trust", "distrust", "auth") // TestOperationsMaintenance
 }
@@ -107,11 +107,10 @@ func TestOperationsMaintenance(t *testing.T) {
 	m.check = m.page.block("check")
 	m.shape.tls = true
 	m.publish(m.all)
-	config := strings.ReplaceAll(m.config, "http:", "https:") + "quota-backend-bytes: 8388608\n"
-	for _, side := range []string{"client", "peer"} {
-		config += side + "-transport-security: {cert-file: /etc/etcd/tls/tls.crt, key-file: /etc/etcd/tls/tls.key, " +
-			"trusted-ca-file: /etc/etcd/tls/ca.crt, client-cert-auth: true}\n"
-	}
+	const files = "{cert-file: /etc/etcd/tls/tls.crt, key-file: /etc/etcd/tls/tls.key, " +
+		"trusted-ca-file: /etc/etcd/tls/ca.crt, client-cert-auth: true}\n"
+	config := strings.ReplaceAll(m.config, "http:", "https:") + "quota-backend-bytes: 8388608\n" +
+		"client-transport-security: " + files + "peer-transport-security: " + files
 	m.Setenv("ETCDCTL_ENDPOINTS", "https://localhost:2379")
 	for name, file := range map[string]string{"CACERT": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"} {
 		m.Setenv("ETCDCTL_"+name, "/etc/etcd/tls/"+file)
@@ -131,7 +130,7 @@ func TestOperationsMaintenance(t *testing.T) {
 	m.rotate(ca)
 	m.authenticate()
 	m.fillQuota()
-	m.wantKey(m.hosts[2], "greeting", "hello")
+	m.wantGreeting(m.hosts[2])
 }
 
 func (m *maintenance) install(h *lab.Host, version string) {

@@ -165,12 +165,12 @@ func (m *machines) await(command string) (out string) {
 	return out
 }
 
-// wantKey waits until the etcd of the host answers, and checks the value of a key there.
-func (m *machines) wantKey(h *lab.Host, key, want string) {
+// wantGreeting waits until the etcd of the host returns "hello" for the key greeting.
+func (m *machines) wantGreeting(h *lab.Host) {
 	m.t.Helper()
-	m.Eventually(key+" on "+h.Name, time.Minute, func() error {
-		if got := h.Run("sh", "-ec", "etcdctl get --print-value-only "+key); got.Stdout != want+"\n" {
-			return fmt.Errorf("got %q, want %q: %s", got.Stdout, want, got.Stderr)
+	m.Eventually("the greeting on "+h.Name, time.Minute, func() error {
+		if got := h.Run("sh", "-ec", "etcdctl get --print-value-only greeting"); got.Stdout != "hello\n" {
+			return errors.New(got.Stdout + got.Stderr)
 		}
 		return nil
 	})

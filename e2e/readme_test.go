@@ -63,7 +63,7 @@ func quickStart(m *machines) {
 	m.Each(m.hosts, func(h *lab.Host) { m.launch(h, readme.block("start")) })
 	m.await(readme.block("check"))
 	m.sh(m.hosts[0], "etcdctl put greeting hello")
-	m.wantKey(m.hosts[2], "greeting", "hello")
+	m.wantGreeting(m.hosts[2])
 	readme.wantAllRun("stages", "deploy/kubernetes") // TestReadmeCommandsAreRun checks these
 }
 
