@@ -10,6 +10,7 @@ dir=$(mktemp -d "${TMPDIR:-/var/tmp}/$lab-XXXXXX")
 declare -A booted # machine → the process of its systemd-nspawn
 machines=() # those that "every" speaks to
 nameserver=
+servers=() # other processes beside the machines
 
 fail() { echo "e2e/systemd: $*" >&2; exit 1; }
 step() { echo "e2e/systemd: $(printf '%4d s' $SECONDS)  $*"; }
@@ -49,6 +50,16 @@ dns_up() {
 dns_down() {
 	[ -z "$nameserver" ] || { kill -KILL "$nameserver" 2>/dev/null || true; wait "$nameserver" 2>/dev/null || true; }
 	nameserver=
+}
+
+# servers_down: end the processes in $servers.
+servers_down() {
+	local pid
+	for pid in "${servers[@]}"; do
+		kill -KILL "$pid" 2>/dev/null || true
+		wait "$pid" 2>/dev/null || true
+	done
+	servers=()
 }
 
 # machine N: the root of a new machine 192.0.2.N over the common one.
@@ -107,6 +118,7 @@ until_ok() {
 lab_down() {
 	local n
 	dns_down
+	servers_down
 	for n in "${!booted[@]}"; do
 		kill -KILL $(pgrep -P "${booted[$n]}") 2>/dev/null || true # its PID 1: the kernel ends the rest
 		kill -KILL "${booted[$n]}" 2>/dev/null || true

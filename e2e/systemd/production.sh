@@ -148,6 +148,27 @@ systemctl daemon-reload; systemctl restart etcdinit-snapshot.timer'
 	step "drill: the unchanged machines have booted, and every key, user and role is back"
 }
 
+# drill_s3: the same units save to S3 and restore from there, with the variables in their shared file.
+drill_s3() {
+	local keys=(AWS_ACCESS_KEY_ID=drill AWS_SECRET_ACCESS_KEY=secret-of-the-drill) endpoint=http://192.0.2.53:8333 before
+	ip netns exec "$lab-53" env "${keys[@]}" tools/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
+	servers+=($!)
+	until_ok 90 "the bucket" ip netns exec "$lab-53" curl -fsS --noproxy '*' -X PUT --aws-sigv4 aws:amz:us-east-1:s3 \
+		-u "${keys[0]#*=}:${keys[1]#*=}" $endpoint/backups
+	every sh -ec "cp -p $settings /srv/settings; printf '%s\n' ${keys[*]} AWS_ENDPOINT_URL=$endpoint \
+		SNAPSHOT_LOCATION=s3://backups/etcd ETCDINIT_RESTORE_SNAPSHOT=s3://backups/etcd >>$settings"
+	put only-in-s3
+	before=$(ctl 0 get '' --prefix)
+	save "${machines[1]}"
+	every sh -ec 'systemctl stop etcd; rm -rf /var/lib/etcd/*'
+	every systemctl start etcd || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "the cluster does not come back from S3"; }
+	healthy only-in-s3
+	[ "$(ctl -1 get '' --prefix)" = "$before" ] || fail "the cluster from S3 has other keys"
+	every mv /srv/settings "$settings"
+	servers_down
+	step "drill: the same with S3"
+}
+
 # production_changes: lost disks and new machines, with TLS and authentication.
 production_changes() {
 	local n=${machines[1]}

@@ -9,7 +9,7 @@
 #   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian forms production drill retries packages
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar)
 #
-# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, prometheus, promtool, and
+# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, curl, prometheus, promtool, and
 # apt-get for Debian's etcd and node_exporter.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -520,6 +520,7 @@ fi
 if wanted production drill; then
 	production
 	drill
+	if [ -x "$tools/seaweedfs/weed" ]; then drill_s3; else echo "ci: SeaweedFS needs micromamba, which is not here: S3 was not tested"; fi
 fi
 if wanted production; then production_changes; fi
 if wanted retries; then retries; fi
