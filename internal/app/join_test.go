@@ -20,7 +20,8 @@ func TestAccess(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
-		"plain": " a:b \n", "windows": "\ufeffpä\r\n\r\n", "empty": "\n", "two": "a\nb\n", "wide": "a\x00b\x00", "large": strings.Repeat("a", 5000),
+		"plain": " a:b \n", "windows": "\ufeffpä\r\n\r\n", "empty": "\n", "two": "a\nb\n", "wide": "a\x00b\x00",
+		"large": strings.Repeat("a", 5000),
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -177,7 +177,8 @@ func accessFlags(endpoints string) []cli.Flag {
 			Name: "password", Usage: "`PASSWORD` of the user; with it, --user is only the name", EnvVars: []string{"ETCDINIT_PASSWORD"},
 		},
 		&cli.StringFlag{
-			Name: "password-file", Usage: "read the password from `FILE`; the default user is then root", EnvVars: []string{"ETCDINIT_PASSWORD_FILE"},
+			Name: "password-file", Usage: "read the password from `FILE`; the default user is then root",
+			EnvVars: []string{"ETCDINIT_PASSWORD_FILE"},
 		},
 		&cli.BoolFlag{
 			Name: skipVerify, Usage: "accept any certificate at the client ports (unsafe: anyone can answer)",

@@ -52,7 +52,8 @@ func failure(reason etcdclient.Reason, err error) error {
 }
 
 func (m *model) Login(_ context.Context, _, password string) (bool, error) {
-	if m.down--; m.down >= 0 {
+	if m.down > 0 {
+		m.down--
 		return false, failure(etcdclient.NoQuorum, errors.New("no leader"))
 	}
 	if m.enabled && password != m.root {

@@ -75,7 +75,7 @@ func podOrdinals(list etcdclient.List) (map[string]int, bool) {
 			return nil, false
 		}
 		match := pod.FindStringSubmatch(hosturl.Host(m.PeerURLs[0]))
-		if match == nil || set != "" && set != match[1]+match[3] {
+		if len(match) == 0 || set != "" && set != match[1]+match[3] {
 			return nil, false
 		}
 		ordinal, err := strconv.Atoi(match[2])
