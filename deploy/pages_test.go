@@ -16,7 +16,7 @@ import (
 func pages(t *testing.T) map[string]string {
 	t.Helper()
 	paths, err := filepath.Glob("*/README.md")
-	if err != nil || len(paths) < 6 {
+	if err != nil || len(paths) < 4 {
 		t.Fatalf("pages %v: %v", paths, err)
 	}
 	texts := map[string]string{}
@@ -55,7 +55,7 @@ func snippets(t *testing.T, text string) []any {
 // What pages show as YAML is YAML, and the files that they name exist.
 func TestSnippets(t *testing.T) {
 	texts := pages(t)
-	for _, path := range []string{"../README.md", "kubernetes/NETWORK.md"} {
+	for _, path := range []string{"../README.md", "../docs/clients.md", "kubernetes/NETWORK.md"} {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

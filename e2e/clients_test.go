@@ -13,12 +13,12 @@ import (
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
-// Clients find a cluster as described in deploy/clients/README.md: this runs all of its
-// commands word for word, on a host that has only the three files that the page names, and
+// Clients find a cluster as described in docs/clients.md: this runs its etcdctl
+// commands word for word (e2e/clients runs the others), on a host that has only the three files that the page names, and
 // checks the refusals that it explains.
 func TestClientsReadme(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../deploy/clients/README.md")
+	text, err := os.ReadFile("../docs/clients.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,8 @@ func TestClientsReadme(t *testing.T) {
 	for _, block := range regexp.MustCompile("(?s)\n<!-- run: ([a-z]+) -->\n```sh\n(.*?\n)```").FindAllStringSubmatch(page, -1) {
 		commands[block[1]] = block[2]
 	}
-	if n := strings.Count(page, "\n```sh\n"); n != 2 || commands["srv"] == "" || commands["endpoints"] == "" {
+	n := strings.Count(page, "\n```sh\n") - len(regexp.MustCompile("<!-- life: .* -->\n```sh\n").FindAllString(page, -1))
+	if n != 2 || commands["srv"] == "" || commands["endpoints"] == "" {
 		t.Fatalf("the page has %d blocks of commands; this test runs %v", n, commands)
 	}
 

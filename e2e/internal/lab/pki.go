@@ -48,6 +48,14 @@ func (ca *CA) PEM() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.cert.Raw}))
 }
 
+// KeyPEM is the authority's private key, for a test that signs with openssl.
+func (ca *CA) KeyPEM() string {
+	ca.lab.t.Helper()
+	raw, err := x509.MarshalPKCS8PrivateKey(ca.key)
+	ca.lab.must(err)
+	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw}))
+}
+
 // Issue makes a certificate and key (PEM) for DNS names and IP addresses, for server and
 // client; change, if not nil, edits the certificate before it is signed.
 func (ca *CA) Issue(names []string, change func(*x509.Certificate)) (cert, key string) {

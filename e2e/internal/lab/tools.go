@@ -46,7 +46,7 @@ func (t tools) path(name string) (string, error) {
 		path = filepath.Join(t.dir, name, name)
 	case name == "seaweedfs":
 		path = filepath.Join(t.dir, name, "weed")
-	case strings.HasPrefix(name, "etcd-") && strings.Contains(name, "/"):
+	case strings.HasPrefix(name, "etcd-") && strings.Contains(name, "/"), name == "kubernetes/hyperkube":
 		path = filepath.Join(t.dir, name)
 	case strings.HasPrefix(name, "etcd-"):
 		path = filepath.Join(t.dir, name, "etcd")

@@ -1,0 +1,188 @@
+//go:build e2e
+
+package clients
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+)
+
+// cluster is the etcd cluster, with its DNS server and the operator's host.
+type cluster struct {
+	*lab.Lab
+	t        *testing.T
+	page     *page
+	etcdinit string
+	dns      *lab.Host
+	operator *lab.Host
+	hosts    []*lab.Host // five; the first size are in DNS
+	size     int
+	version  string
+	servers  map[*lab.Host]*lab.Proc
+	// The rotation replaces every certificate of oldCA by one of newCA. Clients trust both from the start.
+	oldCA, newCA *lab.CA
+}
+
+func newCluster(t *testing.T) *cluster {
+	t.Helper()
+	c := &cluster{Lab: lab.New(t), t: t, page: readPage(t), size: 3, version: "3.5", servers: map[*lab.Host]*lab.Proc{}}
+	c.Require("etcd-3.5", "coredns", "kubernetes/hyperkube", "patroni", "openssl", "unshare", "setpriv")
+	var err error
+	c.etcdinit, err = lab.Build(t.Context(), t.TempDir(), "./cmd/etcdinit")
+	must(t, err)
+	c.dns = c.Host("dns")
+	c.operator, c.oldCA, c.newCA = c.host("operator"), c.NewCA("old"), c.NewCA("new")
+	for i := range 5 {
+		c.hosts = append(c.hosts, c.host(fmt.Sprint("etcd-", i)))
+	}
+	c.CoreDNS(c.dns, c.zone())
+
+	tokens := strings.ReplaceAll(c.page.block("etcd"), "/etc/etcd/tls", c.Home)
+	_, jwtKey := c.oldCA.Issue(nil, nil)
+	const tls = "-transport-security: {cert-file: member.crt, key-file: member.key, trusted-ca-file: ca.crt, client-cert-auth: true}\n"
+	for _, h := range append(slices.Clone(c.hosts), c.operator) {
+		h.Write("etcd.yaml", "data-dir: "+c.Home+"/data\ndiscovery-srv: example.org\nquota-backend-bytes: 33554432\n"+
+			"bcrypt-cost: 4\n"+ // at the default, the logins of the checks would take most of the processor time
+			"listen-peer-urls: https://0.0.0.0:2380\nlisten-client-urls: https://0.0.0.0:2379\nclient"+tls+"peer"+tls+tokens)
+		h.Write("jwt.key", jwtKey)
+		h.Write("ca.crt", c.bothCAs())
+		h.Write("root-password", "secret\n")
+		h.Setenv("ETCDINIT_PASSWORD_FILE", "root-password")
+		c.certify(h, c.oldCA)
+	}
+	return c
+}
+
+// host makes a host with an IPv4 address and the cluster's DNS server.
+func (c *cluster) host(name string) *lab.Host {
+	h := c.Host(name)
+	h.SetAddrs(h.Addr4())
+	h.Resolv(c.dns.Addr4())
+	return h
+}
+
+func (c *cluster) members() []*lab.Host { return c.hosts[:c.size] }
+
+func (c *cluster) zone() *lab.Zone {
+	return lab.NewZone("example.org", 5*time.Second).Addrs(c.hosts...).
+		SRV("_etcd-server-ssl", 2380, c.members()...).SRV("_etcd-client-ssl", 2379, c.members()...)
+}
+
+func (c *cluster) resize(size int) {
+	c.size = size
+	c.UpdateCoreDNS(c.dns, c.zone())
+}
+
+func (c *cluster) bothCAs() string { return c.oldCA.PEM() + c.newCA.PEM() }
+
+func (c *cluster) certify(h *lab.Host, ca *lab.CA) {
+	cert, key := ca.Issue([]string{h.Name + ".example.org", "example.org", "127.0.0.1", h.Addr4().String()}, nil)
+	h.Write("member.crt", cert)
+	h.Write("member.key", key)
+}
+
+// sign runs a block of the page that makes a certificate, and returns the certificate and its key.
+func (c *cluster) sign(ca *lab.CA, block, name string) (cert, key string) {
+	c.t.Helper()
+	c.operator.Write("ca/ca.crt", ca.PEM())
+	c.operator.Write("ca/ca.key", ca.KeyPEM())
+	c.shell("cd ca\n" + c.page.block(block))
+	return c.operator.Read("ca/" + name + ".crt"), c.operator.Read("ca/" + name + ".key")
+}
+
+// start runs etcdinit exec with the current version of etcd.
+func (c *cluster) start(h *lab.Host, flags ...string) {
+	c.servers[h] = h.Start(c.etcdinit, slices.Concat([]string{"exec", "--size", strconv.Itoa(c.size)}, flags,
+		[]string{"--", c.Tool("etcd-" + c.version), "--config-file", "etcd.yaml"})...)
+}
+
+// args is an etcdinit command line for the operator's host.
+func (c *cluster) args(command string, more ...string) []string {
+	return slices.Concat(strings.Fields(command), []string{"--config-file", "etcd.yaml", "--size", strconv.Itoa(c.size)}, more)
+}
+
+// asRoot is the beginning of a script that runs etcdctl as root.
+func (c *cluster) asRoot() string {
+	return "export PATH=" + filepath.Dir(c.Tool("etcd-3.6")) + ":$PATH ETCDCTL_DIAL_TIMEOUT=20s ETCDCTL_COMMAND_TIMEOUT=20s " +
+		"ETCDCTL_ENDPOINTS=https://etcd-0.example.org:2379 ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=member.crt ETCDCTL_KEY=member.key " +
+		"ETCDCTL_USER=root ETCDCTL_PASSWORD=secret\n"
+}
+
+// shell runs a script on the operator's host, and returns its output.
+func (c *cluster) shell(script string) string {
+	c.t.Helper()
+	return c.operator.MustRun("sh", "-ec", c.asRoot()+script)
+}
+
+// report is the output of etcdinit members.
+type report struct {
+	Members []struct{ Name, Role, Version string }
+	Alarms  []struct{ Commands []string }
+}
+
+// healthy waits until etcdinit members finds no problem, and all members vote.
+func (c *cluster) healthy() (r report) {
+	c.t.Helper()
+	c.poll("a healthy cluster", func() error {
+		for _, h := range c.members() {
+			if !c.servers[h].Running() {
+				c.t.Fatalf("etcd has exited on %s", h.Name)
+			}
+		}
+		result := c.operator.Run(c.etcdinit, c.args("members", "-o", "json")...)
+		if result.Status != 0 || strings.Contains(result.Stdout, `"learner"`) {
+			return errors.New(result.Stdout + result.Stderr)
+		}
+		return json.Unmarshal([]byte(result.Stdout), &r)
+	})
+	if len(r.Members) != c.size {
+		c.t.Fatalf("members: %+v", r.Members)
+	}
+	return r
+}
+
+func (c *cluster) leader() *lab.Host {
+	c.t.Helper()
+	for _, m := range c.healthy().Members {
+		if i := slices.IndexFunc(c.hosts, func(h *lab.Host) bool { return h.Name == m.Name }); m.Role == "leader" {
+			return c.hosts[i]
+		}
+	}
+	c.t.Fatal("no leader")
+	return nil
+}
+
+// restartEach restarts one member after the other.
+func (c *cluster) restartEach() {
+	c.t.Helper()
+	for _, h := range c.members() {
+		c.servers[h].Signal(os.Interrupt)
+		c.servers[h].Wait(patience)
+		c.start(h)
+		c.healthy()
+	}
+}
+
+// poll is Eventually for a check that is too costly to repeat without a pause.
+func (c *cluster) poll(what string, check func() error) {
+	c.t.Helper()
+	tick := time.NewTicker(500 * time.Millisecond)
+	defer tick.Stop()
+	c.Eventually(what, patience, func() error {
+		err := check()
+		if err != nil {
+			<-tick.C
+		}
+		return err
+	})
+}

@@ -1,0 +1,168 @@
+//go:build e2e
+
+package clients
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+// life is the cluster with its two clients.
+type life struct {
+	*cluster
+	patroni *patroni
+	api     *apiServer
+}
+
+func TestLife(t *testing.T) {
+	if os.Getenv("ETCDINIT_CLIENTS") == "" {
+		t.Skip("skipped: it runs where ETCDINIT_CLIENTS is set, in some 7 minutes")
+	}
+	l := &life{cluster: newCluster(t)}
+	for _, step := range []struct {
+		name string
+		run  func()
+		down bool // the step leaves etcd down
+	}{
+		{name: "bootstrap", run: l.bootstrap},
+		{name: "replace a disk", run: l.replaceDisk},
+		{name: "grow to five", run: l.grow},
+		{name: "shrink to three", run: l.shrink},
+		{name: "rotate the certificates", run: l.rotate},
+		{name: "upgrade 3.5 to 3.6", run: l.upgrade},
+		{name: "fill the quota and recover", run: l.fillQuota},
+		{name: "back up", run: l.backUp},
+		{name: "lose all disks", run: l.loseDisks, down: true},
+		{name: "restore", run: l.restore},
+		{name: "add a user", run: l.addUser},
+	} {
+		began := time.Now()
+		step.run()
+		if !step.down {
+			l.healthy()
+			l.api.check()
+			l.patroni.check(step.name)
+		}
+		ended := time.Now()
+		t.Logf("longest write stall in %q (%.0f s): PostgreSQL %.1f s, kube-apiserver %.1f s", step.name, ended.Sub(began).Seconds(),
+			longestStall(l.patroni.writes(), began, ended).Seconds(), longestStall(l.api.writes(), began, ended).Seconds())
+	}
+	if n := l.patroni.logged("Demoting self"); n > 0 {
+		t.Errorf("Patroni has demoted its primary %d times", n)
+	}
+	l.page.checkAllUsed()
+}
+
+func (l *life) bootstrap() {
+	for _, h := range l.members() {
+		l.start(h)
+	}
+	l.operator.MustRun(l.etcdinit, l.args("auth enable")...)
+	l.healthy()
+	l.api = startAPIServer(l.cluster)
+	l.patroni = startPatroni(l.cluster)
+}
+
+// replaceDisk takes the leader's disk, which is the worst case.
+func (l *life) replaceDisk() {
+	h := l.leader()
+	l.servers[h].Kill()
+	h.Wipe("data")
+	l.start(h, "--if-running=replace", "--replace-after=10s")
+}
+
+func (l *life) grow() {
+	l.resize(5)
+	for _, h := range l.hosts[3:] {
+		l.start(h, "--if-running=join")
+	}
+}
+
+// shrink removes the leader, among others.
+func (l *life) shrink() {
+	l.shell(`export ETCDCTL_ENDPOINTS=https://` + l.leader().Name + `.example.org:2379
+		etcdctl move-leader "$(etcdctl member list | grep ', etcd-4,' | cut -d , -f 1)"`)
+	l.operator.MustRun(l.etcdinit, l.args("members remove", "--down-to=3")...)
+	l.resize(3)
+	for _, h := range l.hosts[3:] {
+		l.servers[h].Wait(patience)
+	}
+}
+
+// rotate replaces every certificate. The members then restart without the old CA, so a client
+// connects again only if it has read its new certificate.
+func (l *life) rotate() {
+	l.patroni.certify(l.newCA)
+	l.api.certify(l.newCA)
+	l.certify(l.operator, l.newCA)
+	for _, h := range l.members() {
+		l.certify(h, l.newCA)
+	}
+	for _, h := range l.members() {
+		h.Write("ca.crt", l.newCA.PEM())
+	}
+	l.restartEach()
+}
+
+func (l *life) upgrade() {
+	l.version = "3.6"
+	l.restartEach()
+	l.poll("storage version 3.6 on every member", func() error {
+		if out := l.shell("etcdctl endpoint status --cluster -w json"); strings.Count(out, `"storageVersion":"3.6.0"`) != l.size {
+			return fmt.Errorf("got %s", out)
+		}
+		return nil
+	})
+}
+
+// fillQuota overwrites one key until etcd refuses, and recovers with the commands that etcdinit members prints.
+func (l *life) fillQuota() {
+	l.operator.Write("megabyte", strings.Repeat("x", 1<<20))
+	if out := l.shell("for i in $(seq 100); do etcdctl put filler <megabyte 2>&1 || break; done"); !strings.Contains(out, "space exceeded") {
+		l.t.Fatalf("the quota is not full: %s", out)
+	}
+	must(l.t, sleep.For(l.t.Context(), 12*time.Second)) // longer than Patroni's loop_wait, so that it meets the alarm
+	var r report
+	out := l.operator.WantStatus(34, l.etcdinit, l.args("members", "-o", "json")...).Stdout
+	if err := json.Unmarshal([]byte(out), &r); err != nil || len(r.Alarms) != 1 {
+		l.t.Fatalf("%v: %s", err, out)
+	}
+	l.shell("unset ETCDCTL_USER ETCDCTL_PASSWORD\n" + strings.Join(r.Alarms[0].Commands, "\n"))
+}
+
+func (l *life) backUp() {
+	must(l.t, os.Mkdir(l.operator.Path("backups"), 0o700))
+	l.api.lostFrom = time.Now().Add(-time.Millisecond)
+	l.operator.MustRun(l.etcdinit, l.args("snapshot save", "backups")...)
+}
+
+// loseDisks leaves etcd down for longer than Patroni's leader key lives.
+func (l *life) loseDisks() {
+	for _, h := range l.members() {
+		l.servers[h].Kill()
+	}
+	for _, h := range l.members() {
+		h.Wipe("data")
+	}
+	must(l.t, sleep.For(l.t.Context(), 40*time.Second))
+	l.api.lostTo = time.Now()
+}
+
+// addUser invalidates every token, which Patroni 3.0 survives only by a restart. It is the last
+// step, so that all others are without one.
+func (l *life) addUser() {
+	l.patroni.restartAround(func() { l.shell("etcdctl user add another:secret") })
+}
+
+func (l *life) restore() {
+	for _, h := range l.members() {
+		must(l.t, os.CopyFS(h.Path("backups"), os.DirFS(l.operator.Path("backups"))))
+		l.start(h, "--restore-snapshot=backups")
+	}
+}

@@ -1,0 +1,157 @@
+//go:build e2e
+
+package clients
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+)
+
+// patroni is a primary and a replica of PostgreSQL, and a program that writes to them.
+type patroni struct {
+	*cluster
+	nodes   []*lab.Host
+	daemons []*lab.Proc
+	writer  *lab.Proc
+}
+
+// patroniConfig is what a node needs besides the page's snippet. Timeouts have Patroni's defaults.
+const patroniConfig = `
+scope: life
+name: %[1]s
+restapi: {listen: "%[2]s:8008", connect_address: "%[2]s:8008"}
+postgresql:
+  listen: %[2]s:5432
+  connect_address: %[2]s:5432
+  data_dir: %[3]s/data
+  bin_dir: %[4]s
+  pg_hba: [local all all trust, host all all 192.0.2.0/24 trust, host replication all 192.0.2.0/24 trust]
+  authentication: {superuser: {username: postgres}, replication: {username: replicator}}
+  parameters: {unix_socket_directories: %[3]s, dynamic_shared_memory_type: sysv, shared_buffers: 16MB, fsync: "off"}
+`
+
+// supervisor runs Patroni, and restarts it only once the file "restart" exists.
+const supervisor = `patroni patroni.yaml &
+until [ -e restart ]; do sleep 1; done
+kill $!; wait; echo restarting Patroni; exec patroni patroni.yaml`
+
+func startPatroni(c *cluster) *patroni {
+	c.t.Helper()
+	p := &patroni{cluster: c, nodes: []*lab.Host{c.host("pg-0"), c.host("pg-1")}}
+	binDirs, err := filepath.Glob("/usr/lib/postgresql/*/bin")
+	if err != nil || len(binDirs) == 0 {
+		lab.Skip(c.t, "Debian's PostgreSQL is not installed")
+	}
+	c.operator.Write("patroni-password", "elephant\n")
+	c.shell(c.page.block("patroni-user"))
+	p.certify(c.oldCA)
+	snippet := strings.NewReplacer("/etc/patroni", c.Home, "PASSWORD", "elephant").Replace(c.page.block("patroni"))
+	for _, h := range p.nodes {
+		h.Write("ca.crt", c.bothCAs())
+		h.Write("patroni.yaml", snippet+fmt.Sprintf(patroniConfig, h.Name, h.Addr4(), c.Home, binDirs[len(binDirs)-1]))
+		h.MustRun("chown", "postgres", ".")
+		// In a PID namespace, PostgreSQL ends with the test, although it detaches from Patroni.
+		p.daemons = append(p.daemons, h.Start("unshare", "--pid", "--ipc", "--mount-proc", "--kill-child",
+			"setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--pdeathsig=keep", "sh", "-c", supervisor))
+	}
+	script, err := os.ReadFile("testdata/writer.py")
+	must(c.t, err)
+	c.operator.Write("writer.py", string(script))
+	p.writer = c.operator.Start("/usr/bin/python3", "writer.py", p.connection())
+	return p
+}
+
+func (p *patroni) connection() string {
+	return fmt.Sprintf("host=%s,%s user=postgres target_session_attrs=read-write", p.nodes[0].Addr4(), p.nodes[1].Addr4())
+}
+
+func (p *patroni) certify(ca *lab.CA) {
+	cert, key := p.sign(ca, "patroni-certificate", "patroni")
+	for _, h := range p.nodes {
+		h.Write("patroni.crt", cert)
+		h.Write("patroni.key", key)
+	}
+}
+
+func (p *patroni) writes() []write {
+	var all []write
+	for line := range strings.Lines(p.writer.Log()) {
+		var n int
+		var at int64
+		if _, err := fmt.Sscanf(line, "committed %d %d\n", &n, &at); err == nil && strings.HasSuffix(line, "\n") {
+			all = append(all, write{n, time.Unix(0, at)})
+		}
+	}
+	return all
+}
+
+// rest calls a node's REST API.
+func (p *patroni) rest(h *lab.Host, method, path, body string, answer any) error {
+	return call(p.t.Context(), p.operator.HTTP(nil), method, fmt.Sprintf("http://%s:8008%s", h.Addr4(), path), body, answer)
+}
+
+// check waits until Patroni works with etcd, and PostgreSQL has every committed row. Writes to
+// PostgreSQL would not prove the first: in failsafe mode they go on without etcd.
+func (p *patroni) check(step string) {
+	p.t.Helper()
+	began := time.Now()
+	for i, h := range p.nodes {
+		mark := fmt.Sprint(step, " ", i)
+		p.poll(h.Name+" writes to etcd, and the other node sees it", func() error {
+			var config struct{ Mark string }
+			err := errors.Join(p.rest(h, http.MethodPatch, "/config", `{"mark":"`+mark+`"}`, new(json.RawMessage)),
+				p.rest(p.nodes[1-i], http.MethodGet, "/config", "", &config))
+			if err == nil && config.Mark != mark {
+				err = fmt.Errorf("it sees %q", config.Mark)
+			}
+			return err
+		})
+	}
+	p.poll("a primary with the leader key, and a replica", func() error {
+		leader := strings.TrimSpace(p.shell("etcdctl get /service/life/leader --print-value-only"))
+		i := slices.IndexFunc(p.nodes, func(h *lab.Host) bool { return h.Name == leader })
+		if i < 0 || !wroteSince(p.writes(), began) {
+			return fmt.Errorf("the leader key is %q, or nothing is written", leader)
+		}
+		return errors.Join(p.rest(p.nodes[i], http.MethodGet, "/primary", "", new(json.RawMessage)),
+			p.rest(p.nodes[1-i], http.MethodGet, "/replica", "", new(json.RawMessage)))
+	})
+	committed := p.writes()
+	rows := strings.Fields(p.operator.MustRun("psql", p.connection(), "-Atc", "SELECT n FROM writes"))
+	slices.Sort(rows)
+	for _, w := range committed {
+		if _, found := slices.BinarySearch(rows, strconv.Itoa(w.n)); !found {
+			p.t.Fatalf("%s: PostgreSQL has lost row %d", step, w.n)
+		}
+	}
+}
+
+// restartAround pauses Patroni, makes a change, and restarts Patroni on both nodes. PostgreSQL keeps running.
+func (p *patroni) restartAround(change func()) {
+	p.t.Helper()
+	p.nodes[0].MustRun("patronictl", "-c", "patroni.yaml", "pause", "--wait")
+	change()
+	for _, h := range p.nodes {
+		h.Write("restart", "")
+	}
+	for i, h := range p.nodes {
+		p.daemons[i].WaitLog("restarting Patroni", patience)
+		p.poll("Patroni on "+h.Name, func() error { return p.rest(h, http.MethodGet, "/config", "", new(json.RawMessage)) })
+	}
+	p.nodes[0].MustRun("patronictl", "-c", "patroni.yaml", "resume", "--wait")
+}
+
+// logged counts a text in the logs of both nodes.
+func (p *patroni) logged(text string) int {
+	return strings.Count(p.daemons[0].Log()+p.daemons[1].Log(), text)
+}
