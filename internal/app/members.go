@@ -63,7 +63,7 @@ type membersConfig struct {
 
 func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 	cfg := membersConfig{endpoints: endpoints(c), timeout: c.Duration("timeout")}
-	if len(cfg.endpoints) == 0 || c.String("discovery") != "" || c.Int("size") != 0 {
+	if len(cfg.endpoints) == 0 || c.String("discovery") != "" || c.Int("size") != 0 && a.onMember(c) {
 		full, err := a.agentConfig(c, nil)
 		cfg.finder = &peerset.Finder{Options: full.Discovery, Etcd: full.Etcd, Log: a.log, OnWait: a.progress.Show}
 		cfg.commands = full.Commands
@@ -83,10 +83,15 @@ func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 	return cfg, nil
 }
 
+// onMember reports whether a member's configuration or data directory is given.
+func (a *app) onMember(c *cli.Context) bool {
+	return cmp.Or(c.String("config-file"), c.String("data-dir"), a.lookupEnv("ETCD_CONFIG_FILE"), a.lookupEnv("ETCD_DATA_DIR")) != ""
+}
+
 // clientConfig reads etcd's configuration on a host that need not be a member. Its DataDir is ""
 // if none is given.
 func (a *app) clientConfig(c *cli.Context) (*etcdconf.Config, error) {
-	if cmp.Or(c.String("config-file"), c.String("data-dir"), a.lookupEnv("ETCD_CONFIG_FILE"), a.lookupEnv("ETCD_DATA_DIR")) != "" {
+	if a.onMember(c) {
 		return a.etcdConfig(c, nil)
 	}
 	etcd, err := a.etcdConfig(c, []string{"etcd", "--data-dir=unused"}) // etcdconf requires one
