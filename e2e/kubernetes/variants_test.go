@@ -295,8 +295,9 @@ func TestHelm(t *testing.T) {
 func restarted(t *testing.T, ns string, first map[string]pod) {
 	t.Helper()
 	eventually(t, 3*time.Minute, ns+": every member is restarted", func() error {
-		for name, p := range pods(t, ns) {
-			if !p.ready() || p.Metadata.UID == first[name].Metadata.UID {
+		now := pods(t, ns)
+		for name, was := range first {
+			if p := now[name]; !p.ready() || p.Metadata.UID == was.Metadata.UID {
 				return fmt.Errorf("%s is not", name)
 			}
 		}
