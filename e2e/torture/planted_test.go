@@ -99,6 +99,7 @@ func plants() []plant {
 	}
 	return stage.Remove(f.staged.dir)
 }`},
+				{"seed/checklog.go", "checkLog", "{ return nil }"}, // it would refuse that seed
 			},
 			kind: "heal", versions: []string{"3.5", "3.6", "3.7"}, want: []string{"differs", "apart", "contradiction", "panic"},
 		},
