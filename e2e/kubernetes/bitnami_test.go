@@ -85,7 +85,7 @@ func TestBitnami(t *testing.T) {
 	}
 	c.during(t, "the takeover", func() {
 		helm(t, ns, upgrade+" --wait")
-		rolledOut(t, ns, 3)
+		rolledOut(t, ns)
 	}).atLeast(t, 2, 3)
 	restarted(t, ns, first)
 
@@ -121,7 +121,7 @@ func TestBitnamiOld(t *testing.T) {
 	// With two voters at worst, each pod has stopped only after the one before it voted again.
 	c.during(t, "the takeover", func() {
 		helm(t, ns, upgrade)
-		rolledOut(t, ns, 3)
+		rolledOut(t, ns)
 	}).atLeast(t, 2, 2)
 	restarted(t, ns, first)
 
@@ -146,7 +146,7 @@ func TestBitnamiFromParent(t *testing.T) {
 		untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
 		helm(t, ns, "install own --take-ownership "+takeOver(t, "3.5")+likeMilvus+
 			" --set fullnameOverride=etcd --set-json 'bitnami.selector="+selector+"'")
-		rolledOut(t, ns, 3)
+		rolledOut(t, ns)
 	}).atLeast(t, 2, 2)
 	restarted(t, ns, first)
 	rejoined(t, c, before)

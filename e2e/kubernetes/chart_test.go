@@ -38,14 +38,14 @@ func needsUser(t *testing.T, ns, name string) {
 	}
 }
 
-// rolledOut waits until all n pods of the StatefulSet etcd have its newest template and are ready.
-func rolledOut(t *testing.T, ns string, n int) {
+// rolledOut waits until all three pods of the StatefulSet etcd have its newest template and are ready.
+func rolledOut(t *testing.T, ns string) {
 	t.Helper()
 	eventually(t, 8*time.Minute, ns+": the rollout is complete", func() error {
 		_, err := sh(t, "kubectl -n "+ns+" rollout status statefulset/etcd --timeout=2m")
 		return err
 	})
-	allReady(t, ns, n, 2*time.Minute)
+	allReady(t, ns, 3, 2*time.Minute)
 }
 
 // untouched fails if one of these pods was replaced or is being deleted.
@@ -70,16 +70,17 @@ func TestChartUpgrade(t *testing.T) {
 	before := c.voters(t, 3, "", memberList{})
 
 	c.during(t, "upgrades and a rollback", func() {
-		for _, command := range []string{"upgrade etcd deploy/helm --reuse-values", "rollback etcd 1", "upgrade etcd deploy/helm " + healQuickly} {
+		const upgrade = "upgrade etcd deploy/helm "
+		for _, command := range []string{upgrade + "--reuse-values", "rollback etcd 1", upgrade + healQuickly} {
 			helm(t, ns, command)
-			rolledOut(t, ns, 3)
+			rolledOut(t, ns)
 			untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
 		}
 	}).atLeast(t, 3, 3)
 
 	// Turning authentication on restarts the members, for JWT.
 	helm(t, ns, "upgrade etcd deploy/helm --reuse-values --wait "+withAuth(t, ns))
-	rolledOut(t, ns, 3)
+	rolledOut(t, ns)
 	needsUser(t, ns, "etcd-0")
 	root := connect(t, ns, rootPassword, service("etcd-client", ns))
 	root.written = c.written

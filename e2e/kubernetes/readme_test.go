@@ -70,12 +70,12 @@ func (p *page) run(t *testing.T, title string, n int) string {
 }
 
 // runIn is run for a cluster in another namespace than etcd.
-func (p *page) runIn(t *testing.T, ns, title string, n int) string {
+func (p *page) runIn(t *testing.T, ns, title string, n int) {
 	t.Helper()
 	if n >= len(p.blocks[title]) {
 		t.Fatalf("%s: no block %d of commands under %q", p.path, n, title)
 	}
-	return must(t, "%s", strings.NewReplacer("-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(p.blocks[title][n]))
+	must(t, "%s", strings.NewReplacer("-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(p.blocks[title][n]))
 }
 
 // snippet returns the n-th YAML block under a heading.

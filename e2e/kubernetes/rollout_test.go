@@ -46,8 +46,11 @@ func TestRolloutWithMemberDown(t *testing.T) {
 		})
 		// The rollout ends at etcd-0.
 		eventually(t, 4*time.Minute, "etcd-1 and etcd-2 are back", func() error {
-			_, err := sh(t, `test "$(kubectl -n `+ns+` get statefulset etcd -o jsonpath='{.status.updatedReplicas} {.status.readyReplicas}')" = '3 2'`)
-			return err
+			got := must(t, "kubectl -n %s get statefulset etcd -o jsonpath='{.status.updatedReplicas} {.status.readyReplicas}'", ns)
+			if got != "3 2" {
+				return errors.New("updated and ready pods: " + got)
+			}
+			return nil
 		})
 	}
 
@@ -55,7 +58,7 @@ func TestRolloutWithMemberDown(t *testing.T) {
 		readme.runIn(t, ns, "A rollout while a member is down", 0)
 		apply("components: [../components/heal]\nconfigMapGenerator:\n- {name: etcd, behavior: merge, literals: [replace-after=5s]}\n")
 		readme.runIn(t, ns, "A rollout while a member is down", 1)
-		rolledOut(t, ns, 3)
+		rolledOut(t, ns)
 		c.voters(t, 3, "etcd-0", before)
 	}).atLeast(t, 2, 2)
 }
@@ -79,7 +82,7 @@ func TestChartRolloutWithMemberDown(t *testing.T) {
 		allReady(t, ns, 3, 2*time.Minute)
 		untouched(t, ns, healthy, "etcd-1", "etcd-2")
 		helm(t, ns, upgrade+",updateStrategy.type=RollingUpdate")
-		rolledOut(t, ns, 3)
+		rolledOut(t, ns)
 	}).atLeast(t, 2, 2)
 	restarted(t, ns, healthy)
 }
