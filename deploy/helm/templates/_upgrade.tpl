@@ -55,10 +55,11 @@
 
 {{- /*
 Refuses a rollout that would cost the quorum: (list ROOT CHECKSUM). With podManagementPolicy Parallel, the
-controller restarts the last pod without looking at the others. The first matching row decides.
+controller restarts the last pod without looking at the others. Only the members that stay count. The first
+matching row decides.
 
   the new strategy is OnDelete                                 no pod restarts
-  the template is unchanged, and OnDelete held nothing back    no pod restarts
+  the template is unchanged, and no pod was held back          no pod restarts
   more members are ready than a quorum                         one may stop
   fewer are ready than a quorum                                nothing to lose, and the upgrade may be the fix
   there are fewer than three members                           every restart interrupts them
@@ -70,15 +71,30 @@ controller restarts the last pod without looking at the others. The first matchi
 {{- $name := include "etcd.fullname" $root -}}
 {{- $replicas := int $root.live.spec.replicas -}}
 {{- $ready := int (dig "status" "readyReplicas" 0 $root.live) -}}
+{{- if lt (int $root.Values.members) $replicas -}}
+{{- $replicas = int $root.Values.members -}}
+{{- $ready = 0 -}}
+{{- range until $replicas -}}
+{{- if include "etcd.podIsReady" (list $root .) }}{{ $ready = int (add1 $ready) }}{{ end -}}
+{{- end -}}
+{{- end -}}
 {{- $changed := ne (last .) (dig "metadata" "annotations" "checksum/pod" "" $root.live) -}}
 {{- $changed = or $changed (eq (dig "spec" "updateStrategy" "type" "" $root.live) "OnDelete") -}}
+{{- $partition := $root.Values.updateStrategy.rollingUpdate | default dict | dig "partition" 0 | int -}}
+{{- $changed = or $changed (lt $partition (int (dig "spec" "updateStrategy" "rollingUpdate" "partition" 0 $root.live))) -}}
 {{- $rolls := ne ($root.Values.updateStrategy.type | default "") "OnDelete" -}}
 {{- if and $changed $rolls (eq $ready (int (add1 (div $replicas 2)))) (ge $replicas 3) -}}
-{{- $last := lookup "v1" "Pod" $root.Release.Namespace (printf "%s-%d" $name (sub $replicas 1)) -}}
-{{- range dig "status" "conditions" list $last -}}
-{{- if and (eq .type "Ready") (eq .status "True") -}}
+{{- if include "etcd.podIsReady" (list $root (sub $replicas 1)) -}}
 {{- fail (printf "only %d of %d members of %s are ready, and restarting another one would cost the quorum. Nothing was changed. Fix the member first. If the fix needs this upgrade, add --set updateStrategy.type=OnDelete, and then delete the pod that is not ready" $ready $replicas $name) -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+
+{{- /* Not empty if the pod is ready: (list ROOT ORDINAL). */ -}}
+{{- define "etcd.podIsReady" -}}
+{{- $root := first . -}}
+{{- $pod := lookup "v1" "Pod" $root.Release.Namespace (printf "%s-%d" (include "etcd.fullname" $root) (last .)) -}}
+{{- range dig "status" "conditions" list $pod -}}
+{{- if and (eq .type "Ready") (eq .status "True") }}true{{ end -}}
 {{- end -}}
 {{- end -}}
