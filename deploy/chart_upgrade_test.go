@@ -24,10 +24,15 @@ func upgrade(t *testing.T, live map[string]object, dir string, args ...string) (
 		for _, kind := range kinds {
 			plural := strings.ToLower(kind) + "s"
 			resources = append(resources, object{"name": plural, "kind": kind, "namespaced": true})
+			items := []object{}
 			for _, o := range live {
 				if o["kind"] == kind {
+					items = append(items, o)
 					answers[fmt.Sprintf("%s/namespaces/etcd/%s/%s", path, plural, at(o, "metadata/name"))] = o
 				}
+			}
+			if live != nil {
+				answers[path+"/namespaces/etcd/"+plural] = object{"apiVersion": "v1", "kind": kind + "List", "items": items}
 			}
 		}
 		answers[path] = object{"kind": "APIResourceList", "resources": resources}
@@ -195,6 +200,8 @@ func TestChartRemovesMembersBeforeTheirPods(t *testing.T) {
 	}{
 		{five, "members=3", "pre-upgrade,pre-rollback"},
 		{nil, "members=3", "pre-upgrade,pre-rollback"},
+		{map[string]object{}, "members=3", "pre-rollback"}, // a parent chart gains this one
+		{chart(t, "--set", "fullnameOverride=other"), "members=3", "pre-upgrade,pre-rollback"},
 		{five, "members=5", "pre-rollback"},
 		{map[string]object{"": five["ConfigMap etcd/etcd"]}, "members=3", "pre-upgrade,pre-rollback"},
 		{map[string]object{"": five["ConfigMap etcd/etcd"]}, "members=5", "pre-rollback"}, // after the loss of the whole cluster
@@ -224,6 +231,7 @@ func TestChartRefusesRolloutThatCostsTheQuorum(t *testing.T) {
 		{"one of three is down", 3, 2, "True", "", change, refusal},
 		{"two of five are down", 5, 3, "True", "", change, refusal},
 		{"back from OnDelete too early", 3, 2, "True", "updateStrategy.type=OnDelete", "", refusal},
+		{"a partition is lowered", 3, 2, "True", "updateStrategy.rollingUpdate.partition=2", "updateStrategy.rollingUpdate.partition=0", refusal},
 		{"all are ready", 3, 3, "True", "", change, ""},
 		{"one of five is down", 5, 4, "True", "", change, ""},
 		{"the last one is down", 3, 2, "False", "", change, ""},
@@ -241,6 +249,22 @@ func TestChartRefusesRolloutThatCostsTheQuorum(t *testing.T) {
 			_, err := upgrade(t, live, "helm", "--set", members+tt.after)
 			refused(t, err, tt.want)
 		})
+	}
+}
+
+func TestChartRolloutCountsMembersThatStay(t *testing.T) {
+	t.Parallel()
+	for down, want := range map[int]string{0: "only 2 of 3 members", 3: ""} {
+		live := chart(t, "--set", "members=5")
+		live["StatefulSet etcd/etcd"]["status"] = object{"readyReplicas": 4}
+		for i := range 5 {
+			if name := fmt.Sprint("etcd-", i); i != down {
+				live[name] = parse(t, "{apiVersion: v1, kind: Pod, metadata: {name: "+name+
+					`}, status: {conditions: [{type: Ready, status: "True"}]}}`).(object)
+			}
+		}
+		_, err := upgrade(t, live, "helm", "--set", "members=3,etcdinit.ifRunning=replace")
+		refused(t, err, want)
 	}
 }
 

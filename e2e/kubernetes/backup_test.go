@@ -139,7 +139,7 @@ func TestDrillKustomize(t *testing.T) {
 func TestDrillKustomizeVolume(t *testing.T) {
 	const ns = "drill-volume"
 	namespace(t, ns)
-	sharedClaim(t, ns, "etcd-backup")
+	must(t, "install -d -m 0770 -g 65532 %s/etcd", sharedClaim(t, ns, "etcd-backup"))
 	apply := func(literals string) {
 		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+`
 resources: [../base]
@@ -149,7 +149,7 @@ configMapGenerator:
 transformers: [../parameters]
 `+everyMinute))
 	}
-	apply("location=/backup")
+	apply("location=/backup/etcd/")
 	eventually(t, 2*time.Minute, "an empty location is refused", func() error {
 		out, err := sh(t, "kubectl -n "+ns+" logs etcd-0")
 		if !strings.Contains(out, "restore-allow-empty") || pods(t, ns)["etcd-0"].ready() {
@@ -157,9 +157,9 @@ transformers: [../parameters]
 		}
 		return nil
 	})
-	apply("location=/backup, allow-empty=true")
+	apply("location=/backup/etcd/, allow-empty=true")
 	allReady(t, ns, 3, 4*time.Minute)
-	apply("location=/backup")
+	apply("location=/backup/etcd/")
 	drill(t, ns, "", func() { loseAllVolumes(t, ns) })
 }
 

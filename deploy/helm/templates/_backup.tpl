@@ -8,7 +8,7 @@
 {{- end -}}
 
 {{- define "etcd.backupLocation" -}}
-{{ .Values.backup.s3.url | default (printf "/backup/%s" (include "etcd.backupDirectory" .)) }}
+{{ .Values.backup.s3.url | default (printf "/backup/%s/" (include "etcd.backupDirectory" .)) }}
 {{- end -}}
 
 {{- define "etcd.s3Env" -}}

@@ -151,6 +151,12 @@ With etcd {{ include "etcd.version" . }}, a learner counts as ready. It gets cli
 {{- if and .Values.backup.restore .Values.etcdinit.restoreSnapshot }}
 etcdinit.restoreSnapshot takes precedence over backup.restore. Remove it after the restore, or the next one uses the same snapshot.
 {{- end }}
+{{- if and .Values.backup.restore (not .Values.backup.enabled) }}
+backup.restore is set without backup.enabled, so this release saves no snapshots.
+{{- end }}
+{{- if and .Values.backup.restore .Values.backup.allowEmpty }}
+With backup.allowEmpty, a wrong location starts an empty cluster. Set it to false once there is a snapshot.
+{{- end }}
 {{- if .Values.backup.suspend }}
 backup.suspend is set, so no snapshots are saved.
 {{- end }}

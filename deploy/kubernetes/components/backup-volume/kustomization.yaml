@@ -1,5 +1,5 @@
-# Saves a snapshot every hour to the claim etcd-backup, which you create. User or group 65532 must
-# be able to write to it. List this component instead of components/backup, with location=/backup.
+# Saves a snapshot every hour to the claim etcd-backup, which you create with a directory etcd that
+# group 65532 can write to. List this component instead of components/backup, with location=/backup/etcd/.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 components:
