@@ -206,9 +206,13 @@ func TestBase(t *testing.T) {
 				t.Errorf("the message does not say %q: %s", want, message)
 			}
 		}
-		if out := readme.run(t, "When it refuses", 0); !strings.Contains(out, "etcd-2\t42\t") {
-			t.Errorf("the README's command does not show the refusal: %s", out)
-		}
+		// The first refusal becomes lastState only when the kubelet restarts the container.
+		eventually(t, time.Minute, "the README's command shows the refusal", func() error {
+			if out := readme.run(t, "When it refuses", 0); !strings.Contains(out, "etcd-2\t42\t") {
+				return fmt.Errorf("it prints %q", out)
+			}
+			return nil
+		})
 		// The others keep serving.
 		etcdctl(t, "etcd", "etcd-0", "put meanwhile written")
 		readme.run(t, "A volume is lost", 0)
