@@ -35,13 +35,19 @@ func (l *Lab) SeaweedFS(h *Host) *S3 {
 	l.Setenv("AWS_ACCESS_KEY_ID", s3KeyID)
 	l.Setenv("AWS_SECRET_ACCESS_KEY", s3Secret)
 	h.Setenv("ETCDINIT_TOOLS_DIR", l.tools.dir)
-	h.Start(filepath.Join(l.tools.root, "tools", "seaweedfs", "serve"), "s3", h.Addr4().String(), strconv.Itoa(s3Port))
-	l.Eventually("the bucket of the S3 server", 2*time.Minute, func() error {
-		if r := h.Run("curl", s.Curl("", "--request", "PUT")...); r.Status != 0 {
-			return errors.New(r.Stderr)
-		}
-		return nil
-	})
+	serve := filepath.Join(l.tools.root, "tools", "seaweedfs", "serve")
+	h.Start(serve, "s3", h.Addr4().String(), strconv.Itoa(s3Port))
+	// SeaweedFS creates a bucket some seconds before it can store an object.
+	for _, request := range [][]string{
+		s.Curl("", "--request", "PUT"), s.Curl("probe", "--upload-file", serve), s.Curl("probe", "--request", "DELETE"),
+	} {
+		l.Eventually("the bucket of the S3 server", 2*time.Minute, func() error {
+			if r := h.Run("curl", request...); r.Status != 0 {
+				return errors.New(r.Stderr)
+			}
+			return nil
+		})
+	}
 	return s
 }
 
