@@ -39,6 +39,7 @@ contents:
 - {src: "${STAGE}/lintian", dst: /usr/share/lintian/overrides/etcdinit, expand: true, packager: deb, file_info: {mode: 0644}}
 - {src: deploy/systemd/README.md, dst: /usr/share/doc/etcdinit/README.systemd.md, file_info: {mode: 0644}}
 - {src: docs/install-systemd.md, dst: /usr/share/doc/etcdinit/install-systemd.md, file_info: {mode: 0644}}
+- {src: docs/troubleshooting.md, dst: /usr/share/doc/etcdinit/troubleshooting.md, file_info: {mode: 0644}}
 - {src: deploy/systemd/debian, dst: /usr/share/doc/etcdinit/examples/debian, type: tree}
 - {src: deploy/systemd/config-file, dst: /usr/share/doc/etcdinit/examples/config-file, type: tree}
 - {src: deploy/systemd/oneshot, dst: /usr/share/doc/etcdinit/examples/oneshot, type: tree}

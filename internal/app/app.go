@@ -139,6 +139,10 @@ func (a *app) fail(err error, status exit.Status) {
 		prefix = "\x1b[31metcdinit:\x1b[0m "
 	}
 	fmt.Fprint(a.Err, prefix+m.Text())
+	// A wrong setting is named by its message, and the manual has no advice for a bug or a signal.
+	if status >= exit.Incomplete && status <= exit.Differs {
+		fmt.Fprintf(a.Err, "see: status %d, reason %s, in the manual's troubleshooting.md\n", status, o.Reason)
+	}
 }
 
 func (a *app) cli() *cli.App {

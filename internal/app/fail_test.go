@@ -60,7 +60,8 @@ func TestFail(t *testing.T) {
 	t.Run("console", func(t *testing.T) {
 		got := run(t, "", "--log-format", "console", "version")
 		if want := "etcdinit: init: refusing to seed\n\n  cluster  e2\n\nNothing was changed.\n\nhint: run:\n" +
-			"  1. etcdctl member remove 1\n  2. etcdctl member add m\n"; got != want {
+			"  1. etcdctl member remove 1\n  2. etcdctl member add m\n" +
+			"see: status 42, reason cluster-runs, in the manual's troubleshooting.md\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
