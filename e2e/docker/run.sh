@@ -14,7 +14,7 @@
 #   ETCDINIT_BOTH_NAME      the name of the image with both
 #   ETCDINIT_BOTH_ARCHIVE   keep it as this docker archive
 #
-# Needs root, dockerd, containerd, runc, go, jq, and busybox (static).
+# Needs root, dockerd, containerd, runc, go, make, jq, and busybox (static).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d "${TMPDIR:-/tmp}/etcdinit-docker-XXXXXX")
@@ -41,6 +41,8 @@ trap 'exit 143' TERM
 fail() { echo "e2e/docker: $*" >&2; exit 1; }
 # shellcheck source=e2e/docker/builder.sh
 . e2e/docker/builder.sh
+# shellcheck source=e2e/readme.sh
+. e2e/readme.sh
 image=${ETCDINIT_IMAGE_NAME:-etcdinit:test}
 
 mkdir -p "$work"/{root,run,data}
@@ -58,13 +60,13 @@ for try in $(seq 100); do
 done
 echo "e2e/docker: engine $(docker version -f '{{.Server.Version}}')"
 
-builder etcdinit-builder:test
+builder "$(sed -n 's/^ARG BUILDER=//p' Dockerfile)" GOPROXY=file:///modules/proxy 'GONOSUMDB=*'
 
 version=v0.0.0-image revision=$(git rev-parse HEAD 2>/dev/null || echo none)
 start=$SECONDS
-docker build --network none --build-arg BUILDER=etcdinit-builder:test --build-arg GOPROXY=file:///modules/proxy \
-	--build-arg GONOSUMDB='*' --build-arg VERSION=$version --build-arg REVISION="$revision" -t "$image" . >"$work/build.log" 2>&1 ||
-	{ cat "$work/build.log" >&2; fail "the image does not build"; }
+command=$(block docs/install-kubernetes.md image)
+VERSION=$version REVISION=$revision bash -euc "$command" >"$work/build.log" 2>&1 || { cat "$work/build.log" >&2; fail "this fails: $command"; }
+docker tag "${command##*IMAGE=}" "$image"
 echo "e2e/docker: built in $((SECONDS - start)) s"
 
 inspect() { docker image inspect -f "$1" "$image"; }
@@ -81,9 +83,8 @@ want 'the label licenses' "$(inspect '{{index .Config.Labels "org.opencontainers
 run() { docker run --rm --read-only --network none --cap-drop ALL --security-opt no-new-privileges -v "$work/data:/data" "$image" "$@"; }
 run version >"$work/version" || fail "version exits with $?"
 grep -qF $version "$work/version" || fail "version does not say $version: $(cat "$work/version")"
-# README.md's command, word for word; the image is here under the name that it gives.
+# README.md's command, word for word.
 command=$(grep -o '`docker run [^`]*`' README.md | tr -d '`')
-docker tag "$image" "$(grep -o 'ghcr.io[^ ]*' <<<"$command")"
 bash -euc "$command" | grep -qF $version || fail "README.md's command does not show the version: $command"
 chown 65532:65532 "$work/data"
 init=(init --data-dir /data/etcd --discovery 'static:?peer=a=http://127.0.0.1:2380' --initial-cluster-token image
