@@ -322,15 +322,14 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 }
 
 // Each block of commands in these pages is run by a test, word for word. A comment before the block
-// names the place: "stages" for .ci/stages, or a folder whose README.md has the same block and its
-// own test. Any other name belongs to the page's runner, which must ask for it.
+// names the place: "stages" for .ci/stages, or another page that has the same block and its own
+// test. Any other name belongs to the page's runner, which must ask for it.
 func TestReadmeCommandsAreRun(t *testing.T) {
 	stages := read(t, ".ci/stages")
 	for page, runner := range map[string]string{
-		"README.md":                  "e2e/readme_test.go",
-		"docs/operations.md":         "e2e/operations_test.go",
-		"docs/install-compose.md":    "e2e/compose/run.sh",
-		"docs/install-kubernetes.md": "e2e/kubernetes/kind.sh",
+		"README.md":               "e2e/readme_test.go",
+		"docs/operations.md":      "e2e/operations_test.go",
+		"docs/install-compose.md": "e2e/compose/run.sh",
 	} {
 		blocks := regexp.MustCompile("(?s)\n *([^\n]*)\n *```sh\n(.*?\n) *```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {
@@ -347,9 +346,9 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 						t.Errorf("no stage runs what %s says: %s", page, command)
 					}
 				}
-			case strings.HasPrefix(name, "deploy/"):
-				if !strings.Contains(read(t, name+"/README.md"), "\n```sh\n"+commands+"```") {
-					t.Errorf("%s/README.md does not have these commands of %s:\n%s", name, page, commands)
+			case path.Ext(name) == ".md":
+				if !strings.Contains(read(t, name), "\n```sh\n"+commands+"```") {
+					t.Errorf("%s does not have these commands of %s:\n%s", name, page, commands)
 				}
 			case !regexp.MustCompile(`(block\("|\brun )` + regexp.QuoteMeta(name) + `\b`).MatchString(read(t, runner)):
 				t.Errorf("%s does not run the block %s of %s", runner, name, page)

@@ -10,9 +10,9 @@ import (
 )
 
 // TestBase follows one cluster from deploy/kubernetes/base through its life, with the commands
-// of the README.
+// of the manual.
 func TestBase(t *testing.T) {
-	readme := read(t, "deploy/kubernetes/README.md")
+	install, readme := read(t, "docs/install-kubernetes.md"), read(t, "deploy/kubernetes/README.md")
 	forget(t, "etcd")
 	step := func(name string, f func(t *testing.T)) {
 		if !t.Run(name, f) {
@@ -22,10 +22,10 @@ func TestBase(t *testing.T) {
 	var cluster memberList
 
 	step("two commands", func(t *testing.T) {
-		readme.run(t, "Two commands", 0)
+		install.run(t, "Start the cluster", 0)
 		must(t, "kubectl label namespace etcd pod-security.kubernetes.io/enforce=restricted")
 		allReady(t, "etcd", 3, 2*time.Minute)
-		if out := readme.run(t, "Two commands", 1); !strings.Contains(out, "hello") {
+		if out := install.run(t, "Start the cluster", 2); !strings.Contains(out, "hello") {
 			t.Fatalf("the key is not there: %s", out)
 		}
 		cluster = members(t, "etcd", "etcd-0")
@@ -228,7 +228,11 @@ func TestBase(t *testing.T) {
 		}
 	})
 
-	step("the README is complete", func(t *testing.T) {
+	step("every command has run", func(t *testing.T) {
+		install.elsewhere("Build the image", 0)   // e2e/docker/run.sh
+		install.elsewhere("Build the image", 1)   // kind.sh
+		install.elsewhere("Start the cluster", 1) // TestHelm
+		install.complete(t)
 		readme.run(t, "What to change", 0)
 		readme.elsewhere("One container per member", 0) // e2e/docker/run.sh
 		readme.elsewhere("One container per member", 1) // TestExec

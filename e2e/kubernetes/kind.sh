@@ -23,7 +23,7 @@ run() {
 run image
 kind create cluster --name "$name" --wait 2m
 run load
-run deploy/kubernetes
+run kustomize
 kubectl -n etcd rollout status statefulset/etcd --timeout=5m || fail "the members do not become ready"
 kubectl -n etcd exec etcd-0 -c etcd -- etcdctl put greeting hello
 [ "$(kubectl -n etcd exec etcd-2 -c etcd -- etcdctl get --print-value-only greeting)" = hello ] || fail "the key is not there"

@@ -45,7 +45,7 @@ for minor in 3.5 3.6; do
 		"$dir/images/etcd-$minor.tar" /usr/local/bin/etcd "${programs[@]}"
 done
 
-cp -r deploy "$dir/source/"
+cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"
 cp -r plugins/kubernetes "$dir/source/plugins/"
 ln -sfn "$ETCDINIT_TOOLS_DIR/helm/helm" "$dir/bin/helm"

@@ -254,19 +254,19 @@ func TestAccepted(t *testing.T) {
 		"awk '/^```yaml/ { on = 1; next } /^```/ { on = 0 } on' deploy/kubernetes/NETWORK.md | kubectl -n accepted apply --dry-run=server -f -")
 }
 
-// The chart, with the commands of its README.
+// The chart, with the commands of the manual.
 func TestHelm(t *testing.T) {
 	dir, _ := work(t)
 	must(t, "test -x %s || exit 1", filepath.Join(dir, "bin/helm"))
-	readme := read(t, "deploy/helm/README.md")
+	install, readme := read(t, "docs/install-kubernetes.md"), read(t, "deploy/helm/README.md")
 	forget(t, "etcd")
-	readme.run(t, "Two commands", 0)
+	install.run(t, "Start the cluster", 1)
 	must(t, "kubectl label namespace etcd pod-security.kubernetes.io/enforce=restricted")
 	allReady(t, "etcd", 3, 2*time.Minute)
-	if out := readme.run(t, "Two commands", 1); !strings.Contains(out, "hello") {
+	if out := install.run(t, "Start the cluster", 2); !strings.Contains(out, "hello") {
 		t.Errorf("the key is not there: %s", out)
 	}
-	if out := readme.run(t, "Two commands", 2); !strings.Contains(out, "Succeeded") {
+	if out := readme.run(t, "Check a release", 0); !strings.Contains(out, "Succeeded") {
 		t.Errorf("helm test: %s", out)
 	}
 	before := members(t, "etcd", "etcd-0")
