@@ -63,7 +63,7 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 			},
 			&cli.StringFlag{
 				Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"},
-				Usage: "with --rebirth: wait unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the " +
+				Usage: "with --rebirth: refuse unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the " +
 					"directory or above it, so that an unmounted volume is not taken for a lost disk",
 			},
 			ownerFlag(),

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// Path is the path that an agent answers. All others get 404, also 88a05fe's
+	// Path is the path that an agent answers. All others get 404, also format 1's
 	// path, so that old agents wait and no mixed bootstrap is possible.
 	Path = "/etcdinit/v2/state"
 	// ContentPath has the snapshot for the members of a new bootstrap.

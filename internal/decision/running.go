@@ -46,7 +46,7 @@ type Running struct {
 	OnDisk         bool  // that entry has the ID that is on this disk
 	Answers        bool  // that member answers at one of its URLs
 	Dead           bool  // a learner of the plan keeps this node out and has not answered for --replace-after
-	UnknownMembers bool  // it lists members that the records do not have
+	UnknownMembers bool  // it lists members that discovery does not list
 	Recent         bool  // and that was first seen a moment ago
 	Ours           bool  // the seed here was released, so an etcd that has started as its member was this disk's
 	WrongVersion   bool  // the version of the etcd here does not fit the cluster's data
@@ -151,7 +151,7 @@ func runningRows() []Row {
 		seen(RuleDenied, "the cluster requires a user or a certificate", "refused as a setting",
 			cluster(func(r *Running) bool { return r.Denied }), StepRefuse, exit.Config),
 		seen(RuleDead,
-			"a learner that is in the records keeps this node out, and has not answered at its client and peer URLs for "+
+			"a discovered learner keeps this node out, and has not answered at its client and peer URLs for "+
 				"`--replace-after` (at least 10 s)",
 			"it has no vote: it is removed, and this node tries again",
 			all(may(Join, Replace), cluster(func(r *Running) bool { return r.Dead })), StepRemoveLearner, 0),
@@ -163,9 +163,9 @@ func runningRows() []Row {
 			mine(NewVoter), StepRefuse, exit.Unsafe),
 		seen(RuleLost, "my URL belongs to a voter that has started; no `--if-running=replace`", "the disk of that member is lost",
 			all(mine(OldVoter), not(may(Replace))), StepRefuse, exit.Unsafe),
-		seen(RuleStaleDiscovery, "it lists members that the records do not have, since a few seconds ago", "wait: the records may be old",
+		seen(RuleStaleDiscovery, "it lists members that discovery does not list, since a few seconds ago", "wait: discovery may be stale",
 			cluster(func(r *Running) bool { return r.UnknownMembers && r.Recent }), StepWait, exit.Unusable),
-		seen(RuleUnknownMembers, "it lists members that the records do not have", "nothing is added",
+		seen(RuleUnknownMembers, "it lists members that discovery does not list", "nothing is added",
 			cluster(func(r *Running) bool { return r.UnknownMembers }), StepRefuse, exit.Unusable),
 		seen(RuleWrongVersion, "the version of the etcd here does not fit the cluster's data", "refused as a setting",
 			cluster(func(r *Running) bool { return r.WrongVersion }), StepRefuse, exit.Config),
@@ -184,7 +184,7 @@ func runningRows() []Row {
 			all(mine(OldVoter), cluster((*Running).tooManyLost)), StepWait, exit.Disagree),
 		seen(RuleUnhealthy,
 			"my URL belongs to a voter that has started; it still answers, or another voter is neither healthy nor lost, lags "+
-				"behind or does not call this process for it, or there is an alarm or a learner",
+				"behind or does not connect to this node for it, or there is an alarm or a learner",
 			"nothing is removed: wait",
 			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.Healthy }))), StepWait, exit.Disagree),
 		seen(RuleGracePeriod,
@@ -237,17 +237,17 @@ func joiningRows() []Row {
 			cluster(func(r *Running) bool { return r.Ours && r.Mine == OldLearner && !r.Answers }), StepKeep, 0),
 		seen(RuleJoinStarted, "the cluster lists its ID as started, or as a voter", "a copy of this disk has run; this one must not",
 			cluster(func(r *Running) bool { return r.Mine != NewLearner }), StepRefuse, exit.Unsafe),
-		seen(RuleLocalhost, "members that call here have localhost as their own peer URL", "the learner is removed, the seed moved aside",
+		seen(RuleLocalhost, "members that connect here have localhost as their own peer URL", "the learner is removed, the seed moved aside",
 			cluster(func(r *Running) bool { return r.Localhost }), StepGiveUp, exit.Unusable),
 		seen(RuleCopy,
-			"a quorum of them calls here for this ID, and one of them can give its database",
+			"a quorum of them connects here for this ID, and one of them can give its database",
 			"the seed is replaced by one with that database",
 			cluster(func(r *Running) bool { return r.Proved && r.CanCopy }), StepCopy, 0),
-		seen(RuleProved, "a quorum of them calls here for this ID", "released",
+		seen(RuleProved, "a quorum of them connects here for this ID", "released",
 			cluster(func(r *Running) bool { return r.Proved }), StepRelease, 0),
-		seen(RuleUnreached, "fewer than a quorum of them have called here, in ten seconds", "the learner is removed, the seed moved aside",
+		seen(RuleUnreached, "fewer than a quorum of them have connected here, in ten seconds", "the learner is removed, the seed moved aside",
 			cluster(func(r *Running) bool { return r.Late }), StepGiveUp, exit.Unusable),
-		seen(RuleJoinWait, "fewer than a quorum of them have called here yet", "wait",
+		seen(RuleJoinWait, "fewer than a quorum of them have connected here yet", "wait",
 			always, StepWait, exit.Disagree),
 	}
 }
