@@ -64,7 +64,7 @@ func quickStart(m *machines) {
 	m.await(readme.block("check"))
 	m.sh(m.hosts[0], "etcdctl put greeting hello")
 	m.wantGreeting(m.hosts[2])
-	readme.wantAllRun("stages", "deploy/kubernetes") // TestReadmeCommandsAreRun checks these
+	readme.wantAllRun("stages", "docs/install-kubernetes.md") // TestReadmeCommandsAreRun checks these
 }
 
 // TestHelpExamples runs every example of the help texts, word for word, on three machines at

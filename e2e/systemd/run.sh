@@ -480,9 +480,8 @@ tar -C "$dir/base" -xpf "${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}"
 # here COMMANDS: on this machine, in a copy of the project. Its rpm has no database of packages here,
 # and installs into the root of the machine $into.
 mkdir "$dir/source"
-cp -r Makefile LICENSE CHANGELOG.md go.mod go.sum cmd discovery internal plugins seed deploy "$dir/source/"
-mkdir "$dir/source/tools" "$dir/source/docs"
-cp $manual "$dir/source/docs/"
+cp -r Makefile LICENSE CHANGELOG.md go.mod go.sum cmd discovery internal plugins seed deploy docs "$dir/source/"
+mkdir "$dir/source/tools"
 cp -r tools/build tools/compile tools/packages tools/nfpm "$dir/source/tools/"
 here() {
 	ran "$1"
