@@ -135,8 +135,16 @@ func (s *scanner) record(size, padding int64) error {
 	s.kind = int64(header[recordType])
 	s.data = prefix{}
 	copy(s.data[:], data)
-	if s.kind == wal.CrcType && s.crc == 0 { // it continues the checksum of the previous segment
-		s.crc = uint32(header[recordCRC])
+	sum := uint32(header[recordCRC]) // protobuf also drops the upper bits
+	if s.kind == wal.CrcType {
+		// This record continues the checksum of the previous segment. etcd ignores its data, and
+		// never takes a mismatch here for a torn write.
+		if s.crc != 0 && s.crc != sum {
+			return wal.ErrCRCMismatch
+		}
+		s.crc = sum
+		_, err = s.r.Discard(int(frameSize + size + padding))
+		return err
 	}
 	s.crc = crc32.Update(s.crc, s.table, data)
 	for unread > 0 {
@@ -147,7 +155,7 @@ func (s *scanner) record(size, padding int64) error {
 		s.crc = crc32.Update(s.crc, s.table, part)
 		unread -= int64(len(part))
 	}
-	if sum := uint32(header[recordCRC]); s.crc != sum { // protobuf also drops the upper bits
+	if s.crc != sum {
 		return errRecord
 	}
 	_, err = s.r.Discard(len(part) + int(padding))

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -103,5 +104,18 @@ func TestScanAgreesWithEtcd(t *testing.T) {
 	}
 	if accepted[true] < 100 || accepted[false] < 100 {
 		t.Errorf("the changes are one-sided: %v", accepted)
+	}
+}
+
+// No checksum covers the type of a record, so a damaged one can turn into any other type.
+func TestScanAgreesOnRecordTypes(t *testing.T) {
+	t.Parallel()
+	dir, sample := t.TempDir(), sampleSegment(t)
+	for at := uint32(firstRecord); binary.LittleEndian.Uint64(sample[at:]) != 0; {
+		for change := range byte(8) {
+			compareWithEtcd(t, dir, sample, 0, change, at+frameSize+1)
+		}
+		size := binary.LittleEndian.Uint32(sample[at:])
+		at += frameSize + (size+7)&^7
 	}
 }
