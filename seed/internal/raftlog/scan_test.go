@@ -16,13 +16,13 @@ import (
 )
 
 // sampleSegment has entries of many sizes, one of them larger than the scanner's buffer.
-func sampleSegment(tb testing.TB) []byte {
+func sampleSegment(tb testing.TB, fill byte) []byte {
 	tb.Helper()
 	dir := filepath.Join(tb.TempDir(), "wal")
 	err := create(dir, Identity{Member: 1, Cluster: 2}, func(w *wal.WAL) (err error) {
 		for i, size := range []int{0, 1, 100, 509, 3000, 7, scanBuffer + 999, 20} {
 			index := uint64(i + 1)
-			e := &raftpb.Entry{Term: new(uint64(2)), Index: &index, Data: bytes.Repeat([]byte{'x'}, size)}
+			e := &raftpb.Entry{Term: new(uint64(2)), Index: &index, Data: bytes.Repeat([]byte{fill}, size)}
 			err = errors.Join(err, w.Save(&raftpb.HardState{Term: e.Term, Commit: &index}, []*raftpb.Entry{e}))
 		}
 		return err
@@ -84,7 +84,7 @@ func compareWithEtcd(t *testing.T, dir string, sample []byte, kind, value byte, 
 const firstRecord = 16
 
 func FuzzScanSegment(f *testing.F) {
-	sample := sampleSegment(f)
+	sample := sampleSegment(f, 'x')
 	for kind := range byte(4) {
 		f.Add(kind, byte(1), uint32(700))
 	}
@@ -95,7 +95,7 @@ func FuzzScanSegment(f *testing.F) {
 
 func TestScanAgreesWithEtcd(t *testing.T) {
 	t.Parallel()
-	dir, sample := t.TempDir(), sampleSegment(t)
+	dir, sample := t.TempDir(), sampleSegment(t, 'x')
 	random := rand.New(rand.NewPCG(1, 2))
 	accepted := map[bool]int{}
 	for i := range 600 {
@@ -110,7 +110,7 @@ func TestScanAgreesWithEtcd(t *testing.T) {
 // No checksum covers the type of a record, so a damaged one can turn into any other type.
 func TestScanAgreesOnRecordTypes(t *testing.T) {
 	t.Parallel()
-	dir, sample := t.TempDir(), sampleSegment(t)
+	dir, sample := t.TempDir(), sampleSegment(t, 0) // zeros make a record look like a torn write
 	for at := uint32(firstRecord); binary.LittleEndian.Uint64(sample[at:]) != 0; {
 		for change := range byte(8) {
 			compareWithEtcd(t, dir, sample, 0, change, at+frameSize+1)
