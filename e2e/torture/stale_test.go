@@ -7,8 +7,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -126,5 +129,29 @@ func (c *cluster) expel(ctx context.Context, n *node) {
 // has the lock.
 func (n *node) healthy(log string) bool {
 	removed := n.c.s.policy != "" && strings.Contains(log, "removed from cluster")
-	return n.disk.ran && !n.disk.lost && !n.disk.stale && !removed && !slices.Contains(n.c.s.spares, n.member+"b")
+	return n.disk.ran && !n.disk.lost && !n.disk.stale && !removed && !slices.Contains(n.c.s.spares, n.member+"b") &&
+		!n.c.neverServed(log)
+}
+
+var replacedCluster = regexp.MustCompile(`this data belongs to cluster ([0-9a-f]+), but`)
+
+// neverServed reports whether a log refuses the data of a cluster that no client has seen. Such a
+// cluster was bootstrapped with empty mount points, whose volumes then brought the real one back.
+func (c *cluster) neverServed(log string) bool {
+	m := replacedCluster.FindStringSubmatch(log)
+	return m != nil && !slices.ContainsFunc(c.history.all(), func(r record) bool { return strconv.FormatUint(r.cluster, 16) == m[1] })
+}
+
+func TestWrongRefusals(t *testing.T) {
+	n := &node{c: &cluster{s: &schedule{}}, disk: &disk{ran: true}}
+	n.c.history.add(&record{cluster: 0xa1})
+	for log, want := range map[string]bool{
+		"this data belongs to cluster a1, but the other members run cluster b2": true,
+		"this data belongs to cluster b2, but the other members run cluster a1": false,
+		"the log is damaged": true,
+	} {
+		if got := n.healthy(log); got != want {
+			t.Errorf("%q counts as a wrong refusal: %v, want %v", log, got, want)
+		}
+	}
 }
