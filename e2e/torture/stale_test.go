@@ -139,7 +139,7 @@ var replacedCluster = regexp.MustCompile(`this data belongs to cluster ([0-9a-f]
 // cluster was bootstrapped with empty mount points, whose volumes then brought the real one back.
 func (c *cluster) neverServed(log string) bool {
 	m := replacedCluster.FindStringSubmatch(log)
-	return m != nil && !slices.ContainsFunc(c.history.all(), func(r record) bool { return strconv.FormatUint(r.cluster, 16) == m[1] })
+	return len(m) == 2 && !slices.ContainsFunc(c.history.all(), func(r record) bool { return strconv.FormatUint(r.cluster, 16) == m[1] })
 }
 
 func TestWrongRefusals(t *testing.T) {
