@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -102,6 +103,7 @@ func (d directory) Put(ctx context.Context, name string, _ int64, write func(io.
 			_, _ = f.Close(), os.Remove(f.Name()) // RemoveUnfinished gets what is left
 		}
 	}()
+	giveToOwnerOf(d.at.Dir, f)
 	path := d.at.Join(name)
 	if err = write(&fileWriter{f: f, failure: func(err error) error { return d.failure("write", path, err) }}); err != nil {
 		return err
@@ -156,6 +158,8 @@ func (w *fileWriter) Write(p []byte) (int, error) {
 	}
 	return n, w.failure(err)
 }
+
+func (w *fileWriter) ReadAt(p []byte, offset int64) (int, error) { return w.f.ReadAt(p, offset) }
 
 func (d directory) Remove(_ context.Context, name string) error {
 	path := d.at.Join(name)
@@ -213,11 +217,20 @@ func (d directory) failure(action, path string, err error) error {
 		return badSettings(d.at.Dir+" is not a directory", nil, "a location is a directory; etcdinit chooses the names of the files in it")
 	case errors.Is(err, fs.ErrNotExist) && path == d.at.Dir:
 		return missing("directory", path, "if its volume is not mounted, mount it",
-			"if it is a new location, create it: mkdir -m 700 -- "+shell.Word(path))
+			fmt.Sprintf("if it is a new location, create it for the user that runs etcd: mkdir -m 700 -- %[1]s && chown -- %[2]s %[1]s",
+				shell.Word(path), serviceUser()))
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return full(path, err)
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return denied(action, path, err)
 	}
 	return unavailable(action, path, err)
+}
+
+// serviceUser is the likely user of etcd. Root only stands in for it.
+func serviceUser() string {
+	if id := os.Geteuid(); id > 0 {
+		return strconv.Itoa(id)
+	}
+	return "etcd"
 }

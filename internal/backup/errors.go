@@ -15,6 +15,9 @@ func IsChanged(err error) bool { return exit.Reason(err) == "backup-changed" }
 // IsDenied reports whether the credentials are wrong or lack a permission.
 func IsDenied(err error) bool { return exit.Reason(err) == "backup-denied" }
 
+// IsArchived reports whether an object is in a storage class from which it must be retrieved first.
+func IsArchived(err error) bool { return exit.Reason(err) == "backup-archived" }
+
 // IsTemporary reports whether the same call may succeed later without a change of the settings.
 func IsTemporary(err error) bool { return exit.Reason(err) == "backup-unavailable" }
 
@@ -36,6 +39,13 @@ func unavailable(action, place string, err error) *exit.Error {
 
 func denied(action, place string, err error, hints ...string) *exit.Error {
 	return &exit.Error{Status: exit.Config, Reason: "backup-denied", Msg: "not allowed to " + action + " " + place, Err: err, Hints: hints}
+}
+
+func archived(place string, err error) *exit.Error {
+	return &exit.Error{
+		Status: exit.Unusable, Reason: "backup-archived", Msg: place + " is archived and cannot be read", Err: err,
+		Hints: []string{"retrieve it with aws s3api restore-object, and exclude the newest snapshots from the lifecycle rule"},
+	}
 }
 
 func full(place string, err error) *exit.Error {

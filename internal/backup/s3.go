@@ -166,6 +166,8 @@ func (b *bucket) responseFailure(action, place string, r minio.ErrorResponse) *e
 		return missing("bucket", b.at.Bucket, "check the name and AWS_ENDPOINT_URL, or create the bucket")
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":
 		return denied(action, place, err, "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN")
+	case "InvalidObjectState":
+		return archived(place, err)
 	case "RequestTimeTooSkewed": // the clock may not be set yet
 		e := unavailable(action, place, err)
 		e.Hints = []string{"set the clock of this host"}

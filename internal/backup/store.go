@@ -29,13 +29,17 @@ type Store interface {
 	// List returns all files in the order of their names, or an error, never a part. It leaves out
 	// subdirectories and names that start with a dot, such as those of unfinished files.
 	List(ctx context.Context) ([]Entry, error)
+	// Folders returns the stores of the subdirectories, except lost+found and those whose names start
+	// with a dot.
+	Folders(ctx context.Context) ([]Store, error)
 	// Stat returns one file. It needs no permission to list.
 	Stat(ctx context.Context, name string) (Entry, error)
 	// Open reads the file from offset to its end. It fails if the file is no longer the one that
 	// List or Stat returned. A read that breaks or stalls fails, and the caller may open the rest.
 	Open(ctx context.Context, file Entry, offset int64) (io.ReadCloser, error)
 	// Put stores what write writes. The file appears only if write returns nil, and then all at
-	// once. An error of write is returned as it is. sizeHint is the approximate size.
+	// once. An error of write is returned as it is. sizeHint is the approximate size. The writer of a
+	// directory is also an io.ReaderAt, so that write can check the file before it appears.
 	Put(ctx context.Context, name string, sizeHint int64, write func(io.Writer) error) error
 	// Remove deletes a file. If it is already gone, that is a success.
 	Remove(ctx context.Context, name string) error
