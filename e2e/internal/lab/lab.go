@@ -166,7 +166,7 @@ func (l *Lab) HostAt(name string, addrs ...netip.Addr) *Host {
 	l.hosts = append(l.hosts, h)
 	h.port = fmt.Sprintf("p%d", len(l.hosts))
 	l.mu.Unlock()
-	l.ip(l.hub, fmt.Sprintf("link add %s type veth peer name eth0 netns %s", h.port, ns.path),
+	l.ip(l.hub, fmt.Sprintf("link add %s type veth peer name eth0 netns %s/ns/net", h.port, ns.proc),
 		fmt.Sprintf("link set %s master br0 up", h.port))
 	l.ip(ns, "link set lo up", "link set eth0 up")
 	h.SetAddrs(addrs...)

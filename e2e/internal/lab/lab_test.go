@@ -136,3 +136,20 @@ func TestNothingOutlivesTheLab(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
+
+func TestPowerCutLosesOnlyUnsyncedData(t *testing.T) {
+	t.Parallel()
+	h := lab.New(t).Host("m1")
+	disk := h.Disk("data")
+	for range 5 { // another process may sync all file systems at the wrong moment
+		h.MustRun("sh", "-ec", "rm -f data/*synced; echo kept >data/synced; sync data/synced data; echo lost >data/unsynced")
+		canaryLost := disk.PowerCut()
+		if got := h.MustRun("cat", "data/synced"); got != "kept\n" {
+			t.Fatalf("the synced file contains %q", got)
+		}
+		if canaryLost && h.Run("cat", "data/unsynced").Stdout == "" {
+			return
+		}
+	}
+	t.Error("unsynced data survived every power cut")
+}

@@ -15,7 +15,7 @@ import (
 type namespace struct {
 	calls chan func()
 	ended chan struct{}
-	path  string // of the network namespace, for all processes
+	proc  string // the thread's directory in /proc
 }
 
 var errEnded = errors.New("the host is gone")

@@ -40,7 +40,7 @@ func (n *namespace) run(name string, binds map[string]string, started chan<- err
 		started <- err
 		return
 	}
-	n.path = fmt.Sprintf("/proc/%d/task/%d/ns/net", os.Getpid(), unix.Gettid())
+	n.proc = fmt.Sprintf("/proc/%d/task/%d", os.Getpid(), unix.Gettid())
 	started <- nil
 	for call := range n.calls {
 		call()

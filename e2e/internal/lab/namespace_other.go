@@ -12,3 +12,12 @@ func newNamespace(string, map[string]string) (*namespace, error) {
 }
 
 func dieWithThread() *syscall.SysProcAttr { return nil }
+
+// Disk is a file system that can lose power. Only Linux has it.
+type Disk struct{ Dir string }
+
+// Disk is never called, because New skips the test.
+func (*Host) Disk(string) *Disk { return nil }
+
+// PowerCut is never called, because New skips the test.
+func (*Disk) PowerCut() bool { return false }
