@@ -121,8 +121,8 @@ func (k *client) call(ctx context.Context, r *record) {
 	var err error
 	var header *pb.ResponseHeader
 	k.n.mu.Lock()
-	since := k.n.etcdAt
-	if on := k.n.etcdOn; on != nil && !on.added {
+	since, on := k.n.etcdAt, k.n.etcdOn
+	if on != nil && !on.added {
 		r.member, r.disk = k.n.member, on.id
 	}
 	k.n.mu.Unlock()
@@ -158,6 +158,9 @@ func (k *client) call(ctx context.Context, r *record) {
 		r.disk = 0
 	}
 	k.n.mu.Unlock()
+	if err == nil && r.disk != 0 && on.archived {
+		c.found("stale answer", "%s: etcd answers from disk %d of an earlier cluster", k.n.Name, on.id)
+	}
 	switch {
 	case err == nil:
 		r.cluster = header.GetClusterId()

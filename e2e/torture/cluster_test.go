@@ -45,6 +45,10 @@ type cluster struct {
 	end      disaster
 	quiet    atomic.Bool // no client writes
 	fed      atomic.Int32
+	forced   *lab.Proc // the etcd that was started with --force-new-cluster
+	ledger   ledger
+	counts   counts // used only by the steps, like failed
+	failed   bool   // an audit has failed, so the remaining steps are skipped
 }
 
 // finding is something that must never happen.
@@ -59,6 +63,9 @@ func newCluster(t *testing.T, s *schedule, binary string) *cluster {
 	c.Require("iptables", "mount", "unshare", "etcd-"+s.version)
 	_, err := exec.LookPath("strace")
 	c.strace = err == nil
+	if s.cuts > 0 {
+		c.Require("strace")
+	}
 	server := c.Host("dns")
 	for _, name := range s.hosts() {
 		c.nodes = append(c.nodes, c.newNode(name))
@@ -94,7 +101,11 @@ func (c *cluster) haveClocks() bool {
 }
 
 func (c *cluster) config() string {
-	return fmt.Sprintf(`# the same file on every host
+	var snapshots string
+	if c.s.cuts > 0 {
+		snapshots = fmt.Sprintf("snapshot-count: %d\n", snapshotCount)
+	}
+	return snapshots + fmt.Sprintf(`# the same file on every host
 data-dir: %s/data
 listen-peer-urls: http://0.0.0.0:2380
 listen-client-urls: http://0.0.0.0:2379
@@ -105,14 +116,14 @@ election-timeout: 100
 `, c.Home)
 }
 
-// joinArgs are etcd's flags for a member that was added to the running cluster.
-func (c *cluster) joinArgs(member string) []string {
+// stockArgs are the flags of an etcd that runs without etcdinit, on data or as a member that was added.
+func (c *cluster) stockArgs(member, dir string) []string {
 	all := make([]string, 0, c.s.size)
 	for _, m := range c.s.members() {
 		all = append(all, fmt.Sprintf("%s=%s", m, peerURL(m)))
 	}
 	return []string{
-		"--name", member, "--data-dir", c.Home + "/data", "--initial-cluster", strings.Join(all, ","), "--initial-cluster-state", "existing",
+		"--name", member, "--data-dir", dir, "--initial-cluster", strings.Join(all, ","), "--initial-cluster-state", "existing",
 		"--initial-advertise-peer-urls", peerURL(member), "--listen-peer-urls", "http://0.0.0.0:2380",
 		"--listen-client-urls", "http://0.0.0.0:2379", "--advertise-client-urls", "http://" + member + ".example.org:2379",
 		"--heartbeat-interval", "10", "--election-timeout", "100",
@@ -229,6 +240,9 @@ func (c *cluster) look(member, at string, askers ...string) {
 // play executes the schedule.
 func (c *cluster) play(ctx context.Context) {
 	for i, st := range c.s.steps {
+		if c.failed {
+			return
+		}
 		c.note("%3d %s", i, st)
 		c.step(ctx, st)
 	}
@@ -303,8 +317,24 @@ func (c *cluster) step(ctx context.Context, st step) {
 		c.misadd(ctx, c.node(st.at))
 	case correct:
 		c.correct(ctx, c.node(st.at))
-	case shelve:
-		c.node(st.at).shelve()
+	case shelve, archive:
+		c.node(st.at).shelve(st.op)
+	case forget:
+		c.forget()
+	case force:
+		c.force(ctx, c.node(st.at))
+	case unforce:
+		c.unforce(c.node(st.at))
+	case cut:
+		c.cut()
+	case slowLog:
+		c.node(st.at).slowLog(st.d)
+	case hush:
+		c.quiet.Store(true)
+	case audit:
+		c.audit(ctx, c.named(st.others))
+	case catchUp:
+		c.catchUp(ctx, c.node(st.at), st.d)
 	case remount:
 		c.node(st.at).remount()
 	case clone:
@@ -313,7 +343,7 @@ func (c *cluster) step(ctx context.Context, st step) {
 		c.node(st.at).retire()
 	case expel:
 		c.expel(ctx, c.node(st.at))
-	case released, seeded, serving, refused:
+	case released, seeded, serving, refused, decided, written:
 		c.await(ctx, st)
 	}
 }
@@ -347,13 +377,14 @@ func (c *cluster) kept(ctx context.Context, n *node, d time.Duration) {
 
 // await waits for a condition, but not longer than the step's time.
 func (c *cluster) await(ctx context.Context, st step) {
-	n := c.node(st.at)
+	n, before := c.node(st.at), len(c.ledger.acknowledged())
 	for end := time.Now().Add(st.d); time.Now().Before(end) && ctx.Err() == nil; {
 		n.mu.Lock()
-		done, no := n.done > 0, n.no != 0
+		done, no, etcd := n.done > 0, n.no != 0, n.isEtcd
 		n.mu.Unlock()
 		switch {
-		case st.op == released && done, st.op == seeded && n.seeded(), st.op == serving && n.serving(), st.op == refused && no:
+		case st.op == released && done, st.op == seeded && n.seeded(), st.op == serving && n.serving(), st.op == refused && no,
+			st.op == decided && (no || etcd), st.op == written && len(c.ledger.acknowledged()) > before+snapshotCount:
 			return
 		}
 		n.sleep(ctx, 2*time.Millisecond)

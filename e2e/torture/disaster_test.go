@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -24,7 +23,7 @@ type disaster struct {
 
 // save gives every host a snapshot of one member's store.
 func (c *cluster) save(ctx context.Context, st step) {
-	k := c.clients[slices.Index(c.nodes, c.node(st.at))]
+	k := c.clientOf(c.node(st.at))
 	for end := time.Now().Add(st.d); time.Now().Before(end); k.n.sleep(ctx, 50*time.Millisecond) {
 		from := c.now()
 		data, err := k.save(ctx)
@@ -82,12 +81,7 @@ func (n *node) answers(ctx context.Context, k *client) bool {
 // ruin cuts the power of all hosts, and destroys the disks of some: of any number if no acknowledged
 // write can be lost, otherwise of a minority.
 func (c *cluster) ruin(lost []string) {
-	for _, n := range c.nodes {
-		n.signal(syscall.SIGKILL)
-	}
-	for _, n := range c.nodes {
-		n.stop()
-	}
+	c.stopAll()
 	if c.end.savedTo == 0 && !c.end.even {
 		lost = lost[:min(len(lost), (c.s.size-1)/2)]
 	}

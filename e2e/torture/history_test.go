@@ -87,12 +87,22 @@ func (r *record) writes() bool {
 type history struct {
 	mu      sync.Mutex
 	records []record
+	since   time.Duration // earlier calls went to a cluster that was given up
+}
+
+// forget drops the calls that were made before a time, also those that have not returned yet.
+func (h *history) forget(before time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.records, h.since = nil, before
 }
 
 func (h *history) add(r *record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.records = append(h.records, *r)
+	if r.call >= h.since {
+		h.records = append(h.records, *r)
+	}
 }
 
 func (h *history) all() []record {

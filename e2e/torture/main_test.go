@@ -12,7 +12,12 @@
 //	ETCDINIT_TORTURE_SEEDS=64    seeds 1 to 64, four clusters side by side
 //	ETCDINIT_TORTURE_SEEDS=5-9   these
 //	ETCDINIT_TORTURE_SEED=7      this one: prints the schedule and what each step met
+//	ETCDINIT_TORTURE_CUTS=200    at least so many power cuts, in TestTorturePowerCuts
 //	ETCDINIT_TORTURE_BINARY=…    the etcdinit to run; the default is built from the source
+//
+// In a power cut, unsynced data is lost. If etcdinit then refuses a disk, stock etcd is the oracle:
+// it runs on copies of all disks. If the refused member serves every acknowledged write, with the
+// same hash as the others, the refusal was wrong.
 //
 // The schedules never destroy or roll back more than a minority of the disks on which etcd has
 // run, because no protocol survives that, unless a snapshot or each remaining disk has all data

@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // node is a host with the loop that supervises it.
@@ -28,6 +29,7 @@ type node struct {
 	member string
 	habits habits
 	rng    *rand.Rand // only used by its loop
+	ext4   *lab.Disk  // the file system at the data directory; nil without power cuts
 
 	mu      sync.Mutex
 	up      bool
@@ -40,7 +42,7 @@ type node struct {
 	idle    bool          // the loop is paused
 	no      int           // the status of an init that needs a human, or 0
 	done    int           // how often init has ended with 0
-	joiner  bool          // start etcd with joinArgs, without init
+	joiner  bool          // start etcd with stockArgs, without init
 	reborn  bool          // the rescue was successful here; used only by its loop
 	as      uint64        // the member whose place a rescue takes here, or 0; set before the first start
 	disk    *disk         // the disk at the data directory
@@ -49,6 +51,9 @@ type node struct {
 	shadows int
 	copied  *disk // the older copy
 	shelved *disk // the disk that remount brings back
+
+	logDelay time.Duration // of each sync of etcd's log
+	doubted  *report       // a refusal that stock etcd has yet to judge
 }
 
 // disk is a data directory, for the checks.
@@ -58,6 +63,8 @@ type disk struct {
 	lost  bool
 	stale bool // no etcd may start from it
 	added bool // its member was added to the running cluster
+	// archived is set for a disk of an earlier cluster from which etcd may start, but must not answer.
+	archived bool
 }
 
 func (c *cluster) newNode(name string) *node {
@@ -71,6 +78,9 @@ func (c *cluster) newNode(name string) *node {
 	n.Run("sh", "-c", "echo 1000 > /proc/sys/net/ipv4/tcp_rto_max_ms")
 	n.disk = c.newDisk()
 	n.volume = n.disk
+	if c.s.cuts > 0 {
+		n.ext4 = n.Disk("data")
+	}
 	if n.habits.mount {
 		c.must(errors.Join(os.MkdirAll(n.Path("volume"), 0o700), os.MkdirAll(n.Path("data"), 0o700)))
 		n.MustRun("mount", "--bind", "volume", "data")
@@ -88,6 +98,9 @@ func (c *cluster) newDisk() *disk {
 
 // dataPath is where the test sees what the host's processes see as data.
 func (n *node) dataPath() string {
+	if n.ext4 != nil {
+		return n.ext4.Dir
+	}
 	if n.habits.mount && !n.away {
 		return n.Path("volume")
 	}
@@ -176,6 +189,9 @@ func (n *node) begin(ctx context.Context, etcd bool, program string, args ...str
 		args = append([]string{"-D", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync,fdatasync", "-e", delay, program}, args...)
 		program = n.c.Tool("strace")
 	}
+	if etcd && n.logDelay > 0 {
+		program, args = n.c.Tool("strace"), slices.Concat(n.slowLogArgs(), []string{program}, args)
+	}
 	if etcd && n.disk.stale {
 		n.c.found("stale start", "%s: etcd starts on disk %d", n.Name, n.disk.id)
 	}
@@ -223,9 +239,6 @@ func (n *node) run(ctx context.Context, args ...string) bool {
 	status := p.Status()
 	n.ended()
 	n.c.note("%s: %s ended with %d", n.Name, args[0], status)
-	if strings.Contains(p.Log(), "copied the database from another member") {
-		n.c.fed.Add(1)
-	}
 	if n.c.loud && status != 0 {
 		n.c.t.Logf("%s:\n%s", n.Name, last(p.Log(), 12))
 	}
@@ -237,11 +250,20 @@ func (n *node) run(ctx context.Context, args ...string) bool {
 	case status == 0:
 		n.done++
 		record, err := os.ReadFile(filepath.Join(n.dataPath(), "member", "etcdinit-seed.json"))
-		n.disk.added = n.disk.added || err == nil && strings.Contains(string(record), `"kind": "join"`)
+		if err == nil && strings.Contains(string(record), `"kind": "join"`) {
+			n.disk.added = true
+			if st, err := seed.Inspect(n.dataPath(), ""); err == nil && st.Fed {
+				n.c.fed.Add(1)
+			}
+		}
 		return true
 	case status == 20 || status >= 40 && status <= 45:
 		n.no = status
-		if args[0] == "init" && n.healthy(p.Log()) {
+		switch r := reportIn(p.Log()); {
+		case args[0] != "init" || !n.healthy(r):
+		case n.c.s.audited:
+			n.doubted = r
+		default: // nothing in these schedules can damage a disk
 			n.c.found("wrong refusal", "%s: init ended with %d:\n%s", n.Name, status, last(p.Log(), 12))
 		}
 	case status == 1 || status == 2:
@@ -277,7 +299,7 @@ func (n *node) diskID() int {
 func (n *node) etcd(ctx context.Context) {
 	args := []string{"--config-file", "run.yaml"}
 	if n.joiner {
-		args = n.c.joinArgs(n.member)
+		args = n.c.stockArgs(n.member, "data")
 	}
 	p := n.begin(ctx, true, n.c.Tool("etcd-"+n.c.s.version), args...)
 	if p == nil {
@@ -331,18 +353,29 @@ func last(text string, n int) string {
 
 // stop ends the running processes and returns when the loop is paused.
 func (n *node) stop() {
-	for {
-		n.mu.Lock()
-		n.up = false
-		idle, p := n.idle, n.proc
-		n.mu.Unlock()
-		if p != nil {
-			p.Signal(syscall.SIGKILL)
-		}
-		if idle && p == nil {
-			return
-		}
+	for !n.halt() {
 		time.Sleep(2 * time.Millisecond)
+	}
+}
+
+// halt is stop without the wait. It reports whether the loop is paused already.
+func (n *node) halt() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.up = false
+	if n.proc != nil {
+		n.proc.Signal(syscall.SIGKILL)
+	}
+	return n.idle && n.proc == nil
+}
+
+// stopAll kills the processes of all hosts at the same moment.
+func (c *cluster) stopAll() {
+	for _, n := range c.nodes {
+		n.halt()
+	}
+	for _, n := range c.nodes {
+		n.stop()
 	}
 }
 
@@ -388,7 +421,7 @@ func (n *node) empty() {
 	for _, e := range entries {
 		n.c.must(os.RemoveAll(filepath.Join(dir, e.Name())))
 	}
-	if !n.habits.mount {
+	if !n.habits.mount && n.ext4 == nil {
 		n.c.must(os.RemoveAll(dir))
 	}
 }

@@ -112,9 +112,7 @@ const plantedLimit = 16
 // TestTorturePlanted builds in faults that must be found. With ETCDINIT_TORTURE_BINARY, that
 // program has all of them.
 func TestTorturePlanted(t *testing.T) {
-	if os.Getenv("ETCDINIT_TORTURE_SEEDS") == "" {
-		t.Skip("skipped: it runs where ETCDINIT_TORTURE_SEEDS is set")
-	}
+	onlyInLongRun(t)
 	for _, p := range plants() {
 		t.Run(p.name, func(t *testing.T) {
 			need(t)
@@ -136,17 +134,6 @@ func TestPlantsBuild(t *testing.T) {
 	all.build(t)
 }
 
-// seeds are those of the schedules for this fault.
-func (p *plant) seeds() []uint64 {
-	var list []uint64
-	for seed := uint64(1); len(list) < plantedLimit; seed++ {
-		if s := generate(seed); s.kind == p.kind && (p.versions == nil || slices.Contains(p.versions, s.version)) {
-			list = append(list, seed)
-		}
-	}
-	return list
-}
-
 // find plays schedules until one finds the fault.
 func (p *plant) find(t *testing.T, binary string) {
 	t.Helper()
@@ -154,7 +141,7 @@ func (p *plant) find(t *testing.T, binary string) {
 	var found []string
 	done := make(chan struct{})
 	all := &tally{stop: done}
-	all.play(t, p.seeds(), binary, func(t *testing.T, v *verdict) {
+	all.play(t, seedsOf(p.kind, plantedLimit, p.versions...), binary, func(t *testing.T, v *verdict) {
 		t.Helper()
 		t.Logf("seed %d (%s, etcd %s): findings: %v", v.s.seed, v.s.kind, v.s.version, v.kinds())
 		for _, f := range v.findings {

@@ -49,11 +49,22 @@ const (
 	clone   op = "clone"   // at gets a copy of the disk of others[0], from which no etcd may start
 	retire  op = "retire"  // the host never starts again
 	expel   op = "expel"   // removes the member
+	archive op = "archive" // keeps a copy of the disk, from which etcd may start, but must never answer
+	forget  op = "forget"  // the cluster is given up: all disks are emptied, and the history begins again
+	force   op = "force"   // stock etcd runs on at's disk with --force-new-cluster; no client uses it
+	unforce op = "unforce" // that etcd is stopped, and its disk is lost
+	cut     op = "cut"     // the power fails everywhere, and unsynced data is lost; no client writes until the next audit
+	slowLog op = "slowlog" // at's etcd is restarted, and until the next cut each sync of its log takes the step's time
+	hush    op = "hush"    // no client writes until the next audit
+	audit   op = "audit"   // others must start and have every acknowledged write; stock etcd judges their refusals
+	catchUp op = "catchup" // starts at, and waits until its etcd has installed a snapshot, but not longer than the step's time
 	// These wait for a condition, but not longer than the step's time.
 	released op = "released" // init has said that etcd may start
 	seeded   op = "seeded"   // the disk has a log
 	serving  op = "serving"  // etcd answers
 	refused  op = "refused"  // init has ended with a status that needs a human
+	decided  op = "decided"  // etcd runs, or init has refused
+	written  op = "written"  // more writes were acknowledged than lie between two raft snapshots
 )
 
 // replaceAfter is how long a loss must be seen.
@@ -105,6 +116,10 @@ type schedule struct {
 	born    int    // how many members have records until grow; 0 for all
 	// up means that in the end every member must be up.
 	up bool
+	// audited means that clients also write a ledger, and that stock etcd judges refusals.
+	audited bool
+	// cuts is the number of power cuts. With any, each host has its own file system.
+	cuts int
 }
 
 func (s *schedule) String() string {
@@ -167,6 +182,10 @@ func kinds() []kind {
 		{"rescued", (*generator).rescued},
 		{"returned", (*generator).returned},
 		{"impostors", (*generator).impostors},
+		// The default seeds of TestTorture end here. The other kinds have tests of their own.
+		{"stale", (*generator).stale},
+		{"forced", (*generator).forced},
+		{"cuts", (*generator).cuts},
 	}
 }
 
@@ -199,6 +218,17 @@ func generate(seed uint64) *schedule {
 		}
 	}
 	return g.s
+}
+
+// seedsOf returns the first n seeds of a kind. If versions are given, it returns only their seeds.
+func seedsOf(kind string, n int, versions ...string) []uint64 {
+	var list []uint64
+	for seed := uint64(1); len(list) < n; seed++ {
+		if s := generate(seed); s.kind == kind && (versions == nil || slices.Contains(versions, s.version)) {
+			list = append(list, seed)
+		}
+	}
+	return list
 }
 
 // chance is true in one of n cases.
@@ -808,11 +838,11 @@ func (g *generator) rescued() {
 	g.storm(2*time.Second, members...)
 }
 
-// A seed always gives the same schedule, and the seeds of one run have every
+// A seed always gives the same schedule, and the first seeds have every
 // kind with every minor.
 func TestGenerate(t *testing.T) {
 	have := map[string]bool{}
-	for seed := uint64(1); seed <= defaultSeeds; seed++ {
+	for seed := uint64(1); seed <= uint64(len(kinds())*len(lab.Versions())); seed++ {
 		s := generate(seed)
 		if again := generate(seed); again.String() != s.String() {
 			t.Fatalf("two schedules of one seed:\n%s\n%s", s, again)

@@ -7,18 +7,17 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
-// returned: after a recovery, the old disks of a majority come back one by one and are retried. None
-// may start. Then the right disks are mounted again.
+// returned: after a recovery, the old disks of a majority come back one by one and are retried. Only
+// the last one may start, because the new cluster has lost its majority by then. It must stay without
+// a quorum. Then the right disks are mounted again.
 func (g *generator) returned() {
 	members := g.shuffled(g.s.members())
 	old := members[:len(members)/2+1]
@@ -30,16 +29,21 @@ func (g *generator) returned() {
 	}
 	g.birth()
 	g.storm(time.Second, members...)
-	for _, h := range old {
+	final := len(old) - 1
+	for _, h := range old[:final] {
 		g.do(shelve, h)
 	}
+	g.do(archive, old[final])
 	g.do(ruin, "", old[0])
 	g.startAll(time.Second, members...)
 	g.await(serving, 25*time.Second, members...)
 	for i, h := range old {
 		g.do(remount, h)
-		g.await(refused, 5*time.Second, h)
-		retried := g.one(old[:i+1])
+		g.await(decided, 5*time.Second, h)
+		if i == final {
+			g.pause(time.Second, time.Second) // its etcd begins to answer its peers
+		}
+		retried := g.one(old[:min(i+1, final)])
 		g.do(start, retried)
 		g.await(refused, 5*time.Second, retried)
 	}
@@ -73,12 +77,108 @@ func (g *generator) impostors() {
 	g.storm(time.Second, g.s.members()...)
 }
 
-// shelve keeps a copy of the host's disk, from which no etcd may start.
-func (n *node) shelve() {
+// stale: all hosts go down, and one comes back first with the data of an earlier cluster. That member
+// has no quorum, and must not keep the others out.
+func (g *generator) stale() {
+	members := g.shuffled(g.s.members())
+	x, others := members[0], members[1:]
+	g.s.up, g.s.audited, g.s.coredns = true, true, g.chance(2)
+	g.s.policy = []string{"", "replace"}[g.IntN(2)]
+	g.birth()
+	g.do(archive, x)
+	g.do(forget, "")
+	g.birth()
+	g.storm(time.Second, members...)
+	for _, h := range members {
+		g.do(stop, h)
+	}
+	g.do(remount, x)
+	g.do(start, x)
+	g.await(decided, 5*time.Second, x)
+	g.pause(time.Second, 2*time.Second)
+	g.startAll(time.Second, others...)
+	g.do(audit, "", others...)
+	g.storm(time.Second, members...)
+	g.do(remount, x)
+	g.do(audit, "", members...)
+}
+
+// forced: a member that lacks acknowledged writes is started with --force-new-cluster, and reports the
+// others as removed. They must keep their data, and start again when that member is stopped.
+func (g *generator) forced() {
+	members := g.shuffled(g.s.members())
+	x, others := members[0], members[1:]
+	g.s.audited, g.s.coredns = true, g.chance(2)
+	g.s.policy = []string{"join", "replace", "replace"}[g.IntN(3)]
+	g.s.up = g.s.policy == "replace"
+	for _, h := range members {
+		hb := g.habits()
+		hb.timeout = "0" // no supervisor helps the others out of their wait
+		g.s.habits[h] = hb
+	}
+	g.birth()
+	g.do(stop, x)
+	g.pause(time.Second, 2*time.Second)
+	if g.chance(2) { // otherwise the others run, and their etcds exit
+		for _, h := range others {
+			g.do(stop, h)
+		}
+	}
+	g.do(force, x)
+	g.startAll(500*time.Millisecond, others...)
+	g.pause(4*replaceAfter, 5*replaceAfter)
+	g.do(unforce, x)
+	g.do(audit, "", others...)
+	g.do(start, x)
+}
+
+// TestTortureStaleMembers plays the schedules with stale and forced members, with every minor.
+func TestTortureStaleMembers(t *testing.T) {
+	onlyInLongRun(t)
+	minors := len(lab.Versions())
+	playAll(t, append(seedsOf("stale", minors), seedsOf("forced", minors)...)).print(t)
+}
+
+// forget gives the cluster up. The next start bootstraps another one.
+func (c *cluster) forget() {
+	c.stopAll()
+	for _, n := range c.nodes {
+		n.mu.Lock()
+		n.empty()
+		n.replaceDisk()
+		n.mu.Unlock()
+	}
+	c.nodes[0].sleep(c.t.Context(), callLimit) // requests in progress end
+	c.history.forget(c.now())
+	c.ledger.forget()
+}
+
+// force starts stock etcd with --force-new-cluster on a stopped host, and waits until it answers.
+func (c *cluster) force(ctx context.Context, n *node) {
+	c.forced = n.Etcd(c.s.version, append(c.stockArgs(n.member, "data"), "--force-new-cluster")...)
+	if len(c.stores(ctx, []*node{n}, nil)) == 0 {
+		c.found("not up", "%s: etcd does not answer after --force-new-cluster", n.Name)
+	}
+}
+
+// unforce stops that etcd and discards its disk. No other host may have moved its data aside.
+func (c *cluster) unforce(x *node) {
+	c.forced.Kill()
+	x.wipe()
+	for _, n := range c.nodes {
+		if aside, err := filepath.Glob(filepath.Join(n.dataPath(), "etcdinit-removed-*")); err != nil || len(aside) > 0 {
+			c.found("moved aside", "%s: it has given up its data for the forced member: %v", n.Name, aside)
+			c.failed = true
+		}
+	}
+}
+
+// shelve keeps a copy of the host's disk. how is shelve or archive.
+func (n *node) shelve(how op) {
 	n.stopped(func() {
 		n.c.copyInto(filepath.Join(n.dataPath(), "member"), n.Path("shelf"))
 		n.shelved = n.c.newDisk()
-		n.shelved.ran, n.shelved.stale = true, true
+		n.shelved.ran, n.shelved.stale, n.shelved.archived = true, how == shelve, how == archive
 	})
 }
 
@@ -121,37 +221,5 @@ func (c *cluster) expel(ctx context.Context, n *node) {
 	})
 	if err != nil {
 		c.found("not up", "%s: it could not be removed: %v", n.Name, err)
-	}
-}
-
-// healthy reports whether a refusal of the host's disk is a failure. With two hosts for one member,
-// either may be the wrong one. If nodes may join, one of them may have removed this member. The caller
-// has the lock.
-func (n *node) healthy(log string) bool {
-	removed := n.c.s.policy != "" && strings.Contains(log, "removed from cluster")
-	return n.disk.ran && !n.disk.lost && !n.disk.stale && !removed && !slices.Contains(n.c.s.spares, n.member+"b") &&
-		!n.c.neverServed(log)
-}
-
-var replacedCluster = regexp.MustCompile(`this data belongs to cluster ([0-9a-f]+), but`)
-
-// neverServed reports whether a log refuses the data of a cluster that no client has seen. Such a
-// cluster was bootstrapped with empty mount points, whose volumes then brought the real one back.
-func (c *cluster) neverServed(log string) bool {
-	m := replacedCluster.FindStringSubmatch(log)
-	return len(m) == 2 && !slices.ContainsFunc(c.history.all(), func(r record) bool { return strconv.FormatUint(r.cluster, 16) == m[1] })
-}
-
-func TestWrongRefusals(t *testing.T) {
-	n := &node{c: &cluster{s: &schedule{}}, disk: &disk{ran: true}}
-	n.c.history.add(&record{cluster: 0xa1})
-	for log, want := range map[string]bool{
-		"this data belongs to cluster a1, but the other members run cluster b2": true,
-		"this data belongs to cluster b2, but the other members run cluster a1": false,
-		"the log is damaged": true,
-	} {
-		if got := n.healthy(log); got != want {
-			t.Errorf("%q counts as a wrong refusal: %v, want %v", log, got, want)
-		}
 	}
 }

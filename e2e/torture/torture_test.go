@@ -29,6 +29,7 @@ type verdict struct {
 	calls    int
 	serving  int // members at the end
 	fed      int // members that got their database from another one
+	counts   counts
 	took     time.Duration
 	log      []string
 }
@@ -58,19 +59,13 @@ func play(t *testing.T, s *schedule, binary string, loud bool) *verdict {
 	}
 	for _, k := range c.clients {
 		traffic.Go(func() { k.loop(writing) })
+		if s.audited {
+			traffic.Go(func() { k.writeLedger(writing) })
+		}
 	}
 	c.play(ctx)
-	c.note("the end: everything is healed")
-	c.settle()
-	limit := 10 * time.Second
-	if s.up {
-		limit = 25 * time.Second
-	}
-	if s.policy != "" {
-		limit = 90 * time.Second // after each fault and each election, a loss is timed again
-	}
-	if !c.rest(ctx, limit) {
-		c.note("not all hosts serve or are refused")
+	if !c.failed {
+		c.heal(ctx)
 	}
 	v := &verdict{s: s}
 	for _, n := range c.nodes {
@@ -80,8 +75,11 @@ func play(t *testing.T, s *schedule, binary string, loud bool) *verdict {
 	}
 	quiet()
 	traffic.Wait()
-	c.finish(ctx)
-	v.took, v.fed = c.now(), int(c.fed.Load())
+	if !c.failed {
+		c.finish(ctx)
+	}
+	v.took, v.fed, v.counts = c.now(), int(c.fed.Load()), c.counts
+	v.acked = len(c.ledger.acknowledged())
 	for _, r := range c.history.all() {
 		v.calls++
 		if r.writes() {
@@ -109,6 +107,25 @@ func play(t *testing.T, s *schedule, binary string, loud bool) *verdict {
 	defer c.mu.Unlock()
 	v.findings, v.log = c.findings, c.log
 	return v
+}
+
+// heal ends all faults, and waits for the members.
+func (c *cluster) heal(ctx context.Context) {
+	c.note("the end: everything is healed")
+	c.settle()
+	limit := 10 * time.Second
+	if c.s.up {
+		limit = 25 * time.Second
+	}
+	if c.s.policy != "" {
+		limit = 90 * time.Second // after each fault and each election, a loss is timed again
+	}
+	if !c.rest(ctx, limit) {
+		c.note("not all hosts serve or are refused")
+	}
+	if c.s.audited && len(c.doubted()) > 0 {
+		c.audit(ctx, c.doubted())
+	}
 }
 
 // seeds are those that the environment sets.
@@ -147,12 +164,29 @@ func TestTorture(t *testing.T) {
 		judge(t, play(t, s, etcdinit, true))
 		return
 	}
+	playAll(t, seeds(t)).print(t)
+}
+
+// playAll plays and judges the schedules of these seeds.
+func playAll(t *testing.T, list []uint64) *tally {
+	t.Helper()
 	need(t)
-	all, list := new(tally), seeds(t)
+	all := new(tally)
 	all.play(t, list, etcdinit, judge)
-	all.print(t)
+	if len(all.verdicts) == 0 && !t.Failed() {
+		t.Skip("skipped: this machine can play none of the schedules")
+	}
 	if len(all.verdicts) != len(list) {
 		t.Errorf("%d of %d schedules were played", len(all.verdicts), len(list))
+	}
+	return all
+}
+
+// onlyInLongRun skips the test unless many schedules are asked for.
+func onlyInLongRun(t *testing.T) {
+	t.Helper()
+	if os.Getenv("ETCDINIT_TORTURE_SEEDS") == "" || os.Getenv("ETCDINIT_TORTURE_SEED") != "" {
+		t.Skip("skipped: it runs where ETCDINIT_TORTURE_SEEDS is set, and ETCDINIT_TORTURE_SEED is not")
 	}
 }
 
