@@ -131,8 +131,9 @@ func sample(tb testing.TB) (log, db []byte) {
 	mustApply(tb, trio(dir, "m1"))
 	edit(tb, dir, func(tx *bolt.Tx) error {
 		for i := range uint64(600) {
-			key := binary.BigEndian.AppendUint64(nil, i)
-			if err := tx.Bucket([]byte("key")).Put(key, make([]byte, 200)); err != nil {
+			key := append(binary.BigEndian.AppendUint64(nil, i), "_00000000"...)
+			value := append([]byte{0x2a, 200, 1}, make([]byte, 200)...) // a protobuf message with 200 bytes in field 5
+			if err := tx.Bucket([]byte("key")).Put(key, value); err != nil {
 				return err
 			}
 		}

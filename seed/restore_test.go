@@ -334,8 +334,10 @@ func TestDamagedPages(t *testing.T) {
 	if err == nil {
 		err = db.Update(func(tx *bolt.Tx) (err error) {
 			for i := range 1000 {
-				err = errors.Join(err, tx.Bucket([]byte("key")).Put(fmt.Appendf(nil, "%08d_00000000", i), fmt.Appendf(nil, "value%04d%0100d", i, 0)),
-					tx.Bucket([]byte("lease")).Put(fmt.Appendf(nil, "%08d", i), fmt.Appendf(nil, "lease%04d%050d", i, 0)))
+				// Each value is a protobuf message with a string of 100 bytes in field 5.
+				err = errors.Join(err,
+					tx.Bucket([]byte("key")).Put(fmt.Appendf(nil, "%08d_00000000", i), fmt.Appendf(nil, "\x2a\x64value%04d%091d", i, 0)),
+					tx.Bucket([]byte("lease")).Put(fmt.Appendf(nil, "%08d", i), fmt.Appendf(nil, "\x2a\x64lease%04d%091d", i, 0)))
 			}
 			return err
 		})
@@ -355,6 +357,7 @@ func TestDamagedPages(t *testing.T) {
 	for name, change := range map[string]func([]byte){
 		"nothing":      func([]byte) {},
 		"keys":         func(b []byte) { clear(pageOf(b, "value0500")) },
+		"a value":      func(b []byte) { b[bytes.Index(b, []byte("value0500"))-2] = 0 },
 		"leases":       func(b []byte) { clear(pageOf(b, "lease0500")) },
 		"another page": func(b []byte) { copy(pageOf(b, "value0500")[8:], pageOf(b, "value0700")[8:]) }, // after the page's number
 	} {
@@ -365,7 +368,11 @@ func TestDamagedPages(t *testing.T) {
 		write(t, path, string(bad))
 		_, err := seed.Stage(t.Context(), trio(t.TempDir(), "m1"), source(bad), nop)
 		_, rerr := seed.ReadSnapshot(t.Context(), path, false, nil)
-		for _, err := range []error{err, rerr} {
+		_, serr := seed.ReadStream(t.Context(), source(bad), t.TempDir())
+		if err := seed.CheckSnapshot(bytes.NewReader(bad), int64(len(bad))); (err == nil) != (name == "nothing") {
+			t.Errorf("%s: %v", name, err)
+		}
+		for _, err := range []error{err, rerr, serr} {
 			if (err == nil) != (name == "nothing") ||
 				err != nil && (kindOf(err) != seed.Invalid || !strings.Contains(err.Error(), "damaged") || !strings.Contains(err.Error(), `bucket "`)) {
 				t.Errorf("%s: %v", name, err)

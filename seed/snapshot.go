@@ -123,7 +123,7 @@ func ReadSnapshot(ctx context.Context, path string, unchecked bool, progress fun
 	if err != nil {
 		return nil, err
 	}
-	c, err := membersdb.Count(path, lockWait)
+	c, err := membersdb.Check(path, lockWait)
 	if errors.Is(err, membersdb.ErrLocked) {
 		return nil, inUse(path)
 	}
@@ -132,6 +132,13 @@ func ReadSnapshot(ctx context.Context, path string, unchecked bool, progress fun
 	}
 	out := contentOf(path, info.ModTime(), sum, c)
 	return &out, nil
+}
+
+// CheckSnapshot checks the database in a snapshot of the given size as ReadSnapshot and Stage do. It
+// does not verify the checksum. An error of the reader is not told apart from damage.
+func CheckSnapshot(snapshot io.ReaderAt, size int64) error {
+	_, err := membersdb.CheckIn(snapshot, size)
+	return err
 }
 
 func inUse(path string) error {

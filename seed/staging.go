@@ -145,7 +145,7 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, file packed, s Snaps
 	}
 	if err == nil {
 		walked := make(chan error, 1)
-		go func() { walked <- membersdb.Walkable(db) }() // while the disk is busy
+		go func() { walked <- CheckSnapshot(db, sum.Size) }() // while the disk is busy
 		err = db.Sync()
 		err = cmp.Or(err, snapshotDamage(s.Name, <-walked))
 	}
@@ -160,9 +160,6 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, file packed, s Snaps
 	contents, err := membersdb.Read(dir.Path(stagedDB), lockWait)
 	if err != nil {
 		return nil, snapshotDamage(s.Name, err)
-	}
-	if contents.Revision <= 0 { // it must not be opened: bbolt trusts its content
-		return nil, invalid("%s cannot be restored: the database in it is damaged: its last key cannot be read", s.Name)
 	}
 	staged := &Staged{
 		Content: contentOf(s.Name, modified, sum, contents), dir: dir.Path(""), Index: contents.ConsistentIndex, Term: contents.Term,

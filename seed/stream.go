@@ -49,7 +49,7 @@ func ReadStream(ctx context.Context, s Snapshot, tmp string) (*Content, error) {
 	if err != nil {
 		return nil, cannotCopy(err)
 	}
-	c, err := membersdb.CountIn(db)
+	c, err := membersdb.CheckIn(db, sum.Size)
 	if err != nil {
 		return nil, invalid("%s cannot be used: the database in it is damaged: %v", s.Name, err)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Verify is Inspect and CheckLog together, and damage is an error of kind Damaged. With deep it also
-// reads every record of the log and every page of the database. It writes nothing. An empty
+// reads every record of the log and every page and value of the database. It writes nothing. An empty
 // directory is not an error.
 func Verify(dataDir, walDir string, deep bool) (*State, error) {
 	dirs, err := resolvedLayout(dataDir, walDir)
@@ -51,7 +51,7 @@ func verifyDeep(st *State, fd *found) error {
 		return nil
 	}
 	path := filepath.Join(st.DataDir, dbFile)
-	if err := membersdb.Check(path, lockWait); err != nil {
+	if _, err := membersdb.Check(path, lockWait); err != nil {
 		return dbError(err)
 	}
 	return checkSnapFile(st, fd, log)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // SnapshotAt returns a snapshot with one entry for each revision from 2 up to the given one.
@@ -23,10 +25,11 @@ func SnapshotAt(t *testing.T, revision uint64) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+	value, _ := proto.Marshal(&mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, 1000)}) // it has no field that can fail
 	err = db.Update(func(tx *bolt.Tx) (err error) {
 		for r := uint64(2); r <= revision && err == nil; r++ {
 			key := append(binary.BigEndian.AppendUint64(nil, r), '_', 0, 0, 0, 0, 0, 0, 0, 0)
-			err = tx.Bucket([]byte("key")).Put(key, make([]byte, 1000))
+			err = tx.Bucket([]byte("key")).Put(key, value)
 		}
 		return err
 	})

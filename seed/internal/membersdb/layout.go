@@ -9,6 +9,9 @@ import "go.etcd.io/etcd/client/pkg/v3/types"
 const (
 	bucketKey            = "key"
 	bucketMeta           = "meta"
+	bucketLease          = "lease"
+	bucketUsers          = "authUsers"
+	bucketRoles          = "authRoles"
 	bucketAlarm          = "alarm"
 	bucketCluster        = "cluster"
 	bucketMembers        = "members"
@@ -27,7 +30,7 @@ const (
 // allBuckets are those that every etcd makes at its first start, in its order.
 func allBuckets() []string {
 	return []string{
-		bucketKey, bucketMeta, "lease", bucketAlarm, bucketCluster, bucketMembers, bucketMembersRemoved, "auth", "authUsers", "authRoles",
+		bucketKey, bucketMeta, bucketLease, bucketAlarm, bucketCluster, bucketMembers, bucketMembersRemoved, "auth", bucketUsers, bucketRoles,
 	}
 }
 

@@ -43,14 +43,15 @@ type pageFile struct {
 	txid     uint64
 	meta     int64   // offset of the meta page's content
 	seen     pageSet // pages visited, if a walk needs them
-	quick    *quick  // of a walk that needs no values; nil: pages are read whole
+	quick    *quick  // of a walk that needs no whole values; nil: pages are read whole
 }
 
 // quick reads a file with few calls, and needs little memory: each read replaces the one before.
 type quick struct {
 	ahead []byte // what was read last: the next page is often near
 	at    int64
-	key   []byte // buffer for a key beyond the part of its page that was read
+	key   []byte // buffer for what lies beyond the part of its page that was read
+	whole uint64 // pages up to this size are read whole
 }
 
 const readAhead = 64 << 10
@@ -203,7 +204,7 @@ func (p *pageFile) page(id uint64) (*page, error) {
 		p.seen.add(i)
 	}
 	need := pg.size
-	if p.quick != nil { // only the entries' heads, which come first
+	if p.quick != nil && pg.size > p.quick.whole { // only the entries' heads, which come first
 		need = min(need, uint64(pageHeader*(1+pg.count)))
 	}
 	if need > uint64(len(data)) {
@@ -251,6 +252,9 @@ type element struct {
 	key    []byte
 	value  []byte
 	child  uint64
+
+	page               *page
+	valueAt, valueSize uint64 // in the page; a quick walk leaves value nil
 }
 
 func (pg *page) element(i int) (el element, err error) {
@@ -269,6 +273,7 @@ func (pg *page) element(i int) (el element, err error) {
 	if at+pos+ksize+vsize > pg.size {
 		return el, fmt.Errorf("page %d: entry %d points outside the page", pg.id, i)
 	}
+	el.page, el.valueAt, el.valueSize = pg, at+pos+ksize, vsize
 	el.key, err = pg.part(at+pos, ksize)
 	if err == nil && (pg.file == nil || pg.file.quick == nil) {
 		el.value, err = pg.part(at+pos+ksize, vsize)
@@ -382,10 +387,8 @@ func SkipScan(f *os.File) error {
 		_, err = p.freePages()
 		return err
 	}
-	for _, off := range []int64{0, p.pageSize} {
-		if m, merr := readMeta(f, p.size, off); errors.Is(merr, errPageSize) || merr == nil && m.pageSize != p.pageSize {
-			return errors.New("its two meta pages do not match")
-		}
+	if err = p.checkMetas(); err != nil {
+		return err
 	}
 	last := uint64((p.size + p.pageSize - 1) / p.pageSize)
 	page := make([]byte, p.pageSize)

@@ -8,12 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
 	"time"
 
-	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
@@ -29,9 +27,6 @@ var ErrLocked = errors.New("locked by another process")
 // maxMembers limits how much of the members bucket is read.
 const maxMembers = 10_000
 
-// lockTimeout limits bbolt's own wait for a lock that this process already has.
-const lockTimeout = 500 * time.Millisecond
-
 // Contents describes the member and the cluster in a database.
 type Contents struct {
 	ConsistentIndex uint64
@@ -44,7 +39,7 @@ type Contents struct {
 	ClusterVersion  string            // version of the cluster that wrote it; "" if unknown
 	DowngradeTarget string            // of an enabled downgrade; "" for none
 	Revision        int64             // the latest; 1 without keys; 0 if the key bucket is damaged
-	Keys            int64             // entries of the key bucket, including old revisions; only from Count
+	Keys            int64             // entries of the key bucket, including old revisions; only from Check
 	Alarms          []string          // names of the active alarms, sorted, each once
 
 	compacted int64 // revision up to which keys were compacted
@@ -140,22 +135,6 @@ func (p *pageFile) bare() (bool, error) {
 	return bare, nil
 }
 
-// Check visits every page of the database at path: each must be in use once or
-// free, and its keys in order.
-func Check(path string, wait time.Duration) error {
-	_, err := view(path, wait, func(p *pageFile) (struct{}, error) {
-		_, err := p.walk()
-		if err == nil {
-			err = p.lost()
-		}
-		if err == nil {
-			err = boltCheck(path)
-		}
-		return struct{}{}, err
-	})
-	return err
-}
-
 func (p *pageFile) contents() (*Contents, error) {
 	buckets, err := p.buckets()
 	if err != nil {
@@ -247,28 +226,6 @@ func (p *pageFile) lastRevision(pg *page, depth int) (int64, error) {
 	return int64(binary.BigEndian.Uint64(el.key)), nil
 }
 
-// Count is Read that also visits every page, and counts the keys.
-func Count(path string, wait time.Duration) (*Contents, error) {
-	return view(path, wait, (*pageFile).count)
-}
-
-// CountIn is Count for a file that no other process uses.
-func CountIn(f *os.File) (*Contents, error) {
-	p, err := pagesOf(f)
-	if err != nil {
-		return nil, err
-	}
-	return p.count()
-}
-
-func (p *pageFile) count() (*Contents, error) {
-	c, err := p.contents()
-	if err == nil {
-		c.Keys, err = p.walk()
-	}
-	return c, err
-}
-
 // Revision returns the latest revision in a database of unknown size. It reads few pages, because
 // f may have to unpack a stream again for each.
 func Revision(f io.ReaderAt) (int64, error) {
@@ -293,16 +250,6 @@ func Revision(f io.ReaderAt) (int64, error) {
 		return 0, errors.New("its last key cannot be read")
 	}
 	return c.Revision, nil
-}
-
-// Walkable visits every page in use of the database in f, and reads its keys, but not their
-// values. etcd does the same whenever it starts, and ends at the first damaged page.
-func Walkable(f *os.File) error {
-	p, err := pagesOf(f)
-	if err == nil {
-		_, err = p.walk()
-	}
-	return err
 }
 
 // eachInBucket calls fn for every entry of the bucket whose entry holds value.
@@ -406,75 +353,4 @@ func (c *Contents) removed(el element) error {
 	}
 	c.Removed = append(c.Removed, id)
 	return nil
-}
-
-// walk visits every page in use once, and counts the entries of the key bucket.
-func (p *pageFile) walk() (keys int64, err error) {
-	p.beginWalk()
-	free, err := p.freePages()
-	if err != nil {
-		return 0, err
-	}
-	buckets, err := p.buckets()
-	if err != nil {
-		return 0, err
-	}
-	p.quick = &quick{}
-	defer func() { p.quick = nil }()
-	for _, name := range slices.Sorted(maps.Keys(buckets)) {
-		n := int64(0)
-		pg, err := p.bucketPage(buckets[name])
-		if err == nil {
-			err = p.each(pg, func(el element) error {
-				n++
-				if el.bucket {
-					return fmt.Errorf("its entry %q is a bucket", el.key)
-				}
-				return nil
-			})
-		}
-		if err != nil {
-			return 0, fmt.Errorf("bucket %q: %w", name, err)
-		}
-		if name == bucketKey {
-			keys = n
-		}
-	}
-	for _, id := range free {
-		if p.seen.has(id) {
-			return 0, fmt.Errorf("page %d: free and in use", id)
-		}
-		p.seen.add(id)
-	}
-	return keys, nil
-}
-
-// lost finds pages that walk has not seen. They only take space.
-func (p *pageFile) lost() error {
-	for id := uint64(2); id < p.pages && p.freelist != noFreelist; id++ {
-		if !p.seen.has(id) {
-			return fmt.Errorf("page %d: neither free nor in use", id)
-		}
-	}
-	return nil
-}
-
-// boltCheck also runs bbolt's own check. The walk before has shown that it is safe.
-func boltCheck(path string) (err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("bbolt: %v", r)
-		}
-	}()
-	db, err := bolt.Open(path, 0o400, &bolt.Options{ReadOnly: true, Timeout: lockTimeout})
-	if err != nil {
-		return err
-	}
-	return errors.Join(db.View(func(tx *bolt.Tx) error {
-		var first error
-		for err := range tx.Check() {
-			first = cmp.Or(first, err)
-		}
-		return first
-	}), db.Close())
 }

@@ -28,8 +28,7 @@ func sample(tb testing.TB) []byte {
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
 		for i := range uint64(300) {
-			key := append(binary.BigEndian.AppendUint64(nil, i+2), '_', 0, 0, 0, 0, 0, 0, 0, 0)
-			if err := tx.Bucket([]byte(bucketKey)).Put(key, make([]byte, 60)); err != nil {
+			if err := tx.Bucket([]byte(bucketKey)).Put(revisionKey(i+2), keyValue(tb, 5, 15)); err != nil {
 				return err
 			}
 		}
@@ -170,24 +169,6 @@ func FuzzRewrite(f *testing.F) {
 			return
 		}
 		_ = Rewrite(file.Name(), []*membership.Member{{ID: 9}}, 5) // it may refuse
-	})
-}
-
-// FuzzWalkable: bbolt opens a database that Walkable and SkipScan accept, as etcd does when it
-// starts. At a damaged page it would end the process.
-func FuzzWalkable(f *testing.F) {
-	data := sample(f)
-	f.Add([]byte{})
-	f.Add([]byte{0, 0, 0x30, 10, 0xff})
-	f.Fuzz(func(t *testing.T, changes []byte) {
-		before := damaged(data, changes[:min(len(changes), 100)])
-		file := onDisk(t, before)
-		if Walkable(file) != nil || SkipScan(onDisk(t, before)) != nil {
-			return
-		}
-		if err := update(file.Name(), bolt.FreelistMapType, func(*bolt.Tx) error { return nil }); err != nil {
-			t.Error(err)
-		}
 	})
 }
 
