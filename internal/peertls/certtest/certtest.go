@@ -1,11 +1,13 @@
-// Package certtest issues peer certificates and revocation lists for tests. Each Authority writes
-// its files to a temporary directory of the test.
+// Package certtest issues certificates and revocation lists for tests. A CA returns them as text, and
+// an Authority writes them to a temporary directory of the test.
 package certtest
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -19,50 +21,104 @@ import (
 	"github.com/etcdinit/etcdinit/internal/peertls"
 )
 
-// Authority signs certificates for tests.
-type Authority struct {
-	t    *testing.T
-	Dir  string
+// T is a test or a test script.
+type T interface {
+	Fatalf(format string, args ...any)
+}
+
+// CA signs certificates for tests.
+type CA struct {
+	t    T
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
-	Path string
+}
+
+// NewCA creates a CA. With hosts, its own certificate also serves them as a self-signed one.
+func NewCA(t T, name string, hosts ...string) *CA {
+	return (&CA{t: t}).sign(hosts, func(c *x509.Certificate) {
+		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid = name, true, true
+		c.KeyUsage |= x509.KeyUsageCertSign | x509.KeyUsageCRLSign
+	})
+}
+
+// sign returns a new certificate with its key. A CA without a certificate makes a self-signed one.
+func (ca *CA) sign(hosts []string, change func(*x509.Certificate)) *CA {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	ca.must(err)
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "etcd"}, NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: BothUsages(),
+	}
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+	if change != nil {
+		change(template)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, cmp.Or(ca.cert, template), key.Public(), cmp.Or(ca.key, key))
+	ca.must(err)
+	cert, err := x509.ParseCertificate(der)
+	ca.must(err)
+	return &CA{t: ca.t, cert: cert, key: key}
+}
+
+func (ca *CA) must(err error) {
+	if err != nil {
+		ca.t.Fatalf("certtest: %v", err)
+	}
+}
+
+func encode(kind string, der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
+}
+
+// PEM is the CA's own certificate.
+func (ca *CA) PEM() string { return encode("CERTIFICATE", ca.cert.Raw) }
+
+// KeyPEM is the CA's private key.
+func (ca *CA) KeyPEM() string {
+	der, err := x509.MarshalPKCS8PrivateKey(ca.key)
+	ca.must(err)
+	return encode("PRIVATE KEY", der)
+}
+
+// Issue returns a certificate and its key as PEM, for servers and clients at these DNS names and IP
+// addresses. change may be nil. It edits the certificate before it is signed.
+func (ca *CA) Issue(hosts []string, change func(*x509.Certificate)) (cert, key string) {
+	leaf := ca.sign(hosts, change)
+	return leaf.PEM(), leaf.KeyPEM()
+}
+
+// ClientConfig is for a client that trusts this CA, and has a certificate from it.
+func (ca *CA) ClientConfig() *tls.Config {
+	leaf, roots := ca.sign([]string{"client"}, nil), x509.NewCertPool()
+	roots.AddCert(ca.cert)
+	pair := tls.Certificate{Certificate: [][]byte{leaf.cert.Raw}, PrivateKey: leaf.key}
+	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{pair}}
+}
+
+// Authority is a CA with files.
+type Authority struct {
+	ca   *CA
+	Dir  string
+	Path string // of the CA's certificate
 }
 
 // NewAuthority creates a CA in a temporary directory.
 func NewAuthority(t *testing.T, name string) *Authority {
 	t.Helper()
-	a := &Authority{t: t, Dir: t.TempDir()}
-	var err error
-	if a.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &a.key.PublicKey, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if a.cert, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
-	}
-	a.Path = a.write("ca.pem", "CERTIFICATE", der)
+	a := &Authority{ca: NewCA(t, name), Dir: t.TempDir()}
+	a.Path = a.write("ca.pem", a.ca.PEM())
 	return a
 }
 
-func (a *Authority) write(name, kind string, der []byte) string {
-	a.t.Helper()
-	return a.writeRaw(name, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-}
-
-func (a *Authority) writeRaw(name string, data []byte) string {
-	a.t.Helper()
+func (a *Authority) write(name, content string) string {
 	path := filepath.Join(a.Dir, name)
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		a.t.Fatal(err)
-	}
+	a.ca.must(os.WriteFile(path, []byte(content), 0o600))
 	return path
 }
 
@@ -86,46 +142,25 @@ func Loopback() Leaf {
 
 // Issue writes a certificate with serial number 2, and returns a configuration that uses it.
 func (a *Authority) Issue(name string, l Leaf) peertls.Config {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(l.Before), NotAfter: time.Now().Add(l.After),
-		DNSNames: l.Names, IPAddresses: l.IPs, ExtKeyUsage: l.Usage, KeyUsage: x509.KeyUsageDigitalSignature,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &key.PublicKey, a.key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return peertls.Config{
-		CertFile: a.write(name+".pem", "CERTIFICATE", der), KeyFile: a.write(name+"-key.pem", "PRIVATE KEY", pkcs8),
-		CAFile: a.Path, ClientCertAuth: true,
-	}
+	cert, key := a.ca.Issue(l.Names, func(c *x509.Certificate) {
+		c.SerialNumber, c.Subject.CommonName, c.IPAddresses, c.ExtKeyUsage = big.NewInt(2), name, l.IPs, l.Usage
+		c.NotBefore, c.NotAfter = time.Now().Add(l.Before), time.Now().Add(l.After)
+	})
+	return peertls.Config{CertFile: a.write(name+".pem", cert), KeyFile: a.write(name+"-key.pem", key), CAFile: a.Path, ClientCertAuth: true}
 }
 
 // Revoke writes a revocation list.
 func (a *Authority) Revoke(name string, asPEM bool, serials ...int64) string {
-	a.t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-time.Hour), NextUpdate: time.Now().Add(time.Hour)}
 	for _, n := range serials {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{
 			SerialNumber: big.NewInt(n), RevocationTime: time.Now(),
 		})
 	}
-	issuer := *a.cert
-	issuer.KeyUsage |= x509.KeyUsageCRLSign
-	der, err := x509.CreateRevocationList(rand.Reader, list, &issuer, a.key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	der, err := x509.CreateRevocationList(rand.Reader, list, a.ca.cert, a.ca.key)
+	a.ca.must(err)
 	if asPEM {
-		return a.write(name, "X509 CRL", der)
+		return a.write(name, encode("X509 CRL", der))
 	}
-	return a.writeRaw(name, der)
+	return a.write(name, string(der))
 }
