@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"unicode"
+
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // files returns the project's own files, relative to its root: those that git knows, or, in an archive,
@@ -331,14 +333,13 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 		"docs/operations.md":      "e2e/operations_test.go",
 		"docs/install-compose.md": "e2e/compose/run.sh",
 	} {
-		blocks := regexp.MustCompile("(?s)\n *([^\n]*)\n *```sh\n(.*?\n) *```").FindAllStringSubmatch(read(t, page), -1)
+		blocks := pagetest.Read(t, page).All("sh")
 		if len(blocks) == 0 {
 			t.Errorf("found no block of commands in %s", page)
 		}
 		for _, block := range blocks {
-			name, commands := strings.TrimSuffix(strings.TrimPrefix(block[1], "<!-- run: "), " -->"), block[2]
-			switch {
-			case name == block[1]:
+			switch name, commands := block.Name, block.Text+"\n"; {
+			case name == "":
 				t.Errorf("a block of %s does not say where it is run:\n%s", page, commands)
 			case name == "stages":
 				for command := range strings.Lines(commands) {
@@ -350,7 +351,7 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 				if !strings.Contains(read(t, name), "\n```sh\n"+commands+"```") {
 					t.Errorf("%s does not have these commands of %s:\n%s", name, page, commands)
 				}
-			case !regexp.MustCompile(`(block\("|\brun )` + regexp.QuoteMeta(name) + `\b`).MatchString(read(t, runner)):
+			case !regexp.MustCompile(`(Block\("|\brun )` + regexp.QuoteMeta(name) + `\b`).MatchString(read(t, runner)):
 				t.Errorf("%s does not run the block %s of %s", runner, name, page)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // TestBackupPage runs the commands of docs/backup.md. A cluster goes back to a snapshot, and is then
@@ -14,7 +15,7 @@ import (
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
 	const version = "3.7"
-	blocks, location := blocksOf(t, "../docs/backup.md"), t.TempDir()
+	page, location := pagetest.Read(t, "../docs/backup.md"), t.TempDir()
 	c := newCluster(t, shape{size: 3, family: "4"})
 	old := ""
 	run := func(hosts []*lab.Host, names ...string) {
@@ -22,11 +23,8 @@ func TestBackupPage(t *testing.T) {
 		paths := strings.NewReplacer("/etc/etcd/", "", "/run/etcd/etcd.yaml", "run.yaml", "/backup/etcd", location,
 			"/var/lib/etcd/default", "data", "/var/lib/etcd/", "", "OLD-CLUSTER-ID", old)
 		for _, name := range names {
-			if len(blocks[name]) == 0 {
-				t.Fatalf("the page has no block %q", name)
-			}
-			c.Each(hosts, func(h *lab.Host) { c.as(h, version, paths.Replace(strings.Join(blocks[name], " && "))) })
-			delete(blocks, name)
+			commands := paths.Replace(strings.ReplaceAll(page.Block(name), "\n", " && "))
+			c.Each(hosts, func(h *lab.Host) { c.as(h, version, commands) })
 		}
 	}
 	var procs []*lab.Proc
@@ -60,8 +58,5 @@ func TestBackupPage(t *testing.T) {
 	if got := c.hosts[1].Get("state"); got != "not in a snapshot" {
 		t.Errorf("after the recovery the key is %q", got)
 	}
-	delete(blocks, "rescue") // it needs a cluster of one: TestRescue runs it
-	if len(blocks) > 0 {
-		t.Errorf("blocks that were not run: %v", blocks)
-	}
+	page.WantAllRun("rescue") // it needs a cluster of one: TestRescue runs it
 }

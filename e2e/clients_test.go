@@ -3,14 +3,15 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // Clients find a cluster as described in docs/clients.md: this runs its etcdctl
@@ -18,17 +19,10 @@ import (
 // checks the refusals that it explains.
 func TestClientsReadme(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../docs/clients.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, commands := string(text), map[string]string{}
-	for _, block := range regexp.MustCompile("(?s)\n<!-- run: ([a-z]+) -->\n```sh\n(.*?\n)```").FindAllStringSubmatch(page, -1) {
-		commands[block[1]] = block[2]
-	}
-	n := strings.Count(page, "\n```sh\n") - len(regexp.MustCompile("<!-- life: .* -->\n```sh\n").FindAllString(page, -1))
-	if n != 2 || commands["srv"] == "" || commands["endpoints"] == "" {
-		t.Fatalf("the page has %d blocks of commands; this test runs %v", n, commands)
+	page := pagetest.Read(t, "../docs/clients.md")
+	commands := map[string]string{"srv": page.Block("srv"), "endpoints": page.Block("endpoints")}
+	if slices.ContainsFunc(page.All("sh"), func(b pagetest.Block) bool { return b.Name == "" }) {
+		t.Fatal("the page has a block of commands without a name, which no test can run")
 	}
 
 	c := &cluster{Lab: lab.New(t), t: t, shape: shape{size: 3, tls: true}}
@@ -64,7 +58,7 @@ func TestClientsReadme(t *testing.T) {
 	refused := func(status, words, instead, text string) {
 		t.Helper()
 		line := regexp.MustCompile(`(?m)^\| ` + status + ` \| .*` + regexp.QuoteMeta(words))
-		if !line.MatchString(page) {
+		if !line.MatchString(page.Text) {
 			t.Errorf("the page has no line for status %s and %q", status, words)
 		}
 		r := run("3.6", text)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 const operationsPage = "../docs/operations.md"
@@ -21,9 +22,9 @@ const operationsPage = "../docs/operations.md"
 // adopted, gets a new machine, grows, shrinks, and goes back to stock etcd.
 func TestOperationsMembers(t *testing.T) {
 	t.Parallel()
-	p, m := readPage(t, operationsPage), newMachines(t, 6)
+	p, m := pagetest.Read(t, operationsPage), newMachines(t, 6)
 	m.Setenv("ETCDINIT_REPLACE_AFTER", "2s")
-	check, first := p.block("check"), m.hosts[0]
+	check, first := p.Block("check"), m.hosts[0]
 
 	var initial []string
 	for _, h := range m.hosts {
@@ -41,12 +42,12 @@ func TestOperationsMembers(t *testing.T) {
 	m.await("etcdctl endpoint health --cluster")
 	ids := m.memberIDs()
 	for _, h := range m.hosts {
-		m.await(strings.NewReplacer("MEMBER-ID", ids[h.Name], "etcd-1", h.Name).Replace(p.block("update")))
+		m.await(strings.NewReplacer("MEMBER-ID", ids[h.Name], "etcd-1", h.Name).Replace(p.Block("update")))
 	}
 	for _, h := range m.hosts {
 		m.stop(h)
 		h.Write("machine/etc/etcd/etcd.yaml", m.config+own(h))
-		m.launch(h, p.block("start"))
+		m.launch(h, p.Block("start"))
 		m.await(check)
 	}
 	if got := m.memberIDs(); !maps.Equal(got, ids) {
@@ -58,7 +59,7 @@ func TestOperationsMembers(t *testing.T) {
 	m.stop(m.all[2])
 	m.all[2] = fresh
 	m.publish(m.all[:3])
-	m.launch(fresh, p.block("replace"))
+	m.launch(fresh, p.Block("replace"))
 	m.await(check)
 	m.wantGreeting(fresh)
 	if m.memberIDs()[fresh.Name] == ids[fresh.Name] {
@@ -66,18 +67,18 @@ func TestOperationsMembers(t *testing.T) {
 	}
 
 	m.publish(m.all[:5])
-	m.Each(m.all[3:5], func(h *lab.Host) { m.launch(h, p.block("grow")) })
+	m.Each(m.all[3:5], func(h *lab.Host) { m.launch(h, p.Block("grow")) })
 	m.await(strings.Replace(check, "--size 3", "--size 5", 1))
 
 	m.publish(m.all[:3])
-	m.sh(first, p.block("shrink"))
+	m.sh(first, p.Block("shrink"))
 	m.await(check)
 
 	m.stop(fresh)
-	m.launch(fresh, p.block("leave"))
+	m.launch(fresh, p.Block("leave"))
 	m.wantGreeting(fresh)
 	m.await(check)
-	p.wantAllRun("certificate", "trust", "distrust", "auth") // TestOperationsMaintenance
+	p.WantAllRun("certificate", "trust", "distrust", "auth") // TestOperationsMaintenance
 }
 
 // memberIDs returns the ID of each member by its name.
@@ -95,7 +96,7 @@ func (m *machines) memberIDs() map[string]string {
 type maintenance struct {
 	*machines
 
-	page  *page
+	page  *pagetest.Page
 	check string
 }
 
@@ -103,8 +104,8 @@ type maintenance struct {
 // authentication, and recovers from a full quota.
 func TestOperationsMaintenance(t *testing.T) {
 	onlyInFullStage(t)
-	m := &maintenance{machines: newMachines(t, 3), page: readPage(t, operationsPage)}
-	m.check = m.page.block("check")
+	m := &maintenance{machines: newMachines(t, 3), page: pagetest.Read(t, operationsPage)}
+	m.check = m.page.Block("check")
 	m.shape.tls = true
 	m.publish(m.all)
 	const files = "{cert-file: /etc/etcd/tls/tls.crt, key-file: /etc/etcd/tls/tls.key, " +
@@ -121,7 +122,7 @@ func TestOperationsMaintenance(t *testing.T) {
 		h.Write("machine/etc/etcd/tls/ca.crt", ca.PEM())
 		m.certify(h, ca, time.Now().AddDate(0, 1, 0))
 		m.install(h, "3.5")
-		m.launch(h, m.page.block("start"))
+		m.launch(h, m.page.Block("start"))
 	})
 	m.await(m.check)
 	m.sh(m.hosts[0], "etcdctl put greeting hello")
@@ -141,7 +142,7 @@ func (m *maintenance) certify(h *lab.Host, ca *lab.CA, until time.Time) {
 	cert, key := ca.Issue([]string{m.zone.FQDN(h), "localhost"}, func(c *x509.Certificate) { c.NotAfter = until })
 	h.Write("tls.crt", cert)
 	h.Write("tls.key", key)
-	m.sh(h, m.page.block("certificate"))
+	m.sh(h, m.page.Block("certificate"))
 }
 
 // roll changes and restarts one member at a time.
@@ -149,7 +150,7 @@ func (m *maintenance) roll(change func(h *lab.Host)) {
 	for _, h := range m.hosts {
 		change(h)
 		m.stop(h)
-		m.launch(h, m.page.block("start"))
+		m.launch(h, m.page.Block("start"))
 		m.await(m.check)
 	}
 }
@@ -158,11 +159,11 @@ func (m *maintenance) upgrade() {
 	last := m.hosts[2]
 	m.stop(last)
 	m.install(last, "3.7")
-	if got := last.WantStatus(20, "sh", "-ec", m.page.block("start")); !strings.Contains(got.Stderr, "etcd-too-new") {
+	if got := last.WantStatus(20, "sh", "-ec", m.page.Block("start")); !strings.Contains(got.Stderr, "etcd-too-new") {
 		m.t.Fatalf("a skipped minor: %s", got.Stderr)
 	}
 	m.install(last, "3.5")
-	m.launch(last, m.page.block("start"))
+	m.launch(last, m.page.Block("start"))
 	m.await(m.check)
 
 	m.roll(func(h *lab.Host) { m.install(h, "3.6") })
@@ -179,17 +180,17 @@ func (m *maintenance) rotate(ca *lab.CA) {
 	ca = m.NewCA("new")
 	m.roll(func(h *lab.Host) {
 		h.Write("new-ca.crt", ca.PEM())
-		m.sh(h, m.page.block("trust"))
+		m.sh(h, m.page.Block("trust"))
 	})
 	m.Each(m.hosts, func(h *lab.Host) { m.certify(h, ca, until) })
-	m.roll(func(h *lab.Host) { m.sh(h, m.page.block("distrust")) })
+	m.roll(func(h *lab.Host) { m.sh(h, m.page.Block("distrust")) })
 }
 
 func (m *maintenance) authenticate() {
 	first := m.hosts[0]
 	first.Write("machine/etc/etcd/root-password", "correct horse\n")
-	m.sh(first, m.page.block("auth"))
-	m.sh(first, m.page.block("auth"))
+	m.sh(first, m.page.Block("auth"))
+	m.sh(first, m.page.Block("auth"))
 	if got := first.Run("sh", "-ec", "etcdctl get greeting"); got.Status == 0 {
 		m.t.Fatal("a client without a user can still read")
 	}

@@ -8,13 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // onlyInFullStage skips a test that is too slow for the stage e2e.
@@ -25,62 +25,14 @@ func onlyInFullStage(t *testing.T) {
 	}
 }
 
-// blocksOf returns the lines of each block of commands that follows a comment "run: NAME".
-func blocksOf(t *testing.T, path string) map[string][]string {
+// span returns the one inline command of a page that begins with these words.
+func span(t *testing.T, p *pagetest.Page, words string) string {
 	t.Helper()
-	return readPage(t, path).blocks
-}
-
-// page is a Markdown file whose commands a test runs word for word.
-type page struct {
-	t      *testing.T
-	path   string
-	text   string
-	blocks map[string][]string
-	used   sync.Map
-}
-
-func readPage(t *testing.T, path string) *page {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &page{t: t, path: path, text: string(text), blocks: map[string][]string{}}
-	for _, m := range regexp.MustCompile("(?s)<!-- run: (\\S+) -->\n *```sh\n(.*?)```").FindAllStringSubmatch(p.text, -1) {
-		p.blocks[m[1]] = strings.Split(strings.TrimSpace(m[2]), "\n")
-	}
-	return p
-}
-
-// block returns the commands of a block, and counts it as run.
-func (p *page) block(name string) string {
-	p.t.Helper()
-	if len(p.blocks[name]) == 0 {
-		p.t.Fatalf("%s has no block %s", p.path, name)
-	}
-	p.used.Store(name, true)
-	return strings.Join(p.blocks[name], "\n")
-}
-
-// span returns the one inline command that begins with these words.
-func (p *page) span(words string) string {
-	p.t.Helper()
-	m := regexp.MustCompile("`("+regexp.QuoteMeta(words)+"[^`]*)`").FindAllStringSubmatch(p.text, -1)
+	m := regexp.MustCompile("`("+regexp.QuoteMeta(words)+"[^`]*)`").FindAllStringSubmatch(p.Text, -1)
 	if len(m) != 1 {
-		p.t.Fatalf("%s has %d commands that begin with %q", p.path, len(m), words)
+		t.Fatalf("%s has %d commands that begin with %q", p.Path, len(m), words)
 	}
 	return m[0][1]
-}
-
-// wantAllRun fails for each block that was not run, except those that another test runs.
-func (p *page) wantAllRun(elsewhere ...string) {
-	p.t.Helper()
-	for name := range p.blocks {
-		if _, used := p.used.Load(name); !used && !slices.Contains(elsewhere, name) {
-			p.t.Errorf("nobody runs the block %s of %s", name, p.path)
-		}
-	}
 }
 
 // room gives a host its own /etc, /var/lib, /var/log, /run and /usr, as a machine has.
@@ -112,7 +64,7 @@ type machines struct {
 func newMachines(t *testing.T, n int) *machines {
 	t.Helper()
 	m := &machines{cluster: &cluster{Lab: lab.New(t), t: t, shape: shape{family: "4"}}}
-	m.config = regexp.MustCompile("(?s)\n```yaml\n(.*?)```").FindStringSubmatch(readPage(t, "../README.md").text)[1]
+	m.config = pagetest.Read(t, "../README.md").All("yaml")[0].Text + "\n"
 	m.dns = m.host("dns")
 	for i := range n {
 		m.all = append(m.all, m.host(fmt.Sprintf("etcd-%d", i+1)))

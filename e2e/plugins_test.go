@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // mountOver mounts a host's directory at an absolute path, for that host's processes only.
@@ -23,20 +23,15 @@ func mountOver(h *lab.Host, dir, at string) {
 // its commands on each of its three nodes, and a real etcd at the end.
 func TestPluginsReadmeBoots(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../plugins/README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	files, run, boot := map[string]string{}, "", []string{}
-	for _, m := range regexp.MustCompile("(?s)\n```(sh run|sh boot|(?:sh|yaml) file=([\\w.]+))\n(.*?\n)```").FindAllStringSubmatch(
-		string(text), -1) {
-		switch m[1] {
-		case "sh run":
-			run += m[3]
-		case "sh boot":
-			boot = append(boot, strings.Split(strings.TrimSpace(m[3]), "\n")...)
-		default:
-			files[m[2]] = m[3]
+	for _, b := range pagetest.Read(t, "../plugins/README.md").Blocks {
+		switch _, file, isFile := strings.Cut(b.Info, " file="); {
+		case b.Info == "sh run":
+			run += b.Text + "\n"
+		case b.Info == "sh boot":
+			boot = append(boot, strings.Split(b.Text, "\n")...)
+		case isFile:
+			files[file] = b.Text + "\n"
 		}
 	}
 	if len(files) != 2 || run == "" || len(boot) == 0 || !strings.HasPrefix(boot[len(boot)-1], "etcd ") {

@@ -5,11 +5,12 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # ran: the caller has it
 
+# blocks <README prints each block of commands: its name, a newline, its text and a NUL.
+blocks=$PWD/.cache/blocks
+go build -o "$blocks" ./internal/pagetest/blocks
+
 # block README NAME: the commands of a block, as they stand.
-block() {
-	awk -v mark="<!-- run: $2 -->" '$0 == mark { on = 1; next } on == 1 && $0 == "```sh" { on = 2; next } on == 2 && $0 == "```" { exit } on == 2' "$1" | grep . ||
-		fail "$1 has no block $2"
-}
+block() { "$blocks" <"$1" | sed -zn "/^$2\n/{s///p;q}" | tr -d '\0' | grep . || fail "$1 has no block $2"; }
 
 # ran COMMANDS: put down what is being run.
 ran() { printf '%s\0' "$1" >>"$ran"; }
@@ -17,7 +18,7 @@ ran() { printf '%s\0' "$1" >>"$ran"; }
 # complete README: each of its blocks was run, and nothing else in its place.
 complete() {
 	local text run found missing=0 texts runs
-	mapfile -d '' texts < <(awk '$0 == "```sh" { on = 1; text = ""; next } on && $0 == "```" { on = 0; printf "%s%c", text, 0; next } on { text = text (text == "" ? "" : "\n") $0 }' "$1")
+	mapfile -d '' texts < <("$blocks" <"$1" | sed -z 's/^[^\n]*\n//')
 	mapfile -d '' runs <"$ran"
 	[ ${#texts[@]} != 0 ] || fail "$1 has no commands"
 	for text in "${texts[@]}"; do

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // TestReadme runs the quick start of README.md.
@@ -25,7 +26,7 @@ func TestReadme(t *testing.T) {
 // with it. It builds in a clone of the last commit, which is gone before the cluster starts.
 func TestInstall(t *testing.T) {
 	onlyInFullStage(t)
-	readme := readPage(t, "../README.md")
+	readme := pagetest.Read(t, "../README.md")
 	build := func(t *testing.T, command string) (results string) {
 		t.Helper()
 		root, err := filepath.Abs("..")
@@ -50,21 +51,21 @@ func TestInstall(t *testing.T) {
 		quickStart(m)
 	}
 	t.Run("source", func(t *testing.T) {
-		install(t, build(t, readme.span("go install ")), "cp bin/etcdinit /usr/local/bin/")
+		install(t, build(t, span(t, readme, "go install ")), "cp bin/etcdinit /usr/local/bin/")
 	})
 	t.Run("package", func(t *testing.T) {
-		install(t, build(t, readme.span("make packages")), readme.span("dpkg -i "))
+		install(t, build(t, span(t, readme, "make packages")), span(t, readme, "dpkg -i "))
 	})
 }
 
 func quickStart(m *machines) {
 	m.t.Helper()
-	readme := readPage(m.t, "../README.md")
-	m.Each(m.hosts, func(h *lab.Host) { m.launch(h, readme.block("start")) })
-	m.await(readme.block("check"))
+	readme := pagetest.Read(m.t, "../README.md")
+	m.Each(m.hosts, func(h *lab.Host) { m.launch(h, readme.Block("start")) })
+	m.await(readme.Block("check"))
 	m.sh(m.hosts[0], "etcdctl put greeting hello")
 	m.wantGreeting(m.hosts[2])
-	readme.wantAllRun("stages", "docs/install-kubernetes.md") // TestReadmeCommandsAreRun checks these
+	readme.WantAllRun("stages", "docs/install-kubernetes.md") // TestReadmeCommandsAreRun checks these
 }
 
 // TestHelpExamples runs every example of the help texts, word for word, on three machines at

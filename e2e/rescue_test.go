@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // TestRescue: a voter with a wrong URL is added to a cluster of one, and the quorum is lost.
@@ -66,7 +67,7 @@ func TestRescue(t *testing.T) {
 				t.Error("a dry run has written something")
 			}
 			documented := strings.NewReplacer("MEMBER-ID", id, "etcd-1.", "m1.", "/etc/etcd/",
-				"").Replace(blocksOf(t, "../docs/backup.md")["rescue"][0])
+				"").Replace(pagetest.Read(t, "../docs/backup.md").Block("rescue"))
 			res = two.Run(etcdinit, strings.Fields(documented)[1:]...)
 			wantEnd(t, res, 0, "seeded", "member update "+id+" --peer-urls=http://m2.example.org:2380")
 			wantEnd(t, rescue(id), 42, "NO  the data directory here is empty")

@@ -10,25 +10,16 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-func readme(t *testing.T) string {
-	t.Helper()
-	b, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
-}
+	"github.com/etcdinit/etcdinit/internal/pagetest"
+)
 
 // blocks are the fenced blocks of the document whose info string is kind.
 func blocks(t *testing.T, kind string) []string {
 	t.Helper()
 	var out []string
-	for _, m := range regexp.MustCompile("(?s)\n```([^\n]*)\n(.*?)\n```").FindAllStringSubmatch(readme(t), -1) {
-		if m[1] == kind {
-			out = append(out, m[2])
-		}
+	for _, b := range pagetest.Read(t, "README.md").All(kind) {
+		out = append(out, b.Text)
 	}
 	if len(out) == 0 {
 		t.Errorf("no block %q", kind)
@@ -88,7 +79,7 @@ func strict(doc string, v any) error {
 
 // TestRules: rules are numbered without gaps, and every rule in a message exists.
 func TestRules(t *testing.T) {
-	text := readme(t)
+	text := pagetest.Read(t, "README.md").Text
 	var rules []string
 	for _, m := range regexp.MustCompile(`(?m)^(\d+)\. \*\*(\d+)\.(\d+)\*\* `).FindAllStringSubmatch(text, -1) {
 		if m[1] != m[3] {

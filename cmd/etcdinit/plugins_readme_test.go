@@ -4,10 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // TestPluginsReadme does what plugins/README.md says, word for word, in an empty directory, as
@@ -16,20 +17,16 @@ func TestPluginsReadme(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the document's plugin is a shell script")
 	}
-	text, err := os.ReadFile("../../plugins/README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir := t.TempDir()
 	var script strings.Builder
 	script.WriteString("set -eu\n")
-	for _, m := range regexp.MustCompile("(?s)\n```sh (run|file=(\\w+))\n(.*?\n)```").FindAllStringSubmatch(string(text), -1) {
-		if m[1] == "run" {
-			script.WriteString(m[3])
-			continue
-		}
-		if err = os.WriteFile(filepath.Join(dir, m[2]), []byte(m[3]), 0o600); err != nil {
-			t.Fatal(err)
+	for _, b := range pagetest.Read(t, "../../plugins/README.md").Blocks {
+		if b.Info == "sh run" {
+			script.WriteString(b.Text + "\n")
+		} else if name, ok := strings.CutPrefix(b.Info, "sh file="); ok {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(b.Text+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", script.String())

@@ -41,7 +41,7 @@ const writeTime = 2 * time.Second
 func startAPIServer(c *cluster) *apiServer {
 	c.t.Helper()
 	a := &apiServer{cluster: c, node: c.host("apiserver")}
-	c.shell(c.page.block("apiserver-user"))
+	c.shell(c.page.Block("apiserver-user"))
 	a.certify(c.oldCA)
 	h, own := a.node, c.NewCA("kubernetes")
 	cert, key := own.Issue([]string{h.Addr4().String()}, func(cert *x509.Certificate) { cert.Subject.CommonName = "apiserver" })
@@ -50,7 +50,7 @@ func startAPIServer(c *cluster) *apiServer {
 	h.Write("own.crt", cert)
 	h.Write("own.key", key)
 	must(c.t, os.Symlink(c.Tool("kubernetes/hyperkube"), h.Path("kube-apiserver")))
-	a.daemon = h.Start(c.Home+"/kube-apiserver", strings.Fields(strings.ReplaceAll(c.page.block("apiserver"), "/etc/kubernetes/pki", c.Home)+`
+	a.daemon = h.Start(c.Home+"/kube-apiserver", strings.Fields(strings.ReplaceAll(c.page.Block("apiserver"), "/etc/kubernetes/pki", c.Home)+`
 		--tls-cert-file=own.crt --tls-private-key-file=own.key --client-ca-file=own-ca.crt --authorization-mode=AlwaysAllow
 		--service-account-issuer=https://kubernetes.example.org --service-account-key-file=own.crt --service-account-signing-key-file=own.key
 		--service-cluster-ip-range=10.96.0.0/24 --advertise-address=`+h.Addr4().String())...)

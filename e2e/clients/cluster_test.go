@@ -15,13 +15,14 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // cluster is the etcd cluster, with its DNS server and the operator's host.
 type cluster struct {
 	*lab.Lab
 	t        *testing.T
-	page     *page
+	page     *pagetest.Page
 	etcdinit string
 	dns      *lab.Host
 	operator *lab.Host
@@ -35,7 +36,7 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{Lab: lab.New(t), t: t, page: readPage(t), size: 3, version: "3.5", servers: map[*lab.Host]*lab.Proc{}}
+	c := &cluster{Lab: lab.New(t), t: t, page: pagetest.Read(t, "../../docs/clients.md"), size: 3, version: "3.5", servers: map[*lab.Host]*lab.Proc{}}
 	c.Require("etcd-3.5", "coredns", "kubernetes/hyperkube", "patroni", "openssl", "unshare", "setpriv")
 	var err error
 	c.etcdinit, err = lab.Build(t.Context(), t.TempDir(), "./cmd/etcdinit")
@@ -47,7 +48,7 @@ func newCluster(t *testing.T) *cluster {
 	}
 	c.CoreDNS(c.dns, c.zone())
 
-	tokens := strings.ReplaceAll(c.page.block("etcd"), "/etc/etcd/tls", c.Home)
+	tokens := strings.ReplaceAll(c.page.Block("etcd"), "/etc/etcd/tls", c.Home)
 	_, jwtKey := c.oldCA.Issue(nil, nil)
 	const tls = "-transport-security: {cert-file: member.crt, key-file: member.key, trusted-ca-file: ca.crt, client-cert-auth: true}\n"
 	for _, h := range append(slices.Clone(c.hosts), c.operator) {
@@ -96,7 +97,7 @@ func (c *cluster) sign(ca *lab.CA, block, name string) (cert, key string) {
 	c.t.Helper()
 	c.operator.Write("ca/ca.crt", ca.PEM())
 	c.operator.Write("ca/ca.key", ca.KeyPEM())
-	c.shell("cd ca\n" + c.page.block(block))
+	c.shell("cd ca\n" + c.page.Block(block))
 	return c.operator.Read("ca/" + name + ".crt"), c.operator.Read("ca/" + name + ".key")
 }
 

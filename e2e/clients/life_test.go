@@ -56,7 +56,7 @@ func TestLife(t *testing.T) {
 	if n := l.patroni.logged("Demoting self"); n > 0 {
 		t.Errorf("Patroni has demoted its primary %d times", n)
 	}
-	l.page.checkAllUsed()
+	l.page.WantAllRun("srv", "endpoints") // TestClientsReadme runs these
 }
 
 func (l *life) bootstrap() {

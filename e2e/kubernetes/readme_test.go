@@ -3,11 +3,11 @@
 package kubernetes
 
 import (
-	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // page is a README whose commands are all run word for word.
@@ -18,38 +18,17 @@ type page struct {
 	used   map[string]bool
 }
 
-var (
-	heading = regexp.MustCompile(`^#+ (.*)$`)
-	fence   = regexp.MustCompile("^```(.*)$")
-)
-
 // read splits a README into its shell and YAML blocks, by the heading above them.
 func read(t *testing.T, path string) *page {
 	t.Helper()
 	_, source := work(t)
-	data, err := os.ReadFile(filepath.Join(source, path))
-	if err != nil {
-		t.Fatal(err)
-	}
 	p := &page{path: path, blocks: map[string][]string{}, yaml: map[string][]string{}, used: map[string]bool{}}
-	title, block, inside := "", []string(nil), ""
-	for line := range strings.Lines(string(data)) {
-		line = strings.TrimSuffix(line, "\n")
-		switch match := fence.FindStringSubmatch(line); {
-		case match != nil && inside == "":
-			inside, block = match[1]+" ", nil
-		case match != nil:
-			switch inside {
-			case "sh ":
-				p.blocks[title] = append(p.blocks[title], strings.Join(block, "\n"))
-			case "yaml ":
-				p.yaml[title] = append(p.yaml[title], strings.Join(block, "\n")+"\n")
-			}
-			inside = ""
-		case inside != "":
-			block = append(block, line)
-		case heading.MatchString(line):
-			title = heading.FindStringSubmatch(line)[1]
+	for _, b := range pagetest.Read(t, filepath.Join(source, path)).Blocks {
+		switch b.Info {
+		case "sh":
+			p.blocks[b.Heading] = append(p.blocks[b.Heading], b.Text)
+		case "yaml":
+			p.yaml[b.Heading] = append(p.yaml[b.Heading], b.Text+"\n")
 		}
 	}
 	return p
