@@ -30,7 +30,7 @@ const inS3 = "s3://" + lab.Bucket + "/etcd"
 func withS3(t *testing.T, version string) (*cluster, []*lab.Proc, *lab.S3) {
 	t.Helper()
 	c := newCluster(t, shape{size: 3, family: "4"})
-	s3 := c.SeaweedFS(c.host("s3"))
+	s3 := c.SeaweedFS(c.Node("s3"))
 	c.CoreDNS(c.dns, c.zone)
 	c.runs(version)
 	c.init()

@@ -24,9 +24,7 @@ import (
 
 // barrierArgs are init's arguments with the default quorum.
 func (c *cluster) barrierArgs(more ...string) []string {
-	return append([]string{
-		"init", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size), "--config-out", "run.yaml", "--timeout", "1m",
-	}, more...)
+	return c.initArgs(more...)
 }
 
 func newBarrierCluster(t *testing.T, s shape) *cluster {
@@ -402,7 +400,7 @@ func TestWaysBack(t *testing.T) {
 	const version = "3.6"
 	c := newBarrierCluster(t, shape{size: 3})
 	for _, h := range c.hosts {
-		h.Write("etcd.yaml", c.config()+"wal-dir: "+c.Home+"/wal\n")
+		h.Write("etcd.yaml", c.Config()+"wal-dir: "+c.Home+"/wal\n")
 	}
 	c.Each(c.hosts, func(h *lab.Host) { h.MustRun(etcdinit, c.barrierArgs()...) })
 	m3, runs := c.hosts[2], c.start(version)[2]
@@ -459,14 +457,14 @@ func TestWaysBack(t *testing.T) {
 // variables are etcd's variables with the settings of etcd.yaml.
 func (c *cluster) variables() map[string]string {
 	scheme := "http"
-	if c.shape.tls {
+	if c.TLS {
 		scheme = "https"
 	}
 	set := map[string]string{
 		"ETCD_DATA_DIR": c.Home + "/data", "ETCD_INITIAL_CLUSTER_TOKEN": "e2e",
 		"ETCD_LISTEN_PEER_URLS": scheme + "://[::]:2380", "ETCD_LISTEN_CLIENT_URLS": scheme + "://[::]:2379",
 	}
-	if !c.shape.tls {
+	if !c.TLS {
 		return set
 	}
 	for _, side := range []string{"ETCD_", "ETCD_PEER_"} {
@@ -516,7 +514,7 @@ func TestBarrierViews(t *testing.T) {
 	wrong := lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts[0], c.hosts[1], c.dns).Addrs(c.hosts[0], c.hosts[1],
 		c.dns)
 	zone := lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts...).Addrs(c.hosts...)
-	good, bad := c.dns, c.host("dns2")
+	good, bad := c.dns, c.Node("dns2")
 	c.CoreDNS(good, zone)
 	c.CoreDNS(bad, wrong)
 	c.UseDNS(c.hosts[:1], bad)
@@ -690,7 +688,7 @@ func TestFirstEditionSeed(t *testing.T) {
 // name.
 func (c *cluster) token(h *lab.Host, token string) string {
 	c.t.Helper()
-	h.Write(token+".yaml", strings.ReplaceAll(c.config(), "initial-cluster-token: e2e", "initial-cluster-token: "+token))
+	h.Write(token+".yaml", strings.ReplaceAll(c.Config(), "initial-cluster-token: e2e", "initial-cluster-token: "+token))
 	return token + ".yaml"
 }
 
@@ -728,12 +726,11 @@ func TestWithout(t *testing.T) {
 func TestGrown(t *testing.T) {
 	c := newBarrierCluster(t, shape{size: 3})
 	c.meet("3.6")
-	more := []*lab.Host{c.host("m4"), c.host("m5")}
+	more := []*lab.Host{c.Node("m4"), c.Node("m5")}
 	all := append(append([]*lab.Host{}, c.hosts...), more...)
-	c.UseDNS(more, c.dns)
 	c.UpdateCoreDNS(c.dns, lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, all...).Addrs(all...))
 	for _, h := range more {
-		h.Write("etcd.yaml", c.config())
+		h.Write("etcd.yaml", c.Config())
 		r := h.WantStatus(42, etcdinit, "init", "--config-file", "etcd.yaml", "--size", "5", "--timeout", "1m")
 		wantAll(t, "the refusal", output(r), "3 members", "discovered: 5 members", "--if-running=join")
 		c.wantUntouched(h)
@@ -773,7 +770,7 @@ func TestLiveEtcdSurvivesListener(t *testing.T) {
 // answers.
 func TestStatePortUnderAttack(t *testing.T) {
 	c := newBarrierCluster(t, shape{size: 3})
-	attacker := c.host("attacker")
+	attacker := c.Node("attacker")
 	agent := c.hosts[0].Start(etcdinit, c.barrierArgs()...)
 	agent.WaitLog("awaiting", 10*time.Second)
 	target := netip.AddrPortFrom(c.hosts[0].Addr4(), 2380).String()
@@ -814,9 +811,7 @@ func TestStatePortUnderAttack(t *testing.T) {
 // TestTwoOfOne: a second host claims to be m1; its address leads to the first.
 func TestTwoOfOne(t *testing.T) {
 	c := newBarrierCluster(t, shape{size: 3})
-	twin := c.host("twin")
-	c.UseDNS([]*lab.Host{twin}, c.dns)
-	twin.Write("etcd.yaml", c.config())
+	twin := c.Node("twin")
 	first := c.hosts[0].Start(etcdinit, c.barrierArgs()...)
 	first.WaitLog("awaiting", 10*time.Second)
 	r := twin.WantStatus(34, etcdinit, c.barrierArgs("--self-name", "m1", "--timeout", "4s")...)

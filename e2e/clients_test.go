@@ -25,16 +25,12 @@ func TestClientsReadme(t *testing.T) {
 		t.Fatal("the page has a block of commands without a name, which no test can run")
 	}
 
-	c := &cluster{Lab: lab.New(t), t: t, shape: shape{size: 3, tls: true}}
-	c.dns, c.hosts = c.host("dns"), c.Hosts("etcd-0", "etcd-1", "etcd-2")
-	client := c.host("client")
-	c.zone = c.records().SRV("_etcd-client-ssl", 2379, c.hosts...)
+	c := newCluster(t, shape{tls: true})
+	c.hosts = c.Nodes("etcd-", 0, 3)
+	client := c.Node("client")
+	c.zone = c.Zone(c.hosts).SRV("_etcd-client-ssl", 2379, c.hosts...)
 	ca := c.PKI(c.hosts, c.zone)
-	c.UseDNS(append(c.hosts, client), c.dns)
 	c.CoreDNS(c.dns, c.zone)
-	for _, h := range c.hosts {
-		h.Write("etcd.yaml", c.config())
-	}
 	c.boot("3.6")
 	c.works()
 	cert, key := ca.Issue([]string{"client"}, nil)

@@ -5,7 +5,6 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,102 +12,39 @@ import (
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
-// cluster is hosts with one configuration file, a DNS host and its zone.
+// cluster is a lab's cluster with its current members.
 type cluster struct {
-	*lab.Lab
+	*lab.Cluster
 	t     *testing.T
 	dns   *lab.Host
 	hosts []*lab.Host
 	zone  *lab.Zone
-	shape shape
 }
 
-// shape is what differs from cluster to cluster; without other values than size, it is plain
-// HTTP on IPv4 and IPv6.
+// shape is the size of a cluster, and the fields of lab.Shape that these tests vary.
 type shape struct {
-	size   int
-	tls    bool
-	family string // "4", "6"; "": both
-	extra  string // more lines of etcd.yaml
+	size          int
+	tls           bool
+	family, extra string
 }
 
-// newCluster makes the hosts, each with the same etcd.yaml, and starts nothing.
+// newCluster makes the hosts m1, m2 and so on, and starts nothing.
 func newCluster(t *testing.T, s shape) *cluster {
 	t.Helper()
-	c := &cluster{Lab: lab.New(t), t: t, shape: s}
-	c.dns = c.host("dns")
-	for i := range s.size {
-		c.hosts = append(c.hosts, c.host(fmt.Sprintf("m%d", i+1)))
-	}
-	c.zone = c.records()
+	c := &cluster{Cluster: lab.NewCluster(t, lab.Shape{TLS: s.tls, Family: s.family, Extra: s.extra}), t: t}
+	c.dns = c.DNS
+	c.resize(c.Nodes("m", 1, s.size))
 	if s.tls {
 		c.PKI(c.hosts, c.zone)
-	}
-	c.UseDNS(c.hosts, c.dns)
-	for _, h := range c.hosts {
-		h.Write("etcd.yaml", c.config())
 	}
 	return c
 }
 
-// host makes a host with addresses of the cluster's family only.
-func (c *cluster) host(name string) *lab.Host {
-	c.t.Helper()
-	h := c.Host(name)
-	switch c.shape.family {
-	case "4":
-		h.SetAddrs(h.Addr4())
-	case "6":
-		h.SetAddrs(h.Addr6())
-	}
-	return h
-}
-
 // resize has the records name these hosts from now on; UpdateCoreDNS publishes them.
-func (c *cluster) resize(hosts []*lab.Host) {
-	c.hosts, c.shape.size = hosts, len(hosts)
-	c.zone = c.records()
-}
-
-// records is the zone for the hosts as they are now.
-func (c *cluster) records() *lab.Zone {
-	service := "_etcd-server"
-	if c.shape.tls {
-		service = "_etcd-server-ssl"
-	}
-	return lab.NewZone("example.org", 30*time.Second).SRV(service, 2380, c.hosts...).Addrs(c.hosts...)
-}
-
-// config is etcd's static configuration, the same for every host.
-func (c *cluster) config() string {
-	scheme, everywhere := "http", "0.0.0.0"
-	if c.shape.family != "4" {
-		everywhere = "[::]"
-	}
-	var tls strings.Builder
-	if c.shape.tls {
-		scheme = "https"
-		for _, side := range []string{"client", "peer"} {
-			fmt.Fprintf(&tls, "%[1]s-transport-security:\n  cert-file: %[2]s/pki/member.crt\n  key-file: %[2]s/pki/member.key\n"+
-				"  trusted-ca-file: %[2]s/pki/ca.crt\n  client-cert-auth: true\n", side, c.Home)
-		}
-	}
-	return fmt.Sprintf(`# the same file on every node
-data-dir: %[1]s/data
-listen-peer-urls: %[2]s://%[3]s:2380
-listen-client-urls: %[2]s://%[3]s:2379
-initial-cluster-token: e2e
-discovery-srv: example.org
-%[4]s%[5]s`, c.Home, scheme, everywhere, tls.String(), c.shape.extra)
-}
+func (c *cluster) resize(hosts []*lab.Host) { c.hosts, c.zone = hosts, c.Zone(hosts) }
 
 // initArgs are the arguments of init on every host.
-func (c *cluster) initArgs(more ...string) []string {
-	return append([]string{
-		"init", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size),
-		"--config-out", "run.yaml", "--timeout", "1m",
-	}, more...)
-}
+func (c *cluster) initArgs(more ...string) []string { return c.InitArgs(c.hosts, "1m", more...) }
 
 // init runs etcdinit init on all hosts at once; it must succeed on each.
 func (c *cluster) init(more ...string) {
@@ -165,14 +101,9 @@ func (c *cluster) works() {
 // named checks names and URLs of all members.
 func (c *cluster) named() {
 	c.t.Helper()
-	scheme := "http"
-	if c.shape.tls {
-		scheme = "https"
-	}
 	var want []string
 	for _, h := range c.hosts {
-		host := scheme + "://" + c.zone.FQDN(h)
-		want = append(want, fmt.Sprintf("%s [%s:2380] [%s:2379] false", h.Name, host, host))
+		want = append(want, fmt.Sprintf("%s [%s] [%s] false", h.Name, c.URL(h, 2380), c.URL(h, 2379)))
 	}
 	var got []string
 	for _, m := range c.hosts[0].Members() {
@@ -232,7 +163,7 @@ func TestParallelBoot(t *testing.T) {
 func TestClientRecordsGiveClientURLs(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 3})
-	c.CoreDNS(c.dns, c.records().SRV("_etcd-client", 2379, c.hosts...))
+	c.CoreDNS(c.dns, c.Zone(c.hosts).SRV("_etcd-client", 2379, c.hosts...))
 	c.boot("3.7")
 	c.works()
 }
@@ -247,7 +178,7 @@ func TestStaticPeersByAddress(t *testing.T) {
 	}
 	c.Each(c.hosts, func(h *lab.Host) {
 		h.Resolv(netip.MustParseAddr("192.0.2.200")) // no process is there
-		h.Write("etcd.yaml", strings.ReplaceAll(c.config(), "discovery-srv: example.org\n", ""))
+		h.Write("etcd.yaml", strings.ReplaceAll(c.Config(), "discovery-srv: example.org\n", ""))
 		h.MustRun(etcdinit, c.initArgs("--discovery", "static:?"+strings.Join(source, "&"))...)
 	})
 	c.start("3.7")

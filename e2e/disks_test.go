@@ -20,9 +20,7 @@ import (
 func TestCopiedDisk(t *testing.T) {
 	t.Parallel()
 	c := newBarrierCluster(t, shape{size: 3, family: "4"})
-	twin := c.host("copy")
-	c.UseDNS([]*lab.Host{twin}, c.dns)
-	twin.Write("etcd.yaml", c.config())
+	twin := c.Node("copy")
 	c.meet("3.6")
 	c.hosts[0].Put("key", "value")
 	if out, err := exec.CommandContext(t.Context(), "cp", "-a", c.hosts[0].Path("data"), twin.Path("data")).CombinedOutput(); err != nil {
@@ -286,9 +284,7 @@ func TestOneDirectoryTwice(t *testing.T) {
 	t.Run("one of three, on two hosts", func(t *testing.T) {
 		t.Parallel()
 		c := newBarrierCluster(t, shape{size: 3, family: "4"})
-		twin := c.host("twin")
-		c.UseDNS([]*lab.Host{twin}, c.dns)
-		twin.Write("etcd.yaml", c.config())
+		twin := c.Node("twin")
 		c.share(c.hosts[0], twin)
 		second := twin.Start(etcdinit, c.barrierArgs("--self-name", "m1")...)
 		// If the second machine releases the seed, m1's init no longer answers: its etcd does.

@@ -65,7 +65,7 @@ func environ(c *cluster, h *lab.Host) {
 	h.Setenv("ETCD_LISTEN_CLIENT_URLS", "http://[::]:2379")
 	h.Setenv("ETCD_INITIAL_CLUSTER_TOKEN", "e2e")
 	h.Setenv("ETCD_DISCOVERY_SRV", "example.org")
-	h.Setenv("ETCDINIT_SIZE", strconv.Itoa(c.shape.size))
+	h.Setenv("ETCDINIT_SIZE", strconv.Itoa(len(c.hosts)))
 	h.Setenv("ETCDINIT_TIMEOUT", "1m")
 }
 

@@ -159,10 +159,10 @@ func (c *cluster) hasLeader(h *lab.Host) {
 func behind(t *testing.T, size int) (c *cluster, front *lab.Host) {
 	t.Helper()
 	c = newCluster(t, shape{size: size, family: "4"})
-	front = c.host("front")
-	c.shape.extra = "advertise-client-urls: http://" + net.JoinHostPort(front.Addr4().String(), "2379") + "\n"
+	front = c.Node("front")
+	c.Extra = "advertise-client-urls: http://" + net.JoinHostPort(front.Addr4().String(), "2379") + "\n"
 	for _, h := range c.hosts {
-		h.Write("etcd.yaml", c.config())
+		h.Write("etcd.yaml", c.Config())
 	}
 	return c, front
 }

@@ -27,9 +27,7 @@ func trioWithTwinOf3(
 ) (c *cluster, twin *lab.Host, procs []*lab.Proc) {
 	t.Helper()
 	c = newCluster(t, shape{size: 3, family: "4"})
-	twin = c.host("m3b")
-	twin.Write("etcd.yaml", c.config())
-	c.UseDNS([]*lab.Host{twin}, c.dns)
+	twin = c.Node("m3b")
 	script := c.Script(c.dns, c.zone.Answer)
 	c.init()
 	procs = c.start(version)

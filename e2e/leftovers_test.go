@@ -20,7 +20,7 @@ func TestLeftovers(t *testing.T) {
 			h := c.hosts[0]
 
 			// Started before there was a seed: it ends, and leaves an unused database.
-			h.Write("early.yaml", strings.ReplaceAll(c.config(), "discovery-srv: example.org\n", "name: m1\ninitial-cluster-state: existing\n"+
+			h.Write("early.yaml", strings.ReplaceAll(c.Config(), "discovery-srv: example.org\n", "name: m1\ninitial-cluster-state: existing\n"+
 				"initial-advertise-peer-urls: http://m1.example.org:2380\ninitial-cluster: m1=http://m1.example.org:2380,m2=http://192.0.2.2:2380\n"+
 				"advertise-client-urls: http://m1.example.org:2379\n"))
 			early := h.Etcd(version, "--config-file", "early.yaml")

@@ -14,7 +14,7 @@ import (
 // exec starts a node as a service does: one command, until it is stopped.
 func (c *cluster) exec(h *lab.Host, version string, more ...string) *lab.Proc {
 	c.t.Helper()
-	args := append([]string{"exec", "--size", strconv.Itoa(c.shape.size)}, more...)
+	args := append([]string{"exec", "--size", strconv.Itoa(len(c.hosts))}, more...)
 	return h.Start(etcdinit, append(args, "--", c.Tool("etcd-"+version), "--config-file", "etcd.yaml")...)
 }
 
@@ -79,8 +79,7 @@ func TestNewMachine(t *testing.T) {
 			gone.Unplug()
 			procs[2].Kill()
 
-			fresh := c.host("fresh")
-			c.UseDNS([]*lab.Host{fresh}, c.dns)
+			fresh := c.Node("fresh")
 			fresh.Write("etcd.yaml", other.Read("etcd.yaml"))
 			if test.tls {
 				cert, key := ca.Issue([]string{c.zone.FQDN(gone), c.zone.Origin, "localhost", "127.0.0.1", fresh.Addr4().String()}, nil)
@@ -108,7 +107,7 @@ func TestNewMachine(t *testing.T) {
 // moved is the zone in which the name of one host has the address of another one.
 func (c *cluster) moved(from, to *lab.Host) *lab.Zone {
 	service := "_etcd-server"
-	if c.shape.tls {
+	if c.TLS {
 		service = "_etcd-server-ssl"
 	}
 	zone := lab.NewZone(c.zone.Origin, 30*time.Second).SRV(service, 2380, c.hosts...)

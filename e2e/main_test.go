@@ -8,8 +8,6 @@
 package e2e
 
 import (
-	"context"
-	"fmt"
 	"os"
 	"testing"
 
@@ -19,24 +17,4 @@ import (
 // etcdinit is the command under test, built once.
 var etcdinit string
 
-func TestMain(m *testing.M) {
-	os.Exit(run(m))
-}
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "etcdinit-e2e-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	if lab.Check() != nil {
-		return m.Run() // every test skips, and says why
-	}
-	etcdinit, err = lab.Build(context.Background(), dir, "./cmd/etcdinit")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
-}
+func TestMain(m *testing.M) { os.Exit(lab.Main(m, &etcdinit)) }

@@ -32,7 +32,7 @@ func (c *cluster) members(h *lab.Host, status int) (standing map[string]string, 
 	var report membersReport
 	c.Eventually("the new records are served", 15*time.Second, func() error { // CoreDNS reads its zone every second or so
 		report = membersReport{}
-		res := h.Run(etcdinit, "members", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size), "-o", "json")
+		res := h.Run(etcdinit, "members", "--config-file", "etcd.yaml", "--size", strconv.Itoa(len(c.hosts)), "-o", "json")
 		if err := json.Unmarshal([]byte(res.Stdout), &report); err != nil {
 			return fmt.Errorf("%w: %s%s", err, res.Stdout, res.Stderr)
 		}

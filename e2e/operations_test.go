@@ -106,7 +106,7 @@ func TestOperationsMaintenance(t *testing.T) {
 	onlyInFullStage(t)
 	m := &maintenance{machines: newMachines(t, 3), page: pagetest.Read(t, operationsPage)}
 	m.check = m.page.Block("check")
-	m.shape.tls = true
+	m.TLS = true
 	m.publish(m.all)
 	const files = "{cert-file: /etc/etcd/tls/tls.crt, key-file: /etc/etcd/tls/tls.key, " +
 		"trusted-ca-file: /etc/etcd/tls/ca.crt, client-cert-auth: true}\n"

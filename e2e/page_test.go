@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -63,13 +62,9 @@ type machines struct {
 
 func newMachines(t *testing.T, n int) *machines {
 	t.Helper()
-	m := &machines{cluster: &cluster{Lab: lab.New(t), t: t, shape: shape{family: "4"}}}
+	m := &machines{cluster: newCluster(t, shape{family: "4"})}
 	m.config = pagetest.Read(t, "../README.md").All("yaml")[0].Text + "\n"
-	m.dns = m.host("dns")
-	for i := range n {
-		m.all = append(m.all, m.host(fmt.Sprintf("etcd-%d", i+1)))
-	}
-	m.UseDNS(m.all, m.dns)
+	m.all = m.Nodes("etcd-", 1, n)
 	m.resize(m.all[:3])
 	m.CoreDNS(m.dns, m.zone)
 	m.Each(m.all, func(h *lab.Host) {

@@ -21,7 +21,7 @@ import (
 // rebirthArgs are the arguments of a recovery on every host.
 func (c *cluster) rebirthArgs(version string, more ...string) []string {
 	return append([]string{
-		"rescue", "--rebirth", "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size), "--etcd", c.Tool("etcd-" + version),
+		"rescue", "--rebirth", "--config-file", "etcd.yaml", "--size", strconv.Itoa(len(c.hosts)), "--etcd", c.Tool("etcd-" + version),
 		"--timeout", "1m",
 	}, more...)
 }
@@ -313,7 +313,7 @@ func TestRebirthElsewhere(t *testing.T) {
 	procs := c.start(version)
 	procs[0].Kill()
 	old, all := clusterOf(t, c.hosts[0]), c.hosts
-	c.hosts, c.shape.size = all[:1], 1
+	c.hosts = all[:1]
 	c.UpdateCoreDNS(c.dns, lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts...).Addrs(all...))
 	before := all[0].Tree("data")
 	wantEnd(t, all[0].Run(etcdinit, c.rebirthArgs(version, "--old-cluster", old)...), 42, old, "stop etcd on every node first")

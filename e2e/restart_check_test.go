@@ -57,8 +57,7 @@ func TestRestartCheck(t *testing.T) {
 // wantCloneRefused starts a copy of a running member's seed on another host, with a wrong --size.
 func wantCloneRefused(t *testing.T, c *cluster, original *lab.Host) {
 	t.Helper()
-	clone := c.host("clone")
-	c.UseDNS([]*lab.Host{clone}, c.dns)
+	clone := c.Node("clone")
 	clone.Write("etcd.yaml", original.Read("etcd.yaml"))
 	clone.MustRun("cp", "-a", original.Path("seed"), "data")
 	r := clone.Run(etcdinit, "init", "--config-file", "etcd.yaml", "--size", "2", "--config-out", "run.yaml")

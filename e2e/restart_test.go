@@ -102,7 +102,7 @@ func TestHostWithANewAddress(t *testing.T) {
 
 	tree := moved.Tree("data")
 	moved.MustRun(etcdinit, c.initArgs()...) // no record has the new address
-	c.zone = c.records()
+	c.zone = c.Zone(c.hosts)
 	script.Answer(c.zone.Answer)
 	moved.MustRun(etcdinit, c.initArgs()...)
 	if moved.Tree("data") != tree {
@@ -130,7 +130,7 @@ func TestSwappedAddressesBehindACache(t *testing.T) {
 	a.SetAddrs(netip.MustParseAddr("192.0.2.99"))
 	b.SetAddrs(addrA)
 	a.SetAddrs(addrB)
-	c.zone = c.records()
+	c.zone = c.Zone(c.hosts)
 	c.UpdateCoreDNS(c.dns, c.zone)
 
 	trees := map[*lab.Host]string{a: a.Tree("data"), b: b.Tree("data")}

@@ -28,7 +28,7 @@ type savedSnapshot struct {
 }
 
 func (c *cluster) saveArgs(location string, more ...string) []string {
-	return append([]string{"snapshot", "save", location, "--config-file", "etcd.yaml", "--size", strconv.Itoa(c.shape.size)}, more...)
+	return append([]string{"snapshot", "save", location, "--config-file", "etcd.yaml", "--size", strconv.Itoa(len(c.hosts))}, more...)
 }
 
 // save runs snapshot save on a host. It must succeed.

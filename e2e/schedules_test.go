@@ -23,9 +23,7 @@ import (
 func trioWithTwin(t *testing.T) (c *cluster, twin *lab.Host) {
 	t.Helper()
 	c = newCluster(t, shape{size: 3, family: "4"})
-	twin = c.host("m1b")
-	twin.Write("etcd.yaml", c.config())
-	c.UseDNS([]*lab.Host{twin}, c.dns)
+	twin = c.Node("m1b")
 	return c, twin
 }
 
@@ -227,7 +225,7 @@ func TestSameAddressTwice(t *testing.T) {
 	args := c.barrierArgs("--timeout", "40s", "--discovery", "static:?"+strings.Join(peers, "&"))
 	var nodes []*node
 	for _, h := range []*lab.Host{x, m2, m3, y} {
-		h.Write("etcd.yaml", strings.ReplaceAll(c.config(), "discovery-srv: example.org\n", ""))
+		h.Write("etcd.yaml", strings.ReplaceAll(c.Config(), "discovery-srv: example.org\n", ""))
 		nodes = append(nodes, c.supervise(h, "3.6", time.Second, args...))
 	}
 	time.Sleep(6 * time.Second)

@@ -32,7 +32,7 @@ func (c *cluster) sourceArgs(source string, more ...string) []string {
 func (c *cluster) withoutSRV() {
 	c.t.Helper()
 	for _, h := range c.hosts {
-		h.Write("etcd.yaml", strings.ReplaceAll(c.config(), "discovery-srv: example.org\n", ""))
+		h.Write("etcd.yaml", strings.ReplaceAll(c.Config(), "discovery-srv: example.org\n", ""))
 	}
 }
 

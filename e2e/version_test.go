@@ -163,12 +163,5 @@ func TestWithAStockMember(t *testing.T) {
 // stock starts etcd on a host with the list of members and without a seed.
 func (c *cluster) stock(h *lab.Host, version string) *lab.Proc {
 	c.t.Helper()
-	var initial []string
-	for _, m := range c.hosts {
-		initial = append(initial, fmt.Sprintf("%s=http://%s:2380", m.Name, c.zone.FQDN(m)))
-	}
-	return h.Etcd(version, "--name", h.Name, "--data-dir", "data",
-		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", "e2e", "--initial-cluster-state", "new",
-		"--listen-peer-urls", "http://[::]:2380", "--initial-advertise-peer-urls", "http://"+c.zone.FQDN(h)+":2380",
-		"--listen-client-urls", "http://[::]:2379", "--advertise-client-urls", "http://"+c.zone.FQDN(h)+":2379")
+	return h.Etcd(version, c.StockArgs(h, c.hosts, "data", "new")...)
 }

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
@@ -31,8 +30,8 @@ func defaults() options { return options{version: "3.7", heartbeat: 100} }
 
 // cluster is a lab with a DNS server and hosts that run etcd.
 type cluster struct {
-	*lab.Lab
-	options
+	*lab.Cluster
+	version string
 	b       *testing.B
 	dns     *lab.Script
 	hosts   []*lab.Host
@@ -43,23 +42,10 @@ type cluster struct {
 // newCluster creates hosts with empty disks. Discovery lists the first three.
 func newCluster(b *testing.B, hosts int, o options) *cluster {
 	b.Helper()
-	c := &cluster{Lab: lab.New(b), options: o, b: b, etcd: make([]*lab.Proc, hosts)}
+	c := &cluster{Cluster: lab.NewCluster(b, lab.Shape{Heartbeat: o.heartbeat, ByAddress: o.byAddress}), version: o.version, b: b}
 	c.Require("etcd-" + o.version)
-	server := c.Host("dns")
-	for i := range hosts {
-		h := c.Host("m" + strconv.Itoa(i+1))
-		h.Write("etcd.yaml", fmt.Sprintf(`data-dir: %s/data
-listen-peer-urls: http://[::]:2380
-listen-client-urls: http://[::]:2379
-initial-cluster-token: bench
-discovery-srv: example.org
-heartbeat-interval: %d
-election-timeout: %d
-`, c.Home, o.heartbeat, 10*o.heartbeat))
-		c.hosts = append(c.hosts, h)
-	}
-	c.dns = c.Script(server, lab.Records(nil).Answer)
-	c.UseDNS(c.hosts, server)
+	c.hosts, c.etcd = c.Nodes("m", 1, hosts), make([]*lab.Proc, hosts)
+	c.dns = c.Script(c.DNS, c.Zone(nil).Answer)
 	c.publish(3)
 	return c
 }
@@ -67,26 +53,10 @@ election-timeout: %d
 // publish makes discovery list the first n hosts.
 func (c *cluster) publish(n int) {
 	c.members = c.hosts[:n]
-	c.dns.Answer(lab.Records(c.members).Answer)
+	c.dns.Answer(c.Zone(c.members).Answer)
 }
 
-func (c *cluster) peerURL(h *lab.Host) string {
-	if c.byAddress {
-		return "http://" + h.Addr4().String() + ":2380"
-	}
-	return "http://" + h.Name + ".example.org:2380"
-}
-
-func (c *cluster) initArgs(flags ...string) []string {
-	args := []string{
-		"init", "--config-file", "etcd.yaml", "--size", strconv.Itoa(len(c.members)), "--config-out", "run.yaml", "--timeout", "3m",
-	}
-	if c.byAddress {
-		peers := phrase.List(c.members, "&", func(h *lab.Host) string { return "peer=" + h.Name + "=" + c.peerURL(h) })
-		args = append(args, "--discovery", "static:?"+peers)
-	}
-	return append(args, flags...)
-}
+func (c *cluster) initArgs(flags ...string) []string { return c.InitArgs(c.members, "3m", flags...) }
 
 // start runs etcdinit and then etcd on a host.
 func (c *cluster) start(etcdinit string, h *lab.Host, flags ...string) {
@@ -98,12 +68,7 @@ func (c *cluster) start(etcdinit string, h *lab.Host, flags ...string) {
 // startStock starts etcd on a host with static flags that list all members.
 func (c *cluster) startStock(h *lab.Host, state string) {
 	c.b.Helper()
-	c.etcd[slices.Index(c.hosts, h)] = h.Etcd(c.version,
-		"--name", h.Name, "--data-dir", "data", "--initial-cluster-state", state, "--initial-cluster-token", "bench",
-		"--initial-cluster", phrase.List(c.members, ",", func(m *lab.Host) string { return m.Name + "=" + c.peerURL(m) }),
-		"--listen-peer-urls", "http://[::]:2380", "--initial-advertise-peer-urls", c.peerURL(h),
-		"--listen-client-urls", "http://[::]:2379", "--advertise-client-urls", "http://"+h.Name+".example.org:2379",
-		"--heartbeat-interval", strconv.Itoa(c.heartbeat), "--election-timeout", strconv.Itoa(10*c.heartbeat))
+	c.etcd[slices.Index(c.hosts, h)] = h.Etcd(c.version, c.StockArgs(h, c.members, "data", state)...)
 }
 
 // boot starts all members at the same time and waits until they are healthy.
@@ -145,7 +110,7 @@ func (c *cluster) joinStock(h *lab.Host) {
 	var added struct {
 		Member lab.Member `json:"member"`
 	}
-	out := c.retryEtcdctl("member", "add", h.Name, "--learner", "--peer-urls", c.peerURL(h), "-w", "json")
+	out := c.retryEtcdctl("member", "add", h.Name, "--learner", "--peer-urls", c.URL(h, 2380), "-w", "json")
 	must(c.b, json.Unmarshal([]byte(out), &added))
 	c.startStock(h, "existing")
 	c.retryEtcdctl("member", "promote", strconv.FormatUint(added.Member.ID, 16))
@@ -155,7 +120,7 @@ func (c *cluster) joinStock(h *lab.Host) {
 func (c *cluster) memberID(h *lab.Host) string {
 	c.b.Helper()
 	members := c.hosts[0].Members()
-	i := slices.IndexFunc(members, func(m lab.Member) bool { return slices.Contains(m.PeerURLs, c.peerURL(h)) })
+	i := slices.IndexFunc(members, func(m lab.Member) bool { return slices.Contains(m.PeerURLs, c.URL(h, 2380)) })
 	if i < 0 {
 		c.b.Fatalf("%s is not among the members %v", h.Name, members)
 	}

@@ -40,7 +40,7 @@ const writeTime = 2 * time.Second
 
 func startAPIServer(c *cluster) *apiServer {
 	c.t.Helper()
-	a := &apiServer{cluster: c, node: c.host("apiserver")}
+	a := &apiServer{cluster: c, node: c.Node("apiserver")}
 	c.shell(c.page.Block("apiserver-user"))
 	a.certify(c.oldCA)
 	h, own := a.node, c.NewCA("kubernetes")

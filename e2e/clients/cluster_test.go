@@ -5,7 +5,6 @@ package clients
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,11 +19,10 @@ import (
 
 // cluster is the etcd cluster, with its DNS server and the operator's host.
 type cluster struct {
-	*lab.Lab
+	*lab.Cluster
 	t        *testing.T
 	page     *pagetest.Page
 	etcdinit string
-	dns      *lab.Host
 	operator *lab.Host
 	hosts    []*lab.Host // five; the first size are in DNS
 	size     int
@@ -36,40 +34,27 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{Lab: lab.New(t), t: t, page: pagetest.Read(t, "../../docs/clients.md"), size: 3, version: "3.5", servers: map[*lab.Host]*lab.Proc{}}
+	c := &cluster{t: t, page: pagetest.Read(t, "../../docs/clients.md"), size: 3, version: "3.5", servers: map[*lab.Host]*lab.Proc{}}
+	c.Cluster = lab.NewCluster(t, lab.Shape{TLS: true, Family: "4"})
 	c.Require("etcd-3.5", "coredns", "kubernetes/hyperkube", "patroni", "openssl", "unshare", "setpriv")
 	var err error
 	c.etcdinit, err = lab.Build(t.Context(), t.TempDir(), "./cmd/etcdinit")
 	must(t, err)
-	c.dns = c.Host("dns")
-	c.operator, c.oldCA, c.newCA = c.host("operator"), c.NewCA("old"), c.NewCA("new")
-	for i := range 5 {
-		c.hosts = append(c.hosts, c.host(fmt.Sprint("etcd-", i)))
-	}
-	c.CoreDNS(c.dns, c.zone())
+	c.Extra = "quota-backend-bytes: 33554432\n" +
+		"bcrypt-cost: 4\n" + // at the default, the logins of the checks would take most of the processor time
+		strings.ReplaceAll(c.page.Block("etcd"), "/etc/etcd/tls", c.Home)
+	c.operator, c.hosts, c.oldCA, c.newCA = c.Node("operator"), c.Nodes("etcd-", 0, 5), c.NewCA("old"), c.NewCA("new")
+	c.CoreDNS(c.DNS, c.zone())
 
-	tokens := strings.ReplaceAll(c.page.Block("etcd"), "/etc/etcd/tls", c.Home)
 	_, jwtKey := c.oldCA.Issue(nil, nil)
-	const tls = "-transport-security: {cert-file: member.crt, key-file: member.key, trusted-ca-file: ca.crt, client-cert-auth: true}\n"
 	for _, h := range append(slices.Clone(c.hosts), c.operator) {
-		h.Write("etcd.yaml", "data-dir: "+c.Home+"/data\ndiscovery-srv: example.org\nquota-backend-bytes: 33554432\n"+
-			"bcrypt-cost: 4\n"+ // at the default, the logins of the checks would take most of the processor time
-			"listen-peer-urls: https://0.0.0.0:2380\nlisten-client-urls: https://0.0.0.0:2379\nclient"+tls+"peer"+tls+tokens)
 		h.Write("jwt.key", jwtKey)
-		h.Write("ca.crt", c.bothCAs())
+		h.Write("pki/ca.crt", c.bothCAs())
 		h.Write("root-password", "secret\n")
 		h.Setenv("ETCDINIT_PASSWORD_FILE", "root-password")
 		c.certify(h, c.oldCA)
 	}
 	return c
-}
-
-// host makes a host with an IPv4 address and the cluster's DNS server.
-func (c *cluster) host(name string) *lab.Host {
-	h := c.Host(name)
-	h.SetAddrs(h.Addr4())
-	h.Resolv(c.dns.Addr4())
-	return h
 }
 
 func (c *cluster) members() []*lab.Host { return c.hosts[:c.size] }
@@ -81,15 +66,15 @@ func (c *cluster) zone() *lab.Zone {
 
 func (c *cluster) resize(size int) {
 	c.size = size
-	c.UpdateCoreDNS(c.dns, c.zone())
+	c.UpdateCoreDNS(c.DNS, c.zone())
 }
 
 func (c *cluster) bothCAs() string { return c.oldCA.PEM() + c.newCA.PEM() }
 
 func (c *cluster) certify(h *lab.Host, ca *lab.CA) {
 	cert, key := ca.Issue([]string{h.Name + ".example.org", "example.org", "127.0.0.1", h.Addr4().String()}, nil)
-	h.Write("member.crt", cert)
-	h.Write("member.key", key)
+	h.Write("pki/member.crt", cert)
+	h.Write("pki/member.key", key)
 }
 
 // sign runs a block of the page that makes a certificate, and returns the certificate and its key.
@@ -115,8 +100,8 @@ func (c *cluster) args(command string, more ...string) []string {
 // asRoot is the beginning of a script that runs etcdctl as root.
 func (c *cluster) asRoot() string {
 	return "export PATH=" + filepath.Dir(c.Tool("etcd-3.6")) + ":$PATH ETCDCTL_DIAL_TIMEOUT=20s ETCDCTL_COMMAND_TIMEOUT=20s " +
-		"ETCDCTL_ENDPOINTS=https://etcd-0.example.org:2379 ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=member.crt ETCDCTL_KEY=member.key " +
-		"ETCDCTL_USER=root ETCDCTL_PASSWORD=secret\n"
+		"ETCDCTL_ENDPOINTS=https://etcd-0.example.org:2379 ETCDCTL_CACERT=pki/ca.crt ETCDCTL_CERT=pki/member.crt " +
+		"ETCDCTL_KEY=pki/member.key ETCDCTL_USER=root ETCDCTL_PASSWORD=secret\n"
 }
 
 // shell runs a script on the operator's host, and returns its output.

@@ -105,7 +105,7 @@ func (l *life) rotate() {
 		l.certify(h, l.newCA)
 	}
 	for _, h := range l.members() {
-		h.Write("ca.crt", l.newCA.PEM())
+		h.Write("pki/ca.crt", l.newCA.PEM())
 	}
 	l.restartEach()
 }

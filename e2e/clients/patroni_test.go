@@ -47,7 +47,7 @@ kill $!; wait; echo restarting Patroni; exec patroni patroni.yaml`
 
 func startPatroni(c *cluster) *patroni {
 	c.t.Helper()
-	p := &patroni{cluster: c, nodes: []*lab.Host{c.host("pg-0"), c.host("pg-1")}}
+	p := &patroni{cluster: c, nodes: []*lab.Host{c.Node("pg-0"), c.Node("pg-1")}}
 	binDirs, err := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if err != nil || len(binDirs) == 0 {
 		lab.Skip(c.t, "Debian's PostgreSQL is not installed")

@@ -21,7 +21,7 @@ import (
 
 // cluster is one schedule while it runs.
 type cluster struct {
-	*lab.Lab
+	*lab.Cluster
 	s       *schedule
 	t       *testing.T
 	binary  string // the etcdinit under test
@@ -57,23 +57,21 @@ type finding struct{ kind, text string }
 func newCluster(t *testing.T, s *schedule, binary string) *cluster {
 	t.Helper()
 	c := &cluster{
-		Lab: lab.New(t), s: s, t: t, binary: binary, kinds: map[string]int{}, size: s.first(),
-		views: map[string]map[string]string{}, zones: map[string]*lab.Zone{},
+		Cluster: lab.NewCluster(t, lab.Shape{Family: "4", Heartbeat: 10}), s: s, t: t, binary: binary, size: s.first(),
+		kinds: map[string]int{}, views: map[string]map[string]string{}, zones: map[string]*lab.Zone{},
 	}
 	c.Require("iptables", "mount", "unshare", "etcd-"+s.version)
 	_, err := exec.LookPath("strace")
 	c.strace = err == nil
 	if s.cuts > 0 {
 		c.Require("strace")
+		c.Extra = fmt.Sprintf("snapshot-count: %d\n", snapshotCount)
 	}
-	server := c.Host("dns")
 	for _, name := range s.hosts() {
 		c.nodes = append(c.nodes, c.newNode(name))
 	}
 	c.clocks = c.haveClocks()
-	hosts := make([]*lab.Host, 0, len(c.nodes))
 	for _, n := range c.nodes {
-		hosts = append(hosts, n.Host)
 		c.newClient(n)
 		c.views[n.Name] = map[string]string{}
 		for _, m := range s.members() {
@@ -81,11 +79,10 @@ func newCluster(t *testing.T, s *schedule, binary string) *cluster {
 		}
 	}
 	if s.coredns {
-		c.CoreDNS(server, c.zone(c.nodes[0].Name))
+		c.CoreDNS(c.DNS, c.zone(c.nodes[0].Name))
 	} else {
-		c.Script(server, c.answer)
+		c.Script(c.DNS, c.answer)
 	}
-	c.UseDNS(hosts, server)
 	return c
 }
 
@@ -100,34 +97,17 @@ func (c *cluster) haveClocks() bool {
 	return len(uptime("unshare", "--time", "--boottime", "1000000000", "cat", "/proc/uptime")) > len(uptime("cat", "/proc/uptime"))
 }
 
-func (c *cluster) config() string {
-	var snapshots string
-	if c.s.cuts > 0 {
-		snapshots = fmt.Sprintf("snapshot-count: %d\n", snapshotCount)
+// members returns the first hosts of the first n members.
+func (c *cluster) members(n int) (hosts []*lab.Host) {
+	for _, m := range c.nodes[:n] {
+		hosts = append(hosts, m.Host)
 	}
-	return snapshots + fmt.Sprintf(`# the same file on every host
-data-dir: %s/data
-listen-peer-urls: http://0.0.0.0:2380
-listen-client-urls: http://0.0.0.0:2379
-initial-cluster-token: torture
-discovery-srv: example.org
-heartbeat-interval: 10
-election-timeout: 100
-`, c.Home)
+	return hosts
 }
 
 // stockArgs are the flags of an etcd that runs without etcdinit, on data or as a member that was added.
 func (c *cluster) stockArgs(member, dir string) []string {
-	all := make([]string, 0, c.s.size)
-	for _, m := range c.s.members() {
-		all = append(all, fmt.Sprintf("%s=%s", m, peerURL(m)))
-	}
-	return []string{
-		"--name", member, "--data-dir", dir, "--initial-cluster", strings.Join(all, ","), "--initial-cluster-state", "existing",
-		"--initial-advertise-peer-urls", peerURL(member), "--listen-peer-urls", "http://0.0.0.0:2380",
-		"--listen-client-urls", "http://0.0.0.0:2379", "--advertise-client-urls", "http://" + member + ".example.org:2379",
-		"--heartbeat-interval", "10", "--election-timeout", "100",
-	}
+	return c.StockArgs(c.node(member).Host, c.members(c.s.size), dir, "existing")
 }
 
 func peerURL(member string) string { return "http://" + member + ".example.org:2380" }

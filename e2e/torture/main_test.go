@@ -26,8 +26,6 @@
 package torture
 
 import (
-	"context"
-	"fmt"
 	"os"
 	"testing"
 
@@ -38,24 +36,6 @@ import (
 var etcdinit string
 
 func TestMain(m *testing.M) {
-	os.Exit(run(m))
-}
-
-func run(m *testing.M) int {
 	etcdinit = os.Getenv("ETCDINIT_TORTURE_BINARY")
-	if etcdinit != "" || lab.Check() != nil {
-		return m.Run() // without a lab, every test that needs it skips, and says why
-	}
-	dir, err := os.MkdirTemp("", "etcdinit-torture-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	etcdinit, err = lab.Build(context.Background(), dir, "./cmd/etcdinit")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
+	os.Exit(lab.Main(m, &etcdinit))
 }

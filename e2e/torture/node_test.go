@@ -69,11 +69,9 @@ type disk struct {
 
 func (c *cluster) newNode(name string) *node {
 	n := &node{
-		Host: c.Host(name), c: c, member: memberOf(name), habits: c.s.habits[name], rng: rand.New(rand.NewPCG(c.s.seed, uint64(len(c.nodes)))),
+		Host: c.Node(name), c: c, member: memberOf(name), habits: c.s.habits[name], rng: rand.New(rand.NewPCG(c.s.seed, uint64(len(c.nodes)))),
 		idle: true,
 	}
-	n.SetAddrs(n.Addr4())
-	n.Write("etcd.yaml", c.config())
 	// After a cut is healed, connections go on within a second; not every kernel has it.
 	n.Run("sh", "-c", "echo 1000 > /proc/sys/net/ipv4/tcp_rto_max_ms")
 	n.disk = c.newDisk()
@@ -214,9 +212,7 @@ func (n *node) init(ctx context.Context) bool {
 	n.c.mu.Lock()
 	size := n.c.size
 	n.c.mu.Unlock()
-	args := []string{
-		"init", "--config-file", "etcd.yaml", "--size", strconv.Itoa(size), "--config-out", "run.yaml", "--timeout", n.habits.timeout,
-	}
+	args := n.c.InitArgs(n.c.members(size), n.habits.timeout)
 	if n.c.s.policy != "" {
 		args = append(args, "--if-running", n.c.s.policy, "--replace-after", replaceAfter.String())
 	}

@@ -193,12 +193,8 @@ func onlyInLongRun(t *testing.T) {
 // need skips the test if no cluster can be made here.
 func need(t *testing.T) {
 	t.Helper()
-	err := lab.Check()
-	switch {
-	case err != nil && os.Getenv("ETCDINIT_E2E") == "required":
-		t.Fatal("ETCDINIT_E2E=required, but ", err)
-	case err != nil:
-		t.Skip("skipped: ", err)
+	if err := lab.Check(); err != nil {
+		lab.Skip(t, "%v", err)
 	}
 }
 

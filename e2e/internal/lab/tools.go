@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 )
 
 // Versions are the minors of etcd that a seed must work for, oldest first.
@@ -94,7 +95,7 @@ func moduleRoot() (string, error) {
 }
 
 // Build builds a command of this module as it is released (static, stripped)
-// into dir and returns its path; flags go to go build. TestMain calls it once.
+// into dir and returns its path; flags go to go build.
 func Build(ctx context.Context, dir, pkg string, flags ...string) (string, error) {
 	root, err := moduleRoot()
 	if err != nil {
@@ -106,4 +107,21 @@ func Build(ctx context.Context, dir, pkg string, flags ...string) (string, error
 		return "", fmt.Errorf("tools/compile %s: %w: %s", pkg, err, text)
 	}
 	return out, nil
+}
+
+// Main is for TestMain. It builds etcdinit, unless *etcdinit names a program, and runs the tests.
+func Main(m *testing.M, etcdinit *string) int {
+	if *etcdinit != "" || Check() != nil {
+		return m.Run() // without a lab, every test that needs it skips, and says why
+	}
+	dir, err := os.MkdirTemp("", "etcdinit-e2e-")
+	if err == nil {
+		defer func() { _ = os.RemoveAll(dir) }()
+		*etcdinit, err = Build(context.Background(), dir, "./cmd/etcdinit")
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return m.Run()
 }
