@@ -5,8 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"strings"
-
-	"github.com/minio/minio-go/v7"
 )
 
 func (d directory) Folders(context.Context) ([]Store, error) {
@@ -31,21 +29,18 @@ func (d directory) Folders(context.Context) ([]Store, error) {
 }
 
 func (b *bucket) Folders(ctx context.Context) ([]Store, error) {
-	client, err := b.client()
+	prefix := b.at.key("")
+	objects, err := b.objects(ctx, prefix, 0)
 	if err != nil {
 		return nil, err
 	}
 	var folders []Store
-	prefix := b.at.key("")
-	for object := range client.ListObjectsIter(ctx, b.at.Bucket, minio.ListObjectsOptions{Prefix: prefix, FetchOwner: new(false)}) {
-		if object.Err != nil {
-			return nil, b.failure(ctx, "list", b.at.String(), object.Err)
-		}
+	for _, object := range objects {
 		if name, ok := strings.CutSuffix(strings.TrimPrefix(object.Key, prefix), "/"); ok && isListed(name) {
 			folder := *b
 			folder.at.Prefix = b.at.key(name)
 			folders = append(folders, &folder)
 		}
 	}
-	return folders, b.failure(ctx, "list", b.at.String(), ctx.Err()) // see List
+	return folders, nil
 }

@@ -3,53 +3,49 @@ package backup
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"io"
 	"net"
 	"net/http"
-	"time"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
-const defaultStall = 30 * time.Second
-
-// newTransport returns a transport whose requests fail if they transfer nothing for the time
-// stall, however long they take in total.
-func newTransport(roots *x509.CertPool, stall time.Duration) *http.Transport {
-	dialer := &net.Dialer{Timeout: stall}
-	return &http.Transport{
-		Proxy: http.ProxyFromEnvironment,
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := dialer.DialContext(ctx, network, addr)
-			if err != nil {
-				return nil, err
-			}
-			return stallConn{conn, stall}, nil
-		},
+// newTransport returns a transport without time limits for requests. stall.Transport adds them.
+func newTransport(roots *x509.CertPool, proxy bool) http.RoundTripper {
+	t := &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: stall.Limit, Control: limitUnsent}).DialContext,
 		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		TLSHandshakeTimeout: stall.Limit,
 		MaxIdleConnsPerHost: partBuffers,
-		IdleConnTimeout:     stall / 2,
+		IdleConnTimeout:     stall.Limit / 2,
 		DisableCompression:  true, // an object with Content-Encoding: gzip must arrive as it is stored
 	}
+	if proxy {
+		t.Proxy = http.ProxyFromEnvironment
+	}
+	return t
 }
 
-// stallConn moves its deadline with every read and write. A write also extends the read that is
-// waiting for the response.
-type stallConn struct {
-	net.Conn
-	stall time.Duration
+// hostCheck records the host of each request, which minio-go derives from the endpoint, the region
+// and the bucket. For a region that it does not know, minio-go takes the host of us-east-1.
+type hostCheck struct {
+	client *s3Client
+	next   http.RoundTripper
 }
 
-func (c stallConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(c.stall)) // it fails only if the read does
-	return c.Conn.Read(p)
-}
-
-func (c stallConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(c.stall)) // it fails only if the write does
-	return c.Conn.Write(p)
+func (c hostCheck) RoundTrip(req *http.Request) (*http.Response, error) {
+	host, region := "."+req.URL.Hostname(), c.client.region
+	isDefault := strings.HasSuffix(host, ".s3.us-east-1.amazonaws.com") || strings.HasSuffix(host, ".s3.dualstack.us-east-1.amazonaws.com")
+	if isDefault && region.isSet() && region.value != "us-east-1" {
+		return nil, badSettings("the region "+region.value+" is not a known region of Amazon S3 ("+region.origin+")", nil,
+			"for another provider, set AWS_ENDPOINT_URL")
+	}
+	c.client.asked.Store(new(req.URL.Scheme + "://" + req.URL.Host))
+	return c.next.RoundTrip(req)
 }
 
 // errNoListing means that something other than an S3 server answered, such as its web console.

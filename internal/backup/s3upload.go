@@ -31,16 +31,14 @@ const (
 
 // Put sends one request if the data fits in one part, and otherwise makes a multipart upload.
 // minio-go's own PutObject would not abort that upload after its context has ended.
-func (b *bucket) Put(ctx context.Context, name string, sizeHint int64, write func(io.Writer) error) error {
-	client, err := b.client()
-	if err != nil {
+func (b *bucket) Put(ctx context.Context, name string, sizeHint int64, write func(io.Writer) error) (err error) {
+	if _, err = b.client(); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	u := &upload{
-		ctx: ctx, stop: stop, client: client, bucket: b.at.Bucket, key: b.at.key(name),
-		failure:  func(err error) error { return b.failure(ctx, "write", b.at.Join(name), err) },
+		ctx: ctx, stop: stop, store: b, bucket: b.at.Bucket, key: b.at.key(name), place: b.at.Join(name),
 		partSize: int(max(minPartSize, sizeHint/plannedParts)), free: make(chan []byte, partBuffers),
 	}
 	for range partBuffers - 1 {
@@ -58,14 +56,14 @@ func (b *bucket) Put(ctx context.Context, name string, sizeHint int64, write fun
 
 // upload is the writer of one object.
 type upload struct {
-	ctx         context.Context // of one Put; io.Writer has no other way to pass it
-	stop        context.CancelCauseFunc
-	client      *minio.Core
-	bucket, key string
-	failure     func(error) error
-	partSize    int
+	ctx                context.Context // of one Put; io.Writer has no other way to pass it
+	stop               context.CancelCauseFunc
+	store              *bucket
+	bucket, key, place string
+	partSize           int
 
 	id      string      // "" until there is a second part
+	size    int64       // of all that was written
 	buffer  []byte      // the part that is being filled
 	free    chan []byte // the buffers that are neither being filled nor sent
 	parts   []*minio.CompletePart
@@ -90,8 +88,13 @@ func (u *upload) Write(p []byte) (int, error) {
 		}
 		n := min(len(rest), u.partSize-len(u.buffer))
 		u.buffer, rest = append(u.buffer, rest[:n]...), rest[n:]
+		u.size += int64(n)
 	}
 	return len(p), nil
+}
+
+func (u *upload) send(attempt func(*minio.Core) error) error {
+	return u.store.send(u.ctx, request{action: "write", place: u.place}, attempt)
 }
 
 // sendPart starts to send the buffer. If the part fails, the context ends with its error.
@@ -100,20 +103,27 @@ func (u *upload) sendPart() (err error) {
 		return err
 	}
 	if u.id == "" {
-		if u.id, err = u.client.NewMultipartUpload(u.ctx, u.bucket, u.key, minio.PutObjectOptions{ContentType: contentType}); err != nil {
-			return u.failure(err)
+		err = u.send(func(client *minio.Core) (err error) {
+			u.id, err = client.NewMultipartUpload(u.ctx, u.bucket, u.key, minio.PutObjectOptions{ContentType: contentType})
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	data, part := u.buffer, &minio.CompletePart{PartNumber: len(u.parts) + 1}
 	u.parts = append(u.parts, part)
 	u.sending.Go(func() {
-		sent, err := u.client.PutObjectPart(u.ctx, u.bucket, u.key, u.id, part.PartNumber, bytes.NewReader(data), int64(len(data)),
-			minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true})
+		options := minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true}
+		err := u.send(func(client *minio.Core) error {
+			sent, err := client.PutObjectPart(u.ctx, u.bucket, u.key, u.id, part.PartNumber, bytes.NewReader(data), int64(len(data)), options)
+			part.ETag = sent.ETag
+			return err
+		})
 		if err != nil {
-			u.stop(u.failure(err))
+			u.stop(err)
 			return
 		}
-		part.ETag = sent.ETag
 		u.free <- data[:0]
 	})
 	return nil
@@ -129,8 +139,10 @@ func contentMD5(data []byte) string {
 func (u *upload) complete() error {
 	options := minio.PutObjectOptions{ContentType: contentType, DisableContentSha256: true}
 	if u.id == "" {
-		_, err := u.client.PutObject(u.ctx, u.bucket, u.key, bytes.NewReader(u.buffer), int64(len(u.buffer)), contentMD5(u.buffer), "", options)
-		return u.failure(err)
+		return u.send(func(client *minio.Core) error {
+			_, err := client.PutObject(u.ctx, u.bucket, u.key, bytes.NewReader(u.buffer), u.size, contentMD5(u.buffer), "", options)
+			return err
+		})
 	}
 	if err := u.sendPart(); err != nil {
 		return err
@@ -143,8 +155,21 @@ func (u *upload) complete() error {
 	for i, part := range u.parts {
 		parts[i] = *part
 	}
-	_, err := u.client.CompleteMultipartUpload(u.ctx, u.bucket, u.key, u.id, parts, options)
-	return u.failure(err)
+	err := u.send(func(client *minio.Core) error {
+		_, err := client.CompleteMultipartUpload(u.ctx, u.bucket, u.key, u.id, parts, options)
+		return err
+	})
+	if err != nil && u.isStored() {
+		return nil
+	}
+	return err
+}
+
+// isStored reports whether the object exists. If the response to a completion is lost, some servers
+// have forgotten the upload when the request is repeated. A save may list, but need not be able to read.
+func (u *upload) isStored() bool {
+	objects, err := u.store.objects(u.ctx, u.key, cleanupAttempts)
+	return err == nil && slices.ContainsFunc(objects, func(o minio.ObjectInfo) bool { return o.Key == u.key && o.Size == u.size })
 }
 
 // abort frees the parts on the server, after the context has ended.
@@ -155,18 +180,24 @@ func (u *upload) abort() {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), abortTime)
 	defer cancel()
-	_ = u.client.AbortMultipartUpload(ctx, u.bucket, u.key, u.id) // RemoveUnfinished gets what is left
+	_ = u.store.abort(ctx, u.key, u.id) // RemoveUnfinished gets what is left
+}
+
+func (b *bucket) abort(ctx context.Context, key, id string) error {
+	return b.send(ctx, request{"abort the upload of", "s3://" + b.at.Bucket + "/" + key, cleanupAttempts}, func(client *minio.Core) error {
+		return client.AbortMultipartUpload(ctx, b.at.Bucket, key, id)
+	})
 }
 
 // RemoveUnfinished looks at the first 1,000 uploads. Later runs get the rest.
 func (b *bucket) RemoveUnfinished(ctx context.Context) (removed int, err error) {
-	client, err := b.client()
+	var list minio.ListMultipartUploadsResult
+	err = b.send(ctx, request{"list the unfinished uploads in", b.at.String(), cleanupAttempts}, func(client *minio.Core) (err error) {
+		list, err = client.ListMultipartUploads(ctx, b.at.Bucket, b.at.key(namePrefix), "", "", "", 1000)
+		return err
+	})
 	if err != nil {
 		return 0, err
-	}
-	list, err := client.ListMultipartUploads(ctx, b.at.Bucket, b.at.key(namePrefix), "", "", "", 1000)
-	if err != nil {
-		return 0, b.failure(ctx, "list the unfinished uploads in", b.at.String(), err)
 	}
 	for _, u := range list.Uploads {
 		file, inside := strings.CutPrefix(u.Key, b.at.key(""))
@@ -176,8 +207,8 @@ func (b *bucket) RemoveUnfinished(ctx context.Context) (removed int, err error) 
 		if !inside || !ours || time.Since(began) < abandonedUpload {
 			continue
 		}
-		if err = client.AbortMultipartUpload(ctx, b.at.Bucket, u.Key, u.UploadID); err != nil {
-			return removed, b.failure(ctx, "abort the upload of", b.at.Join(file), err)
+		if err = b.abort(ctx, u.Key, u.UploadID); err != nil {
+			return removed, err
 		}
 		removed++
 	}
