@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -24,6 +23,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/stall"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -68,20 +68,16 @@ func describeContent(plan *seed.Plan) string {
 
 // whileProgressing returns a context for reading a snapshot or a member's database. When ctx ends
 // because of --timeout, the read continues as long as data arrives. Otherwise a slow download would
-// start again in each run and never finish. The caller calls moved whenever data arrives, and stall is
+// start again in each run and never finish. The caller calls moved whenever data arrives, and limit is
 // the longest time allowed between two such calls.
-func (a *agent) whileProgressing(ctx context.Context, stall time.Duration) (reading context.Context, moved, end func()) {
+func (a *agent) whileProgressing(ctx context.Context, limit time.Duration) (reading context.Context, moved, end func()) {
 	reading, cancel := context.WithCancelCause(a.unlimited)
-	var last atomic.Pointer[time.Time]
+	var transfer stall.Detector
 	stop := context.AfterFunc(ctx, func() {
-		for at := last.Load(); at != nil; at = last.Load() {
-			if sleep.For(reading, time.Until(at.Add(stall))) != nil || last.Load() == at {
-				break
-			}
-		}
+		transfer.Wait(reading, limit)
 		cancel(context.Cause(ctx))
 	})
-	return reading, func() { last.Store(new(time.Now())) }, func() { stop(); cancel(nil) }
+	return reading, transfer.Progress, func() { stop(); cancel(nil) }
 }
 
 // extended moves the run's deadline by the time that it spent reading a snapshot or a member's database.

@@ -221,7 +221,7 @@ func TestReaderFrozen(t *testing.T) {
 			link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop(),
 			stall: 200 * time.Millisecond,
 		}
-		if _, err := r.read(t.Context()); err == nil || !strings.Contains(err.Error(), "no data received for 200ms") {
+		if _, err := r.read(t.Context()); err == nil || !strings.Contains(err.Error(), "no progress for 200ms") {
 			t.Errorf("%s: %v", name, err)
 		}
 		if st, err := seed.Inspect(dir, ""); err != nil || len(st.Staged)+len(st.Leftovers) > 0 {

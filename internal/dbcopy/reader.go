@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/stall"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -125,21 +126,24 @@ func (r *reader) pace(ctx context.Context) (etcdclient.Status, float64, error) {
 func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float64) (*seed.Staged, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	pace, began, timeout := progress.NewPace(), time.Now(), cmp.Or(r.stall, StallTime)
-	// if the member is gone, its client retries forever
-	stalled := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("no data received for %s", timeout)) })
-	defer stalled.Stop()
+	ctx, transfer := stall.Watch(ctx, cmp.Or(r.stall, StallTime)) // if the member is gone, its client retries forever
+	defer transfer.Stop()
+	transfer.Pause()
+	pace, began := progress.NewPace(), time.Now()
 	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
 		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+			transfer.Progress()
 			body, err := r.link.Snapshot(ctx)
-			if err == nil && r.onData != nil {
+			if err != nil {
+				return nil, 0, time.Time{}, err
+			}
+			if body = transfer.Reader(body); r.onData != nil {
 				body = progress.Reader{ReadCloser: body, OnData: r.onData}
 			}
-			return body, -1, time.Time{}, err
+			return body, -1, time.Time{}, nil
 		},
 		Progress: func(read, _ int64) {
-			stalled.Reset(timeout)
 			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail && read >= smallDB {
 				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would arrive while %d MB are copied (%.0f a second), and the leader keeps 5000",
 					n, status.DBSize/1e6, rate)))
@@ -160,7 +164,7 @@ const (
 	bootTimeGB = 3 * time.Second
 	// StallTime is how long a database may send nothing. A dead host is noticed earlier by the
 	// connection itself, a member with a hanging disk is not.
-	StallTime = 30 * time.Second
+	StallTime = stall.Limit
 	// catchUpTime is how long a member has to apply what its cluster has committed.
 	catchUpTime  = 10 * time.Second
 	catchUpPause = 100 * time.Millisecond

@@ -276,7 +276,7 @@ func TestBrokenStreams(t *testing.T) {
 		"checksum of the stream is wrong": sends(append([]byte{'x'}, whole[1:]...)),
 		"without a checksum":              sends(whole[:len(whole)-sha256.Size]),
 		"ended after 0 bytes":             sends(nil),
-		"sent nothing for 1m0s":           func(ctx context.Context) io.Reader { return hung{ctx} },
+		"no progress for 1m0s":            func(ctx context.Context) io.Reader { return hung{ctx} },
 		"connection reset": func(context.Context) io.Reader {
 			return io.MultiReader(bytes.NewReader(whole), iotest.ErrReader(errors.New("connection reset")))
 		},

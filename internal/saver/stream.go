@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 	sectorSize = 512
 	// chunkSize is how much is hashed and written at a time.
 	chunkSize = 256 << 10
-	// stallTime is how long a member may take to send one chunk.
+	// stallTime is how long a member may send nothing.
 	stallTime = time.Minute
 	// zstdWindow limits the memory for compressing and for decompressing.
 	zstdWindow = 4 << 20
@@ -34,14 +35,13 @@ func (e *streamError) Error() string { return e.err.Error() }
 
 // stream writes the member's snapshot to w, and fails unless its checksum is right.
 func (r *run) stream(ctx context.Context, from *source, w io.Writer) (err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stalled := time.AfterFunc(stallTime, func() { cancel(fmt.Errorf("the member sent nothing for %s", stallTime)) })
-	defer stalled.Stop()
+	ctx, transfer := stall.Watch(ctx, stallTime)
+	defer transfer.Stop()
 	in, err := from.client.Snapshot(ctx)
 	if err != nil {
-		return &streamError{causeOr(ctx, err)}
+		return &streamError{transfer.Explain(err)}
 	}
+	in = transfer.Reader(in)
 	defer in.Close()
 	out, err := compress(w, r.Compression)
 	if err != nil {
@@ -55,24 +55,15 @@ func (r *run) stream(ctx context.Context, from *source, w io.Writer) (err error)
 	pace := progress.NewPace()
 	var read int64
 	return copyVerified(out, func(p []byte) (int, error) {
-		stalled.Reset(stallTime)
 		n, err := fill(in, p)
-		stalled.Stop() // the store has its own limits
 		read += int64(n)
 		if text, due := pace.Text(read, max(read, from.status.DBSize)); due && pace.Elapsed() >= progress.Interval {
 			r.OnWait(progress.Wait{For: "the snapshot of " + from.member.Name, Cause: text, Next: time.Second})
 		}
-		return n, causeOr(ctx, err)
+		return n, err
 	})
 }
 
-// causeOr replaces the error of a request by the reason for which it was canceled, if it was.
-func causeOr(ctx context.Context, err error) error {
-	if err != nil && ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
-}
 
 // fill reads until p is full. Unlike io.ReadFull, it returns the reader's own error.
 func fill(r io.Reader, p []byte) (n int, err error) {

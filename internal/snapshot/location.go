@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // IsLocation reports whether the snapshot must be chosen from a listing. It sends no request, so
@@ -115,8 +114,9 @@ func (l *Listing) Opener(name string) func(context.Context) (io.ReadCloser, int6
 		var raw io.ReadCloser
 		var err error
 		if l.store.Location().IsS3() {
-			o := &object{ctx: ctx, listing: l, file: file}
-			raw, err = o, o.resume(nil)
+			raw, err = l.source.resumable(ctx, func(ctx context.Context, offset int64) (io.ReadCloser, error) {
+				return l.store.Open(ctx, file, offset)
+			})
 		} else {
 			raw, err = l.store.Open(ctx, file, 0)
 		}
@@ -127,57 +127,3 @@ func (l *Listing) Opener(name string) func(context.Context) (io.ReadCloser, int6
 		return r, size, file.Modified, err
 	}
 }
-
-// object is the stream of an S3 object. It continues where a connection broke.
-type object struct {
-	ctx     context.Context // of one stream; io.Reader has no other way to pass it
-	listing *Listing
-	file    backup.Entry
-	body    io.ReadCloser
-	read    int64
-	pause   time.Duration
-}
-
-func (o *object) Read(p []byte) (int, error) {
-	for {
-		n, err := o.body.Read(p)
-		o.read += int64(n)
-		if n > 0 {
-			o.pause = 0
-		}
-		if !backup.IsTemporary(err) {
-			return n, err
-		}
-		_ = o.body.Close() // it is broken
-		if err = o.resume(err); err != nil || n > 0 {
-			return n, err
-		}
-	}
-}
-
-// resume requests the rest until a response begins. failure is why the last request failed, or nil.
-func (o *object) resume(failure error) error {
-	for {
-		if failure != nil {
-			if onRetry := o.listing.source.OnRetry; onRetry != nil {
-				if err := onRetry(failure); err != nil {
-					return err
-				}
-			}
-			o.pause = min(max(2*o.pause, pauseMin/4), pauseMax)
-			if sleep.For(o.ctx, o.pause) != nil {
-				return failure
-			}
-		}
-		body, err := o.listing.store.Open(o.ctx, o.file, o.read)
-		if err == nil {
-			o.body = body
-		}
-		if !backup.IsTemporary(err) {
-			return err
-		}
-		failure = err
-	}
-}
-
-func (o *object) Close() error { return o.body.Close() }

@@ -22,12 +22,8 @@ import (
 )
 
 const (
-	// stallTime is how long a server may take to begin its answer, and between two parts of
-	// it.
-	stallTime = 30 * time.Second
-	// pauseMin and pauseMax limit the wait before a broken stream is requested again.
-	pauseMin = 500 * time.Millisecond
-	pauseMax = 5 * time.Second
+	// peerPause is the longest wait before another member is asked for its snapshot again.
+	peerPause = 500 * time.Millisecond
 	// maxRedirects is the limit that net/http has by default.
 	maxRedirects = 10
 )
@@ -40,13 +36,12 @@ type Source struct {
 	client *http.Client // nil: a file or a location
 	at     backup.Location
 	stores []backup.Store // of at and of its parent; nil before the first listing
-	stall  time.Duration
-	// longest is the longest wait before the next try.
-	longest time.Duration
+	// maxPause is the longest wait before the next attempt of a download. 0 is the default.
+	maxPause time.Duration
 	// OnRetry, if not nil, is called with the reason before a stream is requested again. If it
 	// returns an error, the read ends.
 	OnRetry func(error) error
-	// S3 has the settings for an s3:// URL.
+	// S3 has the settings for an s3:// URL, and the time limits for every kind of source.
 	S3 backup.S3Options
 	// Command, if not nil, returns the command that restores the given file instead.
 	Command func(place string) string
@@ -74,7 +69,7 @@ func Parse(place string) (*Source, error) {
 		return Local(u.Path), nil
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
 		transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // it is one, as net/http documents
-		return &Source{Name: hosturl.Shown(*u), place: place, client: newClient(transport), stall: stallTime, longest: pauseMax}, nil
+		return &Source{Name: hosturl.Shown(*u), place: place, client: newClient(transport)}, nil
 	}
 	return nil, fmt.Errorf("--restore-snapshot %s: want a path, or a URL with s3, file, http or https", hosturl.Shown(*u))
 }
@@ -89,7 +84,7 @@ func (s *Source) Path(name string) string { return s.at.Join(name) }
 
 // At is a snapshot that another member has or is making, with its own transport.
 func At(name, place string, transport http.RoundTripper) *Source {
-	return &Source{Name: name, place: place, client: newClient(transport), stall: stallTime, longest: pauseMin}
+	return &Source{Name: name, place: place, client: newClient(transport), maxPause: peerPause}
 }
 
 func newClient(transport http.RoundTripper) *http.Client {
@@ -130,11 +125,9 @@ func (s *Source) openRaw(ctx context.Context) (io.ReadCloser, int64, time.Time, 
 	if s.client == nil {
 		return s.openFile()
 	}
-	d := &download{Source: s, ctx: ctx, size: -1, closedAt: -1}
-	if err := d.resume(nil); err != nil {
-		return nil, 0, time.Time{}, err
-	}
-	return d, d.size, d.modified, nil
+	d := &download{Source: s, size: -1, closedAt: -1}
+	r, err := s.resumable(ctx, d.request)
+	return r, d.size, d.modified, err
 }
 
 func (s *Source) openFile() (io.ReadCloser, int64, time.Time, error) {

@@ -111,7 +111,7 @@ func serve(t *testing.T, first http.HandlerFunc, change func(http.Header)) *Sour
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.stall = 300 * time.Millisecond
+	s.S3.Stall = 300 * time.Millisecond
 	return s
 }
 

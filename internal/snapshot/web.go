@@ -15,59 +15,43 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/httpget"
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
 // A complete snapshot is a multiple of sectorSize bytes, followed by its SHA-256 checksum.
 const sectorSize = 512
 
-// download is the stream of a web server. Only one goroutine reads it.
+// download is the state of one file on a web server, across the requests of a resumer.
 type download struct {
 	*Source
-	ctx     context.Context // of one stream; io.Reader has no other way to pass it
-	body    io.ReadCloser
-	cancel  context.CancelFunc // ends the current response
-	stalled *time.Timer        // ends the current response if no data arrives
+	body io.ReadCloser // of the current response
 
 	read     int64
 	size     int64
 	modified time.Time
 	etag     string
 
-	pause      time.Duration
-	retryAfter time.Duration // the wait that the last response asked for
-	delimited  bool          // the current response cannot be cut short unnoticed
+	delimited bool // the current response cannot be cut short unnoticed
 	// closedAt is the offset at which the server last closed a response that was not delimited,
 	// or -1. The next response shows whether that was the end of the file.
 	closedAt int64
 }
 
-// Read continues the stream. If the connection breaks, it requests the rest.
+// Read reads the current response. It returns io.EOF only at the end of the file.
 func (d *download) Read(p []byte) (int, error) {
-	for {
-		d.stalled.Reset(d.stall)
-		n, err := d.body.Read(p)
-		d.read += int64(n)
-		switch {
-		case n > 0:
-			d.pause = 0
-			return n, nil // the next Read returns the error, if there is one
-		case err == nil:
-			continue
-		case errors.Is(err, io.EOF) && d.complete():
-			return 0, io.EOF
-		case d.ctx.Err() != nil:
-			return 0, context.Cause(d.ctx)
-		case errors.Is(err, io.EOF) && d.size < 0:
-			d.closedAt, err = d.read, errors.New("the server sent no length and closed the connection")
-		case errors.Is(err, io.EOF):
-			err = io.ErrUnexpectedEOF
-		}
-		_ = d.Close() // it is broken
-		if err = d.resume(fmt.Errorf("%s broke off after %s: %w", d.Name, d.position(), err)); err != nil {
-			return 0, err
-		}
+	n, err := d.body.Read(p)
+	d.read += int64(n)
+	switch {
+	case n > 0, err == nil:
+		return n, nil // the next Read returns the error, if there is one
+	case errors.Is(err, io.EOF) && d.complete():
+		return 0, io.EOF
+	case errors.Is(err, io.EOF) && d.size < 0:
+		d.closedAt, err = d.read, errors.New("the server sent no length and closed the connection")
+	case errors.Is(err, io.EOF):
+		err = io.ErrUnexpectedEOF
 	}
+	return 0, fmt.Errorf("%s broke off after %s: %w", d.Name, d.position(), err)
 }
 
 // complete reports whether the end of the current response is the end of the file. If the server
@@ -86,79 +70,33 @@ func (d *download) position() string {
 	return fmt.Sprintf("%d of %d bytes", d.read, d.size)
 }
 
-// Close ends the stream.
-func (d *download) Close() error {
-	d.stalled.Stop()
-	d.cancel()
-	return d.body.Close()
-}
-
-// resume requests the rest of the file until a response begins. failure is why the previous
-// request failed, or nil for the first one.
-func (d *download) resume(failure error) error {
-	for {
-		if failure != nil {
-			if d.OnRetry != nil {
-				if err := d.OnRetry(failure); err != nil {
-					return err
-				}
-			}
-			d.pause = min(max(2*d.pause, pauseMin/4), d.longest)
-			if err := sleep.For(d.ctx, max(d.pause, d.retryAfter)); err != nil {
-				return d.gaveUp(failure)
-			}
-		}
-		err := d.request()
-		if err == nil || exit.Refusal(err) != nil {
-			return err
-		}
-		if d.ctx.Err() != nil {
-			return d.gaveUp(err)
-		}
-		failure = err
-	}
-}
-
-// gaveUp is the error for a download that was still failing when its context ended.
-func (d *download) gaveUp(failure error) error {
-	return &exit.Error{
-		Status: exit.Write, Reason: "snapshot-unreadable", Msg: "cannot download the snapshot " + d.Name,
-		Details: []string{exit.Detail("stopped", context.Cause(d.ctx).Error())}, Err: failure,
-	}
-}
+// Close ends the current response.
+func (d *download) Close() error { return d.body.Close() }
 
 // request sends one request. An error that is not an *exit.Error may be temporary.
-func (d *download) request() error {
-	ctx, cancel := context.WithCancel(d.ctx)
-	d.cancel, d.stalled, d.retryAfter = cancel, time.AfterFunc(d.stall, cancel), 0
-	accepted := false
-	defer func() {
-		if !accepted {
-			d.stalled.Stop()
-			cancel()
-		}
-	}()
+func (d *download) request(ctx context.Context, offset int64) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.place, http.NoBody)
 	if err != nil {
-		return &exit.Error{
+		return nil, &exit.Error{
 			Status: exit.Config, Reason: "snapshot-missing", Msg: "--restore-snapshot is not a valid URL", Err: hosturl.Cause(err),
 		}
 	}
 	req.Header.Set("Accept-Encoding", "identity")
-	if d.read > 0 {
-		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", d.read))
+	if offset > 0 {
+		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
-	resp, err := d.client.Do(req)
+	client := *d.client
+	client.Transport = stall.Transport{Next: client.Transport, Limit: d.S3.StallLimit()}
+	resp, err := client.Do(req)
 	if err != nil {
-		return d.requestError(err)
+		return nil, d.requestError(err)
 	}
 	if err = d.accept(resp); err != nil {
 		_ = resp.Body.Close() // it is not read
-		return err
+		return nil, err
 	}
-	accepted = true
 	d.body, d.delimited = resp.Body, httpget.Delimited(resp)
-	return nil
+	return d, nil
 }
 
 // requestError classifies a request that got no response.
@@ -192,8 +130,7 @@ func (d *download) accept(resp *http.Response) error {
 	modified, _ := http.ParseTime(resp.Header.Get("Last-Modified")) // zero if it is missing or invalid
 	switch code := resp.StatusCode; {
 	case code >= 500, code == http.StatusTooManyRequests, code == http.StatusRequestTimeout:
-		d.retryAfter = httpget.RetryAfter(resp.Header)
-		return fmt.Errorf("%s: %s", d.Name, resp.Status)
+		return retryAfterError{fmt.Errorf("%s: %s", d.Name, resp.Status), httpget.RetryAfter(resp.Header)}
 	case d.read == 0 && code == http.StatusOK:
 		d.size, d.etag, d.modified = resp.ContentLength, etag, modified
 		return nil
@@ -228,15 +165,8 @@ func (d *download) endsHere(resp *http.Response) bool {
 		length := resp.Header.Get("Content-Range")
 		return length == "" || length == fmt.Sprintf("bytes */%d", d.read)
 	}
-	for size := int64(0); size <= d.read; {
-		d.stalled.Reset(d.stall)
-		n, err := io.CopyN(io.Discard, resp.Body, 64<<10)
-		size += n
-		if err != nil {
-			return errors.Is(err, io.EOF) && size == d.read
-		}
-	}
-	return false
+	size, err := io.CopyN(io.Discard, resp.Body, d.read+1)
+	return errors.Is(err, io.EOF) && size == d.read
 }
 
 // interrupted gives up a download that cannot be resumed.
