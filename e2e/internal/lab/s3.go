@@ -37,10 +37,10 @@ func (l *Lab) SeaweedFS(h *Host) *S3 {
 	h.Setenv("ETCDINIT_TOOLS_DIR", l.tools.dir)
 	serve := filepath.Join(l.tools.root, "tools", "seaweedfs", "serve")
 	h.Start(serve, "s3", h.Addr4().String(), strconv.Itoa(s3Port))
-	// SeaweedFS creates a bucket some seconds before it can store an object.
-	for _, request := range [][]string{
-		s.Curl("", "--request", "PUT"), s.Curl("probe", "--upload-file", serve), s.Curl("probe", "--request", "DELETE"),
-	} {
+	// SeaweedFS creates a bucket some seconds before it can store an object. It then accepts the first
+	// upload at once, but delays the next one until 15 seconds after its start.
+	upload := s.Curl("probe", "--upload-file", serve)
+	for _, request := range [][]string{s.Curl("", "--request", "PUT"), upload, upload, s.Curl("probe", "--request", "DELETE")} {
 		l.Eventually("the bucket of the S3 server", 2*time.Minute, func() error {
 			if r := h.Run("curl", request...); r.Status != 0 {
 				return errors.New(r.Stderr)
