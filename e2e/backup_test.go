@@ -231,7 +231,10 @@ func (f *faults) refusals(t *testing.T, small savedSnapshot) {
 	}{
 		{name: "wrong key ID", variable: "AWS_ACCESS_KEY_ID=other", status: 20, words: "InvalidAccessKeyId"},
 		{name: "wrong secret", variable: "AWS_SECRET_ACCESS_KEY=other", status: 20, words: "SignatureDoesNotMatch"},
-		{name: "503 in the middle", pattern: "^PUT partNumber=3", hook: failWith(503, "SlowDown"), status: 31, words: "SlowDown"},
+		{
+			name: "503 in the middle", variable: "ETCDINIT_TIMEOUT=10s", pattern: "^PUT partNumber=3", hook: failWith(503, "SlowDown"),
+			status: 31, words: "SlowDown",
+		},
 		{name: "403 in the middle", pattern: "^PUT partNumber=3", hook: failWith(403, "AccessDenied"), status: 20, words: "not allowed to write"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -71,7 +71,7 @@ func (s *Staged) satisfies(want Snapshot) bool {
 // backups of one second can differ in nothing else, so a file must also end with the same digest. A
 // stream cannot be checked without reading it.
 func (s *Staged) mayBe(source io.Reader) bool {
-	f, isFile := source.(*os.File)
+	f, isFile := source.(io.ReaderAt)
 	if !isFile {
 		return true
 	}

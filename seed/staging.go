@@ -79,7 +79,7 @@ func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Stag
 		return nil, err
 	}
 	defer r.Close()
-	if f, isFile := r.(*os.File); isFile && membersdb.InUse(f, lockWait) { // the lock ends with the file
+	if f, isFile := fileOf(r); isFile && membersdb.InUse(f, lockWait) { // the lock ends with the file
 		return nil, inUse(s.Name)
 	}
 	again, err := reuse(ctx, a.dirs, s, r, size, modified)
@@ -90,7 +90,7 @@ func Stage(ctx context.Context, spec Spec, s Snapshot, log *zap.Logger) (_ *Stag
 		return nil, err
 	}
 	var fitting io.Reader = r
-	if _, isFile := r.(*os.File); size < 0 && !isFile && !s.Whole {
+	if _, isFile := fileOf(r); size < 0 && !isFile && !s.Whole {
 		if fitting, err = limitToFree(r, s.Name, a.dirs.data, a.dirs.spare()); err != nil {
 			return nil, a.explain(err)
 		}
@@ -184,11 +184,20 @@ func snapshotDamage(name string, err error) error {
 	return &Error{Kind: Invalid, Msg: name + " cannot be restored: the database in it is damaged", Err: err}
 }
 
+// fileOf returns the file that r is, or that it reads unchanged.
+func fileOf(r io.Reader) (*os.File, bool) {
+	if wrapper, ok := r.(interface{ File() *os.File }); ok {
+		return wrapper.File(), true
+	}
+	f, ok := r.(*os.File)
+	return f, ok
+}
+
 // copyInto copies the data, or shares the blocks of a file if the file system can; then they
 // are only read.
 func copyInto(ctx context.Context, db *os.File, r io.Reader, s Snapshot, size int64) (snapfile.Sum, error) {
 	progress := withTotal(size, s.Progress)
-	src, isFile := r.(*os.File)
+	src, isFile := fileOf(r)
 	if !isFile || !snapfile.Clone(db, src) {
 		return snapfile.Copy(ctx, db, &source{Reader: r, name: s.Name}, s.Unchecked, progress)
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/dbcopy"
 	"github.com/etcdinit/etcdinit/internal/decision"
@@ -267,7 +267,7 @@ func (a *agent) stageSnapshot(ctx context.Context, choice Choice) error {
 		r, size, modified, err := open(ctx)
 		if p, isPacked := r.(packedStream); isPacked {
 			r = watchedPacked{progress.Reader{ReadCloser: r, OnData: moved}, p}
-		} else if _, isFile := r.(*os.File); err == nil && !isFile { // a file may be cloned, and its reads are large
+		} else if _, isFile := r.(*backup.File); err == nil && !isFile { // a file may be cloned, and its reads are large
 			r = progress.Reader{ReadCloser: r, OnData: moved}
 		}
 		return r, size, modified, err

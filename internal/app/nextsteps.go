@@ -32,6 +32,9 @@ func (a *app) nextSteps(err error) []string {
 		}
 		return nil
 	}
+	if a.command == saveName { // it never uses the data directory
+		return lookAtLocation(err)
+	}
 	if reason == "no-mark" && a.dataDir != "" {
 		list := []string{"findmnt -T " + shell.Word(nearest(a.dataDir))}
 		if a.walDir != "" { // its volume needs the file, too
@@ -72,6 +75,14 @@ func defaultHints(reason string) []string {
 		return []string{"run etcdinit as the user that owns the data directory"}
 	case "in-use":
 		return []string{"stop the other etcd or etcdinit, then run again"}
+	}
+	return nil
+}
+
+// lookAtLocation lists the commands that show why a snapshot cannot be saved.
+func lookAtLocation(err error) []string {
+	if exit.Of(err) == exit.Write || errors.Is(err, fs.ErrPermission) {
+		return lookAtPath(err, "")
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package app
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"fmt"
 	"math"
@@ -12,10 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/barrier"
-	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/stall"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -54,6 +56,7 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 			"remove --restore-allow-empty")
 	}
 	a.connectSource(c, source)
+	source.S3.Attempts, source.S3.Timeout = s3Attempts, 0 // the agent applies --timeout
 	cfg.Restore = &agent.Restore{
 		Source: agent.FromSnapshot(seed.Snapshot{
 			Name: source.Name, Open: source.Open, SHA256: sum, Unchecked: c.Bool("restore-skip-hash-check"),
@@ -77,7 +80,6 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 // connectSource gives a source what it needs to download a snapshot.
 func (a *app) connectSource(c *cli.Context, source *snapshot.Source) {
 	source.S3 = a.s3Options(c)
-	source.S3.Attempts = s3Attempts
 	source.OnRetry = func(err error) error {
 		a.log.Warn("asking for the snapshot again", zap.Error(err))
 		return nil
@@ -90,16 +92,7 @@ func (a *app) readSnapshot(c *cli.Context, place string, onRead func(read, size 
 	if err != nil {
 		return nil, usage(err)
 	}
-	source.S3 = a.s3Options(c)
-	retries := 0
-	source.OnRetry = func(err error) error { // this command has no --timeout
-		const maxRetries = 5
-		retries++
-		if retries <= maxRetries {
-			return nil
-		}
-		return &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "cannot download the snapshot " + source.Name, Err: err}
-	}
+	a.connectSource(c, source)
 	s := seed.Snapshot{Name: source.Name, Open: source.Open, Unchecked: c.Bool("skip-hash-check"), Progress: onRead}
 	if source.IsLocation() {
 		listing, err := source.List(c.Context)
@@ -118,10 +111,22 @@ func (a *app) readSnapshot(c *cli.Context, place string, onRead func(read, size 
 		}
 		s.Name, s.Open = listing.Path(newest.Name), listing.Opener(newest.Name)
 	}
-	if !source.IsWeb() && snapshot.IsPlainFile(s.Name) {
-		return seed.ReadSnapshot(c.Context, s.Name, s.Unchecked, onRead)
+	tmp := cmp.Or(a.lookupEnv("TMPDIR"), "/tmp")
+	if source.IsWeb() || strings.HasPrefix(s.Name, "s3://") {
+		return seed.ReadStream(c.Context, s, tmp)
 	}
-	return seed.ReadStream(c.Context, s, cmp.Or(a.lookupEnv("TMPDIR"), "/tmp"))
+	return backup.Guard(c.Context, source.S3, "read", s.Name, func(ctx context.Context, progress *stall.Detector) (*seed.Content, error) {
+		if !snapshot.IsPlainFile(s.Name) {
+			progress.Pause() // the stream has its own guard
+			return seed.ReadStream(ctx, s, tmp)
+		}
+		return seed.ReadSnapshot(ctx, s.Name, s.Unchecked, func(read, size int64) {
+			if progress.Progress(); read >= size {
+				progress.Allow(size) // for the check of the database
+			}
+			onRead(read, size)
+		})
+	})
 }
 
 // onCommandLine reports whether a flag was typed, and does not come from a variable that may

@@ -1,6 +1,8 @@
 package app
 
 import (
+	"time"
+
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
@@ -14,7 +16,20 @@ func s3InstanceRoleFlag(category string) cli.Flag {
 	}
 }
 
-// s3Options are the settings for an s3:// location.
+// s3Options are the settings for a location.
 func (a *app) s3Options(c *cli.Context) backup.S3Options {
-	return backup.S3Options{Getenv: a.lookupEnv, InstanceRole: c.Bool("s3-instance-role")}
+	return backup.S3Options{Getenv: a.lookupEnv, InstanceRole: c.Bool("s3-instance-role"), Timeout: c.Duration("timeout"), Log: a.log}
+}
+
+// locationTimeoutFlag is the --timeout of the commands that only read a location.
+func locationTimeoutFlag(usage string) cli.Flag {
+	return &cli.DurationFlag{
+		Name: "timeout", Value: time.Minute, EnvVars: []string{"ETCDINIT_TIMEOUT"}, Usage: usage + "; 0 means no limit",
+		Action: func(_ *cli.Context, limit time.Duration) error {
+			if limit < 0 {
+				return usageWithHints("--timeout " + limit.String() + " is negative; 0 means no limit")
+			}
+			return nil
+		},
+	}
 }

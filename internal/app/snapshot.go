@@ -39,6 +39,7 @@ gzip, zstd or zip needs room for a temporary copy in $TMPDIR.
 					Usage: "accept a copy of a database file, which has no checksum at its end",
 				},
 				s3InstanceRoleFlag(""),
+				locationTimeoutFlag("give up after `DURATION` without progress"),
 				outputFlag(),
 			},
 			Action: a.runSnapshotStatus,

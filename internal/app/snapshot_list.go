@@ -30,9 +30,7 @@ Exit statuses: 0 listed, even if there is no snapshot; 20 wrong location or refu
 credentials; 31 the location cannot be listed now.`,
 		Flags: []cli.Flag{
 			s3InstanceRoleFlag(""),
-			&cli.DurationFlag{
-				Name: "timeout", Value: time.Minute, EnvVars: []string{"ETCDINIT_TIMEOUT"}, Usage: "give up after `DURATION`; 0 means no limit",
-			},
+			locationTimeoutFlag("give up after `DURATION`"),
 			outputFlag(),
 		},
 		Action: a.runSnapshotList,
@@ -85,9 +83,6 @@ func (a *app) runSnapshotList(c *cli.Context) error {
 	store, err := a.storeArgument(c)
 	if err != nil {
 		return err
-	}
-	if c.Duration("timeout") < 0 {
-		return usage(fmt.Errorf("--timeout %s is negative; 0 means no limit", c.Duration("timeout")))
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()

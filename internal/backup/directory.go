@@ -221,6 +221,8 @@ func (d directory) failure(action, path string, err error) error {
 				shell.Word(path), serviceUser()))
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return full(path, err)
+	case isA[*os.LinkError](err) && errors.Is(err, errors.ErrUnsupported):
+		return rejected(action, path, err, "this file system cannot rename files; if it is a mounted bucket, use s3://bucket/prefix instead")
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return denied(action, path, err)
 	}

@@ -36,7 +36,8 @@ func (o S3Options) readProfile() (profile, error) {
 		if err != nil {
 			return nil, badSettings("cannot read AWS's "+file.base+" file", err)
 		}
-		parsed, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true, PreserveSurroundedQuote: true, SpaceBeforeInlineComment: true}, text)
+		format := ini.LoadOptions{AllowNestedValues: true, PreserveSurroundedQuote: true, SpaceBeforeInlineComment: true}
+		parsed, err := ini.LoadSources(format, text)
 		if err != nil { // it quotes the line, which may be a key
 			return nil, badSettings(path+" is not a valid AWS "+file.base+" file", nil, "each line must be [section] or name = value")
 		}

@@ -1,13 +1,16 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/pem"
 	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -151,5 +154,77 @@ func TestOwnCAAndSessionToken(t *testing.T) {
 	defer aws.mu.Unlock()
 	if len(aws.requests) != 1 || !strings.HasSuffix(aws.requests[0], " session\n") {
 		t.Errorf("requests %q", aws.requests)
+	}
+}
+
+func matches(pattern, text string) bool {
+	return regexp.MustCompile("(?s)" + pattern).MatchString(text)
+}
+
+// The requests of this test never leave the process.
+func TestWhichHostIsAsked(t *testing.T) {
+	const services = "endpoint_url = https://general.example\nservices = s\n[services s]\ns3 =\n  endpoint_url = https://section.example\n"
+	t.Chdir(t.TempDir())
+	for _, tt := range []struct{ env, profile, url, refusal string }{
+		{url: "https://bucket.s3.eu-west-1.amazonaws.com/"},
+		{env: "AWS_ENDPOINT_URL=https://s3.eu-west-1.amazonaws.com", url: "https://bucket.s3.eu-west-1.amazonaws.com/"},
+		{env: "AWS_USE_DUALSTACK_ENDPOINT=true", url: "https://bucket.s3.dualstack.eu-west-1.amazonaws.com/"},
+		{profile: "use_dualstack_endpoint = true", url: "https://bucket.s3.dualstack.eu-west-1.amazonaws.com/"},
+		{env: "AWS_ENDPOINT_URL=https://s3.dualstack.eu-west-1.amazonaws.com", url: "https://bucket.s3.dualstack.eu-west-1.amazonaws.com/"},
+		{env: "AWS_USE_FIPS_ENDPOINT=true AWS_REGION=us-east-2", url: "https://bucket.s3-fips.us-east-2.amazonaws.com/"},
+		{env: "AWS_REGION=us-east-1", url: "https://bucket.s3.us-east-1.amazonaws.com/"},
+		{env: "AWS_REGION=eusc-de-east-1", url: "https://s3.eusc-de-east-1.amazonaws.eu/bucket/"},
+		{profile: services, url: "https://section.example/bucket/"},
+		{env: "AWS_ENDPOINT_URL=https://env.example", profile: services, url: "https://env.example/bucket/"},
+		{profile: "s3 =\n  endpoint_url = https://nested.example\n  addressing_style = virtual", url: "https://bucket.nested.example/"},
+		{env: "AWS_S3_ADDRESSING_STYLE=path", profile: "s3 =\n  addressing_style = virtual", url: "https://s3.eu-west-1.amazonaws.com/bucket/"},
+		{env: "AWS_S3_ADDRESSING_STYLE=virtual AWS_ENDPOINT_URL=@", url: "http://127.0.0.1:1/bucket/"},
+
+		{env: "AWS_REGION=fr-par", refusal: "fr-par.*AWS_REGION.*AWS_ENDPOINT_URL"},
+		{env: "AWS_S3_ADDRESSING_STYLE=dns", refusal: "AWS_S3_ADDRESSING_STYLE"},
+		{profile: "services = none", refusal: `\[services none\]`},
+		{profile: "endpoint_url = example.org", refusal: "endpoint_url in the AWS profile default"},
+		{env: "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true", profile: services, refusal: "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"},
+		{env: "AWS_ACCESS_KEY_ID=\x01\xa2X", refusal: "AWS_ACCESS_KEY_ID contains binary"},
+	} {
+		t.Run(tt.env+tt.profile, func(t *testing.T) {
+			must(t, os.WriteFile("config", []byte("[default]\nregion = eu-west-1\n"+tt.profile), 0o600))
+			setEnv(t, "http://127.0.0.1:1", "AWS_ENDPOINT_URL= AWS_CONFIG_FILE=config AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b "+tt.env)
+			var asked url.URL
+			_, err := offline(S3Options{Getenv: os.Getenv, Attempts: 1}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				asked = url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path}
+				w.WriteHeader(http.StatusForbidden)
+				fmt.Fprint(w, "<Error><Code>SignatureDoesNotMatch</Code></Error>")
+			})).List(t.Context())
+			want := cmp.Or(tt.refusal, "endpoint +"+asked.Scheme+"://"+asked.Host+"\n.*check AWS_SECRET_ACCESS_KEY")
+			if text := exit.Describe(err).Text(); asked.String() != tt.url || exit.Of(err) != exit.Config || !matches(want, text) {
+				t.Errorf("asked %q, want %q and %q:\n%s", &asked, tt.url, want, text)
+			}
+		})
+	}
+}
+
+func TestCredentialProcess(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, os.WriteFile("get keys", []byte(`#!/bin/sh
+case $1 in
+fail) echo 'the vault is sealed' >&2; exit 3 ;;
+text) echo SECRET ;;
+*) echo '{"Version": 1, "AccessKeyId": "'"${1:-NONE}"'", "SecretAccessKey": "SECRET"}' ;;
+esac
+`), 0o700))
+	for command, want := range map[string]string{
+		`"./get keys"`: "Credential=NONE/", `'./get keys' "A#B" c`: "Credential=A#B/",
+		`./get\ keys fail`: "^backup-unavailable.*credential_process.*the vault is sealed",
+		`./get\ keys text`: "^backup-settings.*no valid credentials",
+		"./missing":        "^backup-settings.*cannot start", `"./get keys`: "^backup-settings.*quote",
+	} {
+		must(t, os.WriteFile("config", []byte("[default]\nregion = r\ncredential_process = "+command+"\n"), 0o600))
+		setEnv(t, "http://127.0.0.1:1", "AWS_CONFIG_FILE=config")
+		aws := &fakeAWS{}
+		_, err := offline(S3Options{Getenv: os.Getenv, Attempts: 1}, aws).List(t.Context())
+		if got := fmt.Sprintln(exit.Reason(err), err, aws.requests); !matches(want, got) || strings.Contains(got, "SECRET") {
+			t.Errorf("%s: %s", command, got)
+		}
 	}
 }

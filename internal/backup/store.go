@@ -53,7 +53,7 @@ func NewStore(at Location, s3 S3Options) Store {
 	if at.IsS3() {
 		return newBucket(at, s3)
 	}
-	return directory{at}
+	return guardedDirectory{directory{at}, s3}
 }
 
 // isListed reports whether List returns a file of this name.

@@ -64,7 +64,6 @@ func (r *run) stream(ctx context.Context, from *source, w io.Writer) (err error)
 	})
 }
 
-
 // fill reads until p is full. Unlike io.ReadFull, it returns the reader's own error.
 func fill(r io.Reader, p []byte) (n int, err error) {
 	for n < len(p) && err == nil {

@@ -11,10 +11,12 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
 // IsLocation reports whether the snapshot must be chosen from a listing. It sends no request, so
 // every s3:// URL counts as a location. A path that does not exist counts only if it ends in a slash.
+// A path on an unresponsive file system counts too: a listing waits for it, and may still find one file.
 func (s *Source) IsLocation() bool {
 	if s.client != nil {
 		return false
@@ -22,8 +24,12 @@ func (s *Source) IsLocation() bool {
 	if s.at.IsS3() || s.NamesLocation() {
 		return true
 	}
-	info, err := os.Stat(s.place)
-	return err == nil && info.IsDir()
+	quick := backup.S3Options{Timeout: time.Second}
+	isDir, err := backup.Guard(context.Background(), quick, "read", s.place, func(context.Context, *stall.Detector) (bool, error) {
+		info, err := os.Stat(s.place)
+		return err == nil && info.IsDir(), nil
+	})
+	return isDir || err != nil
 }
 
 // NamesLocation reports whether the text alone suggests a location: a path that ends in a slash, or an
@@ -68,7 +74,7 @@ func (s *Source) List(ctx context.Context) (*Listing, error) {
 		if files, listErr = folder.List(ctx); listErr == nil && (len(files) > 0 || !mayBeFile) {
 			return &Listing{source: s, store: folder, files: files}, nil
 		}
-		if !mayBeFile || backup.IsTemporary(listErr) && s.at.IsS3() {
+		if !mayBeFile || backup.IsTemporary(listErr) || listErr != nil && ctx.Err() != nil {
 			return nil, listErr
 		}
 	}

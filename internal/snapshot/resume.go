@@ -41,7 +41,10 @@ type retryAfterError struct {
 
 // isTemporary reports whether another request may succeed.
 func isTemporary(err error) bool {
-	return err != nil && err != io.EOF && (backup.IsTemporary(err) || exit.Refusal(err) == nil) //nolint:errorlint // a wrapped EOF is a failure
+	if err == nil || err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+		return false
+	}
+	return backup.IsTemporary(err) || exit.Refusal(err) == nil
 }
 
 func (r *resumer) Read(p []byte) (int, error) {

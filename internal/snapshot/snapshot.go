@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/httpget"
+	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
 const (
@@ -111,7 +112,7 @@ func IsPlainFile(place string) bool {
 	if strings.HasPrefix(place, "s3://") {
 		return false
 	}
-	r, _, _, err := Local(place).openFile()
+	r, _, err := openRegular(place)
 	if err != nil {
 		return true
 	}
@@ -123,22 +124,37 @@ func IsPlainFile(place string) bool {
 
 func (s *Source) openRaw(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 	if s.client == nil {
-		return s.openFile()
+		return s.openFile(ctx)
 	}
 	d := &download{Source: s, size: -1, closedAt: -1}
 	r, err := s.resumable(ctx, d.request)
 	return r, d.size, d.modified, err
 }
 
-func (s *Source) openFile() (io.ReadCloser, int64, time.Time, error) {
-	info, err := os.Stat(s.place)
+func (s *Source) openFile(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+	type opened struct {
+		file *os.File
+		info fs.FileInfo
+	}
+	o, err := backup.Guard(ctx, s.S3, "read", s.place, func(context.Context, *stall.Detector) (o opened, err error) {
+		o.file, o.info, err = openRegular(s.place)
+		return o, err
+	})
+	if err != nil {
+		return nil, 0, time.Time{}, err
+	}
+	return backup.GuardFile(ctx, s.S3, o.file), o.info.Size(), o.info.ModTime(), nil
+}
+
+func openRegular(path string) (*os.File, fs.FileInfo, error) {
+	info, err := os.Stat(path)
 	irregular := err == nil && !info.Mode().IsRegular() // opening a pipe would wait for its writer
 	if irregular {
-		err = fmt.Errorf("%s is not a file (%s)", s.place, info.Mode())
+		err = fmt.Errorf("%s is not a file (%s)", path, info.Mode())
 	}
 	var f *os.File
 	if err == nil {
-		f, err = os.Open(s.place)
+		f, err = os.Open(path)
 	}
 	if err != nil {
 		status, reason := exit.Write, "snapshot-unreadable"
@@ -146,7 +162,7 @@ func (s *Source) openFile() (io.ReadCloser, int64, time.Time, error) {
 			status, reason = exit.Config, "snapshot-missing"
 		}
 		const msg = "the snapshot to restore cannot be read (--restore-snapshot)"
-		return nil, 0, time.Time{}, &exit.Error{Status: status, Reason: reason, Msg: msg, Err: err}
+		return nil, nil, &exit.Error{Status: status, Reason: reason, Msg: msg, Err: err}
 	}
-	return f, info.Size(), info.ModTime(), nil
+	return f, info, nil
 }

@@ -8,11 +8,11 @@ import (
 	"errors"
 	"hash"
 	"io"
-	"os"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -51,10 +51,10 @@ func packingOf(head []byte) packing {
 	return unpacked
 }
 
-// unpack returns the snapshot in raw, and its size or -1. An unpacked *os.File is returned as it is,
+// unpack returns the snapshot in raw, and its size or -1. An unpacked *backup.File is returned as it is,
 // so that it can be cloned. unpack takes over raw, and closes it after an error.
 func unpack(name string, raw io.ReadCloser, size int64) (io.ReadCloser, int64, error) {
-	if f, isFile := raw.(*os.File); isFile {
+	if f, isFile := raw.(*backup.File); isFile {
 		head := make([]byte, signatureSize)
 		if n, _ := f.ReadAt(head, 0); packingOf(head[:n]) == unpacked { // the next read reports an error
 			return f, size, nil

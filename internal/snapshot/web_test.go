@@ -2,12 +2,15 @@ package snapshot
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -104,4 +107,31 @@ func TestRetryAfter(t *testing.T) {
 	if _, err := readAll(t, s); !errors.Is(err, enough) || failed[1].Sub(failed[0]) < time.Second {
 		t.Errorf("requests failed at %v: %v", failed, err)
 	}
+}
+
+// The server cannot resume, so a request that is wrongly given up fails the download.
+func TestSlowConsumerIsNotAStalledServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := At("snapshot", "http://server.invalid/", withoutRange{})
+		r, _, _, err := s.Open(t.Context())
+		must(t, err)
+		defer r.Close()
+		time.Sleep(time.Hour)
+		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content()) {
+			t.Errorf("%d bytes, %v", len(got), err)
+		}
+	})
+}
+
+// withoutRange answers every request with all of content, and breaks off when the request is canceled.
+type withoutRange struct{}
+
+func (withoutRange) RoundTrip(req *http.Request) (*http.Response, error) {
+	r, w := io.Pipe()
+	context.AfterFunc(req.Context(), func() { w.CloseWithError(req.Context().Err()) })
+	go func() {
+		_, err := w.Write(content())
+		w.CloseWithError(err)
+	}()
+	return &http.Response{StatusCode: http.StatusOK, ContentLength: int64(len(content())), Body: r}, nil
 }
