@@ -140,6 +140,10 @@ func TestCheckLog(t *testing.T) {
 			steps: steps{snapshotRecord(90), commitTo(90)}, restart: steps{cutAfter(commitTo(90))}, applied: 90, files: []string{snap90},
 		},
 
+		"a segment is named lower than the one before": {
+			steps: steps{cutAfter(entries(16, 30, 1)), cutAfter(entries(16, 17, 1)), commitTo(17)}, applied: 17,
+		},
+
 		"an old database": {
 			steps: steps{commitTo(15), snapshotRecord(15)}, applied: 14, files: []string{snap15, "000000000000000e.snap.db"},
 			refusal: "snapshot at index 15",

@@ -120,9 +120,11 @@ func Identify(dir string, names []string) (Identity, error) {
 	return l.Identity, err
 }
 
+// newLog checks that no segment is missing between the others. The indexes in the names may fall,
+// because a new leader can overwrite the entries of an earlier segment.
 func newLog(dir string, names []string) (*Log, error) {
 	l := &Log{}
-	var lastSeq, lastIndex uint64
+	var lastSeq uint64
 	for i, name := range names {
 		seq, index, ok := parseName(name)
 		switch {
@@ -132,10 +134,8 @@ func newLog(dir string, names []string) (*Log, error) {
 			l.FirstIndex = index
 		case seq != lastSeq+1:
 			return nil, fmt.Errorf("%s: segment %d follows segment %d: one is missing", filepath.Join(dir, name), seq, lastSeq)
-		case index < lastIndex:
-			return nil, fmt.Errorf("%s: begins at index %d, the segment before it at %d", filepath.Join(dir, name), index, lastIndex)
 		}
-		lastSeq, lastIndex = seq, index
+		lastSeq = seq
 	}
 	if len(names) == 0 {
 		return nil, fmt.Errorf("%s: no WAL segment", dir)
