@@ -1,7 +1,6 @@
 package seed
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,64 +9,69 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 )
 
-// CheckLog compares the end of the log with the database, which Inspect does only for a short log.
-// It returns an error of kind Damaged in these cases:
+// CheckLog compares the end of the log with the database, which Inspect does not. It returns an error
+// of kind Damaged in these cases:
 //
-//   - The log ends before the last entry that the database has applied, or before its commit index.
+//   - The log ends before its commit index.
+//   - The log ends before the last entry that the database has applied, and no crash explains that:
+//     the data belongs to etcd 3.5 or older, or the last segment is missing.
 //   - The database is older than the raft snapshot that etcd starts from, and there is no .snap.db
 //     file to recover it from.
+//   - The installation of a .snap.db file was undone, so the database lacks keys.
 //   - The last segment has a corrupt record. A torn record that etcd cuts off is not damage.
 //
 // CheckLog writes nothing and does not change st. It usually reads only the last segment, and its
-// memory does not depend on the size of the data. An Empty directory passes. Verify includes this
-// check, and returns a State with the Reason and LogLost.
+// memory does not depend on the size of the data. An Empty directory passes.
 func CheckLog(st *State) error {
-	switch st.Kind {
-	case Empty:
-		return nil
-	case Broken:
-		return damaged(st)
-	case Valid:
-	}
-	dirs, err := resolvedLayout(st.DataDir, st.WALDir)
-	if err != nil {
-		return err
-	}
-	l, err := list(dirs)
-	if err != nil {
-		return readError(err)
-	}
-	if len(l.segments) == 0 {
-		return changedSince(st, nil)
-	}
-	db := &membersdb.Contents{}
-	if l.db {
-		db, err = membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
-	}
-	if err = dbError(err); err == nil {
-		err = checkLog(dirs, l, db)
-	}
-	if d, ok := errors.AsType[*damage](err); ok {
-		return damaged(&State{Reason: d.reason})
+	checked, err := Check(st, CheckOptions{})
+	if err == nil && checked.Kind == Broken {
+		return damaged(checked)
 	}
 	return err
 }
 
-func checkLog(dirs layout, l *listing, db *membersdb.Contents) error {
+func checkLog(dirs layout, st *State, l *listing, db *membersdb.Contents, etcdVersion string) error {
 	tail, err := raftlog.ReadTail(dirs.wal, l.segments, db.ConsistentIndex)
 	if err != nil {
 		return readable(err)
 	}
 	path := filepath.Join(dirs.data, dbFile)
 	switch start := startingSnapshot(tail, l, db); {
-	case db.ConsistentIndex > tail.Last:
-		return lost("%s has applied index %d, but the log in %s ends at %d: the log is an older copy, or its end is lost",
-			path, db.ConsistentIndex, dirs.wal, tail.Last)
 	case tail.Commit > tail.Last:
 		return lost("the log in %s has the commit index %d, but ends at %d", dirs.wal, tail.Commit, tail.Last)
-	case start.Index > db.ConsistentIndex && !slices.Contains(l.received, start.Database()):
+	case start.Index > db.ConsistentIndex && slices.Contains(l.received, start.Database()):
+		return nil // etcd installs that file when it starts
+	case start.Index > db.ConsistentIndex:
 		return broken("%s has applied index %d, but the log in %s has a snapshot at index %d: the database is an older copy",
 			path, db.ConsistentIndex, dirs.wal, start.Index)
+	}
+	if err := checkInstalled(dirs, st, l, db); err != nil || db.ConsistentIndex <= tail.Last {
+		return err
+	}
+	st.DatabaseAhead = db.ConsistentIndex - tail.Last
+	gap := fmt.Sprintf("%s has applied index %d, but the log in %s ends at %d", path, db.ConsistentIndex, dirs.wal, tail.Last)
+	switch {
+	case tail.Full:
+		return lost("%s: the segment after %s is missing", gap, l.segments[len(l.segments)-1])
+	case max(minorOf(versionOf(db)), minorOf(etcdVersion)) < 6: // from 3.6 on, a follower applies entries while it writes them
+		return lost("%s: the log is an older copy, or its end is lost", gap)
+	}
+	return nil
+}
+
+// checkInstalled finds a database from the leader whose installation was undone. etcd renames that
+// file to db without syncing the directory, and then writes the new applied index into the old file.
+// If a power cut undoes the rename, etcd takes the old keys for the new ones. A leftover file is
+// harmless, and differs in that the database has reached its revision, too.
+func checkInstalled(dirs layout, st *State, l *listing, db *membersdb.Contents) error {
+	for _, name := range slices.Backward(l.received) {
+		path := filepath.Join(dirs.data, snapDir, name)
+		received, err := membersdb.Read(path, lockWait)
+		if err == nil && received.ConsistentIndex <= db.ConsistentIndex && db.Revision > 0 && received.Revision > db.Revision {
+			st.NotInstalled = path
+			return broken("%s has applied index %d but ends at revision %d, while %s has revision %d at index %d",
+				filepath.Join(dirs.data, dbFile), db.ConsistentIndex, db.Revision, path, received.Revision, received.ConsistentIndex)
+		}
 	}
 	return nil
 }
@@ -84,8 +88,12 @@ func startingSnapshot(tail *raftlog.Tail, l *listing, db *membersdb.Contents) ra
 
 // needsSnapFile reports whether the data may belong to etcd 3.6 or older, which ignores a snapshot
 // record without its .snap file. etcd 3.7 does not read these files, and 3.8 deletes them.
-func needsSnapFile(db *membersdb.Contents) bool {
-	var major, minor int
-	_, err := fmt.Sscanf(versionOf(db), "%d.%d", &major, &minor)
-	return err != nil || major < 3 || major == 3 && minor < 7
+func needsSnapFile(db *membersdb.Contents) bool { return minorOf(versionOf(db)) < 7 }
+
+// minorOf is N for a version 3.N, and 0 for any other text.
+func minorOf(version string) (minor int) {
+	if _, err := fmt.Sscanf(version, "3.%d", &minor); err != nil {
+		return 0
+	}
+	return minor
 }

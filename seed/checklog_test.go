@@ -109,6 +109,7 @@ func TestCheckLog(t *testing.T) {
 		damage  []byte   // written into entry 15
 		refusal string
 		logLost bool
+		ahead   uint64 // of a directory that is valid
 	}{
 		"level":                  {steps: steps{commitTo(15)}, applied: 15},
 		"the database lags":      {steps: steps{commitTo(15)}, applied: 5},
@@ -117,6 +118,9 @@ func TestCheckLog(t *testing.T) {
 		"committed past the end": {steps: steps{commitTo(16)}, applied: 5, refusal: "commit index 16", logLost: true},
 		"overwritten":            {steps: steps{entries(10, 11, 1)}, applied: 11},
 		"overwritten and behind": {steps: steps{entries(10, 11, 1)}, applied: 12, refusal: "ends at 11", logLost: true},
+
+		"behind on 3.5": {applied: 16, version: "3.5.0", refusal: "ends at 15", logLost: true},
+		"behind on 3.6": {applied: 20, version: "3.6.0", ahead: 5},
 
 		"no entry in the last segment": {steps: steps{cutAfter(commitTo(15))}, applied: 15},
 		"behind, in two segments":      {steps: steps{cutAfter(commitTo(15))}, applied: 16, refusal: "ends at 15", logLost: true},
@@ -194,7 +198,7 @@ func TestCheckLog(t *testing.T) {
 			for _, deep := range []bool{false, true} {
 				verified, err := seed.Verify(dir, "", deep)
 				check(fmt.Sprint("Verify, deep ", deep), err)
-				if verified == nil || verified.LogLost != c.logLost {
+				if verified == nil || verified.LogLost != c.logLost || err == nil && verified.DatabaseAhead != c.ahead {
 					t.Errorf("deep %t: %+v", deep, verified)
 				}
 			}
@@ -202,6 +206,121 @@ func TestCheckLog(t *testing.T) {
 				t.Error("reading has changed the directory")
 			}
 		})
+	}
+}
+
+// TestDatabaseAheadOfAShortLog: the size of the log makes no difference, and Inspect never judges it.
+func TestDatabaseAheadOfAShortLog(t *testing.T) {
+	t.Parallel()
+	spec := trio(t.TempDir(), "m1")
+	mustApply(t, spec)
+	setApplied(t, spec.DataDir, 9, "3.5.0")
+	st := mustInspect(t, spec)
+	if st.Kind != seed.Valid || st.Pristine {
+		t.Fatalf("inspect: %s, pristine %t: %s", st.Kind, st.Pristine, st.Reason)
+	}
+	// During an upgrade, etcd 3.6 runs on data that still records 3.5.
+	for version, want := range map[string]seed.Kind{"": seed.Broken, "3.5.35": seed.Broken, "3.6.16": seed.Valid} {
+		checked, err := seed.Check(st, seed.CheckOptions{EtcdVersion: version})
+		if err != nil || checked.Kind != want || checked.DatabaseAhead != 6 {
+			t.Errorf("etcd %q: %+v, %v", version, checked, err)
+		}
+	}
+}
+
+// TestLastSegmentIsMissing: no crash of any etcd leaves a finished segment without the next one.
+func TestLastSegmentIsMissing(t *testing.T) {
+	spec := trio(t.TempDir(), "m1")
+	mustApply(t, spec)
+	defer func(size int64) { wal.SegmentSizeBytes = size }(wal.SegmentSizeBytes)
+	wal.SegmentSizeBytes = 10_000
+	writeSteps(t, spec.DataDir, entries(4, 15, 1000), entries(16, 17, 1))
+	setApplied(t, spec.DataDir, 20, "3.7.0")
+	if _, err := seed.Verify(spec.DataDir, "", false); err != nil {
+		t.Fatalf("with both segments: %v", err)
+	}
+	remove(t, segmentsOf(t, spec.DataDir)[1])
+	if _, err := seed.Verify(spec.DataDir, "", false); kindOf(err) != seed.Damaged || !strings.Contains(err.Error(), "is missing") {
+		t.Errorf("without the last segment: %v", err)
+	}
+}
+
+// TestInstallationUndone: only a file from the leader that has more keys than a database with its
+// index shows that the rename was lost.
+func TestInstallationUndone(t *testing.T) {
+	t.Parallel()
+	setRevision := func(dir string, revision uint64) {
+		edit(t, dir, func(tx *bolt.Tx) error {
+			key := append(binary.BigEndian.AppendUint64(nil, revision), "_\x00\x00\x00\x00\x00\x00\x00\x00"...)
+			return tx.Bucket(schema.Key.Name()).Put(key, []byte("\x0a\x01k"))
+		})
+	}
+	for _, c := range []struct {
+		name              string
+		applied, revision uint64 // of the database; the file has index 90 and revision 50
+		undone            bool
+	}{
+		{"the old keys under the new index", 90, 7, true},
+		{"the old keys under a later index", 92, 7, true},
+		{"etcd has yet to install it", 15, 7, false},
+		{"the leader sent it twice", 90, 50, false},
+		{"the member caught up from the log", 92, 52, false},
+	} {
+		leader, spec := trio(t.TempDir(), "m2"), trio(t.TempDir(), "m1")
+		mustApply(t, leader)
+		mustApply(t, spec)
+		setApplied(t, leader.DataDir, 90, "3.7.0")
+		setRevision(leader.DataDir, 50)
+		received := filepath.Join(spec.DataDir, "member", "snap", "000000000000005a.snap.db")
+		rename(t, filepath.Join(leader.DataDir, "member", "snap", "db"), received)
+		writeSteps(t, spec.DataDir, entries(4, 15, 1), snapshotRecord(90), commitTo(90), entries(91, 92, 1))
+		setApplied(t, spec.DataDir, c.applied, "3.7.0")
+		setRevision(spec.DataDir, c.revision)
+		st, err := seed.Verify(spec.DataDir, "", false)
+		if (err != nil) != c.undone || (st.NotInstalled == received) != c.undone {
+			t.Errorf("%s: %q, %v", c.name, st.NotInstalled, err)
+		}
+		if c.undone {
+			rename(t, received, filepath.Join(spec.DataDir, "member", "snap", "db"))
+			if _, err := seed.Verify(spec.DataDir, "", false); err != nil {
+				t.Errorf("%s, after the repair: %v", c.name, err)
+			}
+		}
+	}
+}
+
+// TestRecoveryFromDatabaseAhead: such a disk counts with the position of its database, which is also
+// its snapshot. etcd would panic on the copy.
+func TestRecoveryFromDatabaseAhead(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name          string
+		applied, term uint64
+		want          seed.Past
+		ahead         bool
+	}{
+		{"level", 15, 2, seed.Past{Term: 2, Index: 15}, false},
+		{"more entries", 20, 2, seed.Past{Term: 2, Index: 20}, true},
+		{"a new leader had overwritten the end of the log", 12, 3, seed.Past{Term: 3, Index: 12}, true},
+	} {
+		spec := trio(t.TempDir(), "m1")
+		mustApply(t, spec)
+		writeSteps(t, spec.DataDir, entries(4, 15, 1), commitTo(10))
+		setApplied(t, spec.DataDir, c.applied, "3.6.0")
+		edit(t, spec.DataDir, func(tx *bolt.Tx) error {
+			return tx.Bucket(schema.Meta.Name()).Put(schema.MetaTermKeyName, binary.BigEndian.AppendUint64(nil, c.term))
+		})
+		end, err := seed.PastOf(mustInspect(t, spec))
+		if err != nil || end.Term != c.want.Term || end.Index != c.want.Index {
+			t.Fatalf("%s: %v, %v", c.name, end, err)
+		}
+		copied, err := seed.NewCopy(t.Context(), spec.DataDir, "", *end, false)
+		if err != nil || copied.Applied != c.ahead {
+			t.Fatalf("%s: %+v, %v", c.name, copied, err)
+		}
+		if _, err := copied.Snapshot(); err != nil {
+			t.Errorf("%s: %v", c.name, err)
+		}
 	}
 }
 

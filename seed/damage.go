@@ -20,6 +20,16 @@ func broken(format string, args ...any) error { return &damage{fmt.Sprintf(forma
 
 func lost(format string, args ...any) error { return &damage{fmt.Sprintf(format, args...), true} }
 
+// noteDamage makes st Broken if err is damage. It returns any other error.
+func (st *State) noteDamage(err error) error {
+	d, ok := errors.AsType[*damage](err)
+	if !ok {
+		return err
+	}
+	st.Kind, st.Reason, st.LogLost, st.Pristine = Broken, d.reason, d.lost, false
+	return nil
+}
+
 // readable distinguishes damage from a directory that cannot be read.
 func readable(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {

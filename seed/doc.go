@@ -12,7 +12,7 @@
 //
 // New, NewJoiner and NewRescue make a Plan, and Plan.Apply makes the directory appear whole or
 // not at all. The seed of a bootstrap is pending until Release removes its marker; Withdraw moves it
-// aside. Inspect, CheckLog and Verify only read. A cluster of one member:
+// aside. Inspect, Check and Verify only read. A cluster of one member:
 //
 //	member := seed.Member{Name: "etcd-0", PeerURLs: []string{"http://etcd-0.example.com:2380"}}
 //	plan, err := seed.New(seed.Spec{DataDir: dir, Token: "t1", Self: "etcd-0", Members: []seed.Member{member}})

@@ -65,13 +65,7 @@ func examine(dirs layout) (st *State, fd *found, err error) {
 	if err != nil {
 		return nil, nil, readError(err)
 	}
-	err = assess(dirs, st, fd)
-	if d, ok := errors.AsType[*damage](err); ok {
-		st.Kind, st.Reason, err = Broken, d.reason, nil
-		st.LogLost = d.lost
-		st.Pristine = false
-	}
-	if err == nil {
+	if err = st.noteDamage(assess(dirs, st, fd)); err == nil {
 		fd.classifyDiskIDs(st)
 		fd.classifyRecovery(dirs, st)
 		err = fd.classifyRemoval(dirs, st)
@@ -81,6 +75,8 @@ func examine(dirs layout) (st *State, fd *found, err error) {
 
 func assess(dirs layout, st *State, fd *found) error {
 	if err := classify(dirs, st, fd); err != nil || st.Kind == Empty {
+		d, isDamage := errors.AsType[*damage](err)
+		st.Layout = isDamage && !d.lost
 		return err
 	}
 	log, err := raftlog.Inspect(dirs.wal, fd.listing.segments)
@@ -111,7 +107,7 @@ func assess(dirs layout, st *State, fd *found) error {
 			st.Self = &st.Members[i]
 		}
 	}
-	st.Pristine = log.Pristine
+	st.Pristine = log.Pristine && db.ConsistentIndex <= log.Last
 	st.PackageDefault = packageDefault(st.Members)
 	if st.Pending && fd.listing.linked == filepath.Join(dirs.data, memberDir) {
 		return broken("%s is a symbolic link, and the seed in it is not released yet: name its target's parent as data-dir", fd.listing.linked)
@@ -164,6 +160,5 @@ func explainDB(dirs layout, st *State, l *listing, log *raftlog.Log, err error) 
 			return broken("%s; the log in %s is complete from its first entry to %d", d.reason, dirs.wal, whole.Last)
 		}
 	}
-	return broken("%s; the log in %s is readable, so no vote is lost, but it does not have everything that was in the database: "+
-		"move the data aside, then remove this member and add it again", d.reason, dirs.wal)
+	return broken("%s; the log in %s is readable, but it does not have everything that was in the database", d.reason, dirs.wal)
 }

@@ -114,7 +114,7 @@ func TestInspect(t *testing.T) {
 		},
 		{
 			name: "a damaged database, the log not whole", kind: seed.Broken,
-			reason: []string{"member/snap/db", "so no vote is lost", "add it again"}, make: func(t *testing.T, data, wal string) {
+			reason: []string{"member/snap/db", "is readable, but"}, make: func(t *testing.T, data, wal string) {
 				t.Helper()
 				seeded(t, data, wal)
 				write(t, data+"/member/snap/db", "no database")
@@ -302,16 +302,6 @@ func TestInspect(t *testing.T) {
 			},
 		},
 		{
-			name: "fresh log beside a used database", kind: seed.Broken, reason: []string{"has applied index 70, but the log", "ends at 3"},
-			make: func(t *testing.T, data, wal string) {
-				t.Helper()
-				seeded(t, data, wal)
-				edit(t, data, func(tx *bolt.Tx) error {
-					return tx.Bucket([]byte("meta")).Put([]byte("consistent_index"), []byte{0, 0, 0, 0, 0, 0, 0, 70})
-				})
-			},
-		},
-		{
 			name: "empty database file", kind: seed.Broken, reason: []string{"member/snap/db: file is empty"},
 			make: func(t *testing.T, data, wal string) {
 				t.Helper()
@@ -338,10 +328,11 @@ func TestInspect(t *testing.T) {
 			},
 		},
 		{
-			name: "log cut in its entries", kind: seed.Broken, reason: []string{"has applied index 3, but the log"},
+			name: "a pending log cut in its entries", kind: seed.Broken, reason: []string{"has applied index 3, but the log"},
 			make: func(t *testing.T, data, wal string) {
 				t.Helper()
 				seeded(t, data, wal)
+				write(t, data+"/member/etcdinit-pending", "")
 				if err := os.Truncate(data+"/member/wal/"+firstSegment, 150); err != nil {
 					t.Fatal(err)
 				}

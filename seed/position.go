@@ -36,7 +36,8 @@ func (p *Past) String() string {
 }
 
 // PastOf reads where the log of a valid directory ends. It reads the whole log, and adds to st the
-// changes of members that etcd had not written to its database yet.
+// changes of members that etcd had not written to its database yet. If a crash has left the database
+// ahead of the log, the position is that of the database.
 func PastOf(st *State) (*Past, error) {
 	dirs, err := newLayout(st.DataDir, st.WALDir)
 	if err != nil {
@@ -50,11 +51,11 @@ func PastOf(st *State) (*Past, error) {
 	for i := range st.Members {
 		known = append(known, toEtcd(&st.Members[i]))
 	}
-	var applied uint64
-	if db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait); err == nil { // otherwise the whole log counts
-		applied = db.ConsistentIndex
+	db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
+	if err != nil { // the whole log counts
+		db = &membersdb.Contents{}
 	}
-	log, err := raftlog.Replay(dirs.wal, l.segments, known, slices.Clone(st.Removed), applied)
+	log, err := raftlog.Replay(dirs.wal, l.segments, known, slices.Clone(st.Removed), db.ConsistentIndex)
 	if err != nil {
 		err = readable(err)
 		if d, ok := errors.AsType[*damage](err); ok {
@@ -62,9 +63,15 @@ func PastOf(st *State) (*Past, error) {
 		}
 		return nil, err
 	}
+	end := &Past{ClusterID: log.Cluster, MemberID: log.Member, Term: log.LastTerm, Index: log.Last}
+	// The log may also end in entries that a new leader had just overwritten.
+	if db.ConsistentIndex > end.Index || db.Term > end.Term && minorOf(versionOf(db)) >= 6 {
+		end.Term, end.Index = max(db.Term, end.Term), db.ConsistentIndex // etcd 3.4 stores no term
+		return end, nil
+	}
 	st.Members = fromEtcd(log.Members)
 	if i := slices.IndexFunc(st.Members, func(m Member) bool { return m.ID == st.MemberID }); i >= 0 {
 		st.Self = &st.Members[i]
 	}
-	return &Past{ClusterID: log.Cluster, MemberID: log.Member, Term: log.LastTerm, Index: log.Last}, nil
+	return end, nil
 }

@@ -18,7 +18,9 @@ import (
 // Copy is a copy of a member's data, for an etcd that starts with it as a one-member cluster.
 type Copy struct {
 	// Dir is the data directory for that etcd.
-	Dir      string
+	Dir string
+	// Applied means that the database is ahead of the log, so Snapshot needs no etcd.
+	Applied  bool
 	position Past
 	stage    *stage.Dir
 	target   string
@@ -71,6 +73,17 @@ func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner boo
 		if err = c.copyFile(from, to); err != nil {
 			return nil, err
 		}
+	}
+	l, err := list(dirs)
+	if err != nil {
+		return nil, err
+	}
+	log, err := raftlog.Check(dirs.wal, l.segments)
+	if err != nil {
+		return nil, err
+	}
+	if c.Applied = past.Newer(Past{Term: log.LastTerm, Index: log.Last}); c.Applied {
+		return c, nil
 	}
 	return c, raftlog.CommitAll(filepath.Join(c.Dir, innerWALDir), past.MemberID, learner)
 }

@@ -64,6 +64,14 @@ type State struct {
 	// Rebuildable means that the database is damaged but the log has all of its content. Without the
 	// database, etcd makes a new one from the log (Broken only).
 	Rebuildable bool `json:"rebuildable,omitempty"`
+	// DatabaseAhead is the number of entries that the database has applied and the log lacks (Check and
+	// Verify only). The directory is Valid if a crash can have caused that, and otherwise Broken.
+	DatabaseAhead uint64 `json:"databaseAhead,omitempty"`
+	// NotInstalled is the path of a database from the leader whose installation a power cut has undone.
+	// Renaming it to db repairs the member (Broken only; Check and Verify only).
+	NotInstalled string `json:"notInstalled,omitempty"`
+	// Layout means that a file or directory is where etcd cannot use it. No content was read (Broken only).
+	Layout bool `json:"-"`
 	// ForeignOnly means that the member directory has only files that are not etcd's (Broken only).
 	ForeignOnly bool `json:"foreignOnly,omitempty"`
 	// LogAlone means that there is no database, but a complete log from which etcd makes a new one.

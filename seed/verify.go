@@ -1,7 +1,6 @@
 package seed
 
 import (
-	"errors"
 	"path/filepath"
 	"slices"
 
@@ -32,17 +31,53 @@ func verify(dirs layout, deep bool) (*State, error) {
 	if err != nil || st.Kind != Valid {
 		return st, err
 	}
-	if err = checkLog(dirs, fd.listing, fd.db); err == nil && deep {
-		err = verifyDeep(st, fd)
-	}
-	if d, ok := errors.AsType[*damage](err); ok {
-		st.Kind, st.Reason, st.Pristine, st.LogLost = Broken, d.reason, false, d.lost
-		return st, nil
-	}
-	return st, err
+	return st, check(dirs, st, fd, CheckOptions{Deep: deep})
 }
 
-func verifyDeep(st *State, fd *found) error {
+// CheckOptions are the settings of Check.
+type CheckOptions struct {
+	// EtcdVersion is that of the etcd that will open the data, or "" if it is unknown. During an upgrade
+	// it is newer than the version that the data records.
+	EtcdVersion string
+	// Deep also reads every record of the log and every page of the database.
+	Deep bool
+}
+
+// Check makes the checks of CheckLog on a directory that Inspect has examined. It returns a copy of st
+// with the findings, which is Broken if there is damage. It writes nothing.
+func Check(st *State, o CheckOptions) (*State, error) {
+	checked := *st
+	if st.Kind != Valid {
+		return &checked, nil
+	}
+	dirs, err := resolvedLayout(st.DataDir, st.WALDir)
+	if err != nil {
+		return nil, err
+	}
+	fd := &found{db: &membersdb.Contents{}}
+	if fd.listing, err = list(dirs); err != nil {
+		return nil, readError(err)
+	}
+	if len(fd.listing.segments) == 0 {
+		return nil, changedSince(st, nil)
+	}
+	if fd.listing.db {
+		if fd.db, err = membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait); err != nil {
+			return &checked, checked.noteDamage(dbError(err))
+		}
+	}
+	return &checked, check(dirs, &checked, fd, o)
+}
+
+func check(dirs layout, st *State, fd *found, o CheckOptions) error {
+	err := checkLog(dirs, st, fd.listing, fd.db, o.EtcdVersion)
+	if err == nil && o.Deep {
+		err = verifyDeep(dirs, st, fd)
+	}
+	return st.noteDamage(err)
+}
+
+func verifyDeep(dirs layout, st *State, fd *found) error {
 	log, err := raftlog.Check(st.WALDir, fd.listing.segments)
 	if err != nil {
 		return readable(err)
@@ -52,7 +87,7 @@ func verifyDeep(st *State, fd *found) error {
 	}
 	path := filepath.Join(st.DataDir, dbFile)
 	if _, err := membersdb.Check(path, lockWait); err != nil {
-		return dbError(err)
+		return explainDB(dirs, st, fd.listing, log, dbError(err))
 	}
 	return checkSnapFile(st, fd, log)
 }

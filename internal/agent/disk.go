@@ -113,7 +113,7 @@ func (a *agent) explainFailedWrite(err error) error {
 type dataDisk struct {
 	unchanged func(*seed.State) bool
 	inspect   func(dataDir, walDir string) (*seed.State, error)
-	verify    func(*seed.State) (*seed.State, error)
+	check     func(*seed.State, seed.CheckOptions) (*seed.State, error)
 	prepare   func(seed.Spec, *zap.Logger) error
 	apply     func(*seed.Plan, context.Context, *zap.Logger) error
 	note      func(seed.Spec, seed.Removal, *zap.Logger) error
@@ -124,7 +124,7 @@ type dataDisk struct {
 
 func thisDisk() *dataDisk {
 	return &dataDisk{
-		unchanged: sameFingerprint, inspect: seed.Inspect, verify: verifyLog, prepare: seed.Prepare, apply: (*seed.Plan).Apply,
+		unchanged: sameFingerprint, inspect: seed.Inspect, check: seed.Check, prepare: seed.Prepare, apply: (*seed.Plan).Apply,
 		note: seed.NoteRemoval, release: seed.Release, unrelease: seed.Unrelease, withdraw: seed.Withdraw,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/restart"
 	"github.com/etcdinit/etcdinit/internal/upgrade"
 	"github.com/etcdinit/etcdinit/seed"
@@ -17,7 +18,7 @@ func (a *agent) checkDisk() error {
 		return nil
 	}
 	defer a.span("check")()
-	state, err := a.dir.verify(a.state)
+	state, err := a.dir.check(a.state, seed.CheckOptions{EtcdVersion: a.EtcdVersion})
 	if err != nil {
 		return err
 	}
@@ -29,22 +30,11 @@ func (a *agent) checkDisk() error {
 	return a.checkEtcdVersion()
 }
 
-// verifyLog returns the state unchanged if its log fits its database, and otherwise a broken state.
-func verifyLog(state *seed.State) (*seed.State, error) {
-	err := seed.CheckLog(state)
-	if err == nil {
-		return state, nil
-	}
-	// Verify reads the directory again and says whether the log is lost, which the advice depends on.
-	again, err := seed.Verify(state.DataDir, state.WALDir, false)
-	if again != nil {
-		return again, nil
-	}
-	return nil, err
-}
-
-// checkEtcdVersion refuses an etcd that skips a minor or is too old for the data.
+// checkEtcdVersion refuses an etcd that cannot run on the data.
 func (a *agent) checkEtcdVersion() error {
+	if a.state.DatabaseAhead > 0 {
+		a.warnOf(diagnosis.DatabaseAhead(a.state))
+	}
 	if m, ok := upgrade.UntestedWarning(a.EtcdVersion); ok {
 		a.warnOf(m)
 	}

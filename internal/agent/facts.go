@@ -48,7 +48,10 @@ func (a *agent) facts() *diagnosis.Facts {
 // commands need.
 func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	f := a.facts()
-	f.Restoring = f.Restoring && !a.usesLocation() // a directory that was named without a slash
+	f.Restoring = f.Restoring && a.disk.Empty() && !a.usesLocation() // a directory that was named without a slash
+	if out.Rule == decision.RuleDamaged && f.Size == 0 {
+		f.Size = len(a.lookUpAnySize(ctx)) // the advice differs in a cluster of one
+	}
 	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
 		f.DeadUnknown = a.cluster.DeadUnknown(ctx)
 	}

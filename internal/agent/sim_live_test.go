@@ -308,7 +308,7 @@ func (w *live) wake(i int8) *agent {
 	a.dir = &dataDisk{
 		unchanged: func(s *seed.State) bool { return disk().state == s },
 		inspect:   func(string, string) (*seed.State, error) { return disk().state, nil },
-		verify:    func(s *seed.State) (*seed.State, error) { return s, nil },
+		check:     func(s *seed.State, _ seed.CheckOptions) (*seed.State, error) { return s, nil },
 		apply:     func(p *seed.Plan, _ context.Context, _ *zap.Logger) error { return w.seeded(i, p) },
 		note: func(_ seed.Spec, r seed.Removal, _ *zap.Logger) error {
 			s := *disk().state

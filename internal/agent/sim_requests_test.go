@@ -187,7 +187,7 @@ func (a *crowdAgent) disk() *dataDisk {
 	return &dataDisk{
 		unchanged: func(s *seed.State) bool { return a.state.Load() == s },
 		inspect:   func(string, string) (*seed.State, error) { return a.state.Load(), nil },
-		verify:    func(s *seed.State) (*seed.State, error) { return s, nil },
+		check:     func(s *seed.State, _ seed.CheckOptions) (*seed.State, error) { return s, nil },
 		prepare: func(spec seed.Spec, _ *zap.Logger) error {
 			change(&seed.State{Kind: seed.Empty, DataDir: spec.DataDir, DiskID: roster.NewDiskID()})
 			return nil

@@ -74,8 +74,14 @@ func (a *app) runVerify(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	state, err := seed.Verify(etcd.DataDir, etcd.WALDir, c.Bool("deep"))
+	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
+	if err == nil {
+		state, err = seed.Check(state, seed.CheckOptions{EtcdVersion: c.String("etcd-version"), Deep: c.Bool("deep")})
+	}
 	if err != nil {
+		return err
+	}
+	if err = diagnosis.Sound(state); err != nil {
 		return err
 	}
 	local := agent.Config{Node: agent.Node{Etcd: etcd, Log: a.log}, EtcdVersion: c.String("etcd-version")}

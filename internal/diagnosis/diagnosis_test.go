@@ -343,7 +343,7 @@ func TestStartable(t *testing.T) {
 	for _, err := range []error{Startable(torn), Sound(torn)} {
 		clustertest.WantRefusal(t, err, exit.Damaged, "damaged", "torn", "--if-running=replace")
 	}
-	if err := Sound(&seed.State{Kind: seed.Broken, Reason: "proxy"}); strings.Contains(err.Error(), "--if-running=replace") {
+	if err := Sound(&seed.State{Kind: seed.Broken, Reason: "proxy", Layout: true}); strings.Contains(err.Error(), "--if-running=replace") {
 		t.Errorf("nothing that was voted is lost: %v", err)
 	}
 	clustertest.WantRefusal(t, Sound(&seed.State{Kind: seed.Broken, Reason: "torn", Misplaced: true}), exit.Damaged, "misplaced",

@@ -15,17 +15,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/repair"
-	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/seed"
 )
-
-// Sound returns the refusal for a directory that is not valid, or nil.
-func Sound(s *seed.State) error {
-	if s.Kind == seed.Broken {
-		return broken(s)
-	}
-	return nil
-}
 
 // Startable returns the refusal for a directory that is valid, but from which etcd would not
 // start as a member; or nil.
@@ -69,56 +60,6 @@ func removed(s *seed.State) *exit.Error {
 func (f *Facts) removedDisk() *exit.Error {
 	e := removed(f.State)
 	f.adviseJoin(e, "to add this node again", f.View.Peers, f.aside("removed")...)
-	return e
-}
-
-// broken is the refusal for a directory that is not valid.
-func broken(s *seed.State) *exit.Error {
-	e := &exit.Error{
-		Status: exit.Damaged, Reason: "damaged", Msg: "the data directory " + s.DataDir + " is damaged",
-		Details: []string{s.Reason}, Note: unchanged,
-	}
-	const replace = "move the member directory aside and start with --if-running=replace"
-	switch db := filepath.Join(s.DataDir, "member", "snap", "db"); {
-	case s.Misplaced:
-		e.Reason, e.Msg = "misplaced", "data-dir or wal-dir does not lead to this member's files"
-		e.Hints = []string{"check that the volume is mounted, and that data-dir and wal-dir are the right paths"}
-		if s.LogLost {
-			e.Hints = append(e.Hints, "if that volume is lost, move the rest aside and start with --if-running=replace")
-		}
-	case s.Rebuildable:
-		e.Hints = []string{"move the database aside, and etcd rebuilds it from the log at its next start:"}
-		e.Commands = []string{"mv " + shell.Word(db) + " " + shell.Word(db+".damaged")}
-	case s.LogLost:
-		e.Note = "A member that has lost its log must not return under its old ID. " + unchanged
-		e.Hints = []string{noQuorumLeft, othersRun + ", " + replace}
-	case s.ForeignOnly:
-		e.Msg = "the member directory in " + s.DataDir + " contains only files that are not etcd's"
-		e.Hints, e.Commands = []string{"move it aside:"}, repair.MoveAside(s, "", "not-etcd")
-	}
-	return e
-}
-
-const (
-	othersRun    = "if a quorum of the other members is running"
-	noQuorumLeft = "if no quorum of members has intact data, restore a snapshot with --restore-snapshot"
-)
-
-// damaged is broken with the commands that replace the member.
-func (f *Facts) damaged() *exit.Error {
-	e := broken(f.State)
-	if s := f.State; s.Misplaced || s.Rebuildable || !s.LogLost {
-		return e
-	}
-	start := f.Commands.Enter(f.Commands.Replace)
-	switch {
-	case f.Size == 1: // an empty disk would start a new, empty cluster
-		e.Hints = []string{"move the member directory aside, and restore a snapshot with --restore-snapshot"}
-	case len(start) > 0:
-		e.Hints, e.Commands = []string{noQuorumLeft, othersRun + ", replace this member:"}, append(f.aside("damaged"), start...)
-	default:
-		e.Hints, e.Commands = []string{noQuorumLeft, othersRun + ", run this and then " + f.startWith("replace") + ":"}, f.aside("damaged")
-	}
 	return e
 }
 

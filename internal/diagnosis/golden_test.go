@@ -292,7 +292,14 @@ func diskSituations() []situation {
 	}
 	return []situation{
 		damage("a damaged log", func(f *Facts) { f.State.LogLost = true }),
-		damage("a damaged log of the only member", func(f *Facts) { f.State.LogLost, f.Size = true, 1 }),
+		damage("a damaged log of the only member", func(f *Facts) {
+			f.State.LogLost, f.State.Members, f.State.DBSize, f.Size = true, nil, 1<<20, 1
+		}),
+		damage("an older database", func(*Facts) {}),
+		damage("an older database of the only member", func(f *Facts) { f.State.Members = make([]seed.Member, 1) }),
+		damage("a log behind its database", func(f *Facts) { f.State.LogLost, f.State.DatabaseAhead = true, 20 }),
+		damage("an undone installation", func(f *Facts) { f.State.NotInstalled = f.State.DataDir + "/member/snap/000000000000005a.snap.db" }),
+		damage("a file in the wrong place", func(f *Facts) { f.State.Layout = true }),
 		damage("a damaged database", func(f *Facts) { f.State.Rebuildable = true }),
 		damage("a missing wal-dir", func(f *Facts) { f.State.Misplaced, f.State.LogLost = true, true }),
 		pending("a pending seed alone", func(*Facts) {}),

@@ -58,7 +58,9 @@ func (b *recovery) reopen(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Remove()) }()
-	err = b.runTemporaryEtcd(ctx, c.Dir, b.here.Index)
+	if !c.Applied {
+		err = b.runTemporaryEtcd(ctx, c.Dir, b.here.Index)
+	}
 	if early, ok := errors.AsType[*earlyError](err); ok {
 		err = b.explained(early)
 	}
@@ -69,7 +71,7 @@ func (b *recovery) reopen(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.Node.Log.Info("the newest data is here: etcd has applied the log to its end on a copy",
+	b.Node.Log.Info("the newest data is here: a copy of the database has all of the log",
 		zap.String("snapshot", path), zap.Uint64("index", b.here.Index), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
 	return nil
 }

@@ -204,6 +204,10 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 			Hints: []string{"check --old-cluster; --dry-run on all nodes shows the cluster on each disk"},
 		}
 	}
+	// Other findings do not keep a recovery from using the data, but this database lacks keys.
+	if checked, err := seed.Check(state, seed.CheckOptions{}); err == nil && checked.NotInstalled != "" {
+		return diagnosis.Sound(checked)
+	}
 	if b.here, err = seed.PastOf(state); err != nil {
 		return err
 	}

@@ -75,22 +75,24 @@ type scanner struct {
 }
 
 // scanSegment calls visit for each record of a segment, with its type and its first bytes. It
-// stops without an error at the end, and at a torn record that etcd would cut off.
-func scanSegment(path string, visit func(kind int64, data *prefix)) error {
+// stops without an error at the end, and at a torn record that etcd would cut off. full reports
+// whether etcd has finished the segment: it has reached its size, and the file ends with a record.
+func scanSegment(path string, visit func(kind int64, data *prefix)) (full bool, err error) {
 	f, err := regular.Open(path)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return err
+		return false, err
 	}
 	s := scanner{r: bufio.NewReaderSize(f, scanBuffer), table: crc32.MakeTable(crc32.Castagnoli)}
-	for at, end := int64(0), info.Size(); end-at >= frameSize; {
+	at, end := int64(0), info.Size()
+	for end-at >= frameSize {
 		frame, err := s.r.Peek(frameSize)
 		if err != nil {
-			return fmt.Errorf("%s: at offset %d: %w", path, at, err)
+			return false, fmt.Errorf("%s: at offset %d: %w", path, at, err)
 		}
 		length := binary.LittleEndian.Uint64(frame)
 		size, padding := int64(length&(1<<56-1)), int64(0)
@@ -98,23 +100,23 @@ func scanSegment(path string, visit func(kind int64, data *prefix)) error {
 			padding = int64(length >> 56 & 7)
 		}
 		if length == 0 || size+padding > end-at-frameSize {
-			return nil
+			return false, nil
 		}
 		if err := s.record(size, padding); err != nil {
 			if errors.Is(err, errRecord) && torn(f, at+frameSize, size+padding) {
-				return nil
+				return false, nil
 			}
-			return fmt.Errorf("%s: at offset %d: %w", path, at, err)
+			return false, fmt.Errorf("%s: at offset %d: %w", path, at, err)
 		}
 		switch s.kind {
 		case wal.EntryType, wal.StateType, wal.SnapshotType, wal.MetadataType, wal.CrcType:
 			visit(s.kind, &s.data)
 		default:
-			return fmt.Errorf("%s: at offset %d: unknown record type %d", path, at, s.kind)
+			return false, fmt.Errorf("%s: at offset %d: unknown record type %d", path, at, s.kind)
 		}
 		at += frameSize + size + padding
 	}
-	return nil
+	return at == end && end >= SegmentSize(), nil
 }
 
 // record consumes one frame and verifies its checksum. The record may be larger than the buffer.

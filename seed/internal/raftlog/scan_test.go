@@ -69,7 +69,7 @@ func compareWithEtcd(t *testing.T, dir string, sample []byte, kind, value byte, 
 		want = append(want, rec.GetType())
 		return nil
 	})
-	err := scanSegment(filepath.Join(dir, FirstSegment), func(kind int64, _ *prefix) {
+	_, err := scanSegment(filepath.Join(dir, FirstSegment), func(kind int64, _ *prefix) {
 		if kind != wal.CrcType {
 			got = append(got, kind)
 		}

@@ -25,6 +25,9 @@ func (s Snapshot) Database() string { return fmt.Sprintf("%016x.snap.db", s.Inde
 type Tail struct {
 	Last   uint64 // index of the last entry or valid snapshot
 	Commit uint64
+	// Full means that etcd has finished the last segment. It begins the next one before it accepts
+	// another entry.
+	Full bool
 	// Snapshots are the newest valid snapshot records, oldest first. A record is valid if the commit
 	// index covers it. etcd ignores the others, which a crash leaves while it receives a snapshot.
 	Snapshots []Snapshot
@@ -60,12 +63,14 @@ func lastBefore(name string) uint64 {
 
 func scanTail(dir string, names []string) (*Tail, error) {
 	var newest newestRecords
+	t := &Tail{}
 	for _, name := range names {
-		if err := scanSegment(filepath.Join(dir, name), newest.add); err != nil {
+		var err error
+		if t.Full, err = scanSegment(filepath.Join(dir, name), newest.add); err != nil {
 			return nil, err
 		}
 	}
-	t := &Tail{Last: cmp.Or(newest.entry.fields()[entryIndex], lastBefore(names[0])), Commit: newest.state.fields()[stateCommit]}
+	t.Last, t.Commit = cmp.Or(newest.entry.fields()[entryIndex], lastBefore(names[0])), newest.state.fields()[stateCommit]
 	for _, s := range newest.snapshots {
 		if s.Index <= t.Commit {
 			t.Snapshots, t.Last = append(t.Snapshots, s), max(t.Last, s.Index)
