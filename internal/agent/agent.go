@@ -87,6 +87,8 @@ type agent struct {
 	// blocked is why this node could not answer its peers at the last try; nil: it can.
 	blocked *barrier.ListenError
 	checked bool // this run may write all files that it has to write
+	// seedingErr is the last result of CheckSeeding, which is nil once it has passed.
+	seedingErr error
 }
 
 // lastWait is the last wait that was reported; empty after a step.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"time"
 
 	"go.uber.org/zap"
@@ -38,6 +39,10 @@ type Config struct {
 
 	// For a directory with data.
 	RestartCheck decision.RestartCheck
+
+	// CheckSeeding, if set, checks the settings below, which a member with data does not need. They are
+	// used only after it has passed.
+	CheckSeeding func(context.Context) error
 
 	// For a new cluster.
 	Quorum  string   // QuorumAll or QuorumNone

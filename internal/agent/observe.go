@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -24,6 +25,9 @@ func (a *agent) observe(ctx context.Context) error {
 		return err
 	}
 	if err := a.checkDisk(); err != nil {
+		return err
+	}
+	if err := a.checkSeeding(ctx); err != nil {
 		return err
 	}
 	if err := a.takeLookup(); err != nil {
@@ -46,6 +50,36 @@ func (a *agent) observe(ctx context.Context) error {
 	a.warnOfCertificates()
 	a.scheduleLookup()
 	return a.followPeers()
+}
+
+// seedingCheckTime is how long a member with data waits for files that it does not need.
+const seedingCheckTime = 500 * time.Millisecond
+
+// checkSeeding checks the settings of a bootstrap, a restore and a join. For a member with data, a
+// problem with them is a warning.
+func (a *agent) checkSeeding(ctx context.Context) error {
+	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
+	if a.CheckSeeding == nil || !needed && a.seedingErr != nil && a.peerCheck.rejoin == decision.RejoinNever {
+		return nil
+	}
+	limited, cancel := ctx, func() {}
+	if !needed {
+		limited, cancel = context.WithTimeout(ctx, seedingCheckTime)
+	}
+	defer cancel()
+	switch a.seedingErr = a.CheckSeeding(limited); {
+	case a.seedingErr == nil:
+		a.CheckSeeding = nil
+	case sleep.Canceled(ctx):
+		return a.interrupted(context.Cause(ctx))
+	case needed:
+		return a.seedingErr
+	default:
+		m := exit.Describe(a.seedingErr)
+		m.Note = "A member with data starts without this, but a join or a restore would fail."
+		a.warnOf(m)
+	}
+	return nil
 }
 
 // maxCuts is how often a round that was cut off is repeated: addresses may change at each lookup.

@@ -62,6 +62,9 @@ func (a *agent) mayRejoin() (_ decision.Rejoin, obstacle string) {
 		// An empty disk would not find the cluster, and might bootstrap another one.
 		return decision.RejoinNever, "discovery lists no running member of the cluster"
 	}
+	if a.seedingErr != nil {
+		return decision.RejoinLater, a.seedingErr.Error()
+	}
 	spec := a.dirSpec()
 	spec.Room = a.state.DBSize
 	if err := seed.Ready(&seed.State{Kind: seed.Empty, DataDir: a.state.DataDir, WALDir: a.state.WALDir}, spec); err != nil {

@@ -33,14 +33,18 @@ const (
 // final only if it is still there after the records' TTL, because caches may have the old
 // addresses, or at the deadline. Until then the records are asked again and again.
 func (a *agent) findContradiction(ctx context.Context) error {
-	provider, err := a.finder().Open()
-	if err != nil {
-		return err
-	}
 	a.plan = a.planOf(a.state)
 	before := a.mismatch
 	a.stored, a.mismatch = true, nil
 	a.otherTokenUsed()
+	provider, err := a.finder().Open()
+	if err != nil && (a.disk == decision.DiskOurs || a.disk == decision.DiskUsed) { // a plugin may be missing
+		a.noContradiction(peerset.Set{}, err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
 	// Other members may be waiting for a pending seed, so this does not wait.
 	patient := a.disk == decision.DiskOurs
 	var final time.Time // when a mismatch becomes final; zero: none seen yet
@@ -257,6 +261,9 @@ func (a *agent) noContradiction(found peerset.Set, err error) {
 	case known && e.Kind == discovery.Unusable:
 		a.discovered = decision.DiscoveredNothing
 		a.warnOfDiscovery(err)
+	case known && (e.Kind == discovery.Config || e.Kind == discovery.Plugin):
+		a.discovered = decision.DiscoveredNothing
+		a.warnOf(exit.Message{Msg: "cannot ask discovery, which a restart does not need", Details: []string{err.Error()}})
 	default:
 		a.discovered = decision.DiscoveredNothing
 		a.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", err.Error()))

@@ -37,6 +37,9 @@ func wantWarning(t *testing.T, res *Result, words ...string) {
 type silentSource struct{}
 
 func (silentSource) Discover(ctx context.Context) ([]discovery.Peer, error) {
+	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) >= 2*time.Second {
+		panic("a restart must wait less than two seconds for discovery")
+	}
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
@@ -160,21 +163,26 @@ func TestRecordsOfData(t *testing.T) {
 	t.Run("silent name servers", func(t *testing.T) {
 		t.Parallel()
 		n := released(t)
-		began := time.Now()
 		res := n.start(t, func(c *Config) {
 			c.Discovery.Source = "silent:x"
 			c.Discovery.Registry = discovery.Registry{
 				"silent": func(*url.URL, discovery.Env) (discovery.Provider, error) { return silentSource{}, nil },
 			}
 		}).ok()
-		if took := time.Since(began); took >= 2*time.Second || !strings.Contains(res.Message, "DNS not used") {
-			t.Errorf("after %s: %s", took, res.Message)
+		if !strings.Contains(res.Message, "DNS not used") {
+			t.Error(res.Message)
 		}
 	})
-	t.Run("a plugin that does not know", func(t *testing.T) {
+	t.Run("a source that cannot be opened", func(t *testing.T) {
 		t.Parallel()
 		n := released(t)
-		n.start(t, func(c *Config) { c.Discovery.Source = "gone:x" }).refused(exit.Config, "", "unknown scheme")
+		wantWarning(t, n.start(t, func(c *Config) { c.Discovery.Source = "gone:x" }).ok(), "cannot ask discovery", "unknown scheme")
+	})
+	t.Run("a plugin that fails", func(t *testing.T) {
+		t.Parallel()
+		n := released(t)
+		n.breakDNS("m1", &discovery.Error{Kind: discovery.Plugin, Msg: "exit status 3"})
+		wantWarning(t, n.start(t).ok(), "cannot ask discovery", "exit status 3")
 	})
 	t.Run("more members", func(t *testing.T) {
 		t.Parallel()

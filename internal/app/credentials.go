@@ -2,6 +2,7 @@ package app
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ func (a *app) accessSetting(c *cli.Context, name string) (string, origin) {
 	return "", unset
 }
 
-// readLogin sets the user and the password. A password file without a user is root's.
+// readLogin sets the user, and the password or the name of its file. A password file without a user is root's.
 func (a *app) readLogin(c *cli.Context, access *etcdclient.Access) error {
 	user, userFrom := a.accessSetting(c, "user")
 	password, passwordFrom := a.accessSetting(c, "password")
@@ -54,11 +55,7 @@ func (a *app) readLogin(c *cli.Context, access *etcdclient.Access) error {
 	}
 	switch {
 	case fileFrom > passwordFrom:
-		var err error
-		if password, err = readPassword(file); err != nil {
-			return err
-		}
-		user, access.PasswordFile = cmp.Or(user, etcdclient.Root), file
+		user, password, access.PasswordFile = cmp.Or(user, etcdclient.Root), "", file
 	case fileFrom != unset && fileFrom == passwordFrom:
 		return usageWithHints("both a password and a password file are set", "remove one of the two")
 	case user != "" && passwordFrom == unset:
@@ -70,9 +67,9 @@ func (a *app) readLogin(c *cli.Context, access *etcdclient.Access) error {
 }
 
 // readPassword returns the only line of a file. Spaces are part of the password.
-func readPassword(path string) (string, error) {
+func readPassword(ctx context.Context, path string) (string, error) {
 	const hint = "set --password-file or ETCDINIT_PASSWORD_FILE to a readable file with the password as its only line"
-	data, err := smallfile.ReadUpTo(path, passwordFileLimit)
+	data, err := smallfile.ReadWithin(ctx, path, passwordFileLimit)
 	if err != nil {
 		return "", usageWithHints("cannot read the password file: "+err.Error(), hint)
 	}

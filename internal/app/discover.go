@@ -35,15 +35,15 @@ func (a *app) runDiscover(c *cli.Context) error {
 			return err
 		}
 	}
-	cfg, err := a.agentConfig(c, nil)
+	node, err := a.nodeConfig(c, nil)
 	if err != nil {
 		return err
 	}
-	cfg.Commands.Flags = "" // the error would recommend this same command
+	node.Commands.Flags = "" // the error would recommend this same command
 	if c.Bool("probe") {
-		return a.probe(c.Context, cfg.Node)
+		return a.probe(c.Context, node)
 	}
-	found, selfErr := agent.Discover(c.Context, cfg.Node, c.IsSet("timeout") && cfg.Timeout > 0)
+	found, selfErr := agent.Discover(c.Context, node, c.IsSet("timeout") && node.Timeout > 0)
 	a.progress.Clear()
 	if found == nil {
 		return selfErr

@@ -57,7 +57,7 @@ func (a *app) runExec(c *cli.Context) error {
 	if flag := misplaced(command[1:]); flag != "" {
 		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
 	}
-	cfg, err := a.agentConfig(c, command)
+	cfg, err := a.initConfig(c, command)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ Exit statuses (retry after 30 to 34; the others need an operator):
 }
 
 func (a *app) runInit(c *cli.Context) error {
-	cfg, err := a.agentConfig(c, nil)
+	cfg, err := a.initConfig(c, nil)
 	if err != nil {
 		return err
 	}

@@ -93,10 +93,10 @@ func (a *app) runVerify(c *cli.Context) error {
 	case c.String("discovery") == "" && etcd.DiscoverySRV == "":
 		err = diagnosis.Startable(state)
 	default:
-		var cfg agent.Config
-		if cfg, err = a.agentConfig(c, nil); err == nil {
-			cfg.Commands.Rerun = nil // it is unknown here how the service is started
-			_, err = agent.Check(c.Context, cfg.Node, state)
+		var node agent.Node
+		if node, err = a.nodeConfig(c, nil); err == nil {
+			node.Commands.Rerun = nil // it is unknown here how the service is started
+			_, err = agent.Check(c.Context, node, state)
 		}
 	}
 	if err != nil {

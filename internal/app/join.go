@@ -2,9 +2,9 @@ package app
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strconv"
 
 	"github.com/urfave/cli/v2"
@@ -24,11 +24,10 @@ const (
 // skipVerify is etcdctl's flag that accepts any server certificate.
 const skipVerify = "insecure-skip-tls-verify"
 
-// joinConfig reads the settings for a cluster that already runs.
-func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
+// readJoin reads what an empty disk does if its cluster is running.
+func readJoin(c *cli.Context, cfg *agent.Config) error {
 	cfg.IfRunning = decision.IfRunning(cmp.Or(c.String("if-running"), string(decision.Refuse)))
 	cfg.ReplaceAfter = c.Duration("replace-after")
-	cfg.RequireMark, cfg.EtcdVersion = c.String("require-mark"), c.String("etcd-version")
 	var errs []error
 	switch cfg.IfRunning {
 	case decision.Refuse, decision.Join, decision.Replace:
@@ -45,30 +44,49 @@ func (a *app) joinConfig(c *cli.Context, cfg *agent.Config) error {
 	if cfg.ReplaceAfter < 0 {
 		errs = append(errs, fmt.Errorf("--replace-after %s is negative", cfg.ReplaceAfter))
 	}
-	if cfg.IfRunning == decision.Replace && cfg.Timeout > 0 && cfg.Timeout <= cfg.ReplaceAfter {
-		errs = append(errs, usageWithHints(
-			fmt.Sprintf("--timeout %s ends before --replace-after %s has passed", cfg.Timeout, cfg.ReplaceAfter),
-			"raise --timeout or set it to 0 (no limit); otherwise no member is ever replaced"))
-	}
-	if mark := cfg.RequireMark; mark == "." || mark == ".." || mark != "" && filepath.Base(mark) != mark {
-		errs = append(errs, fmt.Errorf("--require-mark %q must be the name of a file, without a path", cfg.RequireMark))
-	}
-	access, err := a.access(c, cfg.Etcd)
-	errs = append(errs, err)
-	cfg.Commands.Access, cfg.Connect = access, access.Connect
-	if err := errors.Join(errs...); err != nil {
-		return usage(err)
-	}
-	if cfg.IfRunning == decision.Replace {
-		return a.checkUnit(c.Context, a.unit(), cfg.ReplaceAfter)
-	}
-	return nil
+	return errors.Join(errs...)
 }
 
-// access returns how to reach the client ports of a running cluster: by the command's own flags,
+// prepareJoin sets cfg.Connect, and returns the check that must pass before that is used. The check
+// reads the password, which may be delivered after the run has started.
+func (a *app) prepareJoin(c *cli.Context, cfg *agent.Config) func(context.Context) error {
+	var access *etcdclient.Access
+	cfg.Connect = func(endpoints []string, dial etcdclient.DialFunc) (etcdclient.Cluster, error) {
+		return access.Connect(endpoints, dial)
+	}
+	etcd, replaces, timeout, replaceAfter := cfg.Etcd, cfg.IfRunning == decision.Replace, cfg.Timeout, cfg.ReplaceAfter
+	return func(ctx context.Context) error {
+		if replaces && timeout > 0 && timeout <= replaceAfter {
+			return usageWithHints(fmt.Sprintf("--timeout %s ends before --replace-after %s has passed", timeout, replaceAfter),
+				"raise --timeout or set it to 0 (no limit); otherwise no member is ever replaced")
+		}
+		if access == nil {
+			read, err := a.access(ctx, c, etcd)
+			if err != nil {
+				return usage(err)
+			}
+			access = &read
+		}
+		if replaces {
+			return a.checkUnit(ctx, a.unit(), replaceAfter)
+		}
+		return nil
+	}
+}
+
+// access is accessSettings with the password from its file.
+func (a *app) access(ctx context.Context, c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
+	access, err := a.accessSettings(c, etcd)
+	if err == nil && access.PasswordFile != "" {
+		access.Password, err = readPassword(ctx, access.PasswordFile)
+	}
+	return access, err
+}
+
+// accessSettings returns how to reach the client ports of a running cluster: by the command's own flags,
 // if it has them, then by ETCDINIT_*, then by etcdctl's ETCDCTL_*, then by etcd's own client
 // TLS section.
-func (a *app) access(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
+func (a *app) accessSettings(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
 	given := func(name string) string {
 		value, _ := a.accessSetting(c, name)
 		return value

@@ -76,7 +76,7 @@ func TestAccess(t *testing.T) {
 					flags = nil
 				}
 				program := &cli.App{Flags: flags, Action: func(c *cli.Context) error {
-					got, err = a.access(c, &etcdconf.Config{})
+					got, err = a.access(c.Context, c, &etcdconf.Config{})
 					return nil
 				}}
 				if parsed := program.Run(append([]string{"x"}, strings.Fields(tt.args)...)); parsed != nil {

@@ -64,20 +64,24 @@ type membersConfig struct {
 func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 	cfg := membersConfig{endpoints: endpoints(c), timeout: c.Duration("timeout")}
 	if len(cfg.endpoints) == 0 || c.String("discovery") != "" || c.Int("size") != 0 && a.onMember(c) {
-		full, err := a.agentConfig(c, nil)
-		cfg.finder = &peerset.Finder{Options: full.Discovery, Etcd: full.Etcd, Log: a.log, OnWait: a.progress.Show}
-		cfg.commands = full.Commands
-		return cfg, err
+		node, err := a.nodeConfig(c, nil)
+		if err != nil {
+			return cfg, err
+		}
+		cfg.finder = &peerset.Finder{Options: node.Discovery, Etcd: node.Etcd, Log: a.log, OnWait: a.progress.Show}
+		cfg.commands = node.Commands
+	} else {
+		if cfg.timeout < 0 {
+			return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 = no limit", cfg.timeout))
+		}
+		etcd, err := a.clientConfig(c)
+		if err != nil {
+			return cfg, err
+		}
+		cfg.commands = repair.Commands{Etcd: etcd, Pod: a.pod()}
 	}
-	if cfg.timeout < 0 {
-		return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 = no limit", cfg.timeout))
-	}
-	etcd, err := a.clientConfig(c)
-	if err != nil {
-		return cfg, err
-	}
-	cfg.commands = repair.Commands{Etcd: etcd, Pod: a.pod()}
-	if cfg.commands.Access, err = a.access(c, etcd); err != nil {
+	var err error
+	if cfg.commands.Access, err = a.access(c.Context, c, cfg.commands.Etcd); err != nil {
 		return cfg, usage(err)
 	}
 	return cfg, nil

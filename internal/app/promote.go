@@ -73,7 +73,7 @@ func (a *app) runPromote(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	access, err := a.access(c, etcd)
+	access, err := a.access(c.Context, c, etcd)
 	if err != nil {
 		return usage(err)
 	}

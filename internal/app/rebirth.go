@@ -18,11 +18,14 @@ import (
 )
 
 func (a *app) runRebirth(c *cli.Context) error {
-	cfg, err := a.agentConfig(c, nil)
+	node, err := a.nodeConfig(c, nil)
 	if err != nil {
 		return err
 	}
-	r := recovery.Options{Node: cfg.Node, Owner: cfg.Owner, RequireMark: cfg.RequireMark, Bump: c.Uint64("bump-revision")}
+	r := recovery.Options{Node: node, Bump: c.Uint64("bump-revision")}
+	if r.Owner, r.RequireMark, err = readVolume(c); err != nil {
+		return usage(err)
+	}
 	if !c.Bool("dry-run") {
 		if r.Of, err = types.IDFromString(c.String("old-cluster")); err != nil || r.Of == 0 {
 			return usageWithHints("rescue --rebirth needs --old-cluster ID",

@@ -83,15 +83,16 @@ func (a *app) runRescue(c *cli.Context) error {
 		return usageWithHints("rescue needs --rebirth, or --as-member with a member ID", "etcdctl member list shows the IDs")
 	}
 	etcd, err := a.etcdConfig(c, nil)
-	cfg := agent.Config{Node: agent.Node{Etcd: etcd}}
+	node := agent.Node{Etcd: etcd}
 	if err == nil && (c.String("discovery") != "" || etcd.DiscoverySRV != "") {
-		cfg, err = a.agentConfig(c, nil)
+		node, err = a.nodeConfig(c, nil)
 	}
 	if err != nil {
 		return err
 	}
-	access, err := a.access(c, cfg.Etcd)
-	if err = errors.Join(err, readOwner(c, &cfg)); err != nil {
+	access, err := a.access(c.Context, c, etcd)
+	owner, _, volumeErr := readVolume(c)
+	if err = errors.Join(err, volumeErr); err != nil {
 		return usage(err)
 	}
 	if access.User != "" && access.Password != "" {
@@ -105,7 +106,7 @@ func (a *app) runRescue(c *cli.Context) error {
 		}.Warn(a.log)
 	}
 	r := takeover.Options{
-		Spec: seed.Spec{DataDir: etcd.DataDir, WALDir: etcd.WALDir, Token: etcd.Token(), Owner: cfg.Owner},
+		Spec: seed.Spec{DataDir: etcd.DataDir, WALDir: etcd.WALDir, Token: etcd.Token(), Owner: owner},
 		As:   id, Endpoints: endpoints(c), Connect: access.Connect, Log: a.log, OnWait: a.progress.Show,
 	}
 	var checked []takeover.Condition
@@ -119,7 +120,7 @@ func (a *app) runRescue(c *cli.Context) error {
 			fmt.Fprintf(a.Out, "%s  %s: %s\n", mark, cond.What, cond.Seen)
 		}
 	}
-	err = identifyNode(c.Context, cfg.Node, &r)
+	err = identifyNode(c.Context, node, &r)
 	var plan *seed.Plan
 	if err == nil {
 		plan, err = takeover.Run(c.Context, r, c.Bool("dry-run"))

@@ -31,11 +31,11 @@ Exit statuses: 0 done, 34 no proof before the timeout, 43 no pending seed.`,
 }
 
 func (a *app) runWithdraw(c *cli.Context) error {
-	cfg, err := a.agentConfig(c, nil)
+	node, err := a.nodeConfig(c, nil)
 	if err != nil {
 		return err
 	}
-	aside, err := agent.Withdraw(c.Context, cfg.Node)
+	aside, err := agent.Withdraw(c.Context, node)
 	a.progress.Clear()
 	if err != nil {
 		return err

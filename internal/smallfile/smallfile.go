@@ -3,6 +3,7 @@
 package smallfile
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -34,4 +35,22 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("%w: the limit is %d KiB", ErrTooLarge, limit>>10)}
 	}
 	return data, nil
+}
+
+// ReadWithin is ReadUpTo, but gives up when ctx ends. A pipe without a writer, or a mount whose server
+// is down, would block for good.
+func ReadWithin(ctx context.Context, path string, limit int64) ([]byte, error) {
+	var data []byte
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		data, err = ReadUpTo(path, limit)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return data, err
+	case <-ctx.Done():
+		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("no answer: %w", context.Cause(ctx))}
+	}
 }
