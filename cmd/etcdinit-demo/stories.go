@@ -135,7 +135,7 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 	err = c.boot(ctx, func(cfg *agent.Config) {
 		cfg.Restore = &agent.Restore{
 			Source: agent.FromSnapshot(seed.Snapshot{Name: location}), Location: &agent.Location{Source: snapshot.Local(location)},
-			Bump: agent.DefaultBump(time.Now()), AgreeOnBump: true,
+			Bump: agent.RevisionTarget(time.Now()), AgreeOnBump: true,
 		}
 	})
 	if err != nil {

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -21,17 +22,34 @@ import (
 //	anything else                           its own choice    its own offer
 
 const (
-	// MinBump is the smallest default bump.
+	// MinBump is the smallest default bump of a revision that no restore has raised yet.
 	MinBump = 1_000_000_000
-	// bumpInterval is the time in which the default bump grows by one. No etcd writes that fast, so a
-	// later restore of the same snapshot begins above every revision that an earlier one reached.
-	bumpInterval = 10 * time.Microsecond
+	// targetInterval is the time in which the target grows by one. No etcd writes that fast, so a later
+	// restore begins above every revision that an earlier one reached.
+	targetInterval = 10 * time.Microsecond
 )
 
-// DefaultBump is the bump that a member offers at the given time.
-func DefaultBump(now time.Time) uint64 {
+// RevisionTarget is the revision to which a restore at the given time raises a snapshot by default.
+func RevisionTarget(now time.Time) uint64 {
 	epoch := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
-	return MinBump + uint64(max(now.Sub(epoch), 0)/bumpInterval)
+	return MinBump + uint64(max(now.Sub(epoch), 0)/targetInterval)
+}
+
+// DefaultBump is the bump that raises a revision to the target. A revision that has reached the target
+// is raised by it, so that a later restore of that snapshot still begins higher.
+func DefaultBump(target, revision uint64) uint64 {
+	if revision >= target {
+		return target
+	}
+	return max(target-revision, leastBump(revision))
+}
+
+// leastBump protects against a clock that is not set, here or on a peer.
+func leastBump(revision uint64) uint64 {
+	if revision < MinBump {
+		return MinBump
+	}
+	return 1
 }
 
 // answers has the last answer of each peer's agent in this run, by member ID. A peer that is
@@ -79,16 +97,16 @@ func (heard answers) followed(view *barrier.View) (barrier.Restore, bool) {
 	return barrier.Restore{}, false
 }
 
-// bump returns the default bump of a member with the given offer.
-func (heard answers) bump(view *barrier.View, offer uint64) uint64 {
+// bump returns the default bump of a member with the given target, for a snapshot with that revision.
+func (heard answers) bump(view *barrier.View, target, revision uint64) uint64 {
 	list, _ := heard.restoring(view)
 	if !slices.ContainsFunc(list, isCommitted) && slices.ContainsFunc(list, func(a barrier.Answer) bool { return a.Restore.Bump == 0 }) {
 		return MinBump
 	}
 	if choice, ok := heard.followed(view); ok {
-		return max(choice.Bump, MinBump)
+		return max(cmp.Or(choice.Bump, MinBump), leastBump(revision))
 	}
-	return offer
+	return DefaultBump(target, revision)
 }
 
 // followPeers takes the last round into account.
@@ -97,19 +115,26 @@ func (a *agent) followPeers() error {
 		return nil
 	}
 	a.heard.update(&a.view)
-	if !a.Restore.AgreeOnBump {
-		return nil
-	}
-	bump := a.heard.bump(&a.view, a.Restore.Bump)
-	if bump == a.bump {
-		return nil
-	}
-	a.bump = bump
-	a.barrier.SetRestore(a.announcedChoice())
-	if a.staged == nil { // the bump is not in the plan yet
+	if !a.updateBump() || a.staged == nil { // without a snapshot, the bump is not in the plan yet
 		return nil
 	}
 	return a.replan()
+}
+
+// updateBump follows the peers and the staged snapshot. It reports whether the bump has changed.
+func (a *agent) updateBump() bool {
+	if !a.Restore.AgreeOnBump {
+		return false
+	}
+	var revision uint64
+	if a.staged != nil {
+		revision = uint64(a.staged.Revision)
+	}
+	old := a.bump
+	if a.bump = a.heard.bump(&a.view, a.Restore.Bump, revision); a.bump != old && a.barrier != nil {
+		a.barrier.SetRestore(a.announcedChoice())
+	}
+	return a.bump != old
 }
 
 // announcedChoice is what this member tells its peers about the restore.

@@ -55,7 +55,7 @@ func from(t *testing.T, place string) func(*Config) {
 		source.Command = func(place string) string { return "restore " + place }
 		c.Restore = &Restore{
 			Source: FromSnapshot(seed.Snapshot{Name: source.Name, Open: source.Open}), Location: &Location{Source: source},
-			Bump: DefaultBump(time.Now()), AgreeOnBump: true,
+			Bump: RevisionTarget(time.Now()), AgreeOnBump: true,
 		}
 	}
 }
@@ -114,12 +114,37 @@ func TestRestoreTwice(t *testing.T) {
 	}
 }
 
-func TestDefaultBump(t *testing.T) {
+func TestRevisionTarget(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2027, time.May, 1, 0, 0, 0, 0, time.UTC)
-	unset, growth := DefaultBump(time.Unix(0, 0)), DefaultBump(now.Add(time.Second))-DefaultBump(now)
+	unset, growth := RevisionTarget(time.Unix(0, 0)), RevisionTarget(now.Add(time.Second))-RevisionTarget(now)
 	if unset != MinBump || growth != 100_000 {
 		t.Errorf("%d with a clock that is not set, and %d more in a second", unset, growth)
+	}
+}
+
+func TestDefaultBump(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ target, revision, want uint64 }{
+		{3e12, 5, 3e12}, {3e12, 3e12 - 7, 3e12}, {3e12, 3e12, 6e12}, {3e12, 6e12, 9e12}, {MinBump, MinBump - 1, 2*MinBump - 1},
+	} {
+		if got := tt.revision + DefaultBump(tt.target, tt.revision); got != tt.want {
+			t.Errorf("%+v: raised to %d", tt, got)
+		}
+	}
+}
+
+// TestMembersRaiseTheRevisionToTheTarget also covers a member whose clock differs.
+func TestMembersRaiseTheRevisionToTheTarget(t *testing.T) {
+	t.Parallel()
+	dir := folderWith(t, 7)
+	target := func(revision uint64) func(*Config) { return func(c *Config) { c.Restore.Bump = revision } }
+	for _, size := range []int{3, 1} {
+		nodes := byID(t, size)
+		allOK(t, append(startAll(t, nodes[1:], from(t, dir), target(4e12)), nodes[0].start(t, from(t, dir), target(3e12))))
+		if c := wantRestored(t, 7, nodes...); c.Bump != 3e12-7 {
+			t.Errorf("%d members: bump %d", size, c.Bump)
+		}
 	}
 }
 
@@ -333,8 +358,8 @@ func TestFollowed(t *testing.T) {
 			Plan:  barrier.Plan{Self: "b", Members: members},
 			Peers: []barrier.PeerView{{Member: members[0], LeftOut: tt.leftOut}, {Member: members[2]}},
 		}
-		if got, _ := tt.heard.followed(view); got.Snapshot != tt.want || tt.heard.bump(view, offer) != tt.bump {
-			t.Errorf("%s: follows %q with bump %d", tt.name, got.Snapshot, tt.heard.bump(view, offer))
+		if got, _ := tt.heard.followed(view); got.Snapshot != tt.want || tt.heard.bump(view, offer+1, 1) != tt.bump {
+			t.Errorf("%s: follows %q with bump %d", tt.name, got.Snapshot, tt.heard.bump(view, offer+1, 1))
 		}
 	}
 }

@@ -302,6 +302,7 @@ func (a *agent) useStaged(staged *seed.Staged, took time.Duration) (err error) {
 	}
 	a.staged, a.chosen.obstacle = staged, nil
 	a.reading += took
+	a.updateBump()
 	if err = a.reinspect(); err != nil { // the directory itself may be new
 		return err
 	}

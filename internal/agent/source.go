@@ -17,7 +17,8 @@ type Restore struct {
 	// Bump is added to the latest revision, and everything before it is marked as compacted. With
 	// 0 the revisions stay as they are.
 	Bump uint64
-	// AgreeOnBump makes Bump an offer: all members use the offer of one of them. See DefaultBump.
+	// AgreeOnBump makes Bump the target of DefaultBump. Each member offers the resulting bump, and all
+	// use the offer of one of them.
 	AgreeOnBump bool
 	// Location, if not nil, may turn out to be a directory or a bucket. The members then choose a file
 	// in it, which must pass the checks of Source's snapshot.

@@ -135,7 +135,7 @@ func seedFlags() []cli.Flag {
 		},
 		&cli.Uint64Flag{
 			Name: "restore-bump-revision", Value: agent.MinBump, EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack,
-			DefaultText: "at least 1000000000, growing with time",
+			DefaultText: "up to a revision that grows with time",
 			Usage: "add `N` to the snapshot's revision and mark everything before it as compacted, so that clients notice the restore; 0 " +
 				"turns this off",
 		},

@@ -72,7 +72,7 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 		}
 	}
 	if !c.IsSet("restore-bump-revision") {
-		cfg.Restore.Bump, cfg.Restore.AgreeOnBump = agent.DefaultBump(time.Now()), true
+		cfg.Restore.Bump, cfg.Restore.AgreeOnBump = agent.RevisionTarget(time.Now()), true
 	}
 	return nil
 }
