@@ -121,10 +121,10 @@ func (a *agent) stageFromLocation(ctx context.Context, out decision.Outcome, tem
 		return withNote(err)
 	case err != nil:
 		return a.awaitLocation(ctx, err)
-	case newest.Name == "":
+	case newest.File.Name == "":
 		return a.startEmpty()
 	}
-	if err = a.setChoice(locationChoice{name: newest.Name}); err != nil {
+	if err = a.setChoice(locationChoice{name: newest.File.Name}); err != nil {
 		return err
 	}
 	err = a.stageListed(ctx, listing, template)
@@ -144,7 +144,7 @@ func (a *agent) followSnapshot(ctx context.Context, name string, template seed.S
 	if err == nil && listing.Has(name) {
 		err = a.stageListed(ctx, listing, template)
 		if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
-			if newest, failed := a.newestIn(ctx, listing); failed == nil && newest.Name == name {
+			if newest, failed := a.newestIn(ctx, listing); failed == nil && newest.File.Name == name {
 				listing.AdviseBefore(e, newest.Before)
 			}
 		}
@@ -200,7 +200,7 @@ func (a *agent) newestIn(ctx context.Context, listing *snapshot.Listing) (snapsh
 	})
 	if err == nil {
 		a.reading += pace.Elapsed()
-		for _, w := range newest.Warnings {
+		for _, w := range newest.Warnings() {
 			a.warnOf(w)
 		}
 	}

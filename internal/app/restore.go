@@ -2,7 +2,6 @@ package app
 
 import (
 	"cmp"
-	"context"
 	"encoding/hex"
 	"fmt"
 	"math"
@@ -13,11 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
-	"github.com/etcdinit/etcdinit/internal/stall"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -93,39 +91,9 @@ func (a *app) readSnapshot(c *cli.Context, place string, onRead func(read, size 
 		return nil, usage(err)
 	}
 	a.connectSource(c, source)
-	s := seed.Snapshot{Name: source.Name, Open: source.Open, Unchecked: c.Bool("skip-hash-check"), Progress: onRead}
-	if source.IsLocation() {
-		listing, err := source.List(c.Context)
-		if err != nil {
-			return nil, err
-		}
-		newest, err := listing.Newest(c.Context, time.Now(), func() {})
-		if err != nil {
-			return nil, err
-		}
-		for _, w := range newest.Warnings {
-			w.Warn(a.log)
-		}
-		if newest.Name == "" {
-			return nil, source.EmptyError()
-		}
-		s.Name, s.Open = listing.Path(newest.Name), listing.Opener(newest.Name)
-	}
-	tmp := cmp.Or(a.lookupEnv("TMPDIR"), "/tmp")
-	if source.IsWeb() || strings.HasPrefix(s.Name, "s3://") {
-		return seed.ReadStream(c.Context, s, tmp)
-	}
-	return backup.Guard(c.Context, source.S3, "read", s.Name, func(ctx context.Context, progress *stall.Detector) (*seed.Content, error) {
-		if !snapshot.IsPlainFile(s.Name) {
-			progress.Pause() // the stream has its own guard
-			return seed.ReadStream(ctx, s, tmp)
-		}
-		return seed.ReadSnapshot(ctx, s.Name, s.Unchecked, func(read, size int64) {
-			if progress.Progress(); read >= size {
-				progress.Allow(size) // for the check of the database
-			}
-			onRead(read, size)
-		})
+	return source.Check(c.Context, snapshot.CheckOptions{
+		Unchecked: c.Bool("skip-hash-check"), TempDir: cmp.Or(a.lookupEnv("TMPDIR"), "/tmp"), OnRead: onRead,
+		Warn: func(m exit.Message) { m.Warn(a.log) },
 	})
 }
 

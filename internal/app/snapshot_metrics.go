@@ -59,5 +59,12 @@ func encodeSnapshotMetrics(r *saver.Result) []byte {
 		gauge("last_size_bytes", "The size of the last snapshot as it is stored.", strconv.FormatInt(r.File.Size, 10))
 		gauge("last_duration_seconds", "How long it took to save the last snapshot.", fmt.Sprintf("%.3f", r.Took.Seconds()))
 	}
+	if r != nil && r.Restorable != saver.Unknown {
+		value := "0"
+		if r.Restorable == saver.Yes {
+			value = "1"
+		}
+		gauge("restorable", "1 if the last run found that a restore would yield the data of this cluster, and 0 if not.", value)
+	}
 	return buf.Bytes()
 }

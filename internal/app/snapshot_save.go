@@ -36,19 +36,22 @@ func (a *app) snapshotSaveCommand() *cli.Command {
 		Usage:           "save a snapshot of the running cluster to a directory or to S3",
 		ArgsUsage:       "LOCATION",
 		HideHelpCommand: true,
-		Description: `Reads a snapshot from a healthy follower, or else from the leader, and verifies its
-checksum. The file appears only when it is complete. LOCATION is an existing
+		Description: `Reads a snapshot from a healthy follower, or else from the leader, and checks it as
+a restore does. The file appears only when it is complete. LOCATION is an existing
 directory or s3://bucket/prefix. S3 is configured by AWS's variables and files.
+With S3 or --compress, the check needs room for a temporary copy in $TMPDIR.
 
    etcdinit snapshot save /var/backups/etcd --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit snapshot save s3://backups/etcd --endpoints http://etcd-1:2379 --keep 24
 
 Nothing is deleted without --keep or --keep-for. With both, a snapshot stays if
-either one keeps it. Snapshots of other clusters are never deleted. --timeout does
-not interrupt a transfer that is making progress.
+either one keeps it. Snapshots of other clusters are never deleted, except the older
+ones of a cluster from before a restore. --timeout does not interrupt a transfer
+that is making progress.
 
 Exit statuses: 0 saved or skipped; 20 wrong location or refused credentials;
-31 the location cannot be written now; 34 no healthy member.`,
+31 the location cannot be written now; 34 no healthy member; 40 a wrong cluster, a
+damaged database on every member, or a restore would not work (--require-restorable).`,
 		Flags:  slices.Concat(membersFlags(time.Minute), saveFlags()),
 		Action: a.runSnapshotSave,
 	}
@@ -72,6 +75,10 @@ func saveFlags() []cli.Flag {
 			Name: "compress", EnvVars: []string{"ETCDINIT_COMPRESS"}, Category: groupSave,
 			Usage: "compress the snapshot with `FORMAT`: gzip, zstd or none (default: none)",
 		},
+		&cli.BoolFlag{
+			Name: "require-restorable", EnvVars: []string{"ETCDINIT_REQUIRE_RESTORABLE"}, Category: groupSave,
+			Usage: "after saving, exit with status 40 if the snapshot could not be checked, or a restore would refuse or choose other data",
+		},
 		&cli.StringFlag{
 			Name: "metrics-file", EnvVars: []string{"ETCDINIT_METRICS_FILE"}, Category: groupSave,
 			Usage: "write the time, size and duration of the last snapshot to `FILE` (NAME.prom) for node_exporter",
@@ -89,7 +96,7 @@ func (a *app) runSnapshotSave(c *cli.Context) error {
 	return err
 }
 
-// saveSnapshot saves and prints the result. There is a result with an error if only pruning failed.
+// saveSnapshot saves and prints the result. There is a result with an error if the snapshot was stored.
 func (a *app) saveSnapshot(c *cli.Context) (*saver.Result, error) {
 	store, err := a.storeArgument(c)
 	if err != nil {
@@ -106,12 +113,20 @@ func (a *app) saveSnapshot(c *cli.Context) (*saver.Result, error) {
 	}
 	result, err := saver.Save(c.Context, saver.Options{
 		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(cfg), Timeout: cfg.timeout,
-		Log: a.log, OnWait: a.progress.Show,
+		RequireRestorable: c.Bool("require-restorable"), TempDirs: a.saveTempDirs(), Log: a.log, OnWait: a.progress.Show,
 	})
 	if result == nil {
 		return nil, err
 	}
 	return result, cmp.Or(err, a.printSaved(store.Location(), result))
+}
+
+// saveTempDirs prefers /var/tmp, because /tmp is often in memory.
+func (a *app) saveTempDirs() []string {
+	if dir := a.lookupEnv("TMPDIR"); dir != "" {
+		return []string{dir}
+	}
+	return []string{"/var/tmp", "/tmp"}
 }
 
 // saveLocator asks discovery. If that fails, the backup goes on with the etcd on this host.
@@ -191,12 +206,17 @@ type savedJSON struct {
 	Member   string   `json:"member,omitempty"`
 	Endpoint string   `json:"endpoint,omitempty"`
 	Deleted  []string `json:"deleted"`
+	// Restorable is nil if it is not known.
+	Restorable *bool `json:"restorable,omitempty"`
 }
 
 func (a *app) printSaved(at backup.Location, r *saver.Result) error {
 	out := savedJSON{
 		Action: "saved", snapshotJSON: describeSnapshot(at, r.Snapshot), Seconds: r.Took.Round(time.Millisecond).Seconds(),
 		Member: r.Member, Endpoint: r.Endpoint, Deleted: append([]string{}, r.Deleted...),
+	}
+	if r.Restorable != saver.Unknown {
+		out.Restorable = new(r.Restorable == saver.Yes)
 	}
 	if r.Skipped {
 		out.Action = "skipped"

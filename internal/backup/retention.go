@@ -32,8 +32,9 @@ func (p Policy) Recent(list []Snapshot, cluster types.ID, now time.Time) (Snapsh
 }
 
 // Expired returns the snapshots to delete after saved was stored, the oldest first. list is a
-// listing from after that. The numbers are the rows of the table in docs/design/backup.md.
-func (p Policy) Expired(list []Snapshot, saved Name) []Snapshot {
+// listing from after that. restorable is set if a restore is known to work with that listing. The
+// numbers are the rows of the table in docs/design/backup.md.
+func (p Policy) Expired(list []Snapshot, saved Name, restorable bool) []Snapshot {
 	list = newestFirst(list)
 	at := slices.IndexFunc(list, func(s Snapshot) bool { return s.File.Name == saved.String() })
 	if !p.Prunes() || at < 0 { // 1, 2
@@ -44,16 +45,18 @@ func (p Policy) Expired(list []Snapshot, saved Name) []Snapshot {
 	if own.File.Modified.Before(now) { // this host's clock is ahead of the storage's
 		now = own.File.Modified
 	}
+	predecessors, pinned := otherClusters(list, saved)
 	var expired []Snapshot
 	count, groupTime := 1, own.Time
 	for _, s := range list[at+1:] { // 4, 5
-		if s.ClusterID != own.ClusterID || s.Revision > own.Revision || s.File.Size == 0 { // 6, 7, 8
+		counts := s.ClusterID == own.ClusterID || restorable && predecessors[s.ClusterID]
+		if !counts || s.Revision > own.Revision || s.File.Size == 0 { // 6, 7, 8
 			continue
 		}
 		if groupTime.Sub(s.Time) >= p.MinAge {
 			count, groupTime = count+1, s.Time
 		}
-		if count <= p.Keep || p.KeepFor > 0 && now.Sub(s.Time) <= p.KeepFor { // 9, 10
+		if count <= p.Keep || p.KeepFor > 0 && now.Sub(s.Time) <= p.KeepFor || pinned[s.File.Name] { // 9 to 12
 			continue
 		}
 		expired = append(expired, s)
@@ -62,35 +65,42 @@ func (p Policy) Expired(list []Snapshot, saved Name) []Snapshot {
 	return expired
 }
 
-// Outranked finds a sign that a cluster started empty by accident: an older snapshot with a higher
-// revision than the newest. Of several, it returns the one with the highest revision, and one of
-// another cluster before any of the same.
-func Outranked(list []Snapshot) (newest, older Snapshot, found bool) {
-	if list = newestFirst(list); len(list) == 0 {
-		return Snapshot{}, Snapshot{}, false
+// otherClusters returns the predecessors of the cluster of saved, and the names of the snapshots that
+// must stay because of other clusters. list has the newest first.
+func otherClusters(list []Snapshot, saved Name) (predecessors map[types.ID]bool, pinned map[string]bool) {
+	var oldest Snapshot
+	others := map[types.ID][]Snapshot{}
+	for _, s := range list {
+		if s.ClusterID == saved.ClusterID {
+			oldest = s
+		} else if s.File.Size > 0 {
+			others[s.ClusterID] = append(others[s.ClusterID], s)
+		}
 	}
-	newest = list[0]
-	var same, other []Snapshot
-	for _, s := range list[1:] {
+	predecessors, pinned = map[types.ID]bool{}, map[string]bool{}
+	for cluster, theirs := range others {
+		newest, highest := theirs[0], slices.MaxFunc(theirs, func(a, b Snapshot) int { return cmp.Compare(a.Revision, b.Revision) })
 		switch {
-		case s.Revision <= newest.Revision:
-		case s.ClusterID != newest.ClusterID:
-			other = append(other, s)
-		case newest.Time.Sub(s.Time) > overlap:
-			same = append(same, s)
+		case !newest.Time.Before(oldest.Time):
+			pinned[oldest.File.Name] = true
+		case outranks(saved.Revision, highest.Revision):
+			predecessors[cluster], pinned[newest.File.Name], pinned[highest.File.Name] = true, true, true
 		}
 	}
-	for _, higher := range [][]Snapshot{other, same} {
-		if len(higher) > 0 {
-			return newest, slices.MaxFunc(higher, func(a, b Snapshot) int { return cmp.Compare(a.Revision, b.Revision) }), true
-		}
-	}
-	return Snapshot{}, Snapshot{}, false
+	return predecessors, pinned
 }
 
-// overlap is how far apart two runs on different hosts may be and still have their times and
-// revisions in opposite order.
-const overlap = time.Minute
+// outranks reports whether only a restore explains that one cluster's revision is above another's.
+func outranks(ours, theirs int64) bool {
+	const (
+		// firstRestore is the least by which a restore raises a revision that no restore has raised yet.
+		firstRestore = 1_000_000_000
+		// neverWritten is a revision that no cluster reaches by writes. Above it, restores that follow
+		// each other within hours differ by less than firstRestore.
+		neverWritten = 1_000_000_000_000
+	)
+	return ours-theirs >= firstRestore || ours > theirs && ours > neverWritten
+}
 
 // newestFirst returns a sorted copy. Every run must arrive at the same order, so that no two runs
 // delete each other's snapshots.

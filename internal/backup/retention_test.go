@@ -52,7 +52,7 @@ func TestExpired(t *testing.T) {
 		{
 			"6 another cluster stays and does not count",
 			Policy{Keep: 2},
-			[]Snapshot{taken(time.Minute, theirs, 1), taken(99*hour, theirs, 1), hourly[0]},
+			[]Snapshot{taken(time.Minute, theirs, 1), taken(99*hour, theirs, 1), hourly[0], hourly[2]},
 			[]Snapshot{hourly[1]},
 		},
 		{
@@ -81,7 +81,7 @@ func TestExpired(t *testing.T) {
 	} {
 		saved := taken(0, ours, 100)
 		list := slices.Concat(tt.expired, []Snapshot{saved}, tt.kept)
-		if got := tt.policy.Expired(list, saved.Name); !slices.Equal(got, tt.expired) {
+		if got := tt.policy.Expired(list, saved.Name, true); !slices.Equal(got, tt.expired) {
 			t.Errorf("%s: deletes %v, want %v", tt.name, got, tt.expired)
 		}
 	}
@@ -89,7 +89,7 @@ func TestExpired(t *testing.T) {
 
 func TestNothingExpiresUnlessTheSavedSnapshotIsListed(t *testing.T) {
 	list := []Snapshot{taken(hour, ours, 90), taken(2*hour, ours, 80)}
-	if got := (Policy{Keep: 1}).Expired(list, taken(0, ours, 100).Name); got != nil {
+	if got := (Policy{Keep: 1}).Expired(list, taken(0, ours, 100).Name, true); got != nil {
 		t.Errorf("deletes %v", got)
 	}
 }
@@ -97,7 +97,7 @@ func TestNothingExpiresUnlessTheSavedSnapshotIsListed(t *testing.T) {
 func TestAClockThatIsAheadExpiresNothingEarly(t *testing.T) {
 	saved, young, old := taken(-9000*hour, ours, 100), taken(hour, ours, 90), taken(3*hour, ours, 70)
 	saved.File.Modified = noon
-	if got := (Policy{KeepFor: 2 * hour}).Expired([]Snapshot{old, young, saved}, saved.Name); !slices.Equal(got, []Snapshot{old}) {
+	if got := (Policy{KeepFor: 2 * hour}).Expired([]Snapshot{old, young, saved}, saved.Name, true); !slices.Equal(got, []Snapshot{old}) {
 		t.Errorf("deletes %v", got)
 	}
 }
@@ -113,6 +113,11 @@ func TestRetentionProperties(t *testing.T) {
 		var all []Snapshot
 		for range 1 + r.IntN(25) {
 			s := taken(span(20)-3*hour+time.Duration(r.IntN(2))*time.Millisecond, []types.ID{ours, ours, ours, theirs}[r.IntN(4)], r.Int64N(6))
+			if seed%2 == 1 && s.ClusterID == ours { // it was restored
+				s = taken(noon.Sub(s.Time), ours, s.Revision+2e9)
+			} else if seed%4 == 1 { // it is the predecessor
+				s = taken(noon.Sub(s.Time)+20*hour, theirs, s.Revision)
+			}
 			if !slices.Contains(all, s) {
 				all = append(all, s)
 			}
@@ -121,7 +126,7 @@ func TestRetentionProperties(t *testing.T) {
 		for range 1 + r.IntN(4) {
 			saved := all[r.IntN(len(all))]
 			seen := slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool { return s != saved && r.IntN(8) == 0 })
-			expired := policy.Expired(seen, saved.Name)
+			expired := policy.Expired(seen, saved.Name, true)
 			if err := checkRun(policy, seen, saved, expired, r); err != nil {
 				t.Fatalf("seed %d, %+v, saved %v: %v", seed, policy, saved, err)
 			}
@@ -129,6 +134,9 @@ func TestRetentionProperties(t *testing.T) {
 			deletions += len(expired)
 		}
 		for _, cluster := range []types.ID{ours, theirs} {
+			if cluster == theirs && seed%2 == 1 {
+				policy.Keep = 1
+			}
 			if err := checkLeft(policy, ofCluster(all, cluster), ofCluster(left, cluster)); err != nil {
 				t.Fatalf("seed %d, %+v: %v", seed, policy, err)
 			}
@@ -142,18 +150,19 @@ func TestRetentionProperties(t *testing.T) {
 // checkRun checks what one run deletes.
 func checkRun(p Policy, seen []Snapshot, saved Snapshot, expired []Snapshot, r *rand.Rand) error {
 	for _, s := range expired {
-		if !p.Prunes() || s == saved || s.ClusterID != saved.ClusterID || s.Revision > saved.Revision || s.Time.After(saved.Time) ||
+		foreign := s.ClusterID != saved.ClusterID
+		if !p.Prunes() || s == saved || foreign && saved.Revision-s.Revision < 1e9 || s.Revision > saved.Revision || s.Time.After(saved.Time) ||
 			p.KeepFor > 0 && saved.Time.Sub(s.Time) <= p.KeepFor {
 			return fmt.Errorf("deletes %v", s)
 		}
 	}
 	r.Shuffle(len(seen), func(i, j int) { seen[i], seen[j] = seen[j], seen[i] })
-	if again := p.Expired(seen, saved.Name); !slices.Equal(again, expired) {
+	if again := p.Expired(seen, saved.Name, true); !slices.Equal(again, expired) {
 		return fmt.Errorf("deletes %v in another order of the listing, not %v", again, expired)
 	}
 	done := expired[:r.IntN(len(expired)+1)]
 	rest := slices.DeleteFunc(seen, func(s Snapshot) bool { return slices.Contains(done, s) })
-	if again := p.Expired(rest, saved.Name); !slices.Equal(again, expired[len(done):]) {
+	if again := p.Expired(rest, saved.Name, true); !slices.Equal(again, expired[len(done):]) {
 		return fmt.Errorf("after %d of the deletions %v, a repetition deletes %v", len(done), expired, again)
 	}
 	return nil
@@ -216,22 +225,36 @@ func TestRecent(t *testing.T) {
 	}
 }
 
-func TestOutranked(t *testing.T) {
-	newest := taken(0, ours, 10)
+// TestExpiredAfterARestore has the rows about other clusters. The policy keeps two snapshots.
+func TestExpiredAfterARestore(t *testing.T) {
+	const restored = 3_000_000_000_000
+	old := []Snapshot{taken(5*hour, theirs, 90), taken(6*hour, theirs, 80), taken(7*hour, theirs, 70)}
 	for _, tt := range []struct {
-		name  string
-		older []Snapshot
-		want  int // index in older; -1: none
+		name          string
+		revision      int64 // of the snapshot of the run
+		refuses       bool  // a restore would
+		kept, expired []Snapshot
 	}{
-		{"alone", nil, -1},
-		{"after a restore", []Snapshot{taken(hour, theirs, 10)}, -1},
-		{"two runs at the same moment", []Snapshot{taken(time.Second, ours, 11)}, -1},
-		{"started empty", []Snapshot{taken(time.Second, theirs, 11), taken(2*hour, theirs, 12), taken(hour, ours, 99)}, 1},
-		{"started empty with the same ID", []Snapshot{taken(hour, ours, 11)}, 0},
+		{"the predecessor counts", restored, false, old[:1], []Snapshot{old[2], old[1]}},
+		{"its newest stays", restored, false, []Snapshot{taken(hour, ours, restored), old[0]}, []Snapshot{old[1]}},
+		{"an empty file is not its newest", restored, false, []Snapshot{taken(hour, ours, restored), emptied(old[0]), old[1]}, old[2:]},
+		{"its highest revision stays", restored, false, []Snapshot{old[0], taken(9*hour, theirs, 99)}, old[1:2]},
+		{"the smallest first restore", 90 + 1e9, false, old[:1], old[1:2]},
+		{"a second restore soon after", restored + 1e5, false, []Snapshot{taken(hour, theirs, restored)}, []Snapshot{taken(2*hour, theirs, restored)}},
+		{"a busy cluster that started empty", 89 + 1e9, false, old, nil},
+		{"a restored cluster with a higher revision", restored, false, []Snapshot{taken(hour, theirs, restored+1), old[0], old[1]}, nil},
+		{"a restore would refuse", restored, true, old, nil},
+		{
+			"both saved in turn, and the proof stays", restored, false,
+			slices.Concat([]Snapshot{taken(hour, ours, restored), taken(330*time.Minute, ours, restored)}, old),
+			[]Snapshot{taken(2*hour, ours, restored)},
+		},
+		{"also without a restore", 100, true, []Snapshot{taken(hour, ours, 100), old[0], taken(9*hour, ours, 1)}, []Snapshot{taken(8*hour, ours, 2)}},
 	} {
-		first, older, found := Outranked(append(tt.older, newest))
-		if found != (tt.want >= 0) || found && (first != newest || older != tt.older[tt.want]) {
-			t.Errorf("%s: %v, %v, %v", tt.name, first, older, found)
+		saved := taken(0, ours, tt.revision)
+		list := slices.Concat(tt.expired, []Snapshot{saved}, tt.kept)
+		if got := (Policy{Keep: 2}).Expired(list, saved.Name, !tt.refuses); !slices.Equal(got, tt.expired) {
+			t.Errorf("%s: deletes %v, want %v", tt.name, got, tt.expired)
 		}
 	}
 }

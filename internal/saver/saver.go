@@ -1,8 +1,10 @@
 // Package saver is one run of snapshot save. It chooses a member, streams its database into a
-// backup.Store, and deletes the snapshots that the policy no longer keeps.
+// backup.Store, checks that a restore would work, and deletes the snapshots that the policy no
+// longer keeps.
 package saver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/snapshot"
 )
 
 // maxStreams is how often a stream is started before a run gives up.
@@ -27,6 +30,10 @@ type Options struct {
 	Store       backup.Store
 	Policy      backup.Policy
 	Compression backup.Compression
+	// RequireRestorable fails the run unless a restore from the location would work.
+	RequireRestorable bool
+	// TempDirs are tried in turn for a copy of a snapshot that cannot be checked where it is stored.
+	TempDirs []string
 	// Locate says where the cluster is. It is called before each attempt, and its error ends the run.
 	Locate func(ctx context.Context) (Cluster, error)
 	// Timeout limits each listing, and each search for a member to read from. It does not limit a
@@ -40,6 +47,8 @@ type Options struct {
 type Cluster struct {
 	Endpoints []string
 	Connect   func(endpoints []string) (etcdclient.Cluster, error)
+	// Verify, if not nil, refuses the members of a wrong cluster. Its error ends the run.
+	Verify func(etcdclient.List) error
 }
 
 // Result describes the snapshot that a run saved, or the one that made it unnecessary.
@@ -50,55 +59,79 @@ type Result struct {
 	Took             time.Duration
 	Member, Endpoint string   // the source; "" for a skipped run
 	Deleted          []string // names
+	Restorable       Restorable
 }
 
 // run is the state of Save.
 type run struct {
 	Options
-	failed map[types.ID]bool // the members whose stream broke
+	failed    map[types.ID]bool  // the members whose stream broke
+	damaged   map[types.ID]error // the members whose database is damaged
+	before    *snapshot.Listing  // from before the cluster was asked; nil if listing is not allowed
+	revision  int64              // of the source, when it was chosen
+	unchecked error              // why the saved database could not be checked, or nil
 }
 
-// Save saves a snapshot unless the policy skips it, and then prunes. If only pruning fails, it
-// returns both the result and an error.
+// Save saves a snapshot unless the policy skips it, and then prunes. If it fails after the snapshot
+// is stored or skipped, it returns both the result and an error.
 func Save(ctx context.Context, o Options) (*Result, error) {
-	r := &run{Options: o, failed: make(map[types.ID]bool)}
+	r := &run{Options: o, failed: map[types.ID]bool{}, damaged: map[types.ID]error{}}
 	// A wrong location fails before the cluster is asked. Credentials that may only write are
 	// enough if there is no policy.
-	_, err := r.list(ctx)
-	if err != nil && (!backup.IsDenied(err) || o.Policy != backup.Policy{}) {
+	var err error
+	if r.before, err = r.list(ctx); err == nil {
+		r.removeUnfinished(ctx)
+	} else if !backup.IsDenied(err) || o.Policy != (backup.Policy{}) {
 		return nil, err
 	}
-	mayList := err == nil
-	if mayList {
-		r.removeUnfinished(ctx)
-	}
 	result, err := r.save(ctx)
-	if err != nil || !mayList {
-		return result, err
+	if err != nil {
+		return nil, err
 	}
-	list, err := r.list(ctx)
-	if err == nil {
-		r.warn(list)
-		err = r.prune(ctx, list, result)
+	found, pruneErr := r.askAndPrune(ctx, result)
+	if r.unchecked != nil && found.restorable != No {
+		found.restorable, found.problem = No, notChecked(r.unchecked)
 	}
-	switch {
-	case err == nil, sleep.Canceled(ctx):
-		return result, err
-	case result.Skipped || !o.Policy.Prunes():
-		r.Log.Warn("cannot check the other snapshots", zap.Error(err))
-		return result, nil
+	result.Restorable = found.restorable
+	if sleep.Canceled(ctx) && (pruneErr != nil || found.restorable == Unknown) {
+		return result, context.Cause(ctx)
 	}
-	return result, &exit.Error{
-		Status: exit.Of(err), Reason: "backup-not-pruned", Msg: "the snapshot was saved, but old ones were not deleted", Err: err,
-		Details: []string{exit.Detail("saved", o.Store.Location().Join(result.File.Name))},
+	if pruneErr != nil {
+		pruneErr = &exit.Error{
+			Status: exit.Of(pruneErr), Reason: "backup-not-pruned", Msg: "the snapshot was saved, but old ones were not deleted", Err: pruneErr,
+			Details: []string{exit.Detail("saved", o.Store.Location().Join(result.File.Name))},
+		}
 	}
+	err = r.report(found, result)
+	if err != nil && pruneErr != nil {
+		r.Log.Warn(pruneErr.Error())
+	}
+	return result, cmp.Or(err, pruneErr)
 }
 
-func (r *run) list(ctx context.Context) ([]backup.Snapshot, error) {
+// askAndPrune asks what a restore would do, and prunes. The error is that of pruning.
+func (r *run) askAndPrune(ctx context.Context, result *Result) (answer, error) {
+	prunes := r.Policy.Prunes() && !result.Skipped && (r.unchecked == nil || !r.RequireRestorable)
+	listing, err := r.list(ctx)
+	if err != nil && prunes {
+		return answer{restorable: Unknown}, err
+	}
+	if err != nil {
+		return answer{restorable: Unknown, problem: err}, nil
+	}
+	r.warnOfFuture(listing.Ours())
+	found := r.askRestore(ctx, listing, result)
+	if !prunes {
+		return found, nil
+	}
+	expired := r.Policy.Expired(listing.Ours(), result.Name, found.restorable == Yes && r.unchecked == nil)
+	return found, r.prune(ctx, expired, result)
+}
+
+func (r *run) list(ctx context.Context) (*snapshot.Listing, error) {
 	ctx, cancel := sleep.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	files, err := r.Store.List(ctx)
-	return backup.Snapshots(files), err
+	return snapshot.ListStore(ctx, r.Store)
 }
 
 // removeUnfinished comes before the stream, which may need the space. It never fails a run: many
@@ -115,9 +148,10 @@ func (r *run) removeUnfinished(ctx context.Context) {
 	}
 }
 
-// save starts again, with another member if there is one, when a member's stream breaks.
+// save starts again, with another member if there is one, when a member's stream breaks or its
+// database is damaged.
 func (r *run) save(ctx context.Context) (*Result, error) {
-	for attempt := 1; ; attempt++ {
+	for attempt := 1; ; {
 		from, err := r.findSource(ctx)
 		if err != nil {
 			return nil, err
@@ -125,9 +159,17 @@ func (r *run) save(ctx context.Context) (*Result, error) {
 		result, err := r.saveFrom(ctx, from)
 		from.close()
 		broken, isBroken := errors.AsType[*streamError](err)
+		damage, isDamaged := errors.AsType[*damageError](err)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return nil, fmt.Errorf("%w while saving the snapshot", context.Cause(ctx))
+		case isDamaged:
+			r.damaged[from.member.ID] = damage
+			exit.Message{
+				Msg: "the database of " + from.member.Name + " is damaged, so its snapshot is not saved", Details: []string{damage.err.Error()},
+				Hints: []string{"replace that member; its etcd may not start again"},
+			}.Warn(r.Log)
+			continue
 		case !isBroken:
 			return result, err
 		case etcdclient.ReasonOf(broken.err) == etcdclient.Denied:
@@ -138,6 +180,7 @@ func (r *run) save(ctx context.Context) (*Result, error) {
 				Details: []string{exit.Detail("last member", from.member.Name+" at "+from.endpoint)}, Err: broken.err, Note: nothingSaved,
 			}
 		}
+		attempt++
 		r.failed[from.member.ID] = true
 		r.Log.Warn("the snapshot stream failed; starting again", zap.String("member", from.member.Name), zap.Error(broken.err))
 	}
@@ -146,12 +189,13 @@ func (r *run) save(ctx context.Context) (*Result, error) {
 const nothingSaved = "No snapshot was saved, and none was deleted."
 
 func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
+	r.revision = from.status.Revision
 	if r.Policy.MinAge > 0 {
-		list, err := r.list(ctx) // another host may have saved while this one waited for the cluster
+		listing, err := r.list(ctx) // another host may have saved while this one waited for the cluster
 		if err != nil {
 			return nil, err
 		}
-		if recent, ok := r.Policy.Recent(list, from.clusterID, time.Now()); ok {
+		if recent, ok := r.Policy.Recent(listing.Ours(), from.clusterID, time.Now()); ok {
 			return &Result{Snapshot: recent, Skipped: true, Took: max(recent.File.Modified.Sub(recent.Time), 0)}, nil
 		}
 	}
@@ -162,7 +206,14 @@ func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
 	stored := &countingWriter{}
 	err := r.Store.Put(ctx, name.String(), from.status.DBSize, func(w io.Writer) error {
 		stored.w = w
-		return r.stream(ctx, from, stored)
+		database := r.newChecker(w, from.status.DBSize)
+		defer database.close()
+		err := r.stream(ctx, from, stored, database)
+		if err == nil {
+			err = database.check(ctx)
+		}
+		r.unchecked = database.failure
+		return err
 	})
 	r.OnWait(progress.Wait{})
 	if err != nil {
@@ -175,12 +226,9 @@ func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
 }
 
 // prune deletes the oldest first, so that a killed run leaves no gap.
-func (r *run) prune(ctx context.Context, list []backup.Snapshot, result *Result) error {
-	if result.Skipped {
-		return nil
-	}
+func (r *run) prune(ctx context.Context, expired []backup.Snapshot, result *Result) error {
 	var first error
-	for _, s := range r.Policy.Expired(list, result.Name) {
+	for _, s := range expired {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -194,29 +242,4 @@ func (r *run) prune(ctx context.Context, list []backup.Snapshot, result *Result)
 		}
 	}
 	return first
-}
-
-// warn reports the states in which a restore from this location would not take the latest data.
-func (r *run) warn(list []backup.Snapshot) {
-	at := r.Store.Location()
-	if n := len(list); n > 0 && time.Until(list[n-1].Time) > time.Hour {
-		exit.Message{
-			Msg: "the newest snapshot is dated in the future", Details: []string{exit.Detail("snapshot", at.Join(list[n-1].File.Name))},
-			Hints: []string{"check the clocks of this host and of the one that saved it, and move the snapshot away if its date is wrong"},
-		}.Warn(r.Log)
-		return // every later snapshot would seem to outrank it
-	}
-	if newest, older, found := backup.Outranked(list); found {
-		m := exit.Message{
-			Msg:     "an older snapshot has a higher revision than the newest",
-			Details: []string{exit.Detail("newest", at.Join(newest.File.Name)), exit.Detail("older", at.Join(older.File.Name))},
-			Note:    "A restore from this location will refuse to choose between them.",
-			Hints:   []string{"if this cluster started empty by accident, restore the older snapshot"},
-		}
-		if older.ClusterID != newest.ClusterID {
-			m.Msg = "an older snapshot of another cluster has a higher revision than the newest"
-		}
-		m.Hints = append(m.Hints, "otherwise move the older snapshots away, and give each cluster its own location")
-		m.Warn(r.Log)
-	}
 }

@@ -39,22 +39,17 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// snapshot has the form of etcd's stream, and is longer than two chunks.
-func snapshot() []byte {
-	data := bytes.Repeat([]byte("0123456789abcde\n"), (2*chunkSize+sectorSize)/16)
-	sum := sha256.Sum256(data)
-	return append(data, sum[:]...)
-}
-
 // member is a scripted etcd, and the client of it alone. Its name is its endpoint.
 type member struct {
 	etcdclient.Cluster
-	list    etcdclient.List
-	status  etcdclient.Status
-	err     error                           // of every request
-	listErr error                           // of linearizable requests
-	stream  func(context.Context) io.Reader // nil: a correct snapshot
-	applies uint64                          // entries that it applies between two status requests
+	list     etcdclient.List
+	status   etcdclient.Status
+	err      error                           // of every request
+	listErr  error                           // of linearizable requests
+	stream   func(context.Context) io.Reader // nil: snapshot
+	snapshot []byte
+	applies  uint64 // entries that it applies between two status requests
+	writes   int64  // revisions that it adds between them
 }
 
 func (m *member) LocalList(context.Context) (etcdclient.List, error) { return m.list, m.err }
@@ -63,12 +58,13 @@ func (*member) Close() error                                         { return ni
 
 func (m *member) Status(context.Context, string) (etcdclient.Status, error) {
 	m.status.Applied += m.applies
+	m.status.Revision += m.writes
 	return m.status, m.err
 }
 
 func (m *member) Snapshot(ctx context.Context) (io.ReadCloser, error) {
 	if m.stream == nil {
-		return io.NopCloser(iotest.HalfReader(bytes.NewReader(snapshot()))), nil
+		return io.NopCloser(iotest.HalfReader(bytes.NewReader(m.snapshot))), nil
 	}
 	return io.NopCloser(m.stream(ctx)), nil
 }
@@ -76,28 +72,31 @@ func (m *member) Snapshot(ctx context.Context) (io.ReadCloser, error) {
 // world is a healthy cluster of the leader a and the followers b and c, and a directory.
 type world struct {
 	Options
-	t       *testing.T
-	a, b, c *member
-	members map[string]*member // by endpoint
-	logs    *observer.ObservedLogs
+	t        *testing.T
+	a, b, c  *member
+	members  map[string]*member // by endpoint
+	snapshot []byte             // longer than two chunks
+	logs     *observer.ObservedLogs
 }
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	w := &world{t: t, members: map[string]*member{}}
+	w := &world{t: t, members: map[string]*member{}, snapshot: clustertest.SnapshotAt(t, 300)}
 	list := etcdclient.List{ClusterID: clusterID}
 	for i, name := range []string{"a", "b", "c"} {
 		list.Members = append(list.Members, etcdclient.Member{ID: types.ID(i + 1), Name: name, ClientURLs: []string{name}})
 	}
 	for _, m := range list.Members {
-		w.members[m.Name] = &member{list: list, status: etcdclient.Status{MemberID: m.ID, Leader: 1, Committed: 900, Applied: 900, Revision: 70}}
+		w.members[m.Name] = &member{
+			list: list, status: etcdclient.Status{MemberID: m.ID, Leader: 1, Committed: 900, Applied: 900, Revision: 70}, snapshot: w.snapshot,
+		}
 	}
 	w.a, w.b, w.c = w.members["a"], w.members["b"], w.members["c"]
 	core, logs := observer.New(zap.WarnLevel)
 	w.logs = logs
 	w.Options = Options{
 		Store: backup.NewStore(backup.Location{Dir: t.TempDir()}, backup.S3Options{}), Compression: backup.Uncompressed,
-		Timeout: time.Minute, Log: zap.New(core), OnWait: func(progress.Wait) {},
+		TempDirs: []string{t.TempDir()}, Timeout: time.Minute, Log: zap.New(core), OnWait: func(progress.Wait) {},
 	}
 	w.reachAt("a")
 	return w
@@ -170,7 +169,7 @@ func TestSavedContent(t *testing.T) {
 		must(t, err)
 		r, err := unpack(bytes.NewReader(stored))
 		must(t, err)
-		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, snapshot()) || result.File.Size != int64(len(stored)) {
+		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, w.snapshot) || result.File.Size != int64(len(stored)) {
 			t.Errorf("%s: %d bytes unpack to %d, %v; %+v", compression, len(stored), len(got), err, result.File)
 		}
 		want := backup.Name{Time: result.Time, ClusterID: clusterID, Revision: 70, Compression: compression}
@@ -198,6 +197,9 @@ func TestSource(t *testing.T) {
 		{"the follower that applied most", func(w *world) { w.c.status.Applied++ }, "c"},
 		{"a follower that catches up", func(w *world) { w.c.err, w.b.status.Applied, w.b.applies = down, 0, 100 }, "b"},
 		{"no follower that stays behind", func(w *world) { w.b.status.Applied, w.c.status.Applied = 899, 5 }, "a"},
+		{"no follower that has lost keys", func(w *world) { w.b.status.Revision = 69 }, "c"},
+		{"no follower whose new writes hide lost keys", func(w *world) { w.b.status.Revision, w.b.writes = 1, 10 }, "c"},
+		{"not the revision of a corrupt member", func(w *world) { alarm(etcdclient.Corrupt, 3)(w); w.c.status.Revision++ }, "b"},
 		{"no follower that is down", func(w *world) { w.b.err = down }, "c"},
 		{"no follower that is cut off", func(w *world) { w.b.listErr = down }, "c"},
 		{"no follower without a leader", func(w *world) { w.b.status.Leader = 0 }, "c"},
@@ -213,6 +215,7 @@ func TestSource(t *testing.T) {
 		}, "c"},
 		{"unknown who is corrupt", alarm(etcdclient.Corrupt, 0), "CORRUPT alarm"},
 		{"no quorum", func(w *world) { w.a.status.Leader, w.b.err, w.c.err = 0, down, down }, "it has no leader"},
+		{"only a member without a leader has all keys", func(w *world) { w.c.status.Leader, w.c.status.Revision = 0, 71 }, "at revision 70"},
 		{"no answer", func(w *world) { w.a.err = down }, "cannot ask"},
 	} {
 		inBubble(t, tt.name, func(t *testing.T, w *world) {
@@ -268,7 +271,7 @@ func (s slow) Read(p []byte) (int, error) {
 }
 
 func TestBrokenStreams(t *testing.T) {
-	whole := snapshot()
+	whole := clustertest.SnapshotAt(t, 300)
 	sends := func(data []byte) func(context.Context) io.Reader {
 		return func(context.Context) io.Reader { return bytes.NewReader(data) }
 	}
@@ -303,7 +306,7 @@ func TestBrokenStreams(t *testing.T) {
 func TestTimeoutSparesAStreamThatProgresses(t *testing.T) {
 	inBubble(t, "slow", func(t *testing.T, w *world) {
 		t.Helper()
-		w.Timeout, w.b.stream = time.Second, func(context.Context) io.Reader { return slow{bytes.NewReader(snapshot())} }
+		w.Timeout, w.b.stream = time.Second, func(context.Context) io.Reader { return slow{bytes.NewReader(w.snapshot)} }
 		var shown []string
 		w.OnWait = func(wait progress.Wait) { shown = append(shown, wait.For) }
 		if result := w.save(); result.Member != "b" || result.Took < 30*time.Second || !slices.Contains(shown, "the snapshot of b") {
@@ -338,13 +341,13 @@ func TestSkippedRunChangesNothing(t *testing.T) {
 func TestEmptyClusterKeepsTheGoodSnapshotsAndWarns(t *testing.T) {
 	w := newWorld(t)
 	w.Policy = backup.Policy{MinAge: time.Hour, Keep: 1}
-	own, good := w.plant(2*time.Hour, clusterID, 1), w.plant(time.Minute, clusterID+1, 5000)
+	good, own := w.plant(3*time.Hour, clusterID+1, 5000), w.plant(2*time.Hour, clusterID, 1)
 	result := w.save()
 	w.wantFiles(good, result.File.Name)
 	if !slices.Equal(result.Deleted, []string{own}) {
 		t.Errorf("deleted %q", result.Deleted)
 	}
-	if !w.save().Skipped || w.logs.FilterMessageSnippet("another cluster has a higher revision").Len() != 2 {
+	if !w.save().Skipped || w.logs.FilterMessageSnippet("a restore would refuse").Len() != 2 {
 		t.Errorf("want a warning of each run: %v", w.logs.All())
 	}
 }
@@ -352,7 +355,7 @@ func TestEmptyClusterKeepsTheGoodSnapshotsAndWarns(t *testing.T) {
 func TestFutureSnapshotCausesAWarningAndNoSkip(t *testing.T) {
 	w := newWorld(t)
 	w.Policy = backup.Policy{MinAge: 100 * time.Hour, Keep: 1}
-	future := w.plant(-24*time.Hour, clusterID, 1)
+	future := w.plant(-24*time.Hour, clusterID, 70)
 	w.wantFiles(w.save().File.Name, future)
 	if w.logs.FilterMessageSnippet("dated in the future").Len() != 1 || w.logs.Len() != 1 {
 		t.Errorf("warnings: %v", w.logs.All())
@@ -372,7 +375,7 @@ func TestRunsAtTheSameMoment(t *testing.T) {
 		w.b.stream = func(context.Context) io.Reader {
 			streaming.Done()
 			streaming.Wait()
-			return bytes.NewReader(snapshot())
+			return bytes.NewReader(w.snapshot)
 		}
 		runs.Go(func() {
 			result, err := Save(t.Context(), w.Options)
@@ -412,7 +415,12 @@ func TestCredentialsThatMayOnlyWrite(t *testing.T) {
 	w := newWorld(t)
 	server := w.useS3()
 	server.SetHook(deny(http.MethodGet, ""))
-	saved := w.save().File.Name
+	w.RequireRestorable = true
+	result := w.save()
+	if result.Restorable != Unknown || w.logs.FilterMessageSnippet("cannot check whether").Len() != 1 {
+		t.Errorf("%+v, with the warnings %v", result, w.logs.All())
+	}
+	saved := result.File.Name
 	w.Policy.Keep = 1
 	_, err := Save(t.Context(), w.Options)
 	clustertest.WantRefusal(t, err, exit.Config, "backup-denied", "not allowed to list")

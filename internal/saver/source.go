@@ -26,6 +26,8 @@ const (
 	catchUpPoll = 20 * time.Millisecond
 )
 
+var errNoLeader = errors.New("it has no leader")
+
 // source is a client URL from which the snapshot might be read.
 type source struct {
 	endpoint  string
@@ -34,6 +36,7 @@ type source struct {
 	client    etcdclient.Cluster // of this endpoint alone; nil if it could not be opened
 	status    etcdclient.Status
 	err       error // why it cannot be used
+	lacksKeys bool  // it has the latest index with an earlier revision
 }
 
 func (s *source) close() {
@@ -53,9 +56,9 @@ func (r *run) findSource(ctx context.Context) (*source, error) {
 		if err != nil {
 			return nil, err
 		}
-		chosen, rejected := r.choose(ctx, cluster)
-		if chosen != nil {
-			return chosen, nil
+		chosen, rejected, err := r.choose(ctx, cluster)
+		if chosen != nil || err != nil {
+			return chosen, err
 		}
 		if i := slices.IndexFunc(rejected, isDenied); i >= 0 {
 			return nil, etcdclient.AccessDenied([]string{rejected[i].endpoint}, rejected[i].err)
@@ -91,35 +94,87 @@ func describe(rejected []*source) []string {
 	return slices.Compact(lines)
 }
 
-// choose asks the cluster once. It returns the best source, or else why each one was rejected.
-func (r *run) choose(ctx context.Context, cluster Cluster) (chosen *source, rejected []*source) {
+// choose asks the cluster once. It returns the best source, or else why each one was rejected. An
+// error means that asking again is useless.
+func (r *run) choose(ctx context.Context, cluster Cluster) (chosen *source, rejected []*source, _ error) {
 	list, err := listMembers(ctx, cluster)
 	if err != nil {
-		return nil, []*source{{endpoint: strings.Join(cluster.Endpoints, ", "), err: err}}
+		return nil, []*source{{endpoint: strings.Join(cluster.Endpoints, ", "), err: err}}, nil
+	}
+	if err = r.checkMembers(cluster, list); err != nil {
+		return nil, nil, err
 	}
 	sources := survey(ctx, cluster, list)
-	var committed uint64
-	for _, s := range sources {
-		if s.err == nil {
-			committed = max(committed, s.status.Committed)
-		}
-	}
+	committed, revision := latest(ctx, sources)
 	slices.SortStableFunc(sources, func(a, b *source) int {
 		return cmp.Or(cmp.Compare(r.rank(a), r.rank(b)), cmp.Compare(b.status.Applied, a.status.Applied))
 	})
 	for _, s := range sources {
-		if chosen == nil && s.err == nil {
-			if s.err = s.catchUp(ctx, committed); s.err == nil {
+		if s.err = cmp.Or(r.damaged[s.member.ID], s.err); chosen == nil && s.err == nil {
+			if s.err = s.catchUp(ctx, committed, revision); s.err == nil {
 				chosen = s
 				continue
 			}
 		}
 		s.close()
 	}
-	if chosen != nil {
-		return chosen, nil
+	if chosen == nil {
+		return nil, sources, nil
 	}
-	return nil, sources
+	for _, s := range sources {
+		if s.lacksKeys {
+			exit.Message{Msg: s.member.Name + " may have lost keys, so another member is read", Details: []string{s.err.Error()}}.Warn(r.Log)
+		}
+	}
+	return chosen, nil, nil
+}
+
+// checkMembers refuses a wrong cluster, and one in which the database of every voter is damaged.
+func (r *run) checkMembers(cluster Cluster, list etcdclient.List) error {
+	if cluster.Verify != nil {
+		if err := cluster.Verify(list); err != nil {
+			return err
+		}
+	}
+	if len(r.damaged) == 0 {
+		return nil
+	}
+	var details []string
+	for _, m := range list.Voters() {
+		if r.damaged[m.ID] == nil {
+			return nil
+		}
+		details = append(details, exit.Detail(m.Name, r.damaged[m.ID].Error()))
+	}
+	return &exit.Error{
+		Status: exit.Unusable, Reason: "backup-damaged", Msg: "the database of every member is damaged", Details: details, Note: nothingSaved,
+		Hints: []string{"export the keys that can still be read before you restart etcd, then restore the last snapshot"},
+	}
+}
+
+// latest returns the highest committed index and the highest revision of the healthy members. It asks
+// them again, because the survey may have waited for another member while writes went on.
+func latest(ctx context.Context, sources []*source) (committed uint64, revision int64) {
+	var asking sync.WaitGroup
+	for _, s := range sources {
+		if s.err == nil {
+			asking.Go(func() {
+				if status, err := s.client.Status(ctx, s.endpoint); err == nil && status.MemberID == s.member.ID {
+					s.status = status
+				}
+			})
+		}
+	}
+	asking.Wait()
+	for _, s := range sources {
+		if s.err == nil {
+			committed = max(committed, s.status.Committed)
+		}
+		if s.err == nil || errors.Is(s.err, errNoLeader) { // what such a member has applied was committed
+			revision = max(revision, s.status.Revision)
+		}
+	}
+	return committed, revision
 }
 
 // rank orders the sources: followers, the leader, and then members whose stream has failed.
@@ -190,19 +245,19 @@ func unhealthy(status etcdclient.Status) error {
 	switch {
 	case status.IsLearner:
 		return errors.New("it is a learner")
-	case status.Leader == 0:
-		return errors.New("it has no leader")
 	case slices.ContainsFunc(status.Alarms, func(a etcdclient.Alarm) bool {
 		return a.Kind == etcdclient.Corrupt && (a.Member == status.MemberID || a.Member == 0)
 	}):
 		return errors.New("it has a CORRUPT alarm")
+	case status.Leader == 0:
+		return errNoLeader
 	}
 	return nil
 }
 
 // catchUp waits until the member has applied every write that was acknowledged before the run,
 // and leaves its latest status in s.
-func (s *source) catchUp(ctx context.Context, committed uint64) error {
+func (s *source) catchUp(ctx context.Context, committed uint64, revision int64) error {
 	// From etcd 3.5 on this is a linearizable read, so it also fails on a member that is cut off
 	// and has not noticed yet.
 	list, err := s.client.List(ctx)
@@ -213,17 +268,26 @@ func (s *source) catchUp(ctx context.Context, committed uint64) error {
 		return fmt.Errorf("the etcd at %s is in cluster %s, not %s", s.endpoint, list.ClusterID, s.clusterID)
 	}
 	for deadline := time.Now().Add(catchUpTime); ; {
+		// etcd reads the revision before the index, so only the next status has the revision of that index.
+		applied := s.status.Applied >= committed
 		if s.status, err = s.client.Status(ctx, s.endpoint); err != nil {
 			return err
 		}
 		if s.status.MemberID != s.member.ID {
 			return fmt.Errorf("another member answers at %s now", s.endpoint)
 		}
-		if err = unhealthy(s.status); err != nil || s.status.Applied >= committed {
+		switch err = unhealthy(s.status); {
+		case err != nil:
 			return err
-		}
-		if time.Now().After(deadline) || sleep.For(ctx, catchUpPoll) != nil {
-			return fmt.Errorf("it is %d entries behind", committed-s.status.Applied)
+		case s.status.Applied < committed:
+			if time.Now().After(deadline) || sleep.For(ctx, catchUpPoll) != nil {
+				return fmt.Errorf("it is %d entries behind", committed-s.status.Applied)
+			}
+		case s.status.Revision >= revision:
+			return nil
+		case applied: // more time would only let new writes hide the gap
+			s.lacksKeys = true
+			return fmt.Errorf("it has applied every entry, but is at revision %d, and another member at %d", s.status.Revision, revision)
 		}
 	}
 }

@@ -33,8 +33,9 @@ type streamError struct{ err error }
 
 func (e *streamError) Error() string { return e.err.Error() }
 
-// stream writes the member's snapshot to w, and fails unless its checksum is right.
-func (r *run) stream(ctx context.Context, from *source, w io.Writer) (err error) {
+// stream writes the member's snapshot to w, and fails unless its checksum is right. plain gets it
+// without compression.
+func (r *run) stream(ctx context.Context, from *source, w, plain io.Writer) (err error) {
 	ctx, transfer := stall.Watch(ctx, stallTime)
 	defer transfer.Stop()
 	in, err := from.client.Snapshot(ctx)
@@ -54,7 +55,7 @@ func (r *run) stream(ctx context.Context, from *source, w io.Writer) (err error)
 	}()
 	pace := progress.NewPace()
 	var read int64
-	return copyVerified(out, func(p []byte) (int, error) {
+	return copyVerified(io.MultiWriter(out, plain), func(p []byte) (int, error) {
 		n, err := fill(in, p)
 		read += int64(n)
 		if text, due := pace.Text(read, max(read, from.status.DBSize)); due && pace.Elapsed() >= progress.Interval {

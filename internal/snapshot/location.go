@@ -89,6 +89,18 @@ func (s *Source) List(ctx context.Context) (*Listing, error) {
 	return &Listing{source: s, store: folder}, nil // a policy for the prefix may deny the request for the object
 }
 
+// ListStore is List for a store that is known to be a location.
+func ListStore(ctx context.Context, store backup.Store) (*Listing, error) {
+	files, err := store.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &Listing{source: &Source{Name: store.Location().String(), at: store.Location()}, store: store, files: files}, nil
+}
+
+// Ours returns the snapshots that `snapshot save` wrote, the oldest first.
+func (l *Listing) Ours() []backup.Snapshot { return backup.Snapshots(l.files) }
+
 // namesSnapshot reports whether a name is more likely that of a snapshot than that of a folder.
 func namesSnapshot(name string) bool {
 	_, dated := Taken(name)

@@ -1,11 +1,13 @@
 package snapshot
 
 import (
+	"archive/tar"
 	"archive/zip"
 	"bytes"
 	"fmt"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -38,10 +40,33 @@ func ours(n int, cluster types.ID, revision int64) stored {
 	return stored{backup.Name{Time: day(n), ClusterID: cluster, Revision: revision}.String(), n, []byte("never opened")}
 }
 
+// later moves the time in the name of one of our snapshots.
+func later(s stored, by time.Duration) stored {
+	name, _ := backup.ParseName(s.name)
+	name.Time = name.Time.Add(by)
+	s.name = name.String()
+	return s
+}
+
+func tarred(t *testing.T, files ...[]byte) []byte {
+	t.Helper()
+	var out bytes.Buffer
+	archive := tar.NewWriter(&out)
+	for i, data := range files {
+		must(t, archive.WriteHeader(&tar.Header{Name: fmt.Sprint("file", i), Size: int64(len(data))}))
+		_, err := archive.Write(data)
+		must(t, err)
+	}
+	must(t, archive.Close())
+	return out.Bytes()
+}
+
 func TestNewest(t *testing.T) {
 	t.Parallel()
 	low, high := clustertest.SnapshotAt(t, 5), clustertest.SnapshotAt(t, 3000)
 	junk := bytes.Repeat([]byte("junk"), minDatabase)
+	noise := make([]byte, minDatabase)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // it never fails
 	const empty = -1
 	for _, tt := range []struct {
 		name         string
@@ -61,7 +86,42 @@ func TestNewest(t *testing.T) {
 			reason: "snapshot-ambiguous", commands: []int{1, 3},
 		},
 		{name: "the revision went back", files: []stored{ours(1, 1, 10), ours(2, 1, 5)}, reason: "snapshot-ambiguous", commands: []int{0, 1}},
-		{name: "a name in the future", files: []stored{ours(1, 1, 10), ours(3, 1, 30), ours(28, 1, 20)}, want: 1, before: 0},
+		{name: "a name in the future", files: []stored{ours(1, 1, 10), ours(3, 1, 30), ours(28, 1, 20)}, want: 1, before: 2},
+		{name: "a clock was ahead", files: []stored{ours(1, 1, 10), later(ours(1, 1, 5), 59*time.Minute)}, want: 0, before: 1},
+		{
+			name: "a clock was far ahead", files: []stored{ours(1, 1, 10), later(ours(1, 1, 5), time.Hour)},
+			reason: "snapshot-ambiguous", commands: []int{0, 1},
+		},
+		{
+			name: "a copy has saved in turn", files: []stored{ours(1, 1, 10), ours(2, 2, 1e9), ours(3, 1, 20), ours(4, 2, 1e9)},
+			reason: "snapshot-ambiguous", commands: []int{2, 3},
+		},
+		{name: "a restore has ended the turns", files: []stored{ours(1, 1, 10), ours(2, 2, 1e9), ours(3, 1, 20), ours(4, 3, 2e9)}, want: 3, before: 1},
+		{name: "the newest is encrypted", files: []stored{ours(1, 1, 6), {"db.age", 2, junk[:600]}}, reason: "snapshot-unusable", commands: []int{0}},
+		{name: "the newest has no known format", files: []stored{{"a", 1, low}, {"b", 2, noise}}, reason: "snapshot-unusable", commands: []int{0}},
+		{
+			name: "the newest is encrypted as text", files: []stored{{"a", 1, low}, {"b", 2, append([]byte("-----BEGIN PGP MESSAGE"), junk...)}},
+			reason: "snapshot-unusable", commands: []int{0},
+		},
+		{
+			name: "the newest is in a tar archive", files: []stored{{"a", 1, low}, {"b", 2, gzipped(t, tarred(t, noise, low))}},
+			reason: "snapshot-unusable", commands: []int{0},
+		},
+		{
+			name: "an old copy does not hide an encrypted one", files: []stored{ours(1, 1, 6), {"db.age", 2, noise}, {"copy", 3, low}},
+			reason: "snapshot-unusable", commands: []int{0},
+		},
+		{name: "an older one is encrypted", files: []stored{{"db.age", 1, noise}, ours(2, 1, 6)}, want: 1, before: empty, warning: "db.age is skipped"},
+		{name: "a kept one is dated by its name", files: []stored{{ours(1, 1, 5).name + ".age", 9, noise}, ours(2, 1, 6)}, want: 1, before: empty},
+		{name: "an encrypted copy", files: []stored{{"a", 1, low}, {"a.gpg", 2, noise}}, want: 0, before: empty},
+		{name: "a kept copy has more than its name says", files: []stored{ours(1, 1, 6), {ours(1, 1, 6).name + ".keep", 2, high}}, want: 0, before: empty},
+		{
+			name: "certificates, a program and a signature",
+			files: []stored{
+				{"a", 1, low}, {"pki.tar.gz", 2, gzipped(t, tarred(t, noise))}, {"etcdutl", 3, append([]byte("\x7fELF"), noise...)}, {"a.sig", 4, noise[:600]},
+			},
+			want: 0, before: empty,
+		},
 		{name: "highest revision", files: []stored{{"a", 1, high}, {"b", 2, low}}, want: 0, before: 1},
 		{name: "the last name wins a tie", files: []stored{{"a", 2, low}, {"b", 1, low}}, want: 1, before: 0},
 		{
@@ -120,8 +180,8 @@ func TestNewest(t *testing.T) {
 				return tt.files[i].name
 			}
 			if tt.reason == "" {
-				if err != nil || got.Name != nameOf(tt.want) || got.Before != nameOf(tt.before) ||
-					!strings.Contains(fmt.Sprint(got.Warnings), tt.warning) {
+				if err != nil || got.File.Name != nameOf(tt.want) || got.Before != nameOf(tt.before) ||
+					!strings.Contains(fmt.Sprint(got.Warnings()), tt.warning) {
 					t.Errorf("%+v, %v; want %q, and %q before it", got, err, nameOf(tt.want), nameOf(tt.before))
 				}
 				return
@@ -147,10 +207,10 @@ func TestBucket(t *testing.T) {
 	server, high := s3test.Start(t), clustertest.SnapshotAt(t, 3000)
 	server.Put(t, "prod/a", high)
 	server.Put(t, "prod/b.gz", gzipped(t, clustertest.SnapshotAt(t, 5)))
-	for key, want := range map[string]string{"prod": "a", "prod/": "a", "prod/b.gz": "b.gz", "pro": "", "": ""} {
+	for key, want := range map[string]string{"prod": "a", "prod/": "a", "prod/b.gz": "b.gz", "pro": ""} {
 		listing, err := inBucket(t, server, key).List(t.Context())
 		must(t, err)
-		if got, err := listing.Newest(t.Context(), time.Now(), func() {}); err != nil || got.Name != want {
+		if got, err := listing.Newest(t.Context(), time.Now(), func() {}); err != nil || got.File.Name != want {
 			t.Errorf("%q: %+v, %v; want %q", key, got, err, want)
 		}
 	}
@@ -191,6 +251,59 @@ func TestBucket(t *testing.T) {
 		}
 		if got, err := listing.Newest(t.Context(), time.Now(), func() {}); err == nil || exit.Of(err) == exit.Unusable {
 			t.Errorf("files that fail with %s are neither skipped nor damaged: %+v, %v", code, got, err)
+		}
+	}
+}
+
+func TestSnapshotsInASubfolderAreNotAnEmptyLocation(t *testing.T) {
+	t.Parallel()
+	server, dir := s3test.Start(t), t.TempDir()
+	for path, data := range map[string][]byte{
+		"ours/prod/" + ours(1, 1, 1).name: nil, "deep/2026/03/01/db": clustertest.SnapshotAt(t, 5), "deep/logs/log": []byte("done"),
+		"none/logs/log": bytes.Repeat([]byte("done\n"), minDatabase),
+	} {
+		server.Put(t, path, data)
+		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, path)), 0o700), os.WriteFile(filepath.Join(dir, path), data, 0o600))
+	}
+	must(t, os.Symlink(".", dir+"/none/loop"))
+	for top, folder := range map[string]string{"ours": "ours/prod/", "deep": "deep/2026/03/01/", "none": ""} {
+		for _, s := range []*Source{Local(dir + "/" + top), inBucket(t, server, top)} {
+			listing, err := s.List(t.Context())
+			must(t, err)
+			if got, err := listing.Newest(t.Context(), time.Now(), func() {}); folder != "" {
+				clustertest.WantRefusal(t, err, exit.Unusable, "snapshot-in-subfolder", folder)
+			} else if err != nil || got.File.Name != "" {
+				t.Errorf("%s: %+v, %v", s.Name, got, err)
+			}
+		}
+	}
+}
+
+func TestOnlyANewerFileThatCannotBeReadStopsARestore(t *testing.T) {
+	t.Parallel()
+	for code, reason := range map[string]string{"InvalidObjectState": "backup-archived", "AccessDenied": "backup-denied"} {
+		server := s3test.Start(t)
+		newest := func() (Choice, error) {
+			listing, err := inBucket(t, server, "prod/").List(t.Context())
+			must(t, err)
+			return listing.Newest(t.Context(), time.Now(), func() {})
+		}
+		server.SetHook(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "prod/") {
+				s3test.Fail(w, r, http.StatusForbidden, code)
+				return
+			}
+			next.ServeHTTP(w, r)
+		})
+		server.Put(t, "prod/"+ours(1, 1, 1).name+".keep", make([]byte, minDatabase))
+		server.Put(t, "prod/"+ours(2, 1, 2).name, []byte("never opened"))
+		server.Put(t, "prod/README", []byte("too small"))
+		if got, err := newest(); err != nil || got.File.Name != ours(2, 1, 2).name || len(got.Unreadable) != 1 {
+			t.Errorf("%s: %+v, %v", code, got, err)
+		}
+		server.Put(t, "prod/"+ours(3, 1, 3).name+".keep", make([]byte, minDatabase))
+		if _, err := newest(); exit.Reason(err) != reason {
+			t.Errorf("%s: %v", code, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,87 +14,99 @@ import (
 	"github.com/etcdinit/etcdinit/internal/phrase"
 )
 
-// Listing.Newest follows this table. "Ours" are the files with the names of `snapshot save`. They are
-// ordered by name and never opened. "Others" are the five newest files that begin like a database, also
-// after unpacking. The best of them has the highest revision, and then the last name.
-//
-//	the location has                                                  result
-//	no snapshot, but a file that is large enough to be one            refused
-//	no snapshot                                                       empty
-//	as its newest file one of the others, with no readable revision   refused, naming the one before
-//	as its newest file one of the others                              the best of the others and our last
-//	an older snapshot with a higher revision than our last            refused, naming both
-//	our last, dated in the future                                     the highest revision of its cluster
-//	anything else                                                     our last
+// docs/design/restore.md has the tables that Listing.Newest follows. "Ours" are the files with the names
+// of `snapshot save`, which are never opened. "Others" are the files of other tools.
 
 const (
-	// compared is how many files of other tools are compared by revision.
+	// compared is how many snapshots of other tools are compared by revision.
 	compared = 5
-	// minDatabase is the size of the smallest database.
-	minDatabase = 16 << 10
+	// maxExamined limits the requests if many snapshots cannot be read.
+	maxExamined = 50
+	// clockError is how much a name may be later than that of a higher revision of the same cluster.
+	clockError = time.Hour
+	// maxDepth is how many levels of subfolders are searched. A link can form a loop.
+	maxDepth = 8
 )
 
 // Choice is the result of Listing.Newest.
 type Choice struct {
-	Name     string // "" if the location is empty
-	Before   string // the snapshot to use if that one is damaged; "" if there is none
-	Warnings []exit.Message
+	File     backup.Entry // its Name is "" if the location is empty
+	Revision int64        // 0 if the source names one file
+	Before   string       // the snapshot to use if that one is damaged; "" if there is none
+	// Unreadable warns of older snapshots that were not compared.
+	Unreadable []exit.Message
+	// Ignored warns of files that are not snapshots.
+	Ignored []exit.Message
 }
+
+// Warnings returns all warnings.
+func (c Choice) Warnings() []exit.Message { return slices.Concat(c.Ignored, c.Unreadable) }
 
 // Newest chooses the snapshot to restore. An error with the status exit.Unusable is final. Any other
 // is a failure of the location. onData is called whenever data arrives.
 func (l *Listing) Newest(ctx context.Context, now time.Time, onData func()) (Choice, error) {
 	if l.single {
-		return Choice{Name: l.files[0].Name}, nil
+		return Choice{File: l.files[0]}, nil
 	}
-	ours := backup.Snapshots(l.files)
-	others, skipped, err := l.others(ctx, onData)
+	ours := l.Ours()
+	ranked, err := l.rankOurs(ours, now)
 	if err != nil {
 		return Choice{}, err
 	}
-	var choice Choice
-	if len(skipped) > 0 {
-		choice.Warnings = append(choice.Warnings, exit.Message{
-			Msg: "files that are not snapshots are skipped in " + l.source.Name, Details: []string{names(skipped)},
-		})
+	others, ignored, err := l.others(ctx, onData)
+	if err != nil {
+		return Choice{}, err
 	}
+	choice := l.warnings(others, ignored)
 	if len(ours)+len(others) == 0 {
-		return choice, l.checkEmpty(skipped)
+		return choice, l.checkEmpty(ctx, ignored, onData)
 	}
-	var intact []candidate
-	for _, c := range others {
-		if c.damage == nil {
-			intact = append(intact, c)
-			continue
-		}
-		choice.Warnings = append(choice.Warnings, exit.Message{
-			Msg: "the damaged snapshot " + l.Path(c.file.Name) + " is skipped", Details: []string{c.damage.Error()},
-		})
-	}
-	if len(ours) > 0 && (len(others) == 0 || !written(others[0].file).After(ours[len(ours)-1].Time)) {
-		choice.Name, choice.Before, err = l.lastOfOurs(ours, intact, now)
-		return choice, err
-	}
-	if len(ours) > 0 {
-		last, _, err := l.lastOfOurs(ours, nil, now)
-		if err != nil {
-			return choice, err
-		}
-		name, _ := backup.ParseName(last)
-		intact = append(intact, candidate{file: backup.Entry{Name: last}, revision: name.Revision})
-	}
+	intact := slices.DeleteFunc(slices.Clone(others), func(c candidate) bool { return c.problem != nil })
 	slices.SortFunc(intact, better)
-	ranked := make([]string, 2)
-	for i := range min(len(intact), len(ranked)) {
-		ranked[i] = intact[i].file.Name
+	if len(ours) > 0 && (len(others) == 0 || !written(others[0].file).After(ours[len(ours)-1].Time)) {
+		if len(intact) > 0 && intact[0].revision > ranked[0].revision {
+			return choice, l.outranked(intact[0], ranked[0])
+		}
+		ranked = append(ranked, intact...)
+	} else {
+		ranked = append(ranked, intact...)
+		slices.SortFunc(ranked, better)
+		at := slices.IndexFunc(others, func(c candidate) bool { return c.problem != nil })
+		if at == 0 || at > 0 && written(others[at].file).After(written(ranked[0].file)) {
+			return choice, l.newestUnreadable(others[at], ranked)
+		}
 	}
-	if newest := others[0]; newest.damage != nil {
-		e := unusable("snapshot-unusable", "the newest snapshot is damaged: "+l.Path(newest.file.Name), newest.damage.Error())
-		l.AdviseBefore(e, ranked[0])
-		return choice, e
+	choice.File, choice.Revision = ranked[0].file, ranked[0].revision
+	if len(ranked) > 1 {
+		choice.Before = ranked[1].file.Name
 	}
-	choice.Name, choice.Before = ranked[0], ranked[1]
 	return choice, nil
+}
+
+// rankOurs orders our snapshots from the one to restore downwards, or refuses to choose.
+func (l *Listing) rankOurs(ours []backup.Snapshot, now time.Time) ([]candidate, error) {
+	if len(ours) == 0 {
+		return nil, nil
+	}
+	newest := ours[len(ours)-1]
+	var same, other []candidate // the oldest first
+	for _, s := range ours {
+		if c := (candidate{file: s.File, revision: s.Revision}); s.ClusterID == newest.ClusterID {
+			same = append(same, c)
+		} else {
+			other = append(other, c)
+		}
+	}
+	ranked := slices.Concat(slices.SortedFunc(slices.Values(same), better), slices.SortedFunc(slices.Values(other), better))
+	switch best := ranked[0]; {
+	case len(other) > 0 && ranked[len(same)].revision > best.revision:
+		return nil, l.outranked(ranked[len(same)], best)
+	case len(other) > 0 && !written(other[len(other)-1].file).Before(written(same[0].file)):
+		return nil, l.offerBoth(unusable("snapshot-ambiguous", "two clusters have saved in turn to "+l.source.Name), other[len(other)-1], best)
+	case newest.Time.Sub(written(best.file)) >= clockError && !newest.Time.After(now):
+		return nil, l.outranked(best, same[len(same)-1])
+	}
+	return ranked, nil
 }
 
 // better sorts the highest revision first, and then the last name.
@@ -102,7 +115,7 @@ func better(a, b candidate) int {
 }
 
 // others examines the files of other tools, the newest first, until it has enough snapshots.
-func (l *Listing) others(ctx context.Context, onData func()) (found []candidate, skipped []backup.Entry, _ error) {
+func (l *Listing) others(ctx context.Context, onData func()) (found []candidate, ignored []backup.Entry, _ error) {
 	files := slices.DeleteFunc(slices.Clone(l.files), func(f backup.Entry) bool {
 		_, ours := backup.ParseName(f.Name)
 		return ours
@@ -110,37 +123,85 @@ func (l *Listing) others(ctx context.Context, onData func()) (found []candidate,
 	slices.SortFunc(files, func(a, b backup.Entry) int {
 		return cmp.Or(written(b).Compare(written(a)), strings.Compare(b.Name, a.Name))
 	})
+	intact := 0
 	for _, file := range files {
-		if len(found) == compared {
-			break
-		}
-		if strings.HasSuffix(file.Name, ".part") { // etcdctl has not finished it
-			skipped = append(skipped, file)
-			continue
-		}
 		switch c, err := l.examine(ctx, file, onData); {
 		case err != nil:
 			return nil, nil, err
 		case c == nil:
-			skipped = append(skipped, file)
+			ignored = append(ignored, file)
 		default:
-			found = append(found, *c)
+			if found = append(found, *c); c.problem == nil {
+				intact++
+			}
+		}
+		if intact == compared || len(found) == maxExamined {
+			break
 		}
 	}
-	return found, skipped, nil
+	return found, ignored, nil
 }
 
 // written prefers the time in a file's name, because a copy of a folder changes the modification times.
+// The name may have more extensions, as in NAME.keep.
 func written(file backup.Entry) time.Time {
-	if taken, ok := Taken(file.Name); ok {
-		return taken
+	for name := file.Name; ; name = stem(name) {
+		if ours, ok := backup.ParseName(name); ok {
+			return ours.Time
+		}
+		if taken, ok := Taken(name); ok {
+			return taken
+		}
+		if name == stem(name) {
+			return file.Modified
+		}
 	}
-	return file.Modified
 }
 
-// checkEmpty refuses a location whose files may be snapshots in an unknown format.
-func (l *Listing) checkEmpty(skipped []backup.Entry) error {
-	large := slices.DeleteFunc(slices.Clone(skipped), func(f backup.Entry) bool { return f.Size < minDatabase })
+// warnings returns a Choice that has only the warnings.
+func (l *Listing) warnings(others []candidate, ignored []backup.Entry) (choice Choice) {
+	if len(ignored) > 0 {
+		choice.Ignored = []exit.Message{{Msg: "files that are not snapshots are skipped in " + l.source.Name, Details: []string{names(ignored)}}}
+	}
+	for _, c := range others {
+		if c.problem != nil && len(choice.Unreadable) < compared {
+			choice.Unreadable = append(choice.Unreadable, exit.Message{
+				Msg: "the older snapshot " + l.Path(c.file.Name) + " is skipped, because it cannot be read", Details: []string{c.problem.Error()},
+			})
+		}
+	}
+	return choice
+}
+
+// newestUnreadable is the error of a location whose newest snapshot cannot be read. ranked has the others.
+func (l *Listing) newestUnreadable(newest candidate, ranked []candidate) error {
+	e := unusable("snapshot-unusable", "the newest snapshot is damaged: "+l.Path(newest.file.Name), newest.problem.Error())
+	switch {
+	case backup.IsDenied(newest.problem): // a restore waits for the permission
+		return newest.problem
+	case backup.IsArchived(newest.problem):
+		e = exit.Refusal(newest.problem)
+	case errors.Is(newest.problem, errUnknownFormat):
+		e.Msg = "the newest file may be a snapshot, but cannot be read: " + l.Path(newest.file.Name)
+		e.Hints = []string{"if it is a snapshot, decrypt or unpack it; otherwise move it away"}
+	}
+	if len(ranked) > 0 {
+		l.AdviseBefore(e, ranked[0].file.Name)
+	}
+	return e
+}
+
+// checkEmpty refuses a location that has no snapshot, but is not empty.
+func (l *Listing) checkEmpty(ctx context.Context, ignored []backup.Entry, onData func()) error {
+	switch folder, err := l.folderWithSnapshots(ctx, maxDepth, onData); {
+	case err != nil:
+		return err
+	case folder != "":
+		e := unusable("snapshot-in-subfolder", l.source.Name+" has no snapshot, but a folder in it has", exit.Detail("folder", folder))
+		e.Hints = []string{"if that folder has the snapshots of this cluster, use it as the location; otherwise use an empty folder"}
+		return e
+	}
+	large := slices.DeleteFunc(slices.Clone(ignored), func(f backup.Entry) bool { return f.Size < minDatabase })
 	if len(large) == 0 {
 		return nil
 	}
@@ -152,43 +213,56 @@ func (l *Listing) checkEmpty(skipped []backup.Entry) error {
 	return e
 }
 
-// lastOfOurs returns our newest snapshot, unless an older one has more data.
-func (l *Listing) lastOfOurs(ours []backup.Snapshot, older []candidate, now time.Time) (name, before string, _ error) {
-	last := ours[len(ours)-1]
-	if last.Time.After(now) { // a clock is wrong, but the revisions of a cluster only grow
-		for _, s := range ours {
-			if s.ClusterID == last.ClusterID && s.Revision > last.Revision {
-				last = s
+// folderWithSnapshots returns a subfolder that has a snapshot, or "". It begins with the last name, which
+// is the newest if the folders are named by date.
+func (l *Listing) folderWithSnapshots(ctx context.Context, depth int, onData func()) (string, error) {
+	folders, err := l.store.Folders(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, folder := range slices.Backward(folders) {
+		inner, err := ListStore(ctx, folder)
+		if err != nil {
+			return "", err
+		}
+		onData()
+		for _, file := range inner.files {
+			if _, ours := backup.ParseName(file.Name); ours {
+				return folder.Location().Join(""), nil
+			}
+			if c, err := inner.examine(ctx, file, onData); err != nil {
+				return "", err
+			} else if c != nil {
+				return folder.Location().Join(""), nil
+			}
+		}
+		if depth > 1 {
+			if found, err := inner.folderWithSnapshots(ctx, depth-1, onData); found != "" || err != nil {
+				return found, err
 			}
 		}
 	}
-	rivals, cluster := slices.Clone(older), map[string]string{}
-	for _, s := range ours {
-		if s.ClusterID != last.ClusterID {
-			rivals, cluster[s.File.Name] = append(rivals, candidate{file: s.File, revision: s.Revision}), s.ClusterID.String()
-		} else if s.File.Name < last.File.Name {
-			before = s.File.Name
+	return "", nil
+}
+
+func (l *Listing) outranked(older, newest candidate) error {
+	e := unusable("snapshot-ambiguous", "an older snapshot has a higher revision than the newest in "+l.source.Name)
+	return l.offerBoth(e, older, newest)
+}
+
+// offerBoth completes the refusal to choose between two snapshots.
+func (l *Listing) offerBoth(e *exit.Error, older, newest candidate) error {
+	describe := func(c candidate) string {
+		cluster := "unknown"
+		if name, ours := backup.ParseName(c.file.Name); ours {
+			cluster = name.ClusterID.String()
 		}
+		return fmt.Sprintf("%s (cluster %s, revision %d)", c.file.Name, cluster, c.revision)
 	}
-	if newest, s, found := backup.Outranked(ours); found && !newest.Time.After(now) { // also of the same cluster ID
-		rivals, cluster[s.File.Name] = append(rivals, candidate{file: s.File, revision: s.Revision}), s.ClusterID.String()
-	}
-	if len(rivals) == 0 {
-		return last.File.Name, before, nil
-	}
-	rival := slices.MinFunc(rivals, better)
-	if rival.revision <= last.Revision {
-		return last.File.Name, cmp.Or(before, rival.file.Name), nil
-	}
-	describe := func(name, cluster string, revision int64) string {
-		return fmt.Sprintf("%s (cluster %s, revision %d)", name, cmp.Or(cluster, "unknown"), revision)
-	}
-	e := unusable("snapshot-ambiguous", "an older snapshot has a higher revision than the newest in "+l.source.Name,
-		exit.Detail("older", describe(rival.file.Name, cluster[rival.file.Name], rival.revision)),
-		exit.Detail("newest", describe(last.File.Name, last.ClusterID.String(), last.Revision)))
+	e.Details = []string{exit.Detail("older", describe(older)), exit.Detail("newest", describe(newest))}
 	e.Hints = []string{"a cluster may have started empty by accident, two clusters may share this location, or a clock was wrong"}
-	l.advise(e, "to restore the older or the newest one", rival.file.Name, last.File.Name)
-	return "", "", e
+	l.advise(e, "to restore the older or the newest one", older.file.Name, newest.file.Name)
+	return e
 }
 
 // AdviseBefore adds to the error of a damaged snapshot how to restore the one before, if there is one.

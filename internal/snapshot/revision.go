@@ -8,32 +8,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/seed"
 )
-
-// candidate is a snapshot in a location.
-type candidate struct {
-	file     backup.Entry
-	revision int64
-	damage   error // why the revision cannot be read, or nil
-}
-
-// examine reads the revision of a file that another tool wrote. It returns nil for a file that is no
-// snapshot, and an error only if the location fails. onData is called whenever data arrives.
-func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func()) (*candidate, error) {
-	pages := &pageReader{ctx: ctx, listing: l, file: file, onData: onData}
-	defer pages.close()
-	head := make([]byte, 20)
-	if n, _ := pages.ReadAt(head, 0); pages.failure == nil && !seed.BeginsLikeSnapshot(head[:n]) {
-		return nil, nil
-	}
-	c := &candidate{file: file}
-	c.revision, c.damage = seed.SnapshotRevision(pages)
-	if pages.failure != nil && exit.Of(pages.failure) != exit.Unusable {
-		return nil, pages.failure
-	}
-	return c, nil
-}
 
 // pageReader reads parts of a snapshot in any order, without a copy on disk. To go back in a packed
 // file, it unpacks the file again from its beginning.

@@ -106,12 +106,8 @@ func (s *Source) Open(ctx context.Context) (r io.ReadCloser, size int64, modifie
 	return r, size, modified, err
 }
 
-// IsPlainFile reports whether place, a path or an s3:// URL, is a path that needs no unpacking. A path
-// that cannot be read counts as plain.
-func IsPlainFile(place string) bool {
-	if strings.HasPrefix(place, "s3://") {
-		return false
-	}
+// isPlainFile reports whether a file needs no unpacking. A file that cannot be read counts as plain.
+func isPlainFile(place string) bool {
 	r, _, err := openRegular(place)
 	if err != nil {
 		return true
