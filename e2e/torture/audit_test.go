@@ -182,7 +182,7 @@ func (c *cluster) appeal(ctx context.Context, n *node) {
 	c.stopAll()
 	n.mu.Lock()
 	r := n.doubted
-	n.doubted = nil
+	n.doubted, n.no = nil, r.Status // also if the schedule has started it again since
 	n.mu.Unlock()
 	c.counts.refusals++
 	serves, bySnapshot := c.oracle(ctx, n)
