@@ -89,7 +89,8 @@ func (g *generator) cuts() {
 		switch round % 4 {
 		case 0, 2:
 			g.await(slowLog, g.between(150*time.Millisecond, 300*time.Millisecond), x)
-			g.await(serving, 8*time.Second, x)
+			g.await(decided, 5*time.Second, x)
+			g.await(serving, 2*time.Second, x) // it may be too slow for that, and still receive entries
 			g.pause(400*time.Millisecond, 900*time.Millisecond)
 		case 1:
 			g.do(stop, x)
