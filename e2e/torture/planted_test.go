@@ -32,7 +32,7 @@ type plant struct {
 // body is the new body of the function.
 type body struct{ file, function, text string }
 
-// plants are faults that lose writes, or make a loss worse.
+// plants are faults that lose writes, make a loss worse, or refuse a healthy member.
 func plants() []plant {
 	const birth = "internal/roster/roster.go"
 	computed := body{birth, "ClusterID", `{
@@ -102,6 +102,16 @@ func plants() []plant {
 				{"seed/checklog.go", "checkLog", "{ return nil }"}, // it would refuse that seed
 			},
 			kind: "heal", versions: []string{"3.5", "3.6", "3.7"}, want: []string{"differs", "apart", "contradiction", "panic"},
+		},
+		{
+			name:   "a database that is ahead of its log is refused with every minor",
+			bodies: []body{{"seed/checklog.go", "minorOf", "{ return 0 }"}},
+			kind:   "cuts", versions: []string{"3.6", "3.7"}, want: []string{"wrong refusal"},
+		},
+		{
+			name:   "a member starts although the installation of its snapshot was undone",
+			bodies: []body{{"seed/checklog.go", "checkInstalled", "{ _, _ = fmt.Sprint, filepath.Join; return nil }"}}, // imports stay used
+			kind:   "cuts", versions: []string{"3.5", "3.6", "3.7"}, want: []string{"lost write"},
 		},
 	}
 }
