@@ -103,12 +103,40 @@ func TestSave(t *testing.T) {
 	}
 	for _, file := range []string{"saved.prom", "skipped.prom"} {
 		wantAll(t, file, h.Read(file), fmt.Sprintf("\netcdinit_snapshot_last_success_timestamp_seconds %d.", first.Time.Unix()),
-			fmt.Sprintf("\netcdinit_snapshot_last_size_bytes %d\n", first.Size), "\netcdinit_snapshot_last_duration_seconds ")
+			fmt.Sprintf("\netcdinit_snapshot_last_size_bytes %d\n", first.Size), "\netcdinit_snapshot_last_duration_seconds ",
+			"\netcdinit_snapshot_restorable 1\n")
 	}
 
 	third := c.save(h, "backups", "--keep", "1", "--compress", "zstd")
 	c.wantSaved(h, "backups", third.Name)
 	if !slices.Equal(third.Deleted, []string{first.Name}) || third.Size >= first.Size {
 		t.Errorf("%+v", third)
+	}
+}
+
+// TestSaveWithEtcdctlsEndpoints: the shell still has the variable from work on another cluster.
+func TestSaveWithEtcdctlsEndpoints(t *testing.T) {
+	t.Parallel()
+	c := lone(t)
+	c.boot("3.7")
+	h, other := c.hosts[0], c.Host("other")
+	other.Etcd("3.7", "--listen-client-urls", "http://0.0.0.0:2379", "--advertise-client-urls", other.Endpoint())
+	c.Healthy(other)
+	h.Put("key", "value")
+	h.MustRun("mkdir", "backups")
+	h.Setenv("ETCDCTL_ENDPOINTS", other.Endpoint())
+	wantEnd(t, h.Run(etcdinit, c.saveArgs("backups")...), 40, "ETCDCTL_ENDPOINTS names another cluster")
+	wantEnd(t, h.Run(etcdinit, "snapshot", "save", "backups", "--config-file", "etcd.yaml"), 40, "ETCDCTL_ENDPOINTS names another cluster")
+	c.wantSaved(h, "backups")
+
+	h.Setenv("ETCDCTL_ENDPOINTS", h.Endpoint())
+	own := c.save(h, "backups", "--require-restorable")
+
+	// The flag is deliberate. The other cluster has a lower revision, so a restore would now refuse.
+	args := c.saveArgs("backups", "--endpoints", other.Endpoint(), "--require-restorable", "--metrics-file", "other.prom")
+	wantEnd(t, h.Run(etcdinit, args...), 40, "a restore would refuse", own.Name)
+	wantAll(t, "the metrics", h.Read("other.prom"), "\netcdinit_snapshot_restorable 0\n")
+	if saved := c.listSaved(h, "backups"); len(saved) != 2 {
+		t.Errorf("the snapshots are %q", saved)
 	}
 }

@@ -2,7 +2,6 @@ package app
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -15,11 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
-	"github.com/etcdinit/etcdinit/internal/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/saver"
-	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 const (
@@ -112,7 +108,7 @@ func (a *app) saveSnapshot(c *cli.Context) (*saver.Result, error) {
 		return nil, err
 	}
 	result, err := saver.Save(c.Context, saver.Options{
-		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(cfg), Timeout: cfg.timeout,
+		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(c, cfg), Timeout: cfg.timeout,
 		RequireRestorable: c.Bool("require-restorable"), TempDirs: a.saveTempDirs(), Log: a.log, OnWait: a.progress.Show,
 	})
 	if result == nil {
@@ -127,27 +123,6 @@ func (a *app) saveTempDirs() []string {
 		return []string{dir}
 	}
 	return []string{"/var/tmp", "/tmp"}
-}
-
-// saveLocator asks discovery. If that fails, the backup goes on with the etcd on this host.
-func (a *app) saveLocator(cfg membersConfig) func(context.Context) (saver.Cluster, error) {
-	warned := false
-	return func(ctx context.Context) (saver.Cluster, error) {
-		at := a.locate(ctx, cfg)
-		if at.err != nil && (exit.Of(at.err) == exit.Config || len(at.endpoints) == 0) {
-			return saver.Cluster{}, at.err
-		}
-		if at.err != nil && len(at.peers) == 0 && len(cfg.endpoints) == 0 && !warned && !sleep.Over(ctx) {
-			warned = true
-			exit.Message{
-				Msg:     "discovery failed, so only the etcd on this host is asked for the members",
-				Details: []string{exit.Detail("error", exit.Describe(at.err).Msg)},
-			}.Warn(a.log)
-		}
-		return saver.Cluster{Endpoints: at.endpoints, Connect: func(endpoints []string) (etcdclient.Cluster, error) {
-			return etcdclient.Open(endpoints, at.access)
-		}}, nil
-	}
 }
 
 func readPolicy(c *cli.Context) (backup.Policy, error) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"net/http"
 	"os"
 	"slices"
@@ -147,15 +148,32 @@ func TestAPredecessorIsPrunedOnlyIfARestoreWouldWork(t *testing.T) {
 	w.wantFiles(newest, w.save().File.Name)
 }
 
-func TestAWrongClusterIsNotSaved(t *testing.T) {
-	w := newWorld(t)
-	cluster, err := w.Locate(t.Context())
-	must(t, err)
-	cluster.Verify = func(etcdclient.List) error {
-		return &exit.Error{Status: exit.Unusable, Reason: "wrong-cluster", Msg: "wrong"}
+func TestEndpointsMustBelongToTheExpectedCluster(t *testing.T) {
+	const peerURL = "http://a:2380"
+	for _, tt := range []struct {
+		name     string
+		expected Expected
+		refused  bool
+		warnings int
+	}{
+		{"a member is discovered", Expected{PeerURLs: [][]string{{peerURL}}, Endpoints: []string{"down"}}, false, 0},
+		{"no member is discovered", Expected{PeerURLs: [][]string{{"http://x:2380"}}, Endpoints: []string{"down"}}, true, 0},
+		{"the local etcd is a member", Expected{PeerURLs: [][]string{{"http://x:2380"}}, Endpoints: []string{"c"}}, false, 0},
+		{"the local etcd is in another cluster", Expected{PeerURLs: [][]string{nil}, Endpoints: []string{"other"}}, true, 0},
+		{"nothing is known", Expected{PeerURLs: [][]string{nil}, Endpoints: []string{"down"}}, false, 1},
+	} {
+		w := newWorld(t)
+		w.a.list.Members[0].PeerURLs = []string{peerURL}
+		w.members["down"], w.members["other"] = &member{err: errors.New("refused")}, &member{list: etcdclient.List{ClusterID: clusterID + 1}}
+		cluster, err := w.Locate(t.Context())
+		must(t, err)
+		cluster.Expected = &tt.expected
+		w.Locate = func(context.Context) (Cluster, error) { return cluster, nil }
+		if _, err = Save(t.Context(), w.Options); tt.refused {
+			clustertest.WantRefusal(t, err, exit.Unusable, "wrong-cluster")
+			w.wantFiles()
+		} else if err != nil || w.logs.Len() != tt.warnings {
+			t.Errorf("%s: %v, with the warnings %v", tt.name, err, w.logs.All())
+		}
 	}
-	w.Locate = func(context.Context) (Cluster, error) { return cluster, nil }
-	_, err = Save(t.Context(), w.Options)
-	clustertest.WantRefusal(t, err, exit.Unusable, "wrong-cluster")
-	w.wantFiles()
 }

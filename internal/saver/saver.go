@@ -47,8 +47,8 @@ type Options struct {
 type Cluster struct {
 	Endpoints []string
 	Connect   func(endpoints []string) (etcdclient.Cluster, error)
-	// Verify, if not nil, refuses the members of a wrong cluster. Its error ends the run.
-	Verify func(etcdclient.List) error
+	// Expected, if not nil, describes the cluster that the endpoints must belong to.
+	Expected *Expected
 }
 
 // Result describes the snapshot that a run saved, or the one that made it unnecessary.

@@ -101,7 +101,7 @@ func (r *run) choose(ctx context.Context, cluster Cluster) (chosen *source, reje
 	if err != nil {
 		return nil, []*source{{endpoint: strings.Join(cluster.Endpoints, ", "), err: err}}, nil
 	}
-	if err = r.checkMembers(cluster, list); err != nil {
+	if err = cmp.Or(r.checkExpected(ctx, cluster, list), r.checkDamaged(list)); err != nil {
 		return nil, nil, err
 	}
 	sources := survey(ctx, cluster, list)
@@ -129,13 +129,8 @@ func (r *run) choose(ctx context.Context, cluster Cluster) (chosen *source, reje
 	return chosen, nil, nil
 }
 
-// checkMembers refuses a wrong cluster, and one in which the database of every voter is damaged.
-func (r *run) checkMembers(cluster Cluster, list etcdclient.List) error {
-	if cluster.Verify != nil {
-		if err := cluster.Verify(list); err != nil {
-			return err
-		}
-	}
+// checkDamaged fails if the database of every voter is damaged.
+func (r *run) checkDamaged(list etcdclient.List) error {
 	if len(r.damaged) == 0 {
 		return nil
 	}

@@ -1,0 +1,43 @@
+package app
+
+import (
+	"context"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/saver"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+// saveLocator asks discovery. If that fails, the backup goes on with the etcd on this host.
+func (a *app) saveLocator(c *cli.Context, cfg membersConfig) func(context.Context) (saver.Cluster, error) {
+	// A shell may still have etcdctl's variable from work on another cluster.
+	inherited := len(cfg.endpoints) > 0 && !a.onCommandLine("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == "" &&
+		(cfg.finder != nil || a.onMember(c))
+	warned := false
+	return func(ctx context.Context) (saver.Cluster, error) {
+		at := a.locate(ctx, cfg)
+		if at.err != nil && (exit.Of(at.err) == exit.Config || len(at.endpoints) == 0) {
+			return saver.Cluster{}, at.err
+		}
+		if at.err != nil && len(at.peers) == 0 && len(cfg.endpoints) == 0 && !warned && !sleep.Over(ctx) {
+			warned = true
+			exit.Message{
+				Msg:     "discovery failed, so only the etcd on this host is asked for the members",
+				Details: []string{exit.Detail("error", exit.Describe(at.err).Msg)},
+			}.Warn(a.log)
+		}
+		cluster := saver.Cluster{Endpoints: at.endpoints, Connect: func(endpoints []string) (etcdclient.Cluster, error) {
+			return etcdclient.Open(endpoints, at.access)
+		}}
+		if etcd := cfg.commands.Etcd; inherited {
+			cluster.Expected = &saver.Expected{Endpoints: etcd.OwnClientURLs(), PeerURLs: [][]string{etcd.AdvertisePeerURLs}}
+			for _, p := range at.peers {
+				cluster.Expected.PeerURLs = append(cluster.Expected.PeerURLs, p.PeerURLs)
+			}
+		}
+		return cluster, nil
+	}
+}
