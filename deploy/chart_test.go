@@ -114,9 +114,11 @@ func TestChartBackupToClaim(t *testing.T) {
 	all := mustTemplate(t, "etcd", "helm", "--set", withClaim+",backup.restore=true,backup.keepFor=7d,backup.compress=zstd")
 	expect(t, all["CronJob etcd/etcd-backup"], map[string]string{"spec/concurrencyPolicy": "Forbid", "spec/suspend": "false"})
 	expect(t, podSpec(all["CronJob etcd/etcd-backup"]), map[string]string{
-		"containers/backup/args":                "[snapshot, save, /backup/etcd/, --keep=48, --keep-for=7d, --compress=zstd]",
-		"containers/backup/volumeMounts/backup": "{name: backup, mountPath: /backup}",
-		"volumes/backup/persistentVolumeClaim":  "{claimName: snapshots}",
+		"containers/backup/args":                                  "[snapshot, save, /backup/etcd/, --require-restorable, --keep=48, --keep-for=7d, --compress=zstd]",
+		"containers/backup/volumeMounts/backup":                   "{name: backup, mountPath: /backup}",
+		"containers/backup/volumeMounts/snapshot-check/mountPath": "/tmp",
+		"volumes/snapshot-check/emptyDir":                         "{}",
+		"volumes/backup/persistentVolumeClaim":                    "{claimName: snapshots}",
 	})
 	expect(t, all["ConfigMap etcd/etcd"], map[string]string{"data/restore-snapshot": "/backup/etcd/", "data/restore-allow-empty": `"true"`})
 	// Only the hook has a subPath. In any other pod, it would create the directory on a wrong volume.
@@ -130,7 +132,9 @@ func TestChartBackupToClaim(t *testing.T) {
 
 	strict := chart(t, "--set", withClaim+",backup.restore=true,backup.allowEmpty=false,backup.keep=null")
 	expect(t, strict["ConfigMap etcd/etcd"], map[string]string{"data/restore-allow-empty": "null"})
-	expect(t, podSpec(strict["CronJob etcd/etcd-backup"]), map[string]string{"containers/backup/args": "[snapshot, save, /backup/etcd/]"})
+	expect(t, podSpec(strict["CronJob etcd/etcd-backup"]), map[string]string{
+		"containers/backup/args": "[snapshot, save, /backup/etcd/, --require-restorable]",
+	})
 	if !reflect.DeepEqual(podTemplate(strict["StatefulSet etcd/etcd"]), podTemplate(all["StatefulSet etcd/etcd"])) {
 		t.Error("backup.allowEmpty restarts the members")
 	}

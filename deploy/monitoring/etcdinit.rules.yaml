@@ -104,6 +104,13 @@ groups:
     annotations:
       summary: "{{ $labels.instance }}: no recent snapshot"
       description: "journalctl -u etcdinit-snapshot has the cause. If it has no recent run, check systemctl status etcdinit-snapshot.timer."
+  - alert: EtcdinitSnapshotNotRestorable
+    expr: min by (instance) (etcdinit_snapshot_restorable) == 0
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }}: snapshots are saved, but a restore may not yield this cluster's data"
+      description: "journalctl -u etcdinit-snapshot has the cause."
   # A backup that never ran has no time that could grow old. Remove this alert if another tool takes your snapshots.
   - alert: EtcdinitNoSnapshot
     expr: max by (instance) (etcdinit_member) unless on (instance) etcdinit_snapshot_last_success_timestamp_seconds

@@ -214,6 +214,20 @@ tests:
       exp_annotations:
         summary: "never/etcd-backup: no snapshot for 5h 0m 0s"
         description: "kubectl -n never describe cronjob etcd-backup lists the jobs. The log of the last job has the cause."
+- name: a location from which a restore would not work
+  interval: 1m
+  input_series:
+  - {series: 'etcdinit_snapshot_restorable{instance="good"}', values: 1x20}
+  - {series: 'etcdinit_snapshot_restorable{instance="shared"}', values: 1x10 0x10}
+  alert_rule_test:
+  - {alertname: EtcdinitSnapshotNotRestorable, eval_time: 10m, exp_alerts: []}
+  - alertname: EtcdinitSnapshotNotRestorable
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: critical, instance: shared}
+      exp_annotations:
+        summary: "shared: snapshots are saved, but a restore may not yield this cluster's data"
+        description: "journalctl -u etcdinit-snapshot has the cause."
 - name: hosts whose snapshots succeed, stopped succeeding, always failed, and never ran
   interval: 1m
   input_series:

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -112,7 +113,7 @@ func TestDrillKustomize(t *testing.T) {
 		must(t, "kubectl apply -k %s", dir)
 	})
 
-	// The new cluster keeps two snapshots of its own, and deletes none of its predecessor's.
+	// The new cluster keeps two snapshots of its own, and the newest of its predecessor.
 	must(t, `kubectl -n %s patch cronjob etcd-backup -p '{"spec": {"suspend": true}}'`, ns)
 	id := fmt.Sprintf("%x", members(t, ns, "etcd-0").Header.ClusterID)
 	split := func() (own, others []string) {
@@ -130,8 +131,8 @@ func TestDrillKustomize(t *testing.T) {
 		readme.runIn(t, ns, "Backups", 1)
 	}
 	own, others := split()
-	if len(own) != 2 || !strings.HasSuffix(own[0], ".zst") || len(others) == 0 || len(others) != len(earlier) {
-		t.Errorf("the bucket has %v and %v, want two compressed snapshots and %v", own, others, earlier)
+	if len(own) != 2 || !strings.HasSuffix(own[0], ".zst") || !slices.Contains(others, slices.Max(earlier)) {
+		t.Errorf("the bucket has %v and %v, want two compressed snapshots and the last of %v", own, others, earlier)
 	}
 }
 

@@ -71,6 +71,9 @@ containers:
   - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
   {{- end }}
   {{- include "etcd.passwordMount" $root | nindent 2 }}
+  {{- if $backup }}
+  - {name: snapshot-check, mountPath: /tmp}
+  {{- end }}
   {{- if and $backup $values.backup.existingClaim }}
   - {name: backup, mountPath: /backup}
   {{- end }}
@@ -79,6 +82,9 @@ containers:
   {{- end }}
 volumes:
 {{- include "etcd.credentialVolumes" $root }}
+{{- if $backup }}
+- {name: snapshot-check, emptyDir: {}}
+{{- end }}
 {{- if and $backup $values.backup.existingClaim }}
 - name: backup
   persistentVolumeClaim: {claimName: {{ $values.backup.existingClaim | quote -}} }

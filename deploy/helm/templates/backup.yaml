@@ -1,7 +1,7 @@
 {{- include "etcd.prepare" . }}
 {{- $backup := .Values.backup }}
 {{- if $backup.enabled }}
-{{- $args := list "snapshot" "save" (include "etcd.backupLocation" .) }}
+{{- $args := list "snapshot" "save" (include "etcd.backupLocation" .) "--require-restorable" }}
 {{- with $backup.keep }}{{ $args = append $args (printf "--keep=%d" (int .)) }}{{ end }}
 {{- with $backup.keepFor }}{{ $args = append $args (printf "--keep-for=%s" .) }}{{ end }}
 {{- with $backup.compress }}{{ $args = append $args (printf "--compress=%s" .) }}{{ end }}
@@ -18,6 +18,11 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # Status 40 needs an operator. Each retry would save again, and prune an older snapshot.
+      podFailurePolicy:
+        rules:
+        - action: FailJob
+          onExitCodes: {operator: In, values: [40]}
       # A Job that hangs would block all later ones.
       activeDeadlineSeconds: {{ int $backup.deadlineSeconds }}
       template:

@@ -12,6 +12,11 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # Status 40 needs an operator. Each retry would save again, and prune an older snapshot.
+      podFailurePolicy:
+        rules:
+        - action: FailJob
+          onExitCodes: {operator: In, values: [40]}
       # A job that cannot start must not block the next one.
       activeDeadlineSeconds: 3000
       template:
@@ -38,6 +43,7 @@ spec:
             - save
             - $(LOCATION)
             - --config-file=/etc/etcd/etcd.yaml
+            - --require-restorable
             env:
             - name: LOCATION
               valueFrom: {configMapKeyRef: {name: etcd-backup, key: location}}
@@ -63,7 +69,10 @@ spec:
             volumeMounts:
             - {name: config, mountPath: /etc/etcd, readOnly: true}
             - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
+            - {name: snapshot-check, mountPath: /tmp}
           volumes:
+          # With S3 or compression, the check of the database needs a temporary copy.
+          - {name: snapshot-check, emptyDir: {}}
           - name: config
             configMap:
               name: etcd
