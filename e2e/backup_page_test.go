@@ -40,6 +40,9 @@ func TestBackupPage(t *testing.T) {
 	c.SameHash(c.hosts...) // the follower that is saved has the key
 	run(c.hosts[:1], "save", "status")
 	c.hosts[0].Put("state", "new")
+	spare := c.Host("spare")
+	c.as(spare, version, strings.ReplaceAll(page.Block("drill"), "/backup/etcd", location)+" &")
+	wantAll(t, "the drill", spare.MustRun("/bin/sh", "-c", c.path(version)+page.Block("drill-read")), "state")
 	stop()
 	run(c.hosts, "aside", "restore")
 	procs = c.start(version)

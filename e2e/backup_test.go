@@ -78,9 +78,9 @@ func TestBackupAndRestore(t *testing.T) {
 			}
 			c.works()
 
-			// The restored cluster has another ID, so it prunes none of its predecessor's snapshots.
-			after := c.save(h, inS3, "--keep", "1")
-			c.wantSaved(h, inS3, older.Name, newest.Name, after.Name)
+			// The restored cluster keeps only the newest of its predecessor's snapshots.
+			after := c.save(h, inS3, "--keep", "1", "--require-restorable")
+			c.wantSaved(h, inS3, newest.Name, after.Name)
 		})
 	}
 }

@@ -13,8 +13,9 @@ import (
 
 const inS3 = "s3://" + lab.Bucket + "/etcd"
 
-// BenchmarkSave measures saving a large snapshot, against etcdctl. For S3, curl then uploads
-// etcdctl's file in one request and without a checksum, which is the least that any tool does.
+// BenchmarkSave measures saving a large snapshot, against etcdctl followed by the check of etcdutl.
+// For S3, curl then uploads etcdctl's file in one request and without a checksum, which is the least
+// that any tool does.
 func BenchmarkSave(b *testing.B) {
 	bin := build(b)
 	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
@@ -30,8 +31,11 @@ func BenchmarkSave(b *testing.B) {
 			l.Healthy(server)
 
 			endpoints := "--endpoints=" + server.Endpoint()
-			save := []string{"snapshot", "save", endpoints, "out"}
-			peer := [][]string{{l.Tool("etcd-3.7/etcdctl"), endpoints, "snapshot", "save", "out/snapshot.db"}}
+			save := []string{"snapshot", "save", endpoints, "out", "--require-restorable"}
+			peer := [][]string{
+				{l.Tool("etcd-3.7/etcdctl"), endpoints, "snapshot", "save", "out/snapshot.db"},
+				{l.Tool("etcd-3.7/etcdutl"), "snapshot", "status", "out/snapshot.db"},
+			}
 			clean := func() {}
 			if to != "directory" {
 				s3 := l.SeaweedFS(l.Host("s3"))
