@@ -36,10 +36,11 @@ race: ## the unit tests under the race detector
 
 .PHONY: e2e
 e2e: ## end to end: real etcd, DNS servers and network namespaces (root, Linux)
-	bash .ci/run prepare tools e2e
+	bash .ci/run prepare e2e
 
 .PHONY: bench
 bench: ## compare with stock etcd, etcdctl and etcdutl; BENCH selects, BENCHTIME=10x sets the runs (root, Linux)
+	@tools/build etcd-3.5 etcd-3.6 etcd-3.7 $$(command -v micromamba >/dev/null && echo seaweedfs) >&2
 	@$(GO) test -tags e2e -timeout 0 -run '^$$' -bench '$(value BENCH)' -benchtime $(BENCHTIME) -count $(BENCHCOUNT) ./e2e/bench
 
 .PHONY: fuzz

@@ -17,7 +17,7 @@ import (
 // template runs helm template for a release in the namespace etcd, with its hooks.
 func template(t *testing.T, release, dir string, args ...string) (map[string]object, error) {
 	t.Helper()
-	out, err := run(tool(t, "helm", "helm/helm"),
+	out, err := run(tool(t, "helm"),
 		append([]string{"template", release, dir, "--kube-version", kubeVersion, "--namespace", "etcd"}, args...)...)
 	if err != nil {
 		return nil, err

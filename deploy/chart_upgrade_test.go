@@ -10,6 +10,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 // released is the chart as it was published in version 1.0.0. Never edit it.
@@ -55,7 +57,7 @@ contexts: [{name: test, context: {cluster: test}}]
 current-context: test`))
 	all, err := template(t, "etcd", dir, append([]string{"--is-upgrade", "--dry-run=server", "--kubeconfig", kubeconfig}, args...)...)
 	if err != nil && strings.Contains(err.Error(), "cluster reachability check failed") {
-		t.Skip("Helm 4 needs a complete API server for this: build the pinned helm with tools/build")
+		tooltest.Missing(t, "Helm 4 needs a complete API server for this: build the pinned helm with tools/build")
 	}
 	return all, err
 }

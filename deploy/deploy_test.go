@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 // commandLine builds etcdinit and returns, for each command, the flags of it and
@@ -125,7 +127,7 @@ func uses(text string) []use {
 
 // The alerts are what Prometheus reads, and each fires when it should and not otherwise.
 func TestAlertRules(t *testing.T) {
-	promtool := tool(t, "promtool", "none")
+	promtool := []string{tooltest.Installed(t, "promtool")}
 	for _, args := range [][]string{
 		{"check", "rules", "monitoring/etcdinit.rules.yaml"}, {"test", "rules", "monitoring/etcdinit.rules_test.yaml"},
 	} {

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 // object is a Kubernetes object.
@@ -23,25 +26,19 @@ type object = map[string]any
 // knows of none.
 const kubeVersion = "1.37.2"
 
-// tool returns the command of a pinned tool, or of one that is on the path.
-func tool(t *testing.T, name string, pinned ...string) []string {
+// tool returns the command of a pinned tool, or else of one that is on the path.
+func tool(t *testing.T, name string) []string {
 	t.Helper()
-	dir := os.Getenv("ETCDINIT_TOOLS_DIR")
-	if dir == "" {
-		dir = "../.cache/tools"
+	if os.Getenv("ETCDINIT_SKIP_CHART") != "" {
+		t.Skip("the stage chart runs this test")
 	}
-	file := filepath.Join(dir, pinned[0])
-	if _, err := os.Stat(file); err == nil {
-		if file, err = filepath.Abs(file); err != nil {
-			t.Fatal(err)
+	pinned := filepath.Join(cmp.Or(os.Getenv("ETCDINIT_TOOLS_DIR"), "../.cache/tools"), name)
+	if _, err := os.Stat(pinned); err != nil {
+		if file, err := exec.LookPath(name); err == nil {
+			return []string{file}
 		}
-		return append([]string{file}, pinned[1:]...)
 	}
-	if file, err := exec.LookPath(name); err == nil {
-		return []string{file}
-	}
-	t.Skipf("no %s: build it with tools/build", name)
-	return nil
+	return []string{tooltest.Pinned(t, "..", name+"/"+name)}
 }
 
 // run runs a command and returns what it printed.
@@ -59,9 +56,9 @@ func run(command []string, args ...string) (string, error) {
 // kustomize renders a folder below kubernetes.
 func kustomize(t *testing.T, dir string) map[string]object {
 	t.Helper()
-	out, err := run(tool(t, "kubectl", "kubernetes/hyperkube", "kubectl"), "kustomize", dir)
+	out, err := run(tool(t, "kustomize"), "build", dir)
 	if err != nil {
-		t.Fatalf("kubectl kustomize %s: %v", dir, err)
+		t.Fatalf("kustomize build %s: %v", dir, err)
 	}
 	return objects(t, out)
 }
@@ -69,7 +66,7 @@ func kustomize(t *testing.T, dir string) map[string]object {
 // chart renders the chart as the release etcd in the namespace etcd.
 func chart(t *testing.T, args ...string) map[string]object {
 	t.Helper()
-	out, err := run(tool(t, "helm", "helm/helm"),
+	out, err := run(tool(t, "helm"),
 		append([]string{"template", "etcd", "helm", "--no-hooks", "--kube-version", kubeVersion, "--namespace", "etcd"}, args...)...)
 	if err != nil {
 		t.Fatalf("helm template %v: %v", args, err)
@@ -668,7 +665,7 @@ func TestChartOptions(t *testing.T) {
 // The notes say how to try it, warn of an even number, and explain 42.
 func TestChartNotes(t *testing.T) {
 	t.Parallel()
-	helm := tool(t, "helm", "helm/helm")
+	helm := tool(t, "helm")
 	// helm shows notes only with a cluster; here they are a value of a template.
 	dir := filepath.Join(t.TempDir(), "etcd")
 	if err := os.CopyFS(dir, os.DirFS("helm")); err != nil {
@@ -718,7 +715,7 @@ func TestChartNotes(t *testing.T) {
 // sidecar's end.
 func TestChartOnOldKubernetes(t *testing.T) {
 	t.Parallel()
-	helm := tool(t, "helm", "helm/helm")
+	helm := tool(t, "helm")
 	for set, want := range map[string]string{
 		"etcdinit.ifRunning=refuse": "", "etcdinit.ifRunning=join": "from 1.29 on",
 		"etcdinit.ifRunning=join,etcdinit.exec=true,image.repository=both": "",
@@ -732,7 +729,7 @@ func TestChartOnOldKubernetes(t *testing.T) {
 
 func TestChartLint(t *testing.T) {
 	t.Parallel()
-	helm := tool(t, "helm", "helm/helm")
+	helm := tool(t, "helm")
 	for _, args := range [][]string{
 		nil,
 		{"--set", "tls.enabled=true,tls.existingSecret=x"},
@@ -749,7 +746,7 @@ func TestChartLint(t *testing.T) {
 // What the schema refuses, and what it lets pass.
 func TestChartValues(t *testing.T) {
 	t.Parallel()
-	helm := tool(t, "helm", "helm/helm")
+	helm := tool(t, "helm")
 	tests := []struct {
 		name, set, want string
 	}{

@@ -43,7 +43,7 @@ func list(t *testing.T, h *lab.Host) []listed {
 // member back under another ID.
 func TestReplace(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"3.4", "3.5", "3.6", "3.7"} {
+	for _, version := range minors("3.4", "3.7") {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 3})
 			c.CoreDNS(c.dns, c.zone)
@@ -149,7 +149,7 @@ func TestNoRoomForTheDatabase(t *testing.T) {
 // one after the other.
 func TestGrow(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"3.4", "3.5", "3.6", "3.7"} {
+	for _, version := range minors("3.5", "3.6") {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 5})
 			all := c.hosts

@@ -103,7 +103,7 @@ type maintenance struct {
 // TestOperationsMaintenance upgrades a cluster, rotates its certificates and its CA, turns on
 // authentication, and recovers from a full quota.
 func TestOperationsMaintenance(t *testing.T) {
-	onlyInFullStage(t)
+	onlyInMatrix(t)
 	m := &maintenance{machines: newMachines(t, 3), page: pagetest.Read(t, operationsPage)}
 	m.check = m.page.Block("check")
 	m.TLS = true

@@ -16,11 +16,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
-// onlyInFullStage skips a test that is too slow for the stage e2e.
-func onlyInFullStage(t *testing.T) {
+// onlyInMatrix skips a test that is too slow for the stage e2e.
+func onlyInMatrix(t *testing.T) {
 	t.Helper()
-	if os.Getenv("ETCDINIT_E2E_FULL") == "" {
-		t.Skip("runs in a stage of its own, with ETCDINIT_E2E_FULL=1")
+	if os.Getenv("ETCDINIT_E2E_MATRIX") == "" {
+		t.Skip("the stage matrix runs it, with ETCDINIT_E2E_MATRIX=1")
 	}
 }
 

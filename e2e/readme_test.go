@@ -25,7 +25,7 @@ func TestReadme(t *testing.T) {
 // TestInstall installs etcdinit in each way that README.md gives for hosts, and runs the quick start
 // with it. It builds in a clone of the last commit, which is gone before the cluster starts.
 func TestInstall(t *testing.T) {
-	onlyInFullStage(t)
+	onlyInMatrix(t)
 	readme := pagetest.Read(t, "../README.md")
 	build := func(t *testing.T, command string) (results string) {
 		t.Helper()

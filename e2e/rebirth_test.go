@@ -63,7 +63,7 @@ func clusterOf(t *testing.T, h *lab.Host) string {
 // members, by one command on each, and no old file is deleted.
 func TestRebirth(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.5", "3.6", "3.7") {
+	for _, version := range minors("3.5", "3.7") {
 		for _, lost := range [][]int{{0, 2}, {1}} {
 			t.Run(version+", "+strconv.Itoa(len(lost))+" lost", func(t *testing.T) {
 				c, old := bereaved(t, version, shape{size: 3, family: "4"}, lost...)

@@ -23,11 +23,14 @@ import (
 
 // minors are the supported minors of etcd, the oldest first. A normal run uses only the given
 // ones; the stage matrix uses all.
-func minors(usual ...string) []string {
+func minors(usual ...string) []string { return someMinors(lab.Versions(), usual...) }
+
+// someMinors is minors for a test that works only with the minors in all.
+func someMinors(all []string, usual ...string) []string {
 	if os.Getenv("ETCDINIT_E2E_MATRIX") == "" {
 		return usual
 	}
-	return []string{"3.4", "3.5", "3.6", "3.7"}
+	return all
 }
 
 // taken is a snapshot from an etcd of some minor, and its content.
@@ -202,7 +205,7 @@ func restores(t *testing.T, s taken, version string, bump int64) {
 // the few entries that it has, and the new member votes with an empty store.
 func TestPlainJoinAfterRestore(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"3.5", "3.6", "3.7"} {
+	for _, version := range someMinors(lab.Versions()[1:], "3.5") {
 		t.Run(version, func(t *testing.T) {
 			s := takeSnapshot(t, version)
 			c := newCluster(t, shape{size: 2, family: "4"})

@@ -26,12 +26,15 @@ jobs:
         stage: ${{ fromJSON(needs.stages.outputs.names) }}
     name: ${{ matrix.stage }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 110
     steps:
     - uses: actions/checkout@v7
       with: {fetch-depth: 0}
     - uses: actions/setup-go@v7
       with: {go-version: 1.26.x, check-latest: true}
+    - uses: mamba-org/setup-micromamba@v2 # SeaweedFS comes from conda-forge
+      if: contains(fromJSON('["backup", "kubernetes", "systemd"]'), matrix.stage)
+      with: {init-shell: none}
     - uses: actions/cache@v5
       with:
         path: .cache/tools

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 // The page has every command and every flag, and groff reports no error.
@@ -28,9 +30,7 @@ func TestMan(t *testing.T) {
 			t.Errorf("a line that roff reads as something else: %q", line)
 		}
 	}
-	if _, err := exec.LookPath("man"); err != nil {
-		t.Skip("man is not here: how the page reads is not tried")
-	}
+	tooltest.Installed(t, "man")
 	cmd := exec.CommandContext(t.Context(), "man", "--warnings", "-l", "-")
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "MANPAGER=cat", "MANWIDTH=100", "LC_ALL=C.UTF-8"}
 	cmd.Stdin = strings.NewReader(page)

@@ -8,9 +8,7 @@ import (
 	"crypto/x509"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -19,26 +17,13 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/peertls/certtest"
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 // realEtcd is the etcd of one minor, from ETCDINIT_TOOLS_DIR or from tools/build.
 func realEtcd(t *testing.T, minor string) string {
 	t.Helper()
-	dir := os.Getenv("ETCDINIT_TOOLS_DIR")
-	if dir == "" {
-		dir = "../../.cache/tools"
-	}
-	path, err := filepath.Abs(filepath.Join(dir, "etcd-"+minor, "etcd"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(path); err != nil {
-		if os.Getenv("ETCDINIT_E2E") == "required" {
-			t.Fatal(err)
-		}
-		t.Skipf("no etcd %s: %v (tools/build etcd-%s makes it)", minor, err, minor)
-	}
-	return path
+	return tooltest.Pinned(t, "../..", "etcd-"+minor+"/etcd")
 }
 
 // flags are the TLS settings as etcd's flags; nil for a minor that has no such flag.

@@ -19,26 +19,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 // binary is the etcd of one minor, from ETCDINIT_TOOLS_DIR or from tools/build.
 func binary(t *testing.T, minor string) string {
 	t.Helper()
-	dir := os.Getenv("ETCDINIT_TOOLS_DIR")
-	if dir == "" {
-		dir = "../../.cache/tools"
-	}
-	path, err := filepath.Abs(filepath.Join(dir, "etcd-"+minor, "etcd"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(path); err != nil {
-		if os.Getenv("ETCDINIT_E2E") == "required" {
-			t.Fatal(err)
-		}
-		t.Skipf("no etcd %s: %v (tools/build etcd-%s makes it)", minor, err, minor)
-	}
-	return path
+	return tooltest.Pinned(t, "../..", "etcd-"+minor+"/etcd")
 }
 
 // node is one etcd that a test runs several times, on the same ports.

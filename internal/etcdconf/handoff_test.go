@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 func TestEnvFile(t *testing.T) {
@@ -38,10 +40,7 @@ ETCD_FORCE_NEW_CLUSTER=
 // A shell reads the file correctly, whatever the name is; its rules in double quotes are also
 // systemd's.
 func TestEnvFileQuoting(t *testing.T) {
-	sh, err := exec.LookPath("sh")
-	if err != nil {
-		t.Skip("no sh to read the file with")
-	}
+	sh := tooltest.Installed(t, "sh")
 	for _, name := range []string{"a b", `a"b`, `a\b`, "a$HOME", "a`id`b", "a'b", "é", "a#b", "~", "a;b", "*", `\\"$x`, "%h"} {
 		path := filepath.Join(t.TempDir(), "env")
 		write(t, path, string(EnvFile(Handoff{Name: name})))

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 	"github.com/etcdinit/etcdinit/plugins/plugintest"
 )
 
@@ -189,9 +190,7 @@ func TestReference(t *testing.T) {
 		plugintest.Test(t, install(t, "../shell/members"), plugintest.Options{Size: 3, Parameters: map[string]string{"file": file}})
 	})
 	t.Run("python", func(t *testing.T) {
-		if _, err := exec.LookPath("python3"); err != nil {
-			t.Skip("no python3 here")
-		}
+		tooltest.Installed(t, "python3")
 		file := write(t, "inventory", "web ansible_host=192.0.2.1\n[etcd]\netcd-a ansible_host=192.0.2.10 x=1\n# none\netcd-b.example.org\n"+
 			"etcd-c ansible_host=2001:db8::12\n[web]\nweb\n")
 		opts := plugintest.Options{Size: 3, Parameters: map[string]string{"file": file}}

@@ -39,6 +39,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 // Lab is one bridge and the hosts on it.
@@ -104,13 +105,10 @@ func (l *Lab) Require(names ...string) {
 	}
 }
 
-// Skip skips a test that this machine cannot run. With ETCDINIT_E2E=required, it fails the test.
+// Skip skips a test that this machine cannot run. With ETCDINIT_E2E=required or CI=true, it fails the test.
 func Skip(tb testing.TB, format string, args ...any) {
 	tb.Helper()
-	if os.Getenv("ETCDINIT_E2E") == "required" {
-		tb.Fatalf("ETCDINIT_E2E=required, but "+format, args...)
-	}
-	tb.Skipf("skipped: "+format, args...)
+	tooltest.Missing(tb, format, args...)
 }
 
 // home is a directory that exists on every system. Mounting a host's directory on it must not

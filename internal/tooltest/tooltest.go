@@ -1,0 +1,49 @@
+// Package tooltest finds the programs that tests run. If one is missing, the test is skipped. With
+// CI=true it fails instead, so that a green run means that everything was checked.
+package tooltest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Missing ends a test that this machine cannot run. ETCDINIT_E2E=required has the same effect as CI=true.
+func Missing(tb testing.TB, format string, args ...any) {
+	tb.Helper()
+	if os.Getenv("CI") == "true" || os.Getenv("ETCDINIT_E2E") == "required" {
+		tb.Fatalf("no test may be skipped here, but "+format, args...)
+	}
+	tb.Skipf("skipped: "+format, args...)
+}
+
+// Installed returns the path of a program in PATH.
+func Installed(tb testing.TB, name string) string {
+	tb.Helper()
+	path, err := exec.LookPath(name)
+	if err != nil {
+		Missing(tb, "%s is not installed (bash .ci/run prepare installs it)", name)
+	}
+	return path
+}
+
+// Pinned returns the absolute path of a program that tools/build makes, such as "etcd-3.6/etcd". root is
+// the path from the test's package to the repository.
+func Pinned(tb testing.TB, root, program string) string {
+	tb.Helper()
+	dir := os.Getenv("ETCDINIT_TOOLS_DIR")
+	if dir == "" {
+		dir = filepath.Join(root, ".cache", "tools")
+	}
+	path, err := filepath.Abs(filepath.Join(dir, program))
+	if err == nil {
+		_, err = os.Stat(path)
+	}
+	if err != nil {
+		tool, _, _ := strings.Cut(program, "/")
+		Missing(tb, "%v (tools/build %s makes it)", err, tool)
+	}
+	return path
+}
