@@ -4,7 +4,6 @@ package agent
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
@@ -63,12 +62,8 @@ func TestMutantsLive(t *testing.T) {
 			if i < 0 {
 				t.Fatalf("there is no start %q", m.killer)
 			}
-			r := simtest.Explore(liveStarts()[i].world(t, &m.rules), 60_000, 4)
-			if r.Err == nil {
-				t.Fatalf("%q does not notice", m.killer)
-			}
-			first, _, _ := strings.Cut(r.Err.Error(), "\n")
-			t.Logf("%s: %s, in %d worlds", m.killer, first, r.States)
+			r := simtest.ExploreRepeatably(liveStarts()[i].world(t, &m.rules), 60_000, 4)
+			simtest.WantBroken(t, m.rule, r.Err)
 		}))
 	}
 }

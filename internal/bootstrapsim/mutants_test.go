@@ -269,7 +269,7 @@ func killed(t *testing.T, m *mutant) error {
 		}
 		w := *s.world
 		w.rules = &m.rules
-		r := simtest.Explore(&w, 60_000, 8)
+		r := simtest.ExploreRepeatably(&w, 60_000, 8)
 		if r.Err != nil {
 			return fmt.Errorf("%w by %v", r.Err, simtest.Shorten(&w, r.Trace))
 		}
@@ -284,15 +284,7 @@ func TestMutants(t *testing.T) {
 	for _, m := range mutants() {
 		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
-			err := killed(t, &m)
-			if err == nil {
-				t.Fatalf("%q does not notice", m.killer)
-			}
-			first := []byte(err.Error())
-			if i := slices.Index(first, '\n'); i >= 0 {
-				first = first[:i]
-			}
-			t.Logf("%s: %s", m.killer, first)
+			simtest.WantBroken(t, m.rule, killed(t, &m))
 		})
 	}
 }

@@ -60,12 +60,23 @@ type searcher[W any, M Move, P branching[W, M]] struct {
 	seen   map[uint64]struct{}
 	limit  int
 	sample uint64 // one world in this many is settled; 0: none
+	// repeatable samples by the order of the visits, and not by the hash, whose seed differs in each run.
+	repeatable bool
 }
 
 // Explore visits the worlds that can be reached from start, at most limit of them. It lets one
 // world in sample become calm.
 func Explore[W any, M Move, P branching[W, M]](start P, limit int, sample uint64) Result[M] {
-	s := &searcher[W, M, P]{seed: maphash.MakeSeed(), seen: make(map[uint64]struct{}), limit: limit, sample: sample}
+	return (&searcher[W, M, P]{limit: limit, sample: sample}).explore(start)
+}
+
+// ExploreRepeatably is Explore with the same sample in each run, so that it always finds the same error first.
+func ExploreRepeatably[W any, M Move, P branching[W, M]](start P, limit int, sample uint64) Result[M] {
+	return (&searcher[W, M, P]{limit: limit, sample: sample, repeatable: true}).explore(start)
+}
+
+func (s *searcher[W, M, P]) explore(start P) Result[M] {
+	s.seed, s.seen = maphash.MakeSeed(), make(map[uint64]struct{})
 	s.Classes, s.Whole = make(map[string]int), true
 	s.visit(start, start.Hash(s.seed), 0)
 	s.States = len(s.seen)
@@ -79,6 +90,9 @@ func Explore[W any, M Move, P branching[W, M]](start P, limit int, sample uint64
 func (s *searcher[W, M, P]) visit(w P, hash uint64, depth int) bool {
 	s.seen[hash] = struct{}{}
 	s.Depth = max(s.Depth, depth)
+	if s.repeatable {
+		hash = uint64(len(s.seen) - 1)
+	}
 	if s.sample > 0 && hash%s.sample == 0 {
 		s.Calm++
 		if s.Err = w.CalmAll(s.Classes); s.Err != nil {
