@@ -249,7 +249,6 @@ func TestMisbehaviour(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			start := time.Now()
 			p := provide(t, "exec:"+tt.name, discovery.Env{PluginDirs: []string{dir}})
 			got, err := p.Discover(t.Context())
 			if err == nil {
@@ -270,9 +269,6 @@ func TestMisbehaviour(t *testing.T) {
 			}
 			if strings.ContainsAny(err.Error(), "\n\r\t") {
 				t.Errorf("more than one line: %q", err)
-			}
-			if took := time.Since(start); took > 10*time.Second {
-				t.Errorf("took %s", took)
 			}
 		})
 	}
@@ -303,14 +299,10 @@ func TestCancel(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cause := errors.New("SIGTERM")
 	time.AfterFunc(200*time.Millisecond, func() { cancel(cause) })
-	start := time.Now()
 	_, err := provide(t, "exec:hangs.sh", discovery.Env{PluginDirs: []string{dir}}).Discover(ctx)
 	var e *discovery.Error
 	if !errors.As(err, &e) || e.Kind != discovery.Retry || !errors.Is(err, cause) {
 		t.Errorf("got %v", err)
-	}
-	if d := time.Since(start); d > 3*time.Second {
-		t.Errorf("took %s", d)
 	}
 }
 

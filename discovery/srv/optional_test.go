@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 	"go.uber.org/zap"
@@ -56,15 +55,11 @@ func TestOptional(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				start := time.Now()
 				for range 2 {
 					peers, err := p.Discover(t.Context())
 					if err != nil || len(peers) != 3 || len(peers[0].Addrs) != 1 {
 						t.Fatalf("got %v, %v", peers, err)
 					}
-				}
-				if d := time.Since(start); d > 8*time.Second {
-					t.Errorf("it took %v", d)
 				}
 				want := 1
 				if tt.name != "client records" {

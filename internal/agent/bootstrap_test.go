@@ -304,8 +304,10 @@ func TestTwoDisksOfOneMember(t *testing.T) {
 	list := startAll(t, nodes)
 	second := twin.start(t)
 	mine, other := "", ""
-	for mine == "" || other == "" {
-		time.Sleep(5 * time.Millisecond)
+	for deadline := time.Now().Add(labTime); mine == "" || other == ""; time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("not both disks have got an ID: %q and %q", mine, other)
+		}
 		mine, other = string(nodes[0].state(t).DiskID), string(twin.state(t).DiskID)
 	}
 	list[0].sees("m3: sees another disk for m1: "+other+" there, "+mine+" here", "only one host is m1")

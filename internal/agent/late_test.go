@@ -12,14 +12,20 @@ import (
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // day is the TTL of a zone that nobody expects to change.
 const day = 24 * time.Hour
 
-// promptly is how soon an agent must see a change.
-var promptly = peerset.RecheckAfter(0) + 3*time.Second
+// wantPrompt checks that a waiting agent looks again soon, whatever the TTL is.
+func wantPrompt(t *testing.T, w progress.Wait, limit time.Duration) {
+	t.Helper()
+	if w.Next <= 0 || w.Next > limit {
+		t.Errorf("it looks again after %v, want at most %v", w.Next, limit)
+	}
+}
 
 // TestLateAddress: the addresses that identify this node may come after the agent's start, and
 // are seen within seconds, whatever the records' TTL is.
@@ -42,13 +48,9 @@ func TestLateAddress(t *testing.T) {
 					return nil, nil
 				}
 			})
-			r.sees("this node's own record", "no peer has a local address")
-			start := time.Now()
+			wantPrompt(t, r.sees("this node's own record", "no peer has a local address"), time.Second)
 			there.Store(true)
 			r.ok()
-			if d := time.Since(start); d > time.Second+2*time.Second {
-				t.Errorf("TTL %v: seen after %v", ttl, d)
-			}
 		}
 	})
 	t.Run("an interface", func(t *testing.T) {
@@ -84,13 +86,9 @@ func TestLateAddress(t *testing.T) {
 		n := l.node(t, "m1")
 		l.dns("m1", l.ip(9))
 		r := n.start(t, limit(labTime))
-		r.sees("this node's own record", "no peer has a local address")
-		start := time.Now()
+		wantPrompt(t, r.sees("this node's own record", "no peer has a local address"), peerset.RecheckAfter(0))
 		l.dns("m1", n.ip)
 		r.ok()
-		if d := time.Since(start); d > promptly {
-			t.Errorf("seen after %v", d)
-		}
 	})
 	t.Run("never", func(t *testing.T) {
 		t.Parallel()
@@ -222,14 +220,15 @@ func TestDiscoverWaits(t *testing.T) {
 	n := l.node(t, "m1")
 	l.dns("m1", l.ip(9))
 	for _, wait := range []bool{false, true} {
-		start := time.Now()
-		found, err := Discover(t.Context(), n.config(t, limit(2*time.Second)).Node, wait)
+		node, waited := n.config(t, limit(2*time.Second)).Node, false
+		node.OnWait = func(w progress.Wait) { waited = waited || w.For != "" }
+		found, err := Discover(t.Context(), node, wait)
 		if found == nil || len(found.Peers) != 1 || found.Self != -1 {
 			t.Fatalf("got %+v, %v", found, err)
 		}
 		clustertest.WantRefusal(t, err, exit.NotSelf, "", "no peer has a local address")
-		if d := time.Since(start); d > time.Second != wait {
-			t.Errorf("wait: %t, it took %v", wait, d)
+		if waited != wait {
+			t.Errorf("it waited: %t, want %t", waited, wait)
 		}
 	}
 	time.AfterFunc(time.Second, func() { l.dns("m1", n.ip) })
@@ -264,14 +263,10 @@ func TestStaleRecordsOfData(t *testing.T) {
 		t.Parallel()
 		n := swapped(t)
 		r := n.start(t, limit(labTime))
-		r.sees("stale records to expire")
-		start := time.Now()
+		wantPrompt(t, r.sees("stale records to expire"), peerset.RecheckAfter(0))
 		n.dns("m1", n.ip)
 		n.dns("m2", n.lab.ip(2))
 		r.ok()
-		if d := time.Since(start); d > promptly {
-			t.Errorf("seen after %v", d)
-		}
 	})
 	t.Run("a restart at the deadline", func(t *testing.T) {
 		t.Parallel()

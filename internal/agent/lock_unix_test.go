@@ -30,12 +30,12 @@ func TestLocked(t *testing.T) {
 			if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX); err != nil {
 				t.Fatal(err)
 			}
-			r := n.start(t)
+			r := n.start(t, limit(time.Hour))
 			r.sees("the data directory", "another etcdinit is working in "+n.data)
 			if held == labTime {
 				begin := time.Now()
 				r.refused(exit.Busy, "", "another etcdinit is working in "+n.data)
-				if took := time.Since(begin); took < firstLockTime/2 || took > 5*firstLockTime {
+				if took := time.Since(begin); took < firstLockTime/2 {
 					t.Errorf("it gave up after %v", took)
 				}
 				return

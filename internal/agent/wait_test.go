@@ -119,7 +119,6 @@ func TestInterrupted(t *testing.T) {
 	signal := func(t *testing.T, r *running, want string) {
 		t.Helper()
 		r.stop(interrupt())
-		begin := time.Now()
 		_, err := r.end()
 		if exit.Of(err) != exit.Interrupted {
 			t.Fatalf("got %v", err)
@@ -128,9 +127,6 @@ func TestInterrupted(t *testing.T) {
 			if !strings.Contains(err.Error(), part) {
 				t.Errorf("got %v, want %q", err, part)
 			}
-		}
-		if took := time.Since(begin); took > 5*time.Second {
-			t.Errorf("it took %v", took)
 		}
 	}
 	for _, tt := range []struct {

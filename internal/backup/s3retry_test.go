@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/backup/s3test"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
 // inMemory is a transport that calls a handler, so that no request leaves the process.
@@ -88,21 +90,37 @@ func TestOutageIsRetriedUntilTheTimeout(t *testing.T) {
 	}
 }
 
-// The server reads for three times the stall limit, and the socket's buffers could hold all it reads.
-func TestSlowUploadIsNotStalled(t *testing.T) {
+// Progress is measured by what the kernel accepts, so it must not accept much more than it can send.
+func TestUploadIsNotBufferedByTheKernel(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the sizes are those of Linux's buffers")
 	}
-	t.Parallel()
-	const limit, size, piece = 2 * time.Second, 3 << 20, 32 << 10
-	server := s3test.Start(t)
-	server.SetHook(on("^PUT", func(_ http.ResponseWriter, r *http.Request, _ http.Handler) {
-		for err := error(nil); err == nil; _, err = io.CopyN(io.Discard, r.Body, piece) {
-			time.Sleep(3 * limit * piece / size)
-		}
-	}))
-	s := NewStore(Location{Bucket: s3test.Bucket}, S3Options{Getenv: server.Getenv, Attempts: 1, Stall: limit})
-	must(t, put(t.Context(), s, make([]byte, size)))
+	listener, err := net.Listen("tcp", "127.0.0.1:0") // nobody reads
+	must(t, err)
+	defer listener.Close()
+	body := bytes.NewReader(make([]byte, minPartSize))
+	req, err := http.NewRequest(http.MethodPut, "http://"+listener.Addr().String(), body)
+	must(t, err)
+	resp, err := stall.Transport{Next: newTransport(nil, false), Limit: 300 * time.Millisecond}.RoundTrip(req)
+	if err == nil {
+		defer resp.Body.Close()
+	}
+	if accepted := minPartSize - body.Len(); !isA[*stall.Error](err) || accepted > 1<<20 {
+		t.Errorf("%d bytes were accepted: %v", accepted, err)
+	}
+}
+
+func TestSlowUploadIsNotStalled(t *testing.T) {
+	setEnv(t, "http://127.0.0.1:1", "AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b AWS_REGION=r")
+	synctest.Test(t, func(t *testing.T) {
+		options := S3Options{Getenv: os.Getenv, Attempts: 1, Timeout: time.Minute}
+		s := offline(options, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			for err := error(nil); err == nil; _, err = io.CopyN(io.Discard, r.Body, 1000) {
+				time.Sleep(stall.Limit - time.Second)
+			}
+		}))
+		must(t, put(t.Context(), s, make([]byte, 100_000)))
+	})
 }
 
 func TestLostResponseToTheCompletion(t *testing.T) {

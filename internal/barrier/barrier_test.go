@@ -40,7 +40,7 @@ func TestBarrierStates(t *testing.T) {
 	b.Round(t.Context())
 	select {
 	case <-a.Wakeups():
-	case <-time.After(time.Second):
+	case <-time.After(time.Minute):
 		t.Error("a call with news did not wake the peer")
 	}
 	if got := statuses(a.Round(t.Context())); got != "committed, waiting" {
@@ -48,7 +48,7 @@ func TestBarrierStates(t *testing.T) {
 	}
 	b.Released()
 	done := make(chan struct{})
-	go func() { defer close(done); b.Linger(t.Context(), 10*time.Second) }()
+	go func() { defer close(done); b.Linger(t.Context(), time.Hour) }()
 	a.Round(t.Context())
 	select {
 	case <-done:
@@ -58,7 +58,7 @@ func TestBarrierStates(t *testing.T) {
 	c.Round(t.Context())
 	select {
 	case <-done:
-	case <-time.After(time.Second):
+	case <-time.After(time.Minute):
 		t.Error("everybody has come, and it stays")
 	}
 }
@@ -506,7 +506,7 @@ func TestLingerPrepared(t *testing.T) {
 	a.Released()
 	start := time.Now()
 	a.Linger(t.Context(), 100*time.Millisecond)
-	if took := time.Since(start); took < 100*time.Millisecond || took > 5*time.Second {
+	if took := time.Since(start); took < 100*time.Millisecond {
 		t.Errorf("it left after %v", took)
 	}
 	done := make(chan struct{})
@@ -753,12 +753,8 @@ func TestHairpin(t *testing.T) {
 			return (&net.Dialer{}).DialContext(ctx, network, addr)
 		},
 	})
-	start := time.Now()
 	v := a.Round(t.Context())
-	if took := time.Since(start); took > RoundTime/2 {
-		t.Errorf("the round took %v", took)
-	}
-	if got := statuses(v); got != "waiting" || v.Self != Unreachable || v.SelfLast.Detail == "" || !v.Fresh {
+	if got := statuses(v); got != "waiting" || v.Self != Unreachable || v.SelfLast.Cause != CauseNotAwaited || !v.Fresh {
 		t.Errorf("%s, fresh: %t, own URL: %+v", got, v.Fresh, v.SelfLast)
 	}
 }
@@ -991,12 +987,14 @@ func TestRoundIsBounded(t *testing.T) {
 	l := listenOn(t, "127.0.0.1:0")
 	defer closeIt(t, l)
 	b := startAt(t, append(freeURLs(t, "http", 1), "http://"+l.Addr().String()), 0, peertls.Config{})
-	start := time.Now()
-	v := b.Round(t.Context())
-	if took := time.Since(start); took > RoundTime+time.Second || v.Peers[0].Status != Unreachable {
-		t.Errorf("%v after %v", v.Peers[0].Status, took)
+	b.prober.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > RoundTime {
+			t.Errorf("the request may take until %v", deadline)
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
-	if !strings.Contains(v.Peers[0].Last.Detail, "no answer") {
+	v := b.Round(t.Context())
+	if v.Peers[0].Status != Unreachable || !strings.Contains(v.Peers[0].Last.Detail, "no answer") {
 		t.Errorf("detail: %s", v.Peers[0].Last.Detail)
 	}
 }

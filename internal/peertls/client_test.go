@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -81,11 +82,14 @@ func TestSources(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			leaf := &x509.Certificate{Raw: []byte(tt.name), DNSNames: tt.names, IPAddresses: tt.ips}
-			start := time.Now()
-			got := newSourceChecker(tt.dns).check(t.Context(), leaf, from+":4711")
-			if (got == "") != (tt.want == nil) || time.Since(start) > sourceLookupTimeout {
-				t.Errorf("after %s: %q", time.Since(start), got)
-			}
+			var got string
+			synctest.Test(t, func(t *testing.T) {
+				start := time.Now()
+				got = newSourceChecker(tt.dns).check(t.Context(), leaf, from+":4711")
+				if (got == "") != (tt.want == nil) || time.Since(start) >= sourceLookupTimeout {
+					t.Errorf("after %s: %q", time.Since(start), got)
+				}
+			})
 			for _, w := range tt.want {
 				if !strings.Contains(got, w) {
 					t.Errorf("no %q in %q", w, got)

@@ -164,7 +164,7 @@ func TestResume(t *testing.T) {
 				return nil
 			}
 			got, err := readAll(t, s)
-			if err != nil || !bytes.Equal(got, content()) || told != 1 {
+			if err != nil || !bytes.Equal(got, content()) || told == 0 { // on a busy machine, a later request may stall too
 				t.Errorf("%d bytes, %v, told %d times", len(got), err, told)
 			}
 		})

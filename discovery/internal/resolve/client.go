@@ -103,6 +103,7 @@ type Pass struct {
 	timeout  time.Duration // the usual one
 	longest  time.Duration // the timeout while slow is set
 	attempts int
+	ednsWait time.Duration // replaces ednsTimeout in tests
 	// has4 and has6: this host has a global address of the family, so a peer's address of that
 	// family may be its own.
 	has4, has6  bool

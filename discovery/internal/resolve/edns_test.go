@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -37,15 +38,16 @@ func TestEDNSMistaken(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			s := dnstest.New(t, zone, tt.faults)
-			p := pass(t, 2*time.Second, s.Addr())
+			p := pass(t, 2*time.Hour, s.Addr())
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
 			for i := range 3 {
-				start := time.Now()
-				a, err := p.Ask(t.Context(), "b.example.com", dns.TypeA)
+				if i > 0 || !tt.waits {
+					p.ednsWait = time.Hour // the answer must not depend on this timer
+				}
+				a, err := p.Ask(ctx, "b.example.com", dns.TypeA)
 				if err != nil || a.Outcome != Found || len(a.Records) != 1 {
 					t.Fatalf("got %v, %v", a, err)
-				}
-				if d := time.Since(start); d > 1500*time.Millisecond || (i > 0 || !tt.waits) && d > ednsTimeout/2 {
-					t.Errorf("question %d took %v", i, d)
 				}
 			}
 		})

@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -241,7 +242,7 @@ func (p *Pass) roundTrip(ctx context.Context, server nameserver, q, plain *dns.M
 				p.log.Debug("asked without EDNS0 as well", zap.NamedError("cause", cause))
 			}
 		}
-		late := time.AfterFunc(min(ednsTimeout, server.timeout/2), resend)
+		late := time.AfterFunc(min(cmp.Or(p.ednsWait, ednsTimeout), server.timeout/2), resend)
 		defer late.Stop()
 		if server.timeout > p.timeout { // it may be slow, or it has just started and never got the question
 			later := time.AfterFunc(p.timeout, resend)
