@@ -5,9 +5,6 @@
 # stops before the tests and prints how to use the cluster and how to take it down. Our images are
 # built from the Dockerfile by a real Docker engine (e2e/docker/images.sh).
 #
-#   ETCDINIT_K8S_BENCH=5    measure the time to a quorum as well, each way five times
-#   ETCDINIT_K8S_OUT        where its table, its plot and the timeline of each run go (.cache/kubernetes)
-#
 # Needs root, containerd, runc, the CNI plugins, openssl, jq, iproute2, for the image dockerd and busybox,
 # and the tools kubernetes, helm, etcd-3.5, etcd-3.6 and seaweedfs (tools/build).
 set -euo pipefail
@@ -59,8 +56,7 @@ if [ "${1-}" = up ]; then
 	echo "take it down: $cluster down $dir && rm -rf $dir"
 	exit 0
 fi
-export ETCDINIT_K8S_DIR=$dir ETCDINIT_K8S_OUT=${ETCDINIT_K8S_OUT-$root/.cache/kubernetes}
-mkdir -p "$ETCDINIT_K8S_OUT"
+export ETCDINIT_K8S_DIR=$dir
 status=0
 cd e2e/kubernetes
 "$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-70m}" "$@" &

@@ -1,0 +1,80 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// api talks to the API server without the cost of starting kubectl.
+type api struct {
+	kube http.Client
+	url  string
+}
+
+// newAPI reads the administrator's credentials.
+func newAPI(t *testing.T) *api {
+	t.Helper()
+	dir, _ := work(t)
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "pki/admin.crt"), filepath.Join(dir, "pki/admin.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca, err := os.ReadFile(filepath.Join(dir, "pki/ca.crt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(ca)
+	return &api{
+		kube: http.Client{
+			Timeout: 5 * time.Second,
+			Transport: &http.Transport{
+				TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, MinVersion: tls.VersionTLS12},
+			},
+		},
+		url: "https://10.221.0.2:6443",
+	}
+}
+
+// pods returns the members' pods.
+func (a *api) pods(ctx context.Context, ns string) ([]pod, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		a.url+"/api/v1/namespaces/"+ns+"/pods?labelSelector=app.kubernetes.io/name=etcd", nil)
+	if err != nil {
+		return nil, err
+	}
+	var list struct{ Items []pod }
+	err = answer(&a.kube, req, &list)
+	return list.Items, err
+}
+
+// answer sends a request and reads the JSON that comes back.
+func answer(client *http.Client, req *http.Request, out any) error {
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", resp.Status, data)
+	}
+	if out == nil {
+		return nil
+	}
+	return json.Unmarshal(data, out)
+}
