@@ -95,7 +95,7 @@ func tools(t *testing.T) []string {
 	}
 	var dirs []string
 	for _, entry := range entries {
-		if entry.IsDir() {
+		if entry.IsDir() && entry.Name() != "genman" { // it is part of the main module
 			dirs = append(dirs, "tools/"+entry.Name())
 		}
 	}

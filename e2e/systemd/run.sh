@@ -482,7 +482,7 @@ tar -C "$dir/base" -xpf "${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}"
 mkdir "$dir/source"
 cp -r Makefile LICENSE CHANGELOG.md go.mod go.sum cmd discovery internal plugins seed deploy docs "$dir/source/"
 mkdir "$dir/source/tools"
-cp -r tools/build tools/compile tools/packages tools/nfpm "$dir/source/tools/"
+cp -r tools/build tools/compile tools/packages tools/genman tools/nfpm "$dir/source/tools/"
 here() {
 	ran "$1"
 	(

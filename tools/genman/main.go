@@ -1,6 +1,6 @@
 // Command genman prints the manual page etcdinit(8), for packages:
 //
-//	go run ./internal/genman v1.2.3 >etcdinit.8
+//	go run ./tools/genman v1.2.3 >etcdinit.8
 package main
 
 import (
