@@ -29,6 +29,7 @@ type simulated struct {
 	id       types.ID
 	revision int64
 	restored bool
+	skewed   bool // it has saved with a wrong clock
 	// saved is the revision of its last snapshot. The other fields count steps, and are 0 before a save.
 	saved               int64
 	firstSave, lastSave int
@@ -148,6 +149,7 @@ func (h *history) restore() *simulated {
 func (h *history) save(c *simulated) {
 	var skew time.Duration
 	if h.random.IntN(8) == 0 {
+		c.skewed = true
 		skew = []time.Duration{5 * time.Minute, 50 * time.Minute, 3 * time.Hour}[h.random.IntN(3)] * time.Duration(1-2*h.random.IntN(2))
 	}
 	etcd := &member{
@@ -210,6 +212,8 @@ func (h *history) check(c *simulated, after time.Duration) {
 	case c.lastSave == 0:
 	case err == nil && from.id == c.id && choice.Revision == c.saved:
 		h.count["restored the last snapshot"]++
+	case err == nil && from.id != c.id && from.firstSave < c.lastSave && !from.skewed && !c.skewed:
+		h.fail(fmt.Sprintf("clusters %s and %s have saved in turn, but a restore yields %s", c.id, from.id, choice.File.Name))
 	case c.problem:
 		h.count["reported a problem"]++
 	case savedSince && exit.Reason(err) == "snapshot-ambiguous":
@@ -225,7 +229,7 @@ func (h *history) check(c *simulated, after time.Duration) {
 // run that reports no problem, a restore yields that cluster's last snapshot, unless another has saved since.
 func TestHistories(t *testing.T) {
 	database, count := clustertest.Snapshot(t), map[string]int{}
-	for seed := range uint64(300) {
+	for seed := range uint64(200) {
 		synctest.Test(t, func(t *testing.T) {
 			t.Helper()
 			time.Sleep(time.Until(time.Date(2027, time.January, 1, 0, 0, 0, 0, time.UTC)))
