@@ -114,12 +114,12 @@ func TestChartBackupToClaim(t *testing.T) {
 	all := mustTemplate(t, "etcd", "helm", "--set", withClaim+",backup.restore=true,backup.keepFor=7d,backup.compress=zstd")
 	expect(t, all["CronJob etcd/etcd-backup"], map[string]string{"spec/concurrencyPolicy": "Forbid", "spec/suspend": "false"})
 	expect(t, podSpec(all["CronJob etcd/etcd-backup"]), map[string]string{
-		"containers/backup/args":                                  "[snapshot, save, /backup/etcd/, --require-restorable, --keep=48, --keep-for=7d, --compress=zstd]",
-		"containers/backup/volumeMounts/backup":                   "{name: backup, mountPath: /backup}",
-		"containers/backup/volumeMounts/snapshot-check/mountPath": "/tmp",
-		"volumes/snapshot-check/emptyDir":                         "{}",
-		"volumes/backup/persistentVolumeClaim":                    "{claimName: snapshots}",
+		"containers/backup/args":                "[snapshot, save, /backup/etcd/, --require-restorable, --keep=48, --keep-for=7d, --compress=zstd]",
+		"containers/backup/volumeMounts/backup": "{name: backup, mountPath: /backup}",
+		"volumes/snapshot-check/emptyDir":       "{}",
+		"volumes/backup/persistentVolumeClaim":  "{claimName: snapshots}",
 	})
+	expect(t, podSpec(all["CronJob etcd/etcd-backup"]), map[string]string{"containers/backup/volumeMounts/snapshot-check/mountPath": "/tmp"})
 	expect(t, all["ConfigMap etcd/etcd"], map[string]string{"data/restore-snapshot": "/backup/etcd/", "data/restore-allow-empty": `"true"`})
 	// Only the hook has a subPath. In any other pod, it would create the directory on a wrong volume.
 	expect(t, podSpec(all["StatefulSet etcd/etcd"]), map[string]string{

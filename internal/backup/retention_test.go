@@ -240,7 +240,10 @@ func TestExpiredAfterARestore(t *testing.T) {
 		{"an empty file is not its newest", restored, false, []Snapshot{taken(hour, ours, restored), emptied(old[0]), old[1]}, old[2:]},
 		{"its highest revision stays", restored, false, []Snapshot{old[0], taken(9*hour, theirs, 99)}, old[1:2]},
 		{"the smallest first restore", 90 + 1e9, false, old[:1], old[1:2]},
-		{"a second restore soon after", restored + 1e5, false, []Snapshot{taken(hour, theirs, restored)}, []Snapshot{taken(2*hour, theirs, restored)}},
+		{
+			"a second restore soon after", restored + 1e5, false, []Snapshot{taken(hour, theirs, restored)},
+			[]Snapshot{taken(2*hour, theirs, restored)},
+		},
 		{"a busy cluster that started empty", 89 + 1e9, false, old, nil},
 		{"a restored cluster with a higher revision", restored, false, []Snapshot{taken(hour, theirs, restored+1), old[0], old[1]}, nil},
 		{"a restore would refuse", restored, true, old, nil},
@@ -249,7 +252,10 @@ func TestExpiredAfterARestore(t *testing.T) {
 			slices.Concat([]Snapshot{taken(hour, ours, restored), taken(330*time.Minute, ours, restored)}, old),
 			[]Snapshot{taken(2*hour, ours, restored)},
 		},
-		{"also without a restore", 100, true, []Snapshot{taken(hour, ours, 100), old[0], taken(9*hour, ours, 1)}, []Snapshot{taken(8*hour, ours, 2)}},
+		{
+			"also without a restore", 100, true, []Snapshot{taken(hour, ours, 100), old[0], taken(9*hour, ours, 1)},
+			[]Snapshot{taken(8*hour, ours, 2)},
+		},
 	} {
 		saved := taken(0, ours, tt.revision)
 		list := slices.Concat(tt.expired, []Snapshot{saved}, tt.kept)

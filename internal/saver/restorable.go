@@ -58,7 +58,8 @@ func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result 
 	case ours && name.ClusterID != result.ClusterID:
 		e = notRestorable("a restore would choose a snapshot of another cluster", chosen, moveAway)
 	case choice.Revision > r.revision && r.before != nil && r.before.Has(choice.File.Name):
-		e = notRestorable("a restore would choose a snapshot with a higher revision than this cluster has", chosen, startedEmpty, "otherwise "+moveAway)
+		e = notRestorable("a restore would choose a snapshot with a higher revision than this cluster has", chosen,
+			startedEmpty, "otherwise "+moveAway)
 		e.Details = append(e.Details, exit.Detail("revisions", fmt.Sprintf("%d in the snapshot, %d in the cluster", choice.Revision, r.revision)))
 	default:
 		return answer{restorable: Yes, warnings: choice.Unreadable}

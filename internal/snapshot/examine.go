@@ -110,7 +110,8 @@ func tarMayContainSnapshot(content io.ReaderAt) bool {
 		if err != nil {
 			return !errors.Is(err, io.EOF)
 		}
-		if n, _ := io.ReadFull(archive, head); seed.BeginsLikeSnapshot(head[:n]) || path.Ext(stem(entry.Name)) == ".db" && entry.Size >= headSize {
+		n, _ := io.ReadFull(archive, head)
+		if seed.BeginsLikeSnapshot(head[:n]) || path.Ext(stem(entry.Name)) == ".db" && entry.Size >= headSize {
 			return true
 		}
 	}

@@ -96,9 +96,17 @@ func TestNewest(t *testing.T) {
 			name: "a copy has saved in turn", files: []stored{ours(1, 1, 10), ours(2, 2, 1e9), ours(3, 1, 20), ours(4, 2, 1e9)},
 			reason: "snapshot-ambiguous", commands: []int{2, 3},
 		},
-		{name: "a restore has ended the turns", files: []stored{ours(1, 1, 10), ours(2, 2, 1e9), ours(3, 1, 20), ours(4, 3, 2e9)}, want: 3, before: 1},
-		{name: "the newest is encrypted", files: []stored{ours(1, 1, 6), {"db.age", 2, junk[:600]}}, reason: "snapshot-unusable", commands: []int{0}},
-		{name: "the newest has no known format", files: []stored{{"a", 1, low}, {"b", 2, noise}}, reason: "snapshot-unusable", commands: []int{0}},
+		{
+			name: "a restore has ended the turns", files: []stored{ours(1, 1, 10), ours(2, 2, 1e9), ours(3, 1, 20), ours(4, 3, 2e9)},
+			want: 3, before: 1,
+		},
+		{
+			name: "the newest is encrypted", files: []stored{ours(1, 1, 6), {"db.age", 2, junk[:600]}},
+			reason: "snapshot-unusable", commands: []int{0},
+		},
+		{
+			name: "the newest has no known format", files: []stored{{"a", 1, low}, {"b", 2, noise}}, reason: "snapshot-unusable", commands: []int{0},
+		},
 		{
 			name: "the newest is encrypted as text", files: []stored{{"a", 1, low}, {"b", 2, append([]byte("-----BEGIN PGP MESSAGE"), junk...)}},
 			reason: "snapshot-unusable", commands: []int{0},
@@ -111,14 +119,23 @@ func TestNewest(t *testing.T) {
 			name: "an old copy does not hide an encrypted one", files: []stored{ours(1, 1, 6), {"db.age", 2, noise}, {"copy", 3, low}},
 			reason: "snapshot-unusable", commands: []int{0},
 		},
-		{name: "an older one is encrypted", files: []stored{{"db.age", 1, noise}, ours(2, 1, 6)}, want: 1, before: empty, warning: "db.age is skipped"},
-		{name: "a kept one is dated by its name", files: []stored{{ours(1, 1, 5).name + ".age", 9, noise}, ours(2, 1, 6)}, want: 1, before: empty},
+		{
+			name: "an older one is encrypted", files: []stored{{"db.age", 1, noise}, ours(2, 1, 6)},
+			want: 1, before: empty, warning: "db.age is skipped",
+		},
+		{
+			name: "a kept one is dated by its name", files: []stored{{ours(1, 1, 5).name + ".age", 9, noise}, ours(2, 1, 6)}, want: 1, before: empty,
+		},
 		{name: "an encrypted copy", files: []stored{{"a", 1, low}, {"a.gpg", 2, noise}}, want: 0, before: empty},
-		{name: "a kept copy has more than its name says", files: []stored{ours(1, 1, 6), {ours(1, 1, 6).name + ".keep", 2, high}}, want: 0, before: empty},
+		{
+			name: "a kept copy has more than its name says", files: []stored{ours(1, 1, 6), {ours(1, 1, 6).name + ".keep", 2, high}},
+			want: 0, before: empty,
+		},
 		{
 			name: "certificates, a program and a signature",
 			files: []stored{
-				{"a", 1, low}, {"pki.tar.gz", 2, gzipped(t, tarred(t, noise))}, {"etcdutl", 3, append([]byte("\x7fELF"), noise...)}, {"a.sig", 4, noise[:600]},
+				{"a", 1, low}, {"pki.tar.gz", 2, gzipped(t, tarred(t, noise))},
+				{"etcdutl", 3, append([]byte("\x7fELF"), noise...)}, {"a.sig", 4, noise[:600]},
 			},
 			want: 0, before: empty,
 		},
