@@ -27,7 +27,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/retry"
 )
 
 // retryAfter is the pause after a round that failed.
@@ -60,30 +60,16 @@ type Result struct {
 // Enable turns authentication on, and retries until ctx ends. After a success, root can log in
 // with the password.
 func Enable(ctx context.Context, o Options) (Result, error) {
-	defer o.OnWait(progress.Wait{})
 	var result Result
-	var obstacle *exit.Error // the latest reason to wait
-	for attempt := 1; ; attempt++ {
+	loop := retry.Loop{For: "the cluster", Doing: "enabling authentication", Pause: retryAfter, OnWait: o.OnWait}
+	err := loop.Run(ctx, func() (bool, error) {
 		done, err := round(ctx, o, &result)
-		switch {
-		case done:
-			return result, nil
-		case sleep.Canceled(ctx):
-			return result, fmt.Errorf("%w while enabling authentication", context.Cause(ctx))
-		case err == nil:
-			continue
-		case err.Status != exit.Disagree:
-			return result, err
-		case obstacle == nil || !sleep.Over(ctx): // a request that the timeout cut off is not the cause
-			obstacle = err
+		if err == nil {
+			return done, nil
 		}
-		o.OnWait(progress.Wait{
-			For: "the cluster", Attempt: attempt, Cause: exit.Message{Msg: obstacle.Msg, Details: obstacle.Details}.String(),
-		}.Within(ctx, retryAfter))
-		if sleep.For(ctx, retryAfter) != nil && !sleep.Canceled(ctx) {
-			return result, obstacle
-		}
-	}
+		return err.Status != exit.Disagree, err
+	})
+	return result, err
 }
 
 // round is done if root can log in. An error with the status exit.Disagree is a reason to wait.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/retry"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
@@ -46,42 +46,32 @@ func (s *source) close() {
 }
 
 // findSource asks the cluster until a member can be read from. The caller closes it.
-func (r *run) findSource(ctx context.Context) (*source, error) {
+func (r *run) findSource(ctx context.Context) (chosen *source, _ error) {
 	ctx, cancel := sleep.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	defer r.OnWait(progress.Wait{})
-	var problems []string
-	for attempt := 1; ; attempt++ {
+	loop := retry.Loop{For: "a healthy member", Doing: "looking for a healthy member", Pause: retryPause, OnWait: r.OnWait}
+	err := loop.Run(ctx, func() (bool, error) {
 		cluster, err := r.Locate(ctx)
 		if err != nil {
-			return nil, err
+			return true, err
 		}
-		chosen, rejected, err := r.choose(ctx, cluster)
-		if chosen != nil || err != nil {
-			return chosen, err
+		var rejected []*source
+		if chosen, rejected, err = r.choose(ctx, cluster); chosen != nil || err != nil {
+			return true, err
 		}
 		if i := slices.IndexFunc(rejected, isDenied); i >= 0 {
-			return nil, etcdclient.AccessDenied([]string{rejected[i].endpoint}, rejected[i].err)
+			return true, etcdclient.AccessDenied([]string{rejected[i].endpoint}, rejected[i].err)
 		}
-		if problems == nil || !sleep.Over(ctx) { // an attempt that was cut short shows only the timeout
-			problems = describe(rejected)
+		return false, &exit.Error{
+			Status: exit.Disagree, Reason: "backup-no-source", Msg: "found no healthy member to read a snapshot from",
+			Details: describe(rejected), Note: nothingSaved,
+			Hints: []string{
+				"run etcdinit members with the same configuration to see what is wrong",
+				"to copy the possibly outdated data of a member without a quorum, use etcdctl snapshot save",
+			},
 		}
-		cause := strings.Join(exit.Message{Details: problems}.Evidence(), "; ")
-		r.OnWait(progress.Wait{For: "a healthy member", Attempt: attempt, Cause: cause}.Within(ctx, retryPause))
-		if err = sleep.For(ctx, retryPause); sleep.Canceled(ctx) {
-			return nil, fmt.Errorf("%w while looking for a healthy member", err)
-		}
-		if err != nil {
-			return nil, &exit.Error{
-				Status: exit.Disagree, Reason: "backup-no-source", Msg: "found no healthy member to read a snapshot from",
-				Details: problems, Note: nothingSaved,
-				Hints: []string{
-					"run etcdinit members with the same configuration to see what is wrong",
-					"to copy the possibly outdated data of a member without a quorum, use etcdctl snapshot save",
-				},
-			}
-		}
-	}
+	})
+	return chosen, err
 }
 
 func isDenied(s *source) bool { return etcdclient.ReasonOf(s.err) == etcdclient.Denied }

@@ -22,7 +22,6 @@ package shrink
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +33,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/retry"
 )
 
 // retryAfter is the pause after a round that made no progress.
@@ -119,32 +118,19 @@ type removal struct {
 func Remove(ctx context.Context, o Options) (*Result, error) {
 	r := &removal{Options: o}
 	defer r.disconnect()
-	defer o.OnWait(progress.Wait{})
 	o.Log.Info("asking for the members", zap.Strings("endpoints", o.Endpoints))
-	var obstacle *exit.Error // the latest reason to wait
-	for attempt := 1; ; attempt++ {
+	awaited := "the removal of " + cmp.Or(strings.Join(o.Members, ", "), "surplus members")
+	err := retry.Loop{For: awaited, Doing: "removing members", Pause: retryAfter, OnWait: o.OnWait}.Run(ctx, func() (bool, error) {
 		done, err := r.round(ctx)
-		switch {
-		case done:
-			return r.result, nil
-		case sleep.Canceled(ctx):
-			return r.result, fmt.Errorf("%w while removing members", context.Cause(ctx))
-		case err == nil:
-			obstacle = nil
-			continue
-		case err.Status != exit.Disagree || o.DryRun:
-			return r.result, r.annotated(err)
-		case obstacle == nil || !sleep.Over(ctx): // a request that the timeout cut off is not the cause
-			obstacle = err
+		if err == nil {
+			return done, nil
 		}
-		o.OnWait(progress.Wait{
-			For: "the removal of " + cmp.Or(strings.Join(o.Members, ", "), "surplus members"), Attempt: attempt,
-			Cause: exit.Message{Msg: obstacle.Msg, Details: obstacle.Details}.String(),
-		}.Within(ctx, retryAfter))
-		if sleep.For(ctx, retryAfter) != nil && !sleep.Canceled(ctx) {
-			return r.result, r.annotated(obstacle)
-		}
+		return err.Status != exit.Disagree || o.DryRun, err
+	})
+	if e := exit.Refusal(err); e != nil {
+		err = r.annotated(e)
 	}
+	return r.result, err
 }
 
 // round asks the cluster and makes at most one change. An error with the status exit.Disagree is a
