@@ -60,6 +60,26 @@ func TestAdoption(t *testing.T) {
 	}
 }
 
+// A cluster that etcd bootstrapped itself lists a host as its configuration spelled it.
+func TestReplaceMemberWithCapitalsInItsURL(t *testing.T) {
+	t.Parallel()
+	const version = "3.6"
+	c := newCluster(t, shape{size: 3, family: "4"})
+	c.CoreDNS(c.dns, c.zone)
+	c.init()
+	procs, lost := c.start(version), c.hosts[2]
+	for _, m := range lost.Members() {
+		if m.Name == lost.Name {
+			lost.Etcdctl("member", "update", fmt.Sprintf("%x", m.ID), "--peer-urls", "http"+strings.ToUpper(m.PeerURLs[0][len("http"):]))
+		}
+	}
+	procs[2].Kill()
+	lost.Wipe("data", "run.yaml")
+	lost.MustRun(etcdinit, c.joinArgs("replace", "--replace-after", "0s")...)
+	c.comesIn(lost, version)
+	c.Healthy(c.hosts...)
+}
+
 // byAddress boots a stock cluster whose peer URLs are addresses.
 func (c *cluster) byAddress(version string) []*lab.Proc {
 	c.t.Helper()

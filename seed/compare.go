@@ -2,7 +2,6 @@ package seed
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
@@ -47,22 +46,9 @@ func missing(from, in []Member) []Member {
 	})
 }
 
-// containsURLs reports whether all has every URL of some.
+// containsURLs reports whether all has every URL of some, and some is not empty.
 func containsURLs(all, some []string) bool {
-	missing := func(u string) bool {
-		return !slices.ContainsFunc(all, func(v string) bool { return canonical(v) == canonical(u) })
-	}
-	return len(some) > 0 && !slices.ContainsFunc(some, missing)
-}
-
-// canonical is the common spelling of equal URLs.
-func canonical(text string) string {
-	u, ok := hosturl.Split(strings.TrimSpace(text))
-	if !ok {
-		return text
-	}
-	u.Host = hosturl.Canonical(u.Host)
-	return u.String()
+	return len(some) > 0 && hosturl.Same(all, slices.Concat(all, some))
 }
 
 // packageDefault recognizes the cluster that a distribution's package starts when it is

@@ -53,12 +53,11 @@ func (l List) Voters() []Member {
 	return slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return m.IsLearner })
 }
 
-// Of is the member with exactly these peer URLs, in any order. A URL can be in etcd's list
+// Of is the member with these peer URLs, in any order and spelling. A URL can be in etcd's list
 // only once, so there is at most one.
 func (l List) Of(peerURLs []string) (Member, bool) {
-	want := slices.Sorted(slices.Values(peerURLs))
 	for _, m := range l.Members {
-		if slices.Equal(slices.Sorted(slices.Values(m.PeerURLs)), want) {
+		if hosturl.Same(m.PeerURLs, peerURLs) {
 			return m, true
 		}
 	}

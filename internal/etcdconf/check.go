@@ -251,7 +251,7 @@ func (c *Config) CheckAdvertise(size int, peerURLs, clientURLs []string) error {
 }
 
 func (c *Config) checkAdvertise(flag string, size int, configured, discovered []string) error {
-	if len(configured) == 0 || len(discovered) > 0 && sameURLs(configured, discovered) {
+	if len(configured) == 0 || len(discovered) > 0 && hosturl.Same(configured, discovered) {
 		return nil
 	}
 	found := "discovery does not have it"
@@ -275,22 +275,6 @@ func (c *Config) checkAdvertise(flag string, size int, configured, discovered []
 func onLocalhost(u string) bool {
 	l, ok := listener(u)
 	return ok && hosturl.Loopback(l.Host)
-}
-
-// sameURLs compares two sets of URLs. Upper and lower case, and a trailing dot, make no
-// difference in host names.
-func sameURLs(a, b []string) bool { return slices.Equal(normalURLs(a), normalURLs(b)) }
-
-func normalURLs(us []string) []string {
-	all := make([]string, 0, len(us))
-	for _, u := range us {
-		if l, ok := listener(u); ok && !l.Unix() {
-			u = l.URL(strings.TrimSuffix(strings.ToLower(l.Host), "."))
-		}
-		all = append(all, u)
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
 }
 
 // InitialMembers returns the members of initial-cluster by name; none if it is absent. It is
@@ -336,7 +320,7 @@ func (c *Config) CheckInitialAlone(size int) error {
 			"remove initial-cluster, which is not needed here, or make them agree")
 	}
 	for _, m := range members {
-		for _, u := range normalURLs(m.PeerURLs) {
+		for _, u := range hosturl.CanonicalSet(m.PeerURLs) {
 			if other, twice := seen[u]; twice {
 				return invalidf("%s: %s belongs to member %s and to member %s", place, u, other, m.Name)
 			}
@@ -348,7 +332,7 @@ func (c *Config) CheckInitialAlone(size int) error {
 		}
 	}
 	own := c.AdvertisePeerURLs
-	if len(own) > 0 && !slices.ContainsFunc(members, func(m seed.Member) bool { return sameURLs(m.PeerURLs, own) }) {
+	if len(own) > 0 && !slices.ContainsFunc(members, func(m seed.Member) bool { return hosturl.Same(m.PeerURLs, own) }) {
 		return withHint(invalidf("%s lists no member with this node's peer URLs", place), "correct one of the two, or remove both",
 			c.place("initial-advertise-peer-urls")+" is "+strings.Join(own, ","), "initial-cluster lists "+describePeers(members))
 	}
@@ -372,7 +356,7 @@ func (c *Config) CheckInitialCluster(discovered []seed.Member) error {
 func peerURLs(peers []seed.Member) string {
 	all := make([]string, 0, len(peers))
 	for _, p := range peers {
-		all = append(all, strings.Join(normalURLs(p.PeerURLs), ","))
+		all = append(all, strings.Join(hosturl.CanonicalSet(p.PeerURLs), ","))
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
@@ -389,7 +373,7 @@ func (c *Config) Differences(self seed.Member, members []seed.Member) []string {
 	if c.Name != "" && c.Name != self.Name {
 		add("name", c.Name, fmt.Sprintf("%q", self.Name))
 	}
-	if have := c.AdvertisePeerURLs; len(have) > 0 && len(self.PeerURLs) > 0 && !sameURLs(have, self.PeerURLs) {
+	if have := c.AdvertisePeerURLs; len(have) > 0 && len(self.PeerURLs) > 0 && !hosturl.Same(have, self.PeerURLs) {
 		add("initial-advertise-peer-urls", strings.Join(have, ","), fmt.Sprintf("%q", strings.Join(self.PeerURLs, ",")))
 	}
 	if listed, err := c.InitialMembers(); err == nil && len(listed) > 0 && len(members) > 0 && !samePeers(listed, members) {

@@ -21,6 +21,8 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
 // seen has the same values from a Config and from etcd itself; absent keys have etcd's
@@ -169,8 +171,8 @@ func checkResolvedByEtcd(t *testing.T, c *Config, before *embed.Config, path str
 		t.Fatalf("etcd does not read the resolved file: %v\n%s", err, resolved)
 	}
 	if after.Name != h.Name || after.ClusterState != "existing" || after.DNSCluster != "" || after.DNSClusterServiceName != "" ||
-		types.URLs(after.AdvertisePeerUrls).String() != strings.Join(normalURLs(h.AdvertisePeerURLs), ",") ||
-		types.URLs(after.AdvertiseClientUrls).String() != strings.Join(normalURLs(h.AdvertiseClientURLs), ",") {
+		types.URLs(after.AdvertisePeerUrls).String() != strings.Join(hosturl.CanonicalSet(h.AdvertisePeerURLs), ",") ||
+		types.URLs(after.AdvertiseClientUrls).String() != strings.Join(hosturl.CanonicalSet(h.AdvertiseClientURLs), ",") {
 		t.Errorf("etcd reads other than the handoff:\n%s", resolved)
 	}
 	if after.InitialCluster != embed.NewConfig().InitialCluster {

@@ -1,10 +1,27 @@
 package hosturl
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
-// Same reports whether two lists have the same URLs, in any order.
+// Same reports whether two lists have the same URLs, in any order and any spelling of their hosts. A
+// cluster that etcd bootstrapped itself keeps the spelling of its configuration.
 func Same(a, b []string) bool {
-	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+	return slices.Equal(a, b) || slices.Equal(CanonicalSet(a), CanonicalSet(b))
+}
+
+// CanonicalSet returns the URLs with canonical hosts, sorted and without duplicates.
+func CanonicalSet(urls []string) []string {
+	set := slices.Clone(urls)
+	for i, raw := range set {
+		if u, ok := Split(strings.TrimSpace(raw)); ok {
+			u.Host = Canonical(u.Host)
+			set[i] = u.String()
+		}
+	}
+	slices.Sort(set)
+	return slices.Compact(set)
 }
 
 // FirstHost returns the host of the first URL, or "" for an empty list.
