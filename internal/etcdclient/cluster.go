@@ -46,30 +46,32 @@ func (a Access) Connect(endpoints []string, dial DialFunc) (Cluster, error) {
 }
 
 // Connection keeps a connection to a cluster open across the polls of a loop. The zero value is
-// closed.
-type Connection struct {
-	Cluster   Cluster // nil while it is closed
-	Endpoints []string
+// closed. C is an interface with the requests that the loop needs.
+type Connection[C io.Closer] struct {
+	Cluster   C        // nil while it is closed
+	Endpoints []string // of the last attempt to open it
 }
 
 // Open opens the connection. If the endpoints have changed, it replaces the open one.
-func (c *Connection) Open(connect Connect, endpoints []string, dial DialFunc) error {
-	if c.Cluster != nil && slices.Equal(endpoints, c.Endpoints) {
+func (c *Connection[C]) Open(connect func([]string, DialFunc) (C, error), endpoints []string, dial DialFunc) error {
+	if any(c.Cluster) != nil && slices.Equal(endpoints, c.Endpoints) {
 		return nil
 	}
 	c.Close()
+	c.Endpoints = endpoints
 	cluster, err := connect(endpoints, dial)
 	if err == nil {
-		c.Cluster, c.Endpoints = cluster, endpoints
+		c.Cluster = cluster
 	}
 	return err
 }
 
 // Close closes the connection if it is open.
-func (c *Connection) Close() {
-	if c.Cluster != nil {
+func (c *Connection[C]) Close() {
+	if any(c.Cluster) != nil {
 		_ = c.Cluster.Close() // no request is in flight, so nothing can be lost
-		c.Cluster = nil
+		var closed C
+		c.Cluster = closed
 	}
 }
 

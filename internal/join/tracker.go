@@ -116,7 +116,7 @@ type Tracker struct {
 	Refused error
 
 	node       Node
-	conn       etcdclient.Connection
+	conn       etcdclient.Connection[etcdclient.Cluster]
 	refusedAt  time.Duration // since boot
 	permitted  bool          // the cluster has accepted the credentials for a membership change
 	unanswered int           // membership changes that got no answer

@@ -74,7 +74,7 @@ type Hasher interface {
 // Promotion is one run of a promotion.
 type Promotion struct {
 	opts   Options
-	conn   etcdclient.Connection
+	conn   etcdclient.Connection[etcdclient.Cluster]
 	id     seed.Identity
 	list   etcdclient.List
 	mine   etcdclient.Member

@@ -106,9 +106,8 @@ type Result struct {
 // removal is the state of one run.
 type removal struct {
 	Options
-	cluster   Cluster  // nil between connections
-	connected []string // the endpoints of cluster
-	result    *Result  // nil until the arguments are resolved
+	conn      etcdclient.Connection[Cluster]
+	result    *Result // nil until the arguments are resolved
 	permitted bool
 	requested bool // a change was sent
 }
@@ -117,7 +116,7 @@ type removal struct {
 // it returns the result also with an error.
 func Remove(ctx context.Context, o Options) (*Result, error) {
 	r := &removal{Options: o}
-	defer r.disconnect()
+	defer r.conn.Close()
 	o.Log.Info("asking for the members", zap.Strings("endpoints", o.Endpoints))
 	awaited := "the removal of " + cmp.Or(strings.Join(o.Members, ", "), "surplus members")
 	err := retry.Loop{For: awaited, Doing: "removing members", Pause: retryAfter, OnWait: o.OnWait}.Run(ctx, func() (bool, error) {
@@ -160,7 +159,7 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 			Hints: []string{"to retire the whole cluster, stop etcd on every member"},
 		}
 	}
-	h := askHealth(ctx, r.cluster, list)
+	h := askHealth(ctx, r.conn.Cluster, list)
 	if denied := h.denied(); denied != nil {
 		return false, r.failed(denied)
 	}
@@ -173,7 +172,7 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 		return false, r.failed(err)
 	}
 	if !r.permitted {
-		if err := r.cluster.MayChange(ctx); etcdclient.ReasonOf(err) == etcdclient.Denied {
+		if err := r.conn.Cluster.MayChange(ctx); etcdclient.ReasonOf(err) == etcdclient.Denied {
 			return false, r.failed(err)
 		}
 		r.permitted = true // after any other error, the change itself settles the question
@@ -196,14 +195,14 @@ func (r *removal) change(ctx context.Context, m etcdclient.Member, h health, hea
 	r.requested = true
 	if h.leads(m) {
 		successor := h.successor(healthy)
-		if err := r.cluster.MoveLeader(ctx, m, successor.ID); err != nil {
+		if err := r.conn.Cluster.MoveLeader(ctx, m, successor.ID); err != nil {
 			return r.failed(err)
 		}
 		r.result.NewLeader = successor.Name
 		r.Log.Info("moved the leadership", zap.String("from", m.Name), zap.String("to", successor.Name))
 		return nil
 	}
-	if err := r.cluster.Remove(ctx, m.ID); err != nil {
+	if err := r.conn.Cluster.Remove(ctx, m.ID); err != nil {
 		return r.failed(err)
 	}
 	t := r.target(m.ID)
@@ -220,11 +219,11 @@ func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error
 		defer cancel()
 	}
 	var err error
-	if r.cluster == nil {
+	if r.conn.Cluster == nil {
 		err = r.connect(r.Endpoints)
 	}
 	if err == nil {
-		list, err = r.cluster.List(ctx)
+		list, err = r.conn.Cluster.List(ctx)
 	}
 	if err != nil {
 		return list, r.failed(err)
@@ -242,7 +241,7 @@ func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error
 	if id := list.ClusterID.String(); id != r.result.ClusterID {
 		return list, &exit.Error{
 			Status: exit.Unusable, Reason: "wrong-cluster", Msg: "the endpoints belong to more than one cluster",
-			Details: []string{exit.Detail("endpoints", strings.Join(r.connected, ", ")), exit.Detail("clusters", r.result.ClusterID+", "+id)},
+			Details: []string{exit.Detail("endpoints", strings.Join(r.conn.Endpoints, ", ")), exit.Detail("clusters", r.result.ClusterID+", "+id)},
 			Hints:   []string{"set --endpoints to the client URLs of one cluster"},
 		}
 	}
@@ -280,23 +279,7 @@ func (r *removal) target(id types.ID) *Target {
 }
 
 func (r *removal) connect(endpoints []string) error {
-	if r.cluster != nil && slices.Equal(endpoints, r.connected) {
-		return nil
-	}
-	r.disconnect()
-	r.connected = endpoints
-	cluster, err := r.Connect(endpoints)
-	if err == nil {
-		r.cluster = cluster
-	}
-	return err
-}
-
-func (r *removal) disconnect() {
-	if r.cluster != nil {
-		_ = r.cluster.Close() // no request is in flight
-		r.cluster = nil
-	}
+	return r.conn.Open(func(endpoints []string, _ etcdclient.DialFunc) (Cluster, error) { return r.Connect(endpoints) }, endpoints, nil)
 }
 
 // failed explains a failed request.
@@ -304,7 +287,7 @@ func (r *removal) failed(err error) *exit.Error {
 	e := &exit.Error{Status: exit.Disagree, Reason: "removal-delayed", Details: []string{exit.Detail("error", err.Error())}}
 	switch etcdclient.ReasonOf(err) {
 	case etcdclient.Denied:
-		return etcdclient.AccessDenied(r.connected, err)
+		return etcdclient.AccessDenied(r.conn.Endpoints, err)
 	case etcdclient.Unhealthy:
 		e.Msg = "etcd allows no removal until the remaining voters have been connected for five seconds"
 		e.Hints = []string{"run etcdinit members to see whether a voter keeps restarting"}
