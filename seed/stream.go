@@ -86,7 +86,7 @@ func (l *limitedStream) Read(p []byte) (int, error) {
 	n, err := l.Reader.Read(p)
 	need := l.read + int64(n)
 	if l.read == 0 && snapfile.IsDatabase(p[:n]) {
-		need = max(need, snapfile.DeclaredSize(p[:n]))
+		need = max(need, membersdb.DeclaredSize(p[:n]))
 	}
 	if need > l.limit {
 		const mib = 1 << 20

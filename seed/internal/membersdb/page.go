@@ -100,6 +100,28 @@ func openPages(f io.ReaderAt, size int64) (*pageFile, error) {
 	if size == 0 {
 		return nil, errors.New("file is empty")
 	}
+	best, err := newestMeta(f, size)
+	if err != nil {
+		return nil, err
+	}
+	if best.pages < 2 || best.pages > uint64(size/best.pageSize) {
+		return nil, fmt.Errorf("file is %d bytes, but its meta page says %d pages of %d bytes: it was truncated",
+			size, best.pages, best.pageSize)
+	}
+	return best, nil
+}
+
+// DeclaredSize returns the size of the pages that a database uses, according to the newer of the meta
+// pages in start, which is the beginning of its file. It returns 0 if start has no intact meta page.
+func DeclaredSize(start []byte) int64 {
+	m, err := newestMeta(bytes.NewReader(start), int64(len(start)))
+	if err != nil {
+		return 0
+	}
+	return m.pageSize * int64(m.pages)
+}
+
+func newestMeta(f io.ReaderAt, size int64) (*pageFile, error) {
 	var best *pageFile
 	first := errors.New("no valid meta page")
 	// The first meta page has the page size. If it is damaged, the second one is searched
@@ -121,10 +143,6 @@ func openPages(f io.ReaderAt, size int64) (*pageFile, error) {
 	}
 	if best == nil {
 		return nil, first
-	}
-	if best.pages < 2 || best.pages > uint64(size/best.pageSize) {
-		return nil, fmt.Errorf("file is %d bytes, but its meta page says %d pages of %d bytes: it was truncated",
-			size, best.pages, best.pageSize)
 	}
 	return best, nil
 }

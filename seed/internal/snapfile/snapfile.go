@@ -10,7 +10,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"hash"
-	"hash/fnv"
 	"io"
 	"os"
 	"sync"
@@ -22,6 +21,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2store"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
 )
 
 // A snapshot, as Maintenance.Snapshot streams it and `etcdctl snapshot save` writes it, is the
@@ -116,7 +117,7 @@ func (c *copier) take(b []byte) error {
 		if err := looksRight(b); err != nil {
 			return err
 		}
-		c.declared = DeclaredSize(b)
+		c.declared = membersdb.DeclaredSize(b)
 	}
 	c.read += int64(len(b))
 	if len(b) >= digestSize {
@@ -182,28 +183,6 @@ func (c *copier) end(unchecked bool) (Sum, error) {
 	}
 	s.File = c.sum()
 	return s, nil
-}
-
-// DeclaredSize returns the size of the pages that a database uses, according to the newer of the two
-// meta pages at the start of b. It returns 0 if b contains no intact meta page.
-func DeclaredSize(b []byte) (size int64) {
-	const pageSizeAt, pagesAt, txAt, checksumAt, metaEnd = 24, 56, 64, 72, 80
-	if len(b) < metaEnd {
-		return 0
-	}
-	pageSize := int64(binary.NativeEndian.Uint32(b[pageSizeAt:]))
-	var newest uint64
-	for _, at := range []int64{0, pageSize} {
-		if at+metaEnd > int64(len(b)) {
-			break
-		}
-		meta, sum := b[at:], fnv.New64a()
-		_, _ = sum.Write(meta[magicAt:checksumAt]) // a hash never fails
-		if tx := binary.NativeEndian.Uint64(meta[txAt:]); tx >= newest && sum.Sum64() == binary.NativeEndian.Uint64(meta[checksumAt:]) {
-			newest, size = tx, pageSize*int64(binary.NativeEndian.Uint64(meta[pagesAt:]))
-		}
-	}
-	return size
 }
 
 // IsDatabase reports whether b is the beginning of a bbolt database.
