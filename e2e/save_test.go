@@ -102,8 +102,9 @@ func TestSave(t *testing.T) {
 		t.Errorf("%+v", skipped)
 	}
 	for _, file := range []string{"saved.prom", "skipped.prom"} {
-		wantAll(t, file, h.Read(file), fmt.Sprintf("\netcdinit_snapshot_last_success_timestamp_seconds %d.", first.Time.Unix()),
-			fmt.Sprintf("\netcdinit_snapshot_last_size_bytes %d\n", first.Size), "\netcdinit_snapshot_last_duration_seconds ",
+		wantAll(t, file, h.Read(file), fmt.Sprintf("\netcdinit_snapshot_last_success_timestamp_seconds %s\n", number(float64(first.Time.UnixMilli())/1000)),
+			fmt.Sprintf("\netcdinit_snapshot_last_size_bytes %s\n", number(float64(first.Size))),
+			"\netcdinit_snapshot_last_duration_seconds ",
 			"\netcdinit_snapshot_restorable 1\n")
 	}
 
@@ -140,3 +141,6 @@ func TestSaveWithEtcdctlsEndpoints(t *testing.T) {
 		t.Errorf("the snapshots are %q", saved)
 	}
 }
+
+// number formats a value as Prometheus' library does.
+func number(value float64) string { return strconv.FormatFloat(value, 'g', -1, 64) }

@@ -2,10 +2,12 @@ package app
 
 import (
 	"bytes"
-	"fmt"
-	"strings"
+	"maps"
+	"slices"
 	"time"
 
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
@@ -47,61 +49,66 @@ func (a *app) writeMetrics(o *outcome) {
 
 // encode writes Prometheus' text format. While a run is in progress, o is nil.
 func (m metrics) encode(v versions, o *outcome) []byte {
-	var buf bytes.Buffer
-	gauge := func(name, help string, lines ...string) {
-		if len(lines) == 0 {
-			return
-		}
-		fmt.Fprintf(&buf, "# HELP etcdinit_%[1]s %[2]s\n# TYPE etcdinit_%[1]s gauge\n", name, help)
-		for _, line := range lines {
-			fmt.Fprintf(&buf, "etcdinit_%s%s\n", name, line)
-		}
-	}
-	running := 0
+	g := gauges{prefix: "etcdinit_"}
+	g.add("info", "The versions of etcdinit and of the etcd packages that write the seed.", sample(1, "version", v.Version, "etcd", v.Etcd))
+	g.add("running", "1 from the start of a run to its end.", sample(oneIf(o == nil)))
+	g.add("start_time_seconds", "When the last run started, in Unix time.", sample(seconds(m.start)))
 	if o == nil {
-		running = 1
+		return g.Bytes()
 	}
-	gauge("info", "The versions of etcdinit and of the etcd packages that write the seed.",
-		fmt.Sprintf("{version=%s,etcd=%s} 1", label(v.Version), label(v.Etcd)))
-	gauge("running", "1 from the start of a run to its end.", fmt.Sprintf(" %d", running))
-	gauge("start_time_seconds", "When the last run started, in Unix time.", " "+seconds(m.start))
-	if o == nil {
-		return buf.Bytes()
-	}
-	gauge("end_time_seconds", "When the last run ended, in Unix time.", " "+seconds(time.Now()))
-	gauge("exit_status", "The exit status of the last run: 0 done, 30 to 34 retry, 20 and 40 to 45 a human must act.",
-		fmt.Sprintf("{reason=%s} %d", label(o.Reason), o.Status))
+	g.add("end_time_seconds", "When the last run ended, in Unix time.", sample(seconds(time.Now())))
+	g.add("exit_status", "The exit status of the last run: 0 done, 30 to 34 retry, 20 and 40 to 45 a human must act.",
+		sample(float64(o.Status), "reason", o.Reason))
 	if m.certificates != nil {
-		var ends []string
+		var ends []*dto.Metric
 		for _, c := range m.certificates() {
-			ends = append(ends, fmt.Sprintf("{file=%s} %d", label(c.File), c.NotAfter.Unix()))
+			ends = append(ends, sample(seconds(c.NotAfter), "file", c.File))
 		}
-		gauge("certificate_expiry_time_seconds", "When each certificate that the last run read expires, in Unix time.", ends...)
+		g.add("certificate_expiry_time_seconds", "When each certificate that the last run read expires, in Unix time.", ends...)
 	}
 	if r := o.Result; r != nil {
-		gauge("member", "What the last run did with the data directory, and its member.",
-			fmt.Sprintf("{action=%s,name=%s,member_id=%s,cluster_id=%s} 1",
-				label(string(r.Action)), label(r.Name), label(r.MemberID), label(r.ClusterID)))
-		sums, order := map[string]float64{}, []string(nil)
+		g.add("member", "What the last run did with the data directory, and its member.",
+			sample(1, "action", string(r.Action), "name", r.Name, "member_id", r.MemberID, "cluster_id", r.ClusterID))
+		sums := map[string]float64{}
 		for _, s := range r.Spans {
-			if _, seen := sums[s.Step]; !seen {
-				order = append(order, s.Step)
-			}
 			sums[s.Step] += s.Ms / 1000
 		}
-		var steps []string
-		for _, step := range order {
-			steps = append(steps, fmt.Sprintf("{step=%s} %g", label(step), sums[step]))
+		var steps []*dto.Metric
+		for _, step := range slices.Sorted(maps.Keys(sums)) {
+			steps = append(steps, sample(sums[step], "step", step))
 		}
-		gauge("step_seconds", "How long each step of the last run took.", steps...)
+		g.add("step_seconds", "How long each step of the last run took.", steps...)
 	}
-	return buf.Bytes()
+	return g.Bytes()
 }
 
-// seconds formats a time to the millisecond, without an exponent.
-func seconds(t time.Time) string { return fmt.Sprintf("%.3f", float64(t.UnixMilli())/1000) }
+// gauges is a file in Prometheus' text format.
+type gauges struct {
+	bytes.Buffer
+	prefix string // of all names
+}
 
-// label is a label's value in quotes.
-func label(s string) string {
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(s) + `"`
+// add writes a gauge, unless it has no samples.
+func (g *gauges) add(name, help string, samples ...*dto.Metric) {
+	family := &dto.MetricFamily{Name: new(g.prefix + name), Help: &help, Type: dto.MetricType_GAUGE.Enum(), Metric: samples}
+	_, _ = expfmt.MetricFamilyToText(g, family) // it fails only without samples, and then writes nothing
+}
+
+// sample is one value of a gauge. labels are pairs of a name and a value.
+func sample(value float64, labels ...string) *dto.Metric {
+	m := &dto.Metric{Gauge: &dto.Gauge{Value: &value}}
+	for pair := range slices.Chunk(labels, 2) {
+		m.Label = append(m.Label, &dto.LabelPair{Name: &pair[0], Value: &pair[1]})
+	}
+	return m
+}
+
+// seconds is a Unix time, to the millisecond.
+func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
+
+func oneIf(condition bool) float64 {
+	if condition {
+		return 1
+	}
+	return 0
 }

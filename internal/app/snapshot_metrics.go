@@ -2,9 +2,7 @@ package app
 
 import (
 	"bytes"
-	"fmt"
 	"os"
-	"strconv"
 	"strings"
 
 	"go.uber.org/zap"
@@ -46,25 +44,19 @@ func (a *app) writeSnapshotMetrics(path string, result *saver.Result) {
 }
 
 func encodeSnapshotMetrics(r *saver.Result) []byte {
-	var buf bytes.Buffer
-	gauge := func(name, help, value string) {
-		fmt.Fprintf(&buf, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s %[3]s\n", snapshotMetricPrefix+name, help, value)
-	}
-	taken := "0"
+	g, taken := gauges{prefix: snapshotMetricPrefix}, 0.0
 	if r != nil {
 		taken = seconds(r.Time)
 	}
-	gauge("last_success_timestamp_seconds", "When the last snapshot of the cluster was taken, in Unix time; 0 if none is known.", taken)
+	g.add("last_success_timestamp_seconds", "When the last snapshot of the cluster was taken, in Unix time; 0 if none is known.",
+		sample(taken))
 	if r != nil {
-		gauge("last_size_bytes", "The size of the last snapshot as it is stored.", strconv.FormatInt(r.File.Size, 10))
-		gauge("last_duration_seconds", "How long it took to save the last snapshot.", fmt.Sprintf("%.3f", r.Took.Seconds()))
+		g.add("last_size_bytes", "The size of the last snapshot as it is stored.", sample(float64(r.File.Size)))
+		g.add("last_duration_seconds", "How long it took to save the last snapshot.", sample(float64(r.Took.Milliseconds())/1000))
 	}
 	if r != nil && r.Restorable != saver.Unknown {
-		value := "0"
-		if r.Restorable == saver.Yes {
-			value = "1"
-		}
-		gauge("restorable", "1 if the last run found that a restore would yield the data of this cluster, and 0 if not.", value)
+		g.add("restorable", "1 if the last run found that a restore would yield the data of this cluster, and 0 if not.",
+			sample(oneIf(r.Restorable == saver.Yes)))
 	}
-	return buf.Bytes()
+	return g.Bytes()
 }
