@@ -38,7 +38,9 @@ func (a *agent) checkEtcdVersion() error {
 	if m, ok := upgrade.UntestedWarning(a.EtcdVersion); ok {
 		a.warnOf(m)
 	}
-	return upgrade.Check(upgrade.Etcd{Version: a.EtcdVersion, NextCompatible: a.Etcd.NextClusterVersionCompatible()}, a.state)
+	return upgrade.Check(upgrade.Etcd{
+		Version: a.EtcdVersion, NextCompatible: a.Etcd.NextClusterVersionCompatible(), SkipsV2Check: a.Etcd.SkipsV2Check(),
+	}, a.state)
 }
 
 // warnOfOldPeers warns of each member whose release is too old for an upgrade to this node's etcd.

@@ -39,6 +39,7 @@ type Fake struct {
 	Contacts           map[types.ID]etcdclient.Contact // the members that the voters are connected to; nil: they do not say
 	Removed            []types.ID
 	Touched            int
+	V2Keys             bool
 	MayChangeErr       error // the result of MayChange
 }
 
@@ -139,6 +140,9 @@ func (f *Fake) Promote(_ context.Context, id types.ID, leader etcdclient.Member)
 
 // MayChange implements etcdclient.Cluster.
 func (f *Fake) MayChange(context.Context) error { return f.MayChangeErr }
+
+// HasV2Keys implements etcdclient.Cluster.
+func (f *Fake) HasV2Keys(context.Context, string) (bool, error) { return f.V2Keys, nil }
 
 // ServesV2 implements etcdclient.Cluster.
 func (f *Fake) ServesV2(context.Context, string) (bool, error) { return false, nil }

@@ -113,7 +113,7 @@ func (f *Facts) joinCause() exit.Message {
 			Msg:     fmt.Sprintf("%s is replaced after --replace-after %s", me, f.ReplaceAfter),
 			Details: []string{exit.Detail("others healthy since", c.Since.UTC().Format(time.TimeOnly)+" UTC")},
 		}
-	case join.NeedsVersion, join.EtcdTooOld, join.LastOfMinor, join.EtcdTooNew:
+	case join.NeedsVersion, join.EtcdTooOld, join.LastOfMinor, join.V2Keys, join.EtcdTooNew:
 		return f.versionMismatch()
 	}
 	return exit.Message{}
@@ -165,6 +165,9 @@ func (f *Facts) versionMismatch() exit.Message {
 	case join.LastOfMinor:
 		m.Msg, m.Hints = here+" is older than the etcd of every other voter", []string{"install the minor version that the other voters run"}
 		m.Note = "Without the lost member the cluster has the newer version, so this node could not join."
+	case join.V2Keys:
+		m.Msg, m.Details = here+" cannot join a cluster that has keys of the v2 API", []string{exit.Detail("served by", f.memberName(c.Member))}
+		m.Hints = []string{"install etcd 3.5 here", "before an upgrade, move the clients to the v3 API and delete the v2 keys"}
 	case join.EtcdTooNew:
 		m.Msg, m.Hints = here+" is more than one minor version ahead of the cluster", []string{"install the cluster's minor version"}
 		m.Note = "A cluster is upgraded by one minor version at a time."
@@ -180,6 +183,8 @@ func versionReason(kind join.Kind) string {
 	switch kind {
 	case join.NeedsVersion:
 		return "etcd-unknown"
+	case join.V2Keys:
+		return "v2-keys"
 	case join.EtcdTooNew:
 		return "etcd-too-new"
 	default: // join.EtcdTooOld or join.LastOfMinor

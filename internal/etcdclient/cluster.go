@@ -27,6 +27,7 @@ type Cluster interface {
 	StatusOf(ctx context.Context, m Member) (Status, error)
 	Peers(ctx context.Context, endpoint string) (map[types.ID]Contact, error)
 	ServesV2(ctx context.Context, endpoint string) (bool, error)
+	HasV2Keys(ctx context.Context, endpoint string) (bool, error)
 	Snapshot(ctx context.Context) (io.ReadCloser, error)
 
 	Close() error

@@ -169,6 +169,11 @@ func (c *Config) enabled(flag string) bool {
 // EnableV2 reports whether the configuration sets enable-v2 to true. Only 3.4 and 3.5 have it.
 func (c *Config) EnableV2() bool { return c.enabled("enable-v2") }
 
+// SkipsV2Check reports whether etcd 3.6 is told to start although there are v2 keys.
+func (c *Config) SkipsV2Check() bool {
+	return c.settings["v2-deprecation"].value == "write-only-skip-check"
+}
+
 // NextClusterVersionCompatible reports whether etcd 3.4 is allowed to open the data of 3.5.
 func (c *Config) NextClusterVersionCompatible() bool {
 	return c.enabled("next-cluster-version-compatible")

@@ -51,6 +51,7 @@ const (
 	NeedsVersion // Member runs Version, which a newer etcd would crash, and this node's is unknown
 	EtcdTooOld   // the data of Member has the format of Version
 	LastOfMinor  // all remaining voters run a newer minor than this node, at least the Version of Member
+	V2Keys       // Member has keys of the v2 API, and this node runs etcd 3.6
 	EtcdTooNew   // Member runs Version, which is more than one minor older than this node's
 )
 

@@ -6,6 +6,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
 // WillJoin reports whether this node is going to change the member list, now or after a wait. If
@@ -120,6 +121,20 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 		return Cause{Kind: EtcdTooOld, Member: member, Version: oldest.Version}
 	case here > there+1:
 		return Cause{Kind: EtcdTooNew, Member: member, Version: oldest.Version}
+	case here == 6 && there == 5 && !t.node.Etcd.SkipsV2Check():
+		return t.v2Keys(ctx)
+	}
+	return Cause{}
+}
+
+// v2Keys looks for a voter with keys of the v2 API. etcd 3.6 exits when the leader sends them.
+func (t *Tracker) v2Keys(ctx context.Context) Cause {
+	for m := range t.answering(ctx) {
+		for _, endpoint := range hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs) {
+			if has, err := t.conn.Cluster.HasV2Keys(ctx, endpoint); has && err == nil {
+				return Cause{Kind: V2Keys, Member: m}
+			}
+		}
 	}
 	return Cause{}
 }

@@ -363,6 +363,24 @@ func TestVersionFits(t *testing.T) {
 	}
 }
 
+// TestV2Keys: only etcd 3.6 exits on keys of the v2 API.
+func TestV2Keys(t *testing.T) {
+	for _, tt := range []struct {
+		here string
+		keys bool
+		why  Kind
+	}{{"3.6.1", true, V2Keys}, {"3.6.1", false, None}, {"3.5.32", true, None}} {
+		a, f := lostVoter(t)
+		a.in.EtcdVersion, f.V2Keys = tt.here, tt.keys
+		for _, id := range []types.ID{1, 2} {
+			f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = "3.5.32", "" })
+		}
+		if got := a.poll(t); got.WrongVersion != (tt.why != None) || got.WrongVersion && a.Cause.Kind != tt.why {
+			t.Errorf("%+v: %t, %+v", tt, got.WrongVersion, a.Cause)
+		}
+	}
+}
+
 // TestVersionsDiffer: the result does not depend on which voter is asked first.
 func TestVersionsDiffer(t *testing.T) {
 	settled, joined := etcdclient.Status{Version: "3.7.3", StorageVersion: "3.7.0"},

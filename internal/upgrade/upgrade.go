@@ -2,6 +2,7 @@
 //
 // With the etcd that will run at 3.N, the first row that matches counts:
 //
+//	N is 6, and older data has keys of the v2 API       refuse: etcd exits or panics on them
 //	N or the cluster version is unknown                 start
 //	a voter, and the cluster version is below 3.(N-1)   refuse: a minor is skipped
 //	N is 6 or more, and the storage version is above    refuse: the database has a newer schema
@@ -30,15 +31,20 @@ type Etcd struct {
 	Version string // "" if unknown
 	// NextCompatible is the setting next-cluster-version-compatible of etcd 3.4.
 	NextCompatible bool
+	// SkipsV2Check is set if v2-deprecation tells etcd 3.6 to ignore v2 keys.
+	SkipsV2Check bool
 }
 
-// Check refuses an etcd that skips a minor, or that is older than the data allows.
+// Check refuses an etcd that skips a minor, that is older than the data allows, or that cannot have
+// its v2 keys. Only a start of etcd 3.6 on older data reads the log for that.
 func Check(e Etcd, s *seed.State) error {
 	here, known := etcdconf.Minor(e.Version)
 	cluster, _ := etcdconf.Minor(s.ClusterVersion)
 	storage, _ := etcdconf.Minor(s.StorageVersion)
 	target, _ := etcdconf.Minor(s.DowngradeTarget)
 	switch {
+	case here == 6 && storage < 6 && cluster > 0 && cluster < 6 && !e.SkipsV2Check && hasV2Keys(s):
+		return v2Keys(e, s)
 	case !known || cluster == 0: // a new cluster has version 3.0 until its members have compared theirs
 		return nil
 	case cluster < here-1 && (s.Self == nil || !s.Self.IsLearner):
@@ -49,6 +55,25 @@ func Check(e Etcd, s *seed.State) error {
 		return nil
 	}
 	return lowered(e, s, cluster, here)
+}
+
+// hasV2Keys is false if the answer is unknown, because a refusal needs evidence.
+func hasV2Keys(s *seed.State) bool {
+	has, err := seed.HasV2Data(s)
+	return has && err == nil
+}
+
+func v2Keys(e Etcd, s *seed.State) error {
+	return &exit.Error{
+		Status: exit.Config, Reason: "v2-keys",
+		Msg:     fmt.Sprintf("etcd %s cannot start on data that has keys of the v2 API", e.Version),
+		Details: evidence(s),
+		Note:    "Nothing was changed.",
+		Hints: []string{
+			"install etcd 3.5 here again, move the clients to the v3 API, and delete the v2 keys",
+			"deleted keys stay in the log until etcd's next raft snapshot; etcdutl check v2store shows when they are gone",
+		},
+	}
 }
 
 func skipped(e Etcd, s *seed.State, data, here int) error {
@@ -109,7 +134,7 @@ func UntestedWarning(version string) (exit.Message, bool) {
 // guide calls too old. The data does not record a patch release, so only a peer can tell it.
 func PatchWarning(version, peer, peerVersion string) (exit.Message, bool) {
 	here, _ := etcdconf.Minor(version)
-	least, known := map[int]semver.Version{6: {Major: 3, Minor: 5, Patch: 26}, 7: {Major: 3, Minor: 6, Patch: 11}}[here]
+	least, known := map[int]semver.Version{6: {Major: 3, Minor: 5, Patch: 32}, 7: {Major: 3, Minor: 6, Patch: 11}}[here]
 	theirs, err := semver.NewVersion(peerVersion)
 	if !known || err != nil || theirs.Minor != least.Minor || !theirs.LessThan(least) {
 		return exit.Message{}, false
