@@ -144,6 +144,7 @@ func (s *survey) verdict(r *Report) *exit.Error {
 			Hints: []string{
 				"check that etcd runs on the members, and that this host can reach their client ports",
 				"if the members serve clients at other URLs, set --endpoints",
+				s.crashHint(),
 			},
 		}
 	case r.answered == 0:
@@ -191,7 +192,7 @@ func (s *survey) quorumHints() []string {
 		return []string{"if the voter that never started was added by mistake, see etcdinit rescue --as-member " + voters[i].ID.String()}
 	}
 	return []string{
-		"start etcd on the voters that do not answer",
+		"start etcd on the voters that do not answer", s.crashHint(),
 		"if most disks are lost for good, stop etcd on every node and run etcdinit rescue --rebirth --dry-run on all of them",
 	}
 }

@@ -212,7 +212,7 @@ func (s *survey) unanswered(m etcdclient.Member, row Row) Row {
 	case o.leaderConnected:
 		return row.with(state, why, "the leader is connected to it, so check its advertise-client-urls and the firewall of its client port")
 	case m.IsLearner:
-		return row.with(state, why, "start etcd there", "if that node is gone for good, remove the learner:").run(s.removal(m))
+		return row.with(state, why, "start etcd there", s.crashHint(), "if that node is gone for good, remove the learner:").run(s.removal(m))
 	case s.noQuorum():
 		return row.with(state, why)
 	case !o.peerExpiry.IsZero():
@@ -220,8 +220,13 @@ func (s *survey) unanswered(m etcdclient.Member, row Row) Row {
 	}
 	return row.with(state, why,
 		"start etcd there; if its disk is lost, start with --if-running=replace",
-		`if etcd panics with "tocommit is out of range", its disk was rolled back: move the data aside and replace it`,
+		`if etcd panics with "tocommit is out of range", its disk was rolled back, so replace it; `+s.crashHint(),
 		"if the machine is gone for good, remove it from discovery and run etcdinit members again")
+}
+
+// crashHint leads to the damage that a restart does not look for, because it would have to read all data.
+func (s *survey) crashHint() string {
+	return "if etcd keeps crashing, run on its node: " + s.Commands.VerifyDeep()
 }
 
 func (s *survey) moved(p discovery.Peer, m etcdclient.Member) Row {

@@ -4,6 +4,7 @@
 package repair
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -119,6 +120,18 @@ func (c Commands) WithVersion() Commands {
 		c.Join.Run[0] = `ETCDINIT_ETCD_VERSION="$(etcd --version | sed -n 's/^etcd Version: //p')" ` + run[0]
 	}
 	return c
+}
+
+// VerifyDeep reads all of a member's data, on the node where it is run.
+func (c Commands) VerifyDeep() string {
+	if c.Etcd.File != "" {
+		return "etcdinit verify --deep --config-file " + shell.Word(c.Etcd.File)
+	}
+	command := "etcdinit verify --deep --data-dir " + shell.Word(cmp.Or(c.Etcd.DataDir, "DIR"))
+	if c.Etcd.WALDir != "" {
+		command += " --wal-dir " + shell.Word(c.Etcd.WALDir)
+	}
+	return command
 }
 
 // Promote makes this node's learner a voter.
