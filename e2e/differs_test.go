@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,8 +42,8 @@ func implant(t *testing.T, from, to string) {
 // TestDataDiffer: three members have keys that are not in their log, as after a manual restore that
 // writes no snapshot record. For etcd the log is complete, so the leader sends a joining member all
 // entries and no database. The member has then applied all entries, but has none of those keys. It
-// is not promoted (45) but removed, and its disk stays. With an empty disk and a follower's
-// database, the same node joins.
+// is not promoted (45) but removed, and its disk stays. With a follower's database, the same
+// node joins again.
 func TestDataDiffer(t *testing.T) {
 	for _, version := range minors("3.6") {
 		t.Run(version, func(t *testing.T) {
@@ -78,15 +79,13 @@ func TestDataDiffer(t *testing.T) {
 				t.Errorf("members %v, want the three that were there", now)
 			}
 			p.Kill()
-			wantEnd(t, joiner.Run(etcdinit, c.joinArgs("join", atOnce)...), 43, "may have been removed as a learner")
-			if !seeded(joiner) {
-				t.Error("its data are gone")
-			}
 			if version == "3.4" { // it does not send its database to others
 				return
 			}
-			joiner.Wipe("data", "run.yaml")
-			joiner.MustRun(etcdinit, c.joinArgs("join")...)
+			joiner.MustRun(etcdinit, c.joinArgs("join", atOnce)...)
+			if aside, _ := filepath.Glob(joiner.Path("data/etcdinit-removed-*/member/snap/db")); len(aside) != 1 {
+				t.Errorf("the data that differed was not kept: %q", aside)
+			}
 			c.comesIn(joiner, version)
 			c.Healthy(all...)
 			c.works()

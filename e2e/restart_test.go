@@ -153,8 +153,8 @@ func TestSwappedAddressesBehindACache(t *testing.T) {
 	c.works()
 }
 
-// Two disks are swapped between hosts, and the records are correct: that is 43, when the
-// records' TTL has passed, and nothing is changed.
+// Two disks are swapped between hosts, and the records are correct: the start waits until its
+// timeout, and nothing is changed.
 func TestSwappedDisks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 3})
@@ -166,7 +166,7 @@ func TestSwappedDisks(t *testing.T) {
 	a.MustRun("cp", "-a", b.Path("data"), "data")
 	tree := a.Tree("data")
 	a.Wipe("run.yaml")
-	result := a.WantStatus(43, etcdinit, c.initArgs()...)
+	result := a.WantStatus(34, etcdinit, c.initArgs("--timeout", "3s")...)
 	for _, said := range []string{"m1", "m2"} {
 		if !strings.Contains(result.Stderr, said) {
 			t.Errorf("the refusal does not name %s:\n%s", said, result.Stderr)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
@@ -56,6 +57,24 @@ func SetAside(st *State) (aside []string, err error) {
 		aside = append(aside, target)
 	}
 	return aside, nil
+}
+
+// LastSetAside inspects the data that SetAside has moved most recently within the directory that st
+// describes. It returns nil if no such data is left, or none can be read.
+func LastSetAside(st *State) (last *State) {
+	for _, path := range st.Foreign {
+		name, walDir := filepath.Base(path), ""
+		if !strings.HasPrefix(name, removedPrefix) || filepath.Dir(path) != st.DataDir {
+			continue
+		}
+		if st.WALDir != filepath.Join(st.DataDir, innerWALDir) {
+			walDir = filepath.Join(st.WALDir, name)
+		}
+		if old, err := Inspect(path, walDir); err == nil && old.Kind == Valid && (last == nil || old.Modified.After(last.Modified)) {
+			last = old
+		}
+	}
+	return last
 }
 
 // logFiles lists etcd's files in a wal-dir, with the segments last.

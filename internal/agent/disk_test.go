@@ -90,7 +90,7 @@ func TestVolumeLate(t *testing.T) {
 				n.breakDNS(n.name, nil)
 				before := foreign(t)
 				n.mount(t, before)
-				r.refused(exit.Foreign, "foreign-data")
+				r.sees("another peer URL for m1")
 			})
 			t.Run("damaged data", func(t *testing.T) {
 				t.Parallel()

@@ -54,6 +54,7 @@ type lab struct {
 	addrs map[string]string            // what DNS has; a member without a record has none
 	views map[string]map[string]string // what one node's resolver has instead
 	fault map[string]error             // one node's DNS returns this error
+	hosts map[string]string            // /etc/hosts; the system's resolver knows no other name
 	ttl   time.Duration
 }
 
@@ -151,6 +152,13 @@ func (s labSource) Discover(context.Context) ([]discovery.Peer, error) {
 		peers = append(peers, p)
 	}
 	return peers, nil
+}
+
+func (l *lab) resolve(_ context.Context, _, host string) ([]netip.Addr, error) {
+	if ip, ok := l.hosts[host]; ok {
+		return []netip.Addr{netip.MustParseAddr(ip)}, nil
+	}
+	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 }
 
 // members are those of a plan.
@@ -306,6 +314,7 @@ func (n *node) config(t *testing.T, change ...func(*Config)) Config {
 			Registry: discovery.Registry{"lab": func(u *url.URL, _ discovery.Env) (discovery.Provider, error) {
 				return labSource{n.lab, u.Opaque}, nil
 			}},
+			Resolve: n.resolve,
 		},
 		Commands: repair.Commands{Join: repair.Start{Run: []string{"etcdinit init --if-running=join"}}},
 		Log:      zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel)),
@@ -427,6 +436,12 @@ func (r *running) last() progress.Wait {
 		return progress.Wait{}
 	}
 	return r.waits[len(r.waits)-1]
+}
+
+func (r *running) forgetWaits() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.waits = nil
 }
 
 // sees waits until the agent reports that it waits for this.

@@ -263,14 +263,14 @@ func TestStaleRecordsOfData(t *testing.T) {
 		t.Parallel()
 		n := swapped(t)
 		r := n.start(t, limit(labTime))
-		wantPrompt(t, r.sees("stale records to expire"), peerset.RecheckAfter(0))
+		wantPrompt(t, r.sees("DNS to name this member"), peerset.RecheckAfter(0))
 		n.dns("m1", n.ip)
 		n.dns("m2", n.lab.ip(2))
 		r.ok()
 	})
 	t.Run("a restart at the deadline", func(t *testing.T) {
 		t.Parallel()
-		swapped(t).start(t, limit(2*time.Second)).refused(exit.Foreign, "foreign-data", "data of: m1", "this node: m2")
+		swapped(t).start(t, limit(2*time.Second)).refused(exit.Disagree, "foreign-data", "data of: m1", "this node: m2")
 	})
 	t.Run("verify at the deadline", func(t *testing.T) {
 		t.Parallel()

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/restart"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -31,7 +31,7 @@ type peerCheck struct {
 	result restart.Result
 	notes  seed.Notes
 
-	removedSince time.Duration // when the removal was first reported, since boot
+	removedSince time.Duration // when the removal was first proven, since boot
 	rejoin       decision.Rejoin
 	obstacle     string // why the node does not join again now, although --if-running allows it
 }
@@ -69,14 +69,10 @@ func (a *agent) checkPeers(ctx context.Context) error {
 	if sleep.Canceled(ctx) {
 		return a.interrupted(context.Cause(ctx))
 	}
-	switch {
-	case c.result.Verdict != restart.Removed:
-		c.result, c.removedSince = result, a.clock()
-	case result.Verdict == restart.Removed:
-		c.result = result
-	default: // a removal is final, even if nobody reports it now
-		c.result.Quorum = false
+	if c.result.Verdict != restart.Removed || c.result.Proof != restart.Proven {
+		c.removedSince = a.clock()
 	}
+	c.result = result
 	c.stale = false
 	c.rejoin, c.obstacle = a.mayRejoin()
 	if c.result.Verdict == restart.Duplicate {
@@ -85,7 +81,7 @@ func (a *agent) checkPeers(ctx context.Context) error {
 	if c.result.Verdict == restart.Contested {
 		a.warnOf(a.facts().Contested(c.result))
 	}
-	if c.obstacle != "" && c.rejoin == decision.RejoinNever {
+	if c.obstacle != "" && c.rejoin == decision.RejoinNever && a.joins() {
 		a.warnOf(exit.Message{Msg: "this node cannot join again by itself", Details: []string{exit.Detail("reason", c.obstacle)}})
 	}
 	return nil
@@ -94,14 +90,12 @@ func (a *agent) checkPeers(ctx context.Context) error {
 func (a *agent) restartDisk() restart.Disk {
 	s := a.state
 	d := restart.Disk{Cluster: s.ClusterID.String(), Member: s.MemberID.String(), PeerURLs: a.storedURLs(), Pristine: s.Pristine}
+	d.Removed = a.disk == decision.DiskRemoved
 	if a.discovered == decision.DiscoveredSelf {
 		d.PeerURLs = slices.Concat(d.PeerURLs, a.found.Peer().PeerURLs)
 	}
-	if r := s.Record; r != nil {
-		d.Original = r.Restored == nil && (r.Kind == seed.RecordBirth || r.Kind == seed.RecordComputed)
-		if r.Restored != nil && r.Restored.Rebirth != nil {
-			d.Predecessor = r.Restored.Rebirth.Of.ClusterID.String()
-		}
+	if r := s.Record; r != nil && r.Restored != nil && r.Restored.Rebirth != nil {
+		d.Predecessor = r.Restored.Rebirth.Of.ClusterID.String()
 	}
 	for _, id := range a.peerCheck.notes.ReplacedBy {
 		d.ReplacedBy = append(d.ReplacedBy, id.String())
@@ -138,14 +132,25 @@ func restartPeers(d restart.Disk, stored []seed.Member, discovered []discovery.P
 	return peers
 }
 
+// storedHosts are the hosts that etcd will connect to.
+func storedHosts(peers []restart.Peer) (hosts []string) {
+	for _, p := range peers {
+		for _, u := range p.URLs {
+			if p.Stored && !p.Own {
+				hosts = append(hosts, hosturl.Host(u))
+			}
+		}
+	}
+	return hosts
+}
+
 // askEtcds asks all peers in parallel, until the start is settled or the time is over.
 func (a *agent) askEtcds(ctx context.Context, d restart.Disk) []restart.Peer {
 	defer a.span("peers")()
+	peers := restartPeers(d, a.state.Members, a.lastLookup)
 	dial := a.dial
 	if dial == nil {
-		var book peerset.AddressBook
-		book.Update(a.lastLookup)
-		dial = book.Dial
+		dial = a.Discovery.DialAsEtcd(a.lastLookup, storedHosts(peers))
 	}
 	b, err := barrier.New(barrier.Config{TLS: a.peerTLS(), Dial: dial, Log: a.Log})
 	if err != nil {
@@ -159,7 +164,6 @@ func (a *agent) askEtcds(ctx context.Context, d restart.Disk) []restart.Peer {
 		peer int
 		barrier.EtcdAnswer
 	}
-	peers := restartPeers(d, a.state.Members, a.lastLookup)
 	answers := make(chan answer, len(peers))
 	for i, p := range peers {
 		peers[i].Pending = true
@@ -198,7 +202,7 @@ func (a *agent) refuse(ctx context.Context, out decision.Outcome) error {
 	case decision.RuleRemovedWhileDown:
 		return f.RemovedByPeers(c.result)
 	case decision.RuleRejoinWait:
-		return f.RejoinPending(c.obstacle)
+		return f.RejoinPending(c.result, c.obstacle, a.joins())
 	case decision.RuleRolledBack:
 		return f.RolledBack(c.result)
 	case decision.RuleClusterReplaced:

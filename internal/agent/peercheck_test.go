@@ -1,13 +1,17 @@
 package agent
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -96,6 +100,38 @@ func TestRestartWithANote(t *testing.T) {
 	n.start(t).refused(exit.Foreign, "cluster-replaced")
 }
 
+// TestRestartAsksAsEtcdResolves: DNS has moved to another cluster with the same names, and /etc/hosts
+// still leads to this one.
+func TestRestartAsksAsEtcdResolves(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.othersRun(t, n.allStarted(t, "c9"))
+	n.serve(t, n.lab.ip(12), n.allStarted(t, n.state(t).ClusterID.String()))
+	n.hosts = map[string]string{"m2.example.org": n.lab.ip(12), "m3.example.org": n.lab.ip(13)}
+	n.start(t).ok()
+}
+
+// TestRestartBesideAForcedMember: a member with --force-new-cluster reports all others as removed.
+func TestRestartBesideAForcedMember(t *testing.T) {
+	t.Parallel()
+	for policy, reason := range map[decision.IfRunning]string{decision.Refuse: "removal-unconfirmed", decision.Replace: "rejoin-pending"} {
+		t.Run(string(policy), func(t *testing.T) {
+			t.Parallel()
+			n := used(t)
+			alone := slices.DeleteFunc(n.list(t, "m2"), func(l listed) bool { return l.name != "m2" })
+			etcd := fakeEtcd(n.state(t).ClusterID.String(), func() []listed { return alone })
+			forced, before := n.serve(t, n.lab.ip(2), answeringStreams(http.StatusGone, etcd)), tree(t, n.data)
+			n.start(t, ifRunning(policy), limit(time.Second)).refused(exit.Disagree, reason, "--force-new-cluster")
+			r := n.start(t, ifRunning(policy))
+			r.sees("confirm or deny the removal")
+			forced.Close()
+			if res := r.ok(); res.Action != Kept || tree(t, n.data) != before {
+				t.Errorf("the data was not kept: %+v", res)
+			}
+		})
+	}
+}
+
 func TestRestartWithoutEvidence(t *testing.T) {
 	t.Parallel()
 	for name, etcd := range map[string]func(*testing.T, *node) http.Handler{
@@ -151,7 +187,7 @@ func TestRestartOfAClone(t *testing.T) {
 		n := used(t)
 		n.dns("m1", n.lab.ip(9))
 		n.dns("m4", n.ip)
-		n.start(t, staleSize).refused(exit.Foreign, "foreign-data")
+		n.start(t, staleSize, limit(time.Second)).refused(exit.Disagree, "foreign-data")
 	})
 }
 
@@ -173,6 +209,22 @@ func TestRestartOfARolledBackSeed(t *testing.T) {
 	n.start(t, ifRunning(decision.Join)).refused(exit.Unsafe, "disk-rolled-back")
 	n.start(t, ifRunning(decision.Replace))
 	n.wantMovedAside(t, was)
+}
+
+// editMembers changes the node's own entry in its database.
+func (n *node) editMembers(t *testing.T, change func(tx *bolt.Tx, id []byte) error) {
+	t.Helper()
+	id := []byte(n.state(t).MemberID.String())
+	db, err := bolt.Open(filepath.Join(n.data, "member", "snap", "db"), 0o600, nil)
+	must(t, err)
+	must(t, errors.Join(db.Update(func(tx *bolt.Tx) error { return change(tx, id) }), db.Close()))
+}
+
+func (n *node) recordRemoval(t *testing.T) {
+	t.Helper()
+	n.editMembers(t, func(tx *bolt.Tx, id []byte) error {
+		return errors.Join(tx.Bucket([]byte("members")).Delete(id), tx.Bucket([]byte("members_removed")).Put(id, []byte("removed")))
+	})
 }
 
 func TestRestartOfARemovedMember(t *testing.T) {
@@ -204,12 +256,7 @@ func TestRestartOfARemovedMember(t *testing.T) {
 		t.Parallel()
 		n := removed(t)
 		was := n.state(t)
-		db, err := bolt.Open(filepath.Join(n.data, "member", "snap", "db"), 0o600, nil)
-		must(t, err)
-		must(t, errors.Join(db.Update(func(tx *bolt.Tx) error {
-			id := []byte(was.MemberID.String())
-			return errors.Join(tx.Bucket([]byte("members")).Delete(id), tx.Bucket([]byte("members_removed")).Put(id, []byte("removed")))
-		}), db.Close()))
+		n.recordRemoval(t)
 		n.start(t).refused(exit.Foreign, "removed")
 		n.start(t, join, limit(time.Second), func(c *Config) { c.ReplaceAfter = time.Hour }).refused(exit.Disagree, "rejoin-pending")
 		if res := n.startAs(t, true, join).ok(); res.Action != WouldSeed {
@@ -217,6 +264,49 @@ func TestRestartOfARemovedMember(t *testing.T) {
 		}
 		n.start(t, join)
 		n.wantMovedAside(t, was)
+	})
+	t.Run("it boots before its peers", func(t *testing.T) {
+		t.Parallel()
+		n := used(t)
+		was, etcd := n.state(t), n.withoutM1(t, http.StatusGone)
+		n.recordRemoval(t)
+		n.start(t, join).sees("no discovered member")
+		n.othersRun(t, etcd)
+		n.wantMovedAside(t, was)
+	})
+	t.Run("the password arrives late", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		was := n.state(t)
+		var delivered atomic.Bool
+		r := n.start(t, join, func(c *Config) {
+			c.CheckSeeding = func(context.Context) error {
+				if delivered.Load() {
+					return nil
+				}
+				return errors.New("no password")
+			}
+		})
+		r.sees("join again", "no password")
+		delivered.Store(true)
+		n.wantMovedAside(t, was)
+	})
+	t.Run("a learner joins again once", func(t *testing.T) {
+		t.Parallel()
+		n := used(t)
+		n.editMembers(t, func(tx *bolt.Tx, id []byte) error {
+			members := tx.Bucket([]byte("members"))
+			return members.Put(id, bytes.Replace(members.Get(id), []byte("{"), []byte(`{"isLearner":true,`), 1))
+		})
+		n.othersRun(t, n.withoutM1(t, http.StatusGone))
+		was, second := n.state(t), filepath.Join(t.TempDir(), "member")
+		must(t, os.CopyFS(second, os.DirFS(filepath.Join(n.data, "member"))))
+		r := n.start(t, join)
+		n.wantMovedAside(t, was)
+		r.stop(errors.New("stopped"))
+		<-r.done
+		must(t, os.Rename(second, filepath.Join(n.data, "member")))
+		n.start(t, join).refused(exit.Foreign, "removed")
 	})
 	t.Run("before --replace-after", func(t *testing.T) {
 		t.Parallel()
@@ -227,7 +317,7 @@ func TestRestartOfARemovedMember(t *testing.T) {
 		t.Parallel()
 		n := used(t)
 		n.serve(t, n.lab.ip(2), n.withoutM1(t, http.StatusGone))
-		n.start(t, join, limit(time.Second)).refused(exit.Disagree, "rejoin-pending", "no quorum")
+		n.start(t, join, limit(time.Second)).refused(exit.Disagree, "rejoin-pending", "a minority")
 	})
 	t.Run("no longer discovered", func(t *testing.T) {
 		t.Parallel()
@@ -279,7 +369,7 @@ func TestRestartBesideAnOldPatch(t *testing.T) {
 		etcd.ServeHTTP(w, r)
 	}))
 	res := n.start(t, func(c *Config) { c.EtcdVersion = "3.6.16" }).ok()
-	if len(res.Warnings) == 0 || !strings.Contains(res.Warnings[0], "runs etcd 3.5.21, but an upgrade to 3.6 needs 3.5.26") {
+	if len(res.Warnings) == 0 || !strings.Contains(res.Warnings[0], "runs etcd 3.5.21, but an upgrade to 3.6 needs 3.5.32") {
 		t.Errorf("warnings = %q, want one about the patch release", res.Warnings)
 	}
 }

@@ -50,16 +50,23 @@ func (a *agent) mayRejoin() (_ decision.Rejoin, obstacle string) {
 	c := &a.peerCheck
 	removed := c.result.Verdict == restart.Removed
 	switch {
+	case removed && c.result.Proof == restart.Unconfirmed && (a.joins() || !a.dry):
+		return decision.RejoinLater, "no majority of the stored voters has confirmed the removal"
 	case !a.joins(), !removed && (c.result.Verdict != restart.RolledBack || a.IfRunning != decision.Replace):
 		return decision.RejoinNever, ""
-	case a.wasLearner():
-		return decision.RejoinNever, "it may have been removed as a learner whose data differed from that of the voters"
+	case removed && c.result.Proof == restart.Unprovable:
+		return decision.RejoinNever, "the other voter alone is no majority, and may have been started with --force-new-cluster"
+	case removed && neverVoted(a.state) && lastAsideNeverVoted(a.state):
+		return decision.RejoinNever, "it was removed as a learner for the second time, perhaps because its data differed from that of the voters"
 	case a.discovered == decision.DiscoveredNothing && removed:
 		return decision.RejoinLater, "discovery has no complete answer"
 	case a.discovered != decision.DiscoveredSelf:
 		return decision.RejoinNever, "discovery does not list this member at this node"
 	case !slices.ContainsFunc(c.result.Witnesses, func(p restart.Peer) bool { return p.Discovered }):
 		// An empty disk would not find the cluster, and might bootstrap another one.
+		if removed {
+			return decision.RejoinLater, "no discovered member of the cluster has confirmed the removal"
+		}
 		return decision.RejoinNever, "discovery lists no running member of the cluster"
 	}
 	if a.seedingErr != nil {
@@ -79,17 +86,24 @@ func (a *agent) mayRejoin() (_ decision.Rejoin, obstacle string) {
 	return decision.RejoinNow, ""
 }
 
-// wasLearner reports whether the member may never have voted. promote removes a learner whose data differs
-// (status 45), and cannot leave a note, because it usually has the directory read-only.
-func (a *agent) wasLearner() bool {
-	if self := a.state.Self; self != nil {
-		return self.IsLearner
+// neverVoted reports whether a member may have been a learner all the time. promote removes a learner
+// whose data differs (status 45), and cannot leave a note, because it usually has the directory read-only.
+func neverVoted(s *seed.State) bool {
+	if s.Self != nil {
+		return s.Self.IsLearner
 	}
-	if !a.isJoiner() {
+	if s.Record == nil || s.Record.Kind != seed.RecordJoin {
 		return false
 	}
-	voter, err := seed.WasVoter(a.state)
+	voter, err := seed.WasVoter(s)
 	return err != nil || !voter
+}
+
+// lastAsideNeverVoted reports whether this node's previous member was a learner that was removed, too.
+// Joining again would then repeat without end, and fill the volume with copies.
+func lastAsideNeverVoted(s *seed.State) bool {
+	last := seed.LastSetAside(s)
+	return last != nil && last.ClusterID == s.ClusterID && neverVoted(last)
 }
 
 // graceLeft is how long a removed member still waits before it joins again.
@@ -103,8 +117,13 @@ func (a *agent) awaitRejoin(ctx context.Context) error {
 	if left := a.graceLeft(); left > 0 {
 		pause = min(pause, left)
 	}
+	wait := progress.Wait{For: "this removed member to join again", Cause: a.peerCheck.obstacle}
+	if a.peerCheck.result.Proof == restart.Unconfirmed {
+		wait.For = "the other members to confirm or deny the removal"
+		a.warnOf(exit.Describe(a.facts().RejoinPending(a.peerCheck.result, a.peerCheck.obstacle, a.joins())))
+	}
 	switch {
-	case a.sleep(ctx, pause, progress.Wait{For: "this removed member to join again", Cause: a.peerCheck.obstacle}) == nil:
+	case a.sleep(ctx, pause, wait) == nil:
 		a.discovered, a.peerCheck.stale = decision.DiscoveredUnasked, true
 	case !sleep.Expired(ctx):
 		return a.interrupted(context.Cause(ctx))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -28,10 +29,9 @@ const (
 	othersStart = 10 * time.Second
 )
 
-// findContradiction briefly asks discovery whether the data belong to this node. No answer or
-// a partial answer is no contradiction: a restart never depends on DNS. A different entry is
-// final only if it is still there after the records' TTL, because caches may have the old
-// addresses, or at the deadline. Until then the records are asked again and again.
+// findContradiction briefly asks discovery whether the data belongs to this node. No answer or a
+// partial answer is no contradiction: a restart never depends on DNS. Once an answer has named another
+// member, discovery is asked again and again, and only an answer that names this member ends the wait.
 func (a *agent) findContradiction(ctx context.Context) error {
 	a.plan = a.planOf(a.state)
 	before := a.mismatch
@@ -47,15 +47,23 @@ func (a *agent) findContradiction(ctx context.Context) error {
 	}
 	// Other members may be waiting for a pending seed, so this does not wait.
 	patient := a.disk == decision.DiskOurs
-	var final time.Time // when a mismatch becomes final; zero: none seen yet
+	var d doubt
+	var final time.Time // when the doubt becomes final; zero: there is none yet
 	for {
 		found, err := a.lookUpStored(ctx, provider, patient)
+		var plan *seed.Plan
+		var planErr error
+		if err == nil {
+			plan, planErr = seed.New(a.spec(found))
+		}
 		switch {
 		case sleep.Canceled(ctx):
 			return a.interrupted(context.Cause(ctx))
-		case err != nil && ctx.Err() != nil && a.mismatch != nil:
-			a.discovered = decision.DiscoveredOther
-			return nil // the last look was cut off: what was seen before it stands
+		case plan == nil && a.mismatch != nil && !a.namesStored(found.Peers):
+			if again, err := a.awaitAnswer(ctx, d, final, a.dry); !again {
+				return err
+			}
+			continue
 		case err != nil:
 			a.mismatch = nil
 			a.noContradiction(found, err)
@@ -66,11 +74,9 @@ func (a *agent) findContradiction(ctx context.Context) error {
 				a.warn(words + " unless the cluster has a new URL for it")
 			}
 			return nil
-		}
-		plan, err := seed.New(a.spec(found))
-		if err != nil { // a restart never depends on discovery
+		case planErr != nil: // a restart never depends on discovery
 			a.discovered, a.mismatch = decision.DiscoveredNothing, nil
-			a.warnOfDiscovery(err)
+			a.warnOfDiscovery(planErr)
 			return nil
 		}
 		c := a.state.Compare(plan)
@@ -97,27 +103,43 @@ func (a *agent) findContradiction(ctx context.Context) error {
 			})
 			return nil
 		}
-		d := a.doubt(c, plan, found, running)
+		d = a.doubt(c, plan, found, running)
 		a.mismatch = d.refusal
-		now := time.Now()
 		if final.IsZero() {
-			final = now.Add(max(d.lasts, peerset.MinRecheck))
-			a.Log.Info("the data may be another member's, or its URL has changed: asking again",
-				zap.String("seen", d.wait.Cause), zap.Duration("for_at_most", d.lasts))
+			final = time.Now().Add(max(d.lasts, peerset.MinRecheck))
 		}
-		if d.lasts > 0 && now.Before(final) {
-			next := discovery.BeforeDeadline(ctx, min(peerset.RecheckAfter(d.lasts), max(final.Sub(now), peerset.MinRecheck)))
-			err := a.sleep(ctx, next, d.wait)
-			if err != nil && !errors.Is(err, context.DeadlineExceeded) {
-				return a.interrupted(err)
-			}
-			if err == nil {
-				continue
-			}
+		if d.late {
+			a.warnOf(exit.Describe(d.refusal)) // without a --timeout, no error would ever show the way out
 		}
-		a.discovered = decision.DiscoveredOther
-		return nil
+		if again, err := a.awaitAnswer(ctx, d, final, false); !again {
+			return err
+		}
 	}
+}
+
+// namesStored reports whether an answer, which may be partial, has the stored member at this node.
+func (a *agent) namesStored(peers []discovery.Peer) bool {
+	found, err := a.finder().Match(peers)
+	return err == nil && barrier.ShareURL(found.Peer().PeerURLs, a.state.Self.PeerURLs)
+}
+
+// awaitAnswer pauses before discovery is asked again. If the wait is over, the doubt stands. If the
+// directory has changed, the loop starts anew.
+func (a *agent) awaitAnswer(ctx context.Context, d doubt, final time.Time, over bool) (again bool, err error) {
+	pause := peerset.RecheckAfter(d.lasts)
+	if left := time.Until(final); !d.late {
+		pause, over = min(pause, max(left, peerset.MinRecheck)), over || d.lasts == 0 || left <= 0
+	}
+	if !over && ctx.Err() == nil {
+		if err = a.sleep(ctx, discovery.BeforeDeadline(ctx, pause), d.wait); err == nil {
+			return a.dry || a.unchanged(), nil // the right volume may have been mounted
+		}
+		if !errors.Is(err, context.DeadlineExceeded) {
+			return false, a.interrupted(err)
+		}
+	}
+	a.discovered = decision.DiscoveredOther
+	return false, nil
 }
 
 // listedElsewhere reports whether the data are this member's, and only its peer URL is an old one: with its
@@ -132,6 +154,7 @@ func (a *agent) listedElsewhere(c seed.Comparison, found peerset.Set) bool {
 type doubt struct {
 	refusal error
 	lasts   time.Duration // how long it may take to go away by itself; 0: it is final
+	late    bool          // DNS may be corrected at any time, so only --timeout ends the wait
 	wait    progress.Wait
 }
 
@@ -147,13 +170,35 @@ func (a *agent) doubt(c seed.Comparison, plan *seed.Plan, found peerset.Set, run
 	if len(running) == 0 && a.allMoved(plan) {
 		refusal = a.facts().AllMoved(c)
 	}
-	return doubt{
+	d := doubt{
 		refusal: refusal, lasts: discovery.MaxTTL(found.Peers), // caches may have the old addresses
 		wait: progress.Wait{
-			For:   "stale records to expire",
-			Cause: "the records name " + c.Wanted.Name + " for this address, the data are " + c.StoredSelf.Name + "'s",
+			For:   "DNS to name this member",
+			Cause: "discovery names " + c.Wanted.Name + " for this address, but the data belongs to " + c.StoredSelf.Name,
 		},
 	}
+	if c.Wanted.Name == c.StoredSelf.Name {
+		d.wait.Cause = "discovery has another peer URL for " + c.Wanted.Name + " than the data"
+	}
+	if d.late = !a.dry && a.mayBeLate(c, found); d.late {
+		exit.Refusal(refusal).Status = exit.Disagree
+	}
+	return d
+}
+
+// mayBeLate reports whether a correction of DNS can end a contradiction. A TTL says nothing about how
+// soon a record is updated.
+func (a *agent) mayBeLate(c seed.Comparison, found peerset.Set) bool {
+	self := found.Peer()
+	_, notAnAddress := netip.ParseAddr(self.Host)
+	fromDNS := self.TTL > 0 || notAnAddress != nil && found.Addr.IsValid()
+	switch sameName := c.Wanted.Name == c.StoredSelf.Name; {
+	case a.state.PackageDefault, diagnosis.AddressOf(c.StoredSelf.PeerURLs, self), sameName && a.state.Pending:
+		return false // the data is at fault
+	case !sameName && a.Discovery.SelfName != "":
+		return false
+	}
+	return fromDNS
 }
 
 // allMoved reports whether discovery has this member under its stored name, and none of the stored URLs.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
@@ -67,21 +68,47 @@ func TestRecordsOfData(t *testing.T) {
 		n.dns("m1", n.lab.ip(9))
 		n.dns("m2", n.ip)
 		before := tree(t, n.data)
-		n.start(t).refused(exit.Foreign, "foreign-data", "data of: m1", "this node: m2", "attach the volume of m2")
+		n.start(t, limit(time.Second)).refused(exit.Disagree, "foreign-data", "data of: m1", "this node: m2", "attach the volume of m2")
+		n.startAs(t, true).refused(exit.Foreign, "foreign-data")
+		clustertest.WantRefusal(t, n.verify(t), exit.Foreign, "foreign-data")
+		n.start(t, func(c *Config) { c.Discovery.SelfName = "m2" }).refused(exit.Foreign, "foreign-data")
 		if tree(t, n.data) != before {
 			t.Error("the data have changed")
 		}
 	})
-	t.Run("another member, from an old cache", func(t *testing.T) {
+	t.Run("another member, for longer than the TTL", func(t *testing.T) {
 		t.Parallel()
 		n := released(t)
-		n.ttl = time.Second
+		n.ttl = time.Millisecond
 		n.dns("m1", n.lab.ip(9))
 		n.dns("m2", n.ip)
 		r := n.start(t)
-		r.sees("stale records to expire", "the records name m2 for this address, the data are m1's")
+		stillWaits := func() {
+			for range 3 {
+				r.forgetWaits()
+				r.sees("DNS to name this member", "discovery names m2 for this address, but the data belongs to m1")
+			}
+		}
+		stillWaits()
+		n.breakDNS("m1", &discovery.Error{Kind: discovery.Retry, Msg: "no answer"})
+		stillWaits()
+		n.dns("m2", n.lab.ip(2)) // no record has this node's address
+		n.breakDNS("m1", nil)
+		stillWaits()
+		n.forget("m3") // a partial answer is enough if it names this member
 		n.dns("m1", n.ip)
-		n.dns("m2", n.lab.ip(2))
+		r.ok()
+	})
+	t.Run("another member, until the right volume is mounted", func(t *testing.T) {
+		t.Parallel()
+		_, nodes, _ := pendingTrio(t, 2)
+		m1, m2 := nodes[0], nodes[1]
+		m1.release(t)
+		m2.release(t)
+		m1.ttl, m1.data, m2.data = time.Millisecond, m2.data, m1.data
+		r := m1.start(t)
+		r.sees("DNS to name this member")
+		m1.mount(t, m2.data)
 		r.ok()
 	})
 	t.Run("the same name at another address", func(t *testing.T) {
@@ -94,7 +121,8 @@ func TestRecordsOfData(t *testing.T) {
 		}
 		was := n.state(t)
 		n.lab = other
-		n.start(t).refused(exit.Foreign, "foreign-data", "etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"),
+		n.start(t, limit(time.Second)).refused(exit.Disagree, "foreign-data",
+			"etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"),
 			"rescue --rebirth --dry-run")
 		var updated atomic.Bool
 		other.serve(t, other.ip(2), fakeEtcd(was.ClusterID.String(), func() (list []listed) {
@@ -107,7 +135,7 @@ func TestRecordsOfData(t *testing.T) {
 			}
 			return list
 		}))
-		n.start(t).refused(exit.Foreign, "foreign-data", "update it in the running cluster", "ETCDCTL_ENDPOINTS=",
+		n.start(t, limit(2*time.Second)).refused(exit.Disagree, "foreign-data", "update it in the running cluster", "ETCDCTL_ENDPOINTS=",
 			" etcdctl member update "+was.MemberID.String()+" --peer-urls="+other.peerURL("m1"))
 		updated.Store(true) // a human has run that command
 		n.start(t).ok()
@@ -148,7 +176,7 @@ func TestRecordsOfData(t *testing.T) {
 		t.Parallel()
 		n := nobody(t)
 		n.serve(t, n.lab.ip(9), fakeEtcd("c9", func() []listed { return n.list(t, "m1", "m2") }))
-		n.start(t).refused(exit.Foreign, "cluster-replaced", "c9")
+		wantWarning(t, n.start(t).ok(), "although some peers run cluster c9") // one member is no evidence of which cluster is newer
 	})
 	t.Run("not usable", func(t *testing.T) {
 		t.Parallel()

@@ -19,7 +19,7 @@ type Rejoin int
 // The values of Rejoin.
 const (
 	RejoinNever Rejoin = iota // --if-running does not allow it, or a precondition is not met
-	RejoinLater               // a quorum, discovery or --replace-after is awaited
+	RejoinLater               // a majority, discovery or --replace-after is awaited
 	RejoinNow                 // all preconditions are met
 )
 
@@ -50,10 +50,10 @@ func restartRows() []Row {
 			all(data, verdict(restart.Duplicate), cached), StepAwaitDiscovery, 0),
 		rowOf(RuleCopyRuns, "data", "this member answers at its own URL", "a copy of the disk",
 			all(data, verdict(restart.Duplicate)), StepRefuse, exit.Foreign),
-		rowOf(RuleRejoin, "data", "a quorum reports this member as removed, and it may join again",
+		rowOf(RuleRejoin, "data", "the removal of this member is proven, a quorum reports it, and it may join again",
 			"the data is moved aside; then the disk counts as empty",
 			all(anyData, verdict(restart.Removed), rejoin(RejoinNow)), StepSetAside, 0),
-		rowOf(RuleRejoinWait, "data", "this member was removed; a quorum, discovery or `--replace-after` is awaited", "wait",
+		rowOf(RuleRejoinWait, "data", "this member is reported as removed; a majority, discovery or `--replace-after` is awaited", "wait",
 			all(anyData, verdict(restart.Removed), rejoin(RejoinLater)), StepWait, exit.Disagree),
 		rowOf(RuleRemovedWhileDown, "data", "this member was removed, and may not join again", "nothing is touched",
 			all(data, verdict(restart.Removed)), StepRefuse, exit.Foreign),

@@ -71,7 +71,7 @@ func (f *Facts) Refusal(out decision.Outcome) *exit.Error {
 			e.Commands = append(e.Commands, f.removal(out.Peers, m.ID.String()))
 		}
 	}
-	if e.Status == exit.Disagree {
+	if e.Status == exit.Disagree && out.Rule != decision.RuleForeignDisk {
 		e.Details = append(e.Details, f.place()...)
 	}
 	return e

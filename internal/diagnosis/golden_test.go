@@ -98,7 +98,8 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 	case decision.RuleCopyRuns: // the check before a restart has a function for each of its rules
 		return f.RunsElsewhere(verdict)
 	case decision.RuleRejoinWait:
-		return f.RejoinPending("--replace-after has not passed")
+		verdict.Proof = restart.Proven
+		return f.RejoinPending(verdict, "--replace-after has not passed", true)
 	case decision.RuleRemovedWhileDown:
 		return f.RemovedByPeers(verdict)
 	case decision.RuleRolledBack:
@@ -291,6 +292,11 @@ func diskSituations() []situation {
 		}}
 	}
 	return []situation{
+		{"an unconfirmed removal", func(f *Facts) error {
+			f.State.Self = &f.Plan.Self
+			b := barrier.EtcdAnswer{ProbeResult: barrier.ProbeResult{URL: "http://b:2380"}}
+			return f.RejoinPending(restart.Result{Witnesses: []restart.Peer{{Name: "b", Answer: b}}}, "", false)
+		}},
 		damage("a damaged log", func(f *Facts) { f.State.LogLost = true }),
 		damage("a damaged log of the only member", func(f *Facts) {
 			f.State.LogLost, f.State.Members, f.State.DBSize, f.Size = true, nil, 1<<20, 1

@@ -65,8 +65,22 @@ func (f *Facts) RemovedByPeers(r restart.Result) *exit.Error {
 	return e
 }
 
-// RejoinPending is the error of a removed member that could not join again within --timeout.
-func (f *Facts) RejoinPending(obstacle string) *exit.Error {
+// RejoinPending is the error of a member that was reported as removed, and could neither start nor join
+// again within --timeout. joins says whether --if-running lets it join.
+func (f *Facts) RejoinPending(r restart.Result, obstacle string, joins bool) *exit.Error {
+	if r.Proof == restart.Unconfirmed {
+		e := &exit.Error{
+			Status: exit.Disagree, Reason: "removal-unconfirmed",
+			Msg:     "a minority of the voters reports this member as removed, and the others do not confirm it",
+			Details: f.restartDetails(r, "reported by"), Note: unchanged,
+			Hints: []string{"if that etcd was started with --force-new-cluster by mistake, stop it: this member then starts by itself"},
+		}
+		if joins {
+			e.Reason = "rejoin-pending"
+		}
+		f.adviseRestartEmpty(e, "if the removal is real and the other voters are gone", "removed", r)
+		return e
+	}
 	return &exit.Error{
 		Status: exit.Disagree, Reason: "rejoin-pending",
 		Msg:     "this member was removed from cluster " + f.State.ClusterID.String() + " and cannot join again yet",

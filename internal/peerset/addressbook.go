@@ -1,7 +1,9 @@
 package peerset
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -58,9 +60,38 @@ func (b *AddressBook) Dial(ctx context.Context, network, addr string) (net.Conn,
 	if len(addrs) == 0 {
 		return (&net.Dialer{}).DialContext(ctx, network, addr)
 	}
+	return dialAddrs(ctx, network, addrs, port)
+}
+
+// DialAsEtcd returns a dialer for a member with data. It resolves the stored hosts as etcd will, with
+// the system's resolver, which may differ from discovery because of /etc/hosts. Other hosts, and names
+// that the system cannot resolve yet, are dialled at their discovered addresses.
+func (o *Options) DialAsEtcd(discovered []discovery.Peer, stored []string) func(context.Context, string, string) (net.Conn, error) {
+	book, resolve := &AddressBook{}, o.Resolve
+	book.Update(discovered)
+	if resolve == nil {
+		resolve = net.DefaultResolver.LookupNetIP
+	}
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		host, port, err := net.SplitHostPort(addr)
+		if err != nil || !slices.ContainsFunc(stored, func(s string) bool { return strings.EqualFold(s, host) }) {
+			return book.Dial(ctx, network, addr)
+		}
+		addrs, err := resolve(ctx, "ip", host)
+		if len(addrs) == 0 {
+			addrs = book.lookUp(host)
+		}
+		if len(addrs) == 0 {
+			return nil, cmp.Or(err, errors.New(host+" has no address"))
+		}
+		return dialAddrs(ctx, network, addrs, port)
+	}
+}
+
+func dialAddrs(ctx context.Context, network string, addrs []netip.Addr, port string) (net.Conn, error) {
 	var families [2][]string
 	for _, ip := range addrs {
-		family := 0
+		family, ip := 0, ip.Unmap()
 		if ip.Is6() {
 			family = 1
 		}

@@ -41,6 +41,8 @@ type Options struct {
 
 	LocalAddrs func(iface string) ([]netip.Addr, error) // nil means discovery.LocalAddrs
 	Hostname   func() (string, error)                   // nil means os.Hostname
+	// Resolve is the system's resolver. It is net.DefaultResolver if nil.
+	Resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 
 // Addrs returns this host's addresses on the given interfaces, or on all of them.

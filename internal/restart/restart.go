@@ -7,11 +7,11 @@
 //	1  this member answers at its own URL                                Duplicate
 //	2  a peer reports it as removed, and no quorum still lists it        Removed
 //	3  the seed has never run, but the member is listed as started       RolledBack
-//	4  another cluster answers, from which this one was recovered        Contested
+//	4  another cluster answers, from which this one was recovered, or
+//	   the other members of this cluster answer as a quorum              Contested
 //	5  another cluster answers, which an earlier refusal has noted       Replaced
 //	6  another cluster answers for a majority                            Replaced
-//	7  another cluster has run on this node, no member of this cluster
-//	   answers, and this disk was bootstrapped empty                     Replaced
+//	7  the data records the removal of its own member                    Removed
 //	8  another cluster answers                                           Contested
 //	9  anything else                                                     Start
 package restart
@@ -27,7 +27,7 @@ type Disk struct {
 	Cluster, Member string
 	PeerURLs        []string
 	Pristine        bool     // no etcd has run on it
-	Original        bool     // it was bootstrapped empty, so it continues no other cluster's data
+	Removed         bool     // it records the removal of its own member
 	Predecessor     string   // the cluster that it was recovered from, if known
 	ReplacedBy      []string // the clusters that earlier refusals have noted
 }
@@ -63,9 +63,22 @@ const (
 type Result struct {
 	Verdict   Verdict
 	Witnesses []Peer // the peers whose answers the verdict rests on
+	// Proof says, with Removed, how certain the removal is.
+	Proof Proof
 	// Quorum is set with Removed if the witnesses are a quorum of the present voters.
 	Quorum bool
 }
+
+// Proof is the certainty of a removal. A member that was started with --force-new-cluster reports all
+// others as removed, so a report by a minority proves nothing.
+type Proof int
+
+// The values of Proof.
+const (
+	Unconfirmed Proof = iota // a minority of the stored voters reports it, and others have yet to answer
+	Unprovable               // all other stored voters report it, and they are no majority
+	Proven                   // the data records it, or a majority of the stored voters reports it
+)
 
 // Cluster is the ID of the witnesses' cluster, or "" if there is no witness.
 func (r Result) Cluster() string {
@@ -82,7 +95,7 @@ func Decide(d Disk, peers []Peer) Result {
 		return Result{Verdict: Duplicate, Witnesses: w}
 	}
 	if w := filter(ours, func(p Peer) bool { return p.Answer.Removed }); len(w) > 0 && !d.listedByQuorum(peers) {
-		return Result{Verdict: Removed, Witnesses: w, Quorum: isQuorum(w)}
+		return Result{Verdict: Removed, Witnesses: w, Proof: d.proof(peers), Quorum: isQuorum(w)}
 	}
 	if w := filter(ours, func(p Peer) bool { return d.entryAt(p).Started }); len(w) > 0 && d.Pristine {
 		return Result{Verdict: RolledBack, Witnesses: w}
@@ -93,16 +106,19 @@ func Decide(d Disk, peers []Peer) Result {
 		result.Witnesses = filter(rivals, func(p Peer) bool { return p.Answer.ClusterID == rival.Answer.ClusterID })
 		if d.replacedBy(result.Witnesses, len(ours), peers) {
 			result.Verdict = Replaced
-			break
+			return result
 		}
 		result.Verdict = Contested
+	}
+	if d.Removed {
+		return Result{Verdict: Removed, Proof: Proven}
 	}
 	return result
 }
 
 // Settled reports whether etcd may start whatever the pending peers answer.
 func Settled(d Disk, peers []Peer) bool {
-	if d.Pristine || len(d.ReplacedBy) > 0 || slices.ContainsFunc(peers, func(p Peer) bool { return p.Own && p.Pending }) {
+	if d.Pristine || d.Removed || len(d.ReplacedBy) > 0 || slices.ContainsFunc(peers, func(p Peer) bool { return p.Own && p.Pending }) {
 		return false
 	}
 	ours := count(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
@@ -110,22 +126,33 @@ func Settled(d Disk, peers []Peer) bool {
 	return ours > 0 && possibleRivals <= ours+1 && d.listedByQuorum(peers) && Decide(d, peers).Verdict == Start
 }
 
-// replacedBy applies rows 4 to 8 to the members of one other cluster. ours is the number of peers
+// replacedBy applies rows 4 to 6 to the members of one other cluster. ours is the number of peers
 // that answer for this disk's cluster.
 func (d Disk) replacedBy(rivals []Peer, ours int, peers []Peer) bool {
 	majority := func(in func(Peer) bool) bool { return count(rivals, in) > count(peers, in)/2 }
+	isVoter := func(p Peer) bool { return p.Voter }
+	serving := count(peers, func(p Peer) bool { return p.Voter && !p.Own && p.Answer.ClusterID == d.Cluster })
 	switch cluster := rivals[0].Answer.ClusterID; {
-	case cluster == d.Predecessor:
+	case cluster == d.Predecessor, serving > count(peers, isVoter)/2:
 		return false
 	case slices.Contains(d.ReplacedBy, cluster):
 		return true
-	case len(rivals) > ours+1 && (majority(func(p Peer) bool { return p.Stored }) || majority(func(p Peer) bool { return p.Discovered })):
-		return true
 	}
-	return d.Original && ours == 0 && slices.ContainsFunc(rivals, func(p Peer) bool {
-		entry, _ := p.Answer.MemberAt(d.PeerURLs)
-		return entry.Started
-	})
+	return len(rivals) > ours+1 && (majority(func(p Peer) bool { return p.Stored }) || majority(func(p Peer) bool { return p.Discovered }))
+}
+
+// proof weighs the reports of a removal. It counts against the stored voters, because a witness may
+// list nobody but itself.
+func (d Disk) proof(peers []Peer) Proof {
+	voters := filter(peers, func(p Peer) bool { return p.Voter })
+	reports := count(voters, func(p Peer) bool { return !p.Own && p.Answer.Removed })
+	switch {
+	case d.Removed, reports > len(voters)/2:
+		return Proven
+	case reports == count(voters, func(p Peer) bool { return !p.Own }):
+		return Unprovable
+	}
+	return Unconfirmed
 }
 
 // isRival reports whether p belongs to another cluster that uses this cluster's URLs. A stale address

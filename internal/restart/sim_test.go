@@ -45,7 +45,7 @@ func newWorld(seed uint64, decide decider) *world {
 
 func (*world) member(cluster string, node int, members []int) *process {
 	return &process{
-		disk:    Disk{Cluster: cluster, Member: strconv.Itoa(node), PeerURLs: url(node), Original: true},
+		disk:    Disk{Cluster: cluster, Member: strconv.Itoa(node), PeerURLs: url(node)},
 		members: members, started: members, running: true,
 	}
 }
@@ -97,6 +97,12 @@ func (w *world) restart(node int) Verdict {
 	return r.Verdict
 }
 
+func (w *world) stopAll() {
+	for _, p := range w.nodes {
+		p.running = false
+	}
+}
+
 func (w *world) running(cluster string) int {
 	return count(w.nodes, func(p *process) bool { return p.running && p.disk.Cluster == cluster })
 }
@@ -107,7 +113,6 @@ func (w *world) replaceCluster(change func(*Disk)) (old []*process) {
 	for i := range w.nodes {
 		old[i].running = false
 		w.nodes[i] = w.member("new", i, w.all)
-		w.nodes[i].disk.Original = false
 		change(&w.nodes[i].disk)
 	}
 	return old
@@ -134,13 +139,10 @@ func want(got, verdict Verdict) error {
 }
 
 // oldDisksReturn mounts the old volumes of all nodes but the first, and retries them in any order.
-func (w *world) oldDisksReturn(old []*process, atOnce bool) error {
+func (w *world) oldDisksReturn(old []*process) error {
 	var back []int
 	for _, i := range w.Perm(len(w.nodes) - 1) {
 		w.nodes[i+1], back = old[i+1], append(back, i+1)
-		if atOnce && len(back) < len(w.nodes)-1 {
-			continue
-		}
 		w.restart(i + 1)
 		for range 10 {
 			w.restart(back[w.IntN(len(back))])
@@ -159,7 +161,6 @@ func scenarios() map[string]func(*world) error {
 		"an old disk beside the new cluster": func(w *world) error {
 			old := w.replaceCluster(restored)
 			w.nodes[0] = old[0]
-			old[0].disk.Original = w.IntN(2) == 0
 			return want(w.restart(0), Replaced)
 		},
 		"restored without this node": func(w *world) error {
@@ -170,17 +171,40 @@ func scenarios() map[string]func(*world) error {
 		},
 		"restored by hand on this node": func(w *world) error {
 			w.nodes[0] = w.member("new", 0, []int{0})
-			w.nodes[0].disk.Original = false
 			return want(w.restart(0), Replaced)
 		},
-		"old disks return one by one": func(w *world) error {
-			old := w.replaceCluster(restored)
-			for _, p := range old {
-				p.disk.Original = w.IntN(2) == 0
-			}
-			return w.oldDisksReturn(old, false)
+		"old disks return one by one": func(w *world) error { return w.oldDisksReturn(w.replaceCluster(restored)) },
+		"one stale member boots first": func(w *world) error {
+			w.stopAll()
+			w.nodes[0] = w.member("earlier", 0, w.all)
+			return w.churn(w.all[1:])
 		},
-		"old disks return at once": func(w *world) error { return w.oldDisksReturn(w.replaceCluster(restored), true) },
+		"a noted member restarts beside its own quorum": func(w *world) error {
+			w = &world{Rand: w.Rand, decide: w.decide, all: []int{0, 1, 2, 3, 4}}
+			for i := range w.all {
+				w.nodes = append(w.nodes, w.member("old", i, w.all))
+			}
+			w.nodes[0], w.nodes[1].disk.ReplacedBy = w.member("new", 0, w.all), []string{"new"}
+			if err := want(w.restart(1), Contested); err != nil {
+				return err
+			}
+			w.nodes[2].running = false // the rest is a quorum only together with this node
+			return want(w.restart(1), Replaced)
+		},
+		"the real majority boots beside a forced member": func(w *world) error {
+			w.stopAll()
+			w.nodes[0].members, w.nodes[0].removed, w.nodes[0].running = []int{0}, w.all[1:], true
+			if r := w.check(w.nodes[1]); r.Verdict != Removed || r.Proof != Unconfirmed {
+				return fmt.Errorf("verdict %d with proof %d", r.Verdict, r.Proof)
+			}
+			w.nodes[0].running = false
+			return w.churn(w.all[1:])
+		},
+		"a member that records its removal boots first": func(w *world) error {
+			w.stopAll()
+			w.nodes[0].disk.Removed = true
+			return want(w.restart(0), Removed)
+		},
 		"recovered disks beside old members": func(w *world) error {
 			old := w.replaceCluster(func(d *Disk) { d.Predecessor = "old" })
 			n := 1 + w.IntN(len(w.nodes)-1)
@@ -229,6 +253,9 @@ func scenarios() map[string]func(*world) error {
 			r := w.check(w.nodes[0])
 			if quorum := w.running("old") > (len(w.nodes)-1)/2; r.Quorum != quorum {
 				return fmt.Errorf("quorum %t with %d running members", r.Quorum, w.running("old"))
+			}
+			if proven := w.running("old") > len(w.nodes)/2; (r.Proof == Proven) != proven {
+				return fmt.Errorf("proof %d with %d running members", r.Proof, w.running("old"))
 			}
 			return want(r.Verdict, Removed)
 		},
@@ -283,8 +310,8 @@ func TestMutants(t *testing.T) {
 		{"4", "recovered disks beside old members", forget(func(d *Disk) { d.Predecessor = "" })},
 		{"5", "old disks return one by one", forget(func(d *Disk) { d.ReplacedBy = nil })},
 		{"6", "restored by hand on this node", noMajority},
-		{"7", "old disks return at once", forget(func(d *Disk) { d.Original = false })},
-		{"7 for any disk", "restored disks beside one old member", forget(func(d *Disk) { d.Original = true })},
+		{"7", "a member that records its removal boots first", forget(func(d *Disk) { d.Removed = false })},
+		{"8 for a lone member", "one stale member boots first", turn(Contested, Replaced)},
 		{"8", "a peer was restored by hand", turn(Contested, Replaced)},
 		{"9", "power cuts", turn(Start, Replaced)},
 	} {
