@@ -62,18 +62,28 @@ func checkLog(dirs layout, st *State, l *listing, db *membersdb.Contents, etcdVe
 // checkInstalled finds a database from the leader whose installation was undone. etcd renames that
 // file to db without syncing the directory, and then writes the new applied index into the old file.
 // If a power cut undoes the rename, etcd takes the old keys for the new ones. A leftover file is
-// harmless, and differs in that the database has reached its revision, too.
+// harmless: either the database has reached its revision too, or raft has never accepted it.
 func checkInstalled(dirs layout, st *State, l *listing, db *membersdb.Contents) error {
 	for _, name := range slices.Backward(l.received) {
 		path := filepath.Join(dirs.data, snapDir, name)
 		received, err := membersdb.Read(path, lockWait)
-		if err == nil && received.ConsistentIndex <= db.ConsistentIndex && db.Revision > 0 && received.Revision > db.Revision {
+		if err != nil || db.Revision == 0 || received.Revision <= db.Revision {
+			continue
+		}
+		// The leader's copy is often a few entries past the index in its name.
+		if received.ConsistentIndex <= db.ConsistentIndex || acceptedBy(dirs, l, name, db.ConsistentIndex) {
 			st.NotInstalled = path
-			return broken("%s has applied index %d but ends at revision %d, while %s has revision %d at index %d",
-				filepath.Join(dirs.data, dbFile), db.ConsistentIndex, db.Revision, path, received.Revision, received.ConsistentIndex)
+			return broken("%s has applied index %d but ends at revision %d, while %s has revision %d",
+				filepath.Join(dirs.data, dbFile), db.ConsistentIndex, db.Revision, path, received.Revision)
 		}
 	}
 	return nil
+}
+
+// acceptedBy reports whether the log has the snapshot of a .snap.db file, at or before the given index.
+func acceptedBy(dirs layout, l *listing, name string, index uint64) bool {
+	tail, err := raftlog.ReadTail(dirs.wal, l.segments, 0)
+	return err == nil && slices.ContainsFunc(tail.Snapshots, func(s raftlog.Snapshot) bool { return s.Database() == name && s.Index <= index })
 }
 
 // startingSnapshot is the snapshot that etcd will start from, or the zero value if the tail has none.

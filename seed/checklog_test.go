@@ -257,23 +257,27 @@ func TestInstallationUndone(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name              string
-		applied, revision uint64 // of the database; the file has index 90 and revision 50
-		undone            bool
+		applied, revision uint64 // of the database; the file is named after index 90, and has index 92 and revision 50
+		accepted, undone  bool
 	}{
-		{"the old keys under the new index", 90, 7, true},
-		{"the old keys under a later index", 92, 7, true},
-		{"etcd has yet to install it", 15, 7, false},
-		{"the leader sent it twice", 90, 50, false},
-		{"the member caught up from the log", 92, 52, false},
+		{"the old keys under the new index", 90, 7, true, true},
+		{"the old keys under a later index", 92, 7, true, true},
+		{"etcd has yet to install it", 15, 7, true, false},
+		{"the leader sent it twice", 92, 50, true, false},
+		{"the member is catching up from the log", 90, 48, false, false},
 	} {
 		leader, spec := trio(t.TempDir(), "m2"), trio(t.TempDir(), "m1")
 		mustApply(t, leader)
 		mustApply(t, spec)
-		setApplied(t, leader.DataDir, 90, "3.7.0")
+		setApplied(t, leader.DataDir, 92, "3.7.0")
 		setRevision(leader.DataDir, 50)
 		received := filepath.Join(spec.DataDir, "member", "snap", "000000000000005a.snap.db")
 		rename(t, filepath.Join(leader.DataDir, "member", "snap", "db"), received)
-		writeSteps(t, spec.DataDir, entries(4, 15, 1), snapshotRecord(90), commitTo(90), entries(91, 92, 1))
+		upTo90 := entries(16, 90, 1)
+		if c.accepted {
+			upTo90 = snapshotRecord(90)
+		}
+		writeSteps(t, spec.DataDir, entries(4, 15, 1), upTo90, commitTo(90), entries(91, 92, 1))
 		setApplied(t, spec.DataDir, c.applied, "3.7.0")
 		setRevision(spec.DataDir, c.revision)
 		st, err := seed.Verify(spec.DataDir, "", false)
