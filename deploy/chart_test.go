@@ -114,7 +114,8 @@ func TestChartBackupToClaim(t *testing.T) {
 	all := mustTemplate(t, "etcd", "helm", "--set", withClaim+",backup.restore=true,backup.keepFor=7d,backup.compress=zstd")
 	expect(t, all["CronJob etcd/etcd-backup"], map[string]string{"spec/concurrencyPolicy": "Forbid", "spec/suspend": "false"})
 	expect(t, podSpec(all["CronJob etcd/etcd-backup"]), map[string]string{
-		"containers/backup/args":                "[snapshot, save, /backup/etcd/, --require-restorable, --keep=48, --keep-for=7d, --compress=zstd]",
+		"containers/backup/args": "[snapshot, save, /backup/etcd/, --require-restorable, --keep=48, --keep-for=7d, --compress=zstd]",
+
 		"containers/backup/volumeMounts/backup": "{name: backup, mountPath: /backup}",
 		"volumes/snapshot-check/emptyDir":       "{}",
 		"volumes/backup/persistentVolumeClaim":  "{claimName: snapshots}",
