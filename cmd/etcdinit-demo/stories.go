@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/promotion"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/saver"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
@@ -133,9 +134,9 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 		m.etcd, m.spans = nil, nil
 	}
 	err = c.boot(ctx, func(cfg *agent.Config) {
-		cfg.Restore = &agent.Restore{
-			Source: agent.FromSnapshot(seed.Snapshot{Name: location}), Location: &agent.Location{Source: snapshot.Local(location)},
-			Bump: agent.RevisionTarget(time.Now()), AgreeOnBump: true,
+		cfg.Restore = &restore.Config{
+			Source: restore.FromSnapshot(seed.Snapshot{Name: location}), Location: &restore.Location{Source: snapshot.Local(location)},
+			Bump: restore.RevisionTarget(time.Now()), AgreeOnBump: true,
 		}
 	})
 	if err != nil {

@@ -72,7 +72,7 @@ func plants() []plant {
 		},
 		{
 			name:   "a new cluster without the snapshot in its settings",
-			bodies: []body{{"internal/agent/restore.go", "withContent", `{ return plan, nil }`}},
+			bodies: []body{{"internal/restore/attempt.go", "WithContent", `{ return plan, nil }`}},
 			kind:   "restored", want: []string{"contradiction"},
 		},
 		{

@@ -22,6 +22,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -52,7 +53,6 @@ type agent struct {
 	plan       *seed.Plan      // of an empty directory: what it would hold; of a pending one: what it holds
 	stored     bool            // plan comes from the directory, not from discovery
 	copyTried  bool            // this run has tried to copy a database, or need not
-	staged     *seed.Staged    // the snapshot, read and checked; nil: not yet
 	staging    atomic.Bool     // the snapshot is being read
 	unlimited  context.Context // the run's context without --timeout, for that read and for a database copy
 	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
@@ -63,9 +63,7 @@ type agent struct {
 	cached     time.Duration // the pause before those records are asked again; 0: they are final
 	messageEnd string        // for the message of a restart
 
-	heard  answers // what the peers have chosen for a restore
-	bump   uint64  // of the restore, as far as it is agreed
-	chosen locationChoice
+	restore restore.State
 
 	lastLookup []discovery.Peer // the last answer of discovery for a directory with data, even an incomplete one
 	peerCheck  peerCheck
@@ -128,14 +126,10 @@ func newAgent(cfg Config) *agent {
 	if cfg.clock == nil {
 		cfg.clock = boottime.Now
 	}
-	a := &agent{
+	return &agent{
 		Config: cfg, unlimited: context.Background(), waiting: last,
-		warned: make(map[string]bool), since: make(map[string]progress.Row), heard: make(answers),
+		warned: make(map[string]bool), since: make(map[string]progress.Row), restore: restore.New(cfg.Restore),
 	}
-	if cfg.Restore != nil {
-		a.bump = cfg.Restore.Bump
-	}
-	return a
 }
 
 // minReplaceAfter is a --replace-after that may not outlast a late mount.
@@ -289,7 +283,7 @@ func (a *agent) holdingAnswers(step func() error) error {
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
 		Disk: a.disk, Discovered: a.discovered, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.Running,
-		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.restoring(),
+		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
 			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning,
 		},

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -162,7 +163,7 @@ func (a *agent) noListenAddress(cause error) error {
 func (a *agent) barrierConfig() barrier.Config {
 	cfg := barrier.Config{
 		Start: barrier.Start{
-			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(), Restore: a.announcedChoice(),
+			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(), Restore: a.restore.Announced(),
 		},
 		TLS: a.peerTLS(), Dial: a.dial, Bind: a.bind, Unchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
 	}
@@ -183,7 +184,7 @@ func (a *agent) barrierConfig() barrier.Config {
 	case decision.DiskPending:
 		cfg.State, cfg.Disk, cfg.Roster = barrier.Committed, a.state.Record.DiskID, a.state.Record.Roster
 		cfg.Plan.Digest, cfg.Plan.Content = a.state.Record.PlanDigest, describeContent(&seed.Plan{Restored: a.state.Record.Restored})
-		cfg.Restore = committedChoice(a.state.Record.Restored)
+		cfg.Restore = restore.Committed(a.state.Record.Restored)
 	case decision.DiskJoining:
 		cfg.Joining = true
 		if a.callers != nil { // the members call a new one at once, and try again 100 ms later

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -45,9 +46,9 @@ type Config struct {
 	CheckSeeding func(context.Context) error
 
 	// For a new cluster.
-	Quorum  string   // QuorumAll or QuorumNone
-	Without []string // members that the roster leaves out
-	Restore *Restore // the data that it starts with; nil for none
+	Quorum  string          // QuorumAll or QuorumNone
+	Without []string        // members that the roster leaves out
+	Restore *restore.Config // the data that it starts with; nil for none
 
 	// For a cluster that is running already.
 	IfRunning    decision.IfRunning

@@ -60,7 +60,9 @@ func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
 	if err := a.Etcd.CheckInitialCluster(plan.Members); err != nil {
 		return nil, err
 	}
-	return a.withContent(plan)
+	plan, err = a.restore.WithContent(plan, &a.view, a.disk.Empty())
+	a.warnOfV2Keys(plan)
+	return plan, err
 }
 
 // dirSpec is the part of a seed's spec that does not depend on the members.

@@ -39,7 +39,7 @@ func (a *agent) facts() *diagnosis.Facts {
 	}
 	if a.Restore != nil {
 		f.Recovery = a.Restore.Source.Recovery()
-		f.Restoring = f.Recovery == nil && !a.Restore.Location.standing()
+		f.Restoring = f.Recovery == nil && !a.Restore.Location.Standing()
 	}
 	return f
 }
@@ -48,7 +48,7 @@ func (a *agent) facts() *diagnosis.Facts {
 // commands need.
 func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	f := a.facts()
-	f.Restoring = f.Restoring && a.disk.Empty() && !a.usesLocation() // a directory that was named without a slash
+	f.Restoring = f.Restoring && a.disk.Empty() && !a.restore.UsesLocation() // a directory that was named without a slash
 	if out.Rule == decision.RuleDamaged && f.Size == 0 {
 		f.Size = len(a.lookUpAnySize(ctx)) // the advice differs in a cluster of one
 	}
@@ -89,9 +89,11 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	if step == decision.StepOpenBarrier && a.blocked != nil {
 		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
 	}
-	if step == decision.StepStage && a.usesLocation() {
-		if err := a.locationTimeout(ctx); err != nil {
+	if step == decision.StepStage && a.restore.UsesLocation() {
+		if awaited, err := a.restore.LocationTimeout(ctx, &a.view); err != nil {
 			return err
+		} else if len(awaited) > 0 {
+			return a.refusal(ctx, decision.Outcome{Step: decision.StepRefuse, Rule: decision.RuleWait, Status: exit.Disagree, Peers: awaited})
 		}
 	}
 	if step == decision.StepStage { // the source may know which members it has waited for

@@ -16,9 +16,9 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/backup/s3test"
-	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -53,9 +53,9 @@ func from(t *testing.T, place string) func(*Config) {
 		source, err := snapshot.Parse(place)
 		must(t, err)
 		source.Command = func(place string) string { return "restore " + place }
-		c.Restore = &Restore{
-			Source: FromSnapshot(seed.Snapshot{Name: source.Name, Open: source.Open}), Location: &Location{Source: source},
-			Bump: RevisionTarget(time.Now()), AgreeOnBump: true,
+		c.Restore = &restore.Config{
+			Source: restore.FromSnapshot(seed.Snapshot{Name: source.Name, Open: source.Open}), Location: &restore.Location{Source: source},
+			Bump: restore.RevisionTarget(time.Now()), AgreeOnBump: true,
 		}
 	}
 }
@@ -102,7 +102,7 @@ func wantUnseeded(t *testing.T, nodes ...*node) {
 func TestRestoreTwice(t *testing.T) {
 	t.Parallel()
 	dir := folderWith(t, 5, 7)
-	last := uint64(MinBump)
+	last := uint64(restore.MinBump)
 	for _, size := range []int{3, 1} {
 		nodes := byID(t, size)
 		allOK(t, startAll(t, nodes, from(t, dir)))
@@ -111,26 +111,6 @@ func TestRestoreTwice(t *testing.T) {
 			t.Errorf("bump %d after %d, taken at %v", c.Bump, last, c.Modified)
 		}
 		last = c.Bump
-	}
-}
-
-func TestRevisionTarget(t *testing.T) {
-	t.Parallel()
-	now := time.Date(2027, time.May, 1, 0, 0, 0, 0, time.UTC)
-	unset, growth := RevisionTarget(time.Unix(0, 0)), RevisionTarget(now.Add(time.Second))-RevisionTarget(now)
-	if unset != MinBump || growth != 100_000 {
-		t.Errorf("%d with a clock that is not set, and %d more in a second", unset, growth)
-	}
-}
-
-func TestDefaultBump(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct{ target, revision, want uint64 }{
-		{3e12, 5, 3e12}, {3e12, 3e12 - 7, 3e12}, {3e12, 3e12, 6e12}, {3e12, 6e12, 9e12}, {MinBump, MinBump - 1, 2*MinBump - 1},
-	} {
-		if got := tt.revision + DefaultBump(tt.target, tt.revision); got != tt.want {
-			t.Errorf("%+v: raised to %d", tt, got)
-		}
 	}
 }
 
@@ -156,8 +136,8 @@ func TestFixedBump(t *testing.T) {
 		return func(c *Config) { c.Restore.Bump, c.Restore.AgreeOnBump = bump, false }
 	}
 	nodes := byID(t, 3)
-	allOK(t, append(startAll(t, nodes[:2], from(t, file)), nodes[2].start(t, from(t, file), fixed(MinBump))))
-	if c := wantRestored(t, 5, nodes...); c.Bump != MinBump {
+	allOK(t, append(startAll(t, nodes[:2], from(t, file)), nodes[2].start(t, from(t, file), fixed(restore.MinBump))))
+	if c := wantRestored(t, 5, nodes...); c.Bump != restore.MinBump {
 		t.Errorf("bump %d", c.Bump)
 	}
 	nodes = byID(t, 2)
@@ -200,7 +180,7 @@ func TestRestartAfterCommit(t *testing.T) {
 		staged, err := seed.Stage(t.Context(), n.spec(), seed.Snapshot{Name: source.Name, Open: source.Open}, nil)
 		must(t, err)
 		if i == 2 {
-			plan, err := n.plan(t).Restoring(staged, MinBump+42)
+			plan, err := n.plan(t).Restoring(staged, restore.MinBump+42)
 			must(t, err)
 			must(t, plan.Born(r, true).Apply(t.Context(), nil))
 		}
@@ -208,7 +188,7 @@ func TestRestartAfterCommit(t *testing.T) {
 	saveIn(t, dir, 7)
 	must(t, os.Remove(source.Name))
 	allOK(t, startAll(t, nodes, from(t, dir)))
-	if c := wantRestored(t, 5, nodes...); c.Bump != MinBump+42 {
+	if c := wantRestored(t, 5, nodes...); c.Bump != restore.MinBump+42 {
 		t.Errorf("bump %d", c.Bump)
 	}
 }
@@ -327,39 +307,4 @@ func TestLocationUntouched(t *testing.T) {
 	wantLostDisk()
 	lost = nodes[0].start(t, from(t, t.TempDir())) // only the disk shows that this is a location
 	wantLostDisk()
-}
-
-func TestFollowed(t *testing.T) {
-	t.Parallel()
-	const offer = MinBump + 2
-	chose := func(name string, bump uint64) barrier.Answer {
-		return barrier.Answer{Content: "a snapshot", Restore: barrier.Restore{Snapshot: name, Bump: bump}}
-	}
-	committed := chose("c", MinBump+3)
-	committed.Roster = seed.Roster{{}}
-	for _, tt := range []struct {
-		name    string
-		heard   answers
-		leftOut bool // member a
-		want    string
-		bump    uint64
-	}{
-		{"alone", answers{}, false, "", offer},
-		{"a higher ID", answers{"c": chose("c", MinBump+3)}, false, "", offer},
-		{"a lower ID", answers{"a": chose("a", MinBump+1), "c": chose("c", MinBump+3)}, false, "a", MinBump + 1},
-		{"left out", answers{"a": chose("a", MinBump+1)}, true, "", offer},
-		{"no restore", answers{"a": {}}, false, "", offer},
-		{"committed", answers{"a": chose("a", 0), "c": committed}, false, "c", MinBump + 3},
-		{"an earlier release", answers{"a": chose("a", MinBump+1), "c": chose("", 0)}, false, "a", MinBump},
-		{"never below the minimum", answers{"a": chose("a", 1)}, false, "a", MinBump},
-	} {
-		members := []barrier.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}
-		view := &barrier.View{
-			Plan:  barrier.Plan{Self: "b", Members: members},
-			Peers: []barrier.PeerView{{Member: members[0], LeftOut: tt.leftOut}, {Member: members[2]}},
-		}
-		if got, _ := tt.heard.followed(view); got.Snapshot != tt.want || tt.heard.bump(view, offer+1, 1) != tt.bump {
-			t.Errorf("%s: follows %q with bump %d", tt.name, got.Snapshot, tt.heard.bump(view, offer+1, 1))
-		}
-	}
 }

@@ -49,7 +49,10 @@ func (a *agent) observe(ctx context.Context) error {
 	a.view, a.asked = view, view.Fresh
 	a.warnOfCertificates()
 	a.scheduleLookup()
-	return a.followPeers()
+	if a.Restore != nil && a.disk.Empty() && a.asked && a.restore.FollowPeers(&a.view, a.barrier) {
+		return a.replan()
+	}
+	return nil
 }
 
 // seedingCheckTime is how long a member with data waits for files that it does not need.

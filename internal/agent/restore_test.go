@@ -23,6 +23,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -148,12 +149,12 @@ func TestSlowSnapshot(t *testing.T) {
 	for name, parts := range map[string]int{"slow": 20, "stands still": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := newAgent(newLab(t, 1).node(t, "m1").config(t, limit(time.Second)))
+			slow := seed.Snapshot{Name: "slow.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+				return io.NopCloser(&dripping{ctx, bytes.NewReader(data), parts}), int64(len(data)), time.Time{}, nil
+			}}
+			a := newAgent(newLab(t, 1).node(t, "m1").config(t, limit(time.Second), with(slow)))
 			defer func() { must(t, a.close(nil)) }()
 			a.unlimited = t.Context()
-			with(seed.Snapshot{Name: "slow.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
-				return io.NopCloser(&dripping{ctx, bytes.NewReader(data), parts}), int64(len(data)), time.Time{}, nil
-			}})(&a.Config)
 			must(t, a.inspectDisk())
 			must(t, a.find(t.Context()))
 			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
@@ -210,20 +211,20 @@ func (untilDue) Read([]byte) (int, error) {
 
 // with restores a snapshot.
 func with(s seed.Snapshot) func(*Config) {
-	return func(c *Config) { c.Restore = &Restore{Source: FromSnapshot(s)} }
+	return func(c *Config) { c.Restore = &restore.Config{Source: restore.FromSnapshot(s)} }
 }
 
 // overturned is a source whose choice no longer holds once outdated is set.
 type overturned struct {
-	SnapshotSource
+	restore.SnapshotSource
 	outdated bool
 }
 
 func (o *overturned) Outdated(*barrier.View) bool { return o.outdated }
 
-func (o *overturned) Choose(ctx context.Context, peers Peers) (Choice, error) {
+func (o *overturned) Choose(ctx context.Context, peers restore.Peers) (restore.Choice, error) {
 	if o.outdated {
-		return Choice{}, ErrChooseAgain
+		return restore.Choice{}, restore.ErrChooseAgain
 	}
 	return o.SnapshotSource.Choose(ctx, peers)
 }
@@ -231,17 +232,17 @@ func (o *overturned) Choose(ctx context.Context, peers Peers) (Choice, error) {
 // TestChoiceOverturned checks that the agent no longer proposes a snapshot that its source gave up.
 func TestChoiceOverturned(t *testing.T) {
 	t.Parallel()
-	source := &overturned{SnapshotSource: FromSnapshot(snapshotOf(t, released(t)))}
-	a := newAgent(newLab(t, 2).node(t, "m1").config(t, func(c *Config) { c.Restore = &Restore{Source: source} }))
+	source := &overturned{SnapshotSource: restore.FromSnapshot(snapshotOf(t, released(t)))}
+	a := newAgent(newLab(t, 2).node(t, "m1").config(t, func(c *Config) { c.Restore = &restore.Config{Source: source} }))
 	defer func() { must(t, a.close(nil)) }()
 	must(t, a.inspectDisk())
 	must(t, a.find(t.Context()))
 	must(t, a.openBarrier(t.Context()))
 	must(t, a.stage(t.Context(), decision.Outcome{}))
-	if a.restoring() {
+	if a.restore.Due(&a.view) {
 		t.Error("the snapshot is staged, but would be read again")
 	}
-	if source.outdated = true; !a.restoring() {
+	if source.outdated = true; !a.restore.Due(&a.view) {
 		t.Error("an outdated snapshot would be used")
 	}
 	must(t, a.stage(t.Context(), decision.Outcome{}))

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -56,7 +57,7 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 
 // wait reports what is missing, then waits for news, or for a time that grows.
 func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
-	if out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty && (a.Restore == nil || !a.peersDiffer()) {
+	if out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty && (a.Restore == nil || !restore.PeersDiffer(&a.view)) {
 		a.pause = min(max(4*a.pause, minPause), longPause)
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/restore"
 )
 
 const (
@@ -134,7 +135,7 @@ func seedFlags() []cli.Flag {
 			Usage: "start an empty cluster if the location of --restore-snapshot exists and has no snapshot",
 		},
 		&cli.Uint64Flag{
-			Name: "restore-bump-revision", Value: agent.MinBump, EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack,
+			Name: "restore-bump-revision", Value: restore.MinBump, EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack,
 			DefaultText: "up to a revision that grows with time",
 			Usage: "add `N` to the snapshot's revision and mark everything before it as compacted, so that clients notice the restore; 0 " +
 				"turns this off",

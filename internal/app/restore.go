@@ -14,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
@@ -55,14 +56,14 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 	}
 	a.connectSource(c, source)
 	source.S3.Attempts, source.S3.Timeout = s3Attempts, 0 // the agent applies --timeout
-	cfg.Restore = &agent.Restore{
-		Source: agent.FromSnapshot(seed.Snapshot{
+	cfg.Restore = &restore.Config{
+		Source: restore.FromSnapshot(seed.Snapshot{
 			Name: source.Name, Open: source.Open, SHA256: sum, Unchecked: c.Bool("restore-skip-hash-check"),
 		}),
 		Bump: c.Uint64("restore-bump-revision"),
 	}
 	if !source.IsWeb() {
-		cfg.Restore.Location = &agent.Location{Source: source, AllowEmpty: c.Bool("restore-allow-empty")}
+		cfg.Restore.Location = &restore.Location{Source: source, AllowEmpty: c.Bool("restore-allow-empty")}
 	}
 	if len(cfg.Commands.Rerun) > 0 && a.unit() == "" { // the settings of a unit or a container cannot be changed by a command
 		source.Command = func(place string) string {
@@ -70,7 +71,7 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 		}
 	}
 	if !c.IsSet("restore-bump-revision") {
-		cfg.Restore.Bump, cfg.Restore.AgreeOnBump = agent.RevisionTarget(time.Now()), true
+		cfg.Restore.Bump, cfg.Restore.AgreeOnBump = restore.RevisionTarget(time.Now()), true
 	}
 	return nil
 }

@@ -9,13 +9,13 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
@@ -27,7 +27,7 @@ const nothingChanged = "Nothing was changed."
 // errSurveyed ends the agent of a run that only lists the members' data.
 var errSurveyed = errors.New("all members have reported their data")
 
-// Name implements agent.SnapshotSource.
+// Name implements restore.SnapshotSource.
 func (b *recovery) Name() string { return b.source.Name }
 
 // Announce lets the barrier report this disk's log position and serve its snapshot.
@@ -35,12 +35,12 @@ func (b *recovery) Announce(cfg *barrier.Config) {
 	cfg.LogPosition, cfg.Snapshot = &b.position, b.snapshot
 }
 
-// Recovery implements agent.SnapshotSource.
+// Recovery implements restore.SnapshotSource.
 func (b *recovery) Recovery() *diagnosis.Recovery {
 	return &diagnosis.Recovery{Of: b.Of, DataDir: b.dataDir, Chosen: b.chosen}
 }
 
-// Outdated implements agent.SnapshotSource.
+// Outdated implements restore.SnapshotSource.
 func (b *recovery) Outdated(view *barrier.View) bool {
 	return b.chosen && HasNewer(view, b.Of, b.newest)
 }
@@ -48,26 +48,26 @@ func (b *recovery) Outdated(view *barrier.View) bool {
 // forget drops the choice, and returns the error that makes the agent ask for a new one.
 func (b *recovery) forget(why string) error {
 	b.chosen = false
-	return fmt.Errorf("%s (%s): %w", why, &b.newest, agent.ErrChooseAgain)
+	return fmt.Errorf("%s (%s): %w", why, &b.newest, restore.ErrChooseAgain)
 }
 
 // Choose finds the newest data, once all members have reported theirs.
-func (b *recovery) Choose(ctx context.Context, peers agent.Peers) (agent.Choice, error) {
+func (b *recovery) Choose(ctx context.Context, peers restore.Peers) (restore.Choice, error) {
 	switch {
 	case b.Outdated(&peers.Facts.View):
-		return agent.Choice{}, b.forget("the old cluster has run again, and a member now has newer data")
+		return restore.Choice{}, b.forget("the old cluster has run again, and a member now has newer data")
 	case b.chosen:
 	case sleep.Expired(ctx):
-		return agent.Choice{}, b.timedOut(ctx, peers.Facts)
+		return restore.Choice{}, b.timedOut(ctx, peers.Facts)
 	default:
 		if awaited := b.collect(&peers.Facts.View); len(awaited) > 0 {
-			return agent.Choice{Awaited: awaited}, nil
+			return restore.Choice{Awaited: awaited}, nil
 		}
 		if err := b.chooseNewest(ctx, peers); err != nil {
-			return agent.Choice{}, err
+			return restore.Choice{}, err
 		}
 	}
-	return agent.Choice{Snapshot: b.source, Origin: &seed.Rebirth{Of: b.newest, Here: b.here}}, nil
+	return restore.Choice{Snapshot: b.source, Origin: &seed.Rebirth{Of: b.newest, Here: b.here}}, nil
 }
 
 // collect keeps each peer's report, and returns the peers that are still awaited.
@@ -112,7 +112,7 @@ func (b *recovery) survey(f *diagnosis.Facts) (Survey, *Survivor) {
 }
 
 // chooseNewest makes the newest data the snapshot of the new cluster, unless that is unsafe.
-func (b *recovery) chooseNewest(ctx context.Context, peers agent.Peers) error {
+func (b *recovery) chooseNewest(ctx context.Context, peers restore.Peers) error {
 	if err := b.noneElsewhere(ctx, peers); err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (b *recovery) chooseNewest(ctx context.Context, peers agent.Peers) error {
 
 // download reads the snapshot of another member. If that member is restarted without its data, it
 // waits for the others to choose again, so the download gives up then.
-func (b *recovery) download(ctx context.Context, peers agent.Peers, from *Survivor) *snapshot.Source {
+func (b *recovery) download(ctx context.Context, peers restore.Peers, from *Survivor) *snapshot.Source {
 	url := strings.TrimSuffix(from.URL, "/") + barrier.ContentPath
 	source := snapshot.At(b.source.Name, url, peers.Barrier.Transport(hosturl.Host(from.URL)))
 	source.OnRetry = func(err error) error {
@@ -201,7 +201,7 @@ func (b *recovery) timedOut(ctx context.Context, f *diagnosis.Facts) error {
 
 // noneElsewhere refuses if a member of the old cluster still runs that discovery no longer lists.
 // It may be part of a quorum.
-func (b *recovery) noneElsewhere(ctx context.Context, peers agent.Peers) error {
+func (b *recovery) noneElsewhere(ctx context.Context, peers restore.Peers) error {
 	now := peers.Facts.Plan
 	plan := barrier.Plan{Digest: "old members that discovery does not list", Self: now.MemberID.String()}
 	for _, m := range b.members {

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -92,7 +93,7 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 	b.source.Name = "the newest data of the lost cluster"
 	cfg := agent.Config{
 		Node: r.Node, Owner: r.Owner, RequireMark: r.RequireMark, EtcdVersion: r.EtcdVersion, IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
-		Restore: &agent.Restore{Source: b, Bump: r.Bump, ReadOnly: r.Of == 0},
+		Restore: &restore.Config{Source: b, Bump: r.Bump, ReadOnly: r.Of == 0},
 	}
 	cfg.Etcd = &etcd
 	if _, err = agent.Init(ctx, cfg, false); err != nil && !errors.Is(err, errSurveyed) {

@@ -23,6 +23,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -310,15 +311,15 @@ func TestNewestVotes(t *testing.T) {
 func TestChoosesAgain(t *testing.T) {
 	t.Parallel()
 	b := &recovery{chosen: true, newest: seed.Past{Term: 2, Index: 10}}
-	reports := func(index uint64) agent.Peers {
+	reports := func(index uint64) restore.Peers {
 		var p barrier.PeerView
 		p.Status, p.Last.Kind, p.Last.Answer.LogPosition = barrier.OtherPlan, barrier.Agent, &barrier.LogPosition{Term: 2, Index: index}
-		return agent.Peers{Facts: &diagnosis.Facts{View: barrier.View{Peers: []barrier.PeerView{p}}}}
+		return restore.Peers{Facts: &diagnosis.Facts{View: barrier.View{Peers: []barrier.PeerView{p}}}}
 	}
 	if choice, err := b.Choose(t.Context(), reports(10)); err != nil || choice.Origin.Of != b.newest {
 		t.Errorf("the chosen data is the newest: %+v, %v", choice, err)
 	}
-	if _, err := b.Choose(t.Context(), reports(11)); !errors.Is(err, agent.ErrChooseAgain) || b.chosen {
+	if _, err := b.Choose(t.Context(), reports(11)); !errors.Is(err, restore.ErrChooseAgain) || b.chosen {
 		t.Errorf("there is newer data: %v, chosen %t", err, b.chosen)
 	}
 }

@@ -15,12 +15,12 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 )
 
@@ -139,7 +139,7 @@ func (h *history) restore() *simulated {
 	} else if err != nil || h.random.IntN(4) == 0 {
 		choice.Revision = shifted(names[h.random.IntN(len(names))], 0).Revision
 	}
-	c := h.newCluster(choice.Revision+int64(agent.DefaultBump(agent.RevisionTarget(time.Now()), uint64(choice.Revision))), true)
+	c := h.newCluster(choice.Revision+int64(restore.DefaultBump(restore.RevisionTarget(time.Now()), uint64(choice.Revision))), true)
 	if slices.ContainsFunc(h.all, func(earlier *simulated) bool { return earlier != c && earlier.revision >= c.revision }) {
 		h.fail(fmt.Sprintf("a restore begins at revision %d, which an earlier cluster has reached", c.revision))
 	}

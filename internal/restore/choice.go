@@ -1,4 +1,4 @@
-package agent
+package restore
 
 import (
 	"cmp"
@@ -109,45 +109,39 @@ func (heard answers) bump(view *barrier.View, target, revision uint64) uint64 {
 	return DefaultBump(target, revision)
 }
 
-// followPeers takes the last round into account.
-func (a *agent) followPeers() error {
-	if a.Restore == nil || !a.disk.Empty() || !a.asked {
-		return nil
-	}
-	a.heard.update(&a.view)
-	if !a.updateBump() || a.staged == nil { // without a snapshot, the bump is not in the plan yet
-		return nil
-	}
-	return a.replan()
+// FollowPeers takes a round of answers into account. It reports whether the plan's content has changed.
+func (s *State) FollowPeers(view *barrier.View, b *barrier.Barrier) bool {
+	s.heard.update(view)
+	return s.updateBump(view, b) && s.staged != nil // without a snapshot, the bump is not in the plan yet
 }
 
 // updateBump follows the peers and the staged snapshot. It reports whether the bump has changed.
-func (a *agent) updateBump() bool {
-	if !a.Restore.AgreeOnBump {
+func (s *State) updateBump(view *barrier.View, b *barrier.Barrier) bool {
+	if !s.config.AgreeOnBump {
 		return false
 	}
 	var revision uint64
-	if a.staged != nil {
-		revision = uint64(a.staged.Revision)
+	if s.staged != nil {
+		revision = uint64(s.staged.Revision)
 	}
-	old := a.bump
-	if a.bump = a.heard.bump(&a.view, a.Restore.Bump, revision); a.bump != old && a.barrier != nil {
-		a.barrier.SetRestore(a.announcedChoice())
+	old := s.bump
+	if s.bump = s.heard.bump(view, s.config.Bump, revision); s.bump != old && b != nil {
+		b.SetRestore(s.Announced())
 	}
-	return a.bump != old
+	return s.bump != old
 }
 
-// announcedChoice is what this member tells its peers about the restore.
-func (a *agent) announcedChoice() (choice barrier.Restore) {
-	if a.Restore != nil && a.Restore.AgreeOnBump {
-		choice.Bump = a.bump
+// Announced is what this member tells its peers about the restore.
+func (s *State) Announced() (choice barrier.Restore) {
+	if s.config != nil && s.config.AgreeOnBump {
+		choice.Bump = s.bump
 	}
-	choice.Snapshot = a.chosen.name
+	choice.Snapshot = s.chosen.name
 	return choice
 }
 
-// committedChoice is the choice that a pending seed was made with.
-func committedChoice(c *seed.Content) (choice barrier.Restore) {
+// Committed is the choice that a pending seed was made with.
+func Committed(c *seed.Content) (choice barrier.Restore) {
 	if c == nil || c.Rebirth != nil {
 		return choice
 	}

@@ -1,4 +1,4 @@
-package agent
+package restore
 
 import (
 	"context"
@@ -10,11 +10,8 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/barrier"
-	"github.com/etcdinit/etcdinit/internal/dbcopy"
-	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -44,9 +41,9 @@ type Location struct {
 	AllowEmpty bool
 }
 
-// standing reports, without any I/O, whether l is known to be a location. Such a setting stays in the
+// Standing reports, without any I/O, whether l is known to be a location. Such a setting stays in the
 // configuration, and does not show that the operator wants to discard the data that is left.
-func (l *Location) standing() bool { return l != nil && (l.AllowEmpty || l.Source.NamesLocation()) }
+func (l *Location) Standing() bool { return l != nil && (l.AllowEmpty || l.Source.NamesLocation()) }
 
 // locationChoice is what this member has chosen in a location.
 type locationChoice struct {
@@ -57,55 +54,55 @@ type locationChoice struct {
 	obstacle error // why the last attempt had to wait for the location, or nil
 }
 
-// usesLocation reports whether the snapshot is chosen from a location. It may look at a local path.
-func (a *agent) usesLocation() bool {
-	l := a.Restore.Location
-	return l != nil && (l.AllowEmpty || a.chosen.name != "" || l.Source.IsLocation())
+// UsesLocation reports whether the snapshot is chosen from a location. It may look at a local path.
+func (s *State) UsesLocation() bool {
+	l := s.config.Location
+	return l != nil && (l.AllowEmpty || s.chosen.name != "" || l.Source.IsLocation())
 }
 
 // choiceInDoubt reports whether the choice in a location must be checked again.
-func (a *agent) choiceInDoubt() bool {
-	c := &a.chosen
+func (s *State) choiceInDoubt(view *barrier.View) bool {
+	c := &s.chosen
 	if c.name == "" && !c.empty {
 		return false
 	}
-	peer, follows := a.heard.followed(&a.view)
+	peer, follows := s.heard.followed(view)
 	switch {
 	case peer.Snapshot != "":
 		return peer.Snapshot != c.name
 	case c.followed && !follows: // the seed that had this snapshot was withdrawn
 		return true
 	}
-	return a.peersDiffer() && time.Since(c.listed) > relistInterval
+	return PeersDiffer(view) && time.Since(c.listed) > relistInterval
 }
 
-// peersDiffer reports whether a peer has another plan. It does not wake this agent when it changes it.
-func (a *agent) peersDiffer() bool {
-	return slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.OtherPlan && !p.LeftOut })
+// PeersDiffer reports whether a peer has another plan. It does not wake this agent when it changes it.
+func PeersDiffer(view *barrier.View) bool {
+	return slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.OtherPlan && !p.LeftOut })
 }
 
 // unheard are the peers that may still have data, or have not learned yet that this member has none.
 // The second condition lets all members report a refusal, and not only the one that exits first.
-func (a *agent) unheard() []barrier.PeerView {
-	return slices.DeleteFunc(slices.Clone(a.view.Peers), func(p barrier.PeerView) bool {
-		_, heard := a.heard[p.Member.ID]
+func (s *State) unheard(view *barrier.View) []barrier.PeerView {
+	return slices.DeleteFunc(slices.Clone(view.Peers), func(p barrier.PeerView) bool {
+		_, heard := s.heard[p.Member.ID]
 		return p.LeftOut || heard && p.Answered
 	})
 }
 
 // stageFromLocation makes one attempt to choose and read a snapshot. It never waits for long, so that
 // the loop notices a running cluster. template has the checks that the snapshot must pass.
-func (a *agent) stageFromLocation(ctx context.Context, out decision.Outcome, template seed.Snapshot) error {
-	peer, follows := a.heard.followed(&a.view)
+func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot) error {
+	peer, follows := a.heard.followed(a.view)
 	if peer.Snapshot != "" {
 		return a.followSnapshot(ctx, peer.Snapshot, template)
 	}
 	if a.chosen.followed && !follows {
 		return a.setChoice(locationChoice{})
 	}
-	if out.Peers = a.unheard(); len(out.Peers) > 0 {
+	if a.Awaited = a.unheard(a.view); len(a.Awaited) > 0 {
 		a.chosen.listed = time.Now()
-		return a.wait(ctx, out)
+		return nil
 	}
 	ready := a.chosen.empty || a.staged != nil && a.staged.There()
 	listing, err := a.listLocation(ctx)
@@ -135,11 +132,11 @@ func (a *agent) stageFromLocation(ctx context.Context, out decision.Outcome, tem
 }
 
 // followSnapshot reads the snapshot that a peer has chosen.
-func (a *agent) followSnapshot(ctx context.Context, name string, template seed.Snapshot) error {
+func (a *attempt) followSnapshot(ctx context.Context, name string, template seed.Snapshot) error {
 	if err := a.setChoice(locationChoice{name: name, followed: true, obstacle: a.chosen.obstacle}); err != nil {
 		return err
 	}
-	source := a.Restore.Location.Source
+	source := a.config.Location.Source
 	listing, err := a.listLocation(ctx)
 	if err == nil && listing.Has(name) {
 		err = a.stageListed(ctx, listing, template)
@@ -151,7 +148,7 @@ func (a *agent) followSnapshot(ctx context.Context, name string, template seed.S
 		return err
 	}
 	template.Name = source.Path(name)
-	if staged, _ := seed.FindStaged(ctx, a.dirSpec(), template); staged != nil { // the wait reports an ended context
+	if staged, _ := seed.FindStaged(ctx, a.Dir, template); staged != nil { // the wait reports an ended context
 		return a.useStaged(staged, 0)
 	}
 	if err == nil {
@@ -168,7 +165,7 @@ func (a *agent) followSnapshot(ctx context.Context, name string, template seed.S
 }
 
 // stageListed reads the chosen file. If that is gone, the next attempt lists the location again.
-func (a *agent) stageListed(ctx context.Context, listing *snapshot.Listing, s seed.Snapshot) error {
+func (a *attempt) stageListed(ctx context.Context, listing *snapshot.Listing, s seed.Snapshot) error {
 	s.Name, s.Open = listing.Path(a.chosen.name), listing.Opener(a.chosen.name)
 	a.chosen.obstacle = nil
 	err := a.stageSnapshot(ctx, Choice{Snapshot: s})
@@ -179,37 +176,37 @@ func (a *agent) stageListed(ctx context.Context, listing *snapshot.Listing, s se
 	return err
 }
 
-func (a *agent) listLocation(ctx context.Context) (*snapshot.Listing, error) {
+func (a *attempt) listLocation(ctx context.Context) (*snapshot.Listing, error) {
 	const limit = time.Minute
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer func() { a.chosen.listed = time.Now() }()
-	return a.Restore.Location.Source.List(ctx)
+	return a.config.Location.Source.List(ctx)
 }
 
 // newestIn chooses a snapshot. Comparing packed files can take long, and does not count for --timeout.
-func (a *agent) newestIn(ctx context.Context, listing *snapshot.Listing) (snapshot.Choice, error) {
+func (a *attempt) newestIn(ctx context.Context, listing *snapshot.Listing) (snapshot.Choice, error) {
 	pace := progress.NewPace()
-	reading, moved, end := a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime))
+	reading, moved, end := a.WhileProgressing(ctx)
 	defer end()
 	newest, err := listing.Newest(reading, time.Now(), func() {
 		moved()
 		if _, due := pace.Text(0, -1); due && pace.Elapsed() > time.Second {
-			a.reportWait(reading, progress.Interval, progress.Wait{For: a.awaitedLocation(), Cause: "comparing their revisions"})
+			a.OnWait(progress.Wait{For: a.awaitedLocation(), Cause: "comparing their revisions"}.Within(reading, progress.Interval))
 		}
 	})
 	if err == nil {
-		a.reading += pace.Elapsed()
+		a.Compared += pace.Elapsed()
 		for _, w := range newest.Warnings() {
-			a.warnOf(w)
+			a.Warn(w)
 		}
 	}
 	return newest, err
 }
 
 // startEmpty handles a location without a snapshot.
-func (a *agent) startEmpty() error {
-	if l := a.Restore.Location; !l.AllowEmpty {
+func (a *attempt) startEmpty() error {
+	if l := a.config.Location; !l.AllowEmpty {
 		e := l.Source.EmptyError()
 		e.Hints = append(e.Hints, "for a first start without a snapshot, set --restore-allow-empty (ETCDINIT_RESTORE_ALLOW_EMPTY=true)")
 		return withNote(e)
@@ -218,7 +215,7 @@ func (a *agent) startEmpty() error {
 }
 
 // setChoice announces a choice. If it is another one, no member agrees to the old one any more.
-func (a *agent) setChoice(c locationChoice) error {
+func (a *attempt) setChoice(c locationChoice) error {
 	old := a.chosen
 	a.chosen, a.chosen.listed = c, old.listed
 	if c.name == old.name && c.empty == old.empty {
@@ -227,15 +224,15 @@ func (a *agent) setChoice(c locationChoice) error {
 	if c.name != "" {
 		a.Log.Info("chose a snapshot", zap.String("snapshot", c.name), zap.Bool("chosen_by_peer", c.followed))
 	}
-	if a.barrier != nil {
-		a.barrier.SetRestore(a.announcedChoice())
+	if a.Barrier != nil {
+		a.Barrier.SetRestore(a.Announced())
 	}
-	a.staged, a.pause = nil, 0
-	return a.replan()
+	a.staged, a.Chose = nil, true
+	return a.Replan()
 }
 
-// awaitLocation waits a moment before the next attempt.
-func (a *agent) awaitLocation(ctx context.Context, obstacle error) error {
+// awaitLocation ends the attempt with a wait.
+func (a *attempt) awaitLocation(ctx context.Context, obstacle error) error {
 	if exit.Reason(obstacle) == "backup-settings" { // they are read only once
 		return withNote(obstacle)
 	}
@@ -245,37 +242,30 @@ func (a *agent) awaitLocation(ctx context.Context, obstacle error) error {
 	if exit.Refusal(obstacle) != nil && (ctx.Err() == nil || a.chosen.obstacle == nil) { // the end of the time is no cause
 		a.chosen.obstacle = obstacle
 	}
-	if a.barrier != nil && a.unread() {
-		a.barrier.SetContent("a snapshot that it cannot get from its location")
+	if a.Barrier != nil && a.unread(a.view) {
+		a.Barrier.SetContent("a snapshot that it cannot get from its location")
 	}
 	a.chosen.listed = time.Now()
-	a.pause = min(max(2*a.pause, maxPause/8), maxPause)
-	a.reportWait(ctx, a.pause, progress.Wait{For: a.awaitedLocation(), Cause: obstacle.Error()})
-	a.awaitNews(ctx, a.pause)
-	if sleep.Canceled(ctx) {
-		return a.interrupted(context.Cause(ctx))
-	}
+	a.Wait = progress.Wait{For: a.awaitedLocation(), Cause: obstacle.Error()}
 	return nil
 }
 
-func (a *agent) awaitedLocation() string { return "the snapshots in " + a.Restore.Location.Source.Name }
+func (a *attempt) awaitedLocation() string {
+	return "the snapshots in " + a.config.Location.Source.Name
+}
 
-// locationTimeout is the error of a run whose time ran out while it waited to choose a snapshot. It is
-// nil if the run did not wait for that.
-func (a *agent) locationTimeout(ctx context.Context) error {
-	if e := exit.Refusal(a.chosen.obstacle); e != nil {
+// LocationTimeout explains a run whose time ran out while it waited to choose a snapshot. It returns
+// the location's error, or else the peers that it waited for, if there are any.
+func (s *State) LocationTimeout(ctx context.Context, view *barrier.View) ([]barrier.PeerView, error) {
+	if e := exit.Refusal(s.chosen.obstacle); e != nil {
 		late := *e
 		late.Details = append(slices.Clone(e.Details), exit.Detail("gave up", context.Cause(ctx).Error()))
-		return withNote(&late)
+		return nil, withNote(&late)
 	}
-	awaited := a.unheard()
-	if a.chosen.empty || a.staged != nil {
-		awaited = slices.DeleteFunc(slices.Clone(a.view.Peers), func(p barrier.PeerView) bool { return p.LeftOut || p.Status.Agrees() })
+	if s.chosen.empty || s.staged != nil {
+		return slices.DeleteFunc(slices.Clone(view.Peers), func(p barrier.PeerView) bool { return p.LeftOut || p.Status.Agrees() }), nil
 	}
-	if len(awaited) == 0 {
-		return nil
-	}
-	return a.refusal(ctx, decision.Outcome{Step: decision.StepRefuse, Rule: decision.RuleWait, Status: exit.Disagree, Peers: awaited})
+	return s.unheard(view), nil
 }
 
 // withNote adds to a refusal that nothing was seeded.

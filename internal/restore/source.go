@@ -1,4 +1,6 @@
-package agent
+// Package restore chooses and reads the data that a new cluster starts with, and makes the members
+// converge on one snapshot and one bump. Package agent waits between attempts, and writes the seed.
+package restore
 
 import (
 	"context"
@@ -11,8 +13,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// Restore is the data that a new cluster starts with.
-type Restore struct {
+// Config is the data that a new cluster starts with.
+type Config struct {
 	Source SnapshotSource
 	// Bump is added to the latest revision, and everything before it is marked as compacted. With
 	// 0 the revisions stay as they are.
