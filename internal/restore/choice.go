@@ -12,14 +12,8 @@ import (
 )
 
 // The members of a restore must use the same snapshot and the same bump. Both are part of the plan's
-// digest, so members that differ never commit. This file only makes them converge: each member
-// announces its choice, and follows the first row that applies.
-//
-//	the last answers of this run show       snapshot          default bump
-//	a committed peer that restores          that peer's       that peer's
-//	a peer that restores and has no offer   (the next rows)   MinBump, as in earlier releases
-//	a peer with a lower member ID           the lowest's      the lowest's
-//	anything else                           its own choice    its own offer
+// digest, so members that differ never commit. This file only makes them converge, by the first table
+// under "Restores" in docs/design/protocol.md.
 
 const (
 	// MinBump is the smallest default bump of a revision that no restore has raised yet.

@@ -16,19 +16,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// A member that restores from a location follows the first row that applies. choice.go says whom it
-// follows, and package snapshot which file is the newest.
-//
-//	the followed peer   the location                         step
-//	names a snapshot    has it                               read it
-//	names a snapshot    lacks it, or cannot be listed        use a copy that an earlier run staged, or wait
-//	names none          (a member has not answered yet)      wait, without touching the location
-//	names none          cannot be listed                     wait
-//	names none          still has the last choice            keep it, although a newer one has appeared
-//	names none          has a snapshot                       read the newest
-//	names none          is empty                             start empty if that is allowed, or refuse
-//
-// "Empty" is never taken from a peer. A member that sees snapshots does not start without them.
+// A member that restores from a location follows the second table under "Restores" in
+// docs/design/protocol.md. "Empty" is never taken from a peer.
 
 // relistInterval is how often a member checks that its choice still exists, while peers disagree.
 const relistInterval = 5 * time.Second
