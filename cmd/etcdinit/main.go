@@ -20,10 +20,15 @@ var version string
 // revision is the commit, set in the same way where the build has no repository.
 var revision string //nolint:gochecknoglobals // the linker sets it
 
-func main() {
+func main() { run("/etc/etcd") }
+
+// run is the program on a host whose configuration is in configDir.
+func run(configDir string) {
 	ctx, stop := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() { stop(exit.SignalError{Signal: <-signals}) }()
-	os.Exit(int(app.Run(ctx, os.Args, app.IO{Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Version: version, Revision: revision})))
+	os.Exit(int(app.Run(ctx, os.Args, app.IO{
+		Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Setenv: os.Setenv, ConfigDir: configDir, Version: version, Revision: revision,
+	})))
 }

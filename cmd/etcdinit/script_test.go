@@ -26,7 +26,8 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		os.Exit(1)
 	}
-	testscript.Main(m, map[string]func(){"etcdinit": main})
+	// The host's configuration is etc/etcd in the script's directory, and never that of this machine.
+	testscript.Main(m, map[string]func(){"etcdinit": func() { run("etc/etcd") }})
 }
 
 // TestScripts runs every script of testdata/script on the real main.

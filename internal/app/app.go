@@ -35,6 +35,11 @@ type IO struct {
 	Environ  []string
 	Version  string // set by the linker; "": use the build information
 	Revision string // the same for the commit
+	// ConfigDir has the files that a daily command reads if it is given no configuration. With "",
+	// none are read.
+	ConfigDir string
+	// Setenv, if it is set, passes a variable from those files on to libraries and plugins.
+	Setenv func(name, value string) error
 }
 
 // app is one run of the program.
@@ -54,6 +59,9 @@ type app struct {
 	metrics  metrics
 	secrets  redact.Secrets // Out, Err, the log and the report are filtered by them
 	command  string         // the name of the running command
+
+	onHost        bool              // the configuration comes from ConfigDir
+	hostVariables map[string]string // those variables in Environ that come from there
 }
 
 // Run runs one command line to its end and returns the exit status.
@@ -75,8 +83,7 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	if len(args) > 0 {
 		a.args[0] = filepath.Base(args[0])
 	}
-	a.secrets = redact.Find(args, world.Environ)
-	a.Out, a.Err = redact.Writer{W: world.Out, Secrets: a.secrets}, redact.Writer{W: world.Err, Secrets: a.secrets}
+	a.findSecrets()
 	defer func() {
 		if bug := recover(); bug != nil {
 			status = exit.Bug
@@ -105,8 +112,15 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	return status
 }
 
+// findSecrets filters the output by the secrets in the command line and the environment.
+func (a *app) findSecrets() {
+	a.secrets = redact.Find(a.args, a.Environ)
+	a.Out, a.Err = redact.Writer{W: unfiltered(a.Out), Secrets: a.secrets}, redact.Writer{W: unfiltered(a.Err), Secrets: a.secrets}
+}
+
+// noCommand is the error for an unknown command, such as "restore" or "snapshot restore".
 func (a *app) noCommand(name string) error {
-	return usageWithHints("no such command: "+name, a.suggestCommand(name), seeHelp(""))
+	return usageWithHints("no such command: "+name, append(a.suggestCommand(name), seeHelp(""))...)
 }
 
 // fail reports an error once: as a log line for machines, or as text for a human. The report and
@@ -148,15 +162,17 @@ func (a *app) fail(err error, status exit.Status) {
 func (a *app) cli() *cli.App {
 	return &cli.App{
 		Name:      "etcdinit",
-		Usage:     "prepare an etcd member's data directory before etcd starts",
+		Usage:     "bootstrap, check, heal, back up and restore an etcd cluster",
 		UsageText: "etcdinit COMMAND [flags]",
-		Description: `All nodes have the same etcd configuration. etcdinit finds the members in DNS,
-works out by IP address which of them this node is, and prepares its data
-directory. Then etcd starts as that member, without --name or --initial-cluster.
+		Description: `etcdinit runs in front of etcd. It checks or prepares this node's data directory,
+and then becomes etcd. The members come from etcd's initial-cluster or from DNS.
 
-   # the same two commands on every node
-   etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --config-out /run/etcd/etcd.yaml
-   etcd --config-file /run/etcd/etcd.yaml
+   # on every node, in front of etcd's own command line
+   etcdinit exec -- etcd --config-file /etc/etcd/etcd.yaml
+
+   # without flags, these read /etc/etcd/etcd.yaml and /etc/etcd/etcdinit.env
+   etcdinit members
+   etcdinit snapshot save /var/backups/etcd/snapshots
 
 Flags and ETCD_* variables of etcd mean the same here. Most other flags have an
 ETCDINIT_* variable.`,
@@ -171,9 +187,13 @@ ETCDINIT_* variable.`,
 			}
 			return usage(err)
 		},
-		Flags:           logFlags("ETCDINIT_LOG_LEVEL", "ETCDINIT_LOG_FORMAT"),
-		Before:          a.prepare,
-		CommandNotFound: func(_ *cli.Context, name string) { a.unknown = name },
+		Flags:  logFlags("ETCDINIT_LOG_LEVEL", "ETCDINIT_LOG_FORMAT"),
+		Before: a.prepare,
+		CommandNotFound: func(c *cli.Context, name string) {
+			if a.unknown = name; len(c.Command.Subcommands) > 0 && c.Command.Name != c.App.Name {
+				a.unknown = c.Command.Name + " " + name
+			}
+		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return a.noCommand(c.Args().First())
@@ -232,11 +252,17 @@ func (a *app) commands(list []*cli.Command) []*cli.Command {
 					yes.DisableDefaultText = true // the help does not need to say "(default: false)"
 				}
 			}
-			if each.Action != nil {
+			if run := each.Action; run != nil {
+				each.Action = func(ctx *cli.Context) error {
+					if err := a.readSettings(ctx, name); err != nil {
+						return err
+					}
+					return run(ctx)
+				}
 				a.shortHelp(each, name)
 			}
 		}
-		c.HideHelpCommand = len(c.Subcommands) == 0
+		c.HideHelpCommand, c.Category = len(c.Subcommands) == 0, groupOf(c.Name)
 		if run := c.Action; run != nil && c.ArgsUsage == "" {
 			c.Action = func(ctx *cli.Context) error {
 				if ctx.Args().Present() {
@@ -247,6 +273,19 @@ func (a *app) commands(list []*cli.Command) []*cli.Command {
 		}
 	}
 	return list
+}
+
+// readSettings completes the settings of a command before it runs, and warns of unknown ones.
+func (a *app) readSettings(c *cli.Context, name string) error {
+	if a.ConfigDir != "" && a.needsHostFiles(c, name) {
+		if err := a.readHostFiles(c, name); err != nil {
+			return err
+		}
+	}
+	if name != "completion" && name != "version" {
+		a.warnOfUnknownVariables(c)
+	}
+	return nil
 }
 
 // prepare makes the logger, and reads -o, before any command runs.
@@ -267,7 +306,7 @@ func (a *app) prepare(c *cli.Context) error {
 		}
 	}
 	a.command = c.Command.Name
-	a.progress = progress.NewDisplay(unfiltered(a.Err), a.rich())
+	a.progress = progress.NewDisplay(unfiltered(a.Err), a.rich() && format != "json")
 	a.progress.SetRedactor(a.secrets.Text)
 	log, err := newLogger(cmp.Or(given("log-level"), "info"), format, redact.Writer{W: a.progress, Secrets: a.secrets})
 	if err != nil {

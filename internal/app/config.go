@@ -83,7 +83,7 @@ func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.O
 	if o.Size < 0 {
 		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", o.Size))
 	}
-	if o.Size == 0 && strings.HasPrefix(o.Source, "srv:") {
+	if o.Size == 0 && strings.HasPrefix(o.Source, "srv:") && (!a.onHost || c.Bool("rebirth")) { // the size may be only in a unit
 		errs = append(errs, usageWithHints("--size N is missing: SRV records do not show whether an answer is complete",
 			"set --size or ETCDINIT_SIZE to the number of members"))
 	}

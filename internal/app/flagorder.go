@@ -7,37 +7,47 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// flagsFirst moves the arguments of the snapshot commands behind their flags, because urfave/cli
-// reads no flag after the first argument. It returns other command lines as they are.
+// flagsFirst orders a command line as COMMAND [SUBCOMMAND] FLAGS ARGUMENTS, because urfave/cli reads
+// no flag after the first argument, and does not pass a flag on to a subcommand. It leaves exec
+// alone, whose arguments are etcd's command line.
 func flagsFirst(program *cli.App, args []string) []string {
 	at := 1
 	for at < len(args) && flagName(args[at]) != "" {
 		at += flagWords(program.Flags, args[at])
 	}
-	if at+2 >= len(args) || args[at] != "snapshot" || args[len(args)-1] == "--generate-bash-completion" {
+	if at+1 >= len(args) || args[at] == "exec" || args[len(args)-1] == "--generate-bash-completion" {
 		return args
 	}
-	command := program.Command("snapshot").Command(args[at+1])
+	command := program.Command(args[at])
 	if command == nil {
 		return args
 	}
-	ordered, rest := slices.Clone(args[:at+2]), args[at+2:]
-	var positional []string
+	known := slices.Clone(command.Flags)
+	for _, sub := range command.Subcommands {
+		known = append(known, sub.Flags...)
+	}
+	names, rest := slices.Clone(args[:at+1]), args[at+1:]
+	var flags, positional []string
 	for len(rest) > 0 {
-		n := flagWords(command.Flags, rest[0])
+		n := flagWords(known, rest[0])
 		switch {
 		case rest[0] == "--":
 			positional, n = append(positional, rest[1:]...), len(rest)
+		case flagName(rest[0]) == "" && len(positional) == 0 && command.Command(rest[0]) != nil:
+			names, command = append(names, rest[0]), command.Command(rest[0])
 		case flagName(rest[0]) == "":
 			positional = append(positional, rest[0])
 		case n > len(rest):
-			return append(ordered, rest...) // the parser reports the missing value
+			return slices.Concat(names, flags, rest) // the parser reports the missing value
 		default:
-			ordered = append(ordered, rest[:n]...)
+			flags = append(flags, rest[:n]...)
 		}
 		rest = rest[n:]
 	}
-	return slices.Concat(ordered, []string{"--"}, positional)
+	if len(positional) > 0 && positional[0] != "help" && command.Action == nil {
+		return slices.Concat(names, positional[:1]) // an unknown subcommand is the error, whatever its flags are
+	}
+	return slices.Concat(names, flags, []string{"--"}, positional)
 }
 
 // flagWords is 2 if word is a flag whose value is the next word, and otherwise 1.

@@ -20,9 +20,21 @@ const fewFlags = 12
 func mainFlags() []string {
 	return []string{
 		"keep", "keep-for", "min-age", "compress", // only snapshot save has these
-		"config-file", "down-to", "wait", "stay", "endpoints", "no-verify", "user", "size", "discovery", "as-member", "rebirth", "if-running",
-		"restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run", "data-dir", "report", "probe", "deep", "output",
+		"config-file", "down-to", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "size", "discovery", "as-member", "rebirth",
+		"if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run",
+		"data-dir", "report", "probe", "deep", "output",
 	}
+}
+
+// groupOf returns the heading under which the help lists a command. urfave/cli sorts the headings.
+func groupOf(command string) string {
+	switch command {
+	case "exec", "init", "members", "snapshot", "defrag", "auth":
+		return "daily"
+	case "rescue", "inspect", "verify", "withdraw":
+		return "disaster"
+	}
+	return "other"
 }
 
 // shortHelp gives a command --help-all, and one with many flags a short --help.

@@ -31,8 +31,12 @@ func (a *app) membersCommand() *cli.Command {
 compares the members with discovery. For each problem it prints the cause and the
 fix. It changes nothing. To remove members, see etcdinit members remove --help.
 
+   etcdinit members
    etcdinit members --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit members --endpoints http://etcd-1:2379 -o json
+
+Without a configuration or endpoints, it reads /etc/etcd/etcd.yaml and
+/etc/etcd/etcdinit.env. So do the other commands for a running cluster.
 
 Exit statuses: 0 no problem; 20 the credentials are refused; 34 there is a problem,
 or discovery or the cluster cannot be asked.`,
@@ -70,6 +74,12 @@ func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 		}
 		cfg.finder = &peerset.Finder{Options: node.Discovery, Etcd: node.Etcd, Log: a.log, OnWait: a.progress.Show}
 		cfg.commands = node.Commands
+		if a.onHost && node.Discovery.Size == 0 && strings.HasPrefix(node.Discovery.Source, "srv:") {
+			a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
+			if cfg.finder = nil; len(cfg.endpoints) == 0 {
+				cfg.endpoints = node.Etcd.OwnClientURLs()
+			}
+		}
 	} else {
 		if cfg.timeout < 0 {
 			return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 = no limit", cfg.timeout))

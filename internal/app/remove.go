@@ -25,7 +25,7 @@ func (a *app) removeCommand() *cli.Command {
 of them if necessary, and removes the members one at a time. A member that is
 already gone counts as removed. Data directories are not touched.
 
-   etcdinit members remove --config-file /etc/etcd/etcd.yaml --size 3 etcd-4 etcd-5
+   etcdinit members remove etcd-4 etcd-5
    etcdinit members remove --endpoints http://etcd-1:2379 --dry-run 8e9e05c52164694d
    etcdinit members remove --endpoints http://etcd-1:2379 --down-to 3
 
@@ -44,15 +44,11 @@ credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused
 	}
 }
 
-// checkRemoveArgs refuses flags in the places where the parser would not apply them to remove.
-func (a *app) checkRemoveArgs(c *cli.Context) error {
+// checkRemoveArgs checks that either members or --down-to are given.
+func checkRemoveArgs(c *cli.Context) error {
 	const form = "etcdinit members remove [flags] NAME|ID..."
 	names := c.Args().Slice()
 	switch {
-	case a.args[slices.Index(a.args, "members")+1] != "remove":
-		return usageWithHints("flags must come after the word remove", "usage: "+form)
-	case slices.ContainsFunc(names, func(name string) bool { return flagName(name) != "" }):
-		return usageWithHints("flags must come before the member names", "usage: "+form)
 	case c.IsSet("down-to") && len(names) > 0:
 		return usageWithHints("--down-to cannot be combined with member names", "remove one of the two")
 	case c.IsSet("down-to") && c.Int("down-to") < 1:
@@ -66,7 +62,7 @@ func (a *app) checkRemoveArgs(c *cli.Context) error {
 }
 
 func (a *app) runRemove(c *cli.Context) error {
-	if err := a.checkRemoveArgs(c); err != nil {
+	if err := checkRemoveArgs(c); err != nil {
 		return err
 	}
 	cfg, err := a.membersConfig(c)

@@ -144,7 +144,8 @@ func (a *app) variables(flags ...etcdconf.Flag) []string {
 		}
 	}
 	for _, kv := range a.Environ {
-		if name, value, _ := strings.Cut(kv, "="); strings.HasPrefix(name, "ETCD_") || strings.HasPrefix(name, "ETCDINIT_") {
+		name, value, _ := strings.Cut(kv, "=")
+		if _, fromHost := a.hostVariables[name]; !fromHost && (strings.HasPrefix(name, "ETCD_") || strings.HasPrefix(name, "ETCDINIT_")) {
 			add(name, value)
 		}
 	}

@@ -48,10 +48,10 @@ gzip, zstd or zip needs room for a temporary copy in $TMPDIR.
 }
 
 func (a *app) runSnapshotStatus(c *cli.Context) error {
-	if c.NArg() != 1 {
+	path := a.locationArgument(c)
+	if path == "" && c.NArg() != 1 {
 		return usageWithHints("snapshot status needs exactly one file", "usage: etcdinit snapshot status [flags] FILE")
 	}
-	path := c.Args().First()
 	pace := progress.NewPace()
 	content, err := a.readSnapshot(c, path, func(read, size int64) {
 		if text, due := pace.Text(read, size); due {

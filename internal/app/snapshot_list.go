@@ -39,11 +39,13 @@ credentials; 31 the location cannot be listed now.`,
 
 // storeArgument returns the store that the command's only argument names.
 func (a *app) storeArgument(c *cli.Context) (backup.Store, error) {
-	if c.NArg() != 1 {
+	given := a.locationArgument(c)
+	if given == "" && c.NArg() != 1 {
 		return nil, usageWithHints("snapshot "+a.command+" needs exactly one location, a directory or s3://bucket/prefix",
-			"usage: etcdinit snapshot "+a.command+" [flags] LOCATION")
+			"usage: etcdinit snapshot "+a.command+" [flags] LOCATION",
+			"if nothing else is given, it is "+locationVariable+" in /etc/etcd/"+hostEnvFile)
 	}
-	at, err := backup.ParseLocation(c.Args().First())
+	at, err := backup.ParseLocation(given)
 	if err != nil {
 		return nil, usage(err)
 	}

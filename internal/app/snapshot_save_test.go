@@ -27,7 +27,10 @@ func TestFlagsFirst(t *testing.T) {
 		"snapshot save --password -- dir -- --keep":             "snapshot save --password -- -- dir --keep",
 		"snapshot save dir --metrics-file":                      "snapshot save --metrics-file",
 		"snapshot save dir --generate-bash-completion":          "",
-		"snapshot other dir -o json":                            "",
+		"snapshot other dir -o json":                            "snapshot other",
+		"members --timeout 1s remove a --dry-run b":             "members remove --timeout 1s --dry-run -- a b",
+		"members --user remove":                                 "members --user remove --",
+		"exec etcd --name a":                                    "",
 		"exec -- snapshot save dir --keep 3":                    "",
 		"--log-level":                                           "",
 	} {

@@ -2,12 +2,14 @@ package app
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/suggest"
 )
 
@@ -49,30 +51,93 @@ func suggestUnit(err error, c *cli.Command) string {
 	return ""
 }
 
-// suggestCommand returns a hint with a command that is similar to an unknown one, or "".
-func (a *app) suggestCommand(given string) string {
+// suggestCommand returns hints for an unknown command. It knows the commands that users of etcdctl
+// and etcdutl try first.
+func (a *app) suggestCommand(given string) []string {
+	switch given {
+	case "restore", "snapshot restore":
+		return []string{
+			"to restore a snapshot, start every node with an empty data directory and etcdinit exec --restore-snapshot LOCATION -- etcd …",
+			"if a member's disk is left, it may be newer than the snapshot: see etcdinit rescue --help",
+		}
+	case "status", "health", "endpoint", "alarm":
+		return []string{"to check the cluster, run etcdinit members", "to check a snapshot, run etcdinit snapshot status"}
+	case "backup", "save":
+		return []string{"did you mean snapshot save?"}
+	case "remove":
+		return []string{"did you mean members remove?"}
+	}
 	var names []string
 	for _, c := range a.cli().Commands {
 		names = append(names, c.Name)
+		for _, sub := range c.Subcommands {
+			names = append(names, c.Name+" "+sub.Name)
+		}
 	}
 	if name := suggest.Closest(given, names); name != "" {
-		return "did you mean " + name + "?"
+		return []string{"did you mean " + name + "?"}
 	}
-	return ""
+	return nil
+}
+
+// variablePrefix begins the names of this program's variables.
+const variablePrefix = "ETCDINIT_"
+
+// knownVariables returns the names of the variables of all commands, without their prefix.
+func knownVariables(program *cli.App) []string {
+	flags := slices.Clone(program.Flags)
+	for _, c := range program.Commands {
+		flags = append(flags, c.Flags...)
+		for _, sub := range c.Subcommands {
+			flags = append(flags, sub.Flags...)
+		}
+	}
+	var names []string
+	for _, f := range flags {
+		for _, variable := range variablesOf(f) {
+			if name, ours := strings.CutPrefix(variable, variablePrefix); ours {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// generatedVariable reports whether Kubernetes sets this variable for a Service whose name begins
+// with etcdinit, or whether a printed command uses it in place of a secret argument.
+func generatedVariable(name, value string) bool {
+	const names = `_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$|^ETCDINIT_ARG\d+$`
+	return regexp.MustCompile(names).MatchString(name) || strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")
+}
+
+// warnOfUnknownVariables warns of each ETCDINIT_* variable that no command reads.
+func (a *app) warnOfUnknownVariables(c *cli.Context) {
+	known := knownVariables(c.App)
+	for _, kv := range a.Environ {
+		name, value, _ := strings.Cut(kv, "=")
+		given, ours := strings.CutPrefix(name, variablePrefix)
+		if !ours || value == "" || slices.Contains(known, given) || generatedVariable(name, value) {
+			continue
+		}
+		hint := "the nearest name is " + variablePrefix + suggest.Nearest(given, known)
+		if flag := strings.ToLower(strings.ReplaceAll(given, "_", "-")); hasFlag(c, flag) {
+			hint = "give the flag --" + flag + " instead"
+		}
+		exit.Message{Msg: "unknown variable " + name + " is ignored", Hints: []string{hint}}.Warn(a.log)
+	}
 }
 
 // checkVariables refuses a variable whose value includes quotes, and an unknown variable of
 // this program that is one letter off a known one.
 func (a *app) checkVariables(c *cli.Context) error {
-	const prefix = "ETCDINIT_"
+	const prefix = variablePrefix
 	var names []string
 	for _, f := range c.Command.Flags {
-		if doc, ok := f.(cli.DocGenerationFlag); ok {
-			for _, v := range doc.GetEnvVars() {
-				names = append(names, strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(v, prefix), "_", "-")))
-			}
+		for _, v := range variablesOf(f) {
+			names = append(names, strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(v, prefix), "_", "-")))
 		}
 	}
+	ofAnyCommand := knownVariables(c.App)
 	ofEtcd := []string{"ETCD_CONFIG_FILE"}
 	for _, f := range etcdconf.Flags() {
 		ofEtcd = append(ofEtcd, etcdconf.Flag{Name: f.Name}.Variable())
@@ -86,11 +151,10 @@ func (a *app) checkVariables(c *cli.Context) error {
 		if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
 			return usageWithHints("the value of "+name+" includes quotes", "remove the quotes; docker run --env-file keeps them in the value")
 		}
-		if !ours {
+		if !ours || slices.Contains(ofAnyCommand, given) || generatedVariable(name, value) {
 			continue
 		}
-		known := slices.Contains(names, strings.ToLower(strings.ReplaceAll(given, "_", "-")))
-		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && !known && a.lookupEnv(theirs) == "" {
+		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && a.lookupEnv(theirs) == "" {
 			return usageWithHints("no such variable: "+name, "did you mean "+theirs+"?")
 		}
 		right := prefix + envName(suggest.Closest(given, names))

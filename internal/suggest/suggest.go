@@ -1,7 +1,10 @@
 // Package suggest finds the name that was probably meant by a misspelt one.
 package suggest
 
-import "strings"
+import (
+	"math"
+	"strings"
+)
 
 // Closest is the name that is at most one letter off, or two for a long name; "" if there is
 // none. Underscores and capitals make no difference.
@@ -16,6 +19,22 @@ func Closest(given string, names []string) string {
 			continue
 		}
 		if d := distance(given, name); d < least {
+			best, least = name, d
+		}
+	}
+	return best
+}
+
+// Nearest returns the most similar name, however far off it is. A name that contains the given one,
+// or is contained in it, comes first.
+func Nearest(given string, names []string) string {
+	best, least := "", math.MaxInt
+	for _, name := range names {
+		d := distance(given, name)
+		if d > 2 && !strings.Contains(given, name) && !strings.Contains(name, given) {
+			d += 1000
+		}
+		if d < least {
 			best, least = name, d
 		}
 	}

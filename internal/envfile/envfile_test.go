@@ -1,0 +1,71 @@
+package envfile
+
+import (
+	"maps"
+	"strings"
+	"testing"
+	"unicode/utf8"
+)
+
+func TestParse(t *testing.T) {
+	type vars = map[string]string
+	for _, tt := range []struct {
+		text    string
+		want    vars
+		warning string
+	}{
+		{text: "A=1\nB=2", want: vars{"A": "1", "B": "2"}},
+		{text: "A=1\r\nB='2'\r\n\r\n", want: vars{"A": "1", "B": "2"}},
+		{text: "A=1\rB=2\r", want: vars{"A": "1", "B": "2"}},
+		{text: "A=1\nA=\n", want: vars{"A": ""}},
+		{text: "# A=1\n  ; B=2\n\n\t C \t= \ta  b \t\n", want: vars{"C": "a  b"}},
+		{text: "# caf\xe9\nA=1", want: vars{"A": "1"}},
+		{text: "A=1 # one\nB=a=b\nC=$A\nD=it's", want: vars{"A": "1 # one", "B": "a=b", "C": "$A", "D": "it's"}},
+		{text: `A=a\ \\\n\ `, want: vars{"A": `a \n `}},
+		{text: "A=a \\\n b\nB=c\\\r\nd\r\n", want: vars{"A": "a  b", "B": "cd"}},
+		{text: "A=' a\\\n\"b' ", want: vars{"A": " a\\\n\"b"}},
+		{text: `A="\"\\\$\n'"` + "\nB=\"a\\\nb\nc\"", want: vars{"A": `"\$\n'`, "B": "ab\nc"}},
+		{text: `A="a" 'b' c "d"`, want: vars{"A": `abc "d"`}},
+		{text: "\ufeff# settings\nA=1", want: vars{"A": "1"}},
+		{text: "\ufeffA=1", want: vars{"A": "1"}, warning: "byte order mark"},
+		{text: "A=1\nexport B=2\nC=3", want: vars{"A": "1", "C": "3"}, warning: "line 2 is ignored"},
+		{text: "[Service]\nA=1", want: vars{"A": "1"}, warning: "line 1 is ignored"},
+		{text: "A=\"1\nB=2", want: vars{"A": "1\nB=2"}, warning: "line 1 has a quote"},
+	} {
+		f, err := Parse([]byte(tt.text))
+		warnings := strings.Join(f.Warnings, "\n")
+		if err != nil || !maps.Equal(f.Variables, tt.want) || (warnings == "") != (tt.warning == "") || !strings.Contains(warnings, tt.warning) {
+			t.Errorf("%q: got %q, warnings %q, error %v", tt.text, f.Variables, warnings, err)
+		}
+	}
+}
+
+func TestParseRefusesOtherEncodings(t *testing.T) {
+	for _, text := range []string{"\xff\xfeA\x00=\x001\x00", "A=caf\xe9"} {
+		if _, err := Parse([]byte(text)); err == nil {
+			t.Errorf("%q is accepted", text)
+		}
+	}
+}
+
+// FuzzParse checks that any text is read without a panic, and that each way to quote it gives it back.
+func FuzzParse(f *testing.F) {
+	for _, text := range []string{"A=1\r\n#\\\nB='2' \"3\\", "\ufeff=\\", "a \"b\" $c `d`"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		_, err := Parse([]byte(text))
+		if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
+			return
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		double := `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
+		single := "'" + strings.ReplaceAll(text, "'", `'"'"'`) + "'"
+		got, err := Parse([]byte("A=" + double + "\nB=" + single + "\r\nC=1"))
+		if want := (map[string]string{"A": text, "B": text, "C": "1"}); err != nil || !maps.Equal(got.Variables, want) {
+			t.Errorf("got %q, %v", got.Variables, err)
+		}
+	})
+}
