@@ -95,6 +95,18 @@ type lastWait struct {
 	wait progress.Wait
 }
 
+// before returns a function that records each wait and then passes it to onWait, which may be nil.
+func (l *lastWait) before(onWait func(progress.Wait)) func(progress.Wait) {
+	return func(w progress.Wait) {
+		l.Lock()
+		defer l.Unlock()
+		l.wait = w
+		if onWait != nil {
+			onWait(w)
+		}
+	}
+}
+
 func (l *lastWait) forget() {
 	l.Lock()
 	defer l.Unlock()
@@ -109,16 +121,8 @@ func (l *lastWait) last() (what, why string) {
 }
 
 func newAgent(cfg Config) *agent {
-	onWait := cfg.OnWait
 	last := &lastWait{}
-	cfg.OnWait = func(w progress.Wait) {
-		last.Lock()
-		defer last.Unlock()
-		last.wait = w
-		if onWait != nil {
-			onWait(w)
-		}
-	}
+	cfg.OnWait = last.before(cfg.OnWait)
 	cfg.Commands.Etcd, cfg.Commands.Exec = cfg.Etcd, cfg.Handoff.Check != nil
 	if cfg.dir == nil {
 		cfg.dir = thisDisk()
@@ -160,7 +164,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
-	defer func() { err = a.facts().Attach(a.explainFailedWrite(a.explainDiscovery(a.close(err))), a.rule) }()
+	defer func() { err = a.facts().Attach(a.explainFailedWrite(explainDiscovery(a.close(err), a.finder(), a.facts())), a.rule) }()
 	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
 		if err = a.waitForLock(ctx, err); err != nil {
 			return nil, err

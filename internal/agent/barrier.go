@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
@@ -165,7 +166,7 @@ func (a *agent) barrierConfig() barrier.Config {
 		Start: barrier.Start{
 			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(), Restore: a.restore.Announced(),
 		},
-		TLS: a.peerTLS(), Dial: a.dial, Bind: a.bind, Unchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
+		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, Unchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
 	}
 	if cfg.Dial == nil && a.watcher != nil {
 		cfg.Dial = a.watcher.Addrs.Dial
@@ -220,7 +221,7 @@ func barrierPlan(plan *seed.Plan) barrier.Plan {
 // checkOwnCert reports at once what is wrong with this member's own certificate.
 func (a *agent) checkOwnCert() {
 	host := hosturl.FirstHost(a.plan.Self.PeerURLs)
-	for _, finding := range peertls.CheckOwnCert(a.peerTLS(), host, time.Now()) {
+	for _, finding := range peertls.CheckOwnCert(a.peerTLS(a.EtcdVersion), host, time.Now()) {
 		a.warn("this member's own peer certificate: " + finding)
 	}
 	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && peertls.IsPEMCRL(list) {
@@ -229,54 +230,14 @@ func (a *agent) checkOwnCert() {
 			Hints: []string{"convert it with openssl crl -outform DER, or set --etcd-version if an older etcd will run"},
 		})
 	}
-	if a.peerTLS().Unchecked() {
+	if a.peerTLS(a.EtcdVersion).Unchecked() {
 		a.warn("auto-tls for peers: no certificate is checked, so every host that reaches the peer port can claim to be a peer")
 	}
 }
 
-func (a *agent) peerTLS() peertls.Config {
-	t := a.Etcd.PeerTLS
-	minor, _ := etcdconf.Minor(a.EtcdVersion)
-	return peertls.Config{
-		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
-		CAFile: t.TrustedCAFile, ClientCertAuth: t.ClientCertAuth, Auto: t.AutoTLS,
-		AllowedCN: t.AllowedCN, AllowedHostname: t.AllowedHostname, CRLFile: t.CRLFile, SkipClientSAN: t.SkipClientSAN,
-		CipherSuites: a.Etcd.CipherSuites, MinVersion: a.Etcd.TLSMinVersion, MaxVersion: a.Etcd.TLSMaxVersion, EtcdMinor: minor,
-	}
-}
-
-// askPeersOnce asks all members once and answers none: for a run that changes nothing.
-func (a *agent) askPeersOnce(ctx context.Context) (barrier.View, error) {
-	if a.watcher == nil {
-		a.watcher = peerset.NewWatcher(ctx, a.Log, func(context.Context) (peerset.Set, error) {
-			return peerset.Set{}, errors.New("asked once only")
-		})
-	}
-	if a.found != nil {
-		a.watcher.Addrs.Update(a.found.Peers)
-	}
-	b, err := barrier.New(a.barrierConfig())
-	if err != nil {
-		return barrier.View{}, settings("peer-tls", "cannot ask the peers", err)
-	}
-	defer b.Close()
-	return b.Round(ctx), nil
-}
-
-// Probe is Discover, plus what each peer says about itself now.
-func Probe(ctx context.Context, node Node) (*peerset.Set, *barrier.View, error) {
-	a := newAgent(Config{Node: node})
-	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	found, err := Discover(ctx, node, false)
-	if err != nil {
-		return found, nil, err
-	}
-	defer func() { _ = a.close(nil) }() // only a goroutine was started
-	a.found = found
-	if a.plan, err = seed.New(a.spec(*found)); err != nil {
-		return found, nil, err
-	}
-	view, err := a.askPeersOnce(ctx)
-	return found, &view, err
+// askOnce asks the members of a plan at the addresses of the given peers, and answers none.
+func (a *agent) askOnce(ctx context.Context, plan *seed.Plan, peers []discovery.Peer) (barrier.View, error) {
+	start := a.barrierConfig().Start
+	start.Plan = barrierPlan(plan)
+	return a.probe(ctx, a.EtcdVersion, start, peers)
 }

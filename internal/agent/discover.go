@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -70,23 +69,7 @@ func (c *Config) dirSpec() seed.Spec {
 	return seed.Spec{DataDir: c.Etcd.DataDir, WALDir: c.Etcd.WALDir, Token: c.Etcd.Token(), Owner: c.Owner}
 }
 
-func (a *agent) spec(f peerset.Set) seed.Spec {
-	spec := a.dirSpec()
-	spec.Self, spec.MaxLearners = f.Peer().Name, a.Etcd.MaxLearners
-	for i, p := range f.Peers {
-		m := seed.Member{Name: p.Name, PeerURLs: p.PeerURLs, ClientURLs: p.ClientURLs}
-		if i == f.Self && len(a.Etcd.AdvertiseClients) > 0 {
-			m.ClientURLs = slices.Clone(a.Etcd.AdvertiseClients)
-			for j, raw := range m.ClientURLs {
-				if u, err := hosturl.Parse(raw); err == nil { // etcd accepts other spellings
-					m.ClientURLs[j] = u.String()
-				}
-			}
-		}
-		spec.Members = append(spec.Members, m)
-	}
-	return spec
-}
+func (c *Config) spec(f peerset.Set) seed.Spec { return f.Spec(c.dirSpec(), c.Etcd) }
 
 // adviseOn warns of settings that work now but cause trouble later.
 func (a *agent) adviseOn(f peerset.Set, plan *seed.Plan) {
@@ -157,18 +140,6 @@ func (a *agent) findOnce(ctx context.Context, provider discovery.Provider, patie
 func (a *agent) finder() *peerset.Finder {
 	state := a.examined.Load()
 	return &peerset.Finder{Options: a.Discovery, Etcd: a.Etcd, HasData: state != nil && state.Kind != seed.Empty, Log: a.Log, OnWait: a.OnWait}
-}
-
-// Discover returns the peers, and which of them this node is. See peerset.Finder.Discover.
-func Discover(ctx context.Context, node Node, waitForSelf bool) (*peerset.Set, error) {
-	a := newAgent(Config{Node: node})
-	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	found, err := a.finder().Discover(ctx, waitForSelf)
-	if err != nil && waitForSelf && sleep.Canceled(ctx) {
-		err = a.interrupted(err)
-	}
-	return found, a.explainDiscovery(err)
 }
 
 // scheduleLookup sets how often the watcher repeats the lookup.

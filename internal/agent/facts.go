@@ -2,12 +2,10 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -62,23 +60,6 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	return e
 }
 
-// explainDiscovery adds to an error of discovery how this node would be recognised. Any other error
-// is returned as it is.
-func (a *agent) explainDiscovery(err error) error {
-	e, ok := errors.AsType[*discovery.Error](err)
-	if !ok {
-		return err
-	}
-	var node diagnosis.Identity
-	node.Local, node.Err = a.finder().Local()
-	if len(e.Seen) > 0 {
-		_, matchErr := a.finder().Match(e.Seen)
-		mismatch, known := errors.AsType[*discovery.Error](matchErr)
-		node.Missing = known && mismatch.Kind == discovery.NotSelf
-	}
-	return a.facts().DiscoveryFailed(err, node)
-}
-
 // stopped is the error of a wait that was interrupted.
 func (a *agent) stopped(ctx context.Context) error {
 	return a.interruptedIn(context.Cause(ctx), "the other members")
@@ -131,11 +112,16 @@ func (a *agent) interrupted(cause error) error {
 
 // interruptedIn is the error of a signal during the wait for what. what is "" outside of a wait.
 func (a *agent) interruptedIn(cause error, what string) error {
-	e := &exit.Error{Status: exit.Of(cause), Reason: exit.Reason(cause), Note: a.facts().Note(), Err: cause}
+	_, why := a.waiting.last()
+	return interruption(cause, what, why, a.facts())
+}
+
+func interruption(cause error, what, why string, f *diagnosis.Facts) error {
+	e := &exit.Error{Status: exit.Of(cause), Reason: exit.Reason(cause), Note: f.Note(), Err: cause}
 	if what != "" {
 		e.Err = fmt.Errorf("%w while waiting for %s", cause, what)
 	}
-	if _, why := a.waiting.last(); !strings.Contains(cause.Error(), why) {
+	if !strings.Contains(cause.Error(), why) {
 		e.Details = []string{why}
 	}
 	return e

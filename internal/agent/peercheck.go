@@ -152,12 +152,11 @@ func (a *agent) askEtcds(ctx context.Context, d restart.Disk) []restart.Peer {
 	if dial == nil {
 		dial = a.Discovery.DialAsEtcd(a.lastLookup, storedHosts(peers))
 	}
-	b, err := barrier.New(barrier.Config{TLS: a.peerTLS(), Dial: dial, Log: a.Log})
+	ask, err := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: dial, Log: a.Log}.Etcds()
 	if err != nil {
 		a.Log.Info("cannot ask the peers before the restart", zap.Error(err))
 		return nil
 	}
-	defer b.Close()
 	ctx, cancel := context.WithTimeout(ctx, a.peerCheck.limit)
 	defer cancel()
 	type answer struct {
@@ -168,7 +167,7 @@ func (a *agent) askEtcds(ctx context.Context, d restart.Disk) []restart.Peer {
 	for i, p := range peers {
 		peers[i].Pending = true
 		go func() {
-			answers <- answer{i, b.AskEtcd(ctx, p.URLs, barrier.Question{Cluster: d.Cluster, Member: d.Member, OwnURL: p.Own})}
+			answers <- answer{i, ask(ctx, p.URLs, barrier.Question{Cluster: d.Cluster, Member: d.Member, OwnURL: p.Own})}
 		}()
 	}
 	for range peers {

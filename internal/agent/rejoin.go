@@ -149,10 +149,6 @@ func (a *agent) setDataAside() error {
 		}
 		a.warnOf(m)
 	}
-	if a.watcher != nil { // it was made for a single round, and repeats no lookup
-		a.watcher.Stop()
-		a.watcher = nil
-	}
 	a.checked = false
 	return a.reinspectAndReset()
 }

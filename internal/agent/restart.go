@@ -215,11 +215,9 @@ func (a *agent) listing(ctx context.Context, found peerset.Set, plan *seed.Plan)
 	if a.disk != decision.DiskOurs {
 		return nil, false
 	}
-	defer func(plan *seed.Plan, found *peerset.Set) { a.plan, a.found = plan, found }(a.plan, a.found)
-	a.found = &found
 	// At the URLs of the records, or, if nobody answers there, at those of the data.
-	for _, a.plan = range []*seed.Plan{plan, a.planOf(a.state)} {
-		view, err := a.askPeersOnce(ctx)
+	for _, asked := range []*seed.Plan{plan, a.plan} {
+		view, err := a.askOnce(ctx, asked, found.Peers)
 		if err != nil {
 			return nil, false
 		}
@@ -339,7 +337,7 @@ func schemeSwapped(stored, wanted []string) bool {
 // probeOwn asks which process answers at this member's own URL. The records do not have this
 // node, so its disk may be a copy.
 func (a *agent) probeOwn(ctx context.Context) error {
-	view, err := a.askPeersOnce(ctx)
+	view, err := a.askOnce(ctx, a.plan, a.found.Peers)
 	if err != nil {
 		return err
 	}

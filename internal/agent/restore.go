@@ -93,14 +93,7 @@ func (a *agent) replan() error {
 
 func (a *agent) peers() restore.Peers {
 	ask := func(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
-		b, err := barrier.New(barrier.Config{
-			Start: barrier.Start{Plan: plan, State: barrier.Waiting}, TLS: a.peerTLS(), Clock: a.clock, Log: a.Log,
-		})
-		if err != nil {
-			return barrier.View{}, settings("peer-tls", "cannot ask the old cluster's members", err)
-		}
-		defer b.Close()
-		return b.Round(ctx), nil
+		return a.probe(ctx, a.EtcdVersion, barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
 	}
 	return restore.Peers{Facts: a.facts(), Barrier: a.barrier, Ask: ask, Warn: a.warnOf, OnWait: a.OnWait}
 }

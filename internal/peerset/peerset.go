@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // Options say where the peers are listed, and how this node is recognised among them.
@@ -113,6 +114,25 @@ type Set struct {
 
 // Peer returns this node's own entry.
 func (f Set) Peer() discovery.Peer { return f.Peers[f.Self] }
+
+// Spec completes the spec of a directory with these members. This node's client URLs are those of
+// etcd's configuration, if it has any.
+func (f Set) Spec(spec seed.Spec, etcd *etcdconf.Config) seed.Spec {
+	spec.Self, spec.MaxLearners = f.Peer().Name, etcd.MaxLearners
+	for i, p := range f.Peers {
+		m := seed.Member{Name: p.Name, PeerURLs: p.PeerURLs, ClientURLs: p.ClientURLs}
+		if i == f.Self && len(etcd.AdvertiseClients) > 0 {
+			m.ClientURLs = slices.Clone(etcd.AdvertiseClients)
+			for j, raw := range m.ClientURLs {
+				if u, err := hosturl.Parse(raw); err == nil { // etcd accepts other spellings
+					m.ClientURLs[j] = u.String()
+				}
+			}
+		}
+		spec.Members = append(spec.Members, m)
+	}
+	return spec
+}
 
 // CheckPorts refuses a peer record with the port that this configuration has for clients. The
 // configuration is the same on every node, so no peer answers there.
