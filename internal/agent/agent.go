@@ -2,8 +2,9 @@
 //
 // Init is one loop. It observes the directory, discovery and the peers, lets package decision choose
 // a step, and performs that step. The steps of a new cluster are in bootstrap.go and restore.go, those
-// for a directory with data in restart.go, peercheck.go and rejoin.go, and those for a running cluster
-// in join.go. Every write to the data directory during init happens in this package.
+// for a directory with data in restart.go, and those for a running cluster in join.go. The packages
+// restore, restartcheck and join gather the evidence for them. Every step that seeds a directory or
+// moves data is in this package.
 package agent
 
 import (
@@ -13,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/boottime"
 	"github.com/etcdinit/etcdinit/internal/decision"
@@ -22,6 +22,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/restartcheck"
 	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
@@ -49,30 +50,24 @@ type agent struct {
 	released bool                       // this run has removed the pending marker
 	seeded   bool                       // this run has written the seed
 
-	found      *peerset.Set    // the last complete answer of discovery that has this node; nil: none
-	plan       *seed.Plan      // of an empty directory: what it would hold; of a pending one: what it holds
-	stored     bool            // plan comes from the directory, not from discovery
-	copyTried  bool            // this run has tried to copy a database, or need not
-	staging    atomic.Bool     // the snapshot is being read
-	unlimited  context.Context // the run's context without --timeout, for that read and for a database copy
-	reading    time.Duration   // how long it took; 0 once --timeout was extended by it
-	withheld   atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
-	discovered decision.Discovered
-	mismatch   error         // RecordsOther: the refusal; RecordsNobody: what discovery said
-	missing    time.Time     // until when caches may have records without this node, whose disk has data; zero: they have it
-	cached     time.Duration // the pause before those records are asked again; 0: they are final
-	messageEnd string        // for the message of a restart
+	found     *peerset.Set    // the last complete answer of discovery that has this node; nil: none
+	plan      *seed.Plan      // of an empty directory: what it would hold; of a pending one: what it holds
+	stored    bool            // plan comes from the directory, not from discovery
+	copyTried bool            // this run has tried to copy a database, or need not
+	staging   atomic.Bool     // the snapshot is being read
+	unlimited context.Context // the run's context without --timeout, for that read and for a database copy
+	reading   time.Duration   // how long it took; 0 once --timeout was extended by it
+	withheld  atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
 
+	restart restartcheck.Check
 	restore restore.State
-
-	lastLookup []discovery.Peer // the last answer of discovery for a directory with data, even an incomplete one
-	peerCheck  peerCheck
-	caller     barrier.EtcdAnswer // an etcd outside the plan that lists this node; the zero value if there is none
+	caller  barrier.EtcdAnswer // an etcd outside the plan that lists this node; the zero value if there is none
 
 	watcher       *peerset.Watcher // looks the records up while the agent waits
 	barrier       *barrier.Barrier // nil: peers get no answer
 	callers       func(member, cluster string) []barrier.Caller
 	dryAction     Action    // the result of a dry run
+	dryWait       string    // what it would wait for
 	barrierOpened time.Time // when the barrier was opened
 	caStamp       string    // the peer trusted CA that it has read, see readCAStamp
 	view          barrier.View
@@ -157,14 +152,18 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a := newAgent(cfg)
 	a.dry = dry
 	a.warnOfConfig()
-	a.warnOfExpiry()
+	if a.RestartCheck != decision.CheckOff {
+		restartcheck.WarnOfExpiry(a.Etcd, a.warnOf)
+	}
 	a.unlimited = ctx
 	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
-		a.peerCheck.limit = restartRoundTime
+		a.restart.RoundTime = restartcheck.RoundTime
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
-	defer func() { err = a.facts().Attach(a.explainFailedWrite(explainDiscovery(a.close(err), a.finder(), a.facts())), a.rule) }()
+	defer func() {
+		err = a.facts().Attach(a.explainFailedWrite(explainDiscovery(a.close(err), a.finder(), a.facts())), a.rule)
+	}()
 	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
 		if err = a.waitForLock(ctx, err); err != nil {
 			return nil, err
@@ -205,7 +204,9 @@ func (a *agent) step(ctx context.Context, out decision.Outcome) (done bool, err 
 // act does one step. It reports whether the run is done.
 func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	if out.Rule == decision.RuleRestartAsk {
-		return false, a.checkPeers(ctx)
+		return false, a.checkRestart(ctx, func(ctx context.Context, n *restartcheck.Node) error {
+			return a.restart.AskPeers(ctx, a.unlimited, n)
+		})
 	}
 	if a.dry {
 		return a.dryAct(ctx, out)
@@ -228,12 +229,14 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepOpenBarrier:
 		return false, a.openBarrier(ctx)
 	case decision.StepProbe:
-		return false, a.probeOwn(ctx)
+		return false, a.checkRestart(ctx, a.probeOwn)
 	case decision.StepAwaitDiscovery:
-		return false, a.awaitDiscovery(ctx)
+		err := a.checkRestart(ctx, a.restart.AwaitDiscovery)
+		a.asked = a.asked && a.restart.Discovered != decision.DiscoveredUnasked
+		return false, err
 	case decision.StepWait:
 		if out.Rule == decision.RuleRejoinWait {
-			return false, a.awaitRejoin(ctx)
+			return false, a.checkRestart(ctx, a.restart.AwaitRejoin)
 		}
 		return false, a.wait(ctx, out)
 	case decision.StepStage:
@@ -269,7 +272,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		if sleep.Canceled(ctx) {
 			return true, a.stopped(ctx)
 		}
-		return true, a.refuse(ctx, out)
+		return true, a.refusal(ctx, out)
 	}
 	return true, fmt.Errorf("no act for the step %q", out.Step)
 }
@@ -286,13 +289,16 @@ func (a *agent) holdingAnswers(step func() error) error {
 // input is all that is known, for the decision.
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
-		Disk: a.disk, Discovered: a.discovered, Cached: a.cached > 0, Asked: a.asked, View: a.view, Running: a.cluster.Running,
+		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.Cached(), Asked: a.asked, View: a.view, Running: a.cluster.Running,
 		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
 			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning,
 		},
 	}
-	in.Restart, in.UnlistedCaller = a.restartInput(), a.caller.Kind == barrier.Etcd
+	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {
+		in.Restart = a.restart.Verdict(a.state)
+	}
+	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
 	in.Running.Invited = a.cluster.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
 		in.Running.Invited = true // a run that was killed had taken the learner over
@@ -305,9 +311,6 @@ func (a *agent) input(expired bool) decision.Input {
 	}
 	return in
 }
-
-// recovers reports whether this run is part of rescue --rebirth.
-func (a *agent) recovers() bool { return a.Restore != nil && a.Restore.Source.Recovery() != nil }
 
 // close frees what the run holds.
 func (a *agent) close(err error) error {
@@ -361,11 +364,11 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepOpenBarrier:
 		return false, a.openBarrier(ctx)
 	case decision.StepProbe:
-		return false, a.probeOwn(ctx)
+		return false, a.checkRestart(ctx, a.probeOwn)
 	case decision.StepWait, decision.StepAwaitDiscovery:
-		a.dryAction, a.messageEnd = WouldWait, a.peerCheck.obstacle
+		a.dryAction, a.dryWait = WouldWait, a.restart.Obstacle()
 		if out.Rule != decision.RuleRejoinWait {
-			a.messageEnd = a.facts().Why(out)
+			a.dryWait = a.facts().Why(out)
 		}
 	case decision.StepPoll:
 		return false, a.poll(ctx)
@@ -375,7 +378,7 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepRelease, decision.StepKeep:
 		a.dryAction = WouldKeep
 	case decision.StepRevoke, decision.StepRefuse, decision.StepGiveUp:
-		return true, a.refuse(ctx, out)
+		return true, a.refusal(ctx, out)
 	}
 	return true, nil
 }

@@ -28,11 +28,7 @@ func (n *node) meeting(t *testing.T) *agent {
 	if err := a.inspectDisk(); err != nil {
 		t.Fatal(err)
 	}
-	find := a.find
-	if a.disk != decision.DiskEmpty && a.disk != decision.DiskPrepared {
-		find = a.findContradiction
-	}
-	if err := find(t.Context()); err != nil {
+	if err := a.find(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.openBarrier(t.Context()); err != nil {
@@ -158,7 +154,7 @@ func TestFoundIsConfirmed(t *testing.T) {
 	if err := a.inspectDisk(); err != nil || a.disk != decision.DiskPending {
 		t.Fatalf("%s, %v", a.disk, err)
 	}
-	if err := a.findContradiction(t.Context()); err != nil {
+	if err := a.find(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.openBarrier(t.Context()); err != nil || a.barrier != nil {

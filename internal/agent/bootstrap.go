@@ -55,7 +55,7 @@ func (a *agent) commit(ctx context.Context) error {
 	}
 	a.Log.Info("committed: all members propose the same disks, waiting for the others to commit",
 		zap.String("cluster_id", a.state.ClusterID.String()), zap.String("dir", a.state.DataDir))
-	a.discovered, a.pause = decision.DiscoveredSelf, 0
+	a.restart.Discovered, a.pause = decision.DiscoveredSelf, 0
 	a.barrier.Committed(roster)
 	return nil
 }
@@ -78,7 +78,7 @@ func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	if a.disk != decision.DiskOurs || a.state.ClusterID != plan.ClusterID {
 		return a.reset() // another process changed the directory
 	}
-	a.discovered = decision.DiscoveredSelf
+	a.restart.Discovered = decision.DiscoveredSelf
 	return nil
 }
 

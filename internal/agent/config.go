@@ -70,3 +70,11 @@ const (
 	QuorumAll  = "all"
 	QuorumNone = "none"
 )
+
+// joins reports whether this node would join a running cluster if its directory were empty.
+func (c *Config) joins() bool {
+	return (c.IfRunning == decision.Join || c.IfRunning == decision.Replace) && c.Quorum != QuorumNone
+}
+
+// recovers reports whether this run is part of rescue --rebirth.
+func (c *Config) recovers() bool { return c.Restore != nil && c.Restore.Source.Recovery() != nil }

@@ -7,7 +7,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
@@ -102,7 +101,8 @@ func (a *agent) find(ctx context.Context) error {
 	if a.disk.Empty() {
 		return a.findPlan(ctx)
 	}
-	return a.findContradiction(ctx)
+	a.plan, a.stored = a.planOf(a.state), true
+	return a.checkRestart(ctx, a.restart.AskDiscovery)
 }
 
 // findPlan finds the peers and makes the plan for this member's directory.
@@ -128,12 +128,6 @@ func (a *agent) findPlan(ctx context.Context) error {
 	a.adviseOn(found, plan)
 	a.checkOwnCert()
 	return nil
-}
-
-// findOnce is a brief lookup, for a directory that names its member already.
-func (a *agent) findOnce(ctx context.Context, provider discovery.Provider, patient bool) (peerset.Set, error) {
-	defer a.span("discover")()
-	return a.finder().Quick(ctx, provider, patient)
 }
 
 // finder asks discovery for this node. The watcher's goroutine uses it, too.

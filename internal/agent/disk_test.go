@@ -373,7 +373,7 @@ func TestStale(t *testing.T) {
 	if err := a.inspectDisk(); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.findContradiction(t.Context()); err != nil {
+	if err := a.find(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.openBarrier(t.Context()); err != nil {

@@ -6,9 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/restartcheck"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -20,7 +22,7 @@ func (a *agent) facts() *diagnosis.Facts {
 		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: a.dry, Commands: a.Commands,
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
-		Discovered: a.found != nil, Mismatch: a.mismatch,
+		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,
 		View: a.view, LastSeen: a.lastSeen, Proof: a.proof,
 		Join: a.cluster.Status, Removal: a.unfinishedRemoval(),
 	}
@@ -45,10 +47,17 @@ func (a *agent) facts() *diagnosis.Facts {
 // refusal is the error for a decision that ends the run. It first looks up what the printed
 // commands need.
 func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
+	err := a.checkRestart(ctx, func(_ context.Context, n *restartcheck.Node) error { return a.restart.Refusal(out.Rule, n) })
+	if err != nil {
+		return err
+	}
 	f := a.facts()
+	if out.Rule == decision.RuleUnlistedCaller {
+		return f.UnlistedCaller(a.caller)
+	}
 	f.Restoring = f.Restoring && a.disk.Empty() && !a.restore.UsesLocation() // a directory that was named without a slash
 	if out.Rule == decision.RuleDamaged && f.Size == 0 {
-		f.Size = len(a.lookUpAnySize(ctx)) // the advice differs in a cluster of one
+		f.Size = len(a.finder().AnySize(ctx, barrier.MaxMembers)) // the advice differs in a cluster of one
 	}
 	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
 		f.DeadUnknown = a.cluster.DeadUnknown(ctx)

@@ -100,7 +100,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if a.disk != decision.DiskJoining || a.state.MemberID != joined.Self.ID {
 		return nil // another run was faster; the loop decides again, and removes what is not used
 	}
-	a.plan, a.stored, a.discovered, a.pause = a.planOf(a.state), true, decision.DiscoveredSelf, 0
+	a.plan, a.stored, a.restart.Discovered, a.pause = a.planOf(a.state), true, decision.DiscoveredSelf, 0
 	return nil
 }
 

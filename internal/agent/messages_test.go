@@ -14,7 +14,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
@@ -191,14 +190,6 @@ func TestHandoffFaults(t *testing.T) {
 // TestOtherwise: the messages if the agent does not know more.
 func TestOtherwise(t *testing.T) {
 	a := newTestAgent(t, "a", "a", "b")
-	a.noContradiction(peerset.Set{Self: -1}, errors.New("odd"))
-	if a.discovered != decision.DiscoveredNothing || a.messageEnd != ", DNS not used" || len(a.warnings) > 0 {
-		t.Errorf("records %d, remark %q, warnings %q", a.discovered, a.messageEnd, a.warnings)
-	}
-	a.noContradiction(peerset.Set{Self: -1}, &discovery.Error{Kind: discovery.NotSelf, Msg: "nobody"})
-	if a.discovered != decision.DiscoveredNothing {
-		t.Errorf("an empty set says that this node is nobody: %d", a.discovered)
-	}
 	if _, err := a.act(t.Context(), decision.Outcome{Step: decision.Step(99)}); err == nil {
 		t.Error("an unknown step passes")
 	}

@@ -83,4 +83,3 @@ func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 		CipherSuites: n.Etcd.CipherSuites, MinVersion: n.Etcd.TLSMinVersion, MaxVersion: n.Etcd.TLSMaxVersion, EtcdMinor: minor,
 	}
 }
-

@@ -33,7 +33,7 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.takeLookup(); err != nil {
 		return err
 	}
-	if a.barrier == nil || a.discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
+	if a.barrier == nil || a.restart.Discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
 		return nil
 	}
 	if again, err := a.reloadCA(); again || err != nil {
@@ -62,7 +62,7 @@ const seedingCheckTime = 500 * time.Millisecond
 // problem with them is a warning.
 func (a *agent) checkSeeding(ctx context.Context) error {
 	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
-	if a.CheckSeeding == nil || !needed && a.seedingErr != nil && a.peerCheck.rejoin == decision.RejoinNever {
+	if a.CheckSeeding == nil || !needed && a.seedingErr != nil && a.restart.Verdict(a.state).Rejoin == decision.RejoinNever {
 		return nil
 	}
 	limited, cancel := ctx, func() {}
@@ -150,7 +150,8 @@ func (a *agent) inspectDisk() error {
 // new answer.
 func (a *agent) reset() error {
 	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
-	a.asked, a.view, a.discovered, a.messageEnd, a.proof = false, barrier.View{}, decision.DiscoveredUnasked, "", barrier.Proof{}
+	a.asked, a.view, a.proof = false, barrier.View{}, barrier.Proof{}
+	a.restart.Discovered, a.restart.WithoutDNS = decision.DiscoveredUnasked, false
 	a.cluster.Reset()
 	a.began = 0
 	if a.stored || !a.disk.Empty() {
@@ -258,9 +259,13 @@ func (a *agent) madeForToken(s *seed.State) bool {
 
 // planOf makes a plan from a directory with data. Nothing is checked: the data of a stock etcd
 // need not follow the rules of a bootstrap.
-func (a *agent) planOf(s *seed.State) *seed.Plan {
+func (c *Config) planOf(s *seed.State) *seed.Plan {
+	token := c.Etcd.Token()
+	if s.Record != nil && s.Record.Token != "" {
+		token = s.Record.Token
+	}
 	return &seed.Plan{
-		ClusterID: s.ClusterID, MemberID: s.MemberID, Self: *s.Self, Members: s.Members, Token: a.storedToken(),
+		ClusterID: s.ClusterID, MemberID: s.MemberID, Self: *s.Self, Members: s.Members, Token: token,
 		DataDir: s.DataDir, WALDir: s.WALDir,
 	}
 }

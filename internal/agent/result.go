@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/handoff"
@@ -66,7 +65,7 @@ func (a *agent) result() (*Result, error) {
 	}
 	r := a.outcome()
 	if a.dryAction == WouldWait {
-		r.Message = "would wait: " + a.messageEnd
+		r.Message = "would wait: " + a.dryWait
 	}
 	if !a.dry {
 		a.reportRestored()
@@ -80,7 +79,7 @@ func (a *agent) result() (*Result, error) {
 		if s := a.state; len(s.ListedAt) > 0 {
 			a.warnOf(exit.Message{
 				Msg:   "the cluster still has this member's wrong URL " + strings.Join(s.ListedAt, ","),
-				Hints: []string{"when it has a quorum again, correct the URL: " + a.updateCommand(s.Self.PeerURLs)},
+				Hints: []string{"when it has a quorum again, correct the URL: " + a.facts().UpdateOwnURLs(s.Self.PeerURLs)},
 			})
 		}
 		if len(a.state.Staged) > 0 {
@@ -124,10 +123,13 @@ func (a *agent) outcome() *Result {
 	r.ClusterID, r.MemberID, r.Name, r.Members = s.ClusterID.String(), s.MemberID.String(), s.Self.Name, s.Members
 	r.Learner = s.Self.IsLearner
 	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
-	if a.dryAction == WouldSeed && a.peerCheck.rejoin == decision.RejoinNow {
+	if a.dryAction == WouldSeed && a.restart.Verdict(s).Rejoin == decision.RejoinNow {
 		r.Message = "would move the data of " + phrase.Member(s.Self.Name, s.MemberID) + " aside and join again"
 	} else if !a.seeded {
-		r.Message = "already initialised as " + phrase.Member(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID + a.messageEnd
+		r.Message = "already initialised as " + phrase.Member(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID
+		if a.restart.WithoutDNS {
+			r.Message += ", DNS not used"
+		}
 		if s.Self.IsLearner {
 			r.Message += ", a learner"
 		}
@@ -154,26 +156,4 @@ func (a *agent) writeHandoff(r *Result) error {
 
 func (a *agent) handoff() *handoff.Builder {
 	return &handoff.Builder{Options: a.Handoff, Etcd: a.Etcd, Discovery: a.Discovery, Found: a.found, Warn: a.warnOf}
-}
-
-// warnOfDifferences reports differences between the data and the records that are no reason to
-// refuse: a running cluster manages its own members.
-func (a *agent) warnOfDifferences(c seed.Comparison, plan *seed.Plan) {
-	self := a.state.Self
-	if self.Name != c.Wanted.Name && (a.Etcd.Name == "" || a.Etcd.Name == self.Name) {
-		a.warnOf(exit.Message{
-			Msg:     "discovery has another name for this member: the stored name is used",
-			Details: []string{exit.Detail("stored", self.Name), exit.Detail("discovered", c.Wanted.Name)},
-		})
-	}
-	if self.IsLearner {
-		return
-	}
-	if len(c.Added)+len(c.Removed) > 0 {
-		a.warnOf(diagnosis.MembersDiffer(a.state, c, len(plan.Members)))
-		return
-	}
-	for _, difference := range a.Etcd.Differences(*self, a.state.Members) {
-		a.warn(difference)
-	}
 }

@@ -403,7 +403,7 @@ func (w *live) round(i int8) (err error) {
 		if len(a.view.Peers) == 0 {
 			h.met = false // it decides again
 		}
-		if h.met && (a.disk.Empty() || a.disk == decision.DiskReleased || a.discovered != decision.DiscoveredUnasked) {
+		if h.met && (a.disk.Empty() || a.disk == decision.DiskReleased || a.restart.Discovered != decision.DiscoveredUnasked) {
 			a.began = w.clock()
 			a.view, a.asked = w.see(i, a), true
 		}
@@ -416,7 +416,7 @@ func (w *live) round(i int8) (err error) {
 		case decision.StepFind:
 			a.found, a.plan, a.stored = &w.found[h.member], w.plans[h.member], false
 			if !a.disk.Empty() {
-				a.plan, a.stored, a.discovered = a.planOf(a.state), true, decision.DiscoveredSelf
+				a.plan, a.stored, a.restart.Discovered = a.planOf(a.state), true, decision.DiscoveredSelf
 			}
 			continue
 		case decision.StepOpenBarrier:

@@ -53,7 +53,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 			Note: "Only a seed that is committed and not yet released can be withdrawn.",
 		}
 	}
-	if err := a.findContradiction(ctx); err != nil {
+	if err := a.find(ctx); err != nil {
 		return nil, err
 	}
 	if err := a.openBarrier(ctx); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/restartcheck"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -84,8 +85,9 @@ func (a *app) runVerify(c *cli.Context) error {
 	if err = diagnosis.Sound(state); err != nil {
 		return err
 	}
-	local := agent.Config{Node: agent.Node{Etcd: etcd, Log: a.log}, EtcdVersion: c.String("etcd-version")}
-	if err = agent.CheckLocal(local, state); err != nil {
+	warn := func(m exit.Message) { m.Warn(a.log) }
+	restartcheck.WarnOfExpiry(etcd, warn)
+	if err = restartcheck.CheckEtcd(etcd, c.String("etcd-version"), state, warn); err != nil {
 		return err
 	}
 	switch {

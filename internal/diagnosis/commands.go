@@ -111,3 +111,8 @@ func (f *Facts) addition(peers []barrier.PeerView) []string {
 	}
 	return c.Enter(c.Join)
 }
+
+// UpdateOwnURLs is the command that changes this member's peer URLs in its cluster.
+func (f *Facts) UpdateOwnURLs(peerURLs []string) string {
+	return repair.Update(f.Commands.Etcdctl(f.Etcd.OwnClientURLs()), f.State.MemberID.String(), peerURLs)
+}

@@ -179,3 +179,15 @@ func (f *Finder) PeersNow(ctx context.Context, provider discovery.Provider, retr
 	}
 	return peers, nil
 }
+
+// AnySize returns the peers that discovery has now, whatever Size is, up to a limit.
+func (f *Finder) AnySize(ctx context.Context, limit int) []discovery.Peer {
+	finder := *f
+	finder.Size = limit
+	provider, err := finder.Open()
+	if err != nil {
+		return nil
+	}
+	found, _ := finder.Quick(ctx, provider, false) // the error says that fewer peers were found
+	return found.Peers
+}
