@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -37,7 +38,7 @@ type candidate struct {
 // examine reads the revision of a file that another tool wrote. It returns nil for a file that is no
 // snapshot, and an error only if the location fails. onData is called whenever data arrives.
 func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func()) (*candidate, error) {
-	if strings.HasSuffix(file.Name, ".part") || l.isCopy(file.Name) { // etcdctl has not finished a .part file
+	if strings.HasSuffix(file.Name, ".part") || l.isCopy(file) { // etcdctl has not finished a .part file
 		return nil, nil
 	}
 	pages := &pageReader{ctx: ctx, listing: l, file: file, onData: onData}
@@ -67,10 +68,16 @@ func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func())
 	return c, nil
 }
 
-// isCopy reports whether a file is a kept or encrypted copy of another one in the listing.
-func (l *Listing) isCopy(name string) bool {
-	_, ofOurs := backup.ParseName(stem(name))
-	return (ofOurs || namesUnknownFormat(name)) && stem(name) != name && l.Has(stem(name))
+// copyTime is how long a script may take to encrypt or pack a snapshot that it has just saved.
+const copyTime = time.Hour
+
+// isCopy reports whether a file is a kept or encrypted copy of another one in the listing. Names of other
+// tools may be reused, so a much later file has other content.
+func (l *Listing) isCopy(file backup.Entry) bool {
+	original, listed := l.find(stem(file.Name))
+	_, ofOurs := backup.ParseName(original.Name)
+	soonAfter := file.Modified.Sub(original.Modified) <= copyTime
+	return listed && original.Name != file.Name && (ofOurs || namesUnknownFormat(file.Name) && soonAfter)
 }
 
 // stem is a name without its last extension.

@@ -126,7 +126,11 @@ func TestNewest(t *testing.T) {
 		{
 			name: "a kept one is dated by its name", files: []stored{{ours(1, 1, 5).name + ".age", 9, noise}, ours(2, 1, 6)}, want: 1, before: empty,
 		},
-		{name: "an encrypted copy", files: []stored{{"a", 1, low}, {"a.gpg", 2, noise}}, want: 0, before: empty},
+		{
+			name: "an encrypted file long after its plain namesake", files: []stored{{"a", 1, low}, {"a.gpg", 9, noise}},
+			reason: "snapshot-unusable", commands: []int{0},
+		},
+		{name: "an encrypted copy", files: []stored{{"a", 1, low}, {"a.gpg", 1, noise}}, want: 0, before: empty},
 		{
 			name: "a kept copy has more than its name says", files: []stored{ours(1, 1, 6), {ours(1, 1, 6).name + ".keep", 2, high}},
 			want: 0, before: empty,
