@@ -184,7 +184,7 @@ func TestDamagedPageOfTheOnlyMember(t *testing.T) {
 		}
 	}
 	h.Write("data/member/snap/db", string(db))
-	const verify = "etcdinit verify --deep --config-file etcd.yaml"
+	const verify = "etcdinit verify --deep --data-dir /srv/data"
 	wantEnd(t, h.Run(etcdinit, "members", "--config-file", "etcd.yaml", "--size", "1", "--timeout", "2s"), 34, verify)
 	const repair = "mv /srv/data/member/snap/db /srv/data/member/snap/db.damaged"
 	wantEnd(t, h.Run("/bin/sh", "-c", c.path(version)+verify), 44, repair)

@@ -228,7 +228,7 @@ func TestDatabaseAheadOfAShortLog(t *testing.T) {
 	}
 }
 
-// TestLastSegmentIsMissing: no crash of any etcd leaves a finished segment without the next one.
+// TestLastSegmentIsMissing: a full segment is followed by another one.
 func TestLastSegmentIsMissing(t *testing.T) {
 	spec := trio(t.TempDir(), "m1")
 	mustApply(t, spec)

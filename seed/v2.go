@@ -16,7 +16,13 @@ import (
 // It looks for keys in the newest intact .snap file, and for v2 writes in the log after that file.
 // A key that the log writes and later deletes still counts. It may read the whole log, and it
 // writes nothing. After an error the answer is unknown.
-func HasV2Data(st *State) (bool, error) {
+func HasV2Data(st *State) (bool, error) { return hasV2Data(st, true) }
+
+// HasListedV2Data is HasV2Data without the hidden keys of a .snap file, whose names begin with an
+// underscore. etcd 3.6 does not notice those.
+func HasListedV2Data(st *State) (bool, error) { return hasV2Data(st, false) }
+
+func hasV2Data(st *State, hidden bool) (bool, error) {
 	dirs, err := resolvedLayout(st.DataDir, st.WALDir)
 	if err != nil {
 		return false, err
@@ -28,7 +34,7 @@ func HasV2Data(st *State) (bool, error) {
 	var has bool
 	var after uint64
 	for _, name := range slices.Backward(l.snaps) {
-		has, after, err = snapfile.HasV2Keys(filepath.Join(dirs.data, snapDir, name))
+		has, after, err = snapfile.HasV2Keys(filepath.Join(dirs.data, snapDir, name), hidden)
 		if !errors.Is(err, snapfile.ErrCorrupt) { // etcd also falls back to an older file
 			break
 		}

@@ -97,3 +97,15 @@ func TestHasV2Data(t *testing.T) {
 		})
 	}
 }
+
+func TestHiddenV2Keys(t *testing.T) {
+	t.Parallel()
+	spec := trio(t.TempDir(), "m1")
+	mustApply(t, spec)
+	saveSnapFile(t, spec.DataDir, 3, "/1/_coreos.com/fleet")
+	all, err := seed.HasV2Data(mustInspect(t, spec))
+	listed, listedErr := seed.HasListedV2Data(mustInspect(t, spec))
+	if !all || listed || err != nil || listedErr != nil {
+		t.Errorf("any: %t, %v; listed: %t, %v", all, err, listed, listedErr)
+	}
+}

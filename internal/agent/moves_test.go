@@ -225,8 +225,8 @@ func TestVolumesSwapped(t *testing.T) {
 	t.Parallel()
 	_, nodes, _ := pendingTrio(t, 2)
 	nodes[0].data = nodes[1].data
-	_, err := nodes[0].start(t).end()
-	clustertest.WantRefusal(t, err, exit.Foreign, "foreign-data", "attach the volume of m1")
+	_, err := nodes[0].start(t, limit(time.Second)).end()
+	clustertest.WantRefusal(t, err, exit.Disagree, "foreign-data", "attach the volume of m1")
 	if e := exit.Refusal(err); len(e.Commands) > 0 {
 		t.Errorf("commands %q", e.Commands)
 	}

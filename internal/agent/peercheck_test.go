@@ -111,6 +111,20 @@ func TestRestartAsksAsEtcdResolves(t *testing.T) {
 	n.start(t).ok()
 }
 
+// TestRestartWithAHungResolver: the peers are still asked, at their discovered addresses.
+func TestRestartWithAHungResolver(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.othersRun(t, n.allStarted(t, "c9"))
+	node := n.config(t).Node
+	node.Discovery.Resolve = func(ctx context.Context, _, _ string) ([]netip.Addr, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	_, err := Check(t.Context(), node, n.state(t))
+	clustertest.WantRefusal(t, err, exit.Foreign, "cluster-replaced")
+}
+
 // TestRestartBesideAForcedMember: a member with --force-new-cluster reports all others as removed.
 func TestRestartBesideAForcedMember(t *testing.T) {
 	t.Parallel()
@@ -122,6 +136,7 @@ func TestRestartBesideAForcedMember(t *testing.T) {
 			etcd := fakeEtcd(n.state(t).ClusterID.String(), func() []listed { return alone })
 			forced, before := n.serve(t, n.lab.ip(2), answeringStreams(http.StatusGone, etcd)), tree(t, n.data)
 			n.start(t, ifRunning(policy), limit(time.Second)).refused(exit.Disagree, reason, "--force-new-cluster")
+			clustertest.WantRefusal(t, n.verify(t), exit.Disagree, "removal-unconfirmed", "--force-new-cluster")
 			r := n.start(t, ifRunning(policy))
 			r.sees("confirm or deny the removal")
 			forced.Close()

@@ -95,6 +95,9 @@ func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) 
 		if out.Step == decision.StepOpenBarrier {
 			return a.warnings, nil
 		}
+		if out.Rule == decision.RuleRejoinWait { // a start would wait
+			return a.warnings, a.refusal(ctx, out)
+		}
 		if done, err := a.act(ctx, out); done || err != nil {
 			return a.warnings, err
 		}

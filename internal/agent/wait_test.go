@@ -150,7 +150,7 @@ func TestInterrupted(t *testing.T) {
 				return n
 			},
 		},
-		{"stale records", "stale records to expire", "Nothing was written", func(t *testing.T) *node {
+		{"stale records", "DNS to name this member", "Nothing was written", func(t *testing.T) *node {
 			t.Helper()
 			n := released(t)
 			n.ttl = time.Minute

@@ -91,14 +91,13 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 			f.Join.Mine = member
 		}
 	}
-	verdict := restart.Result{Witnesses: []restart.Peer{
+	verdict := restart.Result{Proof: restart.Proven, Witnesses: []restart.Peer{
 		{Name: "b", URLs: f.peer("b").Member.PeerURLs, Answer: barrier.EtcdAnswer{ProbeResult: f.peer("b").Last}},
 	}}
 	switch rule {
 	case decision.RuleCopyRuns: // the check before a restart has a function for each of its rules
 		return f.RunsElsewhere(verdict)
 	case decision.RuleRejoinWait:
-		verdict.Proof = restart.Proven
 		return f.RejoinPending(verdict, "--replace-after has not passed", true)
 	case decision.RuleRemovedWhileDown:
 		return f.RemovedByPeers(verdict)

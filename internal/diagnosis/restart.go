@@ -61,7 +61,11 @@ func (f *Facts) RemovedByPeers(r restart.Result) *exit.Error {
 		Details: f.restartDetails(r, "reported by"),
 		Note:    "etcd would exit at once with this data. Nothing was changed.",
 	}
-	f.adviseRestartEmpty(e, "to add this node again", "removed", r)
+	lead := "to add this node again"
+	if r.Proof != restart.Proven {
+		e.Hints, lead = []string{"if that etcd was started with --force-new-cluster, this data may be newer than its own"}, "if the removal is real"
+	}
+	f.adviseRestartEmpty(e, lead, "removed", r)
 	return e
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/dial"
@@ -63,6 +64,9 @@ func (b *AddressBook) Dial(ctx context.Context, network, addr string) (net.Conn,
 	return dialAddrs(ctx, network, addrs, port)
 }
 
+// resolveTime leaves time to dial a discovered address if the system's name server is down.
+const resolveTime = 100 * time.Millisecond
+
 // DialAsEtcd returns a dialer for a member with data. It resolves the stored hosts as etcd will, with
 // the system's resolver, which may differ from discovery because of /etc/hosts. Other hosts, and names
 // that the system cannot resolve yet, are dialled at their discovered addresses.
@@ -77,9 +81,15 @@ func (o *Options) DialAsEtcd(discovered []discovery.Peer, stored []string) func(
 		if err != nil || !slices.ContainsFunc(stored, func(s string) bool { return strings.EqualFold(s, host) }) {
 			return book.Dial(ctx, network, addr)
 		}
-		addrs, err := resolve(ctx, "ip", host)
+		limited, discovered := ctx, book.lookUp(host)
+		if len(discovered) > 0 {
+			var cancel context.CancelFunc
+			limited, cancel = context.WithTimeout(ctx, resolveTime)
+			defer cancel()
+		}
+		addrs, err := resolve(limited, "ip", host)
 		if len(addrs) == 0 {
-			addrs = book.lookUp(host)
+			addrs = discovered
 		}
 		if len(addrs) == 0 {
 			return nil, cmp.Or(err, errors.New(host+" has no address"))

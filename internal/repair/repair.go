@@ -124,9 +124,6 @@ func (c Commands) WithVersion() Commands {
 
 // VerifyDeep reads all of a member's data, on the node where it is run.
 func (c Commands) VerifyDeep() string {
-	if c.Etcd.File != "" {
-		return "etcdinit verify --deep --config-file " + shell.Word(c.Etcd.File)
-	}
 	command := "etcdinit verify --deep --data-dir " + shell.Word(cmp.Or(c.Etcd.DataDir, "DIR"))
 	if c.Etcd.WALDir != "" {
 		command += " --wal-dir " + shell.Word(c.Etcd.WALDir)

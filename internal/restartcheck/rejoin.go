@@ -44,7 +44,7 @@ func (r run) mayRejoin() (_ decision.Rejoin, obstacle string) {
 	c := &r.peers
 	removed := c.result.Verdict == restart.Removed
 	switch {
-	case removed && c.result.Proof == restart.Unconfirmed && (r.Joins || !r.Dry):
+	case removed && c.result.Proof == restart.Unconfirmed:
 		return decision.RejoinLater, "no majority of the stored voters has confirmed the removal"
 	case !r.Joins, !removed && (c.result.Verdict != restart.RolledBack || r.IfRunning != decision.Replace):
 		return decision.RejoinNever, ""

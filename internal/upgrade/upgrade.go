@@ -59,7 +59,7 @@ func Check(e Etcd, s *seed.State) error {
 
 // hasV2Keys is false if the answer is unknown, because a refusal needs evidence.
 func hasV2Keys(s *seed.State) bool {
-	has, err := seed.HasV2Data(s)
+	has, err := seed.HasListedV2Data(s)
 	return has && err == nil
 }
 

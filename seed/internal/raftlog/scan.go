@@ -76,7 +76,7 @@ type scanner struct {
 
 // scanSegment calls visit for each record of a segment, with its type and its first bytes. It
 // stops without an error at the end, and at a torn record that etcd would cut off. full reports
-// whether etcd has finished the segment: it has reached its size, and the file ends with a record.
+// whether the segment has reached its size, and the file ends with a record.
 func scanSegment(path string, visit func(kind int64, data *prefix)) (full bool, err error) {
 	f, err := regular.Open(path)
 	if err != nil {

@@ -25,8 +25,8 @@ func (s Snapshot) Database() string { return fmt.Sprintf("%016x.snap.db", s.Inde
 type Tail struct {
 	Last   uint64 // index of the last entry or valid snapshot
 	Commit uint64
-	// Full means that etcd has finished the last segment. It begins the next one before it accepts
-	// another entry.
+	// Full means that the last segment has reached its size. etcd begins the next one with the same
+	// write or, at the latest, after one more.
 	Full bool
 	// Snapshots are the newest valid snapshot records, oldest first. A record is valid if the commit
 	// index covers it. etcd ignores the others, which a crash leaves while it receives a snapshot.

@@ -22,8 +22,9 @@ const snapLimit = 256 << 20
 var ErrCorrupt = errors.New("the snapshot file is corrupt")
 
 // HasV2Keys reports whether the v2 store in the .snap file at path has keys of users. It also
-// returns the index of the last entry that the store has applied.
-func HasV2Keys(path string) (has bool, index uint64, err error) {
+// returns the index of the last entry that the store has applied. Names that begin with an underscore
+// count only with hidden.
+func HasV2Keys(path string, hidden bool) (has bool, index uint64, err error) {
 	snapshot, err := read(path)
 	if err != nil {
 		return false, 0, err
@@ -38,8 +39,10 @@ func HasV2Keys(path string) (has bool, index uint64, err error) {
 			return false, 0, fmt.Errorf("%s: v2 store: %w", path, err)
 		}
 	}
-	keys := store.Root.Children[strings.TrimPrefix(keysPrefix, "/")]
-	return len(keys.Children) > 0, snapshot.GetMetadata().GetIndex(), nil
+	for name := range store.Root.Children[strings.TrimPrefix(keysPrefix, "/")].Children {
+		has = has || hidden || !strings.HasPrefix(name, "_")
+	}
+	return has, snapshot.GetMetadata().GetIndex(), nil
 }
 
 // Voters returns the voters that the .snap file at path lists.
