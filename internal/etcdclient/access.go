@@ -198,7 +198,12 @@ func (a Access) roundTrip(req *http.Request) (*http.Response, error) {
 func (a Access) grpcOptions(secure bool, plain *sync.Map) []grpc.DialOption {
 	opts := []grpc.DialOption{grpc.WithNoProxy()}
 	if a.Dial != nil {
-		opts = append(opts, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return a.Dial(ctx, "tcp", addr) }))
+		opts = append(opts, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			if path, isSocket := strings.CutPrefix(addr, "unix:"); isSocket { // etcd's client passes unix:PATH or unix:///PATH
+				return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(path, "//"))
+			}
+			return a.Dial(ctx, "tcp", addr)
+		}))
 	}
 	if secure {
 		opts = append(opts, grpc.WithTransportCredentials(grpcTLS{credentials.NewTLS(nil), a, plain}))

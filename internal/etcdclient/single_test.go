@@ -3,6 +3,7 @@ package etcdclient
 import (
 	"context"
 	"net"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -181,5 +182,29 @@ func closeIt(t *testing.T, l net.Listener) {
 	t.Helper()
 	if err := l.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+// Discovery's dialer knows only TCP addresses, so a Unix socket must not go through it.
+func TestUnixSocket(t *testing.T) {
+	t.Chdir(t.TempDir())
+	l, err := net.Listen("unix", "etcd:1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer serveStatus(l, 7)()
+	absolute, err := filepath.Abs("etcd:1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, endpoint := range []string{"unix://etcd:1", "unix://" + absolute} {
+		c, err := Open([]string{endpoint}, Access{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s, err := c.Status(t.Context(), endpoint); err != nil || s.MemberID != 7 {
+			t.Errorf("%s: %+v, %v", endpoint, s, err)
+		}
+		_ = c.Close()
 	}
 }
