@@ -47,11 +47,8 @@ func (a *app) readLogin(c *cli.Context, access *etcdclient.Access) error {
 	user, userFrom := a.accessSetting(c, "user")
 	password, passwordFrom := a.accessSetting(c, "password")
 	file, fileFrom := a.accessSetting(c, "password-file")
-	if password == "" {
-		var found bool
-		if user, password, found = strings.Cut(user, ":"); found {
-			passwordFrom = userFrom
-		}
+	if name, own, found := strings.Cut(user, ":"); found && userFrom > passwordFrom {
+		user, password, passwordFrom = name, own, userFrom
 	}
 	switch {
 	case fileFrom > passwordFrom:

@@ -46,6 +46,8 @@ func TestAccess(t *testing.T) {
 			name: "flags first", args: "--user root --insecure-skip-tls-verify=false",
 			environ: "ETCDINIT_USER=own ETCDINIT_PASSWORD=b ETCDINIT_INSECURE_SKIP_TLS_VERIFY=1", want: login{user: "root", password: "b"},
 		},
+		{name: "NAME:PASSWORD first", args: "--user root:new", environ: "ETCDCTL_PASSWORD=old", want: login{user: "root", password: "new"}},
+		{name: "a name with a colon", args: "--user system:a --password b", want: login{user: "system:a", password: "b"}},
 		{name: "a file", args: "--user own --password-file plain", want: login{user: "own", password: " a:b "}},
 		{name: "a file alone is root's", environ: "ETCDINIT_PASSWORD_FILE=windows", want: login{user: "root", password: "pä"}},
 		{name: "a file's flag first", args: "--password-file windows", environ: "ETCDINIT_USER=own:b", want: login{user: "own", password: "pä"}},
