@@ -75,6 +75,10 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 }
 
 func (a *app) runRescue(c *cli.Context) error {
+	if c.Bool("rebirth") && c.String("as-member") != "" {
+		return usageWithHints("--rebirth and --as-member cannot be combined",
+			"--rebirth makes a new cluster from the newest disk", "--as-member takes the place of a member that never started")
+	}
 	if c.Bool("rebirth") {
 		return a.runRebirth(c)
 	}
