@@ -192,8 +192,10 @@ func (a *agent) setAside() error {
 	if err != nil && !changedMeanwhile(err) {
 		return err
 	}
-	a.Log.Warn("moved the seed aside: its learner never ran, and the cluster no longer lists it",
-		zap.Stringer("member_id", id), zap.Strings("to", aside))
+	if err == nil {
+		a.Log.Warn("moved the seed aside: its learner never ran, and the cluster no longer lists it",
+			zap.Stringer("member_id", id), zap.Strings("to", aside))
+	}
 	a.cluster.Listening, a.cluster.Invited = 0, false // the learner that this node was invited as is gone
 	return a.reinspectAndReset()
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/barrier"
@@ -128,6 +130,19 @@ func TestRemoveAgain(t *testing.T) {
 	if st, err := seed.Inspect(a.Etcd.DataDir,
 		""); err != nil || st.Removal == nil || st.Removal.MemberID != clustertest.LearnerID || st.Removal.Invited {
 		t.Errorf("nothing on the disk tells of it: %+v, %v", st, err)
+	}
+}
+
+func TestSetAsideIsLoggedOnlyIfTheSeedWasMoved(t *testing.T) {
+	for _, failure := range []error{nil, &seed.Error{Kind: seed.Changed}} {
+		a := newTestAgent(t, "c", "a", "b", "c")
+		a.onDisk(t)
+		core, logs := observer.New(zap.WarnLevel)
+		a.Log, a.state.Pending = zap.New(core), true
+		a.dir.withdraw = func(*seed.State, *zap.Logger) ([]string, error) { return nil, failure }
+		if err := a.setAside(); err != nil || (logs.FilterMessageSnippet("moved the seed aside").Len() == 1) != (failure == nil) {
+			t.Errorf("the move returned %v: %v, %v", failure, logs.All(), err)
+		}
 	}
 }
 
