@@ -177,6 +177,8 @@ func recordWords(r *seed.Record) string {
 	switch r.Kind {
 	case seed.RecordJoin:
 		return fmt.Sprintf("%s, which joins a running cluster of %d", r.Name, len(r.Members))
+	case seed.RecordRescue:
+		return fmt.Sprintf("%s, by rescue --as-member in a cluster of %d", r.Name, len(r.Members))
 	case seed.RecordComputed:
 		return r.Name + ", with the cluster ID that etcd computes (--bootstrap-quorum=none)"
 	}
