@@ -138,11 +138,15 @@ func TestGrowByExec(t *testing.T) {
 	time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
 	c.resize(all)
 	c.UpdateCoreDNS(c.dns, c.zone)
+	var joiners []*lab.Proc
 	for _, h := range all[3:] {
-		c.exec(h, version, "--if-running", "join")
+		joiners = append(joiners, c.exec(h, version, "--if-running", "join"))
 	}
-	for _, h := range all[3:] {
+	for i, h := range all[3:] {
 		c.votes(all[0], h.Name, "", time.Minute)
+		if left := children(joiners[i].PID()); len(left) > 0 {
+			t.Errorf("etcd has the children %v, and would never reap them", left)
+		}
 	}
 	c.Healthy(all...)
 	c.works()

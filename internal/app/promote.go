@@ -23,6 +23,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
+const detachFlag = "detach"
+
 func (a *app) promoteCommand() *cli.Command {
 	const moreEndpoints = "more client `URL`s to ask, besides those in the data directory"
 	return &cli.Command{
@@ -43,6 +45,7 @@ Exit statuses: 0 the member votes; 34 not yet; 42 it was removed from the cluste
 			&cli.BoolFlag{Name: "stay", Usage: "like --wait, then keep running until stopped (for a sidecar)"},
 			&cli.BoolFlag{Name: "no-verify", Usage: "do not compare the data with another member's"},
 			&cli.IntFlag{Name: "beside", Usage: "`PID` of the etcd that started this command: the two end together", Hidden: true},
+			&cli.BoolFlag{Name: detachFlag, Usage: "start this command again without this flag, and exit", Hidden: true},
 			&cli.DurationFlag{Name: "timeout", Usage: "with --wait: give up after `DURATION`; 0 = no limit"},
 			outputFlag(),
 		}),
@@ -69,6 +72,14 @@ func ignoredDiscoveryFlags() []cli.Flag {
 }
 
 func (a *app) runPromote(c *cli.Context) error {
+	if c.Bool(detachFlag) {
+		_, err := a.startSelf(slices.DeleteFunc(slices.Clone(a.args[1:]), func(arg string) bool { return arg == "--"+detachFlag }))
+		return err
+	}
+	var beside *os.Process // on Linux, it cannot come to mean another process with the same ID
+	if pid := c.Int("beside"); pid > 0 {
+		beside, _ = os.FindProcess(pid) // it never fails on Unix, and there is no exec elsewhere
+	}
 	etcd, err := a.etcdConfig(c, nil)
 	if err != nil {
 		return err
@@ -87,16 +98,16 @@ func (a *app) runPromote(c *cli.Context) error {
 		},
 	}
 	began := time.Now()
-	ctx, stop := whileChildOf(c.Context, c.Int("beside"))
+	ctx, stop := whileRunning(c.Context, beside)
 	changed, id, err := promotion.Run(ctx, cfg)
 	stop()
 	a.progress.Clear()
-	if errors.Is(err, errParentGone) {
+	if errors.Is(err, errEtcdGone) {
 		a.log.Info("etcd has exited, so its promotion stops; the next start resumes it")
 		return nil
 	}
 	if err != nil {
-		a.endRemoved(c.Int("beside"), err)
+		a.endRemoved(beside, err)
 		return err
 	}
 	text := fmt.Sprintf("member %s of cluster %s votes", id.MemberID, id.ClusterID)
@@ -115,25 +126,24 @@ func (a *app) runPromote(c *cli.Context) error {
 	return nil
 }
 
-var errParentGone = errors.New("the parent process has exited")
+var errEtcdGone = errors.New("etcd has exited")
 
-// parentInterval is how often a promotion checks that its etcd still runs.
-const parentInterval = 200 * time.Millisecond
+// etcdInterval is how often a promotion checks that its etcd still runs.
+const etcdInterval = 200 * time.Millisecond
 
-// whileChildOf returns a context that ends with errParentGone when pid is no longer the parent of
-// this process. Some supervisors signal only etcd, and each restart would leave a promotion behind.
-// Nothing is watched if pid is 0.
-func whileChildOf(parent context.Context, pid int) (ctx context.Context, stop func()) {
+// whileRunning returns a context that ends with errEtcdGone when etcd has exited. Some supervisors
+// signal only etcd, and each restart would leave a promotion behind. Nothing is watched if etcd is nil.
+func whileRunning(parent context.Context, etcd *os.Process) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	var watching sync.WaitGroup
-	if pid != 0 {
+	if etcd != nil {
 		watching.Go(func() {
-			for os.Getppid() == pid {
-				if sleep.For(ctx, parentInterval) != nil {
+			for !errors.Is(etcd.Signal(syscall.Signal(0)), os.ErrProcessDone) {
+				if sleep.For(ctx, etcdInterval) != nil {
 					return
 				}
 			}
-			cancel(errParentGone)
+			cancel(errEtcdGone)
 		})
 	}
 	return ctx, func() {
@@ -142,22 +152,20 @@ func whileChildOf(parent context.Context, pid int) (ctx context.Context, stop fu
 	}
 }
 
-// endRemoved ends the parent etcd if its member was removed. An etcd that was removed before it
+// endRemoved ends etcd if its member was removed. An etcd that was removed before it
 // started never finds that out: it would keep running, and its supervisor would not restart it.
-func (a *app) endRemoved(pid int, err error) {
-	if pid == 0 || pid != os.Getppid() || exit.Reason(err) != "removed" {
+func (a *app) endRemoved(etcd *os.Process, err error) {
+	if etcd == nil || exit.Reason(err) != "removed" {
 		return
 	}
 	end := os.Kill
-	if pid == 1 { // process 1 ignores SIGKILL; after SIGTERM its status would be 0, and "restart: on-failure" would not restart it
+	// Process 1 ignores SIGKILL. After SIGTERM its status would be 0, and "restart: on-failure" would not restart it.
+	if etcd.Pid == 1 {
 		end = syscall.SIGQUIT
 	}
-	etcd, perr := os.FindProcess(pid)
-	if perr == nil {
-		perr = etcd.Signal(end)
-	}
+	perr := etcd.Signal(end)
 	a.log.Warn("this member was removed from its cluster: ending its etcd, so that it is started again",
-		zap.Int("pid", pid), zap.NamedError("problem", perr))
+		zap.Int("pid", etcd.Pid), zap.NamedError("problem", perr))
 }
 
 // endpoints are those that were given; an empty variable gives none.
@@ -199,19 +207,28 @@ func promoteArgs(etcd *etcdconf.Config) []string {
 	return args
 }
 
-// promoteBeside starts a promotion as a child of this process, which is about to become etcd. The
-// promotion ends with that etcd. If it fails, the member stays a learner and no data is at risk.
+// startSelf starts this program, and does not wait for it.
+func (a *app) startSelf(args []string) (*exec.Cmd, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	child := exec.Command(self, args...) //nolint:noctx // no context survives the exec of etcd
+	child.Env, child.Stdout, child.Stderr = a.Environ, os.Stderr, os.Stderr
+	return child, child.Start()
+}
+
+// promoteBeside starts a promotion that ends with this process, which is about to become etcd. If it
+// fails, the member stays a learner and no data is at risk. etcd reaps no children, so the promotion is
+// started by a child that exits at once. The init process then adopts it.
 func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
 	if !r.Learner {
 		return
 	}
-	args := promoteArgs(cfg.Etcd)
-	self, err := os.Executable()
+	args := append(promoteArgs(cfg.Etcd), "--beside", strconv.Itoa(os.Getpid()))
+	child, err := a.startSelf(append(slices.Clip(args), "--"+detachFlag))
 	if err == nil {
-		args = append(args, "--beside", strconv.Itoa(os.Getpid()))
-		child := exec.Command(self, args...) //nolint:noctx // no context survives the exec of etcd
-		child.Env, child.Stdout, child.Stderr = a.Environ, os.Stderr, os.Stderr
-		err = child.Start()
+		err = child.Wait()
 	}
 	if err != nil {
 		exit.Message{

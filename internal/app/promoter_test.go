@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -28,18 +29,21 @@ func TestPromotion(t *testing.T) {
 	}
 }
 
-func TestWhileChildOf(t *testing.T) {
-	ctx, stop := whileChildOf(t.Context(), os.Getpid()) // not the parent
-	<-ctx.Done()
-	stop()
-	if !errors.Is(context.Cause(ctx), errParentGone) {
-		t.Errorf("another parent: %v", context.Cause(ctx))
+func TestPromotionEndsWithItsEtcd(t *testing.T) {
+	etcd := exec.Command("sleep", "3600")
+	if err := etcd.Start(); err != nil {
+		t.Fatal(err)
 	}
-	for _, pid := range []int{os.Getppid(), 0} {
-		ctx, stop := whileChildOf(t.Context(), pid)
-		stop()
-		if errors.Is(context.Cause(ctx), errParentGone) {
-			t.Errorf("PID %d: %v", pid, context.Cause(ctx))
+	for _, p := range []*os.Process{etcd.Process, nil} {
+		ctx, stop := whileRunning(t.Context(), p)
+		if stop(); errors.Is(context.Cause(ctx), errEtcdGone) {
+			t.Errorf("process %v: %v", p, context.Cause(ctx))
 		}
+	}
+	ctx, stop := whileRunning(t.Context(), etcd.Process)
+	defer stop()
+	_, _ = etcd.Process.Kill(), etcd.Wait()
+	if <-ctx.Done(); !errors.Is(context.Cause(ctx), errEtcdGone) {
+		t.Errorf("after the exit: %v", context.Cause(ctx))
 	}
 }
