@@ -102,7 +102,8 @@ func TestSave(t *testing.T) {
 		t.Errorf("%+v", skipped)
 	}
 	for _, file := range []string{"saved.prom", "skipped.prom"} {
-		wantAll(t, file, h.Read(file), fmt.Sprintf("\netcdinit_snapshot_last_success_timestamp_seconds %s\n", number(float64(first.Time.UnixMilli())/1000)),
+		wantAll(t, file, h.Read(file),
+			fmt.Sprintf("\netcdinit_snapshot_last_success_timestamp_seconds %s\n", number(float64(first.Time.UnixMilli())/1000)),
 			fmt.Sprintf("\netcdinit_snapshot_last_size_bytes %s\n", number(float64(first.Size))),
 			"\netcdinit_snapshot_last_duration_seconds ",
 			"\netcdinit_snapshot_restorable 1\n")

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"go.uber.org/zap"
+
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
 // TestPromotion: the promotion beside etcd gets each setting of this run, whether it stood
@@ -45,5 +48,16 @@ func TestPromotionEndsWithItsEtcd(t *testing.T) {
 	_, _ = etcd.Process.Kill(), etcd.Wait()
 	if <-ctx.Done(); !errors.Is(context.Cause(ctx), errEtcdGone) {
 		t.Errorf("after the exit: %v", context.Cause(ctx))
+	}
+}
+
+func TestPromotionEndsTheEtcdOfARemovedMember(t *testing.T) {
+	etcd := exec.Command("sleep", "60")
+	if err := etcd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	(&app{log: zap.NewNop()}).endRemoved(etcd.Process, &exit.Error{Status: exit.Unsafe, Reason: "removed"})
+	if err := etcd.Wait(); err == nil {
+		t.Error("etcd was not killed")
 	}
 }
