@@ -99,8 +99,10 @@ func readEnvFile(c *cli.Context, path string) (envfile.File, error) {
 
 // applicable returns the variables of the host's file that a command uses.
 func (a *app) applicable(c *cli.Context, command string, variables map[string]string) map[string]string {
-	// A manual snapshot must be neither skipped nor followed by deletions. The rest is meant for a service.
-	unused := []string{"keep", "keep-for", "min-age", "timeout", "metrics-file", "report", "promote-wait", "log-level", "log-format"}
+	// A manual run must neither be skipped nor delete anything. The rest is meant for a service.
+	unused := []string{
+		"keep", "keep-for", "min-age", "compact", "timeout", "metrics-file", "report", "promote-wait", "log-level", "log-format",
+	}
 	given := func(name string) bool {
 		_, from := a.accessSetting(c, name)
 		return from != unset

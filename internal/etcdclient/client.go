@@ -84,6 +84,7 @@ type Status struct {
 	Applied          uint64
 	Revision         int64
 	DBSize           int64
+	DBSizeInUse      int64 // DBSize without the free pages
 	IsLearner        bool
 	Errors           []string // etcd's own text: alarms, "no leader"
 	Alarms           []Alarm  // the alarms among Errors
@@ -308,7 +309,7 @@ func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
 	return Status{
 		MemberID: types.ID(r.Header.GetMemberId()), Leader: types.ID(r.Leader), Version: r.Version, StorageVersion: r.StorageVersion,
 		Term: r.RaftTerm, Committed: r.RaftIndex, Applied: r.RaftAppliedIndex, Revision: r.Header.GetRevision(), DBSize: r.DbSize,
-		IsLearner: r.IsLearner, Errors: r.Errors, Alarms: alarmsIn(r.Errors),
+		DBSizeInUse: r.DbSizeInUse, IsLearner: r.IsLearner, Errors: r.Errors, Alarms: alarmsIn(r.Errors),
 	}, nil
 }
 

@@ -1,0 +1,123 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/defrag"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/sleep"
+)
+
+const defaultMinFree = "100MiB"
+
+func (a *app) defragCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "defrag",
+		Usage: "defragment the members of the running cluster, one at a time",
+		Description: `Waits until every voter is healthy, defragments one member, and repeats that. The
+leader comes last, after its leadership has moved. A lock in etcd lets every node
+have the same timer. --timeout limits each wait, but not a defragmentation.
+
+   etcdinit defrag --config-file /etc/etcd/etcd.yaml --size 3
+   etcdinit defrag --endpoints http://etcd-1:2379 --compact
+
+Under the alarm NOSPACE, it takes every voter and then disarms the alarm.
+
+Exit statuses: 0 done, or nothing to do; 20 refused credentials; 34 a voter is not
+healthy, or another run has the lock; 40 etcd refused, or the quota is still full.`,
+		Flags: append(membersFlags(5*time.Minute),
+			&cli.StringFlag{
+				Name: "min-free", Value: defaultMinFree, EnvVars: []string{"ETCDINIT_MIN_FREE"},
+				Usage: "skip the members whose defragmentation would free less than `SIZE`",
+			},
+			&cli.BoolFlag{
+				Name: "compact", EnvVars: []string{"ETCDINIT_COMPACT"},
+				Usage: "before defragmenting, discard the history of all keys; watchers that are behind must start over",
+			},
+			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be defragmented, but change nothing"}),
+		Action: a.runDefrag,
+	}
+}
+
+// parseSize reads a number of bytes with an optional unit. A comma is refused, because it may be a
+// decimal point.
+func parseSize(text string) (int64, bool) {
+	size, err := humanize.ParseBytes(strings.TrimSpace(text))
+	return int64(size), err == nil && size <= math.MaxInt64 && !strings.Contains(text, ",")
+}
+
+func (a *app) runDefrag(c *cli.Context) error {
+	minFree, ok := parseSize(cmp.Or(c.String("min-free"), defaultMinFree))
+	if !ok {
+		return usage(fmt.Errorf("--min-free %q is not a size such as 0, 100MiB or 1.5GB", c.String("min-free")))
+	}
+	cfg, err := a.membersConfig(c)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
+	defer cancel()
+	at := a.locate(ctx, cfg)
+	if exit.Of(at.err) == exit.Config {
+		return at.err
+	}
+	if at.err != nil && len(at.peers) == 0 && len(cfg.endpoints) == 0 && !sleep.Canceled(ctx) {
+		exit.Message{
+			Msg:     "discovery failed, so only the etcd on this host is asked for the members",
+			Details: []string{exit.Detail("error", exit.Describe(at.err).Msg)},
+		}.Warn(a.log)
+	}
+	result, err := defrag.Run(c.Context, defrag.Options{
+		Endpoints: at.endpoints, MinFree: minFree, Compact: c.Bool("compact"), DryRun: c.Bool("dry-run"), Timeout: cfg.timeout,
+		Log: a.log, OnWait: a.progress.Show,
+		Connect: func(endpoints []string) (defrag.Cluster, error) { return etcdclient.Open(endpoints, at.access) },
+	})
+	if result == nil {
+		return err
+	}
+	return cmp.Or(err, a.printDefrag(result))
+}
+
+func (a *app) printDefrag(r *defrag.Result) error {
+	if a.asJSON {
+		return a.printJSON(r)
+	}
+	t := a.table("NAME", "BEFORE", "AFTER", "TIME", "OUTCOME")
+	for _, m := range r.Members {
+		took, outcome := "-", string(m.Outcome)
+		switch {
+		case m.Outcome == defrag.Defragmented:
+			took = fmt.Sprintf("%.1f s", m.Seconds)
+		case m.Learner:
+			outcome += " (learner)"
+		case m.Outcome == defrag.Skipped:
+			outcome += " (--min-free)"
+		}
+		t.row(m.Name, megabytes(m.SizeBefore), megabytes(m.SizeAfter), took, outcome)
+	}
+	verb := "is"
+	if r.DryRun {
+		verb = "would be"
+	}
+	if r.Compacted > 0 {
+		t.row(fmt.Sprintf("the history before revision %d %s discarded", r.Compacted, verb))
+	}
+	if r.Compacted > 0 && r.DryRun {
+		t.row("the space of that history is not counted above")
+	}
+	if r.NewLeader != "" {
+		t.row("the new leader " + verb + " " + r.NewLeader)
+	}
+	if r.Disarmed {
+		t.row("the alarm NOSPACE is disarmed")
+	}
+	return t.print()
+}
