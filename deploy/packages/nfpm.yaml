@@ -26,6 +26,8 @@ contents:
 - {src: deploy/systemd/promote/etcdinit-promote.service, dst: /usr/lib/systemd/system/etcdinit-promote.service, file_info: {mode: 0644}}
 - {src: deploy/systemd/snapshot/etcdinit-snapshot.service, dst: /usr/lib/systemd/system/etcdinit-snapshot.service, file_info: {mode: 0644}}
 - {src: deploy/systemd/snapshot/etcdinit-snapshot.timer, dst: /usr/lib/systemd/system/etcdinit-snapshot.timer, file_info: {mode: 0644}}
+- {src: deploy/systemd/defrag/etcdinit-defrag.service, dst: /usr/lib/systemd/system/etcdinit-defrag.service, file_info: {mode: 0644}}
+- {src: deploy/systemd/defrag/etcdinit-defrag.timer, dst: /usr/lib/systemd/system/etcdinit-defrag.timer, file_info: {mode: 0644}}
 - {src: deploy/systemd/sysusers.conf, dst: /usr/lib/sysusers.d/etcdinit.conf, file_info: {mode: 0644}}
 - {src: deploy/systemd/tmpfiles.conf, dst: /usr/lib/tmpfiles.d/etcdinit.conf, file_info: {mode: 0644}}
 - {dst: /usr/lib/etcdinit/plugins, type: dir, file_info: {mode: 0755}}

@@ -26,7 +26,7 @@ func TestHardenedAlike(t *testing.T) {
 	var first []string
 	for _, name := range []string{
 		"debian/etcdinit.conf", "config-file/etcdinit.conf", "oneshot/etcdinit.service", "exec/etcd.service", "promote/etcdinit-promote.service",
-		"snapshot/etcdinit-snapshot.service",
+		"snapshot/etcdinit-snapshot.service", "defrag/etcdinit-defrag.service",
 	} {
 		all := lines(t, name)
 		from := slices.IndexFunc(all, func(line string) bool { return strings.HasPrefix(line, opening) || line == reading })

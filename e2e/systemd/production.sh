@@ -74,6 +74,8 @@ production() {
 	healthy production
 	verified etcd.service etcdinit-snapshot.service etcdinit-snapshot.timer
 	exposure etcdinit-snapshot.service "[snapshot/etcdinit-snapshot.service]"
+	verified etcdinit-defrag.service etcdinit-defrag.timer
+	on "$first" systemctl start etcdinit-defrag || { on "$first" journalctl -u etcdinit-defrag -n 30 >&2; fail "the defragmentation service fails"; }
 	! on "$first" etcdctl --endpoints=http://localhost:2379 get production 2>/dev/null || fail "etcd answers without TLS"
 	confined
 	step "production: TLS and authentication are on, and the client has found the cluster by its SRV records"
