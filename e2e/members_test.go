@@ -108,7 +108,7 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestMembersExplains: members recognizes a disk that was rolled back, and its commands clear a
+// TestMembersExplains: members recognizes a disk that was rolled back, and its command clears a
 // NOSPACE alarm.
 func TestMembersExplains(t *testing.T) {
 	t.Parallel()

@@ -78,7 +78,7 @@ func TestOperationsMembers(t *testing.T) {
 	m.launch(fresh, p.Block("leave"))
 	m.wantGreeting(fresh)
 	m.await(check)
-	p.WantAllRun("certificate", "trust", "distrust", "auth") // TestOperationsMaintenance
+	p.WantAllRun("certificate", "trust", "distrust", "auth", "defrag") // TestOperationsMaintenance
 }
 
 // memberIDs returns the ID of each member by its name.
@@ -214,11 +214,14 @@ func (m *maintenance) fillQuota() {
 		} `json:"alarms"`
 	}
 	out = first.WantStatus(34, "sh", "-ec", m.check+" -o json").Stdout
-	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Alarms) != 1 || len(report.Alarms[0].Commands) != 3 {
-		m.t.Fatalf("want one alarm with three commands: %v\n%s", err, out)
+	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Alarms) != 1 || len(report.Alarms[0].Commands) != 1 {
+		m.t.Fatalf("want one alarm with one command: %v\n%s", err, out)
 	}
 	m.sh(first, strings.Join(report.Alarms[0].Commands, "\n"))
 	m.await(m.check)
 	m.Setenv("ETCDCTL_USER", "root:correct horse")
 	m.sh(first, "etcdctl put filler <megabyte")
+	if out = m.sh(first, m.page.Block("defrag")+" --min-free 0"); strings.Count(out, "defragmented\n") != 3 {
+		m.t.Errorf("want three defragmented members:\n%s", out)
+	}
 }

@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
@@ -36,6 +38,7 @@ func TestLife(t *testing.T) {
 		{name: "shrink to three", run: l.shrink},
 		{name: "rotate the certificates", run: l.rotate},
 		{name: "upgrade 3.5 to 3.6", run: l.upgrade},
+		{name: "defragment", run: l.defragment},
 		{name: "fill the quota and recover", run: l.fillQuota},
 		{name: "back up", run: l.backUp},
 		{name: "lose all disks", run: l.loseDisks, down: true},
@@ -121,9 +124,28 @@ func (l *life) upgrade() {
 	})
 }
 
-// fillQuota overwrites one key until etcd refuses, and recovers with the commands that etcdinit members prints.
-func (l *life) fillQuota() {
+// defragment runs on all members at once, as their timers might. One run does all the work.
+func (l *life) defragment() {
 	l.operator.Write("megabyte", strings.Repeat("x", 1<<20))
+	l.shell("for i in $(seq 12); do etcdctl put filler <megabyte; done")
+	var runs []*lab.Proc
+	for _, h := range l.members() {
+		runs = append(runs, h.Start(l.etcdinit, l.args("defrag", "--compact", "--min-free=8MiB", "-o", "json")...))
+	}
+	defragmented := 0
+	for _, run := range runs {
+		if status := run.Wait(patience); status != 0 {
+			l.t.Fatalf("status %d: %s", status, run.Log())
+		}
+		defragmented += strings.Count(run.Log(), `"outcome": "defragmented"`)
+	}
+	if defragmented != l.size {
+		l.t.Errorf("%d defragmentations of %d members", defragmented, l.size)
+	}
+}
+
+// fillQuota overwrites one key until etcd refuses, and recovers with the command that etcdinit members prints.
+func (l *life) fillQuota() {
 	if out := l.shell("for i in $(seq 100); do etcdctl put filler <megabyte 2>&1 || break; done"); !strings.Contains(out, "space exceeded") {
 		l.t.Fatalf("the quota is not full: %s", out)
 	}
@@ -133,7 +155,7 @@ func (l *life) fillQuota() {
 	if err := json.Unmarshal([]byte(out), &r); err != nil || len(r.Alarms) != 1 {
 		l.t.Fatalf("%v: %s", err, out)
 	}
-	l.shell("unset ETCDCTL_USER ETCDCTL_PASSWORD\n" + strings.Join(r.Alarms[0].Commands, "\n"))
+	l.shell("unset ETCDCTL_USER ETCDCTL_PASSWORD\nPATH=" + filepath.Dir(l.etcdinit) + ":$PATH\n" + strings.Join(r.Alarms[0].Commands, "\n"))
 }
 
 func (l *life) backUp() {

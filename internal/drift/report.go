@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -225,18 +224,13 @@ func (s *survey) alarms() []Finding {
 func (s *survey) explainAlarm(alarm etcdclient.Alarm) Finding {
 	switch alarm.Kind {
 	case etcdclient.NoSpace:
-		var revision int64
-		for _, o := range s.seen {
-			revision = max(revision, o.status.Revision)
-		}
-		ctl := s.etcdctl()
 		return Finding{
 			Message: "a database has reached its quota (alarm NOSPACE), so the cluster refuses writes",
 			Hints: []string{
 				"if the current keys fill the quota, delete some, or raise quota-backend-bytes and restart each member",
 				"discard the old revisions, release their space and clear the alarm:",
 			},
-			Commands: []string{ctl + " compact --physical " + strconv.FormatInt(revision, 10), ctl + " defrag", ctl + " alarm disarm"},
+			Commands: []string{s.Commands.FreeQuota(s.reachable())},
 		}
 	case etcdclient.Corrupt:
 		whose, find := "a member", "find the member with etcdctl endpoint hashkv --cluster, then stop it"
@@ -260,7 +254,7 @@ func (s *survey) warnings(row Row) []Finding {
 	if row.DBQuota > 0 && row.DBSize >= row.DBQuota/100*fullPercent && len(s.activeAlarms()) == 0 {
 		all = append(all, Finding{
 			Message: fmt.Sprintf("the database of %s uses %d%% of its quota", row.Name, row.DBSize*100/row.DBQuota),
-			Hints:   []string{"compact and defragment it, or raise quota-backend-bytes, before the cluster refuses writes"},
+			Hints:   []string{"run etcdinit defrag --compact, or raise quota-backend-bytes, before the cluster refuses writes"},
 		})
 	}
 	if first := row.FirstExpiry(); !first.IsZero() && first.Sub(s.Now) < expiryNotice {

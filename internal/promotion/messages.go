@@ -51,7 +51,7 @@ func (p *Promotion) unhealthy(m etcdclient.Member, s etcdclient.Status) reason {
 	}
 	switch alarm.Kind {
 	case etcdclient.NoSpace:
-		r.hint = "compact and defragment, or raise quota-backend-bytes, then run etcdctl alarm disarm"
+		r.hint = "run etcdinit defrag --compact; if current keys fill the quota, first raise quota-backend-bytes"
 	case etcdclient.Corrupt:
 		r.hint = "remove the member whose data is corrupt, then run etcdctl alarm disarm"
 	}

@@ -144,7 +144,7 @@ func TestPromote(t *testing.T) {
 			f.Set(2, func(s *etcdclient.Status) {
 				s.Errors, s.Alarms = []string{"memberID:1 alarm:NOSPACE"}, []etcdclient.Alarm{{Kind: etcdclient.NoSpace, Member: 1}}
 			})
-		}, exit.Disagree, "quota-backend-bytes, then run etcdctl alarm disarm"},
+		}, exit.Disagree, "etcdinit defrag --compact"},
 		{"a quiet, compacted cluster", compacted, 0, ""},
 		{"other keys in a quiet, compacted cluster", func(f *clustertest.Fake) {
 			compacted(f)

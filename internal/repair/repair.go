@@ -64,11 +64,22 @@ func (c Commands) Remove(endpoints []string, id string) string {
 	if c.Pod {
 		return c.Etcdctl(endpoints) + " member remove " + id
 	}
+	return c.atEndpoints("members remove", endpoints) + " " + id
+}
+
+// FreeQuota discards the history, defragments every voter and disarms the alarm NOSPACE.
+func (c Commands) FreeQuota(endpoints []string) string {
+	return c.atEndpoints("defrag --compact", endpoints)
+}
+
+// atEndpoints is a command of this program for the given client URLs, with the run's credentials.
+func (c Commands) atEndpoints(command string, endpoints []string) string {
 	var words []string
-	if c.Access.User != "" && c.Access.PasswordFile == "" { // the shell has the password, in one of these variables or in ETCDINIT_PASSWORD
+	// The shell has the password, in one of these variables or in ETCDINIT_PASSWORD.
+	if c.Access.User != "" && c.Access.PasswordFile == "" && !c.Pod {
 		words = append(words, "ETCDINIT_USER=${ETCDINIT_USER:-${ETCDCTL_USER:-"+shell.Word(c.Access.User)+"}}")
 	}
-	words = append(words, "etcdinit members remove"+c.loginFlags())
+	words = append(words, "etcdinit "+command+c.loginFlags())
 	for _, flag := range [][2]string{
 		{"endpoints", strings.Join(endpoints, ",")}, {"cacert", c.Access.CAFile}, {"cert", c.Access.CertFile}, {"key", c.Access.KeyFile},
 	} {
@@ -79,7 +90,7 @@ func (c Commands) Remove(endpoints []string, id string) string {
 	if c.Access.Insecure {
 		words = append(words, "--insecure-skip-tls-verify")
 	}
-	return strings.Join(append(words, id), " ")
+	return strings.Join(words, " ")
 }
 
 // loginFlags are the flags for a password in a file, each with a space before it.
