@@ -68,7 +68,7 @@ func commandsIn(help string) []string {
 	list, _, _ = strings.Cut(list, "\n\n")
 	var commands []string
 	for line := range strings.Lines(list) {
-		if command, _, _ := strings.Cut(strings.TrimSpace(line), " "); command != "help," {
+		if command, _, _ := strings.Cut(strings.TrimSpace(line), " "); command != "help," && !strings.HasSuffix(command, ":") { // not a heading
 			commands = append(commands, command)
 		}
 	}
