@@ -3,6 +3,7 @@ package app
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"go.etcd.io/etcd/client/pkg/v3/logutil"
 	"go.uber.org/zap"
@@ -32,8 +33,8 @@ func newLogger(level, format string, w io.Writer) (*zap.Logger, error) {
 	return zap.New(zapcore.NewCore(enc, zapcore.Lock(zapcore.AddSync(w)), lvl), zap.WithCaller(format == "json")), nil
 }
 
-// consoleEncoder prints the details, hints and commands of a warning below its line, in the form
-// of an error.
+// consoleEncoder prints the details, hints and commands of a warning or a wait below its line, in the
+// form of an error.
 type consoleEncoder struct{ zapcore.Encoder }
 
 func (e consoleEncoder) Clone() zapcore.Encoder { return consoleEncoder{e.Encoder.Clone()} }
@@ -51,6 +52,12 @@ func (e consoleEncoder) EncodeEntry(entry zapcore.Entry, fields []zapcore.Field)
 			m.Hints = stringsOf(f)
 		default:
 			rest = append(rest, f)
+		}
+	}
+	if i := slices.IndexFunc(rest, func(f zapcore.Field) bool { return f.Key == "seen" }); i >= 0 && m.Body() != "" {
+		rest = slices.Delete(rest, i, i+1) // a wait has the same message there on one line
+		if m.Msg != "" {
+			entry.Message += ": " + m.Msg
 		}
 	}
 	line, err := e.Encoder.EncodeEntry(entry, rest)

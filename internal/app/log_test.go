@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/progress"
 )
 
 // TestLogLevels: no level silences an error.
@@ -34,6 +35,28 @@ func TestWarningForm(t *testing.T) {
 			t.Fatal(err)
 		}
 		warning.Warn(log, zap.Int("n", 1))
+		if !strings.HasSuffix(out.String(), want) {
+			t.Errorf("%s: got %q, want the suffix %q", format, out.String(), want)
+		}
+	}
+}
+
+// TestWaitForm checks that a wait has the form of an error on the console, and stays one field in JSON.
+func TestWaitForm(t *testing.T) {
+	why := exit.Message{Msg: "no leader", Details: []string{exit.Detail("etcd-1", "down")}, Hints: []string{"start it"}}
+	for format, want := range map[string]string{
+		"console": "waiting: the cluster: no leader\t{\"next\": \"0s\"}\n\n  etcd-1  down\n\nhint: start it\n\n",
+		"json":    `"msg":"waiting: the cluster","seen":"no leader; etcd-1: down; hint: start it","next":"0s"}` + "\n",
+	} {
+		var out strings.Builder
+		log, err := newLogger("info", format, &out)
+		if err != nil {
+			t.Fatal(err)
+		}
+		display := progress.NewDisplay(io.Discard, false)
+		display.SetLogger(log)
+		display.Show(progress.Wait{For: "the cluster"}.Because(why))
+		display.Clear()
 		if !strings.HasSuffix(out.String(), want) {
 			t.Errorf("%s: got %q, want the suffix %q", format, out.String(), want)
 		}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
@@ -79,7 +80,7 @@ func (f *Facts) Refusal(out decision.Outcome) *exit.Error {
 
 // Wait explains a decision to wait. The caller sets the times.
 func (f *Facts) Wait(out decision.Outcome) progress.Wait {
-	w := progress.Wait{For: f.joinAwaited(out), Cause: f.Why(out), Rows: f.rows(out)}
+	w := progress.Wait{For: f.joinAwaited(out), Rows: f.rows(out)}.Because(f.waitMessage(out))
 	if w.For == "" {
 		w.Title = fmt.Sprintf("%d of %d members ready", len(f.Plan.Members)-len(out.Peers), len(f.Plan.Members))
 		w.For = w.Title
@@ -88,7 +89,10 @@ func (f *Facts) Wait(out decision.Outcome) progress.Wait {
 		}
 	}
 	if e := f.wayOut(); e != nil { // without --timeout, no refusal would ever show it
-		w.Cause += "; " + exit.Describe(e).String()
+		m := exit.Describe(e)
+		w.Cause += "; " + m.String()
+		m.Details = slices.Concat(w.Why.Details, m.Details)
+		w.Why = m
 	}
 	return w
 }

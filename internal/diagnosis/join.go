@@ -211,17 +211,19 @@ func (f *Facts) joinNote(note string) string {
 	return strings.TrimSpace(note + " " + changed)
 }
 
-// joinWhy explains a wait for a running cluster on one line. It is "" for any other decision.
-func (f *Facts) joinWhy(out decision.Outcome) string {
+// joinWhy explains a wait for a running cluster. It is empty for any other decision.
+func (f *Facts) joinWhy(out decision.Outcome) exit.Message {
 	switch out.Rule {
 	case decision.RuleUnmarked:
-		return f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?"
+		return exit.Message{
+			Msg: f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?",
+		}
 	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral, decision.RuleStaleDiscovery, decision.RuleJoinWait,
 		decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleOthersFirst:
 		_, m := f.joinMessage(out)
-		return m.String()
+		return m
 	default: // the others do not wait for a running cluster
-		return ""
+		return exit.Message{}
 	}
 }
 

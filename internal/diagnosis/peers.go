@@ -174,15 +174,16 @@ func (f *Facts) rows(out decision.Outcome) []progress.Row {
 
 // Why says on one line why the run must wait.
 func (f *Facts) Why(out decision.Outcome) string {
-	if text := f.joinWhy(out); text != "" {
-		return text
+	return progress.Wait{}.Because(f.waitMessage(out)).Cause
+}
+
+// waitMessage has the evidence and the hints of a wait.
+func (f *Facts) waitMessage(out decision.Outcome) exit.Message {
+	if m := f.joinWhy(out); m.Msg != "" {
+		return m
 	}
 	m := f.explain(out)
-	parts := m.Evidence()
-	if len(m.Hints) > 0 {
-		parts = append(parts, "hint: "+m.Hints[0])
-	}
-	return strings.Join(parts, "; ")
+	return exit.Message{Details: m.Details, Note: m.Note, Hints: m.Hints[:min(len(m.Hints), 1)]}
 }
 
 // PeerMessage says on one line what is known about a peer.

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
@@ -83,7 +84,7 @@ func (f *Finder) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, 
 	again := time.Now().Add(discovery.BeforeDeadline(ctx, RecheckAfter(discovery.MaxTTL(peers))))
 	for time.Now().Before(again) {
 		d := min(recheckAddresses, max(time.Until(again), time.Millisecond))
-		f.OnWait(progress.Wait{For: "this node's own record", Cause: mismatch.Error()}.Within(ctx, d))
+		f.OnWait(progress.Wait{For: "this node's own record", Cause: mismatch.Error(), Why: exit.Describe(mismatch)}.Within(ctx, d))
 		if err := sleep.For(ctx, d); err != nil {
 			return Set{}, mismatch, err
 		}
@@ -131,7 +132,9 @@ func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, sh
 			if p.Want > 0 {
 				want = strconv.Itoa(p.Got) + " of " + strconv.Itoa(p.Want)
 			}
-			f.OnWait(progress.Wait{For: want + " peers", Left: p.Left, Next: p.Next, Attempt: p.Attempt, Cause: p.Err.Error()})
+			f.OnWait(progress.Wait{
+				For: want + " peers", Left: p.Left, Next: p.Next, Attempt: p.Attempt, Cause: p.Err.Error(), Why: exit.Describe(p.Err),
+			})
 		},
 	})
 }

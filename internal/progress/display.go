@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"golang.org/x/term"
 )
 
@@ -89,6 +90,13 @@ func (p *Display) printable(w Wait) Wait {
 		w.Rows[i].URL, w.Rows[i].Why = clean(w.Rows[i].URL), clean(w.Rows[i].Why)
 	}
 	sortRows(w.Rows)
+	w.Why.Msg, w.Why.Note = clean(w.Why.Msg), clean(w.Why.Note)
+	for _, list := range []*[]string{&w.Why.Details, &w.Why.Hints, &w.Why.Commands} {
+		*list = slices.Clone(*list)
+		for i, line := range *list {
+			(*list)[i] = clean(line)
+		}
+	}
 	return w
 }
 
@@ -136,6 +144,9 @@ func (p *Display) refresh() {
 	}
 	if w.Attempt > 0 {
 		fields = append(fields, zap.Int("attempt", w.Attempt))
+	}
+	if w.Why.Body() != "" {
+		fields = append(fields, zap.Field{Type: zapcore.SkipType, Interface: w.Why}) // only the console's encoder reads it
 	}
 	p.log.Info("waiting: "+w.For+timeLeft(w), fields...)
 }

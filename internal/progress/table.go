@@ -19,8 +19,14 @@ func (s screen) table(w Wait, waited time.Duration, now time.Time) []string {
 	times := " for " + waited.String() + timeLeft(w) + ", next check in " + w.Next.Round(100*time.Millisecond).String()
 	if len(w.Rows) == 0 {
 		lines := []string{s.fit("waiting: "+w.For, times)}
-		if w.Cause != "" {
-			lines = append(lines, s.fit("  "+w.Cause, ""))
+		text := "  " + w.Cause
+		if body := w.Why.Body(); body != "" {
+			text = "  " + w.Why.Msg + "\n" + body
+		}
+		for line := range strings.SplitSeq(text, "\n") {
+			if strings.TrimSpace(line) != "" && (s.height == 0 || len(lines) < max(s.height-1, 2)) {
+				lines = append(lines, s.fit(line, ""))
+			}
 		}
 		return lines
 	}

@@ -4,7 +4,10 @@ package progress
 
 import (
 	"context"
+	"strings"
 	"time"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
 // Wait describes what a command is waiting for.
@@ -15,7 +18,15 @@ type Wait struct {
 	Next    time.Duration // until the next try
 	Attempt int
 	Cause   string // why the last try was not enough
-	Rows    []Row
+	// Why has the parts of Cause, if it has any. A console shows them in the form of an error.
+	Why  exit.Message
+	Rows []Row
+}
+
+// Because returns the wait with a cause that may have evidence, hints and commands.
+func (w Wait) Because(m exit.Message) Wait {
+	w.Why, w.Cause = m, strings.TrimPrefix(m.String(), "; ")
+	return w
 }
 
 // after returns the wait with its countdowns as they are after d.

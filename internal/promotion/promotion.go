@@ -150,7 +150,8 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 		if time.Since(start) < soonTime {
 			pause = min(pause, soonPause)
 		}
-		p.opts.OnWait(progress.Wait{For: "the promotion of this member", Cause: p.why.String()}.Within(ctx, pause))
+		parts := exit.Message{Msg: p.why.cause, Details: []string{p.why.detail}, Hints: []string{p.why.hint}}
+		p.opts.OnWait(progress.Wait{For: "the promotion of this member", Cause: p.why.String(), Why: parts}.Within(ctx, pause))
 		switch err := sleep.For(ctx, pause); {
 		case err != nil && sleep.Expired(ctx):
 			return false, p.id, p.notYet(err)

@@ -235,7 +235,7 @@ func (a *attempt) awaitLocation(ctx context.Context, obstacle error) error {
 		a.Barrier.SetContent("a snapshot that it cannot get from its location")
 	}
 	a.chosen.listed = time.Now()
-	a.Wait = progress.Wait{For: a.awaitedLocation(), Cause: obstacle.Error()}
+	a.Wait = progress.Wait{For: a.awaitedLocation(), Cause: obstacle.Error(), Why: exit.Describe(obstacle)}
 	return nil
 }
 

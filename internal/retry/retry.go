@@ -41,7 +41,7 @@ func (l Loop) Run(ctx context.Context, round func() (done bool, _ error)) error 
 			obstacle = err
 		}
 		m := exit.Describe(obstacle)
-		l.OnWait(progress.Wait{For: l.For, Attempt: attempt, Cause: exit.Message{Msg: m.Msg, Details: m.Details}.String()}.Within(ctx, l.Pause))
+		l.OnWait(progress.Wait{For: l.For, Attempt: attempt}.Because(exit.Message{Msg: m.Msg, Details: m.Details}).Within(ctx, l.Pause))
 		switch err = sleep.For(ctx, l.Pause); {
 		case sleep.Canceled(ctx):
 			return l.interrupted(ctx)
