@@ -344,3 +344,25 @@ func TestCheckFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckFilesReadsJWTKey(t *testing.T) {
+	info, err := transport.SelfCert(zap.NewNop(), t.TempDir(), []string{"127.0.0.1:2380"}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for options, want := range map[string]string{
+		"sign-method=ES512,priv-key=" + info.KeyFile:           "",
+		"sign-method=HS256,priv-key=" + info.CertFile:          "",
+		"sign-method=ES512,priv-key=" + info.KeyFile + ".lost": "auth-token: priv-key: open " + info.KeyFile + ".lost",
+		"sign-method=RS256,priv-key=" + info.KeyFile:           "etcd does not start with these JWT settings",
+		"sign-method=ES512,priv-key=" + info.CertFile:          "etcd does not start with these JWT settings",
+	} {
+		c, _, err := load(t, "data-dir: /d\nauth-token: jwt,"+options+"\n", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.CheckFiles(-1); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", options, err, want)
+		}
+	}
+}

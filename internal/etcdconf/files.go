@@ -9,13 +9,15 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
+	"go.etcd.io/etcd/server/v3/auth"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/access"
 	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
-// CheckFiles refuses TLS files with which etcd does not start: files that are missing, do not
-// match, or are not certificates. If etcd runs as another user (user is not negative), it also
+// CheckFiles refuses TLS files and JWT keys with which etcd does not start: files that are missing,
+// do not match, or have the wrong content. If etcd runs as another user (user is not negative), it also
 // refuses files that this user cannot read.
 func (c *Config) CheckFiles(user int) error {
 	for _, side := range []struct {
@@ -59,6 +61,27 @@ func (c *Config) CheckFiles(user int) error {
 				return invalid(c.place(side.prefix+"trusted-ca-file")+": etcd cannot read everything in "+ca, err)
 			}
 		}
+	}
+	return c.checkJWT(user)
+}
+
+// checkJWT refuses an auth-token of the type jwt with which etcd does not start.
+func (c *Config) checkJWT(user int) error {
+	value := c.settings["auth-token"].value
+	options, isJWT := strings.CutPrefix(value, "jwt,")
+	if !isJWT {
+		return nil
+	}
+	for option := range strings.SplitSeq(options, ",") {
+		if name, path, _ := strings.Cut(option, "="); name == "priv-key" || name == "pub-key" {
+			if err := readable(path, user); err != nil {
+				return invalid(c.place("auth-token")+": "+name, err)
+			}
+		}
+	}
+	if _, err := auth.NewTokenProvider(zap.NewNop(), value, nil, 0); err != nil { // etcd's own check
+		return withHint(invalid(c.place("auth-token")+": etcd does not start with these JWT settings", err),
+			"check that sign-method and ttl are valid, and that the keys are in PEM format and of that method's type")
 	}
 	return nil
 }
