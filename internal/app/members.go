@@ -215,6 +215,9 @@ func memberCells(m drift.Row) []string {
 		expires = first.Format(time.DateOnly)
 	}
 	urls := cmp.Or(strings.Join(m.PeerURLs, ","), strings.Join(m.RecordURLs, ","))
+	if m.MemberName != "" {
+		m.Name += " (" + m.MemberName + ")"
+	}
 	cells := []string{m.Name, string(m.State), m.ID, urls, m.Role, m.Version, db, applied, strings.Join(m.Alarms, ","), expires}
 	for i := range cells {
 		cells[i] = cmp.Or(cells[i], "-")

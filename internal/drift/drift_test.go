@@ -188,3 +188,12 @@ func TestExpiredMemberIsNotTakenForDown(t *testing.T) {
 		t.Errorf("%+v", row)
 	}
 }
+
+func TestRenamedHostHasBothNames(t *testing.T) {
+	t.Parallel()
+	s := healthySurvey()
+	s.list.Members[2].Name = "old"
+	if rows := s.rows(); rows[2].Name != "c" || rows[2].MemberName != "old" || rows[0].MemberName != "" {
+		t.Errorf("%+v", rows)
+	}
+}

@@ -41,10 +41,12 @@ const (
 
 // Row is one member, as discovery and the running cluster describe it.
 type Row struct {
-	Name  string   `json:"name"`
-	State State    `json:"standing"`
-	Why   string   `json:"why,omitempty"` // the cause of the problem
-	Hints []string `json:"hints,omitempty"`
+	Name string `json:"name"`
+	// MemberName is the name in the cluster, if discovery has another one.
+	MemberName string   `json:"memberName,omitempty"`
+	State      State    `json:"standing"`
+	Why        string   `json:"why,omitempty"` // the cause of the problem
+	Hints      []string `json:"hints,omitempty"`
 	// Commands fix the problem, in order. Each works as printed on any host that reaches the client
 	// ports, unless On names the node that they must run on.
 	Commands []string `json:"commands,omitempty"`
@@ -139,6 +141,9 @@ func (s *survey) facts(m etcdclient.Member, name string) Row {
 		Name: name, ID: m.ID.String(), PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Role: "voter",
 		Version: o.status.Version, DBSize: o.status.DBSize, DBQuota: o.quota, Applied: o.status.Applied,
 		ClientCertExpires: o.clientExpiry, PeerCertExpires: o.peerExpiry,
+	}
+	if m.Name != name {
+		row.MemberName = m.Name
 	}
 	switch {
 	case m.IsLearner:

@@ -25,9 +25,7 @@ const minIDLength = 12
 //	the ID of a member                                   that member
 //	a name, but discovery lists none of the members      refused: this may be another cluster
 //	the name of several members                          refused
-//	the name of a member                                 that member
-//	discovery's name for a member that never started     that member
-//	discovery's name for a member with another name      refused
+//	a member's name, in the cluster or in discovery      that member
 //	the name of a discovered peer                        not a member
 //	a member's host, or its name or ID misspelled        refused
 //	anything else                                        not a member
@@ -59,14 +57,8 @@ func resolveOne(arg string, list etcdclient.List, peers []discovery.Peer) (Targe
 	if !isID && undiscovered(list, peers) {
 		return Target{}, wrongCluster(list)
 	}
-	named := matching(list, func(m etcdclient.Member) bool { return nameOf(m, peers) == arg })
-	renamed := matching(list, func(m etcdclient.Member) bool { return discoveredName(m, peers) == arg })
+	named := matching(list, func(m etcdclient.Member) bool { return m.Name == arg || discoveredName(m, peers) == arg })
 	switch {
-	case len(named) == 0 && len(renamed) > 0: // otherwise a repeated command could remove a second member
-		return Target{}, &exit.Error{
-			Status: exit.Config, Reason: "ambiguous-member", Msg: "discovery's " + arg + " has the name " + renamed[0].Name + " in the cluster",
-			Hints: []string{"if you mean that member, give its ID " + renamed[0].ID.String()},
-		}
 	case len(named) > 1:
 		return Target{}, &exit.Error{
 			Status: exit.Config, Reason: "ambiguous-member", Msg: fmt.Sprintf("%d members are named %s", len(named), arg),

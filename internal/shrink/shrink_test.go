@@ -199,7 +199,8 @@ func TestResolve(t *testing.T) {
 		{arg: "8e9e05c52164694d", id: 0x8e9e05c52164694d},
 		{arg: "etcd-3", peers: peers, id: 3},
 		{arg: "etcd-3", reason: "no-such-member"},
-		{arg: "etcd-4", peers: peers, reason: "ambiguous-member"},
+		{arg: "etcd-4", peers: peers, id: 4}, // members shows this name
+		{arg: "etcd-2", peers: []discovery.Peer{{Name: "etcd-2", PeerURLs: member(4).PeerURLs}}, reason: "ambiguous-member"},
 		{arg: "default", reason: "ambiguous-member"},
 		{arg: "etcd-6", peers: peers},
 		{arg: "etcd-6", warns: true},
