@@ -76,9 +76,55 @@ func (h health) turn(m etcdclient.Member) int {
 	return 1
 }
 
-// successor is the voter that has applied the most entries, and so can lead soonest.
+// successor is the voter that has applied the most entries, and so can lead soonest. One with a
+// CORRUPT alarm comes last.
 func (h health) successor(healthy []etcdclient.Member) etcdclient.Member {
+	if sound := slices.DeleteFunc(slices.Clone(healthy), func(m etcdclient.Member) bool { return h.corrupt(m.ID) }); len(sound) > 0 {
+		healthy = sound
+	}
 	return slices.MaxFunc(healthy, func(x, y etcdclient.Member) int { return cmp.Compare(h[x.ID].status.Applied, h[y.ID].status.Applied) })
+}
+
+// corrupt reports whether a voter knows of a CORRUPT alarm about this member. An alarm about the ID
+// 0 means that etcd could not tell whose data is wrong.
+func (h health) corrupt(id types.ID) bool {
+	for _, a := range h {
+		if slices.Contains(a.status.Alarms, etcdclient.Alarm{Kind: etcdclient.Corrupt, Member: id}) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepsCorrupt is the error for a removal that gives up good data and keeps bad data. It applies
+// only if a healthy voter without a CORRUPT alarm is to leave.
+//
+//	the alarm is about   | --down-to | named members
+//	---------------------|-----------|------------------------------------------------------
+//	a voter that stays   | wait      | wait, unless the other voters that stay are a quorum
+//	an unknown member    | wait      | remove, because that is how the alarm is fixed
+//	a member that leaves | remove    | remove
+func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) *exit.Error {
+	sound := func(m etcdclient.Member) bool { return !m.IsLearner && h.problem(m) == "" && !h.corrupt(m.ID) }
+	var whose string
+	if downTo && h.corrupt(0) {
+		whose = "an unknown member"
+	}
+	soundLeft := 0
+	for _, m := range staying {
+		if h.corrupt(m.ID) {
+			whose = cmp.Or(m.Name, m.ID.String())
+		} else if sound(m) {
+			soundLeft++
+		}
+	}
+	if whose == "" || !slices.ContainsFunc(leaving, sound) || !downTo && soundLeft >= etcdclient.Quorum(len(staying)) {
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: "alarm", Msg: "the removal would keep " + whose + ", which has a CORRUPT alarm, in place of a healthy member",
+		Hints: []string{"replace that member first; etcdinit members prints how"},
+	}
 }
 
 // tooFew is the error for remaining voters whose healthy part is not a quorum.

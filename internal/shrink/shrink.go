@@ -10,6 +10,7 @@
 //	none of the members is listed                    done
 //	no voter would remain                            stop with status 20
 //	the remaining healthy voters are not a quorum    wait
+//	a sound voter would leave a corrupt one behind   wait (see keepsCorrupt)
 //	a learner or an unhealthy voter is to leave      remove it
 //	a follower is to leave                           remove it
 //	the leader is to leave                           move the leadership to a remaining voter
@@ -166,6 +167,9 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 	healthy := h.healthy(staying)
 	if len(healthy) < etcdclient.Quorum(len(staying)) {
 		return false, h.tooFew(staying)
+	}
+	if err := h.keepsCorrupt(leaving, staying, r.DownTo > 0); err != nil {
+		return false, err
 	}
 	// A member that is asked to remove itself stops before it answers.
 	if err := r.connect(clientURLs(healthy)); err != nil {

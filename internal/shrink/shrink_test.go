@@ -29,6 +29,7 @@ type model struct {
 	denied    error
 	refusals  []error // the answers to the next removals
 	loseReply bool
+	alarms    []etcdclient.Alarm
 	changes   []string
 	waits     int
 }
@@ -61,7 +62,7 @@ func (m *model) StatusOf(_ context.Context, of etcdclient.Member) (etcdclient.St
 	if slices.Contains(m.down, of.ID) {
 		return etcdclient.Status{}, failure(etcdclient.Unreachable)
 	}
-	return etcdclient.Status{MemberID: of.ID, Leader: m.leader}, nil
+	return etcdclient.Status{MemberID: of.ID, Leader: m.leader, Alarms: m.alarms}, nil
 }
 
 func (m *model) MoveLeader(_ context.Context, _ etcdclient.Member, to types.ID) error {
@@ -223,5 +224,37 @@ func TestResolve(t *testing.T) {
 		if tt.reason != "" || targets[0].id != tt.id || (len(warnings(targets, list, tt.peers)) > 0) != tt.warns {
 			t.Errorf("%s: got %+v, want %+v", tt.arg, targets, tt)
 		}
+	}
+}
+
+func TestCorruptMemberIsNotKept(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		size, downTo int
+		names        []string
+		corrupt      types.ID
+		changes      string // "": it waits
+	}{
+		{name: "down to the corrupt one", size: 3, downTo: 1, corrupt: 1},
+		{name: "down to three with the corrupt one", size: 5, downTo: 3, corrupt: 2},
+		{name: "down to one, and it is unknown whose data is wrong", size: 3, downTo: 1},
+		{name: "the corrupt one is surplus", size: 3, downTo: 1, corrupt: 3, changes: "remove 3, remove 2"},
+		{name: "both sound ones by name", size: 3, names: []string{"etcd-2", "etcd-3"}, corrupt: 1},
+		{name: "a suspect by name", size: 3, names: []string{"etcd-2"}, changes: "remove 2"},
+		{name: "a sound quorum stays, and leads", size: 5, names: []string{"etcd-1"}, corrupt: 2, changes: "lead 3, remove 1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newModel(t, tt.size)
+			m.alarms = []etcdclient.Alarm{{Kind: etcdclient.Corrupt, Member: tt.corrupt}}
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			_, err := Remove(ctx, Options{
+				Members: tt.names, DownTo: tt.downTo, Endpoints: member(1).ClientURLs, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
+				Connect: func([]string) (Cluster, error) { return m, nil },
+			})
+			if strings.Join(m.changes, ", ") != tt.changes || (exit.Reason(err) == "alarm") != (tt.changes == "") {
+				t.Errorf("%s: error %v, changes %v", tt.name, err, m.changes)
+			}
+		})
 	}
 }
