@@ -154,6 +154,7 @@ func (l *Lab) HostAt(name string, addrs ...netip.Addr) *Host {
 	ns, err := newNamespace(name, map[string]string{
 		"/etc/resolv.conf": filepath.Join(h.etc, "resolv.conf"),
 		"/etc/hosts":       filepath.Join(h.etc, "hosts"),
+		"/etc/etcd":        h.etc, // hides this machine's, which commands without flags would read
 		l.Home:             h.Dir,
 	})
 	if err != nil {
