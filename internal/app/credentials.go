@@ -57,7 +57,7 @@ func (a *app) readLogin(c *cli.Context, access *etcdclient.Access) error {
 		return usageWithHints("both a password and a password file are set", "remove one of the two")
 	case user != "" && passwordFrom == unset:
 		return usageWithHints(fmt.Sprintf("user %q has no password", user),
-			"write NAME:PASSWORD, or set ETCDINIT_PASSWORD or ETCDINIT_PASSWORD_FILE")
+			"set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD, or write NAME:PASSWORD")
 	}
 	access.User, access.Password = user, password
 	return nil

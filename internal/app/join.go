@@ -92,6 +92,7 @@ func (a *app) accessSettings(c *cli.Context, etcd *etcdconf.Config) (etcdclient.
 		return value
 	}
 	access := etcdclient.AccessOf(etcd.ClientTLS, etcd.ClientListeners())
+	access.MetricsListeners = etcd.MetricsListeners()
 	access.CAFile = cmp.Or(given("cacert"), access.CAFile)
 	if cert, key := given("cert"), given("key"); cert != "" || key != "" {
 		access.CertFile, access.KeyFile = cert, key

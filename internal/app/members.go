@@ -123,6 +123,21 @@ type location struct {
 	access    etcdclient.Access // dials the addresses that discovery returned
 }
 
+// open connects to members. The login gets half of the time that is left, because it blocks without a
+// quorum, and the caller then asks in another way.
+func (at location) open(ctx context.Context, endpoints []string) (*etcdclient.Client, error) {
+	ctx, cancel := halfOfTimeLeft(ctx)
+	defer cancel()
+	return etcdclient.OpenContext(ctx, endpoints, at.access)
+}
+
+func halfOfTimeLeft(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithTimeout(ctx, time.Until(deadline)/2)
+	}
+	return context.WithCancel(ctx)
+}
+
 // locate asks discovery once. It leaves half of the timeout for the cluster.
 func (a *app) locate(ctx context.Context, cfg membersConfig) location {
 	at := location{endpoints: cfg.endpoints, access: cfg.commands.Access}
@@ -141,7 +156,35 @@ func (a *app) locate(ctx context.Context, cfg membersConfig) location {
 	book := &peerset.AddressBook{}
 	book.Update(at.peers)
 	at.access.Dial = book.Dial
+	if cfg.finder != nil && len(cfg.endpoints) == 0 {
+		at.endpoints = reachableEndpoints(ctx, cfg.finder.Etcd, at)
+	}
 	return at
+}
+
+// reachableEndpoints corrects the endpoints that were derived from the peers' hosts. If none of them
+// accepts a connection, clients may have a network of their own. The client URLs then come
+// from the peer ports, or else from this node's configuration.
+func reachableEndpoints(ctx context.Context, etcd *etcdconf.Config, at location) []string {
+	ctx, cancel := halfOfTimeLeft(ctx)
+	defer cancel()
+	probing, stop := halfOfTimeLeft(ctx)
+	defer stop()
+	if len(at.peers) == 0 || at.access.Connects(probing, at.endpoints) {
+		return at.endpoints
+	}
+	var peerURLs []string
+	for _, p := range at.peers {
+		peerURLs = append(peerURLs, p.PeerURLs...)
+	}
+	peers := etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners())
+	peers.Dial = at.access.Dial
+	if urls := peers.AdvertisedClientURLs(ctx, peerURLs); len(urls) > 0 {
+		return urls
+	}
+	urls := slices.Concat(at.endpoints, etcd.AdvertiseClients)
+	slices.Sort(urls)
+	return slices.Compact(urls)
 }
 
 // showIfSlow shows a wait unless end is called within a second, so that a quick answer logs nothing.
@@ -171,7 +214,9 @@ func (a *app) runMembers(c *cli.Context) error {
 	endWait := a.showIfSlow(ctx, "the members at "+strings.Join(at.endpoints, ", "))
 	report, err := drift.Compare(ctx, drift.Options{
 		Peers: at.peers, DiscoveryErr: at.err, Endpoints: at.endpoints, Commands: cfg.commands, Now: time.Now(),
-		Connect: func() (drift.Cluster, error) { return etcdclient.Open(at.endpoints, at.access) },
+		Connect:             func() (drift.Cluster, error) { return at.open(ctx, at.endpoints) },
+		ConnectWithoutLogin: func() (drift.Cluster, error) { return etcdclient.Open(at.endpoints, at.access.WithoutLogin()) },
+		HasLeader:           at.access.HasLeader,
 	})
 	endWait()
 	if err != nil {

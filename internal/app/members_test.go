@@ -47,7 +47,7 @@ func TestMembersWaitsForDiscovery(t *testing.T) {
 				Source: "slow:", Size: 1,
 				Registry: discovery.Registry{"slow": func(*url.URL, discovery.Env) (discovery.Provider, error) { return slowSource{}, nil }},
 			}}
-			at := a.locate(t.Context(), membersConfig{finder: finder, timeout: timeout})
+			at := a.locate(t.Context(), membersConfig{finder: finder, timeout: timeout, endpoints: []string{"unix://none:1"}})
 			if (at.err == nil) != answers || !strings.Contains(logged.String(), "waiting: discovery") {
 				t.Errorf("--timeout=%s: error %v, log %q", timeout, at.err, logged.String())
 			}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/shrink"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -84,7 +83,7 @@ func (a *app) runRemove(c *cli.Context) error {
 	result, err := shrink.Remove(ctx, shrink.Options{
 		Members: c.Args().Slice(), Endpoints: at.endpoints, Peers: at.peers, DryRun: c.Bool("dry-run"), Log: a.log, OnWait: a.progress.Show,
 		DownTo: c.Int("down-to"), LocalMembers: at.access.LocalMembers,
-		Connect: func(endpoints []string) (shrink.Cluster, error) { return etcdclient.Open(endpoints, at.access) },
+		Connect: func(endpoints []string) (shrink.Cluster, error) { return at.open(ctx, endpoints) },
 	})
 	if result == nil {
 		return err

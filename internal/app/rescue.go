@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/repair"
@@ -124,7 +125,7 @@ func (a *app) runRescue(c *cli.Context) error {
 			fmt.Fprintf(a.Out, "%s  %s: %s\n", mark, cond.What, cond.Seen)
 		}
 	}
-	err = identifyNode(c.Context, node, &r)
+	err = identifyNode(c.Context, node, access, &r)
 	var plan *seed.Plan
 	if err == nil {
 		plan, err = takeover.Run(c.Context, r, c.Bool("dry-run"))
@@ -164,7 +165,7 @@ func (a *app) runRescue(c *cli.Context) error {
 
 // identifyNode sets this node's name and peer URLs. They come from discovery, or, without a source,
 // from etcd's own configuration.
-func identifyNode(ctx context.Context, node agent.Node, r *takeover.Options) error {
+func identifyNode(ctx context.Context, node agent.Node, access etcdclient.Access, r *takeover.Options) error {
 	if node.Discovery.Source == "" {
 		r.Name, r.PeerURLs = node.Etcd.Name, node.Etcd.AdvertisePeerURLs
 		if r.Name == "" || len(r.PeerURLs) == 0 {
@@ -183,7 +184,14 @@ func identifyNode(ctx context.Context, node agent.Node, r *takeover.Options) err
 	r.Name, r.PeerURLs = found.Peer().Name, found.Peer().PeerURLs
 	if len(r.Endpoints) == 0 {
 		finder := peerset.Finder{Etcd: node.Etcd}
-		r.Endpoints = finder.Endpoints(slices.Delete(slices.Clone(found.Peers), found.Self, found.Self+1))
+		others := slices.Delete(slices.Clone(found.Peers), found.Self, found.Self+1)
+		r.Endpoints = finder.Endpoints(others)
+		reachable := reachableEndpoints(ctx, node.Etcd, location{peers: others, endpoints: r.Endpoints, access: access})
+		if reachable = slices.DeleteFunc(slices.Clone(reachable), func(u string) bool {
+			return slices.Contains(node.Etcd.AdvertiseClients, u) // no etcd runs on this node
+		}); len(reachable) > 0 {
+			r.Endpoints = reachable
+		}
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (a *app) saveLocator(c *cli.Context, cfg membersConfig) func(context.Contex
 			}.Warn(a.log)
 		}
 		cluster := saver.Cluster{Endpoints: at.endpoints, Connect: func(endpoints []string) (etcdclient.Cluster, error) {
-			return etcdclient.Open(endpoints, at.access)
+			return etcdclient.OpenContext(ctx, endpoints, at.access)
 		}}
 		if etcd := cfg.commands.Etcd; inherited {
 			cluster.Expected = &saver.Expected{Endpoints: etcd.OwnClientURLs(), PeerURLs: [][]string{etcd.AdvertisePeerURLs}}

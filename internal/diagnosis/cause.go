@@ -104,7 +104,9 @@ func (f *Facts) joinCause() exit.Message {
 		return exit.Message{
 			Msg:     "cannot read the peer traffic of " + member + " from its /metrics",
 			Details: []string{exit.Detail("client URLs", strings.Join(c.Member.ClientURLs, ", "))},
-			Hints:   []string{"if listen-client-http-urls is set on " + member + ", remove it"},
+			Hints: []string{
+				"with listen-client-http-urls, set listen-metrics-urls on every member, with the same port and an address that this node can reach",
+			},
 		}
 	case join.StillSends:
 		return hinted(f.memberName(c.Sender)+" still runs on another host, and "+member+" receives data from it", stopOther)

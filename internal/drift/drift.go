@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -42,8 +43,11 @@ type Options struct {
 	DiscoveryErr error
 	Endpoints    []string                // client URLs
 	Connect      func() (Cluster, error) // connects to Endpoints
-	Commands     repair.Commands         // its Etcd names this host's data directory, if any
-	Now          time.Time
+	// Without a quorum nobody can log in. These two then find out what they can without a user.
+	ConnectWithoutLogin func() (Cluster, error)
+	HasLeader           func(ctx context.Context, endpoint string) (bool, error)
+	Commands            repair.Commands // its Etcd names this host's data directory, if any
+	Now                 time.Time
 }
 
 // survey is everything that is known about the cluster. The report is made from it without I/O.
@@ -52,6 +56,9 @@ type survey struct {
 	list    etcdclient.List
 	listErr error
 	seen    map[types.ID]observation
+	// leaderless has the endpoints whose metrics report no leader, if no member has reported its status
+	// and no endpoint has a leader.
+	leaderless []string
 }
 
 // observation is what is known about one listed member. Zero values are unknown.
@@ -79,10 +86,13 @@ func denied(err error) bool { return etcdclient.ReasonOf(err) == etcdclient.Deni
 func Compare(ctx context.Context, o Options) (*Report, error) {
 	s := &survey{Options: o, seen: make(map[types.ID]observation)}
 	s.listErr = s.ask(ctx)
+	if s.answered() == 0 {
+		s.leaderless = leaderlessEndpoints(ctx, o)
+	}
 	if sleep.Canceled(ctx) {
 		return nil, fmt.Errorf("%w while asking for the members", context.Cause(ctx))
 	}
-	if o.DiscoveryErr != nil && s.listErr != nil && !denied(s.listErr) {
+	if o.DiscoveryErr != nil && s.listErr != nil && !denied(s.listErr) && len(s.leaderless) == 0 {
 		discovered := exit.Describe(o.DiscoveryErr)
 		return nil, &exit.Error{
 			Status: exit.Disagree, Reason: "nothing-known", Msg: "cannot ask discovery or the cluster",
@@ -99,12 +109,61 @@ func Compare(ctx context.Context, o Options) (*Report, error) {
 func (s *survey) ask(ctx context.Context) error {
 	cluster, err := s.Connect()
 	if err != nil {
+		if !denied(err) {
+			return s.askWithoutLogin(ctx, err)
+		}
 		return err
 	}
 	defer cluster.Close()
 	if s.list, err = listMembers(ctx, cluster); err != nil {
 		return err
 	}
+	s.askMembers(ctx, cluster)
+	return nil
+}
+
+// askWithoutLogin follows a login that got no answer. Its result counts only if it shows that the
+// quorum is lost, because anything else would hide the failed login.
+func (s *survey) askWithoutLogin(ctx context.Context, loginErr error) error {
+	cluster, err := s.ConnectWithoutLogin()
+	if err != nil {
+		return loginErr
+	}
+	defer cluster.Close()
+	quick, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
+	defer cancel()
+	if s.list, err = cluster.LocalList(quick); err == nil {
+		if s.askMembers(ctx, cluster); s.noQuorum() {
+			return nil
+		}
+	}
+	s.list = etcdclient.List{}
+	clear(s.seen)
+	return loginErr
+}
+
+// leaderlessEndpoints returns the endpoints that report that they have no leader, or nil if any has one.
+func leaderlessEndpoints(ctx context.Context, o Options) []string {
+	leader, errs := make([]bool, len(o.Endpoints)), make([]error, len(o.Endpoints))
+	var asking sync.WaitGroup
+	for i, endpoint := range o.Endpoints {
+		asking.Go(func() { leader[i], errs[i] = o.HasLeader(ctx, endpoint) })
+	}
+	asking.Wait()
+	var without []string
+	for i, endpoint := range o.Endpoints {
+		if leader[i] {
+			return nil
+		}
+		if errs[i] == nil {
+			without = append(without, endpoint)
+		}
+	}
+	return without
+}
+
+// askMembers asks each listed member for its status and its details.
+func (s *survey) askMembers(ctx context.Context, cluster Cluster) {
 	leaderURL := ""
 	for _, m := range s.list.Members {
 		status, err := cluster.StatusOf(ctx, m)
@@ -118,7 +177,6 @@ func (s *survey) ask(ctx context.Context) error {
 			s.seen[m.ID] = s.withDetails(ctx, cluster, m, leaderURL)
 		}
 	}
-	return nil
 }
 
 // listMembers falls back on one member's own list, which needs no quorum. The first request gets

@@ -119,6 +119,7 @@ func (r *Report) Findings() []exit.Message {
 
 // verdict returns the error for the first of these that applies:
 //
+//	no-quorum       no member reports its status, and the metrics of those that run show no leader
 //	access          the cluster refuses the credentials
 //	no-cluster      the request for the member list failed
 //	cannot-ask      the members are listed, but no voter has reported its status
@@ -134,6 +135,15 @@ func (s *survey) verdict(r *Report) *exit.Error {
 		}
 	}
 	switch refusal := s.refusal(); {
+	case len(s.leaderless) > 0:
+		return &exit.Error{
+			Status: exit.Disagree, Reason: "no-quorum", Hints: s.lostQuorumHints(),
+			Msg: fmt.Sprintf("the cluster has no quorum: %d of %d endpoints answered, and none has a leader", len(s.leaderless), len(s.Endpoints)),
+			Details: []string{
+				exit.Detail("asked", strings.Join(s.Endpoints, ", ")), exit.Detail("without a leader", strings.Join(s.leaderless, ", ")),
+			},
+			Note: "With authentication on, nobody can log in without a quorum, so there are no details about the members.",
+		}
 	case refusal != nil:
 		return etcdclient.AccessDenied(s.Endpoints, refusal)
 	case s.listErr != nil:
@@ -190,6 +200,10 @@ func (s *survey) quorumHints() []string {
 	if i := slices.IndexFunc(voters, func(m etcdclient.Member) bool { return !m.Started() }); i >= 0 {
 		return []string{"if the voter that never started was added by mistake, see etcdinit rescue --as-member " + voters[i].ID.String()}
 	}
+	return s.lostQuorumHints()
+}
+
+func (s *survey) lostQuorumHints() []string {
 	return []string{
 		"start etcd on the voters that do not answer", s.crashHint(),
 		"if most disks are lost for good, stop etcd on every node and run etcdinit rescue --rebirth --dry-run on all of them",

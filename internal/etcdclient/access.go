@@ -33,6 +33,9 @@ type Access struct {
 	Insecure bool
 	// Dial connects to host:port. If it is nil, the system's resolver and dialer are used.
 	Dial DialFunc
+	// MetricsListeners are where this node's etcd serves metrics besides its client URLs. The other
+	// members probably use the same ports.
+	MetricsListeners []etcdconf.Listener
 
 	// This node's etcd listens at localAddrs and presents localCertFile. Certificates rarely name
 	// such an address (127.0.0.1), so that very certificate is accepted there without a name.

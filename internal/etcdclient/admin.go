@@ -32,7 +32,7 @@ func (c *Client) MoveLeader(ctx context.Context, leader Member, to types.ID) err
 	if m, err = c.only(ctx, endpoint); err == nil {
 		_, err = m.MoveLeader(ctx, uint64(to))
 	}
-	return failure("move the leadership to member "+to.String(), err)
+	return failure("move the leadership from "+endpoint+" to member "+to.String(), err)
 }
 
 // CannotAsk describes a failed request to one member: "cannot ask URL: REASON".

@@ -105,6 +105,11 @@ type Client struct {
 // Open makes a client for the endpoints, which are URLs. With a password it logs in at once, which
 // needs a quorum. Otherwise it does not dial yet, and an error is about the TLS files.
 func Open(endpoints []string, access Access) (*Client, error) {
+	return OpenContext(context.Background(), endpoints, access)
+}
+
+// OpenContext is Open with a context that limits the login. The client outlives the context.
+func OpenContext(ctx context.Context, endpoints []string, access Access) (*Client, error) {
 	if len(endpoints) == 0 {
 		return nil, &Error{Unreachable, "reach the cluster", errors.New("no client URL of a member is known")}
 	}
@@ -115,15 +120,32 @@ func Open(endpoints []string, access Access) (*Client, error) {
 			return nil, &Error{Denied, "reach the cluster", err}
 		}
 	}
+	life, abort := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, abort)
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: endpoints, DialTimeout: DialTime, DialKeepAliveTime: pingTime, DialKeepAliveTimeout: pongTime, Logger: zap.NewNop(),
-		Username: access.User, Password: access.Password, DialOptions: access.grpcOptions(secure, plain),
+		Context: life, Endpoints: endpoints, DialKeepAliveTime: pingTime, DialKeepAliveTimeout: pongTime, Logger: zap.NewNop(),
+		DialTimeout: CallTime, // the library uses it only for the login
+		Username:    access.User, Password: access.Password,
+		DialOptions: append(access.grpcOptions(secure, plain), grpc.WithChainUnaryInterceptor(authInterceptor)),
 	})
+	if !stop() {
+		if err == nil {
+			_ = c.Close() // it has not been used
+		}
+		err = ctx.Err()
+	}
 	if err != nil {
-		return nil, explained(context.Background(), "reach the cluster", err, endpoints, access)
+		what := "reach the cluster"
+		if access.Password != "" {
+			what = "log in as " + access.User
+		}
+		return nil, explained(ctx, what+" at "+strings.Join(endpoints, ","), err, endpoints, access)
 	}
 	return &Client{endpoints: endpoints, access: access, v3: c, single: make(map[string]*grpc.ClientConn), plain: plain}, nil
 }
+
+// at adds the endpoints to the description of a request that any of them may have got.
+func (c *Client) at(what string) string { return what + " at " + strings.Join(c.endpoints, ",") }
 
 // Close ends all connections.
 func (c *Client) Close() error {
@@ -235,7 +257,7 @@ func (c *Client) MayChange(ctx context.Context) error {
 	if err == nil || errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev) {
 		return nil
 	}
-	return explained(ctx, "check the permission to change members", err, c.endpoints, c.access)
+	return explained(ctx, c.at("check the permission to change members"), err, c.endpoints, c.access)
 }
 
 // AddLearner adds a member without a vote. Its ID is a hash that includes the time, so it was
@@ -250,7 +272,7 @@ func (c *Client) AddLearner(ctx context.Context, peerURLs []string) (Member, Lis
 		if resp, err = c.v3.MemberAddAsLearner(ctx, peerURLs); err == nil {
 			return memberOf(resp.Member), listOf(resp.Header, resp.Members), nil
 		}
-		if err = failure("add "+strings.Join(peerURLs, ",")+" as a learner", err); ReasonOf(err) != Unhealthy {
+		if err = failure(c.at("add "+strings.Join(peerURLs, ",")+" as a learner"), err); ReasonOf(err) != Unhealthy {
 			break
 		}
 	}
@@ -262,7 +284,7 @@ func (c *Client) Remove(ctx context.Context, id types.ID) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
 	_, err := c.v3.MemberRemove(ctx, uint64(id))
-	err = failure("remove member "+id.String(), err)
+	err = failure(c.at("remove member "+id.String()), err)
 	if ReasonOf(err) == NoMember {
 		return nil
 	}
@@ -280,7 +302,7 @@ func (c *Client) Promote(ctx context.Context, id types.ID, leader Member) error 
 		return temporary(what, err)
 	}
 	_, err = clientv3.NewClusterFromClusterClient(etcdserverpb.NewClusterClient(c.single[endpoint]), c.v3).MemberPromote(ctx, uint64(id))
-	return failure(what, err)
+	return failure(what+" at "+endpoint, err)
 }
 
 // Touch adds an entry to the log, and changes nothing. A new member on an idle cluster needs one to
@@ -290,7 +312,7 @@ func (c *Client) Touch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
 	_, err := c.v3.Txn(ctx).Else(clientv3.OpPut("etcdinit", "")).Commit() // without a condition, Else never runs
-	return failure("write an empty transaction", err)
+	return failure(c.at("write an empty transaction"), err)
 }
 
 // Status asks the member at one endpoint.

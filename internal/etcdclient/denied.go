@@ -80,16 +80,18 @@ func problem(cause, hint string, details ...string) exit.Message {
 
 func userProblem(err error) exit.Message {
 	const setUser = "set ETCDINIT_USER=NAME:PASSWORD to a user with the role root"
+	const passwordHint = "give root's password with --password-file FILE (for init and exec: ETCDINIT_PASSWORD_FILE), or set ETCDINIT_USER"
 	switch known := etcdError(err); {
 	case errors.Is(known, rpctypes.ErrUserEmpty):
-		return problem("the cluster requires authentication, but no user is set", setUser)
+		return problem("authentication is on, but no user is set", passwordHint)
 	case errors.Is(known, rpctypes.ErrAuthFailed):
 		return problem("the cluster rejects the user name or the password",
 			"correct ETCDINIT_USER (NAME:PASSWORD), ETCDINIT_PASSWORD or the password file")
 	case errors.Is(known, rpctypes.ErrUserNotFound):
-		return problem("the common name of this node's client certificate is not an etcd user", setUser)
+		return problem("authentication is on, and the name in this node's client certificate is not an etcd user", passwordHint)
 	case errors.Is(known, rpctypes.ErrPermissionDenied):
-		return problem("this node's etcd user lacks the role root", setUser+", or grant that role with etcdctl user grant-role")
+		return problem("authentication is on, and this node's etcd user lacks the role root",
+			passwordHint+", or grant that role with etcdctl user grant-role")
 	}
 	return exit.Message{
 		Msg:   "the cluster rejects this node's credentials",

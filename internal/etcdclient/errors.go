@@ -89,8 +89,10 @@ func reasonFor(err error) Reason {
 		return NoMember
 	case rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist:
 		return URLTaken
-	case rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound, rpctypes.ErrAuthFailed, rpctypes.ErrPermissionDenied, rpctypes.ErrInvalidAuthToken:
+	case rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound, rpctypes.ErrAuthFailed, rpctypes.ErrPermissionDenied:
 		return Denied
+	case rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision:
+		return Unreachable // a new connection logs in again
 	case rpctypes.ErrNoLeader, rpctypes.ErrLeaderChanged, rpctypes.ErrNotLeader, rpctypes.ErrTooManyRequests, rpctypes.ErrTimeout,
 		rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutDueToConnectionLost, rpctypes.ErrTimeoutWaitAppliedIndex:
 		return NoQuorum
@@ -134,6 +136,8 @@ func etcdError(err error) error {
 		return rpctypes.ErrPermissionDenied
 	case "auth: invalid auth token":
 		return rpctypes.ErrInvalidAuthToken
+	case "auth: revision in header is old":
+		return rpctypes.ErrAuthOldRevision
 	}
 	return rpctypes.Error(status.Error(codes.Unknown, message))
 }

@@ -80,6 +80,7 @@ func (a Access) probe(ctx context.Context, endpoint string) error {
 		return a.withOwnCertificate(err)
 	}
 	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // ends the read below; nothing was sent that could be lost
 	deadline, _ := ctx.Deadline()
 	if err = conn.SetDeadline(deadline); err != nil {
 		return err

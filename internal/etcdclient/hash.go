@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 )
 
 // Hash is the hash of one member's keys at a revision, without the keys that were compacted up
@@ -49,7 +50,7 @@ func (p *Peers) Hash(ctx context.Context, m Member, revision int64) (h Hash, err
 			err = uerr
 		}
 	}
-	return h, temporary("ask "+m.Name+" for the hash of its keys", err)
+	return h, temporary("ask "+m.Name+" at "+strings.Join(m.PeerURLs, ",")+" for the hash of its keys", err)
 }
 
 // temporary marks a failure as one that a retry may fix, unless it is about credentials. That

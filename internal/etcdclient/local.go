@@ -12,14 +12,35 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 )
 
+// WithoutLogin returns the access without its password, which etcd cannot check without a quorum.
+func (a Access) WithoutLogin() Access {
+	a.User, a.Password = "", ""
+	return a
+}
+
+// HasLeader reads from the metrics whether the member at endpoint knows a leader. It needs no quorum
+// and no user.
+func (a Access) HasLeader(ctx context.Context, endpoint string) (has bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
+	page, err := a.metricsPage(ctx, endpoint)
+	if err != nil {
+		return false, err
+	}
+	match := regexp.MustCompile(`(?m)^etcd_server_has_leader ([01])$`).FindSubmatch(page)
+	if match == nil {
+		return false, &Error{Other, "read the metrics of " + endpoint, errors.New("these are not the metrics of an etcd")}
+	}
+	return string(match[1]) == "1", nil
+}
+
 // LocalMembers returns the members that one endpoint knows. It needs no quorum, also with
 // authentication on, because it does not log in. The list may be old.
 //
 // Recent releases of etcd list their members only for a user. The list then comes from the
 // metrics, and contains nothing but the member IDs.
 func (a Access) LocalMembers(ctx context.Context, endpoint string) (List, error) {
-	a.User, a.Password = "", ""
-	c, err := Open([]string{endpoint}, a)
+	c, err := Open([]string{endpoint}, a.WithoutLogin())
 	if err != nil {
 		return List{}, err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
@@ -54,33 +53,6 @@ func (c *Client) Applied(ctx context.Context, endpoint string) (index uint64, er
 		return errors.New("these are not the metrics of an etcd")
 	})
 	return index, err
-}
-
-// metrics reads the metrics of the member at endpoint.
-func (c *Client) metrics(ctx context.Context, endpoint string, read func(io.Reader) error) error {
-	ctx, cancel := context.WithTimeout(ctx, CallTime)
-	defer cancel()
-	what := "read the metrics of " + endpoint
-	url := strings.TrimSuffix(endpoint, "/") + "/metrics"
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
-	if err != nil {
-		return &Error{Other, what, err}
-	}
-	resp, err := c.access.roundTrip(req)
-	if has[*fileError](err) {
-		return &Error{Denied, what, err}
-	}
-	if err != nil {
-		return &Error{Unreachable, what, err}
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return &Error{Other, what, fmt.Errorf("HTTP %s", resp.Status)}
-	}
-	if err := read(io.LimitReader(resp.Body, peersLimit)); err != nil {
-		return &Error{Other, what, err}
-	}
-	return nil
 }
 
 // activePeers reads the lines of two metrics in Prometheus' text format:

@@ -60,6 +60,17 @@ func (c *Config) ClientListeners() []Listener {
 	return listeners(c.ListenClientURLs, defaultClientURL)
 }
 
+// MetricsListeners returns listen-metrics-urls and listen-client-http-urls, which both serve /metrics.
+func (c *Config) MetricsListeners() []Listener {
+	var all []Listener
+	for raw := range strings.SplitSeq(c.settings["listen-metrics-urls"].value+","+c.settings["listen-client-http-urls"].value, ",") {
+		if l, ok := listener(strings.TrimSpace(raw)); ok {
+			all = append(all, l)
+		}
+	}
+	return all
+}
+
 // PublicListeners are the client listeners for other hosts: no unix sockets, and none on loopback
 // if there are others.
 func (c *Config) PublicListeners() []Listener {
