@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -38,6 +39,10 @@ Exit statuses: 0 the members are gone; 20 wrong name, last voter or refused
 credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused.`,
 		Flags: append(membersFlags(time.Minute),
 			&cli.IntFlag{Name: "down-to", Usage: "remove all but the first `N` members, instead of named ones"},
+			&cli.StringFlag{
+				Name:  "if-exists",
+				Usage: "with --down-to: succeed at once if DNS has neither `NAME`, such as that of a Service, nor any host of --endpoints",
+			},
 			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be removed, but change nothing"}),
 		Action: a.runRemove,
 	}
@@ -52,6 +57,8 @@ func checkRemoveArgs(c *cli.Context) error {
 		return usageWithHints("--down-to cannot be combined with member names", "remove one of the two")
 	case c.IsSet("down-to") && c.Int("down-to") < 1:
 		return usage(fmt.Errorf("--down-to %d: a cluster has at least one member", c.Int("down-to")))
+	case c.IsSet("if-exists") && (!c.IsSet("down-to") || c.String("if-exists") == "" || len(endpoints(c)) == 0):
+		return usageWithHints("--if-exists needs a name, --down-to and --endpoints", seeHelp("members remove"))
 	case c.IsSet("down-to"):
 		return nil
 	case len(names) == 0 || slices.Contains(names, ""):
@@ -63,6 +70,11 @@ func checkRemoveArgs(c *cli.Context) error {
 func (a *app) runRemove(c *cli.Context) error {
 	if err := checkRemoveArgs(c); err != nil {
 		return err
+	}
+	// This comes first, because the certificates and the password may not exist yet either.
+	if name := c.String("if-exists"); name != "" && shrink.NoCluster(c.Context, net.DefaultResolver, name, endpoints(c)) {
+		return a.print(shrink.Result{DryRun: c.Bool("dry-run"), Members: []shrink.Target{}, Unconfirmed: true},
+			"there is no cluster yet: neither "+name+" nor a member is in DNS")
 	}
 	cfg, err := a.membersConfig(c)
 	if err != nil {
