@@ -18,7 +18,7 @@ func (a *app) snapshotCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "snapshot",
 		Usage: "save, list and check snapshots",
-		Subcommands: []*cli.Command{a.snapshotSaveCommand(), a.snapshotListCommand(), {
+		Subcommands: []*cli.Command{a.snapshotSaveCommand(), a.snapshotListCommand(), a.snapshotInitCommand(), {
 			Name:      "status",
 			Usage:     "check a snapshot and print a summary",
 			ArgsUsage: "FILE",

@@ -1,0 +1,46 @@
+package app
+
+import (
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/backup"
+)
+
+func (a *app) snapshotInitCommand() *cli.Command {
+	return &cli.Command{
+		Name:            "init",
+		Usage:           "create the directory for snapshots, and test a write",
+		ArgsUsage:       "DIRECTORY",
+		HideHelpCommand: true,
+		Description: `Creates the directory if it is missing, and checks that this user can write to it.
+Run it once, as the user that saves, while the right volume is mounted. No other
+command creates the directory, because a missing one means a wrong volume.
+
+   etcdinit snapshot init /backup/etcd
+
+Exit statuses: 0 the directory is ready; 20 this user may not write there; 31 the
+write failed.`,
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "no-write-test", Usage: "accept an existing directory without a write, if it is only for restores"},
+			outputFlag(),
+		},
+		Action: a.runSnapshotInit,
+	}
+}
+
+func (a *app) runSnapshotInit(c *cli.Context) error {
+	store, err := a.storeArgument(c)
+	if err != nil {
+		return err
+	}
+	at := store.Location()
+	if at.Dir == "" {
+		return usageWithHints("snapshot init is only for a directory", "a prefix in a bucket needs no preparation")
+	}
+	if err := backup.MakeDirectory(at, !c.Bool("no-write-test")); err != nil {
+		return err
+	}
+	return a.print(struct {
+		Location string `json:"location"`
+	}{at.Dir}, at.Dir+" is ready for snapshots")
+}
