@@ -111,3 +111,39 @@ func TestDownToWithAuthentication(t *testing.T) {
 		})
 	}
 }
+
+// TestAuthBootstrap: a cluster that crashed before authentication was on still gets it, and only once.
+func TestAuthBootstrap(t *testing.T) {
+	t.Parallel()
+	const version = "3.6"
+	c := newCluster(t, shape{size: 3, family: "4", tls: true})
+	c.CoreDNS(c.dns, c.zone)
+	bootstrap := strings.Fields("auth bootstrap --config-file etcd.yaml --password-file password")
+	check := append(slices.Clone(bootstrap), "--check")
+	h, late := c.hosts[0], c.hosts[1]
+	h.Write("password", "secret")
+	late.Write("password", "changed since")
+	wantEnd(t, h.Run(etcdinit, check...), 34, "cannot read the member")
+	c.init("--enable-auth")
+	for _, etcd := range c.start(version) {
+		etcd.Kill()
+	}
+	c.init()
+	wantEnd(t, h.Run(etcdinit, check...), 34, "not on yet")
+	run := h.Start(etcdinit, bootstrap...)
+	for _, each := range c.hosts {
+		each.Etcd(version, "--config-file", "run.yaml")
+	}
+	if run.Wait(time.Minute) != 0 || h.TryEtcdctl("put", "a", "b").Status == 0 {
+		t.Fatalf("authentication is off:\n%s", run.Log())
+	}
+	wantEnd(t, late.Run(etcdinit, bootstrap...), 0)
+
+	h.Etcdctl("--user=root:secret", "--dial-timeout=20s", "auth", "disable")
+	for _, each := range []*lab.Host{h, late} {
+		each.Wipe("password")
+		wantEnd(t, each.Run(etcdinit, bootstrap...), 0, "nothing to do")
+		wantEnd(t, each.Run(etcdinit, check...), 0)
+	}
+	h.Put("a", "b")
+}

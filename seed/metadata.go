@@ -49,6 +49,7 @@ type Record struct {
 	PlanDigest string   `json:"planDigest,omitempty"` // not for a join
 	Members    []Member `json:"members,omitempty"`    // only for a join: what the cluster listed, including this member
 	Restored   *Content `json:"restored,omitempty"`   // the snapshot that it started with; nil for none
+	EnableAuth bool     `json:"enableAuth,omitempty"` // see Spec.EnableAuth
 }
 
 // Record is the seed metadata that Apply writes.
@@ -70,7 +71,7 @@ func (p *Plan) Record() *Record {
 	case RecordBirth:
 		r.DiskID, r.Roster = p.DiskID, slices.Clone(p.Roster)
 	}
-	r.PlanDigest = p.Digest()
+	r.PlanDigest, r.EnableAuth = p.Digest(), p.auth && p.Restored == nil
 	return r
 }
 

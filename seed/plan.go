@@ -35,6 +35,7 @@ type Plan struct {
 	Restored *Content
 
 	kind    string // of the seed metadata
+	auth    bool   // Spec.EnableAuth
 	owner   *Owner
 	dirs    layout
 	content content
@@ -81,6 +82,7 @@ func New(spec Spec) (*Plan, error) {
 		DataDir:   dirs.data,
 		WALDir:    dirs.wal,
 		kind:      RecordComputed,
+		auth:      spec.EnableAuth,
 		owner:     spec.Owner,
 		dirs:      dirs,
 		content:   bootstrap{members: members, self: members[self]},

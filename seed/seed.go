@@ -34,6 +34,9 @@ type Spec struct {
 	MaxLearners int
 	// Owner of what is written; nil: the owner of DataDir or of its nearest existing parent.
 	Owner *Owner
+	// EnableAuth records in the seed of a new, empty cluster that authentication is still to be turned
+	// on. See AuthPending.
+	EnableAuth bool
 	// Room is the size in bytes of the database that the member will get; only for Ready.
 	Room int64
 }

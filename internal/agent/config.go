@@ -49,6 +49,8 @@ type Config struct {
 	Quorum  string          // QuorumAll or QuorumNone
 	Without []string        // members that the roster leaves out
 	Restore *restore.Config // the data that it starts with; nil for none
+	// EnableAuth is recorded in the seed, see seed.Spec.
+	EnableAuth bool
 
 	// For a cluster that is running already.
 	IfRunning    decision.IfRunning

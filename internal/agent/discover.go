@@ -65,7 +65,7 @@ func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
 
 // dirSpec is the part of a seed's spec that does not depend on the members.
 func (c *Config) dirSpec() seed.Spec {
-	return seed.Spec{DataDir: c.Etcd.DataDir, WALDir: c.Etcd.WALDir, Token: c.Etcd.Token(), Owner: c.Owner}
+	return seed.Spec{DataDir: c.Etcd.DataDir, WALDir: c.Etcd.WALDir, Token: c.Etcd.Token(), Owner: c.Owner, EnableAuth: c.EnableAuth}
 }
 
 func (c *Config) spec(f peerset.Set) seed.Spec { return f.Spec(c.dirSpec(), c.Etcd) }

@@ -32,7 +32,7 @@ Exit statuses: 0 authentication is on, and root has this password; 20 root has
 another password; 34 no quorum within --timeout; 40 etcd refused.`,
 			Flags:  membersFlags(10 * time.Minute),
 			Action: a.runAuthEnable,
-		}},
+		}, a.authBootstrapCommand()},
 	}
 }
 
@@ -44,18 +44,14 @@ func (a *app) runAuthEnable(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	login := cfg.commands.Access
-	switch {
-	case login.User != "" && login.User != etcdclient.Root:
-		return usageWithHints("auth enable is for the user root, but another user is set", "remove --user, ETCDINIT_USER and ETCDCTL_USER")
-	case login.Password == "":
-		return usageWithHints("the password for root is missing", "set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD")
+	password, err := takeRootPassword(&cfg.commands.Access)
+	if err != nil {
+		return err
 	}
-	cfg.commands.Access.User, cfg.commands.Access.Password = "", ""
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
 	result, err := auth.Enable(ctx, auth.Options{
-		Password: login.Password, Log: a.log, OnWait: a.progress.Show,
+		Password: password, Log: a.log, OnWait: a.progress.Show,
 		Connect: func(ctx context.Context) (auth.Cluster, []string, error) {
 			at := a.locate(ctx, cfg)
 			if exit.Of(at.err) == exit.Config {
@@ -75,4 +71,17 @@ func (a *app) runAuthEnable(c *cli.Context) error {
 		return a.print(result, "authentication is on now")
 	}
 	return a.print(result, "authentication is already on")
+}
+
+// takeRootPassword moves root's password out of access, which then connects without a user.
+func takeRootPassword(access *etcdclient.Access) (string, error) {
+	switch {
+	case access.User != "" && access.User != etcdclient.Root:
+		return "", usageWithHints("auth enable is for the user root, but another user is set", "remove --user, ETCDINIT_USER and ETCDCTL_USER")
+	case access.Password == "":
+		return "", usageWithHints("the password for root is missing", "set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD")
+	}
+	password := access.Password
+	access.User, access.Password = "", ""
+	return password, nil
 }

@@ -129,7 +129,7 @@ func (a *app) initConfig(c *cli.Context, command []string) (cfg agent.Config, er
 	}
 	var volumeErr, checkErr error
 	cfg.Owner, cfg.RequireMark, volumeErr = readVolume(c)
-	cfg.Handoff.Owner = cfg.Owner
+	cfg.Handoff.Owner, cfg.EnableAuth = cfg.Owner, c.Bool("enable-auth")
 	cfg.RestartCheck, checkErr = readRestartCheck(c)
 	err = errors.Join(err, volumeErr, checkErr, readQuorum(c, &cfg), readJoin(c, &cfg), outputsApart(c, cfg.Etcd.File))
 	if err != nil {

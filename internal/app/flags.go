@@ -123,6 +123,10 @@ func seedFlags() []cli.Flag {
 			Usage: "write nothing unless the volumes of data-dir and wal-dir contain a `FILE` of this name, in the directory or above it " +
 				"(but not in /), so that an unmounted volume is not taken for a lost disk",
 		},
+		&cli.BoolFlag{
+			Name: "enable-auth", EnvVars: []string{"ETCDINIT_ENABLE_AUTH"}, Category: groupSafe,
+			Usage: "record in the seed of a new, empty cluster that etcdinit auth bootstrap must turn authentication on",
+		},
 		restartCheckFlag(),
 		etcdVersionFlag(),
 		&cli.StringFlag{

@@ -86,7 +86,7 @@ func round(ctx context.Context, o Options, result *Result) (done bool, _ *exit.E
 	case errors.Is(err, etcdclient.ErrWrongPassword):
 		return false, &exit.Error{
 			Status: exit.Config, Reason: "access", Msg: "authentication is already on, and root has another password",
-			Note:  "The password was not changed.",
+			Note: "The password was not changed.", Err: etcdclient.ErrWrongPassword,
 			Hints: []string{"give root's current password", "to change it, run etcdctl user passwd root with the current one"},
 		}
 	case etcdclient.ReasonOf(err) == etcdclient.Denied:

@@ -1,0 +1,32 @@
+package seed
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// authNote is the note that ends what Record.EnableAuth asks for.
+const authNote = "etcdinit-auth-enabled"
+
+// AuthPending reports whether the member was seeded with Spec.EnableAuth, and NoteAuthEnabled has not
+// been called since. It works while etcd is running. A directory without a member is an error.
+func AuthPending(dataDir string) (bool, error) {
+	if _, err := os.Stat(filepath.Join(dataDir, memberDir)); err != nil {
+		return false, readError(err)
+	}
+	if exists(filepath.Join(dataDir, memberDir, authNote)) {
+		return false, nil
+	}
+	record, err := openMetadata(filepath.Join(dataDir, metadataFile))
+	if _, unread := errors.AsType[*fs.PathError](err); unread && !errors.Is(err, fs.ErrNotExist) {
+		return false, readError(err)
+	}
+	return err == nil && record.EnableAuth, nil // etcd also starts with metadata that is missing or unusable
+}
+
+// NoteAuthEnabled records durably that this member has seen authentication turned on.
+func NoteAuthEnabled(dataDir string) error {
+	return writeNote(dataDir, authNote, "etcdinit: authentication was turned on once, and is not turned on again\n")
+}
