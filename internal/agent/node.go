@@ -83,3 +83,8 @@ func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 		CipherSuites: n.Etcd.CipherSuites, MinVersion: n.Etcd.TLSMinVersion, MaxVersion: n.Etcd.TLSMaxVersion, EtcdMinor: minor,
 	}
 }
+
+// Ask probes the members of a plan once, and answers none.
+func (n *Node) Ask(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
+	return n.probe(ctx, "", barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
+}

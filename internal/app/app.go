@@ -216,6 +216,7 @@ ETCDINIT_* variable.`,
 			a.pluginsCommand(),
 			a.completionCommand(),
 			a.versionCommand(),
+			a.copyCommand(),
 		}),
 	}
 }

@@ -2,6 +2,7 @@ package app
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -26,7 +27,11 @@ func (a *app) runRebirth(c *cli.Context) error {
 	if r.Owner, r.RequireMark, err = readVolume(c); err != nil {
 		return usage(err)
 	}
-	if !c.Bool("dry-run") {
+	run, ifNeeded := recovery.Run, c.Bool("if-needed")
+	if ifNeeded {
+		run = recovery.RunIfNeeded
+	}
+	if !c.Bool("dry-run") && (!ifNeeded || c.String("old-cluster") != "") {
 		if r.Of, err = types.IDFromString(c.String("old-cluster")); err != nil || r.Of == 0 {
 			return usageWithHints("rescue --rebirth needs --old-cluster ID",
 				"run it with --dry-run on all nodes first; that prints each member's data, what may be lost, and the ID")
@@ -49,11 +54,48 @@ func (a *app) runRebirth(c *cli.Context) error {
 			a.printSurvey(&left)
 		}
 	}
-	result, err := recovery.Run(c.Context, r)
+	result, err := run(c.Context, r)
 	a.progress.Clear()
+	if ifNeeded {
+		return a.printIfNeeded(&survey, result, err)
+	}
 	if err != nil {
 		return err
 	}
+	return a.printRecovery(survey, result)
+}
+
+// printIfNeeded ends a run with --if-needed. Its settings come from a manifest, so it prints no command.
+func (a *app) printIfNeeded(survey *recovery.Survey, result *agent.Result, err error) error {
+	out := struct {
+		Survey  *recovery.Survey `json:"remains"`
+		Result  *agent.Result    `json:"result,omitempty"`
+		Skipped string           `json:"skipped,omitempty"`
+	}{Survey: survey, Result: result}
+	switch skipped, ok := errors.AsType[*recovery.SkippedError](err); {
+	case ok:
+		out.Skipped = skipped.Why
+		return a.print(out, "no recovery: "+skipped.Why)
+	case err != nil:
+		return err
+	case result != nil:
+		return a.print(out, result.Message)
+	case survey.Newest == "" || survey.CanRestart():
+		return a.print(out, "nothing was changed")
+	}
+	id, atLeast := newestOf(survey)
+	return a.print(out, "nothing was changed. To recover, set these on all members, and restart them at the same time:\n"+
+		"  old cluster  "+id+"\n  at least     "+atLeast)
+}
+
+// newestOf returns the values of --old-cluster and --at-least for a survey that has a newest disk.
+func newestOf(r *recovery.Survey) (clusterID, atLeast string) {
+	newest := &r.Members[slices.IndexFunc(r.Members, func(m recovery.Disk) bool { return m.Name == r.Newest })]
+	return newest.ClusterID, fmt.Sprintf("%d/%d", newest.Term, newest.Index)
+}
+
+// printRecovery prints the result, which is nil after a dry run, and the next commands.
+func (a *app) printRecovery(survey recovery.Survey, result *agent.Result) error {
 	next := a.restartOf()
 	if result == nil {
 		next = a.confirmation(&survey)
@@ -96,15 +138,14 @@ func (a *app) confirmation(r *recovery.Survey) []string {
 	if r.Newest == "" || r.CanRestart() {
 		return nil
 	}
-	i := slices.IndexFunc(r.Members, func(m recovery.Disk) bool { return m.Name == r.Newest })
 	var line []string
 	for _, word := range a.words() {
 		if name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "="); name != "dry-run" {
 			line = append(line, word)
 		}
 	}
-	newest := &r.Members[i]
-	line = append(line, "--old-cluster", newest.ClusterID, "--at-least", fmt.Sprintf("%d/%d", newest.Term, newest.Index))
+	id, atLeast := newestOf(r)
+	line = append(line, "--old-cluster", id, "--at-least", atLeast)
 	return []string{strings.Join(line, " ")}
 }
 

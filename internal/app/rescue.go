@@ -52,9 +52,17 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 		Flags: slices.Concat(etcdFlags(), discoveryFlags(), accessFlags(survivors), []cli.Flag{
 			&cli.StringFlag{Name: "as-member", Usage: "take the place of the member with this `ID`"},
 			&cli.BoolFlag{Name: "rebirth", Usage: "make a new cluster from the newest data that are left; run it on all nodes"},
-			&cli.StringFlag{Name: "old-cluster", Usage: "with --rebirth: the `ID` of the lost cluster, as printed by --dry-run"},
+			&cli.BoolFlag{
+				Name: "if-needed",
+				Usage: "with --rebirth, before every start of a member: do nothing unless the quorum is lost and all members take part " +
+					"within --timeout; without --old-cluster, a dry run",
+			},
 			&cli.StringFlag{
-				Name:  "at-least",
+				Name: "old-cluster", EnvVars: []string{"ETCDINIT_OLD_CLUSTER"},
+				Usage: "with --rebirth: the `ID` of the lost cluster, as printed by --dry-run",
+			},
+			&cli.StringFlag{
+				Name: "at-least", EnvVars: []string{"ETCDINIT_AT_LEAST"},
 				Usage: "with --rebirth: refuse data that end before `TERM/ENTRY` (--dry-run prints it), because a newer disk is missing now",
 			},
 			&cli.StringFlag{Name: "etcd", Value: "etcd", Usage: "with --rebirth: `PATH` of the etcd that opens a copy of the newest data"},

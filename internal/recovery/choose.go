@@ -60,7 +60,11 @@ func (b *recovery) Choose(ctx context.Context, peers restore.Peers) (restore.Cho
 	case sleep.Expired(ctx):
 		return restore.Choice{}, b.timedOut(ctx, peers.Facts)
 	default:
-		if awaited := b.collect(&peers.Facts.View); len(awaited) > 0 {
+		awaited := b.collect(&peers.Facts.View)
+		if err := b.needed(peers.Facts); err != nil {
+			return restore.Choice{}, err
+		}
+		if len(awaited) > 0 {
 			return restore.Choice{Awaited: awaited}, nil
 		}
 		if err := b.chooseNewest(ctx, peers); err != nil {
@@ -77,20 +81,47 @@ func (b *recovery) collect(view *barrier.View) (awaited []barrier.PeerView) {
 		id := p.Member.ID
 		if Reported(p, view, b.Of) {
 			b.reports[id] = Survivor{id, p.Member.Name, p.Last.URL, *p.Last.Answer.LogPosition}
-		} else if b.Of != 0 {
+		} else if !b.mayLeave() {
 			delete(b.reports, id)
 		}
 		b.answered[id] = b.answered[id] || p.Answered
-		// A run that only lists the data stays until the others have its report.
-		if _, reported := b.reports[id]; !reported || b.Of == 0 && !b.answered[id] {
+		if _, reported := b.reports[id]; !reported || b.mayLeave() && !b.answered[id] {
 			awaited = append(awaited, *p)
 		}
 	}
 	return awaited
 }
 
-// survey summarizes the reports, and passes the result to OnSurvey.
+// mayLeave reports whether the members may end without a recovery. Each then stays until the others have
+// its report, and keeps the reports of those that have left.
+func (b *recovery) mayLeave() bool { return b.Of == 0 || b.ifNeeded }
+
+// needed ends a run of RunIfNeeded as soon as the disks that are known make a quorum.
+func (b *recovery) needed(f *diagnosis.Facts) error {
+	if !b.ifNeeded {
+		return nil
+	}
+	for id := range b.reports {
+		if !b.answered[id] {
+			return nil
+		}
+	}
+	if r, newest := b.summary(f); newest != nil && r.CanRestart() {
+		b.OnSurvey(r)
+		return &SkippedError{"enough members have their data for a quorum"}
+	}
+	return nil
+}
+
+// survey passes the summary to OnSurvey.
 func (b *recovery) survey(f *diagnosis.Facts) (Survey, *Survivor) {
+	r, newest := b.summary(f)
+	b.OnSurvey(r)
+	return r, newest
+}
+
+// summary compares the disks that have been reported.
+func (b *recovery) summary(f *diagnosis.Facts) (Survey, *Survivor) {
 	all := []Survivor{{Name: f.Plan.Self.Name, Past: b.position}}
 	var unknown []Disk
 	for i := range f.View.Peers {
@@ -107,7 +138,6 @@ func (b *recovery) survey(f *diagnosis.Facts) (Survey, *Survivor) {
 	}
 	r.Members = append(r.Members, unknown...)
 	slices.SortFunc(r.Members, func(x, y Disk) int { return strings.Compare(x.Name, y.Name) })
-	b.OnSurvey(r)
 	return r, newest
 }
 
@@ -130,6 +160,8 @@ func (b *recovery) chooseNewest(ctx context.Context, peers restore.Peers) error 
 		}
 	case b.Of == 0:
 		return errSurveyed
+	case newest == nil && b.ifNeeded:
+		return &SkippedError{"no member has data of cluster " + b.Of.String()}
 	case newest == nil:
 		return &exit.Error{
 			Status: exit.Unsafe, Reason: "nothing-left", Msg: "no member has data of cluster " + b.Of.String(), Note: nothingChanged,
@@ -153,6 +185,9 @@ func (b *recovery) chooseNewest(ctx context.Context, peers restore.Peers) error 
 		}
 	}
 	b.newest, b.chosen = found, true
+	if b.onChosen != nil {
+		b.onChosen()
+	}
 	b.source = seed.Snapshot{Name: fmt.Sprintf("the data of %s, %s", newest.Name, &b.newest), Open: b.openOwn}
 	if newest.URL != "" {
 		b.source.Open = b.download(ctx, peers, newest).Open

@@ -38,6 +38,10 @@ type Options struct {
 	Bump uint64
 	// OnSurvey is called with the data of each member, before anything is written.
 	OnSurvey func(Survey)
+
+	// These are set by RunIfNeeded.
+	ifNeeded bool
+	onChosen func() // may be nil
 }
 
 // recovery is what a run knows about the old data. It is the agent's snapshot source.

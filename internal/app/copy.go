@@ -1,0 +1,48 @@
+package app
+
+import (
+	"errors"
+	"io"
+	"os"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
+)
+
+// copyCommand brings this program into a container that has etcd. Neither image has cp.
+func (a *app) copyCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "copy-self",
+		Usage:     "copy this program to a file, for a container whose image lacks it",
+		ArgsUsage: "FILE",
+		Hidden:    true,
+		Action: func(c *cli.Context) error {
+			if c.NArg() != 1 {
+				return usageWithHints("copy-self needs exactly one file", "usage: etcdinit copy-self FILE")
+			}
+			if err := copySelf(c.Args().First()); err != nil {
+				return &exit.Error{Status: exit.Write, Reason: "write-failed", Msg: "cannot copy this program", Err: err}
+			}
+			return nil
+		},
+	}
+}
+
+func copySelf(to string) error {
+	path, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	self, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer self.Close()
+	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o700) //nolint:gosec // it is a program
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, self)
+	return errors.Join(err, f.Close())
+}
