@@ -1,0 +1,31 @@
+{{- /* Snapshots are in a subdirectory of the claim. A wrong or unmounted volume lacks it, and so is never taken for empty. */ -}}
+{{- define "etcd.backupDirectory" -}}
+{{ .Values.backup.directory | default (include "etcd.fullname" .) }}
+{{- end -}}
+
+{{- define "etcd.backupClaimPath" -}}
+{{- with .Values.backup.existingClaim }}{{ . }}/{{ include "etcd.backupDirectory" $ }}{{ end -}}
+{{- end -}}
+
+{{- define "etcd.backupLocation" -}}
+{{ .Values.backup.s3.url | default (printf "/backup/%s/" (include "etcd.backupDirectory" .)) }}
+{{- end -}}
+
+{{- define "etcd.s3Env" -}}
+{{- with .Values.backup.s3.endpoint }}
+- {name: AWS_ENDPOINT_URL_S3, value: {{ quote . -}} }
+{{- end }}
+{{- with .Values.backup.s3.region }}
+- {name: AWS_REGION, value: {{ quote . -}} }
+{{- end }}
+{{- if .Values.backup.s3.instanceRole }}
+- {name: ETCDINIT_S3_INSTANCE_ROLE, value: "true"}
+{{- end }}
+{{- end -}}
+
+{{- define "etcd.s3EnvFrom" -}}
+{{- with .Values.backup.s3.existingSecret -}}
+envFrom:
+- secretRef: {name: {{ quote . -}} }
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,101 @@
+{{- /* The labels of a pod that is no member: (list ROOT COMPONENT). The Services must not select it. */ -}}
+{{- define "etcd.jobPodMetadata" -}}
+{{- $root := first . -}}
+{{- $own := dict "app.kubernetes.io/component" (last .) "etcdinit-client-of" (include "etcd.fullname" $root) -}}
+{{- $labels := include "etcd.merged" (list $own $root.Values.jobs.podLabels $root.Values.commonLabels) | fromYaml -}}
+labels: {{- omit $labels "app.kubernetes.io/instance" | toYaml | nindent 2 }}
+{{- with include "etcd.merged" (list $root.Values.jobs.podAnnotations $root.Values.commonAnnotations) }}
+annotations: {{- . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{- /* The container of a Job, without arguments and variables: (list ROOT NAME). */ -}}
+{{- define "etcd.jobContainer" -}}
+{{- $root := first . -}}
+{{- $image := $root.Values.etcdinit.exec | not | ternary $root.Values.etcdinit.image $root.Values.image -}}
+name: {{ last . }}
+image: {{ include "etcd.image" (list $root $image) | quote }}
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- if $root.Values.etcdinit.exec }}
+command: [{{ $root.Values.etcdinit.command | quote }}]
+{{- end }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext: {{- include "etcd.containerSecurityContext" $root | nindent 2 }}
+resources: {{- toYaml $root.Values.etcdinit.resources | nindent 2 }}
+{{- end -}}
+
+{{- /*
+A pod in which etcdinit is a client of the cluster: (dict "root" ROOT "name" NAME "args" LIST).
+It connects to the members by name, because the clients' Service has no endpoints without a quorum.
+Only the backup uses the service account, which may not exist yet when a hook runs.
+*/ -}}
+{{- define "etcd.clientPod" -}}
+{{- $root := .root -}}
+{{- $values := $root.Values -}}
+{{- $backup := eq .name "backup" -}}
+{{- $endpoints := list -}}
+{{- range until (int $values.members) -}}
+{{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:2379" (include "etcd.scheme" $root) (include "etcd.fullname" $root) . (include "etcd.domain" $root)) -}}
+{{- end -}}
+{{- /* etcdinit.env may name files on these. Other kinds of volume may be bound to a member's node. */ -}}
+{{- $files := dict -}}
+{{- range $values.extraVolumes -}}
+{{- if or .secret .configMap .projected }}{{ $_ := set $files .name . }}{{ end -}}
+{{- end -}}
+restartPolicy: Never
+{{ include "etcd.podSettings" $root }}
+{{- if $backup }}
+serviceAccountName: {{ include "etcd.serviceAccountName" $root | default "default" | quote }}
+{{- end }}
+containers:
+- {{ include "etcd.jobContainer" (list $root .name) | indent 2 | trim }}
+  args:
+  {{- range .args }}
+  - {{ replace "$" "$$" . | quote }}
+  {{- end }}
+  env:
+  - {name: ETCDINIT_ENDPOINTS, value: {{ join "," $endpoints | quote -}} }
+  {{- if $values.tls.enabled }}
+  - {name: ETCDINIT_CACERT, value: /etc/etcd-tls/ca.crt}
+  - {name: ETCDINIT_CERT, value: /etc/etcd-tls/tls.crt}
+  - {name: ETCDINIT_KEY, value: /etc/etcd-tls/tls.key}
+  {{- end }}
+  {{- include "etcd.authEnv" $root | nindent 2 }}
+  {{- if $backup }}{{ include "etcd.s3Env" $root | nindent 2 }}{{ end }}
+  {{- range $values.etcdinit.env }}
+  {{- if not (has .name (list "ETCDINIT_DISCOVERY" "ETCDINIT_SIZE" "ETCDINIT_METRICS_FILE")) }}{{ list . | toYaml | nindent 2 }}{{ end }}
+  {{- end }}
+  {{- if $backup }}{{ include "etcd.s3EnvFrom" $root | nindent 2 }}{{ end }}
+  volumeMounts:
+  {{- if $values.tls.enabled }}
+  - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
+  {{- end }}
+  {{- include "etcd.passwordMount" $root | nindent 2 }}
+  {{- if and $backup $values.backup.existingClaim }}
+  - {name: backup, mountPath: /backup}
+  {{- end }}
+  {{- range $values.extraVolumeMounts }}
+  {{- if hasKey $files .name }}{{ list . | toYaml | nindent 2 }}{{ end }}
+  {{- end }}
+volumes:
+{{- include "etcd.credentialVolumes" $root }}
+{{- if and $backup $values.backup.existingClaim }}
+- name: backup
+  persistentVolumeClaim: {claimName: {{ $values.backup.existingClaim | quote -}} }
+{{- end }}
+{{- range $files }}{{ list . | toYaml | nindent 0 }}{{ end }}
+{{- end -}}
+
+{{- /* A hook up to its pod's spec: (list ROOT NAME EVENTS). A failed one stays, for its log. */ -}}
+{{- define "etcd.hook" -}}
+{{- $root := first . -}}
+{{- $annotations := dict "helm.sh/hook" (last .) "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
+apiVersion: batch/v1
+kind: Job
+metadata: {{- include "etcd.metadata" (dict "root" $root "name" (include "etcd.jobName" (initial .)) "annotations" $annotations) | nindent 2 }}
+spec:
+  # etcdinit does its own retries. A second pod could run after Helm has given up.
+  backoffLimit: 0
+  template:
+    metadata: {{- include "etcd.jobPodMetadata" (initial .) | nindent 6 }}
+{{- end -}}

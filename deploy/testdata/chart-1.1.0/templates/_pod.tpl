@@ -1,0 +1,222 @@
+{{- /* The pod of a member. */ -}}
+{{- define "etcd.pod" -}}
+metadata:
+  {{- $selector := include "etcd.selectorLabels" . | fromYaml }}
+  labels: {{- include "etcd.merged" (list $selector .Values.podLabels .Values.commonLabels) | nindent 4 }}
+  # A changed configuration restarts the members, one by one.
+  {{- $checksum := dict "checksum/config" (include "etcd.config" . | sha256sum) }}
+  annotations: {{- include "etcd.merged" (list .Values.podAnnotations $checksum .Values.commonAnnotations) | nindent 4 }}
+spec:
+  {{- include "etcd.podSettings" . | nindent 2 }}
+  {{- /* If the field were only left out, the API server would restore the old account from its alias serviceAccount. */}}
+  {{- $hadAccount := or .Values.bitnami.enabled (dig "spec" "template" "spec" "serviceAccountName" "" (.live | default dict)) }}
+  {{- with include "etcd.serviceAccountName" . | default (empty $hadAccount | ternary "" "default") }}
+  serviceAccountName: {{ . | quote }}
+  {{- end }}
+  terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+  {{- if .Values.hostNetwork }}
+  hostNetwork: true
+  # Without this, the pod would ask the node's DNS server, which knows no Service.
+  dnsPolicy: ClusterFirstWithHostNet
+  {{- end }}
+  {{- with .Values.priorityClassName }}
+  priorityClassName: {{ . }}
+  {{- end }}
+  {{- if .Values.topologySpreadConstraints }}
+  topologySpreadConstraints: {{- toYaml .Values.topologySpreadConstraints | nindent 2 }}
+  {{- else }}
+  # Distributes the members over the zones, if there are several.
+  topologySpreadConstraints:
+  - topologyKey: topology.kubernetes.io/zone
+    maxSkew: 1
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector:
+      matchLabels: {{- include "etcd.selectorLabels" . | nindent 8 }}
+  {{- end }}
+  affinity:
+    {{- if .Values.affinity }}
+    {{- toYaml .Values.affinity | nindent 4 }}
+    {{- else if .Values.hostNetwork }}
+    podAntiAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+      - topologyKey: kubernetes.io/hostname
+        labelSelector:
+          matchLabels: {{- include "etcd.selectorLabels" . | nindent 12 }}
+    {{- else }}
+    podAntiAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+      - weight: 100
+        podAffinityTerm:
+          topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels: {{- include "etcd.selectorLabels" . | nindent 14 }}
+    {{- end }}
+  initContainers: {{- if and .Values.etcdinit.exec (not .Values.extraInitContainers) }} []{{ end }}
+  {{- with .Values.extraInitContainers }}{{ tpl (toYaml .) $ | nindent 2 }}{{ end }}
+  {{- if not .Values.etcdinit.exec }}
+  - name: etcdinit
+    image: {{ include "etcd.image" (list . .Values.etcdinit.image) | quote }}
+    imagePullPolicy: {{ .Values.etcdinit.image.pullPolicy }}
+    args:
+    - init
+    - --config-file=/etc/etcd/etcd.yaml
+    - --config-out=/run/etcd/etcd.yaml
+    - --timeout={{ .Values.etcdinit.timeout }}
+    - --report=/dev/termination-log
+    env:
+    - name: ETCDINIT_SIZE
+      valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: members}}
+    {{- include "etcd.running" . | nindent 4 }}
+    {{- with .Values.etcdinit.env }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- if .Values.backup.restore }}{{ include "etcd.s3EnvFrom" . | nindent 4 }}{{ end }}
+    terminationMessagePolicy: FallbackToLogsOnError
+    securityContext: {{- include "etcd.containerSecurityContext" . | nindent 6 }}
+    resources: {{- toYaml .Values.etcdinit.resources | nindent 6 }}
+    volumeMounts:
+    - {name: config, mountPath: /etc/etcd, readOnly: true}
+    - {name: resolved, mountPath: /run/etcd}
+    - {name: data, mountPath: {{ include "etcd.dataMount" . -}} }
+    {{- if .Values.tls.enabled }}
+    - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
+    {{- end }}
+    {{- include "etcd.etcdinitMounts" . | nindent 4 }}
+    {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- if include "etcd.promoted" . }}
+  # Runs beside etcd: makes a member that has joined a voter when it has all data.
+  - name: promote
+    image: {{ include "etcd.image" (list . .Values.etcdinit.image) | quote }}
+    imagePullPolicy: {{ .Values.etcdinit.image.pullPolicy }}
+    restartPolicy: Always
+    args: [promote, --stay, --config-file=/run/etcd/etcd.yaml]
+    {{- if or .Values.auth.enabled .Values.etcdinit.env }}
+    env:
+    {{- include "etcd.authEnv" . | nindent 4 }}
+    {{- with .Values.etcdinit.env }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- end }}
+    terminationMessagePolicy: FallbackToLogsOnError
+    securityContext: {{- include "etcd.containerSecurityContext" . | nindent 6 }}
+    resources: {{- toYaml .Values.etcdinit.resources | nindent 6 }}
+    volumeMounts:
+    - {name: resolved, mountPath: /run/etcd, readOnly: true}
+    - {name: data, mountPath: {{ include "etcd.dataMount" . }}, readOnly: true}
+    {{- if .Values.tls.enabled }}
+    - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
+    {{- end }}
+    {{- include "etcd.passwordMount" . | nindent 4 }}
+    {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- end }}
+  {{- end }}
+  containers:
+  - name: etcd
+    image: {{ include "etcd.image" (list . .Values.image) | quote }}
+    imagePullPolicy: {{ .Values.image.pullPolicy }}
+    command:
+    {{- if .Values.etcdinit.exec }}
+    - {{ .Values.etcdinit.command }}
+    - exec
+    - --timeout={{ .Values.etcdinit.timeout }}
+    - --report=/dev/termination-log
+    - --
+    - {{ .Values.image.command }}
+    - --config-file=/etc/etcd/etcd.yaml
+    {{- else }}
+    - {{ .Values.image.command }}
+    - --config-file=/run/etcd/etcd.yaml
+    {{- end }}
+    {{- if or .Values.tls.enabled .Values.etcdinit.exec .Values.extraEnv }}
+    env:
+    {{- end }}
+    {{- if .Values.etcdinit.exec }}
+    - name: ETCDINIT_SIZE
+      valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: members}}
+    {{- include "etcd.running" . | nindent 4 }}
+    {{- with .Values.etcdinit.env }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- end }}
+    {{- if .Values.tls.enabled }}
+    # For kubectl exec … -- etcdctl.
+    - {name: ETCDCTL_ENDPOINTS, value: 'https://localhost:2379'}
+    - {name: ETCDCTL_CACERT, value: /etc/etcd-tls/ca.crt}
+    - {name: ETCDCTL_CERT, value: /etc/etcd-tls/tls.crt}
+    - {name: ETCDCTL_KEY, value: /etc/etcd-tls/tls.key}
+    {{- end }}
+    {{- with .Values.extraEnv }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- if and .Values.etcdinit.exec .Values.backup.restore }}{{ include "etcd.s3EnvFrom" . | nindent 4 }}{{ end }}
+    ports:
+    - {name: etcd-client{{ include "etcd.portSuffix" . }}, containerPort: 2379}
+    - {name: etcd-server{{ include "etcd.portSuffix" . }}, containerPort: 2380}
+    - {name: metrics, containerPort: 2381}
+    {{- $live := "/livez" }}
+    {{- $ready := "/readyz" }}
+    {{- if include "etcd.lacksLivez" . }}
+    {{- /* /health fails without a quorum, which a restart would not bring back. */}}
+    {{- $live = "/metrics" }}
+    {{- $ready = quote "/health?exclude=NOSPACE" }}
+    {{- end }}
+    # Opening a large database takes its time{{ if .Values.etcdinit.exec }}, and so does waiting for others{{ end }}.
+    startupProbe:
+      httpGet: {path: {{ $live }}, port: metrics}
+      periodSeconds: 1
+      timeoutSeconds: 5
+      failureThreshold: {{ if .Values.etcdinit.exec }}3600{{ else }}300{{ end }}
+    livenessProbe:
+      httpGet: {path: {{ $live }}, port: metrics}
+      periodSeconds: 10
+      timeoutSeconds: 15
+      failureThreshold: 8
+    readinessProbe:
+      httpGet: {path: {{ $ready }}, port: metrics}
+      periodSeconds: 2
+      timeoutSeconds: 5
+    terminationMessagePolicy: FallbackToLogsOnError
+    securityContext: {{- include "etcd.containerSecurityContext" . | nindent 6 }}
+    resources: {{- toYaml .Values.resources | nindent 6 }}
+    volumeMounts:
+    {{- if .Values.etcdinit.exec }}
+    - {name: config, mountPath: /etc/etcd, readOnly: true}
+    {{- else }}
+    - {name: resolved, mountPath: /run/etcd, readOnly: true}
+    {{- end }}
+    - {name: data, mountPath: {{ include "etcd.dataMount" . -}} }
+    {{- if .Values.tls.enabled }}
+    - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
+    {{- end }}
+    {{- if include "etcd.jwt" . }}
+    - {name: jwt, mountPath: /etc/etcd-jwt, readOnly: true}
+    {{- end }}
+    {{- if .Values.etcdinit.exec }}{{ include "etcd.etcdinitMounts" . | nindent 4 }}{{ end }}
+    {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- with .Values.extraContainers }}{{ tpl (toYaml .) $ | nindent 2 }}{{ end }}
+  volumes:
+  - name: config
+    configMap:
+      name: {{ include "etcd.fullname" . }}
+      items:
+      - {key: etcd.yaml, path: etcd.yaml}
+  {{- if not .Values.etcdinit.exec }}
+  - name: resolved
+    emptyDir:
+      sizeLimit: 1Mi
+  {{- end }}
+  {{- include "etcd.credentialVolumes" . | nindent 2 }}
+  {{- if include "etcd.jwt" . }}
+  - name: jwt
+    secret:
+      secretName: {{ include "etcd.givenJWTSecret" . | default (printf "%s-jwt" (include "etcd.fullname" .)) | quote }}
+      defaultMode: 0440
+      items:
+      - {key: {{ include "etcd.jwtKey" . | quote }}, path: key.pem}
+  {{- end }}
+  {{- if and .Values.backup.restore .Values.backup.existingClaim }}
+  - name: backup
+    persistentVolumeClaim: {claimName: {{ .Values.backup.existingClaim | quote -}} }
+  {{- end }}
+  {{- with .Values.extraVolumes }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- end -}}
+
+{{- /* What only etcdinit reads in a member's pod. */ -}}
+{{- define "etcd.etcdinitMounts" -}}
+{{- include "etcd.passwordMount" . }}
+{{- if and .Values.backup.restore .Values.backup.existingClaim }}
+- {name: backup, mountPath: /backup, readOnly: true}
+{{- end }}
+{{- end -}}

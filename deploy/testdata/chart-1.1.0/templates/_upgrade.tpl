@@ -1,0 +1,100 @@
+{{- /* Checks against the StatefulSet in the cluster (.live). They run before Helm changes anything. */ -}}
+{{- define "etcd.validateUpgrade" -}}
+{{- $service := .live.spec.serviceName -}}
+{{- if ne $service (include "etcd.headlessService" .) -}}
+{{- $fix := hasSuffix "-headless" $service | ternary "For a release of Bitnami's chart, set bitnami.enabled=true" "Set bitnami.enabled=false" -}}
+{{- fail (printf "the members' names are under the Service %s, which cannot change to %s. %s" $service (include "etcd.headlessService" .) $fix) -}}
+{{- end -}}
+{{- if and .Values.bitnami.enabled (not (dig "metadata" "annotations" "checksum/pod" "" .live)) -}}
+{{- include "etcd.validateTakeover" . -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* The first upgrade from Bitnami's chart changes nothing but the pods. */ -}}
+{{- define "etcd.validateTakeover" -}}
+{{- $etcd := first .live.spec.template.spec.containers -}}
+{{- $env := dict -}}
+{{- range $etcd.env }}{{ $_ := set $env .name (.value | default "") }}{{ end -}}
+{{- if ne (int .live.spec.replicas) (int .Values.members) -}}
+{{- fail (printf "Bitnami's release has %d replicas. Set members=%d, and change it after the takeover" (int .live.spec.replicas) (int .live.spec.replicas)) -}}
+{{- end -}}
+{{- $theirs := regexFind ":v?3[.][0-9]+" $etcd.image | trimAll ":v" -}}
+{{- $ours := regexFind "^3[.][0-9]+" (include "etcd.version" .) -}}
+{{- if and $theirs $ours (ne $theirs $ours) -}}
+{{- fail (printf "Bitnami's release runs etcd %s. Set image.tag to a release of %s, and upgrade etcd after the takeover" $theirs $theirs) -}}
+{{- end -}}
+{{- if and (or (hasKey $env "ETCD_ROOT_PASSWORD") (hasKey $env "ETCD_ROOT_PASSWORD_FILE")) (not .Values.auth.enabled) -}}
+{{- fail "Bitnami's release has a root password. Set auth.enabled=true" -}}
+{{- end -}}
+{{- range $name := list "ETCD_LISTEN_PEER_URLS" "ETCD_LISTEN_CLIENT_URLS" -}}
+{{- $url := get $env $name -}}
+{{- if and $url (not (hasPrefix (printf "%s://" (include "etcd.scheme" $)) $url)) -}}
+{{- fail (printf "Bitnami's release has %s=%s. tls.enabled must match it, and applies to both peers and clients" $name $url) -}}
+{{- end -}}
+{{- end -}}
+{{- /* A lower quota can make the cluster read-only, and history that is compacted is gone. */ -}}
+{{- $config := include "etcd.config" . | fromYaml -}}
+{{- $quota := get $env "ETCD_QUOTA_BACKEND_BYTES" | int64 -}}
+{{- if gt $quota (get $config "quota-backend-bytes" | default 2147483648 | int64) -}}
+{{- fail (printf "Bitnami's release has a higher quota. Set config.quota-backend-bytes=%d, and keep resources.limits.memory above it" $quota) -}}
+{{- end -}}
+{{- range $key := list "auto-compaction-mode" "auto-compaction-retention" "heartbeat-interval" "election-timeout" -}}
+{{- $was := printf "ETCD_%s" $key | upper | replace "-" "_" | get $env -}}
+{{- if and $was (ne $was (get $config $key | include "etcd.text")) -}}
+{{- fail (printf "Bitnami's release has %s %s. Set config.%s to the same, and change it after the takeover" $key $was $key) -}}
+{{- end -}}
+{{- end -}}
+{{- if dig "lifecycle" "preStop" "" $etcd -}}
+{{- if not (has .Values.etcdinit.ifRunning (list "join" "replace")) -}}
+{{- fail "Bitnami's pods remove their members when they stop. Set etcdinit.ifRunning=replace, so that they join again" -}}
+{{- else if include "etcd.learnerIsReady" . -}}
+{{- fail "Bitnami's pods remove their members when they stop, and the rollout waits for each to vote only with etcd 3.5.19 or later. Raise image.tag" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /*
+Refuses a rollout that would cost the quorum: (list ROOT CHECKSUM). With podManagementPolicy Parallel, the
+controller restarts the last pod without looking at the others. Only the members that stay count. The first
+matching row decides.
+
+  the new strategy is OnDelete                                 no pod restarts
+  the template is unchanged, and no pod was held back          no pod restarts
+  more members are ready than a quorum                         one may stop
+  fewer are ready than a quorum                                nothing to lose, and the upgrade may be the fix
+  there are fewer than three members                           every restart interrupts them
+  the last pod is not ready                                    the controller replaces it first, and waits for it
+  otherwise                                                    refuse
+*/ -}}
+{{- define "etcd.validateRollout" -}}
+{{- $root := first . -}}
+{{- $name := include "etcd.fullname" $root -}}
+{{- $replicas := int $root.live.spec.replicas -}}
+{{- $ready := int (dig "status" "readyReplicas" 0 $root.live) -}}
+{{- if lt (int $root.Values.members) $replicas -}}
+{{- $replicas = int $root.Values.members -}}
+{{- $ready = 0 -}}
+{{- range until $replicas -}}
+{{- if include "etcd.podIsReady" (list $root .) }}{{ $ready = int (add1 $ready) }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- $changed := ne (last .) (dig "metadata" "annotations" "checksum/pod" "" $root.live) -}}
+{{- $changed = or $changed (eq (dig "spec" "updateStrategy" "type" "" $root.live) "OnDelete") -}}
+{{- $partition := $root.Values.updateStrategy.rollingUpdate | default dict | dig "partition" 0 | int -}}
+{{- $changed = or $changed (lt $partition (int (dig "spec" "updateStrategy" "rollingUpdate" "partition" 0 $root.live))) -}}
+{{- $rolls := ne ($root.Values.updateStrategy.type | default "") "OnDelete" -}}
+{{- if and $changed $rolls (eq $ready (int (add1 (div $replicas 2)))) (ge $replicas 3) -}}
+{{- if include "etcd.podIsReady" (list $root (sub $replicas 1)) -}}
+{{- fail (printf "only %d of %d members of %s are ready, and restarting another one would cost the quorum. Nothing was changed. Fix the member first. If the fix needs this upgrade, add --set updateStrategy.type=OnDelete, and then delete the pod that is not ready" $ready $replicas $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Not empty if the pod is ready: (list ROOT ORDINAL). */ -}}
+{{- define "etcd.podIsReady" -}}
+{{- $root := first . -}}
+{{- $pod := lookup "v1" "Pod" $root.Release.Namespace (printf "%s-%d" (include "etcd.fullname" $root) (last .)) -}}
+{{- range dig "status" "conditions" list $pod -}}
+{{- if and (eq .type "Ready") (eq .status "True") }}true{{ end -}}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,166 @@
+{{- /* Checks the form of a value: (list NAME VALUE REGEXP WORDS). The schema would only print the regular expression. */ -}}
+{{- define "etcd.form" -}}
+{{- if and (not (kindIs "invalid" (index . 1))) (not (regexMatch (printf "^(%s)$" (index . 2)) (toString (index . 1)))) -}}
+{{- fail (printf "%s: %q must be %s" (index . 0) (toString (index . 1)) (index . 3)) -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Errors for values of the wrong form, and for those that contradict etcdinit; values.schema.json checks the types. */ -}}
+{{- define "etcd.validate" -}}
+{{- $label := "[a-z0-9]([-a-z0-9]*[a-z0-9])?" -}}
+{{- $time := "([0-9]+([.][0-9]+)?(ms|s|m|h))+" -}}
+{{- include "etcd.form" (list "clusterDomain" .Values.clusterDomain (printf "%s([.]%s)*" $label $label) "a DNS name in lower case, without a dot at the end, such as cluster.local") -}}
+{{- include "etcd.form" (list "fullnameOverride" .Values.fullnameOverride "([a-z]([-a-z0-9]*[a-z0-9])?)?" "lower-case letters, digits and dashes, with a letter first and no dash last") -}}
+{{- range $name, $image := dict "image" .Values.image "etcdinit.image" .Values.etcdinit.image -}}
+{{- $image = default dict $image -}}
+{{- include "etcd.form" (list (print $name ".registry") $image.registry "[^/]*(/.*[^/])?" "a host, or a host and a path, without a slash at the end") -}}
+{{- include "etcd.form" (list (print $name ".digest") $image.digest "(sha256:[0-9a-f]{64})?" "sha256: and 64 hexadecimal digits") -}}
+{{- end -}}
+{{- include "etcd.form" (list "image.command" .Values.image.command "/.*" "an absolute path") -}}
+{{- include "etcd.form" (list "etcdinit.command" .Values.etcdinit.command "/.*" "an absolute path") -}}
+{{- include "etcd.form" (list "etcdinit.timeout" .Values.etcdinit.timeout (print "0|" $time) "a time with its unit, such as 10m, or 0 for no limit") -}}
+{{- include "etcd.form" (list "etcdinit.replaceAfter" .Values.etcdinit.replaceAfter (printf "(%s)?" $time) "a time with its unit, such as 5m") -}}
+{{- include "etcd.form" (list "persistence.size" .Values.persistence.size "[0-9]+([.][0-9]+)?(Ki|Mi|Gi|Ti|k|M|G|T)?" "a size such as 8Gi") -}}
+{{- include "etcd.form" (list "podMonitor.interval" .Values.podMonitor.interval "[0-9]+(ms|s|m|h)" "a time with its unit, such as 30s") -}}
+{{- include "etcd.form" (list "nameOverride" .Values.nameOverride "([a-z]([-a-z0-9]{0,38}[a-z0-9])?)?" "at most 40 lower-case letters, digits and dashes, with a letter first and no dash last") -}}
+{{- include "etcd.form" (list "jobs.timeout" .Values.jobs.timeout $time "a time with its unit, such as 4m") -}}
+{{- include "etcd.form" (list "auth.jwt.ttl" .Values.auth.jwt.ttl $time "a time with its unit, such as 10m") -}}
+{{- include "etcd.form" (list "backup.keepFor" .Values.backup.keepFor (printf "([0-9]+d|%s)?" $time) "a time with its unit, such as 36h or 7d") -}}
+{{- include "etcd.form" (list "backup.schedule" .Values.backup.schedule "@[a-z]+( [0-9hms]+)?|[^ =]+( +[^ ]+){4}" "a cron schedule of five fields, such as 17 * * * *") -}}
+{{- include "etcd.form" (list "backup.directory" .Values.backup.directory "([A-Za-z0-9][-A-Za-z0-9_.]*(/[A-Za-z0-9][-A-Za-z0-9_.]*)*)?" "a relative path of letters, digits, dots, dashes and underscores") -}}
+{{- include "etcd.form" (list "backup.s3.url" .Values.backup.s3.url "(s3://[^/]+(/.*)?)?" "s3://BUCKET/PREFIX") -}}
+{{- include "etcd.form" (list "backup.s3.endpoint" .Values.backup.s3.endpoint "(https?://.+)?" "a URL that begins with https:// or http://") -}}
+{{- if not (kindIs "invalid" .Values.replicaCount) -}}
+{{- fail "replicaCount: this chart calls it members, because it is the number of members of a new cluster: set members instead" -}}
+{{- end -}}
+{{- range $key, $value := .Values.config -}}
+{{- include "etcd.form" (list "config" $key "[a-z0-9-]+" "a key of etcd's configuration file: lower-case letters, digits and dashes") -}}
+{{- if has $key (list "peer-transport-security" "client-transport-security") -}}
+{{- fail (printf "config.%s: TLS is set with tls.enabled and tls.existingSecret or tls.issuerRef" $key) -}}
+{{- else if or (hasPrefix "initial-" $key) (hasPrefix "listen-" $key) (has $key (list "name" "data-dir" "wal-dir" "discovery-srv" "discovery-srv-name" "discovery" "force-new-cluster" "advertise-client-urls")) -}}
+{{- fail (printf "config.%s: remove it. The configuration is the same for every member, and etcdinit and this chart set who a member is and where it listens" $key) -}}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.etcdinit.exec (eq .Values.image.repository "gcr.io/etcd-development/etcd") -}}
+{{- fail "etcdinit.exec needs an image with both programs: set image.repository (deploy/kubernetes/README.md, One container per member)" -}}
+{{- end -}}
+{{- if and (include "etcd.promoted" .) (semverCompare "<1.29.0-0" .Capabilities.KubeVersion.Version) -}}
+{{- fail (printf "etcdinit.ifRunning=%s needs a sidecar, which Kubernetes has from 1.29 on: upgrade Kubernetes, or set etcdinit.exec=true, which needs none" .Values.etcdinit.ifRunning) -}}
+{{- end -}}
+{{- if and .Values.tls.enabled .Values.tls.existingSecret .Values.tls.issuerRef -}}
+{{- fail "tls.existingSecret and tls.issuerRef: set one of the two" -}}
+{{- end -}}
+{{- include "etcd.needs" (list "tls" .Values.tls (list "existingSecret" "issuerRef") .Values.tls.enabled "tls.enabled=true. Without it, etcd would serve plain HTTP") -}}
+{{- include "etcd.needs" (list "serviceAccount" .Values.serviceAccount (list "annotations") .Values.serviceAccount.create "serviceAccount.create=true") -}}
+{{- include "etcd.needs" (list "networkPolicy" .Values.networkPolicy (list "extraEgress") .Values.networkPolicy.enabled "networkPolicy.enabled=true") -}}
+{{- include "etcd.needs" (list "service" .Values.service (list "nodePort") (ne .Values.service.type "ClusterIP") "service.type=NodePort or LoadBalancer") -}}
+{{- include "etcd.needs" (list "service" .Values.service (list "loadBalancerSourceRanges") (eq .Values.service.type "LoadBalancer") "service.type=LoadBalancer") -}}
+{{- include "etcd.needs" (list "bitnami" .Values.bitnami (list "selector") .Values.bitnami.enabled "bitnami.enabled=true") -}}
+{{- include "etcd.needs" (list "updateStrategy" .Values.updateStrategy (list "rollingUpdate") (ne (toString .Values.updateStrategy.type) "OnDelete") "updateStrategy.type=RollingUpdate") -}}
+{{- range .Values.extraEnv -}}
+{{- if and (hasPrefix "ETCD_" .name) (not (has .name (list "ETCD_UNSUPPORTED_ARCH" "ETCD_VERIFY" "ETCD_CLIENT_DEBUG"))) -}}
+{{- fail (printf "extraEnv: etcd ignores %s because it has a configuration file. Set config.%s" .name (trimPrefix "ETCD_" .name | lower | replace "_" "-")) -}}
+{{- else if and (hasPrefix "ETCDINIT_" .name) (not $.Values.etcdinit.exec) -}}
+{{- fail (printf "extraEnv is for etcd's container. Move %s to etcdinit.env" .name) -}}
+{{- end -}}
+{{- end -}}
+{{- range $key, $want := include "etcd.selectorLabels" . | fromYaml -}}
+{{- range $value := list "commonLabels" "podLabels" -}}
+{{- if ne (dig $key $want (index $.Values $value | default dict) | toString) $want -}}
+{{- fail (printf "%s: remove %s. The members are selected by %s=%s" $value $key $key $want) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- include "etcd.validateAlias" . -}}
+{{- include "etcd.validateAuth" . -}}
+{{- include "etcd.validateBackup" . -}}
+{{- end -}}
+
+{{- /* Refuses values that would have no effect: (list PREFIX MAP KEYS CONDITION WORDS). */ -}}
+{{- define "etcd.needs" -}}
+{{- range $key := index . 2 -}}
+{{- if and (index (index $ 1) $key) (not (index $ 3)) -}}
+{{- fail (printf "%s.%s needs %s" (first $) $key (last $)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Two aliases of this chart must not share names or pods. .Release is the only map that both can see. */ -}}
+{{- define "etcd.validateAlias" -}}
+{{- if kindIs "map" .Release -}}
+{{- $name := printf "the name %s" (include "etcd.fullname" .) -}}
+{{- $selector := printf "the selector %s" (include "etcd.selector" .) -}}
+{{- range $what := empty .live | ternary (list $name $selector) (list $name) -}}
+{{- with get $.Release $what -}}
+{{- fail (printf "the subcharts %s and %s both have %s. Give the new one its own nameOverride" . $.Chart.Name $what) -}}
+{{- end -}}
+{{- end -}}
+{{- $_ := set (set .Release $name .Chart.Name) $selector .Chart.Name -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "etcd.validateAuth" -}}
+{{- $auth := .Values.auth -}}
+{{- include "etcd.needs" (list "auth" $auth (list "existingSecret" "existingSecretPasswordKey") $auth.enabled "auth.enabled=true. Without it, etcd would ask for no password") -}}
+{{- include "etcd.needs" (list "auth.jwt" $auth.jwt (list "existingSecret" "existingSecretKey" "signMethod") (include "etcd.jwt" .) "auth.enabled=true and auth.jwt.enabled=true") -}}
+{{- include "etcd.needs" (list "auth.jwt" $auth.jwt (list "existingSecretKey" "signMethod") (include "etcd.givenJWTSecret" .) "auth.jwt.existingSecret") -}}
+{{- if and $auth.enabled (not (include "etcd.passwordSecret" .)) -}}
+{{- fail "auth.enabled needs auth.existingSecret, a Secret with root's password under the key password" -}}
+{{- end -}}
+{{- if and (include "etcd.jwt" .) (get (.Values.config | default dict) "auth-token") -}}
+{{- fail "config.auth-token: remove it, or set auth.jwt.enabled=false" -}}
+{{- end -}}
+{{- range .Values.etcdinit.env -}}
+{{- if and $auth.enabled (has .name (list "ETCDINIT_USER" "ETCDINIT_PASSWORD" "ETCDINIT_PASSWORD_FILE")) -}}
+{{- fail (printf "etcdinit.env: remove %s. With auth.enabled, etcdinit connects as root" .name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "etcd.validateBackup" -}}
+{{- $backup := .Values.backup -}}
+{{- $used := or $backup.enabled $backup.restore -}}
+{{- include "etcd.needs" (list "backup" $backup (list "existingClaim") $used "backup.enabled=true or backup.restore=true") -}}
+{{- include "etcd.needs" (list "backup.s3" $backup.s3 (list "url") $used "backup.enabled=true or backup.restore=true") -}}
+{{- include "etcd.needs" (list "backup" $backup (list "keepFor" "compress" "timeZone" "suspend") $backup.enabled "backup.enabled=true") -}}
+{{- include "etcd.needs" (list "backup" $backup (list "directory") $backup.existingClaim "backup.existingClaim") -}}
+{{- include "etcd.needs" (list "backup.s3" $backup.s3 (list "endpoint" "region" "existingSecret" "instanceRole") $backup.s3.url "backup.s3.url") -}}
+{{- if and $used (eq (empty $backup.s3.url) (empty $backup.existingClaim)) -}}
+{{- fail "backup.s3.url and backup.existingClaim: set exactly one of the two" -}}
+{{- end -}}
+{{- if and $backup.restore $backup.s3.url .Values.networkPolicy.enabled (not .Values.networkPolicy.extraEgress) -}}
+{{- fail "networkPolicy.enabled would block backup.restore. Allow the S3 server in networkPolicy.extraEgress" -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* One line for each value that has no effect or a surprising one. Releases in use may have these, so they are not errors. */ -}}
+{{- define "etcd.warnings" -}}
+{{- $joins := has .Values.etcdinit.ifRunning (list "join" "replace") }}
+{{- if and .Values.etcdinit.replaceAfter (not $joins) }}
+etcdinit.replaceAfter has no effect unless etcdinit.ifRunning is join or replace.
+{{- end }}
+{{- if and (or .Values.networkPolicy.clients .Values.networkPolicy.metrics) (not .Values.networkPolicy.enabled) }}
+networkPolicy.clients and networkPolicy.metrics have no effect without networkPolicy.enabled. Every pod can connect.
+{{- end }}
+{{- if and .Values.podMonitor.labels (not .Values.podMonitor.enabled) }}
+podMonitor.labels has no effect without podMonitor.enabled.
+{{- end }}
+{{- if and $joins (include "etcd.learnerIsReady" .) }}
+With etcd {{ include "etcd.version" . }}, a learner counts as ready. It gets clients, and a rollout does not wait until it votes. Use 3.5.19 or later.
+{{- end }}
+{{- if and .Values.backup.restore .Values.etcdinit.restoreSnapshot }}
+etcdinit.restoreSnapshot takes precedence over backup.restore. Remove it after the restore, or the next one uses the same snapshot.
+{{- end }}
+{{- if and .Values.backup.restore (not .Values.backup.enabled) }}
+backup.restore is set without backup.enabled, so this release saves no snapshots.
+{{- end }}
+{{- if and .Values.backup.restore .Values.backup.allowEmpty }}
+With backup.allowEmpty, a wrong location starts an empty cluster. Set it to false once there is a snapshot.
+{{- end }}
+{{- if .Values.backup.suspend }}
+backup.suspend is set, so no snapshots are saved.
+{{- end }}
+{{- if eq (.Values.updateStrategy.type | default "") "OnDelete" }}
+With updateStrategy.type=OnDelete, a member gets the new settings only when you delete its pod. Begin with those that are not ready.
+{{- end }}
+{{- end -}}

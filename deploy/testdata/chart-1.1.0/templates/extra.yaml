@@ -1,0 +1,5 @@
+{{- include "etcd.prepare" . }}
+{{- range .Values.extraDeploy }}
+---
+{{ tpl (kindIs "string" . | ternary . (toYaml .)) $ }}
+{{- end }}

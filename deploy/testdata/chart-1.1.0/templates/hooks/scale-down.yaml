@@ -1,0 +1,27 @@
+{{- include "etcd.prepare" . }}
+{{- /*
+Removes the last members from the cluster before their pods are deleted. A rollback runs the hooks that were stored
+with its target, so every revision has this one. An upgrade that is known to delete no pod skips it, so that a
+cluster that is down can still be fixed. Argo CD renders every sync as an installation, and would run the hook
+before the cluster exists. If the StatefulSet was deleted, the ConfigMap still has the number of members.
+*/}}
+{{- if ne .Values.jobs.scaleDown "never" }}
+{{- $had := lookup "v1" "ConfigMap" .Release.Namespace (include "etcd.fullname" .) | dig "data" "members" 0 }}
+{{- with .live }}{{ $had = .spec.replicas }}{{ end }}
+{{- $unknown := and .Release.IsUpgrade (not .live) (not $had) }}
+{{- if $unknown }}
+{{- /* An upgrade that adds this subchart has no cluster yet. But if the release has an etcd, that may have been renamed. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
+{{- $unknown = false }}
+{{- range .items }}
+{{- $ours := eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name }}
+{{- range .spec.template.spec.containers }}{{ if and $ours (eq .name "etcd") }}{{ $unknown = true }}{{ end }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $lowers := and .Release.IsUpgrade (or $unknown (gt (int $had) (int .Values.members))) }}
+{{- $events := or $lowers (eq .Values.jobs.scaleDown "always") | ternary "pre-upgrade,pre-rollback" "pre-rollback" }}
+{{- $args := list "members" "remove" (printf "--down-to=%d" (int .Values.members)) (printf "--timeout=%s" .Values.jobs.timeout) }}
+{{ include "etcd.hook" (list . "scale-down" $events) }}
+    spec: {{- include "etcd.clientPod" (dict "root" . "name" "scale-down" "args" $args) | nindent 6 }}
+{{- end }}

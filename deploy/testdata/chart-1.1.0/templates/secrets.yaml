@@ -1,0 +1,24 @@
+{{- include "etcd.prepare" . }}
+{{- if and (include "etcd.jwt" .) (not (include "etcd.givenJWTSecret" .)) }}
+{{- $name := printf "%s-jwt" (include "etcd.fullname" .) }}
+# The key that signs tokens. All members must have the same one, so an upgrade keeps it.
+apiVersion: v1
+kind: Secret
+metadata: {{- include "etcd.metadata" (dict "root" . "name" $name) | nindent 2 }}
+data:
+  key.pem: {{ lookup "v1" "Secret" .Release.Namespace $name | dig "data" "key.pem" "" | default (genPrivateKey "ecdsa" | b64enc) }}
+{{- end }}
+{{- if .Values.bitnami.enabled }}
+{{- range $name := list (include "etcd.fullname" .) (printf "%s-jwt-token" (include "etcd.fullname" .)) }}
+{{- $secret := lookup "v1" "Secret" $.Release.Namespace $name }}
+{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $secret) $.Release.Name }}
+---
+# Helm would delete Bitnami's Secret if it left the release.
+apiVersion: v1
+kind: Secret
+metadata: {{- include "etcd.metadata" (dict "root" $ "name" $name "annotations" (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
+type: {{ $secret.type | default "Opaque" }}
+data: {{- toYaml $secret.data | nindent 2 }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,50 @@
+{{- include "etcd.prepare" . }}
+apiVersion: apps/v1
+kind: StatefulSet
+{{- $checksum := include "etcd.pod" . | sha256sum }}
+{{- if .live }}{{ include "etcd.validateRollout" (list . $checksum) }}{{ end }}
+metadata: {{- include "etcd.metadata" (dict "root" . "annotations" (dict "checksum/pod" $checksum)) | nindent 2 }}
+spec:
+  serviceName: {{ include "etcd.headlessService" . }}
+  replicas: {{ .Values.members }}
+  # All pods must start at the same time: each member waits for the addresses of all others.
+  podManagementPolicy: Parallel
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: {{ .Values.persistence.whenDeleted }}
+    whenScaled: {{ .Values.persistence.whenScaled }}
+  selector:
+    matchLabels: {{- include "etcd.selectorLabels" . | nindent 6 }}
+  {{- with .Values.updateStrategy }}
+  updateStrategy:
+    type: {{ .type | default "RollingUpdate" }}
+    {{- if eq (.type | default "") "OnDelete" }}
+    rollingUpdate: null
+    {{- else if .rollingUpdate }}
+    rollingUpdate: {{- toYaml .rollingUpdate | nindent 6 }}
+    {{- end }}
+  {{- end }}
+  template: {{- include "etcd.pod" . | nindent 4 }}
+  {{- /* Immutable, so commonLabels stay out, and global.storageClass applies only to a new StatefulSet. */}}
+  {{- $class := .Values.persistence.storageClass | default .Values.global.storageClass }}
+  {{- if and .live (not .Values.persistence.storageClass) }}
+  {{- $class = dig "spec" "storageClassName" nil (dig "spec" "volumeClaimTemplates" list .live | first | default dict) }}
+  {{- if eq (toJson $class) `""` }}{{ $class = "-" }}{{ end }}
+  {{- end }}
+  {{- $selector := .Values.bitnami.enabled | not | ternary (include "etcd.selectorLabels" . | fromYaml) dict }}
+  volumeClaimTemplates:
+  - metadata:
+      name: data
+      {{- with include "etcd.merged" (list $selector .Values.persistence.labels) }}
+      labels: {{- . | nindent 8 }}
+      {{- end }}
+      {{- with include "etcd.merged" (list .Values.persistence.annotations) }}
+      annotations: {{- . | nindent 8 }}
+      {{- end }}
+    spec:
+      accessModes: {{- toYaml .Values.persistence.accessModes | nindent 6 }}
+      {{- with $class }}
+      storageClassName: {{ if eq . "-" }}""{{ else }}{{ . }}{{ end }}
+      {{- end }}
+      resources:
+        requests:
+          storage: {{ .Values.persistence.size }}

@@ -1,0 +1,48 @@
+{{- include "etcd.prepare" . }}
+{{- $name := printf "%s-test" (include "etcd.fullname" .) }}
+{{- $pod := include "etcd.jobPodMetadata" (list . "test") | fromYaml }}
+{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $endpoint := printf "%s://%s.%s.svc:2379" (include "etcd.scheme" .) (include "etcd.clientService" .) .Release.Namespace }}
+# helm test: every member of the cluster is healthy, asked through the clients' Service.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- toYaml $pod.labels | nindent 4 }}
+  annotations: {{- include "etcd.merged" (list $hook $pod.annotations) | nindent 4 }}
+spec:
+  {{- if .Values.auth.enabled }}
+  {{- /* etcdctl cannot read a password from a file, and would keep the newline at the end of a Secret. */}}
+  {{- include "etcd.clientPod" (dict "root" . "name" "health" "args" (list "members" (print "--endpoints=" $endpoint))) | nindent 2 }}
+  {{- else }}
+  restartPolicy: Never
+  {{- include "etcd.podSettings" . | nindent 2 }}
+  containers:
+  - name: health
+    image: {{ include "etcd.image" (list . .Values.image) | quote }}
+    imagePullPolicy: {{ .Values.image.pullPolicy }}
+    command:
+    - {{ dir .Values.image.command }}/etcdctl
+    - --endpoints={{ $endpoint }}
+    {{- if .Values.tls.enabled }}
+    - --cacert=/etc/etcd-tls/ca.crt
+    - --cert=/etc/etcd-tls/tls.crt
+    - --key=/etc/etcd-tls/tls.key
+    {{- end }}
+    - endpoint
+    - health
+    - --cluster
+    # For ETCDCTL_USER, if authentication was turned on outside of the chart.
+    envFrom:
+    - secretRef: {name: {{ $name }}, optional: true}
+    securityContext: {{- include "etcd.containerSecurityContext" . | nindent 6 }}
+    resources:
+      requests: {cpu: 10m, memory: 32Mi}
+      limits: {memory: 128Mi}
+    {{- if .Values.tls.enabled }}
+    volumeMounts:
+    - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
+  volumes: {{- include "etcd.credentialVolumes" . | nindent 2 }}
+    {{- end }}
+  {{- end }}

@@ -1,0 +1,242 @@
+# The number of members. If you raise it, the new pods exit with status 42 until they are added
+# (see etcdinit.ifRunning). If you lower it, a hook first removes the last members from the cluster.
+members: 3
+
+# The DNS domain of the Kubernetes cluster.
+clusterDomain: cluster.local
+
+# Names of the objects; by default the release's name, with "etcd" in it.
+fullnameOverride: ""
+# Replaces "etcd" in the names and in the selector. Each further alias of this chart needs one.
+nameOverride: ""
+# For all objects and pods, but not for the claims.
+commonLabels: {}
+commonAnnotations: {}
+
+# Usually set by a parent chart. The chart's own registry and storageClass take precedence.
+global:
+  imageRegistry: ""
+  imagePullSecrets: []
+  storageClass: ""
+
+# Distinguishes this cluster from others, also from an earlier one with the same names.
+# Default: the members' domain, which has release and namespace.
+initialClusterToken: ""
+
+# More keys of etcd's own configuration, but not names, member lists and listen URLs.
+config:
+  auto-compaction-mode: periodic
+  auto-compaction-retention: 1h
+  quota-backend-bytes: 2147483648
+
+image:
+  # A mirror: replaces the registry in repository.
+  registry: ""
+  repository: gcr.io/etcd-development/etcd
+  tag: v3.6.16
+  # sha256:…: pins the image; the tag is then only a label.
+  digest: ""
+  pullPolicy: IfNotPresent
+  # Path of etcd in the image.
+  command: /usr/local/bin/etcd
+
+etcdinit:
+  image:
+    registry: ""
+    repository: ghcr.io/etcdinit/etcdinit
+    tag: v1.0.0
+    digest: ""
+    pullPolicy: IfNotPresent
+  # One container per member: etcdinit becomes etcd. Saves about a second compared with an init
+  # container. Needs an image (above) with both programs.
+  exec: false
+  # Path of etcdinit in that image.
+  command: /usr/local/bin/etcdinit
+  # How long a member waits for the others; 0 = no limit. With exec, it restarts each hour.
+  timeout: "0"
+  # What a member with an empty volume does if its cluster already runs: refuse, join or replace.
+  # With join and replace, a sidecar makes the new member a voter when it has all data; it needs
+  # Kubernetes 1.29. With exec, no sidecar is needed.
+  ifRunning: ""
+  # With replace: how long a volume must be seen as lost.
+  replaceAfter: ""
+  # Of etcd in image, such as 3.6: a member whose etcd cannot read the cluster's data does not join.
+  # By default it comes from image.tag. Set it if the tag is no version, or with image.digest.
+  etcdVersion: ""
+  # A snapshot with which a new cluster starts: an http(s) URL, or a path on one of extraVolumes.
+  restoreSnapshot: ""
+  # More variables for etcdinit, such as {name: ETCDINIT_LOG_LEVEL, value: debug}.
+  env: []
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 128Mi}
+
+imagePullSecrets: []
+
+tls:
+  # TLS between members and for clients. Needs one of the two below.
+  enabled: false
+  # A Secret with ca.crt, tls.crt and tls.key.
+  existingSecret: ""
+  # A cert-manager Certificate with the right names, from this issuer ({name: …, kind: …}).
+  issuerRef: {}
+
+auth:
+  # Creates the user root and turns authentication on. Setting it to false does not turn it off.
+  enabled: false
+  # A Secret with root's password, and its key (default: password).
+  existingSecret: ""
+  existingSecretPasswordKey: ""
+  jwt:
+    # Unlike etcd's default tokens, these stay valid when a member restarts.
+    enabled: true
+    ttl: 10m
+    # A Secret with the private key, its key (default: key.pem) and the algorithm (default: RS256).
+    # Without it, the chart generates a key. Set it if you deploy with helm template or Argo CD.
+    existingSecret: ""
+    existingSecretKey: ""
+    signMethod: ""
+
+backup:
+  # A CronJob saves snapshots to s3.url or to existingClaim.
+  enabled: false
+  schedule: "17 * * * *"
+  timeZone: ""
+  suspend: false
+  # Kubernetes stops a run that takes longer.
+  deadlineSeconds: 3000
+  # Retention by number (0: none) and by age, such as 7d. A snapshot stays if either keeps it.
+  # With neither, nothing is deleted.
+  keep: 48
+  keepFor: ""
+  # gzip or zstd.
+  compress: ""
+  # If the volumes of all members are empty, the cluster starts from the newest snapshot.
+  restore: false
+  # With restore: start an empty cluster if there is no snapshot, as at the first installation.
+  # Set it to false once there is a snapshot. That restarts no member.
+  allowEmpty: true
+  s3:
+    # s3://bucket/prefix
+    url: ""
+    # For servers other than Amazon's.
+    endpoint: ""
+    region: ""
+    # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For web identity, use serviceAccount.
+    existingSecret: ""
+    # Get credentials from the node's metadata service.
+    instanceRole: false
+  # A claim that exists before the installation. With restore, it must be ReadWriteMany.
+  existingClaim: ""
+  # The subdirectory on that claim; by default the name of the StatefulSet.
+  directory: ""
+
+bitnami:
+  # Takes over a release of Bitnami's chart, with its names, claims, Secrets and user. See README.md.
+  enabled: false
+  # The labels that select its pods. Needed only if Helm cannot read them from its StatefulSet.
+  selector: {}
+
+# The hooks, the backup and helm test.
+jobs:
+  # When the hook that removes members runs before an upgrade: auto (if members is lowered),
+  # always (for Argo CD, after the first sync) or never (then it does not run before a rollback either).
+  scaleDown: auto
+  # How long a hook waits for the cluster. Keep it below helm's --timeout.
+  timeout: 4m
+  # For example, to keep a service mesh from adding a sidecar that never exits.
+  podAnnotations: {}
+  podLabels: {}
+
+# The Service for clients.
+service:
+  type: ClusterIP
+  annotations: {}
+  labels: {}
+  # 0: Kubernetes chooses.
+  nodePort: 0
+  loadBalancerSourceRanges: []
+
+# Of the members and the backup. Neither uses the Kubernetes API.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+
+# As in a StatefulSet: type (RollingUpdate or OnDelete) and rollingUpdate.partition.
+updateStrategy: {}
+
+# IPv6 or IPv4 for Services with one family; default: the cluster's setting.
+ipFamily: ""
+
+# Members use the addresses of their nodes, one member per node.
+hostNetwork: false
+
+# Only whenDeleted and whenScaled can be changed after the installation.
+persistence:
+  size: 8Gi
+  # By default the cluster's default class; "-" means no class.
+  storageClass: ""
+  accessModes: [ReadWriteOnce]
+  annotations: {}
+  labels: {}
+  # What happens to the volumes: Retain or Delete.
+  whenDeleted: Retain
+  whenScaled: Retain
+
+resources:
+  requests: {cpu: 100m, memory: 256Mi}
+  # The database is mapped into memory: keep this above quota-backend-bytes.
+  limits: {memory: 3Gi}
+
+podDisruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+
+# Leaves runAsUser, runAsGroup and fsGroup to the platform.
+openshift: false
+# The user and group of all processes and the group of the volumes.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+terminationGracePeriodSeconds: 30
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+# Replaces the distribution over zones, which is only preferred.
+topologySpreadConstraints: []
+# Replaces the preferred anti-affinity between members.
+affinity: {}
+podAnnotations: {}
+podLabels: {}
+# More volumes of the pods, and their mount points in all containers.
+extraVolumes: []
+extraVolumeMounts: []
+# More variables for etcd's container, such as GOMEMLIMIT. etcd's own settings belong in config.
+extraEnv: []
+# More containers in each member's pod, and more objects in the release. All three are templates.
+# The init containers run before etcdinit.
+extraInitContainers: []
+extraContainers: []
+extraDeploy: []
+
+networkPolicy:
+  # Allows traffic between peers, from clients to the client port, and to DNS. Needs a network that
+  # enforces policies. A restore from a URL or from S3 needs a rule in extraEgress.
+  enabled: false
+  # Who may connect to the client port and to the metrics port: lists of NetworkPolicyPeer; empty: everybody.
+  clients: []
+  metrics: []
+  # More egress rules for the members.
+  extraEgress: []
+
+podMonitor:
+  # For the Prometheus operator, on the port metrics.
+  enabled: false
+  labels: {}
+  interval: 30s
