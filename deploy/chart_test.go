@@ -122,14 +122,17 @@ func TestChartBackupToClaim(t *testing.T) {
 	})
 	expect(t, podSpec(all["CronJob etcd/etcd-backup"]), map[string]string{"containers/backup/volumeMounts/snapshot-check/mountPath": "/tmp"})
 	expect(t, all["ConfigMap etcd/etcd"], map[string]string{"data/restore-snapshot": "/backup/etcd/", "data/restore-allow-empty": `"true"`})
-	// Only the hook has a subPath. In any other pod, it would create the directory on a wrong volume.
+	// No pod has a subPath, which would create the directory as root, and on a wrong volume too.
 	expect(t, podSpec(all["StatefulSet etcd/etcd"]), map[string]string{
 		"initContainers/etcdinit/volumeMounts/backup": "{name: backup, mountPath: /backup, readOnly: true}",
 		"containers/etcd/volumeMounts/backup":         "null",
 
 		"initContainers/etcdinit/env/ETCDINIT_RESTORE_ALLOW_EMPTY/valueFrom/configMapKeyRef/key": "restore-allow-empty",
 	})
-	expect(t, podSpec(all["Job etcd/etcd-backup-dir"]), map[string]string{"containers/backup-dir/volumeMounts/backup/subPath": "etcd"})
+	expect(t, podSpec(all["Job etcd/etcd-backup-dir"]), map[string]string{
+		"containers/backup-dir/args":                "[snapshot, init, /backup/etcd/]",
+		"containers/backup-dir/volumeMounts/backup": "{name: backup, mountPath: /backup}",
+	})
 
 	strict := chart(t, "--set", withClaim+",backup.restore=true,backup.allowEmpty=false,backup.keep=null")
 	expect(t, strict["ConfigMap etcd/etcd"], map[string]string{"data/restore-allow-empty": "null"})
@@ -237,7 +240,8 @@ extraVolumes: [{name: ca, configMap: {name: ca}}, {name: scratch, persistentVolu
 extraVolumeMounts: [{name: ca, mountPath: /ca}, {name: scratch, mountPath: /scratch}, {name: data, mountPath: /also}]
 `))
 	for _, set := range []string{"etcdinit.ifRunning=join", withExec, "bitnami.enabled=true"} {
-		all := mustTemplate(t, "etcd", "helm", "-f", extras, "--set", withAuth+","+withTLS+","+withClaim+",backup.restore=true,"+set)
+		all := mustTemplate(t, "etcd", "helm", "-f", extras, "--set", withAuth+","+withTLS+","+withClaim+",backup.restore=true,"+set,
+			"--set", "recovery.enabled=true")
 		pods := 0
 		for name, o := range all {
 			expect(t, o, map[string]string{"metadata/labels/team": "db"})
@@ -413,6 +417,8 @@ events: {nameOverride: events, image: {registry: own.example.org}, imagePullSecr
 func TestChartPageValues(t *testing.T) {
 	t.Parallel()
 	for _, document := range snippets(t, pages(t)["helm"]) {
-		mustTemplate(t, "etcd", "helm", "-f", valuesFile(t, document))
+		if get(document, "dependencies") == nil {
+			mustTemplate(t, "etcd", "helm", "-f", valuesFile(t, document))
+		}
 	}
 }

@@ -17,10 +17,13 @@ import (
 // released is the chart as it was published in version 1.0.0. Never edit it.
 const released = "testdata/chart-1.0.0"
 
+// defaultStrategy is what the API server gives a StatefulSet without an updateStrategy.
+const defaultStrategy = "{type: RollingUpdate, rollingUpdate: {partition: 0}}"
+
 // upgrade renders an upgrade of the release etcd against an API server that has these objects.
 func upgrade(t *testing.T, live map[string]object, dir string, args ...string) (map[string]object, error) {
 	t.Helper()
-	answers := map[string]any{}
+	answers := map[string]any{"/version": object{"major": "1", "minor": "37", "gitVersion": "v" + kubeVersion}}
 	for path, kinds := range map[string][]string{"/api/v1": {"ConfigMap", "Pod", "Secret"}, "/apis/apps/v1": {"StatefulSet"}} {
 		var resources []object
 		for _, kind := range kinds {
@@ -75,6 +78,9 @@ func mustUpgrade(t *testing.T, live map[string]object, dir string, args ...strin
 func unchanged(t *testing.T, before, after map[string]object) {
 	t.Helper()
 	for name, o := range before {
+		if spec, _ := o["spec"].(object); o["kind"] == "StatefulSet" && spec["updateStrategy"] == nil {
+			spec["updateStrategy"] = parse(t, defaultStrategy)
+		}
 		for _, key := range []string{"spec", "data"} {
 			// The chart's own clients have new labels, and helm test has new variables.
 			if o["kind"] != "Pod" && o["kind"] != "NetworkPolicy" && !reflect.DeepEqual(o[key], after[name][key]) {
@@ -163,20 +169,34 @@ func TestChartKeepsReleasedValues(t *testing.T) {
 	}
 }
 
-// helm upgrade --reuse-values renders today's templates with the values.yaml of the release.
-func TestChartWithReusedValues(t *testing.T) {
+// Only authentication changes the pods of a release of the chart 1.1.0, also with --reuse-values.
+func TestChartKeepsSecondRelease(t *testing.T) {
 	t.Parallel()
+	const second, set = "testdata/chart-1.1.0", withS3 + ",backup.restore=true,etcdinit.ifRunning=replace," + withTLS
+	before := mustTemplate(t, "etcd", second, "--no-hooks", "--set", set)
+	unchanged(t, before, mustTemplate(t, "etcd", withValuesOf(t, second), "--set", set))
+}
+
+// withValuesOf returns what helm upgrade --reuse-values renders: today's templates with the values.yaml of a release.
+func withValuesOf(t *testing.T, release string) string {
+	t.Helper()
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("helm")); err != nil {
 		t.Fatal(err)
 	}
-	values, err := os.ReadFile(released + "/values.yaml")
+	values, err := os.ReadFile(release + "/values.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "values.yaml"), values, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	return dir
+}
+
+func TestChartWithReusedValues(t *testing.T) {
+	t.Parallel()
+	dir := withValuesOf(t, released)
 	for _, set := range []string{"members=3", withAuth + ",auth.jwt.existingSecret=key," + withClaim + ",backup.restore=true"} {
 		unchanged(t, mustTemplate(t, "etcd", "helm", "--set", set), mustTemplate(t, "etcd", dir, "--set", set))
 	}

@@ -32,6 +32,9 @@ func tool(t *testing.T, name string) []string {
 	if os.Getenv("ETCDINIT_SKIP_CHART") != "" {
 		t.Skip("the stage chart runs this test")
 	}
+	if name == "helm" && os.Getenv("ETCDINIT_TEST_HELM") == "4" {
+		return []string{tooltest.Pinned(t, "..", "helm-4/helm")}
+	}
 	pinned := filepath.Join(cmp.Or(os.Getenv("ETCDINIT_TOOLS_DIR"), "../.cache/tools"), name)
 	if _, err := os.Stat(pinned); err != nil {
 		if file, err := exec.LookPath(name); err == nil {
@@ -176,6 +179,10 @@ func substance(t *testing.T, all map[string]object) map[string]object {
 				}
 			}
 		}
+		// The manifests leave it out, so that applying them does not undo a patch to OnDelete.
+		if reflect.DeepEqual(get(o, "spec", "updateStrategy"), parse(t, defaultStrategy)) {
+			delete(o["spec"].(object), "updateStrategy")
+		}
 		if o["kind"] == "Certificate" {
 			delete(get(o, "metadata").(object), "labels")
 		}
@@ -240,6 +247,13 @@ func TestChartEqualsKustomize(t *testing.T) {
 		{
 			"heal and exec", with("../components/heal, ../components/exec"),
 			[]string{"--set", "etcdinit.ifRunning=replace,etcdinit.exec=true,image.repository=etcdinit-etcd"},
+		},
+		{"a dry run of a recovery", with("../components/recovery"), []string{"--set", "recovery.enabled=true"}},
+		{
+			"a recovery with TLS",
+			with("../components/tls, ../components/recovery") +
+				"configMapGenerator: [{name: etcd, behavior: merge, literals: [old-cluster=1e3f, at-least=3/1200]}]\n",
+			[]string{"--set", "tls.enabled=true,tls.issuerRef.name=etcd,recovery.enabled=true,recovery.oldCluster=1e3f,recovery.atLeast=3/1200"},
 		},
 		{"a snapshot on a volume", with("../components/restore"), []string{"-f", restore}},
 		{
@@ -398,7 +412,7 @@ func TestComponents(t *testing.T) {
 				if e.Name() == "exec" || more != "" {
 					where = "containers"
 				}
-				env := fmt.Sprint(get(spec, where, 0, "env"))
+				env := fmt.Sprint(at(spec, where+"/etcdinit/env"), at(spec, where+"/etcd/env"))
 				if has := strings.Contains(env, "ETCDINIT_SELF_NAME") && strings.Contains(env,
 					"srv://example.org"); has != (e.Name() == "loadbalancer") || !strings.Contains(env, "ETCDINIT_SIZE") {
 					t.Errorf("the variables in %s: %s", where, env)
@@ -481,7 +495,7 @@ func TestEtcdVersion(t *testing.T) {
 	}
 	for set, want := range map[string]any{
 		"image.tag=v3.5.21":                              "3.5.21",
-		"image.tag=3.6.5-debian-12-r0":                   "3.6.5",
+		"image.repository=own,image.tag=3.6.5-r0":        "3.6.5",
 		"image.tag=stable":                               nil,
 		"image.tag=1.2.0":                                nil, // not a version of etcd
 		"image.digest=sha256:" + strings.Repeat("0", 64): nil,
@@ -696,6 +710,10 @@ func TestChartNotes(t *testing.T) {
 		t.Error(text)
 	}
 	if text := notes("etcdinit.ifRunning=join,image.tag=v3.5.18"); !strings.Contains(text, "a learner counts as ready") {
+		t.Error(text)
+	}
+	if text := notes("config.quota-backend-bytes=8Gi,config.of-a-later-etcd=1"); !strings.Contains(text,
+		"(8589934592) is above resources.limits.memory") || !strings.Contains(text, "WARNING: config.of-a-later-etcd") {
 		t.Error(text)
 	}
 	if text := notes("members=4"); !strings.Contains(text, "WARNING: 4 members survive no more failures than 3") {

@@ -24,6 +24,7 @@ global:
 initialClusterToken: ""
 
 # More keys of etcd's own configuration, but not names, member lists and listen URLs.
+# The chart gives each value the type that etcd reads, so a size may be 8Gi and a time 5s.
 config:
   auto-compaction-mode: periodic
   auto-compaction-retention: 1h
@@ -76,7 +77,7 @@ imagePullSecrets: []
 tls:
   # TLS between members and for clients. Needs one of the two below.
   enabled: false
-  # A Secret with ca.crt, tls.crt and tls.key.
+  # A Secret with ca.crt, tls.crt and tls.key. Every existingSecret and existingClaim is a template.
   existingSecret: ""
   # A cert-manager Certificate with the right names, from this issuer ({name: …, kind: …}).
   issuerRef: {}
@@ -131,6 +132,16 @@ backup:
   # The subdirectory on that claim; by default the name of the StatefulSet.
   directory: ""
 
+recovery:
+  # After the loss of the quorum: before they start, the members compare their volumes, and print
+  # the next two values in the log of the container recovery. See README.md.
+  enabled: false
+  # With both, they start a new cluster from the newest volume. Write the ID in quotes.
+  oldCluster: ""
+  atLeast: ""
+  # How long a member waits for all others to take part. After that, it starts normally.
+  timeout: 1m
+
 bitnami:
   # Takes over a release of Bitnami's chart, with its names, claims, Secrets and user. See README.md.
   enabled: false
@@ -140,9 +151,9 @@ bitnami:
 # The hooks, the backup and helm test.
 jobs:
   # When the hook that removes members runs before an upgrade: auto (if members is lowered),
-  # always (for Argo CD, after the first sync) or never (then it does not run before a rollback either).
+  # always (for Argo CD) or never (then it does not run before a rollback either).
   scaleDown: auto
-  # How long a hook waits for the cluster. Keep it below helm's --timeout.
+  # How long a hook waits for the cluster. Keep it more than 30 seconds below helm's --timeout.
   timeout: 4m
   # For example, to keep a service mesh from adding a sidecar that never exits.
   podAnnotations: {}
@@ -240,3 +251,8 @@ podMonitor:
   enabled: false
   labels: {}
   interval: 30s
+
+prometheusRule:
+  # For the Prometheus operator: etcdinit's alerts for this release. They need kube-state-metrics.
+  enabled: false
+  labels: {}

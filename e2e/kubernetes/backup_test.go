@@ -188,6 +188,8 @@ func TestDrillChartVolume(t *testing.T) {
 	const ns = "drill-chart-volume"
 	namespace(t, ns)
 	volume := sharedClaim(t, ns, "backups")
+	must(t, "chmod g-s %s", volume) // as on NFS: a directory that the kubelet creates is not the pods'
+	t.Cleanup(func() { must(t, "chmod g+s %s", volume) })
 	helm(t, ns, "install etcd deploy/helm --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups,"+
 		"backup.schedule='* * * * *'")
 	c := drill(t, ns, "", func() { loseAllVolumes(t, ns) })

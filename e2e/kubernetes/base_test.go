@@ -237,6 +237,7 @@ func TestBase(t *testing.T) {
 		readme.elsewhere("One container per member", 0) // e2e/docker/run.sh
 		readme.elsewhere("One container per member", 1) // TestExec
 		readme.elsewhere("Fewer members", 0)            // TestHeal
+		readme.elsewhere("The quorum is lost", 0)       // TestRecoveryKustomize
 		for n := range 2 {
 			readme.elsewhere("Backups", n)                          // TestDrillKustomize
 			readme.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown

@@ -90,6 +90,28 @@ func TestChartUpgrade(t *testing.T) {
 	}
 }
 
+// TestChartUpgradeWithAuth upgrades a release of the chart 1.1.0, whose pods gain a container.
+func TestChartUpgradeWithAuth(t *testing.T) {
+	const ns = "upgrade-auth"
+	namespace(t, ns)
+	sharedClaim(t, ns, "backups")
+	helm(t, ns, "install etcd deploy/testdata/chart-1.1.0 "+healQuickly+" "+withAuth(t, ns)+
+		" --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups")
+	first := allReady(t, ns, 3, 3*time.Minute)
+	c := connect(t, ns, rootPassword, service("etcd-client", ns))
+	before := c.voters(t, 3, "", memberList{})
+	c.during(t, "the upgrade", func() {
+		helm(t, ns, "upgrade etcd deploy/helm --reuse-values")
+		rolledOut(t, ns)
+		restarted(t, ns, first)
+	}).atLeast(t, 2, 3)
+	if after := c.voters(t, 3, "", before); fmt.Sprint(after) != fmt.Sprint(before) {
+		t.Errorf("members before the upgrade %v, after it %v", before, after)
+	}
+	needsUser(t, ns, "etcd-0")
+	read(t, "deploy/kubernetes/README.md").runIn(t, ns, "Backups", 1)
+}
+
 // TestChartAuth changes the members of a cluster with authentication, while a client writes.
 func TestChartAuth(t *testing.T) {
 	const ns = "auth"

@@ -35,6 +35,11 @@ func connect(t *testing.T, ns, password string, endpoints ...string) *client {
 	if password != "" {
 		config.Username, config.Password = "root", password
 	}
+	return connectWith(t, ns, config)
+}
+
+func connectWith(t *testing.T, ns string, config clientv3.Config) *client {
+	t.Helper()
 	c := &client{ns: ns}
 	eventually(t, 2*time.Minute, "a client has connected", func() (err error) {
 		c.Client, err = clientv3.New(config)

@@ -65,6 +65,14 @@ func TestRolloutWithMemberDown(t *testing.T) {
 
 // TestChartRolloutWithMemberDown: the chart refuses the upgrade, and the safe order gets it through.
 func TestChartRolloutWithMemberDown(t *testing.T) {
+	t.Run("Helm 3", chartRolloutWithMemberDown)
+	t.Run("Helm 4", func(t *testing.T) {
+		useHelm4(t)
+		chartRolloutWithMemberDown(t)
+	})
+}
+
+func chartRolloutWithMemberDown(t *testing.T) {
 	const ns = "chart-rollout"
 	namespace(t, ns)
 	helm(t, ns, "install etcd deploy/helm")

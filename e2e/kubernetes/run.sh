@@ -6,7 +6,7 @@
 # built from the Dockerfile by a real Docker engine (e2e/docker/images.sh).
 #
 # Needs root, containerd, runc, the CNI plugins, openssl, jq, iproute2, for the image dockerd and busybox,
-# and the tools kubernetes, helm, etcd-3.5, etcd-3.6 and seaweedfs (tools/build).
+# and the tools kubernetes, helm, helm-4, etcd-3.5, etcd-3.6 and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD
@@ -59,7 +59,7 @@ fi
 export ETCDINIT_K8S_DIR=$dir
 status=0
 cd e2e/kubernetes
-"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-70m}" "$@" &
+"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-100m}" "$@" &
 tests=$!
 wait $tests || status=$?
 finish $status

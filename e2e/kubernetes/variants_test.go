@@ -280,6 +280,11 @@ func TestHelm(t *testing.T) {
 		t.Errorf("the key is %q, want hello", got)
 	}
 	readme.run(t, "When it refuses", 0)
+	readme.elsewhere("For production", 0) // TestProductionWithArgo
+	readme.elsewhere("For production", 1)
+	for n := range 3 {
+		readme.elsewhere("The quorum is lost", n) // TestRecoveryChart
+	}
 	readme.complete(t)
 
 	// A lost volume is replaced with one value, and the chart's sidecar makes the member a voter.

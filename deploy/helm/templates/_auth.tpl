@@ -53,3 +53,22 @@
     - {key: {{ include "etcd.passwordKey" . | quote }}, path: password}
 {{- end }}
 {{- end -}}
+
+{{- /* Turns authentication on in a cluster that has started empty. Until then, its probe keeps the pod out of the clients' Service. */ -}}
+{{- define "etcd.authContainer" -}}
+{{- $program := .Values.etcdinit.exec | not | ternary "/etcdinit" .Values.etcdinit.command -}}
+- {{ include "etcd.jobContainer" (list . "auth-bootstrap") | indent 2 | trim }}
+  args: [auth, bootstrap, --stay, --config-file=/etc/etcd/etcd.yaml]
+  env:
+  {{- include "etcd.authEnv" . | nindent 2 }}
+  {{- with .Values.etcdinit.env }}{{ toYaml . | nindent 2 }}{{ end }}
+  startupProbe:
+    exec:
+      command: [{{ $program | quote }}, auth, bootstrap, --check, --config-file=/etc/etcd/etcd.yaml]
+    periodSeconds: 2
+    timeoutSeconds: 10
+    failureThreshold: 1800
+  volumeMounts:
+  {{- include "etcd.passwordMount" . | nindent 2 }}
+  {{- include "etcd.memberMounts" . | nindent 2 }}
+{{- end -}}

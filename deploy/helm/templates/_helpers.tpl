@@ -3,9 +3,20 @@
 {{- if not (hasKey . "prepared") -}}
 {{- $_ := set . "prepared" true -}}
 {{- include "etcd.fill" (list .Values (include "etcd.laterDefaults" . | fromYaml)) -}}
+{{- include "etcd.renderNames" . -}}
 {{- include "etcd.validate" . -}}
+{{- include "etcd.convertConfig" . -}}
 {{- include "etcd.lookup" . -}}
 {{- if .live }}{{ include "etcd.validateUpgrade" . }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* The names of existing Secrets and claims are templates, so that a parent chart can name its own. */ -}}
+{{- define "etcd.renderNames" -}}
+{{- range $map := list .Values.tls .Values.auth .Values.auth.jwt .Values.backup .Values.backup.s3 -}}
+{{- range $key := list "existingSecret" "existingClaim" -}}
+{{- with get $map $key }}{{ if contains "{{" . }}{{ $_ := set $map $key (tpl . $) }}{{ end }}{{ end -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 
@@ -24,6 +35,8 @@ backup:
   s3: {}
 bitnami: {}
 jobs: {scaleDown: auto, timeout: 4m}
+prometheusRule: {}
+recovery: {timeout: 1m}
 service: {type: ClusterIP}
 serviceAccount: {}
 updateStrategy: {}
@@ -141,7 +154,7 @@ tolerations: {{- toYaml . | nindent 0 }}
 
 {{- /* Bitnami's files belong to user 1001, and fsGroup does not reach every kind of volume. */ -}}
 {{- define "etcd.podSecurityContext" -}}
-{{- $context := deepCopy (.Values.podSecurityContext | default dict) -}}
+{{- $context := omit (.Values.podSecurityContext | default dict) "enabled" -}}{{/* a key of Bitnami's, which Kubernetes lacks */ -}}
 {{- range $key := list "runAsUser" "runAsGroup" "fsGroup" -}}
 {{- if or $.Values.openshift (kindIs "invalid" (index $context $key)) -}}
 {{- $_ := unset $context $key -}}
@@ -199,5 +212,8 @@ tolerations: {{- toYaml . | nindent 0 }}
   valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: restore-allow-empty, optional: true}}
 {{- with include "etcd.s3Env" . }}{{ . | nindent 0 }}{{ end }}
 {{- end }}
-{{- with include "etcd.authEnv" . }}{{ . | nindent 0 }}{{ end }}
+{{- if .Values.auth.enabled }}
+- {name: ETCDINIT_ENABLE_AUTH, value: "true"}
+{{ include "etcd.authEnv" . }}
+{{- end }}
 {{- end -}}

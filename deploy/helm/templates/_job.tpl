@@ -26,6 +26,7 @@ resources: {{- toYaml $root.Values.etcdinit.resources | nindent 2 }}
 
 {{- /*
 A pod in which etcdinit is a client of the cluster: (dict "root" ROOT "name" NAME "args" LIST).
+With "early", it starts even if its Secrets do not exist yet.
 It connects to the members by name, because the clients' Service has no endpoints without a quorum.
 Only the backup uses the service account, which may not exist yet when a hook runs.
 */ -}}
@@ -81,7 +82,8 @@ containers:
   {{- if hasKey $files .name }}{{ list . | toYaml | nindent 2 }}{{ end }}
   {{- end }}
 volumes:
-{{- include "etcd.credentialVolumes" $root }}
+{{- $credentials := include "etcd.credentialVolumes" $root }}
+{{- .early | empty | ternary $credentials (replace "  secret:\n" "  secret:\n    optional: true\n" $credentials) }}
 {{- if $backup }}
 - {name: snapshot-check, emptyDir: {}}
 {{- end }}

@@ -51,8 +51,9 @@ spec:
           labelSelector:
             matchLabels: {{- include "etcd.selectorLabels" . | nindent 14 }}
     {{- end }}
-  initContainers: {{- if and .Values.etcdinit.exec (not .Values.extraInitContainers) }} []{{ end }}
+  initContainers: {{- if and .Values.etcdinit.exec (not .Values.extraInitContainers) (not .Values.recovery.enabled) }} []{{ end }}
   {{- with .Values.extraInitContainers }}{{ tpl (toYaml .) $ | nindent 2 }}{{ end }}
+  {{- if .Values.recovery.enabled }}{{ include "etcd.recoveryContainers" . | trim | nindent 2 }}{{ end }}
   {{- if not .Values.etcdinit.exec }}
   - name: etcdinit
     image: {{ include "etcd.image" (list . .Values.etcdinit.image) | quote }}
@@ -185,6 +186,7 @@ spec:
     {{- end }}
     {{- if .Values.etcdinit.exec }}{{ include "etcd.etcdinitMounts" . | nindent 4 }}{{ end }}
     {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- if .Values.auth.enabled }}{{ include "etcd.authContainer" . | nindent 2 }}{{ end }}
   {{- with .Values.extraContainers }}{{ tpl (toYaml .) $ | nindent 2 }}{{ end }}
   volumes:
   - name: config
@@ -196,6 +198,9 @@ spec:
   - name: resolved
     emptyDir:
       sizeLimit: 1Mi
+  {{- end }}
+  {{- if and .Values.recovery.enabled (not .Values.etcdinit.exec) }}
+  - {name: recovery, emptyDir: {}}
   {{- end }}
   {{- include "etcd.credentialVolumes" . | nindent 2 }}
   {{- if include "etcd.jwt" . }}
@@ -219,4 +224,14 @@ spec:
 {{- if and .Values.backup.restore .Values.backup.existingClaim }}
 - {name: backup, mountPath: /backup, readOnly: true}
 {{- end }}
+{{- end -}}
+
+{{- /* What a further container needs to read the member's configuration and data. */ -}}
+{{- define "etcd.memberMounts" -}}
+- {name: config, mountPath: /etc/etcd, readOnly: true}
+- {name: data, mountPath: {{ include "etcd.dataMount" . -}} }
+{{- if .Values.tls.enabled }}
+- {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end -}}

@@ -85,7 +85,7 @@ matching row decides.
 {{- $rolls := ne ($root.Values.updateStrategy.type | default "") "OnDelete" -}}
 {{- if and $changed $rolls (eq $ready (int (add1 (div $replicas 2)))) (ge $replicas 3) -}}
 {{- if include "etcd.podIsReady" (list $root (sub $replicas 1)) -}}
-{{- fail (printf "only %d of %d members of %s are ready, and restarting another one would cost the quorum. Nothing was changed. Fix the member first. If the fix needs this upgrade, add --set updateStrategy.type=OnDelete, and then delete the pod that is not ready" $ready $replicas $name) -}}
+{{- fail (printf "only %d of %d members of %s are ready, and restarting another one would cost the quorum. Nothing was changed. Fix the member first. If the fix needs this upgrade, add --set updateStrategy.type=OnDelete (with Helm 4 also --server-side=false), and then delete the pod that is not ready" $ready $replicas $name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

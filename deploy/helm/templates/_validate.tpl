@@ -44,6 +44,7 @@
 {{- if and .Values.etcdinit.exec (eq .Values.image.repository "gcr.io/etcd-development/etcd") -}}
 {{- fail "etcdinit.exec needs an image with both programs: set image.repository (deploy/kubernetes/README.md, One container per member)" -}}
 {{- end -}}
+{{- include "etcd.validateImage" . -}}
 {{- if and (include "etcd.promoted" .) (semverCompare "<1.29.0-0" .Capabilities.KubeVersion.Version) -}}
 {{- fail (printf "etcdinit.ifRunning=%s needs a sidecar, which Kubernetes has from 1.29 on: upgrade Kubernetes, or set etcdinit.exec=true, which needs none" .Values.etcdinit.ifRunning) -}}
 {{- end -}}
@@ -74,6 +75,20 @@
 {{- include "etcd.validateAlias" . -}}
 {{- include "etcd.validateAuth" . -}}
 {{- include "etcd.validateBackup" . -}}
+{{- include "etcd.validateRecovery" . -}}
+{{- end -}}
+
+{{- /* Refuses image values of a Bitnami release with which no pod could start. */ -}}
+{{- define "etcd.validateImage" -}}
+{{- $image := .Values.image -}}
+{{- $name := include "etcd.image" (list . $image) -}}
+{{- if and (regexMatch "^(docker[.]io/)?bitnami(legacy)?/etcd[:@]" $name) (eq $image.command "/usr/local/bin/etcd") -}}
+{{- fail "image.repository: Bitnami's image has no /usr/local/bin/etcd. Remove the value to use etcd's own image" -}}
+{{- else if regexMatch "^gcr[.]io/etcd-development/etcd:(3[.]|.*-debian-)[^@]*$" $name -}}
+{{- fail (printf "image.tag: etcd's own image has no tag %s. Its tags look like v%s" $image.tag (include "etcd.version" . | default "3.6.16")) -}}
+{{- else if hasPrefix "docker.io/etcd-development/etcd" $name -}}
+{{- fail "image.registry or global.imageRegistry: etcd's own image is not at docker.io. Remove the value" -}}
+{{- end -}}
 {{- end -}}
 
 {{- /* Refuses values that would have no effect: (list PREFIX MAP KEYS CONDITION WORDS). */ -}}
@@ -145,6 +160,20 @@ networkPolicy.clients and networkPolicy.metrics have no effect without networkPo
 {{- if and .Values.podMonitor.labels (not .Values.podMonitor.enabled) }}
 podMonitor.labels has no effect without podMonitor.enabled.
 {{- end }}
+{{- if and .Values.prometheusRule.labels (not .Values.prometheusRule.enabled) }}
+prometheusRule.labels has no effect without prometheusRule.enabled.
+{{- end }}
+{{- range .unknownKeys }}
+config.{{ . }} is in no configuration file of an etcd that this chart knows. etcd ignores unknown keys.
+{{- end }}
+{{- $limit := dig "limits" "memory" "" (.Values.resources | default dict) | include "etcd.text" | include "etcd.bytes" | int64 }}
+{{- $quota := get (.Values.config | default dict) "quota-backend-bytes" | default 2147483648 | int64 }}
+{{- if and $limit (gt $quota $limit) }}
+config.quota-backend-bytes ({{ $quota }}) is above resources.limits.memory. A member may run out of memory before the quota stops writes.
+{{- end }}
+{{- if eq (dig "enabled" true (.Values.podSecurityContext | default dict) | toString) "false" }}
+podSecurityContext.enabled has no effect. To leave the user and the groups to the platform, set openshift.
+{{- end }}
 {{- if and $joins (include "etcd.learnerIsReady" .) }}
 With etcd {{ include "etcd.version" . }}, a learner counts as ready. It gets clients, and a rollout does not wait until it votes. Use 3.5.19 or later.
 {{- end }}
@@ -156,6 +185,11 @@ backup.restore is set without backup.enabled, so this release saves no snapshots
 {{- end }}
 {{- if and .Values.backup.restore .Values.backup.allowEmpty }}
 With backup.allowEmpty, a wrong location starts an empty cluster. Set it to false once there is a snapshot.
+{{- end }}
+{{- if .Values.recovery.enabled }}
+recovery.enabled is set. If the quorum is lost, delete all pods of the members now, and read the log of their container recovery.
+{{- else if .Values.recovery.oldCluster }}
+recovery.oldCluster and recovery.atLeast have no effect without recovery.enabled.
 {{- end }}
 {{- if .Values.backup.suspend }}
 backup.suspend is set, so no snapshots are saved.

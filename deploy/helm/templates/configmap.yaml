@@ -25,5 +25,9 @@ data:
   {{- with include "etcd.backupClaimPath" . }}
   backup-directory: {{ . | quote }}
   {{- end }}
+  {{- if and .Values.recovery.enabled .Values.recovery.oldCluster }}
+  old-cluster: {{ .Values.recovery.oldCluster | quote }}
+  at-least: {{ .Values.recovery.atLeast | quote }}
+  {{- end }}
   etcd.yaml: |
     {{- include "etcd.config" . | nindent 4 }}

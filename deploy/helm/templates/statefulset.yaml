@@ -14,15 +14,14 @@ spec:
     whenScaled: {{ .Values.persistence.whenScaled }}
   selector:
     matchLabels: {{- include "etcd.selectorLabels" . | nindent 6 }}
-  {{- with .Values.updateStrategy }}
+  {{- /* Server-side apply removes only the fields that it has set. So the defaults are written too, or OnDelete would fail. */}}
   updateStrategy:
-    type: {{ .type | default "RollingUpdate" }}
-    {{- if eq (.type | default "") "OnDelete" }}
+    type: {{ .Values.updateStrategy.type | default "RollingUpdate" }}
+    {{- if eq (.Values.updateStrategy.type | default "") "OnDelete" }}
     rollingUpdate: null
-    {{- else if .rollingUpdate }}
-    rollingUpdate: {{- toYaml .rollingUpdate | nindent 6 }}
+    {{- else }}
+    rollingUpdate: {partition: {{ .Values.updateStrategy.rollingUpdate | default dict | dig "partition" 0 | int -}} }
     {{- end }}
-  {{- end }}
   template: {{- include "etcd.pod" . | nindent 4 }}
   {{- /* Immutable, so commonLabels stay out, and global.storageClass applies only to a new StatefulSet. */}}
   {{- $class := .Values.persistence.storageClass | default .Values.global.storageClass }}

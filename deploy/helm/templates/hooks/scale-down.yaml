@@ -22,6 +22,15 @@ before the cluster exists. If the StatefulSet was deleted, the ConfigMap still h
 {{- $lowers := and .Release.IsUpgrade (or $unknown (gt (int $had) (int .Values.members))) }}
 {{- $events := or $lowers (eq .Values.jobs.scaleDown "always") | ternary "pre-upgrade,pre-rollback" "pre-rollback" }}
 {{- $args := list "members" "remove" (printf "--down-to=%d" (int .Values.members)) (printf "--timeout=%s" .Values.jobs.timeout) }}
+{{- /* Before the first sync there is no cluster, and a Secret that the sync creates is missing too. */}}
+{{- $early := and (eq .Values.jobs.scaleDown "always") (not .live) (not $unknown) }}
+{{- if $early }}
+{{- $args = append $args (printf "--if-exists=%s.%s.svc.%s" (include "etcd.clientService" .) .Release.Namespace .Values.clusterDomain) }}
+{{- end }}
 {{ include "etcd.hook" (list . "scale-down" $events) }}
-    spec: {{- include "etcd.clientPod" (dict "root" . "name" "scale-down" "args" $args) | nindent 6 }}
+    spec: {{- include "etcd.clientPod" (dict "root" . "name" "scale-down" "args" $args "early" $early) | nindent 6 }}
+  {{- with include "etcd.nanoseconds" .Values.jobs.timeout | int64 }}
+  # Helm leaves the Job when it gives up. A pod that starts after that must not remove members.
+  activeDeadlineSeconds: {{ div . 1000000000 | add 30 }}
+  {{- end }}
 {{- end }}

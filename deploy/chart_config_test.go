@@ -1,0 +1,117 @@
+package deploy
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/etcdconf"
+)
+
+var update = flag.Bool("update", false, "copy the files of which the chart has a copy") //nolint:gochecknoglobals // a flag of the test
+
+// A chart can read only its own files.
+func TestChartCopies(t *testing.T) {
+	t.Parallel()
+	for _, original := range []string{"../internal/etcdconf/keys.txt", "monitoring/etcdinit.rules.yaml"} {
+		path := filepath.Join("helm/files", filepath.Base(original))
+		want, err := os.ReadFile(original)
+		if err == nil && *update {
+			err = os.WriteFile(path, want, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s differs from %s (%v): run go test ./deploy -run TestChartCopies -update", path, original, err)
+		}
+	}
+}
+
+// podAccepts returns the error with which etcdinit refuses this etcd.yaml.
+func podAccepts(t *testing.T, text string) error {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "etcd.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := etcdconf.Load(file, nil, nil)
+	return err
+}
+
+func TestChartConvertsConfig(t *testing.T) {
+	t.Parallel()
+	all := chart(t, "-f", valuesFile(t, parse(t, `
+podSecurityContext: {enabled: true}
+config:
+  quota-backend-bytes: 8Gi
+  max-request-bytes: 1.5M
+  auto-compaction-mode: revision
+  auto-compaction-retention: 1000000
+  heartbeat-interval: "500"
+  election-timeout: "2500"
+  pre-vote: "True"
+  log-level: DEBUG
+  log-outputs: stderr,/tmp/log
+  grpc-keepalive-interval: 1m30s
+  socket-options: {reuse-port: true}
+  enable-v2: "yes" # etcd 3.6 lacks this key
+  of-a-later-etcd: 1
+`)))
+	expect(t, config(t, all, "ConfigMap etcd/etcd"), map[string]string{
+		"quota-backend-bytes": "8589934592", "max-request-bytes": "1500000", "auto-compaction-retention": `"1000000"`,
+		"heartbeat-interval": "500", "pre-vote": "true", "log-outputs": "[stderr, /tmp/log]", "grpc-keepalive-interval": "90000000000",
+		"socket-options": "{reuse-port: true}", "enable-v2": `"yes"`, "of-a-later-etcd": "1",
+	})
+	if err := podAccepts(t, fmt.Sprint(at(all["ConfigMap etcd/etcd"], "data/etcd.yaml"))); err != nil {
+		t.Error(err)
+	}
+	expect(t, podSpec(all["StatefulSet etcd/etcd"]), map[string]string{"securityContext/enabled": "null"})
+}
+
+func TestChartRefusesWhatThePodWould(t *testing.T) {
+	t.Parallel()
+	valid := fmt.Sprint(at(chart(t, "-f", valuesFile(t, parse(t,
+		"config: {quota-backend-bytes: null, auto-compaction-mode: null, auto-compaction-retention: null}")))["ConfigMap etcd/etcd"],
+		"data/etcd.yaml"))
+	if err := podAccepts(t, valid); err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]string{
+		"quota-backend-bytes: 8GB":      "must be a size such as 8Gi",
+		"heartbeat-interval: 100ms":     "must be a whole number",
+		"snapshot-count: -1":            "must be a whole number",
+		"pre-vote: maybe":               "must be true or false",
+		"log-level: verbose":            "must be one of debug, info",
+		"auto-compaction-retention: 1d": "a time such as 12h",
+		"cors: [a, b]":                  "must be one text",
+		"quota-backend-byte: 1":         "Did you mean config.quota-backend-bytes?",
+		"hartbeat-intervla: 1":          "Did you mean config.heartbeat-interval?",
+		"etcd-log-level: debug":         "Did you mean config.log-level?",
+		"peer-cert-file: /tls.crt":      "TLS is set with tls.enabled",
+		"socket-reuse-port: true":       "config.socket-options.reuse-port",
+	} {
+		_, err := template(t, "etcd", "helm", "-f", valuesFile(t, parse(t, "config: {"+line+"}")))
+		refused(t, err, want)
+		if podAccepts(t, valid+"\n"+line+"\n") == nil {
+			t.Errorf("the chart refuses %s, but the pod would start", line)
+		}
+	}
+}
+
+func TestChartRefusesBitnamisImage(t *testing.T) {
+	t.Parallel()
+	for set, want := range map[string]string{
+		"image.repository=bitnami/etcd":                                           "has no /usr/local/bin/etcd",
+		"image.tag=3.5.21-debian-12-r0":                                           "tags look like v3.5.21",
+		"image.registry=docker.io":                                                "not at docker.io",
+		"image.repository=bitnami/etcd,image.command=/opt/bitnami/etcd/bin/etcd":  "",
+		"image.registry=mirror.example.org,image.repository=etcd,image.tag=3.6.4": "",
+	} {
+		_, err := template(t, "etcd", "helm", "--set", set)
+		refused(t, err, want)
+	}
+}

@@ -1,0 +1,156 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/tooltest"
+)
+
+const production = "helm/examples/production.yaml"
+
+// Argo CD compares each render with the cluster, and runs the hook before anything else exists.
+func TestChartProductionValues(t *testing.T) {
+	t.Parallel()
+	all := mustTemplate(t, "etcd", "helm", "-f", production)
+	if !reflect.DeepEqual(all, mustTemplate(t, "etcd", "helm", "-f", production)) {
+		t.Error("two renders differ")
+	}
+	expect(t, all["Job etcd/etcd-scale-down"], map[string]string{"spec/activeDeadlineSeconds": "270"})
+	expect(t, podSpec(all["Job etcd/etcd-scale-down"]), map[string]string{
+		"containers/scale-down/args":  "[members, remove, --down-to=3, --timeout=4m, --if-exists=etcd-client.etcd.svc.cluster.local]",
+		"volumes/tls/secret/optional": "true", "volumes/root-password/secret/optional": "true",
+	})
+	expect(t, podSpec(all["StatefulSet etcd/etcd"]), map[string]string{"volumes/tls/secret/optional": "null"})
+
+	// Helm can see that this upgrade renames the StatefulSet, which deletes the old one.
+	renamed := mustUpgrade(t, all, "helm", "-f", production, "--set", "fullnameOverride=other,jobs.timeout=1m30s")
+	expect(t, renamed["Job etcd/other-scale-down"], map[string]string{
+		"spec/activeDeadlineSeconds":                    "120",
+		"spec/template/spec/containers/scale-down/args": "[members, remove, --down-to=3, --timeout=1m30s]",
+	})
+}
+
+// Server-side apply cannot remove a default that it has not set.
+func TestChartOwnsTheUpdateStrategy(t *testing.T) {
+	t.Parallel()
+	for set, want := range map[string]string{
+		"members=3": defaultStrategy,
+		"updateStrategy.rollingUpdate.partition=2": "{type: RollingUpdate, rollingUpdate: {partition: 2}}",
+		"updateStrategy.type=OnDelete":             "{type: OnDelete, rollingUpdate: null}",
+	} {
+		expect(t, chart(t, "--set", set)["StatefulSet etcd/etcd"], map[string]string{"spec/updateStrategy": want})
+	}
+}
+
+func TestChartSecretNamesAreTemplates(t *testing.T) {
+	t.Parallel()
+	all := mustTemplate(t, "app", parent(t, "helm", `
+global: {keys: s3}
+etcd:
+  tls: {enabled: true, existingSecret: "{{ .Release.Name }}-tls"}
+  auth: {enabled: true, existingSecret: "{{ .Release.Name }}-root", jwt: {existingSecret: "{{ .Release.Name }}-jwt"}}
+  backup: {enabled: true, s3: {url: "s3://b/p", existingSecret: "{{ .Values.global.keys }}"}}
+`, "etcd"))
+	expect(t, podSpec(all["StatefulSet etcd/app-etcd"]), map[string]string{
+		"volumes/tls/secret/secretName": "app-tls", "volumes/root-password/secret/secretName": "app-root",
+		"volumes/jwt/secret/secretName": "app-jwt",
+	})
+	expect(t, podSpec(all["CronJob etcd/app-etcd-backup"]), map[string]string{"containers/backup/envFrom": "[{secretRef: {name: s3}}]"})
+}
+
+// Every metric in the alerts is limited to the release.
+func TestChartAlerts(t *testing.T) {
+	t.Parallel()
+	spec := get(chart(t, "--set", "prometheusRule.enabled=true,fullnameOverride=store")["PrometheusRule etcd/store"], "spec")
+	metric := regexp.MustCompile(`\b(?:kube|etcd|etcdinit)_\w+(\{namespace="etcd",(?:pod=~"store-\[0-9\]\+"|cronjob="store-etcd-backup"))?`)
+	metrics := metric.FindAllStringSubmatch(fmt.Sprint(spec), -1)
+	for _, match := range metrics {
+		if match[1] == "" {
+			t.Errorf("%s is not limited to the release", match[0])
+		}
+	}
+	if len(metrics) < 10 {
+		t.Errorf("only %d metrics in %v", len(metrics), spec)
+	}
+	if out, err := run([]string{tooltest.Installed(t, "promtool")}, "check", "rules", valuesFile(t, spec)); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// The members of an empty cluster turn authentication on, and no pod is ready before that.
+func TestChartAuthAtTheFirstStart(t *testing.T) {
+	t.Parallel()
+	for set, c := range map[string][2]string{
+		"members=3": {"initContainers/etcdinit", "/etcdinit"}, withExec: {"containers/etcd", "/usr/local/bin/etcdinit"},
+	} {
+		const container = "containers/auth-bootstrap/"
+		expect(t, podSpec(chart(t, "--set", withAuth+","+set)["StatefulSet etcd/etcd"]), map[string]string{
+			c[0] + "/env/ETCDINIT_ENABLE_AUTH/value":           `"true"`,
+			container + "startupProbe/exec/command":            "[" + c[1] + ", auth, bootstrap, --check, --config-file=/etc/etcd/etcd.yaml]",
+			container + "volumeMounts/data":                    "{name: data, mountPath: /var/lib/etcd}",
+			container + "volumeMounts/root-password/mountPath": "/etc/etcd-auth",
+		})
+	}
+}
+
+func TestChartRecovery(t *testing.T) {
+	t.Parallel()
+	const confirm = "recovery.oldCluster=1e3f,recovery.atLeast=3/1200"
+	order := func(all map[string]object) (names []string) {
+		for _, c := range get(podSpec(all["StatefulSet etcd/etcd"]), "initContainers").([]any) {
+			names = append(names, fmt.Sprint(get(c, "name")))
+		}
+		return names
+	}
+	const components = "namespace: etcd\nresources: [../base]\ncomponents: [%s, ../components/recovery]\n"
+	for want, all := range map[string]map[string]object{
+		"copy-program recovery etcdinit promote": overlay(t, fmt.Sprintf(components, "../components/heal, ../components/tls")),
+		"copy-program recovery":                  overlay(t, fmt.Sprintf(components, "../components/exec")),
+		"copy-program recovery etcdinit":         chart(t, "--set", "recovery.enabled=true"),
+		"recovery":                               chart(t, "--set", "recovery.enabled=true,"+withExec),
+	} {
+		if got := strings.Join(order(all), " "); got != want {
+			t.Errorf("the init containers are %s, want %s", got, want)
+		}
+	}
+	if !reflect.DeepEqual(chart(t, "--set", confirm), chart(t)) {
+		t.Error("the confirmation has an effect without recovery.enabled")
+	}
+	for set, want := range map[string]string{
+		"recovery.oldCluster=1e3f":                      "set both",
+		confirm + ",recovery.atLeast=a/b":               "must be TERM/ENTRY",
+		confirm + ",recovery.oldCluster=OLD-CLUSTER-ID": "must be the cluster ID",
+		"recovery.timeout=0s":                           "above 0",
+	} {
+		_, err := template(t, "etcd", "helm", "--set", "recovery.enabled=true,"+set)
+		refused(t, err, want)
+	}
+}
+
+// The page's entry for Chart.yaml, and its template for the clients' host.
+func TestChartPageDependency(t *testing.T) {
+	t.Parallel()
+	page, app := pages(t)["helm"], parent(t, "helm", "")
+	entry := regexp.MustCompile("(?s)\ndependencies:.*?\n```").FindString(page)
+	host := regexp.MustCompile(`\{\{ include "etcd.clientService".*?\}\}`).FindString(page)
+	err := errors.Join(
+		os.WriteFile(filepath.Join(app, "Chart.yaml"), []byte("apiVersion: v2\nname: app\nversion: 1.0.0"+strings.TrimSuffix(entry, "```")), 0o600),
+		os.Mkdir(filepath.Join(app, "templates"), 0o700),
+		os.WriteFile(filepath.Join(app, "templates/host.yaml"), []byte("kind: Host\nmetadata: {namespace: etcd, name: "+host+" }"), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if all := mustTemplate(t, "app", app); all["Host etcd/app-etcd-client"] == nil || all["Service etcd/app-etcd-client"] == nil {
+		t.Errorf("the parent has %v", keys(all))
+	}
+	if out, err := run(tool(t, "helm"), "dependency", "list", app); err != nil || strings.Contains(out, "wrong version") {
+		t.Errorf("the page has another version than the chart: %v\n%s", err, out)
+	}
+}

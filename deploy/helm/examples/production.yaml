@@ -1,0 +1,37 @@
+# Values for production. They work unchanged with Helm, Argo CD and Flux: for the first installation,
+# for upgrades, and for a new Kubernetes cluster after a disaster. README.md ("For production") has the
+# commands that create the Secrets. Change the lines that are marked.
+members: 3
+
+etcdinit:
+  ifRunning: replace
+
+tls:
+  enabled: true
+  existingSecret: etcd-tls
+
+auth:
+  enabled: true
+  existingSecret: etcd-root
+  jwt:
+    existingSecret: etcd-jwt
+
+backup:
+  enabled: true
+  compress: zstd
+  restore: true
+  # The first installation has no snapshot. So a wrong prefix starts an empty cluster, too.
+  allowEmpty: true
+  s3:
+    url: s3://backups/etcd/prod # change
+    region: eu-central-1 # change
+    existingSecret: etcd-s3
+
+jobs:
+  scaleDown: always
+
+# These two need the Prometheus operator.
+podMonitor:
+  enabled: true
+prometheusRule:
+  enabled: true

@@ -1,0 +1,53 @@
+{{- /*
+The init containers of a recovery, which needs etcdinit and etcd in one container. Unless the image has both,
+etcdinit copies itself there. docs/design/kubernetes.md explains why they may stay in place.
+*/ -}}
+{{- define "etcd.recoveryContainers" -}}
+{{- $program := .Values.etcdinit.exec | not | ternary "/recovery/etcdinit" .Values.etcdinit.command -}}
+{{- if not .Values.etcdinit.exec }}
+- {{ include "etcd.jobContainer" (list . "copy-program") | indent 2 | trim }}
+  args: [copy-self, {{ $program }}]
+  volumeMounts:
+  - {name: recovery, mountPath: /recovery}
+{{- end }}
+- name: recovery
+  image: {{ include "etcd.image" (list . .Values.image) | quote }}
+  imagePullPolicy: {{ .Values.image.pullPolicy }}
+  command:
+  - {{ $program }}
+  - rescue
+  - --rebirth
+  - --if-needed
+  - --config-file=/etc/etcd/etcd.yaml
+  - --etcd={{ .Values.image.command }}
+  - --timeout={{ .Values.recovery.timeout }}
+  env:
+  - name: ETCDINIT_SIZE
+    valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: members}}
+  - name: ETCDINIT_OLD_CLUSTER
+    valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: old-cluster, optional: true}}
+  - name: ETCDINIT_AT_LEAST
+    valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: at-least, optional: true}}
+  {{- with .Values.etcdinit.env }}{{ toYaml . | nindent 2 }}{{ end }}
+  terminationMessagePolicy: FallbackToLogsOnError
+  securityContext: {{- include "etcd.containerSecurityContext" . | nindent 4 }}
+  # An etcd opens the data here.
+  resources: {{- toYaml .Values.resources | nindent 4 }}
+  volumeMounts:
+  {{- if not .Values.etcdinit.exec }}
+  - {name: recovery, mountPath: /recovery, readOnly: true}
+  {{- end }}
+  {{- include "etcd.memberMounts" . | nindent 2 }}
+{{- end -}}
+
+{{- define "etcd.validateRecovery" -}}
+{{- $recovery := .Values.recovery -}}
+{{- include "etcd.form" (list "recovery.oldCluster" $recovery.oldCluster "([1-9a-f][0-9a-f]{0,15})?" "the cluster ID that the dry run printed") -}}
+{{- include "etcd.form" (list "recovery.atLeast" $recovery.atLeast "([0-9]{1,18}/[0-9]{1,18})?" "TERM/ENTRY as the dry run printed it, such as 3/1200") -}}
+{{- if not (include "etcd.nanoseconds" $recovery.timeout | int64) -}}
+{{- fail (printf "recovery.timeout: %q must be a time with its unit above 0, such as 1m" $recovery.timeout) -}}
+{{- end -}}
+{{- if ne (empty $recovery.oldCluster) (empty $recovery.atLeast) -}}
+{{- fail "recovery.oldCluster and recovery.atLeast: set both to what the dry run printed, or neither for the dry run" -}}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,236 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+)
+
+// useHelm4 makes Helm 4 the helm of this test.
+func useHelm4(t *testing.T) {
+	t.Helper()
+	t.Setenv("PATH", filepath.Join(os.Getenv("ETCDINIT_TOOLS_DIR"), "helm-4")+":"+os.Getenv("PATH"))
+}
+
+// production prepares what the chart's example needs: an S3 server, the operator's resource types, and
+// the namespace etcd with the Secrets of the manual. It returns the values.
+func production(t *testing.T, readme *page) string {
+	t.Helper()
+	startS3(t)
+	for _, kind := range []string{"PodMonitor", "PrometheusRule"} {
+		must(t, `kubectl apply -f - <<END
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: %[1]ss.monitoring.coreos.com}
+spec:
+  group: monitoring.coreos.com
+  scope: Namespaced
+  names: {kind: %[2]s, plural: %[1]ss}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
+END`, strings.ToLower(kind), kind)
+	}
+	t.Cleanup(func() { must(t, "rm -r etcd-secrets") })
+	readme.run(t, "For production", 0)
+	must(t, "printf '%%s\\n' AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s >etcd-secrets/s3.env", s3Key, s3Secret)
+	forget(t, "etcd")
+	readme.run(t, "For production", 1)
+	return "-f deploy/helm/examples/production.yaml --set backup.s3.region=us-east-1,backup.s3.endpoint=" + s3Endpoint
+}
+
+// connectToProduction returns a client that is root, with the members' certificate.
+func connectToProduction(t *testing.T) *client {
+	t.Helper()
+	_, source := work(t)
+	file := func(name string) string { return filepath.Join(source, "etcd-secrets", name) }
+	config := clientConfig([]string{"https://etcd-client.etcd.svc.cluster.local:2379"})
+	config.Username, config.Password = "root", must(t, "cat etcd-secrets/password")
+	var err error
+	config.TLS, err = transport.TLSInfo{CertFile: file("tls.crt"), KeyFile: file("tls.key"), TrustedCAFile: file("ca.crt")}.ClientConfig()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return connectWith(t, "etcd", config)
+}
+
+// closed fails unless each member refuses a client that has a certificate but is no user.
+func closed(t *testing.T) {
+	t.Helper()
+	for name := range pods(t, "etcd") {
+		_, err := sh(t, "kubectl -n etcd exec "+name+" -c etcd -- etcdctl put anonymous write")
+		if err == nil || !strings.Contains(err.Error(), "permission denied") {
+			t.Errorf("a write to %s without a user: %v, want a refusal", name, err)
+		}
+	}
+}
+
+// saveNow runs the CronJob once.
+func saveNow(t *testing.T) {
+	t.Helper()
+	read(t, "deploy/kubernetes/README.md").run(t, "Backups", 1)
+}
+
+// argoSync does what Argo CD does. It renders without a cluster, runs the hooks that come before an
+// installation or upgrade, and applies the rest. When the members are ready, it calls healthy, and then
+// runs the hooks that come afterwards.
+func argoSync(t *testing.T, values string, members int, healthy func()) {
+	t.Helper()
+	rendered := must(t, "KUBECONFIG=/dev/null helm template etcd deploy/helm -n etcd --kube-version 1.34.0 %s --set members=%d",
+		values, members)
+	phases := map[string]string{}
+	for document := range strings.SplitSeq(rendered, "\n---\n") {
+		phase := "sync"
+		if hook := regexp.MustCompile(`helm.sh/hook: (?:(pre|post)-(?:install|upgrade))?`).FindStringSubmatch(document); hook != nil {
+			phase = hook[1]
+		}
+		phases[phase] += document + "\n---\n"
+	}
+	file := func(phase string) string {
+		path := filepath.Join(t.TempDir(), phase+".yaml")
+		if err := os.WriteFile(path, []byte(phases[phase]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	const hooks = "kubectl create -f %[1]s && kubectl wait -f %[1]s --for=condition=complete --timeout=5m && kubectl delete -f %[1]s"
+	must(t, hooks, file("pre"))
+	must(t, "kubectl apply -f %s", file("sync"))
+	allReady(t, "etcd", members, 5*time.Minute)
+	healthy()
+	must(t, hooks, file("post"))
+}
+
+// TestProductionWithArgo uses one file of values for the first sync, a later one, a new namespace after
+// a disaster, and fewer members.
+func TestProductionWithArgo(t *testing.T) {
+	readme := read(t, "deploy/helm/README.md")
+	values := production(t, readme)
+	argoSync(t, values, 3, func() { closed(t) })
+	c := connectToProduction(t)
+	c.fill(t, 200)
+	before, first := c.voters(t, 3, "", memberList{}), pods(t, "etcd")
+	argoSync(t, values, 3, func() {})
+	untouched(t, "etcd", first, "etcd-0", "etcd-1", "etcd-2")
+	saveNow(t)
+
+	must(t, "kubectl delete namespace etcd --timeout=3m")
+	reclaim(t)
+	readme.run(t, "For production", 1)
+	argoSync(t, values, 3, func() { closed(t) })
+	restored := connectToProduction(t)
+	restored.written = c.written
+	restored.verify(t)
+	if after := restored.voters(t, 3, "", before); after.Header.ClusterID == before.Header.ClusterID {
+		t.Errorf("the cluster ID is still %x: the volumes were not destroyed", after.Header.ClusterID)
+	}
+
+	argoSync(t, values, 1, func() { restored.voters(t, 1, "", before) })
+	restored.verify(t)
+}
+
+// loseTwoVolumes leaves only the data of etcd-1.
+func loseTwoVolumes(t *testing.T, ns string) {
+	t.Helper()
+	must(t, "kubectl -n %[1]s delete pvc data-etcd-{0,2} --wait=false && kubectl -n %[1]s delete pod etcd-{0,2}", ns)
+}
+
+// confirmation returns the cluster ID and the position that a dry run has printed.
+func confirmation(t *testing.T, log string) *strings.Replacer {
+	t.Helper()
+	values := regexp.MustCompile(`old cluster +(\w+)\n +at least +(\d+/\d+)`).FindStringSubmatch(log)
+	if values == nil || !regexp.MustCompile(`etcd-1 .*<- the newest`).MatchString(log) {
+		t.Fatalf("the dry run has printed:\n%s", log)
+	}
+	return strings.NewReplacer("OLD-CLUSTER-ID", values[1], "TERM/ENTRY", values[2])
+}
+
+// TestRecoveryChart follows the manual with Helm 4, TLS and authentication. The newest keys are in no snapshot.
+func TestRecoveryChart(t *testing.T) {
+	const ns, section = "etcd", "The quorum is lost"
+	useHelm4(t)
+	readme := read(t, "deploy/helm/README.md")
+	helm(t, ns, "install etcd deploy/helm --set etcdinit.replaceAfter=5s "+production(t, readme))
+	allReady(t, ns, 3, 4*time.Minute)
+	c := connectToProduction(t)
+	c.fill(t, 100)
+	saveNow(t)
+	c.fill(t, 100)
+	before := c.voters(t, 3, "", memberList{})
+	loseTwoVolumes(t, ns)
+
+	values := confirmation(t, readme.run(t, section, 0))
+	must(t, "%s", values.Replace(readme.blocks[section][1]))
+	allReady(t, ns, 3, time.Minute)
+	c.verify(t)
+	closed(t)
+	after := c.voters(t, 3, "", before)
+	if after.Header.ClusterID == before.Header.ClusterID {
+		t.Errorf("the cluster ID is still %x", after.Header.ClusterID)
+	}
+
+	c.during(t, "a restart and a lost volume, with the values still in place", func() {
+		must(t, "kubectl -n etcd delete pod etcd-1")
+		allReady(t, ns, 3, time.Minute)
+		loseVolume(t, ns, "etcd-0")
+		c.voters(t, 3, "etcd-0", after)
+		allReady(t, ns, 3, 2*time.Minute)
+	}).atLeast(t, 2, 2)
+	readme.run(t, section, 2)
+	rolledOut(t, ns)
+	c.verify(t)
+}
+
+// TestRecoveryKustomize starts with the dry run in place, which must not delay a healthy cluster.
+func TestRecoveryKustomize(t *testing.T) {
+	const ns, section = "recovery", "The quorum is lost"
+	readme := read(t, "deploy/kubernetes/README.md")
+	namespace(t, ns)
+	apply := func(more string) {
+		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+"\nresources: [../base]\n"+more+"transformers: [../parameters]\n"))
+	}
+	restart := func() string {
+		return must(t, "%s", strings.ReplaceAll(readme.blocks[section][0], "-n etcd ", "-n "+ns+" "))
+	}
+	apply(readme.snippet(t, section, 0))
+	allReady(t, ns, 3, 3*time.Minute)
+	c := connect(t, ns, "", service("etcd-client", ns))
+	c.fill(t, 100)
+	if log := restart(); strings.Contains(log, "not all members took part") || strings.Contains(log, "To recover") {
+		t.Errorf("the dry run in a healthy cluster:\n%s", log)
+	}
+	allReady(t, ns, 3, 2*time.Minute)
+
+	loseTwoVolumes(t, ns)
+	values := confirmation(t, restart())
+	apply(readme.snippet(t, section, 0) + values.Replace(readme.snippet(t, section, 1)))
+	if log := restart(); !strings.Contains(log, "of the new cluster") {
+		t.Errorf("the recovery:\n%s", log)
+	}
+	allReady(t, ns, 3, 3*time.Minute)
+	c.verify(t)
+}
+
+// TestChartAuthWithoutHook loses all volumes, so that no hook runs for the new cluster.
+func TestChartAuthWithoutHook(t *testing.T) {
+	const ns = "auth-again"
+	namespace(t, ns)
+	helm(t, ns, "install etcd deploy/helm --no-hooks --set members=1 "+withAuth(t, ns))
+	allReady(t, ns, 1, 3*time.Minute)
+	needsUser(t, ns, "etcd-0")
+
+	etcdctl(t, ns, "etcd-0", fmt.Sprintf("--user=root --password='%s' auth disable", rootPassword))
+	must(t, "kubectl -n %s delete pod etcd-0", ns)
+	allReady(t, ns, 1, 2*time.Minute)
+	etcdctl(t, ns, "etcd-0", "put open again")
+
+	loseVolume(t, ns, "etcd-0")
+	allReady(t, ns, 1, 2*time.Minute)
+	needsUser(t, ns, "etcd-0")
+}
