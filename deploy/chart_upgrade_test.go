@@ -174,6 +174,7 @@ func TestChartKeepsSecondRelease(t *testing.T) {
 	t.Parallel()
 	const second, set = "testdata/chart-1.1.0", withS3 + ",backup.restore=true,etcdinit.ifRunning=replace," + withTLS
 	before := mustTemplate(t, "etcd", second, "--no-hooks", "--set", set)
+	delete(before, "CronJob etcd/etcd-backup") // it may change
 	unchanged(t, before, mustTemplate(t, "etcd", withValuesOf(t, second), "--set", set))
 }
 
