@@ -10,8 +10,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-
-	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
 // released is the chart as it was published in version 1.0.0. Never edit it.
@@ -20,11 +18,22 @@ const released = "testdata/chart-1.0.0"
 // defaultStrategy is what the API server gives a StatefulSet without an updateStrategy.
 const defaultStrategy = "{type: RollingUpdate, rollingUpdate: {partition: 0}}"
 
-// upgrade renders an upgrade of the release etcd against an API server that has these objects.
-func upgrade(t *testing.T, live map[string]object, dir string, args ...string) (map[string]object, error) {
-	t.Helper()
-	answers := map[string]any{"/version": object{"major": "1", "minor": "37", "gitVersion": "v" + kubeVersion}}
-	for path, kinds := range map[string][]string{"/api/v1": {"ConfigMap", "Pod", "Secret"}, "/apis/apps/v1": {"StatefulSet"}} {
+// apiAnswers has, by path, what an API server with these objects answers. Helm 4 also asks for every kind that it renders.
+func apiAnswers(live map[string]object) map[string]any {
+	answers := map[string]any{
+		"/version": object{"major": "1", "minor": "37", "gitVersion": "v" + kubeVersion},
+		"/api":     object{"kind": "APIVersions", "versions": []string{"v1"}},
+	}
+	var groups []object
+	for version, kinds := range map[string][]string{
+		"v1": {"ConfigMap", "Pod", "Secret", "Service", "ServiceAccount"}, "apps/v1": {"StatefulSet"}, "batch/v1": {"CronJob", "Job"},
+		"policy/v1": {"PodDisruptionBudget"}, "monitoring.coreos.com/v1": {"PodMonitor", "PrometheusRule"},
+	} {
+		path := "/api/v1"
+		if group, _, ok := strings.Cut(version, "/"); ok {
+			path = "/apis/" + version
+			groups = append(groups, object{"name": group, "versions": []object{{"groupVersion": version, "version": "v1"}}})
+		}
 		var resources []object
 		for _, kind := range kinds {
 			plural := strings.ToLower(kind) + "s"
@@ -40,8 +49,16 @@ func upgrade(t *testing.T, live map[string]object, dir string, args ...string) (
 				answers[path+"/namespaces/etcd/"+plural] = object{"apiVersion": "v1", "kind": kind + "List", "items": items}
 			}
 		}
-		answers[path] = object{"kind": "APIResourceList", "resources": resources}
+		answers[path] = object{"kind": "APIResourceList", "groupVersion": version, "resources": resources}
 	}
+	answers["/apis"] = object{"kind": "APIGroupList", "groups": groups}
+	return answers
+}
+
+// upgrade renders an upgrade of the release etcd against an API server that has these objects.
+func upgrade(t *testing.T, live map[string]object, dir string, args ...string) (map[string]object, error) {
+	t.Helper()
+	answers := apiAnswers(live)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, ok := answers[r.URL.Path]
 		if !ok {
@@ -58,11 +75,8 @@ func upgrade(t *testing.T, live map[string]object, dir string, args ...string) (
 clusters: [{name: test, cluster: {server: "`+server.URL+`"}}]
 contexts: [{name: test, context: {cluster: test}}]
 current-context: test`))
-	all, err := template(t, "etcd", dir, append([]string{"--is-upgrade", "--dry-run=server", "--kubeconfig", kubeconfig}, args...)...)
-	if err != nil && strings.Contains(err.Error(), "cluster reachability check failed") {
-		tooltest.Missing(t, "Helm 4 needs a complete API server for this: build the pinned helm with tools/build")
-	}
-	return all, err
+	flags := []string{"--is-upgrade", "--dry-run=server", "--disable-openapi-validation", "--kubeconfig", kubeconfig}
+	return template(t, "etcd", dir, append(flags, args...)...)
 }
 
 func mustUpgrade(t *testing.T, live map[string]object, dir string, args ...string) map[string]object {

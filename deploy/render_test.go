@@ -49,6 +49,7 @@ func run(command []string, args ...string) (string, error) {
 	var out, problem bytes.Buffer
 	cmd := exec.Command(command[0], append(command[1:len(command):len(command)], args...)...)
 	cmd.Stdout, cmd.Stderr = &out, &problem
+	cmd.Env = append(os.Environ(), "KUBECACHEDIR="+os.DevNull) // no test's API server belongs in the user's cache
 	err := cmd.Run()
 	if err != nil {
 		err = fmt.Errorf("%w: %s", err, problem.String())
