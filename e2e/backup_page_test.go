@@ -33,6 +33,7 @@ func TestBackupPage(t *testing.T) {
 			p.Kill()
 		}
 	}
+	c.Require("age", "age-keygen")
 	c.CoreDNS(c.dns, c.zone)
 	c.init()
 	procs = c.start(version)
@@ -61,5 +62,7 @@ func TestBackupPage(t *testing.T) {
 	if got := c.hosts[1].Get("state"); got != "not in a snapshot" {
 		t.Errorf("after the recovery the key is %q", got)
 	}
+	run(c.hosts[:1], "encrypt")
+	c.as(c.hosts[0], version, "age -d -i backup-key.txt -o plain.db "+location+"/*.age && etcdutl snapshot status plain.db")
 	page.WantAllRun("rescue") // it needs a cluster of one: TestRescue runs it
 }

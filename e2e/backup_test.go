@@ -22,6 +22,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/backup/s3test"
+	"github.com/etcdinit/etcdinit/internal/encryption"
 )
 
 const inS3 = "s3://" + lab.Bucket + "/etcd"
@@ -85,6 +86,70 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 }
 
+// newKey writes a key of the age program to a file on every host, and returns its public part.
+func (c *cluster) newKey(file string) string {
+	c.t.Helper()
+	key := c.hosts[0].MustRun(c.Tool("age-keygen"))
+	for _, h := range c.hosts {
+		h.Write(file, key)
+	}
+	return strings.TrimSpace(c.hosts[0].MustRun(c.Tool("age-keygen"), "-y", file))
+}
+
+// TestBackupEncrypted: only the right key restores, although an older plain snapshot is there and
+// an empty cluster is allowed. The age program opens the file, and a restart does not open the key.
+func TestBackupEncrypted(t *testing.T) {
+	for name, location := range map[string]string{"directory": t.TempDir(), "S3": inS3} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, procs, s3 := withS3(t, "3.6")
+			h, recipient := c.hosts[0], c.newKey("key.txt")
+			c.newKey("wrong.txt")
+			c.save(h, location)
+			c.writeMegabytes(10) // two parts
+			saved := c.save(h, location, "--age-recipient", recipient, "--compress", "gzip", "--keep", "2", "--require-restorable")
+			data := h.Etcdctl("get", "", "--prefix")
+
+			file := saved.Path
+			if location == inS3 {
+				file = "downloaded.age"
+				h.MustRun("curl", s3.Curl("etcd/"+saved.Name, "--output", file)...)
+			}
+			const open = `age -d -i key.txt "$0" | gunzip >plain.db && "$1" snapshot restore plain.db --data-dir by-hand
+				head -c 5000000 "$0" >cut.age; age -a -r "$2" plain.db >armored`
+			h.MustRun("sh", "-ec", open, file, c.Tool("etcd-3.6/etcdutl"), recipient)
+			h.MustRun(etcdinit, "snapshot", "status", "armored", "--age-identity-file", "key.txt")
+			wantEnd(t, h.Run(etcdinit, "snapshot", "status", "cut.age", "--age-identity-file", "key.txt"), 40, "cut off")
+
+			for i, p := range procs {
+				p.Kill()
+				c.hosts[i].Wipe("data", "run.yaml")
+			}
+			restore := []string{"--restore-snapshot", location, "--restore-allow-empty", "--age-identity-file"}
+			for _, key := range []string{"", "missing.txt", "wrong.txt"} {
+				c.Each(c.hosts, func(h *lab.Host) {
+					res := h.Run(etcdinit, c.initArgs(append(restore, key)...)...)
+					if wantEnd(t, res, 40, "snapshot-key", saved.Name, key); strings.Contains(res.Stderr, "before it") {
+						t.Errorf("it offers an older snapshot: %s", res.Stderr)
+					}
+				})
+			}
+			restore = append(restore, "key.txt")
+			c.init(restore...)
+			procs = c.start("3.6")
+			if got := c.hosts[2].Etcdctl("get", "", "--prefix"); got != data {
+				t.Errorf("the restored keys differ: %d bytes, want %d", len(got), len(data))
+			}
+
+			procs[0].Kill()
+			h.MustRun(c.Tool("strace"), slices.Concat([]string{"-f", "-o", "calls", "-e", "trace=%file", etcdinit}, c.initArgs(restore...))...)
+			if calls := h.Read("calls"); !strings.Contains(calls, `AT_FDCWD, "etcd.yaml"`) || strings.Contains(calls, `AT_FDCWD, "key.txt"`) {
+				t.Errorf("a restart must open its configuration, and not the key:\n%s", calls)
+			}
+		})
+	}
+}
+
 // TestBackupWithAuthentication: only root may read a snapshot.
 func TestBackupWithAuthentication(t *testing.T) {
 	for _, version := range []string{"3.4", "3.7"} {
@@ -112,6 +177,8 @@ type faults struct {
 	s3    *lab.S3
 	h     *lab.Host // runs the commands
 	hook  atomic.Pointer[s3test.Hook]
+	// variant is added to the names of the tests.
+	variant string
 }
 
 func newFaults(t *testing.T) *faults {
@@ -216,8 +283,24 @@ func TestBackupFaults(t *testing.T) {
 	f.h.MustRun("mkdir", "small")
 	small := f.save(f.h, "small")
 	f.writeMegabytes(70) // more than the buffers between etcd and S3 hold
-	for _, group := range []func(*testing.T, savedSnapshot){f.refusals, f.killsOnS3, f.killsOnADisk, f.fullDisk, f.sourceDies} {
+	for _, group := range []func(*testing.T, savedSnapshot){f.refusals, f.killsOnS3, f.killsOnADisk, f.fullDisk, f.encrypted} {
 		group(t, small)
+	}
+	f.sourceDies(t, small)
+}
+
+// encrypted repeats the kills with encryption. They must leave no plain data behind.
+func (f *faults) encrypted(t *testing.T, small savedSnapshot) {
+	t.Helper()
+	temp := t.TempDir()
+	f.Setenv("ETCDINIT_AGE_RECIPIENT", f.newKey("key.txt"))
+	f.Setenv("ETCDINIT_AGE_IDENTITY_FILE", "key.txt")
+	f.Setenv("TMPDIR", temp)
+	f.variant = ", encrypted"
+	f.killsOnS3(t, small)
+	f.killsOnADisk(t, small)
+	if left, err := os.ReadDir(temp); err != nil || len(left) > 0 {
+		t.Errorf("temporary files: %v, %v", left, err)
 	}
 }
 
@@ -283,7 +366,7 @@ func (f *faults) killsOnS3(t *testing.T, small savedSnapshot) {
 		{"before pruning", "^GET .*list-type", 2, syscall.SIGKILL, 2, 1, 0},
 		{"while pruning", "^DELETE", 2, syscall.SIGKILL, 1, 1, 0},
 	} {
-		t.Run("S3, killed "+tt.name, func(t *testing.T) {
+		t.Run("S3, killed "+tt.name+f.variant, func(t *testing.T) {
 			e := f.earlier(t, small, true)
 			started := make(chan *lab.Proc, 1)
 			var requests atomic.Int32
@@ -322,7 +405,7 @@ func (f *faults) killsOnADisk(t *testing.T, small savedSnapshot) {
 		{"after the rename", "fsync", func(e earlier) string { return e.location }, 2, 1, 0},
 		{"while pruning", "unlinkat", func(e earlier) string { return e.location + "/" + e.names[1] }, 1, 1, 0},
 	} {
-		t.Run("directory, killed "+tt.name, func(t *testing.T) {
+		t.Run("directory, killed "+tt.name+f.variant, func(t *testing.T) {
 			e := f.earlier(t, small, false)
 			e.location = f.Home + "/" + e.location
 			args := []string{"-f", "-o", "/dev/null", "-e", "trace=" + tt.call, "-e", "inject=" + tt.call + ":signal=KILL"}
@@ -341,6 +424,9 @@ func (f *faults) killsOnADisk(t *testing.T, small savedSnapshot) {
 
 			// A run some hours later cleans up.
 			for _, path := range hidden {
+				if data, err := os.ReadFile(path); err != nil || f.variant != "" && !encryption.Recognizes(data) {
+					t.Errorf("%s is not encrypted: %v", path, err)
+				}
 				if err = os.Chtimes(path, time.Time{}, time.Now().Add(-2*time.Hour)); err != nil {
 					t.Fatal(err)
 				}

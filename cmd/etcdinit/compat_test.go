@@ -375,3 +375,22 @@ func flattenJSON(path string, value any) (leaves []jsonLeaf) {
 	}
 	return leaves
 }
+
+// TestEncryptedSnapshotOpens finds, decrypts and restores a snapshot that snapshot save once wrote.
+func TestEncryptedSnapshotOpens(t *testing.T) {
+	skipIfShort(t)
+	reserveAddresses(t)
+	f := compatFixture{root: t.TempDir(), members: "a"}
+	if err := os.CopyFS(filepath.Join(f.root, "backups"), os.DirFS("testdata/compat/encrypted")); err != nil {
+		t.Fatal(err)
+	}
+	restore := f.flags('a') + " --restore-snapshot backups --restore-allow-empty"
+	if run := f.run(t, nil, "init "+restore); run.status != 40 || run.failure()["reason"] != "snapshot-key" {
+		t.Errorf("without the key: status %d\n%s", run.status, run.stderr)
+	}
+	f.mustJSON(t, "init --age-identity-file backups/key.txt", restore)
+	got, err := f.boot(t, "a")[0].Server.Range(t.Context(), &etcdserverpb.RangeRequest{Key: []byte("greeting")})
+	if err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != "hello" {
+		t.Errorf("the key is lost: %v, %v", got, err)
+	}
+}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
+
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
@@ -21,37 +23,19 @@ func BenchmarkSave(b *testing.B) {
 	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
 	for _, to := range []string{"directory", "S3", "S3-zstd"} {
 		b.Run(fmt.Sprintf("MB=%d/to=%s", megabytes, to), func(b *testing.B) {
-			l := lab.New(b)
-			server, h := l.Host("m1"), l.Host("client")
-			snapshot := writeSnapshot(b, bin.current, server, megabytes)
-			server.MustRun(bin.current, initAlone(server, "--listen-client-urls", "http://0.0.0.0:2379", "--etcd-version", "3.7.0",
-				"--restore-snapshot", snapshot, "--config-out", "run.yaml")...)
-			server.Wipe("snapshot.db")
-			server.Etcd("3.7", "--config-file", "run.yaml")
-			l.Healthy(server)
-
-			endpoints := "--endpoints=" + server.Endpoint()
+			l, h, endpoints := serveDatabase(b, bin.current, megabytes)
 			save := []string{"snapshot", "save", endpoints, "out", "--require-restorable"}
 			peer := [][]string{
 				{l.Tool("etcd-3.7/etcdctl"), endpoints, "snapshot", "save", "out/snapshot.db"},
 				{l.Tool("etcd-3.7/etcdutl"), "snapshot", "status", "out/snapshot.db"},
 			}
-			clean := func() {}
+			var s3 *lab.S3
 			if to != "directory" {
-				s3 := l.SeaweedFS(l.Host("s3"))
+				s3 = l.SeaweedFS(l.Host("s3"))
 				save[3] = inS3
 				peer = append(peer, append([]string{"curl"}, s3.Curl("etcd/snapshot.db", "--upload-file", "out/snapshot.db")...))
-				clean = func() { // SeaweedFS frees the space of deleted objects late, but that of a bucket at once
-					h.MustRun("curl", s3.Curl("", "--request", "DELETE")...)
-					h.MustRun("curl", s3.Curl("", "--request", "PUT")...)
-				}
 			}
-			measure := func(commands ...[]string) sample {
-				defer clean()
-				defer h.Wipe("out")
-				h.MustRun("mkdir", "out")
-				return inTurn(b, h, commands...)
-			}
+			measure := func(commands ...[]string) sample { return measureSave(b, h, s3, commands...) }
 			others := []variant{{"etcdctl", func() sample { return measure(peer...) }}}
 			if format, ok := strings.CutPrefix(to, "S3-"); ok { // for its memory; the values compress too well for its time to count
 				save, others = append(save, "--compress", format), nil
@@ -59,6 +43,57 @@ func BenchmarkSave(b *testing.B) {
 			bin.compare(b, func(etcdinit string) sample { return measure(append([]string{etcdinit}, save...)) }, others...)
 		})
 	}
+}
+
+// BenchmarkEncrypt measures an encrypted save against the same save without encryption.
+func BenchmarkEncrypt(b *testing.B) {
+	bin := build(b)
+	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
+	key, err := age.GenerateX25519Identity()
+	must(b, err)
+	for _, to := range []string{"directory", "S3"} {
+		b.Run(fmt.Sprintf("MB=%d/to=%s", megabytes, to), func(b *testing.B) {
+			l, h, endpoints := serveDatabase(b, bin.current, megabytes)
+			var s3 *lab.S3
+			location := "out"
+			if to == "S3" {
+				s3, location = l.SeaweedFS(l.Host("s3")), inS3
+			}
+			save := func(etcdinit string, more ...string) sample {
+				return measureSave(b, h, s3, append([]string{etcdinit, "snapshot", "save", endpoints, location, "--require-restorable"}, more...))
+			}
+			bin.compare(b, func(etcdinit string) sample { return save(etcdinit, "--age-recipient", key.Recipient().String()) },
+				variant{"plain", func() sample { return save(bin.current) }})
+		})
+	}
+}
+
+// serveDatabase starts one member with a large database. It returns a client's host and its flag --endpoints.
+func serveDatabase(b *testing.B, etcdinit string, megabytes int) (*lab.Lab, *lab.Host, string) {
+	b.Helper()
+	l := lab.New(b)
+	server, h := l.Host("m1"), l.Host("client")
+	snapshot := writeSnapshot(b, etcdinit, server, megabytes)
+	server.MustRun(etcdinit, initAlone(server, "--listen-client-urls", "http://0.0.0.0:2379", "--etcd-version", "3.7.0",
+		"--restore-snapshot", snapshot, "--config-out", "run.yaml")...)
+	server.Wipe("snapshot.db")
+	server.Etcd("3.7", "--config-file", "run.yaml")
+	l.Healthy(server)
+	return l, h, "--endpoints=" + server.Endpoint()
+}
+
+// measureSave runs commands that save to the directory out, or to s3 unless that is nil. It then
+// removes what they have saved.
+func measureSave(b *testing.B, h *lab.Host, s3 *lab.S3, commands ...[]string) sample {
+	b.Helper()
+	h.MustRun("mkdir", "out")
+	total := inTurn(b, h, commands...)
+	h.Wipe("out")
+	if s3 != nil { // SeaweedFS frees the space of deleted objects late, but that of a bucket at once
+		h.MustRun("curl", s3.Curl("", "--request", "DELETE")...)
+		h.MustRun("curl", s3.Curl("", "--request", "PUT")...)
+	}
+	return total
 }
 
 // BenchmarkFromS3 measures the restore of one member from S3, against a download with curl

@@ -87,7 +87,7 @@ func readPassword(ctx context.Context, path string) (string, error) {
 func withoutCredentials(environ []string) []string {
 	credentials := []string{
 		"ETCDINIT_USER", "ETCDINIT_PASSWORD", "ETCDINIT_PASSWORD_FILE", "ETCDCTL_USER", "ETCDCTL_PASSWORD",
-		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN",
+		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "ETCDINIT_AGE_IDENTITY_FILE",
 	}
 	return slices.DeleteFunc(slices.Clone(environ), func(kv string) bool {
 		name, value, _ := strings.Cut(kv, "=")

@@ -78,7 +78,9 @@ func (a *app) runDefrag(c *cli.Context) error {
 	result, err := defrag.Run(c.Context, defrag.Options{
 		Endpoints: at.endpoints, MinFree: minFree, Compact: c.Bool("compact"), DryRun: c.Bool("dry-run"), Timeout: cfg.timeout,
 		Log: a.log, OnWait: a.progress.Show,
-		Connect: func(endpoints []string) (defrag.Cluster, error) { return etcdclient.OpenContext(c.Context, endpoints, at.access) },
+		Connect: func(endpoints []string) (defrag.Cluster, error) {
+			return etcdclient.OpenContext(c.Context, endpoints, at.access)
+		},
 	})
 	if result == nil {
 		return err

@@ -152,6 +152,7 @@ func seedFlags() []cli.Flag {
 			Name: "restore-skip-hash-check", EnvVars: []string{"ETCDINIT_RESTORE_SKIP_HASH_CHECK"}, Category: groupBack,
 			Usage: "accept a copy of a database file, which has no checksum at its end, or a snapshot with a wrong checksum",
 		},
+		identityFlag(groupBack),
 		s3InstanceRoleFlag(groupBack),
 		ownerFlag(),
 		&cli.StringFlag{

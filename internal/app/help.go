@@ -19,7 +19,7 @@ const fewFlags = 12
 // first. --help shows the first ten that a command has.
 func mainFlags() []string {
 	return []string{
-		"keep", "keep-for", "min-age", "compress", // only snapshot save has these
+		"keep", "keep-for", "min-age", "compress", "age-recipient", // only snapshot save has these
 		"min-free", "compact", // only defrag has these
 		"config-file", "down-to", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "size", "discovery", "as-member", "rebirth",
 		"if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run",

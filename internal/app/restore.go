@@ -78,7 +78,7 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 
 // connectSource gives a source what it needs to download a snapshot.
 func (a *app) connectSource(c *cli.Context, source *snapshot.Source) {
-	source.S3 = a.s3Options(c)
+	source.S3, source.Identity = a.s3Options(c), identity(c)
 	source.OnRetry = func(err error) error {
 		a.log.Warn("asking for the snapshot again", zap.Error(err))
 		return nil

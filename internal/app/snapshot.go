@@ -28,7 +28,7 @@ snapshot, the exit status is 40.
 
 FILE may also be a URL, a directory or s3://bucket/prefix. In a location, the
 snapshot that a restore would choose is checked. A download or a file packed with
-gzip, zstd or zip needs room for a temporary copy in $TMPDIR.
+age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR.
 
    etcdctl snapshot save backup.db
    etcdinit snapshot status backup.db
@@ -38,6 +38,7 @@ gzip, zstd or zip needs room for a temporary copy in $TMPDIR.
 					Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"},
 					Usage: "accept a copy of a database file, which has no checksum at its end",
 				},
+				identityFlag(""),
 				s3InstanceRoleFlag(""),
 				locationTimeoutFlag("give up after `DURATION` without progress"),
 				outputFlag(),

@@ -66,6 +66,7 @@ type snapshotJSON struct {
 	ClusterID   string             `json:"clusterID"`
 	Revision    int64              `json:"revision"`
 	Compression backup.Compression `json:"compression"`
+	Encrypted   bool               `json:"encrypted"`
 }
 
 type listingJSON struct {
@@ -77,7 +78,7 @@ type listingJSON struct {
 func describeSnapshot(at backup.Location, s backup.Snapshot) snapshotJSON {
 	return snapshotJSON{
 		fileJSON:  fileJSON{Name: s.File.Name, Path: at.Join(s.File.Name), Time: s.Time, Size: s.File.Size},
-		ClusterID: s.ClusterID.String(), Revision: s.Revision, Compression: s.Compression,
+		ClusterID: s.ClusterID.String(), Revision: s.Revision, Compression: s.Compression, Encrypted: s.Encrypted,
 	}
 }
 

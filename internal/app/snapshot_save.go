@@ -35,7 +35,7 @@ func (a *app) snapshotSaveCommand() *cli.Command {
 		Description: `Reads a snapshot from a healthy follower, or else from the leader, and checks it as
 a restore does. The file appears only when it is complete. LOCATION is an existing
 directory or s3://bucket/prefix. S3 is configured by AWS's variables and files.
-With S3 or --compress, the check needs room for a temporary copy in $TMPDIR.
+With S3, compression or encryption, the check needs room for a copy in $TMPDIR.
 
    etcdinit snapshot save /var/backups/etcd --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit snapshot save s3://backups/etcd --endpoints http://etcd-1:2379 --keep 24
@@ -45,10 +45,10 @@ either one keeps it. Snapshots of other clusters are never deleted, except the o
 ones of a cluster from before a restore. --timeout does not interrupt a transfer
 that is making progress.
 
-Exit statuses: 0 saved or skipped; 20 wrong location or refused credentials;
+Exit statuses: 0 saved or skipped; 20 wrong location, key or credentials;
 31 the location cannot be written now; 34 no healthy member; 40 a wrong cluster, a
 damaged database on every member, or a restore would not work (--require-restorable).`,
-		Flags:  slices.Concat(membersFlags(time.Minute), saveFlags()),
+		Flags:  slices.Concat(membersFlags(time.Minute), saveFlags(), recipientFlags(), []cli.Flag{identityFlag(groupSave)}),
 		Action: a.runSnapshotSave,
 	}
 }
@@ -107,7 +107,13 @@ func (a *app) saveSnapshot(c *cli.Context) (*saver.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	id := identity(c)
+	recipients, err := a.recipients(c, id)
+	if err != nil {
+		return nil, err
+	}
 	result, err := saver.Save(c.Context, saver.Options{
+		Recipients: recipients, Identity: id,
 		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(c, cfg), Timeout: cfg.timeout,
 		RequireRestorable: c.Bool("require-restorable"), TempDirs: a.saveTempDirs(), Log: a.log, OnWait: a.progress.Show,
 	})

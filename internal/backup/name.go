@@ -12,6 +12,8 @@ import (
 const (
 	namePrefix = "etcd-"
 	timeLayout = "20060102T150405.000Z"
+	// EncryptedSuffix ends the name of a snapshot that is encrypted with age.
+	EncryptedSuffix = ".age"
 )
 
 // Compression is how a snapshot is compressed.
@@ -44,11 +46,16 @@ type Name struct {
 	// this revision.
 	Revision    int64
 	Compression Compression
+	Encrypted   bool
 }
 
 // String returns the file name. The order of names is the order of their times.
 func (n Name) String() string {
-	return fmt.Sprintf("%s%s-%s-r%d%s", namePrefix, n.Time.UTC().Format(timeLayout), n.ClusterID, n.Revision, n.Compression.extension())
+	name := fmt.Sprintf("%s%s-%s-r%d%s", namePrefix, n.Time.UTC().Format(timeLayout), n.ClusterID, n.Revision, n.Compression.extension())
+	if n.Encrypted {
+		name += EncryptedSuffix
+	}
+	return name
 }
 
 // ParseName reads a file name. It accepts only exactly what String returns, so a file that a
@@ -65,8 +72,9 @@ func ParseName(file string) (Name, bool) {
 	if timeErr != nil || clusterErr != nil || revisionErr != nil {
 		return Name{}, false
 	}
+	encrypted := strings.HasSuffix(file, EncryptedSuffix)
 	for _, c := range []Compression{Uncompressed, Gzip, Zstd} {
-		if n := (Name{Time: taken, ClusterID: cluster, Revision: revision, Compression: c}); n.String() == file {
+		if n := (Name{Time: taken, ClusterID: cluster, Revision: revision, Compression: c, Encrypted: encrypted}); n.String() == file {
 			return n, true
 		}
 	}
@@ -79,11 +87,16 @@ type Snapshot struct {
 	File Entry
 }
 
-// Snapshots returns the files that have our names, the oldest first if files come from List.
+// Snapshots returns the files that have our names, the oldest first if files come from List. It leaves
+// out NAME.age beside NAME, which is a copy that a script has made.
 func Snapshots(files []Entry) []Snapshot {
+	copies := make(map[string]bool, len(files))
+	for _, file := range files {
+		copies[file.Name+EncryptedSuffix] = true
+	}
 	var list []Snapshot
 	for _, file := range files {
-		if name, ok := ParseName(file.Name); ok {
+		if name, ok := ParseName(file.Name); ok && !copies[file.Name] {
 			list = append(list, Snapshot{Name: name, File: file})
 		}
 	}

@@ -66,7 +66,7 @@ type secret struct{ before, value, after string }
 
 // secretsOf returns the secrets in the value of a flag, variable or parameter.
 func secretsOf(name, value string) []secret {
-	list := urlSecrets(value)
+	list := append(urlSecrets(value), ageSecrets(value)...)
 	var user string // with its colon
 	switch bare := strings.Trim(value, `"'`); {
 	case bare == "":
@@ -88,6 +88,16 @@ func secretsOf(name, value string) []secret {
 	}
 	for _, separator := range []string{"=", " ", `","`, `", "`} { // the last two are those of a list in a log line
 		list = append(list, secret{before: "-" + strings.TrimLeft(name, "-") + separator + user, value: value})
+	}
+	return list
+}
+
+// ageSecrets returns the private keys of age in a value, which are given by mistake in place of a path
+// or a public key.
+func ageSecrets(value string) (list []secret) {
+	const prefix = "AGE-SECRET-KEY-"
+	for _, rest := range strings.Split(value, prefix)[1:] {
+		list = append(list, secret{before: prefix, value: regexp.MustCompile(`^[\w-]*`).FindString(rest)})
 	}
 	return list
 }

@@ -126,7 +126,7 @@ func (h *history) newCluster(revision int64, restored bool) *simulated {
 
 // choose asks the chooser as a restore does, after some time.
 func (h *history) choose(after time.Duration) (snapshot.Choice, error) {
-	listing, err := snapshot.ListStore(h.t.Context(), hostView{h: h})
+	listing, err := snapshot.ListStore(h.t.Context(), hostView{h: h}, nil)
 	must(h.t, err)
 	return listing.Newest(h.t.Context(), time.Now().Add(after), func() {})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 )
@@ -36,12 +37,16 @@ func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result 
 		now = ours[len(ours)-1].Time
 	}
 	choice, err := listing.Newest(ctx, now, func() {})
-	if err != nil && exit.Of(err) != exit.Unusable {
+	name, ours := backup.ParseName(choice.File.Name)
+	justSaved := !result.Skipped && choice.File.Name == result.File.Name // its recipients were checked
+	if err == nil && name.Encrypted && r.Identity != nil && !justSaved {
+		err = listing.TryOpen(ctx, choice.File)
+	}
+	if err != nil && exit.Of(err) != exit.Unusable || r.lacksKey(err) {
 		return answer{restorable: Unknown, problem: err}
 	}
 	const moveAway = "move the unwanted snapshots to another location, and give each cluster its own"
 	const startedEmpty = "if this cluster started empty by accident, restore the snapshot with the higher revision"
-	name, ours := backup.ParseName(choice.File.Name)
 	chosen := exit.Detail("chosen", listing.Path(choice.File.Name))
 	var e *exit.Error
 	switch refusal := exit.Refusal(err); {
@@ -50,7 +55,9 @@ func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result 
 			Status: exit.Unusable, Reason: "backup-not-restorable", Msg: "a restore would refuse: " + refusal.Msg, Details: refusal.Details,
 			Hints: []string{startedEmpty, "otherwise " + moveAway},
 		}
-		if exit.Reason(refusal) != "snapshot-ambiguous" {
+		if encryption.IsKeyError(refusal) {
+			e.Hints = []string{"give every host that saves the same recipients, and keep older keys in --age-identity-file"}
+		} else if exit.Reason(refusal) != "snapshot-ambiguous" {
 			e.Hints = []string{"move that file to another location"}
 		}
 	case choice.File.Size == 0:
@@ -66,6 +73,9 @@ func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result 
 	}
 	return answer{restorable: No, problem: e}
 }
+
+// lacksKey reports that a file cannot be examined because this run has no key. A restore may have one.
+func (r *run) lacksKey(err error) bool { return r.Identity == nil && encryption.IsKeyError(err) }
 
 func notRestorable(msg, detail string, hints ...string) *exit.Error {
 	return &exit.Error{Status: exit.Unusable, Reason: "backup-not-restorable", Msg: msg, Details: []string{detail}, Hints: hints}
@@ -100,7 +110,7 @@ func (r *run) report(a answer, result *Result) error {
 		Status: exit.Of(a.problem), Reason: "backup-not-checked", Msg: "cannot check whether a restore would choose the snapshot",
 		Details: []string{saved}, Err: a.problem,
 	}
-	if r.RequireRestorable && !backup.IsDenied(a.problem) { // saving needs no permission to read
+	if r.RequireRestorable && !backup.IsDenied(a.problem) && !r.lacksKey(a.problem) { // saving needs no permission to read
 		return e
 	}
 	exit.Message{Msg: e.Msg, Details: []string{saved, exit.Detail("cause", a.problem.Error())}}.Warn(r.Log)

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -30,6 +31,10 @@ type Options struct {
 	Store       backup.Store
 	Policy      backup.Policy
 	Compression backup.Compression
+	// Recipients, if there are any, are those that the snapshot is encrypted for.
+	Recipients encryption.Recipients
+	// Identity is the key that a restore would have. If it is nil, encrypted snapshots are judged by their names.
+	Identity *encryption.Identity
 	// RequireRestorable fails the run unless a restore from the location would work.
 	RequireRestorable bool
 	// TempDirs are tried in turn for a copy of a snapshot that cannot be checked where it is stored.
@@ -131,7 +136,7 @@ func (r *run) askAndPrune(ctx context.Context, result *Result) (answer, error) {
 func (r *run) list(ctx context.Context) (*snapshot.Listing, error) {
 	ctx, cancel := sleep.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	return snapshot.ListStore(ctx, r.Store)
+	return snapshot.ListStore(ctx, r.Store, r.Identity)
 }
 
 // removeUnfinished comes before the stream, which may need the space. It never fails a run: many
@@ -202,6 +207,7 @@ func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
 	began := time.Now()
 	name := backup.Name{
 		Time: began.UTC().Truncate(time.Millisecond), ClusterID: from.clusterID, Revision: from.status.Revision, Compression: r.Compression,
+		Encrypted: len(r.Recipients) > 0,
 	}
 	stored := &countingWriter{}
 	err := r.Store.Put(ctx, name.String(), from.status.DBSize, func(w io.Writer) error {

@@ -34,7 +34,7 @@ type streamError struct{ err error }
 func (e *streamError) Error() string { return e.err.Error() }
 
 // stream writes the member's snapshot to w, and fails unless its checksum is right. plain gets it
-// without compression.
+// without compression and encryption.
 func (r *run) stream(ctx context.Context, from *source, w, plain io.Writer) (err error) {
 	ctx, transfer := stall.Watch(ctx, stallTime)
 	defer transfer.Stop()
@@ -44,6 +44,18 @@ func (r *run) stream(ctx context.Context, from *source, w, plain io.Writer) (err
 	}
 	in = transfer.Reader(in)
 	defer in.Close()
+	if len(r.Recipients) > 0 {
+		var encrypted io.WriteCloser
+		if encrypted, err = r.Recipients.Encrypt(w); err != nil {
+			return err
+		}
+		defer func() {
+			if err == nil {
+				err = encrypted.Close()
+			}
+		}()
+		w = encrypted
+	}
 	out, err := compress(w, r.Compression)
 	if err != nil {
 		return err

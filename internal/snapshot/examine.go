@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -26,7 +27,7 @@ const (
 )
 
 // errUnknownFormat is the problem of a file that may contain a snapshot.
-var errUnknownFormat = errors.New("it is encrypted, or packed with something other than gzip, zstd or zip")
+var errUnknownFormat = errors.New("it is encrypted or packed with something other than age, gzip, zstd or zip")
 
 // candidate is a snapshot in a location.
 type candidate struct {
@@ -46,6 +47,9 @@ func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func())
 	head := make([]byte, headSize)
 	n, _ := pages.ReadAt(head, 0)
 	c := &candidate{file: file}
+	if pages.decrypted { // the suffix no longer suggests an unreadable snapshot
+		file.Name = strings.TrimSuffix(file.Name, backup.EncryptedSuffix)
+	}
 	switch head = head[:n]; {
 	case seed.BeginsLikeSnapshot(head):
 		c.revision, c.problem = seed.SnapshotRevision(pages)
@@ -61,6 +65,8 @@ func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func())
 		if !suggestsSnapshot(file) {
 			return nil, nil
 		}
+	case encryption.IsKeyError(failure) && file.Size < headSize:
+		return nil, nil
 	case exit.Of(failure) != exit.Unusable:
 		return nil, failure
 	}
@@ -95,7 +101,7 @@ func suggestsSnapshot(file backup.Entry) bool {
 // mayContainSnapshot judges a file that does not begin like a database. head and content are unpacked.
 func mayContainSnapshot(file backup.Entry, head []byte, content io.ReaderAt) bool {
 	begins := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
-	encrypted := []string{"age-encryption.org/", "-----BEGIN AGE ENCRYPTED", "-----BEGIN PGP MESSAGE", "Salted__", "U2FsdGVkX1"}
+	encrypted := []string{"-----BEGIN PGP MESSAGE", "Salted__", "U2FsdGVkX1"}
 	const tarMagicAt = 257
 	switch {
 	case file.Size < headSize:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/stall"
 )
@@ -89,13 +90,20 @@ func (s *Source) List(ctx context.Context) (*Listing, error) {
 	return &Listing{source: s, store: folder}, nil // a policy for the prefix may deny the request for the object
 }
 
-// ListStore is List for a store that is known to be a location.
-func ListStore(ctx context.Context, store backup.Store) (*Listing, error) {
+// ListStore is List for a store that is known to be a location. id may be nil.
+func ListStore(ctx context.Context, store backup.Store, id *encryption.Identity) (*Listing, error) {
 	files, err := store.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &Listing{source: &Source{Name: store.Location().String(), at: store.Location()}, store: store, files: files}, nil
+	return &Listing{source: &Source{Name: store.Location().String(), at: store.Location(), Identity: id}, store: store, files: files}, nil
+}
+
+// TryOpen reads only the beginning of a file, which shows whether the key fits.
+func (l *Listing) TryOpen(ctx context.Context, file backup.Entry) error {
+	pages := &pageReader{ctx: ctx, listing: l, file: file, onData: func() {}}
+	defer pages.close()
+	return pages.reopen(0)
 }
 
 // Ours returns the snapshots that `snapshot save` wrote, the oldest first.
@@ -104,7 +112,7 @@ func (l *Listing) Ours() []backup.Snapshot { return backup.Snapshots(l.files) }
 // namesSnapshot reports whether a name is more likely that of a snapshot than that of a folder.
 func namesSnapshot(name string) bool {
 	_, dated := Taken(name)
-	return dated || slices.Contains([]string{".db", ".snap", ".gz", ".zst", ".zip"}, path.Ext(name))
+	return dated || slices.Contains([]string{".db", ".snap", ".gz", ".zst", ".zip", backup.EncryptedSuffix}, path.Ext(name))
 }
 
 // Path is the path or the s3:// URL of a file in the location.
@@ -141,7 +149,7 @@ func (l *Listing) Opener(name string) func(context.Context) (io.ReadCloser, int6
 		if err != nil {
 			return nil, 0, time.Time{}, err
 		}
-		r, size, err := unpack(l.Path(name), raw, file.Size)
+		r, size, err := unpack(ctx, l.Path(name), raw, file.Size, l.source.Identity)
 		return r, size, file.Modified, err
 	}
 }

@@ -124,7 +124,7 @@ func TestNewest(t *testing.T) {
 			want: 1, before: empty, warning: "db.age is skipped",
 		},
 		{
-			name: "a kept one is dated by its name", files: []stored{{ours(1, 1, 5).name + ".age", 9, noise}, ours(2, 1, 6)}, want: 1, before: empty,
+			name: "a kept one is dated by its name", files: []stored{{ours(1, 1, 5).name + ".gpg", 9, noise}, ours(2, 1, 6)}, want: 1, before: empty,
 		},
 		{
 			name: "an encrypted file long after its plain namesake", files: []stored{{"a", 1, low}, {"a.gpg", 9, noise}},

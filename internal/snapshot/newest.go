@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 )
@@ -179,7 +180,7 @@ func (l *Listing) newestUnreadable(newest candidate, ranked []candidate) error {
 	switch {
 	case backup.IsDenied(newest.problem): // a restore waits for the permission
 		return newest.problem
-	case backup.IsArchived(newest.problem):
+	case backup.IsArchived(newest.problem), encryption.IsKeyError(newest.problem):
 		e = exit.Refusal(newest.problem)
 	case errors.Is(newest.problem, errUnknownFormat):
 		e.Msg = "the newest file may be a snapshot, but cannot be read: " + l.Path(newest.file.Name)
@@ -207,7 +208,7 @@ func (l *Listing) checkEmpty(ctx context.Context, ignored []backup.Entry, onData
 	}
 	e := unusable("snapshot-unusable", l.source.Name+" is not empty, but none of its files is a snapshot", exit.Detail("files", names(large)))
 	e.Hints = []string{
-		"if a snapshot is encrypted, or packed with something other than gzip, zstd or zip, unpack it first",
+		"if a snapshot is encrypted or packed with something other than age, gzip, zstd or zip, unpack it first",
 		"otherwise use a location of its own for the snapshots",
 	}
 	return e
@@ -221,7 +222,7 @@ func (l *Listing) folderWithSnapshots(ctx context.Context, depth int, onData fun
 		return "", err
 	}
 	for _, folder := range slices.Backward(folders) {
-		inner, err := ListStore(ctx, folder)
+		inner, err := ListStore(ctx, folder, l.source.Identity)
 		if err != nil {
 			return "", err
 		}
@@ -266,8 +267,9 @@ func (l *Listing) offerBoth(e *exit.Error, older, newest candidate) error {
 }
 
 // AdviseBefore adds to the error of a damaged snapshot how to restore the one before, if there is one.
+// A snapshot that only lacks its key is no reason to give up its data.
 func (l *Listing) AdviseBefore(e *exit.Error, before string) {
-	if before != "" {
+	if before != "" && !encryption.IsKeyError(e) {
 		l.advise(e, "to restore the snapshot before it, which has older data", before)
 	}
 }

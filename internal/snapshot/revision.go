@@ -18,10 +18,11 @@ type pageReader struct {
 	file    backup.Entry
 	onData  func()
 
-	stream   io.ReadCloser // nil before the first read
-	position int64
-	plain    bool  // the file is known not to be packed
-	failure  error // the last error other than the end of the file
+	stream    io.ReadCloser // nil before the first read
+	position  int64
+	plain     bool // the file is known not to be packed
+	decrypted bool
+	failure   error // the last error other than the end of the file
 }
 
 func (p *pageReader) ReadAt(b []byte, offset int64) (n int, err error) {
@@ -66,7 +67,8 @@ func (p *pageReader) reopen(offset int64) error {
 	r, err := p.listing.store.Open(p.ctx, p.file, offset)
 	if err == nil && !p.plain {
 		var size int64
-		r, size, err = unpack(p.listing.Path(p.file.Name), r, p.file.Size)
+		r, size, err = unpack(p.ctx, p.listing.Path(p.file.Name), r, p.file.Size, p.listing.source.Identity)
+		_, p.decrypted = r.(decrypted)
 		p.plain = err == nil && size >= 0
 	}
 	if err == nil {

@@ -1,6 +1,6 @@
 // Package snapshot opens the snapshot to restore, from a file, a web server or another member, or
-// chooses it in a directory or a bucket. It resumes downloads that break, unpacks gzip, zstd and zip,
-// and reports failures with their exit status. Package seed verifies the content.
+// chooses it in a directory or a bucket. It resumes downloads that break, unpacks age, gzip, zstd
+// and zip, and reports failures with their exit status. Package seed verifies the content.
 package snapshot
 
 import (
@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/httpget"
@@ -44,6 +45,8 @@ type Source struct {
 	OnRetry func(error) error
 	// S3 has the settings for an s3:// URL, and the time limits for every kind of source.
 	S3 backup.S3Options
+	// Identity decrypts a snapshot. It may be nil.
+	Identity *encryption.Identity
 	// Command, if not nil, returns the command that restores the given file instead.
 	Command func(place string) string
 }
@@ -102,7 +105,7 @@ func (s *Source) Open(ctx context.Context) (r io.ReadCloser, size int64, modifie
 	if r, size, modified, err = s.openRaw(ctx); err != nil {
 		return nil, 0, time.Time{}, err
 	}
-	r, size, err = unpack(s.Name, r, size)
+	r, size, err = unpack(ctx, s.Name, r, size, s.Identity)
 	return r, size, modified, err
 }
 
@@ -113,7 +116,7 @@ func isPlainFile(place string) bool {
 		return true
 	}
 	defer r.Close()
-	head := make([]byte, signatureSize)
+	head := make([]byte, packingHeadSize)
 	n, _ := io.ReadFull(r, head)
 	return packingOf(head[:n]) == unpacked
 }

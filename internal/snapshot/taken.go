@@ -17,7 +17,7 @@ func Taken(place string) (time.Time, bool) {
 	if name, ok := backup.ParseName(file); ok {
 		return name.Time.Truncate(time.Second), true
 	}
-	for _, extension := range []string{".gz", ".zst", ".zip"} {
+	for _, extension := range []string{backup.EncryptedSuffix, ".gz", ".zst", ".zip"} {
 		file = strings.TrimSuffix(file, extension)
 	}
 	for _, layout := range []string{"db-2006-01-02_15-04", "snapshot_2006-01-02_150405.db"} {

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
@@ -20,9 +22,11 @@ const (
 	// maxWindow limits the memory that a zstd stream can ask for. zstd uses at most 8 MiB, unless
 	// it is given --long or --ultra.
 	maxWindow = 32 << 20
-	// signatureSize is how many bytes identify a packed file.
+	// signatureSize is how many bytes identify a compressed file.
 	signatureSize = 4
-	bufferSize    = 64 << 10
+	// packingHeadSize is how many bytes identify any packing.
+	packingHeadSize = max(signatureSize, encryption.HeadSize)
+	bufferSize      = 64 << 10
 )
 
 // packing is a file format around a snapshot.
@@ -33,6 +37,7 @@ const (
 	packedGzip packing = "gzip"
 	packedZstd packing = "zstd"
 	packedZip  packing = "zip"
+	packedAge  packing = "age"
 )
 
 // packingOf recognizes a format by the first bytes of a file. A database begins with zeros.
@@ -47,22 +52,24 @@ func packingOf(head []byte) packing {
 		return packedZstd
 	case bytes.HasPrefix(head, []byte(zipEntrySignature)):
 		return packedZip
+	case encryption.Recognizes(head):
+		return packedAge
 	}
 	return unpacked
 }
 
 // unpack returns the snapshot in raw, and its size or -1. An unpacked *backup.File is returned as it is,
 // so that it can be cloned. unpack takes over raw, and closes it after an error.
-func unpack(name string, raw io.ReadCloser, size int64) (io.ReadCloser, int64, error) {
+func unpack(ctx context.Context, name string, raw io.ReadCloser, size int64, id *encryption.Identity) (io.ReadCloser, int64, error) {
 	if f, isFile := raw.(*backup.File); isFile {
-		head := make([]byte, signatureSize)
+		head := make([]byte, packingHeadSize)
 		if n, _ := f.ReadAt(head, 0); packingOf(head[:n]) == unpacked { // the next read reports an error
 			return f, size, nil
 		}
 	}
 	src := &packedSource{raw: raw, sum: sha256.New()}
 	in := bufio.NewReaderSize(src, bufferSize)
-	head, _ := in.Peek(signatureSize) // src repeats its error
+	head, _ := in.Peek(packingHeadSize) // src repeats its error
 	u := &unpacker{name: name, packing: packingOf(head), src: src, in: in}
 	var err error
 	switch u.packing {
@@ -81,6 +88,20 @@ func unpack(name string, raw io.ReadCloser, size int64) (io.ReadCloser, int64, e
 		}
 	case packedZip:
 		u.out, err = openZip(in)
+	case packedAge:
+		var content io.Reader
+		if content, err = id.Decrypt(ctx, name, in); err == nil {
+			u.out = io.NopCloser(content)
+			inner, _, err := unpack(ctx, name, u, -1, id) // it may be compressed
+			if err != nil {
+				return nil, 0, err
+			}
+			return decrypted{inner, u}, -1, nil
+		}
+		if encryption.IsKeyError(err) || ctx.Err() != nil {
+			_ = raw.Close() // it was only read
+			return nil, 0, err
+		}
 	}
 	if err != nil {
 		_ = raw.Close() // it was only read
@@ -88,6 +109,15 @@ func unpack(name string, raw io.ReadCloser, size int64) (io.ReadCloser, int64, e
 	}
 	return u, -1, nil
 }
+
+// decrypted is the snapshot in an age file.
+type decrypted struct {
+	io.ReadCloser
+	file *unpacker
+}
+
+// FileSum is what sha256sum prints for the encrypted file, once it was read to its end.
+func (d decrypted) FileSum() string { return d.file.FileSum() }
 
 // packedSource hashes a packed file, and keeps its error, which is not a fault of the content.
 type packedSource struct {
@@ -151,6 +181,8 @@ func (u *unpacker) explain(err error) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		e.Msg, e.Details = u.name+" cannot be unpacked: the "+string(u.packing)+" data was cut off", nil
+	case u.packing == packedAge: // age cannot distinguish the two within a chunk
+		e.Msg = u.name + " cannot be decrypted: it is damaged or was cut off"
 	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
 		e.Msg, e.Details = u.name+" cannot be unpacked: its zstd window is larger than 32 MiB", nil
 		e.Hints = []string{"unpack it with zstd -d --long=31, and restore the result"}

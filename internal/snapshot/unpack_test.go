@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -89,7 +90,7 @@ func packings(tb testing.TB, data []byte) map[string][]byte {
 }
 
 func unpackAll(r io.Reader) (data []byte, sum string, err error) {
-	out, _, err := unpack("x", io.NopCloser(r), -1)
+	out, _, err := unpack(context.Background(), "x", io.NopCloser(r), -1, nil)
 	if err != nil {
 		return nil, "", err
 	}
