@@ -13,13 +13,17 @@ import (
 	"github.com/etcdinit/etcdinit/internal/tooltest"
 )
 
-const production = "helm/examples/production.yaml"
+const (
+	production     = "helm/examples/production.yaml"
+	recipient      = "age1qqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqq"
+	withEncryption = "backup.encryption.recipients={" + recipient + "}"
+)
 
 // Argo CD compares each render with the cluster, and runs the hook before anything else exists.
 func TestChartProductionValues(t *testing.T) {
 	t.Parallel()
-	all := mustTemplate(t, "etcd", "helm", "-f", production)
-	if !reflect.DeepEqual(all, mustTemplate(t, "etcd", "helm", "-f", production)) {
+	all := mustTemplate(t, "etcd", "helm", "-f", production, "--set", withEncryption)
+	if !reflect.DeepEqual(all, mustTemplate(t, "etcd", "helm", "-f", production, "--set", withEncryption)) {
 		t.Error("two renders differ")
 	}
 	expect(t, all["Job etcd/etcd-scale-down"], map[string]string{"spec/activeDeadlineSeconds": "270"})
@@ -30,7 +34,8 @@ func TestChartProductionValues(t *testing.T) {
 	expect(t, podSpec(all["StatefulSet etcd/etcd"]), map[string]string{"volumes/tls/secret/optional": "null"})
 
 	// Helm can see that this upgrade renames the StatefulSet, which deletes the old one.
-	renamed := mustUpgrade(t, all, "helm", "-f", production, "--set", "fullnameOverride=other,jobs.timeout=1m30s")
+	renamed := mustUpgrade(t, all, "helm", "-f", production, "--set", withEncryption,
+		"--set", "fullnameOverride=other,jobs.timeout=1m30s")
 	expect(t, renamed["Job etcd/other-scale-down"], map[string]string{
 		"spec/activeDeadlineSeconds":                    "120",
 		"spec/template/spec/containers/scale-down/args": "[members, remove, --down-to=3, --timeout=1m30s]",

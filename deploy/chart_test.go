@@ -192,6 +192,51 @@ func TestChartCronJobHasAnAlert(t *testing.T) {
 	}
 }
 
+func TestChartEncryption(t *testing.T) {
+	t.Parallel()
+	const saving, identity = withS3 + "," + withEncryption, "/env/ETCDINIT_AGE_IDENTITY_FILE/value"
+	const withKey = saving + ",backup.encryption.existingSecret=key"
+	for container, set := range map[string]string{"initContainers/etcdinit": "members=3", "containers/etcd": withExec} {
+		all := chart(t, "--set", withKey+",backup.restore=true,"+set)
+		for name, path := range map[string]string{"StatefulSet etcd/etcd": container, "CronJob etcd/etcd-backup": "containers/backup"} {
+			expect(t, podSpec(all[name]), map[string]string{
+				path + identity: "/etc/etcd-backup-key/key.txt", path + "/volumeMounts/backup-key/mountPath": "/etc/etcd-backup-key",
+				"volumes/backup-key/secret/secretName": "key", "volumes/backup-key/secret/optional": "true",
+			})
+		}
+	}
+	expect(t, podSpec(chart(t, "--set", saving)["CronJob etcd/etcd-backup"]), map[string]string{
+		"containers/backup/args":       "[snapshot, save, s3://b/p, --require-restorable, --keep=48, --age-recipient=" + recipient + "]",
+		"containers/backup" + identity: "null",
+	})
+	expect(t, podSpec(chart(t, "--set", withKey)["StatefulSet etcd/etcd"]), map[string]string{"volumes/backup-key": "null"})
+
+	_, err := template(t, "etcd", "helm", "--set", saving+",backup.restore=true")
+	refused(t, err, "could not read the encrypted snapshots")
+	_, err = template(t, "etcd", "helm", "--set", withS3+",backup.encryption.recipients={AGE-SECRET-KEY-1HIDDEN}")
+	if refused(t, err, "must be a public key"); strings.Contains(fmt.Sprint(err), "HIDDEN") {
+		t.Errorf("a private key is printed: %v", err)
+	}
+}
+
+func TestChartDefrag(t *testing.T) {
+	t.Parallel()
+	const job = "CronJob etcd/etcd-defrag"
+	all, plain := chart(t, "--set", "defrag.enabled=true,defrag.minFree=1Gi,defrag.compact=true"), chart(t)
+	expect(t, podSpec(all[job]), map[string]string{"containers/defrag/args": "[defrag, --min-free=1Gi, --compact]"})
+	if delete(all, job); !reflect.DeepEqual(all, plain) {
+		t.Error("defrag is on by default, or changes more than its CronJob")
+	}
+	for set, want := range map[string]string{
+		"defrag.compact=true":                          "needs defrag.enabled",
+		"defrag.enabled=true,defrag.minFree=much":      "must be a size",
+		"defrag.enabled=true,defrag.cronjob.suspend=1": "has defrag.schedule",
+	} {
+		_, err := template(t, "etcd", "helm", "--set", set)
+		refused(t, err, want)
+	}
+}
+
 func TestChartAuth(t *testing.T) {
 	t.Parallel()
 	all := mustTemplate(t, "etcd", "helm", "--set", withAuth+",auth.existingSecretPasswordKey=pw,etcdinit.ifRunning=replace,"+withS3)
@@ -241,7 +286,7 @@ extraVolumeMounts: [{name: ca, mountPath: /ca}, {name: scratch, mountPath: /scra
 `))
 	for _, set := range []string{"etcdinit.ifRunning=join", withExec, "bitnami.enabled=true"} {
 		all := mustTemplate(t, "etcd", "helm", "-f", extras, "--set", withAuth+","+withTLS+","+withClaim+",backup.restore=true,"+set,
-			"--set", "recovery.enabled=true")
+			"--set", "recovery.enabled=true,defrag.enabled=true,backup.encryption.existingSecret=key")
 		pods := 0
 		for name, o := range all {
 			expect(t, o, map[string]string{"metadata/labels/team": "db"})
@@ -272,8 +317,8 @@ extraVolumeMounts: [{name: ca, mountPath: /ca}, {name: scratch, mountPath: /scra
 				}
 			}
 		}
-		if pods != 6 {
-			t.Errorf("%s: %d kinds of pod in %v, want 6", set, pods, keys(all))
+		if pods != 7 {
+			t.Errorf("%s: %d kinds of pod in %v, want 7", set, pods, keys(all))
 		}
 		expect(t, podSpec(all["CronJob etcd/etcd-backup"]), map[string]string{"containers/backup/volumeMounts/ca/mountPath": "/ca"})
 	}

@@ -60,3 +60,19 @@ func TestBackupComponents(t *testing.T) {
 		})
 	}
 }
+
+// The job and a member that restores get the private key, and a restart does not depend on it.
+func TestEncryptionComponent(t *testing.T) {
+	t.Parallel()
+	for more, container := range map[string]string{"": "initContainers/etcdinit", ", ../components/exec": "containers/etcd"} {
+		all := overlay(t, "namespace: etcd\nresources: [../base]\n"+
+			"components: [../components/backup, ../components/backup-restore, ../components/backup-encryption"+more+"]\n")
+		for name, path := range map[string]string{"StatefulSet etcd/etcd": container, "CronJob etcd/etcd-backup": "containers/save"} {
+			expect(t, podSpec(all[name]), map[string]string{
+				path + "/env/ETCDINIT_AGE_IDENTITY_FILE/value": "/etc/etcd-backup-key/key.txt",
+				path + "/volumeMounts/backup-key/mountPath":    "/etc/etcd-backup-key",
+				"volumes/backup-key/secret/optional":           "true",
+			})
+		}
+	}
+}

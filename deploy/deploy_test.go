@@ -114,7 +114,7 @@ func uses(text string) []use {
 			switch {
 			case word == "--":
 				command = ""
-			case command == "" && regexp.MustCompile(`^(init|exec|discover|verify|inspect|snapshot|rescue|auth)$`).MatchString(word):
+			case command == "" && regexp.MustCompile(`^(init|exec|discover|verify|inspect|snapshot|rescue|auth|defrag)$`).MatchString(word):
 				command = word
 			case command != "" && strings.HasPrefix(word, "-"):
 				flag, _, _ := strings.Cut(word, "=")

@@ -131,6 +131,26 @@ backup:
   existingClaim: ""
   # The subdirectory on that claim; by default the name of the StatefulSet.
   directory: ""
+  encryption:
+    # Public keys of age (age1…). Snapshots are encrypted for each of them.
+    recipients: []
+    # A Secret with the private key, and its key (default: key.txt). restore needs it.
+    # Keep a copy outside of the cluster.
+    existingSecret: ""
+    existingSecretKey: ""
+
+defrag:
+  # A CronJob defragments the members one at a time, if all are healthy.
+  enabled: false
+  schedule: "40 3 * * *"
+  timeZone: ""
+  suspend: false
+  # Kubernetes stops a run that takes longer.
+  deadlineSeconds: 7200
+  # Skips the members that would free less. Default: 100Mi.
+  minFree: ""
+  # First discards the history of all keys.
+  compact: false
 
 recovery:
   # After the loss of the quorum: before they start, the members compare their volumes, and print
@@ -148,7 +168,7 @@ bitnami:
   # The labels that select its pods. Needed only if Helm cannot read them from its StatefulSet.
   selector: {}
 
-# The hooks, the backup and helm test.
+# The hooks, the CronJobs and helm test.
 jobs:
   # When the hook that removes members runs before an upgrade: auto (if members is lowered),
   # always (for Argo CD) or never (then it does not run before a rollback either).
@@ -168,7 +188,7 @@ service:
   nodePort: 0
   loadBalancerSourceRanges: []
 
-# Of the members and the backup. Neither uses the Kubernetes API.
+# Of the members and the CronJobs. None uses the Kubernetes API.
 serviceAccount:
   create: false
   name: ""

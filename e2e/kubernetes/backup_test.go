@@ -14,7 +14,7 @@ import (
 
 // everyMinute shortens the schedule of a kustomization.
 const everyMinute = `patches:
-- target: {kind: CronJob}
+- target: {kind: CronJob, name: etcd-backup}
   patch: '[{"op": "replace", "path": "/spec/schedule", "value": "* * * * *"}]'
 `
 
@@ -136,17 +136,21 @@ func TestDrillKustomize(t *testing.T) {
 	}
 }
 
-// TestDrillKustomizeVolume saves to a claim, with one container for each member.
+// TestDrillKustomizeVolume saves encrypted snapshots to a claim, with one container for each member.
 func TestDrillKustomizeVolume(t *testing.T) {
 	const ns = "drill-volume"
 	namespace(t, ns)
-	must(t, "install -d -m 0770 -g 65532 %s/etcd", sharedClaim(t, ns, "etcd-backup"))
+	volume := sharedClaim(t, ns, "etcd-backup")
+	must(t, "install -d -m 0770 -g 65532 %s/etcd", volume)
+	recipient := must(t, "age-keygen -o %[2]s && kubectl -n %[1]s create secret generic etcd-backup-key --from-file=%[2]s >&2 && "+
+		"age-keygen -y %[2]s", ns, filepath.Join(t.TempDir(), "key.txt"))
 	apply := func(literals string) {
 		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+`
 resources: [../base]
-components: [../components/backup-volume, ../components/backup-restore, ../components/exec]
+components: [../components/backup-volume, ../components/backup-restore, ../components/backup-encryption, ../components/defrag,
+  ../components/exec]
 configMapGenerator:
-- {name: etcd-backup, literals: [`+literals+`], options: {disableNameSuffixHash: true}}
+- {name: etcd-backup, literals: [age-recipient=`+recipient+`, `+literals+`], options: {disableNameSuffixHash: true}}
 transformers: [../parameters]
 `+everyMinute))
 	}
@@ -162,6 +166,10 @@ transformers: [../parameters]
 	allReady(t, ns, 3, 4*time.Minute)
 	apply("location=/backup/etcd/")
 	drill(t, ns, "", func() { loseAllVolumes(t, ns) })
+	must(t, "ls %s/etcd/*.db.age", volume)
+	if log := defragNow(t, ns); !strings.Contains(log, "etcd-2") {
+		t.Errorf("the defragmentation:\n%s", log)
+	}
 }
 
 // TestDrillChart saves to S3 with authentication on. The release is uninstalled, too, so that only the

@@ -42,7 +42,8 @@ END`, strings.ToLower(kind), kind)
 	must(t, "printf '%%s\\n' AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s >etcd-secrets/s3.env", s3Key, s3Secret)
 	forget(t, "etcd")
 	readme.run(t, "For production", 1)
-	return "-f deploy/helm/examples/production.yaml --set backup.s3.region=us-east-1,backup.s3.endpoint=" + s3Endpoint
+	return "-f deploy/helm/examples/production.yaml --set backup.s3.region=us-east-1,backup.s3.endpoint=" + s3Endpoint +
+		" --set backup.encryption.recipients[0]=" + must(t, "age-keygen -y etcd-secrets/key.txt")
 }
 
 // connectToProduction returns a client that is root, with the members' certificate.
@@ -74,7 +75,17 @@ func closed(t *testing.T) {
 // saveNow runs the CronJob once.
 func saveNow(t *testing.T) {
 	t.Helper()
-	read(t, "deploy/kubernetes/README.md").run(t, "Backups", 1)
+	if log := read(t, "deploy/kubernetes/README.md").run(t, "Backups", 1); !strings.Contains(log, ".zst.age") {
+		t.Errorf("the snapshot is not encrypted:\n%s", log)
+	}
+}
+
+// defragNow runs the CronJob etcd-defrag once, and returns its log.
+func defragNow(t *testing.T, ns string) string {
+	t.Helper()
+	return must(t, `kubectl -n %[1]s create job defrag --from=cronjob/etcd-defrag
+kubectl -n %[1]s wait job/defrag --for=condition=complete --timeout=2m
+kubectl -n %[1]s logs job/defrag`, ns)
 }
 
 // argoSync does what Argo CD does. It renders without a cluster, runs the hooks that come before an
@@ -156,7 +167,7 @@ func TestRecoveryChart(t *testing.T) {
 	const ns, section = "etcd", "The quorum is lost"
 	useHelm4(t)
 	readme := read(t, "deploy/helm/README.md")
-	helm(t, ns, "install etcd deploy/helm --set etcdinit.replaceAfter=5s "+production(t, readme))
+	helm(t, ns, "install etcd deploy/helm --set etcdinit.replaceAfter=5s,defrag.enabled=true,defrag.minFree=1B "+production(t, readme))
 	allReady(t, ns, 3, 4*time.Minute)
 	c := connectToProduction(t)
 	c.fill(t, 100)
@@ -184,6 +195,9 @@ func TestRecoveryChart(t *testing.T) {
 	}).atLeast(t, 2, 2)
 	readme.run(t, section, 2)
 	rolledOut(t, ns)
+	if log := defragNow(t, ns); !strings.Contains(log, "etcd-2") {
+		t.Errorf("the defragmentation:\n%s", log)
+	}
 	c.verify(t)
 }
 

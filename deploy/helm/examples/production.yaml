@@ -26,6 +26,9 @@ backup:
     url: s3://backups/etcd/prod # change
     region: eu-central-1 # change
     existingSecret: etcd-s3
+  encryption:
+    recipients: [PUBLIC-KEY] # change: age-keygen -y etcd-secrets/key.txt
+    existingSecret: etcd-backup-key
 
 jobs:
   scaleDown: always

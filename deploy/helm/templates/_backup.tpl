@@ -29,3 +29,27 @@ envFrom:
 - secretRef: {name: {{ quote . -}} }
 {{- end -}}
 {{- end -}}
+
+{{- /* "true" if the members get the private key, because they may restore. */ -}}
+{{- define "etcd.decrypts" -}}
+{{- if and .Values.backup.encryption.existingSecret (or .Values.backup.restore .Values.etcdinit.restoreSnapshot) }}true{{ end -}}
+{{- end -}}
+
+{{- define "etcd.identityEnv" -}}
+- {name: ETCDINIT_AGE_IDENTITY_FILE, value: /etc/etcd-backup-key/key.txt}
+{{- end -}}
+
+{{- define "etcd.identityMount" -}}
+- {name: backup-key, mountPath: /etc/etcd-backup-key, readOnly: true}
+{{- end -}}
+
+{{- /* It is optional, because a member with data must restart without the key. */ -}}
+{{- define "etcd.identityVolume" -}}
+- name: backup-key
+  secret:
+    secretName: {{ .Values.backup.encryption.existingSecret | quote }}
+    defaultMode: 0440
+    optional: true
+    items:
+    - {key: {{ .Values.backup.encryption.existingSecretKey | default "key.txt" | quote }}, path: key.txt}
+{{- end -}}

@@ -13,7 +13,7 @@
 
 {{- /* The names of existing Secrets and claims are templates, so that a parent chart can name its own. */ -}}
 {{- define "etcd.renderNames" -}}
-{{- range $map := list .Values.tls .Values.auth .Values.auth.jwt .Values.backup .Values.backup.s3 -}}
+{{- range $map := list .Values.tls .Values.auth .Values.auth.jwt .Values.backup .Values.backup.s3 .Values.backup.encryption -}}
 {{- range $key := list "existingSecret" "existingClaim" -}}
 {{- with get $map $key }}{{ if contains "{{" . }}{{ $_ := set $map $key (tpl . $) }}{{ end }}{{ end -}}
 {{- end -}}
@@ -33,7 +33,9 @@ backup:
   deadlineSeconds: 3000
   allowEmpty: true
   s3: {}
+  encryption: {}
 bitnami: {}
+defrag: {schedule: "40 3 * * *", deadlineSeconds: 7200}
 jobs: {scaleDown: auto, timeout: 4m}
 prometheusRule: {}
 recovery: {timeout: 1m}
@@ -211,6 +213,9 @@ tolerations: {{- toYaml . | nindent 0 }}
 - name: ETCDINIT_RESTORE_ALLOW_EMPTY
   valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: restore-allow-empty, optional: true}}
 {{- with include "etcd.s3Env" . }}{{ . | nindent 0 }}{{ end }}
+{{- end }}
+{{- if include "etcd.decrypts" . }}
+{{ include "etcd.identityEnv" . }}
 {{- end }}
 {{- if .Values.auth.enabled }}
 - {name: ETCDINIT_ENABLE_AUTH, value: "true"}

@@ -28,12 +28,13 @@ resources: {{- toYaml $root.Values.etcdinit.resources | nindent 2 }}
 A pod in which etcdinit is a client of the cluster: (dict "root" ROOT "name" NAME "args" LIST).
 With "early", it starts even if its Secrets do not exist yet.
 It connects to the members by name, because the clients' Service has no endpoints without a quorum.
-Only the backup uses the service account, which may not exist yet when a hook runs.
+Only the CronJobs use the service account, which may not exist yet when a hook runs.
 */ -}}
 {{- define "etcd.clientPod" -}}
 {{- $root := .root -}}
 {{- $values := $root.Values -}}
 {{- $backup := eq .name "backup" -}}
+{{- $identity := and $backup $values.backup.encryption.existingSecret -}}
 {{- $endpoints := list -}}
 {{- range until (int $values.members) -}}
 {{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:2379" (include "etcd.scheme" $root) (include "etcd.fullname" $root) . (include "etcd.domain" $root)) -}}
@@ -45,7 +46,7 @@ Only the backup uses the service account, which may not exist yet when a hook ru
 {{- end -}}
 restartPolicy: Never
 {{ include "etcd.podSettings" $root }}
-{{- if $backup }}
+{{- if or $backup (eq .name "defrag") }}
 serviceAccountName: {{ include "etcd.serviceAccountName" $root | default "default" | quote }}
 {{- end }}
 containers:
@@ -63,6 +64,7 @@ containers:
   {{- end }}
   {{- include "etcd.authEnv" $root | nindent 2 }}
   {{- if $backup }}{{ include "etcd.s3Env" $root | nindent 2 }}{{ end }}
+  {{- if $identity }}{{ include "etcd.identityEnv" $root | nindent 2 }}{{ end }}
   {{- range $values.etcdinit.env }}
   {{- if not (has .name (list "ETCDINIT_DISCOVERY" "ETCDINIT_SIZE" "ETCDINIT_METRICS_FILE")) }}{{ list . | toYaml | nindent 2 }}{{ end }}
   {{- end }}
@@ -78,6 +80,7 @@ containers:
   {{- if and $backup $values.backup.existingClaim }}
   - {name: backup, mountPath: /backup}
   {{- end }}
+  {{- if $identity }}{{ include "etcd.identityMount" $root | nindent 2 }}{{ end }}
   {{- range $values.extraVolumeMounts }}
   {{- if hasKey $files .name }}{{ list . | toYaml | nindent 2 }}{{ end }}
   {{- end }}
@@ -91,6 +94,7 @@ volumes:
 - name: backup
   persistentVolumeClaim: {claimName: {{ $values.backup.existingClaim | quote -}} }
 {{- end }}
+{{- if $identity }}{{ include "etcd.identityVolume" $root | nindent 0 }}{{ end }}
 {{- range $files }}{{ list . | toYaml | nindent 0 }}{{ end }}
 {{- end -}}
 

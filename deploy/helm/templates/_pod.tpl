@@ -215,6 +215,7 @@ spec:
   - name: backup
     persistentVolumeClaim: {claimName: {{ .Values.backup.existingClaim | quote -}} }
   {{- end }}
+  {{- if include "etcd.decrypts" . }}{{ include "etcd.identityVolume" . | nindent 2 }}{{ end }}
   {{- with .Values.extraVolumes }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end -}}
 
@@ -223,6 +224,9 @@ spec:
 {{- include "etcd.passwordMount" . }}
 {{- if and .Values.backup.restore .Values.backup.existingClaim }}
 - {name: backup, mountPath: /backup, readOnly: true}
+{{- end }}
+{{- if include "etcd.decrypts" . }}
+{{ include "etcd.identityMount" . }}
 {{- end }}
 {{- end -}}
 

@@ -26,7 +26,13 @@
 {{- include "etcd.form" (list "jobs.timeout" .Values.jobs.timeout $time "a time with its unit, such as 4m") -}}
 {{- include "etcd.form" (list "auth.jwt.ttl" .Values.auth.jwt.ttl $time "a time with its unit, such as 10m") -}}
 {{- include "etcd.form" (list "backup.keepFor" .Values.backup.keepFor (printf "([0-9]+d|%s)?" $time) "a time with its unit, such as 36h or 7d") -}}
-{{- include "etcd.form" (list "backup.schedule" .Values.backup.schedule "@[a-z]+( [0-9hms]+)?|[^ =]+( +[^ ]+){4}" "a cron schedule of five fields, such as 17 * * * *") -}}
+{{- range $name := list "backup" "defrag" -}}
+{{- include "etcd.form" (list (print $name ".schedule") (index $.Values $name).schedule "@[a-z]+( [0-9hms]+)?|[^ =]+( +[^ ]+){4}" "a cron schedule of five fields, such as 17 * * * *") -}}
+{{- end -}}
+{{- include "etcd.form" (list "defrag.minFree" .Values.defrag.minFree "([0-9]+([.][0-9]+)?([kKMGT]i?)?B?)?" "a size such as 100Mi") -}}
+{{- if not (kindIs "invalid" .Values.defrag.cronjob) -}}
+{{- fail "defrag.cronjob: this chart has defrag.schedule and defrag.suspend instead. The pod's settings are those of jobs" -}}
+{{- end -}}
 {{- include "etcd.form" (list "backup.directory" .Values.backup.directory "([A-Za-z0-9][-A-Za-z0-9_.]*(/[A-Za-z0-9][-A-Za-z0-9_.]*)*)?" "a relative path of letters, digits, dots, dashes and underscores") -}}
 {{- include "etcd.form" (list "backup.s3.url" .Values.backup.s3.url "(s3://[^/]+(/.*)?)?" "s3://BUCKET/PREFIX") -}}
 {{- include "etcd.form" (list "backup.s3.endpoint" .Values.backup.s3.endpoint "(https?://.+)?" "a URL that begins with https:// or http://") -}}
@@ -75,7 +81,9 @@
 {{- include "etcd.validateAlias" . -}}
 {{- include "etcd.validateAuth" . -}}
 {{- include "etcd.validateBackup" . -}}
+{{- include "etcd.validateEncryption" . -}}
 {{- include "etcd.validateRecovery" . -}}
+{{- include "etcd.needs" (list "defrag" .Values.defrag (list "minFree" "compact" "timeZone" "suspend") .Values.defrag.enabled "defrag.enabled=true") -}}
 {{- end -}}
 
 {{- /* Refuses image values of a Bitnami release with which no pod could start. */ -}}
@@ -148,6 +156,21 @@
 {{- end -}}
 {{- end -}}
 
+{{- define "etcd.validateEncryption" -}}
+{{- $backup := .Values.backup -}}
+{{- $encryption := $backup.encryption -}}
+{{- range $encryption.recipients -}}
+{{- if not (regexMatch "^age1[0-9a-z]{58,}$" .) -}}{{/* Not shown: it may be a private key. */}}
+{{- fail "backup.encryption.recipients: each must be a public key that begins with age1, as age-keygen -y prints it" -}}
+{{- end -}}
+{{- end -}}
+{{- include "etcd.needs" (list "backup.encryption" $encryption (list "recipients") $backup.enabled "backup.enabled=true") -}}
+{{- include "etcd.needs" (list "backup.encryption" $encryption (list "existingSecretKey") $encryption.existingSecret "backup.encryption.existingSecret") -}}
+{{- if and $encryption.recipients $backup.restore (not $encryption.existingSecret) -}}
+{{- fail "backup.restore could not read the encrypted snapshots. Set backup.encryption.existingSecret to a Secret with the private key under key.txt" -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* One line for each value that has no effect or a surprising one. Releases in use may have these, so they are not errors. */ -}}
 {{- define "etcd.warnings" -}}
 {{- $joins := has .Values.etcdinit.ifRunning (list "join" "replace") }}
@@ -190,6 +213,9 @@ With backup.allowEmpty, a wrong location starts an empty cluster. Set it to fals
 recovery.enabled is set. If the quorum is lost, delete all pods of the members now, and read the log of their container recovery.
 {{- else if .Values.recovery.oldCluster }}
 recovery.oldCluster and recovery.atLeast have no effect without recovery.enabled.
+{{- end }}
+{{- if and .Values.backup.enabled .Values.backup.encryption.existingSecret (not .Values.backup.encryption.recipients) }}
+Without backup.encryption.recipients, new snapshots are not encrypted.
 {{- end }}
 {{- if .Values.backup.suspend }}
 backup.suspend is set, so no snapshots are saved.

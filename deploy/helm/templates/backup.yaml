@@ -5,6 +5,7 @@
 {{- with $backup.keep }}{{ $args = append $args (printf "--keep=%d" (int .)) }}{{ end }}
 {{- with $backup.keepFor }}{{ $args = append $args (printf "--keep-for=%s" .) }}{{ end }}
 {{- with $backup.compress }}{{ $args = append $args (printf "--compress=%s" .) }}{{ end }}
+{{- range $backup.encryption.recipients }}{{ $args = append $args (printf "--age-recipient=%s" .) }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata: {{- include "etcd.metadata" (dict "root" . "name" (include "etcd.cronJobName" .)) | nindent 2 }}

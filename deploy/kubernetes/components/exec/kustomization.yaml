@@ -12,3 +12,5 @@ patches:
 # The settings that components/backup-restore gave to the init container.
 - path: backup-restore.yaml
   target: {kind: StatefulSet, annotationSelector: etcdinit-backup-restore}
+- path: backup-key.yaml
+  target: {kind: StatefulSet, annotationSelector: etcdinit-backup-key}
