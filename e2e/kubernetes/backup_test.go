@@ -78,7 +78,7 @@ kubectl -n %[1]s delete pvc data-etcd-{0,1,2} --timeout=2m`, ns)
 // loseAllVolumes leaves the StatefulSet in place, which starts its pods on new volumes.
 func loseAllVolumes(t *testing.T, ns string) {
 	t.Helper()
-	must(t, "kubectl -n %[1]s delete pvc data-etcd-{0,1,2} --wait=false && kubectl -n %[1]s delete pod etcd-{0,1,2}", ns)
+	loseVolume(t, ns, "etcd-0", "etcd-1", "etcd-2")
 }
 
 // sharedClaim creates a ReadWriteMany claim and returns its directory on the node.

@@ -155,10 +155,18 @@ done`, "reclaim", dir)
 	}
 }
 
-// loseVolume destroys the volume of one member of a StatefulSet.
-func loseVolume(t *testing.T, ns, name string) {
+// loseVolume destroys the volumes of these members of a StatefulSet, at the same time.
+func loseVolume(t *testing.T, ns string, names ...string) {
 	t.Helper()
-	must(t, "kubectl -n %[1]s delete pvc data-%[2]s --wait=false && kubectl -n %[1]s delete pod %[2]s", ns, name)
+	must(t, "kubectl -n %s delete pvc data-%s --wait=false", ns, strings.Join(names, " data-"))
+	deletePods(t, ns, names...)
+}
+
+// deletePods waits until the pods are gone or replaced. kubectl's own wait can miss that, and then never ends.
+func deletePods(t *testing.T, ns string, names ...string) {
+	t.Helper()
+	must(t, `kubectl -n %[1]s delete pod %[2]s --wait=false
+while kubectl -n %[1]s get pod %[2]s --ignore-not-found -o yaml | grep deletionTimestamp; do sleep 0.5; done`, ns, strings.Join(names, " "))
 }
 
 // kustomization writes a kustomization next to the base, like a user who changes something,

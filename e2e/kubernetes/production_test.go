@@ -146,12 +146,6 @@ func TestProductionWithArgo(t *testing.T) {
 	restored.verify(t)
 }
 
-// loseTwoVolumes leaves only the data of etcd-1.
-func loseTwoVolumes(t *testing.T, ns string) {
-	t.Helper()
-	must(t, "kubectl -n %[1]s delete pvc data-etcd-{0,2} --wait=false && kubectl -n %[1]s delete pod etcd-{0,2}", ns)
-}
-
 // confirmation returns the cluster ID and the position that a dry run has printed.
 func confirmation(t *testing.T, log string) *strings.Replacer {
 	t.Helper()
@@ -174,7 +168,7 @@ func TestRecoveryChart(t *testing.T) {
 	saveNow(t)
 	c.fill(t, 100)
 	before := c.voters(t, 3, "", memberList{})
-	loseTwoVolumes(t, ns)
+	loseVolume(t, ns, "etcd-0", "etcd-2")
 
 	values := confirmation(t, readme.run(t, section, 0))
 	must(t, "%s", values.Replace(readme.blocks[section][1]))
@@ -187,7 +181,7 @@ func TestRecoveryChart(t *testing.T) {
 	}
 
 	c.during(t, "a restart and a lost volume, with the values still in place", func() {
-		must(t, "kubectl -n etcd delete pod etcd-1")
+		deletePods(t, ns, "etcd-1")
 		allReady(t, ns, 3, time.Minute)
 		loseVolume(t, ns, "etcd-0")
 		c.voters(t, 3, "etcd-0", after)
@@ -221,7 +215,7 @@ func TestRecoveryKustomize(t *testing.T) {
 	}
 	allReady(t, ns, 3, 2*time.Minute)
 
-	loseTwoVolumes(t, ns)
+	loseVolume(t, ns, "etcd-0", "etcd-2")
 	values := confirmation(t, restart())
 	apply(readme.snippet(t, section, 0) + values.Replace(readme.snippet(t, section, 1)))
 	if log := restart(); !strings.Contains(log, "of the new cluster") {
@@ -240,7 +234,7 @@ func TestChartAuthWithoutHook(t *testing.T) {
 	needsUser(t, ns, "etcd-0")
 
 	etcdctl(t, ns, "etcd-0", fmt.Sprintf("--user=root --password='%s' auth disable", rootPassword))
-	must(t, "kubectl -n %s delete pod etcd-0", ns)
+	deletePods(t, ns, "etcd-0")
 	allReady(t, ns, 1, 2*time.Minute)
 	etcdctl(t, ns, "etcd-0", "put open again")
 
