@@ -238,6 +238,23 @@ func TestChartAuthWithoutHook(t *testing.T) {
 	allReady(t, ns, 1, 2*time.Minute)
 	etcdctl(t, ns, "etcd-0", "put open again")
 
+	// This is a member that crashed before it was done, and whose root somebody else has taken.
+	etcdctl(t, ns, "etcd-0", "user delete root")
+	etcdctl(t, ns, "etcd-0", "user add root:intruder")
+	dir, _ := work(t)
+	volume := must(t, "kubectl -n %s get pvc data-etcd-0 -o jsonpath='{.spec.volumeName}'", ns)
+	must(t, "rm %s/pv/%s/data/member/etcdinit-auth-enabled", dir, strings.TrimPrefix(volume, "pv-"))
+	deletePods(t, ns, "etcd-0")
+	eventually(t, 2*time.Minute, "etcd is ready, but its authentication is refused", func() error {
+		_, err := sh(t, `kubectl -n `+ns+` logs etcd-0 -c auth-bootstrap | grep 'root already exists'
+kubectl -n `+ns+` get pod etcd-0 -o jsonpath='{.status.containerStatuses[?(@.name=="etcd")].ready}' | grep true`)
+		return err
+	})
+	const ready = "kubectl -n %s get endpointslices -l kubernetes.io/service-name=etcd-client -o jsonpath='{..conditions.ready}'"
+	if got := must(t, ready, ns); strings.Contains(got, "true") {
+		t.Error("the clients' Service has an endpoint while authentication is off")
+	}
+
 	loseVolume(t, ns, "etcd-0")
 	allReady(t, ns, 1, 2*time.Minute)
 	needsUser(t, ns, "etcd-0")
