@@ -354,6 +354,7 @@ func TestCheckFilesReadsJWTKey(t *testing.T) {
 		"sign-method=ES512,priv-key=" + info.KeyFile:           "",
 		"sign-method=HS256,priv-key=" + info.CertFile:          "",
 		"sign-method=ES512,priv-key=" + info.KeyFile + ".lost": "auth-token: priv-key: open " + info.KeyFile + ".lost",
+		"sign-method=ES512,priv-key=/only/for/etcd/key.pem":    "",
 		"sign-method=RS256,priv-key=" + info.KeyFile:           "etcd does not start with these JWT settings",
 		"sign-method=ES512,priv-key=" + info.CertFile:          "etcd does not start with these JWT settings",
 	} {

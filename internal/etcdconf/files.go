@@ -3,7 +3,11 @@ package etcdconf
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -74,6 +78,9 @@ func (c *Config) checkJWT(user int) error {
 	}
 	for option := range strings.SplitSeq(options, ",") {
 		if name, path, _ := strings.Cut(option, "="); name == "priv-key" || name == "pub-key" {
+			if _, err := os.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
+				return nil // it may be mounted only in etcd's container, as in the Helm chart
+			}
 			if err := readable(path, user); err != nil {
 				return invalid(c.place("auth-token")+": "+name, err)
 			}
