@@ -4,10 +4,12 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,10 +18,32 @@ import (
 	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
-// TestReadme runs the quick start of README.md.
+// TestReadme runs the quick start for a new cluster.
 func TestReadme(t *testing.T) {
 	t.Parallel()
 	quickStart(newMachines(t, 3))
+}
+
+// TestReadmePrefix runs the quick start for those who already run etcd.
+func TestReadmePrefix(t *testing.T) {
+	t.Parallel()
+	m, readme := newMachines(t, 3), pagetest.Read(t, "../README.md")
+	m.Each(m.hosts, func(h *lab.Host) {
+		var config strings.Builder
+		for pair := range slices.Chunk(m.StockArgs(h, m.hosts, "/var/lib/etcd/default", "new"), 2) {
+			fmt.Fprintf(&config, "%s: %s\n", strings.TrimPrefix(pair[0], "--"), pair[1])
+		}
+		h.Write("machine/etc/etcd/etcd.yaml", config.String())
+		m.launch(h, "etcd --config-file /etc/etcd/etcd.yaml")
+	})
+	m.await("etcdctl put greeting hello")
+	for _, h := range m.hosts {
+		m.stop(h)
+		m.launch(h, readme.Block("prefix"))
+		m.wantGreeting(h)
+	}
+	m.await(readme.Block("daily"))
+	m.sh(m.hosts[0], "etcdinit snapshot status /var/lib/etcd-snapshots/")
 }
 
 // TestInstall installs etcdinit in each way that README.md gives for hosts, and runs the quick start
@@ -65,7 +89,7 @@ func quickStart(m *machines) {
 	m.await(readme.Block("check"))
 	m.sh(m.hosts[0], "etcdctl put greeting hello")
 	m.wantGreeting(m.hosts[2])
-	readme.WantAllRun("stages", "docs/install-kubernetes.md") // TestReadmeCommandsAreRun checks these
+	readme.WantAllRun("stages", "docs/install-kubernetes.md", "prefix", "daily") // other tests run these
 }
 
 // TestHelpExamples runs every example of the help texts, word for word, on three machines at

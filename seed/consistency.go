@@ -1,7 +1,9 @@
 package seed
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -32,11 +34,14 @@ func checkSameMember(dirs layout, l *listing, log *raftlog.Log, db *membersdb.Co
 	return nil
 }
 
-// isJoinersLog reports whether the seed metadata shows that this log belongs to a joining member.
+// isJoinersLog reports whether this log belongs to a joining member.
 // Its etcd learns the members from the log, one by one, and may stop before it has reached its own
 // entry.
 func isJoinersLog(dirs layout, log *raftlog.Log) bool {
 	rec, err := openMetadata(filepath.Join(dirs.data, metadataFile))
+	if errors.Is(err, fs.ErrNotExist) { // etcd has joined by itself
+		return log.FirstIndex == 0 && !slices.ContainsFunc(log.Bootstrap, func(m *membership.Member) bool { return m.ID == log.Member })
+	}
 	return err == nil && rec.Kind == RecordJoin && rec.MemberID == log.Member && rec.ClusterID == log.Cluster
 }
 

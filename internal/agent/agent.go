@@ -75,6 +75,8 @@ type agent struct {
 	began         time.Duration // when that round began, since boot
 	pause         time.Duration // the last wait for news
 	cluster       join.Tracker  // what a running cluster has said
+	changing      bool          // this run has begun to change its members
+	addedSince    time.Duration // since when it lists this node as never started, since boot; 0 if it does not
 	proof         barrier.Proof // for the message about a roster that cannot be completed
 	locked        time.Time     // when this run first saw another etcdinit work in the directory
 	// blocked is why this node could not answer its peers at the last try; nil: it can.
@@ -292,13 +294,16 @@ func (a *agent) input(expired bool) decision.Input {
 		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.Cached(), Asked: a.asked, View: a.view, Running: a.cluster.Running,
 		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
-			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.Etcd.InitialClusterState == "existing", IfRunning: a.IfRunning,
+			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.expectsCluster(a.state), IfRunning: a.IfRunning,
+			EtcdsList: a.Discovery.List != nil,
 		},
 	}
 	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {
 		in.Restart = a.restart.Verdict(a.state)
 	}
 	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
+	in.AddedForASecond = a.addedSince > 0 && a.began-a.addedSince >= time.Second
+	in.OwnChange = a.changing || a.state != nil && a.state.Removal != nil
 	in.Running.Invited = a.cluster.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
 		in.Running.Invited = true // a run that was killed had taken the learner over

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -24,14 +25,15 @@ const (
 
 // heardUnlisted reports whether an etcd that is not in the plan has connected to the peer port and
 // lists this node's URL. The plan is then stale, and a bootstrap would start a second cluster. Only a
-// cluster that nodes can join is expected to outgrow its list, so only then is there a wait.
+// cluster that nodes can join is expected to outgrow its list, and so is initial-cluster. Only then is
+// there a wait.
 func (a *agent) heardUnlisted(ctx context.Context) bool {
 	if a.Quorum == QuorumNone || a.recovers() {
 		return false
 	}
-	b, wait := a.barrier, time.Duration(0)
+	b, wait, mayBeStale := a.barrier, time.Duration(0), a.joins() || a.Discovery.List != nil
 	switch {
-	case b == nil && !a.joins():
+	case b == nil && !mayBeStale:
 		return false
 	case b == nil:
 		var err error
@@ -41,7 +43,7 @@ func (a *agent) heardUnlisted(ctx context.Context) bool {
 		}
 		defer b.Close()
 		wait = listenAloneTime
-	case a.joins():
+	case mayBeStale:
 		wait = listenTime - time.Since(a.barrierOpened)
 	}
 	if deadline, limited := ctx.Deadline(); limited { // the bootstrap itself needs time, too
@@ -58,7 +60,7 @@ func (a *agent) heardUnlisted(ctx context.Context) bool {
 // members of the plan are asked by the barrier.
 func dialBack(ctx context.Context, b *barrier.Barrier, plan *seed.Plan) barrier.EtcdAnswer {
 	callers := slices.DeleteFunc(b.AllCallers(), func(c barrier.Caller) bool {
-		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return barrier.ShareURL(m.PeerURLs, c.PeerURLs) })
+		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, c.PeerURLs) })
 	})
 	ctx, cancel := context.WithTimeout(ctx, barrier.RoundTime/2)
 	defer cancel()

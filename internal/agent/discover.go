@@ -45,17 +45,20 @@ func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
 	if err := a.finder().CheckPorts(found); err != nil {
 		return nil, err
 	}
-	if err := a.Etcd.CheckListen(len(found.Peers), self.Addrs...); err != nil {
-		return nil, err
+	if !hosturl.Loopback(self.Host) {
+		if err := a.Etcd.CheckListen(len(found.Peers), self.Addrs...); err != nil {
+			return nil, err
+		}
 	}
-	if err := a.Etcd.CheckAdvertise(len(found.Peers), self.PeerURLs, self.ClientURLs); err != nil {
+	discovered := a.Discovery.List == nil // otherwise there is nothing to compare etcd's configuration with
+	if err := a.Etcd.CheckAdvertise(len(found.Peers), self.PeerURLs, self.ClientURLs); err != nil && discovered {
 		return nil, err
 	}
 	plan, err := seed.New(a.spec(found))
 	if err != nil {
 		return nil, err
 	}
-	if err := a.Etcd.CheckInitialCluster(plan.Members); err != nil {
+	if err := a.Etcd.CheckInitialCluster(plan.Members); err != nil && discovered {
 		return nil, err
 	}
 	plan, err = a.restore.WithContent(plan, &a.view, a.disk.Empty())

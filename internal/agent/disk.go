@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +51,11 @@ func (a *agent) checkWritable(step decision.Step) error {
 		if a.Owner != nil {
 			user = a.Owner.UID
 		}
-		if err := cmp.Or(a.Etcd.CheckInitialAlone(a.Discovery.Size), a.Etcd.CheckFiles(user)); err != nil {
+		// Without a source, etcd compares its list with its peer URLs itself, and resolves the names for that.
+		if err := a.Etcd.CheckInitialAlone(a.Discovery.Size); err != nil && a.Discovery.List == nil {
+			return err
+		}
+		if err := a.Etcd.CheckFiles(user); err != nil {
 			return err
 		}
 		if a.plan != nil {

@@ -74,6 +74,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if !a.mayAct() || a.pollExpired(ctx) {
 		return nil
 	}
+	a.changing = true
 	if a.cluster.Running.Mine != decision.Absent {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err

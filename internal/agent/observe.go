@@ -33,6 +33,9 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.takeLookup(); err != nil {
 		return err
 	}
+	if a.barrier == nil && a.caller.Kind == barrier.Etcd {
+		return a.followCluster(ctx)
+	}
 	if a.barrier == nil || a.restart.Discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
 		return nil
 	}
@@ -52,7 +55,7 @@ func (a *agent) observe(ctx context.Context) error {
 	if a.Restore != nil && a.disk.Empty() && a.asked && a.restore.FollowPeers(&a.view, a.barrier) {
 		return a.replan()
 	}
-	return nil
+	return a.followCluster(ctx)
 }
 
 // seedingCheckTime is how long a member with data waits for files that it does not need.
@@ -191,6 +194,9 @@ func (a *agent) answerHolds() bool {
 
 // setState makes a state of the directory the one to compare with.
 func (a *agent) setState(state *seed.State) {
+	if a.Discovery.List != nil && state.Kind == seed.Valid {
+		a.followData(state)
+	}
 	a.state, a.disk = state, a.diskOf(state)
 	a.examined.Store(state)
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -22,6 +23,7 @@ type Result struct {
 	DiskID    seed.DiskID   `json:"diskID,omitempty"`
 	Name      string        `json:"name"`
 	Learner   bool          `json:"learner,omitempty"`
+	Joined    bool          `json:"-"` // etcdinit has added this member to a running cluster
 	DataDir   string        `json:"dataDir"`
 	WALDir    string        `json:"walDir,omitempty"`
 	EnvFile   string        `json:"envFile,omitempty"`
@@ -43,6 +45,8 @@ const (
 	Seeded Action = "seeded"
 	// Kept means that no byte of the directory changed; only its mark may have been removed.
 	Kept Action = "kept"
+	// LeftEmpty means that an operator has added the member, and etcd joins by itself.
+	LeftEmpty Action = "left empty"
 	// WouldSeed is the result of a dry run with an empty directory.
 	WouldSeed Action = "would seed"
 	// WouldKeep is the result of a dry run with a valid directory.
@@ -67,6 +71,11 @@ func (a *agent) result() (*Result, error) {
 	if a.dryAction == WouldWait {
 		r.Message = "would wait: " + a.dryWait
 	}
+	self, initialCluster := a.state.Self, ""
+	if a.rule == decision.RuleAdded {
+		self, initialCluster = &a.plan.Self, addedResult(r, &a.view, &a.plan.Self)
+		r.Action, r.Plan = cmp.Or(a.dryAction, LeftEmpty), nil
+	}
 	if !a.dry {
 		a.reportRestored()
 		if a.disk == decision.DiskOurs && !a.seeded && len(a.Without) > 0 {
@@ -86,6 +95,12 @@ func (a *agent) result() (*Result, error) {
 			if _, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
 				a.warn("the staged copy of the snapshot stays: " + err.Error())
 			}
+		}
+		r.Handoff = a.handoff().For(self)
+		r.Handoff.InitialCluster = initialCluster
+		if a.rule == decision.RuleAdded && r.ClusterID == a.plan.ClusterID.String() && !a.expectsCluster(a.state) {
+			// Stock members have computed their cluster from the same list. It cannot be joined before it has a leader.
+			r.Handoff.InitialCluster, r.Handoff.Bootstraps = a.Etcd.InitialCluster, true
 		}
 		if err := a.writeHandoff(r); err != nil {
 			return r, err
@@ -121,7 +136,7 @@ func (a *agent) outcome() *Result {
 		r.DiskID, r.Restored = s.Record.DiskID, s.Record.Restored
 	}
 	r.ClusterID, r.MemberID, r.Name, r.Members = s.ClusterID.String(), s.MemberID.String(), s.Self.Name, s.Members
-	r.Learner = s.Self.IsLearner
+	r.Learner, r.Joined = s.Self.IsLearner, a.isJoiner()
 	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
 	if a.dryAction == WouldSeed && a.restart.Verdict(s).Rejoin == decision.RejoinNow {
 		r.Message = "would move the data of " + phrase.Member(s.Self.Name, s.MemberID) + " aside and join again"
@@ -149,7 +164,6 @@ func (a *agent) writeHandoff(r *Result) error {
 			return err
 		}
 	}
-	r.Handoff = a.handoff().For(a.state.Self)
 	r.EnvFile, r.ConfigOut = a.Handoff.EnvFile, a.Handoff.ConfigOut
 	return a.handoff().Write(r.Handoff)
 }

@@ -27,24 +27,63 @@ func (a *app) etcdConfig(c *cli.Context, command []string) (*etcdconf.Config, er
 	if err := a.checkVariables(c); err != nil {
 		return nil, err
 	}
-	file, flags, err := etcdconf.ExecFlags(command)
+	file, flags, err := etcdSettings(c, command)
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range etcdconf.Flags() {
-		if c.IsSet(f.Name) {
-			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)}) // a boolean reads as "true" or "false"
-		}
-	}
-	etcd, err := etcdconf.Load(cmp.Or(c.String("config-file"), file), flags, a.Environ)
+	etcd, err := etcdconf.Load(file, flags, a.Environ)
 	if err == nil {
 		a.dataDir, a.walDir = etcd.DataDir, etcd.WALDir
 	}
 	return etcd, err
 }
 
-// nodeConfig reads etcd's configuration and the settings of discovery. It reads no password.
-func (a *app) nodeConfig(c *cli.Context, command []string) (agent.Node, error) {
+// etcdSettings returns etcd's configuration file and flags, from its command line and from this one.
+func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdconf.Flag, err error) {
+	file, flags, err = etcdconf.ExecFlags(command)
+	for _, f := range etcdconf.Flags() {
+		if c.IsSet(f.Name) {
+			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)}) // a boolean reads as "true" or "false"
+		}
+	}
+	return cmp.Or(c.String("config-file"), file), flags, err
+}
+
+// nodeConfig is readNode for a command that needs a complete answer from a discovery source.
+func (a *app) nodeConfig(c *cli.Context) (agent.Node, error) {
+	node, err := a.readNode(c, nil)
+	// On a host, the size may be only in a unit. The size of a running cluster is its own.
+	if err == nil && (c.Bool("rebirth") || !a.onHost && node.Discovery.List == nil) {
+		err = checkSize(node)
+	}
+	return node, err
+}
+
+// checkSize refuses a --size with which the members of a new cluster are not known.
+func checkSize(node agent.Node) error {
+	switch o := node.Discovery; {
+	case o.Size == 0 && strings.HasPrefix(o.Source, "srv:"):
+		return usageWithHints("--size N is missing: SRV records do not show whether an answer is complete",
+			"set --size or ETCDINIT_SIZE to the number of members")
+	case o.List == nil || o.Size == len(o.List):
+		return nil
+	case node.Etcd.InitialCluster != "":
+		return node.Etcd.CheckInitialAlone(o.Size)
+	default:
+		return noSource(node.Etcd)
+	}
+}
+
+func noSource(etcd *etcdconf.Config) error {
+	if etcd.File != "" {
+		return usageWithHints("no discovery source: "+etcd.File+" has no discovery-srv and no initial-cluster",
+			"add discovery-srv: DOMAIN to that file, or set --discovery URL")
+	}
+	return usageWithHints("no discovery source", "set --discovery-srv DOMAIN, --discovery URL, or etcd's initial-cluster")
+}
+
+// readNode reads etcd's configuration and the settings of discovery. It reads no password.
+func (a *app) readNode(c *cli.Context, command []string) (agent.Node, error) {
 	etcd, err := a.etcdConfig(c, command)
 	if err != nil {
 		return agent.Node{}, err
@@ -72,20 +111,15 @@ func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.O
 	}
 	var errs []error
 	switch {
-	case o.Source == "" && etcd.DiscoverySRV == "" && etcd.File != "":
-		errs = append(errs, usageWithHints("no discovery source: "+etcd.File+" has no discovery-srv",
-			"add discovery-srv: DOMAIN to that file, or set --discovery URL"))
-	case o.Source == "" && etcd.DiscoverySRV == "":
-		errs = append(errs, usageWithHints("no discovery source", "set --discovery-srv DOMAIN, or --discovery URL"))
-	case o.Source == "":
+	case o.Source != "":
+	case etcd.DiscoverySRV != "":
 		o.Source = "srv://" + etcd.DiscoverySRV
+	default:
+		members, err := etcd.StockMembers()
+		o.Source, o.List, o.Size, errs = "initial-cluster", members, cmp.Or(o.Size, len(members)), append(errs, err)
 	}
 	if o.Size < 0 {
 		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", o.Size))
-	}
-	if o.Size == 0 && strings.HasPrefix(o.Source, "srv:") && (!a.onHost || c.Bool("rebirth")) { // the size may be only in a unit
-		errs = append(errs, usageWithHints("--size N is missing: SRV records do not show whether an answer is complete",
-			"set --size or ETCDINIT_SIZE to the number of members"))
 	}
 	for _, s := range c.StringSlice("dns-server") {
 		if s == "" { // an empty variable
@@ -115,7 +149,7 @@ func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.O
 // a problem with them means.
 func (a *app) initConfig(c *cli.Context, command []string) (cfg agent.Config, err error) {
 	a.openOutputs(c, command)
-	cfg.Node, err = a.nodeConfig(c, command)
+	cfg.Node, err = a.readNode(c, command)
 	if cfg.Etcd == nil {
 		return cfg, err
 	}
@@ -136,7 +170,7 @@ func (a *app) initConfig(c *cli.Context, command []string) (cfg agent.Config, er
 		return cfg, usage(err)
 	}
 	checkJoin, restoreErr := a.prepareJoin(c, &cfg), a.restoreConfig(c, &cfg)
-	cfg.CheckSeeding = func(ctx context.Context) error { return cmp.Or(checkJoin(ctx), restoreErr) }
+	cfg.CheckSeeding = func(ctx context.Context) error { return cmp.Or(checkSize(cfg.Node), checkJoin(ctx), restoreErr) }
 	return cfg, nil
 }
 

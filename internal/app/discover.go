@@ -35,9 +35,12 @@ func (a *app) runDiscover(c *cli.Context) error {
 			return err
 		}
 	}
-	node, err := a.nodeConfig(c, nil)
+	node, err := a.nodeConfig(c)
 	if err != nil {
 		return err
+	}
+	if node.Discovery.List != nil && node.Etcd.InitialCluster == "" {
+		return noSource(node.Etcd)
 	}
 	node.Commands.Flags = "" // the error would recommend this same command
 	if c.Bool("probe") {

@@ -31,6 +31,9 @@ exec reads etcd's flags and config file from that command, so you give them only
 once. It first runs the command with --version, unless --etcd-version is set.
 --report contains the errors of etcdinit, not those of etcd.
 
+Without a discovery source, the members are those of etcd's initial-cluster, so
+it is enough to put exec in front of an etcd that already runs.
+
    etcdinit exec --size 3 -- etcd --config-file /etc/etcd/etcd.yaml
    etcdinit exec --size 3 --discovery-srv example.org -- etcd --data-dir /var/lib/etcd \
      --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379`,
@@ -51,11 +54,27 @@ func (a *app) runExec(c *cli.Context) error {
 			Hints: []string{"give the path of etcd, or add its directory to PATH"},
 		}
 	}
+	if etcdconf.StartsNoMember(command) {
+		return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
+	}
 	if err := etcdconf.CheckCommand(command); err != nil {
 		return err
 	}
 	if flag := misplaced(command[1:]); flag != "" {
 		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
+	}
+	file, flags, _ := etcdSettings(c, command) // CheckCommand has read them
+	_, etcdsOwn, _ := etcdconf.ExecFlags(command)
+	switch stock := etcdconf.Glance(file, flags, a.Environ); {
+	case c.String("discovery") != "" || stock.HasSRV:
+	case stock.Unmanaged != "" && len(flags) == len(etcdsOwn) && c.String("config-file") == "": // otherwise etcd would lack settings
+		exit.Message{
+			Msg:  "etcd starts unchecked, because etcdinit cannot manage a member with " + stock.Unmanaged,
+			Note: "There is no check for a lost disk or for damaged or foreign data, no replacement and no restore.",
+		}.Warn(a.log)
+		return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
+	case stock.Nameless:
+		a.Environ = append([]string{"ETCD_NAME=" + etcdconf.DefaultName}, a.Environ...)
 	}
 	cfg, err := a.initConfig(c, command)
 	if err != nil {
@@ -125,6 +144,11 @@ func (a *app) become(ctx context.Context, cfg agent.Config, r *agent.Result, pat
 		return err
 	}
 	a.log.Info("starting "+path, zap.Strings("args", argv[1:]))
+	return replaceBy(ctx, path, argv, env, func() { a.promoteBeside(cfg, r) })
+}
+
+// replaceBy replaces this process by a program. The functions in last are called just before.
+func replaceBy(ctx context.Context, path string, argv, env []string, last ...func()) error {
 	// etcd gets the signals from now on; a signal that came earlier ends this run.
 	if os.Getpid() != 1 { // process 1 gets no signal unless it has a handler
 		signal.Reset(os.Interrupt, syscall.SIGTERM)
@@ -132,6 +156,8 @@ func (a *app) become(ctx context.Context, cfg agent.Config, r *agent.Result, pat
 	if err := sleep.For(ctx, time.Millisecond); err != nil { // the handler of a signal is another goroutine
 		return err
 	}
-	a.promoteBeside(cfg, r)
+	for _, f := range last {
+		f()
+	}
 	return fmt.Errorf("exec %s: %w", path, syscall.Exec(path, argv, env))
 }

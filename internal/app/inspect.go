@@ -96,7 +96,7 @@ func (a *app) runVerify(c *cli.Context) error {
 		err = diagnosis.Startable(state)
 	default:
 		var node agent.Node
-		if node, err = a.nodeConfig(c, nil); err == nil {
+		if node, err = a.nodeConfig(c); err == nil {
 			node.Commands.Rerun = nil // it is unknown here how the service is started
 			_, err = agent.Check(c.Context, node, state)
 		}

@@ -68,12 +68,18 @@ type membersConfig struct {
 func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 	cfg := membersConfig{endpoints: endpoints(c), timeout: c.Duration("timeout")}
 	if len(cfg.endpoints) == 0 || c.String("discovery") != "" || c.Int("size") != 0 && a.onMember(c) {
-		node, err := a.nodeConfig(c, nil)
+		node, err := a.nodeConfig(c)
 		if err != nil {
 			return cfg, err
 		}
 		cfg.finder = &peerset.Finder{Options: node.Discovery, Etcd: node.Etcd, Log: a.log, OnWait: a.progress.Show}
 		cfg.commands = node.Commands
+		if node.Discovery.List != nil { // it may be stale, so it only gives the first endpoints
+			if len(cfg.endpoints) == 0 {
+				cfg.endpoints = cfg.finder.ListedEndpoints()
+			}
+			cfg.finder = nil
+		}
 		if a.onHost && node.Discovery.Size == 0 && strings.HasPrefix(node.Discovery.Source, "srv:") {
 			a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
 			if cfg.finder = nil; len(cfg.endpoints) == 0 {

@@ -106,6 +106,11 @@ func (a *app) runPromote(c *cli.Context) error {
 		a.log.Info("etcd has exited, so its promotion stops; the next start resumes it")
 		return nil
 	}
+	if exit.Reason(err) == "learner-not-ours" && c.Bool("stay") { // a sidecar must not fail
+		exit.Describe(err).Warn(a.log)
+		<-c.Done()
+		return nil
+	}
 	if err != nil {
 		a.endRemoved(beside, err)
 		return err
@@ -223,6 +228,11 @@ func (a *app) startSelf(args []string) (*exec.Cmd, error) {
 // started by a child that exits at once. The init process then adopts it.
 func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
 	if !r.Learner {
+		return
+	}
+	// A learner that was added by hand knows no voter's client URL, and its promotion is the operator's.
+	if !r.Joined && (cfg.Discovery.List != nil || a.lookupEnv("ETCDINIT_ENDPOINTS")+a.lookupEnv("ETCDCTL_ENDPOINTS") == "") {
+		a.log.Info("this learner was not added by etcdinit, and stays one until etcdctl member promote is run")
 		return
 	}
 	args := append(promoteArgs(cfg.Etcd), "--beside", strconv.Itoa(os.Getpid()))

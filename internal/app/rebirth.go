@@ -19,7 +19,7 @@ import (
 )
 
 func (a *app) runRebirth(c *cli.Context) error {
-	node, err := a.nodeConfig(c, nil)
+	node, err := a.nodeConfig(c)
 	if err != nil {
 		return err
 	}

@@ -97,8 +97,8 @@ func (a *app) runRescue(c *cli.Context) error {
 	}
 	etcd, err := a.etcdConfig(c, nil)
 	node := agent.Node{Etcd: etcd}
-	if err == nil && (c.String("discovery") != "" || etcd.DiscoverySRV != "") {
-		node, err = a.nodeConfig(c, nil)
+	if err == nil && (c.String("discovery") != "" || etcd.DiscoverySRV != "" || etcd.InitialCluster != "" && len(endpoints(c)) == 0) {
+		node, err = a.nodeConfig(c)
 	}
 	if err != nil {
 		return err

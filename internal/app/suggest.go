@@ -104,9 +104,10 @@ func knownVariables(program *cli.App) []string {
 }
 
 // generatedVariable reports whether Kubernetes sets this variable for a Service whose name begins
-// with etcdinit, or whether a printed command uses it in place of a secret argument.
+// with etcdinit, a printed command uses it in place of a secret argument, or it tells the tests where
+// etcd is.
 func generatedVariable(name, value string) bool {
-	const names = `_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$|^ETCDINIT_ARG\d+$`
+	const names = `_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$|^ETCDINIT_(ARG\d+|TOOLS(_DIR)?)$`
 	return regexp.MustCompile(names).MatchString(name) || strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")
 }
 

@@ -31,7 +31,7 @@ Exit statuses: 0 done, 34 no proof before the timeout, 43 no pending seed.`,
 }
 
 func (a *app) runWithdraw(c *cli.Context) error {
-	node, err := a.nodeConfig(c, nil)
+	node, err := a.nodeConfig(c)
 	if err != nil {
 		return err
 	}

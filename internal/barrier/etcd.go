@@ -17,18 +17,11 @@ type EtcdAnswer struct {
 
 // MemberAt returns the listed member that has one of the peer URLs.
 func (a EtcdAnswer) MemberAt(urls []string) (Member, bool) {
-	i := slices.IndexFunc(a.Members, func(m Member) bool { return ShareURL(m.PeerURLs, urls) })
+	i := slices.IndexFunc(a.Members, func(m Member) bool { return hosturl.Share(m.PeerURLs, urls) })
 	if i < 0 {
 		return Member{}, false
 	}
 	return a.Members[i], true
-}
-
-// ShareURL reports whether two lists have a URL in common.
-func ShareURL(a, b []string) bool {
-	return slices.ContainsFunc(a, func(x string) bool {
-		return slices.ContainsFunc(b, func(y string) bool { return hosturl.Same([]string{x}, []string{y}) })
-	})
 }
 
 // Question says for whom an etcd is asked. With the zero value, only its member list is read.

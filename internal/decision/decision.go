@@ -28,6 +28,7 @@ type Policy struct {
 	AskNobody bool      // --bootstrap-quorum=none
 	Without   []string  // the members that a roster leaves out
 	Existing  bool      // initial-cluster-state: existing in etcd's configuration
+	EtcdsList bool      // there is no discovery source, so the members are those of initial-cluster
 	IfRunning IfRunning // what an empty disk does if its cluster runs; "" is Refuse
 }
 
@@ -57,6 +58,10 @@ type Input struct {
 	Expired    bool // --timeout has passed
 	// UnlistedCaller is set if an etcd that is not in the plan lists this node's URL.
 	UnlistedCaller bool
+	// AddedForASecond is set if NeverStarted has held that long.
+	AddedForASecond bool
+	// OwnChange is set if this run, or one that was killed, has begun to change the running cluster.
+	OwnChange bool
 }
 
 // Step is what to do next.

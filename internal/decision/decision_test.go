@@ -22,9 +22,12 @@ var updateTable = flag.Bool("update-table", false, "rewrite the decision table i
 
 func abc() barrier.Plan {
 	return barrier.Plan{
-		Digest: "d", Self: "a1", Members: []barrier.Member{{ID: "a1", Name: "a"}, {ID: "b1", Name: "b"}, {ID: "c1", Name: "c"}},
+		Digest: "d", Self: "a1",
+		Members: []barrier.Member{{ID: "a1", Name: "a", PeerURLs: []string{myURL}}, {ID: "b1", Name: "b"}, {ID: "c1", Name: "c"}},
 	}
 }
+
+const myURL = "http://a:2380"
 
 func rosterFrom(a, b, c roster.DiskID) (r roster.Roster) {
 	for _, s := range []roster.Seat{{Member: "a1", Disk: a}, {Member: "b1", Disk: b}, {Member: "c1", Disk: c}} {
@@ -68,10 +71,15 @@ func peerStates() []barrier.PeerView {
 	with(barrier.IsReleased, near)
 	with(barrier.OtherCluster, nil, counted)
 	with(barrier.OtherCluster, nil, counted, agreed)
-	with(barrier.OtherCluster, nil, func(v *barrier.PeerView) { v.Last.Members = []barrier.Member{{ID: "91", Learner: true}} })
-	with(barrier.OtherCluster, nil, func(v *barrier.PeerView) {
-		v.Last.Members = []barrier.Member{{ID: "91", Name: "a", Learner: true}, {ID: "92", Learner: true, Started: true}, {ID: "93"}}
-	})
+	me := []string{myURL}
+	for _, members := range [][]barrier.Member{
+		{{ID: "91", PeerURLs: me, Learner: true}},
+		{{ID: "91", PeerURLs: me, Name: "a", Learner: true}, {ID: "92", Learner: true, Started: true}, {ID: "93"}},
+		{{ID: "91", PeerURLs: me}, {ID: "92", Started: true}},
+		{{ID: "91", PeerURLs: me, Name: "a", Started: true}},
+	} {
+		with(barrier.OtherCluster, nil, func(v *barrier.PeerView) { v.Last.Members = members })
+	}
 	with(barrier.Inconclusive, nil, firm)
 	with(barrier.Unstarted, nil, firm)
 	with(barrier.Started, nil, firm)
@@ -96,6 +104,8 @@ func policies() []policy {
 		{"join", Policy{IfRunning: Join}},
 		{"replace", Policy{IfRunning: Replace}},
 		{"existing, join", Policy{Existing: true, IfRunning: Join}},
+		{"etcd's list", Policy{EtcdsList: true}},
+		{"etcd's list, existing", Policy{EtcdsList: true, Existing: true}},
 		{"existing, none, replace", Policy{Existing: true, AskNobody: true, IfRunning: Replace}},
 	}
 }
@@ -158,6 +168,8 @@ type expectation struct {
 	counted, uncounted, mineReleased, myDiskReleased, waitsForMe int
 	notBound, notAgreed, notThere                                int
 	added                                                        int // etcds that list me as a learner which has not started
+	listStarted, listUnstarted                                   int // etcds that list me so
+	longest                                                      []barrier.Member
 }
 
 func (e *expectation) peer(p *barrier.PeerView) {
@@ -187,6 +199,13 @@ func (e *expectation) peer(p *barrier.PeerView) {
 	count(&e.uncounted, etcd && !p.Counted)
 	for _, m := range p.Last.Members {
 		count(&e.added, etcd && !p.Counted && m.Learner && m.Name == "" && !m.Started)
+	}
+	if list := p.Last.Members; etcd && !p.Counted && len(list) > 0 { // each list begins with me
+		count(&e.listStarted, list[0].Started)
+		count(&e.listUnstarted, !list[0].Started)
+		if len(list) > len(e.longest) {
+			e.longest = list
+		}
 	}
 	count(&e.mineReleased, released && slices.Equal(theirs, v.Roster))
 	count(&e.myDiskReleased, released && mySeat == v.Disk)
@@ -312,9 +331,14 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return StepOpenBarrier, 0, RuleAsk
 	case v.Self >= barrier.OtherCluster && v.Self <= barrier.Removed:
 		return StepRefuse, 42, RuleOwnEtcd
+	case in.Policy.EtcdsList && !in.OwnChange && e.listUnstarted > 0:
+		if othersPublished := len(e.longest) < 3; e.listStarted == 0 && (in.AddedForASecond || othersPublished) {
+			return StepKeep, 0, RuleAdded
+		}
+		return e.wait(34, RuleAddedWait)
 	case e.uncounted > 0:
 		return e.running()
-	case in.Policy.Existing && in.Policy.IfRunning == "":
+	case in.Policy.Existing && in.Policy.IfRunning == "" && !in.Policy.EtcdsList:
 		return StepRefuse, 42, RuleExisting
 	case in.Policy.Existing:
 		return e.wait(34, RuleToJoin)
@@ -401,6 +425,7 @@ func (p *product) at(n int) *Input {
 	in := &p.in
 	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Discovered: Discovered(digit(6)), Asked: digit(2) == 0, Expired: digit(2) == 0}
 	in.Restart, in.UnlistedCaller = check, k%29 == 0
+	in.AddedForASecond, in.OwnChange = k%5 == 0, k%11 < 3
 	if in.Discovered > DiscoveredNobody {
 		in.Discovered, in.Cached = DiscoveredNobody, true
 	}

@@ -137,6 +137,9 @@ func runningRows() []Row {
 		return rowOf(rule, "empty", peers, out, all(theirs, when), step, status, runs)
 	}
 	return []Row{
+		seen(RuleVoterOwed, "an etcd lists me as a voter that was added and has not started, and has no quorum without me",
+			"a human must decide",
+			all(quorumNeedsMe, either(not(wanted), cluster(func(r *Running) bool { return r.Retryable }))), StepRefuse, exit.Unsafe),
 		seen(RuleRunning,
 			"an etcd outside the roster that I propose; `--if-running=refuse`, and no etcd lists me as a learner that has not "+
 				"started",

@@ -58,7 +58,11 @@ func runnings() []Running {
 // running: an etcd runs that does not belong to the roster that I propose.
 func (e *expectation) running() (Step, exit.Status, Rule) {
 	r, join, replace := &e.in.Running, e.in.Policy.IfRunning != "", e.in.Policy.IfRunning == Replace
-	if !join && !r.Invited && e.added == 0 {
+	unwanted := !join && !r.Invited && e.added == 0
+	if secondVoter := len(e.longest) == 2 && e.listStarted == 0; secondVoter && (unwanted || r.Retryable) {
+		return StepRefuse, 42, RuleVoterOwed
+	}
+	if unwanted {
 		return StepRefuse, 42, RuleRunning
 	}
 	if e.in.View.Self == barrier.Duplicate {

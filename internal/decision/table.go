@@ -71,7 +71,7 @@ func dataRows() []Row {
 			on(DiskRecovering), StepRefuse, exit.Unsafe),
 		rowOf(RuleDamaged, "half-written, mixed or corrupt", "not asked", "nothing is touched",
 			on(DiskDamaged), StepRefuse, exit.Damaged),
-		rowOf(RuleUnnamed, "of a member that has not caught up and has no name yet", "not asked", "nothing is touched",
+		rowOf(RuleUnnamed, "of a member that has not caught up and has no name yet; with a discovery source", "not asked", "nothing is touched",
 			on(DiskUnnamed), StepRefuse, exit.Foreign),
 		rowOf(RulePackage, "the one-member cluster of a distribution's package, where more members are expected", "not asked",
 			"nothing is touched",
@@ -148,7 +148,9 @@ func emptyRows() []Row {
 	empty := on(DiskEmpty, DiskPrepared)
 	single := func(in *Input) bool { return in.Members == 1 }
 	existing := func(in *Input) bool { return in.Policy.Existing }
-	joins := func(in *Input) bool { return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace }
+	joins := func(in *Input) bool {
+		return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace || in.Policy.EtcdsList
+	}
 	return slices.Concat([]Row{
 		rowOf(RuleUnmarked, "empty, and without the file that `--require-mark` names", "not asked", "wait: the volume may be mounted later",
 			all(empty, func(in *Input) bool { return in.Unmarked }), StepWait, exit.Unsafe),
@@ -170,10 +172,11 @@ func emptyRows() []Row {
 			all(empty, not(asked)), StepOpenBarrier, 0),
 		rowOf(RuleOwnEtcd, "empty", "an etcd at my own URL", "another etcd runs as this member",
 			all(empty, ownEtcd), StepRefuse, exit.Unsafe, runs),
-	}, runningRows(), []Row{
+	}, addedRows(), runningRows(), []Row{
 		rowOf(RuleExisting, "empty", "no etcd, and `initial-cluster-state: existing` without `--if-running`", "a new cluster is never started",
 			all(empty, existing, not(joins)), StepRefuse, exit.Unsafe, awaitedEtcd),
-		rowOf(RuleToJoin, "empty", "no etcd, and `initial-cluster-state: existing` with `--if-running`", "wait: a new cluster is never started",
+		rowOf(RuleToJoin, "empty", "no etcd, and `initial-cluster-state: existing` with `--if-running` or without a discovery source",
+			"wait: a new cluster is never started",
 			all(empty, existing), StepWait, exit.Disagree, awaitedEtcd),
 		rowOf(RuleEarly, "empty, with a disk ID", "one peer is released under a roster with **my** disk, and an etcd of that roster runs",
 			"wait: that etcd may have been started on a pending seed",

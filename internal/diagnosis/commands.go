@@ -32,9 +32,19 @@ func (f *Facts) adviseJoin(e *exit.Error, lead string, peers []barrier.PeerView,
 	}
 }
 
+// listsOnlyItself reports whether an empty disk would start a new cluster once its member is removed:
+// nobody connects to it then, and it knows nobody to ask.
+func (f *Facts) listsOnlyItself() bool {
+	members, _ := f.Etcd.StockMembers()
+	return f.EtcdsList && len(members) == 1
+}
+
 // startWith tells the operator to change --if-running where no command can do that.
 func (f *Facts) startWith(policy string) string {
 	text := "start with --if-running=" + policy + " (ETCDINIT_IF_RUNNING=" + policy + ")"
+	if policy == "join" && f.listsOnlyItself() {
+		text = "list all members in initial-cluster, set initial-cluster-state to existing, and " + text
+	}
 	if !f.Commands.Exec {
 		text += ", followed by etcdinit promote"
 	}
@@ -104,6 +114,9 @@ func (f *Facts) ownEntry(members []barrier.Member) int {
 // addition starts this node so that it joins, and promotes it. It returns nil if no command can do
 // that. A node joins a cluster of etcd 3.4 only if it states which etcd it runs.
 func (f *Facts) addition(peers []barrier.PeerView) []string {
+	if f.listsOnlyItself() {
+		return nil
+	}
 	c := f.Commands
 	old := slices.ContainsFunc(peers, func(p barrier.PeerView) bool { return etcdconf.Older(p.Last.Version, "3.5.0") })
 	if old && f.EtcdVersion == "" {

@@ -92,7 +92,8 @@ func (f *Facts) onlyMember() bool {
 // DatabaseAhead is the warning for a start from a database that has applied more than its log contains.
 func DatabaseAhead(s *seed.State) exit.Message {
 	return exit.Message{
-		Msg:     "the database is ahead of the log, as after a crash of a follower: the leader sends the missing entries again",
+		Msg:     "the database is ahead of the log, as after a crash of a follower",
+		Note:    "The leader sends the missing entries again.",
 		Details: []string{exit.Detail("data directory", s.DataDir), exit.Detail("missing entries", strconv.FormatUint(s.DatabaseAhead, 10))},
 		Hints:   []string{"if the log was rolled back or restored from a backup instead, stop etcd and replace this member"},
 	}

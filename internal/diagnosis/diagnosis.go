@@ -27,6 +27,7 @@ type Facts struct {
 	Etcd         *etcdconf.Config
 	EtcdVersion  string // "" if unknown
 	Source       string // of discovery
+	EtcdsList    bool   // there is no source, so the members are those of initial-cluster
 	Size         int
 	Without      []string
 	RequireMark  string

@@ -122,6 +122,10 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 		s.Kind, s.Self = seed.Valid, nil
 	case decision.RuleRemovedDisk:
 		s.Kind, s.Removed = seed.Valid, []types.ID{s.MemberID}
+	case decision.RuleVoterOwed:
+		added := f.etcd("a", "b")
+		added.Members[0].Name, added.Members[0].Started = "", false
+		f.sees(probes{"b": added})
 	case decision.RuleDuplicate:
 		f.View.Self = barrier.Duplicate
 	default: // the facts above are enough

@@ -23,9 +23,27 @@ func (f *Facts) joinRefusal(out decision.Outcome) *exit.Error {
 		e := f.entryRefusal(out)
 		e.Note = f.joinNote(e.Note)
 		return e
+	case decision.RuleVoterOwed:
+		return f.voterOwed(out)
 	default: // the others have no command that adds this node
 		reason, m := f.joinMessage(out)
 		return &exit.Error{Reason: reason, Msg: m.Msg, Details: m.Details, Note: f.joinNote(m.Note), Hints: m.Hints, Commands: m.Commands}
+	}
+}
+
+// voterOwed is the refusal for a voter that was added by hand to a cluster that now needs it.
+func (f *Facts) voterOwed(out decision.Outcome) *exit.Error {
+	answer, _ := decision.NeverStarted(&f.View)
+	me, _ := answer.MemberAt(f.Plan.Self.PeerURLs)
+	return &exit.Error{
+		Reason: "voter-added", Msg: f.short() + " was added as a voter, and its cluster has no quorum until it runs",
+		Details: []string{
+			f.directory(), exit.Detail("cluster", clusterOf(&answer.ProbeResult, true)), exit.Detail("member", me.ID),
+			exit.Detail("running on", names(out.Peers)),
+		},
+		Note:     "Without a quorum, it cannot be added again as a learner. " + f.Note(),
+		Hints:    []string{"to take its place with a copy of the cluster's data, run this and start again:"},
+		Commands: []string{f.Commands.Etcdinit("rescue --as-member " + me.ID)},
 	}
 }
 
@@ -73,6 +91,10 @@ func (f *Facts) joinMessage(out decision.Outcome) (reason string, m exit.Message
 		return "nobody-runs", exit.Message{
 			Msg: `initial-cluster-state is "existing", but no member of the cluster answers`, Details: f.explain(out).Details,
 			Hints: []string{"start the other members", "to bootstrap a new cluster, remove initial-cluster-state"},
+		}
+	case decision.RuleAddedWait:
+		return "cluster-not-ready", exit.Message{
+			Msg: "the running members do not yet agree that " + me + " has never started", Details: []string{exit.Detail("asked", at(out.Peers))},
 		}
 	case decision.RuleJoinStarted:
 		return "disk-copied", exit.Message{
@@ -219,7 +241,7 @@ func (f *Facts) joinWhy(out decision.Outcome) exit.Message {
 			Msg: f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?",
 		}
 	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral, decision.RuleStaleDiscovery, decision.RuleJoinWait,
-		decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleOthersFirst:
+		decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleOthersFirst, decision.RuleAddedWait:
 		_, m := f.joinMessage(out)
 		return m
 	default: // the others do not wait for a running cluster
@@ -234,7 +256,7 @@ func (f *Facts) joinAwaited(out decision.Outcome) string {
 		return "the volume"
 	case decision.RuleDuplicate:
 		return "another run of this member to exit"
-	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral:
+	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral, decision.RuleAddedWait:
 		return "the running cluster"
 	case decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod:
 		return "the replacement of a lost disk to be safe"

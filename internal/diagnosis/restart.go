@@ -75,7 +75,7 @@ func (f *Facts) RejoinPending(r restart.Result, obstacle string, joins bool) *ex
 	if r.Proof == restart.Unconfirmed {
 		e := &exit.Error{
 			Status: exit.Disagree, Reason: "removal-unconfirmed",
-			Msg:     "a minority of the voters reports this member as removed, and the others do not confirm it",
+			Msg:     "a minority of the voters reports this member as removed",
 			Details: f.restartDetails(r, "reported by"), Note: unchanged,
 			Hints: []string{"if that etcd was started with --force-new-cluster by mistake, stop it: this member then starts by itself"},
 		}

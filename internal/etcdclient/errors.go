@@ -49,6 +49,14 @@ func (e *Error) Unwrap() error { return e.Err }
 // Retryable reports that the same request may succeed later, without a repair.
 func (e *Error) Retryable() bool { return e.Reason != Denied && e.Reason != Other }
 
+// FromLearner reports that a learner was asked for something that only a voter can answer.
+func (e *Error) FromLearner() bool { return fromLearner(e.Err) }
+
+func fromLearner(err error) bool {
+	known := etcdError(err) // rpctypes has no client-side value for this error
+	return known != nil && rpctypes.ErrorDesc(known) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)
+}
+
 // ReasonOf is the reason of a failed request; Other if the error is not an *Error.
 func ReasonOf(err error) Reason {
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -97,8 +105,8 @@ func reasonFor(err error) Reason {
 		rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutDueToConnectionLost, rpctypes.ErrTimeoutWaitAppliedIndex:
 		return NoQuorum
 	}
-	if known != nil && rpctypes.ErrorDesc(known) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner) {
-		return Unreachable // another endpoint is needed; rpctypes has no client-side value for this error
+	if fromLearner(err) {
+		return Unreachable // another endpoint is needed
 	}
 	code := status.Code(err)
 	if e, ok := errors.AsType[rpctypes.EtcdError](err); ok {

@@ -247,6 +247,9 @@ func (c *Config) CheckAdvertise(size int, peerURLs, clientURLs []string) error {
 	if err := c.checkAdvertise("initial-advertise-peer-urls", size, c.AdvertisePeerURLs, peerURLs); err != nil {
 		return err
 	}
+	if slices.ContainsFunc(peerURLs, onLocalhost) { // the whole cluster is on this host
+		return nil
+	}
 	return c.checkAdvertise("advertise-client-urls", size, c.AdvertiseClients, clientURLs)
 }
 
@@ -277,9 +280,7 @@ func onLocalhost(u string) bool {
 	return ok && hosturl.Loopback(l.Host)
 }
 
-// InitialMembers returns the members of initial-cluster by name; none if it is absent. It is
-// never used as the plan: with a list that has only one member, a second cluster would start
-// when that member's disk comes back empty.
+// InitialMembers returns the members of initial-cluster by name; none if it is absent.
 func (c *Config) InitialMembers() ([]seed.Member, error) {
 	if c.InitialCluster == "" {
 		return nil, nil
@@ -317,7 +318,7 @@ func (c *Config) CheckInitialAlone(size int) error {
 	place, seen := c.place("initial-cluster"), map[string]string{}
 	if size > 0 && size != len(members) {
 		return withHint(invalidf("%s lists %d members, but the size is %d", place, len(members), size),
-			"remove initial-cluster, which is not needed here, or make them agree")
+			"make them agree, or remove the size")
 	}
 	for _, m := range members {
 		for _, u := range hosturl.CanonicalSet(m.PeerURLs) {

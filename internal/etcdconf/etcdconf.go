@@ -52,6 +52,8 @@ type Config struct {
 	CipherSuites                        []string
 	TLSMinVersion, TLSMaxVersion        string
 	MaxLearners                         int
+	// DefaultDataDir means that DataDir is etcd's default, NAME.etcd.
+	DefaultDataDir bool
 	// Warnings are about values that some minors of etcd read differently, or not at all.
 	Warnings []string
 
@@ -65,6 +67,12 @@ type Handoff struct {
 	Name                string
 	AdvertisePeerURLs   []string
 	AdvertiseClientURLs []string
+	// DataDir is set only if etcd's configuration has none.
+	DataDir string
+	// InitialCluster is set only for an etcd that joins a running cluster by itself.
+	InitialCluster string
+	// Bootstraps means that this etcd takes part in a bootstrap that stock members have begun.
+	Bootstraps bool
 	// ListenPeerURLs and ListenClientURLs are set by --listen-self only.
 	ListenPeerURLs, ListenClientURLs []string
 }

@@ -100,7 +100,8 @@ func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
 			out = append(out, args[a.first:a.last]...)
 			continue
 		}
-		replaced := a.Name == "name" || a.Name == "initial-cluster-state"          // as in a file; there is a warning for the name
+		// These are replaced as in a file. There is a warning for the name, and etcdinit has used the lists.
+		replaced := slices.Contains([]string{"name", "initial-cluster-state", "initial-cluster", "discovery-srv", "discovery-srv-name"}, a.Name)
 		narrowed := a.Name == "listen-peer-urls" || a.Name == "listen-client-urls" // requested by --listen-self
 		if same, err := sameSetting(a.Flag, value); err != nil {
 			return nil, err
@@ -133,7 +134,7 @@ func sameSetting(f Flag, value string) (bool, error) {
 func contradiction(f Flag, value string) error {
 	const where = "etcd's command line: flag --"
 	switch {
-	case f.Name == "initial-cluster", strings.HasPrefix(f.Name, "discovery"):
+	case strings.HasPrefix(f.Name, "discovery"):
 		return withHint(invalidf("%s%s cannot be used with etcdinit", where, f.Name), "remove it", fmt.Sprintf("the value is %q", f.Value),
 			"with this flag, an etcd that does not find its seeded directory would start its own cluster")
 	case f.Name == "force-new-cluster":
@@ -201,13 +202,19 @@ func without(env []string, name string) []string {
 // "existing" is the safeguard: an etcd that does not find its seed exits, instead of electing
 // itself leader of a new one-member cluster.
 func (h Handoff) flags() []Flag {
+	state := "existing"
+	if h.Bootstraps {
+		state = "new"
+	}
 	all := []Flag{
 		{"name", h.Name},
 		{"initial-advertise-peer-urls", strings.Join(h.AdvertisePeerURLs, ",")},
 		{"advertise-client-urls", strings.Join(h.AdvertiseClientURLs, ",")},
 		{"listen-peer-urls", strings.Join(h.ListenPeerURLs, ",")},
 		{"listen-client-urls", strings.Join(h.ListenClientURLs, ",")},
-		{"initial-cluster-state", "existing"},
+		{"data-dir", h.DataDir},
+		{"initial-cluster", h.InitialCluster},
+		{"initial-cluster-state", state},
 	}
 	return slices.DeleteFunc(all, func(f Flag) bool { return f.Value == "" })
 }
@@ -243,7 +250,9 @@ func EnvFile(h Handoff) []byte {
 		b.WriteString(f.Variable() + "=" + quoteEnv(f.Value) + "\n")
 	}
 	for _, flag := range emptied() {
-		b.WriteString(variable(flag) + "=\n")
+		if h.settled()[flag] == "" {
+			b.WriteString(variable(flag) + "=\n")
+		}
 	}
 	return b.Bytes()
 }

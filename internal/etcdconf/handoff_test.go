@@ -234,11 +234,6 @@ func TestExecRefuses(t *testing.T) {
 		environ                      []string
 		want                         []string
 	}{
-		{
-			"initial-cluster", "", "etcd --initial-cluster a=http://a.example.org:2380", "", nil,
-			[]string{"--initial-cluster ", "a=http://a.example.org:2380", "remove it"},
-		},
-		{"discovery", "", "etcd --discovery-srv example.org", "", nil, []string{"--discovery-srv", "example.org"}},
 		{"v2 discovery", "", "etcd --discovery https://discovery.example.org/x", "", nil, []string{"--discovery "}},
 		{"v3 discovery", "", "etcd --discovery-endpoints=http://10.0.0.1:2379", "", nil, []string{"--discovery-endpoints"}},
 		{"force new cluster", "", "etcd --force-new-cluster", "", nil, []string{"--force-new-cluster", "separate cluster"}},

@@ -31,6 +31,9 @@ func Load(file string, flags []Flag, environ []string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.DefaultDataDir = c.DataDir == "" && c.Name != ""; c.DefaultDataDir {
+		c.DataDir = c.Name + ".etcd"
+	}
 	if err := c.check(); err != nil {
 		return nil, err
 	}

@@ -136,7 +136,7 @@ func TestLoadRefuses(t *testing.T) {
 		},
 		{"one key in two cases", "Name: a\ndata-dir: /d\nname: b\n", nil, nil, []string{"FILE:3", `"name"`, `"Name"`, "line 1"}},
 		{"no file", "", nil, []string{"ETCD_CONFIG_FILE=/nonexistent/etcd.yaml"}, []string{"/nonexistent/etcd.yaml", "no such file"}},
-		{"no data dir in file", "name: a\n", nil, nil, []string{"FILE has no data-dir"}},
+		{"no data dir in file", "log-level: info\n", nil, nil, []string{"FILE has no data-dir"}},
 		{"no data dir", "", nil, nil, []string{"--data-dir", "ETCD_DATA_DIR"}},
 
 		{

@@ -9,7 +9,7 @@ import (
 func TestCheckVersion(t *testing.T) {
 	const cn = "ETCD_PEER_CERT_ALLOWED_CN=peer"
 	for _, tt := range []struct{ version, file, variable, command, refusal, warning string }{
-		{command: "etcd --initial-cluster=a=http://a:1", refusal: "--initial-cluster"},
+		{command: "etcd --discovery=http://a:1", refusal: "--discovery"},
 		{version: "3.5.35", command: "etcd --max-learners=2", refusal: "has no flag --max-learners"},
 		{version: "3.6.16", command: "etcd --enable-v2", refusal: "has no flag --enable-v2"},
 		{version: "3.6.16", command: "etcd --max-learner=2", refusal: "did you mean --max-learners"},

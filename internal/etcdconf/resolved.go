@@ -32,6 +32,7 @@ func (c *Config) Resolved(h Handoff) ([]byte, error) {
 		remove(top, func(name string) bool { return name == "peer-transport-security" })
 	}
 	have := d.values()
+	have["initial-cluster"] = "" // it was just removed
 	for _, f := range h.flags() {
 		if !hasValue(f.Name, have[f.Name], f.Value) { // otherwise it stays as its author wrote it
 			set(top, scalar(f.Value), f.Name)
@@ -60,7 +61,7 @@ func checkResolved(path string, h Handoff, out []byte) error {
 	for _, flag := range []string{
 		"initial-cluster", "discovery", "discovery-srv", "discovery-srv-name", "discovery-endpoints", "discovery-token", "discovery-config",
 	} {
-		if got[flag] != "" {
+		if got[flag] != "" && h.settled()[flag] == "" {
 			return withHint(invalidf("%s: %s comes from a merge key (<<), so it cannot be removed", path, flag),
 				"write the keys without a merge")
 		}

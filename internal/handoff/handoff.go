@@ -4,6 +4,7 @@
 package handoff
 
 import (
+	"cmp"
 	"net/netip"
 	"os"
 	"slices"
@@ -44,6 +45,15 @@ type Builder struct {
 func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 	host := hosturl.FirstHost(self.PeerURLs)
 	h := etcdconf.Handoff{Name: self.Name, AdvertisePeerURLs: self.PeerURLs, AdvertiseClientURLs: b.advertised(host, self.ClientURLs)}
+	if b.Discovery.List != nil { // etcd runs as it would without etcdinit
+		h.Name = cmp.Or(b.Etcd.Name, h.Name)
+		if len(b.Etcd.AdvertisePeerURLs) > 0 {
+			h.AdvertisePeerURLs = b.Etcd.AdvertisePeerURLs
+		}
+	}
+	if b.Etcd.DefaultDataDir { // it follows from the configured name, which may be replaced
+		h.DataDir = b.Etcd.DataDir
+	}
 	if !b.ListenSelf {
 		return h
 	}
@@ -78,7 +88,11 @@ func (b *Builder) Verify(self *seed.Member) error {
 // Write writes the settings to the files that the options name.
 func (b *Builder) Write(h etcdconf.Handoff) error {
 	if b.EnvFile != "" {
-		env := etcdconf.EnvFile(h)
+		kept := h
+		if b.Discovery.List != nil { // the next run may read this file, and needs the list
+			kept.InitialCluster = cmp.Or(h.InitialCluster, b.Etcd.InitialCluster)
+		}
+		env := etcdconf.EnvFile(kept)
 		if b.Etcd.DiscoverySRV != "" && b.Etcd.DiscoverySRVName == "" {
 			// The file empties etcd's own setting, and the next run may read that file.
 			env = append(env, "ETCDINIT_DISCOVERY="+b.Discovery.Source+"\n"...)

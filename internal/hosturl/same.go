@@ -11,6 +11,12 @@ func Same(a, b []string) bool {
 	return slices.Equal(a, b) || slices.Equal(CanonicalSet(a), CanonicalSet(b))
 }
 
+// Share reports whether two lists have a URL in common.
+func Share(a, b []string) bool {
+	inB := CanonicalSet(b)
+	return slices.ContainsFunc(CanonicalSet(a), func(u string) bool { return slices.Contains(inB, u) })
+}
+
 // CanonicalSet returns the URLs with canonical hosts, sorted and without duplicates.
 func CanonicalSet(urls []string) []string {
 	set := slices.Clone(urls)

@@ -71,11 +71,8 @@ const resolveTime = 100 * time.Millisecond
 // the system's resolver, which may differ from discovery because of /etc/hosts. Other hosts, and names
 // that the system cannot resolve yet, are dialled at their discovered addresses.
 func (o *Options) DialAsEtcd(discovered []discovery.Peer, stored []string) func(context.Context, string, string) (net.Conn, error) {
-	book, resolve := &AddressBook{}, o.Resolve
+	book, resolve := &AddressBook{}, o.resolver()
 	book.Update(discovered)
-	if resolve == nil {
-		resolve = net.DefaultResolver.LookupNetIP
-	}
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		host, port, err := net.SplitHostPort(addr)
 		if err != nil || !slices.ContainsFunc(stored, func(s string) bool { return strings.EqualFold(s, host) }) {

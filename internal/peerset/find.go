@@ -119,6 +119,9 @@ func AtDeadline(err error) error {
 
 // awaitPeers asks until the set is complete; short is called after each incomplete answer.
 func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, short func()) ([]discovery.Peer, error) {
+	if f.List != nil {
+		return f.listedPeers(ctx), nil
+	}
 	provider = f.hostNetwork(provider)
 	return discovery.Await(ctx, provider, discovery.AwaitOptions{
 		Size: f.Size,
@@ -163,6 +166,9 @@ func (f *Finder) Now(ctx context.Context, provider discovery.Provider, retry boo
 
 // PeersNow is the answer of Now: the whole set, or a part of it with the error.
 func (f *Finder) PeersNow(ctx context.Context, provider discovery.Provider, retry bool) ([]discovery.Peer, error) {
+	if f.List != nil {
+		return f.listedPeers(ctx), nil
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var last error

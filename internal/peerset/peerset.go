@@ -25,6 +25,7 @@ import (
 type Options struct {
 	Registry   discovery.Registry
 	Source     string // the discovery source's URL
+	List       List   // takes the place of a source if it is not nil
 	Size       int    // the expected number of members; 0 if the source knows it
 	DNSServers []netip.AddrPort
 	ResolvConf string
@@ -72,8 +73,13 @@ type Finder struct {
 	OnWait  func(progress.Wait)
 }
 
-// Open opens the discovery source.
-func (f *Finder) Open() (discovery.Provider, error) { return f.Registry.Open(f.Source, f.Env()) }
+// Open opens the discovery source. A List needs none.
+func (f *Finder) Open() (provider discovery.Provider, err error) {
+	if f.List == nil {
+		provider, err = f.Registry.Open(f.Source, f.Env())
+	}
+	return provider, err
+}
 
 // Discover returns the peers, and which of them this node is. If this node is not among them, it
 // returns the peers with Self -1 as well as the error. With waitForSelf, it does so only at the

@@ -22,7 +22,7 @@ func (f *Finder) matchNew(peers []discovery.Peer) (Set, error) {
 // CheckSwapped is the error for a node whose host name is another member's.
 func (f *Finder) CheckSwapped(found Set) error {
 	local, err := f.Local()
-	if err != nil {
+	if err != nil || f.List != nil {
 		return err
 	}
 	return discovery.Swapped(found.Peers, found.Self, local)
@@ -44,6 +44,13 @@ func (f *Finder) Match(peers []discovery.Peer) (Set, error) {
 		local.NameHint = ""
 		if other, oerr := discovery.MatchSelf(peers, local); oerr == nil {
 			i, err = other, nil
+		}
+	}
+	if f.List != nil {
+		if named := f.configured(peers); named >= 0 {
+			i, err = named, nil
+		} else if err != nil {
+			err = f.notListed(peers)
 		}
 	}
 	if err != nil {

@@ -253,6 +253,12 @@ func (p *Promotion) waitIfTemporary(ctx context.Context, err error) error {
 		return err
 	case e.Reason == etcdclient.Denied:
 		return etcdclient.AccessDenied(p.conn.Endpoints, err)
+	case e.FromLearner() && len(p.opts.Endpoints) == 0 && p.id.Record == nil && len(p.list.Members) == 0:
+		return &exit.Error{
+			Status: exit.Config, Reason: "learner-not-ours", Details: p.identity(),
+			Msg:   "this learner was not added by etcdinit, so no voter's client URL is known",
+			Hints: []string{"to promote it, set --endpoints to a voter"},
+		}
 	case !e.Retryable():
 		return &exit.Error{
 			Status: exit.Unsafe, Reason: "cluster-refused", Err: err,

@@ -20,6 +20,7 @@ import (
 	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 )
 
 // Disk is what a data directory stores about itself. IDs are in etcd's text form.
@@ -190,7 +191,7 @@ func isQuorum(peers []Peer) bool {
 	return slices.ContainsFunc(peers, func(lister Peer) bool {
 		voters := filter(lister.Answer.Members, func(m barrier.Member) bool { return !m.Learner })
 		present := count(voters, func(m barrier.Member) bool {
-			return slices.ContainsFunc(peers, func(p Peer) bool { return barrier.ShareURL(p.URLs, m.PeerURLs) })
+			return slices.ContainsFunc(peers, func(p Peer) bool { return hosturl.Share(p.URLs, m.PeerURLs) })
 		})
 		return present > len(voters)/2
 	})

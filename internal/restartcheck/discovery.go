@@ -35,6 +35,10 @@ func (r run) askDiscovery(ctx context.Context) error {
 	before := r.Mismatch
 	r.Mismatch = nil
 	r.otherTokenUsed()
+	if r.Finder.List != nil && !r.State.Pending {
+		r.compareList(ctx)
+		return nil
+	}
 	provider, err := r.Finder.Open()
 	if err != nil && (r.Disk == decision.DiskOurs || r.Disk == decision.DiskUsed) { // a plugin may be missing
 		r.noContradiction(peerset.Set{}, err)
@@ -115,10 +119,28 @@ func (r run) askDiscovery(ctx context.Context) error {
 	}
 }
 
+// compareList compares the data with etcd's own member list, which may be stale. Only one thing in it
+// counts against a start: it has this node and the stored member as two different entries.
+func (r run) compareList(ctx context.Context) {
+	r.Discovered = decision.DiscoveredNothing
+	found, err := r.Finder.Quick(ctx, nil, false)
+	if err != nil {
+		return
+	}
+	stored := slices.IndexFunc(found.Peers, func(p discovery.Peer) bool { return hosturl.Share(p.PeerURLs, r.State.Self.PeerURLs) })
+	if stored == found.Self {
+		r.Found, r.Discovered, r.lastLookup = &found, decision.DiscoveredSelf, found.Peers
+		return
+	}
+	if plan, err := seed.New(found.Spec(r.Dir, r.Etcd)); err == nil && stored >= 0 {
+		r.Discovered, r.Mismatch = decision.DiscoveredOther, r.Facts.ForeignData(r.State.Compare(plan), plan, found.Peer(), nil)
+	}
+}
+
 // namesStored reports whether an answer, which may be partial, has the stored member at this node.
 func (r run) namesStored(peers []discovery.Peer) bool {
 	found, err := r.Finder.Match(peers)
-	return err == nil && barrier.ShareURL(found.Peer().PeerURLs, r.State.Self.PeerURLs)
+	return err == nil && hosturl.Share(found.Peer().PeerURLs, r.State.Self.PeerURLs)
 }
 
 // awaitAnswer pauses before discovery is asked again. If the wait is over, the doubt stands. If the
@@ -196,13 +218,13 @@ func (r run) mayBeLate(c seed.Comparison, found peerset.Set) bool {
 	case !sameName && r.Finder.SelfName != "":
 		return false
 	}
-	return fromDNS
+	return fromDNS && r.Finder.List == nil
 }
 
 // allMoved reports whether discovery has this member under its stored name, and none of the stored URLs.
 func (r run) allMoved(plan *seed.Plan) bool {
 	kept := slices.ContainsFunc(r.State.Members, func(stored seed.Member) bool {
-		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return barrier.ShareURL(stored.PeerURLs, m.PeerURLs) })
+		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return hosturl.Share(stored.PeerURLs, m.PeerURLs) })
 	})
 	return !kept && r.Disk == decision.DiskOurs && len(r.State.Members) > 1 && r.State.Self.Name == plan.Self.Name
 }
@@ -258,7 +280,7 @@ func (r run) lookUpStored(ctx context.Context, provider discovery.Provider, pati
 	if known && e.Kind == discovery.Unusable && r.Disk == decision.DiskOurs && r.Mode != decision.CheckOff {
 		seen = r.Finder.AnySize(ctx, barrier.MaxMembers)
 		if size := r.Finder.Size; size > 0 && len(seen) > size {
-			if self, matchErr := r.Finder.Match(seen); matchErr == nil && !barrier.ShareURL(self.Peer().PeerURLs, r.State.Self.PeerURLs) {
+			if self, matchErr := r.Finder.Match(seen); matchErr == nil && !hosturl.Share(self.Peer().PeerURLs, r.State.Self.PeerURLs) {
 				found, err = self, nil
 			}
 		}

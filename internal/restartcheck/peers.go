@@ -124,14 +124,14 @@ func restartPeers(d restart.Disk, stored []seed.Member, discovered []discovery.P
 		peers = append(peers, restart.Peer{Name: m.Name, URLs: m.PeerURLs, Stored: true, Voter: !m.IsLearner})
 	}
 	for _, p := range discovered {
-		i := slices.IndexFunc(peers, func(known restart.Peer) bool { return barrier.ShareURL(known.URLs, p.PeerURLs) })
+		i := slices.IndexFunc(peers, func(known restart.Peer) bool { return hosturl.Share(known.URLs, p.PeerURLs) })
 		if i < 0 {
 			i, peers = len(peers), append(peers, restart.Peer{Name: p.Name, URLs: p.PeerURLs})
 		}
 		peers[i].Discovered = true
 	}
 	for i := range peers {
-		peers[i].Own = barrier.ShareURL(peers[i].URLs, d.PeerURLs)
+		peers[i].Own = hosturl.Share(peers[i].URLs, d.PeerURLs)
 	}
 	return peers
 }

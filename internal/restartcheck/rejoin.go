@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/restart"
 	"github.com/etcdinit/etcdinit/seed"
@@ -31,7 +31,7 @@ func (r run) findRemoved(ctx context.Context) {
 		r.Discovered = decision.DiscoveredNobody
 	case err != nil:
 		r.Log.Debug("discovery has no complete answer", zap.Error(err))
-	case len(urls) > 0 && !barrier.ShareURL(urls, found.Peer().PeerURLs):
+	case len(urls) > 0 && !hosturl.Share(urls, found.Peer().PeerURLs):
 		r.Discovered = decision.DiscoveredOther
 	default:
 		r.Found, r.Discovered = &found, decision.DiscoveredSelf
