@@ -145,8 +145,9 @@ func TestChartPageDependency(t *testing.T) {
 	page, app := pages(t)["helm"], parent(t, "helm", "")
 	entry := regexp.MustCompile("(?s)\ndependencies:.*?\n```").FindString(page)
 	host := regexp.MustCompile(`\{\{ include "etcd.clientService".*?\}\}`).FindString(page)
+	description := "apiVersion: v2\nname: app\nversion: 1.0.0" + strings.TrimSuffix(entry, "```")
 	err := errors.Join(
-		os.WriteFile(filepath.Join(app, "Chart.yaml"), []byte("apiVersion: v2\nname: app\nversion: 1.0.0"+strings.TrimSuffix(entry, "```")), 0o600),
+		os.WriteFile(filepath.Join(app, "Chart.yaml"), []byte(description), 0o600),
 		os.Mkdir(filepath.Join(app, "templates"), 0o700),
 		os.WriteFile(filepath.Join(app, "templates/host.yaml"), []byte("kind: Host\nmetadata: {namespace: etcd, name: "+host+" }"), 0o600))
 	if err != nil {

@@ -127,7 +127,8 @@ func knownVoters(ctx context.Context, node agent.Node, state *seed.State) (plan 
 			if m.IsLearner {
 				continue
 			}
-			if voters++; m.ID != state.MemberID {
+			voters++
+			if m.ID != state.MemberID {
 				plan.Members = append(plan.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs})
 			}
 		}
