@@ -241,11 +241,12 @@ func WritePoint(
 		}
 	}()
 	store := v2store.New(clusterPrefix, keysPrefix)
-	cl := membership.NewClusterFromMembers(zap.NewNop(), cluster, members)
-	if v, verr := semver.NewVersion(version); verr == nil {
-		cl.SetVersion(v, func(*zap.Logger, *semver.Version) {}, membership.ApplyV2storeOnly)
+	membership.NewClusterFromMembers(zap.NewNop(), cluster, members).Store(store)
+	if v, verr := semver.NewVersion(version); verr == nil { // SetVersion would panic on a minor that is newer than the library
+		if _, err = store.Set(membership.StoreClusterVersionKey(), false, v.String(), v2store.TTLOptionSet{}); err != nil {
+			return err
+		}
 	}
-	cl.Store(store)
 	data, err := store.SaveNoCopy()
 	if err != nil {
 		return err

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"testing"
 	"testing/iotest"
+
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // database has a first page that Copy accepts, with bbolt's magic number.
@@ -106,5 +109,19 @@ func TestCopySourceFails(t *testing.T) {
 	source := io.MultiReader(bytes.NewReader(database(4)), iotest.ErrReader(broke))
 	if _, err := Copy(t.Context(), io.Discard, source, true, nil); !errors.Is(err, broke) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// The cluster may be newer than the etcd library that is linked.
+func TestWritePointWithAnyVersion(t *testing.T) {
+	for _, version := range []string{"3.5.0", "3.8.0", "3.99.0"} {
+		dir := t.TempDir()
+		if err := WritePoint(dir, 1, []*membership.Member{{ID: 1}}, version, 3, 2, &raftpb.ConfState{Voters: []uint64{1}}); err != nil {
+			t.Fatal(err)
+		}
+		snapshot, err := read(dir + "/0000000000000002-0000000000000003.snap")
+		if err != nil || !bytes.Contains(snapshot.GetData(), []byte(`"Value":"`+version+`"`)) {
+			t.Errorf("%s: %v, %s", version, err, snapshot.GetData())
+		}
 	}
 }
