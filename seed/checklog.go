@@ -39,6 +39,9 @@ func checkLog(dirs layout, st *State, l *listing, db *membersdb.Contents, etcdVe
 	switch start := startingSnapshot(tail, l, db); {
 	case tail.Commit > tail.Last:
 		return lost("the log in %s has the commit index %d, but ends at %d", dirs.wal, tail.Commit, tail.Last)
+	case st.LogAlone && minorOf(etcdVersion) >= 7 && slices.ContainsFunc(tail.Snapshots, func(s raftlog.Snapshot) bool { return s.Index > 0 }):
+		// No .snap file shows this snapshot, but from 3.7 on the record in the log is enough for etcd.
+		return lost("%s is missing, and etcd %s needs it because the log in %s has a snapshot", path, etcdVersion, dirs.wal)
 	case start.Index > db.ConsistentIndex && slices.Contains(l.received, start.Database()):
 		return nil // etcd installs that file when it starts
 	case start.Index > db.ConsistentIndex:
@@ -97,7 +100,7 @@ func startingSnapshot(tail *raftlog.Tail, l *listing, db *membersdb.Contents) ra
 }
 
 // needsSnapFile reports whether the data may belong to etcd 3.6 or older, which ignores a snapshot
-// record without its .snap file. etcd 3.7 does not read these files, and 3.8 deletes them.
+// record without its .snap file. etcd 3.7 does not read these files, and 3.8 does not write them.
 func needsSnapFile(db *membersdb.Contents) bool { return minorOf(versionOf(db)) < 7 }
 
 // minorOf is N for a version 3.N, and 0 for any other text.

@@ -357,7 +357,7 @@ func TestRebuildable(t *testing.T) {
 	}
 }
 
-// TestWithdrawWithoutSnapFile: a restored seed stays usable when etcd 3.8 has deleted its .snap file,
+// TestWithdrawWithoutSnapFile: a restored seed stays usable without its .snap file, which etcd 3.8 does not need,
 // even if the withdrawal is interrupted between the log and the database.
 func TestWithdrawWithoutSnapFile(t *testing.T) {
 	t.Parallel()
@@ -435,4 +435,22 @@ func BenchmarkCheckLog(b *testing.B) {
 			}
 		})
 	}
+}
+
+// etcd 3.8 writes no .snap file, so only the log shows that it cannot rebuild a missing database.
+func TestDatabaseMissingAfterASnapshot(t *testing.T) {
+	spec := trio(t.TempDir(), "m1")
+	mustApply(t, spec)
+	remove(t, filepath.Join(spec.DataDir, "member", "snap", "db"))
+	want := func(version string, kind seed.Kind) {
+		t.Helper()
+		if st, err := seed.Check(mustInspect(t, spec), seed.CheckOptions{EtcdVersion: version}); err != nil || st.Kind != kind {
+			t.Errorf("etcd %q: %+v, %v", version, st, err)
+		}
+	}
+	want("3.8.0", seed.Valid)
+	writeSteps(t, spec.DataDir, entries(4, 15, 1), commitTo(15), snapshotRecord(12), cutAfter(entries(16, 17, 1)), entries(18, 19, 1))
+	want("3.8.0", seed.Broken)
+	want("3.6.0", seed.Valid)
+	want("", seed.Valid)
 }

@@ -143,7 +143,7 @@ func (l *listing) unusedDatabase(dirs layout, db *membersdb.Contents) bool {
 	if len(l.snaps) > 0 {
 		return startsFromDatabase(dirs) && l.snapshotAt(db.ConsistentIndex)
 	}
-	// etcd 3.8 deletes .snap files. A restored database begins with one entry for each member.
+	// etcd 3.8 needs no .snap file, so it may be gone. A restored database begins with one entry for each member.
 	rec, err := openMetadata(filepath.Join(dirs.data, metadataFile))
 	return err == nil && rec.Restored != nil && db.Term == 1 && db.ConsistentIndex == uint64(len(rec.Roster))
 }
