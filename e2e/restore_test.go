@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -29,6 +30,9 @@ func minors(usual ...string) []string { return someMinors(lab.Versions(), usual.
 func someMinors(all []string, usual ...string) []string {
 	if os.Getenv("ETCDINIT_E2E_MATRIX") == "" {
 		return usual
+	}
+	if released := lab.Versions(); slices.Contains(all, released[len(released)-1]) {
+		return append(slices.Clone(all), lab.Prerelease)
 	}
 	return all
 }

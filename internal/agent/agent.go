@@ -25,6 +25,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/restartcheck"
 	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/upgrade"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -140,6 +141,9 @@ const minReplaceAfter = 10 * time.Second
 func (a *agent) warnOfConfig() {
 	for _, w := range a.Etcd.Warnings {
 		a.warn(w)
+	}
+	if m, ok := upgrade.UntestedWarning(a.EtcdVersion); ok {
+		a.warnOf(m)
 	}
 	if a.IfRunning == decision.Replace && a.ReplaceAfter < minReplaceAfter {
 		a.warn("--replace-after " + a.ReplaceAfter.String() + ": a volume that is mounted a moment later can be taken for a lost disk")

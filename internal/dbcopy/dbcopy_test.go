@@ -55,6 +55,8 @@ func TestChooseGiver(t *testing.T) {
 		{"none is healthy", []Donor{sick, lost}, "", 0, "no member is healthy enough"},
 		{"an old one among them", []Donor{leader, follower, old}, "", 0, "3.5.6"},
 		{"3.4", []Donor{ancient}, "", 0, "3.5.6"},
+		{"an unknown minor", []Donor{follower, giver(9, func(s *etcdclient.Status) { s.Version = "3.99.0" })}, "", 0, "3.99.0 runs at"},
+		{"an unknown minor here", []Donor{leader, follower}, "3.99.0", 0, "3.99.0 will run here"},
 		{"3.4 here", []Donor{leader, follower}, "3.4.30", 0, "3.4.30"},
 	} {
 		got, err := chooseDonor(tt.givers, tt.here)

@@ -52,6 +52,8 @@ func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
 		case len(g.Status.Errors) > 0 || g.Status.IsLearner || g.Status.Leader == 0:
 		case !Usable(g.Status.Version):
 			return Donor{}, NoDonorError("etcd " + g.Status.Version + " runs at " + g.Endpoint + ": only 3.5.6 and newer send a complete database")
+		case etcdconf.NewerThanKnown(g.Status.Version):
+			return Donor{}, NoDonorError("etcd " + g.Status.Version + " runs at " + g.Endpoint + ": this etcdinit does not know its database")
 		case g.Status.Leader == g.ID:
 			leader = g
 		case best == nil || g.Status.Applied > best.Status.Applied:
@@ -62,6 +64,8 @@ func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
 		return Donor{}, NoDonorError("etcd " + etcdHere + " will run here: only 3.5 and newer start from another member's database")
 	}
 	switch {
+	case etcdconf.NewerThanKnown(etcdHere):
+		return Donor{}, NoDonorError("etcd " + etcdHere + " will run here: this etcdinit does not know its database")
 	case best != nil:
 		return *best, nil
 	case leader == nil:

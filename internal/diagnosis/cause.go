@@ -14,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/upgrade"
 )
 
 // ClusterRefused explains a request that the running cluster has refused for good. Any other error,
@@ -40,6 +41,9 @@ func JoinWarnings(s *join.Status, etcd *etcdconf.Config) (warnings []exit.Messag
 			Note:    "With that quota, this member would make the whole cluster read-only.",
 			Hints:   []string{quotaHint},
 		})
+	}
+	if m, ok := upgrade.UntestedWarning(s.UntestedVersion); ok {
+		warnings = append(warnings, m)
 	}
 	if s.VersionUnknown {
 		warnings = append(warnings, exit.Message{

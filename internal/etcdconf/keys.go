@@ -59,13 +59,13 @@ func (k key) isPath() bool {
 // The minors of etcd in the table.
 const (
 	oldestMinor = 4
-	NewestMinor = 7
+	NewestMinor = 8
 )
 
-// keyTable has every setting of etcd 3.4 to 3.7, one per line: the flag, or "!" and the path in
+// keyTable has every setting of etcd 3.4 to 3.8, one per line: the flag, or "!" and the path in
 // the file if there is no flag; the kind, or the allowed texts; the minors that have the flag, and
 // those whose file has the key ("-" for none); the path in the file if it is not the flag. The
-// tests compare it with etcd's own parser and the four servers.
+// tests compare it with etcd's own parser and the released servers.
 //
 //go:embed keys.txt
 var keyTable string

@@ -34,13 +34,16 @@ func lineOf(k key, value string) string {
 	return path + ": " + value
 }
 
-// TestTypesAsEmbedReadsThem: for every key of the newest etcd, its own parser accepts exactly
+// linkedMinor is that of the etcd library, and the newest one that is released.
+const linkedMinor = 7
+
+// TestTypesAsEmbedReadsThem: for every key of the linked etcd, its own parser accepts exactly
 // the values that the table allows.
 func TestTypesAsEmbedReadsThem(t *testing.T) {
 	t.Chdir(t.TempDir()) // etcd's parser opens log-outputs
 	const path = "etcd.yaml"
 	for name, k := range allKeys() {
-		if k.until != NewestMinor || k.kind == anything || name == "log-level" {
+		if k.until < linkedMinor || k.kind == anything || name == "log-level" {
 			continue
 		}
 		for _, value := range wrongTypes() {
@@ -56,7 +59,7 @@ func TestTypesAsEmbedReadsThem(t *testing.T) {
 				": etcd does not read "); unread != wrongType || wrongType && !refused && !warned {
 				t.Errorf("%s (%s): etcd says %v, the table %q", line, name, err, text)
 			}
-			if since := k.since == oldestMinor; unread && since && !refused {
+			if unread && k.everywhere() && !refused {
 				t.Errorf("%s: every minor refuses it, here it is a warning", line)
 			}
 		}
@@ -67,18 +70,18 @@ func TestTypesAsEmbedReadsThem(t *testing.T) {
 func TestTableIsWhole(t *testing.T) {
 	known := map[string]bool{}
 	for _, k := range allKeys() {
-		if k.since > 0 && k.until == NewestMinor {
+		if k.since > 0 && k.until >= linkedMinor {
 			known[k.yamlPath()] = true
 		}
 	}
 	for _, path := range embedKeys() {
 		if !known[path] {
-			t.Errorf("%s is etcd's, and not in the table as one of 3.%d", path, NewestMinor)
+			t.Errorf("%s is etcd's, and not in the table as one of 3.%d", path, linkedMinor)
 		}
 		delete(known, path)
 	}
 	for path := range known {
-		t.Errorf("%s is in the table as one of 3.%d, and not etcd's", path, NewestMinor)
+		t.Errorf("%s is in the table as one of 3.%d, and not etcd's", path, linkedMinor)
 	}
 }
 
@@ -209,7 +212,7 @@ func TestVariables(t *testing.T) {
 		}
 	}
 	c, err := Load("", nil, []string{"ETCD_DATA_DIR=/d", "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", "ETCD_ENABLE_DISTRIBUTED_TRACING=on"})
-	if err != nil || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "etcd 3.6 to 3.7 do not start with it") {
+	if err != nil || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "etcd 3.6 to 3.8 do not start with it") {
 		t.Errorf("%v, %+v", err, c)
 	}
 }
@@ -245,8 +248,8 @@ func TestTypeWarns(t *testing.T) {
 	}
 	want := []string{
 		file + `:5: peer-transport-security.allowed-cn: etcd reads a sequence of texts here, not a text; ` +
-			`write [ "…", "…" ] (etcd 3.5 to 3.7 do not start with it; the others do not know the key)`,
-		file + ":6: feature-gates: etcd reads a text here, not a number; put it in quotes (etcd 3.6 to 3.7 do not start with it; " +
+			`write [ "…", "…" ] (etcd 3.5 to 3.8 do not start with it; the others do not know the key)`,
+		file + ":6: feature-gates: etcd reads a text here, not a number; put it in quotes (etcd 3.6 to 3.8 do not start with it; " +
 			"the others do not know the key)",
 	}
 	if fmt.Sprint(c.Warnings) != fmt.Sprint(want) {

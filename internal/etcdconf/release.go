@@ -179,24 +179,25 @@ func (c *Config) NextClusterVersionCompatible() bool {
 	return c.enabled("next-cluster-version-compatible")
 }
 
-// DataFlags returns the arguments that a temporary etcd of the given minor needs to open this
-// member's data and to apply its log as the member would. The quota is left to the caller.
+// DataVariables returns the settings that a temporary etcd needs to open this member's data and to
+// apply its log as the member would. They are variables, because etcd ignores those that it does not
+// know, but exits on an unknown flag. The quota is left to the caller.
 // max-request-bytes and max-txn-ops are not needed, because they limit only new requests.
-func (c *Config) DataFlags(minor int) []string {
-	var args []string
+func (c *Config) DataVariables() []string {
+	var environ []string
 	for _, flag := range []string{
 		"max-learners", "v2-deprecation", "next-cluster-version-compatible", // checked when the data is opened
 		"bcrypt-cost", "experimental-enable-lease-checkpoint", "experimental-enable-lease-checkpoint-persist", "feature-gates", // used by apply
 	} {
-		k, value := allKeys()[flag], c.settings[flag].value
+		value := c.settings[flag].value
 		if flag == "feature-gates" {
 			value = strings.Join(slices.DeleteFunc(strings.Split(value, ","), func(gate string) bool {
 				return !strings.HasPrefix(strings.TrimSpace(gate), "LeaseCheckpoint")
 			}), ",")
 		}
-		if value != "" && k.flagSince <= minor && min(minor, NewestMinor) <= k.flagUntil {
-			args = append(args, "--"+flag+"="+value)
+		if value != "" {
+			environ = append(environ, variable(flag)+"="+value)
 		}
 	}
-	return args
+	return environ
 }

@@ -59,15 +59,13 @@ func TestResolvedKeepsFlagDefaults(t *testing.T) {
 	}
 }
 
-func TestDataFlags(t *testing.T) {
+func TestDataVariables(t *testing.T) {
 	c, _, err := load(t, static+"max-learners: 2\nenable-v2: true\nfeature-gates: InitialCorruptCheck=true,LeaseCheckpoint=true\n", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for minor, want := range map[int]string{5: "[]", 7: "[--max-learners=2 --feature-gates=LeaseCheckpoint=true]"} {
-		if got := fmt.Sprint(c.DataFlags(minor)); got != want {
-			t.Errorf("3.%d: got %s, want %s", minor, got, want)
-		}
+	if got := fmt.Sprint(c.DataVariables()); got != "[ETCD_MAX_LEARNERS=2 ETCD_FEATURE_GATES=LeaseCheckpoint=true]" {
+		t.Errorf("got %s", got)
 	}
 	if !c.EnableV2() || new(Config).EnableV2() {
 		t.Error("EnableV2 does not follow the file")
@@ -106,5 +104,15 @@ func TestYAMLErrors(t *testing.T) {
 	} {
 		_, file, err := load(t, text, nil)
 		expect(t, err, file, want)
+	}
+}
+
+func TestFlagsThatEtcd38Lacks(t *testing.T) {
+	for _, flag := range []string{"--max-snapshots=5", "--v2-deprecation=write-only"} {
+		for minor, refused := range map[int]bool{7: false, 8: true, NewestMinor + 1: false} {
+			if err := (&versionCheck{minor: minor}).checkFlags([]string{"etcd", flag}); (err != nil) != refused {
+				t.Errorf("%s with 3.%d: %v", flag, minor, err)
+			}
+		}
 	}
 }

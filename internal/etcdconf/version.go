@@ -12,6 +12,12 @@ func Older(here, there string) bool {
 	return known && ok && minor < theirs
 }
 
+// NewerThanKnown reports whether a version has a minor above NewestMinor.
+func NewerThanKnown(version string) bool {
+	minor, _ := Minor(version)
+	return minor > NewestMinor
+}
+
 // Minor reads the 6 of 3.6.16.
 func Minor(version string) (minor int, ok bool) {
 	rest, ok := strings.CutPrefix(strings.TrimPrefix(version, "v"), "3.")

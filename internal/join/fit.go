@@ -86,6 +86,9 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 // crashes, at each start.
 func (t *Tracker) needsVersion(ctx context.Context) Cause {
 	for m, s := range t.answering(ctx) {
+		if etcdconf.NewerThanKnown(s.Version) {
+			t.UntestedVersion = s.Version
+		}
 		if etcdconf.Older(s.Version, "3.5.0") {
 			return Cause{Kind: NeedsVersion, Member: m, Version: s.Version}
 		}

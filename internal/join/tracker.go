@@ -88,6 +88,9 @@ type Status struct {
 	ShortLog       bool // the leader sends everything faster than a database can be copied
 	MayExceedQuota bool // the database is larger than etcd's default quota, and none is configured
 	VersionUnknown bool // this node would join without knowing its etcd's version
+
+	// UntestedVersion is a member's version whose minor etcdinit does not know. It is set only with VersionUnknown.
+	UntestedVersion string
 }
 
 // Timers say since when a condition has held without a break. Each is a time since boot, and 0

@@ -348,6 +348,7 @@ func TestVersionFits(t *testing.T) {
 		{"3.6.0", "3.4.1", "", EtcdTooNew},
 		{"", "3.6.1", "3.6.0", None},
 		{"", "3.4.1", "", NeedsVersion},
+		{"", "3.99.0", "3.99.0", None},
 	} {
 		a, f := lostVoter(t)
 		a.in.EtcdVersion = tt.here
@@ -357,8 +358,8 @@ func TestVersionFits(t *testing.T) {
 		if says := a.poll(t); says.WrongVersion != (tt.why != None) || says.WrongVersion && a.Cause.Kind != tt.why {
 			t.Errorf("%+v: %t, %+v", tt, says.WrongVersion, a.Cause)
 		}
-		if a.VersionUnknown != (tt.here == "") {
-			t.Errorf("%+v: the version is unknown: %t", tt, a.VersionUnknown)
+		if a.VersionUnknown != (tt.here == "") || (a.UntestedVersion != "") != (tt.server == "3.99.0") {
+			t.Errorf("%+v: the version is unknown: %t, untested: %q", tt, a.VersionUnknown, a.UntestedVersion)
 		}
 	}
 }

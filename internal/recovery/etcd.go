@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -48,11 +47,10 @@ func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint6
 		"--listen-client-urls", "unix://"+socket, "--advertise-client-urls", peer, "--listen-peer-urls", peer,
 		"--heartbeat-interval", "20", "--election-timeout", "200",
 		"--quota-backend-bytes=-1") // with a quota, the writes at the end of the log would be dropped
-	cmd.Args = append(cmd.Args, b.dataFlags()...)
 	if minor, _ := etcdconf.Minor(b.EtcdVersion); minor == 4 { // it stores its progress only when it writes a key or a snapshot
 		cmd.Args = append(cmd.Args, "--snapshot-count=1")
 	}
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	cmd.Env = append(b.Node.Etcd.DataVariables(), "PATH="+os.Getenv("PATH"))
 	if arch := os.Getenv("ETCD_UNSUPPORTED_ARCH"); arch != "" {
 		cmd.Env = append(cmd.Env, "ETCD_UNSUPPORTED_ARCH="+arch)
 	}
@@ -88,16 +86,6 @@ func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint6
 			}
 		}
 	}
-}
-
-// dataFlags returns the member's own settings that the temporary etcd needs to open the data. If that
-// etcd prints no version, it is taken to be the one that wrote the data.
-func (b *recovery) dataFlags() []string {
-	minor, known := etcdconf.Minor(cmp.Or(b.EtcdVersion, b.version))
-	if !known {
-		return nil
-	}
-	return b.Node.Etcd.DataFlags(minor)
 }
 
 // earlyError describes a temporary etcd that exited before it had applied the whole log.
@@ -138,10 +126,11 @@ func loopbackURL(ctx context.Context) (string, error) {
 	return "http://" + l.Addr().String(), l.Close()
 }
 
-// lastLine is the last non-empty line of a program's output; after a panic, the one before its
-// stack.
+// lastLine is the last non-empty line of a program's output; after a panic or a wrong flag, the
+// one before its stack or its usage.
 func lastLine(text string) string {
 	text, _, _ = strings.Cut(text, "\ngoroutine ")
+	text, _, _ = strings.Cut(text, "\nUsage:")
 	text = strings.TrimSpace(text)
 	return strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])
 }

@@ -17,9 +17,6 @@ func CheckEtcd(etcd *etcdconf.Config, version string, state *seed.State, warn fu
 	if state.DatabaseAhead > 0 {
 		warn(diagnosis.DatabaseAhead(state))
 	}
-	if m, ok := upgrade.UntestedWarning(version); ok {
-		warn(m)
-	}
 	return upgrade.Check(upgrade.Etcd{
 		Version: version, NextCompatible: etcd.NextClusterVersionCompatible(), SkipsV2Check: etcd.SkipsV2Check(),
 	}, state)

@@ -123,11 +123,10 @@ func evidence(s *seed.State) []string {
 
 // UntestedWarning returns a warning if the etcd is newer than every minor that etcdinit knows.
 func UntestedWarning(version string) (exit.Message, bool) {
-	minor, _ := etcdconf.Minor(version)
 	return exit.Message{
 		Msg:   fmt.Sprintf("etcd %s is newer than 3.%d, the last minor that this etcdinit knows", version, etcdconf.NewestMinor),
 		Hints: []string{"upgrade etcdinit"},
-	}, minor > etcdconf.NewestMinor
+	}, etcdconf.NewerThanKnown(version)
 }
 
 // PatchWarning returns a warning if a peer runs a release of the previous minor that etcd's upgrade

@@ -19,7 +19,7 @@ func TestCheck(t *testing.T) {
 		{name: "before the members have compared versions", etcd: "3.7.3", cluster: "3.0.0"},
 		{name: "same minor", etcd: "3.6.16", cluster: "3.6.0", storage: "3.6.0"},
 		{name: "next minor", etcd: "3.6.16", cluster: "3.5.0"},
-		{name: "next minor, unknown to etcdinit", etcd: "3.8.0-alpha.0", cluster: "3.7.0", storage: "3.7.0"},
+		{name: "a pre-release of the next minor", etcd: "3.8.0-alpha.0", cluster: "3.7.0", storage: "3.7.0"},
 		{name: "a learner in the middle of the log", etcd: "3.7.3", cluster: "3.5.0", learner: true},
 		{name: "3.5 on a restored snapshot of 3.6", etcd: "3.5.35", cluster: "3.5.0", storage: "3.6.0"},
 		{name: "one skipped", etcd: "3.6.16", cluster: "3.4.0", reason: "etcd-too-new", says: "to 3.5, then to 3.6"},
@@ -51,7 +51,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestUntestedWarning(t *testing.T) {
-	for version, want := range map[string]bool{"": false, "3.7.9": false, "3.8.0": true, "3.10.1": true} {
+	for version, want := range map[string]bool{"": false, "3.7.9": false, "3.8.0": false, "3.9.0-alpha.0": true, "3.10.1": true} {
 		if _, got := UntestedWarning(version); got != want {
 			t.Errorf("UntestedWarning(%q) = %v, want %v", version, got, want)
 		}

@@ -18,6 +18,9 @@ import (
 // Versions are the minors of etcd that a seed must work for, oldest first.
 func Versions() []string { return []string{"3.4", "3.5", "3.6", "3.7"} }
 
+// Prerelease is the next minor of etcd. Only the stage matrix builds it.
+const Prerelease = "3.8"
+
 // tools finds programs: those in tools/NAME where tools/build puts them, all others in PATH.
 type tools struct {
 	root string // of the module
