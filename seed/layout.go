@@ -17,7 +17,7 @@ const (
 	proxyDir    = "proxy" // where etcd's v2 proxy kept its data
 
 	metadataFile = "member/etcdinit-seed.json"
-	pendingFile  = "member/etcdinit-pending"    // the marker of the first release; today's name ends in the cluster ID
+	pendingFile  = "member/etcdinit-pending"    // the marker of a seed without metadata; other markers end in the cluster ID
 	halfFile     = "member/etcdinit-no-wal-yet" // the log, in a separate wal-dir, was not renamed to its place yet
 	diskDir      = ".etcdinit-disk"             // has the disk ID of an empty directory
 	removalName  = ".etcdinit-removal.json"     // see NoteRemoval

@@ -45,7 +45,7 @@ func Unrelease(st *State) error {
 	})
 }
 
-// markersOf lists the possible names of st's pending marker. Seeds of the first release have no
+// markersOf lists the possible names of st's pending marker. Seeds in the older format have no
 // metadata, and no cluster ID in the marker's name.
 func markersOf(st *State) []string {
 	old := filepath.Base(pendingFile)

@@ -42,7 +42,7 @@ func (s *Staged) intact(ctx context.Context, progress func(read, size int64)) bo
 	}
 	db, err := membersdb.Read(path, lockWait)
 	if err == nil {
-		s.Alarms = db.Alarms // earlier releases did not list them in the description
+		s.Alarms = db.Alarms // the description may lack them
 	}
 	return err == nil
 }

@@ -98,7 +98,7 @@ type State struct {
 	// ListedAt are the peer URLs that the cluster still lists for a rescued member, if they
 	// are not its own; Members has its own.
 	ListedAt []string `json:"listedAt,omitempty"`
-	// Pending means that the seed is committed but not released. Seeds of the first release have no
+	// Pending means that the seed is committed but not released. Seeds in the older format have no
 	// Record.
 	Pending bool `json:"pending"`
 	// DiskID is the ID of an Empty directory, the same in a separate wal-dir; "" if it has

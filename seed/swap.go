@@ -36,7 +36,7 @@ func Settle(dataDir, walDir string, log *zap.Logger) (aside []string, err error)
 	if err = s.run(); err != nil {
 		return s.aside, explainSwap(dirs, err)
 	}
-	log.Info("the new data have replaced the old ones", zap.String("dir", dirs.data), zap.Strings("aside", s.aside))
+	log.Info("the new data has replaced the old data", zap.String("dir", dirs.data), zap.Strings("aside", s.aside))
 	return s.aside, nil
 }
 

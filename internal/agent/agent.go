@@ -29,12 +29,12 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// agent is one run. Its fields are what was observed and done so far; only the goroutine of
-// the loop uses them.
+// agent is one run of Init. Its fields are what has been observed and done so far. Only the goroutine
+// of the loop uses them, except for the atomic ones.
 type agent struct {
 	Config
 	dry      bool
-	rule     decision.Rule // of the last decision
+	rule     decision.Rule // the rule that made the last decision
 	warnings []string
 	spans    []Span
 	warned   map[string]bool // warnings that were already given
@@ -45,49 +45,49 @@ type agent struct {
 	lastSeen map[string]diagnosis.Finding
 
 	state    *seed.State                // the directory when it was last examined
-	examined atomic.Pointer[seed.State] // state; also read where peers are answered
+	examined atomic.Pointer[seed.State] // a copy of state for the goroutines that answer peers
 	verified *seed.State                // the last state that checkDisk has seen
-	disk     decision.Disk              // what state means
+	disk     decision.Disk              // the kind of directory that state describes
 	released bool                       // this run has removed the pending marker
 	seeded   bool                       // this run has written the seed
 
-	found     *peerset.Set    // the last complete answer of discovery that has this node; nil: none
-	plan      *seed.Plan      // of an empty directory: what it would hold; of a pending one: what it holds
+	found     *peerset.Set    // discovery's last complete answer with this node in it, or nil
+	plan      *seed.Plan      // the seed that an empty directory would get, or that a pending one has
 	stored    bool            // plan comes from the directory, not from discovery
-	copyTried bool            // this run has tried to copy a database, or need not
+	copyTried bool            // this run has tried to copy a database, or needs no copy
 	staging   atomic.Bool     // the snapshot is being read
-	unlimited context.Context // the run's context without --timeout, for that read and for a database copy
-	reading   time.Duration   // how long it took; 0 once --timeout was extended by it
-	withheld  atomic.Bool     // a peer got no answer because of a change: the barrier is opened again, even if the directory is as before
+	unlimited context.Context // the run's context without --timeout, for downloads that make progress
+	reading   time.Duration   // the time that downloads took and --timeout was not yet extended by
+	withheld  atomic.Bool     // a peer was denied an answer, so the barrier must be opened again
 
 	restart restartcheck.Check
 	restore restore.State
 	caller  barrier.EtcdAnswer // an etcd outside the plan that lists this node; the zero value if there is none
 
-	watcher       *peerset.Watcher // looks the records up while the agent waits
-	barrier       *barrier.Barrier // nil: peers get no answer
+	watcher       *peerset.Watcher // repeats discovery while the agent waits
+	barrier       *barrier.Barrier // nil while peers get no answer
 	callers       func(member, cluster string) []barrier.Caller
 	dryAction     Action    // the result of a dry run
-	dryWait       string    // what it would wait for
+	dryWait       string    // what a dry run would wait for
 	barrierOpened time.Time // when the barrier was opened
-	caStamp       string    // the peer trusted CA that it has read, see readCAStamp
+	caStamp       string    // identifies the peer CA file that the barrier has read
 	view          barrier.View
-	asked         bool          // view comes from a round after the last step
+	asked         bool          // view is from a round that began after the last step
 	began         time.Duration // when that round began, since boot
-	pause         time.Duration // the last wait for news
-	cluster       join.Tracker  // what a running cluster has said
-	changing      bool          // this run has begun to change its members
-	addedSince    time.Duration // since when it lists this node as never started, since boot; 0 if it does not
+	pause         time.Duration // the length of the last pause between rounds
+	cluster       join.Tracker  // what a running cluster has reported
+	changing      bool          // this run has begun to change that cluster's members
+	addedSince    time.Duration // since when it lists this node as never started, or 0
 	proof         barrier.Proof // for the message about a roster that cannot be completed
-	locked        time.Time     // when this run first saw another etcdinit work in the directory
-	// blocked is why this node could not answer its peers at the last try; nil: it can.
+	locked        time.Time     // when this run first found the directory locked by another etcdinit
+	// blocked is the error of the last attempt to listen for peers, or nil if that succeeded.
 	blocked *barrier.ListenError
-	checked bool // this run may write all files that it has to write
+	checked bool // all output files were found writable
 	// seedingErr is the last result of CheckSeeding, which is nil once it has passed.
 	seedingErr error
 }
 
-// lastWait is the last wait that was reported; empty after a step.
+// lastWait is the wait that was reported last. It is empty after a step.
 type lastWait struct {
 	sync.Mutex
 	wait progress.Wait
@@ -150,10 +150,10 @@ func (a *agent) warnOfConfig() {
 	}
 }
 
-// Init prepares this node's data directory and writes the handoff. With dry it decides and
-// writes nothing.
+// Init prepares this node's data directory and writes the handoff. With dry, it decides but writes
+// nothing.
 //
-// It is a loop: observe, decide, act, until one act ends it.
+// It observes, decides and acts in a loop, until a step ends the run.
 func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a := newAgent(cfg)
 	a.dry = dry
@@ -194,8 +194,8 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	return a.result()
 }
 
-// step acts. Before the first step, and before each write, it checks that all files can be
-// written.
+// step performs a decision. Before the first step and before each write, it checks that all output
+// files can be written.
 func (a *agent) step(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	a.rule = out.Rule
 	if out.Step != decision.StepRefuse && (!a.checked || out.Step.Writes()) {
@@ -292,7 +292,7 @@ func (a *agent) holdingAnswers(step func() error) error {
 	return a.barrier.Act(step)
 }
 
-// input is all that is known, for the decision.
+// input collects what the decision table needs to know.
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
 		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.Cached(), Asked: a.asked, View: a.view, Running: a.cluster.Running,
@@ -360,12 +360,12 @@ func (a *agent) endSpan(step string, start time.Time) {
 	a.spans = append(a.spans, Span{Step: step, Start: start, Ms: float64(time.Since(start).Microseconds()) / 1000})
 }
 
-// settings is the refusal of a flag or of the configuration.
+// settings returns the error for a wrong flag or a wrong configuration.
 func settings(reason, msg string, err error) error {
 	return &exit.Error{Status: exit.Config, Reason: reason, Msg: msg, Err: err}
 }
 
-// dryAct is the act of a dry run. It does what needs no write, and only reports the rest.
+// dryAct replaces act in a dry run. It performs the steps that write nothing, and reports the others.
 func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	switch out.Step {
 	case decision.StepFind:

@@ -30,9 +30,8 @@ const (
 	retryBind = time.Second
 )
 
-// openBarrier opens this node's end of the barrier: from now on it answers its peers, and each
-// round asks them. A dry run only asks. So does a run with a seed of 88a05fe,
-// because today's agents do not understand its answers.
+// openBarrier starts to answer the peers, and makes each round ask them. A dry run only asks. So does
+// a run with a seed that has no roster, because the protocol cannot describe such a seed.
 func (a *agent) openBarrier(ctx context.Context) error {
 	if a.barrier != nil {
 		return nil
@@ -49,7 +48,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 				return a.finder().Now(ctx, provider, false)
 			}
 		}
-		a.watcher = peerset.NewWatcher(context.WithoutCancel(ctx), a.Log, look) // until it is stopped: --timeout may be extended
+		a.watcher = peerset.NewWatcher(context.WithoutCancel(ctx), a.Log, look) // it outlives --timeout, which may be extended
 	}
 	if a.found != nil {
 		a.watcher.Addrs.Update(a.found.Peers)
@@ -62,7 +61,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 			return barrier.New(cfg)
 		}
 	} else if a.disk != decision.DiskEmpty {
-		err := seed.Confirm(a.state) // durable before any peer hears of it
+		err := seed.Confirm(a.state) // the state must be durable before any peer is told of it
 		if changedMeanwhile(err) {
 			return a.inspectAfterPause(ctx)
 		}
@@ -84,7 +83,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	return nil
 }
 
-// readCAStamp changes when the file of the peer trusted CA does.
+// readCAStamp returns a value that changes whenever the file of the peer trusted CA changes.
 func (a *agent) readCAStamp() string {
 	info, err := os.Stat(a.Etcd.PeerTLS.TrustedCAFile)
 	if err != nil {
@@ -93,15 +92,15 @@ func (a *agent) readCAStamp() string {
 	return info.ModTime().String() + " " + strconv.FormatInt(info.Size(), 10)
 }
 
-// reloadCA closes the barrier, so that it is opened with the peer trusted CA that is there now, if a
-// certificate was refused. Certificates and keys are read for each connection anyway.
+// reloadCA closes the barrier if a certificate was refused and the CA file has changed, so that the
+// barrier is opened with the new CA. Certificates and keys are read for each connection anyway.
 func (a *agent) reloadCA() (again bool, err error) {
 	refused := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Trust != barrier.Trusted || p.Refused != "" })
 	if !refused || a.released || a.readCAStamp() == a.caStamp {
 		return false, nil
 	}
 	if _, err := barrier.New(a.barrierConfig()); err != nil {
-		return false, nil // it is being written
+		return false, nil // the file is being replaced
 	}
 	a.Log.Info("the peer trusted CA has changed: it is read again", zap.String("path", a.Etcd.PeerTLS.TrustedCAFile))
 	a.asked, a.view = false, barrier.View{}
@@ -160,7 +159,7 @@ func (a *agent) noListenAddress(cause error) error {
 	return e
 }
 
-// barrierConfig is the barrier's start state, from what the disk has.
+// barrierConfig derives the barrier's initial state from the directory.
 func (a *agent) barrierConfig() barrier.Config {
 	cfg := barrier.Config{
 		Start: barrier.Start{
@@ -188,7 +187,7 @@ func (a *agent) barrierConfig() barrier.Config {
 		cfg.Restore = restore.Committed(a.state.Record.Restored)
 	case decision.DiskJoining:
 		cfg.Joining = true
-		if a.callers != nil { // the members call a new one at once, and try again 100 ms later
+		if a.callers != nil { // the members connect to a new learner at once, and retry every 100 ms
 			cfg.Callers = a.callers(a.state.MemberID.String(), a.state.ClusterID.String())
 		}
 	case decision.DiskNoMetadata, decision.DiskUsed, decision.DiskOurs:
@@ -235,7 +234,7 @@ func (a *agent) checkOwnCert() {
 	}
 }
 
-// askOnce asks the members of a plan at the addresses of the given peers, and answers none.
+// askOnce probes the members of a plan at the addresses of the given peers. It does not listen.
 func (a *agent) askOnce(ctx context.Context, plan *seed.Plan, peers []discovery.Peer) (barrier.View, error) {
 	start := a.barrierConfig().Start
 	start.Plan = barrierPlan(plan)

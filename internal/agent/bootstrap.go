@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// lingerTime is how long a released agent still answers at most.
+	// lingerTime is the longest time for which a released agent keeps answering its peers.
 	lingerTime = time.Second
 )
 
-// prepare gives the disk its ID, durably, before any peer hears of it.
+// prepare gives the disk its ID. The ID is durable before any peer is told of it.
 func (a *agent) prepare() error {
 	if !a.mayAct() {
 		return nil
@@ -41,7 +41,7 @@ func (a *agent) prepare() error {
 	return nil
 }
 
-// commit binds the disk to the roster that all members propose.
+// commit writes the pending seed for the roster that all members propose.
 func (a *agent) commit(ctx context.Context) error {
 	if !a.mayAct() {
 		return nil
@@ -82,7 +82,7 @@ func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	return nil
 }
 
-// release removes the pending marker, durably, before any peer hears of it.
+// release removes the pending marker. The removal is durable before any peer is told of it.
 func (a *agent) release(out decision.Outcome) error {
 	if !a.mayAct() {
 		return nil
@@ -117,8 +117,8 @@ func (a *agent) release(out decision.Outcome) error {
 	return nil
 }
 
-// leftOut are the names of the members that have no disk in the roster which this disk is committed
-// to. --without may say something else by now.
+// leftOut returns the names of the members that the committed roster omits. The current --without may
+// differ from them.
 func (a *agent) leftOut() []string {
 	if a.isJoiner() { // --without is about bootstraps
 		return nil

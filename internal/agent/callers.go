@@ -23,10 +23,10 @@ const (
 	listenAloneTime = time.Second
 )
 
-// heardUnlisted reports whether an etcd that is not in the plan has connected to the peer port and
-// lists this node's URL. The plan is then stale, and a bootstrap would start a second cluster. Only a
-// cluster that nodes can join is expected to outgrow its list, and so is initial-cluster. Only then is
-// there a wait.
+// heardUnlisted reports whether an etcd outside the plan has connected to the peer port and lists this
+// node's URL. The plan is then stale, and a bootstrap would start a second cluster. It waits for such
+// a connection only where lists are expected to go stale: if nodes may join, or if the list is etcd's
+// own initial-cluster.
 func (a *agent) heardUnlisted(ctx context.Context) bool {
 	if a.Quorum == QuorumNone || a.recovers() {
 		return false

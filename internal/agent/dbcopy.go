@@ -14,9 +14,9 @@ import (
 )
 
 // copyDatabase reads a follower's database and puts it into the seed, so that the leader sends only
-// what came after it. If anything goes wrong, the seed stays as it is, one line says why, and
-// the leader sends everything. Only a disk without room for the database is refused: it would
-// not have room for the leader's either.
+// the entries that follow. If that fails, the seed is unchanged, the reason is logged, and the leader
+// sends everything. The only error is a disk without room for the database, because it would have no
+// room for the leader's copy either.
 func (a *agent) copyDatabase(ctx context.Context) error {
 	if !a.mayAct() {
 		return nil

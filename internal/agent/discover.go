@@ -20,14 +20,14 @@ import (
 const (
 	// watchBudget is how long a source may take to answer while a node waits for its peers.
 	watchBudget = 30 * time.Second
-	// recheckInterval is how soon the records are looked up again while a peer does not answer
-	// as expected; after failures, the time grows up to recheckSeldom.
+	// recheckInterval is how soon discovery is repeated while a peer does not answer as expected. After
+	// failed lookups, the watcher backs off.
 	recheckInterval = time.Second
 	recheckSeldom   = 5 * time.Second
-	// recheckUnreachable is the same time for a peer that has never called: it will when it starts,
-	// unless both have moved, and neither has the other's new address yet.
+	// recheckUnreachable applies to a peer that has never sent a request. It will send one when it
+	// starts, unless both nodes have moved and neither knows the other's new address.
 	recheckUnreachable = 2 * time.Second
-	// recheckSoon is the same time for a peer that has called this node but does not answer.
+	// recheckSoon applies to a peer that has sent a request to this node, but does not answer.
 	recheckSoon = 250 * time.Millisecond
 )
 
@@ -145,10 +145,9 @@ func (a *agent) scheduleLookup() {
 	a.watcher.AskEvery(a.lookupInterval())
 }
 
-// lookupInterval is the time between two lookups, or 0 for none. They are needed if a peer is not as expected: it does not answer, or
-// has another plan, proposal or roster. DNS servers may not all have the new records yet, or a
-// member has moved: then two machines can be one member, each for the nodes whose resolver
-// names it.
+// lookupInterval is the time between two lookups, or 0 if none is needed. Lookups are needed while a
+// peer does not answer, or has another plan, proposal or roster. DNS servers may then disagree, or a
+// member may have moved, so that different nodes take different machines for that member.
 func (a *agent) lookupInterval() time.Duration {
 	var every time.Duration
 	if a.view.Self != barrier.ThisRun {
@@ -169,7 +168,7 @@ func (a *agent) lookupInterval() time.Duration {
 			every = recheckUnreachable
 		}
 	}
-	if len(a.view.Peers) > 0 && present == len(a.view.Peers) { // all are here and still wait: the records may lack a member
+	if len(a.view.Peers) > 0 && present == len(a.view.Peers) { // all peers answer and still wait, so discovery may lack a member
 		every = recheckInterval
 	}
 	return every
@@ -185,8 +184,8 @@ func progressOf(v *barrier.View) (sum int) {
 	return sum
 }
 
-// takeLookup uses what the watcher has found. While the disk is not committed, it also takes a
-// plan that has changed in DNS.
+// takeLookup applies the watcher's latest answer. Until the disk is committed, that may change the
+// plan.
 func (a *agent) takeLookup() error {
 	if a.watcher == nil {
 		return nil

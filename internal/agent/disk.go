@@ -25,7 +25,7 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 		if sleep.Expired(ctx) {
 			return a.tooLate(ctx, decision.StepCommit)
 		}
-		return a.interrupted(err) // once it commits, it must finish
+		return a.interrupted(err) // the commit had not begun, because a commit is never interrupted
 	case !changedMeanwhile(err):
 		return err
 	}
@@ -86,8 +86,8 @@ func (a *agent) checkWritable(step decision.Step) error {
 	return seed.Ready(a.state, spec)
 }
 
-// explainFailedWrite adds to the error of a failed write what is committed, and that nothing is lost.
-// The long text of a seed error becomes a detail if its cause has a short name.
+// explainFailedWrite tells the operator what a failed write has left on the disk, and that nothing is
+// lost. If the cause has a short name, the long text of the seed error becomes a detail.
 func (a *agent) explainFailedWrite(err error) error {
 	if err == nil || exit.Of(err) != exit.Write || a.dry {
 		return err
@@ -111,8 +111,7 @@ func (a *agent) explainFailedWrite(err error) error {
 	return &e
 }
 
-// dataDisk is the data directory as a run reads and changes it once it knows its members. The
-// simulation of running clusters has its own.
+// dataDisk has the operations on the data directory. The simulation of running clusters replaces it.
 type dataDisk struct {
 	unchanged func(*seed.State) bool
 	inspect   func(dataDir, walDir string) (*seed.State, error)

@@ -117,13 +117,13 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	}
 }
 
-// interrupted says what is left after a signal.
+// interrupted is the error after a signal. It describes what the directory contains now.
 func (a *agent) interrupted(cause error) error {
 	what, _ := a.waiting.last()
 	return a.interruptedIn(cause, what)
 }
 
-// interruptedIn is the error of a signal during the wait for what. what is "" outside of a wait.
+// interruptedIn is interrupted for a signal during a wait. what names the awaited thing, or is "".
 func (a *agent) interruptedIn(cause error, what string) error {
 	_, why := a.waiting.last()
 	return interruption(cause, what, why, a.facts())

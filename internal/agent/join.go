@@ -95,7 +95,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if err := a.holdingAnswers(func() error { return a.write(ctx, plan) }); err != nil {
 		return err
 	}
-	if err := a.reset(); err != nil { // from now on this node is that member, and gives agents no answer
+	if err := a.reset(); err != nil { // this node is now the added member, and stops answering other agents
 		return err
 	}
 	if a.disk != decision.DiskJoining || a.state.MemberID != joined.Self.ID {
@@ -126,8 +126,8 @@ func (a *agent) removeOwnEntry(ctx context.Context, out decision.Outcome) (bool,
 	return removed, a.clusterError(ctx, err)
 }
 
-// noteRemoval writes durably what will be removed: if this run is killed before it has added
-// this node, the cluster has one member less and this disk is still empty.
+// noteRemoval records durably which member is about to be removed. If this run is killed before it has
+// added this node, the next run can then explain and finish the replacement.
 func (a *agent) noteRemoval() (bool, error) {
 	c := &a.cluster
 	running := c.Running
@@ -151,8 +151,8 @@ func (a *agent) noteRemoval() (bool, error) {
 	return true, nil
 }
 
-// unfinishedRemoval is the removal of an earlier run on this disk: it had removed the entry
-// with this node's URLs and was killed before it added this node. nil: there was none.
+// unfinishedRemoval returns the note of an earlier run that removed the member with this node's URLs
+// and was killed before it added this node. It returns nil if there was no such run.
 func (a *agent) unfinishedRemoval() *seed.Removal {
 	if a.state == nil || a.state.Removal == nil || a.plan == nil || !hosturl.Same(a.state.Removal.PeerURLs, a.plan.Self.PeerURLs) {
 		return nil
@@ -197,11 +197,12 @@ func (a *agent) setAside() error {
 		a.Log.Warn("moved the seed aside: its learner never ran, and the cluster no longer lists it",
 			zap.Stringer("member_id", id), zap.Strings("to", aside))
 	}
-	a.cluster.Listening, a.cluster.Invited = 0, false // the learner that this node was invited as is gone
+	a.cluster.Listening, a.cluster.Invited = 0, false // the learner that was added by hand for this node is gone
 	return a.reinspectAndReset()
 }
 
-// giveUp undoes everything: the learner never voted, and etcd never ran on its seed.
+// giveUp removes the learner and moves its seed aside. That is safe, because the learner never voted
+// and etcd never ran on the seed.
 func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	if !a.mayAct() {
 		return false, nil

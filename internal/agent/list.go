@@ -47,7 +47,8 @@ func (a *agent) followCluster(ctx context.Context) error {
 	return a.reset()
 }
 
-// followData makes the data count before etcd's own member list.
+// followData corrects etcd's own member list, and the state of a directory, by what each knows of the
+// other.
 func (c *Config) followData(s *seed.State) {
 	if s.Self == nil && !slices.Contains(s.Removed, s.MemberID) { // it has joined by itself, and has not caught up
 		self := c.Etcd.StockSelf()

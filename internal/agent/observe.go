@@ -18,8 +18,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// observe looks at everything that may have changed: the directory, the records, the peers. It
-// writes nothing.
+// observe reads everything that may have changed: the directory, discovery and the peers. It writes
+// nothing.
 func (a *agent) observe(ctx context.Context) error {
 	if err := a.inspectDisk(); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (a *agent) observe(ctx context.Context) error {
 	case sleep.Canceled(ctx):
 		return a.stopped(ctx)
 	case ctx.Err() != nil:
-		return nil // the time is up: a round that was cut off says nothing
+		return nil // a round that the timeout has cut off is incomplete
 	}
 	a.view, a.asked = view, view.Fresh
 	a.warnOfCertificates()
@@ -149,8 +149,8 @@ func (a *agent) inspectDisk() error {
 	})
 }
 
-// reset forgets every decision about another directory, and answers no peer until there is a
-// new answer.
+// reset forgets all that was decided for the previous content of the directory, and stops answering
+// peers until the barrier is opened again.
 func (a *agent) reset() error {
 	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
 	a.asked, a.view, a.proof = false, barrier.View{}, barrier.Proof{}
@@ -192,7 +192,7 @@ func (a *agent) answerHolds() bool {
 	return false
 }
 
-// setState makes a state of the directory the one to compare with.
+// setState records a state of the directory. Later checks for changes compare with it.
 func (a *agent) setState(state *seed.State) {
 	if a.Discovery.List != nil && state.Kind == seed.Valid {
 		a.followData(state)
@@ -254,8 +254,8 @@ func (a *agent) diskOf(s *seed.State) decision.Disk {
 	return decision.DiskPending
 }
 
-// madeForToken reports whether a seed of 88a05fe was made for this token: it has no
-// record, but its cluster ID is the one that etcd computes.
+// madeForToken reports whether a seed without metadata was made for the configured token. Such a seed
+// does not store its token, but has the cluster ID that etcd computes from it.
 func (a *agent) madeForToken(s *seed.State) bool {
 	spec := a.dirSpec()
 	spec.Members, spec.Self, spec.MaxLearners = s.Members, s.Self.Name, a.Etcd.MaxLearners
@@ -263,7 +263,7 @@ func (a *agent) madeForToken(s *seed.State) bool {
 	return err == nil && plan.ClusterID == s.ClusterID
 }
 
-// planOf makes a plan from a directory with data. Nothing is checked: the data of a stock etcd
+// planOf makes a plan from a directory with data. It checks nothing, because the data of a stock etcd
 // need not follow the rules of a bootstrap.
 func (c *Config) planOf(s *seed.State) *seed.Plan {
 	token := c.Etcd.Token()
@@ -339,8 +339,8 @@ func (a *agent) warnOfCertificates() {
 // that limit if a peer does not answer.
 const actTime = time.Second
 
-// roundIsOld reports that the last round began too long ago to act on: the process may have
-// slept since. Then there is a new round.
+// roundIsOld reports whether the last round began too long ago to act on, as after the process was
+// suspended.
 func (a *agent) roundIsOld() bool {
 	return a.began > 0 && a.clock()-a.began > a.view.Plan.RoundTime()+actTime
 }

@@ -18,7 +18,7 @@ import (
 type Result struct {
 	Message   string        `json:"message"`
 	Action    Action        `json:"action"`
-	ClusterID string        `json:"clusterID"` // empty until the members have agreed on a birth
+	ClusterID string        `json:"clusterID"` // empty until the members have agreed on a roster
 	MemberID  string        `json:"memberID"`
 	DiskID    seed.DiskID   `json:"diskID,omitempty"`
 	Name      string        `json:"name"`
@@ -43,7 +43,7 @@ type Action string
 const (
 	// Seeded means that an empty directory now has a complete member.
 	Seeded Action = "seeded"
-	// Kept means that no byte of the directory changed; only its mark may have been removed.
+	// Kept means that the directory is unchanged, except that its pending marker may have been removed.
 	Kept Action = "kept"
 	// LeftEmpty means that an operator has added the member, and etcd joins by itself.
 	LeftEmpty Action = "left empty"
@@ -110,7 +110,7 @@ func (a *agent) result() (*Result, error) {
 	return r, nil
 }
 
-// outcome says what became of the directory: from its content or, in a dry run, from the plan.
+// outcome describes what became of the directory. In a dry run, it describes the plan.
 func (a *agent) outcome() *Result {
 	s := a.state
 	r := &Result{Action: Kept, DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, DiskID: s.DiskID}

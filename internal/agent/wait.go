@@ -17,20 +17,20 @@ import (
 const (
 	minPause = 20 * time.Millisecond
 	maxPause = 2 * time.Second
-	// longPause is the longest pause while members are missing: when they start, they call.
+	// longPause is the longest pause while members are missing. It can be long, because a member that
+	// starts sends a request, which ends the pause.
 	longPause = 5 * time.Second
-	// stableListPause is the longest pause while a list of members must be the same in two checks
-	// that are a second apart.
+	// stableListPause is the longest pause while the run waits for an etcd to return the same member
+	// list twice.
 	stableListPause = 500 * time.Millisecond
-	// lockTime is how long another etcdinit may work in the data directory: it writes and
-	// syncs a few files. At the first check it gets only firstLockTime, because errors that
-	// only this node can know must be reported within the first second.
+	// lockTime is how long this run waits for another etcdinit that has locked the data directory. The
+	// first check waits only for firstLockTime, so that local errors are reported within a second.
 	lockTime      = 5 * time.Second
 	firstLockTime = 800 * time.Millisecond
 )
 
-// waitForLock waits a moment if err says that another etcdinit works in the data directory;
-// then the loop looks at the directory again. It returns any other error.
+// waitForLock pauses if err means that another etcdinit has locked the data directory, so that the
+// loop can try again. It returns any other error.
 func (a *agent) waitForLock(ctx context.Context, err error) error {
 	if !seed.Locked(err) {
 		return err
@@ -55,7 +55,8 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 	return a.interrupted(cause)
 }
 
-// wait reports what is missing, then waits for news, or for a time that grows.
+// wait reports what is missing. It then pauses until a peer or discovery reports a change, or for a
+// time that grows with each call.
 func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
 	if out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty && (a.Restore == nil || !restore.PeersDiffer(&a.view)) {
 		a.pause = min(max(4*a.pause, minPause), longPause)
@@ -116,8 +117,8 @@ func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
 	}
 }
 
-// forgetLoss forgets since when a lost disk was seen, unless the agent waits for exactly that:
-// each check must confirm it.
+// forgetLoss restarts the time of --replace-after, unless that is what the agent waits for. The loss
+// of the disk must be confirmed by every check in that time.
 func (a *agent) forgetLoss(out decision.Outcome) {
 	if out.Rule != decision.RuleGracePeriod {
 		a.cluster.LostSince = 0

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// updateProof adds the last round to the proof, while a seed waits.
+// updateProof adds the last round to the proof of a withdrawal, as long as the seed is pending.
 func (a *agent) updateProof() {
 	if a.disk != decision.DiskPending || a.proof.StillAdvises(&a.view, a.clock()) {
 		return

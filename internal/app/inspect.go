@@ -28,9 +28,9 @@ func (a *app) inspectCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "inspect",
 		Usage: "print what a data directory holds",
-		Description: `Prints which member and cluster the data belong to, and their state. Writes
+		Description: `Prints which member and cluster the data belongs to, and its state. Writes
 nothing. The exit status is 32 if etcd is running on the directory, and 44 if the
-data are damaged.
+data is damaged.
 
    etcdinit inspect --data-dir /var/lib/etcd
    etcdinit inspect --config-file /etc/etcd/etcd.yaml -o json`,

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// announcement is what a probe reports about its sender: its identity, its state, and a short hash of its
-// proposal. It is only a reason to probe there, never a fact.
+// announcement is what a request reports about its sender: its identity, its state and a short hash of
+// its proposal. The receiver does not trust it, and uses it only as a reason to probe the sender.
 type announcement struct {
 	id     string
 	nonce  string
@@ -28,8 +28,8 @@ func parseAnnouncement(s string) (announcement, bool) {
 	return announcement{id: f[0], nonce: f[1], state: State(f[2]), key: f[3]}, true
 }
 
-// announcement is what this agent reports about itself when it asks. An agent that gives no answers does not say who
-// it is: a request would make the peer look here.
+// announcement is what this agent reports about itself in a request. An agent that does not answer
+// reports nothing, because the peer would probe it in vain.
 func (b *Barrier) announcement() announcement {
 	m := &b.machine
 	c := announcement{id: m.Plan.Self, nonce: m.Nonce, state: m.State, key: key(m.proposal()), digest: m.Plan.Digest}

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// refusal reports why a peer's call got no answer, and when.
+// refusal records why and when a peer's request was refused.
 type refusal struct {
 	reason string
 	cause  Cause
@@ -48,7 +48,7 @@ func (b *Barrier) answer(c announcement, known bool) (reply *Answer, sent func()
 		b.wakeIfUseful()
 	}
 	a, committed := b.machine.Answer(), b.machine.committed()
-	return &a, func() { // later, without the locks
+	return &a, func() { // called after the answer was sent, without the locks
 		if !known {
 			return
 		}

@@ -57,16 +57,16 @@ type Barrier struct {
 	mu           sync.Mutex
 	machine      Machine
 	suspended    bool // the directory has changed: peers get no answer about it
-	joining      bool // Config.Mute
+	joining      bool // see Config.Joining
 	raftClients  raftClients
-	announced    map[string]announcement  // what came in since the last round began
-	lastRequest  map[string]time.Duration // when a peer has sent a request
-	firstRequest map[string]time.Duration // when a peer called first since it was last reached
+	announced    map[string]announcement  // the announcements since the last round began
+	lastRequest  map[string]time.Duration // when each peer last sent a request
+	firstRequest map[string]time.Duration // each peer's first request since it last answered
 	refused      map[string]refusal       // the requests with a certificate that etcd would refuse
 	began        time.Duration            // when the last round began
 	probedSelf   time.Duration            // when a round last asked at this member's own URL
-	probing      bool                     // a round has begun, and will see the news
-	informed     map[string]bool          // the peers that got an answer since this agent is committed, or is released
+	probing      bool                     // a round is running, so nobody needs to wake the agent
+	informed     map[string]bool          // the peers that know that this agent is committed, or are released
 	answered     map[string]bool          // the peers that ever got an answer
 	peerInformed chan struct{}
 }
@@ -132,9 +132,9 @@ func Open(ctx context.Context, cfg Config) (*Barrier, error) {
 func (b *Barrier) Round(ctx context.Context) View {
 	b.mu.Lock()
 	plan, c := b.machine.Plan, b.announcement()
-	clear(b.announced) // the round has their answers
+	clear(b.announced) // the round's answers replace them
 	select {
-	case <-b.wake: // the round sees it
+	case <-b.wake: // this round covers a pending wake-up
 	default:
 	}
 	b.began, b.probing = b.clock(), true
@@ -163,7 +163,7 @@ func (b *Barrier) Round(ctx context.Context) View {
 	b.wakeIfUseful()
 	for _, s := range r.Peers {
 		if s.Answer.State == Released {
-			b.informed[s.Peer] = true // it waits for no peer
+			b.informed[s.Peer] = true // a released peer needs nothing from this agent
 		}
 		if s.Kind != NoAnswer {
 			delete(b.firstRequest, s.Peer)
@@ -238,15 +238,15 @@ func (b *Barrier) step(next func(Machine) Machine) {
 	b.suspended = false
 }
 
-// Act makes a step. Peers that ask meanwhile get their answer after it, with the new state of
-// the directory.
+// Act runs a step that changes the directory. Peers that ask meanwhile are answered afterwards, with
+// the new state.
 func (b *Barrier) Act(step func() error) error {
 	b.acting <- struct{}{}
 	defer func() { <-b.acting }()
 	return step()
 }
 
-// Transport reaches one host like the rounds do, for an answer of any length.
+// Transport connects to one host as a round does, but does not limit the length of a response.
 func (b *Barrier) Transport(host string) *http.Transport {
 	config := b.prober.checker.ClientConfig(host)
 	if verify := config.VerifyConnection; verify != nil {
@@ -276,7 +276,7 @@ func (b *Barrier) Close() error {
 		return nil
 	}
 	b.mu.Lock()
-	b.suspended = true // the callers wait for a step that Act makes
+	b.suspended = true // peers get no answer until Act has made the next step
 	b.mu.Unlock()
 	err := b.server.close()
 	if errors.Is(err, net.ErrClosed) {

@@ -36,8 +36,8 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 	return l, nil
 }
 
-// ListenError reports that a listen address cannot be used now: another process uses it, or this
-// host does not have it yet. Both can pass.
+// ListenError reports that a listen address cannot be used now, because another process uses it or
+// this host does not have it yet. Both conditions can end by themselves.
 type ListenError struct {
 	Addr string
 	// By names that process, if it is known.
@@ -68,7 +68,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 // or a virtual address that another host still has.
 func (e *ListenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVAIL) }
 
-// identifyListener asks the process that has the address which could not be bound.
+// identifyListener finds out which kind of process listens at an address that could not be bound.
 func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) ProbeResult {
 	if ip := net.ParseIP(u.Host); u.Host == "" || ip != nil && ip.IsUnspecified() {
 		u.Host = "localhost"

@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// Linger keeps answering until each peer that waits for this agent has asked it since it is
-// committed, or until limit has passed. The peers only need to know that it is committed, and
-// they remember it. A peer that misses this finds etcd running, which reports the same. If a peer
-// may have missed it, a last round finds out who is still there.
+// Linger keeps answering until every peer that waits for this agent knows that it is committed, or
+// until limit has passed. Peers remember that fact. One that misses it finds etcd running here, which
+// proves the same. If a peer may have missed it, a last round shows which peers still wait.
 func (b *Barrier) Linger(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -17,7 +17,7 @@ const (
 	Waiting   State = "waiting"   // the disk is empty, the plan is known, nothing is written
 	Prepared  State = "prepared"  // the disk has an ID and nothing more
 	Committed State = "committed" // the seed is committed to a roster and marked as pending
-	Released  State = "released"  // the seed no longer has a mark, and etcd may start
+	Released  State = "released"  // the pending marker is removed, and etcd may start
 )
 
 // Start is the state with which a run begins.
@@ -26,11 +26,11 @@ type Start struct {
 	Plan      Plan
 	State     State
 	Disk      roster.DiskID // from Prepared on
-	Roster    roster.Roster // that the disk is committed to, from Committed on
-	ClusterID string        // of a seed without a roster, of 88a05fe
+	Roster    roster.Roster // the roster that the disk is committed to, from Committed on
+	ClusterID string        // set only for a seed without a roster
 	Without   []string      // the names of the members that the roster leaves out
-	// Withdrawn are the clusters whose seed was withdrawn on this disk. This run only reports
-	// them: other members need them to take theirs back.
+	// Withdrawn are the clusters whose seed was withdrawn on this disk. They are only reported, because
+	// other members need them to withdraw their own seeds.
 	Withdrawn []string
 	// LogPosition is what this disk has of a cluster that a recovery restores. This run only reports
 	// it.
@@ -46,8 +46,8 @@ type Machine struct {
 	fresh bool // there was a round since the last change of state or plan
 	peers []peerState
 	self  ProbeResult
-	// proposed is the last complete proposal. By it, an etcd of that bootstrap is recognised when
-	// its agent is gone.
+	// proposed is the last complete proposal. It identifies an etcd of that bootstrap after the agent
+	// beside it has exited.
 	proposed roster.Roster
 }
 
@@ -149,8 +149,8 @@ func (m Machine) provesCommitted(s *ProbeResult) bool {
 	return (now == IsCommitted || now == IsReleased) && s.Answer.Roster.Equal(m.Roster)
 }
 
-// allStarted reports whether a list names all members of this agent's roster, and all but me as started: an
-// etcd that has just restarted does not have such a list.
+// allStarted reports whether a list has all members of this agent's roster, and all others as started.
+// An etcd that is still replaying its log does not have such a list.
 func (m Machine) allStarted(list []Member) bool {
 	for _, p := range m.Plan.Members {
 		i := slices.IndexFunc(list, func(l Member) bool { return l.ID == p.ID })
@@ -215,7 +215,8 @@ func (m Machine) otherID(asked string, a *Answer) bool {
 	return want >= 0 && got >= 0 && slices.Equal(m.Plan.Members[want].PeerURLs, a.Members[got].PeerURLs)
 }
 
-// etcd uses positive evidence only: a member that is listed as not started may still have run.
+// etcd classifies the answer of an etcd. It relies on positive evidence only, because a member that is
+// listed as not started may still have run.
 func (m Machine) etcd(s *ProbeResult) PeerStatus {
 	if !m.committed() || s.ClusterID != m.ClusterID {
 		return OtherCluster
@@ -240,8 +241,8 @@ func (m Machine) etcd(s *ProbeResult) PeerStatus {
 	return Inconclusive
 }
 
-// own returns what answers at this member's own URL. It is only for messages: the proposals of the others
-// prove that they reach me there.
+// own returns what answers at this member's own URL. A bootstrap needs it only for messages, because
+// the proposals of the others prove that they reach this run there.
 func (m Machine) own() PeerStatus {
 	s := &m.self
 	if s.Kind == Agent && s.Answer.MemberID == m.Plan.Self {
@@ -255,17 +256,17 @@ func (m Machine) own() PeerStatus {
 	return m.status(&own)
 }
 
-// ProbesSelf reports whether each round must ask at this member's own URL. Before the release, this
-// is not needed while this run answers there, or nobody did in time: the others' proposals prove
-// who answers there. After it, a copy of the disk must not be missed. A running etcd may be this
-// very member.
+// ProbesSelf reports whether each round must ask at this member's own URL. Before the release, the
+// proposals of the others prove who answers there, so it is not needed if this run or nobody answered
+// last. After the release, a copy of this disk must not be missed. It is also needed while an etcd
+// runs, which may be this very member.
 func (m Machine) ProbesSelf() bool {
 	known := m.own() == ThisRun || m.self.Cause == CauseNotAwaited
 	return !known || m.State == Released || slices.ContainsFunc(m.peers, func(k peerState) bool { return k.last.Kind == Etcd })
 }
 
-// proposal is the roster that this agent would commit to, with the runs: for each member that
-// is not left out, the result of dialing its URL. It is nil while one is missing.
+// proposal is the roster that this agent would commit to. For each member that is not left out, it has
+// the disk and the run that answered at the member's URL. It is nil while one of them is missing.
 func (m Machine) proposal() []ProposalEntry {
 	if m.State != Prepared {
 		return nil
@@ -309,9 +310,9 @@ func (m Machine) reached(id string) (disk roster.DiskID, nonce string) {
 	return "", ""
 }
 
-// bootstrapDisk returns the disk of a member whose etcd runs under a known cluster ID: that of a
-// roster to which a peer is committed, or which I have proposed. That etcd was started on a
-// pending seed.
+// bootstrapDisk returns the disk of a member whose etcd was started on a pending seed. It recognises
+// that etcd by the cluster ID of a roster that this agent has proposed, or that a peer is committed
+// to.
 func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
 	if m.proposed != nil && text(m.proposed.ClusterID(m.Plan.Digest)) == cluster {
 		return m.proposed.Disk(id)
@@ -325,8 +326,8 @@ func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
 	return ""
 }
 
-// agreed is rule 1 for one peer: it is prepared and proposes what I propose, or it is committed to
-// that.
+// agreed is rule 1 of the protocol for one peer: it is prepared and proposes the same roster as this
+// agent, or it is committed to that roster.
 func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
 	switch m.status(&k.last) {
 	case IsPrepared:

@@ -14,7 +14,8 @@ type Member struct {
 	PeerURLs []string `json:"peerURLs"`
 	Learner  bool     `json:"learner,omitempty"`
 
-	// Only of an etcd's list. Started: it has client URLs, so it has published itself.
+	// These are set only in the list of an etcd. A member is Started if it has published its client
+	// URLs.
 	ClientURLs []string `json:"-"`
 	Started    bool     `json:"-"`
 }

@@ -17,7 +17,7 @@ type prober struct {
 	client
 	// selfWait is how long a complete round still waits for the answer at this member's own URL.
 	selfWait   time.Duration
-	missedSelf bool // that was too short the last time
+	missedSelf bool // the last round ended before this member's own URL had answered
 }
 
 // round asks every other member at the same time, and this member's own URL if last is nil.
@@ -51,7 +51,7 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Pro
 	selfWait := p.selfWait
 	if slices.ContainsFunc(r.Peers, func(s ProbeResult) bool { return s.Kind == Etcd }) {
 		selfWait = max(selfWait, selfWaitLong)
-		if last != nil { // that may be this very member, at this member's URL since a moment ago
+		if last != nil { // that etcd may be this very member, so ask at its own URL again
 			<-own
 			go func() { own <- ask(plan.Me()) }()
 		}
@@ -93,7 +93,7 @@ func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge ti
 				return s
 			}
 			answered++
-			if !unreachable.Busy && unreachable.Trust == Trusted { // or it reports more than the others
+			if !unreachable.Busy && unreachable.Trust == Trusted { // keep a failure that says more than "unreachable"
 				unreachable = s
 			}
 		case <-next:

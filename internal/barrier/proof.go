@@ -12,14 +12,14 @@ import (
 const (
 	// ProofTime is the time between the two checks of a proof.
 	ProofTime = time.Second
-	// adviceTime is how long the way out of a roster is still printed after a member has stopped
-	// answering: members with the same --timeout end one after the other.
+	// adviceTime is how long the commands that withdraw a roster are still printed after a member has
+	// stopped answering. Members with the same --timeout exit one after the other.
 	adviceTime = 10 * time.Second
 )
 
-// Proof shows that no write can have been acknowledged under a roster: so many of its
-// disks were never released that the others are no quorum, and each member answers. A disk
-// whose seed was withdrawn counts as pending. The proof takes two checks with the same runs.
+// Proof shows that no write can have been acknowledged under a roster. It holds if each member
+// answers, and so many disks were never released that the others are no quorum. A disk whose seed was
+// withdrawn counts as pending. Two checks must find the same runs.
 type Proof struct {
 	first   map[string]string // the runs that answered pending at the first check
 	since   time.Duration
@@ -27,8 +27,8 @@ type Proof struct {
 	last    time.Duration     // when that was
 	proven  bool
 	Missing string // why the proof fails, in words
-	// TooFew: all others answer, and too few disks of the roster are left for a proof, now or
-	// later.
+	// TooFew is set if all members answer, but too few disks of the roster are left to ever complete the
+	// proof.
 	TooFew bool
 }
 
@@ -94,9 +94,9 @@ func DiskReplaced(v *View) bool {
 	})
 }
 
-// StillAdvises reports that the result of the earlier rounds stays in the messages: members have
-// just stopped answering, none is known to be released, and no disk of the roster has come back.
-// Withdraw makes its own proof.
+// StillAdvises reports whether messages keep the advice of the earlier rounds. They do if members have
+// only just stopped answering, none is known to be released, and no disk of the roster has come back.
+// That is safe, because Withdraw makes its own proof.
 func (p *Proof) StillAdvises(v *View, now time.Duration) bool {
 	silent := false
 	for i := range v.Peers {

@@ -15,21 +15,21 @@ const raftPath = "/raft"
 // maxRaftClients limits what unknown clients can make this agent remember.
 const maxRaftClients = 4 * MaxMembers
 
-// Caller is an etcd that calls here for a member: it reaches this very process at that
-// member's URL.
+// Caller is an etcd that has connected to this process in order to reach a member. That proves that
+// the member's URL leads here.
 type Caller struct {
 	From, To, Cluster string
-	// PeerURLs are the client's own URLs, as it gives them: a joining etcd with an empty
-	// database knows its peers only by them.
+	// PeerURLs are the caller's own URLs, as it reports them. A joining etcd with an empty database
+	// knows its peers only by these.
 	PeerURLs []string
-	// At is when it called last, since boot.
+	// At is the time of its last request, since boot.
 	At time.Duration
 }
 
 // raftClients are the etcds that have sent a request, by caller and called member.
 type raftClients map[[3]string]Caller
 
-// raft records the caller. Every answer to it is 404.
+// raft records the caller. The request itself is answered with 404.
 func (b *Barrier) raft(h http.Header) {
 	c := Caller{From: headerID(h, "X-Server-From"), To: headerID(h, "X-Raft-To"), Cluster: headerID(h, "X-Etcd-Cluster-Id")}
 	if !validID(c.From) || !validID(c.To) || !validID(c.Cluster) {

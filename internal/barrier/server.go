@@ -22,8 +22,8 @@ import (
 
 const (
 	maxConns = 4 * maxPerHost
-	// maxPerHost: behind NAT or a proxy, all peers call from one address. Each keeps a connection, and
-	// may open the next before the last one has ended here.
+	// maxPerHost allows for NAT and proxies, behind which all peers have one address. Each peer keeps a
+	// connection, and may open the next before the last one has ended here.
 	maxPerHost  = 2 * MaxMembers
 	maxRequests = MaxMembers
 	// maxContent is how many peers may read a snapshot at the same time; others try again
@@ -37,7 +37,7 @@ const (
 	// refusedHeader marks the answer to a client whose certificate etcd would refuse. It gives
 	// the reason, and nothing about this agent.
 	refusedHeader = "Etcdinit-Refused"
-	// busyHeader tells the 503 of an agent from that of a proxy whose host is dead.
+	// busyHeader distinguishes the 503 of an agent from that of a proxy whose backend is down.
 	busyHeader = "Etcdinit-Busy"
 	maxRefusal = 2 << 10
 )
@@ -151,7 +151,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Length", strconv.Itoa(body.Len()))
 	_, err := body.WriteTo(w)
 	if err = errors.Join(err, http.NewResponseController(w).Flush()); err == nil {
-		sent() // or the peer is gone; it will ask again
+		sent() // if the write failed, the peer is gone or will ask again
 	}
 }
 

@@ -29,15 +29,15 @@ func (p Plan) connectionAge(m Member, own State) time.Duration {
 	return p.RoundTime() / 2
 }
 
-// Asking.
+// Time limits for probes.
 const (
 	// selfWaitShort is the wait limit of an agent that makes many rounds: if the network does not route
 	// packets back to their sender (NAT without hairpin), each round would otherwise take all of
 	// RoundTime.
 	selfWaitShort = 20 * time.Millisecond
-	// selfWaitLong is the wait limit after a disk was released, since this member's URL may lead to a
-	// copy of it, and where an etcd runs: it may be this very member, on another machine, and must
-	// not be called lost.
+	// selfWaitLong is the wait limit where the answer at this member's own URL matters. After a release,
+	// a copy of the disk may answer there. Where an etcd runs, it may be this very member on another
+	// machine, whose disk must not be taken for lost.
 	selfWaitLong = 250 * time.Millisecond
 	// nextURLTime is how long a member's peer URL may take until its next one is asked as well: the
 	// network of the first may drop packets.
@@ -46,7 +46,7 @@ const (
 	waitingConnectionAge = time.Minute
 )
 
-// Answering.
+// Time limits for answers.
 const (
 	ioTimeout = 2 * time.Second
 	// contentTimeout is how long a peer may take for each part of a snapshot.

@@ -49,13 +49,13 @@ type PeerStatus int
 
 // The kinds of answer at a member's URL.
 const (
-	Unreachable  PeerStatus = iota // nobody
-	Unknown                        // something without meaning: garbage, or another format
+	Unreachable  PeerStatus = iota // nobody answers
+	Unknown                        // something that is neither an etcd nor an agent of this format
 	WrongMember                    // the agent of another member
 	OtherPlan                      // an agent with another plan
 	IsWaiting                      // an agent with this agent's plan whose disk is empty
 	IsPrepared                     // an agent whose disk has an ID
-	IsCommitted                    // an agent whose disk is committed to a roster, not always mine
+	IsCommitted                    // an agent whose disk is committed to any roster
 	IsReleased                     // an agent whose etcd may start
 	OtherCluster                   // an etcd of another cluster than the one that this disk is committed to
 	Inconclusive                   // an etcd of this agent's cluster whose list proves nothing yet
@@ -63,7 +63,7 @@ const (
 	Started                        // an etcd of this agent's cluster that lists this member as started
 	Removed                        // an etcd of this agent's cluster that lists started members, but not this member
 	ThisRun                        // this very run; only at this member's own URL
-	Duplicate                      // another run with my member ID; only at this member's own URL
+	Duplicate                      // another run with this member's ID; only at this member's own URL
 )
 
 func (s PeerStatus) String() string {
@@ -85,19 +85,20 @@ type PeerView struct {
 	Member    Member
 	Status    PeerStatus // in the last round
 	Last      ProbeResult
-	LeftOut   bool // my --without names it
+	LeftOut   bool // this agent's --without names it
 	Agreed    bool // its answer in the last round is what rule 1 requires
 	Committed bool // its disk is known to be committed to this agent's roster; later answers do not change that
-	OneWay    bool // it has sent a request this agent, but did not answer when it was dialed after that
+	OneWay    bool // it has sent a request to this agent, but did not answer a later probe
 	Answered  bool // it has sent a request and got an answer
-	// Counted: it is an etcd of a roster that I propose or that a peer is committed to, because
-	// etcd was started on a pending seed.
+	// Counted is set for an etcd that was started on a pending seed, of a roster that this agent
+	// proposes or that a peer is committed to.
 	Counted bool
-	// StableList: an etcd of this agent's cluster gave the same list twice, at least a second apart, or a list
-	// in which all others have published.
+	// StableList is set if an etcd of this agent's cluster gave the same list twice, at least a second
+	// apart, or a list in which all other members have published.
 	StableList bool
-	// Contacted: it has sent a request this agent a short while ago, even if the request was refused. The
-	// client's identity is not verified, and an agent that gives no answers records no requests.
+	// Contacted is set if the peer has sent a request to this agent a short while ago, even a refused
+	// one. The client's identity is not verified, and an agent that gives no answers records no
+	// requests.
 	Contacted bool
 	// Refused reports why its last requests got no answer, if etcd would refuse their certificate.
 	// The client's identity is not verified, so this is only for messages.

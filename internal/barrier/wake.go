@@ -2,15 +2,14 @@ package barrier
 
 import "slices"
 
-// Wakeups gets a value when a peer has sent a request whose state has changed since it was last dialed,
-// if another round may decide something now; when this agent has a new proposal; or when the
-// directory has changed. It is only a reason to probe.
+// Wakeups signals that another round is worthwhile: a peer has announced a change that may decide
+// something, this agent has a new proposal, or the directory has changed.
 func (b *Barrier) Wakeups() <-chan struct{} { return b.wake }
 
-// wakeIfUseful wakes the agent if a peer has sent a request whose state has changed since it was last dialed,
-// and if every peer was seen, or has sent a request, with at least this agent's state. Before that, a
-// round decides nothing, and with many members rounds add up. One released peer is enough, and for
-// a waiting agent one prepared peer: that has seen all members.
+// wakeIfUseful wakes the agent if a peer has announced a change, and every peer is known to be at
+// least as far as this agent. An earlier round would decide nothing, and rounds are costly with many
+// members. One released peer is enough, though. For a waiting agent, so is one prepared peer, because
+// that peer has seen all members.
 func (b *Barrier) wakeIfUseful() {
 	if b.machine.State == Released || b.probing {
 		return

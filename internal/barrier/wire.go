@@ -53,7 +53,7 @@ type Answer struct {
 	Content string `json:"content,omitempty"`
 	// LogPosition is set if the run restores a cluster that has lost its quorum.
 	LogPosition *LogPosition `json:"past,omitempty"`
-	// Restore is the sender's choice for a restore. Earlier releases neither send nor read it.
+	// Restore is the sender's choice for a restore. An agent may omit it, and may ignore it.
 	Restore Restore `json:"restore,omitzero"`
 }
 
@@ -71,7 +71,7 @@ const MaxBump = math.MaxInt64 / 2
 
 // LogPosition is what the sender's disk has of an earlier cluster.
 type LogPosition struct {
-	// Of is the cluster that the sender must restore; "" if it only looks.
+	// Of is the cluster that the sender must restore. It is "" in a dry run.
 	Of string `json:"of,omitempty"`
 	// ClusterID and MemberID are the owners of the data on the disk; "" if there are none.
 	ClusterID string `json:"clusterID,omitempty"`
@@ -79,7 +79,7 @@ type LogPosition struct {
 	// Term and Index are those of the last entry in its log.
 	Term  uint64 `json:"term,omitempty"`
 	Index uint64 `json:"index,omitempty"`
-	// Learner: the member did not vote. Voters are the voters of that cluster, as this disk
+	// Learner is set if the member had no vote. Voters are the voters of that cluster, as this disk
 	// knows them.
 	Learner bool     `json:"learner,omitempty"`
 	Voters  []string `json:"voters,omitempty"`
@@ -98,7 +98,7 @@ func (p *LogPosition) check() error {
 	return nil
 }
 
-// formatError: the answer comes from an agent, in a format that this version does not know.
+// formatError means that an agent has answered in a format that this version does not know.
 type formatError int
 
 func (e formatError) Error() string {
@@ -136,8 +136,8 @@ func parseRefusal(body []byte) (cause Cause, reason string) {
 	return CauseOther, reason
 }
 
-// check refuses an answer that no agent would write: a peer may send wrong values, but not in
-// an invalid form.
+// check refuses an answer whose form no agent would write. It does not judge whether the values are
+// true.
 func (a Answer) check() error {
 	if !slices.Contains([]State{Waiting, Prepared, Committed, Released}, a.State) {
 		return fmt.Errorf("answer has state %.20q", string(a.State))

@@ -46,15 +46,16 @@ func taken(in *Input) bool {
 	return self == barrier.Duplicate || self.Etcd() && self != barrier.OtherCluster
 }
 
-// duplicate reports whether another run that is committed to my roster answers at my own URL.
+// duplicate reports whether another run that is committed to the same roster answers at this member's
+// own URL.
 func duplicate(in *Input) bool {
 	return in.View.Self == barrier.Duplicate && in.View.Roster != nil && in.View.SelfLast.Answer.Roster.Equal(in.View.Roster)
 }
 
-// ownEtcd reports whether an etcd answers at my own URL, although none runs here.
+// ownEtcd reports whether an etcd answers at this member's own URL, although none runs here.
 func ownEtcd(in *Input) bool { return in.View.Self.Etcd() }
 
-// complete reports whether my proposal has a disk for every roster entry.
+// complete reports whether this agent's proposal has a disk for every member.
 func complete(in *Input) bool { return in.View.Roster != nil }
 
 func shared(in *Input) bool {
@@ -89,30 +90,30 @@ func is(s barrier.PeerStatus) peerCond {
 	return func(v *barrier.PeerView, _ *Input) bool { return v.Status == s }
 }
 
-// runs reports an etcd that does not belong to the roster that I propose.
+// runs reports whether the peer is an etcd that does not belong to the proposed roster.
 func runs(v *barrier.PeerView, _ *Input) bool { return v.Status.Etcd() && !v.Counted }
 
-// there reports an agent with my plan that is not released yet.
+// there reports whether the peer is an agent with the same plan that is not released yet.
 func there(v *barrier.PeerView, _ *Input) bool {
 	return v.Status.Agrees() && v.Status != barrier.IsReleased
 }
 
-// ofMyRoster reports an etcd of the roster that I propose: it was started on a pending seed, or that
-// bootstrap is over.
+// ofMyRoster reports whether the peer is an etcd of the proposed roster. Either it was started on a
+// pending seed, or that bootstrap is over.
 func ofMyRoster(v *barrier.PeerView, _ *Input) bool { return v.Counted }
 
 func agreed(v *barrier.PeerView, _ *Input) bool { return v.Agreed }
 
 func leftOut(v *barrier.PeerView, _ *Input) bool { return v.LeftOut }
 
-// outside reports whether my roster has no roster entry for that peer.
+// outside reports whether this agent's roster omits the peer.
 func outside(v *barrier.PeerView, in *Input) bool {
 	return in.View.Roster.Disk(v.Member.ID) == ""
 }
 
 func committed(v *barrier.PeerView, _ *Input) bool { return v.Committed }
 
-// releasedAlike reports whether that peer is released under my cluster ID now.
+// releasedAlike reports whether the peer is released under the same cluster ID as this disk.
 func releasedAlike(v *barrier.PeerView, in *Input) bool {
 	return v.Status == barrier.IsReleased && v.Last.Answer.Roster.Equal(in.View.Roster)
 }
@@ -121,7 +122,7 @@ func waitsForMe(v *barrier.PeerView, _ *Input) bool {
 	return v.Status == barrier.Unstarted && v.StableList
 }
 
-// releasedWith reports whether that peer is released under a roster that has my disk.
+// releasedWith reports whether the peer is released under a roster that contains this disk.
 func releasedWith(v *barrier.PeerView, in *Input) bool {
 	return v.Status == barrier.IsReleased && v.Last.Answer.Roster.Disk(in.View.Plan.Self) == in.View.Disk
 }
@@ -137,13 +138,14 @@ func awaited(v *barrier.PeerView, in *Input) bool {
 	return !v.LeftOut && !there(v, in)
 }
 
-// awaitedCommit reports whether a pending seed waits for that peer. A seed of 88a05fe
-// has no roster: it waits for any of its members.
+// awaitedCommit reports whether a pending seed waits for that peer. A seed without a roster waits for
+// any of its members.
 func awaitedCommit(v *barrier.PeerView, in *Input) bool {
 	return !v.Committed && (in.View.Roster == nil || !outside(v, in))
 }
 
-// badWithout reports more than a minority, or a name that is not another member's.
+// badWithout reports whether --without names more than a minority, or a name that is not another
+// member's.
 func badWithout(in *Input) bool {
 	names := in.Policy.Without
 	if len(names) > (in.Members-1)/2 {

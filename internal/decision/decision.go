@@ -46,14 +46,14 @@ const (
 type Input struct {
 	Disk       Disk
 	Discovered Discovered
-	Cached     bool // records without this node may come from a cache, and there is time to ask again
-	Members    int  // of the plan; 0 while it is unknown
+	Cached     bool // an answer without this node may be cached, and there is time to ask again
+	Members    int  // the number of members in the plan; 0 while there is no plan
 	Policy     Policy
 	Unmarked   bool // its volume lacks the file that --require-mark names, and may not be mounted yet
 	Restoring  bool // the new cluster starts with a snapshot that was not read here yet
 	Asked      bool // View comes from a round after the last step
 	View       barrier.View
-	Running    Running // what the cluster that is in View says
+	Running    Running // what the running cluster has reported on its client port
 	Restart    Restart
 	Expired    bool // --timeout has passed
 	// UnlistedCaller is set if an etcd that is not in the plan lists this node's URL.
@@ -126,7 +126,7 @@ type Row struct {
 // Table is a list of rows, of which the first match decides. Tests drop and change rows.
 type Table []Row
 
-// rowOf has the words of a row in its first line and the code in its second.
+// rowOf builds a row from its description and its condition.
 func rowOf(rule Rule, disk, peers, out string,
 	when cond, step Step, status exit.Status, about ...peerCond,
 ) Row {

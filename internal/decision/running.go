@@ -11,7 +11,7 @@ import (
 // IfRunning is what a node with an empty disk does if its cluster already runs.
 type IfRunning string
 
-// Values of Config.IfRunning.
+// The values of --if-running.
 const (
 	Refuse  IfRunning = "refuse"  // changes nothing, unless this node was already added as a learner
 	Join    IfRunning = "join"    // adds this node if the cluster does not list its URL
@@ -21,7 +21,7 @@ const (
 // Entry is what a running cluster lists at this node's peer URLs.
 type Entry int
 
-// The entries. A voter counts as not started as far as is known.
+// The kinds of entry.
 const (
 	Absent     Entry = iota // no member has them
 	NewLearner              // a learner that has never started
@@ -42,24 +42,24 @@ type Running struct {
 	Denied         bool  // it requires a user or a certificate that this node does not have
 	Retryable      bool  // it cannot be asked now, or it refused a change
 	Several        bool  // the members of the plan belong to different clusters
-	Mine           Entry // at my peer URLs
+	Mine           Entry // the entry at this node's peer URLs
 	OnDisk         bool  // that entry has the ID that is on this disk
 	Answers        bool  // that member answers at one of its URLs
 	Dead           bool  // a learner of the plan keeps this node out and has not answered for --replace-after
 	UnknownMembers bool  // it lists members that discovery does not list
-	Recent         bool  // and that was first seen a moment ago
-	Ours           bool  // the seed here was released, so an etcd that has started as its member was this disk's
+	Recent         bool  // those members were first seen a moment ago
+	Ours           bool  // this disk's seed was released, so an etcd that started as its member ran here
 	WrongVersion   bool  // the version of the etcd here does not fit the cluster's data
 	Full           bool  // the cluster's database is larger than the quota here
 	Few            bool  // it has fewer than three voters
 	CanCopy        bool  // a member that is not the leader can give the database, and this was not tried yet
-	Proved         bool  // a quorum of the members reaches this very process at my URL
+	Proved         bool  // a quorum of the members has connected to this process at this node's URL
 	Late           bool  // the time for the proof is over
-	// Localhost: the members have localhost as their own peer URL, so a joining etcd would
+	// Localhost is set if the members have localhost as their peer URL, so that a joining etcd would
 	// never reach them.
 	Localhost bool
-	// Invited: a learner that was added for this node was taken over by this run, or by one on
-	// this disk that was killed.
+	// Invited is set if a learner that was added by hand for this node has been taken over, by this run
+	// or by a killed one on this disk.
 	Invited bool
 	// Voters is the number of listed voters. OthersLost is how many of them, not counting this
 	// node's, have lost their disks: an agent with an empty disk answers at their peer URLs.
@@ -255,8 +255,8 @@ func joiningRows() []Row {
 	}
 }
 
-// listsMeAsLearner reports whether it is an etcd that lists a learner with my URLs that has
-// not started: this node was added already.
+// listsMeAsLearner reports whether the peer is an etcd that lists a learner with this node's URLs
+// which has not started. Somebody has then added this node.
 func listsMeAsLearner(v *barrier.PeerView, in *Input) bool {
 	me := in.View.Plan.Me()
 	return runs(v, in) && slices.ContainsFunc(v.Last.Members, func(l barrier.Member) bool {

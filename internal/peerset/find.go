@@ -18,13 +18,14 @@ import (
 const (
 	// MinRecheck is the shortest time between two lookups, so that a tiny TTL causes no busy loop.
 	MinRecheck = 200 * time.Millisecond
-	// QuickTime is how long a restart with data waits for an answer of DNS that
-	// contradicts the data. If no name server answers, a restart takes less than two seconds.
+	// QuickTime is how long a member with data waits for an answer of discovery. It keeps a restart
+	// under two seconds if no name server answers.
 	QuickTime = 1500 * time.Millisecond
-	// maxRecheck is the longest such time, whatever the records' TTL is: the server may be the
+	// maxRecheck is the longest time between two lookups, whatever the TTL is. The server may be the
 	// authoritative one, which shows a change at once.
 	maxRecheck = 5 * time.Second
-	// recheckAddresses is how often this host's own addresses are read: that asks no server.
+	// recheckAddresses is how often this host's own addresses are read. That is cheap, because no server
+	// is asked.
 	recheckAddresses = time.Second
 )
 
@@ -67,8 +68,8 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 	}
 }
 
-// mayMatchLater reports whether this node may be found later: the records may be stale, or an
-// address of this host may still be missing.
+// mayMatchLater reports whether this node may be found later: the answer may be stale, or this host
+// may not have all of its addresses yet.
 func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
 	if e, ok := errors.AsType[*discovery.Error](err); !ok || e.Kind != discovery.NotSelf && e.Kind != discovery.Retry {
 		return false
@@ -77,9 +78,9 @@ func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
 	return discovery.MaxTTL(peers) > 0 || !explicit
 }
 
-// watchOwnAddresses checks whether new addresses of this host match a peer, until it is time
-// to ask for the records again. It returns the entry, or the last mismatch and, if the time is
-// over, why.
+// watchOwnAddresses waits for this host to get an address that matches a peer, until the next lookup
+// is due. It returns the entry. Otherwise it returns the last mismatch, with the cause if the time is
+// over.
 func (f *Finder) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, mismatch error) (found Set, last, over error) {
 	again := time.Now().Add(discovery.BeforeDeadline(ctx, RecheckAfter(discovery.MaxTTL(peers))))
 	for time.Now().Before(again) {

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Watcher looks up the records again while an agent waits. It has its own goroutine, so
-// that a dead DNS server does not slow down a round. New addresses are dialled at once.
+// Watcher repeats discovery while an agent waits. It has its own goroutine, so that a dead DNS server
+// does not slow down a round. New addresses are dialled at once.
 type Watcher struct {
 	Addrs  AddressBook
 	Moved  chan struct{} // signals that a host has other addresses, which starts a round
@@ -93,7 +93,7 @@ func (l *Watcher) Fetch() *Set {
 	return found
 }
 
-// AskEvery sets the interval between lookups of the records, until it is called again.
+// AskEvery sets the interval between lookups.
 func (l *Watcher) AskEvery(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,8 +107,8 @@ func (l *Watcher) AskEvery(d time.Duration) {
 	}
 }
 
-// Advanced starts the interval again if the bootstrap has come further than ever: then the records are good
-// enough for now.
+// Advanced restarts the interval if the bootstrap has come further than ever before, because the last
+// answer is then good enough for now.
 func (l *Watcher) Advanced(progress int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -162,7 +162,7 @@ func (r run) awaitAnswer(ctx context.Context, d doubt, final time.Time, over boo
 	return false, nil
 }
 
-// listedElsewhere reports whether the data are this member's, and only its peer URL is an old one: with its
+// listedElsewhere reports whether the data is this member's, and only its peer URL is an old one: with its
 // address instead of its name, or, in a cluster of one, with http instead of https.
 func (r run) listedElsewhere(c seed.Comparison, found peerset.Set) bool {
 	return c.StoredSelf.Name == c.Wanted.Name && r.Facts.WrongScheme() == "" &&
@@ -254,7 +254,7 @@ func (r run) listing(ctx context.Context, found peerset.Set, plan *seed.Plan) (r
 	return running, moved
 }
 
-// otherTokenUsed warns if the token is not the one that the data were made for. It needs no
+// otherTokenUsed warns if the token is not the one that the data was made for. It needs no
 // discovery.
 func (r run) otherTokenUsed() {
 	if stored := r.Facts.Plan.Token; stored != r.Etcd.Token() {
