@@ -349,7 +349,7 @@ func TestRemovedMember(t *testing.T) {
 			version := tt.version
 			var c *cluster
 			var r lab.Result
-			// An etcd may hear of its removal from the others before its own data say so. TestWaysBack
+			// An etcd may hear of its removal from the others before its own data say so. TestPrintedCommandsBringMemberBack
 			// has that case.
 			for try := 0; try < 3 && r.Status == 0; try++ {
 				c = newBarrierCluster(t, shape{size: 3, tls: tt.tls})
@@ -393,9 +393,9 @@ func (c *cluster) remove(h *lab.Host) {
 	})
 }
 
-// TestWaysBack: a member is lost or removed in several ways. Each time the message says so, and the
+// TestPrintedCommandsBringMemberBack: a member is lost or removed in several ways. Each time the message says so, and the
 // printed commands bring the member back, also its separate wal-dir.
-func TestWaysBack(t *testing.T) {
+func TestPrintedCommandsBringMemberBack(t *testing.T) {
 	t.Parallel()
 	const version = "3.6"
 	c := newBarrierCluster(t, shape{size: 3})
@@ -722,8 +722,8 @@ func TestWithout(t *testing.T) {
 	c.hosts[2].WantStatus(20, etcdinit, c.barrierArgs("--without", "m4")...)
 }
 
-// TestGrown: discovery finds five members, but three run.
-func TestGrown(t *testing.T) {
+// TestDiscoveryLargerThanCluster: discovery finds five members, but three run.
+func TestDiscoveryLargerThanCluster(t *testing.T) {
 	c := newBarrierCluster(t, shape{size: 3})
 	c.meet("3.6")
 	more := []*lab.Host{c.Node("m4"), c.Node("m5")}
@@ -808,8 +808,8 @@ func TestStatePortUnderAttack(t *testing.T) {
 	c.works()
 }
 
-// TestTwoOfOne: a second host claims to be m1; its address leads to the first.
-func TestTwoOfOne(t *testing.T) {
+// TestSecondHostClaimsAMember: a second host claims to be m1; its address leads to the first.
+func TestSecondHostClaimsAMember(t *testing.T) {
 	c := newBarrierCluster(t, shape{size: 3})
 	twin := c.Node("twin")
 	first := c.hosts[0].Start(etcdinit, c.barrierArgs()...)

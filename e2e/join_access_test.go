@@ -298,10 +298,10 @@ func TestRecordsLag(t *testing.T) {
 	}
 }
 
-// TestStaysOut: a node does not join if its etcd is older than the cluster's storage format, or if the
+// TestUnfitNodeDoesNotJoin: a node does not join if its etcd is older than the cluster's storage format, or if the
 // members have localhost as their own peer URL, because its etcd would never find them. The members
 // stay the same. After the named key is set, the node joins.
-func TestStaysOut(t *testing.T) {
+func TestUnfitNodeDoesNotJoin(t *testing.T) {
 	const version = "3.7"
 	c := newCluster(t, shape{size: 4, family: "4"})
 	all := c.hosts

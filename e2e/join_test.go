@@ -183,9 +183,9 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-// TestTakenUp: an operator removes the member manually, adds it as a learner, and restarts the
+// TestLearnerAddedByHandGetsNewID: an operator removes the member manually, adds it as a learner, and restarts the
 // service. The ID that was added manually is not used, because it could be on another disk.
-func TestTakenUp(t *testing.T) {
+func TestLearnerAddedByHandGetsNewID(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 3, tls: true})
 	c.CoreDNS(c.dns, c.zone)

@@ -206,9 +206,9 @@ func half(t *testing.T, data, wal string) {
 	write(t, filepath.Join(data, "member", "etcdinit-no-wal-yet"), "etcdinit: this database waits for its write-ahead log\n")
 }
 
-// TestHalf: a database without its log may be replaced only while our mark is next to it and
+// TestDatabaseWithoutLog: a database without its log may be replaced only while our mark is next to it and
 // no etcd has written to it.
-func TestHalf(t *testing.T) {
+func TestDatabaseWithoutLog(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string

@@ -162,8 +162,8 @@ func withoutTimes(lines []string) []string {
 	return lines
 }
 
-// TestBorn: a bootstrap has its own cluster ID, and leaves no disk ID.
-func TestBorn(t *testing.T) {
+// TestBootstrapHasOwnClusterID: a bootstrap has its own cluster ID, and leaves no disk ID.
+func TestBootstrapHasOwnClusterID(t *testing.T) {
 	bothLayouts(t, func(t *testing.T, spec seed.Spec) {
 		t.Helper()
 		computed := mustPlan(t, spec)
@@ -205,8 +205,8 @@ func TestBorn(t *testing.T) {
 	})
 }
 
-// TestBornOn: a bootstrap needs its own disk; other seeds use the ID up.
-func TestBornOn(t *testing.T) {
+// TestBootstrapNeedsItsOwnDisk: a bootstrap needs its own disk; other seeds use the ID up.
+func TestBootstrapNeedsItsOwnDisk(t *testing.T) {
 	t.Parallel()
 	bothLayouts(t, func(t *testing.T, spec seed.Spec) {
 		t.Helper()
@@ -403,8 +403,8 @@ func TestRecordOfAnotherMember(t *testing.T) {
 	}
 }
 
-// TestMarks: the mark is named after the cluster ID.
-func TestMarks(t *testing.T) {
+// TestMarkerIsNamedAfterCluster: the mark is named after the cluster ID.
+func TestMarkerIsNamedAfterCluster(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		edit  func(t *testing.T, p *seed.Plan)
@@ -458,8 +458,8 @@ func firstEdition(t *testing.T, spec seed.Spec) {
 	write(t, filepath.Join(spec.DataDir, "member", "etcdinit-pending"), "etcdinit: seeded, but not released\n")
 }
 
-// TestSight: equal as long as nothing important has changed.
-func TestSight(t *testing.T) {
+// TestFingerprintIgnoresTrivialChanges: equal as long as nothing important has changed.
+func TestFingerprintIgnoresTrivialChanges(t *testing.T) {
 	t.Parallel()
 	bothLayouts(t, func(t *testing.T, spec seed.Spec) {
 		t.Helper()

@@ -163,10 +163,10 @@ func sleepsAt(calls []*call, renames bool) (keys []string) {
 	return keys
 }
 
-// TestSleeper lets a run sleep before each rename and removal, on a file system without locks,
+// TestSuspendedRunCommitsAtMostOnce lets a run sleep before each rename and removal, on a file system without locks,
 // while another one makes several steps: a disk ID is bound at most once, a run that reports
 // "committed" has that seed, and the next run continues.
-func TestSleeper(t *testing.T) {
+func TestSuspendedRunCommitsAtMostOnce(t *testing.T) {
 	matrix(t)
 	for _, sc := range []scenario{
 		{layout: 0, do: stepBorn},

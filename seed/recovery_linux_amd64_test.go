@@ -368,9 +368,9 @@ func TestCopyLinked(t *testing.T) {
 	}
 }
 
-// TestCopyLeft: the next run removes the copy of a killed one, before it needs the space. It keeps a
+// TestLeftoverCopyIsRemoved: the next run removes the copy of a killed one, before it needs the space. It keeps a
 // complete snapshot and files of others.
-func TestCopyLeft(t *testing.T) {
+func TestLeftoverCopyIsRemoved(t *testing.T) {
 	short(t)
 	for layout := range 2 {
 		_, spec := arrange(t, layout)

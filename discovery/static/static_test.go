@@ -128,8 +128,8 @@ c.example.org. 60 A 192.0.2.12
 	}
 }
 
-// TestAppears: a host that resolves later ends the wait.
-func TestAppears(t *testing.T) {
+// TestLateHostEndsTheWait: a host that resolves later ends the wait.
+func TestLateHostEndsTheWait(t *testing.T) {
 	server := dnstest.New(t, "", dnstest.Faults{})
 	env := discovery.Env{DNSServers: []netip.AddrPort{server.Addr()}}
 	p, err := discovery.Registry{"static": static.New}.Open("static:?peer=http://a.example.org:2380", env)

@@ -57,9 +57,9 @@ func TestContradictions(t *testing.T) {
 	}
 }
 
-// TestLives: writes that were acknowledged before the snapshot exist after the disaster, later ones do
+// TestWritesAroundASnapshot: writes that were acknowledged before the snapshot exist after the disaster, later ones do
 // not, and those during the snapshot may exist.
-func TestLives(t *testing.T) {
+func TestWritesAroundASnapshot(t *testing.T) {
 	end := disaster{savedFrom: 10, savedTo: 20, at: 30}
 	write := func(call, ret int) record {
 		return record{action: put, key: "k", value: "a", call: time.Duration(call), ret: time.Duration(ret)}
@@ -104,7 +104,7 @@ func TestTwoClusters(t *testing.T) {
 	}
 }
 
-func TestTwins(t *testing.T) {
+func TestDuplicateMembers(t *testing.T) {
 	r := func(cluster uint64, member string, disk int) record {
 		return record{action: get, cluster: cluster, member: member, disk: disk}
 	}

@@ -13,9 +13,9 @@ import (
 	"testing"
 )
 
-// TestLooksOnly: the check is correct for files that can and cannot be written, and makes
+// TestCheckWritesNothing: the check is correct for files that can and cannot be written, and makes
 // nothing.
-func TestLooksOnly(t *testing.T) {
+func TestCheckWritesNothing(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
@@ -58,8 +58,8 @@ func TestLooksOnly(t *testing.T) {
 	}
 }
 
-// TestNoRight: a missing right is reported before the write.
-func TestNoRight(t *testing.T) {
+// TestMissingPermissionIsReportedFirst: a missing right is reported before the write.
+func TestMissingPermissionIsReportedFirst(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() == 0 {
 		t.Skip("root may write everywhere")
@@ -122,8 +122,8 @@ func TestImmutable(t *testing.T) {
 	}
 }
 
-// TestClosedTo: the check reports only files that another user certainly cannot read.
-func TestClosedTo(t *testing.T) {
+// TestFilesUnreadableForUser: the check reports only files that another user certainly cannot read.
+func TestFilesUnreadableForUser(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil {
 		t.Fatal(err)

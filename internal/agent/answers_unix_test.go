@@ -109,8 +109,8 @@ func TestSaidOnceDone(t *testing.T) {
 	}
 }
 
-// TestHushed: a peer that asks while the disk changes waits for the answer.
-func TestHushed(t *testing.T) {
+// TestPeerWaitsWhileDiskChanges: a peer that asks while the disk changes waits for the answer.
+func TestPeerWaitsWhileDiskChanges(t *testing.T) {
 	t.Parallel()
 	_, nodes, _ := pendingTrio(t, 1)
 	a := nodes[0].meeting(t)

@@ -320,8 +320,8 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// TestStill: there is no step for a directory that has changed.
-func TestStill(t *testing.T) {
+// TestNoStepForChangedDirectory: there is no step for a directory that has changed.
+func TestNoStepForChangedDirectory(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 1).node(t, "m1")
 	a := newAgent(n.config(t))
@@ -337,8 +337,8 @@ func TestStill(t *testing.T) {
 	}
 }
 
-// TestSilenced: a peer that got no answer because of a file that came and went gets one again.
-func TestSilenced(t *testing.T) {
+// TestPeerIsAnsweredAgainAfterChange: a peer that got no answer because of a file that came and went gets one again.
+func TestPeerIsAnsweredAgainAfterChange(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 1).node(t, "m1")
 	if err := os.MkdirAll(n.data, 0o700); err != nil {
@@ -364,8 +364,8 @@ func TestSilenced(t *testing.T) {
 	}
 }
 
-// TestStale: there is no step for a decision from an old round.
-func TestStale(t *testing.T) {
+// TestNoStepFromOldRound: there is no step for a decision from an old round.
+func TestNoStepFromOldRound(t *testing.T) {
 	t.Parallel()
 	_, nodes, _ := pendingTrio(t, 1)
 	a := newAgent(nodes[0].config(t))

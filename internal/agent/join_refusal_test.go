@@ -136,9 +136,9 @@ func TestNoRoomBeforeWait(t *testing.T) {
 	}
 }
 
-// TestStrangers: if a member is missing in the records, it may be removed only if it does not answer,
+// TestMembersThatDiscoveryLacks: if a member is missing in the records, it may be removed only if it does not answer,
 // and only from the same cluster.
-func TestStrangers(t *testing.T) {
+func TestMembersThatDiscoveryLacks(t *testing.T) {
 	t.Parallel()
 	stranger := func(id types.ID, name string) etcdclient.Member {
 		return etcdclient.Member{

@@ -202,9 +202,9 @@ func TestCutShort(t *testing.T) {
 	}
 }
 
-// TestCallsKept: calls of the members from before the seed was written still count afterwards,
+// TestEarlierRequestsStillCount: calls of the members from before the seed was written still count afterwards,
 // when this node answers again.
-func TestCallsKept(t *testing.T) {
+func TestEarlierRequestsStillCount(t *testing.T) {
 	a, f, url := polling(t)
 	calls(t, url, "1", clustertest.LearnerID, "http://a:2380")
 	calls(t, url, "2", 9, "http://b:2380")

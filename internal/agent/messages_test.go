@@ -187,8 +187,8 @@ func TestHandoffFaults(t *testing.T) {
 	}
 }
 
-// TestOtherwise: the messages if the agent does not know more.
-func TestOtherwise(t *testing.T) {
+// TestMessagesWithoutMoreFacts: the messages if the agent does not know more.
+func TestMessagesWithoutMoreFacts(t *testing.T) {
 	a := newTestAgent(t, "a", "a", "b")
 	if _, err := a.act(t.Context(), decision.Outcome{Step: decision.Step(99)}); err == nil {
 		t.Error("an unknown step passes")

@@ -317,9 +317,9 @@ func TestContradicted(t *testing.T) {
 	})
 }
 
-// TestLostSeat: the message about a roster with a lost disk names both disks, and shows the
+// TestRosterWithLostDisk: the message about a roster with a lost disk names both disks, and shows the
 // way out once it is proven that no write was acknowledged.
-func TestLostSeat(t *testing.T) {
+func TestRosterWithLostDisk(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	_, nodes, r := pendingTrio(t, 2)
@@ -344,9 +344,9 @@ func TestLostSeat(t *testing.T) {
 	nodes[0].start(t, limit(4*time.Second)).refused(exit.Disagree, "peers-disagree", "m2, m3: unreachable")
 }
 
-// TestLostSeats: so many disks of a roster are lost that the others can never show that no
+// TestRosterWithTooManyLostDisks: so many disks of a roster are lost that the others can never show that no
 // write was acknowledged. The message says what to do, and that leads to a new bootstrap.
-func TestLostSeats(t *testing.T) {
+func TestRosterWithTooManyLostDisks(t *testing.T) {
 	t.Parallel()
 	_, nodes, _ := pendingTrio(t, 1)
 	n := nodes[0]

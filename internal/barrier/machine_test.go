@@ -252,8 +252,8 @@ func TestAgreed(t *testing.T) {
 	}
 }
 
-// TestCounted: an etcd of a bootstrap that I propose, or to which a peer is committed.
-func TestCounted(t *testing.T) {
+// TestEtcdOfProposedRosterCounts: an etcd of a bootstrap that I propose, or to which a peer is committed.
+func TestEtcdOfProposedRosterCounts(t *testing.T) {
 	b, c := agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)
 	whole := NewMachine(start(Prepared)).Observe(round(b, c), 0)
 	view := func(m Machine, peers ...ProbeResult) PeerView { return m.Observe(round(peers...), 0).View().Peers[0] }
@@ -384,8 +384,8 @@ func TestStableList(t *testing.T) {
 	}
 }
 
-// TestFresh: no step is based on what was seen before the last one.
-func TestFresh(t *testing.T) {
+// TestStepNeedsANewRound: no step is based on what was seen before the last one.
+func TestStepNeedsANewRound(t *testing.T) {
 	m := NewMachine(start(Waiting))
 	fresh := func(when string, want bool) {
 		t.Helper()

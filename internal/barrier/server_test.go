@@ -76,8 +76,8 @@ type blocked struct{ *httptest.ResponseRecorder }
 
 func (blocked) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
-// TestSent: an answer that was not sent does not count.
-func TestSent(t *testing.T) {
+// TestUnsentAnswerDoesNotCount: an answer that was not sent does not count.
+func TestUnsentAnswerDoesNotCount(t *testing.T) {
 	sent := 0
 	s := &server{
 		busy: make(chan struct{}, 1), checker: &peertls.Checker{},

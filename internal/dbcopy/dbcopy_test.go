@@ -232,8 +232,8 @@ func TestReaderFrozen(t *testing.T) {
 	}
 }
 
-// TestAnother: after an error of one member, another one may work.
-func TestAnother(t *testing.T) {
+// TestOtherDonorAfterError: after an error of one member, another one may work.
+func TestOtherDonorAfterError(t *testing.T) {
 	t.Parallel()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -164,8 +164,8 @@ func TestHints(t *testing.T) {
 	}
 }
 
-// TestPlace: the refusal after a wait has this node, its directory and the source.
-func TestPlace(t *testing.T) {
+// TestRefusalNamesNodeAndSource: the refusal after a wait has this node, its directory and the source.
+func TestRefusalNamesNodeAndSource(t *testing.T) {
 	f := newFacts(t, "a", "a", "b")
 	f.sees(nil)
 	f.Discovered = true
@@ -232,8 +232,8 @@ func (f *Facts) roster(disks map[string]seed.DiskID) (r seed.Roster) {
 	return r
 }
 
-// TestOwnWords: the messages about this member's own URL.
-func TestOwnWords(t *testing.T) {
+// TestMessagesAboutOwnURL: the messages about this member's own URL.
+func TestMessagesAboutOwnURL(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		see  barrier.ProbeResult

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestExplained: a problem with certificates is reported, not only the timeout; if one
+// TestCertificateProblemIsReported: a problem with certificates is reported, not only the timeout; if one
 // endpoint accepts this node, certificates are not the problem.
-func TestExplained(t *testing.T) {
+func TestCertificateProblemIsReported(t *testing.T) {
 	serve := func(auth tls.ClientAuthType) *httptest.Server {
 		s := httptest.NewUnstartedServer(http.NotFoundHandler())
 		s.EnableHTTP2, s.TLS = true, &tls.Config{ClientAuth: auth, MinVersion: tls.VersionTLS12}

@@ -85,8 +85,8 @@ func TestTableIsWhole(t *testing.T) {
 	}
 }
 
-// TestStrays: keys that etcd would ignore are reported with the right ones.
-func TestStrays(t *testing.T) {
+// TestIgnoredKeysAreReported: keys that etcd would ignore are reported with the right ones.
+func TestIgnoredKeysAreReported(t *testing.T) {
 	for line, want := range map[string]string{
 		"listen-peer-url: http://10.0.0.1:2380":     "did you mean listen-peer-urls?",
 		"initial-cluster-tokn: t":                   "did you mean initial-cluster-token?",

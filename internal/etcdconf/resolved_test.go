@@ -122,8 +122,8 @@ func TestResolvedFromFlags(t *testing.T) {
 	}
 }
 
-// TestBare: text without quotes is a string to YAML 1.1 and 1.2.
-func TestBare(t *testing.T) {
+// TestUnquotedTextStaysAString: text without quotes is a string to YAML 1.1 and 1.2.
+func TestUnquotedTextStaysAString(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]bool{
 		"etcd-0": true, "/var/lib/etcd": true, "a.b_c/d": true, "http://a.example:2380": true, "https://10.0.0.1:1": true,

@@ -63,10 +63,10 @@ func (a *testNode) blames(kind Kind, member string) bool {
 	return a.Cause.Kind == kind && a.Cause.Member.Name == member
 }
 
-// TestSteady: a voter is removed only if all other voters are healthy and reach this process
+// TestRemovalNeedsHealthyVoters: a voter is removed only if all other voters are healthy and reach this process
 // at its URL, and if it does not answer anywhere; all that at each check during
 // --replace-after.
-func TestSteady(t *testing.T) {
+func TestRemovalNeedsHealthyVoters(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		spoil func(a *testNode, f *clustertest.Fake)
@@ -102,9 +102,9 @@ func TestSteady(t *testing.T) {
 	}
 }
 
-// TestNotDead: a voter that sees another host behind the lost member's name prevents the
+// TestOtherHostBehindNamePreventsRemoval: a voter that sees another host behind the lost member's name prevents the
 // removal.
-func TestNotDead(t *testing.T) {
+func TestOtherHostBehindNamePreventsRemoval(t *testing.T) {
 	a, f := lostVoter(t)
 	a.request("1", clustertest.LearnerID, "http://a:2380")
 	a.request("2", 77, "http://b:2380") // for another member
@@ -144,8 +144,8 @@ func TestNotDead(t *testing.T) {
 	}
 }
 
-// TestRipe: the time starts again after each check that fails, and for another directory.
-func TestRipe(t *testing.T) {
+// TestGracePeriodRestarts: the time starts again after each check that fails, and for another directory.
+func TestGracePeriodRestarts(t *testing.T) {
 	a, f := lostVoter(t)
 	a.in.ReplaceAfter = 30 * time.Millisecond
 	look := func() decision.Running {
@@ -221,9 +221,9 @@ func TestJoiningListed(t *testing.T) {
 	}
 }
 
-// TestInTouch: a learner that only this node cannot reach is not dead: a voter is connected to
+// TestConnectedLearnerIsNotDead: a learner that only this node cannot reach is not dead: a voter is connected to
 // it, or does not say.
-func TestInTouch(t *testing.T) {
+func TestConnectedLearnerIsNotDead(t *testing.T) {
 	for name, tt := range map[string]struct {
 		peers map[types.ID]etcdclient.Contact
 		want  bool

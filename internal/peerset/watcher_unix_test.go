@@ -29,9 +29,9 @@ func peersAt(addrs ...string) []discovery.Peer {
 	return list
 }
 
-// TestLookout: the records are looked up when it is time, new addresses are dialled at once,
+// TestWatcherRedialsMovedPeers: the records are looked up when it is time, new addresses are dialled at once,
 // and a round that dials the old ones ends.
-func TestLookout(t *testing.T) {
+func TestWatcherRedialsMovedPeers(t *testing.T) {
 	var looks atomic.Int32
 	answer := make(chan Set)
 	l := NewWatcher(t.Context(), zap.NewNop(), func(ctx context.Context) (Set, error) {
@@ -104,7 +104,7 @@ func TestLookout(t *testing.T) {
 	l.Stop() // it has ended
 }
 
-func TestBook(t *testing.T) {
+func TestAddressBook(t *testing.T) {
 	var b AddressBook
 	if got := b.lookUp("m0.example.org"); got != nil {
 		t.Errorf("an empty book has %v", got)

@@ -22,8 +22,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// TestGate compares every combination of conditions with the rules in words.
-func TestGate(t *testing.T) {
+// TestPromotionConditions compares every combination of conditions with the rules in words.
+func TestPromotionConditions(t *testing.T) {
 	seen := map[Promote]int{}
 	for n := range 1 << 9 {
 		bit := func(i int) bool { return n>>i&1 == 1 }

@@ -28,7 +28,7 @@ func TestDefaultBump(t *testing.T) {
 	}
 }
 
-func TestFollowed(t *testing.T) {
+func TestFollowsPeersChoice(t *testing.T) {
 	t.Parallel()
 	const offer = MinBump + 2
 	chose := func(name string, bump uint64) barrier.Answer {

@@ -29,8 +29,8 @@ func install(t *testing.T, from string) string {
 	return to
 }
 
-// TestWrong: each plugin breaks one rule, and the report names it.
-func TestWrong(t *testing.T) {
+// TestEachBrokenPluginRuleIsNamed: each plugin breaks one rule, and the report names it.
+func TestEachBrokenPluginRuleIsNamed(t *testing.T) {
 	zone := map[string]string{"zone": "a"}
 	tests := []struct {
 		name, check, reason string
@@ -147,8 +147,8 @@ func removeLeft(t *testing.T, r plugintest.Report) {
 	}
 }
 
-// TestRight: the plugin from which the wrong ones are made passes.
-func TestRight(t *testing.T) {
+// TestCorrectPluginPasses: the plugin from which the wrong ones are made passes.
+func TestCorrectPluginPasses(t *testing.T) {
 	plugintest.Test(t, install(t, "testdata/wrong/right"), plugintest.Options{Size: 3})
 }
 

@@ -233,8 +233,8 @@ func TestSlowServer(t *testing.T) {
 	}
 }
 
-// TestForgery: an answer with another ID, or to another question, does not hide the right one.
-func TestForgery(t *testing.T) {
+// TestWrongAnswerDoesNotHideRightOne: an answer with another ID, or to another question, does not hide the right one.
+func TestWrongAnswerDoesNotHideRightOne(t *testing.T) {
 	c, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
