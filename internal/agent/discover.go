@@ -20,10 +20,10 @@ import (
 const (
 	// watchBudget is how long a source may take to answer while a node waits for its peers.
 	watchBudget = 30 * time.Second
-	// recheckInterval is how soon discovery is repeated while a peer does not answer as expected. After
-	// failed lookups, the watcher backs off.
+	// recheckInterval is how soon discovery is repeated while a peer does not answer as expected.
 	recheckInterval = time.Second
-	recheckSeldom   = 5 * time.Second
+	// recheckSeldom is the time after the barrier has opened from which recheckUnreachable applies.
+	recheckSeldom = 5 * time.Second
 	// recheckUnreachable applies to a peer that has never sent a request. It will send one when it
 	// starts, unless both nodes have moved and neither knows the other's new address.
 	recheckUnreachable = 2 * time.Second
