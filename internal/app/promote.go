@@ -1,15 +1,12 @@
 package app
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
-	"sync"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -20,7 +17,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/promotion"
-	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 const detachFlag = "detach"
@@ -98,11 +94,11 @@ func (a *app) runPromote(c *cli.Context) error {
 		},
 	}
 	began := time.Now()
-	ctx, stop := whileRunning(c.Context, beside)
+	ctx, stop := promotion.WhileRunning(c.Context, beside)
 	changed, id, err := promotion.Run(ctx, cfg)
 	stop()
 	a.progress.Clear()
-	if errors.Is(err, errEtcdGone) {
+	if errors.Is(err, promotion.ErrEtcdGone) {
 		a.log.Info("etcd has exited, so its promotion stops; the next start resumes it")
 		return nil
 	}
@@ -112,7 +108,7 @@ func (a *app) runPromote(c *cli.Context) error {
 		return nil
 	}
 	if err != nil {
-		a.endRemoved(beside, err)
+		promotion.EndRemoved(beside, err, a.log)
 		return err
 	}
 	text := fmt.Sprintf("member %s of cluster %s votes", id.MemberID, id.ClusterID)
@@ -129,48 +125,6 @@ func (a *app) runPromote(c *cli.Context) error {
 	}
 	<-c.Done()
 	return nil
-}
-
-var errEtcdGone = errors.New("etcd has exited")
-
-// etcdInterval is how often a promotion checks that its etcd still runs.
-const etcdInterval = 200 * time.Millisecond
-
-// whileRunning returns a context that ends with errEtcdGone when etcd has exited. Some supervisors
-// signal only etcd, and each restart would leave a promotion behind. Nothing is watched if etcd is nil.
-func whileRunning(parent context.Context, etcd *os.Process) (ctx context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(parent)
-	var watching sync.WaitGroup
-	if etcd != nil {
-		watching.Go(func() {
-			for !errors.Is(etcd.Signal(syscall.Signal(0)), os.ErrProcessDone) {
-				if sleep.For(ctx, etcdInterval) != nil {
-					return
-				}
-			}
-			cancel(errEtcdGone)
-		})
-	}
-	return ctx, func() {
-		cancel(nil)
-		watching.Wait()
-	}
-}
-
-// endRemoved ends etcd if its member was removed. An etcd that was removed before it
-// started never finds that out: it would keep running, and its supervisor would not restart it.
-func (a *app) endRemoved(etcd *os.Process, err error) {
-	if etcd == nil || exit.Reason(err) != "removed" {
-		return
-	}
-	end := os.Kill
-	// Process 1 ignores SIGKILL. After SIGTERM its status would be 0, and "restart: on-failure" would not restart it.
-	if etcd.Pid == 1 {
-		end = syscall.SIGQUIT
-	}
-	perr := etcd.Signal(end)
-	a.log.Warn("this member was removed from its cluster: ending its etcd, so that it is started again",
-		zap.Int("pid", etcd.Pid), zap.NamedError("problem", perr))
 }
 
 // endpoints are those that were given; an empty variable gives none.
