@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -83,15 +82,9 @@ func (a *app) printIfNeeded(survey *recovery.Survey, result *agent.Result, err e
 	case survey.Newest == "" || survey.CanRestart():
 		return a.print(out, "nothing was changed")
 	}
-	id, atLeast := newestOf(survey)
+	id, atLeast := survey.Confirmation()
 	return a.print(out, "nothing was changed. To recover, set these on all members, and restart them at the same time:\n"+
 		"  old cluster  "+id+"\n  at least     "+atLeast)
-}
-
-// newestOf returns the values of --old-cluster and --at-least for a survey that has a newest disk.
-func newestOf(r *recovery.Survey) (clusterID, atLeast string) {
-	newest := &r.Members[slices.IndexFunc(r.Members, func(m recovery.Disk) bool { return m.Name == r.Newest })]
-	return newest.ClusterID, fmt.Sprintf("%d/%d", newest.Term, newest.Index)
 }
 
 // printRecovery prints the result, which is nil after a dry run, and the next commands.
@@ -144,7 +137,7 @@ func (a *app) confirmation(r *recovery.Survey) []string {
 			line = append(line, word)
 		}
 	}
-	id, atLeast := newestOf(r)
+	id, atLeast := r.Confirmation()
 	line = append(line, "--old-cluster", id, "--at-least", atLeast)
 	return []string{strings.Join(line, " ")}
 }
@@ -168,27 +161,5 @@ func (a *app) printSurvey(r *recovery.Survey) {
 	if err := t.print(); err != nil {
 		return // the run reports a broken output when it ends
 	}
-	fmt.Fprintln(a.Out, surveyVerdict(r))
-}
-
-// surveyVerdict says whether a recovery is needed, and whether it can lose writes.
-func surveyVerdict(r *recovery.Survey) string {
-	disks := fmt.Sprintf("%d of the cluster's %d voters have their disks", r.Found, r.Voters)
-	switch {
-	case r.Newest == "":
-		return "there is no single cluster to continue from"
-	case r.CanRestart():
-		text := disks + ", which is a quorum: nothing is lost, so just start etcd there"
-		if r.Found < r.Voters {
-			text += " (then replace the lost members)\nif the peer URLs have changed, follow the output of a node that has data"
-		}
-		return text
-	case r.Whole && len(r.Moved) > 0:
-		return disks + ": no acknowledged write is lost\n" +
-			"the old cluster cannot regain its quorum, because these members have new peer URLs: " + strings.Join(r.Moved, ", ")
-	case r.Whole:
-		return disks + ": no acknowledged write is lost"
-	}
-	return fmt.Sprintf("%s: writes that only the other %d had acknowledged are lost, and it is impossible to know whether there are any",
-		disks, r.Voters-r.Found)
+	fmt.Fprintln(a.Out, r.Verdict())
 }

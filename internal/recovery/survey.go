@@ -1,7 +1,9 @@
 package recovery
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
@@ -127,4 +129,32 @@ func (s *Survivor) newer(than *Survivor) bool {
 		return s.votes()
 	}
 	return s.Name < than.Name
+}
+
+// Confirmation returns the values of --old-cluster and --at-least for a survey that has a newest disk.
+func (r *Survey) Confirmation() (clusterID, atLeast string) {
+	newest := &r.Members[slices.IndexFunc(r.Members, func(m Disk) bool { return m.Name == r.Newest })]
+	return newest.ClusterID, fmt.Sprintf("%d/%d", newest.Term, newest.Index)
+}
+
+// Verdict says whether a recovery is needed, and whether it can lose writes.
+func (r *Survey) Verdict() string {
+	disks := fmt.Sprintf("%d of the cluster's %d voters have their disks", r.Found, r.Voters)
+	switch {
+	case r.Newest == "":
+		return "there is no single cluster to continue from"
+	case r.CanRestart():
+		text := disks + ", which is a quorum: nothing is lost, so just start etcd there"
+		if r.Found < r.Voters {
+			text += " (then replace the lost members)\nif the peer URLs have changed, follow the output of a node that has data"
+		}
+		return text
+	case r.Whole && len(r.Moved) > 0:
+		return disks + ": no acknowledged write is lost\n" +
+			"the old cluster cannot regain its quorum, because these members have new peer URLs: " + strings.Join(r.Moved, ", ")
+	case r.Whole:
+		return disks + ": no acknowledged write is lost"
+	}
+	return fmt.Sprintf("%s: writes that only the other %d had acknowledged are lost, and it is impossible to know whether there are any",
+		disks, r.Voters-r.Found)
 }
