@@ -54,14 +54,14 @@ func (a *app) runAuthEnable(c *cli.Context) error {
 		Password: password, Log: a.log, OnWait: a.progress.Show,
 		Connect: func(ctx context.Context) (auth.Cluster, []string, error) {
 			at := a.locate(ctx, cfg)
-			if exit.Of(at.err) == exit.Config {
-				return nil, nil, at.err
+			if exit.Of(at.Err) == exit.Config {
+				return nil, nil, at.Err
 			}
-			if at.err != nil && len(at.endpoints) == 0 {
-				return nil, nil, fmt.Errorf("discovery: %w", at.err)
+			if at.Err != nil && len(at.Endpoints) == 0 {
+				return nil, nil, fmt.Errorf("discovery: %w", at.Err)
 			}
-			cluster, err := etcdclient.Open(at.endpoints, at.access)
-			return cluster, at.endpoints, err
+			cluster, err := etcdclient.Open(at.Endpoints, at.Access)
+			return cluster, at.Endpoints, err
 		},
 	})
 	if err != nil {

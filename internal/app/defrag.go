@@ -66,20 +66,20 @@ func (a *app) runDefrag(c *cli.Context) error {
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
 	at := a.locate(ctx, cfg)
-	if exit.Of(at.err) == exit.Config {
-		return at.err
+	if exit.Of(at.Err) == exit.Config {
+		return at.Err
 	}
-	if at.err != nil && len(at.peers) == 0 && len(cfg.endpoints) == 0 && !sleep.Canceled(ctx) {
+	if at.Err != nil && len(at.Peers) == 0 && len(cfg.endpoints) == 0 && !sleep.Canceled(ctx) {
 		exit.Message{
 			Msg:     "discovery failed, so only the etcd on this host is asked for the members",
-			Details: []string{exit.Detail("error", exit.Describe(at.err).Msg)},
+			Details: []string{exit.Detail("error", exit.Describe(at.Err).Msg)},
 		}.Warn(a.log)
 	}
 	result, err := defrag.Run(c.Context, defrag.Options{
-		Endpoints: at.endpoints, MinFree: minFree, Compact: c.Bool("compact"), DryRun: c.Bool("dry-run"), Timeout: cfg.timeout,
+		Endpoints: at.Endpoints, MinFree: minFree, Compact: c.Bool("compact"), DryRun: c.Bool("dry-run"), Timeout: cfg.timeout,
 		Log: a.log, OnWait: a.progress.Show,
 		Connect: func(endpoints []string) (defrag.Cluster, error) {
-			return etcdclient.OpenContext(c.Context, endpoints, at.access)
+			return etcdclient.OpenContext(c.Context, endpoints, at.Access)
 		},
 	})
 	if result == nil {

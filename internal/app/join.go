@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/systemd"
 )
 
 // Values of --feed.
@@ -68,7 +69,7 @@ func (a *app) prepareJoin(c *cli.Context, cfg *agent.Config) func(context.Contex
 			access = &read
 		}
 		if replaces {
-			return a.checkUnit(ctx, a.unit(), replaceAfter)
+			return systemd.Current(a.lookupEnv).CheckStartTimeout(ctx, replaceAfter)
 		}
 		return nil
 	}

@@ -12,11 +12,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/drift"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/locate"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/repair"
@@ -121,76 +121,12 @@ func (a *app) clientConfig(c *cli.Context) (*etcdconf.Config, error) {
 	return etcd, err
 }
 
-// location is where the running cluster is to be asked.
-type location struct {
-	peers     []discovery.Peer // may be incomplete if err is set
-	err       error            // of discovery
-	endpoints []string
-	access    etcdclient.Access // dials the addresses that discovery returned
-}
-
-// open connects to members. The login gets half of the time that is left, because it blocks without a
-// quorum, and the caller then asks in another way.
-func (at location) open(ctx context.Context, endpoints []string) (*etcdclient.Client, error) {
-	ctx, cancel := halfOfTimeLeft(ctx)
-	defer cancel()
-	return etcdclient.OpenContext(ctx, endpoints, at.access)
-}
-
-func halfOfTimeLeft(ctx context.Context) (context.Context, context.CancelFunc) {
-	if deadline, ok := ctx.Deadline(); ok {
-		return context.WithTimeout(ctx, time.Until(deadline)/2)
-	}
-	return context.WithCancel(ctx)
-}
-
 // locate asks discovery once. It leaves half of the timeout for the cluster.
-func (a *app) locate(ctx context.Context, cfg membersConfig) location {
-	at := location{endpoints: cfg.endpoints, access: cfg.commands.Access}
-	if cfg.finder != nil {
-		ctx, cancel := sleep.WithTimeout(ctx, cfg.timeout/2)
-		defer cancel()
-		defer a.showIfSlow(ctx, "discovery")()
-		var provider discovery.Provider
-		if provider, at.err = cfg.finder.Open(); at.err == nil {
-			at.peers, at.err = cfg.finder.PeersNow(ctx, provider, false)
-		}
-		if len(at.endpoints) == 0 {
-			at.endpoints = cfg.finder.Endpoints(at.peers)
-		}
-	}
-	book := &peerset.AddressBook{}
-	book.Update(at.peers)
-	at.access.Dial = book.Dial
-	if cfg.finder != nil && len(cfg.endpoints) == 0 {
-		at.endpoints = reachableEndpoints(ctx, cfg.finder.Etcd, at)
-	}
-	return at
-}
-
-// reachableEndpoints corrects the endpoints that were derived from the peers' hosts. If none of them
-// accepts a connection, clients may have a network of their own. The client URLs then come
-// from the peer ports, or else from this node's configuration.
-func reachableEndpoints(ctx context.Context, etcd *etcdconf.Config, at location) []string {
-	ctx, cancel := halfOfTimeLeft(ctx)
+func (a *app) locate(ctx context.Context, cfg membersConfig) locate.Cluster {
+	ctx, cancel := sleep.WithTimeout(ctx, cfg.timeout/2)
 	defer cancel()
-	probing, stop := halfOfTimeLeft(ctx)
-	defer stop()
-	if len(at.peers) == 0 || at.access.Connects(probing, at.endpoints) {
-		return at.endpoints
-	}
-	var peerURLs []string
-	for _, p := range at.peers {
-		peerURLs = append(peerURLs, p.PeerURLs...)
-	}
-	peers := etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners())
-	peers.Dial = at.access.Dial
-	if urls := peers.AdvertisedClientURLs(ctx, peerURLs); len(urls) > 0 {
-		return urls
-	}
-	urls := slices.Concat(at.endpoints, etcd.AdvertiseClients)
-	slices.Sort(urls)
-	return slices.Compact(urls)
+	defer a.showIfSlow(ctx, "discovery")()
+	return locate.Discover(ctx, cfg.finder, cfg.endpoints, cfg.commands.Access)
 }
 
 // showIfSlow shows a wait unless end is called within a second, so that a quick answer logs nothing.
@@ -217,12 +153,12 @@ func (a *app) runMembers(c *cli.Context) error {
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
 	at := a.locate(ctx, cfg)
-	endWait := a.showIfSlow(ctx, "the members at "+strings.Join(at.endpoints, ", "))
+	endWait := a.showIfSlow(ctx, "the members at "+strings.Join(at.Endpoints, ", "))
 	report, err := drift.Compare(ctx, drift.Options{
-		Peers: at.peers, DiscoveryErr: at.err, Endpoints: at.endpoints, Commands: cfg.commands, Now: time.Now(),
-		Connect:             func() (drift.Cluster, error) { return at.open(ctx, at.endpoints) },
-		ConnectWithoutLogin: func() (drift.Cluster, error) { return etcdclient.Open(at.endpoints, at.access.WithoutLogin()) },
-		HasLeader:           at.access.HasLeader,
+		Peers: at.Peers, DiscoveryErr: at.Err, Endpoints: at.Endpoints, Commands: cfg.commands, Now: time.Now(),
+		Connect:             func() (drift.Cluster, error) { return at.Open(ctx, at.Endpoints) },
+		ConnectWithoutLogin: func() (drift.Cluster, error) { return etcdclient.Open(at.Endpoints, at.Access.WithoutLogin()) },
+		HasLeader:           at.Access.HasLeader,
 	})
 	endWait()
 	if err != nil {

@@ -48,8 +48,8 @@ func TestMembersWaitsForDiscovery(t *testing.T) {
 				Registry: discovery.Registry{"slow": func(*url.URL, discovery.Env) (discovery.Provider, error) { return slowSource{}, nil }},
 			}}
 			at := a.locate(t.Context(), membersConfig{finder: finder, timeout: timeout, endpoints: []string{"unix://none:1"}})
-			if (at.err == nil) != answers || !strings.Contains(logged.String(), "waiting: discovery") {
-				t.Errorf("--timeout=%s: error %v, log %q", timeout, at.err, logged.String())
+			if (at.Err == nil) != answers || !strings.Contains(logged.String(), "waiting: discovery") {
+				t.Errorf("--timeout=%s: error %v, log %q", timeout, at.Err, logged.String())
 			}
 		})
 	}

@@ -83,19 +83,19 @@ func (a *app) runRemove(c *cli.Context) error {
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
 	at := a.locate(ctx, cfg)
-	if exit.Of(at.err) == exit.Config {
-		return at.err
+	if exit.Of(at.Err) == exit.Config {
+		return at.Err
 	}
-	if at.err != nil && len(at.peers) == 0 && len(cfg.endpoints) == 0 && !sleep.Canceled(ctx) {
+	if at.Err != nil && len(at.Peers) == 0 && len(cfg.endpoints) == 0 && !sleep.Canceled(ctx) {
 		exit.Message{
 			Msg:     "discovery failed, so only the etcd on this host is asked for the members",
-			Details: []string{exit.Detail("error", exit.Describe(at.err).Msg)},
+			Details: []string{exit.Detail("error", exit.Describe(at.Err).Msg)},
 		}.Warn(a.log)
 	}
 	result, err := shrink.Remove(ctx, shrink.Options{
-		Members: c.Args().Slice(), Endpoints: at.endpoints, Peers: at.peers, DryRun: c.Bool("dry-run"), Log: a.log, OnWait: a.progress.Show,
-		DownTo: c.Int("down-to"), LocalMembers: at.access.LocalMembers,
-		Connect: func(endpoints []string) (shrink.Cluster, error) { return at.open(ctx, endpoints) },
+		Members: c.Args().Slice(), Endpoints: at.Endpoints, Peers: at.Peers, DryRun: c.Bool("dry-run"), Log: a.log, OnWait: a.progress.Show,
+		DownTo: c.Int("down-to"), LocalMembers: at.Access.LocalMembers,
+		Connect: func(endpoints []string) (shrink.Cluster, error) { return at.Open(ctx, endpoints) },
 	})
 	if result == nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/redact"
 	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/shell"
+	"github.com/etcdinit/etcdinit/internal/systemd"
 )
 
 // quickReplace is the --replace-after of a printed command. The operator who runs it has already
@@ -70,7 +71,7 @@ func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, command []string, set
 		return nil
 	}
 	if unit := a.unit(); unit != "" {
-		return []string{restartNoBlock(unit)}
+		return []string{systemd.RestartNoBlock(unit)}
 	}
 	if len(a.args) == 0 {
 		return nil

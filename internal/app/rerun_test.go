@@ -9,22 +9,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/repair"
 )
 
-func TestUnitOf(t *testing.T) {
-	for _, tt := range []struct{ cgroup, want string }{
-		{"0::/system.slice/etcd.service\n", "etcd.service"},
-		{"0::/system.slice/etcd.service/payload\n", "etcd.service"},
-		{"12:pids:/system.slice/etcd@a.service\n1:name=systemd:/system.slice/etcd@a.service\n", "etcd@a.service"},
-		{"0::/user.slice/user-0.slice/session-1.scope\n", ""},
-		{"0::/user.slice/user-1.slice/user@1.service/app.slice/etcd.service\n", "etcd.service"},
-		{"0::/\n", ""},
-		{"", ""},
-	} {
-		if got := unitOf(tt.cgroup); got != tt.want {
-			t.Errorf("%q: %q, want %q", tt.cgroup, got, tt.want)
-		}
-	}
-}
-
 // TestVariables: variables that a human's shell lacks are set again, without passwords.
 func TestVariables(t *testing.T) {
 	a := &app{IO: IO{Environ: []string{"PATH=/bin", "ETCDINIT_SIZE=3", "ETCD_ROOT_PASSWORD=secret", "ETCD_DATA_DIR=/my data"}}}

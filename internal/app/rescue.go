@@ -12,7 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/peerset"
+	"github.com/etcdinit/etcdinit/internal/locate"
 	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/takeover"
 	"github.com/etcdinit/etcdinit/seed"
@@ -191,15 +191,7 @@ func identifyNode(ctx context.Context, node agent.Node, access etcdclient.Access
 	}
 	r.Name, r.PeerURLs = found.Peer().Name, found.Peer().PeerURLs
 	if len(r.Endpoints) == 0 {
-		finder := peerset.Finder{Etcd: node.Etcd}
-		others := slices.Delete(slices.Clone(found.Peers), found.Self, found.Self+1)
-		r.Endpoints = finder.Endpoints(others)
-		reachable := reachableEndpoints(ctx, node.Etcd, location{peers: others, endpoints: r.Endpoints, access: access})
-		if reachable = slices.DeleteFunc(slices.Clone(reachable), func(u string) bool {
-			return slices.Contains(node.Etcd.AdvertiseClients, u) // no etcd runs on this node
-		}); len(reachable) > 0 {
-			r.Endpoints = reachable
-		}
+		r.Endpoints = locate.Others(ctx, node.Etcd, *found, access)
 	}
 	return nil
 }

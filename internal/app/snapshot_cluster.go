@@ -19,22 +19,22 @@ func (a *app) saveLocator(c *cli.Context, cfg membersConfig) func(context.Contex
 	warned := false
 	return func(ctx context.Context) (saver.Cluster, error) {
 		at := a.locate(ctx, cfg)
-		if at.err != nil && (exit.Of(at.err) == exit.Config || len(at.endpoints) == 0) {
-			return saver.Cluster{}, at.err
+		if at.Err != nil && (exit.Of(at.Err) == exit.Config || len(at.Endpoints) == 0) {
+			return saver.Cluster{}, at.Err
 		}
-		if at.err != nil && len(at.peers) == 0 && len(cfg.endpoints) == 0 && !warned && !sleep.Over(ctx) {
+		if at.Err != nil && len(at.Peers) == 0 && len(cfg.endpoints) == 0 && !warned && !sleep.Over(ctx) {
 			warned = true
 			exit.Message{
 				Msg:     "discovery failed, so only the etcd on this host is asked for the members",
-				Details: []string{exit.Detail("error", exit.Describe(at.err).Msg)},
+				Details: []string{exit.Detail("error", exit.Describe(at.Err).Msg)},
 			}.Warn(a.log)
 		}
-		cluster := saver.Cluster{Endpoints: at.endpoints, Connect: func(endpoints []string) (etcdclient.Cluster, error) {
-			return etcdclient.OpenContext(ctx, endpoints, at.access)
+		cluster := saver.Cluster{Endpoints: at.Endpoints, Connect: func(endpoints []string) (etcdclient.Cluster, error) {
+			return etcdclient.OpenContext(ctx, endpoints, at.Access)
 		}}
 		if etcd := cfg.commands.Etcd; inherited {
 			cluster.Expected = &saver.Expected{Endpoints: etcd.OwnClientURLs(), PeerURLs: [][]string{etcd.AdvertisePeerURLs}}
-			for _, p := range at.peers {
+			for _, p := range at.Peers {
 				cluster.Expected.PeerURLs = append(cluster.Expected.PeerURLs, p.PeerURLs)
 			}
 		}
