@@ -33,7 +33,6 @@ import (
 // of the loop uses them, except for the atomic ones.
 type agent struct {
 	Config
-	dry      bool
 	rule     decision.Rule // the rule that made the last decision
 	warnings []string
 	spans    []Span
@@ -121,7 +120,7 @@ func (l *lastWait) last() (what, why string) {
 func newAgent(cfg Config) *agent {
 	last := &lastWait{}
 	cfg.OnWait = last.before(cfg.OnWait)
-	cfg.Commands.Etcd, cfg.Commands.Exec = cfg.Etcd, cfg.Handoff.Check != nil
+	cfg.Commands.Etcd, cfg.Commands.Exec = cfg.Etcd, cfg.Handoff.Exec()
 	if cfg.dir == nil {
 		cfg.dir = thisDisk()
 	}
@@ -155,8 +154,8 @@ func (a *agent) warnOfConfig() {
 //
 // It observes, decides and acts in a loop, until a step ends the run.
 func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
+	cfg.dry = dry
 	a := newAgent(cfg)
-	a.dry = dry
 	a.warnOfConfig()
 	if a.RestartCheck != decision.CheckOff {
 		restartcheck.WarnOfExpiry(a.Etcd, a.warnOf)

@@ -61,6 +61,7 @@ type Config struct {
 	Handoff handoff.Options
 	Report  string // where the caller will write its report; it is only checked here
 
+	dry   bool                 // nothing is written, and no peer is answered
 	clock func() time.Duration // since boot; nil means boottime.Now
 	dir   *dataDisk            // nil means this host's
 	dial  barrier.DialFunc     // nil means where discovery found the peers

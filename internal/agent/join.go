@@ -20,7 +20,7 @@ import (
 // joinNode is what the tracker needs to know about this node now.
 func (a *agent) joinNode() join.Node {
 	return join.Node{
-		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Check != nil,
+		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Exec(),
 		EtcdVersion: a.EtcdVersion,
 		Plan:        a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.copyTried && !a.state.Fed,
 		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,

@@ -83,8 +83,8 @@ func (a *agent) setDataAside() error {
 // Check compares a valid directory with discovery, as a restart does, and with the running
 // members, and writes nothing. It returns the warnings. A seed that is not released is no error.
 func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) {
-	a := newAgent(Config{Node: node})
-	a.dry, a.unlimited, a.restart.RoundTime = true, ctx, barrier.RoundTime
+	a := newAgent(Config{Node: node, dry: true})
+	a.unlimited, a.restart.RoundTime = ctx, barrier.RoundTime
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	a.warnOfConfig()

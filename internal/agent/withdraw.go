@@ -28,8 +28,7 @@ func (a *agent) updateProof() {
 // acknowledged under its roster. It deletes nothing: it returns the paths that the seed was
 // moved to. The next run gives the disk another ID.
 func Withdraw(ctx context.Context, node Node) ([]string, error) {
-	a := newAgent(Config{Node: node})
-	a.dry = true // it answers no peer
+	a := newAgent(Config{Node: node, dry: true}) // it answers no peer
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	defer func() { _ = a.close(nil) }() // only a goroutine was started

@@ -32,6 +32,9 @@ type Options struct {
 	Check func(etcdconf.Handoff) error
 }
 
+// Exec reports whether this run goes on to start etcd.
+func (o *Options) Exec() bool { return o.Check != nil }
+
 // Builder makes and writes the settings for one node.
 type Builder struct {
 	Options
@@ -74,12 +77,12 @@ func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 // Verify refuses a member as which etcd could not be started. It writes nothing.
 func (b *Builder) Verify(self *seed.Member) error {
 	h := b.For(self)
-	if b.ConfigOut != "" || b.Check != nil && b.Etcd.File != "" {
+	if b.ConfigOut != "" || b.Exec() && b.Etcd.File != "" {
 		if _, err := b.Etcd.Resolved(h); err != nil {
 			return err
 		}
 	}
-	if b.Check == nil {
+	if !b.Exec() {
 		return nil
 	}
 	return b.Check(h)
