@@ -327,7 +327,7 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 // names the place: "stages" for .ci/stages, or another page that has the same block and its own
 // test. Any other name belongs to the page's runner, which must ask for it.
 func TestReadmeCommandsAreRun(t *testing.T) {
-	stages := read(t, ".ci/stages")
+	stages, systemd := read(t, ".ci/stages"), read(t, "e2e/systemd/run.sh")+read(t, "e2e/systemd/production.sh")
 	for page, runner := range map[string]string{
 		"README.md":               "e2e/readme_test.go",
 		"docs/operations.md":      "e2e/operations_test.go",
@@ -351,6 +351,7 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 				if !strings.Contains(read(t, name), "\n```sh\n"+commands+"```") {
 					t.Errorf("%s does not have these commands of %s:\n%s", name, page, commands)
 				}
+			case page == "docs/operations.md" && strings.Contains(systemd, " "+name+` "$operations"`):
 			case !regexp.MustCompile(`(Block\("|\brun )` + regexp.QuoteMeta(name) + `\b`).MatchString(read(t, runner)):
 				t.Errorf("%s does not run the block %s of %s", runner, name, page)
 			}

@@ -3,66 +3,73 @@
 package e2e
 
 import (
+	"errors"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
 // TestBackupPage runs the commands of docs/backup.md. A cluster goes back to a snapshot, and is then
-// rebuilt from one disk.
+// rebuilt from one disk. The lab has no user etcd, so root runs everything.
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
-	const version = "3.7"
-	page, location := pagetest.Read(t, "../docs/backup.md"), t.TempDir()
-	c := newCluster(t, shape{size: 3, family: "4"})
-	old := ""
-	run := func(hosts []*lab.Host, names ...string) {
-		t.Helper()
-		paths := strings.NewReplacer("/etc/etcd/", "", "/run/etcd/etcd.yaml", "run.yaml", "/backup/etcd", location,
-			"/var/lib/etcd/default", "data", "/var/lib/etcd/", "", "OLD-CLUSTER-ID", old)
-		for _, name := range names {
-			commands := paths.Replace(strings.ReplaceAll(page.Block(name), "\n", " && "))
-			c.Each(hosts, func(h *lab.Host) { c.as(h, version, commands) })
-		}
+	page, m, location := pagetest.Read(t, "../docs/backup.md"), newMachines(t, 4), t.TempDir()
+	m.Require("age", "age-keygen")
+	m.settings("ETCDINIT_SIZE=3\nSNAPSHOT_LOCATION=" + location + "\n")
+	first, spare := m.hosts[0], m.all[3]
+	block := func(name string) string {
+		return strings.NewReplacer("runuser -u etcd -- ", "", "/var/backups/etcd/snapshots", location).Replace(page.Block(name))
 	}
-	var procs []*lab.Proc
-	stop := func() {
-		for _, p := range procs {
-			p.Kill()
-		}
+	everywhere := func(commands string) { m.Each(m.hosts, func(h *lab.Host) { m.sh(h, commands) }) }
+	start := func() {
+		m.Each(m.hosts, func(h *lab.Host) { m.launch(h, service) })
+		m.await("etcdinit members")
 	}
-	c.Require("age", "age-keygen")
-	c.CoreDNS(c.dns, c.zone)
-	c.init()
-	procs = c.start(version)
-	c.hosts[0].Put("state", "old")
-	c.SameHash(c.hosts...) // the follower that is saved has the key
-	run(c.hosts[:1], "save", "status")
-	c.hosts[0].Put("state", "new")
-	spare := c.Host("spare")
-	c.as(spare, version, strings.ReplaceAll(page.Block("drill"), "/backup/etcd", location)+" &")
-	wantAll(t, "the drill", spare.MustRun("/bin/sh", "-c", c.path(version)+page.Block("drill-read")), "state")
-	stop()
-	run(c.hosts, "aside", "restore")
-	procs = c.start(version)
-	if got := c.hosts[1].Get("state"); got != "old" {
-		t.Errorf("after the restore the key is %q", got)
-	}
+	start()
+	m.sh(first, "etcdctl put greeting hello")
+	m.sh(first, block("save"))
+	m.sh(first, block("status"))
+	m.sh(first, "etcdctl put greeting newer")
 
-	c.hosts[0].Put("state", "not in a snapshot")
-	stop()
-	for _, h := range c.hosts[1:] {
-		h.Wipe("data", "run.yaml")
+	spare.Write("root-password", "unused\n")
+	m.launch(spare, strings.ReplaceAll(block("drill"), "\\\n", ""))
+	m.Eventually("the drill", time.Minute, func() error {
+		if got := spare.Run("sh", "-ec", block("drill-read")); !strings.Contains(got.Stdout, "greeting") {
+			return errors.New(got.Stdout + got.Stderr)
+		}
+		return nil
+	})
+	m.stop(spare)
+
+	m.Each(m.hosts, m.stop)
+	everywhere(block("aside"))
+	everywhere(block("restore"))
+	start()
+	m.wantGreeting(m.hosts[1])
+
+	m.sh(first, "etcdctl put state 'not in a snapshot' && etcdctl get state")
+	m.Each(m.hosts, m.stop)
+	m.Each(m.hosts[1:], func(h *lab.Host) { m.sh(h, "rm -r /var/lib/etcd/default") })
+	var printed string
+	m.Each(m.hosts, func(h *lab.Host) {
+		if out := m.sh(h, block("remains")); h == first {
+			printed = out
+		}
+	})
+	values := regexp.MustCompile(`--old-cluster (\S+) --at-least (\S+)`).FindStringSubmatch(printed)
+	if values == nil {
+		t.Fatalf("the dry run prints no command:\n%s", printed)
 	}
-	old = clusterOf(t, c.hosts[0])
-	run(c.hosts, "remains", "rebirth")
-	c.start(version)
-	if got := c.hosts[1].Get("state"); got != "not in a snapshot" {
+	everywhere(strings.NewReplacer("OLD-CLUSTER-ID", values[1], "TERM/ENTRY", values[2]).Replace(block("rebirth")))
+	start()
+	if got := m.sh(m.hosts[1], "etcdctl get --print-value-only state"); got != "not in a snapshot\n" {
 		t.Errorf("after the recovery the key is %q", got)
 	}
-	run(c.hosts[:1], "encrypt")
-	c.as(c.hosts[0], version, "age -d -i backup-key.txt -o plain.db "+location+"/*.age && etcdutl snapshot status plain.db")
+	m.sh(first, block("encrypt"))
+	m.sh(first, "age -d -i backup-key.txt -o plain.db "+location+"/*.age && "+m.Tool("etcd-3.7/etcdutl")+" snapshot status plain.db")
 	page.WantAllRun("rescue") // it needs a cluster of one: TestRescue runs it
 }

@@ -18,12 +18,23 @@ import (
 
 const operationsPage = "../docs/operations.md"
 
+// service is what the shipped etcd.service runs. The lab has no systemd.
+const service = "set -a; . /etc/etcd/etcdinit.env\netcdinit exec -- etcd --config-file /etc/etcd/etcd.yaml"
+
+// settings gives every machine the file that the units and the commands without flags read.
+func (m *machines) settings(text string) {
+	for _, h := range m.all {
+		h.Write("machine/etc/etcd/etcdinit.env", text)
+	}
+}
+
 // TestOperationsMembers runs the tasks of docs/operations.md that change members: a stock cluster is
 // adopted, gets a new machine, grows, shrinks, and goes back to stock etcd.
 func TestOperationsMembers(t *testing.T) {
 	t.Parallel()
 	p, m := pagetest.Read(t, operationsPage), newMachines(t, 6)
 	m.Setenv("ETCDINIT_REPLACE_AFTER", "2s")
+	m.settings("ETCDINIT_SIZE=3\n")
 	check, first := p.Block("check"), m.hosts[0]
 
 	var initial []string
@@ -59,7 +70,8 @@ func TestOperationsMembers(t *testing.T) {
 	m.stop(m.all[2])
 	m.all[2] = fresh
 	m.publish(m.all[:3])
-	m.launch(fresh, p.Block("replace"))
+	m.sh(fresh, p.Block("replace"))
+	m.launch(fresh, service)
 	m.await(check)
 	m.wantGreeting(fresh)
 	if m.memberIDs()[fresh.Name] == ids[fresh.Name] {
@@ -67,10 +79,12 @@ func TestOperationsMembers(t *testing.T) {
 	}
 
 	m.publish(m.all[:5])
-	m.Each(m.all[3:5], func(h *lab.Host) { m.launch(h, p.Block("grow")) })
-	m.await(strings.Replace(check, "--size 3", "--size 5", 1))
+	m.Each(m.all[:5], func(h *lab.Host) { m.sh(h, p.Block("grow")) })
+	m.Each(m.all[3:5], func(h *lab.Host) { m.launch(h, "export ETCDINIT_IF_RUNNING=join\n"+service) })
+	m.await(check)
 
 	m.publish(m.all[:3])
+	m.Each(m.hosts, func(h *lab.Host) { m.sh(h, p.Block("smaller")) })
 	m.sh(first, p.Block("shrink"))
 	m.await(check)
 
@@ -78,7 +92,8 @@ func TestOperationsMembers(t *testing.T) {
 	m.launch(fresh, p.Block("leave"))
 	m.wantGreeting(fresh)
 	m.await(check)
-	p.WantAllRun("certificate", "trust", "distrust", "auth", "defrag") // TestOperationsMaintenance
+	// TestOperationsMaintenance runs these, except the last two, which e2e/systemd runs.
+	p.WantAllRun("certificate", "trust", "distrust", "password", "auth", "defrag", "quota", "restart", "retire")
 }
 
 // memberIDs returns the ID of each member by its name.
@@ -112,7 +127,7 @@ func TestOperationsMaintenance(t *testing.T) {
 		"trusted-ca-file: /etc/etcd/tls/ca.crt, client-cert-auth: true}\n"
 	config := strings.ReplaceAll(m.config, "http:", "https:") + "quota-backend-bytes: 8388608\n" +
 		"client-transport-security: " + files + "peer-transport-security: " + files
-	m.Setenv("ETCDCTL_ENDPOINTS", "https://localhost:2379")
+	m.settings("ETCDINIT_SIZE=3\n")
 	for name, file := range map[string]string{"CACERT": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"} {
 		m.Setenv("ETCDCTL_"+name, "/etc/etcd/tls/"+file)
 	}
@@ -139,7 +154,7 @@ func (m *maintenance) install(h *lab.Host, version string) {
 }
 
 func (m *maintenance) certify(h *lab.Host, ca *lab.CA, until time.Time) {
-	cert, key := ca.Issue([]string{m.zone.FQDN(h), "localhost"}, func(c *x509.Certificate) { c.NotAfter = until })
+	cert, key := ca.Issue([]string{m.zone.FQDN(h), "localhost", "127.0.0.1"}, func(c *x509.Certificate) { c.NotAfter = until })
 	h.Write("tls.crt", cert)
 	h.Write("tls.key", key)
 	m.sh(h, m.page.Block("certificate"))
@@ -189,12 +204,12 @@ func (m *maintenance) rotate(ca *lab.CA) {
 func (m *maintenance) authenticate() {
 	first := m.hosts[0]
 	first.Write("machine/etc/etcd/root-password", "correct horse\n")
+	m.sh(first, m.page.Block("password"))
 	m.sh(first, m.page.Block("auth"))
 	m.sh(first, m.page.Block("auth"))
 	if got := first.Run("sh", "-ec", "etcdctl get greeting"); got.Status == 0 {
 		m.t.Fatal("a client without a user can still read")
 	}
-	m.check += " --password-file /etc/etcd/root-password"
 	m.await(m.check)
 }
 
@@ -217,7 +232,9 @@ func (m *maintenance) fillQuota() {
 	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Alarms) != 1 || len(report.Alarms[0].Commands) != 1 {
 		m.t.Fatalf("want one alarm with one command: %v\n%s", err, out)
 	}
-	m.sh(first, strings.Join(report.Alarms[0].Commands, "\n"))
+	m.sh(first, m.page.Block("quota"))
+	m.await(m.check)
+	m.sh(first, report.Alarms[0].Commands[0])
 	m.await(m.check)
 	m.Setenv("ETCDCTL_USER", "root:correct horse")
 	m.sh(first, "etcdctl put filler <megabyte")

@@ -52,10 +52,10 @@ func startPatroni(c *cluster) *patroni {
 	if err != nil || len(binDirs) == 0 {
 		lab.Skip(c.t, "Debian's PostgreSQL is not installed")
 	}
-	c.operator.Write("patroni-password", "elephant\n")
 	c.shell(c.page.Block("patroni-user"))
 	p.certify(c.oldCA)
-	snippet := strings.NewReplacer("/etc/patroni", c.Home, "PASSWORD", "elephant").Replace(c.page.Block("patroni")) + "\n"
+	password := strings.TrimSpace(c.operator.Read("patroni-password"))
+	snippet := strings.NewReplacer("/etc/patroni", c.Home, "PASSWORD", password).Replace(c.page.Block("patroni")) + "\n"
 	for _, h := range p.nodes {
 		h.Write("ca.crt", c.bothCAs())
 		h.Write("patroni.yaml", snippet+fmt.Sprintf(patroniConfig, h.Name, h.Addr4(), c.Home, binDirs[len(binDirs)-1]))

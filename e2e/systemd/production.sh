@@ -4,8 +4,8 @@
 
 location=/var/backups/etcd/snapshots
 
-# must N BLOCK: the manual's commands on one machine.
-must() { on "$1" sh -ec "$(block "$manual" "$2")" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "$2: the commands fail"; }; }
+# must N BLOCK [PAGE]: the manual's commands on one machine.
+must() { on "$1" sh -ec "$(block "${3-$manual}" "$2")" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "$2: the commands fail"; }; }
 
 # snapshots: the names of the files on the shared volume.
 snapshots() { ls -A "$dir/shared/snapshots"; }
@@ -55,20 +55,35 @@ monitor() {
 		--config.file=prometheus.yml --storage.tsdb.path=data --web.listen-address=127.0.0.1:9090
 }
 
+# certificates: make the manual's secrets, and use them for the checks.
+certificates() {
+	here "$(block "$manual" certificates)" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "the manual's certificates cannot be made"; }
+	health=members
+	etcdctl=(env ETCDCTL_CACERT=/etc/etcd/tls/ca.crt ETCDCTL_CERT=/etc/etcd/tls/tls.crt ETCDCTL_KEY=/etc/etcd/tls/tls.key
+		ETCDCTL_USER="root:$(cat "$dir/source/root-password")" etcdctl --endpoints=https://localhost:2379)
+}
+
+# as_root N BLOCK [PAGE]: a block in the shell in which the manual has set etcdctl's variables.
+as_root() {
+	local variables
+	variables=$(block "$manual" etcdctl)
+	ran "$variables"
+	on "$1" sh -ec 'eval "$0"; eval "$1"' "$variables" "$(block "${3-$manual}" "$2")" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "$2: the commands fail"; }
+}
+
 # production: the example, from its certificates to its alerts.
 production() {
 	local first=${machines[0]} n
 	form='exec'
 	clear_machines
 	records -ssl
-	here "$(block "$manual" certificates)" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "the manual's certificates cannot be made"; }
-	health=members
-	etcdctl=(env ETCDCTL_CACERT=/etc/etcd/tls/ca.crt ETCDCTL_CERT=/etc/etcd/tls/tls.crt ETCDCTL_KEY=/etc/etcd/tls/tls.key
-		ETCDCTL_USER="root:$(cat "$dir/source/root-password")" etcdctl --endpoints=https://localhost:2379)
+	certificates
 	configure
 	must "$first" location
 	set_up first-start "$manual"
 	must "$first" auth
+	as_root "$first" users
+	patroni_logs_in
 	must "${machines[1]}" client
 	put production
 	healthy production
@@ -92,6 +107,38 @@ production() {
 	on "$first" systemctl stop prometheus
 	every systemctl disable --quiet --now prometheus-node-exporter
 	step "production: one machine has saved a snapshot, all report it, and Prometheus has no alert"
+}
+
+# patroni_logs_in: Patroni's certificate and password work at the HTTP gateway, and its token lasts for years.
+patroni_logs_in() {
+	local n=${machines[0]} token
+	here "$(block docs/clients.md patroni-certificate)" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "Patroni's certificate cannot be made"; }
+	install -m 0755 "$(command -v openssl)" "$dir/$n/tree/usr/bin/" # the machines have only its library
+	as_root "$n" patroni-user docs/clients.md
+	token=$(ip netns exec "$lab-53" curl -fsS --noproxy '*' --resolve "etcd-1.example.org:2379:192.0.2.$n" \
+		--cacert "$dir/source/ca.crt" --cert "$dir/source/patroni.crt" --key "$dir/source/patroni.key" \
+		-d "{\"name\": \"patroni\", \"password\": \"$(on "$n" cat patroni-password)\"}" https://etcd-1.example.org:2379/v3/auth/authenticate) || fail "Patroni cannot log in"
+	jq -e '.token | split(".")[1] | gsub("-"; "+") | gsub("_"; "/") | @base64d | fromjson | .exp > now + 365 * 86400' <<<"$token" >/dev/null ||
+		fail "Patroni's token expires within a year"
+}
+
+# daily: the commands of the pages on operations and backups that change no member.
+daily() {
+	local n=${machines[1]} name before
+	for name in check certificate auth defrag quota; do must "$n" $name "$operations"; done
+	as_root "$n" check "$operations"
+	before=$(snapshots)
+	must "$n" save "$backup"
+	[ "$(comm -13 <(echo "$before") <(snapshots) | wc -l)" -ge 1 ] || fail "the manual snapshot was skipped"
+	must "$n" status "$backup"
+	on "$n" timeout 30 sh -ec "$(block "$backup" drill)" >"$dir/drill" 2>&1 &
+	until_ok 30 "the keys in the restore drill" on "$n" sh -ec "$(block "$backup" drill-read)"
+	grep -q '^/app/' "$dir/last" || fail "the restore drill has no keys"
+	wait $! || true
+	install -m 0755 "$(command -v age-keygen)" "$dir/$n/tree/usr/bin/"
+	must "$n" encrypt "$backup"
+	rm "$dir"/shared/snapshots/*.age # the services have no key
+	step "production: the daily commands work without flags"
 }
 
 # confined: the client's certificate gives access to its own keys only.
@@ -182,13 +229,16 @@ production_changes() {
 	! grep -q 'simple token is not cryptographically signed' "$dir/journal" || fail "etcd does not use JWT"
 	! grep -qFf "$dir/source/root-password" "$dir/journal" || fail "the root password is in the journal"
 
+	healthy production
+	daily
+
 	on "$n" sed -i /ETCDINIT_IF_RUNNING/d "$settings"
 	lose_disk etcd
 	heal production
 	heal_alone production
 	step "production: a lost member is back by the refusal's own commands, and another by itself"
 
-	set_up grow
+	set_up grow "$operations"
 	machines+=(24 25)
 	records -ssl
 	join_production 24 25
@@ -204,8 +254,49 @@ production_changes() {
 	healthy production
 	save 26
 	step "production: a new machine has the place of one that is gone"
-	for n in 24 25; do on "$n" systemctl stop etcd; done
+
 	machines=(21 22 26)
+	records -ssl
+	set_up smaller "$operations"
+	must 21 shrink "$operations"
+	for n in 24 25; do must "$n" retire "$operations"; done
+	healthy production
+	step "production: two machines have left"
+
+	rebirth production
+	step "production: two disks are lost, and the cluster is back from the third"
+}
+
+# with_addresses: the production example without DNS, on new machines with the manual's addresses.
+with_addresses() {
+	local others=("${machines[@]}") n
+	every systemctl stop etcd 2>/dev/null || true
+	dns_down
+	machines=(11 12 13)
+	for n in "${machines[@]}"; do
+		[ ! -d "$dir/$n" ] || { umount -l "$dir/$n/tree" && rm -rf "${dir:?}/$n"; }
+	done
+	rm -rf "$dir/shared/snapshots"
+	start_machines
+	install_package
+	install_etcd
+	certificates
+	here "$(block "$manual" address-certificate)" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "the certificate for addresses cannot be made"; }
+	configure
+	set_up addresses "$manual"
+	set_up mark "$manual"
+	must 11 location
+	set_up first-start "$manual"
+	must 11 auth
+	as_root 11 users
+	must 12 address-client
+	put addresses
+	healthy addresses
+	must 13 backups
+	[ -n "$(snapshots)" ] || fail "no snapshot was saved without DNS"
+	every systemctl stop etcdinit-snapshot.timer etcd
+	machines=("${others[@]}")
+	step "production: the same with a list of addresses"
 }
 
 # join_production N...: new machines are set up by the manual's commands, and become voters.
@@ -216,7 +307,7 @@ join_production() {
 	install_package
 	install_etcd
 	configure
-	set_up grow
+	set_up grow "$operations"
 	every sh -ec "echo ETCDINIT_REPLACE_AFTER=5s >>$settings; systemctl start etcd" ||
 		{ on "$1" systemctl status etcd --no-pager --full >&2; fail "a new machine does not start"; }
 	machines=("${all[@]}")

@@ -4,9 +4,9 @@
 # First Debian's etcd-server, whose package starts its own cluster, then a current etcd with
 # each of the other forms, then the production example (production.sh). The commands are those of
 # docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
-# all of them.
+# all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
 #
-#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian forms production drill retries packages
+#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian forms production drill addresses retries packages
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar)
 #
 # Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, curl, prometheus, promtool, and
@@ -34,6 +34,8 @@ trap 'finish 143' TERM
 readme=deploy/systemd/README.md
 manual=docs/install-systemd.md
 packages=deploy/packages/README.md
+operations=docs/operations.md
+backup=docs/backup.md
 # The release to which the machines upgrade from a build without a version.
 release=$(sed -n 's/^make packages VERSION=v//p' $packages)
 settings=/etc/etcd/etcdinit.env
@@ -92,7 +94,7 @@ set_up() { every sh -ec "$(block "${2-$readme}" "$1")" 2>"$dir/enable" || { cat 
 
 # healthy KEY: the first three answer, all are one cluster, and what the second was told as KEY the last knows.
 healthy() {
-	until_ok 60 "a healthy cluster" on "${machines[0]}" sh -ec "$(block $manual $health | sed "s/--size 3/--size ${#machines[@]}/")"
+	until_ok 60 "a healthy cluster" on "${machines[0]}" sh -ec "$(block $manual $health)"
 	[ "$(ctl -1 get --print-value-only "$1")" = "of $1" ] || fail "the key $1 is not there"
 	# shellcheck disable=SC2046 # a number each
 	[ "$(ctl 0 member list | cut -d , -f 3 | sort | tr -d '\n')" = "$(printf ' etcd-%d' $(seq ${#machines[@]}))" ] || fail "not the members of the records"
@@ -177,14 +179,15 @@ heal() {
 }
 
 # heal_alone KEY: a disk is lost, and the same service brings its member back, by the setting that
-# the README names. The exec form promotes its member itself; for the
+# the manual names. The exec form promotes its member itself; for the
 # others there is a unit.
 heal_alone() {
 	local n=${machines[2]} before after
 	before=$(ctl 0 member list | grep etcd-3 | cut -d , -f 1)
-	on "$n" sh -ec "$(block $readme replace)" || fail "the README's command for the replacement fails"
+	on "$n" sh -ec "$(block $operations replace)" || fail "the manual's command for the replacement fails"
 	on "$n" sh -ec "echo ETCDINIT_REPLACE_AFTER=5s >>$settings; systemctl stop etcd; rm -rf /var/lib/etcd/default"
 	[ "${form-}" = exec ] || on "$n" sh -ec "$(block $readme promote)" || fail "the README's command for the promotion fails"
+	must "$n" restart "$operations"
 	on "$n" timeout 60 systemctl start etcd || { on "$n" systemctl status etcd --no-pager --full >&2; fail "the lost member does not come back by itself"; }
 	until_ok 60 "the new member votes by itself" votes etcd-3
 	[ "${form-}" = exec ] || until_ok 30 "the end of etcdinit-promote.service" on "$n" sh -c '[ "$(systemctl show etcdinit-promote -P ExecMainExitTimestampMonotonic)" != 0 ] && [ "$(systemctl show etcdinit-promote -P ExecMainStatus)" = 0 ]'
@@ -195,11 +198,10 @@ heal_alone() {
 }
 votes() { ctl 0 member list | grep "$1.*false\$"; }
 
-# disaster KEY: everything is gone but a snapshot, and the same service brings it back, by the
-# setting that the README names. Old watches end, and leases are kept.
+# disaster KEY: everything is gone but a snapshot, and the same service brings it back from
+# etcdctl's file. Old watches end, and leases are kept.
 disaster() {
-	local n revision lease setting
-	setting=$(grep -o 'ETCDINIT_RESTORE_SNAPSHOT=[^`]*' $readme) || fail "$readme names no setting for a snapshot"
+	local n revision lease setting=ETCDINIT_RESTORE_SNAPSHOT=/backup/etcd.db
 	revision=$(ctl 0 get "$1" -w json | jq .header.revision)
 	lease=$(ctl 0 lease grant 3600 | cut -d ' ' -f 2)
 	ctl 0 put leased kept --lease="$lease" >/dev/null
@@ -218,14 +220,15 @@ disaster() {
 	healthy "$1"
 }
 
-# rebirth KEY: two of three disks are lost, and the README's commands make a new cluster from the third.
+# rebirth KEY: two of three disks are lost, and the manual's commands make a new cluster from the third.
 rebirth() {
 	local n old newest
 	every systemctl stop etcd
 	for n in "${machines[@]:1}"; do on "$n" rm -rf /var/lib/etcd/default; done
-	every sh -ec "$(block $readme remains)" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the dry run of a rebirth fails"; }
+	every sh -ec "$(block $backup remains)" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the dry run of a rebirth fails"; }
 	read -r _ old _ newest < <(grep -oE -- '--old-cluster [0-9a-f]+ --at-least [0-9/]+' "$dir/last") || { cat "$dir/last" >&2; fail "the dry run names no cluster"; }
-	every env OLD="$old" NEWEST="$newest" timeout 120 sh -ec "$(block $readme rebirth)" || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "the rebirth fails"; }
+	every sh -ec "$(block $backup rebirth | sed "s|OLD-CLUSTER-ID|$old|; s|TERM/ENTRY|$newest|")" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the rebirth fails"; }
+	every systemctl start etcd || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "etcd does not start after the rebirth"; }
 	healthy "$1"
 	every systemctl restart etcd
 	healthy "$1"
@@ -409,8 +412,6 @@ forms() {
 			step "the lost member is back, by the refusal's own commands"
 			heal_alone $form
 			step "another lost member is back, by itself"
-			rebirth $form
-			step "two disks are lost, and the cluster is back from the third"
 			disaster $form
 			step "all disks are lost, and the cluster is back from a snapshot"
 		fi
@@ -522,6 +523,7 @@ if wanted production drill; then
 	if [ -x "$tools/seaweedfs/weed" ]; then drill_s3; else echo "ci: SeaweedFS needs micromamba, which is not here: S3 was not tested"; fi
 fi
 if wanted production; then production_changes; fi
+if wanted addresses; then with_addresses; fi
 if wanted retries; then retries; fi
 if wanted packages; then
 	purge
