@@ -11,6 +11,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/etcdinit/etcdinit/internal/exit"
 )
 
 // output is a buffer that the ticking goroutine and a test can share.
@@ -192,5 +194,15 @@ func TestConcurrentUse(t *testing.T) {
 	p.Clear()
 	if got := strings.Count(out.String(), "{\"msg\":\"line\"}\n"); got != 500 || strings.Contains(out.String(), "none{") {
 		t.Errorf("%d of 500 log lines are whole, or one follows a table that was not erased", got)
+	}
+}
+
+// TestTableHasTheFormOfAnError: on one line, the screen's width would cut off the hint.
+func TestTableHasTheFormOfAnError(t *testing.T) {
+	w := Wait{For: "the cluster"}.Because(exit.Message{Msg: "no leader", Details: []string{exit.Detail("a", "down")}, Hints: []string{"start a"}})
+	for height, want := range map[int]string{0: "  no leader\n  a  down\nhint: start a", 4: "  no leader\n  a  down"} {
+		if got := strings.Join(screen{height: height}.table(w, 0, time.Time{})[1:], "\n"); got != want {
+			t.Errorf("height %d: got %q, want %q", height, got, want)
+		}
 	}
 }
