@@ -102,10 +102,11 @@ func TestDailyCommandsOnAHost(t *testing.T) {
 	runOn(t, dir, exit.Done, "auth", "enable")
 	runOn(t, dir, exit.Done, "members")
 	runOn(t, dir, exit.Done, "snapshot", "save")
-	if out := runOn(t, dir, exit.Done, "snapshot", "save", "--compress=gzip"); !strings.Contains(out, "saved ") || strings.Contains(out, "deleted") {
+	out := runOn(t, dir, exit.Done, "snapshot", "save", "--compress=gzip")
+	if !strings.Contains(out, "saved ") || strings.Contains(out, "deleted") {
 		t.Errorf("the file's retention was used:\n%s", out)
 	}
-	out := runOn(t, dir, exit.Config, "members", "--endpoints", members[0].ListenClientUrls[0].String())
+	out = runOn(t, dir, exit.Config, "members", "--endpoints", members[0].ListenClientUrls[0].String())
 	if !strings.Contains(out, "authentication is on") || !strings.Contains(out, "--password-file") {
 		t.Errorf("without a password:\n%s", out)
 	}
@@ -128,7 +129,8 @@ func TestMetricsOnAnotherPort(t *testing.T) {
 	go http.Serve(stranger, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, "etcd_server_has_leader 1\netcd_server_id{server_id=\"1\"} 1\n")
 	}))
-	for metricsURL, found := range map[string]bool{members[0].ListenMetricsUrls[0].String(): true, "http://" + stranger.Addr().String(): false} {
+	own := members[0].ListenMetricsUrls[0].String()
+	for metricsURL, found := range map[string]bool{own: true, "http://" + stranger.Addr().String(): false} {
 		writeFiles(t, dir, map[string]string{"etcd.yaml": "data-dir: d\nlisten-metrics-urls: " + metricsURL + "\n"})
 		etcd, err := etcdconf.Load(filepath.Join(dir, "etcd.yaml"), nil, nil)
 		if err != nil {

@@ -133,7 +133,8 @@ func (s *survey) askWithoutLogin(ctx context.Context, loginErr error) error {
 	quick, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
 	defer cancel()
 	if s.list, err = cluster.LocalList(quick); err == nil {
-		if s.askMembers(ctx, cluster); s.noQuorum() {
+		s.askMembers(ctx, cluster)
+		if s.noQuorum() {
 			return nil
 		}
 	}

@@ -199,7 +199,8 @@ func TestConcurrentUse(t *testing.T) {
 
 // TestTableHasTheFormOfAnError: on one line, the screen's width would cut off the hint.
 func TestTableHasTheFormOfAnError(t *testing.T) {
-	w := Wait{For: "the cluster"}.Because(exit.Message{Msg: "no leader", Details: []string{exit.Detail("a", "down")}, Hints: []string{"start a"}})
+	why := exit.Message{Msg: "no leader", Details: []string{exit.Detail("a", "down")}, Hints: []string{"start a"}}
+	w := Wait{For: "the cluster"}.Because(why)
 	for height, want := range map[int]string{0: "  no leader\n  a  down\nhint: start a", 4: "  no leader\n  a  down"} {
 		if got := strings.Join(screen{height: height}.table(w, 0, time.Time{})[1:], "\n"); got != want {
 			t.Errorf("height %d: got %q, want %q", height, got, want)

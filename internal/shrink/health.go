@@ -122,7 +122,8 @@ func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) 
 		return nil
 	}
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "alarm", Msg: "the removal would keep " + whose + ", which has a CORRUPT alarm, in place of a healthy member",
+		Status: exit.Disagree, Reason: "alarm",
+		Msg:   "the removal would keep " + whose + ", which has a CORRUPT alarm, in place of a healthy member",
 		Hints: []string{"replace that member first; etcdinit members prints how"},
 	}
 }
