@@ -10,7 +10,7 @@ blocks=$PWD/.cache/blocks
 go build -o "$blocks" ./internal/pagetest/blocks
 
 # block README NAME: the commands of a block, as they stand.
-block() { "$blocks" <"$1" | sed -zn "/^$2\n/{s///p;q}" | tr -d '\0' | grep . || fail "$1 has no block $2"; }
+block() { "$blocks" <"$1" | sed -zn "/^$2\n/s///p" | tr -d '\0' | grep . || fail "$1 has no block $2"; }
 
 # ran COMMANDS: put down what is being run.
 ran() { printf '%s\0' "$1" >>"$ran"; }
