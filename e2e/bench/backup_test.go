@@ -123,7 +123,7 @@ func BenchmarkFromS3(b *testing.B) {
 	})
 }
 
-// inTurn runs commands one after the other, and returns their total time and their highest memory.
+// inTurn runs commands one after the other, and returns their total time, CPU time and highest memory.
 // It first writes out what earlier runs left in the page cache.
 func inTurn(b *testing.B, h *lab.Host, commands ...[]string) sample {
 	b.Helper()
@@ -135,6 +135,7 @@ func inTurn(b *testing.B, h *lab.Host, commands ...[]string) sample {
 		total["memory-B"] = max(total["memory-B"], peakMemory(p))
 		succeed(b, p)
 		total[timeUnit] += float64(p.Ended().Sub(began))
+		total["cpu-ns"] += float64(p.CPU())
 	}
 	return total
 }
