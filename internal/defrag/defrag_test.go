@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 func wantOutcome(t *testing.T, r *Result, err error, want Outcome) {
@@ -26,6 +27,20 @@ func wantOutcome(t *testing.T, r *Result, err error, want Outcome) {
 			t.Errorf("got %+v, want %s", m, want)
 		}
 	}
+}
+
+// runUntilWait runs until the command waits for the given cause, and then lets --timeout pass.
+func runUntilWait(t *testing.T, o Options, cause string) error {
+	t.Helper()
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	o.OnWait = func(w progress.Wait) {
+		if strings.Contains(w.Cause, cause) {
+			cancel(sleep.TimeoutError{After: o.Timeout})
+		}
+	}
+	_, err := Run(ctx, o)
+	return err
 }
 
 func TestRun(t *testing.T) {
@@ -157,12 +172,14 @@ func TestStopsEarly(t *testing.T) {
 		c.stop(slices.IndexFunc([]string{"a", "b", "c"}, func(name string) bool { return name != m.Name && name != c.leader() }))
 		return nil
 	}
-	o.Timeout = 3 * time.Second
-	_, err = Run(t.Context(), o)
+	err = runUntilWait(t, o, "cannot ask http")
 	clustertest.WantRefusal(t, err, exit.Disagree, "defrag-delayed", "every voter is healthy")
 	if len(c.order) != 3 {
 		t.Errorf("three runs have defragmented %v", c.order)
 	}
+	o.Timeout = 100 * time.Millisecond
+	_, err = Run(t.Context(), o)
+	clustertest.WantRefusal(t, err, exit.Disagree, "defrag-delayed", "Nothing was changed")
 }
 
 func TestFullQuota(t *testing.T) {
@@ -176,12 +193,10 @@ func TestFullQuota(t *testing.T) {
 	must(t, other.GrantLease(t.Context(), lockID, time.Hour))
 	c.fill(func() string { return "key" })
 
-	o.Timeout = 2 * time.Second
-	_, err = Run(t.Context(), o)
+	err = runUntilWait(t, o, "another etcdinit defrag")
 	clustertest.WantRefusal(t, err, exit.Disagree, "defrag-locked", "Nothing was changed")
 	must(t, other.RevokeLease(t.Context(), lockID))
 
-	o.Timeout = time.Minute
 	r, err := Run(t.Context(), o)
 	wantOutcome(t, r, err, Defragmented)
 	if !r.Disarmed {
