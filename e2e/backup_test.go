@@ -129,7 +129,8 @@ func TestBackupEncrypted(t *testing.T) {
 			for _, key := range []string{"", "missing.txt", "wrong.txt"} {
 				c.Each(c.hosts, func(h *lab.Host) {
 					res := h.Run(etcdinit, c.initArgs(append(restore, key)...)...)
-					if wantEnd(t, res, 40, "snapshot-key", saved.Name, key); strings.Contains(res.Stderr, "before it") {
+					wantEnd(t, res, 40, "snapshot-key", saved.Name, key)
+					if strings.Contains(res.Stderr, "before it") {
 						t.Errorf("it offers an older snapshot: %s", res.Stderr)
 					}
 				})

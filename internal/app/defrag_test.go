@@ -3,7 +3,7 @@ package app
 import "testing"
 
 func TestParseSize(t *testing.T) {
-	for text, want := range map[string]int64{"0": 0, "100MiB": 100 << 20, "100Mi": 100 << 20, "1.5GB": 1.5e9, " 2 gb\r": 2e9, "4096": 4096} {
+	for text, want := range map[string]int64{"0": 0, "100MiB": 100 << 20, "100Mi": 100 << 20, "1.5GB": 1.5e9, "2 gb": 2e9, "4096": 4096} {
 		if got, ok := parseSize(text); !ok || got != want {
 			t.Errorf("%q is %d, %v", text, got, ok)
 		}

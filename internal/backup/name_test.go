@@ -32,7 +32,8 @@ func TestOtherNamesAreNotOurs(t *testing.T) {
 	files := []string{"", "db-2026-03-14_02-00", "etcd-snapshot-node-1773453605", "old/" + ours, "." + ours, ours + ".part", ours + "\n"}
 	for old, others := range map[string][]string{
 		"etcd-": {"", "keep-etcd-", "ETCD-"}, ".007": {"", ",007", ".0070"}, "0314": {"1314"}, "abc": {"ABC", "0abc", "xyz", ""},
-		"r12": {"12", "r012", "r+12", "r-12", "r99999999999999999999", "r12 (1)"}, ".db": {"", ".gz", ".db.zip", ".age", ".db.age.gz", ".db.age.age"},
+		"r12": {"12", "r012", "r+12", "r-12", "r99999999999999999999", "r12 (1)"},
+		".db": {"", ".gz", ".db.zip", ".age", ".db.age.gz", ".db.age.age"},
 	} {
 		for _, other := range others {
 			files = append(files, strings.Replace(ours, old, other, 1))
