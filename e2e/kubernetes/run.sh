@@ -59,7 +59,7 @@ fi
 export ETCDINIT_K8S_DIR=$dir
 status=0
 cd e2e/kubernetes
-"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-100m}" "$@" &
+"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-85m}" "$@" &
 tests=$!
 wait $tests || status=$?
 finish $status
