@@ -360,7 +360,7 @@ func (a *agent) endSpan(step string, start time.Time) {
 }
 
 // settings returns the error for a wrong flag or a wrong configuration.
-func settings(reason, msg string, err error) error {
+func settings(reason exit.Reason, msg string, err error) error {
 	return &exit.Error{Status: exit.Config, Reason: reason, Msg: msg, Err: err}
 }
 

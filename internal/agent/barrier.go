@@ -74,7 +74,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 		return a.waitForListenAddress(ctx, taken)
 	}
 	if err != nil {
-		return settings("listen-peer-urls", "cannot answer the peers on this member's listen-peer-urls", err)
+		return settings(exit.ReasonListenPeerURLs, "cannot answer the peers on this member's listen-peer-urls", err)
 	}
 	a.barrier, a.callers, a.blocked, a.caStamp = b, b.Callers, nil, stamp
 	if a.barrierOpened.IsZero() {
@@ -127,7 +127,7 @@ func (a *agent) inspectAfterPause(ctx context.Context) error {
 func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenError) error {
 	if taken.By.Kind == barrier.Etcd {
 		return &exit.Error{
-			Status: exit.Unsafe, Reason: "etcd-runs-here",
+			Status: exit.Unsafe, Reason: exit.ReasonEtcdRunsHere,
 			Msg:     "an etcd already listens on this node's peer port",
 			Details: []string{taken.Error(), a.Etcd.DataDir + " is " + a.disk.String()},
 			Hints:   []string{"stop that etcd, or set data-dir to the directory that it uses"},
@@ -147,12 +147,12 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenE
 // noListenAddress is the error of a run that did not get its listen address in time.
 func (a *agent) noListenAddress(cause error) error {
 	e := &exit.Error{
-		Status: exit.Disagree, Reason: "listen-address-taken", Msg: "the peer listen address is in use",
+		Status: exit.Disagree, Reason: exit.ReasonListenAddressTaken, Msg: "the peer listen address is in use",
 		Details: []string{a.blocked.Error(), cause.Error(), a.facts().Committed()},
 		Hints:   []string{"stop the program that uses the address, or correct listen-peer-urls"},
 	}
 	if a.blocked.Absent() {
-		e.Reason = "listen-address-absent"
+		e.Reason = exit.ReasonListenAddressAbsent
 		e.Msg = "this host does not have the peer listen address"
 		e.Hints = []string{"bring the address up, or correct listen-peer-urls"}
 	}

@@ -36,7 +36,7 @@ const (
 func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
 	if n := len(found.Peers); n > barrier.MaxMembers && a.Quorum != QuorumNone { // no peer would accept its answers
 		return nil, &exit.Error{
-			Status: exit.Config, Reason: "too-many-members",
+			Status: exit.Config, Reason: exit.ReasonTooManyMembers,
 			Msg:   fmt.Sprintf("%s has %d members, and etcdinit starts at most %d", diagnosis.SourceName(a.Discovery.Source), n, barrier.MaxMembers),
 			Hints: []string{"etcd works best with 3, 5 or 7 members"},
 		}

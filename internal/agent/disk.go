@@ -65,12 +65,13 @@ func (a *agent) checkWritable(step decision.Step) error {
 		}
 	}
 	for _, out := range []struct {
-		flag, path, reason string
-		inPlace            bool
+		flag, path string
+		reason     exit.Reason
+		inPlace    bool
 	}{
-		{"--env-file", a.Handoff.EnvFile, "output", false},
-		{"--config-out", a.Handoff.ConfigOut, "output", false},
-		{"--report", a.Report, "report", true},
+		{"--env-file", a.Handoff.EnvFile, exit.ReasonOutput, false},
+		{"--config-out", a.Handoff.ConfigOut, exit.ReasonOutput, false},
+		{"--report", a.Report, exit.ReasonReport, true},
 	} {
 		if out.path == "" {
 			continue
@@ -96,14 +97,14 @@ func (a *agent) explainFailedWrite(err error) error {
 	if inspectErr != nil {
 		state = nil
 	}
-	e := exit.Error{Status: exit.Write, Reason: exit.Reason(err), Err: err}
+	e := exit.Error{Status: exit.Write, Reason: exit.ReasonOf(err), Err: err}
 	if refused := exit.Refusal(err); refused != nil {
 		e.Commands = refused.Commands
 	} else {
-		e.Msg = map[string]string{
-			"read-only":  "etcd's volume is mounted read-only",
-			"no-space":   "etcd's volume does not have enough free space",
-			"permission": "no permission for etcd's data directory",
+		e.Msg = map[exit.Reason]string{
+			exit.ReasonReadOnly:   "etcd's volume is mounted read-only",
+			exit.ReasonNoSpace:    "etcd's volume does not have enough free space",
+			exit.ReasonPermission: "no permission for etcd's data directory",
 		}[e.Reason]
 	}
 	e.Details = []string{exit.Detail("on disk", a.facts().OnDisk(state))}

@@ -111,7 +111,7 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	case decision.StepWait, decision.StepRelease, decision.StepRevoke, decision.StepKeep, decision.StepRefuse:
 	}
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "timeout", Msg: "--timeout left no time to " + what,
+		Status: exit.Disagree, Reason: exit.ReasonTimeout, Msg: "--timeout left no time to " + what,
 		Details: []string{exit.Detail("gave up", context.Cause(ctx).Error())}, Note: a.facts().Note(),
 		Hints: []string{"run again, with a longer --timeout if this repeats"},
 	}
@@ -130,7 +130,7 @@ func (a *agent) interruptedIn(cause error, what string) error {
 }
 
 func interruption(cause error, what, why string, f *diagnosis.Facts) error {
-	e := &exit.Error{Status: exit.Of(cause), Reason: exit.Reason(cause), Note: f.Note(), Err: cause}
+	e := &exit.Error{Status: exit.Of(cause), Reason: exit.ReasonOf(cause), Note: f.Note(), Err: cause}
 	if what != "" {
 		e.Err = fmt.Errorf("%w while waiting for %s", cause, what)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -37,7 +38,7 @@ func (a *agent) isJoiner() bool {
 func (a *agent) poll(ctx context.Context) error {
 	defer a.span("consult")()
 	if a.Connect == nil {
-		return settings("if-running", "this command does not change a running cluster", nil)
+		return settings(exit.ReasonIfRunning, "this command does not change a running cluster", nil)
 	}
 	if err := a.cluster.Poll(ctx, a.joinNode()); err != nil {
 		return a.clusterError(ctx, err)

@@ -131,7 +131,7 @@ func TestNoRoomBeforeWait(t *testing.T) {
 	a.onDisk(t)
 	a.ReplaceAfter = time.Hour
 	f.Set(1, func(s *etcdclient.Status) { s.DBSize = 1 << 60 })
-	if err := a.poll(t.Context()); exit.Of(err) != exit.Write || exit.Reason(err) != "no-space" {
+	if err := a.poll(t.Context()); exit.Of(err) != exit.Write || exit.ReasonOf(err) != "no-space" {
 		t.Errorf("the first poll returned %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/peertls"
 	"github.com/etcdinit/etcdinit/internal/sleep"
@@ -68,7 +69,7 @@ func (n *Node) probe(ctx context.Context, etcdVersion string, as barrier.Start, 
 	book.Update(peers)
 	view, err := barrier.Prober{TLS: n.peerTLS(etcdVersion), Dial: book.Dial, Log: n.Log}.Round(ctx, as)
 	if err != nil {
-		return view, settings("peer-tls", "cannot ask the peers", err)
+		return view, settings(exit.ReasonPeerTLS, "cannot ask the peers", err)
 	}
 	return view, nil
 }

@@ -48,7 +48,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 	}
 	if a.disk != decision.DiskPending {
 		return nil, &exit.Error{
-			Status: exit.Foreign, Reason: "not-pending", Msg: "nothing to withdraw: " + a.Etcd.DataDir + " is " + a.disk.String(),
+			Status: exit.Foreign, Reason: exit.ReasonNotPending, Msg: "nothing to withdraw: " + a.Etcd.DataDir + " is " + a.disk.String(),
 			Note: "Only a seed that is committed and not yet released can be withdrawn.",
 		}
 	}
@@ -66,7 +66,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 		}
 		if !a.unchanged() {
 			return nil, &exit.Error{
-				Status: exit.Disagree, Reason: "not-proven", Msg: a.Etcd.DataDir + " changed while the members were being asked",
+				Status: exit.Disagree, Reason: exit.ReasonNotProven, Msg: a.Etcd.DataDir + " changed while the members were being asked",
 				Note: "The seed is not withdrawn.", Hints: []string{"run this command again"},
 			}
 		}
@@ -94,7 +94,7 @@ func (a *agent) unproven(ctx context.Context) error {
 		}
 	}
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "not-proven",
+		Status: exit.Disagree, Reason: exit.ReasonNotProven,
 		Msg:     "cannot prove that cluster " + a.state.ClusterID.String() + " has never acknowledged a write",
 		Details: []string{exit.Detail("missing", a.proof.Missing), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error()},
 		Note:    "The seed in " + a.Etcd.DataDir + " is not withdrawn.",

@@ -105,7 +105,7 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	}
 	a.progress.Clear()
 	status = exit.Of(err)
-	a.endMetrics(status, exit.Reason(err))
+	a.endMetrics(status, exit.ReasonOf(err))
 	if err != nil {
 		a.fail(err, status)
 	}
@@ -129,14 +129,14 @@ func (a *app) fail(err error, status exit.Status) {
 	m := exit.Describe(err)
 	m.Commands = a.nextSteps(err)
 	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
-		m.Hints = defaultHints(exit.Reason(err))
+		m.Hints = defaultHints(exit.ReasonOf(err))
 	}
-	o := outcome{Message: m.Msg, Status: status, Reason: exit.Reason(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
+	o := outcome{Message: m.Msg, Status: status, Reason: exit.ReasonOf(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
 	facts := zap.Skip()
 	if e := exit.Refusal(err); e != nil && e.Facts != nil {
 		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
 	}
-	if a.report != "" && o.Reason != "report" { // the report cannot describe its own failure
+	if a.report != "" && o.Reason != exit.ReasonReport { // the report cannot describe its own failure
 		if rerr := a.saveReport(o); rerr != nil {
 			a.log.Warn("cannot write the report", zap.Error(rerr))
 		}
@@ -144,7 +144,7 @@ func (a *app) fail(err error, status exit.Status) {
 	progress.NotifyFailure(a.secrets.Text(m.Msg))
 	if a.json {
 		m.Commands = nil // an error always has this field, even if it is empty
-		a.log.Error(m.Msg, zap.Int("status", int(status)), zap.String("reason", o.Reason),
+		a.log.Error(m.Msg, zap.Int("status", int(status)), zap.String("reason", string(o.Reason)),
 			zap.Inline(m), zap.Strings("commands", o.Commands), facts)
 		return
 	}
@@ -363,13 +363,13 @@ func (a *app) lookupEnv(name string) string {
 
 // usage is the error for a command line that cannot be run.
 func usage(err error) error {
-	return &exit.Error{Status: exit.Config, Reason: "usage", Err: err}
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Err: err}
 }
 
 // usageWithHints is a usage error with those of the hints that are not empty.
 func usageWithHints(cause string, hints ...string) error {
 	hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
-	return &exit.Error{Status: exit.Config, Reason: "usage", Msg: cause, Hints: hints}
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Msg: cause, Hints: hints}
 }
 
 func seeHelp(command string) string {

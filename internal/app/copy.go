@@ -22,7 +22,7 @@ func (a *app) copyCommand() *cli.Command {
 				return usageWithHints("copy-self needs exactly one file", "usage: etcdinit copy-self FILE")
 			}
 			if err := copySelf(c.Args().First()); err != nil {
-				return &exit.Error{Status: exit.Write, Reason: "write-failed", Msg: "cannot copy this program", Err: err}
+				return &exit.Error{Status: exit.Write, Reason: exit.ReasonWriteFailed, Msg: "cannot copy this program", Err: err}
 			}
 			return nil
 		},

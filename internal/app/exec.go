@@ -50,7 +50,7 @@ func (a *app) runExec(c *cli.Context) error {
 	path, err := exec.LookPath(command[0])
 	if err != nil {
 		return &exit.Error{
-			Status: exit.Config, Reason: "usage", Msg: "cannot run the command after --", Err: err,
+			Status: exit.Config, Reason: exit.ReasonUsage, Msg: "cannot run the command after --", Err: err,
 			Hints: []string{"give the path of etcd, or add its directory to PATH"},
 		}
 	}

@@ -71,7 +71,7 @@ func (a *app) runInit(c *cli.Context) error {
 	a.metrics.result = r
 	if unreported := a.writeReport(r); unreported != nil {
 		return &exit.Error{
-			Status: exit.Of(unreported), Reason: exit.Reason(unreported), Err: unreported,
+			Status: exit.Of(unreported), Reason: exit.ReasonOf(unreported), Err: unreported,
 			Details: []string{exit.Detail("result", r.Message)}, Note: "Everything else is done. The next run continues from there.",
 		}
 	}

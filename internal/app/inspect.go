@@ -110,7 +110,7 @@ func (a *app) runVerify(c *cli.Context) error {
 	}
 	if state.Kind == seed.Empty {
 		return &exit.Error{
-			Status: exit.Damaged, Reason: "empty", Msg: "nothing to verify: " + state.DataDir + " has no member's data",
+			Status: exit.Damaged, Reason: exit.ReasonEmpty, Msg: "nothing to verify: " + state.DataDir + " has no member's data",
 			Hints: []string{"check that the volume is mounted", "for a new member, run etcdinit init before etcd is started"},
 		}
 	}

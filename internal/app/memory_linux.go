@@ -16,7 +16,8 @@ func inMemory(data []byte) (path string, err error) {
 	defer func() {
 		if err != nil {
 			err = &exit.Error{
-				Status: exit.Write, Reason: "output", Msg: "pass the resolved configuration in memory (--config-out writes it to a file instead)",
+				Status: exit.Write, Reason: exit.ReasonOutput,
+				Msg: "pass the resolved configuration in memory (--config-out writes it to a file instead)",
 				Err: err,
 			}
 		}

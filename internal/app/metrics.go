@@ -33,7 +33,7 @@ func (a *app) startMetrics(path string) {
 }
 
 // endMetrics records how the run ended.
-func (a *app) endMetrics(status exit.Status, reason string) {
+func (a *app) endMetrics(status exit.Status, reason exit.Reason) {
 	a.writeMetrics(&outcome{Status: status, Reason: reason, Result: a.metrics.result})
 }
 
@@ -58,7 +58,7 @@ func (m metrics) encode(v versions, o *outcome) []byte {
 	}
 	g.add("end_time_seconds", "When the last run ended, in Unix time.", sample(seconds(time.Now())))
 	g.add("exit_status", "The exit status of the last run: 0 done, 30 to 34 retry, 20 and 40 to 45 a human must act.",
-		sample(float64(o.Status), "reason", o.Reason))
+		sample(float64(o.Status), "reason", string(o.Reason)))
 	if m.certificates != nil {
 		var ends []*dto.Metric
 		for _, c := range m.certificates() {

@@ -25,9 +25,9 @@ func (a *app) nextSteps(err error) []string {
 	if a.pod() {
 		return nil
 	}
-	reason := exit.Reason(err)
-	if (strings.HasPrefix(reason, "snapshot-") || strings.HasPrefix(reason, "backup-")) && a.snapshot != "" {
-		if reason == "snapshot-missing" && !strings.Contains(a.snapshot, "://") {
+	reason := exit.ReasonOf(err)
+	if (strings.HasPrefix(string(reason), "snapshot-") || strings.HasPrefix(string(reason), "backup-")) && a.snapshot != "" {
+		if reason == exit.ReasonSnapshotMissing && !strings.Contains(a.snapshot, "://") {
 			return []string{"ls -la " + shell.Word(nearest(filepath.Dir(a.snapshot)))}
 		}
 		return nil
@@ -35,7 +35,7 @@ func (a *app) nextSteps(err error) []string {
 	if a.command == saveName { // it never uses the data directory
 		return lookAtLocation(err)
 	}
-	if reason == "no-mark" && a.dataDir != "" {
+	if reason == exit.ReasonNoMark && a.dataDir != "" {
 		list := []string{"findmnt -T " + shell.Word(nearest(a.dataDir))}
 		if a.walDir != "" { // its volume needs the file, too
 			list = append(list, "findmnt -T "+shell.Word(nearest(a.walDir)))
@@ -67,13 +67,13 @@ func (a *app) nextSteps(err error) []string {
 }
 
 // defaultHints returns the hints for an error that brings none, such as those of package seed.
-func defaultHints(reason string) []string {
+func defaultHints(reason exit.Reason) []string {
 	switch reason {
-	case "no-space":
+	case exit.ReasonNoSpace:
 		return []string{"free space or enlarge the volume, then run again"}
-	case "permission":
+	case exit.ReasonPermission:
 		return []string{"run etcdinit as the user that owns the data directory"}
-	case "in-use":
+	case exit.ReasonInUse:
 		return []string{"stop the other etcd or etcdinit, then run again"}
 	}
 	return nil

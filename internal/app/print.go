@@ -38,7 +38,7 @@ func unprinted(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &exit.Error{Status: exit.Write, Reason: "output", Msg: "cannot print the result", Err: err}
+	return &exit.Error{Status: exit.Write, Reason: exit.ReasonOutput, Msg: "cannot print the result", Err: err}
 }
 
 // table aligns its columns; print writes it to standard output.

@@ -102,7 +102,7 @@ func (a *app) runPromote(c *cli.Context) error {
 		a.log.Info("etcd has exited, so its promotion stops; the next start resumes it")
 		return nil
 	}
-	if exit.Reason(err) == "learner-not-ours" && c.Bool("stay") { // a sidecar must not fail
+	if exit.ReasonOf(err) == exit.ReasonLearnerNotOurs && c.Bool("stay") { // a sidecar must not fail
 		exit.Describe(err).Warn(a.log)
 		<-c.Done()
 		return nil

@@ -21,7 +21,7 @@ const (
 type outcome struct {
 	Message  string      `json:"message"`
 	Status   exit.Status `json:"status"`
-	Reason   string      `json:"reason,omitempty"`
+	Reason   exit.Reason `json:"reason,omitempty"`
 	Details  []string    `json:"details,omitempty"`
 	Hints    []string    `json:"hints,omitempty"`
 	Commands []string    `json:"commands,omitempty"`
@@ -91,7 +91,7 @@ func encode(o outcome) []byte {
 func (a *app) saveReport(o outcome) error {
 	o.secrets = a.secrets
 	if err := atomicfile.Overwrite(a.report, encodeReport(o)); err != nil {
-		return &exit.Error{Status: exit.Write, Reason: "report", Msg: "cannot write the report (--report)", Err: err}
+		return &exit.Error{Status: exit.Write, Reason: exit.ReasonReport, Msg: "cannot write the report (--report)", Err: err}
 	}
 	return nil
 }

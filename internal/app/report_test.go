@@ -57,7 +57,7 @@ func TestSaveReport(t *testing.T) {
 	if err := (&app{report: filepath.Join(t.TempDir(), "r", "report.json")}).saveReport(outcome{}); err != nil {
 		t.Error(err)
 	}
-	if err := (&app{report: t.TempDir()}).saveReport(outcome{}); exit.Of(err) != exit.Write || exit.Reason(err) != "report" {
+	if err := (&app{report: t.TempDir()}).saveReport(outcome{}); exit.Of(err) != exit.Write || exit.ReasonOf(err) != "report" {
 		t.Errorf("a directory: %v", err)
 	}
 }

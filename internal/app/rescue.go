@@ -178,7 +178,7 @@ func identifyNode(ctx context.Context, node agent.Node, access etcdclient.Access
 		r.Name, r.PeerURLs = node.Etcd.Name, node.Etcd.AdvertisePeerURLs
 		if r.Name == "" || len(r.PeerURLs) == 0 {
 			return &exit.Error{
-				Status: exit.Config, Reason: "rescue",
+				Status: exit.Config, Reason: exit.ReasonRescue,
 				Msg:   "this member's name and peer URLs are unknown",
 				Hints: []string{"set --discovery, or set name and initial-advertise-peer-urls in etcd's configuration"},
 			}

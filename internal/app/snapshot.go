@@ -61,7 +61,7 @@ func (a *app) runSnapshotStatus(c *cli.Context) error {
 	})
 	a.progress.Clear()
 	if e, ok := errors.AsType[*seed.Error](err); ok && e.Kind == seed.Invalid && e.Err == nil {
-		return &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: e.Msg}
+		return &exit.Error{Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: e.Msg}
 	}
 	if err != nil {
 		return err

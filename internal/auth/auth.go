@@ -85,7 +85,7 @@ func round(ctx context.Context, o Options, result *Result) (done bool, _ *exit.E
 	switch {
 	case errors.Is(err, etcdclient.ErrWrongPassword):
 		return false, &exit.Error{
-			Status: exit.Config, Reason: "access", Msg: "authentication is already on, and root has another password",
+			Status: exit.Config, Reason: exit.ReasonAccess, Msg: "authentication is already on, and root has another password",
 			Note: "The password was not changed.", Err: etcdclient.ErrWrongPassword,
 			Hints: []string{"give root's current password", "to change it, run etcdctl user passwd root with the current one"},
 		}
@@ -138,7 +138,7 @@ func checkExistingRoot(ctx context.Context, cluster Cluster, o Options) *exit.Er
 		return nil
 	}
 	return &exit.Error{
-		Status: exit.Config, Reason: "root-exists", Msg: "the user root already exists, and its password is or was another one",
+		Status: exit.Config, Reason: exit.ReasonRootExists, Msg: "the user root already exists, and its password is or was another one",
 		Note: "Nothing was changed. Authentication is still off.",
 		Hints: []string{
 			"to use the given password, run etcdctl user delete root, then this command again",
@@ -153,13 +153,15 @@ func failed(err error) *exit.Error {
 		return delayed(err)
 	}
 	return &exit.Error{
-		Status: exit.Unusable, Reason: "auth-refused", Msg: "etcd refused the request", Details: []string{exit.Detail("error", err.Error())},
+		Status: exit.Unusable, Reason: exit.ReasonAuthRefused,
+		Msg: "etcd refused the request", Details: []string{exit.Detail("error", err.Error())},
 	}
 }
 
 func delayed(err error) *exit.Error {
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "auth-delayed", Msg: "cannot ask the cluster", Details: []string{exit.Detail("error", err.Error())},
+		Status: exit.Disagree, Reason: exit.ReasonAuthDelayed,
+		Msg: "cannot ask the cluster", Details: []string{exit.Detail("error", err.Error())},
 		Hints: []string{"run etcdinit members to check the endpoints and the quorum, then this command again"},
 	}
 }

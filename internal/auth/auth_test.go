@@ -110,7 +110,7 @@ func TestEnable(t *testing.T) {
 					Password: "ours", Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 					Connect: func(context.Context) (Cluster, []string, error) { return &m, nil, nil },
 				})
-				if exit.Reason(err) != tt.reason || m.root != tt.root || m.enabled != tt.enabled || result.Changed != tt.changed {
+				if string(exit.ReasonOf(err)) != tt.reason || m.root != tt.root || m.enabled != tt.enabled || result.Changed != tt.changed {
 					t.Errorf("got %+v, %v and the cluster %+v", result, err, m)
 				}
 			})

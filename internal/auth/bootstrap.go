@@ -45,5 +45,5 @@ func Bootstrapped(dataDir string) error {
 }
 
 func notYet(cause string, err error) error {
-	return &exit.Error{Status: exit.Disagree, Reason: "auth-delayed", Msg: cause, Err: err}
+	return &exit.Error{Status: exit.Disagree, Reason: exit.ReasonAuthDelayed, Msg: cause, Err: err}
 }

@@ -41,7 +41,7 @@ func TestGuardAbandonsOnlyACallThatHangs(t *testing.T) {
 					}
 					return nil, nil
 				})
-				if took := time.Since(began); exit.Reason(err) != tt.reason || (took-tt.took).Abs() > guardTick || logs.Len() != 1 {
+				if took := time.Since(began); string(exit.ReasonOf(err)) != tt.reason || (took-tt.took).Abs() > guardTick || logs.Len() != 1 {
 					t.Errorf("after %s and %d warnings: %v", took, logs.Len(), err)
 				}
 				time.Sleep(10 * tt.step)

@@ -112,7 +112,7 @@ func (c *s3Client) requestFailure(action, place string, err error) *exit.Error {
 
 // certificateFailure says what is wrong with a server's certificate.
 func (c *s3Client) certificateFailure(action, place string, err error) *exit.Error {
-	e := &exit.Error{Status: exit.Config, Reason: "backup-certificate", Msg: "the certificate of the S3 server is not valid", Err: err}
+	e := &exit.Error{Status: exit.Config, Reason: exit.ReasonBackupCertificate, Msg: "the certificate of the S3 server is not valid", Err: err}
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case isInvalid && invalid.Reason == x509.Expired: // this host's clock may not be set yet
@@ -150,5 +150,5 @@ func withHints(e *exit.Error, hints ...string) *exit.Error {
 
 // rejected is a failure that is neither about permissions nor temporary.
 func rejected(action, place string, err error, hints ...string) *exit.Error {
-	return &exit.Error{Status: exit.Config, Reason: "backup-rejected", Msg: "cannot " + action + " " + place, Err: err, Hints: hints}
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonBackupRejected, Msg: "cannot " + action + " " + place, Err: err, Hints: hints}
 }

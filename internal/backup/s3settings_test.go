@@ -223,7 +223,7 @@ esac
 		setEnv(t, "http://127.0.0.1:1", "AWS_CONFIG_FILE=config")
 		aws := &fakeAWS{}
 		_, err := offline(S3Options{Getenv: os.Getenv, Attempts: 1}, aws).List(t.Context())
-		if got := fmt.Sprintln(exit.Reason(err), err, aws.requests); !matches(want, got) || strings.Contains(got, "SECRET") {
+		if got := fmt.Sprintln(exit.ReasonOf(err), err, aws.requests); !matches(want, got) || strings.Contains(got, "SECRET") {
 			t.Errorf("%s: %s", command, got)
 		}
 	}

@@ -66,8 +66,8 @@ func wantNames(t *testing.T, s Store, want ...string) []Entry {
 
 func wantReason(t *testing.T, err error, status exit.Status, reason string) {
 	t.Helper()
-	if exit.Of(err) != status || exit.Reason(err) != reason {
-		t.Errorf("status %d, reason %q, want %d and %q: %v", exit.Of(err), exit.Reason(err), status, reason, err)
+	if exit.Of(err) != status || string(exit.ReasonOf(err)) != reason {
+		t.Errorf("status %d, reason %q, want %d and %q: %v", exit.Of(err), exit.ReasonOf(err), status, reason, err)
 	}
 }
 

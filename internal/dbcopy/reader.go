@@ -98,7 +98,7 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 		}
 	}
 	e := &exit.Error{
-		Status: exit.Disagree, Reason: "term-changes", Msg: "the raft term changed during each of three copies of the database",
+		Status: exit.Disagree, Reason: exit.ReasonTermChanges, Msg: "the raft term changed during each of three copies of the database",
 		Details: []string{exit.Detail("donor", r.donor.Endpoint), exit.Detail("last copy", seen)},
 	}
 	if r.slow {

@@ -146,7 +146,7 @@ func (r *run) check(ctx context.Context) (survey, *exit.Error) {
 	switch err := r.lock.take(ctx, r.conn.Cluster); {
 	case errors.Is(err, etcdclient.ErrLeaseExists), errors.Is(err, etcdclient.ErrLeaseNotFound):
 		return nil, &exit.Error{
-			Status: exit.Disagree, Reason: "defrag-locked", Msg: "another etcdinit defrag is working on this cluster",
+			Status: exit.Disagree, Reason: exit.ReasonDefragLocked, Msg: "another etcdinit defrag is working on this cluster",
 			Hints: []string{"let it finish; the lock of a killed run expires after " + lockTime.String()},
 		}
 	case errors.Is(err, etcdclient.ErrNoSpace):
@@ -178,7 +178,7 @@ func (r *run) survey(ctx context.Context) (survey, *exit.Error) {
 	}
 	if id := list.ClusterID.String(); id != r.result.ClusterID {
 		return nil, &exit.Error{
-			Status: exit.Unusable, Reason: "wrong-cluster", Msg: "the endpoints belong to more than one cluster",
+			Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "the endpoints belong to more than one cluster",
 			Details: []string{exit.Detail("endpoints", strings.Join(r.conn.Endpoints, ", ")), exit.Detail("clusters", r.result.ClusterID+", "+id)},
 			Hints:   []string{"set --endpoints to the client URLs of one cluster"},
 		}
@@ -294,7 +294,7 @@ func (r *run) defragment(ctx context.Context, m member) *exit.Error {
 	if err := r.conn.Cluster.Defragment(ctx, m.Member); err != nil {
 		refusal := r.failed(err)
 		if refusal.Status != exit.Config {
-			refusal.Reason, refusal.Msg = "defrag-failed", "the defragmentation of "+m.name()+" failed, so no other member is touched"
+			refusal.Reason, refusal.Msg = exit.ReasonDefragFailed, "the defragmentation of "+m.name()+" failed, so no other member is touched"
 			refusal.Hints = []string{"read the log of " + m.name() + ", and check that its disk has room for a second copy of the database"}
 		}
 		return refusal
@@ -347,7 +347,8 @@ func (r *run) quota(ctx context.Context, m member) (quota int64) {
 
 func (r *run) stillFull(s survey, details []string) *exit.Error {
 	e := &exit.Error{
-		Status: exit.Unusable, Reason: "quota-full", Msg: "a database still fills its quota, so the alarm NOSPACE stays", Details: details,
+		Status: exit.Unusable, Reason: exit.ReasonQuotaFull,
+		Msg: "a database still fills its quota, so the alarm NOSPACE stays", Details: details,
 		Hints: []string{"delete keys and run this again with --compact, or raise quota-backend-bytes and restart each member"},
 	}
 	if !r.Compact {
@@ -370,10 +371,10 @@ func (r *run) failed(err error) *exit.Error {
 	case etcdclient.Denied:
 		return etcdclient.AccessDenied(r.conn.Endpoints, err)
 	case etcdclient.Other:
-		return &exit.Error{Status: exit.Unusable, Reason: "defrag-failed", Msg: "etcd refused the request", Details: details}
+		return &exit.Error{Status: exit.Unusable, Reason: exit.ReasonDefragFailed, Msg: "etcd refused the request", Details: details}
 	default:
 		return &exit.Error{
-			Status: exit.Disagree, Reason: "defrag-delayed", Msg: "cannot ask the cluster", Details: details,
+			Status: exit.Disagree, Reason: exit.ReasonDefragDelayed, Msg: "cannot ask the cluster", Details: details,
 			Hints: []string{"run etcdinit members to check the endpoints and the quorum"},
 		}
 	}

@@ -150,7 +150,7 @@ func (s survey) unhealthy() *exit.Error {
 		return nil
 	}
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "defrag-delayed", Details: details,
+		Status: exit.Disagree, Reason: exit.ReasonDefragDelayed, Details: details,
 		Msg: "a member is defragmented only while every voter is healthy",
 		Hints: []string{
 			"run etcdinit members to see the fix for these voters",

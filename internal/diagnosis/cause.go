@@ -23,7 +23,7 @@ func ClusterRefused(err error) error {
 	if _, known := errors.AsType[*etcdclient.Error](err); !known {
 		return err
 	}
-	return &exit.Error{Status: exit.Unsafe, Reason: "cluster-refused", Msg: "the running cluster rejected a request", Err: err}
+	return &exit.Error{Status: exit.Unsafe, Reason: exit.ReasonClusterRefused, Msg: "the running cluster rejected a request", Err: err}
 }
 
 const (
@@ -185,16 +185,16 @@ func (f *Facts) versionMismatch() exit.Message {
 }
 
 // versionReason is the reason of a refusal for the version of the etcd here.
-func versionReason(kind join.Kind) string {
+func versionReason(kind join.Kind) exit.Reason {
 	switch kind {
 	case join.NeedsVersion:
-		return "etcd-unknown"
+		return exit.ReasonEtcdUnknown
 	case join.V2Keys:
-		return "v2-keys"
+		return exit.ReasonV2Keys
 	case join.EtcdTooNew:
-		return "etcd-too-new"
+		return exit.ReasonEtcdTooNew
 	default: // join.EtcdTooOld or join.LastOfMinor
-		return "etcd-too-old"
+		return exit.ReasonEtcdTooOld
 	}
 }
 

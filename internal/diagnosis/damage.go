@@ -23,12 +23,12 @@ func Sound(s *seed.State) error {
 func (f *Facts) damaged() *exit.Error {
 	s := f.State
 	e := &exit.Error{
-		Status: exit.Damaged, Reason: "damaged", Msg: "the data directory " + s.DataDir + " is damaged",
+		Status: exit.Damaged, Reason: exit.ReasonDamaged, Msg: "the data directory " + s.DataDir + " is damaged",
 		Details: []string{s.Reason}, Note: unchanged,
 	}
 	switch db := filepath.Join(s.DataDir, "member", "snap", "db"); {
 	case s.Misplaced:
-		e.Reason, e.Msg = "misplaced", "data-dir or wal-dir does not lead to this member's files"
+		e.Reason, e.Msg = exit.ReasonMisplaced, "data-dir or wal-dir does not lead to this member's files"
 		e.Hints = []string{"check that the volume is mounted, and that data-dir and wal-dir are the right paths"}
 		if s.LogLost && f.onlyMember() {
 			e.Hints = append(e.Hints, "if that volume is lost, move the rest aside and start with --restore-snapshot")
@@ -36,7 +36,7 @@ func (f *Facts) damaged() *exit.Error {
 			e.Hints = append(e.Hints, "if that volume is lost, move the rest aside and start with --if-running=replace")
 		}
 	case s.NotInstalled != "":
-		e.Reason, e.Msg = "snapshot-not-installed", "a power cut has undone the installation of a snapshot from the leader"
+		e.Reason, e.Msg = exit.ReasonSnapshotNotInstalled, "a power cut has undone the installation of a snapshot from the leader"
 		e.Note = "etcd would start and silently lack keys. " + unchanged
 		e.Hints = []string{"finish the installation, and start again:"}
 		e.Commands = []string{"mv " + shell.Word(s.NotInstalled) + " " + shell.Word(db)}

@@ -36,7 +36,7 @@ func (f *Facts) DiscoveryFailed(err error, node Identity) error {
 		add("this node", node.String())
 	}
 	add("own record", ownRecord(e, node))
-	refusal := &exit.Error{Status: exit.Of(err), Reason: exit.Reason(err), Err: err}
+	refusal := &exit.Error{Status: exit.Of(err), Reason: exit.ReasonOf(err), Err: err}
 	if f.State != nil { // otherwise this run only searches the members
 		add("data directory", f.Etcd.DataDir)
 		refusal.Note = f.Note()

@@ -24,7 +24,7 @@ func Startable(s *seed.State) error {
 	switch {
 	case s.Rebirth != "":
 		return &exit.Error{
-			Status: exit.Unsafe, Reason: "rebirth-unfinished", Msg: "etcdinit rescue --rebirth has not finished in " + s.DataDir,
+			Status: exit.Unsafe, Reason: exit.ReasonRebirthUnfinished, Msg: "etcdinit rescue --rebirth has not finished in " + s.DataDir,
 			Details: []string{exit.Detail("new seed", s.Rebirth)},
 			Note:    "Other members may already run the new cluster. Do not start etcd here.",
 			Hints:   []string{"run the same rescue command again, on every node"},
@@ -37,7 +37,7 @@ func Startable(s *seed.State) error {
 		return e
 	case s.Self == nil:
 		return &exit.Error{
-			Status: exit.Foreign, Reason: "unnamed", Msg: s.DataDir + " belongs to a new member that has not caught up yet",
+			Status: exit.Foreign, Reason: exit.ReasonUnnamed, Msg: s.DataDir + " belongs to a new member that has not caught up yet",
 			Details: []string{exit.Detail("member", s.MemberID.String()), exit.Detail("cluster", s.ClusterID.String())},
 			Note:    "The member was added with etcdctl. Its name and URLs are not in the data yet.",
 			Hints:   []string{"start etcd once with the settings that etcdctl member add printed (name, initial-cluster, initial-cluster-state)"},
@@ -49,7 +49,7 @@ func Startable(s *seed.State) error {
 // removed is the refusal for the data of a member that was removed, without the way back.
 func removed(s *seed.State) *exit.Error {
 	return &exit.Error{
-		Status: exit.Foreign, Reason: "removed",
+		Status: exit.Foreign, Reason: exit.ReasonRemoved,
 		Msg:   fmt.Sprintf("%s holds member %s, which was removed from cluster %s", s.DataDir, s.MemberID, s.ClusterID),
 		Note:  "etcd cannot start with this data. " + unchanged,
 		Hints: []string{"if this is the wrong volume, attach the right one"},
@@ -117,7 +117,7 @@ func (f *Facts) packageDefault(size int) *exit.Error {
 		origin, commands = "etcdinit", nil
 	}
 	return &exit.Error{
-		Status: exit.Foreign, Reason: "package-default",
+		Status: exit.Foreign, Reason: exit.ReasonPackageDefault,
 		Msg: fmt.Sprintf("%s holds a one-member cluster on localhost, not a member of this %d-member cluster", s.DataDir, size),
 		Details: []string{
 			exit.Detail("member", f.stored()), exit.Detail("cluster", s.ClusterID.String()), exit.Detail("created by", origin),
@@ -151,7 +151,7 @@ func (f *Facts) otherToken() *exit.Error {
 		stored = s.Record.Token
 	}
 	return &exit.Error{
-		Reason: "another-token", Msg: "the seed in " + s.DataDir + " was made with another initial-cluster-token",
+		Reason: exit.ReasonAnotherToken, Msg: "the seed in " + s.DataDir + " was made with another initial-cluster-token",
 		Details: []string{
 			exit.Detail("seed", f.stored()), exit.Detail("cluster", s.ClusterID.String()),
 			exit.Detail("stored token", stored), exit.Detail("configured token", f.Etcd.Token()),
@@ -169,7 +169,7 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 		return f.packageDefault(len(plan.Members))
 	}
 	e := &exit.Error{
-		Status: exit.Foreign, Reason: "foreign-data", Msg: s.DataDir + " belongs to another member", Note: unchanged,
+		Status: exit.Foreign, Reason: exit.ReasonForeignData, Msg: s.DataDir + " belongs to another member", Note: unchanged,
 		Details: []string{
 			exit.Detail("data of", memberAt(c.StoredSelf.Name, s.MemberID, c.StoredSelf.PeerURLs)),
 			exit.Detail("this node", memberAt(c.Wanted.Name, plan.MemberID, c.Wanted.PeerURLs)),
@@ -183,10 +183,10 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 	update := func(ctl string) []string { return []string{repair.Update(ctl, s.MemberID.String(), c.Wanted.PeerURLs)} }
 	switch {
 	case same && s.Pending && s.Pristine: // with another name it may be another node's volume
-		e.Reason, e.Note = "foreign-seed", neverReleased
+		e.Reason, e.Note = exit.ReasonForeignSeed, neverReleased
 		e.Hints, e.Commands = []string{"if the discovered URL is right, move the seed aside:"}, f.aside("not-released")
 	case AddressOf(c.StoredSelf.PeerURLs, record):
-		e.Reason, e.Msg = "address-stored", "the data in "+s.DataDir+" has this node's address, but discovery has its name"
+		e.Reason, e.Msg = exit.ReasonAddressStored, "the data in "+s.DataDir+" has this node's address, but discovery has its name"
 		e.Hints = []string{"start etcd here as it was started before, run this command, and then start it with etcdinit again:"}
 		e.Commands = update(f.Commands.Etcdctl(f.Etcd.ClientURLsOn(hosturl.Host(c.StoredSelf.PeerURLs[0]))))
 	case same && len(running) > 0:
@@ -224,7 +224,7 @@ func (f *Facts) WrongScheme() string {
 // evidence is from WrongScheme.
 func SchemeRefusal(evidence string, running []barrier.PeerView) *exit.Error {
 	e := &exit.Error{
-		Status: exit.Config, Reason: "peer-scheme", Msg: "peer TLS was switched on or off, but this member's peer URL was not changed",
+		Status: exit.Config, Reason: exit.ReasonPeerScheme, Msg: "peer TLS was switched on or off, but this member's peer URL was not changed",
 		Details: []string{evidence}, Note: unchanged,
 		Hints: []string{"undo that change of the configuration, and follow etcd's documentation to switch between http and https"},
 	}
@@ -262,7 +262,7 @@ func (f *Facts) copiedRefusal() *exit.Error {
 		who = "an etcd of its cluster " + last.ClusterID
 	}
 	return &exit.Error{
-		Reason: "disk-copied", Msg: s.DataDir + " is a copy of a member that runs on another host",
+		Reason: exit.ReasonDiskCopied, Msg: s.DataDir + " is a copy of a member that runs on another host",
 		Details: []string{
 			exit.Detail("data of", f.stored()), exit.Detail("its URL leads to", who+inParentheses(last.Addr)),
 			exit.Detail("discovery", exit.Describe(f.Mismatch).Msg),

@@ -36,10 +36,10 @@ func TestGolden(t *testing.T) {
 	place := regexp.MustCompile(`(https?:/)?/\S+`)
 	render := func(name string, err error) {
 		m := exit.Describe(err)
-		fmt.Fprintf(&all, "=== %s (status %d, %s)\n%s\n", name, exit.Of(err), exit.Reason(err), m.Text())
+		fmt.Fprintf(&all, "=== %s (status %d, %s)\n%s\n", name, exit.Of(err), exit.ReasonOf(err), m.Text())
 		cause := strings.Replace(m.Msg, place.FindString(m.Msg), "", 1)
 		switch {
-		case exit.Reason(err) == "bug" || cause == "" || len(cause) > 100:
+		case exit.ReasonOf(err) == "bug" || cause == "" || len(cause) > 100:
 			t.Errorf("%s: a first line of %d characters: %s", name, len(cause), m.Msg)
 		case len(m.Hints) > maxHints:
 			t.Errorf("%s: %d hints", name, len(m.Hints))

@@ -36,7 +36,7 @@ func (f *Facts) voterOwed(out decision.Outcome) *exit.Error {
 	answer, _ := decision.NeverStarted(&f.View)
 	me, _ := answer.MemberAt(f.Plan.Self.PeerURLs)
 	return &exit.Error{
-		Reason: "voter-added", Msg: f.short() + " was added as a voter, and its cluster has no quorum until it runs",
+		Reason: exit.ReasonVoterAdded, Msg: f.short() + " was added as a voter, and its cluster has no quorum until it runs",
 		Details: []string{
 			f.directory(), exit.Detail("cluster", clusterOf(&answer.ProbeResult, true)), exit.Detail("member", me.ID),
 			exit.Detail("running on", names(out.Peers)),
@@ -48,22 +48,24 @@ func (f *Facts) voterOwed(out decision.Outcome) *exit.Error {
 }
 
 // joinMessage explains a wait for a running cluster, or a refusal that needs no membership change.
-func (f *Facts) joinMessage(out decision.Outcome) (reason string, m exit.Message) {
+func (f *Facts) joinMessage(out decision.Outcome) (reason exit.Reason, m exit.Message) {
 	c, me := &f.Join, f.short()
 	switch out.Rule {
 	case decision.RuleDuplicate:
-		return "two-agents", exit.Message{Msg: "another etcdinit runs as " + me + ", so this node is not added", Details: []string{f.ownWords()}}
+		return exit.ReasonTwoAgents, exit.Message{
+			Msg: "another etcdinit runs as " + me + ", so this node is not added", Details: []string{f.ownWords()},
+		}
 	case decision.RuleRetryable, decision.RuleJoinRetryable:
-		return "cluster-not-ready", f.joinCause()
+		return exit.ReasonClusterNotReady, f.joinCause()
 	case decision.RuleSeveral:
-		return "several-clusters", f.severalClusters(out)
+		return exit.ReasonSeveralClusters, f.severalClusters(out)
 	case decision.RuleUnknownMembers, decision.RuleStaleDiscovery:
-		return "members-without-records", f.unknownMembers()
+		return exit.ReasonMembersWithoutRecords, f.unknownMembers()
 	case decision.RuleWrongVersion:
 		return versionReason(c.Cause.Kind), f.joinCause()
 	case decision.RuleQuota:
 		quota, _ := f.Etcd.Quota()
-		return "quota", exit.Message{
+		return exit.ReasonQuota, exit.Message{
 			Msg: "the cluster's database is larger than this node's quota-backend-bytes",
 			Details: []string{
 				exit.Detail("database", strconv.FormatInt(c.DBSize, 10)+" bytes"), exit.Detail("quota", strconv.FormatInt(quota, 10)+" bytes"),
@@ -71,61 +73,61 @@ func (f *Facts) joinMessage(out decision.Outcome) (reason string, m exit.Message
 			Note: "This member would make the whole cluster read-only.", Hints: []string{quotaHint},
 		}
 	case decision.RuleTooManyLost:
-		return "not-steady", f.withLost(exit.Message{
+		return exit.ReasonNotSteady, f.withLost(exit.Message{
 			Msg:      fmt.Sprintf("%d of %d voters have empty disks, too many to replace", len(c.OthersLost)+1, len(c.List.Voters())),
 			Hints:    []string{"if a volume is not mounted, mount it", "if the data is lost, stop etcd on every node and run on all of them:"},
 			Commands: []string{f.Commands.Etcdinit("rescue --rebirth --dry-run")},
 		})
 	case decision.RuleUnhealthy:
-		return "not-steady", f.withLost(f.joinCause())
+		return exit.ReasonNotSteady, f.withLost(f.joinCause())
 	case decision.RuleGracePeriod:
-		return "not-ripe", f.withLost(f.joinCause())
+		return exit.ReasonNotRipe, f.withLost(f.joinCause())
 	case decision.RuleOthersFirst:
-		return "cluster-not-ready", f.withLost(hinted("the other lost voters are removed before this node joins"))
+		return exit.ReasonClusterNotReady, f.withLost(hinted("the other lost voters are removed before this node joins"))
 	case decision.RuleLearnerRuns:
-		return "runs-elsewhere", exit.Message{
+		return exit.ReasonRunsElsewhere, exit.Message{
 			Msg: me + " already runs as a learner on another host", Details: f.entryDetails(),
 			Hints: []string{stopOther},
 		}
 	case decision.RuleToJoin:
-		return "nobody-runs", exit.Message{
+		return exit.ReasonNobodyRuns, exit.Message{
 			Msg: `initial-cluster-state is "existing", but no member of the cluster answers`, Details: f.explain(out).Details,
 			Hints: []string{"start the other members", "to bootstrap a new cluster, remove initial-cluster-state"},
 		}
 	case decision.RuleAddedWait:
-		return "cluster-not-ready", exit.Message{
+		return exit.ReasonClusterNotReady, exit.Message{
 			Msg: "the running members do not yet agree that " + me + " has never started", Details: []string{exit.Detail("asked", at(out.Peers))},
 		}
 	case decision.RuleJoinStarted:
-		return "disk-copied", exit.Message{
+		return exit.ReasonDiskCopied, exit.Message{
 			Msg: me + " has already started from a copy of this disk", Details: f.entryDetails(),
 			Note:  "etcd has never run on this disk, and two etcds must not share a member ID.",
 			Hints: []string{"find the machine that has the copy, and keep only one of the two"},
 		}
 	case decision.RuleLocalhost:
-		return "members-on-localhost", exit.Message{
+		return exit.ReasonMembersOnLocalhost, exit.Message{
 			Msg: "the members advertise localhost as their peer URL, so a new member cannot reach them", Details: f.connections(),
 			Hints: []string{"set initial-advertise-peer-urls on each of them, and restart them one by one"},
 		}
 	case decision.RuleUnreached:
-		return "not-reached", exit.Message{
+		return exit.ReasonNotReached, exit.Message{
 			Msg:     fmt.Sprintf("only %d of %d voters connected to this node within %s", c.Connected, len(c.List.Voters()), join.ContactTime),
 			Details: f.connections(),
 			Hints:   []string{"check that the members resolve this peer URL to this host", "check that no firewall blocks its port"},
 		}
 	case decision.RuleJoinWait:
-		return "not-reached-yet", exit.Message{
+		return exit.ReasonNotReachedYet, exit.Message{
 			Msg: fmt.Sprintf("%d of %d voters have connected to this node so far", c.Connected, len(c.List.Voters())), Details: f.connections(),
 		}
 	default: // the others end no run
-		return "bug", hinted(fmt.Sprintf("no message for the decision %q", out.Rule))
+		return exit.ReasonBug, hinted(fmt.Sprintf("no message for the decision %q", out.Rule))
 	}
 }
 
 // entryRefusal explains a refusal that a membership change resolves.
 func (f *Facts) entryRefusal(out decision.Outcome) *exit.Error {
 	me := f.short()
-	e := &exit.Error{Reason: "cluster-runs", Details: f.entryDetails()}
+	e := &exit.Error{Reason: exit.ReasonClusterRuns, Details: f.entryDetails()}
 	switch out.Rule {
 	case decision.RuleUnlisted:
 		e.Msg = me + " is not a member of the running cluster"
@@ -133,12 +135,13 @@ func (f *Facts) entryRefusal(out decision.Outcome) *exit.Error {
 		f.adviseJoin(e, "to add this node", out.Peers)
 		return e
 	case decision.RuleNewVoter:
-		e.Reason, e.Msg = "voter-added", me+" was added as a voter, but etcdinit joins only as a learner"
+		e.Reason, e.Msg = exit.ReasonVoterAdded, me+" was added as a voter, but etcdinit joins only as a learner"
 		e.Note = "A voter counts for the quorum before it has any data."
 		f.adviseJoin(e, "to add it as a learner instead", out.Peers, f.removal(out.Peers, f.Join.Mine.ID.String()))
 		return e
 	case decision.RuleFew:
-		e.Reason, e.Msg = "too-few-members", fmt.Sprintf("%s is not replaced, because its cluster has fewer than %d voters", me, join.MinVoters)
+		e.Reason, e.Msg = exit.ReasonTooFewMembers,
+			fmt.Sprintf("%s is not replaced, because its cluster has fewer than %d voters", me, join.MinVoters)
 	default: // the disk of a voter or of a learner is lost
 		e.Msg = me + " has an empty data directory, but its cluster is running"
 		e.Note = "Starting empty under the old member ID could lose writes."

@@ -14,7 +14,7 @@ import (
 // disagreement is the refusal when the members have not agreed in time.
 func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
 	m := f.explain(out)
-	return &exit.Error{Reason: "peers-disagree", Msg: m.Msg, Details: m.Details, Note: f.Note(), Hints: m.Hints}
+	return &exit.Error{Reason: exit.ReasonPeersDisagree, Msg: m.Msg, Details: m.Details, Note: f.Note(), Hints: m.Hints}
 }
 
 // pendingRefusal is the error of a pending seed at the timeout: what is missing, and the way out if
@@ -22,7 +22,7 @@ func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
 func (f *Facts) pendingRefusal(out decision.Outcome) *exit.Error {
 	e := f.disagreement(out)
 	if f.Disk == decision.DiskNoMetadata {
-		e.Reason, e.Commands = "first-edition-seed", f.aside("first-edition")
+		e.Reason, e.Commands = exit.ReasonFirstEditionSeed, f.aside("first-edition")
 		e.Hints = []string{"an earlier version of etcdinit made this seed: if none of its members was started, move it aside on every node:"}
 		return e
 	}
@@ -58,14 +58,14 @@ func (f *Facts) wayOut() *exit.Error {
 	switch diff := MemberDiff(f.Drift); {
 	case f.Proof.Holds():
 		return &exit.Error{
-			Reason: "roster-lost", Msg: "a disk was lost during the bootstrap, so the bootstrap cannot finish",
+			Reason: exit.ReasonRosterLost, Msg: "a disk was lost during the bootstrap, so the bootstrap cannot finish",
 			Note:     "No write can have been acknowledged, because too few disks were released.",
 			Hints:    []string{"withdraw the seed on each node that has it, while init runs on the others:"},
 			Commands: []string{f.Commands.Etcdinit("withdraw")},
 		}
 	case f.Proof.TooFew:
 		return &exit.Error{
-			Reason: "disks-lost", Msg: "most disks were lost during the bootstrap",
+			Reason: exit.ReasonDisksLost, Msg: "most disks were lost during the bootstrap",
 			Note: "The remaining disks cannot show whether a write was acknowledged on the lost ones.",
 			Hints: []string{
 				"bring one of the lost disks back if you can", "if they are lost for good, move the seed aside on each node that has it:",
@@ -74,14 +74,14 @@ func (f *Facts) wayOut() *exit.Error {
 		}
 	case len(committed) > 0:
 		return &exit.Error{
-			Reason: "without-bound", Msg: "--without has no effect, because this seed is already committed to those disks",
+			Reason: exit.ReasonWithoutBound, Msg: "--without has no effect, because this seed is already committed to those disks",
 			Details:  []string{exit.Detail("committed to", strings.Join(committed, ", "))},
 			Hints:    []string{released, "if those disks are lost for good, " + pending + ", and start again with --without:"},
 			Commands: f.aside("disks-lost"),
 		}
 	case diff != "":
 		return &exit.Error{
-			Reason: "records-changed", Msg: "discovery has other members than this seed",
+			Reason: exit.ReasonRecordsChanged, Msg: "discovery has other members than this seed",
 			Details:  []string{exit.Detail("difference", diff+" (- seed, + discovery)")},
 			Hints:    []string{released, "otherwise, if discovery is right, " + pending + ":"},
 			Commands: f.aside("old-records"),
@@ -92,7 +92,7 @@ func (f *Facts) wayOut() *exit.Error {
 
 func (f *Facts) pendingWithoutQuorum() *exit.Error {
 	return &exit.Error{
-		Reason: "pending", Msg: "--bootstrap-quorum=none needs an empty directory, but " + f.Etcd.DataDir + " holds a pending seed",
+		Reason: exit.ReasonPending, Msg: "--bootstrap-quorum=none needs an empty directory, but " + f.Etcd.DataDir + " holds a pending seed",
 		Details:  []string{exit.Detail("committed to", fmt.Sprintf("%d disks", len(f.State.Record.Roster)))},
 		Hints:    []string{"start without that flag, or withdraw the seed:"},
 		Commands: []string{f.Commands.Etcdinit("withdraw")},

@@ -46,7 +46,7 @@ func (f *Facts) EtcdRuns(out decision.Outcome) *exit.Error {
 	peers := f.runningPeers(out)
 	b, last := f.Recovery, &peers[0].Last
 	e := &exit.Error{
-		Reason: "etcd-runs", Msg: "cannot recover the cluster while an etcd is running",
+		Reason: exit.ReasonEtcdRuns, Msg: "cannot recover the cluster while an etcd is running",
 		Details: []string{exit.Detail("cluster", last.ClusterID), exit.Detail("running at", at(peers))}, Note: unchanged,
 		Hints: []string{"stop etcd on every node first, so that nothing is written while the members compare their data"},
 	}

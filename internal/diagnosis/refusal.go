@@ -69,7 +69,7 @@ func (f *Facts) refuse(out decision.Outcome) *exit.Error {
 
 func (f *Facts) noExistingCluster(out decision.Outcome) *exit.Error {
 	return &exit.Error{
-		Reason: "initial-cluster-state-existing", Msg: `initial-cluster-state is "existing", but no running cluster answers`,
+		Reason: exit.ReasonInitialClusterStateExisting, Msg: `initial-cluster-state is "existing", but no running cluster answers`,
 		Details: append(f.explain(out).Details, f.directory()), Note: f.Note(),
 		Hints: []string{
 			"to join a cluster, start again when its other members are running",
@@ -80,7 +80,7 @@ func (f *Facts) noExistingCluster(out decision.Outcome) *exit.Error {
 
 func (f *Facts) unmarked() *exit.Error {
 	return &exit.Error{
-		Reason: "no-mark", Msg: "the volume of " + f.UnmarkedDir + " lacks the file that --require-mark names",
+		Reason: exit.ReasonNoMark, Msg: "the volume of " + f.UnmarkedDir + " lacks the file that --require-mark names",
 		Details: []string{exit.Detail("--require-mark", f.RequireMark), f.directory()}, Note: f.Note(),
 		Hints: []string{mountHint, "if the right volume is mounted and new, create the file on it"},
 	}
@@ -88,7 +88,7 @@ func (f *Facts) unmarked() *exit.Error {
 
 func (f *Facts) diskIDTaken(out decision.Outcome) *exit.Error {
 	return &exit.Error{
-		Reason: "disk-copied", Msg: "a copy of this disk was already seeded elsewhere",
+		Reason: exit.ReasonDiskCopied, Msg: "a copy of this disk was already seeded elsewhere",
 		Details: []string{
 			f.directory(), exit.Detail("disk ID", string(f.State.DiskID)),
 			exit.Detail("counted by", names(out.Peers)), exit.Detail("cluster", out.Peers[0].Last.Answer.ClusterID),
@@ -102,7 +102,7 @@ func (f *Facts) bootstrappedWithout(out decision.Outcome) *exit.Error {
 	answer := &out.Peers[0].Last.Answer
 	disk := answer.Roster.Disk(f.Plan.MemberID.String())
 	e := &exit.Error{
-		Reason: "cluster-runs", Msg: "the cluster was bootstrapped without " + f.short() + " (--without)",
+		Reason: exit.ReasonClusterRuns, Msg: "the cluster was bootstrapped without " + f.short() + " (--without)",
 		Details: []string{
 			f.directory(), exit.Detail("cluster", answer.ClusterID), exit.Detail("released at", at(out.Peers)),
 			exit.Detail("original disk", string(disk)),
@@ -121,7 +121,7 @@ func (f *Facts) bootstrappedWithout(out decision.Outcome) *exit.Error {
 func (f *Facts) sharedDisk() *exit.Error {
 	x, y, _ := f.View.Roster.Shared()
 	return &exit.Error{
-		Reason: "disk-shared", Msg: "two members have the same disk ID",
+		Reason: exit.ReasonDiskShared, Msg: "two members have the same disk ID",
 		Details: []string{exit.Detail("members", f.nameOf(x)+", "+f.nameOf(y)), exit.Detail("disk ID", string(f.View.Roster.Disk(x)))},
 		Note:    f.Note(),
 		Hints: []string{
@@ -134,7 +134,7 @@ func (f *Facts) sharedDisk() *exit.Error {
 
 func (f *Facts) ranElsewhere(out decision.Outcome) *exit.Error {
 	e := &exit.Error{
-		Reason: "disk-copied", Msg: f.short() + " has already run on a copy of this disk",
+		Reason: exit.ReasonDiskCopied, Msg: f.short() + " has already run on a copy of this disk",
 		Details: []string{f.directory(), exit.Detail("member", f.me()), exit.Detail("listed as started by", at(out.Peers))},
 		Note:    neverReleased,
 		Hints:   []string{"if the other disk still exists, use that one"},
@@ -145,7 +145,7 @@ func (f *Facts) ranElsewhere(out decision.Outcome) *exit.Error {
 
 func (f *Facts) removedBeforeStart(out decision.Outcome) *exit.Error {
 	e := &exit.Error{
-		Reason: "removed", Msg: f.short() + " was removed from its cluster before it first started",
+		Reason: exit.ReasonRemoved, Msg: f.short() + " was removed from its cluster before it first started",
 		Details: []string{
 			f.directory(), exit.Detail("member", f.me()), exit.Detail("cluster", f.State.ClusterID.String()),
 			exit.Detail("not listed by", at(out.Peers)),
@@ -159,7 +159,7 @@ func (f *Facts) removedBeforeStart(out decision.Outcome) *exit.Error {
 func (f *Facts) otherClusterRuns(out decision.Outcome) *exit.Error {
 	p := &out.Peers[0]
 	e := &exit.Error{
-		Reason: "another-cluster-runs", Msg: "an etcd of another cluster runs at " + p.Last.URL,
+		Reason: exit.ReasonAnotherClusterRuns, Msg: "an etcd of another cluster runs at " + p.Last.URL,
 		Details: []string{
 			exit.Detail("expected", p.Member.Name+" of cluster "+f.State.ClusterID.String()), exit.Detail("found", "cluster "+p.Last.ClusterID),
 		},
@@ -180,7 +180,7 @@ func (f *Facts) contradicted(out decision.Outcome) *exit.Error {
 		seen = exit.Detail("another run", "answers at this member's own URL "+last.URL+inParentheses(last.Addr))
 	}
 	return &exit.Error{
-		Reason: "disk-copied", Msg: "a copy of this disk was released at the same time",
+		Reason: exit.ReasonDiskCopied, Msg: "a copy of this disk was released at the same time",
 		Details: []string{f.directory(), exit.Detail("member", f.me()), seen},
 		Note:    "The seed is marked as pending again.",
 		Hints:   []string{"stop the other process, or move this directory aside"},
@@ -237,7 +237,7 @@ func SourceName(source string) string {
 func (f *Facts) badWithout() *exit.Error {
 	others := f.Others()
 	e := &exit.Error{
-		Reason:  "without",
+		Reason:  exit.ReasonWithout,
 		Details: []string{exit.Detail("--without", strings.Join(f.Without, ", ")), exit.Detail("other members", strings.Join(others, ", "))},
 	}
 	switch {

@@ -16,7 +16,7 @@ import (
 // ClusterReplaced is the refusal for the data of a cluster whose place another one has taken.
 func (f *Facts) ClusterReplaced(r restart.Result) *exit.Error {
 	e := &exit.Error{
-		Status: exit.Foreign, Reason: "cluster-replaced",
+		Status: exit.Foreign, Reason: exit.ReasonClusterReplaced,
 		Msg:     "this data belongs to cluster " + f.State.ClusterID.String() + ", but the other members run cluster " + r.Cluster(),
 		Details: f.restartDetails(r, "other cluster at"),
 		Note:    "Starting it could put two clusters behind the same names. The data was not changed.",
@@ -41,7 +41,7 @@ func (f *Facts) Contested(r restart.Result) exit.Message {
 // RunsElsewhere is the refusal for the data of a member that answers from another machine.
 func (f *Facts) RunsElsewhere(r restart.Result) *exit.Error {
 	return &exit.Error{
-		Status: exit.Foreign, Reason: "disk-copied",
+		Status: exit.Foreign, Reason: exit.ReasonDiskCopied,
 		Msg:     "the member in this data directory is already running on another machine",
 		Details: append(f.restartDetails(r, "running at"), exit.Detail("address", r.Witnesses[0].Answer.Addr)),
 		Note:    "A second etcd with the same member ID can crash the first. Nothing was changed.",
@@ -56,14 +56,15 @@ func (f *Facts) RunsElsewhere(r restart.Result) *exit.Error {
 // RemovedByPeers is the refusal for the data of a member that was removed while it was down.
 func (f *Facts) RemovedByPeers(r restart.Result) *exit.Error {
 	e := &exit.Error{
-		Status: exit.Foreign, Reason: "removed",
+		Status: exit.Foreign, Reason: exit.ReasonRemoved,
 		Msg:     "this member was removed from cluster " + f.State.ClusterID.String() + " while it was down",
 		Details: f.restartDetails(r, "reported by"),
 		Note:    "etcd would exit at once with this data. Nothing was changed.",
 	}
 	lead := "to add this node again"
 	if r.Proof != restart.Proven {
-		e.Hints, lead = []string{"if that etcd was started with --force-new-cluster, this data may be newer than its own"}, "if the removal is real"
+		e.Hints = []string{"if that etcd was started with --force-new-cluster, this data may be newer than its own"}
+		lead = "if the removal is real"
 	}
 	f.adviseRestartEmpty(e, lead, "removed", r)
 	return e
@@ -74,19 +75,19 @@ func (f *Facts) RemovedByPeers(r restart.Result) *exit.Error {
 func (f *Facts) RejoinPending(r restart.Result, obstacle string, joins bool) *exit.Error {
 	if r.Proof == restart.Unconfirmed {
 		e := &exit.Error{
-			Status: exit.Disagree, Reason: "removal-unconfirmed",
+			Status: exit.Disagree, Reason: exit.ReasonRemovalUnconfirmed,
 			Msg:     "a minority of the voters reports this member as removed",
 			Details: f.restartDetails(r, "reported by"), Note: unchanged,
 			Hints: []string{"if that etcd was started with --force-new-cluster by mistake, stop it: this member then starts by itself"},
 		}
 		if joins {
-			e.Reason = "rejoin-pending"
+			e.Reason = exit.ReasonRejoinPending
 		}
 		f.adviseRestartEmpty(e, "if the removal is real and the other voters are gone", "removed", r)
 		return e
 	}
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "rejoin-pending",
+		Status: exit.Disagree, Reason: exit.ReasonRejoinPending,
 		Msg:     "this member was removed from cluster " + f.State.ClusterID.String() + " and cannot join again yet",
 		Details: []string{exit.Detail("data directory", f.State.DataDir), exit.Detail("reason", obstacle)},
 		Note:    "Nothing was changed.",
@@ -100,7 +101,7 @@ func (f *Facts) RejoinPending(r restart.Result, obstacle string, joins bool) *ex
 // RolledBack is the refusal for a seed that has never run, although its member has.
 func (f *Facts) RolledBack(r restart.Result) *exit.Error {
 	e := &exit.Error{
-		Status: exit.Unsafe, Reason: "disk-rolled-back",
+		Status: exit.Unsafe, Reason: exit.ReasonDiskRolledBack,
 		Msg:     "this volume was rolled back: etcd has never run on it, but its member has run before",
 		Details: f.restartDetails(r, "reported by"),
 		Note:    "Starting from an older copy could lose writes. Nothing was changed.",
@@ -114,7 +115,7 @@ func (f *Facts) RolledBack(r restart.Result) *exit.Error {
 func (f *Facts) UnlistedCaller(caller barrier.EtcdAnswer) *exit.Error {
 	name := func(m barrier.Member) string { return cmp.Or(m.Name, m.ID) }
 	return &exit.Error{
-		Status: exit.Unsafe, Reason: "cluster-runs",
+		Status: exit.Unsafe, Reason: exit.ReasonClusterRuns,
 		Msg: "the data directory is empty, but this node's cluster is running on members that discovery lacks",
 		Details: []string{
 			exit.Detail("data directory", f.Etcd.DataDir),
@@ -133,7 +134,7 @@ func (f *Facts) UnlistedCaller(caller barrier.EtcdAnswer) *exit.Error {
 // AllMoved is the refusal for a member whose whole cluster has new peer URLs and does not run.
 func (f *Facts) AllMoved(c seed.Comparison) *exit.Error {
 	return &exit.Error{
-		Status: exit.Foreign, Reason: "foreign-data",
+		Status: exit.Foreign, Reason: exit.ReasonForeignData,
 		Msg: "the peer URLs of all members have changed, so etcd would not find its peers",
 		Details: []string{
 			exit.Detail("data directory", f.State.DataDir),

@@ -40,7 +40,7 @@ func (f *Facts) runningRefusal(out decision.Outcome) *exit.Error {
 	complete := slices.IndexFunc(peers, func(p barrier.PeerView) bool { return !f.partial(p.Last.Members) })
 	last := &peers[max(complete, 0)].Last
 	e := &exit.Error{
-		Reason: "cluster-runs", Msg: f.short() + " has an empty data directory, but its cluster is running", Note: f.Note(),
+		Reason: exit.ReasonClusterRuns, Msg: f.short() + " has an empty data directory, but its cluster is running", Note: f.Note(),
 		Details: []string{f.directory(), exit.Detail("cluster", clusterOf(last, complete >= 0)), exit.Detail("running on", names(peers))},
 	}
 	listed := f.ownEntry(last.Members) >= 0

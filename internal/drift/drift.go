@@ -95,7 +95,7 @@ func Compare(ctx context.Context, o Options) (*Report, error) {
 	if o.DiscoveryErr != nil && s.listErr != nil && !denied(s.listErr) && len(s.leaderless) == 0 {
 		discovered := exit.Describe(o.DiscoveryErr)
 		return nil, &exit.Error{
-			Status: exit.Disagree, Reason: "nothing-known", Msg: "cannot ask discovery or the cluster",
+			Status: exit.Disagree, Reason: exit.ReasonNothingKnown, Msg: "cannot ask discovery or the cluster",
 			Details: slices.Concat(
 				[]string{exit.Detail("discovery", discovered.Msg)}, discovered.Details, []string{exit.Detail("cluster", s.listErr.Error())}),
 			Hints: slices.Concat(discovered.Hints[:min(len(discovered.Hints), 2)], []string{"to skip discovery, give only --endpoints"}),

@@ -137,7 +137,7 @@ func (s *survey) verdict(r *Report) *exit.Error {
 	switch refusal := s.refusal(); {
 	case len(s.leaderless) > 0:
 		return &exit.Error{
-			Status: exit.Disagree, Reason: "no-quorum", Hints: s.lostQuorumHints(),
+			Status: exit.Disagree, Reason: exit.ReasonNoQuorum, Hints: s.lostQuorumHints(),
 			Msg: fmt.Sprintf("the cluster has no quorum: %d of %d endpoints answered, and none has a leader", len(s.leaderless), len(s.Endpoints)),
 			Details: []string{
 				exit.Detail("asked", strings.Join(s.Endpoints, ", ")), exit.Detail("without a leader", strings.Join(s.leaderless, ", ")),
@@ -148,7 +148,7 @@ func (s *survey) verdict(r *Report) *exit.Error {
 		return etcdclient.AccessDenied(s.Endpoints, refusal)
 	case s.listErr != nil:
 		return &exit.Error{
-			Status: exit.Disagree, Reason: "no-cluster", Msg: "cannot ask the cluster for its members",
+			Status: exit.Disagree, Reason: exit.ReasonNoCluster, Msg: "cannot ask the cluster for its members",
 			Details: []string{exit.Detail("error", s.listErr.Error())},
 			Hints: []string{
 				"check that etcd runs on the members, and that this host can reach their client ports",
@@ -158,21 +158,22 @@ func (s *survey) verdict(r *Report) *exit.Error {
 		}
 	case r.answered == 0:
 		return &exit.Error{
-			Status: exit.Disagree, Reason: "cannot-ask", Msg: "the cluster lists its members, but none answers at its advertised client URL",
+			Status: exit.Disagree, Reason: exit.ReasonCannotAsk, Msg: "the cluster lists its members, but none answers at its advertised client URL",
 			Hints: []string{"check advertise-client-urls, or run this command on a host that can reach these URLs"},
 		}
 	case s.DiscoveryErr != nil:
-		return &exit.Error{Status: exit.Disagree, Reason: "no-records", Msg: "cannot compare with discovery", Err: s.DiscoveryErr}
+		return &exit.Error{Status: exit.Disagree, Reason: exit.ReasonNoRecords, Msg: "cannot compare with discovery", Err: s.DiscoveryErr}
 	case s.noQuorum():
 		return &exit.Error{
-			Status: exit.Disagree, Reason: "no-quorum", Hints: s.quorumHints(),
+			Status: exit.Disagree, Reason: exit.ReasonNoQuorum, Hints: s.quorumHints(),
 			Msg: fmt.Sprintf("the cluster has no quorum: %d of its %d voters answered, and none has a leader", r.answered, r.Voters),
 		}
 	case affected == 0 && len(r.Alarms) > 0:
-		return &exit.Error{Status: exit.Disagree, Reason: "alarm", Msg: r.Alarms[0].Message}
+		return &exit.Error{Status: exit.Disagree, Reason: exit.ReasonAlarm, Msg: r.Alarms[0].Message}
 	case affected > 0:
 		return &exit.Error{
-			Status: exit.Disagree, Reason: "members-differ", Msg: fmt.Sprintf("found a problem with %d of %d members", affected, len(r.Members)),
+			Status: exit.Disagree, Reason: exit.ReasonMembersDiffer,
+			Msg: fmt.Sprintf("found a problem with %d of %d members", affected, len(r.Members)),
 		}
 	}
 	return nil

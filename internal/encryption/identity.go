@@ -110,7 +110,7 @@ func (id *Identity) Decrypt(ctx context.Context, name string, file *bufio.Reader
 }
 
 func keyError(msg, detail, hint string) error {
-	e := &exit.Error{Status: exit.Unusable, Reason: "snapshot-key", Msg: msg, Hints: []string{hint}}
+	e := &exit.Error{Status: exit.Unusable, Reason: exit.ReasonSnapshotKey, Msg: msg, Hints: []string{hint}}
 	if detail != "" {
 		e.Details = []string{detail}
 	}
@@ -118,4 +118,4 @@ func keyError(msg, detail, hint string) error {
 }
 
 // IsKeyError reports whether a file could not be decrypted because the key is missing or wrong.
-func IsKeyError(err error) bool { return exit.Reason(err) == "snapshot-key" }
+func IsKeyError(err error) bool { return exit.ReasonOf(err) == exit.ReasonSnapshotKey }

@@ -62,7 +62,7 @@ func ReadRecipients(ctx context.Context, keys []string, path string) (Recipients
 const onlyNativeKeys = "SSH keys, passphrases and plugins of age are not supported"
 
 func badRecipient(msg string, hints ...string) error {
-	return &exit.Error{Status: exit.Config, Reason: "backup-key", Msg: msg, Hints: hints}
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonBackupKey, Msg: msg, Hints: hints}
 }
 
 // Encrypt returns a writer whose Close writes the end of the data, and leaves w open.
@@ -83,7 +83,7 @@ func (r Recipients) CheckReadableBy(ctx context.Context, id *Identity) error {
 	keys, err := id.load(ctx)
 	if err != nil {
 		return &exit.Error{
-			Status: exit.Config, Reason: "backup-key", Msg: "cannot check the recipients against --age-identity-file",
+			Status: exit.Config, Reason: exit.ReasonBackupKey, Msg: "cannot check the recipients against --age-identity-file",
 			Details: []string{err.Error()}, Hints: []string{"fix that file, or remove the setting, because saving needs no private key"},
 		}
 	}

@@ -69,7 +69,7 @@ func denied(endpoints []string, err error, s settings) *exit.Error {
 		m = tlsProblem(err, s)
 	}
 	return &exit.Error{
-		Status: exit.Config, Reason: "access", Msg: m.Msg, Hints: m.Hints, Err: err,
+		Status: exit.Config, Reason: exit.ReasonAccess, Msg: m.Msg, Hints: m.Hints, Err: err,
 		Details: append([]string{exit.Detail("endpoints", strings.Join(endpoints, ", "))}, m.Details...),
 	}
 }

@@ -87,7 +87,7 @@ func (f Flag) Variable() string { return variable(f.Name) }
 
 // invalid is the refusal of a configuration: what is wrong and where, and the cause or nil.
 func invalid(msg string, cause error) *exit.Error {
-	return &exit.Error{Status: exit.Config, Reason: "configuration", Msg: msg, Err: cause}
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonConfiguration, Msg: msg, Err: cause}
 }
 
 // invalidf is invalid with a formatted message and no cause.

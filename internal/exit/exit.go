@@ -43,7 +43,7 @@ type Error struct {
 	Status Status
 	// Reason is a short name of the cause that never changes, such as "cluster-runs". It is
 	// for machines.
-	Reason string
+	Reason Reason
 	// Msg is the cause in at most 100 characters, not counting one path or URL.
 	Msg string
 	// Details are the evidence, one fact in a line. Detail makes a line with a label. Empty
@@ -97,31 +97,31 @@ func Of(err error) Status {
 	return status
 }
 
-// Reason is the short name of err's cause. It is "" only for nil.
-func Reason(err error) string {
+// ReasonOf is the short name of err's cause. It is "" only for nil.
+func ReasonOf(err error) Reason {
 	_, reason := classify(err)
 	return reason
 }
 
 // classify returns the status and the reason for err. A signal comes first, then a refusal; a
 // refusal without a reason takes the reason of its cause.
-func classify(err error) (status Status, reason string) {
+func classify(err error) (status Status, reason Reason) {
 	if err == nil {
 		return Done, ""
 	}
 	if stopped, ok := errors.AsType[SignalError](err); ok {
 		if stopped.Signal == os.Interrupt {
-			return Interrupted, "interrupted"
+			return Interrupted, ReasonInterrupted
 		}
-		return Terminated, "interrupted"
+		return Terminated, ReasonInterrupted
 	}
-	status, reason = Bug, "bug"
+	status, reason = Bug, ReasonBug
 	if e, ok := errors.AsType[*seed.Error](err); ok {
 		status, reason = ofSeed(e)
 	} else if e, ok := errors.AsType[*discovery.Error](err); ok {
 		status, reason = ofDiscovery(e.Kind)
 	} else if errors.Is(err, context.DeadlineExceeded) {
-		status, reason = Incomplete, "timeout"
+		status, reason = Incomplete, ReasonTimeout
 	}
 	if refused := Refusal(err); refused != nil {
 		// A refusal never ends as a success: etcd would be started.
@@ -131,47 +131,47 @@ func classify(err error) (status Status, reason string) {
 }
 
 // ofSeed returns the status and the reason for a data directory that cannot be used.
-func ofSeed(e *seed.Error) (status Status, reason string) {
+func ofSeed(e *seed.Error) (status Status, reason Reason) {
 	switch e.Kind {
 	case seed.Invalid:
-		return Config, "configuration"
+		return Config, ReasonConfiguration
 	case seed.Busy:
-		return Busy, "in-use"
+		return Busy, ReasonInUse
 	case seed.Changed:
-		return Busy, "changed-meanwhile"
+		return Busy, ReasonChangedMeanwhile
 	case seed.Foreign:
-		return Foreign, "foreign-data"
+		return Foreign, ReasonForeignData
 	case seed.Damaged:
-		return Damaged, "damaged"
+		return Damaged, ReasonDamaged
 	case seed.Write:
 		switch {
 		case errors.Is(e, syscall.EROFS):
-			return Write, "read-only"
+			return Write, ReasonReadOnly
 		case errors.Is(e, syscall.ENOSPC), errors.Is(e, syscall.EDQUOT):
-			return Write, "no-space"
+			return Write, ReasonNoSpace
 		case errors.Is(e, fs.ErrPermission):
-			return Write, "permission"
+			return Write, ReasonPermission
 		}
-		return Write, "write-failed"
+		return Write, ReasonWriteFailed
 	}
-	return Bug, "bug"
+	return Bug, ReasonBug
 }
 
 // ofDiscovery returns the status and the reason when discovery gave no usable answer.
-func ofDiscovery(kind discovery.Kind) (status Status, reason string) {
+func ofDiscovery(kind discovery.Kind) (status Status, reason Reason) {
 	switch kind {
 	case discovery.Config:
-		return Config, "discovery-source"
+		return Config, ReasonDiscoverySource
 	case discovery.Retry:
-		return Incomplete, "discovery-incomplete"
+		return Incomplete, ReasonDiscoveryIncomplete
 	case discovery.Plugin:
-		return Plugin, "discovery-plugin"
+		return Plugin, ReasonDiscoveryPlugin
 	case discovery.Unusable:
-		return Unusable, "discovery-unusable"
+		return Unusable, ReasonDiscoveryUnusable
 	case discovery.NotSelf:
-		return NotSelf, "not-self"
+		return NotSelf, ReasonNotSelf
 	}
-	return Bug, "bug"
+	return Bug, ReasonBug
 }
 
 // Refusal returns the outermost Error in err, or nil.

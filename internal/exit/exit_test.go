@@ -7,7 +7,6 @@ import (
 	"os"
 	"regexp"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -90,31 +89,5 @@ func TestDocumentedStatuses(t *testing.T) {
 	}
 	for n := range inTable {
 		t.Errorf("docs/troubleshooting.md has %d, which nothing ends in", n)
-	}
-}
-
-// TestDocumentedReasons checks that docs/troubleshooting.md has every reason of the two golden files.
-func TestDocumentedReasons(t *testing.T) {
-	page, err := os.ReadFile("../../docs/troubleshooting.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, pattern := range map[string]string{
-		"testdata/reasons.golden":               `(?m)^([a-z0-9-]+) `,
-		"../diagnosis/testdata/messages.golden": `(?m)^=== .*\(status \d+, ([a-z0-9-]+)\)$`,
-	} {
-		golden, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		reasons := regexp.MustCompile(pattern).FindAllStringSubmatch(string(golden), -1)
-		if len(reasons) == 0 {
-			t.Errorf("found no reason in %s", path)
-		}
-		for _, m := range reasons {
-			if !strings.Contains(string(page), "`"+m[1]+"`") {
-				t.Errorf("docs/troubleshooting.md lacks the reason %s", m[1])
-			}
-		}
 	}
 }

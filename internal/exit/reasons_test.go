@@ -42,13 +42,22 @@ func TestReasons(t *testing.T) {
 		t.Fatal(err)
 	}
 	var lines []string
+	values := declaredReasons(t)
 	for name, files := range packages {
+		for _, literal := range comparedLiterals(files) {
+			t.Errorf("%s: a reason is compared with %s, and not with a constant", name, literal)
+		}
 		findMessages(files, func(reason, msg ast.Expr) {
 			text := constantText(msg)
 			if n := utf8.RuneCountInString(strings.ReplaceAll(text, variable, "")); n > 100 {
 				t.Errorf("%s: a first line of %d characters: %s", name, n, text)
 			}
-			if r := constantText(reason); r != variable {
+			if reason == nil {
+				return
+			}
+			if r, ok := values[lastName(reason)]; !ok {
+				t.Errorf("%s: the reason %s is not a constant of reasons.go", name, types.ExprString(reason))
+			} else {
 				lines = append(lines, fmt.Sprintf("%-32s %-12s %s\n", r, name, text))
 			}
 		})
@@ -64,6 +73,64 @@ func TestReasons(t *testing.T) {
 	if want, err := os.ReadFile(path); err != nil || string(want) != got {
 		t.Errorf("the reasons differ from %s (%v): run go test ./internal/exit -update, and review the difference", path, err)
 	}
+}
+
+func TestDocumentedReasons(t *testing.T) {
+	page, err := os.ReadFile("../../docs/troubleshooting.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	reasons := declaredReasons(t)
+	if len(reasons) == 0 {
+		t.Error("found no reason")
+	}
+	for _, reason := range reasons {
+		if !strings.Contains(string(page), "`"+reason+"`") {
+			t.Errorf("docs/troubleshooting.md lacks the reason %s", reason)
+		}
+	}
+}
+
+// declaredReasons returns the value of each constant by its name.
+func declaredReasons(t *testing.T) map[string]string {
+	t.Helper()
+	source, err := os.ReadFile("reasons.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	values := map[string]string{}
+	for _, m := range regexp.MustCompile(`(\w+) +Reason = "(.+)"`).FindAllStringSubmatch(string(source), -1) {
+		values[m[1]] = m[2]
+	}
+	return values
+}
+
+// comparedLiterals returns the string literals that are compared with a reason. A typo in one would compile.
+func comparedLiterals(files []*ast.File) (literals []string) {
+	isReason := regexp.MustCompile(`^(exit\.ReasonOf\(.*\)|reason|\w+\.Reason)$`)
+	compare := func(x, y ast.Expr) {
+		if l, ok := y.(*ast.BasicLit); ok && x != nil && l.Value != `""` && isReason.MatchString(types.ExprString(x)) {
+			literals = append(literals, l.Value)
+		}
+	}
+	for _, file := range files {
+		ast.Inspect(file, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.BinaryExpr:
+				if n.Op == token.EQL || n.Op == token.NEQ {
+					compare(n.X, n.Y)
+				}
+			case *ast.SwitchStmt:
+				for _, statement := range n.Body.List {
+					if clause, ok := statement.(*ast.CaseClause); ok && len(clause.List) > 0 {
+						compare(n.Tag, clause.List[0])
+					}
+				}
+			}
+			return true
+		})
+	}
+	return literals
 }
 
 // findMessages calls found with the reason and the first line of each message of a package. Either may
@@ -124,7 +191,7 @@ func report(names []string, values []ast.Expr, found func(reason, msg ast.Expr))
 	for i, name := range names[:min(len(names), len(values))] {
 		switch name {
 		case "Reason", "reason":
-			if regexp.MustCompile(`^[a-z0-9-]+$`).MatchString(constantText(values[i])) {
+			if regexp.MustCompile(`^("[a-z0-9-]+"|(exit\.)?Reason[A-Z]\w+)$`).MatchString(types.ExprString(values[i])) {
 				reason = values[i]
 			}
 		case "Msg", "msg", "format", "cause":

@@ -101,7 +101,7 @@ func (b *Builder) Write(h etcdconf.Handoff) error {
 			env = append(env, "ETCDINIT_DISCOVERY="+b.Discovery.Source+"\n"...)
 		}
 		if err := atomicfile.Write(b.EnvFile, env, 0o644); err != nil {
-			return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "--env-file " + b.EnvFile + " cannot be written", Err: err}
+			return &exit.Error{Status: exit.Write, Reason: exit.ReasonHandoff, Msg: "--env-file " + b.EnvFile + " cannot be written", Err: err}
 		}
 	}
 	if b.ConfigOut == "" {
@@ -112,7 +112,7 @@ func (b *Builder) Write(h etcdconf.Handoff) error {
 		return err
 	}
 	if err := atomicfile.WriteOwned(b.ConfigOut, data, b.configMode(), b.configOwner()); err != nil {
-		return &exit.Error{Status: exit.Write, Reason: "handoff", Msg: "--config-out " + b.ConfigOut + " cannot be written", Err: err}
+		return &exit.Error{Status: exit.Write, Reason: exit.ReasonHandoff, Msg: "--config-out " + b.ConfigOut + " cannot be written", Err: err}
 	}
 	return nil
 }

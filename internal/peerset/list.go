@@ -87,7 +87,7 @@ func (f *Finder) notListed(peers []discovery.Peer) error {
 		names[i] = p.Name
 	}
 	return &exit.Error{
-		Status: exit.Config, Reason: "configuration", Msg: "initial-cluster does not list this member",
+		Status: exit.Config, Reason: exit.ReasonConfiguration, Msg: "initial-cluster does not list this member",
 		Details: []string{exit.Detail("name", cmp.Or(f.SelfName, f.Etcd.Name)), exit.Detail("listed", strings.Join(names, ", "))},
 		Hints:   []string{"set etcd's name to that of this node's entry, or add the entry"},
 	}

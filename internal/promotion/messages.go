@@ -70,7 +70,7 @@ func (p *Promotion) askedAt() string {
 // notYet is the error for a promotion that would have to wait. timeout is nil without --wait.
 func (p *Promotion) notYet(timeout error) error {
 	e := &exit.Error{
-		Status: exit.Disagree, Reason: "not-yet", Msg: "this member is not promoted yet: " + p.why.cause,
+		Status: exit.Disagree, Reason: exit.ReasonNotYet, Msg: "this member is not promoted yet: " + p.why.cause,
 		Details: append(p.identity(), exit.Detail("seen", p.why.detail)),
 	}
 	if timeout != nil {
@@ -87,7 +87,7 @@ func (p *Promotion) notYet(timeout error) error {
 
 func (p *Promotion) removed() error {
 	return &exit.Error{
-		Status: exit.Unsafe, Reason: "removed", Msg: "this member was removed from its cluster",
+		Status: exit.Unsafe, Reason: exit.ReasonRemoved, Msg: "this member was removed from its cluster",
 		Details: slices.Concat(p.identity(), []string{p.askedAt(), exit.Detail("data directory", p.opts.Etcd.DataDir)}),
 		Note:    "The cluster can no longer use this member's data.",
 		Hints:   []string{rejoin},
@@ -96,7 +96,7 @@ func (p *Promotion) removed() error {
 
 func (p *Promotion) anotherCluster() error {
 	return &exit.Error{
-		Status: exit.Unsafe, Reason: "another-cluster", Msg: "the cluster that answers is not the cluster of this member",
+		Status: exit.Unsafe, Reason: exit.ReasonAnotherCluster, Msg: "the cluster that answers is not the cluster of this member",
 		Details: slices.Concat(p.identity(), []string{
 			exit.Detail("data directory", p.opts.Etcd.DataDir), p.askedAt(), exit.Detail("answered by", "cluster "+p.list.ClusterID.String()),
 		}),

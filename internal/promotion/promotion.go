@@ -188,7 +188,7 @@ func (p *Promotion) identify(ctx context.Context) (err error) {
 		switch serr := sleep.For(ctx, soonPause); {
 		case serr != nil && sleep.Expired(ctx):
 			return &exit.Error{
-				Status: exit.Disagree, Reason: "not-yet", Err: err,
+				Status: exit.Disagree, Reason: exit.ReasonNotYet, Err: err,
 				Msg:     "nothing to promote: the data directory has no member yet",
 				Details: []string{exit.Detail("gave up", serr.Error())},
 				Hints:   []string{"run etcdinit init or etcdinit exec on this node first"},
@@ -255,13 +255,13 @@ func (p *Promotion) waitIfTemporary(ctx context.Context, err error) error {
 		return etcdclient.AccessDenied(p.conn.Endpoints, err)
 	case e.FromLearner() && len(p.opts.Endpoints) == 0 && p.id.Record == nil && len(p.list.Members) == 0:
 		return &exit.Error{
-			Status: exit.Config, Reason: "learner-not-ours", Details: p.identity(),
+			Status: exit.Config, Reason: exit.ReasonLearnerNotOurs, Details: p.identity(),
 			Msg:   "this learner was not added by etcdinit, so no voter's client URL is known",
 			Hints: []string{"to promote it, set --endpoints to a voter"},
 		}
 	case !e.Retryable():
 		return &exit.Error{
-			Status: exit.Unsafe, Reason: "cluster-refused", Err: err,
+			Status: exit.Unsafe, Reason: exit.ReasonClusterRefused, Err: err,
 			Msg: "the cluster refuses to promote this member", Details: p.identity(),
 		}
 	}

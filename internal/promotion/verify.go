@@ -191,14 +191,14 @@ func (p *Promotion) voterToCompare(ctx context.Context) (
 func (p *Promotion) removeDiffering(ctx context.Context) error {
 	e := &exit.Error{Status: exit.Differs, Details: append(p.identity(), exit.Detail("keys", p.difference))}
 	if p.split {
-		e.Reason, e.Msg = "voters-differ", "this member is not promoted: the keys of the voters differ from each other"
+		e.Reason, e.Msg = exit.ReasonVotersDiffer, "this member is not promoted: the keys of the voters differ from each other"
 		e.Note = "One of the voters has wrong data. Nothing was changed."
 		e.Hints = []string{
 			"find out whose data is right (etcdctl endpoint hashkv --cluster), and replace every member that differs, this one too",
 		}
 		return e
 	}
-	e.Reason, e.Msg = "data-differ", "this member is not promoted: its keys differ from those of the voters"
+	e.Reason, e.Msg = exit.ReasonDataDiffer, "this member is not promoted: its keys differ from those of the voters"
 	kept := "Its data stays in " + p.opts.Etcd.DataDir + " for analysis."
 	e.Hints = []string{rejoin}
 	if e.Err = p.conn.Cluster.Remove(ctx, p.id.MemberID); e.Err != nil {

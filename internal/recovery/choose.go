@@ -150,7 +150,7 @@ func (b *recovery) chooseNewest(ctx context.Context, peers restore.Peers) error 
 	switch {
 	case newest != nil && !newest.votes() && !newest.Past.Learner:
 		return &exit.Error{
-			Status: exit.Unsafe, Reason: "only-removed",
+			Status: exit.Unsafe, Reason: exit.ReasonOnlyRemoved,
 			Msg:  fmt.Sprintf("the newest data is on %s, which was removed from cluster %s", newest.Name, newest.Past.ClusterID),
 			Note: "etcd does not start from a removed member's data. " + nothingChanged,
 			Hints: []string{
@@ -164,7 +164,7 @@ func (b *recovery) chooseNewest(ctx context.Context, peers restore.Peers) error 
 		return &SkippedError{"no member has data of cluster " + b.Of.String()}
 	case newest == nil:
 		return &exit.Error{
-			Status: exit.Unsafe, Reason: "nothing-left", Msg: "no member has data of cluster " + b.Of.String(), Note: nothingChanged,
+			Status: exit.Unsafe, Reason: exit.ReasonNothingLeft, Msg: "no member has data of cluster " + b.Of.String(), Note: nothingChanged,
 			Hints: []string{"check that the volumes are mounted", "if all disks are lost, restore a snapshot with init --restore-snapshot"},
 		}
 	}
@@ -175,7 +175,7 @@ func (b *recovery) chooseNewest(ctx context.Context, peers restore.Peers) error 
 	found := seed.Past{ClusterID: b.Of, MemberID: id, Term: newest.Past.Term, Index: newest.Past.Index}
 	if b.AtLeast.Newer(found) {
 		return &exit.Error{
-			Status: exit.Unsafe, Reason: "newest-missing", Msg: "the newest data is older than --at-least: a disk that was there is missing",
+			Status: exit.Unsafe, Reason: exit.ReasonNewestMissing, Msg: "the newest data is older than --at-least: a disk that was there is missing",
 			Details: []string{
 				exit.Detail("newest", fmt.Sprintf("%d/%d on %s", found.Term, found.Index, newest.Name)),
 				exit.Detail("--at-least", fmt.Sprintf("%d/%d", b.AtLeast.Term, b.AtLeast.Index)),
@@ -228,7 +228,7 @@ func (b *recovery) timedOut(ctx context.Context, f *diagnosis.Facts) error {
 		}
 	}
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "peers-disagree", Msg: "not all members have reported their data",
+		Status: exit.Disagree, Reason: exit.ReasonPeersDisagree, Msg: "not all members have reported their data",
 		Details: append(missing, context.Cause(ctx).Error()), Note: nothingChanged,
 		Hints: []string{"run the same command on all nodes at the same time"},
 	}

@@ -60,7 +60,7 @@ func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint6
 	defer runtime.UnlockOSThread()
 	if err = cmd.Start(); err != nil {
 		return &exit.Error{
-			Status: exit.Config, Reason: "etcd-missing", Msg: "cannot start the temporary etcd", Note: nothingChanged, Err: err,
+			Status: exit.Config, Reason: exit.ReasonEtcdMissing, Msg: "cannot start the temporary etcd", Note: nothingChanged, Err: err,
 			Hints: []string{"set --etcd to the etcd that ran on this node"},
 		}
 	}

@@ -54,7 +54,7 @@ func TestEtcdFails(t *testing.T) {
 				db := filepath.Join(n.data, "member", "snap", "db")
 				must(t, os.Truncate(db, int64(2*os.Getpagesize())))
 			}
-			if err = b.reopen(t.Context()); exit.Reason(err) == "port-taken" { // by another test
+			if err = b.reopen(t.Context()); exit.ReasonOf(err) == "port-taken" { // by another test
 				err = b.reopen(t.Context())
 			}
 			clustertest.WantRefusal(t, err, tt.status, tt.reason, tt.says)

@@ -75,7 +75,7 @@ func runOnceStopped(ctx context.Context, r Options, state *seed.State) (*agent.R
 			return nil, err
 		}
 		if running == "" {
-			if result, err := Run(ctx, r); exit.Reason(err) != "etcd-runs" {
+			if result, err := Run(ctx, r); exit.ReasonOf(err) != exit.ReasonEtcdRuns {
 				return result, err
 			}
 		} else if r.Node.OnWait != nil {

@@ -46,7 +46,7 @@ func (b *recovery) reopen(ctx context.Context) (err error) {
 	if etcdconf.Older(b.EtcdVersion, b.version) {
 		have, _ := etcdconf.Minor(b.version)
 		return &exit.Error{
-			Status: exit.Config, Reason: "etcd-version",
+			Status: exit.Config, Reason: exit.ReasonEtcdVersion,
 			Msg:     fmt.Sprintf("the newest data belongs to etcd 3.%d, and etcd %s cannot read newer data", have, b.EtcdVersion),
 			Details: []string{exit.Detail("--etcd", b.EtcdPath)}, Note: nothingChanged,
 			Hints: []string{fmt.Sprintf("set --etcd to an etcd 3.%d", have)},
@@ -79,7 +79,7 @@ func (b *recovery) reopen(ctx context.Context) (err error) {
 // explained reports why the temporary etcd did not apply the whole log. It advises giving up the data
 // only if damage is found, because it is the newest data and the program may be at fault.
 func (b *recovery) explained(early *earlyError) error {
-	failure := func(status exit.Status, reason, cause, hint string, err error) error {
+	failure := func(status exit.Status, reason exit.Reason, cause, hint string, err error) error {
 		return &exit.Error{
 			Status: status, Reason: reason, Msg: cause, Note: nothingChanged, Hints: []string{hint}, Err: err,
 			Details: []string{
@@ -89,18 +89,19 @@ func (b *recovery) explained(early *earlyError) error {
 	}
 	switch {
 	case early.taken:
-		return failure(exit.Disagree, "port-taken", "another program took the temporary etcd's port "+early.peer, "run this again", early)
+		return failure(exit.Disagree, exit.ReasonPortTaken, "another program took the temporary etcd's port "+early.peer, "run this again", early)
 	case early.killed():
-		return failure(exit.Write, "etcd-killed", "the temporary etcd was killed", "check that there is enough memory, and run this again", early)
+		return failure(exit.Write, exit.ReasonEtcdKilled, "the temporary etcd was killed",
+			"check that there is enough memory, and run this again", early)
 	}
 	_, err := seed.Verify(b.dataDir, b.walDir, true)
 	switch {
 	case exit.IsSeed(err, seed.Damaged):
-		return failure(exit.Damaged, "data-unreadable", "the newest data, in "+b.dataDir+", is damaged",
+		return failure(exit.Damaged, exit.ReasonDataUnreadable, "the newest data, in "+b.dataDir+", is damaged",
 			"if it cannot be repaired, move it aside and run this again to use the next newest data", err)
 	case err != nil:
 		return err
 	}
-	return failure(exit.Config, "etcd-failed", "the temporary etcd failed to open a copy of the newest data",
+	return failure(exit.Config, exit.ReasonEtcdFailed, "the temporary etcd failed to open a copy of the newest data",
 		"no damage was found, so keep the data, and check that --etcd is the etcd that ran here", early)
 }

@@ -112,7 +112,7 @@ func checkMounted(r Options) error {
 	for _, dir := range []string{r.Node.Etcd.DataDir, r.Node.Etcd.WALDir} {
 		if r.RequireMark != "" && dir != "" && !seed.OnVolume(dir, r.RequireMark) {
 			return &exit.Error{
-				Status: exit.Unsafe, Reason: "no-mark", Msg: "the volume of " + dir + " has no file " + r.RequireMark + " (--require-mark)",
+				Status: exit.Unsafe, Reason: exit.ReasonNoMark, Msg: "the volume of " + dir + " has no file " + r.RequireMark + " (--require-mark)",
 				Note:  "Nothing was changed.",
 				Hints: []string{"mount the volume, then run the recovery again", "if the volume is new, create the file on it"},
 			}
@@ -154,7 +154,7 @@ func recoveredFrom(s *seed.State) *seed.Rebirth {
 func (b *recovery) resume(old *seed.State, within, wal string) (finished bool, err error) {
 	if b.Of == 0 {
 		return false, &exit.Error{
-			Status: exit.Unsafe, Reason: "rebirth-unfinished", Msg: "a recovery is already committed in " + b.dataDir + ", but not finished",
+			Status: exit.Unsafe, Reason: exit.ReasonRebirthUnfinished, Msg: "a recovery is already committed in " + b.dataDir + ", but not finished",
 			Hints: []string{"run the earlier command again on every node, with --old-cluster and without --dry-run"},
 		}
 	}
@@ -173,7 +173,7 @@ func (b *recovery) resume(old *seed.State, within, wal string) (finished bool, e
 	made := recoveredFrom(state)
 	if made != nil && made.Of.ClusterID != b.Of {
 		return false, &exit.Error{
-			Status: exit.Foreign, Reason: "another-cluster", Note: nothingChanged,
+			Status: exit.Foreign, Reason: exit.ReasonAnotherCluster, Note: nothingChanged,
 			Msg:   fmt.Sprintf("%s holds an unfinished recovery of cluster %s, not of %s", b.dataDir, made.Of.ClusterID, b.Of),
 			Hints: []string{"to finish it, run this again with --old-cluster " + made.Of.ClusterID.String()},
 		}
@@ -198,13 +198,13 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 	}
 	if state.Pending {
 		return &exit.Error{
-			Status: exit.Foreign, Reason: "pending", Msg: state.DataDir + " holds a seed that was never released", Note: nothingChanged,
+			Status: exit.Foreign, Reason: exit.ReasonPending, Msg: state.DataDir + " holds a seed that was never released", Note: nothingChanged,
 			Hints: []string{"move it aside, so that this node counts as one without data"},
 		}
 	}
 	if b.Of != 0 && state.ClusterID != b.Of {
 		return &exit.Error{
-			Status: exit.Foreign, Reason: "another-cluster", Note: nothingChanged,
+			Status: exit.Foreign, Reason: exit.ReasonAnotherCluster, Note: nothingChanged,
 			Msg:   fmt.Sprintf("%s holds the data of cluster %s, not of %s", state.DataDir, state.ClusterID, b.Of),
 			Hints: []string{"check --old-cluster; --dry-run on all nodes shows the cluster on each disk"},
 		}
@@ -240,7 +240,7 @@ func (b *recovery) Finish() error {
 	}
 	const suffix = "came-late"
 	e := &exit.Error{
-		Status: exit.Foreign, Reason: "changed-since-rebirth",
+		Status: exit.Foreign, Reason: exit.ReasonChangedSinceRebirth,
 		Msg:     "the old data in " + b.dataDir + " changed after the recovery was committed",
 		Details: []string{changed.Error()}, Note: "The new cluster has started without these changes.",
 		Hints: []string{

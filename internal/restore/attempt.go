@@ -185,7 +185,7 @@ func (a *attempt) notStaged(ctx context.Context, name string, err error, read st
 	switch {
 	case ctx.Err() != nil && exit.Refusal(err) == nil && sleep.Expired(ctx):
 		return &exit.Error{
-			Status: exit.Write, Reason: "snapshot-unreadable", Msg: "no more data arrives from the snapshot " + name,
+			Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: "no more data arrives from the snapshot " + name,
 			Details: []string{exit.Detail("read", read), context.Cause(ctx).Error()}, Note: nothingSeeded,
 			Hints: []string{"check the server or the network mount that holds the snapshot"},
 		}
@@ -198,7 +198,7 @@ func (a *attempt) notStaged(ctx context.Context, name string, err error, read st
 		a.DirChanged = true
 		return nil
 	case known && failed.Kind == seed.Invalid:
-		unusable := &exit.Error{Status: exit.Unusable, Reason: "snapshot-unusable", Msg: failed.Msg, Note: nothingSeeded, Err: failed.Err}
+		unusable := &exit.Error{Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: failed.Msg, Note: nothingSeeded, Err: failed.Err}
 		if failed.Err != nil { // with a detail, the underlying error gets its own line
 			unusable.Details = []string{exit.Detail("data directory", a.Facts.Etcd.DataDir)}
 		}
@@ -211,7 +211,7 @@ func (a *attempt) notStaged(ctx context.Context, name string, err error, read st
 		return err
 	default: // a disk or a network mount has failed
 		return &exit.Error{
-			Status: exit.Write, Reason: "snapshot-unreadable", Msg: "the snapshot could not be read to its end",
+			Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: "the snapshot could not be read to its end",
 			Details: []string{exit.Detail("snapshot", name)}, Note: nothingSeeded, Err: err,
 			Hints: []string{"check the disk or the network mount that holds it, or restore another copy"},
 		}
@@ -227,7 +227,7 @@ func (a *attempt) checkSnapshotVersion(s *seed.Staged) error {
 	origin, fitting := fmt.Sprintf("the snapshot comes from etcd 3.%d", have), fmt.Sprintf("etcd 3.%d or 3.%d", have, have+1)
 	refuse := func(cause, hint string) error {
 		return &exit.Error{
-			Status: exit.Config, Reason: "snapshot-version", Msg: origin + ", and etcd " + a.Facts.EtcdVersion + " " + cause,
+			Status: exit.Config, Reason: exit.ReasonSnapshotVersion, Msg: origin + ", and etcd " + a.Facts.EtcdVersion + " " + cause,
 			Details: details, Note: nothingSeeded, Hints: []string{hint},
 		}
 	}

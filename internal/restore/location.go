@@ -142,7 +142,7 @@ func (a *attempt) followSnapshot(ctx context.Context, name string, template seed
 	}
 	if err == nil {
 		err = &exit.Error{
-			Status: exit.Disagree, Reason: "snapshot-not-shared", Msg: "another member restores a snapshot that is not in " + source.Name,
+			Status: exit.Disagree, Reason: exit.ReasonSnapshotNotShared, Msg: "another member restores a snapshot that is not in " + source.Name,
 			Details: []string{exit.Detail("snapshot", name)},
 			Hints: []string{
 				"all nodes must see the same location: check the mount, or the bucket and the endpoint",
@@ -222,11 +222,13 @@ func (a *attempt) setChoice(c locationChoice) error {
 
 // awaitLocation ends the attempt with a wait.
 func (a *attempt) awaitLocation(ctx context.Context, obstacle error) error {
-	if exit.Reason(obstacle) == "backup-settings" { // they are read only once
+	if exit.ReasonOf(obstacle) == exit.ReasonBackupSettings { // they are read only once
 		return withNote(obstacle)
 	}
 	if exit.Refusal(obstacle) == nil && ctx.Err() == nil {
-		obstacle = &exit.Error{Status: exit.Write, Reason: "snapshot-unreadable", Msg: "cannot read " + a.awaitedLocation(), Err: obstacle}
+		obstacle = &exit.Error{
+			Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: "cannot read " + a.awaitedLocation(), Err: obstacle,
+		}
 	}
 	if exit.Refusal(obstacle) != nil && (ctx.Err() == nil || a.chosen.obstacle == nil) { // the end of the time is no cause
 		a.chosen.obstacle = obstacle

@@ -42,7 +42,7 @@ func (r *run) checkExpected(ctx context.Context, cluster Cluster, list etcdclien
 		return nil
 	}
 	return &exit.Error{
-		Status: exit.Unusable, Reason: "wrong-cluster", Msg: "ETCDCTL_ENDPOINTS names another cluster than the configuration does",
+		Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "ETCDCTL_ENDPOINTS names another cluster than the configuration does",
 		Details: details, Note: nothingSaved, Hints: hints,
 	}
 }

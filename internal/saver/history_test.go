@@ -161,7 +161,7 @@ func (h *history) save(c *simulated) {
 		Store: hostView{h: h, by: c, skew: skew}, Policy: h.policy, Compression: backup.Uncompressed, RequireRestorable: true,
 		Locate: func(context.Context) (Cluster, error) { return cluster, nil }, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 	})
-	if result == nil || err != nil && exit.Reason(err) != "backup-not-restorable" {
+	if result == nil || err != nil && exit.ReasonOf(err) != "backup-not-restorable" {
 		h.fail(fmt.Sprint("the save failed: ", err))
 		return
 	}
@@ -216,7 +216,7 @@ func (h *history) check(c *simulated, after time.Duration) {
 		h.fail(fmt.Sprintf("clusters %s and %s have saved in turn, but a restore yields %s", c.id, from.id, choice.File.Name))
 	case c.problem:
 		h.count["reported a problem"]++
-	case savedSince && exit.Reason(err) == "snapshot-ambiguous":
+	case savedSince && exit.ReasonOf(err) == "snapshot-ambiguous":
 		h.count["refused after another cluster saved"]++
 	case err == nil && savedSince && from.firstSave > c.lastSave:
 		h.count["took a copy for a successor"]++ // it has not saved in turn with c

@@ -52,12 +52,12 @@ func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result 
 	switch refusal := exit.Refusal(err); {
 	case refusal != nil:
 		e = &exit.Error{
-			Status: exit.Unusable, Reason: "backup-not-restorable", Msg: "a restore would refuse: " + refusal.Msg, Details: refusal.Details,
+			Status: exit.Unusable, Reason: exit.ReasonBackupNotRestorable, Msg: "a restore would refuse: " + refusal.Msg, Details: refusal.Details,
 			Hints: []string{startedEmpty, "otherwise " + moveAway},
 		}
 		if encryption.IsKeyError(refusal) {
 			e.Hints = []string{"give every host that saves the same recipients, and keep older keys in --age-identity-file"}
-		} else if exit.Reason(refusal) != "snapshot-ambiguous" {
+		} else if exit.ReasonOf(refusal) != exit.ReasonSnapshotAmbiguous {
 			e.Hints = []string{"move that file to another location"}
 		}
 	case choice.File.Size == 0:
@@ -78,13 +78,13 @@ func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result 
 func (r *run) lacksKey(err error) bool { return r.Identity == nil && encryption.IsKeyError(err) }
 
 func notRestorable(msg, detail string, hints ...string) *exit.Error {
-	return &exit.Error{Status: exit.Unusable, Reason: "backup-not-restorable", Msg: msg, Details: []string{detail}, Hints: hints}
+	return &exit.Error{Status: exit.Unusable, Reason: exit.ReasonBackupNotRestorable, Msg: msg, Details: []string{detail}, Hints: hints}
 }
 
 // notChecked is the problem of a snapshot whose database could not be checked.
 func notChecked(cause error) error {
 	return &exit.Error{
-		Status: exit.Unusable, Reason: "backup-not-checked", Msg: "the snapshot was saved, but its database could not be checked",
+		Status: exit.Unusable, Reason: exit.ReasonBackupNotChecked, Msg: "the snapshot was saved, but its database could not be checked",
 		Details: []string{exit.Detail("cause", cause.Error())},
 		Hints:   []string{"set TMPDIR to a directory on a disk with room for the database"},
 	}
@@ -107,7 +107,7 @@ func (r *run) report(a answer, result *Result) error {
 		return nil
 	}
 	e := &exit.Error{
-		Status: exit.Of(a.problem), Reason: "backup-not-checked", Msg: "cannot check whether a restore would choose the snapshot",
+		Status: exit.Of(a.problem), Reason: exit.ReasonBackupNotChecked, Msg: "cannot check whether a restore would choose the snapshot",
 		Details: []string{saved}, Err: a.problem,
 	}
 	if r.RequireRestorable && !backup.IsDenied(a.problem) && !r.lacksKey(a.problem) { // saving needs no permission to read

@@ -103,7 +103,8 @@ func Save(ctx context.Context, o Options) (*Result, error) {
 	}
 	if pruneErr != nil {
 		pruneErr = &exit.Error{
-			Status: exit.Of(pruneErr), Reason: "backup-not-pruned", Msg: "the snapshot was saved, but old ones were not deleted", Err: pruneErr,
+			Status: exit.Of(pruneErr), Reason: exit.ReasonBackupNotPruned, Err: pruneErr,
+			Msg:     "the snapshot was saved, but old ones were not deleted",
 			Details: []string{exit.Detail("saved", o.Store.Location().Join(result.File.Name))},
 		}
 	}
@@ -181,7 +182,7 @@ func (r *run) save(ctx context.Context) (*Result, error) {
 			return nil, etcdclient.AccessDenied([]string{from.endpoint}, broken.err)
 		case attempt == maxStreams:
 			return nil, &exit.Error{
-				Status: exit.Disagree, Reason: "backup-stream", Msg: fmt.Sprintf("no member sent a complete snapshot in %d attempts", attempt),
+				Status: exit.Disagree, Reason: exit.ReasonBackupStream, Msg: fmt.Sprintf("no member sent a complete snapshot in %d attempts", attempt),
 				Details: []string{exit.Detail("last member", from.member.Name+" at "+from.endpoint)}, Err: broken.err, Note: nothingSaved,
 			}
 		}

@@ -63,7 +63,7 @@ func (r *run) findSource(ctx context.Context) (chosen *source, _ error) {
 			return true, etcdclient.AccessDenied([]string{rejected[i].endpoint}, rejected[i].err)
 		}
 		return false, &exit.Error{
-			Status: exit.Disagree, Reason: "backup-no-source", Msg: "found no healthy member to read a snapshot from",
+			Status: exit.Disagree, Reason: exit.ReasonBackupNoSource, Msg: "found no healthy member to read a snapshot from",
 			Details: describe(rejected), Note: nothingSaved,
 			Hints: []string{
 				"run etcdinit members with the same configuration to see what is wrong",
@@ -132,7 +132,8 @@ func (r *run) checkDamaged(list etcdclient.List) error {
 		details = append(details, exit.Detail(m.Name, r.damaged[m.ID].Error()))
 	}
 	return &exit.Error{
-		Status: exit.Unusable, Reason: "backup-damaged", Msg: "the database of every member is damaged", Details: details, Note: nothingSaved,
+		Status: exit.Unusable, Reason: exit.ReasonBackupDamaged,
+		Msg: "the database of every member is damaged", Details: details, Note: nothingSaved,
 		Hints: []string{"export the keys that can still be read before you restart etcd, then restore the last snapshot"},
 	}
 }

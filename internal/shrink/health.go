@@ -122,7 +122,7 @@ func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) 
 		return nil
 	}
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "alarm",
+		Status: exit.Disagree, Reason: exit.ReasonAlarm,
 		Msg:   "the removal would keep " + whose + ", which has a CORRUPT alarm, in place of a healthy member",
 		Hints: []string{"replace that member first; etcdinit members prints how"},
 	}
@@ -131,7 +131,7 @@ func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) 
 // tooFew is the error for remaining voters whose healthy part is not a quorum.
 func (h health) tooFew(staying []etcdclient.Member) *exit.Error {
 	e := &exit.Error{
-		Status: exit.Disagree, Reason: "removal-risks-quorum",
+		Status: exit.Disagree, Reason: exit.ReasonRemovalRisksQuorum,
 		Msg: fmt.Sprintf("only %d of the %d remaining voters can be confirmed healthy, and a quorum needs %d",
 			len(h.healthy(staying)), len(staying), etcdclient.Quorum(len(staying))),
 		Hints: []string{

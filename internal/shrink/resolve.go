@@ -61,7 +61,7 @@ func resolveOne(arg string, list etcdclient.List, peers []discovery.Peer) (Targe
 	switch {
 	case len(named) > 1:
 		return Target{}, &exit.Error{
-			Status: exit.Config, Reason: "ambiguous-member", Msg: fmt.Sprintf("%d members are named %s", len(named), arg),
+			Status: exit.Config, Reason: exit.ReasonAmbiguousMember, Msg: fmt.Sprintf("%d members are named %s", len(named), arg),
 			Hints: []string{"give the member's ID instead of its name"},
 		}
 	case len(named) == 1:
@@ -71,7 +71,7 @@ func resolveOne(arg string, list etcdclient.List, peers []discovery.Peer) (Targe
 	}
 	if similar := matching(list, func(m etcdclient.Member) bool { return resembles(arg, m, nameOf(m, peers)) }); len(similar) > 0 {
 		return Target{}, &exit.Error{
-			Status: exit.Config, Reason: "no-such-member", Msg: "no member has the name or ID " + arg,
+			Status: exit.Config, Reason: exit.ReasonNoSuchMember, Msg: "no member has the name or ID " + arg,
 			Hints: []string{"did you mean " + listed(similar[0]).String() + "?"},
 		}
 	}
@@ -92,7 +92,7 @@ func undiscovered(list etcdclient.List, peers []discovery.Peer) bool {
 
 func wrongCluster(list etcdclient.List) *exit.Error {
 	return &exit.Error{
-		Status: exit.Unusable, Reason: "wrong-cluster", Msg: "discovery lists none of the members of cluster " + list.ClusterID.String(),
+		Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "discovery lists none of the members of cluster " + list.ClusterID.String(),
 		Hints: []string{"check --endpoints and ETCDCTL_ENDPOINTS", "if this is the right cluster, give the member's ID instead of its name"},
 	}
 }

@@ -156,7 +156,7 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 		return true, nil
 	case len(staying) == 0:
 		return false, &exit.Error{
-			Status: exit.Config, Reason: "last-voter", Msg: "cannot remove the last voter of a cluster",
+			Status: exit.Config, Reason: exit.ReasonLastVoter, Msg: "cannot remove the last voter of a cluster",
 			Hints: []string{"to retire the whole cluster, stop etcd on every member"},
 		}
 	}
@@ -244,7 +244,7 @@ func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error
 	}
 	if id := list.ClusterID.String(); id != r.result.ClusterID {
 		return list, &exit.Error{
-			Status: exit.Unusable, Reason: "wrong-cluster", Msg: "the endpoints belong to more than one cluster",
+			Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "the endpoints belong to more than one cluster",
 			Details: []string{exit.Detail("endpoints", strings.Join(r.conn.Endpoints, ", ")), exit.Detail("clusters", r.result.ClusterID+", "+id)},
 			Hints:   []string{"set --endpoints to the client URLs of one cluster"},
 		}
@@ -288,7 +288,7 @@ func (r *removal) connect(endpoints []string) error {
 
 // failed explains a failed request.
 func (r *removal) failed(err error) *exit.Error {
-	e := &exit.Error{Status: exit.Disagree, Reason: "removal-delayed", Details: []string{exit.Detail("error", err.Error())}}
+	e := &exit.Error{Status: exit.Disagree, Reason: exit.ReasonRemovalDelayed, Details: []string{exit.Detail("error", err.Error())}}
 	switch etcdclient.ReasonOf(err) {
 	case etcdclient.Denied:
 		return etcdclient.AccessDenied(r.conn.Endpoints, err)
@@ -296,7 +296,7 @@ func (r *removal) failed(err error) *exit.Error {
 		e.Msg = "etcd allows no removal until the remaining voters have been connected for five seconds"
 		e.Hints = []string{"run etcdinit members to see whether a voter keeps restarting"}
 	case etcdclient.Other:
-		e.Status, e.Reason, e.Msg = exit.Unusable, "removal-refused", "etcd refused the request"
+		e.Status, e.Reason, e.Msg = exit.Unusable, exit.ReasonRemovalRefused, "etcd refused the request"
 	default:
 		e.Msg = "cannot ask the cluster"
 		e.Hints = []string{"run etcdinit members to check the endpoints and the quorum"}

@@ -129,7 +129,7 @@ func TestEverySubset(t *testing.T) {
 				} else if 2*up <= left {
 					reason, left = "removal-risks-quorum", 5
 				}
-				if _, err := m.remove(false, names...); exit.Reason(err) != reason || len(m.list.Members) != left {
+				if _, err := m.remove(false, names...); string(exit.ReasonOf(err)) != reason || len(m.list.Members) != left {
 					t.Errorf("%v with %v down: %v after %v", names, down, err, m.changes)
 				}
 			}
@@ -169,7 +169,7 @@ func TestRemove(t *testing.T) {
 					tt.setup(m)
 				}
 				result, err := m.remove(tt.dryRun, "etcd-1", "etcd-2", "etcd-2")
-				if exit.Reason(err) != tt.reason || strings.Join(m.changes, ", ") != tt.changes || (m.waits > 0) != tt.waits {
+				if string(exit.ReasonOf(err)) != tt.reason || strings.Join(m.changes, ", ") != tt.changes || (m.waits > 0) != tt.waits {
 					t.Errorf("error %v, changes %v, %d waits", err, m.changes, m.waits)
 				}
 				if len(result.Members) != 2 || result.Members[0].Outcome != tt.outcome || result.Members[1].Outcome != tt.outcome {
@@ -216,7 +216,7 @@ func TestResolve(t *testing.T) {
 	} {
 		targets, err := resolve([]string{tt.arg}, list, tt.peers)
 		if err != nil {
-			if err.Reason != tt.reason {
+			if string(err.Reason) != tt.reason {
 				t.Errorf("%s: %v", tt.arg, err)
 			}
 			continue
@@ -252,7 +252,7 @@ func TestCorruptMemberIsNotKept(t *testing.T) {
 				Members: tt.names, DownTo: tt.downTo, Endpoints: member(1).ClientURLs, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 				Connect: func([]string) (Cluster, error) { return m, nil },
 			})
-			if strings.Join(m.changes, ", ") != tt.changes || (exit.Reason(err) == "alarm") != (tt.changes == "") {
+			if strings.Join(m.changes, ", ") != tt.changes || (exit.ReasonOf(err) == "alarm") != (tt.changes == "") {
 				t.Errorf("%s: error %v, changes %v", tt.name, err, m.changes)
 			}
 		})

@@ -51,7 +51,7 @@ func surplus(n int, list etcdclient.List, peers []discovery.Peer) ([]etcdclient.
 
 func ambiguous(n int, list etcdclient.List, peers []discovery.Peer) *exit.Error {
 	return &exit.Error{
-		Status: exit.Config, Reason: "ambiguous-member", Msg: fmt.Sprintf("the names do not tell which %d members come first", n),
+		Status: exit.Config, Reason: exit.ReasonAmbiguousMember, Msg: fmt.Sprintf("the names do not tell which %d members come first", n),
 		Details: memberDetails(list, peers), Hints: []string{"give the IDs of the members instead of --down-to"},
 	}
 }

@@ -115,7 +115,7 @@ func TestDownTo(t *testing.T) {
 						return etcdclient.List{}, fmt.Errorf("%s is down", endpoint)
 					},
 				})
-				if exit.Reason(err) != tt.reason || strings.Join(m.changes, ", ") != tt.changes {
+				if string(exit.ReasonOf(err)) != tt.reason || strings.Join(m.changes, ", ") != tt.changes {
 					t.Fatalf("error %v, changes %v", err, m.changes)
 				}
 				if err == nil && (result.Voters != 3 || result.Unconfirmed != (tt.local != nil)) {

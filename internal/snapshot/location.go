@@ -46,7 +46,7 @@ func (s *Source) IsWeb() bool { return s.client != nil }
 
 // EmptyError is the refusal of a location that has no snapshot.
 func (s *Source) EmptyError() *exit.Error {
-	e := unusable("snapshot-location-empty", "there is no snapshot in "+s.Name)
+	e := unusable(exit.ReasonSnapshotLocationEmpty, "there is no snapshot in "+s.Name)
 	e.Hints = []string{"check the location; a volume that is not mounted looks empty"}
 	return e
 }

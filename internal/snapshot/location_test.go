@@ -323,7 +323,7 @@ func TestOnlyANewerFileThatCannotBeReadStopsARestore(t *testing.T) {
 			t.Errorf("%s: %+v, %v", code, got, err)
 		}
 		server.Put(t, "prod/"+ours(3, 1, 3).name+".keep", make([]byte, minDatabase))
-		if _, err := newest(); exit.Reason(err) != reason {
+		if _, err := newest(); string(exit.ReasonOf(err)) != reason {
 			t.Errorf("%s: %v", code, err)
 		}
 	}

@@ -103,7 +103,8 @@ func (l *Listing) rankOurs(ours []backup.Snapshot, now time.Time) ([]candidate, 
 	case len(other) > 0 && ranked[len(same)].revision > best.revision:
 		return nil, l.outranked(ranked[len(same)], best)
 	case len(other) > 0 && !written(other[len(other)-1].file).Before(written(same[0].file)):
-		return nil, l.offerBoth(unusable("snapshot-ambiguous", "two clusters have saved in turn to "+l.source.Name), other[len(other)-1], best)
+		refusal := unusable(exit.ReasonSnapshotAmbiguous, "two clusters have saved in turn to "+l.source.Name)
+		return nil, l.offerBoth(refusal, other[len(other)-1], best)
 	case newest.Time.Sub(written(best.file)) >= clockError && !newest.Time.After(now):
 		return nil, l.outranked(best, same[len(same)-1])
 	}
@@ -176,7 +177,7 @@ func (l *Listing) warnings(others []candidate, ignored []backup.Entry) (choice C
 
 // newestUnreadable is the error of a location whose newest snapshot cannot be read. ranked has the others.
 func (l *Listing) newestUnreadable(newest candidate, ranked []candidate) error {
-	e := unusable("snapshot-unusable", "the newest snapshot is damaged: "+l.Path(newest.file.Name), newest.problem.Error())
+	e := unusable(exit.ReasonSnapshotUnusable, "the newest snapshot is damaged: "+l.Path(newest.file.Name), newest.problem.Error())
 	switch {
 	case backup.IsDenied(newest.problem): // a restore waits for the permission
 		return newest.problem
@@ -198,7 +199,7 @@ func (l *Listing) checkEmpty(ctx context.Context, ignored []backup.Entry, onData
 	case err != nil:
 		return err
 	case folder != "":
-		e := unusable("snapshot-in-subfolder", l.source.Name+" has no snapshot, but a folder in it has", exit.Detail("folder", folder))
+		e := unusable(exit.ReasonSnapshotInSubfolder, l.source.Name+" has no snapshot, but a folder in it has", exit.Detail("folder", folder))
 		e.Hints = []string{"if that folder has the snapshots of this cluster, use it as the location; otherwise use an empty folder"}
 		return e
 	}
@@ -206,7 +207,8 @@ func (l *Listing) checkEmpty(ctx context.Context, ignored []backup.Entry, onData
 	if len(large) == 0 {
 		return nil
 	}
-	e := unusable("snapshot-unusable", l.source.Name+" is not empty, but none of its files is a snapshot", exit.Detail("files", names(large)))
+	e := unusable(exit.ReasonSnapshotUnusable, l.source.Name+" is not empty, but none of its files is a snapshot",
+		exit.Detail("files", names(large)))
 	e.Hints = []string{
 		"if a snapshot is encrypted or packed with something other than age, gzip, zstd or zip, unpack it first",
 		"otherwise use a location of its own for the snapshots",
@@ -247,7 +249,7 @@ func (l *Listing) folderWithSnapshots(ctx context.Context, depth int, onData fun
 }
 
 func (l *Listing) outranked(older, newest candidate) error {
-	e := unusable("snapshot-ambiguous", "an older snapshot has a higher revision than the newest in "+l.source.Name)
+	e := unusable(exit.ReasonSnapshotAmbiguous, "an older snapshot has a higher revision than the newest in "+l.source.Name)
 	return l.offerBoth(e, older, newest)
 }
 
@@ -294,7 +296,7 @@ func (l *Listing) advise(e *exit.Error, lead string, files ...string) {
 	}
 }
 
-func unusable(reason, msg string, details ...string) *exit.Error {
+func unusable(reason exit.Reason, msg string, details ...string) *exit.Error {
 	return &exit.Error{Status: exit.Unusable, Reason: reason, Msg: msg, Details: details}
 }
 

@@ -113,7 +113,7 @@ func (r *resumer) gaveUp(failure, cause error) error {
 		return failure
 	}
 	return &exit.Error{
-		Status: exit.Write, Reason: "snapshot-unreadable", Msg: "cannot download the snapshot " + r.source.Name,
+		Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: "cannot download the snapshot " + r.source.Name,
 		Details: []string{exit.Detail("stopped", cause.Error())}, Err: failure,
 	}
 }

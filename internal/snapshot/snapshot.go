@@ -156,9 +156,9 @@ func openRegular(path string) (*os.File, fs.FileInfo, error) {
 		f, err = os.Open(path)
 	}
 	if err != nil {
-		status, reason := exit.Write, "snapshot-unreadable"
+		status, reason := exit.Write, exit.ReasonSnapshotUnreadable
 		if irregular || errors.Is(err, fs.ErrNotExist) {
-			status, reason = exit.Config, "snapshot-missing"
+			status, reason = exit.Config, exit.ReasonSnapshotMissing
 		}
 		const msg = "the snapshot to restore cannot be read (--restore-snapshot)"
 		return nil, nil, &exit.Error{Status: status, Reason: reason, Msg: msg, Err: err}

@@ -175,7 +175,8 @@ func (u *unpacker) explain(err error) error {
 		return u.src.err
 	}
 	e := &exit.Error{
-		Status: exit.Unusable, Reason: "snapshot-unusable", Msg: u.name + " cannot be unpacked: the " + string(u.packing) + " data is damaged",
+		Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable,
+		Msg:     u.name + " cannot be unpacked: the " + string(u.packing) + " data is damaged",
 		Details: []string{err.Error()},
 	}
 	switch {

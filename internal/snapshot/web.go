@@ -78,7 +78,7 @@ func (d *download) request(ctx context.Context, offset int64) (io.ReadCloser, er
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.place, http.NoBody)
 	if err != nil {
 		return nil, &exit.Error{
-			Status: exit.Config, Reason: "snapshot-missing", Msg: "--restore-snapshot is not a valid URL", Err: hosturl.Cause(err),
+			Status: exit.Config, Reason: exit.ReasonSnapshotMissing, Msg: "--restore-snapshot is not a valid URL", Err: hosturl.Cause(err),
 		}
 	}
 	req.Header.Set("Accept-Encoding", "identity")
@@ -103,7 +103,7 @@ func (d *download) request(ctx context.Context, offset int64) (io.ReadCloser, er
 func (d *download) requestError(err error) error {
 	if redirect, ok := errors.AsType[*httpget.RedirectError](err); ok {
 		return &exit.Error{
-			Status: exit.Unusable, Reason: "snapshot-unusable", Msg: d.Name + " cannot be restored: " + redirect.Reason,
+			Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: d.Name + " cannot be restored: " + redirect.Reason,
 			Details: []string{exit.Detail("redirect to", redirect.Target)},
 			Hints:   []string{"set --restore-snapshot to the snapshot's final URL"},
 		}
@@ -115,7 +115,7 @@ func (d *download) requestError(err error) error {
 		return fmt.Errorf("%s: %w", d.Name, hosturl.Cause(err))
 	}
 	refusal := &exit.Error{
-		Status: exit.Config, Reason: "snapshot-certificate", Msg: "the server of the snapshot is not trusted",
+		Status: exit.Config, Reason: exit.ReasonSnapshotCertificate, Msg: "the server of the snapshot is not trusted",
 		Details: []string{exit.Detail("snapshot", d.Name)}, Err: hosturl.Cause(err),
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
@@ -154,7 +154,7 @@ func (d *download) accept(resp *http.Response) error {
 		return d.interrupted("the server has a shorter file now")
 	}
 	return &exit.Error{
-		Status: exit.Unusable, Reason: "snapshot-unusable", Msg: d.Name + " cannot be restored: the server answers " + resp.Status,
+		Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: d.Name + " cannot be restored: the server answers " + resp.Status,
 	}
 }
 
@@ -172,7 +172,7 @@ func (d *download) endsHere(resp *http.Response) bool {
 // interrupted gives up a download that cannot be resumed.
 func (d *download) interrupted(reason string) error {
 	return &exit.Error{
-		Status: exit.Write, Reason: "snapshot-unreadable", Msg: d.Name + " could not be read to its end",
+		Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: d.Name + " could not be read to its end",
 		Details: []string{exit.Detail("received", d.position())}, Err: errors.New(reason),
 		Hints: []string{"start again: the next run downloads the snapshot from its beginning"},
 	}

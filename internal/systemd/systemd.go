@@ -60,7 +60,7 @@ func (s Service) CheckStartTimeout(ctx context.Context, replaceAfter time.Durati
 	}
 	dir := "/etc/systemd/system/" + unit + ".d"
 	return &exit.Error{
-		Status: exit.Config, Reason: "usage",
+		Status: exit.Config, Reason: exit.ReasonUsage,
 		Msg: "systemd's start timeout ends before --replace-after, so no member would ever be replaced",
 		Details: []string{
 			exit.Detail("unit", unit), exit.Detail("TimeoutStartSec", limit.String()), exit.Detail("--replace-after", replaceAfter.String()),

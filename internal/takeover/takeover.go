@@ -80,7 +80,7 @@ func (cfg *Options) check(ctx context.Context, report func(Condition)) (list etc
 
 func (cfg *Options) refused(failed Condition) error {
 	return &exit.Error{
-		Status: exit.Unsafe, Reason: "no-rescue", Msg: "not taking over member " + cfg.As.String() + ": " + failed.cause,
+		Status: exit.Unsafe, Reason: exit.ReasonNoRescue, Msg: "not taking over member " + cfg.As.String() + ": " + failed.cause,
 		Details: []string{
 			exit.Detail("required", failed.What), exit.Detail("seen", failed.Seen), exit.Detail("data directory", cfg.Spec.DataDir),
 		},
@@ -94,7 +94,8 @@ const useCertificate = "with authentication, set ETCDINIT_CERT and ETCDINIT_KEY 
 // authentication is off, and a takeover is only for a cluster without one.
 func PasswordRefusal() error {
 	return &exit.Error{
-		Status: exit.Config, Reason: "access", Msg: "rescue --as-member cannot use a password, because etcd accepts none without a quorum",
+		Status: exit.Config, Reason: exit.ReasonAccess,
+		Msg:  "rescue --as-member cannot use a password, because etcd accepts none without a quorum",
 		Note: "Nothing was changed.",
 		Hints: []string{
 			"remove --user, --password-file, ETCDINIT_USER, ETCDINIT_PASSWORD_FILE and ETCDCTL_USER", useCertificate,
@@ -113,7 +114,7 @@ func (cfg *Options) noSurvivor(failure error) error {
 		return e
 	}
 	return &exit.Error{
-		Status: exit.Disagree, Reason: "no-survivor", Msg: "cannot ask any member of the cluster", Err: failure,
+		Status: exit.Disagree, Reason: exit.ReasonNoSurvivor, Msg: "cannot ask any member of the cluster", Err: failure,
 		Details: []string{exit.Detail("asked at", strings.Join(cfg.Endpoints, ", "))},
 		Hints: []string{
 			"start the members that still have their data",

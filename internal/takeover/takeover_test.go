@@ -122,7 +122,7 @@ func TestRescueLateStart(t *testing.T) {
 				}
 				return
 			}
-			if exit.Of(err) != exit.Unsafe || exit.Reason(err) != "no-rescue" || !strings.Contains(err.Error(), tt.why) {
+			if exit.Of(err) != exit.Unsafe || exit.ReasonOf(err) != "no-rescue" || !strings.Contains(err.Error(), tt.why) {
 				t.Errorf("got %v, want %q", err, tt.why)
 			}
 			if state.Kind != seed.Empty || len(state.Staged)+len(state.Leftovers) > 0 {

@@ -65,7 +65,7 @@ func hasV2Keys(s *seed.State) bool {
 
 func v2Keys(e Etcd, s *seed.State) error {
 	return &exit.Error{
-		Status: exit.Config, Reason: "v2-keys",
+		Status: exit.Config, Reason: exit.ReasonV2Keys,
 		Msg:     fmt.Sprintf("etcd %s cannot start on data that has keys of the v2 API", e.Version),
 		Details: evidence(s),
 		Note:    "Nothing was changed.",
@@ -82,7 +82,7 @@ func skipped(e Etcd, s *seed.State, data, here int) error {
 		path = append(path, fmt.Sprintf("3.%d", minor))
 	}
 	return &exit.Error{
-		Status: exit.Config, Reason: "etcd-too-new",
+		Status: exit.Config, Reason: exit.ReasonEtcdTooNew,
 		Msg:     fmt.Sprintf("etcd %s cannot start on the data of a 3.%d cluster: an upgrade must not skip a minor", e.Version, data),
 		Details: evidence(s),
 		Note:    "Nothing was changed.",
@@ -95,7 +95,7 @@ func skipped(e Etcd, s *seed.State, data, here int) error {
 
 func lowered(e Etcd, s *seed.State, data, here int) error {
 	err := &exit.Error{
-		Status: exit.Config, Reason: "etcd-too-old",
+		Status: exit.Config, Reason: exit.ReasonEtcdTooOld,
 		Msg:     fmt.Sprintf("etcd %s cannot start on the data of a 3.%d cluster", e.Version, data),
 		Details: evidence(s),
 		Note:    "Nothing was changed.",

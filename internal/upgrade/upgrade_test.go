@@ -40,7 +40,7 @@ func TestCheck(t *testing.T) {
 			state := &seed.State{ClusterVersion: tc.cluster, StorageVersion: tc.storage, DowngradeTarget: tc.target}
 			state.Self = &seed.Member{IsLearner: tc.learner}
 			err := Check(Etcd{Version: tc.etcd, NextCompatible: tc.next}, state)
-			if got := exit.Reason(err); got != tc.reason {
+			if got := string(exit.ReasonOf(err)); got != tc.reason {
 				t.Fatalf("reason = %q (%v), want %q", got, err, tc.reason)
 			}
 			if err != nil && (exit.Of(err) != exit.Config || !strings.Contains(err.Error(), tc.says)) {
