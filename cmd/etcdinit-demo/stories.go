@@ -12,7 +12,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
@@ -22,6 +21,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/saver"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -158,7 +158,7 @@ func (c *cluster) save(ctx context.Context, location string) (*saver.Result, err
 		},
 	}
 	return saver.Save(ctx, saver.Options{
-		Store: backup.NewStore(backup.Location{Dir: location}, backup.S3Options{}), Compression: backup.Uncompressed,
+		Store: snapstore.NewStore(snapstore.Location{Dir: location}, snapstore.S3Options{}), Compression: snapstore.Uncompressed,
 		Locate:  func(context.Context) (saver.Cluster, error) { return at, nil },
 		Timeout: patience, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 	})

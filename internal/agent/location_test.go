@@ -14,19 +14,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
-	"github.com/etcdinit/etcdinit/internal/backup/s3test"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
+	"github.com/etcdinit/etcdinit/internal/snapstore/s3test"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // savedName is the name of a snapshot that was saved at a revision. Later revisions have later times.
 func savedName(revision uint64) string {
 	taken := time.Date(2026, time.March, 1, int(revision), 0, 0, 0, time.UTC)
-	return backup.Name{Time: taken, ClusterID: 1, Revision: int64(revision)}.String()
+	return snapstore.Name{Time: taken, ClusterID: 1, Revision: int64(revision)}.String()
 }
 
 // folderWith returns a new location with snapshots at these revisions.
@@ -63,7 +63,9 @@ func from(t *testing.T, place string) func(*Config) {
 func allowEmpty(c *Config) { c.Restore.Location.AllowEmpty = true }
 
 func via(server *s3test.Server) func(*Config) {
-	return func(c *Config) { c.Restore.Location.Source.S3 = backup.S3Options{Getenv: server.Getenv, Attempts: 1} }
+	return func(c *Config) {
+		c.Restore.Location.Source.S3 = snapstore.S3Options{Getenv: server.Getenv, Attempts: 1}
+	}
 }
 
 // byID returns the nodes of a new lab. The first is the one whose choice the others follow.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 // s3InstanceRoleFlag is the only flag about S3. The other settings are AWS's variables and files.
@@ -17,8 +17,8 @@ func s3InstanceRoleFlag(category string) cli.Flag {
 }
 
 // s3Options are the settings for a location.
-func (a *app) s3Options(c *cli.Context) backup.S3Options {
-	return backup.S3Options{Getenv: a.lookupEnv, InstanceRole: c.Bool("s3-instance-role"), Timeout: c.Duration("timeout"), Log: a.log}
+func (a *app) s3Options(c *cli.Context) snapstore.S3Options {
+	return snapstore.S3Options{Getenv: a.lookupEnv, InstanceRole: c.Bool("s3-instance-role"), Timeout: c.Duration("timeout"), Log: a.log}
 }
 
 // locationTimeoutFlag is the --timeout of the commands that only read a location.

@@ -3,7 +3,7 @@ package app
 import (
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 func (a *app) snapshotInitCommand() *cli.Command {
@@ -37,7 +37,7 @@ func (a *app) runSnapshotInit(c *cli.Context) error {
 	if at.Dir == "" {
 		return usageWithHints("snapshot init is only for a directory", "a prefix in a bucket needs no preparation")
 	}
-	if err := backup.MakeDirectory(at, !c.Bool("no-write-test")); err != nil {
+	if err := snapstore.MakeDirectory(at, !c.Bool("no-write-test")); err != nil {
 		return err
 	}
 	return a.print(struct {

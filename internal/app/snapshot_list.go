@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 func (a *app) snapshotListCommand() *cli.Command {
@@ -38,18 +38,18 @@ credentials; 31 the location cannot be listed now.`,
 }
 
 // storeArgument returns the store that the command's only argument names.
-func (a *app) storeArgument(c *cli.Context) (backup.Store, error) {
+func (a *app) storeArgument(c *cli.Context) (snapstore.Store, error) {
 	given := a.locationArgument(c)
 	if given == "" && c.NArg() != 1 {
 		return nil, usageWithHints("snapshot "+a.command+" needs exactly one location, a directory or s3://bucket/prefix",
 			"usage: etcdinit snapshot "+a.command+" [flags] LOCATION",
 			"if nothing else is given, it is "+locationVariable+" in /etc/etcd/"+hostEnvFile)
 	}
-	at, err := backup.ParseLocation(given)
+	at, err := snapstore.ParseLocation(given)
 	if err != nil {
 		return nil, usage(err)
 	}
-	return backup.NewStore(at, a.s3Options(c)), nil
+	return snapstore.NewStore(at, a.s3Options(c)), nil
 }
 
 // fileJSON is any file in a location.
@@ -63,10 +63,10 @@ type fileJSON struct {
 // snapshotJSON is a file that snapshot save wrote.
 type snapshotJSON struct {
 	fileJSON
-	ClusterID   string             `json:"clusterID"`
-	Revision    int64              `json:"revision"`
-	Compression backup.Compression `json:"compression"`
-	Encrypted   bool               `json:"encrypted"`
+	ClusterID   string                `json:"clusterID"`
+	Revision    int64                 `json:"revision"`
+	Compression snapstore.Compression `json:"compression"`
+	Encrypted   bool                  `json:"encrypted"`
 }
 
 type listingJSON struct {
@@ -75,7 +75,7 @@ type listingJSON struct {
 	OtherFiles []fileJSON     `json:"otherFiles"`
 }
 
-func describeSnapshot(at backup.Location, s backup.Snapshot) snapshotJSON {
+func describeSnapshot(at snapstore.Location, s snapstore.Snapshot) snapshotJSON {
 	return snapshotJSON{
 		fileJSON:  fileJSON{Name: s.File.Name, Path: at.Join(s.File.Name), Time: s.Time, Size: s.File.Size},
 		ClusterID: s.ClusterID.String(), Revision: s.Revision, Compression: s.Compression, Encrypted: s.Encrypted,
@@ -98,8 +98,8 @@ func (a *app) runSnapshotList(c *cli.Context) error {
 	}
 	listing := listingJSON{Location: at.String(), Snapshots: []snapshotJSON{}, OtherFiles: []fileJSON{}}
 	for _, f := range files {
-		if name, ok := backup.ParseName(f.Name); ok {
-			listing.Snapshots = append(listing.Snapshots, describeSnapshot(at, backup.Snapshot{Name: name, File: f}))
+		if name, ok := snapstore.ParseName(f.Name); ok {
+			listing.Snapshots = append(listing.Snapshots, describeSnapshot(at, snapstore.Snapshot{Name: name, File: f}))
 			continue
 		}
 		listing.OtherFiles = append(listing.OtherFiles, fileJSON{Name: f.Name, Path: at.Join(f.Name), Time: f.Modified.UTC(), Size: f.Size})

@@ -13,9 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/saver"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 const (
@@ -131,10 +131,10 @@ func (a *app) saveTempDirs() []string {
 	return []string{"/var/tmp", "/tmp"}
 }
 
-func readPolicy(c *cli.Context) (backup.Policy, error) {
+func readPolicy(c *cli.Context) (snapstore.Policy, error) {
 	keepFor, keepForErr := readDays(c, "keep-for")
 	minAge, minAgeErr := readDays(c, "min-age")
-	policy := backup.Policy{Keep: c.Int("keep"), KeepFor: keepFor, MinAge: minAge}
+	policy := snapstore.Policy{Keep: c.Int("keep"), KeepFor: keepFor, MinAge: minAge}
 	switch err := errors.Join(keepForErr, minAgeErr); {
 	case err != nil:
 		return policy, err
@@ -171,9 +171,9 @@ func parseDays(text string) (time.Duration, bool) {
 	return time.Duration(days)*day + d, true
 }
 
-func readCompression(c *cli.Context) (backup.Compression, error) {
-	compression := cmp.Or(backup.Compression(c.String("compress")), backup.Uncompressed)
-	if !slices.Contains([]backup.Compression{backup.Uncompressed, backup.Gzip, backup.Zstd}, compression) {
+func readCompression(c *cli.Context) (snapstore.Compression, error) {
+	compression := cmp.Or(snapstore.Compression(c.String("compress")), snapstore.Uncompressed)
+	if !slices.Contains([]snapstore.Compression{snapstore.Uncompressed, snapstore.Gzip, snapstore.Zstd}, compression) {
 		return "", fmt.Errorf("--compress %q is not gzip, zstd or none", compression)
 	}
 	return compression, nil
@@ -191,7 +191,7 @@ type savedJSON struct {
 	Restorable *bool `json:"restorable,omitempty"`
 }
 
-func (a *app) printSaved(at backup.Location, r *saver.Result) error {
+func (a *app) printSaved(at snapstore.Location, r *saver.Result) error {
 	out := savedJSON{
 		Action: "saved", snapshotJSON: describeSnapshot(at, r.Snapshot), Seconds: r.Took.Round(time.Millisecond).Seconds(),
 		Member: r.Member, Endpoint: r.Endpoint, Deleted: append([]string{}, r.Deleted...),

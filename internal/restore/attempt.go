@@ -12,13 +12,13 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -129,7 +129,7 @@ func (a *attempt) stageSnapshot(ctx context.Context, choice Choice) error {
 		r, size, modified, err := open(ctx)
 		if p, isPacked := r.(packedStream); isPacked {
 			r = watchedPacked{progress.Reader{ReadCloser: r, OnData: moved}, p}
-		} else if _, isFile := r.(*backup.File); err == nil && !isFile { // a file may be cloned, and its reads are large
+		} else if _, isFile := r.(*snapstore.File); err == nil && !isFile { // a file may be cloned, and its reads are large
 			r = progress.Reader{ReadCloser: r, OnData: moved}
 		}
 		return r, size, modified, err

@@ -8,11 +8,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -158,7 +158,7 @@ func (a *attempt) stageListed(ctx context.Context, listing *snapshot.Listing, s 
 	s.Name, s.Open = listing.Path(a.chosen.name), listing.Opener(a.chosen.name)
 	a.chosen.obstacle = nil
 	err := a.stageSnapshot(ctx, Choice{Snapshot: s})
-	if backup.IsChanged(err) {
+	if snapstore.IsChanged(err) {
 		gone := exit.Refusal(err) // its hint is for commands that do not retry
 		return a.awaitLocation(ctx, &exit.Error{Status: gone.Status, Reason: gone.Reason, Msg: gone.Msg})
 	}

@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -30,7 +30,7 @@ type checker struct {
 
 // newChecker returns the checker of a snapshot of about size bytes that is stored in w.
 func (r *run) newChecker(w io.Writer, size int64) *checker {
-	if stored, ok := w.(io.ReaderAt); ok && r.Compression == backup.Uncompressed && len(r.Recipients) == 0 {
+	if stored, ok := w.(io.ReaderAt); ok && r.Compression == snapstore.Uncompressed && len(r.Recipients) == 0 {
 		return &checker{file: stored}
 	}
 	c := &checker{failure: errors.New("there is no directory for a temporary copy")}

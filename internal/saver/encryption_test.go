@@ -12,11 +12,11 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 // useNewKey encrypts for a new key, and returns its private part.
@@ -35,7 +35,7 @@ func (f onRead) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 // A kill leaves the files that have a name at that moment. None of them may contain the database.
 func TestEncryptedSave(t *testing.T) {
-	for _, compression := range []backup.Compression{backup.Uncompressed, backup.Zstd} {
+	for _, compression := range []snapstore.Compression{snapstore.Uncompressed, snapstore.Zstd} {
 		w := newWorld(t)
 		id := w.useNewKey()
 		w.Compression, w.Policy.Keep, w.RequireRestorable = compression, 1, true

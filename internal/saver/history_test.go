@@ -15,13 +15,13 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 // simulated is one life of a cluster. One that starts empty may have the ID of an earlier one.
@@ -46,25 +46,25 @@ type savedFile struct {
 // hostView is a location in memory, as a host sees it whose clock is ahead by skew. All hosts share the
 // test's clock, so the view moves the times in the names instead.
 type hostView struct {
-	backup.Store
+	snapstore.Store
 	h    *history
 	by   *simulated
 	skew time.Duration
 }
 
-func shifted(file string, by time.Duration) backup.Name {
-	name, _ := backup.ParseName(file)
+func shifted(file string, by time.Duration) snapstore.Name {
+	name, _ := snapstore.ParseName(file)
 	name.Time = name.Time.Add(by)
 	return name
 }
 
-func (hostView) Location() backup.Location                       { return backup.Location{Dir: "/backup"} }
-func (hostView) Folders(context.Context) ([]backup.Store, error) { return nil, nil }
-func (hostView) RemoveUnfinished(context.Context) (int, error)   { return 0, nil }
+func (hostView) Location() snapstore.Location                       { return snapstore.Location{Dir: "/backup"} }
+func (hostView) Folders(context.Context) ([]snapstore.Store, error) { return nil, nil }
+func (hostView) RemoveUnfinished(context.Context) (int, error)      { return 0, nil }
 
-func (v hostView) List(context.Context) (files []backup.Entry, _ error) {
+func (v hostView) List(context.Context) (files []snapstore.Entry, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(v.h.files)) {
-		files = append(files, backup.Entry{Name: shifted(name, -v.skew).String(), Size: 1, Modified: v.h.files[name].modified.Add(-v.skew)})
+		files = append(files, snapstore.Entry{Name: shifted(name, -v.skew).String(), Size: 1, Modified: v.h.files[name].modified.Add(-v.skew)})
 	}
 	return files, nil
 }
@@ -100,7 +100,7 @@ func (v hostView) Remove(_ context.Context, name string) error {
 type history struct {
 	t        *testing.T
 	random   *rand.Rand
-	policy   backup.Policy
+	policy   snapstore.Policy
 	database []byte
 	files    map[string]savedFile
 	clusters []*simulated // those whose disks still exist; the first one is in service
@@ -158,7 +158,7 @@ func (h *history) save(c *simulated) {
 	}
 	cluster := Cluster{Endpoints: []string{"a"}, Connect: func([]string) (etcdclient.Cluster, error) { return etcd, nil }}
 	result, err := Save(h.t.Context(), Options{
-		Store: hostView{h: h, by: c, skew: skew}, Policy: h.policy, Compression: backup.Uncompressed, RequireRestorable: true,
+		Store: hostView{h: h, by: c, skew: skew}, Policy: h.policy, Compression: snapstore.Uncompressed, RequireRestorable: true,
 		Locate: func(context.Context) (Cluster, error) { return cluster, nil }, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 	})
 	if result == nil || err != nil && exit.ReasonOf(err) != "backup-not-restorable" {
@@ -235,7 +235,7 @@ func TestHistories(t *testing.T) {
 			time.Sleep(time.Until(time.Date(2027, time.January, 1, 0, 0, 0, 0, time.UTC)))
 			r := rand.New(rand.NewPCG(seed, 1))
 			h := &history{t: t, random: r, database: database, files: map[string]savedFile{}, count: count}
-			h.policy = backup.Policy{
+			h.policy = snapstore.Policy{
 				Keep: r.IntN(4), KeepFor: time.Duration(r.IntN(2)) * 4 * time.Hour, MinAge: time.Duration(r.IntN(2)) * 30 * time.Minute,
 			}
 			h.log("seed %d", seed)

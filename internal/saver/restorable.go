@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 // Restorable is the answer to whether a restore from the location would yield this cluster's data.
@@ -37,7 +37,7 @@ func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result 
 		now = ours[len(ours)-1].Time
 	}
 	choice, err := listing.Newest(ctx, now, func() {})
-	name, ours := backup.ParseName(choice.File.Name)
+	name, ours := snapstore.ParseName(choice.File.Name)
 	justSaved := !result.Skipped && choice.File.Name == result.File.Name // its recipients were checked
 	if err == nil && name.Encrypted && r.Identity != nil && !justSaved {
 		err = listing.TryOpen(ctx, choice.File)
@@ -110,7 +110,7 @@ func (r *run) report(a answer, result *Result) error {
 		Status: exit.Of(a.problem), Reason: exit.ReasonBackupNotChecked, Msg: "cannot check whether a restore would choose the snapshot",
 		Details: []string{saved}, Err: a.problem,
 	}
-	if r.RequireRestorable && !backup.IsDenied(a.problem) && !r.lacksKey(a.problem) { // saving needs no permission to read
+	if r.RequireRestorable && !snapstore.IsDenied(a.problem) && !r.lacksKey(a.problem) { // saving needs no permission to read
 		return e
 	}
 	exit.Message{Msg: e.Msg, Details: []string{saved, exit.Detail("cause", a.problem.Error())}}.Warn(r.Log)
@@ -118,7 +118,7 @@ func (r *run) report(a answer, result *Result) error {
 }
 
 // warnOfFuture reports a wrong clock.
-func (r *run) warnOfFuture(list []backup.Snapshot) {
+func (r *run) warnOfFuture(list []snapstore.Snapshot) {
 	if n := len(list); n > 0 && time.Until(list[n-1].Time) > time.Hour {
 		exit.Message{
 			Msg:     "the newest snapshot is dated in the future",

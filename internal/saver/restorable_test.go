@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
-	"github.com/etcdinit/etcdinit/internal/backup/s3test"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
+	"github.com/etcdinit/etcdinit/internal/snapstore/s3test"
 )
 
 // withDamagedValue returns the snapshot with a value that etcd cannot decode, and a correct checksum.
@@ -29,7 +29,7 @@ func withDamagedValue(snapshot []byte) []byte {
 func TestDamagedDatabaseIsNotSaved(t *testing.T) {
 	for name, setup := range map[string]func(*world){
 		"in place":   func(w *world) { w.TempDirs = nil },
-		"compressed": func(w *world) { w.Compression = backup.Zstd },
+		"compressed": func(w *world) { w.Compression = snapstore.Zstd },
 		"S3":         func(w *world) { w.useS3() },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestWithoutRoomForTheCheck(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			change(w)
-			w.Compression, w.Policy.Keep, w.RequireRestorable = backup.Gzip, 1, true
+			w.Compression, w.Policy.Keep, w.RequireRestorable = snapstore.Gzip, 1, true
 			old := w.plant(time.Hour, clusterID, 1)
 			result, err := Save(t.Context(), w.Options)
 			clustertest.WantRefusal(t, err, exit.Unusable, "backup-not-checked", "TMPDIR")
@@ -122,7 +122,7 @@ func TestAFileThatCannotBeReadFailsOnlyIfTheLocationDoes(t *testing.T) {
 	w := newWorld(t)
 	server := w.useS3()
 	w.RequireRestorable = true
-	server.Put(t, backup.Name{Time: time.Now().Add(time.Minute)}.String()+".keep", w.snapshot)
+	server.Put(t, snapstore.Name{Time: time.Now().Add(time.Minute)}.String()+".keep", w.snapshot)
 	server.SetHook(deny(http.MethodGet, ".keep"))
 	if result := w.save(); result.Restorable != Unknown || w.logs.Len() != 1 {
 		t.Errorf("%+v, with the warnings %v", result, w.logs.All())

@@ -1,5 +1,5 @@
 // Package saver is one run of snapshot save. It chooses a member, streams its database into a
-// backup.Store, checks that a restore would work, and deletes the snapshots that the policy no
+// snapstore.Store, checks that a restore would work, and deletes the snapshots that the policy no
 // longer keeps.
 package saver
 
@@ -14,13 +14,13 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 // maxStreams is how often a stream is started before a run gives up.
@@ -28,9 +28,9 @@ const maxStreams = 3
 
 // Options are the settings of a run.
 type Options struct {
-	Store       backup.Store
-	Policy      backup.Policy
-	Compression backup.Compression
+	Store       snapstore.Store
+	Policy      snapstore.Policy
+	Compression snapstore.Compression
 	// Recipients, if there are any, are those that the snapshot is encrypted for.
 	Recipients encryption.Recipients
 	// Identity is the key that a restore would have. If it is nil, encrypted snapshots are judged by their names.
@@ -58,7 +58,7 @@ type Cluster struct {
 
 // Result describes the snapshot that a run saved, or the one that made it unnecessary.
 type Result struct {
-	backup.Snapshot
+	snapstore.Snapshot
 	Skipped bool
 	// Took is how long saving took. For a skipped run it is estimated from the file's modification time.
 	Took             time.Duration
@@ -86,7 +86,7 @@ func Save(ctx context.Context, o Options) (*Result, error) {
 	var err error
 	if r.before, err = r.list(ctx); err == nil {
 		r.removeUnfinished(ctx)
-	} else if !backup.IsDenied(err) || o.Policy != (backup.Policy{}) {
+	} else if !snapstore.IsDenied(err) || o.Policy != (snapstore.Policy{}) {
 		return nil, err
 	}
 	result, err := r.save(ctx)
@@ -206,7 +206,7 @@ func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
 		}
 	}
 	began := time.Now()
-	name := backup.Name{
+	name := snapstore.Name{
 		Time: began.UTC().Truncate(time.Millisecond), ClusterID: from.clusterID, Revision: from.status.Revision, Compression: r.Compression,
 		Encrypted: len(r.Recipients) > 0,
 	}
@@ -227,13 +227,13 @@ func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
 		return nil, err
 	}
 	return &Result{
-		Snapshot: backup.Snapshot{Name: name, File: backup.Entry{Name: name.String(), Size: stored.n}},
+		Snapshot: snapstore.Snapshot{Name: name, File: snapstore.Entry{Name: name.String(), Size: stored.n}},
 		Took:     time.Since(began), Member: from.member.Name, Endpoint: from.endpoint,
 	}, nil
 }
 
 // prune deletes the oldest first, so that a killed run leaves no gap.
-func (r *run) prune(ctx context.Context, expired []backup.Snapshot, result *Result) error {
+func (r *run) prune(ctx context.Context, expired []snapstore.Snapshot, result *Result) error {
 	var first error
 	for _, s := range expired {
 		if ctx.Err() != nil {
@@ -242,7 +242,7 @@ func (r *run) prune(ctx context.Context, expired []backup.Snapshot, result *Resu
 		switch err := r.Store.Remove(ctx, s.File.Name); {
 		case err == nil:
 			result.Deleted = append(result.Deleted, s.File.Name)
-		case backup.IsTemporary(err):
+		case snapstore.IsTemporary(err):
 			return err
 		case first == nil: // one locked file must not keep all later ones
 			first = err

@@ -22,12 +22,12 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
-	"github.com/etcdinit/etcdinit/internal/backup/s3test"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
+	"github.com/etcdinit/etcdinit/internal/snapstore/s3test"
 )
 
 const clusterID types.ID = 0xc1
@@ -95,7 +95,7 @@ func newWorld(t *testing.T) *world {
 	core, logs := observer.New(zap.WarnLevel)
 	w.logs = logs
 	w.Options = Options{
-		Store: backup.NewStore(backup.Location{Dir: t.TempDir()}, backup.S3Options{}), Compression: backup.Uncompressed,
+		Store: snapstore.NewStore(snapstore.Location{Dir: t.TempDir()}, snapstore.S3Options{}), Compression: snapstore.Uncompressed,
 		TempDirs: []string{t.TempDir()}, Timeout: time.Minute, Log: zap.New(core), OnWait: func(progress.Wait) {},
 	}
 	w.reachAt("a")
@@ -112,14 +112,14 @@ func (w *world) reachAt(endpoint string) {
 
 func (w *world) useS3() *s3test.Server {
 	server := s3test.Start(w.t)
-	w.Store = backup.NewStore(backup.Location{Bucket: s3test.Bucket}, backup.S3Options{Getenv: server.Getenv, Attempts: 1})
+	w.Store = snapstore.NewStore(snapstore.Location{Bucket: s3test.Bucket}, snapstore.S3Options{Getenv: server.Getenv, Attempts: 1})
 	return server
 }
 
 // plant stores an earlier snapshot and returns its name.
 func (w *world) plant(age time.Duration, cluster types.ID, revision int64) string {
 	w.t.Helper()
-	name := backup.Name{Time: time.Now().Add(-age), ClusterID: cluster, Revision: revision}.String()
+	name := snapstore.Name{Time: time.Now().Add(-age), ClusterID: cluster, Revision: revision}.String()
 	must(w.t, w.Store.Put(w.t.Context(), name, 0, func(out io.Writer) error {
 		_, err := io.WriteString(out, "earlier")
 		return err
@@ -157,10 +157,10 @@ func inBubble(t *testing.T, name string, test func(t *testing.T, w *world)) {
 }
 
 func TestSavedContent(t *testing.T) {
-	for compression, unpack := range map[backup.Compression]func(io.Reader) (io.Reader, error){
-		backup.Uncompressed: func(r io.Reader) (io.Reader, error) { return r, nil },
-		backup.Gzip:         func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
-		backup.Zstd:         func(r io.Reader) (io.Reader, error) { return zstd.NewReader(r, zstd.WithDecoderConcurrency(1)) },
+	for compression, unpack := range map[snapstore.Compression]func(io.Reader) (io.Reader, error){
+		snapstore.Uncompressed: func(r io.Reader) (io.Reader, error) { return r, nil },
+		snapstore.Gzip:         func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
+		snapstore.Zstd:         func(r io.Reader) (io.Reader, error) { return zstd.NewReader(r, zstd.WithDecoderConcurrency(1)) },
 	} {
 		w := newWorld(t)
 		w.Compression = compression
@@ -172,8 +172,8 @@ func TestSavedContent(t *testing.T) {
 		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, w.snapshot) || result.File.Size != int64(len(stored)) {
 			t.Errorf("%s: %d bytes unpack to %d, %v; %+v", compression, len(stored), len(got), err, result.File)
 		}
-		want := backup.Name{Time: result.Time, ClusterID: clusterID, Revision: 70, Compression: compression}
-		if got, _ := backup.ParseName(result.File.Name); got != want || time.Since(got.Time).Abs() > time.Minute {
+		want := snapstore.Name{Time: result.Time, ClusterID: clusterID, Revision: 70, Compression: compression}
+		if got, _ := snapstore.ParseName(result.File.Name); got != want || time.Since(got.Time).Abs() > time.Minute {
 			t.Errorf("the name is %s, want %s", got, want)
 		}
 	}
@@ -330,7 +330,7 @@ func TestSignalDuringTheStream(t *testing.T) {
 
 func TestSkippedRunChangesNothing(t *testing.T) {
 	w := newWorld(t)
-	w.Policy = backup.Policy{MinAge: time.Hour, Keep: 1}
+	w.Policy = snapstore.Policy{MinAge: time.Hour, Keep: 1}
 	old, recent := w.plant(5*time.Hour, clusterID, 1), w.plant(time.Minute, clusterID, 2)
 	if result := w.save(); !result.Skipped || result.File.Name != recent || result.File.Size != 7 {
 		t.Errorf("%+v", result)
@@ -340,7 +340,7 @@ func TestSkippedRunChangesNothing(t *testing.T) {
 
 func TestEmptyClusterKeepsTheGoodSnapshotsAndWarns(t *testing.T) {
 	w := newWorld(t)
-	w.Policy = backup.Policy{MinAge: time.Hour, Keep: 1}
+	w.Policy = snapstore.Policy{MinAge: time.Hour, Keep: 1}
 	good, own := w.plant(3*time.Hour, clusterID+1, 5000), w.plant(2*time.Hour, clusterID, 1)
 	result := w.save()
 	w.wantFiles(good, result.File.Name)
@@ -354,7 +354,7 @@ func TestEmptyClusterKeepsTheGoodSnapshotsAndWarns(t *testing.T) {
 
 func TestFutureSnapshotCausesAWarningAndNoSkip(t *testing.T) {
 	w := newWorld(t)
-	w.Policy = backup.Policy{MinAge: 100 * time.Hour, Keep: 1}
+	w.Policy = snapstore.Policy{MinAge: 100 * time.Hour, Keep: 1}
 	future := w.plant(-24*time.Hour, clusterID, 70)
 	w.wantFiles(w.save().File.Name, future)
 	if w.logs.FilterMessageSnippet("dated in the future").Len() != 1 || w.logs.Len() != 1 {
@@ -371,7 +371,7 @@ func TestRunsAtTheSameMoment(t *testing.T) {
 	streaming.Add(len(names))
 	for i := range names {
 		w := newWorld(t)
-		w.Store, w.Policy = first.Store, backup.Policy{MinAge: time.Hour, Keep: 2}
+		w.Store, w.Policy = first.Store, snapstore.Policy{MinAge: time.Hour, Keep: 2}
 		w.b.stream = func(context.Context) io.Reader {
 			streaming.Done()
 			streaming.Wait()

@@ -12,8 +12,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
@@ -119,11 +119,11 @@ func copyVerified(w io.Writer, read func([]byte) (int, error)) error {
 }
 
 // compress returns a writer whose Close writes the end of the data, and leaves w open.
-func compress(w io.Writer, c backup.Compression) (io.WriteCloser, error) {
+func compress(w io.Writer, c snapstore.Compression) (io.WriteCloser, error) {
 	switch c {
-	case backup.Gzip:
+	case snapstore.Gzip:
 		return gzip.NewWriter(w), nil
-	case backup.Zstd:
+	case snapstore.Zstd:
 		return zstd.NewWriter(w, zstd.WithWindowSize(zstdWindow), zstd.WithEncoderConcurrency(2))
 	default: // not compressed
 		return nopCloser{w}, nil

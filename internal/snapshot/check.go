@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/internal/stall"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -43,7 +43,7 @@ func (s *Source) Check(ctx context.Context, o CheckOptions) (*seed.Content, erro
 	if s.IsWeb() || s.at.IsS3() {
 		return seed.ReadStream(ctx, file, o.TempDir)
 	}
-	return backup.Guard(ctx, s.S3, "read", file.Name, func(ctx context.Context, progress *stall.Detector) (*seed.Content, error) {
+	return snapstore.Guard(ctx, s.S3, "read", file.Name, func(ctx context.Context, progress *stall.Detector) (*seed.Content, error) {
 		if !isPlainFile(file.Name) {
 			progress.Pause() // the stream has its own guard
 			return seed.ReadStream(ctx, file, o.TempDir)

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -31,14 +31,14 @@ var errUnknownFormat = errors.New("it is encrypted or packed with something othe
 
 // candidate is a snapshot in a location.
 type candidate struct {
-	file     backup.Entry
+	file     snapstore.Entry
 	revision int64
 	problem  error // why the revision cannot be read, or nil
 }
 
 // examine reads the revision of a file that another tool wrote. It returns nil for a file that is no
 // snapshot, and an error only if the location fails. onData is called whenever data arrives.
-func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func()) (*candidate, error) {
+func (l *Listing) examine(ctx context.Context, file snapstore.Entry, onData func()) (*candidate, error) {
 	if strings.HasSuffix(file.Name, ".part") || l.isCopy(file) { // etcdctl has not finished a .part file
 		return nil, nil
 	}
@@ -48,7 +48,7 @@ func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func())
 	n, _ := pages.ReadAt(head, 0)
 	c := &candidate{file: file}
 	if pages.decrypted { // the suffix no longer suggests an unreadable snapshot
-		file.Name = strings.TrimSuffix(file.Name, backup.EncryptedSuffix)
+		file.Name = strings.TrimSuffix(file.Name, snapstore.EncryptedSuffix)
 	}
 	switch head = head[:n]; {
 	case seed.BeginsLikeSnapshot(head):
@@ -61,7 +61,7 @@ func (l *Listing) examine(ctx context.Context, file backup.Entry, onData func())
 		return nil, nil
 	case failure == nil:
 		return c, nil
-	case backup.IsDenied(failure), backup.IsArchived(failure):
+	case snapstore.IsDenied(failure), snapstore.IsArchived(failure):
 		if !suggestsSnapshot(file) {
 			return nil, nil
 		}
@@ -79,9 +79,9 @@ const copyTime = time.Hour
 
 // isCopy reports whether a file is a kept or encrypted copy of another one in the listing. Names of other
 // tools may be reused, so a much later file has other content.
-func (l *Listing) isCopy(file backup.Entry) bool {
+func (l *Listing) isCopy(file snapstore.Entry) bool {
 	original, listed := l.find(stem(file.Name))
-	_, ofOurs := backup.ParseName(original.Name)
+	_, ofOurs := snapstore.ParseName(original.Name)
 	soonAfter := file.Modified.Sub(original.Modified) <= copyTime
 	return listed && original.Name != file.Name && (ofOurs || namesUnknownFormat(file.Name) && soonAfter)
 }
@@ -94,12 +94,12 @@ func namesUnknownFormat(name string) bool {
 }
 
 // suggestsSnapshot judges a file by its name and size alone.
-func suggestsSnapshot(file backup.Entry) bool {
+func suggestsSnapshot(file snapstore.Entry) bool {
 	return file.Size >= minDatabase || file.Size >= headSize && (namesSnapshot(file.Name) || namesUnknownFormat(file.Name))
 }
 
 // mayContainSnapshot judges a file that does not begin like a database. head and content are unpacked.
-func mayContainSnapshot(file backup.Entry, head []byte, content io.ReaderAt) bool {
+func mayContainSnapshot(file snapstore.Entry, head []byte, content io.ReaderAt) bool {
 	begins := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
 	encrypted := []string{"-----BEGIN PGP MESSAGE", "Salted__", "U2FsdGVkX1"}
 	const tarMagicAt = 257

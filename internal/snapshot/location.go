@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
@@ -25,8 +25,8 @@ func (s *Source) IsLocation() bool {
 	if s.at.IsS3() || s.NamesLocation() {
 		return true
 	}
-	quick := backup.S3Options{Timeout: time.Second}
-	isDir, err := backup.Guard(context.Background(), quick, "read", s.place, func(context.Context, *stall.Detector) (bool, error) {
+	quick := snapstore.S3Options{Timeout: time.Second}
+	isDir, err := snapstore.Guard(context.Background(), quick, "read", s.place, func(context.Context, *stall.Detector) (bool, error) {
 		info, err := os.Stat(s.place)
 		return err == nil && info.IsDir(), nil
 	})
@@ -37,7 +37,7 @@ func (s *Source) IsLocation() bool {
 // s3:// URL that does not end in the name of one of our snapshots.
 func (s *Source) NamesLocation() bool {
 	_, name := s.at.Split()
-	_, ours := backup.ParseName(name)
+	_, ours := snapstore.ParseName(name)
 	return s.client == nil && (strings.HasSuffix(s.place, "/") || s.at.IsS3() && !ours)
 }
 
@@ -54,8 +54,8 @@ func (s *Source) EmptyError() *exit.Error {
 // Listing is the content of a location at one time.
 type Listing struct {
 	source *Source
-	store  backup.Store
-	files  []backup.Entry
+	store  snapstore.Store
+	files  []snapstore.Entry
 	single bool // the source names this one file
 }
 
@@ -64,34 +64,34 @@ type Listing struct {
 func (s *Source) List(ctx context.Context) (*Listing, error) {
 	parent, name := s.at.Split()
 	if s.stores == nil {
-		s.stores = []backup.Store{backup.NewStore(s.at, s.S3), backup.NewStore(parent, s.S3)}
+		s.stores = []snapstore.Store{snapstore.NewStore(s.at, s.S3), snapstore.NewStore(parent, s.S3)}
 	}
 	folder, around := s.stores[0], s.stores[1]
 	mayBeFile := name != "" && !strings.HasSuffix(s.place, "/")
-	_, ours := backup.ParseName(name)
+	_, ours := snapstore.ParseName(name)
 	var listErr error
 	if !ours || !mayBeFile {
-		var files []backup.Entry
+		var files []snapstore.Entry
 		if files, listErr = folder.List(ctx); listErr == nil && (len(files) > 0 || !mayBeFile) {
 			return &Listing{source: s, store: folder, files: files}, nil
 		}
-		if !mayBeFile || backup.IsTemporary(listErr) || listErr != nil && ctx.Err() != nil {
+		if !mayBeFile || snapstore.IsTemporary(listErr) || listErr != nil && ctx.Err() != nil {
 			return nil, listErr
 		}
 	}
 	switch file, err := around.Stat(ctx, name); {
 	case err == nil && (ours || file.Size > 0): // some servers show a folder as an empty object
-		return &Listing{source: s, store: around, files: []backup.Entry{file}, single: true}, nil
+		return &Listing{source: s, store: around, files: []snapstore.Entry{file}, single: true}, nil
 	case listErr != nil:
 		return nil, listErr
-	case ours, backup.IsTemporary(err), err != nil && (exit.Refusal(err) == nil || namesSnapshot(name)):
+	case ours, snapstore.IsTemporary(err), err != nil && (exit.Refusal(err) == nil || namesSnapshot(name)):
 		return nil, err
 	}
 	return &Listing{source: s, store: folder}, nil // a policy for the prefix may deny the request for the object
 }
 
 // ListStore is List for a store that is known to be a location. id may be nil.
-func ListStore(ctx context.Context, store backup.Store, id *encryption.Identity) (*Listing, error) {
+func ListStore(ctx context.Context, store snapstore.Store, id *encryption.Identity) (*Listing, error) {
 	files, err := store.List(ctx)
 	if err != nil {
 		return nil, err
@@ -100,19 +100,19 @@ func ListStore(ctx context.Context, store backup.Store, id *encryption.Identity)
 }
 
 // TryOpen reads only the beginning of a file, which shows whether the key fits.
-func (l *Listing) TryOpen(ctx context.Context, file backup.Entry) error {
+func (l *Listing) TryOpen(ctx context.Context, file snapstore.Entry) error {
 	pages := &pageReader{ctx: ctx, listing: l, file: file, onData: func() {}}
 	defer pages.close()
 	return pages.reopen(0)
 }
 
 // Ours returns the snapshots that `snapshot save` wrote, the oldest first.
-func (l *Listing) Ours() []backup.Snapshot { return backup.Snapshots(l.files) }
+func (l *Listing) Ours() []snapstore.Snapshot { return snapstore.Snapshots(l.files) }
 
 // namesSnapshot reports whether a name is more likely that of a snapshot than that of a folder.
 func namesSnapshot(name string) bool {
 	_, dated := Taken(name)
-	return dated || slices.Contains([]string{".db", ".snap", ".gz", ".zst", ".zip", backup.EncryptedSuffix}, path.Ext(name))
+	return dated || slices.Contains([]string{".db", ".snap", ".gz", ".zst", ".zip", snapstore.EncryptedSuffix}, path.Ext(name))
 }
 
 // Path is the path or the s3:// URL of a file in the location.
@@ -124,16 +124,16 @@ func (l *Listing) Has(name string) bool {
 	return found
 }
 
-func (l *Listing) find(name string) (backup.Entry, bool) {
-	at := slices.IndexFunc(l.files, func(f backup.Entry) bool { return f.Name == name })
+func (l *Listing) find(name string) (snapstore.Entry, bool) {
+	at := slices.IndexFunc(l.files, func(f snapstore.Entry) bool { return f.Name == name })
 	if at < 0 {
-		return backup.Entry{Name: name}, false
+		return snapstore.Entry{Name: name}, false
 	}
 	return l.files[at], true
 }
 
 // Opener returns the function that opens a file of the listing, like Source.Open. If the file is
-// replaced or deleted meanwhile, backup.IsChanged is true for the error.
+// replaced or deleted meanwhile, snapstore.IsChanged is true for the error.
 func (l *Listing) Opener(name string) func(context.Context) (io.ReadCloser, int64, time.Time, error) {
 	file, _ := l.find(name)
 	return func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {

@@ -20,10 +20,10 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
-	"github.com/etcdinit/etcdinit/internal/backup/s3test"
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
+	"github.com/etcdinit/etcdinit/internal/snapstore/s3test"
 )
 
 // day returns a day of one month. The tests run on day 20.
@@ -37,12 +37,12 @@ type stored struct {
 }
 
 func ours(n int, cluster types.ID, revision int64) stored {
-	return stored{backup.Name{Time: day(n), ClusterID: cluster, Revision: revision}.String(), n, []byte("never opened")}
+	return stored{snapstore.Name{Time: day(n), ClusterID: cluster, Revision: revision}.String(), n, []byte("never opened")}
 }
 
 // later moves the time in the name of one of our snapshots.
 func later(s stored, by time.Duration) stored {
-	name, _ := backup.ParseName(s.name)
+	name, _ := snapstore.ParseName(s.name)
 	name.Time = name.Time.Add(by)
 	s.name = name.String()
 	return s
@@ -219,7 +219,7 @@ func inBucket(t *testing.T, server *s3test.Server, key string) *Source {
 	t.Helper()
 	s, err := Parse("s3://" + s3test.Bucket + "/" + key)
 	must(t, err)
-	s.S3 = backup.S3Options{Getenv: server.Getenv, Attempts: 1}
+	s.S3 = snapstore.S3Options{Getenv: server.Getenv, Attempts: 1}
 	return s
 }
 
@@ -236,7 +236,7 @@ func TestBucket(t *testing.T) {
 		}
 	}
 	for _, name := range []string{ours(1, 1, 1).name, "db-2026-03-04_00-00", "nightly.db"} {
-		if _, err := inBucket(t, server, "prod/"+name).List(t.Context()); !backup.IsMissing(err) {
+		if _, err := inBucket(t, server, "prod/"+name).List(t.Context()); !snapstore.IsMissing(err) {
 			t.Errorf("%s does not exist, and is not an empty location: %v", name, err)
 		}
 	}

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 // docs/design/restore.md has the tables that Listing.Newest follows. "Ours" are the files with the names
@@ -31,9 +31,9 @@ const (
 
 // Choice is the result of Listing.Newest.
 type Choice struct {
-	File     backup.Entry // its Name is "" if the location is empty
-	Revision int64        // 0 if the source names one file
-	Before   string       // the snapshot to use if that one is damaged; "" if there is none
+	File     snapstore.Entry // its Name is "" if the location is empty
+	Revision int64           // 0 if the source names one file
+	Before   string          // the snapshot to use if that one is damaged; "" if there is none
 	// Unreadable warns of older snapshots that were not compared.
 	Unreadable []exit.Message
 	// Ignored warns of files that are not snapshots.
@@ -85,7 +85,7 @@ func (l *Listing) Newest(ctx context.Context, now time.Time, onData func()) (Cho
 }
 
 // rankOurs orders our snapshots from the one to restore downwards, or refuses to choose.
-func (l *Listing) rankOurs(ours []backup.Snapshot, now time.Time) ([]candidate, error) {
+func (l *Listing) rankOurs(ours []snapstore.Snapshot, now time.Time) ([]candidate, error) {
 	if len(ours) == 0 {
 		return nil, nil
 	}
@@ -117,12 +117,12 @@ func better(a, b candidate) int {
 }
 
 // others examines the files of other tools, the newest first, until it has enough snapshots.
-func (l *Listing) others(ctx context.Context, onData func()) (found []candidate, ignored []backup.Entry, _ error) {
-	files := slices.DeleteFunc(slices.Clone(l.files), func(f backup.Entry) bool {
-		_, ours := backup.ParseName(f.Name)
+func (l *Listing) others(ctx context.Context, onData func()) (found []candidate, ignored []snapstore.Entry, _ error) {
+	files := slices.DeleteFunc(slices.Clone(l.files), func(f snapstore.Entry) bool {
+		_, ours := snapstore.ParseName(f.Name)
 		return ours
 	})
-	slices.SortFunc(files, func(a, b backup.Entry) int {
+	slices.SortFunc(files, func(a, b snapstore.Entry) int {
 		return cmp.Or(written(b).Compare(written(a)), strings.Compare(b.Name, a.Name))
 	})
 	intact := 0
@@ -146,9 +146,9 @@ func (l *Listing) others(ctx context.Context, onData func()) (found []candidate,
 
 // written prefers the time in a file's name, because a copy of a folder changes the modification times.
 // The name may have more extensions, as in NAME.keep.
-func written(file backup.Entry) time.Time {
+func written(file snapstore.Entry) time.Time {
 	for name := file.Name; ; name = stem(name) {
-		if ours, ok := backup.ParseName(name); ok {
+		if ours, ok := snapstore.ParseName(name); ok {
 			return ours.Time
 		}
 		if taken, ok := Taken(name); ok {
@@ -161,7 +161,7 @@ func written(file backup.Entry) time.Time {
 }
 
 // warnings returns a Choice that has only the warnings.
-func (l *Listing) warnings(others []candidate, ignored []backup.Entry) (choice Choice) {
+func (l *Listing) warnings(others []candidate, ignored []snapstore.Entry) (choice Choice) {
 	if len(ignored) > 0 {
 		choice.Ignored = []exit.Message{{Msg: "files that are not snapshots are skipped in " + l.source.Name, Details: []string{names(ignored)}}}
 	}
@@ -179,9 +179,9 @@ func (l *Listing) warnings(others []candidate, ignored []backup.Entry) (choice C
 func (l *Listing) newestUnreadable(newest candidate, ranked []candidate) error {
 	e := unusable(exit.ReasonSnapshotUnusable, "the newest snapshot is damaged: "+l.Path(newest.file.Name), newest.problem.Error())
 	switch {
-	case backup.IsDenied(newest.problem): // a restore waits for the permission
+	case snapstore.IsDenied(newest.problem): // a restore waits for the permission
 		return newest.problem
-	case backup.IsArchived(newest.problem), encryption.IsKeyError(newest.problem):
+	case snapstore.IsArchived(newest.problem), encryption.IsKeyError(newest.problem):
 		e = exit.Refusal(newest.problem)
 	case errors.Is(newest.problem, errUnknownFormat):
 		e.Msg = "the newest file may be a snapshot, but cannot be read: " + l.Path(newest.file.Name)
@@ -194,7 +194,7 @@ func (l *Listing) newestUnreadable(newest candidate, ranked []candidate) error {
 }
 
 // checkEmpty refuses a location that has no snapshot, but is not empty.
-func (l *Listing) checkEmpty(ctx context.Context, ignored []backup.Entry, onData func()) error {
+func (l *Listing) checkEmpty(ctx context.Context, ignored []snapstore.Entry, onData func()) error {
 	switch folder, err := l.folderWithSnapshots(ctx, maxDepth, onData); {
 	case err != nil:
 		return err
@@ -203,7 +203,7 @@ func (l *Listing) checkEmpty(ctx context.Context, ignored []backup.Entry, onData
 		e.Hints = []string{"if that folder has the snapshots of this cluster, use it as the location; otherwise use an empty folder"}
 		return e
 	}
-	large := slices.DeleteFunc(slices.Clone(ignored), func(f backup.Entry) bool { return f.Size < minDatabase })
+	large := slices.DeleteFunc(slices.Clone(ignored), func(f snapstore.Entry) bool { return f.Size < minDatabase })
 	if len(large) == 0 {
 		return nil
 	}
@@ -230,7 +230,7 @@ func (l *Listing) folderWithSnapshots(ctx context.Context, depth int, onData fun
 		}
 		onData()
 		for _, file := range inner.files {
-			if _, ours := backup.ParseName(file.Name); ours {
+			if _, ours := snapstore.ParseName(file.Name); ours {
 				return folder.Location().Join(""), nil
 			}
 			if c, err := inner.examine(ctx, file, onData); err != nil {
@@ -257,7 +257,7 @@ func (l *Listing) outranked(older, newest candidate) error {
 func (l *Listing) offerBoth(e *exit.Error, older, newest candidate) error {
 	describe := func(c candidate) string {
 		cluster := "unknown"
-		if name, ours := backup.ParseName(c.file.Name); ours {
+		if name, ours := snapstore.ParseName(c.file.Name); ours {
 			cluster = name.ClusterID.String()
 		}
 		return fmt.Sprintf("%s (cluster %s, revision %d)", c.file.Name, cluster, c.revision)
@@ -300,9 +300,9 @@ func unusable(reason exit.Reason, msg string, details ...string) *exit.Error {
 	return &exit.Error{Status: exit.Unusable, Reason: reason, Msg: msg, Details: details}
 }
 
-func names(files []backup.Entry) string {
+func names(files []snapstore.Entry) string {
 	const shown = 5
-	text := phrase.List(files[:min(len(files), shown)], ", ", func(f backup.Entry) string { return f.Name })
+	text := phrase.List(files[:min(len(files), shown)], ", ", func(f snapstore.Entry) string { return f.Name })
 	if len(files) > shown {
 		text += fmt.Sprintf(" and %d more", len(files)-shown)
 	}

@@ -6,9 +6,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
@@ -44,7 +44,7 @@ func isTemporary(err error) bool {
 	if err == nil || err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
 		return false
 	}
-	return backup.IsTemporary(err) || exit.Refusal(err) == nil
+	return snapstore.IsTemporary(err) || exit.Refusal(err) == nil
 }
 
 func (r *resumer) Read(p []byte) (int, error) {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 // pageReader reads parts of a snapshot in any order, without a copy on disk. To go back in a packed
@@ -15,7 +15,7 @@ import (
 type pageReader struct {
 	ctx     context.Context // io.ReaderAt has no other way to pass it
 	listing *Listing
-	file    backup.Entry
+	file    snapstore.Entry
 	onData  func()
 
 	stream    io.ReadCloser // nil before the first read

@@ -15,11 +15,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/httpget"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 	"github.com/etcdinit/etcdinit/internal/stall"
 )
 
@@ -36,15 +36,15 @@ type Source struct {
 	Name   string
 	place  string
 	client *http.Client // nil: a file or a location
-	at     backup.Location
-	stores []backup.Store // of at and of its parent; nil before the first listing
+	at     snapstore.Location
+	stores []snapstore.Store // of at and of its parent; nil before the first listing
 	// maxPause is the longest wait before the next attempt of a download. 0 is the default.
 	maxPause time.Duration
 	// OnRetry, if not nil, is called with the reason before a stream is requested again. If it
 	// returns an error, the read ends.
 	OnRetry func(error) error
 	// S3 has the settings for an s3:// URL, and the time limits for every kind of source.
-	S3 backup.S3Options
+	S3 snapstore.S3Options
 	// Identity decrypts a snapshot. It may be nil.
 	Identity *encryption.Identity
 	// Command, if not nil, returns the command that restores the given file instead.
@@ -55,7 +55,7 @@ type Source struct {
 // It opens nothing.
 func Parse(place string) (*Source, error) {
 	if strings.HasPrefix(strings.ToLower(place), "s3://") {
-		at, err := backup.ParseLocation(place)
+		at, err := snapstore.ParseLocation(place)
 		if err != nil {
 			return nil, fmt.Errorf("--restore-snapshot: %w", err)
 		}
@@ -80,7 +80,7 @@ func Parse(place string) (*Source, error) {
 
 // Local is a file or a directory on this host.
 func Local(path string) *Source {
-	return &Source{Name: path, place: path, at: backup.Location{Dir: path}}
+	return &Source{Name: path, place: path, at: snapstore.Location{Dir: path}}
 }
 
 // Path is the path or the s3:// URL of a file in the location.
@@ -135,14 +135,14 @@ func (s *Source) openFile(ctx context.Context) (io.ReadCloser, int64, time.Time,
 		file *os.File
 		info fs.FileInfo
 	}
-	o, err := backup.Guard(ctx, s.S3, "read", s.place, func(context.Context, *stall.Detector) (o opened, err error) {
+	o, err := snapstore.Guard(ctx, s.S3, "read", s.place, func(context.Context, *stall.Detector) (o opened, err error) {
 		o.file, o.info, err = openRegular(s.place)
 		return o, err
 	})
 	if err != nil {
 		return nil, 0, time.Time{}, err
 	}
-	return backup.GuardFile(ctx, s.S3, o.file), o.info.Size(), o.info.ModTime(), nil
+	return snapstore.GuardFile(ctx, s.S3, o.file), o.info.Size(), o.info.ModTime(), nil
 }
 
 func openRegular(path string) (*os.File, fs.FileInfo, error) {

@@ -13,9 +13,9 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/encryption"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
 const (
@@ -58,10 +58,10 @@ func packingOf(head []byte) packing {
 	return unpacked
 }
 
-// unpack returns the snapshot in raw, and its size or -1. An unpacked *backup.File is returned as it is,
+// unpack returns the snapshot in raw, and its size or -1. An unpacked *snapstore.File is returned as it is,
 // so that it can be cloned. unpack takes over raw, and closes it after an error.
 func unpack(ctx context.Context, name string, raw io.ReadCloser, size int64, id *encryption.Identity) (io.ReadCloser, int64, error) {
-	if f, isFile := raw.(*backup.File); isFile {
+	if f, isFile := raw.(*snapstore.File); isFile {
 		head := make([]byte, packingHeadSize)
 		if n, _ := f.ReadAt(head, 0); packingOf(head[:n]) == unpacked { // the next read reports an error
 			return f, size, nil

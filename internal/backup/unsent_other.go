@@ -1,8 +1,0 @@
-//go:build !linux && !darwin
-
-package backup
-
-import "syscall"
-
-// limitUnsent does nothing: this system has no TCP_NOTSENT_LOWAT.
-func limitUnsent(_, _ string, _ syscall.RawConn) error { return nil }

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package backup
-
-import "os"
-
-// startWriteback does nothing: only Linux can start the writeback of a part of a file.
-func startWriteback(*os.File, int64, int64) {}
