@@ -12,13 +12,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/agent"
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/progress"
 	"github.com/etcdinit/etcdinit/internal/promotion"
 	"github.com/etcdinit/etcdinit/internal/restore"
-	"github.com/etcdinit/etcdinit/internal/saver"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/internal/snapshot"
 	"github.com/etcdinit/etcdinit/internal/snapstore"
@@ -147,19 +147,19 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 }
 
 // save creates a directory and saves a snapshot in it, as etcdinit snapshot save does.
-func (c *cluster) save(ctx context.Context, location string) (*saver.Result, error) {
+func (c *cluster) save(ctx context.Context, location string) (*backup.Result, error) {
 	if err := os.MkdirAll(location, 0o700); err != nil {
 		return nil, err
 	}
-	at := saver.Cluster{
+	at := backup.Cluster{
 		Endpoints: []string{c.members[0].clientURL(c.clientPort)},
 		Connect: func(endpoints []string) (etcdclient.Cluster, error) {
 			return etcdclient.Open(endpoints, etcdclient.Access{})
 		},
 	}
-	return saver.Save(ctx, saver.Options{
+	return backup.Save(ctx, backup.Options{
 		Store: snapstore.NewStore(snapstore.Location{Dir: location}, snapstore.S3Options{}), Compression: snapstore.Uncompressed,
-		Locate:  func(context.Context) (saver.Cluster, error) { return at, nil },
+		Locate:  func(context.Context) (backup.Cluster, error) { return at, nil },
 		Timeout: patience, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 	})
 }

@@ -5,22 +5,22 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/saver"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
 // saveLocator asks discovery. If that fails, the backup goes on with the etcd on this host.
-func (a *app) saveLocator(c *cli.Context, cfg membersConfig) func(context.Context) (saver.Cluster, error) {
+func (a *app) saveLocator(c *cli.Context, cfg membersConfig) func(context.Context) (backup.Cluster, error) {
 	// A shell may still have etcdctl's variable from work on another cluster.
 	inherited := len(cfg.endpoints) > 0 && !a.onCommandLine("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == "" &&
 		(cfg.finder != nil || a.onMember(c))
 	warned := false
-	return func(ctx context.Context) (saver.Cluster, error) {
+	return func(ctx context.Context) (backup.Cluster, error) {
 		at := a.locate(ctx, cfg)
 		if at.Err != nil && (exit.Of(at.Err) == exit.Config || len(at.Endpoints) == 0) {
-			return saver.Cluster{}, at.Err
+			return backup.Cluster{}, at.Err
 		}
 		if at.Err != nil && len(at.Peers) == 0 && len(cfg.endpoints) == 0 && !warned && !sleep.Over(ctx) {
 			warned = true
@@ -29,11 +29,11 @@ func (a *app) saveLocator(c *cli.Context, cfg membersConfig) func(context.Contex
 				Details: []string{exit.Detail("error", exit.Describe(at.Err).Msg)},
 			}.Warn(a.log)
 		}
-		cluster := saver.Cluster{Endpoints: at.Endpoints, Connect: func(endpoints []string) (etcdclient.Cluster, error) {
+		cluster := backup.Cluster{Endpoints: at.Endpoints, Connect: func(endpoints []string) (etcdclient.Cluster, error) {
 			return etcdclient.OpenContext(ctx, endpoints, at.Access)
 		}}
 		if etcd := cfg.commands.Etcd; inherited {
-			cluster.Expected = &saver.Expected{Endpoints: etcd.OwnClientURLs(), PeerURLs: [][]string{etcd.AdvertisePeerURLs}}
+			cluster.Expected = &backup.Expected{Endpoints: etcd.OwnClientURLs(), PeerURLs: [][]string{etcd.AdvertisePeerURLs}}
 			for _, p := range at.Peers {
 				cluster.Expected.PeerURLs = append(cluster.Expected.PeerURLs, p.PeerURLs)
 			}

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/atomicfile"
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/saver"
 	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
@@ -18,7 +18,7 @@ const snapshotMetricPrefix = "etcdinit_snapshot_"
 // writeSnapshotMetrics writes the --metrics-file of snapshot save. result is nil if the run failed.
 // The last success then stays in the file. If there was none, its time is 0, so that an alert on
 // its age also fires for a backup that has never worked.
-func (a *app) writeSnapshotMetrics(path string, result *saver.Result) {
+func (a *app) writeSnapshotMetrics(path string, result *backup.Result) {
 	if path == "" {
 		return
 	}
@@ -43,7 +43,7 @@ func (a *app) writeSnapshotMetrics(path string, result *saver.Result) {
 	}
 }
 
-func encodeSnapshotMetrics(r *saver.Result) []byte {
+func encodeSnapshotMetrics(r *backup.Result) []byte {
 	g, taken := gauges{prefix: snapshotMetricPrefix}, 0.0
 	if r != nil {
 		taken = seconds(r.Time)
@@ -54,9 +54,9 @@ func encodeSnapshotMetrics(r *saver.Result) []byte {
 		g.add("last_size_bytes", "The size of the last snapshot as it is stored.", sample(float64(r.File.Size)))
 		g.add("last_duration_seconds", "How long it took to save the last snapshot.", sample(float64(r.Took.Milliseconds())/1000))
 	}
-	if r != nil && r.Restorable != saver.Unknown {
+	if r != nil && r.Restorable != backup.Unknown {
 		g.add("restorable", "1 if the last run found that a restore would yield the data of this cluster, and 0 if not.",
-			sample(oneIf(r.Restorable == saver.Yes)))
+			sample(oneIf(r.Restorable == backup.Yes)))
 	}
 	return g.Bytes()
 }

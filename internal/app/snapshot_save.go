@@ -13,8 +13,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/saver"
 	"github.com/etcdinit/etcdinit/internal/snapstore"
 )
 
@@ -93,7 +93,7 @@ func (a *app) runSnapshotSave(c *cli.Context) error {
 }
 
 // saveSnapshot saves and prints the result. There is a result with an error if the snapshot was stored.
-func (a *app) saveSnapshot(c *cli.Context) (*saver.Result, error) {
+func (a *app) saveSnapshot(c *cli.Context) (*backup.Result, error) {
 	store, err := a.storeArgument(c)
 	if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (a *app) saveSnapshot(c *cli.Context) (*saver.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := saver.Save(c.Context, saver.Options{
+	result, err := backup.Save(c.Context, backup.Options{
 		Recipients: recipients, Identity: id,
 		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(c, cfg), Timeout: cfg.timeout,
 		RequireRestorable: c.Bool("require-restorable"), TempDirs: a.saveTempDirs(), Log: a.log, OnWait: a.progress.Show,
@@ -191,13 +191,13 @@ type savedJSON struct {
 	Restorable *bool `json:"restorable,omitempty"`
 }
 
-func (a *app) printSaved(at snapstore.Location, r *saver.Result) error {
+func (a *app) printSaved(at snapstore.Location, r *backup.Result) error {
 	out := savedJSON{
 		Action: "saved", snapshotJSON: describeSnapshot(at, r.Snapshot), Seconds: r.Took.Round(time.Millisecond).Seconds(),
 		Member: r.Member, Endpoint: r.Endpoint, Deleted: append([]string{}, r.Deleted...),
 	}
-	if r.Restorable != saver.Unknown {
-		out.Restorable = new(r.Restorable == saver.Yes)
+	if r.Restorable != backup.Unknown {
+		out.Restorable = new(r.Restorable == backup.Yes)
 	}
 	if r.Skipped {
 		out.Action = "skipped"

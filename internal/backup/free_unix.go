@@ -1,6 +1,6 @@
 //go:build linux || darwin
 
-package saver
+package backup
 
 import "golang.org/x/sys/unix"
 

@@ -1,7 +1,7 @@
-// Package saver is one run of snapshot save. It chooses a member, streams its database into a
+// Package backup is one run of snapshot save. It chooses a member, streams its database into a
 // snapstore.Store, checks that a restore would work, and deletes the snapshots that the policy no
 // longer keeps.
-package saver
+package backup
 
 import (
 	"cmp"
