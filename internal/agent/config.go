@@ -10,10 +10,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/handoff"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -24,7 +24,7 @@ type Node struct {
 	Etcd      *etcdconf.Config
 	Discovery peerset.Options
 	Timeout   time.Duration   // 0 means no limit
-	Commands  repair.Commands // for error messages
+	Commands  fixcmd.Commands // for error messages
 
 	Log *zap.Logger
 	// OnWait, if set, is called with what the agent waits for. There is only one call at a time.

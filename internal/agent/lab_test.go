@@ -30,9 +30,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/clustertest"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -316,7 +316,7 @@ func (n *node) config(t *testing.T, change ...func(*Config)) Config {
 			}},
 			Resolve: n.resolve,
 		},
-		Commands: repair.Commands{Join: repair.Start{Run: []string{"etcdinit init --if-running=join"}}},
+		Commands: fixcmd.Commands{Join: fixcmd.Start{Run: []string{"etcdinit init --if-running=join"}}},
 		Log:      zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel)),
 	}}
 	for _, c := range change {

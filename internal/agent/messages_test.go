@@ -18,9 +18,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -154,7 +154,7 @@ func TestAside(t *testing.T) {
 			n.wal = filepath.Join(t.TempDir(), "wal")
 		}
 		n.commit(t, labRoster(t, []*node{n}, map[string]seed.DiskID{"m2": someDisk("b")}))
-		for _, command := range repair.MoveAside(n.state(t), n.wal, "not-released") {
+		for _, command := range fixcmd.MoveAside(n.state(t), n.wal, "not-released") {
 			if out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
 				t.Errorf("%s: %v: %s", command, err, out)
 			}

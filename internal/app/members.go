@@ -16,10 +16,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/locate"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
@@ -61,7 +61,7 @@ func membersFlags(timeout time.Duration) []cli.Flag {
 type membersConfig struct {
 	finder    *peerset.Finder // nil with --endpoints alone
 	endpoints []string
-	commands  repair.Commands
+	commands  fixcmd.Commands
 	timeout   time.Duration
 }
 
@@ -94,7 +94,7 @@ func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 		if err != nil {
 			return cfg, err
 		}
-		cfg.commands = repair.Commands{Etcd: etcd, Pod: a.pod()}
+		cfg.commands = fixcmd.Commands{Etcd: etcd, Pod: a.pod()}
 	}
 	var err error
 	if cfg.commands.Access, err = a.access(c.Context, c, cfg.commands.Etcd); err != nil {

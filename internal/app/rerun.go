@@ -14,8 +14,8 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/redact"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/internal/systemd"
 )
@@ -25,8 +25,8 @@ import (
 const quickReplace = 10 * time.Second
 
 // repairCommands has what the messages of this run need to print commands.
-func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, command []string) repair.Commands {
-	commands := repair.Commands{Etcd: etcd, Rerun: a.rerun(c, etcd, command), Flags: givenFlags(c, etcd), Pod: a.pod()}
+func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, command []string) fixcmd.Commands {
+	commands := fixcmd.Commands{Etcd: etcd, Rerun: a.rerun(c, etcd, command), Flags: givenFlags(c, etcd), Pod: a.pod()}
 	if len(commands.Rerun) == 0 || a.command != "init" && a.command != "exec" || c.Bool("dry-run") {
 		return commands
 	}
@@ -41,7 +41,7 @@ func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, command []st
 		commands.Replace.Run, commands.Replace.Undo = commands.Rerun, nil
 		commands.Join = commands.Replace
 	case decision.Join:
-		commands.Join = repair.Start{Run: commands.Rerun}
+		commands.Join = fixcmd.Start{Run: commands.Rerun}
 	case decision.Refuse:
 	}
 	return commands
@@ -52,13 +52,13 @@ type setting struct{ name, value string }
 
 // startWith is the rerun with other settings. A systemd unit gets them through the environment of
 // the service manager, unless the unit has a value of its own, which would win.
-func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, command []string, settings ...setting) repair.Start {
+func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, command []string, settings ...setting) fixcmd.Start {
 	unit := a.unit()
 	if unit == "" {
-		return repair.Start{Run: a.rerun(c, etcd, command, settings...)}
+		return fixcmd.Start{Run: a.rerun(c, etcd, command, settings...)}
 	}
 	if c.IsSet("if-running") {
-		return repair.Start{}
+		return fixcmd.Start{}
 	}
 	return unitStart(unit, settings)
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 )
 
 // TestVariables: variables that a human's shell lacks are set again, without passwords.
@@ -86,7 +86,7 @@ func TestWithSettings(t *testing.T) {
 
 // TestUnitStart: the setting is taken away only after the promotion, when the unit has read it.
 func TestUnitStart(t *testing.T) {
-	c := repair.Commands{Etcd: &etcdconf.Config{File: "/etcd.yaml"}, Exec: true}
+	c := fixcmd.Commands{Etcd: &etcdconf.Config{File: "/etcd.yaml"}, Exec: true}
 	want := []string{
 		"systemctl set-environment ETCDINIT_IF_RUNNING=join && systemctl restart --no-block etcd.service",
 		"etcdinit promote --wait --config-file /etcd.yaml",

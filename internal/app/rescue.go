@@ -12,8 +12,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/agent"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/locate"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/takeover"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -145,7 +145,7 @@ func (a *app) runRescue(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	next := takeover.NextCommands(&r, plan, repair.Commands{Etcd: etcd, Access: access, Rerun: a.restartOf()})
+	next := takeover.NextCommands(&r, plan, fixcmd.Commands{Etcd: etcd, Access: access, Rerun: a.restartOf()})
 	if a.asJSON {
 		return a.printJSON(struct {
 			DryRun     bool                 `json:"dryRun"`

@@ -1,7 +1,7 @@
 package app
 
 import (
-	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/systemd"
 )
 
@@ -17,11 +17,11 @@ func (a *app) restartOf() []string {
 }
 
 // unitStart restarts a unit with other settings, without a change to its files.
-func unitStart(unit string, settings []setting) repair.Start {
+func unitStart(unit string, settings []setting) fixcmd.Start {
 	set, unset := "systemctl set-environment", "systemctl unset-environment"
 	for _, s := range settings {
 		variable := "ETCDINIT_" + envName(s.name)
 		set, unset = set+" "+variable+"="+s.value, unset+" "+variable
 	}
-	return repair.Start{Run: []string{set + " && " + systemd.RestartNoBlock(unit)}, Undo: []string{unset}}
+	return fixcmd.Start{Run: []string{set + " && " + systemd.RestartNoBlock(unit)}, Undo: []string{unset}}
 }

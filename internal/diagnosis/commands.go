@@ -6,8 +6,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
-	"github.com/etcdinit/etcdinit/internal/repair"
 )
 
 // A node gets into a running cluster by one start with --if-running=join. What is printed for that
@@ -81,7 +81,7 @@ func (f *Facts) etcdctl(peers []barrier.PeerView) string {
 
 // aside moves the data out of etcd's way, because etcd starts from any data that it finds.
 func (f *Facts) aside(suffix string) []string {
-	return repair.MoveAside(f.State, f.Etcd.WALDir, suffix)
+	return fixcmd.MoveAside(f.State, f.Etcd.WALDir, suffix)
 }
 
 // removal removes a member of the cluster that runs at the peers.
@@ -127,5 +127,5 @@ func (f *Facts) addition(peers []barrier.PeerView) []string {
 
 // UpdateOwnURLs is the command that changes this member's peer URLs in its cluster.
 func (f *Facts) UpdateOwnURLs(peerURLs []string) string {
-	return repair.Update(f.Commands.Etcdctl(f.Etcd.OwnClientURLs()), f.State.MemberID.String(), peerURLs)
+	return fixcmd.Update(f.Commands.Etcdctl(f.Etcd.OwnClientURLs()), f.State.MemberID.String(), peerURLs)
 }

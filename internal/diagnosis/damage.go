@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -16,7 +16,7 @@ func Sound(s *seed.State) error {
 	if s.Kind != seed.Broken {
 		return nil
 	}
-	return (&Facts{State: s, Commands: repair.Commands{Exec: true}}).damaged()
+	return (&Facts{State: s, Commands: fixcmd.Commands{Exec: true}}).damaged()
 }
 
 // damaged is the refusal for a directory that is not valid. It always has a way out.
@@ -45,12 +45,12 @@ func (f *Facts) damaged() *exit.Error {
 		e.Commands = []string{"mv " + shell.Word(db) + " " + shell.Word(db+".damaged")}
 	case s.ForeignOnly:
 		e.Msg = "the member directory in " + s.DataDir + " contains only files that are not etcd's"
-		e.Hints, e.Commands = []string{"move it aside:"}, repair.MoveAside(s, "", "not-etcd")
+		e.Hints, e.Commands = []string{"move it aside:"}, fixcmd.MoveAside(s, "", "not-etcd")
 	case s.Layout:
 		e.Hints = []string{"the data itself may be intact: correct data-dir or wal-dir, or move the file that is named above, and start again"}
 	case s.Pending:
 		e.Hints = []string{"the seed was never released, so move it aside and start again:"}
-		e.Commands = repair.MoveAside(s, s.WALDir, "damaged")
+		e.Commands = fixcmd.MoveAside(s, s.WALDir, "damaged")
 	default:
 		f.adviseNewData(e)
 	}
@@ -69,10 +69,10 @@ func (f *Facts) adviseNewData(e *exit.Error) {
 	}
 	const othersRun = "if a quorum of the other members is running"
 	const noQuorum = "if no quorum of members has intact data, use rescue --rebirth or --restore-snapshot"
-	e.Commands = repair.MoveAside(s, s.WALDir, "damaged")
+	e.Commands = fixcmd.MoveAside(s, s.WALDir, "damaged")
 	switch start := f.Commands.Enter(f.Commands.Replace); {
 	case f.onlyMember(): // an empty disk would start a new, empty cluster
-		db := filepath.Join(repair.AsidePath(s, "damaged"), "snap", "db")
+		db := filepath.Join(fixcmd.AsidePath(s, "damaged"), "snap", "db")
 		if s.DBSize > 0 && s.LogLost {
 			e.Hints = append(e.Hints, "if the database is intact, it can be the snapshot: --restore-snapshot "+db+" --restore-skip-hash-check")
 		}

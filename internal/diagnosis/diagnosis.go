@@ -15,10 +15,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/join"
 	"github.com/etcdinit/etcdinit/internal/phrase"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -34,7 +34,7 @@ type Facts struct {
 	ReplaceAfter time.Duration
 	Pod          bool // this is a Kubernetes container
 	Dry          bool // the run answers no peer and writes nothing
-	Commands     repair.Commands
+	Commands     fixcmd.Commands
 
 	Disk        decision.Disk
 	State       *seed.State // nil if the run does not read the directory

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -34,10 +34,10 @@ func newFacts(t *testing.T, self string, names ...string) *Facts {
 	etcd := &etcdconf.Config{DataDir: spec.DataDir, InitialClusterToken: "t", ListenClientURLs: []string{"http://0.0.0.0:2379"}}
 	return &Facts{
 		Etcd: etcd, Source: "srv://example.org",
-		Commands: repair.Commands{
+		Commands: fixcmd.Commands{
 			Etcd: etcd, Flags: " --size=3",
-			Join:    repair.Start{Run: []string{"etcdinit init --size=3 --if-running=join", "etcd &"}},
-			Replace: repair.Start{Run: []string{"etcdinit init --size=3 --if-running=replace", "etcd &"}},
+			Join:    fixcmd.Start{Run: []string{"etcdinit init --size=3 --if-running=join", "etcd &"}},
+			Replace: fixcmd.Start{Run: []string{"etcdinit init --size=3 --if-running=replace", "etcd &"}},
 		},
 		Plan: plan, State: &seed.State{Kind: seed.Empty, DataDir: spec.DataDir}, View: barrier.View{Plan: barrierPlan(plan)},
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -180,7 +180,7 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 	if same {
 		e.Msg = "the peer URL stored in " + s.DataDir + " differs from the discovered one"
 	}
-	update := func(ctl string) []string { return []string{repair.Update(ctl, s.MemberID.String(), c.Wanted.PeerURLs)} }
+	update := func(ctl string) []string { return []string{fixcmd.Update(ctl, s.MemberID.String(), c.Wanted.PeerURLs)} }
 	switch {
 	case same && s.Pending && s.Pristine: // with another name it may be another node's volume
 		e.Reason, e.Note = exit.ReasonForeignSeed, neverReleased

@@ -19,8 +19,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/join"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/restart"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -245,7 +245,7 @@ func runningSituations() []situation {
 		lost("a lost disk under exec", func(f *Facts) {
 			f.Commands.Exec, f.Commands.Join.Run = true, []string{"etcdinit exec --if-running=join -- etcd &"}
 		}),
-		lost("a lost disk in a container", func(f *Facts) { f.Commands.Exec, f.Commands.Join = true, repair.Start{} }),
+		lost("a lost disk in a container", func(f *Facts) { f.Commands.Exec, f.Commands.Join = true, fixcmd.Start{} }),
 		{"a lost disk beside etcd 3.4", func(f *Facts) error {
 			old := f.etcd("a", "b", "c")
 			old.Version = "3.4.23"

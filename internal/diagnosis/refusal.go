@@ -9,9 +9,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/repair"
 )
 
 // refuse chooses the message for a rule.
@@ -128,7 +128,7 @@ func (f *Facts) sharedDisk() *exit.Error {
 			"if they share a directory, give each member its own",
 			"if this disk is a copy of the other, move its ID aside, and it gets a new one:",
 		},
-		Commands: repair.MoveDiskID(f.Etcd.DataDir),
+		Commands: fixcmd.MoveDiskID(f.Etcd.DataDir),
 	}
 }
 

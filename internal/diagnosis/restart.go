@@ -7,8 +7,8 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/barrier"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/restart"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -146,7 +146,7 @@ func (f *Facts) AllMoved(c seed.Comparison) *exit.Error {
 		Hints: []string{
 			"if the " + f.volume() + " is left from an earlier cluster, use a fresh one",
 			"if the old URLs still work, start the cluster with them, and change one member at a time: " +
-				repair.Update("etcdctl", f.State.MemberID.String(), c.Wanted.PeerURLs),
+				fixcmd.Update("etcdctl", f.State.MemberID.String(), c.Wanted.PeerURLs),
 			"if the old URLs are gone, run this on every node, and then the command that it prints:",
 		},
 		Commands: []string{f.Commands.Etcdinit("rescue --rebirth --dry-run")},

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -46,7 +46,7 @@ type Options struct {
 	// Without a quorum nobody can log in. These two then find out what they can without a user.
 	ConnectWithoutLogin func() (Cluster, error)
 	HasLeader           func(ctx context.Context, endpoint string) (bool, error)
-	Commands            repair.Commands // its Etcd names this host's data directory, if any
+	Commands            fixcmd.Commands // its Etcd names this host's data directory, if any
 	Now                 time.Time
 }
 

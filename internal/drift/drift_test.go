@@ -17,13 +17,13 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/repair"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 )
 
 // healthySurvey has the voters a, b and c, whose IDs are their names. a leads.
 func healthySurvey() *survey {
 	s := &survey{seen: map[types.ID]observation{}}
-	s.Now, s.Commands = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), repair.Commands{Etcd: &etcdconf.Config{DataDir: "data"}}
+	s.Now, s.Commands = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), fixcmd.Commands{Etcd: &etcdconf.Config{DataDir: "data"}}
 	for id := types.ID(0xa); id <= 0xc; id++ {
 		name := id.String()
 		host := "http://" + name

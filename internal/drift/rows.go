@@ -11,8 +11,8 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/hosturl"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/shell"
 )
 
@@ -240,7 +240,7 @@ func (s *survey) moved(p discovery.Peer, m etcdclient.Member) Row {
 	if m.IsLearner { // many releases of etcd mishandle the update of a learner, see etcdclient.Client.Touch
 		return row.with(Moved, why, "correct discovery, or remove the learner and let it join again:").run(s.removal(m))
 	}
-	return row.with(Moved, why, "correct discovery, or change the URL in the cluster:").run(repair.Update(s.etcdctl(), row.ID, p.PeerURLs))
+	return row.with(Moved, why, "correct discovery, or change the URL in the cluster:").run(fixcmd.Update(s.etcdctl(), row.ID, p.PeerURLs))
 }
 
 func (s *survey) missing(p discovery.Peer) Row {

@@ -15,8 +15,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/internal/restore"
 	"github.com/etcdinit/etcdinit/internal/shell"
 	"github.com/etcdinit/etcdinit/seed"
@@ -256,8 +256,8 @@ func (b *recovery) Finish() error {
 	if err != nil {
 		return errors.Join(e, err)
 	}
-	to := repair.AsidePath(state, suffix) + "/"
-	e.Commands = append(repair.MoveAside(state, b.walDir, suffix), "mv "+shell.Word(filepath.Dir(within))+" "+shell.Word(to))
+	to := fixcmd.AsidePath(state, suffix) + "/"
+	e.Commands = append(fixcmd.MoveAside(state, b.walDir, suffix), "mv "+shell.Word(filepath.Dir(within))+" "+shell.Word(to))
 	if b.walDir != "" {
 		e.Commands = append(e.Commands, "mv "+shell.Word(wal)+" "+shell.Word(to+"rebirth-wal"))
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/dbcopy"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/progress"
-	"github.com/etcdinit/etcdinit/internal/repair"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -236,7 +236,7 @@ func (cfg *Options) stillUnused(ctx context.Context, staged *seed.Staged) error 
 
 // NextCommands returns the commands that finish a rescue: the start of the service, and the
 // correction of the URL in the cluster.
-func NextCommands(r *Options, plan *seed.Plan, c repair.Commands) []string {
+func NextCommands(r *Options, plan *seed.Plan, c fixcmd.Commands) []string {
 	commands := slices.Clone(c.Rerun)
 	listed := ""
 	for _, m := range plan.Members {
@@ -245,7 +245,7 @@ func NextCommands(r *Options, plan *seed.Plan, c repair.Commands) []string {
 		}
 	}
 	if strings.Join(r.PeerURLs, ",") != listed {
-		commands = append(commands, "until "+repair.Update(c.Etcdctl(r.Endpoints), r.As.String(), r.PeerURLs)+"; do sleep 2; done")
+		commands = append(commands, "until "+fixcmd.Update(c.Etcdctl(r.Endpoints), r.As.String(), r.PeerURLs)+"; do sleep 2; done")
 	}
 	return commands
 }

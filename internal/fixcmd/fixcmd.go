@@ -1,7 +1,7 @@
-// Package repair builds the shell commands that error messages print. Each command has the paths,
+// Package fixcmd builds the shell commands that error messages print. Each command has the paths,
 // endpoints and certificates of the run, so that it works as printed. The package runs nothing and
 // does no I/O.
-package repair
+package fixcmd
 
 import (
 	"cmp"
