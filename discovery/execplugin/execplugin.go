@@ -18,7 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/run"
+	"github.com/etcdinit/etcdinit/internal/pluginexec"
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
@@ -33,7 +33,7 @@ type provider struct {
 	timeout time.Duration
 	env     discovery.Env
 	dns     *resolve.Client
-	call    func(context.Context, run.Call) (run.Result, error)
+	call    func(context.Context, pluginexec.Call) (pluginexec.Result, error)
 
 	asking chan struct{} // a lock for info; a context can end the wait for it
 	info   *plugins.Info // of the first Discover
@@ -56,7 +56,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	}
 	p := &provider{
 		name: name, params: map[string]string{}, timeout: DefaultTimeout,
-		env: env, dns: resolve.New(env, resolve.Options{}), call: run.Do,
+		env: env, dns: resolve.New(env, resolve.Options{}), call: pluginexec.Do,
 		asking: make(chan struct{}, 1),
 	}
 	for _, key := range slices.Sorted(maps.Keys(query)) {
@@ -108,7 +108,7 @@ func (p *provider) loadInfo(ctx context.Context) (plugins.Info, error) {
 	case p.asking <- struct{}{}:
 		defer func() { <-p.asking }()
 	case <-ctx.Done():
-		return plugins.Info{}, p.notRun(ctx, context.Cause(ctx), run.Result{})
+		return plugins.Info{}, p.notRun(ctx, context.Cause(ctx), pluginexec.Result{})
 	}
 	if p.info != nil {
 		return *p.info, nil
@@ -177,10 +177,10 @@ func (p *provider) exchange(ctx context.Context, req plugins.Request) (Exchange,
 		req.Timeout = time.Until(t).Round(time.Millisecond).Seconds()
 	}
 	x := Exchange{Path: path}
-	if x.Request, err = run.Encode(req); err != nil {
+	if x.Request, err = pluginexec.Encode(req); err != nil {
 		return x, p.failure(discovery.Config, "could not be asked: "+err.Error())
 	}
-	res, err := p.call(ctx, run.Call{Path: path, Env: environ(p.envs), Request: x.Request, Stderr: p.stderr})
+	res, err := p.call(ctx, pluginexec.Call{Path: path, Env: environ(p.envs), Request: x.Request, Stderr: p.stderr})
 	x.Response, x.Status, x.Took = string(res.Stdout), res.Status, res.Took
 	if err != nil {
 		return x, p.notRun(ctx, err, res)
@@ -221,15 +221,15 @@ func (p *provider) failure(kind discovery.Kind, msg string) *discovery.Error {
 }
 
 // notRun is the error of a call that has no usable output.
-func (p *provider) notRun(ctx context.Context, err error, res run.Result) error {
-	failed, ok := errors.AsType[*run.Error](err)
+func (p *provider) notRun(ctx context.Context, err error, res pluginexec.Result) error {
+	failed, ok := errors.AsType[*pluginexec.Error](err)
 	if !ok { // the caller has stopped waiting
 		e := p.failure(discovery.Retry, "was stopped by the caller")
 		e.Err = err
 		return e
 	}
 	kind := discovery.Plugin
-	if failed.Reason == run.TimedOut || ctx.Err() != nil {
+	if failed.Reason == pluginexec.TimedOut || ctx.Err() != nil {
 		kind = discovery.Retry
 	}
 	e := p.failure(kind, failed.Msg+res.Said())

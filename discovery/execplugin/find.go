@@ -15,7 +15,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/run"
+	"github.com/etcdinit/etcdinit/internal/pluginexec"
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
@@ -42,7 +42,7 @@ func Find(dirs []string, name string) (string, error) {
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 			continue
 		}
-		if err := run.Check(path); err != nil {
+		if err := pluginexec.Check(path); err != nil {
 			return "", &discovery.Error{Kind: discovery.Plugin, Msg: "plugin " + name, Err: err}
 		}
 		return path, nil
@@ -92,7 +92,7 @@ func List(dirs []string) []Found {
 			}
 			path, err := filepath.Abs(filepath.Join(dir, e.Name()))
 			if err == nil {
-				err = run.Check(path)
+				err = pluginexec.Check(path)
 			}
 			list = append(list, Found{
 				Name: e.Name(), Path: path, Err: err,

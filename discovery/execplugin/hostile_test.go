@@ -16,7 +16,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/dnstest"
-	"github.com/etcdinit/etcdinit/internal/run"
+	"github.com/etcdinit/etcdinit/internal/pluginexec"
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
@@ -127,8 +127,8 @@ func TestHostilePlugin(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.info = &plugins.Info{}
-		p.call = func(context.Context, run.Call) (run.Result, error) {
-			return run.Result{Stdout: doc, Status: status}, nil
+		p.call = func(context.Context, pluginexec.Call) (pluginexec.Result, error) {
+			return pluginexec.Result{Stdout: doc, Status: status}, nil
 		}
 		// Only one try: a Retry, which would be repeated, ends it.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

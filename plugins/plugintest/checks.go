@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/etcdinit/etcdinit/internal/run"
+	"github.com/etcdinit/etcdinit/internal/pluginexec"
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
@@ -33,7 +33,7 @@ func (s *suite) afterPeers(do action) action {
 	}
 }
 
-func (s *suite) file(context.Context) (string, error) { return "", run.Check(s.path) }
+func (s *suite) file(context.Context) (string, error) { return "", pluginexec.Check(s.path) }
 
 func (s *suite) getInfo(ctx context.Context) (string, error) {
 	resp, err := s.answer(ctx, "info", infoRequest(), nil)

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/run"
+	"github.com/etcdinit/etcdinit/internal/pluginexec"
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
@@ -158,10 +158,10 @@ func (s *suite) checks() []check {
 }
 
 // ask calls the plugin once with raw on its stdin.
-func (s *suite) ask(ctx context.Context, raw []byte) (run.Result, error) {
+func (s *suite) ask(ctx context.Context, raw []byte) (pluginexec.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	res, err := run.Do(ctx, run.Call{Path: s.path, Env: s.Env, Request: raw})
+	res, err := pluginexec.Do(ctx, pluginexec.Call{Path: s.path, Env: s.Env, Request: raw})
 	s.mu.Lock()
 	s.left = append(s.left, res.Left...)
 	s.mu.Unlock()
@@ -200,11 +200,11 @@ func (s *suite) answer(ctx context.Context, what string, req plugins.Request, ex
 // encode writes the request on one line (rule 2.2), with the extra fields after the known
 // ones.
 func encode(req plugins.Request, extra map[string]any) ([]byte, error) {
-	line, err := run.Encode(req)
+	line, err := pluginexec.Encode(req)
 	if err != nil || len(extra) == 0 {
 		return line, err
 	}
-	more, err := run.Encode(extra)
+	more, err := pluginexec.Encode(extra)
 	return slices.Concat(bytes.TrimSuffix(line, []byte("}\n")), []byte(","), bytes.TrimPrefix(more, []byte("{"))), err
 }
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/run"
+	"github.com/etcdinit/etcdinit/internal/pluginexec"
 )
 
 // The types are copies and not aliases, so that the internal package stays free to change.
@@ -63,18 +63,18 @@ func (e *Error) Unwrap() error { return e.Err }
 // Do calls the plugin. The context should have a deadline. An exit status other than 0 is not an
 // error. An error is an *Error, or the context's error if the caller canceled the call.
 func Do(ctx context.Context, c Call) (Result, error) {
-	r, err := run.Do(ctx, run.Call{Path: c.Path, Env: c.Env, Request: c.Request, Stderr: c.Stderr})
+	r, err := pluginexec.Do(ctx, pluginexec.Call{Path: c.Path, Env: c.Env, Request: c.Request, Stderr: c.Stderr})
 	return Result{Stdout: r.Stdout, Status: r.Status, LastLine: r.LastLine, Took: r.Took, Left: r.Left}, convert(err)
 }
 
 // Check returns an *Error with the reason NotStarted unless the file may be run as a plugin. It
 // must be a regular, executable file of root or this user that other users cannot write.
 func Check(path string) error {
-	return convert(run.Check(path))
+	return convert(pluginexec.Check(path))
 }
 
 func convert(err error) error {
-	if e, ok := errors.AsType[*run.Error](err); ok {
+	if e, ok := errors.AsType[*pluginexec.Error](err); ok {
 		return &Error{Reason: Reason(e.Reason), Msg: e.Msg, Err: e.Err}
 	}
 	return err

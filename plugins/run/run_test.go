@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/run"
+	"github.com/etcdinit/etcdinit/internal/pluginexec"
 )
 
 func script(t *testing.T, body string) string {
@@ -58,14 +58,14 @@ func TestErrors(t *testing.T) {
 }
 
 func TestConstantsMatchTheImplementation(t *testing.T) {
-	for internal, public := range map[run.Reason]Reason{
-		run.NotStarted: NotStarted, run.TimedOut: TimedOut, run.Flooded: Flooded, run.HeldOpen: HeldOpen, run.Killed: Killed,
+	for internal, public := range map[pluginexec.Reason]Reason{
+		pluginexec.NotStarted: NotStarted, pluginexec.TimedOut: TimedOut, pluginexec.Flooded: Flooded, pluginexec.HeldOpen: HeldOpen, pluginexec.Killed: Killed,
 	} {
 		if Reason(internal) != public {
 			t.Errorf("the reason %d is %d in the implementation", public, internal)
 		}
 	}
-	if Grace != run.Grace {
-		t.Errorf("Grace is %s, and %s in the implementation", Grace, run.Grace)
+	if Grace != pluginexec.Grace {
+		t.Errorf("Grace is %s, and %s in the implementation", Grace, pluginexec.Grace)
 	}
 }
