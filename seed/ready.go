@@ -3,7 +3,7 @@ package seed
 import (
 	"path/filepath"
 
-	"github.com/etcdinit/etcdinit/internal/access"
+	"github.com/etcdinit/etcdinit/internal/fsaccess"
 )
 
 // Ready checks, without writing, whether the next step can be written: a disk ID and a
@@ -22,10 +22,10 @@ func Ready(st *State, spec Spec) error {
 	a := &apply{Plan: bare(spec, dirs), dirs: dirs, act: "seeding"}
 	if st.Kind == Valid {
 		a.act = "releasing"
-		return a.explain(access.Dir(filepath.Join(dirs.data, memberDir)))
+		return a.explain(fsaccess.Dir(filepath.Join(dirs.data, memberDir)))
 	}
 	for _, dir := range dirs.all() {
-		if err := a.explain(access.Dir(dir)); err != nil {
+		if err := a.explain(fsaccess.Dir(dir)); err != nil {
 			return err
 		}
 	}

@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/access"
 	"github.com/etcdinit/etcdinit/internal/decision"
 	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -76,7 +76,7 @@ func (a *agent) checkWritable(step decision.Step) error {
 		if out.path == "" {
 			continue
 		}
-		if err := access.File(out.path, out.inPlace); err != nil {
+		if err := fsaccess.File(out.path, out.inPlace); err != nil {
 			return &exit.Error{Status: exit.Write, Reason: out.reason, Msg: fmt.Sprintf("%s %s cannot be written", out.flag, out.path), Err: err}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/etcd/server/v3/auth"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/access"
+	"github.com/etcdinit/etcdinit/internal/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/smallfile"
 )
 
@@ -113,7 +113,7 @@ func readable(path string, user int) error {
 	if _, err := smallfile.Read(path); err != nil {
 		return err
 	}
-	if err := access.ClosedTo(path, user); err != nil {
+	if err := fsaccess.ClosedTo(path, user); err != nil {
 		return fmt.Errorf("etcd's user %d cannot read it: %w", user, err)
 	}
 	return nil

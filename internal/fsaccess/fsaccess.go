@@ -1,5 +1,5 @@
-// Package access checks whether something can be written, without writing.
-package access
+// Package fsaccess checks whether something can be written, without writing.
+package fsaccess
 
 import (
 	"errors"
