@@ -12,11 +12,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/drift"
 	"github.com/etcdinit/etcdinit/internal/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/exit"
 	"github.com/etcdinit/etcdinit/internal/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/health"
 	"github.com/etcdinit/etcdinit/internal/locate"
 	"github.com/etcdinit/etcdinit/internal/peerset"
 	"github.com/etcdinit/etcdinit/internal/progress"
@@ -154,10 +154,10 @@ func (a *app) runMembers(c *cli.Context) error {
 	defer cancel()
 	at := a.locate(ctx, cfg)
 	endWait := a.showIfSlow(ctx, "the members at "+strings.Join(at.Endpoints, ", "))
-	report, err := drift.Compare(ctx, drift.Options{
+	report, err := health.Compare(ctx, health.Options{
 		Peers: at.Peers, DiscoveryErr: at.Err, Endpoints: at.Endpoints, Commands: cfg.commands, Now: time.Now(),
-		Connect:             func() (drift.Cluster, error) { return at.Open(ctx, at.Endpoints) },
-		ConnectWithoutLogin: func() (drift.Cluster, error) { return etcdclient.Open(at.Endpoints, at.Access.WithoutLogin()) },
+		Connect:             func() (health.Cluster, error) { return at.Open(ctx, at.Endpoints) },
+		ConnectWithoutLogin: func() (health.Cluster, error) { return etcdclient.Open(at.Endpoints, at.Access.WithoutLogin()) },
 		HasLeader:           at.Access.HasLeader,
 	})
 	endWait()
@@ -167,7 +167,7 @@ func (a *app) runMembers(c *cli.Context) error {
 	return cmp.Or(a.printMembers(report), report.Err())
 }
 
-func (a *app) printMembers(r *drift.Report) error {
+func (a *app) printMembers(r *health.Report) error {
 	if a.asJSON {
 		return a.printJSON(r)
 	}
@@ -189,7 +189,7 @@ func (a *app) printMembers(r *drift.Report) error {
 	return nil
 }
 
-func memberCells(m drift.Row) []string {
+func memberCells(m health.Row) []string {
 	var db, applied, expires string
 	if m.Version != "" {
 		db, applied = fmt.Sprintf("%.1f", float64(m.DBSize)/1e6), strconv.FormatUint(m.Applied, 10)

@@ -1,10 +1,10 @@
-// Package drift checks a running cluster and compares its members with the discovered peers. It
+// Package health checks a running cluster and compares its members with the discovered peers. It
 // reports each problem with its cause and its fix, and changes nothing. It implements etcdinit
 // members.
 //
 // A failed request is reported as "cannot ask". It is never evidence that a member is missing or
 // that the quorum is lost.
-package drift
+package health
 
 import (
 	"context"
