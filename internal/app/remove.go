@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/shrink"
+	"github.com/etcdinit/etcdinit/internal/removal"
 	"github.com/etcdinit/etcdinit/internal/sleep"
 )
 
@@ -72,8 +72,8 @@ func (a *app) runRemove(c *cli.Context) error {
 		return err
 	}
 	// This comes first, because the certificates and the password may not exist yet either.
-	if name := c.String("if-exists"); name != "" && shrink.NoCluster(c.Context, net.DefaultResolver, name, endpoints(c)) {
-		return a.print(shrink.Result{DryRun: c.Bool("dry-run"), Members: []shrink.Target{}, Unconfirmed: true},
+	if name := c.String("if-exists"); name != "" && removal.NoCluster(c.Context, net.DefaultResolver, name, endpoints(c)) {
+		return a.print(removal.Result{DryRun: c.Bool("dry-run"), Members: []removal.Target{}, Unconfirmed: true},
 			"there is no cluster yet: neither "+name+" nor a member is in DNS")
 	}
 	cfg, err := a.membersConfig(c)
@@ -92,10 +92,10 @@ func (a *app) runRemove(c *cli.Context) error {
 			Details: []string{exit.Detail("error", exit.Describe(at.Err).Msg)},
 		}.Warn(a.log)
 	}
-	result, err := shrink.Remove(ctx, shrink.Options{
+	result, err := removal.Remove(ctx, removal.Options{
 		Members: c.Args().Slice(), Endpoints: at.Endpoints, Peers: at.Peers, DryRun: c.Bool("dry-run"), Log: a.log, OnWait: a.progress.Show,
 		DownTo: c.Int("down-to"), LocalMembers: at.Access.LocalMembers,
-		Connect: func(endpoints []string) (shrink.Cluster, error) { return at.Open(ctx, endpoints) },
+		Connect: func(endpoints []string) (removal.Cluster, error) { return at.Open(ctx, endpoints) },
 	})
 	if result == nil {
 		return err
@@ -103,7 +103,7 @@ func (a *app) runRemove(c *cli.Context) error {
 	return cmp.Or(err, a.print(result, removalText(result, err == nil)))
 }
 
-func removalText(r *shrink.Result, complete bool) string {
+func removalText(r *removal.Result, complete bool) string {
 	var lines []string
 	for _, m := range r.Members {
 		lines = append(lines, fmt.Sprintf("%s: %s", m, m.Outcome))

@@ -1,4 +1,4 @@
-// Package shrink removes members from a running cluster without losing its quorum. It implements
+// Package removal removes members from a running cluster without losing its quorum. It implements
 // etcdinit members remove, and never touches a data directory.
 //
 // The arguments are resolved to member IDs once (see resolve); --down-to chooses the members in each
@@ -18,7 +18,7 @@
 // In this order the healthy voters stay a quorum after every step, if they are one after the last.
 // A change that etcd refuses for now is repeated in the next round. A wait ends at the timeout with
 // status 34. A dry run makes one round, changes nothing and does not wait.
-package shrink
+package removal
 
 import (
 	"cmp"
