@@ -139,7 +139,8 @@ func TestReport(t *testing.T) {
 		r := s.report()
 		text := fmt.Sprint(r.Summary(), r.Findings(), r.Err())
 		row := r.Members[slices.IndexFunc(r.Members, func(row Row) bool { return row.Name == "c" })]
-		if row.State != tt.state || string(exit.ReasonOf(r.Err())) != tt.reason || !strings.Contains(text, tt.want) || strings.Contains(text, tt.never) {
+		if row.State != tt.state || string(exit.ReasonOf(r.Err())) != tt.reason ||
+			!strings.Contains(text, tt.want) || strings.Contains(text, tt.never) {
 			t.Errorf("%s: state %q, reason %q: %s", tt.name, row.State, exit.ReasonOf(r.Err()), text)
 		}
 	}

@@ -50,7 +50,7 @@ func TestSurplus(t *testing.T) {
 		for _, m := range members {
 			got = append(got, names[m.ID])
 		}
-		if strings.Join(got, " ") != tt.want || (refusal != nil) != (tt.reason != "") || refusal != nil && refusal.Reason != tt.reason {
+		if strings.Join(got, " ") != tt.want || (refusal != nil) != (tt.reason != "") || refusal != nil && string(refusal.Reason) != tt.reason {
 			t.Errorf("%s: got %v, %v", tt.name, got, refusal)
 		}
 	}

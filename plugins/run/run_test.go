@@ -59,7 +59,8 @@ func TestErrors(t *testing.T) {
 
 func TestConstantsMatchTheImplementation(t *testing.T) {
 	for internal, public := range map[pluginexec.Reason]Reason{
-		pluginexec.NotStarted: NotStarted, pluginexec.TimedOut: TimedOut, pluginexec.Flooded: Flooded, pluginexec.HeldOpen: HeldOpen, pluginexec.Killed: Killed,
+		pluginexec.NotStarted: NotStarted, pluginexec.TimedOut: TimedOut, pluginexec.Flooded: Flooded,
+		pluginexec.HeldOpen: HeldOpen, pluginexec.Killed: Killed,
 	} {
 		if Reason(internal) != public {
 			t.Errorf("the reason %d is %d in the implementation", public, internal)
