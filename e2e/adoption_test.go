@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -70,7 +71,8 @@ func TestReplaceMemberWithCapitalsInItsURL(t *testing.T) {
 	procs, lost := c.start(version), c.hosts[2]
 	for _, m := range lost.Members() {
 		if m.Name == lost.Name {
-			lost.Etcdctl("member", "update", fmt.Sprintf("%x", m.ID), "--peer-urls", "http"+strings.ToUpper(m.PeerURLs[0][len("http"):]))
+			lost.Etcdctl("member", "update", strconv.FormatUint(m.ID, 16),
+				"--peer-urls", "http"+strings.ToUpper(m.PeerURLs[0][len("http"):]))
 		}
 	}
 	procs[2].Kill()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,7 +43,7 @@ func TestHungLocationObeysTimeoutAndSignal(t *testing.T) {
 	} {
 		start := func(timeout string) *lab.Proc {
 			n := len(timedOut) + len(stopped)
-			line := strings.NewReplacer("PLACE", location, "DATA", fmt.Sprint("data", n), "PORT", fmt.Sprint(2380+n)).Replace(command)
+			line := strings.NewReplacer("PLACE", location, "DATA", fmt.Sprint("data", n), "PORT", strconv.Itoa(2380+n)).Replace(command)
 			return h.Start(etcdinit, append(strings.Fields(line), "--timeout", timeout)...)
 		}
 		timedOut = append(timedOut, start("3s"))

@@ -150,7 +150,8 @@ func (c *cluster) audit(ctx context.Context, nodes []*node) {
 		if len(doubted) == 0 {
 			break
 		}
-		if c.appeal(ctx, doubted[0]); c.failed {
+		c.appeal(ctx, doubted[0])
+		if c.failed {
 			return
 		}
 	}

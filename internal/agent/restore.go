@@ -41,7 +41,8 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 		a.staging.Store(false)
 		a.pause = min(max(2*a.pause, maxPause/8), maxPause)
 		a.reportWait(ctx, a.pause, got.Wait)
-		if a.awaitNews(ctx, a.pause); sleep.Canceled(ctx) {
+		a.awaitNews(ctx, a.pause)
+		if sleep.Canceled(ctx) {
 			return a.interrupted(context.Cause(ctx))
 		}
 	case got.Stopped != nil:

@@ -75,8 +75,9 @@ func defaultHints(reason exit.Reason) []string {
 		return []string{"run etcdinit as the user that owns the data directory"}
 	case exit.ReasonInUse:
 		return []string{"stop the other etcd or etcdinit, then run again"}
+	default: // the others have hints of their own
+		return nil
 	}
-	return nil
 }
 
 // lookAtLocation lists the commands that show why a snapshot cannot be saved.

@@ -174,7 +174,8 @@ func (a *app) startSelf(args []string) (*exec.Cmd, error) {
 	}
 	child := exec.Command(self, args...) //nolint:noctx // no context survives the exec of etcd
 	child.Env, child.Stdout, child.Stderr = a.Environ, os.Stderr, os.Stderr
-	return child, child.Start()
+	err = child.Start()
+	return child, err
 }
 
 // promoteBeside starts a promotion that ends with this process, which is about to become etcd. If it

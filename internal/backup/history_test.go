@@ -249,7 +249,8 @@ func TestHistories(t *testing.T) {
 			}
 		})
 	}
-	if t.Log(count); len(count) != 5 || count["restored the last snapshot"] < count["reported a problem"] {
+	t.Log(count)
+	if len(count) != 5 || count["restored the last snapshot"] < count["reported a problem"] {
 		t.Error("the histories miss an outcome, or most runs report a problem")
 	}
 }

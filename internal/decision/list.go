@@ -43,18 +43,16 @@ func addedRows() []Row {
 func NeverStarted(v *barrier.View) (answer barrier.EtcdAnswer, ok bool) {
 	var id string
 	for i := range v.Peers {
-		if p := &v.Peers[i]; runs(p, nil) {
-			this := barrier.EtcdAnswer{ProbeResult: p.Last}
-			me, listed := this.MemberAt(v.Plan.Me().PeerURLs)
-			if !listed {
-				continue
-			}
-			if me.Started || ok && (me.ID != id || this.ClusterID != answer.ClusterID) {
-				return answer, false
-			}
-			if !ok || len(this.Members) > len(answer.Members) {
-				answer, id, ok = this, me.ID, true
-			}
+		this := barrier.EtcdAnswer{ProbeResult: v.Peers[i].Last}
+		me, listed := this.MemberAt(v.Plan.Me().PeerURLs)
+		if !listed || !runs(&v.Peers[i], nil) {
+			continue
+		}
+		if me.Started || ok && (me.ID != id || this.ClusterID != answer.ClusterID) {
+			return answer, false
+		}
+		if !ok || len(this.Members) > len(answer.Members) {
+			answer, id, ok = this, me.ID, true
 		}
 	}
 	return answer, ok

@@ -19,14 +19,16 @@ func TestPromotionEndsWithItsEtcd(t *testing.T) {
 	}
 	for _, p := range []*os.Process{etcd.Process, nil} {
 		ctx, stop := WhileRunning(t.Context(), p)
-		if stop(); errors.Is(context.Cause(ctx), ErrEtcdGone) {
+		stop()
+		if errors.Is(context.Cause(ctx), ErrEtcdGone) {
 			t.Errorf("process %v: %v", p, context.Cause(ctx))
 		}
 	}
 	ctx, stop := WhileRunning(t.Context(), etcd.Process)
 	defer stop()
 	_, _ = etcd.Process.Kill(), etcd.Wait()
-	if <-ctx.Done(); !errors.Is(context.Cause(ctx), ErrEtcdGone) {
+	<-ctx.Done()
+	if !errors.Is(context.Cause(ctx), ErrEtcdGone) {
 		t.Errorf("after the exit: %v", context.Cause(ctx))
 	}
 }

@@ -103,8 +103,8 @@ func (w *world) stopAll() {
 	}
 }
 
-func (w *world) running(cluster string) int {
-	return count(w.nodes, func(p *process) bool { return p.running && p.disk.Cluster == cluster })
+func (w *world) runningOld() int {
+	return count(w.nodes, func(p *process) bool { return p.running && p.disk.Cluster == "old" })
 }
 
 // replaceCluster starts a new cluster on all nodes, and returns the old disks.
@@ -146,7 +146,7 @@ func (w *world) oldDisksReturn(old []*process) error {
 		w.restart(i + 1)
 		for range 10 {
 			w.restart(back[w.IntN(len(back))])
-			if w.running("old") > len(w.nodes)/2 {
+			if w.runningOld() > len(w.nodes)/2 {
 				return fmt.Errorf("the old disks %v have a quorum", back)
 			}
 		}
@@ -251,11 +251,11 @@ func scenarios() map[string]func(*world) error {
 				p.members, p.removed, p.running = w.all[1:], []int{0}, p == w.nodes[1] || w.IntN(2) == 0
 			}
 			r := w.check(w.nodes[0])
-			if quorum := w.running("old") > (len(w.nodes)-1)/2; r.Quorum != quorum {
-				return fmt.Errorf("quorum %t with %d running members", r.Quorum, w.running("old"))
+			if quorum := w.runningOld() > (len(w.nodes)-1)/2; r.Quorum != quorum {
+				return fmt.Errorf("quorum %t with %d running members", r.Quorum, w.runningOld())
 			}
-			if proven := w.running("old") > len(w.nodes)/2; (r.Proof == Proven) != proven {
-				return fmt.Errorf("proof %d with %d running members", r.Proof, w.running("old"))
+			if proven := w.runningOld() > len(w.nodes)/2; (r.Proof == Proven) != proven {
+				return fmt.Errorf("proof %d with %d running members", r.Proof, w.runningOld())
 			}
 			return want(r.Verdict, Removed)
 		},

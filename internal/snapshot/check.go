@@ -49,7 +49,8 @@ func (s *Source) Check(ctx context.Context, o CheckOptions) (*seed.Content, erro
 			return seed.ReadStream(ctx, file, o.TempDir)
 		}
 		return seed.ReadSnapshot(ctx, file.Name, o.Unchecked, func(read, size int64) {
-			if progress.Progress(); read >= size {
+			progress.Progress()
+			if read >= size {
 				progress.Allow(size) // for the check of the database
 			}
 			o.OnRead(read, size)

@@ -138,8 +138,10 @@ func TestNewest(t *testing.T) {
 		{
 			name: "certificates, a program and a signature",
 			files: []stored{
-				{"a", 1, low}, {"pki.tar.gz", 2, gzipped(t, tarred(t, noise))},
-				{"etcdutl", 3, append([]byte("\x7fELF"), noise...)}, {"a.sig", 4, noise[:600]},
+				{"a", 1, low},
+				{"pki.tar.gz", 2, gzipped(t, tarred(t, noise))},
+				{"etcdutl", 3, append([]byte("\x7fELF"), noise...)},
+				{"a.sig", 4, noise[:600]},
 			},
 			want: 0, before: empty,
 		},

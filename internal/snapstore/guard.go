@@ -113,7 +113,8 @@ func (g guardedDirectory) Put(ctx context.Context, name string, sizeHint int64, 
 			w := unwatched.(*fileWriter) //nolint:errcheck // a directory has no other writer
 			progress.Pause()             // the source has its own limits
 			err := write(watchedWriter{w, progress})
-			if progress.Progress(); err == nil {
+			progress.Progress()
+			if err == nil {
 				progress.Allow(w.written) // some file systems upload the whole file in the final sync
 			}
 			return err

@@ -63,7 +63,8 @@ func TestFileThatHangsInARead(t *testing.T) {
 
 func TestFileSystemWithoutRename(t *testing.T) {
 	err := directory{}.failure("write", "f", &os.LinkError{Op: "rename", Err: syscall.ENOSYS})
-	if wantReason(t, err, exit.Config, "backup-rejected"); !matches("s3://", exit.Describe(err).Text()) {
+	wantReason(t, err, exit.Config, "backup-rejected")
+	if !matches("s3://", exit.Describe(err).Text()) {
 		t.Errorf("no hint: %v", err)
 	}
 }

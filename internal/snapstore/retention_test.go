@@ -241,7 +241,8 @@ func TestExpiredAfterARestore(t *testing.T) {
 		{"its highest revision stays", restored, false, []Snapshot{old[0], taken(9*hour, theirs, 99)}, old[1:2]},
 		{"the smallest first restore", 90 + 1e9, false, old[:1], old[1:2]},
 		{
-			"a second restore soon after", restored + 1e5, false, []Snapshot{taken(hour, theirs, restored)},
+			"a second restore soon after", restored + 1e5, false,
+			[]Snapshot{taken(hour, theirs, restored)},
 			[]Snapshot{taken(2*hour, theirs, restored)},
 		},
 		{"a busy cluster that started empty", 89 + 1e9, false, old, nil},
@@ -253,7 +254,8 @@ func TestExpiredAfterARestore(t *testing.T) {
 			[]Snapshot{taken(2*hour, ours, restored)},
 		},
 		{
-			"also without a restore", 100, true, []Snapshot{taken(hour, ours, 100), old[0], taken(9*hour, ours, 1)},
+			"also without a restore", 100, true,
+			[]Snapshot{taken(hour, ours, 100), old[0], taken(9*hour, ours, 1)},
 			[]Snapshot{taken(8*hour, ours, 2)},
 		},
 	} {
