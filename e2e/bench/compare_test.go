@@ -52,9 +52,9 @@ func build(b *testing.B) binaries {
 }
 
 // compare runs the current binary, the baseline and the other variants once in each iteration. It
-// reports the median of each unit and the slowest run. The units of all variants but the current
-// binary begin with the variant's name, and "vs-NAME" is the current binary's median time divided
-// by that variant's.
+// reports the median of each unit, and of the time also the mean, the 90th percentile and the maximum.
+// The units of all variants but the current binary begin with the variant's name, and "vs-NAME" is the
+// current binary's median time divided by that variant's.
 func (bin binaries) compare(b *testing.B, run func(etcdinit string) sample, others ...variant) {
 	b.Helper()
 	variants := append([]variant{{run: func() sample { return run(bin.current) }}}, others...)
@@ -79,11 +79,21 @@ func (bin binaries) compare(b *testing.B, run func(etcdinit string) sample, othe
 			prefix = name + "-"
 			b.ReportMetric(quantile(values[""][timeUnit], 0.5)/quantile(units[timeUnit], 0.5), "vs-"+name)
 		}
+		b.ReportMetric(mean(units[timeUnit]), prefix+"mean-ns")
+		b.ReportMetric(quantile(units[timeUnit], 0.9), prefix+"p90-ns")
 		b.ReportMetric(slices.Max(units[timeUnit]), prefix+"slowest-ns")
 		for unit, list := range units {
 			b.ReportMetric(quantile(list, 0.5), prefix+unit)
 		}
 	}
+}
+
+func mean(list []float64) float64 {
+	sum := 0.0
+	for _, value := range list {
+		sum += value
+	}
+	return sum / float64(len(list))
 }
 
 // quantile returns the q-quantile of a list that is not empty, with linear interpolation.

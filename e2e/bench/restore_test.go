@@ -26,7 +26,8 @@ import (
 // defaultMegabytes is the size of a large database, unless ETCDINIT_BENCH_MB is set.
 const defaultMegabytes = 1250
 
-// BenchmarkRestore measures the restore of one member from a large snapshot, against etcdutl.
+// BenchmarkRestore measures the restore of one member from a large snapshot, against etcdutl and
+// against the least that any restore does.
 func BenchmarkRestore(b *testing.B) {
 	bin := build(b)
 	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
@@ -51,9 +52,24 @@ func BenchmarkRestore(b *testing.B) {
 					args = append(args, "--bump-revision", bump, "--mark-compacted")
 				}
 				return measure(etcdutl, args...)
+			}}, variant{"floor", func() sample {
+				defer h.Wipe("copy.db")
+				began := time.Now()
+				copyHashAndSync(b, snapshot, h.Path("copy.db"))
+				return took(time.Since(began))
 			}})
 		})
 	}
+}
+
+func copyHashAndSync(b *testing.B, from, to string) {
+	b.Helper()
+	in, err := os.Open(from)
+	must(b, err)
+	out, err := os.Create(to)
+	must(b, err)
+	_, err = io.CopyBuffer(struct{ io.Writer }{out}, io.TeeReader(in, sha256.New()), make([]byte, 1<<20)) // a file would ignore the buffer
+	must(b, errors.Join(err, out.Sync(), out.Close(), in.Close()))
 }
 
 // initAlone returns the arguments of etcdinit for a cluster of one member.
