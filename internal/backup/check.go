@@ -73,7 +73,7 @@ func (c *checker) Write(p []byte) (int, error) {
 // check returns a *damageError, the cause of ctx, or nil. After nil, c.failure says whether it could check.
 func (c *checker) check(ctx context.Context) error {
 	if c.failure != nil {
-		return nil //nolint:nilerr // the snapshot is stored without the check
+		return nil // the snapshot is stored without the check
 	}
 	damage := seed.CheckSnapshot(readerAtFunc(func(p []byte, offset int64) (n int, err error) {
 		if err = context.Cause(ctx); err == nil {
