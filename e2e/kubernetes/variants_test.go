@@ -372,6 +372,7 @@ transformers: [../parameters]
 		t.Errorf("the key is %q on the fifth member, want hello", got)
 	}
 
+	must(t, "kubectl -n heal rollout status statefulset/etcd --timeout=3m") // the first three restart for the new number
 	read(t, "deploy/kubernetes/README.md").runIn(t, ns, "Fewer members", 0)
 	must(t, "kubectl apply -k %s", overlay("heal", "../components/heal"))
 	must(t, "kubectl -n heal wait --for=delete pod/etcd-3 pod/etcd-4 --timeout=1m && kubectl -n heal delete pvc data-etcd-3 data-etcd-4")
