@@ -96,6 +96,9 @@ func quickStart(m *machines) {
 // the same time: each must end with status 0.
 func TestHelpExamples(t *testing.T) {
 	c := newMachines(t, 3)
+	c.Setenv("ETCDINIT_SIZE", "3") // as a unit does
+	c.sh(c.hosts[0], "mkdir -p /var/backups && mount -t tmpfs backups /var/backups && mkdir -p /var/backups/etcd/snapshots")
+	daily := regexp.MustCompile(`^etcdinit (members|snapshot)`)
 	example := regexp.MustCompile(`(?m)^ {6}((?:etcdinit|etcd) (?:.*\\\n)*.*)$`)
 	for _, command := range [][]string{{"--help"}, {"init", "--help"}, {"exec", "--help"}} {
 		examples := example.FindAllStringSubmatch(c.hosts[0].MustRun(etcdinit, command...), -1)
@@ -104,6 +107,9 @@ func TestHelpExamples(t *testing.T) {
 		}
 		for i, m := range examples {
 			line := m[1]
+			if daily.MatchString(line) { // it has run beside the cluster of an earlier example
+				continue
+			}
 			t.Log(line)
 			if strings.HasPrefix(line, "etcdinit ") { // an etcd uses the result of the line before it
 				c.Each(c.hosts, func(h *lab.Host) { h.Wipe("machine/lib/etcd") })
@@ -126,6 +132,11 @@ func TestHelpExamples(t *testing.T) {
 				}
 				return nil
 			})
+			for _, later := range examples[i+1:] {
+				if daily.MatchString(later[1]) {
+					c.await(later[1])
+				}
+			}
 			for _, p := range procs {
 				p.Kill()
 			}

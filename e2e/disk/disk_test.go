@@ -160,7 +160,11 @@ func TestCheckLog(t *testing.T) {
 			newDB, newLog := m.read(db), m.read(segment)
 
 			m.write(segment, oldLog)
-			m.refused("the log is an older copy")
+			if version < "3.6" {
+				m.refused("the log is an older copy")
+			} else if err := seed.CheckLog(m.inspect()); err != nil { // a crash of a follower leaves the same
+				t.Errorf("a database that is ahead of its log: %v", err)
+			}
 
 			m.write(segment, newLog)
 			m.write(db, oldDB)
