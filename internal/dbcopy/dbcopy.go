@@ -52,7 +52,7 @@ func ForJoin(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.Li
 		if err != nil {
 			return donor, cmp.Or(failed, err)
 		}
-		if err = o.replaceSeed(ctx, donor, need); err == nil || !othersMayDoBetter(ctx, err) {
+		if err = o.replaceSeed(ctx, cluster, donor, need); err == nil || !othersMayDoBetter(ctx, err) {
 			return donor, err
 		}
 		failed = err
@@ -64,13 +64,15 @@ func ForJoin(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.Li
 }
 
 // replaceSeed reads one member's database into the seed.
-func (o *Options) replaceSeed(ctx context.Context, donor Donor, need uint64) error {
+func (o *Options) replaceSeed(ctx context.Context, cluster etcdclient.Cluster, donor Donor, need uint64) error {
 	link, err := o.Connect([]string{donor.Endpoint}, o.Dial)
 	if err != nil {
 		return err
 	}
 	defer link.Close()
-	r := reader{link: link, donor: donor, spec: o.Spec, log: o.Log, onWait: o.OnWait, onData: o.OnData, over: true, need: need}
+	r := reader{
+		link: link, beside: cluster, donor: donor, spec: o.Spec, log: o.Log, onWait: o.OnWait, onData: o.OnData, over: true, need: need,
+	}
 	for range maxTries {
 		var staged *seed.Staged
 		if staged, err = r.read(ctx); err != nil {

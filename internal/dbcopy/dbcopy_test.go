@@ -163,31 +163,55 @@ func TestReaderTerm(t *testing.T) {
 	}
 }
 
+// pause is a part of a stream that has no data and takes this long.
+type pause time.Duration
+
+func (p pause) Read([]byte) (int, error) {
+	<-time.After(time.Duration(p))
+	return 0, io.EOF
+}
+
+// silent is a member that does not answer a status request.
+type silent struct{ etcdclient.Cluster }
+
+func (silent) Status(context.Context, string) (etcdclient.Status, error) {
+	return etcdclient.Status{}, context.DeadlineExceeded
+}
+
 // TestReaderOverflow: if more entries would come than the leader keeps, the read ends early,
-// with the reason.
+// with the reason. Without the donor's own answer about them, it goes on.
 func TestReaderOverflow(t *testing.T) {
 	t.Parallel()
-	const gb = 1 << 30
-	link := &scripted{statuses: []etcdclient.Status{
-		{MemberID: 1, Term: 1, DBSize: gb}, {MemberID: 1, Term: 1, DBSize: gb, Applied: 100_000},
-	}}
-	stream := &clustertest.Endless{}
-	link.image = func() io.Reader { return stream }
-	dir := t.TempDir()
-	r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
-	var shown string
-	r.onWait = func(w progress.Wait) { shown = w.Cause }
-	_, err := r.read(t.Context())
-	if !strings.Contains(shown, " of 1074 MB, ") || !strings.HasSuffix(shown, " left") {
-		t.Errorf("the progress was %q", shown)
+	const gb, sent = 1 << 30, smallDB + 8<<20
+	busy := func(id types.ID) etcdclient.Cluster {
+		return &scripted{statuses: []etcdclient.Status{{MemberID: id, Term: 1, DBSize: gb, Applied: 100_000}}}
 	}
-	var none NoDonorError
-	if !errors.As(err, &none) || !strings.Contains(err.Error(),
-		"and the leader keeps 5000") || stream.Offset < smallDB || stream.Offset > 2*smallDB {
-		t.Errorf("%v after %d bytes", err, stream.Offset)
-	}
-	if st, err := seed.Inspect(dir, ""); err != nil || len(st.Staged)+len(st.Leftovers) > 0 {
-		t.Errorf("left behind: %+v, %v", st, err)
+	for name, tt := range map[string]struct {
+		beside etcdclient.Cluster
+		early  bool
+	}{"busy": {busy(1), true}, "another member answers": {busy(2), false}, "no answer": {silent{}, false}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			stream, dir, shown := &clustertest.Endless{}, t.TempDir(), ""
+			link := &scripted{statuses: []etcdclient.Status{{MemberID: 1, Term: 1, DBSize: gb}}, image: func() io.Reader {
+				return io.MultiReader(io.LimitReader(stream, smallDB), pause(rateTime), io.LimitReader(stream, sent-smallDB))
+			}}
+			r := reader{
+				link: link, beside: tt.beside, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop(),
+				onWait: func(w progress.Wait) { shown = w.Cause },
+			}
+			_, err := r.read(t.Context())
+			if !strings.Contains(shown, " of 1074 MB, ") || !strings.HasSuffix(shown, " left") {
+				t.Errorf("the progress was %q", shown)
+			}
+			none, _ := errors.AsType[NoDonorError](err)
+			if strings.Contains(string(none), "and the leader keeps 5000") != tt.early || (stream.Offset < sent) != tt.early {
+				t.Errorf("%v after %d bytes", err, stream.Offset)
+			}
+			if st, err := seed.Inspect(dir, ""); err != nil || len(st.Staged)+len(st.Leftovers) > 0 {
+				t.Errorf("left behind: %+v, %v", st, err)
+			}
+		})
 	}
 }
 

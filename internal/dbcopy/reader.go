@@ -29,6 +29,7 @@ func predictEntries(rate float64, size, read int64, took time.Duration) float64 
 // reader reads the database of one member.
 type reader struct {
 	link   etcdclient.Cluster
+	beside etcdclient.Cluster // for requests during the stream: a failed one on link would end it; nil if slow
 	donor  Donor
 	spec   seed.Spec
 	log    *zap.Logger
@@ -73,11 +74,11 @@ func (r *reader) caughtUp(ctx context.Context) (etcdclient.Status, error) {
 func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 	var seen string
 	for range maxTries {
-		before, rate, err := r.pace(ctx)
+		before, err := r.caughtUp(ctx)
 		if err != nil {
 			return nil, err
 		}
-		staged, err := r.stage(ctx, before, rate)
+		staged, err := r.stage(ctx, before)
 		if err != nil {
 			return nil, err
 		}
@@ -108,28 +109,24 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 	return nil, e
 }
 
-// pace measures how many entries come per second. It asks the member twice if its database is
-// large.
-func (r *reader) pace(ctx context.Context) (etcdclient.Status, float64, error) {
-	first, err := r.caughtUp(ctx)
-	if err != nil || r.slow || first.DBSize <= smallDB {
-		return first, 0, err
+// writeRate is how many entries per second the member has applied since it had the given status. It is 0
+// if the member does not say, because read checks the number of entries again at the end.
+func (r *reader) writeRate(ctx context.Context, before etcdclient.Status, since time.Time) float64 {
+	now, err := r.beside.Status(ctx, r.donor.Endpoint)
+	if err != nil || now.MemberID != before.MemberID {
+		return 0
 	}
-	began := time.Now()
-	if err := sleep.For(ctx, rateTime); err != nil {
-		return first, 0, err
-	}
-	second, err := r.status(ctx)
-	return second, float64(second.Applied-min(second.Applied, first.Applied)) / time.Since(began).Seconds(), err
+	return float64(now.Applied-min(now.Applied, before.Applied)) / time.Since(since).Seconds()
 }
 
-func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float64) (*seed.Staged, error) {
+func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Staged, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	ctx, transfer := stall.Watch(ctx, cmp.Or(r.stall, StallTime)) // if the member is gone, its client retries forever
 	defer transfer.Stop()
 	transfer.Pause()
 	pace, began := progress.NewPace(), time.Now()
+	rate, measured := 0.0, r.slow
 	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
 		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
@@ -144,7 +141,10 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status, rate float
 			return body, -1, time.Time{}, nil
 		},
 		Progress: func(read, _ int64) {
-			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail && read >= smallDB {
+			if !measured && read >= smallDB && time.Since(began) >= rateTime {
+				rate, measured = r.writeRate(ctx, status, began), true
+			}
+			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail {
 				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would arrive while %d MB are copied (%.0f a second), and the leader keeps 5000",
 					n, status.DBSize/1e6, rate)))
 			}
@@ -168,6 +168,6 @@ const (
 	// catchUpTime is how long a member has to apply what its cluster has committed.
 	catchUpTime  = 10 * time.Second
 	catchUpPause = 100 * time.Millisecond
-	// rateTime is how long the entries of a cluster are counted to know their rate.
+	// rateTime is how long, from the start of a copy, the entries of a cluster are counted to know their rate.
 	rateTime = time.Second
 )
