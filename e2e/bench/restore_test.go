@@ -38,11 +38,7 @@ func BenchmarkRestore(b *testing.B) {
 			snapshot := writeSnapshot(b, bin.current, h, megabytes)
 			measure := func(program string, args ...string) sample {
 				defer h.Wipe("data")
-				began := time.Now()
-				p := h.Start(program, args...)
-				memory := peakMemory(p)
-				succeed(b, p)
-				return sample{timeUnit: float64(p.Ended().Sub(began)), "memory-B": memory}
+				return inTurn(b, h, append([]string{program}, args...))
 			}
 			bin.compare(b, func(etcdinit string) sample {
 				return measure(etcdinit, initAlone(h, "--etcd-version", "3.7.0", "--restore-snapshot", snapshot, "--restore-bump-revision", bump)...)
@@ -54,6 +50,7 @@ func BenchmarkRestore(b *testing.B) {
 				return measure(etcdutl, args...)
 			}}, variant{"floor", func() sample {
 				defer h.Wipe("copy.db")
+				h.MustRun("sync")
 				began := time.Now()
 				copyHashAndSync(b, snapshot, h.Path("copy.db"))
 				return took(time.Since(began))
