@@ -142,7 +142,9 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 		},
 		Progress: func(read, _ int64) {
 			if !measured && read >= smallDB && time.Since(began) >= rateTime {
+				asked := time.Now()
 				rate, measured = r.writeRate(ctx, status, began), true
+				began = began.Add(time.Since(asked)) // the stream stood still, which says nothing about its speed
 			}
 			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail {
 				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would arrive while %d MB are copied (%.0f a second), and the leader keeps 5000",
