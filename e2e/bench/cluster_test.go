@@ -96,11 +96,19 @@ func (c *cluster) awaitReconfigurable() {
 	must(c.b, sleep.For(c.b.Context(), 5200*time.Millisecond))
 }
 
-// join makes a host a voter of the running cluster with etcdinit.
-func (c *cluster) join(etcdinit string, h *lab.Host, flags ...string) {
+// join makes a host a voter of the running cluster with etcdinit, and returns the time of each step.
+func (c *cluster) join(etcdinit string, h *lab.Host, flags ...string) sample {
 	c.b.Helper()
+	began := time.Now()
 	c.start(etcdinit, h, flags...)
-	h.MustRun(etcdinit, "promote", "--wait", "--timeout", "3m", "--config-file", "etcd.yaml")
+	seeded := time.Now()
+	promote := h.Start(etcdinit, "promote", "--wait", "--timeout", "3m", "--config-file", "etcd.yaml")
+	c.etcd[slices.Index(c.hosts, h)].WaitLog("ready to serve client requests", 3*time.Minute)
+	serving := time.Now()
+	succeed(c.b, promote)
+	return sample{
+		"init-ns": float64(seeded.Sub(began)), "etcd-start-ns": float64(serving.Sub(seeded)), "promote-ns": float64(time.Since(serving)),
+	}
 }
 
 // joinStock makes a host a voter with etcdctl: it adds a learner and promotes it as soon as etcd

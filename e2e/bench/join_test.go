@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -55,14 +56,19 @@ func BenchmarkJoin(b *testing.B) {
 		joiner := c.hosts[3]
 		measure := func(join func()) sample {
 			c.awaitReconfigurable()
+			began := time.Now()
 			result := c.underLoad(rate, join)
 			c.Healthy(c.members...)
+			result["healthy-ns"] = float64(time.Since(began)) // etcd promotes a learner that is still opening its database
 			c.hosts[0].RemoveMember(c.memberID(joiner))
 			c.wipe(joiner)
 			return result
 		}
 		bin.compare(b, func(etcdinit string) sample {
-			return measure(func() { c.join(etcdinit, joiner, "--if-running", "join") })
+			var steps sample
+			result := measure(func() { steps = c.join(etcdinit, joiner, "--if-running", "join") })
+			maps.Copy(result, steps)
+			return result
 		}, variant{"stock", func() sample {
 			return measure(func() { c.joinStock(joiner) })
 		}})
