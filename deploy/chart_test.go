@@ -366,6 +366,14 @@ func TestChartProbesExistInThatEtcd(t *testing.T) {
 	}
 }
 
+func TestChartLivenessThreshold(t *testing.T) {
+	t.Parallel()
+	for set, want := range map[string]string{"40": "40", "null": "8"} { // null: helm upgrade --reuse-values from an older chart
+		pod := podSpec(chart(t, "--set", "livenessFailureThreshold="+set)["StatefulSet etcd/etcd"])
+		expect(t, at(pod, "containers/etcd"), map[string]string{"livenessProbe/failureThreshold": want})
+	}
+}
+
 func TestChartNamesAndLabelsAreValid(t *testing.T) {
 	t.Parallel()
 	tag := "v3.6.16@sha256:" + strings.Repeat("a", 64)

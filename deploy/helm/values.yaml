@@ -235,6 +235,8 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 
+# A member is restarted after this many failed probes of 15 seconds. It fails them while it defragments.
+livenessFailureThreshold: 8
 terminationGracePeriodSeconds: 30
 priorityClassName: ""
 nodeSelector: {}

@@ -163,7 +163,7 @@ spec:
       httpGet: {path: {{ $live }}, port: metrics}
       periodSeconds: 10
       timeoutSeconds: 15
-      failureThreshold: 8
+      failureThreshold: {{ .Values.livenessFailureThreshold | default 8 }}
     readinessProbe:
       httpGet: {path: {{ $ready }}, port: metrics}
       periodSeconds: 2
