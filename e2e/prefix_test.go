@@ -95,6 +95,11 @@ func (u *stockUnits) add(members []*lab.Host, prefix ...string) {
 	added := before[slices.IndexFunc(before, func(m listed) bool { return m.Name == "" })].ID
 	u.install(h, members, "existing")
 	u.start(h, prefix...).WaitLog("ready to serve client requests", time.Minute)
+	if u.oneByOne && len(prefix) > 0 { // the learner restarts, and is left to whoever added it
+		u.procs[h].Stop()
+		u.start(h, prefix...).WaitLog("ready to serve client requests", time.Minute)
+		wantAll(u.t, "promote", output(h.WantStatus(20, "env", append(u.variables(h), etcdinit, "promote")...)), "learner-not-ours")
+	}
 	if id := strconv.FormatUint(added, 16); u.oneByOne {
 		if !slices.ContainsFunc(list(u.t, first), func(m listed) bool { return m.ID == added && m.IsLearner }) {
 			u.t.Fatalf("%s was promoted or replaced", id)
@@ -183,4 +188,63 @@ func TestPrefixOnSomeNodes(t *testing.T) {
 	}
 	c.Healthy(c.hosts...)
 	c.works()
+}
+
+// TestPrefixRejoinsFromListOfOne: the first node lists only itself. After its removal it joins its
+// cluster again, and does not start one of its own.
+func TestPrefixRejoinsFromListOfOne(t *testing.T) {
+	onlyInMatrix(t)
+	t.Parallel()
+	c := newCluster(t, shape{size: 3, family: "4"})
+	c.ByAddress = true
+	u := &stockUnits{c, unitStyle{version: "3.7", oneByOne: true}, map[*lab.Host]map[string]string{}, map[*lab.Host]*lab.Proc{}}
+	first := c.hosts[0]
+	u.install(first, c.hosts[:1], "new")
+	u.start(first)
+	u.add(c.hosts[:2])
+	u.add(c.hosts)
+	first.Put("before", "the removal")
+
+	removed := c.idOf(first, first)
+	u.procs[first].Stop()
+	u.change(c.hosts[1], "remove", removed)
+	u.start(first, etcdinit, "exec", "--if-running=join", "--replace-after=0s", "--")
+	c.votes(c.hosts[1], first.Name, removed, 2*time.Minute)
+	c.Healthy(c.hosts...)
+	if got := first.Get("before"); got != "the removal" {
+		t.Errorf("the key is %q", got)
+	}
+}
+
+// TestPrefixWithNamesAndAddresses: initial-cluster has host names, and each node advertises its address.
+func TestPrefixWithNamesAndAddresses(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 3, family: "4"})
+	c.CoreDNS(c.dns, lab.NewZone("example.org", time.Minute).Addrs(c.hosts...))
+	for _, h := range c.hosts {
+		h.Start(etcdinit, slices.Concat([]string{"exec", "--", c.Tool("etcd-3.6")}, c.StockArgs(h, c.hosts, "data", "new"),
+			[]string{"--initial-advertise-peer-urls", "http://" + h.Addr4().String() + ":2380"})...)
+	}
+	c.Healthy(c.hosts...)
+	c.works()
+}
+
+// TestPrefixRestoresOnLoopback: etcd without any flag is a cluster of one on localhost, and its snapshot restores it.
+func TestPrefixRestoresOnLoopback(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 1, family: "4"})
+	h, ready := c.hosts[0], "ready to serve client requests"
+	etcdctl := func(args ...string) string { return h.MustRun(c.Tool("etcd-3.7/etcdctl"), args...) }
+	h.MustRun("mkdir", "backups")
+	etcd := h.Start(etcdinit, "exec", "--", c.Tool("etcd-3.7"))
+	etcd.WaitLog(ready, time.Minute)
+	etcdctl("put", "greeting", "hello")
+	h.MustRun(etcdinit, "snapshot", "save", "--endpoints", "http://127.0.0.1:2379", "backups/")
+	etcd.Stop()
+	h.Wipe("default.etcd")
+
+	restored := h.Start(etcdinit, "exec", "--restore-snapshot", "backups/", "--", c.Tool("etcd-3.7"))
+	restored.WaitLog(ready, time.Minute)
+	wantAll(t, "the restored key", etcdctl("get", "greeting"), "hello")
+	wantAll(t, "the log", restored.Log(), "backups/")
 }
