@@ -13,8 +13,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/pagetest"
 )
 
-// TestBackupPage runs the commands of docs/backup.md. A cluster goes back to a snapshot, and is then
-// rebuilt from one disk. The lab has no user etcd, so root runs everything.
+// TestBackupPage runs the commands of docs/backup.md. A cluster goes back to an encrypted snapshot, and is
+// then rebuilt from one disk. The lab has no user etcd, so root runs everything.
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
 	page, m, location := pagetest.Read(t, "../docs/backup.md"), newMachines(t, 4), t.TempDir()
@@ -22,7 +22,7 @@ func TestBackupPage(t *testing.T) {
 	m.settings("ETCDINIT_SIZE=3\nSNAPSHOT_LOCATION=" + location + "\n")
 	first, spare := m.hosts[0], m.all[3]
 	block := func(name string) string {
-		return strings.NewReplacer("runuser -u etcd -- ", "", "/var/backups/etcd/snapshots", location).Replace(page.Block(name))
+		return strings.NewReplacer("runuser -u etcd -- ", "", "-g etcd ", "", "/var/backups/etcd/snapshots", location).Replace(page.Block(name))
 	}
 	everywhere := func(commands string) { m.Each(m.hosts, func(h *lab.Host) { m.sh(h, commands) }) }
 	start := func() {
@@ -33,7 +33,6 @@ func TestBackupPage(t *testing.T) {
 	m.sh(first, "etcdctl put greeting hello")
 	m.sh(first, block("save"))
 	m.sh(first, block("status"))
-	m.sh(first, "etcdctl put greeting newer")
 
 	spare.Write("root-password", "unused\n")
 	m.launch(spare, strings.ReplaceAll(block("drill"), "\\\n", ""))
@@ -44,6 +43,16 @@ func TestBackupPage(t *testing.T) {
 		return nil
 	})
 	m.stop(spare)
+
+	m.sh(first, block("key"))
+	for _, h := range m.hosts[1:] {
+		h.Write("backup-key.txt", first.Read("backup-key.txt"))
+	}
+	everywhere(block("encrypt"))
+	m.sh(first, "rm "+location+"/*.db\n"+block("save"))
+	m.sh(m.hosts[1], block("status"))
+	m.sh(first, "age -d -i backup-key.txt -o plain.db "+location+"/*.age && "+m.Tool("etcd-3.7/etcdutl")+" snapshot status plain.db")
+	m.sh(first, "etcdctl put greeting newer")
 
 	m.Each(m.hosts, m.stop)
 	everywhere(block("aside"))
@@ -69,7 +78,5 @@ func TestBackupPage(t *testing.T) {
 	if got := m.sh(m.hosts[1], "etcdctl get --print-value-only state"); got != "not in a snapshot\n" {
 		t.Errorf("after the recovery the key is %q", got)
 	}
-	m.sh(first, block("encrypt"))
-	m.sh(first, "age -d -i backup-key.txt -o plain.db "+location+"/*.age && "+m.Tool("etcd-3.7/etcdutl")+" snapshot status plain.db")
 	page.WantAllRun("rescue") // it needs a cluster of one: TestRescue runs it
 }

@@ -30,7 +30,8 @@ one_snapshot() {
 configure() {
 	local n
 	for n in "${machines[@]}"; do cp "$dir"/source/{ca.crt,tls.crt,tls.key,jwt.key,root-password,app.crt,app.key} "$dir/$n/tree/srv/etcdinit/"; done
-	set_up configure "$manual"
+	# The reader's shell may still have the umask of the certificates.
+	every sh -ec 'umask 077; eval "$0"' "$(block "$manual" configure)" 2>"$dir/enable" || { cat "$dir/enable" >&2; fail "configure: the commands fail"; }
 }
 
 # gives QUERY VALUE: Prometheus, on the first machine, answers with this value.
@@ -135,10 +136,41 @@ daily() {
 	until_ok 30 "the keys in the restore drill" on "$n" sh -ec "$(block "$backup" drill-read)"
 	grep -q '^/app/' "$dir/last" || fail "the restore drill has no keys"
 	wait $! || true
-	install -m 0755 "$(command -v age-keygen)" "$dir/$n/tree/usr/bin/"
-	must "$n" encrypt "$backup"
-	rm "$dir"/shared/snapshots/*.age # the services have no key
+	on "$n" rm -r /var/lib/etcd/drill
 	step "production: the daily commands work without flags"
+}
+
+# encrypted: with the manual's key, the cluster goes back to an encrypted snapshot, and then to an older, named one.
+encrypted() {
+	local n older
+	older=$(snapshots | tail -n 1)
+	here "$(block "$backup" key)" 2>/dev/null
+	for n in "${machines[@]}"; do
+		install -m 0755 "$(command -v age-keygen)" "$dir/$n/tree/usr/bin/"
+		cp "$dir/source/backup-key.txt" "$dir/$n/tree/srv/etcdinit/"
+	done
+	set_up encrypt "$backup"
+	put encrypted
+	must "$n" save "$backup"
+	must "${machines[0]}" status "$backup"
+	[[ $(snapshots | tail -n 1) == *.age ]] || fail "the snapshot is not encrypted: $(snapshots)"
+	go_back
+	healthy encrypted
+
+	every sh -ec "$(block "$backup" restore | sed "s|/ >>|/$older >>|")"
+	go_back
+	every sed -i '$d' "$settings"
+	healthy production
+	[ -z "$(ctl 0 get encrypted)" ] || fail "the named snapshot was not restored"
+	step "production: the cluster has gone back to an encrypted snapshot, and to an older one"
+}
+
+go_back() {
+	every systemctl stop etcdinit-snapshot.timer etcd
+	set_up aside "$backup"
+	every systemctl start etcd || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "the cluster does not go back"; }
+	must "${machines[0]}" save "$backup"
+	every systemctl start etcdinit-snapshot.timer
 }
 
 # confined: the client's certificate gives access to its own keys only.
@@ -231,6 +263,7 @@ production_changes() {
 
 	healthy production
 	daily
+	encrypted
 
 	on "$n" sed -i /ETCDINIT_IF_RUNNING/d "$settings"
 	lose_disk etcd
@@ -278,6 +311,7 @@ with_addresses() {
 	done
 	rm -rf "$dir/shared/snapshots"
 	start_machines
+	set_up user "$manual"
 	install_package
 	install_etcd
 	certificates
@@ -294,9 +328,29 @@ with_addresses() {
 	healthy addresses
 	must 13 backups
 	[ -n "$(snapshots)" ] || fail "no snapshot was saved without DNS"
+	step "production: the same with a list of addresses"
+
+	machines=(14 15)
+	start_machines
+	set_up user "$manual"
+	install_package
+	install_etcd
+	configure
+	set_up addresses "$manual"
+	machines=(11 12 13 14 15)
+	every sh -ec "$(block "$manual" addresses | sed '/^ETCDINIT_DISCOVERY/s|$|\&peer=etcd-4=https://192.0.2.14:2380\&peer=etcd-5=https://192.0.2.15:2380|')"
+	set_up grow "$operations"
+	every systemctl start etcd
+	healthy addresses
+	set_up addresses "$manual"
+	machines=(11 12 13)
+	set_up smaller "$operations"
+	must 11 shrink "$operations"
+	for n in 14 15; do must "$n" retire "$operations"; done
+	healthy addresses
 	every systemctl stop etcdinit-snapshot.timer etcd
 	machines=("${others[@]}")
-	step "production: the same with a list of addresses"
+	step "production: with a list, two machines have joined and left"
 }
 
 # join_production N...: new machines are set up by the manual's commands, and become voters.

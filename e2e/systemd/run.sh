@@ -509,7 +509,7 @@ build $manual clone
 ! wanted forms packages || build $packages release
 (cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
-lab_net 11 12 13 21 22 23 24 25 26
+lab_net 11 12 13 14 15 21 22 23 24 25 26
 
 if wanted debian; then with_debian; fi
 current_machines
