@@ -98,7 +98,7 @@ func (u *stockUnits) add(members []*lab.Host, prefix ...string) {
 	if u.oneByOne && len(prefix) > 0 { // the learner restarts, and is left to whoever added it
 		u.procs[h].Stop()
 		u.start(h, prefix...).WaitLog("ready to serve client requests", time.Minute)
-		wantAll(u.t, "promote", output(h.WantStatus(20, "env", append(u.variables(h), etcdinit, "promote")...)), "learner-not-ours")
+		wantAll(u.t, "promote", output(h.WantStatus(20, "env", append(u.variables(h), etcdinit, "promote")...)), "not added by etcdinit")
 	}
 	if id := strconv.FormatUint(added, 16); u.oneByOne {
 		if !slices.ContainsFunc(list(u.t, first), func(m listed) bool { return m.ID == added && m.IsLearner }) {
@@ -217,6 +217,7 @@ func TestPrefixRejoinsFromListOfOne(t *testing.T) {
 }
 
 // TestPrefixWithNamesAndAddresses: initial-cluster has host names, and each node advertises its address.
+// That flag is repeated, as in a unit whose extra options come last.
 func TestPrefixWithNamesAndAddresses(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 3, family: "4"})

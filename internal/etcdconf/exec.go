@@ -90,7 +90,7 @@ func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
 	want := h.settled()
 	end := min(1, len(args))
 	out := slices.Clone(args[:end])
-	for _, a := range all {
+	for i, a := range all {
 		end = a.last
 		value, ours := want[a.Name]
 		if a.Name == "config-file" {
@@ -103,9 +103,11 @@ func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
 		// These are replaced as in a file. There is a warning for the name, and etcdinit has used the lists.
 		replaced := slices.Contains([]string{"name", "initial-cluster-state", "initial-cluster", "discovery-srv", "discovery-srv-name"}, a.Name)
 		narrowed := a.Name == "listen-peer-urls" || a.Name == "listen-client-urls" // requested by --listen-self
+		// Of a repeated flag, etcd takes the last.
+		overridden := slices.ContainsFunc(all[i+1:], func(later argument) bool { return later.Name == a.Name })
 		if same, err := sameSetting(a.Flag, value); err != nil {
 			return nil, err
-		} else if !same && ours && !narrowed && !replaced {
+		} else if !same && ours && !narrowed && !replaced && !overridden {
 			return nil, contradiction(a.Flag, value)
 		}
 	}
