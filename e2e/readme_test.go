@@ -78,7 +78,7 @@ func TestInstall(t *testing.T) {
 		install(t, build(t, span(t, readme, "go install ")), "cp bin/etcdinit /usr/local/bin/")
 	})
 	t.Run("package", func(t *testing.T) {
-		install(t, build(t, span(t, readme, "make packages")), span(t, readme, "dpkg -i "))
+		install(t, build(t, span(t, readme, "make packages")), pagetest.Read(t, "../docs/install-systemd.md").Block("deb"))
 	})
 }
 
