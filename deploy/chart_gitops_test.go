@@ -47,11 +47,13 @@ func TestChartOwnsTheUpdateStrategy(t *testing.T) {
 	t.Parallel()
 	for set, want := range map[string]string{
 		"members=3": defaultStrategy,
-		"updateStrategy.rollingUpdate.partition=2": "{type: RollingUpdate, rollingUpdate: {partition: 2}}",
+		"updateStrategy.rollingUpdate.partition=2": "{type: RollingUpdate, rollingUpdate: {partition: 2, maxUnavailable: 1}}",
 		"updateStrategy.type=OnDelete":             "{type: OnDelete, rollingUpdate: null}",
 	} {
 		expect(t, chart(t, "--set", set)["StatefulSet etcd/etcd"], map[string]string{"spec/updateStrategy": want})
 	}
+	older := chart(t, "--kube-version", "1.36.4")["StatefulSet etcd/etcd"] // it would drop maxUnavailable
+	expect(t, older, map[string]string{"spec/updateStrategy/rollingUpdate": "{partition: 0}"})
 }
 
 func TestChartSecretNamesAreTemplates(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 const released = "testdata/chart-1.0.0"
 
 // defaultStrategy is what the API server gives a StatefulSet without an updateStrategy.
-const defaultStrategy = "{type: RollingUpdate, rollingUpdate: {partition: 0}}"
+const defaultStrategy = "{type: RollingUpdate, rollingUpdate: {partition: 0, maxUnavailable: 1}}"
 
 // apiAnswers has, by path, what an API server with these objects answers. Helm 4 also asks for every kind that it renders.
 func apiAnswers(live map[string]object) map[string]any {

@@ -20,7 +20,12 @@ spec:
     {{- if eq (.Values.updateStrategy.type | default "") "OnDelete" }}
     rollingUpdate: null
     {{- else }}
-    rollingUpdate: {partition: {{ .Values.updateStrategy.rollingUpdate | default dict | dig "partition" 0 | int -}} }
+    rollingUpdate:
+      partition: {{ .Values.updateStrategy.rollingUpdate | default dict | dig "partition" 0 | int }}
+      {{- /* An older server drops this field, and Argo CD would show a difference for ever. */}}
+      {{- if semverCompare ">=1.37.0-0" .Capabilities.KubeVersion.Version }}
+      maxUnavailable: 1
+      {{- end }}
     {{- end }}
   template: {{- include "etcd.pod" . | nindent 4 }}
   {{- /* Immutable, so commonLabels stay out, and global.storageClass applies only to a new StatefulSet. */}}
