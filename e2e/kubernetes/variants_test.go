@@ -184,26 +184,25 @@ func TestNamed(t *testing.T) {
 	must(t, claim, "alfa", "bravo")
 	must(t, claim, "bravo", "alfa")
 	for member, other := range map[string]string{"alfa": "bravo", "bravo": "alfa"} {
-		var message string
 		// A restart asks DNS for two seconds and does not depend on it. If the records of
 		// starting pods appear later, the swap is not noticed; then the pod starts again.
-		for try := 1; message == ""; try++ {
-			eventually(t, time.Minute, "etcdinit of "+member+" has ended", func() error {
-				status, said := byHost(pods(t, "named"))[member].refusal()
+		want := fmt.Sprintf("discovery names %s for this address, but the data belongs to %s", member, other)
+		for try, noticed := 1, false; !noticed; try++ {
+			eventually(t, time.Minute, "etcdinit of "+member+" waits or has ended", func() error {
+				p := byHost(pods(t, "named"))[member]
+				status, _ := p.refusal()
+				said, err := sh(t, "kubectl -n named logs -c etcdinit "+p.Metadata.Name)
 				switch {
-				case status == 43:
-					message = said
+				case status == -1 && strings.Contains(said, want):
+					noticed = true
 				case status == 0 && try <= 5:
 					t.Logf("%s: DNS came too late for the guard, try %d: %s", member, try, said)
 					must(t, "kubectl -n named delete pod -l etcd-member=%s", member)
 				default:
-					return fmt.Errorf("status %d: %s", status, said)
+					return errors.Join(fmt.Errorf("status %d: %s", status, said), err)
 				}
 				return nil
 			})
-		}
-		if !strings.Contains(message, member) || !strings.Contains(message, other) {
-			t.Errorf("the message does not name %s and %s: %s", member, other, message)
 		}
 	}
 	// After the correction everything works, with the data.
