@@ -18,7 +18,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/etcdinit/etcdinit/internal/pagetest"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // files returns the project's own files, relative to its root: those that git knows, or, in an archive,

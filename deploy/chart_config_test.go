@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 )
 
 var update = flag.Bool("update", false, "copy the files of which the chart has a copy") //nolint:gochecknoglobals // a flag of the test
@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "copy the files of which the chart has a
 // A chart can read only its own files.
 func TestChartCopies(t *testing.T) {
 	t.Parallel()
-	for _, original := range []string{"../internal/etcdconf/keys.txt", "monitoring/etcdinit.rules.yaml"} {
+	for _, original := range []string{"../internal/etcd/etcdconf/keys.txt", "monitoring/etcdinit.rules.yaml"} {
 		path := filepath.Join("helm/files", filepath.Base(original))
 		want, err := os.ReadFile(original)
 		if err == nil && *update {

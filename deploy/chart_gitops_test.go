@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/tooltest"
+	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
 const (

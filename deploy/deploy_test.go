@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/tooltest"
+	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
 // commandLine builds etcdinit and returns, for each command, the flags of it and

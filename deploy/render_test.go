@@ -16,7 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcdinit/etcdinit/internal/tooltest"
+	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
 // object is a Kubernetes object.

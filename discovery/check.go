@@ -11,8 +11,8 @@ import (
 	"unicode"
 
 	"github.com/etcdinit/etcdinit/discovery/internal/count"
-	"github.com/etcdinit/etcdinit/internal/hosturl"
-	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
 // Check checks a peer set. It must have exactly size peers (any number if size is 0), each with a legal

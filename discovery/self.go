@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/hosturl"
-	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
 // Local is what this host knows about itself.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
 // CheckStable refuses names that are made from an address or a random ID: they change with the

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/pagetest"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // TestBackupPage runs the commands of docs/backup.md. A cluster goes back to an encrypted snapshot, and is

@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/encryption"
-	"github.com/etcdinit/etcdinit/internal/snapstore/s3test"
+	"github.com/etcdinit/etcdinit/internal/storage/encryption"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore/s3test"
 )
 
 const inS3 = "s3://" + lab.Bucket + "/etcd"

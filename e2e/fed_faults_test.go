@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 )
 
 // TestFedUnderFaults: a member joins with a follower's database twenty times for each minor, while a

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/pagetest"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // mountOver mounts a host's directory at an absolute path, for that host's processes only.

@@ -7,7 +7,7 @@
 
 # blocks <README prints each block of commands: its name, a newline, its text and a NUL.
 blocks=$PWD/.cache/blocks
-go build -o "$blocks" ./internal/pagetest/blocks
+go build -o "$blocks" ./internal/testkit/pagetest/blocks
 
 # block README NAME: the commands of a block, as they stand.
 block() { "$blocks" <"$1" | sed -zn "/^$2\n/s///p" | tr -d '\0' | grep . || fail "$1 has no block $2"; }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/pagetest"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // TestRescue: a voter with a wrong URL is added to a cluster of one, and the quorum is lost.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/pagetest"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // blocks are the fenced blocks of the document whose info string is kind.

@@ -3,7 +3,7 @@ package seed
 import (
 	"slices"
 
-	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
 // Comparison compares a stored member with a plan.

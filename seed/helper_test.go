@@ -19,7 +19,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/roster"
+	"github.com/etcdinit/etcdinit/internal/base/roster"
 	"github.com/etcdinit/etcdinit/seed"
 )
 

@@ -3,7 +3,7 @@ package seed
 import (
 	"path/filepath"
 
-	"github.com/etcdinit/etcdinit/internal/fsaccess"
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 )
 
 // Ready checks, without writing, whether the next step can be written: a disk ID and a

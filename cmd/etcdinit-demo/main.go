@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/nameserver"
+	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 )
 
 func main() {

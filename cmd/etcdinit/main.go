@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/etcdinit/etcdinit/internal/app"
-	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // version is the release, set by the linker: -ldflags "-X main.version=v1.2.3".

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/pagetest"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // TestPluginsReadme does what plugins/README.md says, word for word, in an empty directory, as

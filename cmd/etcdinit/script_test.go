@@ -18,7 +18,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/etcdinit/etcdinit/internal/nameserver"
+	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 )
 
 func TestMain(m *testing.M) {

@@ -21,11 +21,11 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/file"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
-	"github.com/etcdinit/etcdinit/internal/dial"
-	"github.com/etcdinit/etcdinit/internal/hosturl"
-	"github.com/etcdinit/etcdinit/internal/httpget"
-	"github.com/etcdinit/etcdinit/internal/sleep"
-	"github.com/etcdinit/etcdinit/internal/smallfile"
+	"github.com/etcdinit/etcdinit/internal/base/dial"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/httpget"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
 
 const (

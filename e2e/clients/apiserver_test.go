@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 )
 
 // apiServer is a kube-apiserver, and a goroutine that creates ten ConfigMaps a second in it.

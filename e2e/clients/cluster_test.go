@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
-	"github.com/etcdinit/etcdinit/internal/pagetest"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // cluster is the etcd cluster, with its DNS server and the operator's host.

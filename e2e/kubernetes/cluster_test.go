@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 )
 
 // work is the folder of the cluster (see the script cluster), and source is a copy of the

@@ -34,7 +34,7 @@ type body struct{ file, function, text string }
 
 // plants are faults that lose writes, make a loss worse, or refuse a healthy member.
 func plants() []plant {
-	const birth = "internal/roster/roster.go"
+	const birth = "internal/base/roster/roster.go"
 	computed := body{birth, "ClusterID", `{
 	var b strings.Builder
 	fmt.Fprint(&b, planDigest)
@@ -54,7 +54,7 @@ func plants() []plant {
 			// fault alone loses nothing.
 			name: "and an etcd that lists nobody yet lets a member go", bodies: []body{
 				computed,
-				{"internal/decision/conditions.go", "waitsForMe", `{
+				{"internal/start/decision/conditions.go", "waitsForMe", `{
 	return v.Status == barrier.Unstarted || v.Status == barrier.Inconclusive
 }`},
 			},
@@ -63,23 +63,23 @@ func plants() []plant {
 		{
 			// Each of the four alone keeps the member.
 			name: "a member is replaced without a look at the others", bodies: []body{
-				{"internal/join/replace.go", "othersUnhealthy", `{ return Cause{} }`},
-				{"internal/join/replace.go", "mayStillRun", `{ return Cause{} }`},
-				{"internal/join/replace.go", "stillSends", `{ return Cause{} }`},
-				{"internal/etcdclient/client.go", "Agreed", `{ return 1 << 20 }`},
+				{"internal/start/join/replace.go", "othersUnhealthy", `{ return Cause{} }`},
+				{"internal/start/join/replace.go", "mayStillRun", `{ return Cause{} }`},
+				{"internal/start/join/replace.go", "stillSends", `{ return Cause{} }`},
+				{"internal/etcd/etcdclient/client.go", "Agreed", `{ return 1 << 20 }`},
 			},
 			kind: "down", want: []string{"removed early"},
 		},
 		{
 			name:   "a new cluster without the snapshot in its settings",
-			bodies: []body{{"internal/restore/attempt.go", "WithContent", `{ return plan, nil }`}},
+			bodies: []body{{"internal/start/restore/attempt.go", "WithContent", `{ return plan, nil }`}},
 			kind:   "restored", want: []string{"contradiction"},
 		},
 		{
 			// Either of the two alone takes the newest data, or none.
 			name: "a new cluster from the oldest remaining data", bodies: []body{
-				{"internal/recovery/survey.go", "HasNewer", `{ return false }`},
-				{"internal/recovery/survey.go", "newer", `{
+				{"internal/ops/recovery/survey.go", "HasNewer", `{ return false }`},
+				{"internal/ops/recovery/survey.go", "newer", `{
 	x, y := seed.Past{Term: s.Past.Term, Index: s.Past.Index}, seed.Past{Term: than.Past.Term, Index: than.Past.Index}
 	return y.Newer(x) || x == y && s.Name < than.Name
 }`},

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // copyCommand brings this program into a container that has etcd. Neither image has cp.

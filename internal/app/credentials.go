@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/redact"
-	"github.com/etcdinit/etcdinit/internal/smallfile"
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/redact"
 )
 
 // passwordFileLimit is the size in bytes of the largest password file.

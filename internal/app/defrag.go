@@ -10,10 +10,10 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/defrag"
-	"github.com/etcdinit/etcdinit/internal/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/ops/defrag"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 const defaultMinFree = "100MiB"

@@ -12,10 +12,10 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/envfile"
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/smallfile"
+	"github.com/etcdinit/etcdinit/internal/base/envfile"
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // The files in IO.ConfigDir that the shipped units read.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/agent"
-	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/systemd"
+	"github.com/etcdinit/etcdinit/internal/app/systemd"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
 // Values of --feed.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/tooltest"
+	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
 // The page has every command and every flag, and groff reports no error.

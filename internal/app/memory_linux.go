@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // inMemory returns a path below /proc/self from which data can be read as long as this process

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/shell"
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // pod reports whether this runs in a Kubernetes pod.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/smallfile"
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
 
 // openOutputs chooses the report and the metrics file before anything can fail, so that they record

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/exit"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // TestPanic: a panic is a bug with status 1, and says so.

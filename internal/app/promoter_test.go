@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 )
 
 // TestPromotion: the promotion beside etcd gets each setting of this run, whether it stood

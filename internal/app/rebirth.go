@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"github.com/etcdinit/etcdinit/internal/agent"
-	"github.com/etcdinit/etcdinit/internal/recovery"
+	"github.com/etcdinit/etcdinit/internal/ops/recovery"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/seed"
 )
 

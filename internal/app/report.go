@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 
-	"github.com/etcdinit/etcdinit/internal/agent"
-	"github.com/etcdinit/etcdinit/internal/atomicfile"
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/redact"
+	"github.com/etcdinit/etcdinit/internal/base/atomicfile"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/redact"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
 )
 
 // terminationLog is where Kubernetes looks for the reason why a container ended, and

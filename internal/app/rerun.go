@@ -12,12 +12,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/decision"
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/fixcmd"
-	"github.com/etcdinit/etcdinit/internal/redact"
-	"github.com/etcdinit/etcdinit/internal/shell"
-	"github.com/etcdinit/etcdinit/internal/systemd"
+	"github.com/etcdinit/etcdinit/internal/app/systemd"
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/redact"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
 // quickReplace is the --replace-after of a printed command. The operator who runs it has already

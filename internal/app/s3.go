@@ -5,7 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/snapstore"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
 // s3InstanceRoleFlag is the only flag about S3. The other settings are AWS's variables and files.

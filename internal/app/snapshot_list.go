@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/phrase"
-	"github.com/etcdinit/etcdinit/internal/sleep"
-	"github.com/etcdinit/etcdinit/internal/snapstore"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
 func (a *app) snapshotListCommand() *cli.Command {

@@ -7,10 +7,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/atomicfile"
-	"github.com/etcdinit/etcdinit/internal/backup"
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/smallfile"
+	"github.com/etcdinit/etcdinit/internal/base/atomicfile"
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
+	"github.com/etcdinit/etcdinit/internal/ops/backup"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 const snapshotMetricPrefix = "etcdinit_snapshot_"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/exit"
-	"github.com/etcdinit/etcdinit/internal/suggest"
+	"github.com/etcdinit/etcdinit/internal/base/suggest"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // unknownFlag returns the flag's name if err is the flag package's error for an unknown flag. That

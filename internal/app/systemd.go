@@ -1,8 +1,8 @@
 package app
 
 import (
-	"github.com/etcdinit/etcdinit/internal/fixcmd"
-	"github.com/etcdinit/etcdinit/internal/systemd"
+	"github.com/etcdinit/etcdinit/internal/app/systemd"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 )
 
 // unit is the systemd unit that this process runs in, or "".

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/plugins"
 )
 

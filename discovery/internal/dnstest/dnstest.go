@@ -4,7 +4,7 @@ package dnstest
 import (
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/nameserver"
+	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 )
 
 // Faults are possible errors of a server.

@@ -45,8 +45,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/etcdinit/etcdinit/discovery"
-	"github.com/etcdinit/etcdinit/internal/hosturl"
-	"github.com/etcdinit/etcdinit/internal/smallfile"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"github.com/miekg/dns"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/sleep"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 )
 
 // udpSize is what we accept in one datagram: it needs no fragmentation on any path.

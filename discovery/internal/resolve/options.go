@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/etcdinit/etcdinit/discovery"
-	"github.com/etcdinit/etcdinit/internal/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
 // Options are those of every source that asks DNS for its members.

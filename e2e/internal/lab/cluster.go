@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
 // Shape is what differs from cluster to cluster. The zero value is plain HTTP on IPv4 and IPv6.

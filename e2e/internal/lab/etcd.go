@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
 // Etcd starts the server of a minor version ("3.6").

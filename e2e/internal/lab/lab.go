@@ -38,8 +38,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/sleep"
-	"github.com/etcdinit/etcdinit/internal/tooltest"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
 // Lab is one bridge and the hosts on it.

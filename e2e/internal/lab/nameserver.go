@@ -15,7 +15,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/etcdinit/etcdinit/internal/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
 // CoreDNS serves the zone on a host; the lines of extra are plugins for its Corefile ("cache

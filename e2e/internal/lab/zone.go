@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/etcdinit/etcdinit/internal/nameserver"
+	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 )
 
 // Zone is the content of a DNS server in the lab.

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/etcdinit/etcdinit/internal/smallfile"
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
 
 // ErrIrregular is the cause of the error for a directory, FIFO, socket or device.

@@ -1,0 +1,235 @@
+package etcdclient
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+)
+
+// Access describes how to connect to a cluster's client ports, or to its peer ports. Every
+// connection of this package is built from it, in this file. None uses a proxy variable.
+type Access struct {
+	CertFile, KeyFile, CAFile string
+	User, Password            string
+	PasswordFile              string // where Password was read, for the commands that messages print
+	// Insecure accepts any server certificate. It is set only if the user asks for that, or if
+	// the configuration lets etcd generate its own (auto-tls).
+	Insecure bool
+	// Dial connects to host:port. If it is nil, the system's resolver and dialer are used.
+	Dial DialFunc
+	// MetricsListeners are where this node's etcd serves metrics besides its client URLs. The other
+	// members probably use the same ports.
+	MetricsListeners []etcdconf.Listener
+
+	// This node's etcd listens at localAddrs and presents localCertFile. Certificates rarely name
+	// such an address (127.0.0.1), so that very certificate is accepted there without a name.
+	localAddrs    []string
+	localCertFile string
+}
+
+// AccessOf returns the access that etcd itself has with one of its two TLS sections. listeners
+// are those of the same side.
+func AccessOf(t etcdconf.TLS, listeners []etcdconf.Listener) Access {
+	a := Access{
+		CertFile: t.CertFile, KeyFile: t.KeyFile, CAFile: t.TrustedCAFile,
+		Insecure: t.AutoTLS && t.CertFile == "", localCertFile: t.CertFile,
+	}
+	if t.ClientCertFile != "" {
+		a.CertFile, a.KeyFile = t.ClientCertFile, t.ClientKeyFile
+	}
+	for _, url := range etcdconf.LocalURLs(listeners) {
+		if u, ok := hosturl.Split(url); ok {
+			a.localAddrs = append(a.localAddrs, u.Addr())
+		}
+	}
+	return a
+}
+
+// oneScheme drops the URLs of the other scheme if there are both, because a client uses TLS with
+// all members or with none. The others may be old, or come from a variable for another cluster.
+func (a Access) oneScheme(endpoints []string) []string {
+	secure := a.CAFile != "" || a.CertFile != "" || a.Insecure
+	same := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return strings.Contains(e, "://") && overTLS(e) != secure })
+	if len(same) == 0 {
+		return endpoints
+	}
+	return same
+}
+
+func overTLS(endpoint string) bool {
+	return strings.HasPrefix(endpoint, "https:") || strings.HasPrefix(endpoint, "unixs:")
+}
+
+// dial connects within DialTime.
+func (a Access) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
+	if a.Dial != nil {
+		return a.Dial(ctx, network, addr)
+	}
+	return (&net.Dialer{}).DialContext(ctx, network, addr)
+}
+
+// dialTLS connects to host:port and completes the TLS handshake.
+func (a Access) dialTLS(ctx context.Context, addr string, protocols ...string) (net.Conn, error) {
+	conf, err := a.tlsConfig(addr)
+	if err != nil {
+		return nil, err
+	}
+	conf.NextProtos = protocols
+	raw, err := a.dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
+	conn := tls.Client(raw, conf)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		_ = raw.Close() // the handshake's error is the one to report
+		return nil, err
+	}
+	return conn, nil
+}
+
+// fileError is a certificate, key or CA file that cannot be used.
+type fileError struct {
+	path string
+	err  error
+}
+
+func (e *fileError) Error() string { return "cannot use " + e.path + ": " + e.err.Error() }
+
+func (e *fileError) Unwrap() error { return e.err }
+
+// tlsConfig returns the configuration for one connection to host:port. Like etcd, it reads the
+// files each time, so that a renewed certificate needs no restart.
+func (a Access) tlsConfig(addr string) (*tls.Config, error) {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		host = addr // the name of a unix socket
+	}
+	conf := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: a.Insecure} //nolint:gosec // see Access.Insecure
+	if a.CAFile != "" {
+		data, err := smallfile.Read(a.CAFile)
+		if conf.RootCAs = x509.NewCertPool(); err == nil && !conf.RootCAs.AppendCertsFromPEM(data) {
+			err = errors.New("it contains no certificate")
+		}
+		if err != nil {
+			return nil, &fileError{a.CAFile, err}
+		}
+	}
+	if a.CertFile != "" {
+		pair, err := a.keyPair()
+		if err != nil {
+			return nil, err
+		}
+		// With Certificates, crypto/tls would send none if the server asks for another issuer.
+		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	if !a.Insecure && slices.Contains(a.localAddrs, addr) {
+		conf.InsecureSkipVerify = true // verifyLocal replaces the built-in check
+		conf.VerifyConnection = func(s tls.ConnectionState) error { return a.verifyLocal(s.PeerCertificates, host, conf.RootCAs) }
+	}
+	return conf, nil
+}
+
+func (a Access) keyPair() (tls.Certificate, error) {
+	cert, err := smallfile.Read(a.CertFile)
+	if err != nil {
+		return tls.Certificate{}, &fileError{a.CertFile, err}
+	}
+	key, err := smallfile.Read(a.KeyFile)
+	if err != nil {
+		return tls.Certificate{}, &fileError{a.KeyFile, err}
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return pair, &fileError{a.CertFile, err}
+	}
+	return pair, nil
+}
+
+// verifyLocal verifies the server at one of this node's own listeners. The certificate that etcd
+// is configured with is accepted as it is. Any other one gets the usual check.
+func (a Access) verifyLocal(chain []*x509.Certificate, host string, roots *x509.CertPool) error {
+	if data, err := smallfile.Read(a.localCertFile); err == nil {
+		for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+			if bytes.Equal(block.Bytes, chain[0].Raw) {
+				return nil
+			}
+		}
+	}
+	opts := x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, cert := range chain[1:] {
+		opts.Intermediates.AddCert(cert)
+	}
+	if _, err := chain[0].Verify(opts); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	return nil
+}
+
+// roundTrip sends one HTTP request on a connection of its own. It follows no redirect.
+func (a Access) roundTrip(req *http.Request) (*http.Response, error) {
+	transport := &http.Transport{
+		DialContext:       a.dial,
+		DialTLSContext:    func(ctx context.Context, _, addr string) (net.Conn, error) { return a.dialTLS(ctx, addr) },
+		DisableKeepAlives: true,
+	}
+	resp, err := transport.RoundTrip(req)
+	return resp, a.withOwnCertificate(err)
+}
+
+// grpcOptions returns the options for all gRPC connections of a client. If secure is set, they use
+// TLS, except those to an address (host:port) that is a key in plain.
+func (a Access) grpcOptions(secure bool, plain *sync.Map) []grpc.DialOption {
+	opts := []grpc.DialOption{grpc.WithNoProxy()}
+	if a.Dial != nil {
+		opts = append(opts, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			if path, isSocket := strings.CutPrefix(addr, "unix:"); isSocket { // etcd's client passes unix:PATH or unix:///PATH
+				return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(path, "//"))
+			}
+			return a.Dial(ctx, "tcp", addr)
+		}))
+	}
+	if secure {
+		opts = append(opts, grpc.WithTransportCredentials(grpcTLS{credentials.NewTLS(nil), a, plain}))
+	}
+	return opts
+}
+
+// grpcTLS gives each gRPC connection the TLS configuration for its address.
+type grpcTLS struct {
+	credentials.TransportCredentials
+	access Access
+	plain  *sync.Map
+}
+
+func (g grpcTLS) Clone() credentials.TransportCredentials { return g }
+
+func (g grpcTLS) ClientHandshake(ctx context.Context, addr string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if _, ok := g.plain.Load(addr); ok {
+		return insecure.NewCredentials().ClientHandshake(ctx, addr, conn)
+	}
+	conf, err := g.access.tlsConfig(addr)
+	if err != nil {
+		return nil, nil, err
+	}
+	return credentials.NewTLS(conf).ClientHandshake(ctx, addr, conn)
+}

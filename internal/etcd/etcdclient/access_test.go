@@ -1,0 +1,194 @@
+package etcdclient
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/peertls"
+	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+)
+
+// serveTLS starts a member that requires a client certificate. It serves its status, its metrics
+// and its hash on one port.
+func serveTLS(t *testing.T, files peertls.Config) string {
+	t.Helper()
+	conf, err := Access{CAFile: files.CAFile}.tlsConfig("")
+	pair, pairErr := tls.LoadX509KeyPair(files.CertFile, files.KeyFile)
+	if err = errors.Join(err, pairErr); err != nil {
+		t.Fatal(err)
+	}
+	rpc, mux := grpc.NewServer(), http.NewServeMux()
+	etcdserverpb.RegisterMaintenanceServer(rpc, statusServer{id: 1})
+	mux.Handle("/", rpc)
+	mux.HandleFunc("/metrics", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "etcd_server_has_leader 1") })
+	mux.HandleFunc(hashPath, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"header":{"revision":9},"hash":7}`) })
+	s := httptest.NewUnstartedServer(mux)
+	s.EnableHTTP2, s.TLS = true, &tls.Config{
+		Certificates: []tls.Certificate{pair}, ClientCAs: conf.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS12,
+	}
+	s.StartTLS()
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+func leaf(change func(*certtest.Leaf)) certtest.Leaf {
+	l := certtest.Loopback()
+	change(&l)
+	return l
+}
+
+func namesOnly(l *certtest.Leaf) { l.IPs, l.Names = nil, []string{"etcd-1.example.org"} }
+
+// wantConnects makes one request of each kind.
+func wantConnects(t *testing.T, url string, a Access) {
+	t.Helper()
+	c, err := Open([]string{url}, a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err = c.Status(t.Context(), url); err != nil {
+		t.Error(err)
+	}
+	if _, err = c.Peers(t.Context(), url); err != nil {
+		t.Error(err)
+	}
+	if h, err := (&Peers{a}).Hash(t.Context(), Member{PeerURLs: []string{url}}, Latest); err != nil || h.Revision != 9 {
+		t.Errorf("%+v, %v", h, err)
+	}
+}
+
+func TestClientCertFileIsUsedForDialing(t *testing.T) {
+	ca := certtest.NewAuthority(t, "ca")
+	server := ca.Issue("server", leaf(func(l *certtest.Leaf) { l.Usage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }))
+	client := ca.Issue("client", leaf(func(l *certtest.Leaf) { l.Usage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} }))
+	wantConnects(t, serveTLS(t, server), AccessOf(etcdconf.TLS{
+		CertFile: server.CertFile, KeyFile: server.KeyFile, ClientCertFile: client.CertFile, ClientKeyFile: client.KeyFile,
+		TrustedCAFile: ca.Path,
+	}, nil))
+}
+
+// TestOwnEtcdOnLoopback: a certificate that does not name 127.0.0.1 is accepted there only if it is
+// this node's own, and only at its own listener.
+func TestOwnEtcdOnLoopback(t *testing.T) {
+	ca := certtest.NewAuthority(t, "ca")
+	own := ca.Issue("own", leaf(namesOnly))
+	listeningAt := func(url string) Access {
+		etcd := &etcdconf.Config{ListenClientURLs: []string{strings.Replace(url, "127.0.0.1", "0.0.0.0", 1)}}
+		return AccessOf(etcdconf.TLS{CertFile: own.CertFile, KeyFile: own.KeyFile, TrustedCAFile: ca.Path}, etcd.ClientListeners())
+	}
+	url, other := serveTLS(t, own), serveTLS(t, ca.Issue("other", leaf(namesOnly)))
+	wantConnects(t, url, listeningAt(url))
+	valid := serveTLS(t, ca.Issue("valid", certtest.Loopback()))
+	wantConnects(t, valid, listeningAt(valid))
+	if err := listeningAt(other).probe(t.Context(), other); !has[x509.HostnameError](err) {
+		t.Errorf("another certificate at the own listener: %v", err)
+	}
+	if err := listeningAt(other).probe(t.Context(), url); !has[x509.HostnameError](err) {
+		t.Errorf("the own certificate at another address: %v", err)
+	}
+}
+
+// TestPlainMemberOfTLSCluster: while a cluster moves to TLS, some members still publish http URLs.
+func TestPlainMemberOfTLSCluster(t *testing.T) {
+	l := listenAt(t, "127.0.0.1:0")
+	defer serveStatus(l, 1)()
+	c, err := Open([]string{"https://" + closedPort(t)}, Access{Insecure: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Status(t.Context(), "http://"+l.Addr().String()); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestProxyVariablesAreIgnored runs itself in a child, because net/http reads the variables only
+// once. It dials 0.0.0.0, which reaches this host but is not exempt from proxies like 127.0.0.1.
+func TestProxyVariablesAreIgnored(t *testing.T) {
+	if os.Getenv("TEST_BEHIND_PROXY") == "" {
+		proxy := "http://" + closedPort(t)
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), "TEST_BEHIND_PROXY=1", "HTTPS_PROXY="+proxy, "HTTP_PROXY="+proxy, "NO_PROXY=", "no_proxy=")
+		if out, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		return
+	}
+	ca := certtest.NewAuthority(t, "ca")
+	files := ca.Issue("m", leaf(func(l *certtest.Leaf) { l.IPs = []net.IP{net.IPv4zero} }))
+	url := strings.Replace(serveTLS(t, files), "127.0.0.1", "0.0.0.0", 1)
+	wantConnects(t, url, Access{CertFile: files.CertFile, KeyFile: files.KeyFile, CAFile: ca.Path})
+}
+
+func TestHugeTLSFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "huge")
+	if err := os.WriteFile(path, make([]byte, smallfile.Limit+1), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, a := range []Access{{CAFile: path}, {CertFile: path, KeyFile: path}} {
+		if _, err := Open([]string{"https://" + closedPort(t)}, a); !errors.Is(err, smallfile.ErrTooLarge) || ReasonOf(err) != Denied {
+			t.Errorf("%+v: %v", a, err)
+		}
+	}
+}
+
+func TestAccessDenied(t *testing.T) {
+	ca := certtest.NewAuthority(t, "ca")
+	expired := leaf(func(l *certtest.Leaf) { l.Before, l.After = -2*time.Hour, -time.Hour })
+	good, old := ca.Issue("good", certtest.Loopback()), ca.Issue("old", expired)
+	foreign := certtest.NewAuthority(t, "other").Issue("foreign", certtest.Loopback())
+	handshake := func(server, client peertls.Config) error {
+		a := Access{CertFile: client.CertFile, KeyFile: client.KeyFile, CAFile: ca.Path}
+		return explained(t.Context(), "try", context.DeadlineExceeded, []string{serveTLS(t, server)}, a)
+	}
+	for _, c := range []struct {
+		err         error
+		cause, hint string
+	}{
+		{failure("try", rpctypes.ErrUserEmpty), "no user is set", "ETCDINIT_USER"},
+		{failure("try", rpctypes.ErrAuthFailed), "user name or the password", "ETCDINIT_PASSWORD"},
+		{failure("try", rpctypes.ErrGRPCUserNotFound), "not an etcd user", "ETCDINIT_USER"},
+		{failure("try", status.Error(codes.Unknown, "auth: permission denied")), "lacks the role root", "grant-role"},
+		{handshake(good, peertls.Config{}), "requires a client certificate", "ETCDINIT_CERT"},
+		{handshake(good, old), "this node's client certificate has expired", "renew"},
+		{handshake(good, foreign), "rejects this node's client certificate", "ETCDINIT_CERT"},
+		{handshake(old, good), "a member's certificate has expired", "renew"},
+		{handshake(foreign, good), "does not trust", "ETCDINIT_CACERT"},
+		{handshake(ca.Issue("named", leaf(namesOnly)), good), "not valid for 127.0.0.1", "add that name"},
+	} {
+		m := exit.Describe(AccessDenied([]string{"https://a:2379"}, c.err))
+		if ReasonOf(c.err) != Denied || !strings.Contains(m.Msg, c.cause) || len(m.Msg) > 100 || !strings.Contains(m.Hints[0], c.hint) {
+			t.Errorf("want %q and the hint %q, got:\n%s", c.cause, c.hint, m.Text())
+		}
+	}
+}
+
+func TestListReplacesWildcard(t *testing.T) {
+	l := listOf(nil, []*etcdserverpb.Member{{PeerURLs: []string{"http://a:2380"}, ClientURLs: []string{"http://0.0.0.0:2379"}}})
+	if got := l.Members[0].ClientURLs; !slices.Equal(got, []string{"http://a:2379"}) {
+		t.Errorf("client URLs %v", got)
+	}
+}

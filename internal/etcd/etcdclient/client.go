@@ -1,0 +1,399 @@
+// Package etcdclient talks to a running etcd cluster: gRPC and metrics on the client ports, and key
+// hashes on the peer ports. It builds every connection from one type, Access, and gives every
+// failed request a typed Reason. It decides nothing about the cluster itself.
+package etcdclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// CallTime limits one request. Without a quorum, etcd itself reports a timeout after 7 s.
+	CallTime = 8 * time.Second
+	// DialTime limits a connection attempt and a status request.
+	DialTime = 2 * time.Second
+	// pingTime and pongTime detect a member that hangs in the middle of a long stream, which
+	// has no deadline. etcd accepts a ping every five seconds.
+	pingTime = 10 * time.Second
+	pongTime = 5 * time.Second
+)
+
+// Member is a member in the list of a running cluster.
+type Member = seed.Member
+
+// List is the member list of a running cluster. In its client URLs, a wildcard host such as 0.0.0.0
+// is replaced by the host of the member's peer URL.
+type List struct {
+	ClusterID types.ID
+	Members   []Member
+}
+
+// Voters lists the members that vote.
+func (l List) Voters() []Member {
+	return slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return m.IsLearner })
+}
+
+// Of is the member with these peer URLs, in any order and spelling. A URL can be in etcd's list
+// only once, so there is at most one.
+func (l List) Of(peerURLs []string) (Member, bool) {
+	for _, m := range l.Members {
+		if hosturl.Same(m.PeerURLs, peerURLs) {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+// ByID is the member with this ID.
+func (l List) ByID(id types.ID) (Member, bool) {
+	for _, m := range l.Members {
+		if m.ID == id {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+// Status is what one member reports about itself.
+type Status struct {
+	MemberID, Leader types.ID
+	Version          string // "3.7.3"
+	StorageVersion   string // "3.7.0"; "" before etcd 3.6
+	Term             uint64
+	Committed        uint64 // index of the last committed entry that it knows
+	Applied          uint64
+	Revision         int64
+	DBSize           int64
+	DBSizeInUse      int64 // DBSize without the free pages
+	IsLearner        bool
+	Errors           []string // etcd's own text: alarms, "no leader"
+	Alarms           []Alarm  // the alarms among Errors
+}
+
+// Client talks to one running cluster.
+type Client struct {
+	endpoints []string
+	access    Access
+	v3        *clientv3.Client
+	// single has a connection to each endpoint that was asked alone: the client library makes a
+	// new one for each such call. A connection that fails is dropped.
+	single map[string]*grpc.ClientConn
+	// plain has the addresses of http endpoints as keys. gRPC reads it from its own goroutines.
+	plain *sync.Map
+}
+
+// Open makes a client for the endpoints, which are URLs. With a password it logs in at once, which
+// needs a quorum. Otherwise it does not dial yet, and an error is about the TLS files.
+func Open(endpoints []string, access Access) (*Client, error) {
+	return OpenContext(context.Background(), endpoints, access)
+}
+
+// OpenContext is Open with a context that limits the login. The client outlives the context.
+func OpenContext(ctx context.Context, endpoints []string, access Access) (*Client, error) {
+	if len(endpoints) == 0 {
+		return nil, &Error{Unreachable, "reach the cluster", errors.New("no client URL of a member is known")}
+	}
+	endpoints = access.oneScheme(slices.Compact(slices.Sorted(slices.Values(endpoints))))
+	secure, plain := slices.ContainsFunc(endpoints, overTLS), new(sync.Map)
+	if secure {
+		if _, err := access.tlsConfig(""); err != nil {
+			return nil, &Error{Denied, "reach the cluster", err}
+		}
+	}
+	life, abort := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, abort)
+	c, err := clientv3.New(clientv3.Config{
+		Context: life, Endpoints: endpoints, DialKeepAliveTime: pingTime, DialKeepAliveTimeout: pongTime, Logger: zap.NewNop(),
+		DialTimeout: CallTime, // the library uses it only for the login
+		Username:    access.User, Password: access.Password,
+		DialOptions: append(access.grpcOptions(secure, plain), grpc.WithChainUnaryInterceptor(authInterceptor)),
+	})
+	if !stop() {
+		if err == nil {
+			_ = c.Close() // it has not been used
+		}
+		err = ctx.Err()
+	}
+	if err != nil {
+		what := "reach the cluster"
+		if access.Password != "" {
+			what = "log in as " + access.User
+		}
+		return nil, explained(ctx, what+" at "+strings.Join(endpoints, ","), err, endpoints, access)
+	}
+	return &Client{endpoints: endpoints, access: access, v3: c, single: make(map[string]*grpc.ClientConn), plain: plain}, nil
+}
+
+// at adds the endpoints to the description of a request that any of them may have got.
+func (c *Client) at(what string) string { return what + " at " + strings.Join(c.endpoints, ",") }
+
+// Close ends all connections.
+func (c *Client) Close() error {
+	for endpoint := range c.single {
+		c.drop(endpoint)
+	}
+	return c.v3.Close()
+}
+
+// drop ends the connection to one endpoint, if there is one.
+func (c *Client) drop(endpoint string) {
+	if conn := c.single[endpoint]; conn != nil {
+		_ = conn.Close() // it only fails if it is closed
+	}
+	delete(c.single, endpoint)
+}
+
+// only returns a client of one endpoint. A connection that is broken is replaced: gRPC would wait
+// a second before it dials again.
+func (c *Client) only(ctx context.Context, endpoint string) (clientv3.Maintenance, error) {
+	conn := c.single[endpoint]
+	if conn == nil || conn.GetState() != connectivity.Ready {
+		c.drop(endpoint)
+		if addr, ok := strings.CutPrefix(endpoint, "http://"); ok {
+			c.plain.Store(strings.TrimSuffix(addr, "/"), true)
+		} else {
+			c.plain.Delete(strings.TrimSuffix(strings.TrimPrefix(endpoint, "https://"), "/"))
+		}
+		err := c.refuses(ctx, endpoint)
+		if err == nil {
+			conn, err = c.v3.Dial(endpoint)
+		}
+		if err != nil {
+			return nil, err
+		}
+		c.single[endpoint] = conn
+	}
+	return clientv3.NewMaintenanceFromMaintenanceClient(etcdserverpb.NewMaintenanceClient(conn), c.v3), nil
+}
+
+// List asks for the members; from etcd 3.5 on the answer is linearizable.
+func (c *Client) List(ctx context.Context) (List, error) {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	resp, err := c.v3.MemberList(ctx)
+	if err != nil {
+		return List{}, explained(ctx, "list the members at "+strings.Join(c.endpoints, ","), err, c.endpoints, c.access)
+	}
+	return listOf(resp.Header, resp.Members), nil
+}
+
+// LocalList is the member list of the one endpoint, with or without a quorum. It may be old.
+func (c *Client) LocalList(ctx context.Context) (List, error) {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	resp, err := c.v3.MemberList(ctx, clientv3.WithSerializable())
+	if err != nil {
+		return List{}, explainedQuickly(ctx, "list the members at "+strings.Join(c.endpoints, ","), err, c.endpoints, c.access)
+	}
+	return listOf(resp.Header, resp.Members), nil
+}
+
+// Snapshot begins to read the database of the one endpoint, followed by its digest. It needs
+// no quorum. The length is unknown.
+func (c *Client) Snapshot(ctx context.Context) (io.ReadCloser, error) {
+	m, err := c.only(ctx, c.endpoints[0]) // the member that gives its status, also behind a load balancer
+	if err != nil {
+		return nil, failure("read the database at "+c.endpoints[0], err)
+	}
+	resp, err := m.SnapshotWithVersion(ctx)
+	if err != nil {
+		return nil, failure("read the database at "+strings.Join(c.endpoints, ","), err)
+	}
+	return resp.Snapshot, nil
+}
+
+// Agreed counts the endpoints whose lists have exactly this member. In etcd 3.4 a list is not
+// linearizable, and etcd also accepts a removal that is based on an old one.
+func (c *Client) Agreed(ctx context.Context, m Member) int {
+	agreed := make(map[uint64]bool)
+	for _, endpoint := range c.endpoints {
+		one, err := Open([]string{endpoint}, c.access) // it has its own deadlines
+		if err != nil {
+			continue
+		}
+		callCtx, cancel := context.WithTimeout(ctx, CallTime)
+		if resp, err := one.v3.MemberList(callCtx); err == nil {
+			seen, ok := listOf(resp.Header, resp.Members).ByID(m.ID)
+			if ok && seen.IsLearner == m.IsLearner && seen.Started() == m.Started() && slices.Equal(seen.PeerURLs, m.PeerURLs) {
+				agreed[resp.Header.GetMemberId()] = true
+			}
+		}
+		cancel()
+		_ = one.Close() // an error here does not change the count
+	}
+	return len(agreed)
+}
+
+// MayChange checks that these credentials may change the members, and changes nothing. Its error
+// has the reason Denied if they may not. Any other error leaves the question open.
+//
+// It requests the hash of a revision that no cluster has. Every minor of etcd guards that request
+// with the same check as a membership change, and then rejects the revision without reading a key.
+func (c *Client) MayChange(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	request := &etcdserverpb.HashKVRequest{Revision: math.MaxInt64}
+	_, err := etcdserverpb.NewMaintenanceClient(c.v3.ActiveConnection()).HashKV(ctx, request, grpc.WaitForReady(true))
+	if err == nil || errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev) {
+		return nil
+	}
+	return explained(ctx, c.at("check the permission to change members"), err, c.endpoints, c.access)
+}
+
+// AddLearner adds a member without a vote. Its ID is a hash that includes the time, so it was
+// never used before. An etcd refuses while its own connections to the others are younger than five
+// seconds, so each endpoint is asked; the client library takes them in turn.
+func (c *Client) AddLearner(ctx context.Context, peerURLs []string) (Member, List, error) {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	var err error
+	for range c.endpoints {
+		var resp *clientv3.MemberAddResponse
+		if resp, err = c.v3.MemberAddAsLearner(ctx, peerURLs); err == nil {
+			return memberOf(resp.Member), listOf(resp.Header, resp.Members), nil
+		}
+		if err = failure(c.at("add "+strings.Join(peerURLs, ",")+" as a learner"), err); ReasonOf(err) != Unhealthy {
+			break
+		}
+	}
+	return Member{}, List{}, err
+}
+
+// Remove removes a member. If it is already gone, that is a success.
+func (c *Client) Remove(ctx context.Context, id types.ID) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	_, err := c.v3.MemberRemove(ctx, uint64(id))
+	err = failure(c.at("remove member "+id.String()), err)
+	if ReasonOf(err) == NoMember {
+		return nil
+	}
+	return err
+}
+
+// Promote makes a learner a voter. It asks the leader itself: another member forwards the
+// call, and etcd 3.4 loses the user then, so that it fails if authentication is on.
+func (c *Client) Promote(ctx context.Context, id types.ID, leader Member) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	what := "promote member " + id.String()
+	endpoint, _, err := c.reach(ctx, leader)
+	if err != nil {
+		return temporary(what, err)
+	}
+	_, err = clientv3.NewClusterFromClusterClient(etcdserverpb.NewClusterClient(c.single[endpoint]), c.v3).MemberPromote(ctx, uint64(id))
+	return failure(what+" at "+endpoint, err)
+}
+
+// Touch adds an entry to the log, and changes nothing. A new member on an idle cluster needs one to
+// become ready. It must not be an update of the member itself: many releases of etcd then forget that it
+// is a learner, and after a restart it has no vote, although the list says so (etcd's issue 21694).
+func (c *Client) Touch(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	_, err := c.v3.Txn(ctx).Else(clientv3.OpPut("etcdinit", "")).Commit() // without a condition, Else never runs
+	return failure(c.at("write an empty transaction"), err)
+}
+
+// Status asks the member at one endpoint.
+func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
+	m, err := c.only(ctx, endpoint)
+	if err != nil {
+		return Status{}, failure("ask "+endpoint+" for its status", err)
+	}
+	r, err := m.Status(ctx, endpoint)
+	if err != nil {
+		c.drop(endpoint)
+		return Status{}, c.statusFailure(ctx, endpoint, err)
+	}
+	return Status{
+		MemberID: types.ID(r.Header.GetMemberId()), Leader: types.ID(r.Leader), Version: r.Version, StorageVersion: r.StorageVersion,
+		Term: r.RaftTerm, Committed: r.RaftIndex, Applied: r.RaftAppliedIndex, Revision: r.Header.GetRevision(), DBSize: r.DbSize,
+		DBSizeInUse: r.DbSizeInUse, IsLearner: r.IsLearner, Errors: r.Errors, Alarms: alarmsIn(r.Errors),
+	}, nil
+}
+
+// statusFailure is the error of a failed status request. It names a failed TLS handshake, but the
+// reason stays Unreachable: one member's certificate says nothing about this node's credentials.
+func (c *Client) statusFailure(ctx context.Context, endpoint string, err error) error {
+	err = explainedQuickly(ctx, "ask "+endpoint+" for its status", err, []string{endpoint}, c.access)
+	if e, ok := errors.AsType[*Error](err); ok && tlsFailed(e) {
+		e.Reason = Unreachable
+	}
+	return err
+}
+
+// refuses returns an error if no process listens at an endpoint: gRPC would try again, a second
+// apart, until the time is up. gRPC finds any other error itself.
+func (c *Client) refuses(ctx context.Context, endpoint string) error {
+	u, ok := hosturl.Split(endpoint)
+	if !ok || !strings.HasPrefix(u.Scheme, "http") {
+		return nil // gRPC says what is wrong with it
+	}
+	conn, err := c.access.dial(ctx, "tcp", u.Addr())
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return err
+	}
+	if err == nil {
+		_ = conn.Close() // it was only a test
+	}
+	return nil
+}
+
+// StatusOf asks a member at each of its client URLs until it answers.
+func (c *Client) StatusOf(ctx context.Context, m Member) (Status, error) {
+	_, s, err := c.reach(ctx, m)
+	return s, err
+}
+
+// reach is StatusOf. It also returns the endpoint whose connection leads to that member.
+func (c *Client) reach(ctx context.Context, m Member) (at string, s Status, err error) {
+	err = &Error{Unreachable, "ask " + m.Name, errors.New("it has published no client URL")}
+	for _, endpoint := range m.ClientURLs {
+		if s, err = c.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
+			return endpoint, s, nil
+		}
+		if err == nil {
+			c.drop(endpoint) // behind a load balancer, the next connection may lead to it
+			err = &Error{Other, "ask " + m.Name, fmt.Errorf("member %s answers at %s, not %s", s.MemberID, endpoint, m.ID)}
+		}
+	}
+	return "", Status{}, err
+}
+
+func listOf(h *etcdserverpb.ResponseHeader, members []*etcdserverpb.Member) List {
+	l := List{ClusterID: types.ID(h.GetClusterId())}
+	for _, m := range members {
+		l.Members = append(l.Members, memberOf(m))
+	}
+	return l
+}
+
+func memberOf(m *etcdserverpb.Member) Member {
+	return Member{
+		ID: types.ID(m.GetID()), Name: m.GetName(), IsLearner: m.GetIsLearner(),
+		PeerURLs: m.GetPeerURLs(), ClientURLs: hosturl.ReplaceWildcard(m.GetClientURLs(), m.GetPeerURLs()),
+	}
+}

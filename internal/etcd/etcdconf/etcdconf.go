@@ -1,0 +1,140 @@
+// Package etcdconf reads etcd's own static configuration like etcd does, and writes it back
+// with the settings that the seeded member needs.
+//
+// etcd can be configured in two ways and never mixes them. With a configuration file
+// (--config-file, otherwise ETCD_CONFIG_FILE), only the file's keys count: etcd silently ignores
+// other flags and ETCD_* variables. Without one, a flag overrides its variable, and an empty
+// variable counts as missing. Load follows the same rules. But if etcd would ignore a
+// different value, Load refuses it and names both places.
+package etcdconf
+
+import (
+	"fmt"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// TLS is one of etcd's two TLS sections.
+type TLS struct {
+	CertFile, KeyFile             string
+	ClientCertFile, ClientKeyFile string // used for dialling, if set
+	TrustedCAFile                 string
+	AllowedCN, AllowedHostname    string // several are joined by commas
+	CRLFile                       string // for peers; a configuration file has no key for it
+	ClientCertAuth, AutoTLS       bool
+	SkipClientSAN                 bool // for peers
+}
+
+// Enabled reports whether the URLs of this side are https.
+func (t TLS) Enabled() bool { return t.AutoTLS || (t.CertFile != "" && t.KeyFile != "") }
+
+// Scheme is the scheme of the URLs of this side.
+func (t TLS) Scheme() string {
+	if t.Enabled() {
+		return "https"
+	}
+	return "http"
+}
+
+// Config has the settings of etcd that matter before its first start. A zero value means that
+// the key is absent.
+type Config struct {
+	File string // path of the configuration file, "" for flags and variables
+
+	Name, DataDir, WALDir               string
+	DiscoverySRV, DiscoverySRVName      string
+	InitialCluster                      string
+	InitialClusterToken                 string
+	InitialClusterState                 string
+	ListenPeerURLs, ListenClientURLs    []string
+	AdvertisePeerURLs, AdvertiseClients []string
+	PeerTLS, ClientTLS                  TLS
+	CipherSuites                        []string
+	TLSMinVersion, TLSMaxVersion        string
+	MaxLearners                         int
+	// DefaultDataDir means that DataDir is etcd's default, NAME.etcd.
+	DefaultDataDir bool
+	// Warnings are about values that some minors of etcd read differently, or not at all.
+	Warnings []string
+
+	doc      []byte             // the configuration file as it was read
+	settings map[string]setting // by flag name: every etcd setting that was given
+}
+
+// Handoff has the settings that etcd still needs when its directory is seeded. They come from
+// the members bucket, so a restart needs no DNS.
+type Handoff struct {
+	Name                string
+	AdvertisePeerURLs   []string
+	AdvertiseClientURLs []string
+	// DataDir is set only if etcd's configuration has none.
+	DataDir string
+	// InitialCluster is set only for an etcd that joins a running cluster by itself.
+	InitialCluster string
+	// Bootstraps means that this etcd takes part in a bootstrap that stock members have begun.
+	Bootstraps bool
+	// ListenPeerURLs and ListenClientURLs are set by --listen-self only.
+	ListenPeerURLs, ListenClientURLs []string
+}
+
+// Flag is one of etcd's flags on a command line.
+type Flag struct {
+	Name, Value string // Name without dashes: "data-dir"
+}
+
+// Variable is the environment variable with the same meaning.
+func (f Flag) Variable() string { return variable(f.Name) }
+
+// invalid is the refusal of a configuration: what is wrong and where, and the cause or nil.
+func invalid(msg string, cause error) *exit.Error {
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonConfiguration, Msg: msg, Err: cause}
+}
+
+// invalidf is invalid with a formatted message and no cause.
+func invalidf(format string, args ...any) *exit.Error {
+	return invalid(fmt.Sprintf(format, args...), nil)
+}
+
+// withHint adds a hint and lines of evidence to a refusal.
+func withHint(e *exit.Error, hint string, details ...string) error {
+	e.Hints, e.Details = append(e.Hints, hint), append(e.Details, details...)
+	return e
+}
+
+// setting is one value and where it comes from.
+type setting struct{ value, place string }
+
+// place reports where the key's value comes from, with the key: "etcd.yaml:7: name", "flag
+// --name", "variable ETCD_NAME".
+func (c *Config) place(flag string) string {
+	if s, ok := c.settings[flag]; ok {
+		return s.place
+	}
+	return c.called(flag)
+}
+
+// called is the name by which a setting can be set: the file's key if there is a file, because
+// then etcd ignores flags and variables.
+func (c *Config) called(flag string) string {
+	if k, ok := allKeys()[flag]; ok && c.File != "" && k.path != "-" {
+		return k.yamlPath()
+	}
+	return flag
+}
+
+// defaultToken is etcd's own initial-cluster-token.
+const defaultToken = "etcd-cluster"
+
+// Token returns the initial cluster token, or etcd's default.
+func (c *Config) Token() string {
+	if _, given := c.settings["initial-cluster-token"]; given || c.InitialClusterToken != "" {
+		return c.InitialClusterToken
+	}
+	return defaultToken
+}
+
+// TokenIsDefault reports whether the token is the default, so that it does not distinguish
+// this cluster from others.
+func (c *Config) TokenIsDefault() bool {
+	return c.Token() == "" || c.Token() == defaultToken
+}

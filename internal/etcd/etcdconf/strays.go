@@ -1,0 +1,227 @@
+package etcdconf
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/etcdinit/etcdinit/internal/base/suggest"
+)
+
+// hintSeparator separates the cause from the hint in the result of stray.
+const hintSeparator = "\n"
+
+// checkKeys compares every key of the file with the table. It refuses a value that etcd cannot
+// read, a key in the wrong place, and a key that is one letter off. etcd silently ignores the
+// last two. An unknown key is left alone: a newer etcd may know it.
+func (d *document) checkKeys() error {
+	known := fileKeys()
+	paths := sortedKeys(d.raw)
+	slices.SortStableFunc(paths, func(a, b string) int { return d.lines[a] - d.lines[b] })
+	for _, path := range paths {
+		k, ok := known[path]
+		outer := known[parent(path)]
+		switch {
+		case ok:
+			if err := d.checkValue(k, path); err != nil {
+				return err
+			}
+		case empty(d.raw[path]), path == "discovery-endpoints", path == "discovery-token":
+		case parent(path) == "" && !d.anchored[path], outer.kind == section && outer.flag == "":
+			if advice := d.stray(known, path); advice != "" {
+				cause, hint, found := strings.Cut(advice, hintSeparator)
+				if !found {
+					hint = "remove the key"
+				}
+				return withHint(invalidf("%s: %s", d.place(path), cause), hint)
+			}
+		}
+	}
+	return nil
+}
+
+// empty reports whether a value is empty. Such a value is harmless under any key.
+func empty(raw json.RawMessage) bool {
+	return slices.Contains([]string{"null", `""`, "false", "{}", "[]"}, string(bytes.TrimSpace(raw)))
+}
+
+// checkValue refuses a value with which etcd does not start. If only some minors have the key,
+// the others start: then it is a warning, unless the key matters here.
+func (d *document) checkValue(k key, path string) error {
+	raw := d.raw[path]
+	msg := ""
+	if !k.kind.reads(raw) {
+		msg = k.kind.wants(raw)
+	} else if k.kind == text || k.kind == urls || k.kind == list {
+		if _, err := k.canonical(textOf(raw)); err != nil {
+			msg = err.Error()
+		}
+	}
+	if msg == "" {
+		return nil
+	}
+	msg = d.place(path) + ": " + msg
+	oneText := k.kind == list && bytes.HasPrefix(raw, []byte(`"`)) // etcd 3.4 ignores allowed-cn, whatever its value is
+	if k.everywhere() || k.value != nil && !oneText {
+		return invalidf("%s", msg)
+	}
+	d.warnings = append(d.warnings, msg+k.refusedBy())
+	return nil
+}
+
+// everywhere reports whether each minor has the key.
+func (k key) everywhere() bool { return k.since == oldestMinor && k.until == NewestMinor }
+
+// refusedBy names the minors that have the key.
+func (k key) refusedBy() string {
+	minors := fmt.Sprintf("etcd 3.%d does", k.since)
+	if k.since != k.until {
+		minors = fmt.Sprintf("etcd 3.%d to 3.%d do", k.since, k.until)
+	}
+	return " (" + minors + " not start with it; the others do not know the key)"
+}
+
+// reads reports whether etcd's parser accepts a value for this kind.
+func (k kind) reads(raw json.RawMessage) bool {
+	return json.Unmarshal(raw, map[kind]any{
+		text: new(string), urls: new(string), boolean: new(bool), integer: new(int64), duration: new(int64), unsigned: new(uint64),
+		short: new(uint32),
+		list:  new([]string), section: new(map[string]json.RawMessage), anything: new(any),
+	}[k]) == nil
+}
+
+// wants describes what etcd expects, and what is there.
+func (k kind) wants(raw json.RawMessage) string {
+	is := cmp.Or(map[byte]string{'"': "text", '[': "sequence", '{': "section", 't': "bool", 'f': "bool"}[raw[0]], "number")
+	switch {
+	case k == text && is == "sequence", k == urls && is == "sequence":
+		return "etcd reads one text here, not a sequence; several values are separated by commas"
+	case k == text, k == urls:
+		return "etcd reads a text here, not a " + is + "; put it in quotes"
+	case k == boolean:
+		return "etcd reads true or false here, not a " + is
+	case k == duration:
+		return "etcd reads a whole number of nanoseconds here, not " + string(raw)
+	case k == list:
+		return "etcd reads a sequence of texts here, not a " + is + `; write [ "…", "…" ]`
+	case k == section:
+		return "etcd reads a section here, not a " + is
+	case k == short && is == "number":
+		return "etcd reads a whole number of 32 bits here, not " + string(raw)
+	case is == "number":
+		return "etcd reads a whole number here, not " + string(raw)
+	}
+	return "etcd reads a whole number here, not a " + is
+}
+
+// stray reports which key an unknown key was probably meant to be; "" if it resembles none.
+func (d *document) stray(known map[string]key, path string) string {
+	within, name := parent(path), leaf(path)
+	const ignored = "etcd does not know this key here and ignores it"
+	if right := nearest(known, within, d.spelled[path]); right != "" {
+		return ignored + hintSeparator + "did you mean " + right + "?"
+	}
+	if within == "" && (name == "ca-file" || name == "peer-ca-file") { // their names in etcd 2
+		name = strings.Replace(name, "ca-file", "trusted-ca-file", 1)
+	}
+	if rightful := places(known, within, name); len(rightful) > 0 {
+		return ignored + hintSeparator + "it belongs to " + strings.Join(rightful, " or to ")
+	}
+	if strings.HasSuffix(name, "crl-file") {
+		return "it is only a flag of etcd, and with a configuration file etcd ignores flags"
+	}
+	if strings.HasSuffix(within, "-transport-security") {
+		return ignored // TLS requirements must not get lost
+	}
+	if within == "" && !strings.HasPrefix(name, "x-") && bytes.HasPrefix(d.raw[path], []byte("{")) {
+		return d.buried(known, path)
+	}
+	return ""
+}
+
+// buried finds a known key of etcd in an unknown section.
+func (d *document) buried(known map[string]key, section string) string {
+	for _, path := range sortedKeys(d.raw) {
+		if !strings.HasPrefix(path, section+".") || empty(d.raw[path]) {
+			continue
+		}
+		name := leaf(path)
+		switch _, top := known[name]; {
+		case !strings.Contains(name, "-"):
+			// A word like name can mean anything.
+		case slices.Contains([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-auth"}, name),
+			strings.HasSuffix(name, "-transport-security"):
+			return "etcd does not know this key and ignores it, so it runs without TLS" + hintSeparator +
+				name + " belongs to " + strings.Join(places(known, section, name), " or to ")
+		case top && !d.has(name):
+			return "etcd does not know this key and ignores it" + hintSeparator + name + " belongs to the top level"
+		}
+	}
+	return ""
+}
+
+// places are the sections where etcd knows the key, or the key whose flag has this name.
+func places(known map[string]key, within, name string) []string {
+	var all []string
+	for _, path := range sortedKeys(known) {
+		switch {
+		case known[path].flag == name:
+			return []string{spot(path)}
+		case leaf(path) == name && parent(path) != within:
+			all = append(all, spot(path))
+		}
+	}
+	return all
+}
+
+func spot(path string) string {
+	if outer := parent(path); outer != "" {
+		return outer + ", as " + leaf(path)
+	}
+	return "the top level"
+}
+
+// nearest is the probable key in the same section: in another spelling, one letter off, or
+// without its first or last word.
+func nearest(known map[string]key, within, spelled string) string {
+	plain := strings.TrimPrefix(dashed(spelled), "etcd-")
+	if tls := strings.HasSuffix(within,
+		"-transport-security"); tls && slices.Contains([]string{"ca", "ca-file", "cafile", "cacert", "ca-cert", "trusted-ca"}, plain) {
+		return "trusted-ca-file"
+	}
+	var names []string
+	for _, path := range sortedKeys(known) {
+		if parent(path) == within {
+			names = append(names, leaf(path))
+		}
+	}
+	for _, s := range []string{
+		plain, plain + "-file", plain + "-dir", plain + "-urls", "initial-" + plain, strings.TrimPrefix(plain, "initial-"),
+	} {
+		if slices.Contains(names, s) {
+			return s
+		}
+	}
+	return suggest.Closest(plain, names)
+}
+
+// dashed is a key in etcd's spelling: dataDir and DATA_DIR are data-dir.
+func dashed(name string) string {
+	var b strings.Builder
+	lower := false
+	for _, r := range name {
+		if unicode.IsUpper(r) && lower {
+			b.WriteByte('-')
+		}
+		lower = unicode.IsLower(r) || unicode.IsDigit(r)
+		if r == '_' || r == ' ' || r == '.' {
+			r = '-'
+		}
+		b.WriteRune(unicode.ToLower(r))
+	}
+	return b.String()
+}

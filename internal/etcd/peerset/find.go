@@ -1,0 +1,203 @@
+package peerset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+)
+
+const (
+	// MinRecheck is the shortest time between two lookups, so that a tiny TTL causes no busy loop.
+	MinRecheck = 200 * time.Millisecond
+	// QuickTime is how long a member with data waits for an answer of discovery. It keeps a restart
+	// under two seconds if no name server answers.
+	QuickTime = 1500 * time.Millisecond
+	// maxRecheck is the longest time between two lookups, whatever the TTL is. The server may be the
+	// authoritative one, which shows a change at once.
+	maxRecheck = 5 * time.Second
+	// recheckAddresses is how often this host's own addresses are read. That is cheap, because no server
+	// is asked.
+	recheckAddresses = time.Second
+)
+
+// AwaitSelf waits for the complete peer set, then for this node's entry in it. This host or the
+// records may get an address later. So a missing entry is final only at the deadline, unless
+// waiting cannot help. If only the entry is missing, the peers are returned too, with Self -1.
+func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Set, error) {
+	var mismatch error // from the last complete answer
+	var last Set
+	for {
+		peers, err := f.awaitPeers(ctx, provider, func() { mismatch = nil })
+		switch {
+		case err != nil && errors.Is(ctx.Err(), context.Canceled):
+			return Set{}, err
+		case err != nil && mismatch != nil && ctx.Err() != nil:
+			return last, AtDeadline(mismatch)
+		case err != nil:
+			return Set{}, err
+		}
+		last = Set{Peers: peers, Self: -1}
+		found, err := f.matchNew(peers)
+		if err == nil {
+			return found, nil
+		}
+		if !f.mayMatchLater(peers, err) {
+			return last, AtDeadline(err)
+		}
+		if mismatch == nil {
+			f.Log.Info("this node is not among the peers yet: watching its addresses and discovery", zap.String("seen", err.Error()))
+		}
+		found, mismatch, err = f.watchOwnAddresses(ctx, peers, err)
+		switch {
+		case mismatch == nil:
+			return found, nil
+		case errors.Is(err, context.DeadlineExceeded):
+			return last, AtDeadline(mismatch)
+		case err != nil:
+			return Set{}, err
+		}
+	}
+}
+
+// mayMatchLater reports whether this node may be found later: the answer may be stale, or this host
+// may not have all of its addresses yet.
+func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
+	if e, ok := errors.AsType[*discovery.Error](err); !ok || e.Kind != discovery.NotSelf && e.Kind != discovery.Retry {
+		return false
+	}
+	explicit := f.SelfIP.IsValid() || f.SelfName != ""
+	return discovery.MaxTTL(peers) > 0 || !explicit
+}
+
+// watchOwnAddresses waits for this host to get an address that matches a peer, until the next lookup
+// is due. It returns the entry. Otherwise it returns the last mismatch, with the cause if the time is
+// over.
+func (f *Finder) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, mismatch error) (found Set, last, over error) {
+	again := time.Now().Add(discovery.BeforeDeadline(ctx, RecheckAfter(discovery.MaxTTL(peers))))
+	for time.Now().Before(again) {
+		d := min(recheckAddresses, max(time.Until(again), time.Millisecond))
+		f.OnWait(progress.Wait{For: "this node's own record", Cause: mismatch.Error(), Why: exit.Describe(mismatch)}.Within(ctx, d))
+		if err := sleep.For(ctx, d); err != nil {
+			return Set{}, mismatch, err
+		}
+		var err error
+		if found, err = f.matchNew(peers); err == nil {
+			return found, nil, nil
+		}
+		mismatch = err
+	}
+	return Set{}, mismatch, nil
+}
+
+// RecheckAfter is the pause before the next lookup. Caches may keep an answer for its TTL. A TTL of 0
+// means that the source has none, which is no reason to ask often.
+func RecheckAfter(ttl time.Duration) time.Duration {
+	if ttl == 0 {
+		return maxRecheck
+	}
+	return min(max(ttl, MinRecheck), maxRecheck)
+}
+
+// AtDeadline turns an error into its final form when the time is over.
+func AtDeadline(err error) error {
+	e, ok := errors.AsType[*discovery.Error](err)
+	if !ok || e.AtDeadline == 0 {
+		return err
+	}
+	c := *e
+	c.Kind = e.AtDeadline
+	return &c
+}
+
+// awaitPeers asks until the set is complete; short is called after each incomplete answer.
+func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, short func()) ([]discovery.Peer, error) {
+	if f.List != nil {
+		return f.listedPeers(ctx), nil
+	}
+	provider = f.hostNetwork(provider)
+	return discovery.Await(ctx, provider, discovery.AwaitOptions{
+		Size: f.Size,
+		Env:  f.Env(),
+		OnProgress: func(p discovery.Progress) {
+			if p.Err == nil {
+				return // complete: there is nothing to wait for
+			}
+			short()
+			want := "the"
+			if p.Want > 0 {
+				want = strconv.Itoa(p.Got) + " of " + strconv.Itoa(p.Want)
+			}
+			f.OnWait(progress.Wait{
+				For: want + " peers", Left: p.Left, Next: p.Next, Attempt: p.Attempt, Cause: p.Err.Error(), Why: exit.Describe(p.Err),
+			})
+		},
+	})
+}
+
+// Quick asks once, for at most QuickTime. With retry, it keeps asking while the answer is partial and
+// lacks this node, because a Kubernetes pod starts about a second before its DNS record appears. If
+// the set is complete without this node, it returns the set with Self -1, and the error.
+func (f *Finder) Quick(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
+	ctx, cancel := context.WithTimeout(ctx, QuickTime)
+	defer cancel()
+	return f.Now(ctx, provider, retry)
+}
+
+// Now asks once, without a time limit of its own. See Quick.
+func (f *Finder) Now(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
+	peers, err := f.PeersNow(ctx, provider, retry)
+	if err != nil {
+		return Set{Peers: peers, Self: -1}, err
+	}
+	found, err := f.Match(peers)
+	if err != nil {
+		return Set{Peers: peers, Self: -1}, err
+	}
+	return found, nil
+}
+
+// PeersNow is the answer of Now: the whole set, or a part of it with the error.
+func (f *Finder) PeersNow(ctx context.Context, provider discovery.Provider, retry bool) ([]discovery.Peer, error) {
+	if f.List != nil {
+		return f.listedPeers(ctx), nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var last error
+	var seen []discovery.Peer
+	onProgress := func(p discovery.Progress) {
+		last, seen = p.Err, p.Peers
+		if retry && p.Got > 0 {
+			if _, err := f.Match(p.Peers); err != nil {
+				return
+			}
+		}
+		cancel()
+	}
+	peers, err := discovery.Await(ctx, provider, discovery.AwaitOptions{Size: f.Size, Env: f.Env(), AsSeen: true, OnProgress: onProgress})
+	if err != nil {
+		return seen, cmp.Or(last, err)
+	}
+	return peers, nil
+}
+
+// AnySize returns the peers that discovery has now, whatever Size is, up to a limit.
+func (f *Finder) AnySize(ctx context.Context, limit int) []discovery.Peer {
+	finder := *f
+	finder.Size = limit
+	provider, err := finder.Open()
+	if err != nil {
+		return nil
+	}
+	found, _ := finder.Quick(ctx, provider, false) // the error says that fewer peers were found
+	return found.Peers
+}

@@ -1,0 +1,101 @@
+package peerset
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// List is etcd's own member list, which takes the place of a discovery source. It is used as etcd uses
+// it: a member is recognised by its name, and its host is resolved only when it is dialled.
+type List []seed.Member
+
+// With returns the list together with those members whose peer URLs it lacks. A list only grows, so
+// peers with different views cannot make a node change it back and forth.
+func (l List) With(members []seed.Member) List {
+	l = slices.Clone(l)
+	for _, m := range members {
+		if slices.ContainsFunc(l, func(known seed.Member) bool { return hosturl.Share(known.PeerURLs, m.PeerURLs) }) {
+			continue
+		}
+		if m.Name == "" || slices.ContainsFunc(l, func(known seed.Member) bool { return known.Name == m.Name }) {
+			m.Name = m.ID.String()
+		}
+		l = append(l, seed.Member{Name: m.Name, PeerURLs: m.PeerURLs})
+	}
+	return l
+}
+
+// listedPeers returns the members of the List. Names are resolved only for a node that must find itself
+// by its address.
+func (f *Finder) listedPeers(ctx context.Context) []discovery.Peer {
+	peers := make([]discovery.Peer, 0, len(f.List))
+	for _, m := range f.List {
+		first, _ := hosturl.Split(m.PeerURLs[0])
+		p := discovery.Peer{Name: m.Name, Host: hosturl.Canonical(first.Host), Port: first.Port, PeerURLs: m.PeerURLs}
+		if addr, err := netip.ParseAddr(p.Host); err == nil {
+			p.Addrs = []netip.Addr{addr.Unmap()}
+		}
+		peers = append(peers, p)
+	}
+	if f.configured(peers) < 0 {
+		for i, p := range peers {
+			addrs, _ := f.resolver()(ctx, "ip", p.Host) // a host that has no address is not this one
+			for _, addr := range addrs {
+				peers[i].Addrs = append(peers[i].Addrs, addr.Unmap())
+			}
+		}
+	}
+	return peers
+}
+
+// ListedEndpoints are this node's own client URLs, and the other listed hosts with the same ports.
+func (f *Finder) ListedEndpoints() []string {
+	urls := slices.Clone(f.Etcd.OwnClientURLs())
+	for _, m := range f.List {
+		if host := hosturl.FirstHost(m.PeerURLs); m.Name != f.Etcd.StockSelf().Name && !hosturl.Loopback(host) {
+			urls = append(urls, f.Etcd.ClientURLsOn(host)...)
+		}
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+// configured is the index of the listed peer that has this node's name or, failing that, its advertised
+// peer URLs. It is -1 if there is none.
+func (f *Finder) configured(peers []discovery.Peer) int {
+	name := cmp.Or(f.SelfName, f.Etcd.Name, etcdconf.DefaultName)
+	if i := slices.IndexFunc(peers, func(p discovery.Peer) bool { return p.Name == name }); i >= 0 || f.SelfName != "" {
+		return i
+	}
+	return slices.IndexFunc(peers, func(p discovery.Peer) bool { return hosturl.Share(p.PeerURLs, f.Etcd.AdvertisePeerURLs) })
+}
+
+// notListed is the error for a node that is not in the List.
+func (f *Finder) notListed(peers []discovery.Peer) error {
+	names := make([]string, len(peers))
+	for i, p := range peers {
+		names[i] = p.Name
+	}
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonConfiguration, Msg: "initial-cluster does not list this member",
+		Details: []string{exit.Detail("name", cmp.Or(f.SelfName, f.Etcd.Name)), exit.Detail("listed", strings.Join(names, ", "))},
+		Hints:   []string{"set etcd's name to that of this node's entry, or add the entry"},
+	}
+}
+
+func (o *Options) resolver() func(context.Context, string, string) ([]netip.Addr, error) {
+	if o.Resolve == nil {
+		return net.DefaultResolver.LookupNetIP
+	}
+	return o.Resolve
+}

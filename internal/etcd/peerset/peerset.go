@@ -1,0 +1,177 @@
+// Package peerset keeps the discovered peers current, with this node marked among them. A Finder
+// asks the discovery source and recognises this node. A Watcher repeats the lookup while an agent
+// waits, and its AddressBook dials each peer at the addresses that discovery returned.
+package peerset
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Options say where the peers are listed, and how this node is recognised among them.
+type Options struct {
+	Registry   discovery.Registry
+	Source     string // the discovery source's URL
+	List       List   // takes the place of a source if it is not nil
+	Size       int    // the expected number of members; 0 if the source knows it
+	DNSServers []netip.AddrPort
+	ResolvConf string
+	PluginDirs []string
+
+	SelfIP    netip.Addr
+	SelfPort  uint16 // the port that discovery has for SelfIP; 0 if it was not given
+	SelfName  string
+	Interface string // see discovery.LocalAddrs
+	// NoBarrier is set if a new cluster starts without asking its members. Nothing would then notice
+	// two nodes with one copied initial-advertise-peer-urls, so that URL identifies no node among several.
+	NoBarrier bool
+	// Pod is set in a Kubernetes container. Only hints and the first pauses depend on it.
+	Pod bool
+
+	LocalAddrs func(iface string) ([]netip.Addr, error) // nil means discovery.LocalAddrs
+	Hostname   func() (string, error)                   // nil means os.Hostname
+	// Resolve is the system's resolver. It is net.DefaultResolver if nil.
+	Resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
+}
+
+// Addrs returns this host's addresses on the given interfaces, or on all of them.
+func (o *Options) Addrs(iface string) ([]netip.Addr, error) {
+	if o.LocalAddrs == nil {
+		return discovery.LocalAddrs(iface)
+	}
+	return o.LocalAddrs(iface)
+}
+
+func (o *Options) hostname() (string, error) {
+	if o.Hostname == nil {
+		return os.Hostname()
+	}
+	return o.Hostname()
+}
+
+// Finder asks discovery for one node. It keeps no state between its calls.
+type Finder struct {
+	Options
+	Etcd *etcdconf.Config
+	// HasData is set if the data directory holds a member. The name in that data then counts,
+	// and the name in etcd's configuration does not.
+	HasData bool
+	Log     *zap.Logger
+	OnWait  func(progress.Wait)
+}
+
+// Open opens the discovery source. A List needs none.
+func (f *Finder) Open() (provider discovery.Provider, err error) {
+	if f.List == nil {
+		provider, err = f.Registry.Open(f.Source, f.Env())
+	}
+	return provider, err
+}
+
+// Discover returns the peers, and which of them this node is. If this node is not among them, it
+// returns the peers with Self -1 as well as the error. With waitForSelf, it does so only at the
+// deadline.
+func (f *Finder) Discover(ctx context.Context, waitForSelf bool) (*Set, error) {
+	provider, err := f.Open()
+	if err != nil {
+		return nil, err
+	}
+	if waitForSelf {
+		found, selfErr := f.AwaitSelf(ctx, provider)
+		if selfErr != nil && len(found.Peers) == 0 {
+			return nil, selfErr
+		}
+		return &found, selfErr
+	}
+	peers, err := f.awaitPeers(ctx, provider, func() {})
+	if err != nil {
+		return nil, err
+	}
+	found, err := f.Match(peers)
+	if err != nil {
+		return &Set{Peers: peers, Self: -1}, AtDeadline(err)
+	}
+	if err := f.CheckSwapped(found); err != nil {
+		exit.Describe(err).Warn(f.Log) // init would wait, unless the directory has data
+	}
+	return &found, nil
+}
+
+// Set is the answer of discovery, and which of the peers this node is.
+type Set struct {
+	Peers []discovery.Peer `json:"peers"`
+	Self  int              `json:"self"` // index in Peers; -1: not found
+	// Addr is the local address that made the match; invalid where a name did.
+	Addr netip.Addr `json:"addr"`
+}
+
+// Peer returns this node's own entry.
+func (f Set) Peer() discovery.Peer { return f.Peers[f.Self] }
+
+// Spec completes the spec of a directory with these members. This node's client URLs are those of
+// etcd's configuration, if it has any.
+func (f Set) Spec(spec seed.Spec, etcd *etcdconf.Config) seed.Spec {
+	spec.Self, spec.MaxLearners = f.Peer().Name, etcd.MaxLearners
+	for i, p := range f.Peers {
+		m := seed.Member{Name: p.Name, PeerURLs: p.PeerURLs, ClientURLs: p.ClientURLs}
+		if i == f.Self && len(etcd.AdvertiseClients) > 0 {
+			m.ClientURLs = slices.Clone(etcd.AdvertiseClients)
+			for j, raw := range m.ClientURLs {
+				if u, err := hosturl.Parse(raw); err == nil { // etcd accepts other spellings
+					m.ClientURLs[j] = u.String()
+				}
+			}
+		}
+		spec.Members = append(spec.Members, m)
+	}
+	return spec
+}
+
+// CheckPorts refuses a peer record with the port that this configuration has for clients. The
+// configuration is the same on every node, so no peer answers there.
+func (f *Finder) CheckPorts(found Set) error {
+	env, self := f.Env(), found.Peer()
+	for i, p := range found.Peers {
+		if env.ClientPort(p.Port) && (i == found.Self || p.Host != self.Host) {
+			return &discovery.Error{
+				Kind: discovery.Unusable, Msg: fmt.Sprintf("peer %s is listed with port %d, which is the client port", p.Name, p.Port),
+				Details: []string{exit.Detail("peer URL", strings.Join(p.PeerURLs, ", "))},
+				Hints:   []string{fmt.Sprintf("list it with the peer port %d (listen-peer-urls)", f.peerPorts()[0])},
+			}
+		}
+	}
+	return nil
+}
+
+// Endpoints are the discovered client URLs, or else each peer's host with the client
+// port of this node's own configuration.
+func (f *Finder) Endpoints(peers []discovery.Peer) []string {
+	var urls []string
+	for _, p := range peers {
+		if len(p.ClientURLs) > 0 {
+			urls = append(urls, p.ClientURLs...)
+			continue
+		}
+		for _, u := range p.PeerURLs {
+			urls = append(urls, f.Etcd.ClientURLsOn(hosturl.Host(u))...)
+		}
+	}
+	if len(urls) == 0 {
+		urls = f.Etcd.OwnClientURLs()
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}

@@ -1,0 +1,150 @@
+package peerset
+
+import (
+	"net/netip"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+)
+
+// matchNew finds the entry of a node without data. Only its addresses and its settings identify it.
+func (f *Finder) matchNew(peers []discovery.Peer) (Set, error) {
+	found, err := f.Match(peers)
+	if err != nil {
+		return Set{}, err
+	}
+	return found, f.CheckSwapped(found)
+}
+
+// CheckSwapped is the error for a node whose host name is another member's.
+func (f *Finder) CheckSwapped(found Set) error {
+	local, err := f.Local()
+	if err != nil || f.List != nil {
+		return err
+	}
+	return discovery.Swapped(found.Peers, found.Self, local)
+}
+
+// Match finds this node's entry.
+func (f *Finder) Match(peers []discovery.Peer) (Set, error) {
+	local, err := f.Local()
+	if err != nil {
+		return Set{}, err
+	}
+	if f.NoBarrier && max(len(peers), f.Size) > 1 {
+		local.PeerURLs = nil
+	}
+	f.Log.Debug("looking for this node among the peers", zap.Stringers("local", local.Addrs), zap.String("interface", f.Interface))
+	i, err := discovery.MatchSelf(peers, local)
+	if err != nil && local.Name == "" && f.HasData {
+		// The name in the data counts, not the one in the configuration.
+		local.NameHint = ""
+		if other, oerr := discovery.MatchSelf(peers, local); oerr == nil {
+			i, err = other, nil
+		}
+	}
+	if f.List != nil {
+		if named := f.configured(peers); named >= 0 {
+			i, err = named, nil
+		} else if err != nil {
+			err = f.notListed(peers)
+		}
+	}
+	if err != nil {
+		return Set{}, err
+	}
+	found := Set{Peers: peers, Self: i}
+	candidates := local.Addrs
+	if local.Explicit.IsValid() {
+		candidates = []netip.Addr{local.Explicit}
+	}
+	for _, addr := range peers[i].Addrs {
+		if slices.Contains(candidates, addr) {
+			found.Addr = addr
+			break
+		}
+	}
+	return found, nil
+}
+
+// Local is how this node can be recognised.
+func (f *Finder) Local() (discovery.Local, error) {
+	addrs, err := f.Addrs(f.Interface)
+	explicit := f.SelfName != "" || f.SelfIP.IsValid()
+	if err != nil && (!explicit || f.Interface != "") {
+		return discovery.Local{}, err // a node that was told which peer it is needs no list of its addresses
+	}
+	host, err := f.hostname()
+	if err != nil {
+		f.Log.Debug("hostname unknown", zap.Error(err)) // it only decides between equal matches
+	}
+	return discovery.Local{
+		Interfaces: discovery.LocalInterfaces,
+
+		Addrs:    addrs,
+		Explicit: f.SelfIP,
+		Name:     f.SelfName,
+		NameHint: f.Etcd.Name,
+		Hostname: host,
+		Ports:    f.peerPorts(),
+		PeerURLs: f.Etcd.AdvertisePeerURLs,
+	}, nil
+}
+
+// Env is what a discovery source gets to know about this node.
+func (f *Finder) Env() discovery.Env {
+	e := f.Etcd
+	env := discovery.Env{
+		Size:          f.Size,
+		PeerScheme:    e.PeerTLS.Scheme(),
+		ClientScheme:  e.ClientTLS.Scheme(),
+		PeerPorts:     f.peerPorts(),
+		MappedPorts:   f.SelfName != "" || f.SelfIP.IsValid(),
+		ClientURLs:    e.AdvertiseClients,
+		ServiceSuffix: e.DiscoverySRVName,
+		DNSServers:    f.DNSServers,
+		ResolvConf:    f.ResolvConf,
+		Token:         e.Token(),
+		PluginDirs:    f.PluginDirs,
+		Pod:           f.Pod,
+		Log:           f.Log,
+	}
+	switch {
+	case f.SelfIP.IsValid():
+		env.LocalAddrs = []netip.Addr{f.SelfIP}
+	case f.Interface != "":
+		addrs, err := f.Addrs(f.Interface)
+		if err != nil {
+			f.Log.Debug("addresses of the interface unknown", zap.Error(err)) // match reports it
+		}
+		env.LocalAddrs = addrs
+	}
+	for _, l := range e.PublicListeners() {
+		env.ClientListeners = append(env.ClientListeners, discovery.Listener{Scheme: l.Scheme, Port: l.Port})
+	}
+	return env
+}
+
+// peerPorts are the ports that this node's record may have: the port that was set for it, or
+// etcd's advertised ports, or the ports that etcd listens on.
+func (f *Finder) peerPorts() []uint16 {
+	if f.SelfPort != 0 {
+		return []uint16{f.SelfPort}
+	}
+	var ports []uint16
+	for _, raw := range f.Etcd.AdvertisePeerURLs {
+		if u, err := hosturl.Parse(raw); err == nil {
+			ports = append(ports, u.Port)
+		}
+	}
+	if len(ports) > 0 {
+		return ports
+	}
+	for _, l := range f.Etcd.PeerListeners() {
+		ports = append(ports, l.Port)
+	}
+	return ports
+}

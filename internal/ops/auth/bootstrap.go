@@ -1,0 +1,49 @@
+package auth
+
+import (
+	"context"
+	"errors"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/retry"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Bootstrap turns authentication on if the seed in dataDir asks for that, and only once.
+// docs/design/kubernetes.md has the table. password is called only if there is something to do.
+func Bootstrap(ctx context.Context, dataDir string, o Options, password func() (string, error)) (result Result, err error) {
+	var pending bool
+	loop := retry.Loop{For: "this member's data", Doing: "enabling authentication", Pause: retryAfter, OnWait: o.OnWait}
+	err = loop.Run(ctx, func() (bool, error) {
+		if pending, err = seed.AuthPending(dataDir); err != nil {
+			return false, notYet("cannot read the member in "+dataDir, err)
+		}
+		return true, nil
+	})
+	if err != nil || !pending {
+		return result, err
+	}
+	if o.Password, err = password(); err != nil {
+		return result, err
+	}
+	if result, err = Enable(ctx, o); err != nil && !errors.Is(err, etcdclient.ErrWrongPassword) {
+		return result, err
+	}
+	return result, seed.NoteAuthEnabled(dataDir)
+}
+
+// Bootstrapped returns an error as long as Bootstrap has something to do.
+func Bootstrapped(dataDir string) error {
+	switch pending, err := seed.AuthPending(dataDir); {
+	case err != nil:
+		return notYet("cannot read the member in "+dataDir, err)
+	case pending:
+		return notYet("authentication is not on yet", nil)
+	}
+	return nil
+}
+
+func notYet(cause string, err error) error {
+	return &exit.Error{Status: exit.Disagree, Reason: exit.ReasonAuthDelayed, Msg: cause, Err: err}
+}

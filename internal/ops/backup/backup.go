@@ -1,0 +1,252 @@
+// Package backup is one run of snapshot save. It chooses a member, streams its database into a
+// snapstore.Store, checks that a restore would work, and deletes the snapshots that the policy no
+// longer keeps.
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/storage/encryption"
+	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+)
+
+// maxStreams is how often a stream is started before a run gives up.
+const maxStreams = 3
+
+// Options are the settings of a run.
+type Options struct {
+	Store       snapstore.Store
+	Policy      snapstore.Policy
+	Compression snapstore.Compression
+	// Recipients, if there are any, are those that the snapshot is encrypted for.
+	Recipients encryption.Recipients
+	// Identity is the key that a restore would have. If it is nil, encrypted snapshots are judged by their names.
+	Identity *encryption.Identity
+	// RequireRestorable fails the run unless a restore from the location would work.
+	RequireRestorable bool
+	// TempDirs are tried in turn for a copy of a snapshot that cannot be checked where it is stored.
+	TempDirs []string
+	// Locate says where the cluster is. It is called before each attempt, and its error ends the run.
+	Locate func(ctx context.Context) (Cluster, error)
+	// Timeout limits each listing, and each search for a member to read from. It does not limit a
+	// stream that makes progress. 0 is no limit.
+	Timeout time.Duration
+	Log     *zap.Logger
+	OnWait  func(progress.Wait)
+}
+
+// Cluster is where and how the cluster is asked.
+type Cluster struct {
+	Endpoints []string
+	Connect   func(endpoints []string) (etcdclient.Cluster, error)
+	// Expected, if not nil, describes the cluster that the endpoints must belong to.
+	Expected *Expected
+}
+
+// Result describes the snapshot that a run saved, or the one that made it unnecessary.
+type Result struct {
+	snapstore.Snapshot
+	Skipped bool
+	// Took is how long saving took. For a skipped run it is estimated from the file's modification time.
+	Took             time.Duration
+	Member, Endpoint string   // the source; "" for a skipped run
+	Deleted          []string // names
+	Restorable       Restorable
+}
+
+// run is the state of Save.
+type run struct {
+	Options
+	failed    map[types.ID]bool  // the members whose stream broke
+	damaged   map[types.ID]error // the members whose database is damaged
+	before    *snapshot.Listing  // from before the cluster was asked; nil if listing is not allowed
+	revision  int64              // of the source, when it was chosen
+	unchecked error              // why the saved database could not be checked, or nil
+}
+
+// Save saves a snapshot unless the policy skips it, and then prunes. If it fails after the snapshot
+// is stored or skipped, it returns both the result and an error.
+func Save(ctx context.Context, o Options) (*Result, error) {
+	r := &run{Options: o, failed: map[types.ID]bool{}, damaged: map[types.ID]error{}}
+	// A wrong location fails before the cluster is asked. Credentials that may only write are
+	// enough if there is no policy.
+	var err error
+	if r.before, err = r.list(ctx); err == nil {
+		r.removeUnfinished(ctx)
+	} else if !snapstore.IsDenied(err) || o.Policy != (snapstore.Policy{}) {
+		return nil, err
+	}
+	result, err := r.save(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found, pruneErr := r.askAndPrune(ctx, result)
+	if r.unchecked != nil && found.restorable != No {
+		found.restorable, found.problem = No, notChecked(r.unchecked)
+	}
+	result.Restorable = found.restorable
+	if sleep.Canceled(ctx) && (pruneErr != nil || found.restorable == Unknown) {
+		return result, context.Cause(ctx)
+	}
+	if pruneErr != nil {
+		pruneErr = &exit.Error{
+			Status: exit.Of(pruneErr), Reason: exit.ReasonBackupNotPruned, Err: pruneErr,
+			Msg:     "the snapshot was saved, but old ones were not deleted",
+			Details: []string{exit.Detail("saved", o.Store.Location().Join(result.File.Name))},
+		}
+	}
+	err = r.report(found, result)
+	if err != nil && pruneErr != nil {
+		r.Log.Warn(pruneErr.Error())
+	}
+	return result, cmp.Or(err, pruneErr)
+}
+
+// askAndPrune asks what a restore would do, and prunes. The error is that of pruning.
+func (r *run) askAndPrune(ctx context.Context, result *Result) (answer, error) {
+	prunes := r.Policy.Prunes() && !result.Skipped && (r.unchecked == nil || !r.RequireRestorable)
+	listing, err := r.list(ctx)
+	if err != nil && prunes {
+		return answer{restorable: Unknown}, err
+	}
+	if err != nil {
+		return answer{restorable: Unknown, problem: err}, nil
+	}
+	r.warnOfFuture(listing.Ours())
+	found := r.askRestore(ctx, listing, result)
+	if !prunes {
+		return found, nil
+	}
+	expired := r.Policy.Expired(listing.Ours(), result.Name, found.restorable == Yes && r.unchecked == nil)
+	return found, r.prune(ctx, expired, result)
+}
+
+func (r *run) list(ctx context.Context) (*snapshot.Listing, error) {
+	ctx, cancel := sleep.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	return snapshot.ListStore(ctx, r.Store, r.Identity)
+}
+
+// removeUnfinished comes before the stream, which may need the space. It never fails a run: many
+// S3 policies do not allow listing uploads.
+func (r *run) removeUnfinished(ctx context.Context) {
+	ctx, cancel := sleep.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	removed, err := r.Store.RemoveUnfinished(ctx)
+	if removed > 0 {
+		r.Log.Info("removed the unfinished snapshots of killed runs", zap.Int("count", removed))
+	}
+	if err != nil {
+		r.Log.Debug("cannot remove the unfinished snapshots of killed runs", zap.Error(err))
+	}
+}
+
+// save starts again, with another member if there is one, when a member's stream breaks or its
+// database is damaged.
+func (r *run) save(ctx context.Context) (*Result, error) {
+	for attempt := 1; ; {
+		from, err := r.findSource(ctx)
+		if err != nil {
+			return nil, err
+		}
+		result, err := r.saveFrom(ctx, from)
+		from.close()
+		broken, isBroken := errors.AsType[*streamError](err)
+		damage, isDamaged := errors.AsType[*damageError](err)
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return nil, fmt.Errorf("%w while saving the snapshot", context.Cause(ctx))
+		case isDamaged:
+			r.damaged[from.member.ID] = damage
+			exit.Message{
+				Msg: "the database of " + from.member.Name + " is damaged, so its snapshot is not saved", Details: []string{damage.err.Error()},
+				Hints: []string{"replace that member; its etcd may not start again"},
+			}.Warn(r.Log)
+			continue
+		case !isBroken:
+			return result, err
+		case etcdclient.ReasonOf(broken.err) == etcdclient.Denied:
+			return nil, etcdclient.AccessDenied([]string{from.endpoint}, broken.err)
+		case attempt == maxStreams:
+			return nil, &exit.Error{
+				Status: exit.Disagree, Reason: exit.ReasonBackupStream, Msg: fmt.Sprintf("no member sent a complete snapshot in %d attempts", attempt),
+				Details: []string{exit.Detail("last member", from.member.Name+" at "+from.endpoint)}, Err: broken.err, Note: nothingSaved,
+			}
+		}
+		attempt++
+		r.failed[from.member.ID] = true
+		r.Log.Warn("the snapshot stream failed; starting again", zap.String("member", from.member.Name), zap.Error(broken.err))
+	}
+}
+
+const nothingSaved = "No snapshot was saved, and none was deleted."
+
+func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
+	r.revision = from.status.Revision
+	if r.Policy.MinAge > 0 {
+		listing, err := r.list(ctx) // another host may have saved while this one waited for the cluster
+		if err != nil {
+			return nil, err
+		}
+		if recent, ok := r.Policy.Recent(listing.Ours(), from.clusterID, time.Now()); ok {
+			return &Result{Snapshot: recent, Skipped: true, Took: max(recent.File.Modified.Sub(recent.Time), 0)}, nil
+		}
+	}
+	began := time.Now()
+	name := snapstore.Name{
+		Time: began.UTC().Truncate(time.Millisecond), ClusterID: from.clusterID, Revision: from.status.Revision, Compression: r.Compression,
+		Encrypted: len(r.Recipients) > 0,
+	}
+	stored := &countingWriter{}
+	err := r.Store.Put(ctx, name.String(), from.status.DBSize, func(w io.Writer) error {
+		stored.w = w
+		database := r.newChecker(w, from.status.DBSize)
+		defer database.close()
+		err := r.stream(ctx, from, stored, database)
+		if err == nil {
+			err = database.check(ctx)
+		}
+		r.unchecked = database.failure
+		return err
+	})
+	r.OnWait(progress.Wait{})
+	if err != nil {
+		return nil, err
+	}
+	return &Result{
+		Snapshot: snapstore.Snapshot{Name: name, File: snapstore.Entry{Name: name.String(), Size: stored.n}},
+		Took:     time.Since(began), Member: from.member.Name, Endpoint: from.endpoint,
+	}, nil
+}
+
+// prune deletes the oldest first, so that a killed run leaves no gap.
+func (r *run) prune(ctx context.Context, expired []snapstore.Snapshot, result *Result) error {
+	var first error
+	for _, s := range expired {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		switch err := r.Store.Remove(ctx, s.File.Name); {
+		case err == nil:
+			result.Deleted = append(result.Deleted, s.File.Name)
+		case snapstore.IsTemporary(err):
+			return err
+		case first == nil: // one locked file must not keep all later ones
+			first = err
+		}
+	}
+	return first
+}

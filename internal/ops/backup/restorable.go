@@ -1,0 +1,129 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/storage/encryption"
+	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+)
+
+// Restorable is the answer to whether a restore from the location would yield this cluster's data.
+type Restorable int
+
+// The answers. docs/design/backup.md has their table.
+const (
+	Unknown Restorable = iota
+	Yes
+	No
+)
+
+// answer is what a run has found out about a restore.
+type answer struct {
+	restorable Restorable
+	problem    error // nil for Yes
+	warnings   []exit.Message
+}
+
+// askRestore asks the restore's chooser what it would do with the listing.
+func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result *Result) answer {
+	// The chooser forgives a wrong clock only while the name is in the future. A restore may come later.
+	now := time.Now()
+	if ours := listing.Ours(); len(ours) > 0 && ours[len(ours)-1].Time.After(now) {
+		now = ours[len(ours)-1].Time
+	}
+	choice, err := listing.Newest(ctx, now, func() {})
+	name, ours := snapstore.ParseName(choice.File.Name)
+	justSaved := !result.Skipped && choice.File.Name == result.File.Name // its recipients were checked
+	if err == nil && name.Encrypted && r.Identity != nil && !justSaved {
+		err = listing.TryOpen(ctx, choice.File)
+	}
+	if err != nil && exit.Of(err) != exit.Unusable || r.lacksKey(err) {
+		return answer{restorable: Unknown, problem: err}
+	}
+	const moveAway = "move the unwanted snapshots to another location, and give each cluster its own"
+	const startedEmpty = "if this cluster started empty by accident, restore the snapshot with the higher revision"
+	chosen := exit.Detail("chosen", listing.Path(choice.File.Name))
+	var e *exit.Error
+	switch refusal := exit.Refusal(err); {
+	case refusal != nil:
+		e = &exit.Error{
+			Status: exit.Unusable, Reason: exit.ReasonBackupNotRestorable, Msg: "a restore would refuse: " + refusal.Msg, Details: refusal.Details,
+			Hints: []string{startedEmpty, "otherwise " + moveAway},
+		}
+		if encryption.IsKeyError(refusal) {
+			e.Hints = []string{"give every host that saves the same recipients, and keep older keys in --age-identity-file"}
+		} else if exit.ReasonOf(refusal) != exit.ReasonSnapshotAmbiguous {
+			e.Hints = []string{"move that file to another location"}
+		}
+	case choice.File.Size == 0:
+		e = notRestorable("a restore would find no snapshot, or choose an empty file", chosen, "delete the empty file")
+	case ours && name.ClusterID != result.ClusterID:
+		e = notRestorable("a restore would choose a snapshot of another cluster", chosen, moveAway)
+	case choice.Revision > r.revision && r.before != nil && r.before.Has(choice.File.Name):
+		e = notRestorable("a restore would choose a snapshot with a higher revision than this cluster has", chosen,
+			startedEmpty, "otherwise "+moveAway)
+		e.Details = append(e.Details, exit.Detail("revisions", fmt.Sprintf("%d in the snapshot, %d in the cluster", choice.Revision, r.revision)))
+	default:
+		return answer{restorable: Yes, warnings: choice.Unreadable}
+	}
+	return answer{restorable: No, problem: e}
+}
+
+// lacksKey reports that a file cannot be examined because this run has no key. A restore may have one.
+func (r *run) lacksKey(err error) bool { return r.Identity == nil && encryption.IsKeyError(err) }
+
+func notRestorable(msg, detail string, hints ...string) *exit.Error {
+	return &exit.Error{Status: exit.Unusable, Reason: exit.ReasonBackupNotRestorable, Msg: msg, Details: []string{detail}, Hints: hints}
+}
+
+// notChecked is the problem of a snapshot whose database could not be checked.
+func notChecked(cause error) error {
+	return &exit.Error{
+		Status: exit.Unusable, Reason: exit.ReasonBackupNotChecked, Msg: "the snapshot was saved, but its database could not be checked",
+		Details: []string{exit.Detail("cause", cause.Error())},
+		Hints:   []string{"set TMPDIR to a directory on a disk with room for the database"},
+	}
+}
+
+// report returns the problem if it fails the run, and otherwise logs it.
+func (r *run) report(a answer, result *Result) error {
+	for _, w := range a.warnings {
+		w.Warn(r.Log)
+	}
+	if a.problem == nil {
+		return nil
+	}
+	saved := exit.Detail("snapshot", r.Store.Location().Join(result.File.Name))
+	if e := exit.Refusal(a.problem); a.restorable == No {
+		if e.Details = slices.Insert(e.Details, 0, saved); r.RequireRestorable {
+			return e
+		}
+		exit.Describe(e).Warn(r.Log)
+		return nil
+	}
+	e := &exit.Error{
+		Status: exit.Of(a.problem), Reason: exit.ReasonBackupNotChecked, Msg: "cannot check whether a restore would choose the snapshot",
+		Details: []string{saved}, Err: a.problem,
+	}
+	if r.RequireRestorable && !snapstore.IsDenied(a.problem) && !r.lacksKey(a.problem) { // saving needs no permission to read
+		return e
+	}
+	exit.Message{Msg: e.Msg, Details: []string{saved, exit.Detail("cause", a.problem.Error())}}.Warn(r.Log)
+	return nil
+}
+
+// warnOfFuture reports a wrong clock.
+func (r *run) warnOfFuture(list []snapstore.Snapshot) {
+	if n := len(list); n > 0 && time.Until(list[n-1].Time) > time.Hour {
+		exit.Message{
+			Msg:     "the newest snapshot is dated in the future",
+			Details: []string{exit.Detail("snapshot", r.Store.Location().Join(list[n-1].File.Name))},
+			Hints:   []string{"check the clocks of this host and of the one that saved it, and move the snapshot away if its date is wrong"},
+		}.Warn(r.Log)
+	}
+}

@@ -1,0 +1,179 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"net/http"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore/s3test"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+)
+
+// withDamagedValue returns the snapshot with a value that etcd cannot decode, and a correct checksum.
+func withDamagedValue(snapshot []byte) []byte {
+	db := slices.Clone(snapshot[:len(snapshot)-sha256.Size])
+	db[bytes.Index(db, []byte("\x0a\x01k\x2a"))] = 0
+	sum := sha256.Sum256(db)
+	return append(db, sum[:]...)
+}
+
+func TestDamagedDatabaseIsNotSaved(t *testing.T) {
+	for name, setup := range map[string]func(*world){
+		"in place":   func(w *world) { w.TempDirs = nil },
+		"compressed": func(w *world) { w.Compression = snapstore.Zstd },
+		"S3":         func(w *world) { w.useS3() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			setup(w)
+			w.Policy.Keep = 1
+			good, bad := w.plant(time.Hour, clusterID, 1), withDamagedValue(w.snapshot)
+			w.a.snapshot, w.b.snapshot, w.c.snapshot = bad, bad, bad
+			_, err := Save(t.Context(), w.Options)
+			clustertest.WantRefusal(t, err, exit.Unusable, "backup-damaged", "cannot decode")
+			w.wantFiles(good)
+
+			w.logs.TakeAll()
+			w.a.snapshot = w.snapshot
+			result := w.save()
+			w.wantFiles(result.File.Name)
+			if result.Member != "a" || result.Restorable != Yes || w.logs.FilterMessageSnippet("the database of b is damaged").Len() != 1 {
+				t.Errorf("%+v, with the warnings %v", result, w.logs.All())
+			}
+			for _, dir := range w.TempDirs {
+				if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+					t.Errorf("temporary files: %v, %v", left, err)
+				}
+			}
+		})
+	}
+}
+
+func TestWithoutRoomForTheCheck(t *testing.T) {
+	for name, change := range map[string]func(*world){
+		"no directory": func(w *world) { w.TempDirs = []string{w.TempDirs[0] + "/missing"} },
+		"too large":    func(w *world) { w.b.status.DBSize = 1 << 60 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			change(w)
+			w.Compression, w.Policy.Keep, w.RequireRestorable = snapstore.Gzip, 1, true
+			old := w.plant(time.Hour, clusterID, 1)
+			result, err := Save(t.Context(), w.Options)
+			clustertest.WantRefusal(t, err, exit.Unusable, "backup-not-checked", "TMPDIR")
+			w.wantFiles(old, result.File.Name)
+
+			w.RequireRestorable = false
+			result = w.save()
+			w.wantFiles(result.File.Name)
+			if result.Restorable != No || w.logs.FilterMessageSnippet("could not be checked").Len() != 1 {
+				t.Errorf("%+v, with the warnings %v", result, w.logs.All())
+			}
+		})
+	}
+}
+
+func TestRequireRestorable(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		plant func(w *world)
+		want  string // words of the problem; "" for none
+	}{
+		{"a predecessor", func(w *world) { w.plant(2*time.Hour, clusterID+1, 5) }, ""},
+		{"a clock is a little ahead", func(w *world) { w.plant(-time.Minute, clusterID, 69) }, ""},
+		{"a clock is far ahead", func(w *world) { w.plant(-3*time.Hour, clusterID, 69) }, "would refuse"},
+		{"a higher revision of another cluster", func(w *world) { w.plant(2*time.Hour, clusterID+1, 5000) }, "would refuse"},
+		{"saved in turn", func(w *world) { w.plant(3*time.Hour, clusterID, 5); w.plant(2*time.Hour, clusterID+1, 5) }, "in turn"},
+		{"a copy has saved later", func(w *world) { w.plant(-time.Minute, clusterID+1, 5000) }, "another cluster"},
+		{"started empty with the same ID", func(w *world) { w.plant(50*time.Minute, clusterID, 5000) }, "than this cluster has"},
+		{"an empty file", func(w *world) {
+			must(w.t, os.Truncate(w.Store.Location().Join(w.plant(-time.Minute, clusterID, 70)), 0))
+		}, "empty file"},
+	} {
+		inBubble(t, tt.name, func(t *testing.T, w *world) {
+			t.Helper()
+			tt.plant(w)
+			w.Policy.MinAge, w.RequireRestorable = 30*time.Minute, true
+			for _, skipped := range []bool{false, true} {
+				result, err := Save(t.Context(), w.Options)
+				if result == nil || result.Skipped != skipped || (result.Restorable == Yes) != (tt.want == "") {
+					t.Fatalf("%+v, %v", result, err)
+				}
+				if tt.want == "" {
+					must(t, err)
+				} else {
+					clustertest.WantRefusal(t, err, exit.Unusable, "backup-not-restorable", tt.want)
+				}
+			}
+		})
+	}
+}
+
+func TestAFileThatCannotBeReadFailsOnlyIfTheLocationDoes(t *testing.T) {
+	w := newWorld(t)
+	server := w.useS3()
+	w.RequireRestorable = true
+	server.Put(t, snapstore.Name{Time: time.Now().Add(time.Minute)}.String()+".keep", w.snapshot)
+	server.SetHook(deny(http.MethodGet, ".keep"))
+	if result := w.save(); result.Restorable != Unknown || w.logs.Len() != 1 {
+		t.Errorf("%+v, with the warnings %v", result, w.logs.All())
+	}
+	server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method == http.MethodGet && r.URL.RawQuery == "" {
+			s3test.Fail(out, r, http.StatusBadRequest, "InvalidRequest")
+			return
+		}
+		next.ServeHTTP(out, r)
+	})
+	_, err := Save(t.Context(), w.Options)
+	clustertest.WantRefusal(t, err, exit.Config, "backup-not-checked", "InvalidRequest")
+}
+
+func TestAPredecessorIsPrunedOnlyIfARestoreWouldWork(t *testing.T) {
+	w := newWorld(t)
+	w.Policy.Keep, w.b.status.Revision = 1, 3e12
+	older, newest := w.plant(3*time.Hour, clusterID+1, 5), w.plant(2*time.Hour, clusterID+1, 6)
+	higher := w.plant(time.Hour, clusterID+2, 4e12)
+	w.wantFiles(older, newest, higher, w.save().File.Name)
+	must(t, w.Store.Remove(t.Context(), higher))
+	w.wantFiles(newest, w.save().File.Name)
+}
+
+func TestEndpointsMustBelongToTheExpectedCluster(t *testing.T) {
+	const peerURL = "http://a:2380"
+	for _, tt := range []struct {
+		name     string
+		expected Expected
+		refused  bool
+		warnings int
+	}{
+		{"a member is discovered", Expected{PeerURLs: [][]string{{peerURL}}, Endpoints: []string{"down"}}, false, 0},
+		{"no member is discovered", Expected{PeerURLs: [][]string{{"http://x:2380"}}, Endpoints: []string{"down"}}, true, 0},
+		{"the local etcd is a member", Expected{PeerURLs: [][]string{{"http://x:2380"}}, Endpoints: []string{"c"}}, false, 0},
+		{"the local etcd is in another cluster", Expected{PeerURLs: [][]string{nil}, Endpoints: []string{"other"}}, true, 0},
+		{"nothing is known", Expected{PeerURLs: [][]string{nil}, Endpoints: []string{"down"}}, false, 1},
+	} {
+		w := newWorld(t)
+		w.a.list.Members[0].PeerURLs = []string{peerURL}
+		w.members["down"], w.members["other"] = &member{err: errors.New("refused")}, &member{list: etcdclient.List{ClusterID: clusterID + 1}}
+		cluster, err := w.Locate(t.Context())
+		must(t, err)
+		cluster.Expected = &tt.expected
+		w.Locate = func(context.Context) (Cluster, error) { return cluster, nil }
+		if _, err = Save(t.Context(), w.Options); tt.refused {
+			clustertest.WantRefusal(t, err, exit.Unusable, "wrong-cluster")
+			w.wantFiles()
+		} else if err != nil || w.logs.Len() != tt.warnings {
+			t.Errorf("%s: %v, with the warnings %v", tt.name, err, w.logs.All())
+		}
+	}
+}

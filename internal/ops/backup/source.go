@@ -1,0 +1,279 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/retry"
+)
+
+const (
+	// retryPause is the wait before the cluster is asked again for a member to read from.
+	retryPause = time.Second
+	// catchUpTime is how long a member may take to apply what was committed when it was chosen.
+	catchUpTime = 2 * time.Second
+	catchUpPoll = 20 * time.Millisecond
+)
+
+var errNoLeader = errors.New("it has no leader")
+
+// source is a client URL from which the snapshot might be read.
+type source struct {
+	endpoint  string
+	member    etcdclient.Member // zero if it is not known who is at the endpoint
+	clusterID types.ID
+	client    etcdclient.Cluster // of this endpoint alone; nil if it could not be opened
+	status    etcdclient.Status
+	err       error // why it cannot be used
+	lacksKeys bool  // it has the latest index with an earlier revision
+}
+
+func (s *source) close() {
+	if s.client != nil {
+		_ = s.client.Close() // it only reads
+	}
+}
+
+// findSource asks the cluster until a member can be read from. The caller closes it.
+func (r *run) findSource(ctx context.Context) (chosen *source, _ error) {
+	ctx, cancel := sleep.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	loop := retry.Loop{For: "a healthy member", Doing: "looking for a healthy member", Pause: retryPause, OnWait: r.OnWait}
+	err := loop.Run(ctx, func() (bool, error) {
+		cluster, err := r.Locate(ctx)
+		if err != nil {
+			return true, err
+		}
+		var rejected []*source
+		if chosen, rejected, err = r.choose(ctx, cluster); chosen != nil || err != nil {
+			return true, err
+		}
+		if i := slices.IndexFunc(rejected, isDenied); i >= 0 {
+			return true, etcdclient.AccessDenied([]string{rejected[i].endpoint}, rejected[i].err)
+		}
+		return false, &exit.Error{
+			Status: exit.Disagree, Reason: exit.ReasonBackupNoSource, Msg: "found no healthy member to read a snapshot from",
+			Details: describe(rejected), Note: nothingSaved,
+			Hints: []string{
+				"run etcdinit members with the same configuration to see what is wrong",
+				"to copy the possibly outdated data of a member without a quorum, use etcdctl snapshot save",
+			},
+		}
+	})
+	return chosen, err
+}
+
+func isDenied(s *source) bool { return etcdclient.ReasonOf(s.err) == etcdclient.Denied }
+
+func describe(rejected []*source) []string {
+	var lines []string
+	for _, s := range rejected {
+		lines = append(lines, exit.Detail(cmp.Or(s.member.Name, "cannot ask"), s.err.Error()))
+	}
+	return slices.Compact(lines)
+}
+
+// choose asks the cluster once. It returns the best source, or else why each one was rejected. An
+// error means that asking again is useless.
+func (r *run) choose(ctx context.Context, cluster Cluster) (chosen *source, rejected []*source, _ error) {
+	list, err := listMembers(ctx, cluster)
+	if err != nil {
+		return nil, []*source{{endpoint: strings.Join(cluster.Endpoints, ", "), err: err}}, nil
+	}
+	if err = cmp.Or(r.checkExpected(ctx, cluster, list), r.checkDamaged(list)); err != nil {
+		return nil, nil, err
+	}
+	sources := survey(ctx, cluster, list)
+	committed, revision := latest(ctx, sources)
+	slices.SortStableFunc(sources, func(a, b *source) int {
+		return cmp.Or(cmp.Compare(r.rank(a), r.rank(b)), cmp.Compare(b.status.Applied, a.status.Applied))
+	})
+	for _, s := range sources {
+		if s.err = cmp.Or(r.damaged[s.member.ID], s.err); chosen == nil && s.err == nil {
+			if s.err = s.catchUp(ctx, committed, revision); s.err == nil {
+				chosen = s
+				continue
+			}
+		}
+		s.close()
+	}
+	if chosen == nil {
+		return nil, sources, nil
+	}
+	for _, s := range sources {
+		if s.lacksKeys {
+			exit.Message{Msg: s.member.Name + " may have lost keys, so another member is read", Details: []string{s.err.Error()}}.Warn(r.Log)
+		}
+	}
+	return chosen, nil, nil
+}
+
+// checkDamaged fails if the database of every voter is damaged.
+func (r *run) checkDamaged(list etcdclient.List) error {
+	if len(r.damaged) == 0 {
+		return nil
+	}
+	var details []string
+	for _, m := range list.Voters() {
+		if r.damaged[m.ID] == nil {
+			return nil
+		}
+		details = append(details, exit.Detail(m.Name, r.damaged[m.ID].Error()))
+	}
+	return &exit.Error{
+		Status: exit.Unusable, Reason: exit.ReasonBackupDamaged,
+		Msg: "the database of every member is damaged", Details: details, Note: nothingSaved,
+		Hints: []string{"export the keys that can still be read before you restart etcd, then restore the last snapshot"},
+	}
+}
+
+// latest returns the highest committed index and the highest revision of the healthy members. It asks
+// them again, because the survey may have waited for another member while writes went on.
+func latest(ctx context.Context, sources []*source) (committed uint64, revision int64) {
+	var asking sync.WaitGroup
+	for _, s := range sources {
+		if s.err == nil {
+			asking.Go(func() {
+				if status, err := s.client.Status(ctx, s.endpoint); err == nil && status.MemberID == s.member.ID {
+					s.status = status
+				}
+			})
+		}
+	}
+	asking.Wait()
+	for _, s := range sources {
+		if s.err == nil {
+			committed = max(committed, s.status.Committed)
+		}
+		if s.err == nil || errors.Is(s.err, errNoLeader) { // what such a member has applied was committed
+			revision = max(revision, s.status.Revision)
+		}
+	}
+	return committed, revision
+}
+
+// rank orders the sources: followers, the leader, and then members whose stream has failed.
+func (r *run) rank(s *source) int {
+	switch {
+	case r.failed[s.member.ID]:
+		return 2
+	case s.status.Leader == s.status.MemberID:
+		return 1
+	}
+	return 0
+}
+
+func listMembers(ctx context.Context, cluster Cluster) (etcdclient.List, error) {
+	client, err := cluster.Connect(cluster.Endpoints)
+	if err != nil {
+		return etcdclient.List{}, err
+	}
+	defer client.Close()
+	return client.LocalList(ctx)
+}
+
+// survey asks for the status at the voters' client URLs, and at the given endpoints: from behind a
+// tunnel or a load balancer, only those can be reached.
+func survey(ctx context.Context, cluster Cluster, list etcdclient.List) []*source {
+	var sources []*source
+	add := func(endpoint string, m etcdclient.Member) {
+		if !slices.ContainsFunc(sources, func(s *source) bool { return s.endpoint == endpoint }) {
+			sources = append(sources, &source{endpoint: endpoint, member: m, clusterID: list.ClusterID})
+		}
+	}
+	for _, m := range list.Voters() {
+		for _, endpoint := range m.ClientURLs {
+			add(endpoint, m)
+		}
+	}
+	for _, endpoint := range cluster.Endpoints {
+		add(endpoint, etcdclient.Member{})
+	}
+	var asking sync.WaitGroup
+	for _, s := range sources {
+		asking.Go(func() { s.err = s.ask(ctx, cluster, list) })
+	}
+	asking.Wait()
+	return sources
+}
+
+func (s *source) ask(ctx context.Context, cluster Cluster, list etcdclient.List) error {
+	client, err := cluster.Connect([]string{s.endpoint})
+	if err != nil {
+		return err
+	}
+	s.client = client
+	if s.status, err = client.Status(ctx, s.endpoint); err != nil {
+		return err
+	}
+	m, listed := list.ByID(s.status.MemberID)
+	if !listed {
+		return fmt.Errorf("the etcd at %s is not a member of cluster %s", s.endpoint, list.ClusterID)
+	}
+	s.member = m
+	return unhealthy(s.status)
+}
+
+// unhealthy says why a member's data must not become the newest snapshot, or returns nil. A
+// NOSPACE alarm is no reason: the data is complete, and a backup is due before the repair.
+func unhealthy(status etcdclient.Status) error {
+	switch {
+	case status.IsLearner:
+		return errors.New("it is a learner")
+	case slices.ContainsFunc(status.Alarms, func(a etcdclient.Alarm) bool {
+		return a.Kind == etcdclient.Corrupt && (a.Member == status.MemberID || a.Member == 0)
+	}):
+		return errors.New("it has a CORRUPT alarm")
+	case status.Leader == 0:
+		return errNoLeader
+	}
+	return nil
+}
+
+// catchUp waits until the member has applied every write that was acknowledged before the run,
+// and leaves its latest status in s.
+func (s *source) catchUp(ctx context.Context, committed uint64, revision int64) error {
+	// From etcd 3.5 on this is a linearizable read, so it also fails on a member that is cut off
+	// and has not noticed yet.
+	list, err := s.client.List(ctx)
+	if err != nil {
+		return err
+	}
+	if list.ClusterID != s.clusterID {
+		return fmt.Errorf("the etcd at %s is in cluster %s, not %s", s.endpoint, list.ClusterID, s.clusterID)
+	}
+	for deadline := time.Now().Add(catchUpTime); ; {
+		// etcd reads the revision before the index, so only the next status has the revision of that index.
+		applied := s.status.Applied >= committed
+		if s.status, err = s.client.Status(ctx, s.endpoint); err != nil {
+			return err
+		}
+		if s.status.MemberID != s.member.ID {
+			return fmt.Errorf("another member answers at %s now", s.endpoint)
+		}
+		switch err = unhealthy(s.status); {
+		case err != nil:
+			return err
+		case s.status.Applied < committed:
+			if time.Now().After(deadline) || sleep.For(ctx, catchUpPoll) != nil {
+				return fmt.Errorf("it is %d entries behind", committed-s.status.Applied)
+			}
+		case s.status.Revision >= revision:
+			return nil
+		case applied: // more time would only let new writes hide the gap
+			s.lacksKeys = true
+			return fmt.Errorf("it has applied every entry, but is at revision %d, and another member at %d", s.status.Revision, revision)
+		}
+	}
+}

@@ -1,0 +1,381 @@
+// Package defrag defragments the members of a running cluster, one at a time. It implements
+// etcdinit defrag. docs/design/defrag.md has its rules.
+package defrag
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/report/retry"
+)
+
+const (
+	// retryAfter is the pause between two checks of a cluster that is not ready.
+	retryAfter = 500 * time.Millisecond
+	// compactRequests is how often each voter gets the request to compact. Each one forces a commit.
+	// etcd counts pages as free only two or three commits later, and an idle member makes no others.
+	compactRequests = 5
+)
+
+// Cluster has the requests that a run needs. *etcdclient.Client implements it.
+type Cluster interface {
+	List(ctx context.Context) (etcdclient.List, error)
+	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
+	Quota(ctx context.Context, endpoint string) (int64, error)
+	MayChange(ctx context.Context) error
+
+	GrantLease(ctx context.Context, id etcdclient.LeaseID, ttl time.Duration) error
+	RenewLease(ctx context.Context, id etcdclient.LeaseID) error
+	RevokeLease(ctx context.Context, id etcdclient.LeaseID) error
+
+	Compact(ctx context.Context, m etcdclient.Member, revision int64) error
+	MoveLeader(ctx context.Context, leader etcdclient.Member, to types.ID) error
+	Defragment(ctx context.Context, m etcdclient.Member) error
+	Disarm(ctx context.Context, alarm etcdclient.Alarm) error
+	Close() error
+}
+
+// Options are the settings of a run.
+type Options struct {
+	Endpoints []string // client URLs
+	Connect   func(endpoints []string) (Cluster, error)
+	MinFree   int64 // bytes
+	Compact   bool
+	DryRun    bool
+	Timeout   time.Duration // of each wait; 0 is no limit
+	Log       *zap.Logger
+	OnWait    func(progress.Wait)
+}
+
+// run is the state of one run.
+type run struct {
+	Options
+	conn      etcdclient.Connection[Cluster]
+	lock      lock
+	result    *Result // nil until the members are known
+	permitted bool
+	unlocked  bool // the warning about the missing lock was logged
+	requested bool // a change was sent
+}
+
+// step is a request that takes long, and that --timeout does not interrupt.
+type step struct {
+	what string
+	do   func(context.Context) *exit.Error
+}
+
+// Run defragments every member that is due. Once the members are known, it returns the result also
+// with an error.
+func Run(ctx context.Context, o Options) (*Result, error) {
+	r := &run{Options: o}
+	defer r.conn.Close()
+	defer func() { r.lock.release(ctx, r.conn.Cluster) }()
+	for {
+		next, err := r.await(ctx)
+		if next != nil {
+			err = r.perform(ctx, next)
+		}
+		if e := exit.Refusal(err); e != nil && !r.requested {
+			e.Note = "Nothing was changed."
+		}
+		if next == nil || err != nil {
+			return r.result, err
+		}
+	}
+}
+
+// await waits until the next step may begin. It returns nil if there is none.
+func (r *run) await(ctx context.Context) (next *step, err error) {
+	ctx, cancel := sleep.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	err = retry.Loop{For: "the cluster", Doing: "defragmenting", Pause: retryAfter, OnWait: r.OnWait}.Run(ctx, func() (bool, error) {
+		s, refusal := r.check(ctx)
+		var done bool
+		if refusal == nil {
+			next, done, refusal = r.choose(ctx, s)
+		}
+		if refusal != nil {
+			return refusal.Status != exit.Disagree || r.DryRun, refusal
+		}
+		return done, nil
+	})
+	return next, err
+}
+
+func (r *run) perform(ctx context.Context, s *step) error {
+	r.requested = true
+	r.OnWait(progress.Wait{For: s.what, Cause: "in progress"})
+	defer r.OnWait(progress.Wait{})
+	return r.lock.keepDuring(ctx, r.conn.Cluster, func() error {
+		switch refusal := s.do(ctx); {
+		case refusal == nil:
+			return nil
+		case sleep.Canceled(ctx):
+			return fmt.Errorf("%w during %s, which etcd still finishes", context.Cause(ctx), s.what)
+		default:
+			return refusal
+		}
+	})
+}
+
+// check returns the members if every voter is healthy. If there is work, this run then has the lock,
+// or no lock can be had. An error with the status exit.Disagree is a reason to wait.
+func (r *run) check(ctx context.Context) (survey, *exit.Error) {
+	held := r.lock.held()
+	s, refusal := r.survey(ctx)
+	if refusal != nil || r.DryRun || !r.hasWork(s) {
+		return s, refusal
+	}
+	if !r.permitted {
+		if err := r.conn.Cluster.MayChange(ctx); etcdclient.ReasonOf(err) == etcdclient.Denied {
+			return nil, r.failed(err)
+		}
+		r.permitted = true // after any other error, the change itself settles the question
+	}
+	switch err := r.lock.take(ctx, r.conn.Cluster); {
+	case errors.Is(err, etcdclient.ErrLeaseExists), errors.Is(err, etcdclient.ErrLeaseNotFound):
+		return nil, &exit.Error{
+			Status: exit.Disagree, Reason: exit.ReasonDefragLocked, Msg: "another etcdinit defrag is working on this cluster",
+			Hints: []string{"let it finish; the lock of a killed run expires after " + lockTime.String()},
+		}
+	case errors.Is(err, etcdclient.ErrNoSpace):
+		if !r.unlocked {
+			r.unlocked = true
+			r.Log.Warn("a full cluster grants no lock, so do not start a second defragmentation now")
+		}
+	case err != nil:
+		return nil, r.failed(err)
+	case held && r.lock.held():
+		return s, nil
+	}
+	return r.survey(ctx) // another run may have acted since the first answers
+}
+
+// survey asks every member, and fails unless all voters are healthy.
+func (r *run) survey(ctx context.Context) (survey, *exit.Error) {
+	if r.conn.Cluster == nil {
+		if err := r.connect(r.Endpoints); err != nil {
+			return nil, r.failed(err)
+		}
+	}
+	list, err := r.conn.Cluster.List(ctx)
+	if err != nil {
+		return nil, r.failed(err)
+	}
+	if r.result == nil {
+		r.result = &Result{ClusterID: list.ClusterID.String(), DryRun: r.DryRun, Members: []Member{}}
+	}
+	if id := list.ClusterID.String(); id != r.result.ClusterID {
+		return nil, &exit.Error{
+			Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "the endpoints belong to more than one cluster",
+			Details: []string{exit.Detail("endpoints", strings.Join(r.conn.Endpoints, ", ")), exit.Detail("clusters", r.result.ClusterID+", "+id)},
+			Hints:   []string{"set --endpoints to the client URLs of one cluster"},
+		}
+	}
+	s := takeSurvey(ctx, r.conn.Cluster, list)
+	r.record(s)
+	if denied := s.denied(); denied != nil {
+		return nil, r.failed(denied)
+	}
+	if refusal := s.unhealthy(); refusal != nil {
+		return nil, refusal
+	}
+	// The lock must be renewed while the member at the given endpoint is being defragmented.
+	var urls []string
+	for _, m := range s.voters() {
+		urls = append(urls, m.ClientURLs...)
+	}
+	if err := r.connect(urls); err != nil {
+		return nil, r.failed(err)
+	}
+	return s, nil
+}
+
+// record updates the result from the answers.
+func (r *run) record(s survey) {
+	for _, m := range s {
+		if r.result.member(m.ID) == nil {
+			r.result.Members = append(r.result.Members, Member{ID: m.ID.String()})
+		}
+		row := r.result.member(m.ID)
+		row.Name, row.Learner = m.name(), m.IsLearner
+		if m.err == nil {
+			row.SizeAfter = m.status.DBSize
+		}
+		if row.Outcome == Defragmented {
+			continue
+		}
+		row.Outcome, row.SizeBefore = Skipped, row.SizeAfter
+		if !m.IsLearner && (m.err != nil || m.free() >= r.MinFree || len(s.spaceAlarms()) > 0) {
+			row.Outcome = NotDefragmented
+		}
+	}
+	slices.SortStableFunc(r.result.Members, func(x, y Member) int { return strings.Compare(x.Name, y.Name) })
+}
+
+// due returns the voters that are still to be defragmented, in their order.
+func (r *run) due(s survey) survey {
+	return slices.DeleteFunc(s.inTurn(), func(m member) bool { return r.result.member(m.ID).Outcome != NotDefragmented })
+}
+
+func (r *run) compactionDue() bool { return r.Compact && r.result.Compacted == 0 }
+
+func (r *run) hasWork(s survey) bool { return r.compactionDue() || len(r.due(s)) > 0 }
+
+// choose returns the next long step, or makes one quick change. It is done unless the cluster is to be
+// checked again first.
+func (r *run) choose(ctx context.Context, s survey) (next *step, done bool, _ *exit.Error) {
+	due := r.due(s)
+	successor, hasFollower := s.successor()
+	switch {
+	case r.DryRun:
+		r.plan(s)
+		return nil, true, nil
+	case r.compactionDue():
+		return &step{"the compaction", func(ctx context.Context) *exit.Error { return r.compact(ctx, s) }}, true, nil
+	case len(due) == 0:
+		return nil, true, r.disarm(ctx, s)
+	case due[0].leads() && hasFollower:
+		r.requested = true
+		if err := r.conn.Cluster.MoveLeader(ctx, due[0].Member, successor.ID); err != nil {
+			return nil, false, r.failed(err)
+		}
+		r.result.NewLeader = successor.name()
+		r.Log.Info("moved the leadership", zap.String("from", due[0].name()), zap.String("to", successor.name()))
+		return nil, false, nil
+	case !hasFollower:
+		r.Log.Warn("the cluster has only one voter, so it answers no request until the defragmentation ends")
+	}
+	m := due[0]
+	return &step{"the defragmentation of " + m.name(), func(ctx context.Context) *exit.Error { return r.defragment(ctx, m) }}, true, nil
+}
+
+// plan fills in the result of a dry run.
+func (r *run) plan(s survey) {
+	if r.Compact {
+		r.result.Compacted = s.leader().status.Revision
+	}
+	for _, m := range r.due(s) {
+		row := r.result.member(m.ID)
+		row.Outcome, row.SizeAfter = WouldDefragment, m.status.DBSizeInUse
+		if successor, ok := s.successor(); ok && m.leads() {
+			r.result.NewLeader = successor.name()
+		}
+	}
+}
+
+// compact discards the history. Each voter is asked, because the request waits only for the member
+// that gets it.
+func (r *run) compact(ctx context.Context, s survey) *exit.Error {
+	revision := s.leader().status.Revision
+	for _, m := range slices.Repeat(s.voters(), compactRequests) {
+		if err := r.conn.Cluster.Compact(ctx, m.Member, revision); err != nil {
+			return r.failed(err)
+		}
+	}
+	r.result.Compacted = revision
+	r.Log.Info("discarded the history", zap.Int64("revision", revision))
+	return nil
+}
+
+func (r *run) defragment(ctx context.Context, m member) *exit.Error {
+	began := time.Now()
+	if err := r.conn.Cluster.Defragment(ctx, m.Member); err != nil {
+		refusal := r.failed(err)
+		if refusal.Status != exit.Config {
+			refusal.Reason, refusal.Msg = exit.ReasonDefragFailed, "the defragmentation of "+m.name()+" failed, so no other member is touched"
+			refusal.Hints = []string{"read the log of " + m.name() + ", and check that its disk has room for a second copy of the database"}
+		}
+		return refusal
+	}
+	took, row := time.Since(began).Round(time.Millisecond), r.result.member(m.ID)
+	row.Outcome, row.Seconds = Defragmented, took.Seconds()
+	r.Log.Info("defragmented a member", zap.String("name", m.name()), zap.Duration("took", took))
+	return nil
+}
+
+// disarm clears the NOSPACE alarms if every database is below its quota.
+func (r *run) disarm(ctx context.Context, s survey) *exit.Error {
+	alarms := s.spaceAlarms()
+	if len(alarms) == 0 {
+		return nil
+	}
+	var full []string
+	for _, m := range s {
+		if m.err != nil { // a learner that is down
+			continue
+		}
+		if quota := r.quota(ctx, m); quota > 0 && m.status.DBSize >= quota {
+			full = append(full, exit.Detail(m.name(), fmt.Sprintf("%.1f of %.1f MB", float64(m.status.DBSize)/1e6, float64(quota)/1e6)))
+		}
+	}
+	if len(full) > 0 {
+		return r.stillFull(s, full)
+	}
+	r.requested = true
+	for _, alarm := range alarms {
+		if err := r.conn.Cluster.Disarm(ctx, alarm); err != nil {
+			return r.failed(err)
+		}
+	}
+	r.result.Disarmed = true
+	return nil
+}
+
+// quota returns 0 if a member has no quota, or if it is unknown.
+func (r *run) quota(ctx context.Context, m member) (quota int64) {
+	var err error
+	for _, url := range m.ClientURLs {
+		if quota, err = r.conn.Cluster.Quota(ctx, url); err == nil {
+			return quota
+		}
+	}
+	r.Log.Warn("cannot read the quota of "+m.name()+", so the alarm may return at the next write", zap.Error(err))
+	return 0
+}
+
+func (r *run) stillFull(s survey, details []string) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Unusable, Reason: exit.ReasonQuotaFull,
+		Msg: "a database still fills its quota, so the alarm NOSPACE stays", Details: details,
+		Hints: []string{"delete keys and run this again with --compact, or raise quota-backend-bytes and restart each member"},
+	}
+	if !r.Compact {
+		e.Hints = slices.Insert(e.Hints, 0, "run this again with --compact, which discards the history of all keys")
+	}
+	if len(s.voters()) < len(s) {
+		e.Hints = append(e.Hints, "etcd cannot defragment a learner; if only a learner is full, remove it and let it join again")
+	}
+	return e
+}
+
+func (r *run) connect(endpoints []string) error {
+	return r.conn.Open(func(endpoints []string, _ etcdclient.DialFunc) (Cluster, error) { return r.Connect(endpoints) }, endpoints, nil)
+}
+
+// failed explains a failed request.
+func (r *run) failed(err error) *exit.Error {
+	details := []string{exit.Detail("error", err.Error())}
+	switch etcdclient.ReasonOf(err) {
+	case etcdclient.Denied:
+		return etcdclient.AccessDenied(r.conn.Endpoints, err)
+	case etcdclient.Other:
+		return &exit.Error{Status: exit.Unusable, Reason: exit.ReasonDefragFailed, Msg: "etcd refused the request", Details: details}
+	default:
+		return &exit.Error{
+			Status: exit.Disagree, Reason: exit.ReasonDefragDelayed, Msg: "cannot ask the cluster", Details: details,
+			Hints: []string{"run etcdinit members to check the endpoints and the quorum"},
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package defrag
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// member is a member with its answer to a status request.
+type member struct {
+	etcdclient.Member
+	status etcdclient.Status
+	err    error
+}
+
+func (m member) name() string { return cmp.Or(m.Name, m.ID.String()) }
+
+func (m member) leads() bool { return m.err == nil && m.status.Leader == m.ID }
+
+// free is how many bytes a defragmentation would release, by etcd's count.
+func (m member) free() int64 { return m.status.DBSize - m.status.DBSizeInUse }
+
+// behind reports that m has yet to apply too many of the entries that the leader has committed.
+func (m member) behind(leader member) bool {
+	return m.err == nil && m.status.Applied+etcdclient.MaxLag < leader.status.Committed
+}
+
+// survey has all members, sorted by ID.
+type survey []member
+
+func takeSurvey(ctx context.Context, cluster Cluster, list etcdclient.List) survey {
+	var s survey
+	for _, m := range list.Members {
+		status, err := cluster.StatusOf(ctx, m)
+		s = append(s, member{m, status, err})
+	}
+	slices.SortFunc(s, func(x, y member) int { return cmp.Compare(x.ID, y.ID) })
+	// In a busy cluster, a member that was asked before the leader only seems to be behind.
+	leader := s.leader()
+	for i, m := range s {
+		if !m.leads() && m.behind(leader) {
+			s[i].status, s[i].err = cluster.StatusOf(ctx, m.Member)
+		}
+	}
+	return s
+}
+
+func (s survey) voters() survey {
+	return slices.DeleteFunc(slices.Clone(s), func(m member) bool { return m.IsLearner })
+}
+
+// leader returns the zero member if no member reports that it leads.
+func (s survey) leader() member {
+	if i := slices.IndexFunc(s, member.leads); i >= 0 {
+		return s[i]
+	}
+	return member{}
+}
+
+// successor is the follower that has applied the most entries, and so can lead soonest.
+func (s survey) successor() (member, bool) {
+	followers := slices.DeleteFunc(s.voters(), member.leads)
+	if len(followers) == 0 {
+		return member{}, false
+	}
+	return slices.MaxFunc(followers, func(x, y member) int { return cmp.Compare(x.status.Applied, y.status.Applied) }), true
+}
+
+// spaceAlarms returns the NOSPACE alarms that any voter reports.
+func (s survey) spaceAlarms() []etcdclient.Alarm {
+	var alarms []etcdclient.Alarm
+	for _, m := range s.voters() {
+		for _, alarm := range m.status.Alarms {
+			if alarm.Kind == etcdclient.NoSpace && !slices.Contains(alarms, alarm) {
+				alarms = append(alarms, alarm)
+			}
+		}
+	}
+	return alarms
+}
+
+// inTurn returns the voters in the order of their defragmentation. The order depends only on the
+// answers, so that two runs without a lock choose the same member.
+func (s survey) inTurn() survey {
+	full := len(s.spaceAlarms()) > 0
+	turn := func(m member) (n int) {
+		if full && m.free() < m.status.DBSize/100 { // another run has probably just defragmented it
+			n += 2
+		}
+		if m.leads() {
+			n++
+		}
+		return n
+	}
+	voters := s.voters()
+	slices.SortStableFunc(voters, func(x, y member) int { return turn(x) - turn(y) })
+	return voters
+}
+
+// denied returns an error that refuses the credentials, if no member has accepted them.
+func (s survey) denied() (denied error) {
+	for _, m := range s {
+		if m.err == nil {
+			return nil
+		}
+		if etcdclient.ReasonOf(m.err) == etcdclient.Denied {
+			denied = m.err
+		}
+	}
+	return denied
+}
+
+// problem returns why a voter is not healthy, or "".
+func (s survey) problem(m member) string {
+	leader := s.leader()
+	otherAlarm := slices.IndexFunc(m.status.Alarms, func(a etcdclient.Alarm) bool { return a.Kind != etcdclient.NoSpace })
+	switch {
+	case !m.Started():
+		return "has never started"
+	case m.err != nil:
+		return etcdclient.CannotAsk(m.Member, m.err)
+	case m.status.Leader == 0:
+		return "has no leader"
+	case m.status.Leader != leader.ID:
+		return "follows member " + m.status.Leader.String() + ", which is not confirmed as the leader"
+	case otherAlarm >= 0:
+		return "reports the alarm " + string(m.status.Alarms[otherAlarm].Kind)
+	case len(m.status.Errors) > len(m.status.Alarms):
+		return "reports " + strings.Join(m.status.Errors, ", ")
+	case m.behind(leader):
+		return fmt.Sprintf("is %d entries behind the leader", leader.status.Committed-m.status.Applied)
+	}
+	return ""
+}
+
+// unhealthy returns nil if every voter is healthy.
+func (s survey) unhealthy() *exit.Error {
+	var details []string
+	for _, m := range s.voters() {
+		if problem := s.problem(m); problem != "" {
+			details = append(details, exit.Detail(m.name(), problem))
+		}
+	}
+	if len(details) == 0 {
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonDefragDelayed, Details: details,
+		Msg: "a member is defragmented only while every voter is healthy",
+		Hints: []string{
+			"run etcdinit members to see the fix for these voters",
+			"if they are running, check that this host can reach their advertised client URLs",
+		},
+	}
+}

@@ -1,0 +1,292 @@
+// Package health checks a running cluster and compares its members with the discovered peers. It
+// reports each problem with its cause and its fix, and changes nothing. It implements etcdinit
+// members.
+//
+// A failed request is reported as "cannot ask". It is never evidence that a member is missing or
+// that the quorum is lost.
+package health
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Cluster has the requests that a check needs. *etcdclient.Client implements it.
+type Cluster interface {
+	List(ctx context.Context) (etcdclient.List, error)
+	LocalList(ctx context.Context) (etcdclient.List, error)
+	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
+	Quota(ctx context.Context, endpoint string) (int64, error)
+	CertificateExpiry(ctx context.Context, url string) (time.Time, error)
+	Peers(ctx context.Context, endpoint string) (map[types.ID]etcdclient.Contact, error)
+	Acknowledged(ctx context.Context, endpoint string, member types.ID) (uint64, error)
+	Close() error
+}
+
+// Options are the settings of a check.
+type Options struct {
+	// Peers is the answer of discovery, which may be incomplete if DiscoveryErr is set. Without
+	// either, the members are checked but not compared.
+	Peers        []discovery.Peer
+	DiscoveryErr error
+	Endpoints    []string                // client URLs
+	Connect      func() (Cluster, error) // connects to Endpoints
+	// Without a quorum nobody can log in. These two then find out what they can without a user.
+	ConnectWithoutLogin func() (Cluster, error)
+	HasLeader           func(ctx context.Context, endpoint string) (bool, error)
+	Commands            fixcmd.Commands // its Etcd names this host's data directory, if any
+	Now                 time.Time
+}
+
+// survey is everything that is known about the cluster. The report is made from it without I/O.
+type survey struct {
+	Options
+	list    etcdclient.List
+	listErr error
+	seen    map[types.ID]observation
+	// leaderless has the endpoints whose metrics report no leader, if no member has reported its status
+	// and no endpoint has a leader.
+	leaderless []string
+}
+
+// observation is what is known about one listed member. Zero values are unknown.
+type observation struct {
+	status                   etcdclient.Status
+	err                      error // of the status request
+	quota                    int64
+	clientExpiry, peerExpiry time.Time
+	leaderConnected          bool // the leader reaches its peer port; only read if err is set
+	// logEnd is the last entry in this host's data directory, if that belongs to the member.
+	// acknowledged is an entry that the member once had on its disk.
+	logEnd, acknowledged uint64
+}
+
+func (o observation) hasLeader() bool { return o.err == nil && o.status.Leader != 0 }
+
+func (o observation) peerCertExpired(now time.Time) bool {
+	return !o.peerExpiry.IsZero() && o.peerExpiry.Before(now)
+}
+
+func denied(err error) bool { return etcdclient.ReasonOf(err) == etcdclient.Denied }
+
+// Compare asks the running cluster and compares it with the discovered peers. If one of the two is
+// unknown, the report says so. If both are, that is an error.
+func Compare(ctx context.Context, o Options) (*Report, error) {
+	s := &survey{Options: o, seen: make(map[types.ID]observation)}
+	s.listErr = s.ask(ctx)
+	if s.answered() == 0 {
+		s.leaderless = leaderlessEndpoints(ctx, o)
+	}
+	if sleep.Canceled(ctx) {
+		return nil, fmt.Errorf("%w while asking for the members", context.Cause(ctx))
+	}
+	if o.DiscoveryErr != nil && s.listErr != nil && !denied(s.listErr) && len(s.leaderless) == 0 {
+		discovered := exit.Describe(o.DiscoveryErr)
+		return nil, &exit.Error{
+			Status: exit.Disagree, Reason: exit.ReasonNothingKnown, Msg: "cannot ask discovery or the cluster",
+			Details: slices.Concat(
+				[]string{exit.Detail("discovery", discovered.Msg)}, discovered.Details, []string{exit.Detail("cluster", s.listErr.Error())}),
+			Hints: slices.Concat(discovered.Hints[:min(len(discovered.Hints), 2)], []string{"to skip discovery, give only --endpoints"}),
+		}
+	}
+	return s.report(), nil
+}
+
+// ask lists the members and asks each of them. The statuses come first, because the timeout may end
+// the requests for the optional facts.
+func (s *survey) ask(ctx context.Context) error {
+	cluster, err := s.Connect()
+	if err != nil {
+		if !denied(err) {
+			return s.askWithoutLogin(ctx, err)
+		}
+		return err
+	}
+	defer cluster.Close()
+	if s.list, err = listMembers(ctx, cluster); err != nil {
+		return err
+	}
+	s.askMembers(ctx, cluster)
+	return nil
+}
+
+// askWithoutLogin follows a login that got no answer. Its result counts only if it shows that the
+// quorum is lost, because anything else would hide the failed login.
+func (s *survey) askWithoutLogin(ctx context.Context, loginErr error) error {
+	cluster, err := s.ConnectWithoutLogin()
+	if err != nil {
+		return loginErr
+	}
+	defer cluster.Close()
+	quick, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
+	defer cancel()
+	if s.list, err = cluster.LocalList(quick); err == nil {
+		s.askMembers(ctx, cluster)
+		if s.noQuorum() {
+			return nil
+		}
+	}
+	s.list = etcdclient.List{}
+	clear(s.seen)
+	return loginErr
+}
+
+// leaderlessEndpoints returns the endpoints that report that they have no leader, or nil if any has one.
+func leaderlessEndpoints(ctx context.Context, o Options) []string {
+	leader, errs := make([]bool, len(o.Endpoints)), make([]error, len(o.Endpoints))
+	var asking sync.WaitGroup
+	for i, endpoint := range o.Endpoints {
+		asking.Go(func() { leader[i], errs[i] = o.HasLeader(ctx, endpoint) })
+	}
+	asking.Wait()
+	var without []string
+	for i, endpoint := range o.Endpoints {
+		if leader[i] {
+			return nil
+		}
+		if errs[i] == nil {
+			without = append(without, endpoint)
+		}
+	}
+	return without
+}
+
+// askMembers asks each listed member for its status and its details.
+func (s *survey) askMembers(ctx context.Context, cluster Cluster) {
+	leaderURL := ""
+	for _, m := range s.list.Members {
+		status, err := cluster.StatusOf(ctx, m)
+		s.seen[m.ID] = observation{status: status, err: err}
+		if err == nil && status.Leader == m.ID {
+			leaderURL = m.ClientURLs[0]
+		}
+	}
+	for _, m := range s.list.Members {
+		if len(m.ClientURLs) > 0 && len(m.PeerURLs) > 0 {
+			s.seen[m.ID] = s.withDetails(ctx, cluster, m, leaderURL)
+		}
+	}
+}
+
+// listMembers falls back on one member's own list, which needs no quorum. The first request gets
+// only half of the time, because it blocks without a quorum.
+func listMembers(ctx context.Context, cluster Cluster) (etcdclient.List, error) {
+	var limit time.Duration
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = time.Until(deadline) / 2
+	}
+	half, cancel := sleep.WithTimeout(ctx, limit)
+	defer cancel()
+	list, err := cluster.List(half)
+	if err != nil && !denied(err) {
+		if local, localErr := cluster.LocalList(ctx); localErr == nil {
+			return local, nil
+		}
+	}
+	return list, err
+}
+
+// withDetails adds the optional facts to a member's observation. A fact whose request fails stays
+// unknown.
+func (s *survey) withDetails(ctx context.Context, cluster Cluster, m etcdclient.Member, leaderURL string) observation {
+	o := s.seen[m.ID]
+	o.peerExpiry = optional(cluster.CertificateExpiry(ctx, m.PeerURLs[0]))
+	if o.err == nil {
+		o.quota = optional(cluster.Quota(ctx, m.ClientURLs[0]))
+	}
+	if o.err == nil || denied(o.err) {
+		o.clientExpiry = optional(cluster.CertificateExpiry(ctx, m.ClientURLs[0]))
+		return o
+	}
+	if leaderURL == "" {
+		return o
+	}
+	o.leaderConnected = optional(cluster.Peers(ctx, leaderURL))[m.ID].Connected
+	etcd := s.Commands.Etcd
+	if etcd.DataDir == "" {
+		return o
+	}
+	if own := optional(seed.Identify(etcd.DataDir, etcd.WALDir)); own.MemberID == m.ID && own.ClusterID == s.list.ClusterID {
+		// The leader is asked before the disk is read, so a log that grows meanwhile cannot look short.
+		o.acknowledged = optional(cluster.Acknowledged(ctx, leaderURL, m.ID))
+		o.logEnd = logEnd(etcd.DataDir, etcd.WALDir)
+	}
+	return o
+}
+
+// optional returns the zero value in place of an error.
+func optional[T any](value T, err error) T {
+	if err != nil {
+		var unknown T
+		return unknown
+	}
+	return value
+}
+
+// logEnd returns the index of the last entry in a data directory, or 0 if it cannot be read.
+func logEnd(dataDir, walDir string) uint64 {
+	state, err := seed.Inspect(dataDir, walDir)
+	if err != nil || state.Kind != seed.Valid {
+		return 0
+	}
+	position, err := seed.PastOf(state)
+	if err != nil {
+		return 0
+	}
+	return position.Index
+}
+
+// count returns how many of the voters match.
+func (s *survey) count(match func(etcdclient.Member, observation) bool) int {
+	n := 0
+	for _, m := range s.list.Voters() {
+		if match(m, s.seen[m.ID]) {
+			n++
+		}
+	}
+	return n
+}
+
+// answered counts the voters that have reported their status.
+func (s *survey) answered() int {
+	return s.count(func(_ etcdclient.Member, o observation) bool { return o.err == nil })
+}
+
+// noQuorum reports that the voters that answer have no leader. It is false if the voters that
+// refuse this host's credentials could be a quorum by themselves.
+func (s *survey) noQuorum() bool {
+	return s.answered() > 0 && s.count(func(_ etcdclient.Member, o observation) bool { return o.hasLeader() }) == 0 &&
+		s.count(func(_ etcdclient.Member, o observation) bool { return denied(o.err) }) < etcdclient.Quorum(len(s.list.Voters()))
+}
+
+// compared reports whether discovery gave a complete answer.
+func (s *survey) compared() bool { return s.DiscoveryErr == nil && len(s.Peers) > 0 }
+
+// reachable returns the client URLs for printed commands: those of the voters that answer.
+func (s *survey) reachable() []string {
+	var urls []string
+	for _, m := range s.list.Voters() {
+		if s.seen[m.ID].err == nil {
+			urls = append(urls, m.ClientURLs...)
+		}
+	}
+	if len(urls) == 0 {
+		return s.Endpoints
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+func (s *survey) etcdctl() string { return s.Commands.Etcdctl(s.reachable()) }

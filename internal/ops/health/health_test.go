@@ -1,0 +1,200 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// healthySurvey has the voters a, b and c, whose IDs are their names. a leads.
+func healthySurvey() *survey {
+	s := &survey{seen: map[types.ID]observation{}}
+	s.Now, s.Commands = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), fixcmd.Commands{Etcd: &etcdconf.Config{DataDir: "data"}}
+	for id := types.ID(0xa); id <= 0xc; id++ {
+		name := id.String()
+		host := "http://" + name
+		m := etcdclient.Member{ID: id, Name: name, PeerURLs: []string{host + ":2380"}, ClientURLs: []string{host + ":2379"}}
+		s.Peers = append(s.Peers, discovery.Peer{Name: name, PeerURLs: m.PeerURLs})
+		s.list.Members = append(s.list.Members, m)
+		s.seen[id] = observation{status: etcdclient.Status{MemberID: id, Leader: 0xa, Revision: 7}}
+	}
+	return s
+}
+
+type change = func(*survey)
+
+// observe changes the observations of the members whose names are the letters of names.
+func observe(names string, edit func(*observation)) change {
+	return func(s *survey) {
+		for _, m := range s.list.Members {
+			if o := s.seen[m.ID]; strings.Contains(names, m.ID.String()) {
+				edit(&o)
+				s.seen[m.ID] = o
+			}
+		}
+	}
+}
+
+func refused() error {
+	return &etcdclient.Error{Reason: etcdclient.Unreachable, What: "ask", Err: errors.New("connection refused")}
+}
+
+func noUser() error {
+	return &etcdclient.Error{Reason: etcdclient.Denied, What: "ask", Err: rpctypes.ErrUserEmpty}
+}
+
+func failing(names string, err error) change {
+	return observe(names, func(o *observation) { *o = observation{err: err} })
+}
+
+func alarm(kind etcdclient.AlarmKind) change {
+	return observe("abc", func(o *observation) {
+		o.status.Errors, o.status.Alarms = []string{"alarm"}, []etcdclient.Alarm{{Kind: kind, Member: 0xc}}
+	})
+}
+
+func leaderless(names string) change {
+	return observe(names, func(o *observation) { o.status.Leader, o.status.Errors = 0, []string{"no leader"} })
+}
+
+// TestReport checks the state of member c, the reason and the advice in each situation.
+func TestReport(t *testing.T) {
+	t.Parallel()
+	const differ, remove = "members-differ", "etcdinit members remove"
+	down := failing("c", refused())
+	learner := func(s *survey) { s.list.Members[2].IsLearner = true }
+	unstarted := func(s *survey) { s.list.Members[2].Name, s.list.Members[2].ClientURLs = "", nil }
+	undiscovered := func(s *survey) { s.Peers = s.Peers[:2] }
+	moved := func(s *survey) { s.Peers[2].PeerURLs = []string{"http://[2001:db8::1]:2380"} }
+	partial := func(s *survey) { s.DiscoveryErr = errors.New("two peers") }
+	connected := observe("c", func(o *observation) { o.leaderConnected = true })
+	noList := func(err error) change { return func(s *survey) { s.list, s.listErr = etcdclient.List{}, err } }
+	peerCert := func(left time.Duration) change {
+		return observe("c", func(o *observation) { o.peerExpiry = healthySurvey().Now.Add(left) })
+	}
+	logEnds := func(at uint64) change {
+		return observe("c", func(o *observation) { o.logEnd, o.acknowledged = at, 60 })
+	}
+	for _, tt := range []struct {
+		name        string
+		changes     []change
+		state       State
+		reason      string
+		want, never string
+	}{
+		{"healthy", []change{peerCert(1000 * time.Hour)}, Same, "", "3 of 3", "warning"},
+		{"endpoints alone", []change{func(s *survey) { s.Peers = nil }}, Same, "", "3 of 3", "discovery"},
+		{"partial discovery", []change{undiscovered, partial}, Same, "no-records", "two peers", remove},
+		{"missing", []change{func(s *survey) { s.list.Members = s.list.Members[:2] }}, Missing, differ, "member add c --learner", remove},
+		{"undiscovered", []change{undiscovered}, Unknown, differ, remove, "do not"},
+		{"undiscovered but needed", []change{undiscovered, failing("b", refused())}, Unknown, differ, "do not remove", remove},
+		{"undiscovered learner", []change{undiscovered, learner, failing("b", refused())}, Unknown, differ, remove, "do not"},
+		{"moved", []change{moved}, Moved, differ, "member update c --peer-urls='http://[2001:db8::1]:2380'", remove},
+		{"moved learner", []change{moved, learner}, Moved, differ, remove, "member update"},
+		{"another cluster", []change{func(s *survey) { s.Peers = []discovery.Peer{{Name: "x"}} }}, Unknown, differ, "another cluster", remove},
+		{"unstarted voter", []change{unstarted, down}, Unstarted, differ, remove, "cannot ask"},
+		{"unstarted learner", []change{unstarted, learner, down}, Unstarted, differ, remove, "quorum"},
+		{"learner", []change{learner}, Learner, differ, "etcdinit promote", remove},
+		{"learner, no configuration", []change{learner, func(s *survey) { s.Commands.Etcd.DataDir = "" }}, Learner, differ, "promote", "--data"},
+		{"unreachable learner", []change{learner, down}, LearnerUnreachable, differ, remove, "promote"},
+		{"unreachable", []change{down}, Unreachable, differ, "start etcd there", remove},
+		{"client port blocked", []change{down, connected}, Unreachable, differ, "firewall", "start etcd"},
+		{"only the peer port answers", []change{down, peerCert(1000 * time.Hour)}, Unreachable, differ, "see its log", "start etcd"},
+		{"rolled back", []change{down, logEnds(9)}, Unreachable, differ, "the log ends at entry 9", "start etcd"},
+		{"complete log", []change{down, logEnds(60)}, Unreachable, differ, "start etcd", "the log ends"},
+		{"unreadable log", []change{down, logEnds(0)}, Unreachable, differ, "start etcd", "the log ends"},
+		{"only the leader is reachable", []change{failing("bc", refused())}, Unreachable, differ, "2 could not be asked", "quorum"},
+		{"no quorum", []change{failing("ab", refused()), leaderless("c")}, Unhealthy, "no-quorum", "--rebirth", "replace"},
+		{"no election", []change{leaderless("abc")}, Unhealthy, "no-quorum", "peer ports", "--rebirth"},
+		{"the quorum refuses this host", []change{failing("ab", noUser()), leaderless("c")}, Unhealthy, differ, "ETCDINIT_USER", "quorum"},
+		{"no list", []change{noList(refused())}, NotAsked, "no-cluster", "connection refused", "no running cluster"},
+		{"list denied", []change{noList(noUser())}, NotAsked, "access", "ETCDINIT_USER", "start"},
+		{"statuses denied", []change{failing("abc", noUser())}, NotAsked, "access", "ETCDINIT_USER", "healthy"},
+		{"advertised URLs unreachable", []change{failing("abc", refused())}, NotAsked, "cannot-ask", "advertise-client-urls", "quorum"},
+		{"no space", []change{alarm(etcdclient.NoSpace)}, Unhealthy, "alarm", "etcdinit defrag --compact --endpoints=", "problem with"},
+		{"no space and a member down", []change{alarm(etcdclient.NoSpace), down}, Unreachable, differ, "defrag --compact", "3 of 3"},
+		{"corrupt", []change{alarm(etcdclient.Corrupt)}, Unhealthy, "alarm", "stop c ", "compact"},
+		{"nearly full", []change{observe("c", func(o *observation) { o.quota, o.status.DBSize = 1000, 850 })}, Same, "", "85%", "disarm"},
+		{"certificate expires", []change{peerCert(time.Hour)}, Same, "", "peer port certificate of c expires", "expired"},
+		{"certificate expired", []change{peerCert(-time.Hour), leaderless("c")}, Unhealthy, differ, "has expired", "firewall"},
+	} {
+		s := healthySurvey()
+		for _, apply := range tt.changes {
+			apply(s)
+		}
+		r := s.report()
+		text := fmt.Sprint(r.Summary(), r.Findings(), r.Err())
+		row := r.Members[slices.IndexFunc(r.Members, func(row Row) bool { return row.Name == "c" })]
+		if row.State != tt.state || string(exit.ReasonOf(r.Err())) != tt.reason ||
+			!strings.Contains(text, tt.want) || strings.Contains(text, tt.never) {
+			t.Errorf("%s: state %q, reason %q: %s", tt.name, row.State, exit.ReasonOf(r.Err()), text)
+		}
+	}
+}
+
+// withoutQuorum blocks on a linearizable list, as etcd does.
+type withoutQuorum struct{ Cluster }
+
+func (withoutQuorum) List(ctx context.Context) (etcdclient.List, error) {
+	<-ctx.Done()
+	return etcdclient.List{}, ctx.Err()
+}
+
+func (withoutQuorum) LocalList(ctx context.Context) (etcdclient.List, error) {
+	return etcdclient.List{ClusterID: 1}, ctx.Err()
+}
+
+func TestShortTimeoutLeavesTimeForTheLocalList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+		if list, err := listMembers(ctx, withoutQuorum{}); err != nil || list.ClusterID != 1 {
+			t.Errorf("%+v, %v", list, err)
+		}
+	})
+}
+
+// expiredMember serves an expired certificate.
+type expiredMember struct {
+	Cluster
+	expiry time.Time
+}
+
+func (e expiredMember) CertificateExpiry(context.Context, string) (time.Time, error) {
+	return e.expiry, nil
+}
+
+// TestExpiredMemberIsNotTakenForDown: the status request to such a member only times out.
+func TestExpiredMemberIsNotTakenForDown(t *testing.T) {
+	t.Parallel()
+	s := healthySurvey()
+	failing("c", refused())(s)
+	cluster := expiredMember{expiry: s.Now.Add(-time.Hour)}
+	s.seen[0xc] = s.withDetails(t.Context(), cluster, s.list.Members[2], "")
+	if row := s.rows()[2]; row.State != Unreachable || !strings.Contains(row.Why, "expired") || !row.FirstExpiry().Equal(cluster.expiry) {
+		t.Errorf("%+v", row)
+	}
+}
+
+func TestRenamedHostHasBothNames(t *testing.T) {
+	t.Parallel()
+	s := healthySurvey()
+	s.list.Members[2].Name = "old"
+	if rows := s.rows(); rows[2].Name != "c" || rows[2].MemberName != "old" || rows[0].MemberName != "" {
+		t.Errorf("%+v", rows)
+	}
+}

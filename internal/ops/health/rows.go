@@ -1,0 +1,266 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+)
+
+// State is the result of checking one member.
+type State string
+
+// The states. All but the first are problems.
+const (
+	Same               State = "same"
+	Missing            State = "not in the cluster"
+	Unknown            State = "no record"
+	Moved              State = "another peer URL"
+	Unreachable        State = "silent"
+	Unhealthy          State = "unwell"
+	Unstarted          State = "never started"
+	Learner            State = "learner"
+	LearnerUnreachable State = "silent learner"
+	// NotAsked means that the request failed for a reason that tells nothing about the member.
+	NotAsked State = "cannot ask"
+)
+
+const (
+	renewHint   = "renew the certificate; etcd reads the new file without a restart"
+	replaceHint = "stop etcd there, move its data directory aside and start with --if-running=replace"
+)
+
+// Row is one member, as discovery and the running cluster describe it.
+type Row struct {
+	Name string `json:"name"`
+	// MemberName is the name in the cluster, if discovery has another one.
+	MemberName string   `json:"memberName,omitempty"`
+	State      State    `json:"standing"`
+	Why        string   `json:"why,omitempty"` // the cause of the problem
+	Hints      []string `json:"hints,omitempty"`
+	// Commands fix the problem, in order. Each works as printed on any host that reaches the client
+	// ports, unless On names the node that they must run on.
+	Commands []string `json:"commands,omitempty"`
+	On       string   `json:"on,omitempty"`
+
+	RecordURLs []string `json:"recordURLs,omitempty"` // the peer URLs in discovery
+	ID         string   `json:"id,omitempty"`
+	PeerURLs   []string `json:"peerURLs,omitempty"` // the peer URLs in the member list
+	ClientURLs []string `json:"clientURLs,omitempty"`
+	Role       string   `json:"role,omitempty"` // leader, voter or learner
+	Version    string   `json:"version,omitempty"`
+	DBSize     int64    `json:"dbSize,omitempty"`  // bytes
+	DBQuota    int64    `json:"dbQuota,omitempty"` // bytes
+	Applied    uint64   `json:"applied,omitempty"`
+	Alarms     []string `json:"alarms,omitempty"` // the kinds of the alarms that are about this member
+	// These are the certificates that the member serves at its client port and its peer port.
+	ClientCertExpires time.Time `json:"clientCertExpires,omitzero"`
+	PeerCertExpires   time.Time `json:"peerCertExpires,omitzero"`
+
+	explained bool // the problem is the whole cluster's, and is reported once elsewhere
+}
+
+// FirstExpiry returns when the first of the member's certificates expires, or zero if none is known.
+func (r Row) FirstExpiry() time.Time {
+	if r.ClientCertExpires.IsZero() || !r.PeerCertExpires.IsZero() && r.PeerCertExpires.Before(r.ClientCertExpires) {
+		return r.PeerCertExpires
+	}
+	return r.ClientCertExpires
+}
+
+func (r Row) with(state State, why string, hints ...string) Row {
+	r.State, r.Why, r.Hints = state, why, hints
+	return r
+}
+
+func (r Row) run(command string) Row {
+	r.Commands = []string{command}
+	return r
+}
+
+// rows returns the discovered peers and the listed members, sorted by name.
+func (s *survey) rows() []Row {
+	var rows []Row
+	matched := make(map[types.ID]bool)
+	for _, p := range s.Peers {
+		var row Row
+		if m, ok := s.list.Of(p.PeerURLs); ok {
+			row, matched[m.ID] = s.health(m, p.Name), true
+		} else if m, ok := s.movedFrom(p); ok {
+			row, matched[m.ID] = s.moved(p, m), true
+		} else {
+			row = s.missing(p)
+		}
+		row.RecordURLs = p.PeerURLs
+		rows = append(rows, row)
+	}
+	for _, m := range s.list.Members {
+		switch name := cmp.Or(m.Name, "("+m.ID.String()+")"); {
+		case matched[m.ID]:
+		case s.compared():
+			rows = append(rows, s.undiscovered(m, name))
+		default:
+			rows = append(rows, s.health(m, name))
+		}
+	}
+	if s.compared() && len(matched) == 0 && len(s.list.Members) > 0 { // no command may change such a cluster
+		for i, row := range rows {
+			row.Commands = nil
+			rows[i] = row.with(row.State, "discovery lists none of the running members",
+				"if this is another cluster, correct discovery or --endpoints, or stop that etcd",
+				"if it only uses other peer URLs, run etcdinit init on its members, which prints how to update them")
+		}
+	}
+	slices.SortStableFunc(rows, func(x, y Row) int { return cmp.Compare(x.Name, y.Name) })
+	return rows
+}
+
+// movedFrom returns the listed member that has the peer's name, and URLs that discovery lacks.
+func (s *survey) movedFrom(p discovery.Peer) (etcdclient.Member, bool) {
+	for _, m := range s.list.Members {
+		if m.Name == p.Name && !slices.ContainsFunc(s.Peers, func(q discovery.Peer) bool { return hosturl.Same(q.PeerURLs, m.PeerURLs) }) {
+			return m, true
+		}
+	}
+	return etcdclient.Member{}, false
+}
+
+// facts returns a member's row without a state.
+func (s *survey) facts(m etcdclient.Member, name string) Row {
+	o := s.seen[m.ID]
+	row := Row{
+		Name: name, ID: m.ID.String(), PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Role: "voter",
+		Version: o.status.Version, DBSize: o.status.DBSize, DBQuota: o.quota, Applied: o.status.Applied,
+		ClientCertExpires: o.clientExpiry, PeerCertExpires: o.peerExpiry,
+	}
+	if m.Name != name {
+		row.MemberName = m.Name
+	}
+	switch {
+	case m.IsLearner:
+		row.Role = "learner"
+	case o.status.Leader == m.ID:
+		row.Role = "leader"
+	}
+	for _, alarm := range s.activeAlarms() {
+		if alarm.Member == m.ID {
+			row.Alarms = append(row.Alarms, string(alarm.Kind))
+		}
+	}
+	return row
+}
+
+func (s *survey) removal(m etcdclient.Member) string {
+	return s.Commands.Remove(s.reachable(), m.ID.String())
+}
+
+// health returns the row of a member that belongs in the cluster.
+func (s *survey) health(m etcdclient.Member, name string) Row {
+	row, o := s.facts(m, name), s.seen[m.ID]
+	switch {
+	case !m.Started() && m.IsLearner:
+		return row.with(Unstarted, "it was added as a learner, but has never started",
+			"start etcd there", "if that node will not start, remove the learner:").run(s.removal(m))
+	case !m.Started():
+		return row.with(Unstarted, "it was added as a voter and counts for the quorum, but has never started",
+			"remove it, then start its node with --if-running=join:").run(s.removal(m))
+	case o.err != nil:
+		return s.unanswered(m, row)
+	case m.IsLearner && s.Commands.Etcd.DataDir == "":
+		return row.with(Learner, "it is a learner and does not vote yet", "run etcdinit promote --wait with etcd's configuration on "+name)
+	case m.IsLearner:
+		row.On = name
+		return row.with(Learner, "it is a learner and does not vote yet", "run on "+name+":").run(s.Commands.Promote())
+	case o.status.Leader == 0 && o.peerCertExpired(s.Now):
+		return row.with(Unhealthy, "it has no leader, and its peer certificate has expired", renewHint)
+	case o.status.Leader == 0 && s.noQuorum():
+		return row.with(Unhealthy, "it has no leader")
+	case o.status.Leader == 0:
+		return row.with(Unhealthy, "it has no leader", "check the firewall and the certificates between its peer port and the others")
+	case len(o.status.Alarms) > 0:
+		row.explained = true
+		return row.with(Unhealthy, "the cluster has the alarm "+string(o.status.Alarms[0].Kind))
+	case len(o.status.Errors) > 0:
+		return row.with(Unhealthy, strings.Join(o.status.Errors, "; "))
+	}
+	return row.with(Same, "")
+}
+
+// unanswered completes the row of a member whose status request failed.
+func (s *survey) unanswered(m etcdclient.Member, row Row) Row {
+	o, state := s.seen[m.ID], Unreachable
+	if m.IsLearner {
+		state = LearnerUnreachable
+	}
+	why := etcdclient.CannotAsk(m, o.err)
+	switch {
+	case s.answered() == 0:
+		row.explained = s.refusal() != nil
+		return row.with(NotAsked, why)
+	case denied(o.err):
+		e := etcdclient.AccessDenied(m.ClientURLs, o.err)
+		return row.with(NotAsked, "cannot ask: "+e.Msg, e.Hints...)
+	case o.peerCertExpired(s.Now): // etcd serves no client until it has reached a quorum once
+		return row.with(state, "it does not serve clients, and its peer certificate has expired", renewHint)
+	case o.logEnd > 0 && o.logEnd < o.acknowledged:
+		why = fmt.Sprintf("its disk was rolled back: the log ends at entry %d, but it had acknowledged entry %d", o.logEnd, o.acknowledged)
+		return row.with(state, why, replaceHint)
+	case o.leaderConnected:
+		return row.with(state, why, "the leader is connected to it, so check its advertise-client-urls and the firewall of its client port")
+	case m.IsLearner:
+		return row.with(state, why, "start etcd there", s.crashHint(), "if that node is gone for good, remove the learner:").run(s.removal(m))
+	case s.noQuorum():
+		return row.with(state, why)
+	case !o.peerExpiry.IsZero():
+		return row.with(state, why, "its peer port is open, but etcd serves no client before it reaches the others: see its log")
+	}
+	return row.with(state, why,
+		"start etcd there; if its disk is lost, start with --if-running=replace",
+		`if etcd panics with "tocommit is out of range", its disk was rolled back, so replace it; `+s.crashHint(),
+		"if the machine is gone for good, remove it from discovery and run etcdinit members again")
+}
+
+// crashHint leads to the damage that a restart does not look for, because it would have to read all data.
+func (s *survey) crashHint() string {
+	return "if etcd keeps crashing, run on its node: " + s.Commands.VerifyDeep()
+}
+
+func (s *survey) moved(p discovery.Peer, m etcdclient.Member) Row {
+	row := s.facts(m, p.Name)
+	why := "discovery lists it at " + strings.Join(p.PeerURLs, ",") + ", the cluster at " + strings.Join(m.PeerURLs, ",")
+	if m.IsLearner { // many releases of etcd mishandle the update of a learner, see etcdclient.Client.Touch
+		return row.with(Moved, why, "correct discovery, or remove the learner and let it join again:").run(s.removal(m))
+	}
+	return row.with(Moved, why, "correct discovery, or change the URL in the cluster:").run(fixcmd.Update(s.etcdctl(), row.ID, p.PeerURLs))
+}
+
+func (s *survey) missing(p discovery.Peer) Row {
+	row := Row{Name: p.Name}
+	if s.listErr != nil {
+		row.explained = true
+		return row.with(NotAsked, "cannot ask the cluster for its members")
+	}
+	add := s.etcdctl() + " member add " + shell.Word(p.Name) + " --learner --peer-urls=" + shell.Word(strings.Join(p.PeerURLs, ","))
+	return row.with(Missing, "discovery lists it, but it is not a member",
+		"if it should not join, remove it from discovery", "start its node with --if-running=join, or first add it by hand:").run(add)
+}
+
+// undiscovered returns the row of a member that discovery does not list.
+func (s *survey) undiscovered(m etcdclient.Member, name string) Row {
+	const why, publish = "it is a member, but discovery does not list it", "if it should stay, add it to discovery"
+	row, left := s.facts(m, name), len(s.list.Voters())-1
+	healthy := s.count(func(other etcdclient.Member, o observation) bool { return other.ID != m.ID && o.hasLeader() })
+	if !m.IsLearner && healthy < etcdclient.Quorum(left) {
+		return row.with(Unknown, why, publish, fmt.Sprintf("do not remove it now: only %d of the %d other voters are healthy", healthy, left))
+	}
+	return row.with(Unknown, why, publish, "if it should leave, remove it:").run(s.removal(m))
+}

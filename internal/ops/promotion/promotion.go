@@ -1,0 +1,392 @@
+// Package promotion turns a learner into a voter. etcd itself promotes a learner that has nine
+// tenths of the log, even an empty one. This package waits until the learner has caught up, and
+// compares the hash of its keys with those of the voters first.
+package promotion
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/boottime"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	minPause = 20 * time.Millisecond
+	// soonPause is the longest pause during the first soonTime, in which most promotions finish.
+	soonPause = 50 * time.Millisecond
+	soonTime  = 10 * time.Second
+	// goneTime is how long the member list must lack this member before that counts.
+	goneTime = time.Second
+	// voterTime is how long a comparison waits for a voter that does not answer.
+	voterTime = 10 * time.Second
+	// indexPause is the time that a voter gets to raise its index after its revision.
+	indexPause = 200 * time.Millisecond
+	// promotePause is the longest pause between two checks.
+	promotePause = time.Second
+	// stuckTime: if a new member has not answered on its client port for this long while the
+	// cluster has a leader, the cluster gets a new entry, which wakes the member. After a
+	// snapshot on an idle cluster, etcd 3.6 and 3.7 hang without it.
+	stuckTime = 3 * time.Second
+	// maxNudges is the number of such entries after which the time between them no longer
+	// grows.
+	maxNudges = 4
+	// slowStep is how long the first check may take before it is shown as a wait.
+	slowStep = time.Second
+	// hashTime limits a comparison; 1.25 GB take 0.8 s.
+	hashTime = time.Minute
+)
+
+// Options has the settings of a promotion.
+type Options struct {
+	Etcd      *etcdconf.Config
+	Endpoints []string      // client URLs of members in addition to the known ones; may be empty
+	Wait      bool          // try until the member votes
+	Timeout   time.Duration // of Wait; 0: no limit
+	NoVerify  bool          // do not compare the keys' hashes
+	Connect   etcdclient.Connect
+	Peers     func() (Hasher, error)
+	Log       *zap.Logger
+	OnWait    func(progress.Wait)
+
+	Clock func() time.Duration // nil: boottime.Now
+}
+
+// Hasher asks members for the hash of their keys.
+type Hasher interface {
+	Hash(ctx context.Context, m etcdclient.Member, revision int64) (etcdclient.Hash, error)
+	Close()
+}
+
+// Promotion is one run of a promotion.
+type Promotion struct {
+	opts   Options
+	conn   etcdclient.Connection[etcdclient.Cluster]
+	id     seed.Identity
+	list   etcdclient.List
+	mine   etcdclient.Member
+	leader etcdclient.Member // at the last check
+	why    reason            // why the last step did not promote
+
+	// These are times since boot, and 0 while the condition does not hold.
+	unreachableSince time.Duration // the learner does not answer
+	unlistedSince    time.Duration // the member list lacks the learner
+	voterDownSince   time.Duration // a voter that may run the learner's minor does not answer
+
+	nudges     int
+	unanswered int    // promotion requests that failed
+	alone      bool   // ask only this member's own etcd
+	compared   bool   // the keys were compared
+	differs    bool   // they differ
+	difference string // the evidence for that
+	split      bool   // the voters differ from each other
+}
+
+// New returns a promotion of the given member that has not checked anything yet. Simulations
+// drive it with Step. Commands use Run.
+func New(opts Options, id seed.Identity) *Promotion { return &Promotion{opts: opts, id: id} }
+
+// Clone returns a copy with other options and without the connection.
+func (p *Promotion) Clone(opts Options) *Promotion {
+	c := *p
+	c.opts, c.conn.Cluster = opts, nil
+	return &c
+}
+
+// State is what a promotion remembers from one step to the next.
+type State struct {
+	UnreachableSince         time.Duration // since boot; 0 while the learner answers
+	Nudges                   int
+	Compared, Differs, Alone bool
+}
+
+// State returns what the promotion remembers.
+func (p *Promotion) State() State {
+	return State{UnreachableSince: p.unreachableSince, Nudges: p.nudges, Compared: p.compared, Differs: p.differs, Alone: p.alone}
+}
+
+// Run makes the learner of a data directory a voter as soon as that is safe. If the
+// member votes already, that is a success. It reports whether it changed anything.
+func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err error) {
+	ctx, cancel := sleep.WithTimeout(ctx, cfg.Timeout)
+	defer cancel()
+	if cfg.Clock == nil {
+		cfg.Clock = boottime.Now
+	}
+	p := &Promotion{opts: cfg}
+	if err = p.identify(ctx); err != nil {
+		return false, p.id, err
+	}
+	defer p.conn.Close()
+	pause, start := minPause, time.Now()
+	for step := p.firstStep; ; step = p.Step {
+		compared, why := p.compared, p.why
+		done, changed, err := step(ctx)
+		if done || err != nil {
+			return changed, p.id, err
+		}
+		if sleep.Over(ctx) && why.cause != "" {
+			p.why = why // the timeout has interrupted this step, so its failure is not the cause
+		} else if p.compared && !compared {
+			continue // there is nothing to wait for
+		}
+		if !cfg.Wait {
+			return false, p.id, p.notYet(nil)
+		}
+		pause = min(2*pause, promotePause)
+		if time.Since(start) < soonTime {
+			pause = min(pause, soonPause)
+		}
+		parts := exit.Message{Msg: p.why.cause, Details: []string{p.why.detail}, Hints: []string{p.why.hint}}
+		p.opts.OnWait(progress.Wait{For: "the promotion of this member", Cause: p.why.String(), Why: parts}.Within(ctx, pause))
+		switch err := sleep.For(ctx, pause); {
+		case err != nil && sleep.Expired(ctx):
+			return false, p.id, p.notYet(err)
+		case err != nil:
+			return false, p.id, fmt.Errorf("%w while waiting for a promotion: %s", err, p.why.cause)
+		}
+	}
+}
+
+// firstStep is Step, and shows a wait if that takes long. An unreachable cluster would otherwise
+// leave the command without any output until the first request times out.
+func (p *Promotion) firstStep(ctx context.Context) (done, changed bool, err error) {
+	timer, stop := context.WithCancel(ctx)
+	var showing sync.WaitGroup
+	showing.Go(func() {
+		if sleep.For(timer, slowStep) == nil {
+			p.opts.OnWait(progress.Wait{For: "the cluster to answer", Cause: "the first check is still running"}.Within(ctx, 0))
+		}
+	})
+	defer showing.Wait()
+	defer stop()
+	return p.Step(ctx)
+}
+
+// identify reads which member the directory holds. With Wait, it waits for the start that seeds an
+// empty one.
+func (p *Promotion) identify(ctx context.Context) (err error) {
+	for {
+		p.id, err = seed.Identify(p.opts.Etcd.DataDir, p.opts.Etcd.WALDir)
+		if !exit.IsSeed(err, seed.Foreign) || !p.opts.Wait {
+			return err
+		}
+		p.opts.OnWait(progress.Wait{For: "this node to have a member's data", Next: soonPause, Cause: err.Error()})
+		switch serr := sleep.For(ctx, soonPause); {
+		case serr != nil && sleep.Expired(ctx):
+			return &exit.Error{
+				Status: exit.Disagree, Reason: exit.ReasonNotYet, Err: err,
+				Msg:     "nothing to promote: the data directory has no member yet",
+				Details: []string{exit.Detail("gave up", serr.Error())},
+				Hints:   []string{"run etcdinit init or etcdinit exec on this node first"},
+			}
+		case serr != nil:
+			return fmt.Errorf("%w while waiting for a promotion: %s", serr, err.Error())
+		}
+	}
+}
+
+// Step checks once and does what the result requires.
+func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
+	gate, err := p.fillGate(ctx)
+	if err != nil {
+		return false, false, p.waitIfTemporary(ctx, err)
+	}
+	next := gate.Next()
+	p.opts.Log.Debug("promotion", zap.Any("gate", gate), zap.Stringer("why", p.why))
+	switch next {
+	case PromoteDone:
+		return true, false, nil
+	case PromoteGone:
+		p.unlistedSince = cmp.Or(p.unlistedSince, p.opts.Clock())
+		if p.opts.Wait && p.opts.Clock()-p.unlistedSince < goneTime { // a list of etcd 3.4 can be old
+			p.why = reason{cause: "the cluster does not list it"}
+			return false, false, nil
+		}
+		return false, false, p.removed()
+	case PromoteNudge:
+		p.unreachableSince, p.nudges = 0, p.nudges+1
+		p.opts.Log.Info("the new member does not answer, and the cluster is idle: writing an entry to wake it",
+			zap.String("member_id", p.id.MemberID.String()))
+		return false, false, p.waitIfTemporary(ctx, p.conn.Cluster.Touch(ctx))
+	case PromoteVerify:
+		return false, false, p.waitIfTemporary(ctx, p.verify(ctx))
+	case PromoteRefuse:
+		return false, false, p.removeDiffering(ctx)
+	case PromoteNow:
+		change, cancel := etcdclient.ChangeContext(ctx, p.unanswered)
+		defer cancel()
+		if err := p.conn.Cluster.Promote(change, p.id.MemberID, p.leader); err != nil {
+			p.unanswered++
+			return false, false, p.waitIfTemporary(ctx, err)
+		}
+		return true, true, nil
+	case PromoteWait:
+	}
+	return false, false, nil
+}
+
+// waitIfTemporary keeps a temporary error as the reason to wait.
+func (p *Promotion) waitIfTemporary(ctx context.Context, err error) error {
+	if err == nil {
+		return nil
+	}
+	if sleep.Canceled(ctx) {
+		return fmt.Errorf("%w while waiting for a promotion: %s", context.Cause(ctx), err.Error())
+	}
+	e, known := errors.AsType[*etcdclient.Error](err)
+	switch {
+	case !known, exit.Refusal(err) != nil:
+		return err
+	case e.Reason == etcdclient.Denied:
+		return etcdclient.AccessDenied(p.conn.Endpoints, err)
+	case e.FromLearner() && len(p.opts.Endpoints) == 0 && p.id.Record == nil && len(p.list.Members) == 0:
+		return &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonLearnerNotOurs, Details: p.identity(),
+			Msg:   "this learner was not added by etcdinit, so no voter's client URL is known",
+			Hints: []string{"to promote it, set --endpoints to a voter"},
+		}
+	case !e.Retryable():
+		return &exit.Error{
+			Status: exit.Unsafe, Reason: exit.ReasonClusterRefused, Err: err,
+			Msg: "the cluster refuses to promote this member", Details: p.identity(),
+		}
+	}
+	p.why = requestFailed(e)
+	if e.Reason == etcdclient.Unreachable || e.Reason == etcdclient.NoQuorum {
+		p.alone = !p.alone && len(p.list.Members) == 0 // all members in the seed metadata may be gone
+		p.conn.Close()
+	}
+	return nil
+}
+
+// fillGate checks the conditions.
+func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
+	if err = p.connect(); err != nil {
+		return g, err
+	}
+	if p.list, err = p.conn.Cluster.List(ctx); err != nil {
+		return g, err
+	}
+	if p.list.ClusterID != p.id.ClusterID {
+		return g, p.anotherCluster()
+	}
+	if p.mine, g.Listed = p.list.ByID(p.id.MemberID); g.Listed {
+		p.unlistedSince = 0
+	}
+	if g.Learner = p.mine.IsLearner; !g.Listed || !g.Learner {
+		return g, nil
+	}
+	leader, problem := p.askVoters(ctx)
+	if g.VotersHealthy = problem.cause == ""; !g.VotersHealthy {
+		p.why = problem
+	}
+	if leader == nil {
+		return g, nil
+	}
+	own, err := p.ownStatus(ctx)
+	if err != nil {
+		now := p.opts.Clock()
+		p.why = reason{cause: "its etcd does not answer", detail: err.Error(), hint: "start etcd on this node, or read its log"}
+		p.unreachableSince = cmp.Or(p.unreachableSince, now)
+		g.Stuck = now-p.unreachableSince >= stuckTime<<min(p.nudges, maxNudges)
+		return g, nil // it is the reason to wait
+	}
+	p.unreachableSince, g.Answers = 0, true
+	g.Healthy, g.CaughtUp = len(own.Errors) == 0 && own.Term == leader.Term, own.Applied+etcdclient.MaxLag >= leader.Committed
+	switch {
+	case len(own.Errors) > 0:
+		p.why = p.unhealthy(p.mine, own)
+	case !g.Healthy:
+		p.why = reason{cause: fmt.Sprintf("it is in term %d of %d", own.Term, leader.Term)}
+	case !g.CaughtUp:
+		p.why = reason{cause: fmt.Sprintf("it has applied entry %d of %d", own.Applied, leader.Committed)}
+	}
+	g.Verified, g.Differs = p.compared || p.opts.NoVerify, p.differs
+	return g, nil
+}
+
+// askVoters returns the leader's status, or nil if it is unknown. If the voters are not healthy,
+// problem has the reason: an alarm, or too few answers.
+func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, problem reason) {
+	failure, answered := "", 0
+	voters := p.list.Voters()
+	for _, m := range voters {
+		s, err := p.conn.Cluster.StatusOf(ctx, m)
+		if err != nil {
+			failure = err.Error()
+			continue
+		}
+		answered++
+		if s.Leader != 0 && len(s.Errors) > 0 { // an alarm, which every member repeats
+			return nil, p.unhealthy(m, s)
+		}
+		if s.Leader == s.MemberID {
+			leader, p.leader = &s, m
+		}
+	}
+	switch {
+	case leader == nil && failure != "":
+		return nil, reason{cause: "no reachable voter is the leader", detail: failure}
+	case leader == nil:
+		return nil, reason{cause: "the cluster has no leader"}
+	case answered < etcdclient.Quorum(len(voters)):
+		return leader, reason{cause: fmt.Sprintf("only %d of %d voters are reachable", answered, len(voters)), detail: failure}
+	}
+	return leader, reason{}
+}
+
+// ownStatus asks the etcd of this directory, at its published client URLs and at those that it
+// listens on.
+func (p *Promotion) ownStatus(ctx context.Context) (s etcdclient.Status, err error) {
+	urls := append(slices.Clone(p.mine.ClientURLs), etcdconf.LocalURLs(p.opts.Etcd.ClientListeners())...)
+	err = errors.New("it has no client URL")
+	for _, u := range urls {
+		if s, err = p.conn.Cluster.Status(ctx, u); err == nil && s.MemberID == p.id.MemberID {
+			return s, nil
+		}
+		if err == nil {
+			err = fmt.Errorf("member %s answers at %s", s.MemberID, u)
+		}
+	}
+	return s, err
+}
+
+// connect opens a connection to all known client URLs of other members.
+func (p *Promotion) connect() error {
+	urls := slices.Clone(p.opts.Endpoints)
+	if r := p.id.Record; r != nil {
+		for _, m := range r.Members {
+			if m.ID != p.id.MemberID {
+				urls = append(urls, hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs)...)
+			}
+		}
+	}
+	for _, m := range p.list.Members {
+		if m.ID != p.id.MemberID && !m.IsLearner {
+			urls = append(urls, m.ClientURLs...)
+		}
+	}
+	if p.alone {
+		urls = nil
+	}
+	if len(urls) == 0 || p.id.Record == nil || p.id.Record.Kind != seed.RecordJoin {
+		// a voter knows the others; a learner does not list them
+		urls = append(urls, etcdconf.LocalURLs(p.opts.Etcd.ClientListeners())...)
+	}
+	slices.Sort(urls)
+	return p.conn.Open(p.opts.Connect, slices.Compact(urls), nil)
+}

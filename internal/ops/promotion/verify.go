@@ -1,0 +1,211 @@
+package promotion
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// verify compares the keys with those of voters that run the same minor of etcd, at a revision that
+// one of them has.
+func (p *Promotion) verify(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, hashTime)
+	defer cancel()
+	with, theirs, same, err := p.voterToCompare(ctx)
+	if err != nil {
+		return err
+	}
+	// The order matters: the learner must have what the voter had before, once it has applied
+	// as much.
+	own, err := p.ownStatus(ctx)
+	if err == nil && own.Revision < theirs.Revision && own.Applied >= theirs.Applied {
+		own, theirs.Applied, err = p.compareAgain(ctx, with)
+	}
+	switch {
+	case err != nil:
+		return cannotCompare(err)
+	case own.Revision < theirs.Revision && own.Applied >= theirs.Applied:
+		p.compared, p.differs = true, true
+		p.difference = fmt.Sprintf("it has applied entry %d, like %s, but is at revision %d instead of %d",
+			own.Applied, phrase.Member(with.Name, with.ID), own.Revision, theirs.Revision)
+		return nil
+	case own.Revision < theirs.Revision:
+		p.why = reason{cause: fmt.Sprintf("it is at revision %d of %d", own.Revision, theirs.Revision)}
+		return nil
+	case etcdconf.Older(theirs.Version, own.Version) || etcdconf.Older(own.Version, theirs.Version):
+		exit.Message{
+			Msg:     "the learner's keys are not compared, because no reachable voter runs its minor of etcd",
+			Details: []string{exit.Detail("learner", own.Version), exit.Detail(phrase.Member(with.Name, with.ID), theirs.Version)},
+		}.Warn(p.opts.Log, zap.String("version", own.Version))
+		p.compared = true
+		return nil
+	}
+	return p.compareHashes(ctx, same, theirs.Revision)
+}
+
+// compareHashes compares the learner's keys with those of several voters, because its database may
+// be a copy of one voter's, with that voter's faults. The first row that matches applies:
+//
+//	at the given revision, all hashes have one compaction   compare them
+//	the latest hashes have one revision and one compaction  compare them
+//	otherwise                                               wait
+//
+// The first row matches while clients write. The second one is for a quiet cluster that is
+// compacted up to its latest revision. For that revision, older releases of etcd have no hash at
+// all. Newer ones return the hash that they stored while compacting, if they have one. It belongs to
+// the compaction before, and a learner that received a database never has it.
+func (p *Promotion) compareHashes(ctx context.Context, voters []etcdclient.Member, revision int64) error {
+	peers, err := p.opts.Peers()
+	if err != nil {
+		return peerFailure(p.mine, err)
+	}
+	defer peers.Close()
+	here := p.mine // its own URL may not lead back to it: NAT without hairpin
+	here.PeerURLs = slices.Concat(here.PeerURLs, etcdconf.LocalURLs(p.opts.Etcd.PeerListeners()))
+	members := append([]etcdclient.Member{here}, voters...)
+	hashes, err := comparableHashes(ctx, peers, members, revision)
+	if hashes == nil && exit.Refusal(err) == nil {
+		hashes, err = comparableHashes(ctx, peers, members, etcdclient.Latest)
+	}
+	if hashes == nil {
+		p.why = reason{cause: "a compaction is under way"}
+		return err
+	}
+	mine, theirs := hashes[0], hashes[1:]
+	p.compared = true
+	p.split = slices.ContainsFunc(theirs, func(h etcdclient.Hash) bool { return h != theirs[0] })
+	if p.differs = p.split || !slices.Contains(theirs, mine); p.differs {
+		p.difference = fmt.Sprintf("at revision %d the hash of its keys is %d", mine.Revision, mine.Hash)
+		for i, m := range voters {
+			p.difference += fmt.Sprintf(", that of %s is %d", phrase.Member(m.Name, m.ID), theirs[i].Hash)
+		}
+	}
+	return nil
+}
+
+// comparableHashes returns the hash of each member, or nil if they cannot be compared.
+func comparableHashes(ctx context.Context, peers Hasher, members []etcdclient.Member, revision int64) ([]etcdclient.Hash, error) {
+	var hashes []etcdclient.Hash
+	for _, m := range members {
+		h, err := peers.Hash(ctx, m, revision)
+		if err != nil {
+			return nil, peerFailure(m, err)
+		}
+		if hashes = append(hashes, h); h.Revision != hashes[0].Revision || h.CompactRevision != hashes[0].CompactRevision {
+			return nil, nil
+		}
+	}
+	return hashes, nil
+}
+
+// peerFailure ends the promotion if a request to a member's peer port has failed on a certificate.
+func peerFailure(m etcdclient.Member, err error) error {
+	if etcdclient.ReasonOf(err) == etcdclient.Denied {
+		return etcdclient.PeerAccessDenied(m.PeerURLs, err)
+	}
+	return err
+}
+
+// compareAgain reads again which entry belongs to the voter's earlier revision, and what the
+// learner has. One answer is not exact: etcd reads its revision before its index, and when it
+// applies an entry, it raises the index last. So the voter's index is read long after its
+// revision, and the learner's revision after its index.
+func (p *Promotion) compareAgain(ctx context.Context, with etcdclient.Member) (own etcdclient.Status, applied uint64, err error) {
+	if err = sleep.For(ctx, indexPause); err != nil {
+		return own, 0, err
+	}
+	theirs, err := p.conn.Cluster.StatusOf(ctx, with)
+	if err != nil {
+		return own, 0, err
+	}
+	before, err := p.ownStatus(ctx)
+	if err != nil {
+		return own, 0, err
+	}
+	own, err = p.ownStatus(ctx)
+	own.Applied = before.Applied
+	return own, theirs.Applied, err
+}
+
+func cannotCompare(err error) error {
+	return &etcdclient.Error{Reason: etcdclient.Unreachable, What: "compare the keys", Err: err}
+}
+
+// voterToCompare is a voter whose revision the learner must have, if possible one with its minor of
+// etcd, because minors compute different hashes. A follower is better than the leader. same are
+// the voters with that minor, without the leader if there are two others.
+func (p *Promotion) voterToCompare(ctx context.Context) (
+	with etcdclient.Member, theirs etcdclient.Status, same []etcdclient.Member, err error,
+) {
+	own, err := p.ownStatus(ctx)
+	if err != nil {
+		return with, theirs, nil, cannotCompare(err)
+	}
+	var unseen error
+	best := -1
+	for _, m := range p.list.Voters() {
+		s, err := p.conn.Cluster.StatusOf(ctx, m)
+		if err != nil {
+			unseen = err
+			continue
+		}
+		rank := 1
+		if s.Leader == s.MemberID {
+			rank = 0
+		}
+		if !etcdconf.Older(s.Version, own.Version) && !etcdconf.Older(own.Version, s.Version) {
+			rank += 2
+			same = append(same, m)
+		}
+		if rank > best {
+			best, with, theirs = rank, m, s
+		}
+	}
+	if best < 0 { // for a moment, no voter answers: that says nothing about the data
+		return with, theirs, nil, cannotCompare(unseen)
+	}
+	if best >= 2 || unseen == nil {
+		p.voterDownSince = 0
+	} else if p.voterDownSince = cmp.Or(p.voterDownSince, p.opts.Clock()); p.opts.Clock()-p.voterDownSince < voterTime {
+		// The unreachable voter may run the same minor. The wait is limited, because its disk may be lost.
+		return with, theirs, nil, unseen
+	}
+	if len(same) > 2 { // two followers are enough: while a member computes its hash, it applies nothing
+		same = slices.DeleteFunc(same, func(m etcdclient.Member) bool { return m.ID == p.leader.ID })
+	}
+	return with, theirs, same, nil
+}
+
+// removeDiffering removes the learner, because its keys differ from those of all voters. It never
+// voted. Its disk stays as it is. If the voters themselves differ, it may be the learner that is
+// right, and nothing is removed.
+func (p *Promotion) removeDiffering(ctx context.Context) error {
+	e := &exit.Error{Status: exit.Differs, Details: append(p.identity(), exit.Detail("keys", p.difference))}
+	if p.split {
+		e.Reason, e.Msg = exit.ReasonVotersDiffer, "this member is not promoted: the keys of the voters differ from each other"
+		e.Note = "One of the voters has wrong data. Nothing was changed."
+		e.Hints = []string{
+			"find out whose data is right (etcdctl endpoint hashkv --cluster), and replace every member that differs, this one too",
+		}
+		return e
+	}
+	e.Reason, e.Msg = exit.ReasonDataDiffer, "this member is not promoted: its keys differ from those of the voters"
+	kept := "Its data stays in " + p.opts.Etcd.DataDir + " for analysis."
+	e.Hints = []string{rejoin}
+	if e.Err = p.conn.Cluster.Remove(ctx, p.id.MemberID); e.Err != nil {
+		e.Note = "The learner may still be listed, because its removal failed. " + kept
+		e.Hints = []string{"run etcdinit promote again to remove the learner"}
+		return e
+	}
+	e.Note = "The learner was removed. " + kept
+	return e
+}

@@ -1,0 +1,142 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+const (
+	// socket is where the temporary etcd serves clients; etcd 3.4 requires a port in the name.
+	socket    = "client:0"
+	socketURL = "http://" + socket
+)
+
+// runTemporaryEtcd runs an etcd on a copy of a member's data, as a one-member cluster, until it has
+// applied the log up to index; then it stops it. Clients reach it only through a socket in a
+// directory that only its owner can enter, so no other user reads or writes the keys.
+func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint64) (err error) {
+	peer, err := loopbackURL(ctx)
+	if err != nil {
+		return err
+	}
+	home, err := os.Open(filepath.Dir(dir))
+	if err != nil {
+		return err
+	}
+	defer home.Close()
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, "unix", within(home, socket))
+	}
+	var output bytes.Buffer
+	running, end := context.WithCancel(ctx)
+	defer end()
+	cmd := exec.CommandContext(running, b.EtcdPath, "--name", "rebirth", "--data-dir", dir, "--force-new-cluster",
+		"--listen-client-urls", "unix://"+socket, "--advertise-client-urls", peer, "--listen-peer-urls", peer,
+		"--heartbeat-interval", "20", "--election-timeout", "200",
+		"--quota-backend-bytes=-1") // with a quota, the writes at the end of the log would be dropped
+	if minor, _ := etcdconf.Minor(b.EtcdVersion); minor == 4 { // it stores its progress only when it writes a key or a snapshot
+		cmd.Args = append(cmd.Args, "--snapshot-count=1")
+	}
+	cmd.Env = append(b.Node.Etcd.DataVariables(), "PATH="+os.Getenv("PATH"))
+	if arch := os.Getenv("ETCD_UNSUPPORTED_ARCH"); arch != "" {
+		cmd.Env = append(cmd.Env, "ETCD_UNSUPPORTED_ARCH="+arch)
+	}
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = filepath.Dir(dir), &output, &output, diesWithParent()
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, stopTime
+	runtime.LockOSThread() // it dies with the thread that started it
+	defer runtime.UnlockOSThread()
+	if err = cmd.Start(); err != nil {
+		return &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonEtcdMissing, Msg: "cannot start the temporary etcd", Note: nothingChanged, Err: err,
+			Hints: []string{"set --etcd to the etcd that ran on this node"},
+		}
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	link, err := etcdclient.Open([]string{socketURL}, etcdclient.Access{Dial: dial})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, link.Close()) }()
+	for look := time.NewTicker(pollInterval); ; {
+		select {
+		case err = <-ended:
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			return &earlyError{err: err, output: lastLine(output.String()), peer: peer, taken: !free(ctx, peer)}
+		case <-look.C:
+			if applied, aerr := link.Applied(running, socketURL); aerr == nil && applied >= index {
+				end()
+				<-ended // its data is checked afterwards
+				return nil
+			}
+		}
+	}
+}
+
+// earlyError describes a temporary etcd that exited before it had applied the whole log.
+type earlyError struct {
+	err    error  // nil if it exited with status 0
+	output string // its last line
+	peer   string // its peer URL
+	taken  bool   // another program listens at that URL
+}
+
+func (e *earlyError) Error() string {
+	if e.err == nil {
+		return "it exited with status 0"
+	}
+	return e.err.Error()
+}
+
+func (e *earlyError) Unwrap() error { return e.err }
+
+// killed reports whether a signal ended it. A wrapping shell reports that with a status above 128.
+func (e *earlyError) killed() bool {
+	ended, ok := errors.AsType[*exec.ExitError](e.err)
+	return ok && (ended.ExitCode() < 0 || ended.ExitCode() > 128)
+}
+
+// free reports whether a program may listen at a URL of loopbackURL.
+func free(ctx context.Context, peer string) bool {
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", strings.TrimPrefix(peer, "http://"))
+	return err == nil && l.Close() == nil
+}
+
+// loopbackURL returns a URL with a port that is free now.
+func loopbackURL(ctx context.Context) (string, error) {
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", err
+	}
+	return "http://" + l.Addr().String(), l.Close()
+}
+
+// lastLine is the last non-empty line of a program's output; after a panic or a wrong flag, the
+// one before its stack or its usage.
+func lastLine(text string) string {
+	text, _, _ = strings.Cut(text, "\ngoroutine ")
+	text, _, _ = strings.Cut(text, "\nUsage:")
+	text = strings.TrimSpace(text)
+	return strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])
+}
+
+const (
+	// stopTime is how long the temporary etcd may take to stop.
+	stopTime     = 30 * time.Second
+	pollInterval = 20 * time.Millisecond
+)

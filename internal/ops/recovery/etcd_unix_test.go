@@ -1,0 +1,75 @@
+//go:build unix
+
+package recovery
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+)
+
+// TestEtcdFails: the newest data are given up only if they are damaged, not because of the
+// program that should open them.
+func TestEtcdFails(t *testing.T) {
+	t.Parallel()
+	const aside = "move it aside"
+	for _, tt := range []struct {
+		name, program, version string
+		damage                 bool
+		status                 exit.Status
+		reason, says           string
+	}{
+		{"older than the data", "exit 1", "3.6.9", false, exit.Config, "etcd-version", "belongs to etcd 3.7, and"},
+		{
+			"another program", "printf 'panic: no etcd\n\ngoroutine 1 [running]:\nmain()'; exit 2", "", false,
+			exit.Config, "etcd-failed", "line: panic: no etcd; error: exit status 2",
+		},
+		{"it ends at once", "exit 0", "3.7.1", false, exit.Config, "etcd-failed", "keep the data"},
+		{"killed", "kill -9 $$", "3.7.1", false, exit.Write, "etcd-killed", "run this again"},
+		{"killed in a shell", "exit 137", "3.7.1", false, exit.Write, "etcd-killed", "run this again"},
+		{"the data are damaged", "echo panic; exit 2", "3.7.1", true, exit.Damaged, "data-unreadable", aside},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			n := newNodes(t, 1)[0]
+			must(t, n.plan(t).Apply(t.Context(), zap.NewNop()))
+			path := filepath.Join(t.TempDir(), "etcd")
+			syscall.ForkLock.RLock() // a child of another test must not inherit it: "text file busy"
+			err := os.WriteFile(path, []byte("#!/bin/sh\n"+tt.program+"\n"), 0o700)
+			syscall.ForkLock.RUnlock()
+			must(t, err)
+			b := &recovery{Options: Options{Node: n.config(t, 0), EtcdPath: path}, dataDir: n.data}
+			b.EtcdVersion = tt.version
+			must(t, b.readPast(n.state(t)))
+			b.version = "3.7.0"
+			if tt.damage {
+				db := filepath.Join(n.data, "member", "snap", "db")
+				must(t, os.Truncate(db, int64(2*os.Getpagesize())))
+			}
+			if err = b.reopen(t.Context()); exit.ReasonOf(err) == "port-taken" { // by another test
+				err = b.reopen(t.Context())
+			}
+			clustertest.WantRefusal(t, err, tt.status, tt.reason, tt.says)
+			if strings.Contains(err.Error(), aside) != tt.damage {
+				t.Error(err)
+			}
+		})
+	}
+	t.Run("its port is taken", func(t *testing.T) {
+		t.Parallel()
+		l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		must(t, err)
+		defer l.Close()
+		peer := "http://" + l.Addr().String()
+		err = (&recovery{}).explained(&earlyError{peer: peer, taken: !free(t.Context(), peer)})
+		clustertest.WantRefusal(t, err, exit.Disagree, "port-taken", "run this again")
+	})
+}

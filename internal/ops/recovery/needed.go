@@ -1,0 +1,147 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// stopInterval is the pause before an etcd of the lost cluster is asked again.
+const stopInterval = time.Second
+
+// SkippedError explains why RunIfNeeded has left the member to its normal start.
+type SkippedError struct{ Why string }
+
+func (e *SkippedError) Error() string { return e.Why }
+
+// RunIfNeeded is Run for settings that apply at every start of a member. It returns a *SkippedError
+// unless the cluster is lost and all its members take part. docs/design/kubernetes.md has the table.
+func RunIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
+	result, err := runIfNeeded(ctx, r)
+	if _, skipped := errors.AsType[*SkippedError](err); skipped || err == nil || r.Of != 0 || sleep.Canceled(ctx) {
+		return result, err
+	}
+	exit.Describe(err).Warn(r.Node.Log)
+	return nil, &SkippedError{"the dry run did not get a result"}
+}
+
+func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
+	state, err := seed.Inspect(r.Node.Etcd.DataDir, r.Node.Etcd.WALDir)
+	switch {
+	case err != nil:
+		return nil, err
+	case state.Rebirth != "":
+		return Run(ctx, r)
+	case state.Kind == seed.Broken, state.Pending:
+		return nil, &SkippedError{"the data in " + state.DataDir + " is damaged or was never released"}
+	case state.Kind == seed.Valid && r.Of != 0 && state.ClusterID != r.Of:
+		return nil, &SkippedError{"this member already belongs to another cluster, " + state.ClusterID.String()}
+	}
+
+	// The time limit ends with the choice, because a large database takes long to copy.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	late := &SkippedError{"not all members took part within " + r.Node.Timeout.String() + ": restart all of them at the same time"}
+	if r.Node.Timeout > 0 {
+		limit := time.AfterFunc(r.Node.Timeout, func() { cancel(late) })
+		defer limit.Stop()
+		r.onChosen = func() { limit.Stop() }
+	}
+	r.ifNeeded, r.Node.Timeout = true, 0
+	result, err := runOnceStopped(ctx, r, state)
+	if err != nil && errors.Is(context.Cause(ctx), late) {
+		return nil, late
+	}
+	return result, err
+}
+
+// runOnceStopped runs the recovery as soon as no etcd of the lost cluster runs.
+func runOnceStopped(ctx context.Context, r Options, state *seed.State) (*agent.Result, error) {
+	for {
+		running, err := askRunning(ctx, r.Node, state, cmp.Or(r.Of, state.ClusterID))
+		if err != nil {
+			return nil, err
+		}
+		if running == "" {
+			if result, err := Run(ctx, r); exit.ReasonOf(err) != exit.ReasonEtcdRuns {
+				return result, err
+			}
+		} else if r.Node.OnWait != nil {
+			r.Node.OnWait(progress.Wait{For: "all members to stop", Cause: running + " still runs, without a quorum", Next: stopInterval})
+		}
+		if err := sleep.For(ctx, stopInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// askRunning returns the name of a member whose etcd runs, or "". The error is a *SkippedError if that
+// etcd makes a recovery unnecessary. lost is 0 if the cluster is unknown.
+func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost types.ID) (name string, _ error) {
+	plan, voters := knownVoters(ctx, node, state)
+	if len(plan.Members) == 0 {
+		return "", nil
+	}
+	view, err := node.Ask(ctx, plan)
+	if err != nil {
+		return "", err
+	}
+	present := 0
+	if state.Self != nil && !state.Self.IsLearner {
+		present++
+	}
+	for i := range view.Peers {
+		switch p := &view.Peers[i]; {
+		case p.Last.Kind != barrier.Etcd:
+		case lost != 0 && p.Last.ClusterID != lost.String():
+			return "", &SkippedError{p.Member.Name + " runs in another cluster, " + p.Last.ClusterID}
+		default:
+			name = p.Member.Name
+			present++
+		}
+	}
+	if name != "" && present >= etcdclient.Quorum(voters) {
+		return "", &SkippedError{"enough members are running for a quorum"}
+	}
+	return name, nil
+}
+
+// knownVoters returns the voters to ask, and how many the cluster has. A member with data has stored
+// them. An empty one takes what discovery lists now, even if that is incomplete.
+func knownVoters(ctx context.Context, node agent.Node, state *seed.State) (plan barrier.Plan, voters int) {
+	plan.Digest = "members that may be running"
+	if state.Kind == seed.Valid {
+		for _, m := range state.Members {
+			if m.IsLearner {
+				continue
+			}
+			voters++
+			if m.ID != state.MemberID {
+				plan.Members = append(plan.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs})
+			}
+		}
+		return plan, voters
+	}
+	finder := peerset.Finder{Options: node.Discovery, Etcd: node.Etcd, Log: node.Log}
+	if provider, err := finder.Open(); err == nil { // Run reports a failure of discovery
+		ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
+		defer cancel()
+		peers, _ := finder.PeersNow(ctx, provider, false)
+		for i, p := range peers {
+			plan.Members = append(plan.Members, barrier.Member{ID: types.ID(i + 1).String(), Name: p.Name, PeerURLs: p.PeerURLs})
+		}
+	}
+	return plan, max(node.Discovery.Size, len(plan.Members))
+}

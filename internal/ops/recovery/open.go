@@ -1,0 +1,107 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// openOwn makes a snapshot of this node's data, if no earlier run has.
+func (b *recovery) openOwn(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+	f, err := b.snapshot()
+	if errors.Is(err, os.ErrNotExist) {
+		if err = b.reopen(ctx); err == nil {
+			f, err = b.snapshot()
+		}
+	}
+	if err != nil {
+		return nil, 0, time.Time{}, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, 0, time.Time{}, errors.Join(err, f.Close())
+	}
+	return f, info.Size(), info.ModTime(), nil
+}
+
+// snapshot opens the snapshot of this node's data for the other members.
+func (b *recovery) snapshot() (*os.File, error) {
+	if b.here == nil {
+		return nil, os.ErrNotExist
+	}
+	return os.Open(seed.RebirthSnapshot(b.dataDir, *b.here))
+}
+
+// reopen lets a real etcd apply the whole log, on a copy.
+func (b *recovery) reopen(ctx context.Context) (err error) {
+	if etcdconf.Older(b.EtcdVersion, b.version) {
+		have, _ := etcdconf.Minor(b.version)
+		return &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonEtcdVersion,
+			Msg:     fmt.Sprintf("the newest data belongs to etcd 3.%d, and etcd %s cannot read newer data", have, b.EtcdVersion),
+			Details: []string{exit.Detail("--etcd", b.EtcdPath)}, Note: nothingChanged,
+			Hints: []string{fmt.Sprintf("set --etcd to an etcd 3.%d", have)},
+		}
+	}
+	began := time.Now()
+	c, err := seed.NewCopy(ctx, b.dataDir, b.walDir, *b.here, b.position.Learner)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Remove()) }()
+	if !c.Applied {
+		err = b.runTemporaryEtcd(ctx, c.Dir, b.here.Index)
+	}
+	if early, ok := errors.AsType[*earlyError](err); ok {
+		err = b.explained(early)
+	}
+	if err != nil {
+		return err
+	}
+	path, err := c.Snapshot()
+	if err != nil {
+		return err
+	}
+	b.Node.Log.Info("the newest data is here: a copy of the database has all of the log",
+		zap.String("snapshot", path), zap.Uint64("index", b.here.Index), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
+	return nil
+}
+
+// explained reports why the temporary etcd did not apply the whole log. It advises giving up the data
+// only if damage is found, because it is the newest data and the program may be at fault.
+func (b *recovery) explained(early *earlyError) error {
+	failure := func(status exit.Status, reason exit.Reason, cause, hint string, err error) error {
+		return &exit.Error{
+			Status: status, Reason: reason, Msg: cause, Note: nothingChanged, Hints: []string{hint}, Err: err,
+			Details: []string{
+				exit.Detail("--etcd", b.EtcdPath), exit.Detail("data version", b.version), exit.Detail("etcd's last line", early.output),
+			},
+		}
+	}
+	switch {
+	case early.taken:
+		return failure(exit.Disagree, exit.ReasonPortTaken, "another program took the temporary etcd's port "+early.peer, "run this again", early)
+	case early.killed():
+		return failure(exit.Write, exit.ReasonEtcdKilled, "the temporary etcd was killed",
+			"check that there is enough memory, and run this again", early)
+	}
+	_, err := seed.Verify(b.dataDir, b.walDir, true)
+	switch {
+	case exit.IsSeed(err, seed.Damaged):
+		return failure(exit.Damaged, exit.ReasonDataUnreadable, "the newest data, in "+b.dataDir+", is damaged",
+			"if it cannot be repaired, move it aside and run this again to use the next newest data", err)
+	case err != nil:
+		return err
+	}
+	return failure(exit.Config, exit.ReasonEtcdFailed, "the temporary etcd failed to open a copy of the newest data",
+		"no damage was found, so keep the data, and check that --etcd is the etcd that ran here", early)
+}

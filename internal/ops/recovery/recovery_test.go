@@ -1,0 +1,387 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v2store"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const firstSegment = "0000000000000000-0000000000000000.wal"
+
+// within is a node with the directories in which its recovery is made.
+func (n *node) within(t *testing.T) *node {
+	t.Helper()
+	in := *n
+	var err error
+	if in.data, in.wal, err = seed.RebirthDirs(n.data, n.wal); err != nil {
+		t.Fatal(err)
+	}
+	return &in
+}
+
+// bindAgain binds a recovery, made from the data of newest, next to a node's old data.
+func (n *node) bindAgain(t *testing.T, newest seed.Snapshot, of *seed.Past, r seed.Roster) {
+	t.Helper()
+	here, err := seed.PastOf(n.state(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := n.within(t)
+	staged, err := seed.Stage(t.Context(), in.spec(), newest, zap.NewNop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	staged.Rebirth = &seed.Rebirth{Of: *of, Here: here}
+	plan, err := in.plan(t).Restoring(staged, 0)
+	if err == nil {
+		err = plan.Born(r, true).Apply(t.Context(), zap.NewNop())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// lostCluster3 has three nodes with the data of a lost cluster and separate wal-dirs, and a snapshot
+// of the first node's data. inner are the prepared directories of their recovery.
+func lostCluster3(t *testing.T) (nodes, inner []*node, newest seed.Snapshot, of *seed.Past) {
+	t.Helper()
+	nodes = newNodes(t, 3)
+	for _, n := range nodes {
+		n.wal = filepath.Join(filepath.Dir(n.data), "wal")
+		must(t, n.plan(t).Apply(t.Context(), zap.NewNop()))
+		in := n.within(t)
+		must(t, seed.Prepare(in.spec(), zap.NewNop()))
+		inner = append(inner, in)
+	}
+	of, err := seed.PastOf(nodes[0].state(t))
+	must(t, err)
+	data := clustertest.SnapshotOf(t, nodes[0].data)
+	newest.Open = func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+		return io.NopCloser(bytes.NewReader(data)), int64(len(data)), time.Time{}, nil
+	}
+	must(t, os.WriteFile(seed.RebirthSnapshot(nodes[0].data, *of), data, 0o600))
+	return nodes, inner, newest, of
+}
+
+// rebear runs the rescue on a node until it ends or is stopped.
+func (n *node) rebear(t *testing.T, of *seed.Past, d time.Duration) (ended <-chan error, stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() {
+		_, err := Run(ctx, Options{Node: n.config(t, d), Of: of.ClusterID, OnSurvey: func(Survey) {}})
+		done <- err
+	}()
+	return done, func() { cancel(); <-done }
+}
+
+// wantReborn checks that all nodes have the new cluster, and that their old data were moved aside.
+func wantReborn(t *testing.T, of *seed.Past, nodes ...*node) {
+	t.Helper()
+	for _, n := range nodes {
+		s := n.state(t)
+		if s.Rebirth != "" || s.ClusterID == of.ClusterID || recoveredFrom(s) == nil || recoveredFrom(s).Of != *of {
+			t.Errorf("%s: %+v", n.name, s)
+			continue
+		}
+		aside := "etcdinit-before-rebirth-" + of.ClusterID.String()
+		for _, old := range []string{filepath.Join(n.data, aside, "member", "snap", "db"), filepath.Join(n.wal, aside, firstSegment)} {
+			if _, err := os.Stat(old); (err == nil) != (recoveredFrom(s).Here != nil) {
+				t.Errorf("%s: the old data: %v", n.name, err)
+			}
+		}
+	}
+	for _, n := range nodes {
+		if s := n.state(t); s.Pending || s.Self.Name != n.name || s.ClusterID != nodes[0].state(t).ClusterID {
+			t.Errorf("%s is no released member of the new cluster: %+v", n.name, s)
+		}
+	}
+}
+
+// TestRebirthDiskLost: a recovery is committed to the disks of two nodes, and the disk of the third is
+// lost. The recovery cannot be completed, and the printed command withdraws it. The old data stay,
+// and the next run makes another recovery.
+func TestRebirthDiskLost(t *testing.T) {
+	t.Parallel()
+	nodes, inner, newest, of := lostCluster3(t)
+	disks := rosterOf(t, inner)
+	for _, n := range nodes[:2] {
+		n.bindAgain(t, newest, of, disks)
+	}
+	must(t, os.RemoveAll(nodes[2].data))
+	must(t, os.RemoveAll(nodes[2].wal))
+	for d := 4 * time.Second; ; d *= 2 { // the proof needs two checks of all members
+		var ends []<-chan error
+		for _, n := range nodes {
+			end, _ := n.rebear(t, of, d)
+			ends = append(ends, end)
+		}
+		err := <-ends[0]
+		clustertest.WantRefusal(t, <-ends[1], exit.Disagree, "")
+		clustertest.WantRefusal(t, <-ends[2], exit.Disagree, "")
+		if exit.Refusal(err).Reason == "roster-lost" || d > labTime {
+			clustertest.WantRefusal(t, err, exit.Disagree, "roster-lost", "etcdinit withdraw")
+			break
+		}
+	}
+	last, _ := nodes[2].rebear(t, of, labTime)
+	_, stop := nodes[1].rebear(t, of, labTime)
+	withdraw := func(n *node) {
+		t.Helper()
+		aside, err := agent.Withdraw(t.Context(), n.config(t, 10*time.Second))
+		must(t, err)
+		if s := n.state(t); s.Rebirth != "" || s.Kind != seed.Valid || s.ClusterID != of.ClusterID {
+			t.Errorf("%s: withdrawn to %v: %+v", n.name, aside, s)
+		}
+	}
+	withdraw(nodes[0])
+	first, _ := nodes[0].rebear(t, of, labTime)
+	stop()
+	withdraw(nodes[1])
+	second, _ := nodes[1].rebear(t, of, labTime)
+	for _, end := range []<-chan error{first, second, last} {
+		must(t, <-end)
+	}
+	wantReborn(t, of, nodes...)
+}
+
+// TestRebirthCutShort: on one node the commit of a recovery was interrupted between the database and
+// the log, which is in a separate wal-dir. The same command on all nodes completes it, whether that
+// log was there already or not.
+func TestRebirthCutShort(t *testing.T) {
+	t.Parallel()
+	for name, logThere := range map[string]bool{"the log was bound": true, "there was no log": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes, inner, newest, of := lostCluster3(t)
+			cut, disk := inner[1], inner[1].state(t).DiskID
+			disks := rosterOf(t, inner)
+			for _, side := range []string{cut.data, cut.wal} {
+				must(t, os.CopyFS(side+".disk", os.DirFS(filepath.Join(side, ".etcdinit-disk"))))
+			}
+			for _, n := range nodes {
+				n.bindAgain(t, newest, of, disks)
+			}
+			for _, side := range []string{cut.data, cut.wal} {
+				must(t, os.Rename(side+".disk", filepath.Join(side, ".etcdinit-disk")))
+			}
+			must(t, os.WriteFile(filepath.Join(cut.data, "member", "etcdinit-no-wal-yet"), nil, 0o600))
+			bound := filepath.Join(cut.wal, ".etcdinit-disk", string(disk), "wal")
+			if logThere {
+				must(t, os.Mkdir(bound, 0o700))
+				must(t, os.Rename(filepath.Join(cut.wal, firstSegment), filepath.Join(bound, firstSegment)))
+			} else {
+				must(t, os.Remove(filepath.Join(cut.wal, firstSegment)))
+			}
+			if s := cut.state(t); s.Kind != seed.Empty || nodes[1].state(t).Rebirth == "" {
+				t.Fatalf("not cut short: %+v", s)
+			}
+
+			var ends []<-chan error
+			for _, n := range nodes {
+				end, _ := n.rebear(t, of, labTime)
+				ends = append(ends, end)
+			}
+			for _, end := range ends {
+				must(t, <-end)
+			}
+			wantReborn(t, of, nodes...)
+		})
+	}
+}
+
+// TestRebirthCameLate: a run was killed between the release and the renames, and
+// then the old etcd was started on this node. The new cluster runs without it, and the commands make it an empty node
+// of that cluster, with all data kept.
+func TestRebirthCameLate(t *testing.T) {
+	t.Parallel()
+	nodes, inner, newest, of := lostCluster3(t)
+	disks := rosterOf(t, inner)
+	n, in := nodes[0], inner[0]
+	n.bindAgain(t, newest, of, disks)
+	must(t, seed.Release(in.state(t)))
+	must(t, os.RemoveAll(filepath.Join(n.data, "member")))
+	must(t, os.Remove(filepath.Join(n.wal, firstSegment)))
+	later := n.spec()
+	later.Token = "the log has changed"
+	plan, err := seed.New(later)
+	must(t, err)
+	must(t, plan.Apply(t.Context(), zap.NewNop()))
+	_, err = Run(t.Context(), Options{Node: n.config(t, labTime), Of: of.ClusterID, OnSurvey: func(Survey) {}})
+	clustertest.WantRefusal(t, err, exit.Foreign, "changed-since-rebirth", "an etcd has run on them since")
+	for _, command := range exit.Refusal(err).Commands {
+		if out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
+			t.Errorf("%s: %v: %s", command, err, out)
+		}
+	}
+	if s := n.state(t); s.Kind != seed.Empty || s.Rebirth != "" {
+		t.Errorf("not an empty node: %+v", s)
+	}
+}
+
+// TestAtLeast: a disk with newer data was there when the operator looked, and is missing now.
+func TestAtLeast(t *testing.T) {
+	t.Parallel()
+	nodes, _, _, of := lostCluster3(t)
+	ctx, cancel := context.WithTimeout(t.Context(), labTime)
+	defer cancel()
+	ends := make(chan error, len(nodes))
+	for _, n := range nodes {
+		r := Options{Node: n.config(t, 0), Of: of.ClusterID, AtLeast: seed.Past{Term: of.Term, Index: of.Index + 1}, OnSurvey: func(Survey) {}}
+		go func() {
+			_, err := Run(ctx, r)
+			ends <- err
+		}()
+	}
+	clustertest.WantRefusal(t, <-ends, exit.Unsafe, "newest-missing", "a disk that was there is missing")
+	cancel() // the others wait for that node
+	for range nodes[1:] {
+		<-ends
+	}
+	for _, n := range nodes {
+		if s := n.state(t); s.ClusterID != of.ClusterID || s.Rebirth != "" {
+			t.Errorf("%s: %+v", n.name, s)
+		}
+	}
+}
+
+// TestRebirthNextNewest: the node with the newest data cannot open them. Its data are moved aside,
+// and the command runs again there, while the others still wait for these data.
+func TestRebirthNextNewest(t *testing.T) {
+	t.Parallel()
+	nodes, _, _, first := lostCluster3(t)
+	next, err := seed.PastOf(nodes[1].state(t))
+	must(t, err)
+	must(t, os.Rename(seed.RebirthSnapshot(nodes[0].data, *first), seed.RebirthSnapshot(nodes[1].data, *next)))
+	var ends []<-chan error
+	for _, n := range nodes {
+		end, _ := n.rebear(t, first, labTime)
+		ends = append(ends, end)
+	}
+	clustertest.WantRefusal(t, <-ends[0], exit.Config, "etcd-missing")
+	must(t, os.Rename(filepath.Join(nodes[0].data, "member"), nodes[0].data+".aside"))
+	must(t, os.Rename(nodes[0].wal, nodes[0].wal+".aside"))
+	ends[0], _ = nodes[0].rebear(t, first, labTime)
+	for _, end := range ends {
+		must(t, <-end)
+	}
+	wantReborn(t, next, nodes...)
+}
+
+// TestNewestVotes: of equal logs, that of a voter is chosen. No etcd starts from the data of a removed
+// member.
+func TestNewestVotes(t *testing.T) {
+	t.Parallel()
+	has := func(name, id string) *Survivor {
+		return &Survivor{Name: name, Past: barrier.LogPosition{ClusterID: "c", MemberID: id, Term: 2, Index: 10, Voters: []string{"2", "3"}}}
+	}
+	removed, voter := has("a", "1"), has("b", "2")
+	if removed.newer(voter) || !voter.newer(removed) {
+		t.Error("the disk of a removed member is chosen")
+	}
+	removed.Past.Index++
+	if !removed.newer(voter) {
+		t.Error("a newer log is not chosen")
+	}
+}
+
+// TestChoosesAgain covers a run that has chosen the newest data and waits. Meanwhile the lost
+// cluster runs once more, and another member reports newer data.
+func TestChoosesAgain(t *testing.T) {
+	t.Parallel()
+	b := &recovery{chosen: true, newest: seed.Past{Term: 2, Index: 10}}
+	reports := func(index uint64) restore.Peers {
+		var p barrier.PeerView
+		p.Status, p.Last.Kind, p.Last.Answer.LogPosition = barrier.OtherPlan, barrier.Agent, &barrier.LogPosition{Term: 2, Index: index}
+		return restore.Peers{Facts: &diagnosis.Facts{View: barrier.View{Peers: []barrier.PeerView{p}}}}
+	}
+	if choice, err := b.Choose(t.Context(), reports(10)); err != nil || choice.Origin.Of != b.newest {
+		t.Errorf("the chosen data is the newest: %+v, %v", choice, err)
+	}
+	if _, err := b.Choose(t.Context(), reports(11)); !errors.Is(err, restore.ErrChooseAgain) || b.chosen {
+		t.Errorf("there is newer data: %v, chosen %t", err, b.chosen)
+	}
+}
+
+// TestCanRestart checks that only the voters that kept their peer URLs count for the old quorum.
+func TestCanRestart(t *testing.T) {
+	t.Parallel()
+	at := func(hosts string) (members []seed.Member) {
+		for i, host := range hosts {
+			members = append(members, seed.Member{ID: types.ID(i + 1), Name: "abc"[i : i+1], PeerURLs: []string{"http://" + string(host)}})
+		}
+		return members
+	}
+	voters := []string{"1", "2", "3"}
+	for _, tt := range []struct {
+		name, hosts string
+		disks       int
+		want        bool
+	}{
+		{"nothing changed", "xyz", 3, true},
+		{"one moved", "xyw", 3, true},
+		{"two swapped", "yxz", 3, false},
+		{"all moved", "uvw", 3, false},
+		{"the lost one moved", "xyw", 2, true},
+		{"one lost and another moved", "xwz", 2, false},
+	} {
+		var all []Survivor
+		for _, m := range at(tt.hosts)[:tt.disks] {
+			all = append(all, Survivor{Name: m.Name, Past: barrier.LogPosition{ClusterID: "c", MemberID: m.ID.String(), Voters: voters}})
+		}
+		r, _ := Summarize(all)
+		if r.Moved = moved(all, voters, at("xyz"), at(tt.hosts)); r.CanRestart() != tt.want {
+			t.Errorf("%s: %+v", tt.name, r)
+		}
+	}
+}
+
+// TestV2KeysOnDisk checks that a dry run finds v2 keys although the configuration lacks enable-v2.
+func TestV2KeysOnDisk(t *testing.T) {
+	t.Parallel()
+	n := newNodes(t, 1)[0]
+	must(t, n.plan(t).Apply(t.Context(), zap.NewNop()))
+	warnings := func() int {
+		core, logs := observer.New(zap.WarnLevel)
+		node := n.config(t, labTime)
+		node.Log = zap.New(core)
+		_, err := Run(t.Context(), Options{Node: node, OnSurvey: func(Survey) {}})
+		must(t, err)
+		return logs.FilterMessageSnippet("v2 keys will be lost").Len()
+	}
+	if warnings() != 0 {
+		t.Error("a warning without v2 keys")
+	}
+	store := v2store.New("/0", "/1")
+	_, err := store.Set("/1/service/leader", false, "pg1", v2store.TTLOptionSet{})
+	must(t, err)
+	data, err := store.Save()
+	must(t, err)
+	must(t, snap.New(zap.NewNop(), filepath.Join(n.data, "member", "snap")).SaveSnap(&raftpb.Snapshot{
+		Data: data, Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(1)), Term: new(uint64(1))},
+	}))
+	if warnings() != 1 {
+		t.Error("no warning about the v2 keys")
+	}
+}

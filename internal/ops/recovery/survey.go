@@ -1,0 +1,160 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Survey describes what is left of a cluster.
+type Survey struct {
+	Members []Disk `json:"members"`
+	// Newest is the member whose data is used; "" if no member has any, or if there is data
+	// of several clusters.
+	Newest string `json:"newest,omitempty"`
+	// Voters is the number of voters that the cluster had, and Found how many of their disks
+	// are here.
+	Voters int `json:"voters"`
+	Found  int `json:"found"`
+	// Whole is true if each acknowledged write is on at least one of these disks, so the newest has it.
+	Whole bool `json:"whole"`
+	// Moved names the voters whose disks are here, but whose peer URLs have changed. The old cluster
+	// cannot reach them. Only a node that has data knows the old URLs.
+	Moved []string `json:"moved,omitempty"`
+}
+
+// CanRestart reports whether the old cluster regains its quorum if etcd is simply started.
+func (r *Survey) CanRestart() bool { return r.Found-len(r.Moved) >= etcdclient.Quorum(r.Voters) }
+
+// Disk describes the data of one member.
+type Disk struct {
+	Name      string `json:"name"`
+	ClusterID string `json:"clusterID,omitempty"` // "": its disk is empty
+	Term      uint64 `json:"term,omitempty"`
+	Index     uint64 `json:"index,omitempty"`
+	Learner   bool   `json:"learner,omitempty"`
+	Unknown   string `json:"unknown,omitempty"` // why that is unknown
+}
+
+// Survivor is a member with what it has reported about its disk.
+type Survivor struct {
+	ID, Name string
+	URL      string // "" for this node
+	Past     barrier.LogPosition
+}
+
+// Reported reports whether a peer has reported its disk for a recovery of the cluster of. If of is 0,
+// any cluster counts.
+func Reported(p *barrier.PeerView, view *barrier.View, of types.ID) bool {
+	a := &p.Last.Answer
+	return p.Last.Kind == barrier.Agent && p.Status != barrier.WrongMember && a.LogPosition != nil &&
+		(of == 0 || a.LogPosition.Of == of.String()) && barrier.SameMembers(a.Members, view.Plan.Members)
+}
+
+// HasNewer reports whether a peer has newer data than chosen. The lost cluster was then started
+// once more while this run was waiting.
+func HasNewer(view *barrier.View, of types.ID, chosen seed.Past) bool {
+	return slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool {
+		past := p.Last.Answer.LogPosition
+		return Reported(&p, view, of) && seed.Past{Term: past.Term, Index: past.Index}.Newer(seed.Past{Term: chosen.Term, Index: chosen.Index})
+	})
+}
+
+// Summarize compares the members' disks. It also returns the member with the newest data, or nil
+// if the disks hold no cluster or several.
+func Summarize(all []Survivor) (r Survey, newest *Survivor) {
+	clusters, present := map[string]bool{}, map[string]bool{}
+	for i := range all {
+		s := &all[i]
+		r.Members = append(r.Members, Disk{
+			Name: s.Name, ClusterID: s.Past.ClusterID, Term: s.Past.Term, Index: s.Past.Index, Learner: s.Past.Learner,
+		})
+		if s.Past.ClusterID == "" {
+			continue
+		}
+		clusters[s.Past.ClusterID] = true
+		present[s.Past.MemberID] = true // a copy of a disk does not count twice
+		if newest == nil || s.newer(newest) {
+			newest = s
+		}
+	}
+	if len(clusters) != 1 {
+		return r, nil
+	}
+	r.Newest, r.Voters = newest.Name, len(newest.Past.Voters)
+	for _, id := range newest.Past.Voters { // the disk of a removed member does not count
+		if present[id] {
+			r.Found++
+		}
+	}
+	r.Whole = r.Found > r.Voters-etcdclient.Quorum(r.Voters) // every quorum has one of these disks
+	return r, newest
+}
+
+// moved returns the names of the voters that have a disk, but not at their stored peer URLs.
+func moved(all []Survivor, voters []string, stored, discovered []seed.Member) (names []string) {
+	for _, old := range stored {
+		hasDisk := func(s Survivor) bool { return s.Past.MemberID == old.ID.String() }
+		inPlace := func(s Survivor) bool {
+			return hasDisk(s) && slices.ContainsFunc(discovered, func(m seed.Member) bool {
+				return m.Name == s.Name && hosturl.Same(m.PeerURLs, old.PeerURLs)
+			})
+		}
+		if i := slices.IndexFunc(all, hasDisk); i >= 0 && slices.Contains(voters, old.ID.String()) && !slices.ContainsFunc(all, inPlace) {
+			names = append(names, all[i].Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// votes reports whether the member is a voter of the lost cluster: no learner, and not removed.
+func (s *Survivor) votes() bool { return slices.Contains(s.Past.Voters, s.Past.MemberID) }
+
+// newer is raft's order. If two are equal, all nodes choose the same one: a voter, if there is
+// one.
+func (s *Survivor) newer(than *Survivor) bool {
+	x, y := seed.Past{Term: s.Past.Term, Index: s.Past.Index}, seed.Past{Term: than.Past.Term, Index: than.Past.Index}
+	if x != y {
+		return x.Newer(y)
+	}
+	if s.votes() != than.votes() {
+		return s.votes()
+	}
+	return s.Name < than.Name
+}
+
+// Confirmation returns the values of --old-cluster and --at-least for a survey that has a newest disk.
+func (r *Survey) Confirmation() (clusterID, atLeast string) {
+	newest := &r.Members[slices.IndexFunc(r.Members, func(m Disk) bool { return m.Name == r.Newest })]
+	return newest.ClusterID, fmt.Sprintf("%d/%d", newest.Term, newest.Index)
+}
+
+// Verdict says whether a recovery is needed, and whether it can lose writes.
+func (r *Survey) Verdict() string {
+	disks := fmt.Sprintf("%d of the cluster's %d voters have their disks", r.Found, r.Voters)
+	switch {
+	case r.Newest == "":
+		return "there is no single cluster to continue from"
+	case r.CanRestart():
+		text := disks + ", which is a quorum: nothing is lost, so just start etcd there"
+		if r.Found < r.Voters {
+			text += " (then replace the lost members)\nif the peer URLs have changed, follow the output of a node that has data"
+		}
+		return text
+	case r.Whole && len(r.Moved) > 0:
+		return disks + ": no acknowledged write is lost\n" +
+			"the old cluster cannot regain its quorum, because these members have new peer URLs: " + strings.Join(r.Moved, ", ")
+	case r.Whole:
+		return disks + ": no acknowledged write is lost"
+	}
+	return fmt.Sprintf("%s: writes that only the other %d had acknowledged are lost, and it is impossible to know whether there are any",
+		disks, r.Voters-r.Found)
+}

@@ -1,0 +1,43 @@
+package removal
+
+import (
+	"context"
+	"net"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
+)
+
+func TestNoCluster(t *testing.T) {
+	t.Parallel()
+	const member = "https://etcd-1.example.org:2379"
+	for _, tt := range []struct {
+		name, zone, endpoint string
+		rcode                int
+		want                 bool
+	}{
+		{"nothing exists", "", member, 0, true},
+		{"only the pods are missing", "client.example.org. 30 IN A 192.0.2.1", member, 0, false},
+		{"only the service is missing", "etcd-1.example.org. 30 IN AAAA 2001:db8::1", member, 0, false},
+		{"DNS fails", "", member, dns.RcodeServerFailure, false},
+		{"DNS refuses", "", member, dns.RcodeRefused, false},
+		{"an endpoint needs no DNS", "", "http://192.0.2.1:2379", 0, false},
+	} {
+		server, err := nameserver.Start(tt.zone, nameserver.Faults{Rcode: tt.rcode})
+		if err != nil {
+			t.Fatal(err)
+		}
+		resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, server.Addr().String())
+		}}
+		endpoints := []string{"https://etcd-0.example.org:2379", tt.endpoint}
+		if got := NoCluster(t.Context(), resolver, "client.example.org", endpoints); got != tt.want {
+			t.Errorf("%s: NoCluster is %v", tt.name, got)
+		}
+		if err := server.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}

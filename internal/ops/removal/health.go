@@ -1,0 +1,148 @@
+package removal
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// health has each voter's answer to a status request.
+type health map[types.ID]answer
+
+type answer struct {
+	status etcdclient.Status
+	err    error
+}
+
+func askHealth(ctx context.Context, cluster Cluster, list etcdclient.List) health {
+	h := make(health)
+	for _, m := range list.Voters() {
+		status, err := cluster.StatusOf(ctx, m)
+		h[m.ID] = answer{status, err}
+	}
+	return h
+}
+
+// denied returns an error that refuses the credentials, if no voter has accepted them.
+func (h health) denied() error {
+	var denied error
+	for _, a := range h {
+		if a.err == nil {
+			return nil
+		}
+		if etcdclient.ReasonOf(a.err) == etcdclient.Denied {
+			denied = a.err
+		}
+	}
+	return denied
+}
+
+// problem returns why a member does not count for the quorum, or "". An alarm is not a problem
+// here: the member still votes, and removing a member is how a CORRUPT alarm is fixed.
+func (h health) problem(m etcdclient.Member) string {
+	switch a := h[m.ID]; {
+	case !m.Started():
+		return "has never started"
+	case a.err != nil:
+		return etcdclient.CannotAsk(m, a.err)
+	case a.status.Leader == 0:
+		return "has no leader"
+	}
+	return ""
+}
+
+func (h health) healthy(voters []etcdclient.Member) []etcdclient.Member {
+	return slices.DeleteFunc(slices.Clone(voters), func(m etcdclient.Member) bool { return h.problem(m) != "" })
+}
+
+func (h health) leads(m etcdclient.Member) bool {
+	return h[m.ID].err == nil && h[m.ID].status.Leader == m.ID
+}
+
+// turn orders the members that leave. The lowest goes first.
+func (h health) turn(m etcdclient.Member) int {
+	switch {
+	case m.IsLearner || h.problem(m) != "":
+		return 0
+	case h.leads(m):
+		return 2
+	}
+	return 1
+}
+
+// successor is the voter that has applied the most entries, and so can lead soonest. One with a
+// CORRUPT alarm comes last.
+func (h health) successor(healthy []etcdclient.Member) etcdclient.Member {
+	if sound := slices.DeleteFunc(slices.Clone(healthy), func(m etcdclient.Member) bool { return h.corrupt(m.ID) }); len(sound) > 0 {
+		healthy = sound
+	}
+	return slices.MaxFunc(healthy, func(x, y etcdclient.Member) int { return cmp.Compare(h[x.ID].status.Applied, h[y.ID].status.Applied) })
+}
+
+// corrupt reports whether a voter knows of a CORRUPT alarm about this member. An alarm about the ID
+// 0 means that etcd could not tell whose data is wrong.
+func (h health) corrupt(id types.ID) bool {
+	for _, a := range h {
+		if slices.Contains(a.status.Alarms, etcdclient.Alarm{Kind: etcdclient.Corrupt, Member: id}) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepsCorrupt is the error for a removal that gives up good data and keeps bad data. It applies
+// only if a healthy voter without a CORRUPT alarm is to leave.
+//
+//	the alarm is about   | --down-to | named members
+//	---------------------|-----------|------------------------------------------------------
+//	a voter that stays   | wait      | wait, unless the other voters that stay are a quorum
+//	an unknown member    | wait      | remove, because that is how the alarm is fixed
+//	a member that leaves | remove    | remove
+func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) *exit.Error {
+	sound := func(m etcdclient.Member) bool { return !m.IsLearner && h.problem(m) == "" && !h.corrupt(m.ID) }
+	var whose string
+	if downTo && h.corrupt(0) {
+		whose = "an unknown member"
+	}
+	soundLeft := 0
+	for _, m := range staying {
+		if h.corrupt(m.ID) {
+			whose = cmp.Or(m.Name, m.ID.String())
+		} else if sound(m) {
+			soundLeft++
+		}
+	}
+	if whose == "" || !slices.ContainsFunc(leaving, sound) || !downTo && soundLeft >= etcdclient.Quorum(len(staying)) {
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonAlarm,
+		Msg:   "the removal would keep " + whose + ", which has a CORRUPT alarm, in place of a healthy member",
+		Hints: []string{"replace that member first; etcdinit members prints how"},
+	}
+}
+
+// tooFew is the error for remaining voters whose healthy part is not a quorum.
+func (h health) tooFew(staying []etcdclient.Member) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonRemovalRisksQuorum,
+		Msg: fmt.Sprintf("only %d of the %d remaining voters can be confirmed healthy, and a quorum needs %d",
+			len(h.healthy(staying)), len(staying), etcdclient.Quorum(len(staying))),
+		Hints: []string{
+			"fix these voters first, or remove them too if they are gone for good",
+			"if they are running, check that this host can reach their advertised client URLs",
+		},
+	}
+	for _, m := range staying {
+		if problem := h.problem(m); problem != "" {
+			e.Details = append(e.Details, exit.Detail(cmp.Or(m.Name, m.ID.String()), problem))
+		}
+	}
+	return e
+}

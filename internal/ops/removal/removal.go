@@ -1,0 +1,323 @@
+// Package removal removes members from a running cluster without losing its quorum. It implements
+// etcdinit members remove, and never touches a data directory.
+//
+// The arguments are resolved to member IDs once (see resolve); --down-to chooses the members in each
+// round (see surplus). Each round asks the cluster again and takes the first row that matches:
+//
+//	the credentials are refused                      stop with status 20
+//	no quorum, and no member knows a surplus one     done (only with --down-to)
+//	the request for the member list fails            wait
+//	none of the members is listed                    done
+//	no voter would remain                            stop with status 20
+//	the remaining healthy voters are not a quorum    wait
+//	a sound voter would leave a corrupt one behind   wait (see keepsCorrupt)
+//	a learner or an unhealthy voter is to leave      remove it
+//	a follower is to leave                           remove it
+//	the leader is to leave                           move the leadership to a remaining voter
+//
+// In this order the healthy voters stay a quorum after every step, if they are one after the last.
+// A change that etcd refuses for now is repeated in the next round. A wait ends at the timeout with
+// status 34. A dry run makes one round, changes nothing and does not wait.
+package removal
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/report/retry"
+)
+
+// retryAfter is the pause after a round that made no progress.
+const retryAfter = 500 * time.Millisecond
+
+// Cluster has the requests that a removal needs. *etcdclient.Client implements it.
+type Cluster interface {
+	List(ctx context.Context) (etcdclient.List, error)
+	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
+	MayChange(ctx context.Context) error
+	MoveLeader(ctx context.Context, leader etcdclient.Member, to types.ID) error
+	Remove(ctx context.Context, id types.ID) error
+	Close() error
+}
+
+// Options are the settings of a removal.
+type Options struct {
+	Members   []string // names or member IDs
+	DownTo    int      // if it is not 0, the surplus members of a cluster of this size leave instead
+	Endpoints []string // client URLs
+	// Peers are the discovered peers, if any are known. They name the members that never started.
+	Peers   []discovery.Peer
+	Connect func(endpoints []string) (Cluster, error)
+	// LocalMembers asks one endpoint for its members, without a quorum. Only DownTo needs it.
+	LocalMembers func(ctx context.Context, endpoint string) (etcdclient.List, error)
+	DryRun       bool
+	Log          *zap.Logger
+	OnWait       func(progress.Wait)
+}
+
+// Outcome is what happened to one member.
+type Outcome string
+
+// The outcomes.
+const (
+	Removed     Outcome = "removed"
+	Absent      Outcome = "not a member"
+	WouldRemove Outcome = "would be removed"
+	NotRemoved  Outcome = "not removed" // the run failed first; the last request may still take effect
+)
+
+// Target is a member that is to leave.
+type Target struct {
+	Name    string  `json:"name,omitempty"`
+	ID      string  `json:"id,omitempty"`
+	Outcome Outcome `json:"outcome"`
+
+	id types.ID // 0 for a name that is not listed
+}
+
+// String returns the name and the ID, as far as they are known.
+func (t Target) String() string {
+	if t.Name == "" || t.ID == "" {
+		return t.Name + t.ID
+	}
+	return t.Name + " (" + t.ID + ")"
+}
+
+// Result is what a removal did, or would do.
+type Result struct {
+	ClusterID string   `json:"clusterID"`
+	DryRun    bool     `json:"dryRun"`
+	Members   []Target `json:"members"`
+	NewLeader string   `json:"newLeader,omitempty"` // the voter that got the leadership
+	Voters    int      `json:"voters"`              // how many remain without these members
+	// Unconfirmed is set if there was nothing to remove according to single members, but no quorum confirmed it.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+}
+
+// removal is the state of one run.
+type removal struct {
+	Options
+	conn      etcdclient.Connection[Cluster]
+	result    *Result // nil until the arguments are resolved
+	permitted bool
+	requested bool // a change was sent
+}
+
+// Remove removes the members one at a time, and retries until ctx ends. Once the members are known,
+// it returns the result also with an error.
+func Remove(ctx context.Context, o Options) (*Result, error) {
+	r := &removal{Options: o}
+	defer r.conn.Close()
+	o.Log.Info("asking for the members", zap.Strings("endpoints", o.Endpoints))
+	awaited := "the removal of " + cmp.Or(strings.Join(o.Members, ", "), "surplus members")
+	err := retry.Loop{For: awaited, Doing: "removing members", Pause: retryAfter, OnWait: o.OnWait}.Run(ctx, func() (bool, error) {
+		done, err := r.round(ctx)
+		if err == nil {
+			return done, nil
+		}
+		return err.Status != exit.Disagree || o.DryRun, err
+	})
+	if e := exit.Refusal(err); e != nil {
+		err = r.annotated(e)
+	}
+	return r.result, err
+}
+
+// round asks the cluster and makes at most one change. An error with the status exit.Disagree is a
+// reason to wait.
+func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
+	list, err := r.list(ctx)
+	if err != nil {
+		if r.DownTo > 0 && r.result == nil && err.Status == exit.Disagree && r.fitsWithoutQuorum(ctx) {
+			exit.Message{Msg: "no quorum confirms the member list, but no reachable member knows a surplus one", Details: err.Details}.Warn(r.Log)
+			return true, nil
+		}
+		return false, err
+	}
+	if r.DownTo > 0 {
+		if err := r.addSurplus(list); err != nil {
+			return false, err
+		}
+	}
+	leaving, staying := r.split(list)
+	r.result.Voters = len(staying)
+	switch {
+	case len(leaving) == 0:
+		return true, nil
+	case len(staying) == 0:
+		return false, &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonLastVoter, Msg: "cannot remove the last voter of a cluster",
+			Hints: []string{"to retire the whole cluster, stop etcd on every member"},
+		}
+	}
+	h := askHealth(ctx, r.conn.Cluster, list)
+	if denied := h.denied(); denied != nil {
+		return false, r.failed(denied)
+	}
+	healthy := h.healthy(staying)
+	if len(healthy) < etcdclient.Quorum(len(staying)) {
+		return false, h.tooFew(staying)
+	}
+	if err := h.keepsCorrupt(leaving, staying, r.DownTo > 0); err != nil {
+		return false, err
+	}
+	// A member that is asked to remove itself stops before it answers.
+	if err := r.connect(clientURLs(healthy)); err != nil {
+		return false, r.failed(err)
+	}
+	if !r.permitted {
+		if err := r.conn.Cluster.MayChange(ctx); etcdclient.ReasonOf(err) == etcdclient.Denied {
+			return false, r.failed(err)
+		}
+		r.permitted = true // after any other error, the change itself settles the question
+	}
+	slices.SortStableFunc(leaving, func(x, y etcdclient.Member) int { return h.turn(x) - h.turn(y) })
+	if r.DryRun {
+		for _, m := range leaving {
+			r.target(m.ID).Outcome = WouldRemove
+			if h.leads(m) {
+				r.result.NewLeader = h.successor(healthy).Name
+			}
+		}
+		return true, nil
+	}
+	return false, r.change(ctx, leaving[0], h, healthy)
+}
+
+// change moves the leadership away from m, or removes m if it does not lead.
+func (r *removal) change(ctx context.Context, m etcdclient.Member, h health, healthy []etcdclient.Member) *exit.Error {
+	r.requested = true
+	if h.leads(m) {
+		successor := h.successor(healthy)
+		if err := r.conn.Cluster.MoveLeader(ctx, m, successor.ID); err != nil {
+			return r.failed(err)
+		}
+		r.result.NewLeader = successor.Name
+		r.Log.Info("moved the leadership", zap.String("from", m.Name), zap.String("to", successor.Name))
+		return nil
+	}
+	if err := r.conn.Cluster.Remove(ctx, m.ID); err != nil {
+		return r.failed(err)
+	}
+	t := r.target(m.ID)
+	t.Outcome = Removed
+	r.Log.Info("removed a member", zap.String("name", t.Name), zap.String("member_id", t.ID))
+	return nil
+}
+
+// list asks for the members, and resolves the arguments against the first answer.
+func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error) {
+	if deadline, ok := ctx.Deadline(); ok && r.DownTo > 0 && r.result == nil { // leaves time for fitsWithoutQuorum
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	var err error
+	if r.conn.Cluster == nil {
+		err = r.connect(r.Endpoints)
+	}
+	if err == nil {
+		list, err = r.conn.Cluster.List(ctx)
+	}
+	if err != nil {
+		return list, r.failed(err)
+	}
+	if r.result == nil {
+		targets, refusal := resolve(r.Members, list, r.Peers)
+		if refusal != nil {
+			return list, refusal
+		}
+		r.result = &Result{ClusterID: list.ClusterID.String(), DryRun: r.DryRun, Members: append([]Target{}, targets...)}
+		for _, warning := range warnings(targets, list, r.Peers) {
+			warning.Warn(r.Log)
+		}
+	}
+	if id := list.ClusterID.String(); id != r.result.ClusterID {
+		return list, &exit.Error{
+			Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "the endpoints belong to more than one cluster",
+			Details: []string{exit.Detail("endpoints", strings.Join(r.conn.Endpoints, ", ")), exit.Detail("clusters", r.result.ClusterID+", "+id)},
+			Hints:   []string{"set --endpoints to the client URLs of one cluster"},
+		}
+	}
+	return list, nil
+}
+
+// split returns the listed members that are to leave, and the voters that stay.
+func (r *removal) split(list etcdclient.List) (leaving, staying []etcdclient.Member) {
+	for i, t := range r.result.Members {
+		if _, listed := list.ByID(t.id); !listed && t.Outcome == NotRemoved { // the answer to the request was lost
+			r.result.Members[i].Outcome = Removed
+		}
+	}
+	for _, m := range list.Members {
+		switch t := r.target(m.ID); {
+		case t == nil && !m.IsLearner:
+			staying = append(staying, m)
+		case t != nil && t.Outcome != Removed: // the list of etcd 3.4 may lag behind a removal
+			leaving = append(leaving, m)
+		}
+	}
+	if r.DownTo > 0 { // the last one first, so that an interrupted run leaves no gap
+		turn := func(m etcdclient.Member) int { return slices.Index(r.result.Members, *r.target(m.ID)) }
+		slices.SortFunc(leaving, func(x, y etcdclient.Member) int { return turn(x) - turn(y) })
+	}
+	return leaving, staying
+}
+
+// target returns nil for a member that stays.
+func (r *removal) target(id types.ID) *Target {
+	if i := slices.IndexFunc(r.result.Members, func(t Target) bool { return t.id == id }); i >= 0 {
+		return &r.result.Members[i]
+	}
+	return nil
+}
+
+func (r *removal) connect(endpoints []string) error {
+	return r.conn.Open(func(endpoints []string, _ etcdclient.DialFunc) (Cluster, error) { return r.Connect(endpoints) }, endpoints, nil)
+}
+
+// failed explains a failed request.
+func (r *removal) failed(err error) *exit.Error {
+	e := &exit.Error{Status: exit.Disagree, Reason: exit.ReasonRemovalDelayed, Details: []string{exit.Detail("error", err.Error())}}
+	switch etcdclient.ReasonOf(err) {
+	case etcdclient.Denied:
+		return etcdclient.AccessDenied(r.conn.Endpoints, err)
+	case etcdclient.Unhealthy:
+		e.Msg = "etcd allows no removal until the remaining voters have been connected for five seconds"
+		e.Hints = []string{"run etcdinit members to see whether a voter keeps restarting"}
+	case etcdclient.Other:
+		e.Status, e.Reason, e.Msg = exit.Unusable, exit.ReasonRemovalRefused, "etcd refused the request"
+	default:
+		e.Msg = "cannot ask the cluster"
+		e.Hints = []string{"run etcdinit members to check the endpoints and the quorum"}
+	}
+	return e
+}
+
+// annotated adds to the final error whether the cluster was changed.
+func (r *removal) annotated(e *exit.Error) *exit.Error {
+	e.Note = "Nothing was changed."
+	if r.requested {
+		e.Note = "The same command continues where this one stopped."
+	}
+	return e
+}
+
+func clientURLs(members []etcdclient.Member) []string {
+	var urls []string
+	for _, m := range members {
+		urls = append(urls, m.ClientURLs...)
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}

@@ -1,0 +1,260 @@
+package removal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+)
+
+// model is a cluster that fails the test if a request endangers its quorum.
+type model struct {
+	t         *testing.T
+	list      etcdclient.List
+	leader    types.ID
+	down      []types.ID
+	endpoints []string
+	denied    error
+	refusals  []error // the answers to the next removals
+	loseReply bool
+	alarms    []etcdclient.Alarm
+	changes   []string
+	waits     int
+}
+
+func member(n int) etcdclient.Member {
+	host := fmt.Sprintf("http://etcd-%d.example.org", n)
+	return etcdclient.Member{
+		ID: types.ID(n), Name: fmt.Sprint("etcd-", n), PeerURLs: []string{host + ":2380"}, ClientURLs: []string{host + ":2379"},
+	}
+}
+
+func newModel(t *testing.T, size int) *model {
+	t.Helper()
+	m := &model{t: t, leader: 1}
+	for n := 1; n <= size; n++ {
+		m.list.Members = append(m.list.Members, member(n))
+	}
+	return m
+}
+
+func failure(reason etcdclient.Reason) error {
+	return &etcdclient.Error{Reason: reason, What: "request", Err: errors.New(reason.String())}
+}
+
+func (m *model) List(context.Context) (etcdclient.List, error) { return m.list, nil }
+func (m *model) MayChange(context.Context) error               { return m.denied }
+func (*model) Close() error                                    { return nil }
+
+func (m *model) StatusOf(_ context.Context, of etcdclient.Member) (etcdclient.Status, error) {
+	if slices.Contains(m.down, of.ID) {
+		return etcdclient.Status{}, failure(etcdclient.Unreachable)
+	}
+	return etcdclient.Status{MemberID: of.ID, Leader: m.leader, Alarms: m.alarms}, nil
+}
+
+func (m *model) MoveLeader(_ context.Context, _ etcdclient.Member, to types.ID) error {
+	m.leader, m.changes = to, append(m.changes, "lead "+to.String())
+	return nil
+}
+
+func (m *model) Remove(_ context.Context, id types.ID) error {
+	if len(m.refusals) > 0 {
+		err := m.refusals[0]
+		m.refusals = m.refusals[1:]
+		return err
+	}
+	if id == m.leader || slices.Contains(m.endpoints, member(int(id)).ClientURLs[0]) {
+		m.t.Errorf("member %s is removed while it leads, or through itself", id)
+	}
+	m.list.Members = matching(m.list, func(x etcdclient.Member) bool { return x.ID != id })
+	if up := matching(m.list, func(x etcdclient.Member) bool { return !slices.Contains(m.down, x.ID) }); 2*len(up) <= len(m.list.Members) {
+		m.t.Errorf("no quorum without member %s", id)
+	}
+	m.changes = append(m.changes, "remove "+id.String())
+	if m.loseReply {
+		return failure(etcdclient.Unreachable)
+	}
+	return nil
+}
+
+func (m *model) remove(dryRun bool, names ...string) (*Result, error) {
+	ctx, cancel := context.WithTimeout(m.t.Context(), 10*time.Second)
+	defer cancel()
+	return Remove(ctx, Options{
+		Members: names, Endpoints: member(1).ClientURLs, DryRun: dryRun, Log: zap.NewNop(),
+		Connect: func(endpoints []string) (Cluster, error) {
+			m.endpoints = endpoints
+			return m, nil
+		},
+		OnWait: func(w progress.Wait) {
+			if w.Cause != "" {
+				m.waits++
+			}
+		},
+	})
+}
+
+// TestEverySubset removes each subset of five voters, with each minority of the followers down.
+func TestEverySubset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for subset := 1; subset < 32; subset++ {
+			for _, down := range [][]types.ID{nil, {2}, {5}, {2, 3}, {4, 5}} {
+				m := newModel(t, 5)
+				m.down = down
+				var names []string
+				up := 0
+				for i, x := range m.list.Members {
+					if subset>>i&1 == 1 {
+						names = append(names, x.Name)
+					} else if !slices.Contains(down, x.ID) {
+						up++
+					}
+				}
+				reason, left := "", 5-len(names)
+				if left == 0 {
+					reason, left = "last-voter", 5
+				} else if 2*up <= left {
+					reason, left = "removal-risks-quorum", 5
+				}
+				if _, err := m.remove(false, names...); string(exit.ReasonOf(err)) != reason || len(m.list.Members) != left {
+					t.Errorf("%v with %v down: %v after %v", names, down, err, m.changes)
+				}
+			}
+		}
+	})
+}
+
+func TestRemove(t *testing.T) {
+	refuse := func(reason etcdclient.Reason, times int) func(*model) {
+		return func(m *model) { m.refusals = slices.Repeat([]error{failure(reason)}, times) }
+	}
+	const all = "remove 2, lead 3, remove 1"
+	for _, tt := range []struct {
+		name            string
+		setup           func(*model)
+		dryRun, waits   bool
+		reason, changes string
+		outcome         Outcome
+	}{
+		{name: "the leader goes last", changes: all, outcome: Removed},
+		{name: "dry run", dryRun: true, outcome: WouldRemove},
+		{name: "temporary refusal", setup: refuse(etcdclient.Unhealthy, 3), waits: true, changes: all, outcome: Removed},
+		{name: "timeout", setup: refuse(etcdclient.Unhealthy, 100), waits: true, reason: "removal-delayed", outcome: NotRemoved},
+		{name: "final refusal", setup: refuse(etcdclient.Other, 1), reason: "removal-refused", outcome: NotRemoved},
+		{name: "lost reply", setup: func(m *model) { m.loseReply = true }, waits: true, changes: all, outcome: Removed},
+		{name: "no permission", setup: func(m *model) { m.denied = failure(etcdclient.Denied) }, reason: "access", outcome: NotRemoved},
+		{name: "already gone", setup: func(m *model) { m.list.Members = m.list.Members[2:] }, outcome: Absent},
+		{
+			name: "a dry run does not wait", setup: func(m *model) { m.down = []types.ID{4, 5} }, dryRun: true,
+			reason: "removal-risks-quorum", outcome: NotRemoved,
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newModel(t, 5)
+				if tt.setup != nil {
+					tt.setup(m)
+				}
+				result, err := m.remove(tt.dryRun, "etcd-1", "etcd-2", "etcd-2")
+				if string(exit.ReasonOf(err)) != tt.reason || strings.Join(m.changes, ", ") != tt.changes || (m.waits > 0) != tt.waits {
+					t.Errorf("error %v, changes %v, %d waits", err, m.changes, m.waits)
+				}
+				if len(result.Members) != 2 || result.Members[0].Outcome != tt.outcome || result.Members[1].Outcome != tt.outcome {
+					t.Errorf("got %+v, want %q twice", result.Members, tt.outcome)
+				}
+			})
+		})
+	}
+}
+
+func TestResolve(t *testing.T) {
+	list := etcdclient.List{Members: []etcdclient.Member{member(1), member(2), member(3), member(4), member(5)}}
+	list.Members[0].ID = 0x8e9e05c52164694d
+	list.Members[2].Name, list.Members[2].ClientURLs = "", nil
+	list.Members[3].Name, list.Members[4].Name = "default", "default"
+	var peers []discovery.Peer
+	for n := 1; n <= 6; n++ {
+		peers = append(peers, discovery.Peer{Name: member(n).Name, PeerURLs: member(n).PeerURLs})
+	}
+	for _, tt := range []struct {
+		arg    string
+		peers  []discovery.Peer
+		id     types.ID
+		reason string
+		warns  bool
+	}{
+		{arg: "etcd-2", id: 2},
+		{arg: "8e9e05c52164694d", id: 0x8e9e05c52164694d},
+		{arg: "etcd-3", peers: peers, id: 3},
+		{arg: "etcd-3", reason: "no-such-member"},
+		{arg: "etcd-4", peers: peers, id: 4}, // members shows this name
+		{arg: "etcd-2", peers: []discovery.Peer{{Name: "etcd-2", PeerURLs: member(4).PeerURLs}}, reason: "ambiguous-member"},
+		{arg: "default", reason: "ambiguous-member"},
+		{arg: "etcd-6", peers: peers},
+		{arg: "etcd-6", warns: true},
+		{arg: "91bc3c398fb3c146", peers: peers}, // the former ID of a node that has joined again
+		{arg: "ectd-2", reason: "no-such-member"},
+		{arg: "Etcd2", reason: "no-such-member"},
+		{arg: "etcd-2.example.org", reason: "no-such-member"},
+		{arg: "8e9e05c5", reason: "no-such-member"},
+		{arg: "8e9e05c52164694e", reason: "no-such-member"},
+		{arg: "etcd-2", peers: peers[5:], reason: "wrong-cluster"},
+		{arg: "8e9e05c52164694d", peers: peers[5:], id: 0x8e9e05c52164694d},
+	} {
+		targets, err := resolve([]string{tt.arg}, list, tt.peers)
+		if err != nil {
+			if string(err.Reason) != tt.reason {
+				t.Errorf("%s: %v", tt.arg, err)
+			}
+			continue
+		}
+		if tt.reason != "" || targets[0].id != tt.id || (len(warnings(targets, list, tt.peers)) > 0) != tt.warns {
+			t.Errorf("%s: got %+v, want %+v", tt.arg, targets, tt)
+		}
+	}
+}
+
+func TestCorruptMemberIsNotKept(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		size, downTo int
+		names        []string
+		corrupt      types.ID
+		changes      string // "": it waits
+	}{
+		{name: "down to the corrupt one", size: 3, downTo: 1, corrupt: 1},
+		{name: "down to three with the corrupt one", size: 5, downTo: 3, corrupt: 2},
+		{name: "down to one, and it is unknown whose data is wrong", size: 3, downTo: 1},
+		{name: "the corrupt one is surplus", size: 3, downTo: 1, corrupt: 3, changes: "remove 3, remove 2"},
+		{name: "both sound ones by name", size: 3, names: []string{"etcd-2", "etcd-3"}, corrupt: 1},
+		{name: "a suspect by name", size: 3, names: []string{"etcd-2"}, changes: "remove 2"},
+		{name: "a sound quorum stays, and leads", size: 5, names: []string{"etcd-1"}, corrupt: 2, changes: "lead 3, remove 1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newModel(t, tt.size)
+			m.alarms = []etcdclient.Alarm{{Kind: etcdclient.Corrupt, Member: tt.corrupt}}
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			_, err := Remove(ctx, Options{
+				Members: tt.names, DownTo: tt.downTo, Endpoints: member(1).ClientURLs, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
+				Connect: func([]string) (Cluster, error) { return m, nil },
+			})
+			if strings.Join(m.changes, ", ") != tt.changes || (exit.ReasonOf(err) == "alarm") != (tt.changes == "") {
+				t.Errorf("%s: error %v, changes %v", tt.name, err, m.changes)
+			}
+		})
+	}
+}

@@ -1,0 +1,251 @@
+// Package takeover lets this node take the place of a voter that was added but never started
+// (rescue --as-member). Such a voter can cost a cluster its quorum, so that it cannot even be
+// removed. The package checks that the voter has never run, and then seeds this node as that member
+// with a survivor's database.
+package takeover
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/dbcopy"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Options are the settings of a takeover.
+type Options struct {
+	Spec      seed.Spec // of this node's data directory
+	As        types.ID  // the member whose place is taken: a voter that has never run
+	Endpoints []string  // client URLs of the members that still run
+	Name      string    // this member's name
+	PeerURLs  []string  // where this member's etcd will listen for peers
+	Connect   etcdclient.Connect
+
+	Log    *zap.Logger
+	OnWait func(progress.Wait)
+	// OnCondition is called with each condition when it was checked.
+	OnCondition func(Condition)
+}
+
+// Run restores the quorum of a cluster that lost it when a voter was added with a
+// wrong URL, or for a machine that never started. This node takes that member's place, with
+// the database of a survivor. The member has never voted, so this is safe. With dry it only
+// checks.
+func Run(ctx context.Context, cfg Options, dry bool) (*seed.Plan, error) {
+	list, source, err := cfg.check(ctx, cfg.OnCondition)
+	if err != nil {
+		return nil, err
+	}
+	spec := cfg.Spec
+	self := seed.Member{ID: cfg.As, Name: cfg.Name, PeerURLs: cfg.PeerURLs}
+	joined := seed.Joined{ClusterID: list.ClusterID, Members: list.Members, Self: self}
+	plan, err := seed.NewRescue(spec, joined)
+	if err != nil || dry {
+		return plan, err
+	}
+	return cfg.take(ctx, spec, plan, source)
+}
+
+// check refuses unless all conditions hold now. source is the survivor that has applied most.
+func (cfg *Options) check(ctx context.Context, report func(Condition)) (list etcdclient.List, source string, err error) {
+	state, err := seed.Inspect(cfg.Spec.DataDir, cfg.Spec.WALDir)
+	if err != nil {
+		return list, "", err
+	}
+	pre := Preconditions{Empty: state.Kind == seed.Empty && state.DiskID == ""}
+	if list, source, err = cfg.Ask(ctx, &pre); err != nil {
+		return list, "", err
+	}
+	failed := Condition{OK: true}
+	for _, c := range pre.Conditions() {
+		report(c)
+		if !c.OK && failed.OK {
+			failed = c
+		}
+	}
+	if !failed.OK {
+		return list, "", cfg.refused(failed)
+	}
+	return list, source, nil
+}
+
+func (cfg *Options) refused(failed Condition) error {
+	return &exit.Error{
+		Status: exit.Unsafe, Reason: exit.ReasonNoRescue, Msg: "not taking over member " + cfg.As.String() + ": " + failed.cause,
+		Details: []string{
+			exit.Detail("required", failed.What), exit.Detail("seen", failed.Seen), exit.Detail("data directory", cfg.Spec.DataDir),
+		},
+		Note: "Nothing was changed.",
+	}
+}
+
+const useCertificate = "with authentication, set ETCDINIT_CERT and ETCDINIT_KEY to a client certificate of the user root"
+
+// PasswordRefusal is the error for a takeover with a password. A login needs a quorum, even if
+// authentication is off, and a takeover is only for a cluster without one.
+func PasswordRefusal() error {
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonAccess,
+		Msg:  "rescue --as-member cannot use a password, because etcd accepts none without a quorum",
+		Note: "Nothing was changed.",
+		Hints: []string{
+			"remove --user, --password-file, ETCDINIT_USER, ETCDINIT_PASSWORD_FILE and ETCDCTL_USER", useCertificate,
+			"without such a certificate, use rescue --rebirth",
+		},
+	}
+}
+
+// noSurvivor is the error if every request has failed. failure is the most telling of their errors.
+func (cfg *Options) noSurvivor(failure error) error {
+	if etcdclient.ReasonOf(failure) == etcdclient.Denied {
+		e := etcdclient.AccessDenied(cfg.Endpoints, failure)
+		if etcdclient.NeedsUser(failure) { // the usual advice is a password
+			e.Hints = []string{useCertificate, "without such a certificate, use rescue --rebirth"}
+		}
+		return e
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonNoSurvivor, Msg: "cannot ask any member of the cluster", Err: failure,
+		Details: []string{exit.Detail("asked at", strings.Join(cfg.Endpoints, ", "))},
+		Hints: []string{
+			"start the members that still have their data",
+			"an etcd that was restarted without a quorum serves no clients; in that case use rescue --rebirth",
+		},
+	}
+}
+
+// Ask asks each survivor, and chooses the one that has applied most.
+func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclient.List, source string, err error) {
+	var most uint64
+	pre.SameID, pre.Listed, pre.Voter, pre.Never, pre.Peers, pre.Unseen = true, true, true, true, true, true
+	answered := make(map[types.ID]bool)
+	var last error
+	for _, endpoint := range cfg.Endpoints {
+		l, s, aerr := cfg.askOne(ctx, endpoint, pre)
+		if aerr != nil {
+			if etcdclient.ReasonOf(last) != etcdclient.Denied {
+				last = aerr
+			}
+			cfg.Log.Info("cannot ask a member", zap.String("endpoint", endpoint), zap.Error(aerr))
+			continue
+		}
+		if answered[s.MemberID] {
+			continue
+		}
+		answered[s.MemberID] = true
+		pre.Answer++
+		pre.TooOld = pre.TooOld || !dbcopy.Usable(s.Version)
+		if list.ClusterID != 0 && l.ClusterID != list.ClusterID {
+			pre.SameID = false
+		}
+		m, listed := l.ByID(cfg.As)
+		pre.Listed = pre.Listed && listed
+		pre.Voter = pre.Voter && listed && !m.IsLearner
+		pre.Never = pre.Never && listed && !m.Started()
+		if source == "" || s.Applied > most {
+			most, source, list = s.Applied, endpoint, l
+		}
+	}
+	if pre.Answer == 0 {
+		return list, "", cfg.noSurvivor(last)
+	}
+	for _, m := range list.Voters() {
+		pre.Voters++
+		if answered[m.ID] && m.ID != cfg.As {
+			pre.Started++
+		}
+	}
+	pre.Suffices = pre.Started+1 >= etcdclient.Quorum(pre.Voters)
+	return list, source, nil
+}
+
+// askOne asks one survivor. It counts as one without a quorum only if it reports that itself, or if
+// it gives no answer in time and afterwards knows no leader. A request that fails for another
+// reason says nothing about the quorum.
+func (cfg *Options) askOne(ctx context.Context, endpoint string, pre *Preconditions) (
+	list etcdclient.List, s etcdclient.Status, err error,
+) {
+	link, err := cfg.Connect([]string{endpoint}, nil)
+	if err != nil {
+		return list, s, err
+	}
+	defer link.Close()
+	if list, err = link.LocalList(ctx); err != nil {
+		return list, s, err
+	}
+	_, lerr := link.List(ctx)
+	if s, err = link.Status(ctx, endpoint); err != nil {
+		return list, s, err
+	}
+	noQuorum := etcdclient.ReasonOf(lerr) == etcdclient.NoQuorum || errors.Is(lerr, context.DeadlineExceeded)
+	pre.Quorum = pre.Quorum || lerr == nil || !noQuorum || s.Leader != 0
+	if lerr != nil && !noQuorum && s.Leader == 0 {
+		pre.QuorumErr = lerr
+	}
+	peers, perr := link.Peers(ctx, endpoint)
+	if perr != nil {
+		cfg.Log.Warn("cannot read from a member's metrics which peers have connected to it", zap.String("endpoint", endpoint), zap.Error(perr))
+		pre.Peers = false
+	}
+	if _, seen := peers[cfg.As]; seen {
+		pre.Unseen = false
+	}
+	return list, s, nil
+}
+
+// take reads the source's database and writes the directory. The read may take minutes, and the
+// member's own machine may start meanwhile. So everything is checked again afterwards.
+func (cfg *Options) take(ctx context.Context, spec seed.Spec, plan *seed.Plan, source string) (*seed.Plan, error) {
+	staged, err := dbcopy.FromSurvivor(ctx, source, dbcopy.Options{Spec: spec, Connect: cfg.Connect, Log: cfg.Log, OnWait: cfg.OnWait})
+	if err != nil {
+		return nil, err
+	}
+	copied, err := plan.Fed(staged)
+	if err == nil {
+		err = cfg.stillUnused(ctx, staged)
+	}
+	if err == nil {
+		err = copied.Apply(ctx, cfg.Log)
+	}
+	if err != nil {
+		_, uerr := seed.Unstage(spec.DataDir, spec.WALDir)
+		return nil, errors.Join(err, uerr)
+	}
+	return copied, nil
+}
+
+// stillUnused refuses if the survivors or the database show that an etcd has run as the member.
+func (cfg *Options) stillUnused(ctx context.Context, staged *seed.Staged) error {
+	if m, _ := (etcdclient.List{Members: staged.Members}).ByID(cfg.As); m.Started() {
+		return cfg.refused(Condition{
+			What: "it has never run", Seen: "it published itself while the database was read, so its disk exists somewhere", cause: hasRun,
+		})
+	}
+	_, _, err := cfg.check(ctx, func(Condition) {})
+	return err
+}
+
+// NextCommands returns the commands that finish a rescue: the start of the service, and the
+// correction of the URL in the cluster.
+func NextCommands(r *Options, plan *seed.Plan, c fixcmd.Commands) []string {
+	commands := slices.Clone(c.Rerun)
+	listed := ""
+	for _, m := range plan.Members {
+		if m.ID == r.As {
+			listed = strings.Join(m.PeerURLs, ",")
+		}
+	}
+	if strings.Join(r.PeerURLs, ",") != listed {
+		commands = append(commands, "until "+fixcmd.Update(c.Etcdctl(r.Endpoints), r.As.String(), r.PeerURLs)+"; do sleep 2; done")
+	}
+	return commands
+}

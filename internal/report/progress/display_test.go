@@ -1,0 +1,209 @@
+package progress
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode/utf8"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// output is a buffer that the ticking goroutine and a test can share.
+type output struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.Write(p)
+}
+
+// take returns what was written since the last call.
+func (o *output) take() string {
+	synctest.Wait()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	defer o.text.Reset()
+	return o.text.String()
+}
+
+func logTo(p *Display) {
+	enc := zapcore.NewJSONEncoder(zapcore.EncoderConfig{MessageKey: "msg", EncodeDuration: zapcore.StringDurationEncoder})
+	p.SetLogger(zap.New(zapcore.NewCore(enc, zapcore.Lock(zapcore.AddSync(p)), zapcore.InfoLevel)))
+}
+
+// withDisplay runs a test on a fake clock. It fails if Clear leaves a goroutine behind.
+func withDisplay(t *testing.T, live bool, test func(*testing.T, *Display, *output)) {
+	t.Helper()
+	t.Setenv("NOTIFY_SOCKET", "")
+	synctest.Test(t, func(t *testing.T) {
+		out := &output{}
+		p := NewDisplay(out, live)
+		defer p.Clear()
+		logTo(p)
+		test(t, p, out)
+	})
+}
+
+// TestProgressFits: the first part of a line that wraps would stay on the screen at every
+// rewrite.
+func TestProgressFits(t *testing.T) {
+	tests := []struct {
+		name  string
+		width int
+		want  string
+	}{
+		{"wide", 90, "waiting: 1 of 5 members ready, awaiting etcd-1 for 0s, 4s left, next check in 2s"},
+		{"unknown", 0, "waiting: 1 of 5 members ready, awaiting etcd-1 for 0s, 4s left, next check in 2s"},
+		{"narrow", 60, "waiting: 1 of 5 members … for 0s, 4s left, next check in 2s"},
+		{"tiny", 5, "… fo"},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			w := Wait{For: "1 of 5 members ready, awaiting etcd-1", Left: 4 * time.Second, Next: 2 * time.Second}
+			got := screen{width: tt.width}.table(w, 0, time.Time{})[0]
+			if got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+			if n := utf8.RuneCountInString(got); tt.width > 40 && n >= tt.width {
+				t.Errorf("%d characters in a line of %d", n, tt.width)
+			}
+		})
+	}
+}
+
+// TestProgressTable checks the sorted rows, the counters that tick without a call, and a log line
+// that takes the place of the table.
+func TestProgressTable(t *testing.T) {
+	withDisplay(t, true, func(t *testing.T, p *Display, out *output) {
+		t.Helper()
+		expect := func(want string) {
+			t.Helper()
+			if got := out.take(); got != want {
+				t.Errorf("got\n%q\nwant\n%q", got, want)
+			}
+		}
+		table := func(s int, next string) string {
+			return fmt.Sprintf("waiting: 1 of 3 ready for %[1]ds, %[2]ds left, next check in %[3]s"+
+				"\n  e-2   http://a  waiting for %[1]ds: no; roster\n  e-10  http://b  unreachable for %[4]ds: xxxxx", s, 50-s, next, 9+s)
+		}
+		p.SetRedactor(strings.NewReplacer("secret", "xxxxx").Replace)
+		rows := []Row{
+			{Name: "e-10", URL: "http://b", State: "unreachable", Why: "secret", Since: time.Now().Add(-9 * time.Second)},
+			{Name: "e-2", URL: "http://a", State: "waiting", Why: "no\nroster", Since: time.Now()},
+		}
+		p.Show(Wait{For: "1 of 3 ready, not e-2, e-10", Title: "1 of 3 ready", Left: 50 * time.Second, Next: 1500 * time.Millisecond, Rows: rows})
+		expect("\r\x1b[J" + table(0, "1.5s"))
+		if rows[0].Name != "e-10" {
+			t.Error("the caller's rows were changed")
+		}
+		time.Sleep(time.Second)
+		expect("\r\x1b[2A\x1b[J" + table(1, "500ms"))
+		p.log.Info("a line")
+		expect("\r\x1b[2A\x1b[J{\"msg\":\"a line\"}\n")
+		time.Sleep(time.Second)
+		expect("\r\x1b[J" + table(2, "0s"))
+		p.Clear()
+		p.Clear()
+		time.Sleep(time.Minute)
+		expect("\r\x1b[2A\x1b[J")
+		if low := (screen{height: 4}).table(Wait{Rows: rows}, 0, time.Now()); len(low) != 3 || low[2] != "  and 1 more" {
+			t.Errorf("in a low terminal: %q", low)
+		}
+	})
+}
+
+// TestProgressLog checks that a wait is logged at once, on change, and every 30 s without a call.
+func TestProgressLog(t *testing.T) {
+	withDisplay(t, false, func(t *testing.T, p *Display, out *output) {
+		t.Helper()
+		show := func(what string) func() {
+			return func() { p.Show(Wait{For: what, Cause: "none", Next: time.Second}) }
+		}
+		pass := func(d time.Duration) func() { return func() { time.Sleep(d) } }
+		for i, step := range []struct {
+			do   func()
+			want string
+		}{
+			{show("two"), `{"msg":"waiting: two","seen":"none","next":"1s"}`},
+			{pass(29 * time.Second), ""},
+			{show("two"), ""},
+			{func() { p.log.Warn("other") }, `{"msg":"other"}`},
+			{pass(time.Second), `{"msg":"waiting: two","seen":"none","next":"0s","waited":"30s"}`},
+			{show("one"), `{"msg":"waiting: one","seen":"none","next":"1s","waited":"30s"}`},
+			{pass(30 * time.Second), `{"msg":"waiting: one","seen":"none","next":"0s","waited":"1m0s"}`},
+			{show(""), ""},
+			{show("one"), `{"msg":"waiting: one","seen":"none","next":"1s"}`},
+			{p.Clear, ""},
+			{pass(time.Hour), ""},
+		} {
+			step.do()
+			if got := strings.TrimSpace(out.take()); got != step.want {
+				t.Errorf("step %d: got %s, want %s", i, got, step.want)
+			}
+		}
+	})
+}
+
+// TestProgressCounts: while only numbers change, as in a long read, there is a line every 10 s.
+func TestProgressCounts(t *testing.T) {
+	withDisplay(t, false, func(t *testing.T, p *Display, out *output) {
+		t.Helper()
+		for half := range 2 * 25 {
+			left := time.Duration(75-half/2) * time.Second
+			p.Show(Wait{For: "the snapshot x.db", Cause: fmt.Sprintf("%d of 1250 MB, 12 MB/s, %s left", 6*half, left)})
+			time.Sleep(time.Second / 2)
+		}
+		if got := out.take(); strings.Count(got, "\n") != 3 {
+			t.Errorf("want 3 lines in 25 s:\n%s", got)
+		}
+		for _, cause := range []string{"etcd-1 is unreachable", "etcd-2 is unreachable", "etcd-2 waits"} {
+			p.Show(Wait{For: "two", Cause: cause})
+		}
+		if got := out.take(); strings.Count(got, "\n") != 3 {
+			t.Errorf("want a line for each of three causes:\n%s", got)
+		}
+	})
+}
+
+// TestConcurrentUse logs from one goroutine while others draw and clear the table. The buffer has
+// no lock of its own, so the race detector sees every unguarded write.
+func TestConcurrentUse(t *testing.T) {
+	t.Setenv("NOTIFY_SOCKET", "")
+	var out strings.Builder
+	p := NewDisplay(&out, true)
+	logTo(p)
+	var all sync.WaitGroup
+	for _, use := range []func(){func() { p.Show(Wait{For: "peers", Cause: "none"}) }, func() { p.log.Info("line") }, p.Clear} {
+		all.Go(func() {
+			for range 500 {
+				use()
+			}
+		})
+	}
+	all.Wait()
+	p.Clear()
+	if got := strings.Count(out.String(), "{\"msg\":\"line\"}\n"); got != 500 || strings.Contains(out.String(), "none{") {
+		t.Errorf("%d of 500 log lines are whole, or one follows a table that was not erased", got)
+	}
+}
+
+// TestTableHasTheFormOfAnError: on one line, the screen's width would cut off the hint.
+func TestTableHasTheFormOfAnError(t *testing.T) {
+	why := exit.Message{Msg: "no leader", Details: []string{exit.Detail("a", "down")}, Hints: []string{"start a"}}
+	w := Wait{For: "the cluster"}.Because(why)
+	for height, want := range map[int]string{0: "  no leader\n  a  down\nhint: start a", 4: "  no leader\n  a  down"} {
+		if got := strings.Join(screen{height: height}.table(w, 0, time.Time{})[1:], "\n"); got != want {
+			t.Errorf("height %d: got %q, want %q", height, got, want)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+//go:build unix
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdinit/etcdinit/internal/base/boottime"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// meeting is an agent of a node that answers its peers and has asked them once.
+func (n *node) meeting(t *testing.T) *agent {
+	t.Helper()
+	a := newAgent(n.config(t))
+	a.Log = zap.NewNop()
+	if err := a.inspectDisk(); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.find(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.openBarrier(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := a.close(nil); err != nil {
+			t.Error(err)
+		}
+	})
+	a.began = boottime.Now()
+	return a
+}
+
+// TestSaidOnceDone: peers hear of a step only when it is on the disk. They never hear of a
+// step that fails.
+func TestSaidOnceDone(t *testing.T) {
+	t.Parallel()
+	lock := func(t *testing.T, n *node) {
+		t.Helper()
+		dir, err := os.Open(n.data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = dir.Close() })
+		if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, tt := range []struct {
+		name      string
+		committed int // the nodes that are pending; the others are prepared
+		lose      bool
+		spoil     func(t *testing.T, n *node)
+		step      func(t *testing.T, a *agent, r seed.Roster) error
+		want      barrier.State
+	}{
+		{"prepare", 0, true, lock, func(_ *testing.T, a *agent, _ seed.Roster) error { return a.prepare() }, barrier.Waiting},
+		{"commit", 0, false, lock, func(t *testing.T, a *agent, r seed.Roster) error {
+			t.Helper()
+			a.view.Roster = r
+			return a.commit(t.Context())
+		}, barrier.Prepared},
+		{"release", 1, false, func(t *testing.T, n *node) { // a mark that cannot be removed
+			t.Helper()
+			marks, err := filepath.Glob(filepath.Join(n.data, "member", "etcdinit-pending-*"))
+			if err != nil || len(marks) != 1 {
+				t.Fatalf("marks %q, %v", marks, err)
+			}
+			if err := os.Remove(marks[0]); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.MkdirAll(filepath.Join(marks[0], "full"), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}, func(_ *testing.T, a *agent, _ seed.Roster) error { return a.release(decision.Outcome{}) }, barrier.Committed},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			_, nodes, r := pendingTrio(t, tt.committed)
+			n := nodes[0]
+			if tt.lose {
+				n.lose(t)
+				if err := os.Mkdir(n.data, 0o700); err != nil {
+					t.Fatal(err)
+				}
+			}
+			a := n.meeting(t)
+			b := a.barrier
+			tt.spoil(t, n)
+			if err := tt.step(t, a, r); err == nil {
+				t.Error("the step did not fail")
+			}
+			if got := b.View().State; got != tt.want {
+				t.Errorf("it says %s, the disk is still %s", got, tt.want)
+			}
+		})
+	}
+}
+
+// TestPeerWaitsWhileDiskChanges: a peer that asks while the disk changes waits for the answer.
+func TestPeerWaitsWhileDiskChanges(t *testing.T) {
+	t.Parallel()
+	_, nodes, _ := pendingTrio(t, 1)
+	a := nodes[0].meeting(t)
+	ask := func(limit time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		defer cancel()
+		q, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+nodes[0].addr(nodes[0].ip)+barrier.Path, http.NoBody)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := http.DefaultClient.Do(q)
+		if err == nil {
+			err = resp.Body.Close()
+		}
+		return err
+	}
+	if err := a.holdingAnswers(func() error { return ask(100 * time.Millisecond) }); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("asked in the middle of a step: %v", err)
+	}
+	if err := ask(labTime); err != nil {
+		t.Errorf("asked after the step: %v", err)
+	}
+}
+
+// TestFoundIsConfirmed: the result of an earlier run is reported only when it is durable and
+// complete. Otherwise a seed that still has its disk ID could be bound again.
+func TestFoundIsConfirmed(t *testing.T) {
+	t.Parallel()
+	_, nodes, r := pendingTrio(t, 1)
+	n := nodes[0]
+	a := newAgent(n.config(t))
+	a.Log = zap.NewNop()
+	id := r.Disk(n.id(t))
+	left := filepath.Join(n.data, ".etcdinit-disk", string(id))
+	if err := os.MkdirAll(left, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(left, "disk"), []byte(`{"version":1,"diskID":"`+string(id)+`"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.inspectDisk(); err != nil || a.disk != decision.DiskPending {
+		t.Fatalf("%s, %v", a.disk, err)
+	}
+	if err := a.find(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.openBarrier(t.Context()); err != nil || a.barrier != nil {
+		t.Errorf("peers are told of a seed that could be bound again: %v", err)
+	}
+	if err := a.close(nil); err != nil {
+		t.Error(err)
+	}
+	if _, err := os.Stat(left); !os.IsNotExist(err) {
+		t.Errorf("the disk ID is still there: %v", err)
+	}
+}

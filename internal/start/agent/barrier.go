@@ -1,0 +1,242 @@
+package agent
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/peertls"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// retryBind is the time between two tries to bind a listen address that is in use or missing.
+	retryBind = time.Second
+)
+
+// openBarrier starts to answer the peers, and makes each round ask them. A dry run only asks. So does
+// a run with a seed that has no roster, because the protocol cannot describe such a seed.
+func (a *agent) openBarrier(ctx context.Context) error {
+	if a.barrier != nil {
+		return nil
+	}
+	if !a.disk.Empty() {
+		a.checkOwnCert()
+	}
+	if a.watcher == nil {
+		look := func(context.Context) (peerset.Set, error) { return peerset.Set{}, errors.New("no discovery source") }
+		if provider, err := a.finder().Open(); err == nil {
+			look = func(ctx context.Context) (peerset.Set, error) {
+				ctx, cancel := context.WithTimeout(ctx, watchBudget)
+				defer cancel()
+				return a.finder().Now(ctx, provider, false)
+			}
+		}
+		a.watcher = peerset.NewWatcher(context.WithoutCancel(ctx), a.Log, look) // it outlives --timeout, which may be extended
+	}
+	if a.found != nil {
+		a.watcher.Addrs.Update(a.found.Peers)
+	}
+	stamp := a.readCAStamp()
+	cfg := a.barrierConfig()
+	open := barrier.Open
+	if a.dry || a.disk == decision.DiskNoMetadata {
+		open = func(_ context.Context, cfg barrier.Config) (*barrier.Barrier, error) {
+			return barrier.New(cfg)
+		}
+	} else if a.disk != decision.DiskEmpty {
+		err := seed.Confirm(a.state) // the state must be durable before any peer is told of it
+		if changedMeanwhile(err) {
+			return a.inspectAfterPause(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	b, err := open(ctx, cfg)
+	if taken, ok := errors.AsType[*barrier.ListenError](err); ok {
+		return a.waitForListenAddress(ctx, taken)
+	}
+	if err != nil {
+		return settings(exit.ReasonListenPeerURLs, "cannot answer the peers on this member's listen-peer-urls", err)
+	}
+	a.barrier, a.callers, a.blocked, a.caStamp = b, b.Callers, nil, stamp
+	if a.barrierOpened.IsZero() {
+		a.barrierOpened = time.Now()
+	}
+	return nil
+}
+
+// readCAStamp returns a value that changes whenever the file of the peer trusted CA changes.
+func (a *agent) readCAStamp() string {
+	info, err := os.Stat(a.Etcd.PeerTLS.TrustedCAFile)
+	if err != nil {
+		return ""
+	}
+	return info.ModTime().String() + " " + strconv.FormatInt(info.Size(), 10)
+}
+
+// reloadCA closes the barrier if a certificate was refused and the CA file has changed, so that the
+// barrier is opened with the new CA. Certificates and keys are read for each connection anyway.
+func (a *agent) reloadCA() (again bool, err error) {
+	refused := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Trust != barrier.Trusted || p.Refused != "" })
+	if !refused || a.released || a.readCAStamp() == a.caStamp {
+		return false, nil
+	}
+	if _, err := barrier.New(a.barrierConfig()); err != nil {
+		return false, nil // the file is being replaced
+	}
+	a.Log.Info("the peer trusted CA has changed: it is read again", zap.String("path", a.Etcd.PeerTLS.TrustedCAFile))
+	a.asked, a.view = false, barrier.View{}
+	err = a.barrier.Close()
+	a.barrier = nil
+	return true, err
+}
+
+// inspectAfterPause examines a directory again while another process changes it. What that
+// process leaves unfinished is then finished or removed.
+func (a *agent) inspectAfterPause(ctx context.Context) error {
+	wait := progress.Wait{For: "the other process to finish", Cause: "another process changes it"}
+	if err := a.sleep(ctx, peerset.MinRecheck, wait); err != nil && !sleep.Expired(ctx) {
+		return a.interrupted(err)
+	}
+	if err := a.removeLeftovers(); err != nil {
+		return err
+	}
+	return a.reinspectAndReset()
+}
+
+// waitForListenAddress waits while a listen address is in use or missing. If an etcd uses it,
+// that is an error.
+func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenError) error {
+	if taken.By.Kind == barrier.Etcd {
+		return &exit.Error{
+			Status: exit.Unsafe, Reason: exit.ReasonEtcdRunsHere,
+			Msg:     "an etcd already listens on this node's peer port",
+			Details: []string{taken.Error(), a.Etcd.DataDir + " is " + a.disk.String()},
+			Hints:   []string{"stop that etcd, or set data-dir to the directory that it uses"},
+		}
+	}
+	a.blocked = taken
+	cause := a.sleep(ctx, retryBind, progress.Wait{For: "the peer listen address", Cause: taken.Error()})
+	switch {
+	case cause == nil:
+		return nil
+	case errors.Is(cause, context.DeadlineExceeded):
+		return a.noListenAddress(cause)
+	}
+	return a.interrupted(cause)
+}
+
+// noListenAddress is the error of a run that did not get its listen address in time.
+func (a *agent) noListenAddress(cause error) error {
+	e := &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonListenAddressTaken, Msg: "the peer listen address is in use",
+		Details: []string{a.blocked.Error(), cause.Error(), a.facts().Committed()},
+		Hints:   []string{"stop the program that uses the address, or correct listen-peer-urls"},
+	}
+	if a.blocked.Absent() {
+		e.Reason = exit.ReasonListenAddressAbsent
+		e.Msg = "this host does not have the peer listen address"
+		e.Hints = []string{"bring the address up, or correct listen-peer-urls"}
+	}
+	return e
+}
+
+// barrierConfig derives the barrier's initial state from the directory.
+func (a *agent) barrierConfig() barrier.Config {
+	cfg := barrier.Config{
+		Start: barrier.Start{
+			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(), Restore: a.restore.Announced(),
+		},
+		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, Unchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
+	}
+	if cfg.Dial == nil && a.watcher != nil {
+		cfg.Dial = a.watcher.Addrs.Dial
+	}
+	if a.Restore != nil {
+		a.Restore.Source.Announce(&cfg)
+	}
+	if a.state != nil {
+		for _, id := range a.state.Withdrawn {
+			cfg.Withdrawn = append(cfg.Withdrawn, id.String())
+		}
+	}
+	switch a.disk {
+	case decision.DiskPrepared:
+		cfg.State, cfg.Disk = barrier.Prepared, a.state.DiskID
+	case decision.DiskPending:
+		cfg.State, cfg.Disk, cfg.Roster = barrier.Committed, a.state.Record.DiskID, a.state.Record.Roster
+		cfg.Plan.Digest, cfg.Plan.Content = a.state.Record.PlanDigest, describeContent(&seed.Plan{Restored: a.state.Record.Restored})
+		cfg.Restore = restore.Committed(a.state.Record.Restored)
+	case decision.DiskJoining:
+		cfg.Joining = true
+		if a.callers != nil { // the members connect to a new learner at once, and retry every 100 ms
+			cfg.Callers = a.callers(a.state.MemberID.String(), a.state.ClusterID.String())
+		}
+	case decision.DiskNoMetadata, decision.DiskUsed, decision.DiskOurs:
+		cfg.State, cfg.ClusterID = barrier.Committed, a.state.ClusterID.String()
+	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage,
+		decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
+	}
+	for _, l := range a.Etcd.PeerListeners() {
+		if !l.Unix() {
+			cfg.Listen = append(cfg.Listen, l.String())
+		}
+	}
+	if a.Handoff.ListenSelf && len(a.plan.Self.PeerURLs) > 0 {
+		if addr := a.handoff().ListenAddr(hosturl.FirstHost(a.plan.Self.PeerURLs)); addr.IsValid() {
+			cfg.Listen = etcdconf.ListenSelf(cfg.Listen, addr)
+		}
+	}
+	return cfg
+}
+
+// barrierPlan is the barrier's view of a plan.
+func barrierPlan(plan *seed.Plan) barrier.Plan {
+	p := barrier.Plan{Digest: plan.Digest(), Self: plan.MemberID.String(), Content: describeContent(plan)}
+	for _, m := range plan.Members {
+		p.Members = append(p.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.IsLearner})
+	}
+	return p
+}
+
+// checkOwnCert reports at once what is wrong with this member's own certificate.
+func (a *agent) checkOwnCert() {
+	host := hosturl.FirstHost(a.plan.Self.PeerURLs)
+	for _, finding := range peertls.CheckOwnCert(a.peerTLS(a.EtcdVersion), host, time.Now()) {
+		a.warn("this member's own peer certificate: " + finding)
+	}
+	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && peertls.IsPEMCRL(list) {
+		a.warnOf(exit.Message{
+			Msg:   "peer-crl-file " + list + " is in PEM, with which etcd 3.6 and later refuse every peer",
+			Hints: []string{"convert it with openssl crl -outform DER, or set --etcd-version if an older etcd will run"},
+		})
+	}
+	if a.peerTLS(a.EtcdVersion).Unchecked() {
+		a.warn("auto-tls for peers: no certificate is checked, so every host that reaches the peer port can claim to be a peer")
+	}
+}
+
+// askOnce probes the members of a plan at the addresses of the given peers. It does not listen.
+func (a *agent) askOnce(ctx context.Context, plan *seed.Plan, peers []discovery.Peer) (barrier.View, error) {
+	start := a.barrierConfig().Start
+	start.Plan = barrierPlan(plan)
+	return a.probe(ctx, a.EtcdVersion, start, peers)
+}

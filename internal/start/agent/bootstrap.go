@@ -1,0 +1,163 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/roster"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// lingerTime is the longest time for which a released agent keeps answering its peers.
+	lingerTime = time.Second
+)
+
+// prepare gives the disk its ID. The ID is durable before any peer is told of it.
+func (a *agent) prepare() error {
+	if !a.mayAct() {
+		return nil
+	}
+	defer a.span("prepare")()
+	err := a.dir.prepare(a.spec(*a.found), a.Log)
+	if err != nil && !changedMeanwhile(err) {
+		return err
+	}
+	if err := a.reinspect(); err != nil {
+		return err
+	}
+	if a.disk != decision.DiskPrepared {
+		return a.reset() // another process changed the directory: decide again
+	}
+	a.Log.Info("all members are there: the disk has its ID", zap.String("disk_id", string(a.state.DiskID)), zap.String("dir", a.state.DataDir))
+	a.barrier.Prepared(a.state.DiskID)
+	a.pause = 0
+	return nil
+}
+
+// commit writes the pending seed for the roster that all members propose.
+func (a *agent) commit(ctx context.Context) error {
+	if !a.mayAct() {
+		return nil
+	}
+	roster := a.view.Roster
+	if err := a.write(ctx, a.plan.Born(roster, true)); err != nil {
+		return err
+	}
+	if a.disk != decision.DiskPending || !a.state.Record.Roster.Equal(roster) {
+		return a.reset()
+	}
+	a.Log.Info("committed: all members propose the same disks, waiting for the others to commit",
+		zap.String("cluster_id", a.state.ClusterID.String()), zap.String("dir", a.state.DataDir))
+	a.restart.Discovered, a.pause = decision.DiscoveredSelf, 0
+	a.barrier.Committed(roster)
+	return nil
+}
+
+// seedAlone writes a seed without waiting for other members.
+func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
+	plan := a.plan
+	if out.Rule == decision.RuleNone {
+		a.warnOf(exit.Message{
+			Msg:     "--bootstrap-quorum=none: no peer is asked, so a lost disk is NOT detected",
+			Details: []string{"seeding a member again after it has lost its disk can destroy acknowledged writes"},
+		})
+	} else {
+		disk := cmp.Or(a.state.DiskID, roster.NewDiskID())
+		plan = plan.Born(seed.Roster{{Member: plan.MemberID.String(), Disk: disk}}, false)
+	}
+	if err := a.write(ctx, plan); err != nil {
+		return err
+	}
+	if a.disk != decision.DiskOurs || a.state.ClusterID != plan.ClusterID {
+		return a.reset() // another process changed the directory
+	}
+	a.restart.Discovered = decision.DiscoveredSelf
+	return nil
+}
+
+// release removes the pending marker. The removal is durable before any peer is told of it.
+func (a *agent) release(out decision.Outcome) error {
+	if !a.mayAct() {
+		return nil
+	}
+	defer a.span("release")()
+	if err := a.dir.release(a.state); err != nil {
+		if changedMeanwhile(err) {
+			return a.reset()
+		}
+		return err
+	}
+	cluster := a.state.ClusterID
+	a.released = true
+	if err := a.reinspect(); err != nil {
+		return err
+	}
+	if a.disk != decision.DiskReleased || a.state.ClusterID != cluster {
+		a.released = false
+		a.setState(a.state)
+		return a.reset()
+	}
+	a.Log.Info("released: etcd may start", zap.String("rule", string(out.Rule)), zap.String("dir", a.state.DataDir))
+	for _, name := range a.leftOut() {
+		a.warnOf(exit.Message{
+			Msg:   "released without " + name + ", which the roster leaves out",
+			Hints: []string{"to add it later, run etcdinit members remove " + name + ", and start it with --if-running=join"},
+		})
+	}
+	if a.barrier != nil {
+		a.barrier.Released()
+	}
+	return nil
+}
+
+// leftOut returns the names of the members that the committed roster omits. The current --without may
+// differ from them.
+func (a *agent) leftOut() []string {
+	if a.isJoiner() { // --without is about bootstraps
+		return nil
+	}
+	if a.state == nil || a.state.Record == nil || len(a.state.Record.Roster) == 0 {
+		return a.Without
+	}
+	var names []string
+	for _, m := range a.state.Members {
+		if a.state.Record.Roster.Disk(m.ID.String()) == "" {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// revoke marks the seed as pending again, because a check after the release has shown that a copy
+// of this disk runs. The next run is then refused as well.
+func (a *agent) revoke(out decision.Outcome) error {
+	return errors.Join(a.facts().Refusal(out), a.dir.unrelease(a.state))
+}
+
+// keep ends the run with the directory as it is.
+func (a *agent) keep(ctx context.Context) (done bool, err error) {
+	a.linger(ctx)
+	if a.disk == decision.DiskReleased && !a.unchanged() { // a volume that was mounted meanwhile must be examined first
+		return false, nil
+	}
+	if a.Restore != nil {
+		return true, a.holdingAnswers(a.Restore.Source.Finish)
+	}
+	return true, nil
+}
+
+// linger answers for a moment longer, for peers that still need this agent.
+func (a *agent) linger(ctx context.Context) {
+	if a.barrier == nil || a.disk != decision.DiskReleased || a.isJoiner() {
+		return
+	}
+	defer a.span("farewell")()
+	a.barrier.Linger(ctx, lingerTime)
+}

@@ -1,0 +1,83 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Node has the settings that every command of this package needs. The package itself reads no flag
+// and no environment variable.
+type Node struct {
+	Etcd      *etcdconf.Config
+	Discovery peerset.Options
+	Timeout   time.Duration   // 0 means no limit
+	Commands  fixcmd.Commands // for error messages
+
+	Log *zap.Logger
+	// OnWait, if set, is called with what the agent waits for. There is only one call at a time.
+	OnWait func(progress.Wait)
+}
+
+// Config has the settings of Init.
+type Config struct {
+	Node
+	Owner       *seed.Owner
+	RequireMark string // a file that the volume must have before anything is written, see seed.OnVolume
+	EtcdVersion string // of the etcd that will run here; "" if unknown
+
+	// For a directory with data.
+	RestartCheck decision.RestartCheck
+
+	// CheckSeeding, if set, checks the settings below, which a member with data does not need. They are
+	// used only after it has passed.
+	CheckSeeding func(context.Context) error
+
+	// For a new cluster.
+	Quorum  string          // QuorumAll or QuorumNone
+	Without []string        // members that the roster leaves out
+	Restore *restore.Config // the data that it starts with; nil for none
+	// EnableAuth is recorded in the seed, see seed.Spec.
+	EnableAuth bool
+
+	// For a cluster that is running already.
+	IfRunning    decision.IfRunning
+	ReplaceAfter time.Duration // how long a lost disk must be seen before its member is replaced
+	NoCopy       bool          // the leader sends a joining member all data
+	Connect      etcdclient.Connect
+
+	Handoff handoff.Options
+	Report  string // where the caller will write its report; it is only checked here
+
+	dry   bool                 // nothing is written, and no peer is answered
+	clock func() time.Duration // since boot; nil means boottime.Now
+	dir   *dataDisk            // nil means this host's
+	dial  barrier.DialFunc     // nil means where discovery found the peers
+	bind  barrier.BindFunc     // nil means this host's
+}
+
+// Values of Config.Quorum.
+const (
+	QuorumAll  = "all"
+	QuorumNone = "none"
+)
+
+// joins reports whether this node would join a running cluster if its directory were empty.
+func (c *Config) joins() bool {
+	return (c.IfRunning == decision.Join || c.IfRunning == decision.Replace) && c.Quorum != QuorumNone
+}
+
+// recovers reports whether this run is part of rescue --rebirth.
+func (c *Config) recovers() bool { return c.Restore != nil && c.Restore.Source.Recovery() != nil }

@@ -1,0 +1,145 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/dbcopy"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// donors is a running cluster in which each endpoint sends a different snapshot.
+type donors struct {
+	*clustertest.Fake
+	at     string
+	images map[string][]byte
+	older  []byte // if set, the very first stream has this
+	slow   bool   // a stream takes 1.4 s
+	asked  *[]string
+}
+
+func (g donors) Snapshot(ctx context.Context) (io.ReadCloser, error) {
+	*g.asked = append(*g.asked, g.at)
+	if g.slow {
+		return io.NopCloser(&dripping{ctx, bytes.NewReader(g.images[g.at]), 20}), nil
+	}
+	if g.older != nil && len(*g.asked) == 1 {
+		return io.NopCloser(bytes.NewReader(g.older)), nil
+	}
+	return io.NopCloser(bytes.NewReader(g.images[g.at])), nil
+}
+
+// TestFeedThrowsAway: a database that is incomplete, or has one changed byte, is deleted, and another
+// member is asked. If all members send such a database, the seed stays as it was. A database that
+// does not have the new member yet is read again from the same member. --timeout ends no read that makes progress.
+func TestFeedThrowsAway(t *testing.T) {
+	t.Parallel()
+	changed := func(data []byte) []byte {
+		b := slices.Clone(data)
+		b[len(b)/2] ^= 1
+		return b
+	}
+	cut := func(data []byte) []byte { return data[:len(data)/2+100] }
+	whole := func(data []byte) []byte { return data }
+	for _, tt := range []struct {
+		name          string
+		first, second func([]byte) []byte
+		asked         []string
+		lags          bool
+	}{
+		{"one byte changed", changed, whole, []string{"m2", "m3"}, false},
+		{"cut", cut, whole, []string{"m2", "m3"}, false},
+		{"all of them", cut, changed, []string{"m2", "m3", "m1"}, false},
+		{"from before the add", whole, whole, []string{"m2", "m2"}, true},
+		{"slow", whole, whole, []string{"m2"}, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			n := newLab(t, 4).nodes(t)[3]
+			spec := n.spec()
+			spec.DataDir, spec.Self = t.TempDir(), "m1"
+			spec.Members[3].IsLearner = true
+			source, err := seed.New(spec)
+			must(t, err)
+			must(t, source.Apply(t.Context(), zap.NewNop()))
+			data := clustertest.SnapshotOf(t, spec.DataDir)
+			joined := seed.Joined{ClusterID: source.ClusterID, Members: source.Members}
+			f := clustertest.New()
+			f.Listed = etcdclient.List{ClusterID: source.ClusterID, Members: source.Members}
+			g := donors{Fake: f, images: map[string][]byte{}, asked: new([]string), slow: tt.name == "slow"}
+			if tt.lags {
+				g.older = clustertest.Snapshot(t)
+			}
+			for _, m := range source.Members {
+				if m.Name == "m4" {
+					joined.Self = m
+					continue
+				}
+				applied := map[string]uint64{"m1": 4, "m2": 6, "m3": 5}[m.Name]
+				f.Statuses[m.ID] = etcdclient.Status{MemberID: m.ID, Version: "3.7.1", Term: 1, Applied: applied, Committed: 4}
+				g.images[clientURL(m.Name)] = map[string][]byte{"m1": tt.second(data), "m2": tt.first(data), "m3": tt.second(data)}[m.Name]
+			}
+			for id, s := range f.Statuses {
+				s.Leader = source.MemberID
+				f.Statuses[id] = s
+			}
+			plan, err := seed.NewJoiner(n.spec(), joined)
+			must(t, err)
+			must(t, plan.Apply(t.Context(), zap.NewNop()))
+
+			a := newAgent(n.config(t, func(c *Config) {
+				c.Connect = func(at []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+					at1 := g
+					at1.at = at[0]
+					return at1, nil
+				}
+			}))
+			a.watcher = &peerset.Watcher{}
+			must(t, a.inspectDisk())
+			a.plan, a.callers = a.planOf(a.state), func(string, string) []barrier.Caller { return nil }
+			must(t, a.cluster.Poll(t.Context(), a.joinNode()))
+			if g.slow {
+				a.Timeout = time.Second
+			}
+			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
+			must(t, a.copyDatabase(ctx))
+			ctx, cancel = a.extended(ctx, cancel)
+			defer cancel()
+			must(t, ctx.Err())
+			var names []string
+			for _, url := range *g.asked {
+				names = append(names, strings.TrimPrefix(strings.TrimSuffix(url, ".example.org:2379"), "http://"))
+			}
+			if !slices.Equal(names, tt.asked) {
+				t.Errorf("asked %v, want %v", names, tt.asked)
+			}
+			s := n.state(t)
+			if want := tt.name != "all of them"; s.Fed != want || s.MemberID != joined.Self.ID || len(s.Staged)+len(s.Leftovers) > 0 {
+				t.Errorf("%+v", s)
+			}
+		})
+	}
+}
+
+// TestNotCopiedWithWALDir checks that the leader sends everything if the seed cannot be replaced.
+func TestNotCopiedWithWALDir(t *testing.T) {
+	a := newTestAgent(t, "a", "a", "b")
+	a.Etcd.WALDir = t.TempDir()
+	if _, err := a.copyFromDonor(t.Context(), func() {}); !errors.As(err, new(dbcopy.NoDonorError)) || !strings.Contains(err.Error(),
+		"separate wal-dir") {
+		t.Errorf("with a wal-dir: %v", err)
+	}
+}

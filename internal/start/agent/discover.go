@@ -1,0 +1,233 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// watchBudget is how long a source may take to answer while a node waits for its peers.
+	watchBudget = 30 * time.Second
+	// recheckInterval is how soon discovery is repeated while a peer does not answer as expected.
+	recheckInterval = time.Second
+	// recheckSeldom is the time after the barrier has opened from which recheckUnreachable applies.
+	recheckSeldom = 5 * time.Second
+	// recheckUnreachable applies to a peer that has never sent a request. It will send one when it
+	// starts, unless both nodes have moved and neither knows the other's new address.
+	recheckUnreachable = 2 * time.Second
+	// recheckSoon applies to a peer that has sent a request to this node, but does not answer.
+	recheckSoon = 250 * time.Millisecond
+)
+
+// planFor is the plan for this member's directory. It refuses settings with which etcd would
+// not start.
+func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
+	if n := len(found.Peers); n > barrier.MaxMembers && a.Quorum != QuorumNone { // no peer would accept its answers
+		return nil, &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonTooManyMembers,
+			Msg:   fmt.Sprintf("%s has %d members, and etcdinit starts at most %d", diagnosis.SourceName(a.Discovery.Source), n, barrier.MaxMembers),
+			Hints: []string{"etcd works best with 3, 5 or 7 members"},
+		}
+	}
+	self := found.Peer()
+	if err := a.finder().CheckPorts(found); err != nil {
+		return nil, err
+	}
+	if !hosturl.Loopback(self.Host) {
+		if err := a.Etcd.CheckListen(len(found.Peers), self.Addrs...); err != nil {
+			return nil, err
+		}
+	}
+	discovered := a.Discovery.List == nil // otherwise there is nothing to compare etcd's configuration with
+	if err := a.Etcd.CheckAdvertise(len(found.Peers), self.PeerURLs, self.ClientURLs); err != nil && discovered {
+		return nil, err
+	}
+	plan, err := seed.New(a.spec(found))
+	if err != nil {
+		return nil, err
+	}
+	if err := a.Etcd.CheckInitialCluster(plan.Members); err != nil && discovered {
+		return nil, err
+	}
+	plan, err = a.restore.WithContent(plan, &a.view, a.disk.Empty())
+	a.warnOfV2Keys(plan)
+	return plan, err
+}
+
+// dirSpec is the part of a seed's spec that does not depend on the members.
+func (c *Config) dirSpec() seed.Spec {
+	return seed.Spec{DataDir: c.Etcd.DataDir, WALDir: c.Etcd.WALDir, Token: c.Etcd.Token(), Owner: c.Owner, EnableAuth: c.EnableAuth}
+}
+
+func (c *Config) spec(f peerset.Set) seed.Spec { return f.Spec(c.dirSpec(), c.Etcd) }
+
+// adviseOn warns of settings that work now but cause trouble later.
+func (a *agent) adviseOn(f peerset.Set, plan *seed.Plan) {
+	if n := len(f.Peers); n%2 == 0 {
+		a.warn(fmt.Sprintf("even number of members (%d): it tolerates no more failures than %d would", n, n-1))
+	}
+	if a.Quorum == QuorumNone && a.Etcd.TokenIsDefault() {
+		a.warnOf(exit.Message{
+			Msg: "initial-cluster-token is the default (" + a.Etcd.Token() + "), so the cluster ID is not unique",
+			Details: []string{
+				"with --bootstrap-quorum=none, two clusters with the same peer URLs and token accept each other's members",
+			},
+			Hints: []string{"set a new token for each new cluster"},
+		})
+	}
+	if name := a.Etcd.Name; name != "" && name != plan.Self.Name {
+		a.warnOf(exit.Message{
+			Msg: "etcd's configuration has another name for this member: the discovered name is used",
+			Details: []string{
+				exit.Detail("configured", name),
+				exit.Detail("discovered", plan.Self.Name),
+			},
+		})
+	}
+}
+
+// find asks discovery: until the answer is complete if a plan is needed, or only briefly if
+// the directory already names its member.
+func (a *agent) find(ctx context.Context) error {
+	if a.disk.Empty() {
+		return a.findPlan(ctx)
+	}
+	a.plan, a.stored = a.planOf(a.state), true
+	return a.checkRestart(ctx, a.restart.AskDiscovery)
+}
+
+// findPlan finds the peers and makes the plan for this member's directory.
+func (a *agent) findPlan(ctx context.Context) error {
+	provider, err := a.finder().Open()
+	if err != nil {
+		return err
+	}
+	start := time.Now()
+	found, err := a.finder().AwaitSelf(ctx, provider)
+	a.endSpan("discover", start)
+	if err != nil && sleep.Canceled(ctx) {
+		return a.interrupted(err)
+	}
+	if err != nil {
+		return err
+	}
+	plan, err := a.planFor(found)
+	if err != nil {
+		return err
+	}
+	a.found, a.plan, a.stored = &found, plan, false
+	a.adviseOn(found, plan)
+	a.checkOwnCert()
+	return nil
+}
+
+// finder asks discovery for this node. The watcher's goroutine uses it, too.
+func (a *agent) finder() *peerset.Finder {
+	state := a.examined.Load()
+	return &peerset.Finder{Options: a.Discovery, Etcd: a.Etcd, HasData: state != nil && state.Kind != seed.Empty, Log: a.Log, OnWait: a.OnWait}
+}
+
+// scheduleLookup sets how often the watcher repeats the lookup.
+func (a *agent) scheduleLookup() {
+	a.watcher.Advanced(progressOf(&a.view))
+	a.watcher.AskEvery(a.lookupInterval())
+}
+
+// lookupInterval is the time between two lookups, or 0 if none is needed. Lookups are needed while a
+// peer does not answer, or has another plan, proposal or roster. DNS servers may then disagree, or a
+// member may have moved, so that different nodes take different machines for that member.
+func (a *agent) lookupInterval() time.Duration {
+	var every time.Duration
+	if a.view.Self != barrier.ThisRun {
+		every = recheckInterval
+	}
+	present := 0
+	for i := range a.view.Peers {
+		p := &a.view.Peers[i]
+		switch {
+		case p.OneWay && time.Since(a.barrierOpened) > recheckInterval: // at first it may still be starting
+			return recheckSoon
+		case p.Agreed, p.Committed, p.LeftOut:
+		case a.disk == decision.DiskEmpty && p.Status.Agrees() && p.Status != barrier.IsReleased:
+			present++
+		case p.Status != barrier.Unreachable, p.Contacted, time.Since(a.barrierOpened) < recheckSeldom:
+			every = recheckInterval
+		case every == 0:
+			every = recheckUnreachable
+		}
+	}
+	if len(a.view.Peers) > 0 && present == len(a.view.Peers) { // all peers answer and still wait, so discovery may lack a member
+		every = recheckInterval
+	}
+	return every
+}
+
+// progressOf grows with each member that appears, and with each step of a member.
+func progressOf(v *barrier.View) (sum int) {
+	for i := range v.Peers {
+		if p := &v.Peers[i]; p.Status.Agrees() {
+			sum += 1 + int(p.Status-barrier.IsWaiting)
+		}
+	}
+	return sum
+}
+
+// takeLookup applies the watcher's latest answer. Until the disk is committed, that may change the
+// plan.
+func (a *agent) takeLookup() error {
+	if a.watcher == nil {
+		return nil
+	}
+	found := a.watcher.Fetch()
+	if found == nil || found.Self < 0 || a.plan == nil {
+		return nil
+	}
+	rebind := a.Handoff.ListenSelf && a.barrier != nil && a.found != nil && found.Addr != a.found.Addr
+	if !a.disk.Empty() {
+		if a.disk != decision.DiskPending || !hosturl.Same(found.Peer().PeerURLs, a.plan.Self.PeerURLs) { // the handoff uses its client URLs
+			return nil
+		}
+		if a.found = found; rebind {
+			return a.reset()
+		}
+		return nil
+	}
+	err := a.finder().CheckSwapped(*found)
+	plan := a.plan
+	if err == nil {
+		plan, err = a.planFor(*found)
+	}
+	if err != nil { // it may be wrong only for a moment
+		a.warnOf(exit.Message{Msg: "the new answer of discovery is not used", Details: []string{err.Error()}})
+		return nil
+	}
+	last := a.plan
+	a.found, a.plan = found, plan
+	if plan.Digest() != last.Digest() || plan.MemberID != last.MemberID {
+		a.Log.Info("the answer of discovery has changed: planning again",
+			zap.Int("members", len(plan.Members)), zap.String("member_id", plan.MemberID.String()))
+		a.asked, a.view, a.pause = false, barrier.View{}, 0
+	}
+	switch {
+	case rebind, plan.MemberID != last.MemberID: // the peers must not confuse this member with the other one
+		return a.reset()
+	case plan.Digest() != last.Digest():
+		a.cluster.Reset()
+		if a.barrier != nil {
+			a.barrier.Replan(barrierPlan(plan))
+		}
+	}
+	return nil
+}

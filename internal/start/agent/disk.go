@@ -1,0 +1,140 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// write writes the directory of a plan, then reads it back.
+func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
+	defer a.span("seed")()
+	err := a.dir.apply(plan, ctx, a.Log)
+	switch {
+	case err == nil:
+		a.plan, a.seeded = plan, true
+	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
+		if sleep.Expired(ctx) {
+			return a.tooLate(ctx, decision.StepCommit)
+		}
+		return a.interrupted(err) // the commit had not begun, because a commit is never interrupted
+	case !changedMeanwhile(err):
+		return err
+	}
+	if err := a.reinspect(); err != nil {
+		return err
+	}
+	if a.seeded && a.state.Kind != seed.Valid {
+		return fmt.Errorf("the seed was written but cannot be read back: %s", a.state.Reason)
+	}
+	return nil
+}
+
+// changedMeanwhile reports whether a write failed because the directory had changed. The loop then
+// observes and decides again.
+func changedMeanwhile(err error) bool { return exit.IsSeed(err, seed.Changed) }
+
+// checkWritable checks that every output of the run can be written. It does so before DNS and the
+// peers are asked, and again before each write, because a file that cannot be written must not
+// fail a run for which other members wait.
+func (a *agent) checkWritable(step decision.Step) error {
+	if a.disk.Empty() {
+		user := -1
+		if a.Owner != nil {
+			user = a.Owner.UID
+		}
+		// Without a source, etcd compares its list with its peer URLs itself, and resolves the names for that.
+		if err := a.Etcd.CheckInitialAlone(a.Discovery.Size); err != nil && a.Discovery.List == nil {
+			return err
+		}
+		if err := a.Etcd.CheckFiles(user); err != nil {
+			return err
+		}
+		if a.plan != nil {
+			if err := a.handoff().Verify(&a.plan.Self); err != nil {
+				return err
+			}
+		}
+	}
+	for _, out := range []struct {
+		flag, path string
+		reason     exit.Reason
+		inPlace    bool
+	}{
+		{"--env-file", a.Handoff.EnvFile, exit.ReasonOutput, false},
+		{"--config-out", a.Handoff.ConfigOut, exit.ReasonOutput, false},
+		{"--report", a.Report, exit.ReasonReport, true},
+	} {
+		if out.path == "" {
+			continue
+		}
+		if err := fsaccess.File(out.path, out.inPlace); err != nil {
+			return &exit.Error{Status: exit.Write, Reason: out.reason, Msg: fmt.Sprintf("%s %s cannot be written", out.flag, out.path), Err: err}
+		}
+	}
+	spec := a.dirSpec()
+	if step == decision.StepAddLearner {
+		spec.Room = a.cluster.DBSize
+	}
+	return seed.Ready(a.state, spec)
+}
+
+// explainFailedWrite tells the operator what a failed write has left on the disk, and that nothing is
+// lost. If the cause has a short name, the long text of the seed error becomes a detail.
+func (a *agent) explainFailedWrite(err error) error {
+	if err == nil || exit.Of(err) != exit.Write || a.dry {
+		return err
+	}
+	state, inspectErr := seed.Inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if inspectErr != nil {
+		state = nil
+	}
+	e := exit.Error{Status: exit.Write, Reason: exit.ReasonOf(err), Err: err}
+	if refused := exit.Refusal(err); refused != nil {
+		e.Commands = refused.Commands
+	} else {
+		e.Msg = map[exit.Reason]string{
+			exit.ReasonReadOnly:   "etcd's volume is mounted read-only",
+			exit.ReasonNoSpace:    "etcd's volume does not have enough free space",
+			exit.ReasonPermission: "no permission for etcd's data directory",
+		}[e.Reason]
+	}
+	e.Details = []string{exit.Detail("on disk", a.facts().OnDisk(state))}
+	e.Note = "The next run continues from there."
+	return &e
+}
+
+// dataDisk has the operations on the data directory. The simulation of running clusters replaces it.
+type dataDisk struct {
+	unchanged func(*seed.State) bool
+	inspect   func(dataDir, walDir string) (*seed.State, error)
+	check     func(*seed.State, seed.CheckOptions) (*seed.State, error)
+	prepare   func(seed.Spec, *zap.Logger) error
+	apply     func(*seed.Plan, context.Context, *zap.Logger) error
+	note      func(seed.Spec, seed.Removal, *zap.Logger) error
+	release   func(*seed.State) error
+	unrelease func(*seed.State) error
+	withdraw  func(*seed.State, *zap.Logger) ([]string, error)
+}
+
+func thisDisk() *dataDisk {
+	return &dataDisk{
+		unchanged: sameFingerprint, inspect: seed.Inspect, check: seed.Check, prepare: seed.Prepare, apply: (*seed.Plan).Apply,
+		note: seed.NoteRemoval, release: seed.Release, unrelease: seed.Unrelease, withdraw: seed.Withdraw,
+	}
+}
+
+// sameFingerprint reports whether a directory is unchanged since it was examined. It costs a few
+// system calls.
+func sameFingerprint(s *seed.State) bool {
+	fingerprint, err := seed.Look(s.DataDir, s.WALDir)
+	return err == nil && fingerprint == s.Sight
+}

@@ -1,0 +1,401 @@
+package agent
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/boottime"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// mount moves a finished directory to a node's data-dir, like a volume that is mounted late.
+func (n *node) mount(t *testing.T, dir string) {
+	t.Helper()
+	n.lose(t)
+	if err := os.Rename(dir, n.data); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// alone makes the data directory of a complete one-member cluster in another place.
+func (n *node) elsewhere(t *testing.T) *node {
+	t.Helper()
+	e := *n
+	e.data = filepath.Join(t.TempDir(), "elsewhere")
+	return &e
+}
+
+// TestVolumeLate: data that appear while an agent waits are read, whatever the agent has
+// answered before.
+func TestVolumeLate(t *testing.T) {
+	t.Parallel()
+	foreign := func(t *testing.T) string { // of another cluster, with the same name
+		t.Helper()
+		other := newLab(t, 2).node(t, "m1")
+		other.commit(t, labRoster(t, []*node{other}, map[string]seed.DiskID{"m2": someDisk("b")}))
+		other.release(t)
+		return other.data
+	}
+	for _, begins := range []struct {
+		name  string
+		begin func(*testing.T, *node) // the state of the disk before
+	}{
+		{"waiting", func(*testing.T, *node) {}},
+		{"prepared", func(t *testing.T, n *node) { t.Helper(); n.prepare(t) }},
+		{"pending", func(t *testing.T, n *node) {
+			t.Helper()
+			n.commit(t, labRoster(t, []*node{n}, map[string]seed.DiskID{"m2": someDisk("b"), "m3": someDisk("c")}))
+		}},
+		{"pending, without DNS", func(t *testing.T, n *node) {
+			t.Helper()
+			n.commit(t, labRoster(t, []*node{n}, map[string]seed.DiskID{"m2": someDisk("b"), "m3": someDisk("c")}))
+			n.breakDNS(n.name, &discovery.Error{Kind: discovery.Retry, Msg: "no DNS"})
+		}},
+	} {
+		t.Run(begins.name, func(t *testing.T) {
+			t.Parallel()
+			start := func(t *testing.T) (*node, *running) {
+				t.Helper()
+				n := newLab(t, 3).node(t, "m1")
+				begins.begin(t, n)
+				r := n.start(t)
+				r.sees("unreachable")
+				return n, r
+			}
+			t.Run("a released member", func(t *testing.T) {
+				t.Parallel()
+				n, r := start(t)
+				e := n.elsewhere(t)
+				record := e.commit(t, labRoster(t, []*node{e}, map[string]seed.DiskID{"m2": someDisk("d"), "m3": someDisk("e")})).Record
+				e.release(t)
+				n.mount(t, e.data)
+				res := r.ok()
+				if res.Action != Kept || res.ClusterID != record.ClusterID.String() || res.DiskID != record.DiskID || !strings.Contains(res.Message,
+					"already initialised as m1") {
+					t.Errorf("got %+v", res)
+				}
+			})
+			t.Run("foreign data", func(t *testing.T) {
+				t.Parallel()
+				n, r := start(t)
+				n.breakDNS(n.name, nil)
+				before := foreign(t)
+				n.mount(t, before)
+				r.sees("another peer URL for m1")
+			})
+			t.Run("damaged data", func(t *testing.T) {
+				t.Parallel()
+				n, r := start(t)
+				e := n.elsewhere(t)
+				e.commit(t, labRoster(t, []*node{e}, map[string]seed.DiskID{"m2": someDisk("d"), "m3": someDisk("e")}))
+				if err := os.Remove(filepath.Join(e.data, "member", "snap", "db")); err != nil {
+					t.Fatal(err)
+				}
+				n.mount(t, e.data)
+				r.refused(exit.Damaged, "damaged", "Nothing was changed")
+			})
+			t.Run("vanishes", func(t *testing.T) {
+				t.Parallel()
+				n, r := start(t)
+				disk := n.state(t).DiskID
+				n.lose(t)
+				n.breakDNS(n.name, nil)
+				nodes := []*node{n, n.node(t, "m2"), n.node(t, "m3")}
+				for _, run := range []*running{nodes[1].start(t), nodes[2].start(t), r} {
+					if res := run.ok(); res.Action != Seeded {
+						t.Errorf("%s is %s", run.n.name, res.Action)
+					}
+				}
+				if record := wantBootstrapped(t, nodes...); disk != "" && record.Roster.Disk(n.id(t)) == disk {
+					t.Error("the disk that has vanished counts")
+				}
+			})
+			t.Run("another pending seed", func(t *testing.T) {
+				t.Parallel()
+				n, r := start(t)
+				n.breakDNS(n.name, nil)
+				nodes := []*node{n.elsewhere(t), n.node(t, "m2"), n.node(t, "m3")}
+				roster := labRoster(t, nodes, nil)
+				for _, e := range nodes {
+					e.commit(t, roster)
+				}
+				n.mount(t, nodes[0].data)
+				nodes[0] = n
+				for _, run := range []*running{nodes[1].start(t), nodes[2].start(t), r} {
+					if res := run.ok(); res.Action != Kept {
+						t.Errorf("%s is %s", run.n.name, res.Action)
+					}
+				}
+				wantBootstrapped(t, nodes...)
+			})
+		})
+	}
+}
+
+func someDisk(digit string) seed.DiskID { return seed.DiskID(strings.Repeat(digit, 32)) }
+
+// TestChangesBetweenSteps: if a directory changes between the decision and the step, nothing
+// is written to it.
+func TestChangesBetweenSteps(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	a := newAgent(n.config(t))
+	step := func() decision.Outcome {
+		t.Helper()
+		if err := a.observe(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		return decision.Decide(a.input(false))
+	}
+	if out := step(); out.Step != decision.StepFind {
+		t.Fatalf("step %s", out.Step)
+	}
+	if _, err := a.act(t.Context(), step()); err != nil {
+		t.Fatal(err)
+	}
+	out := step()
+	if out.Step != decision.StepSeedAlone {
+		t.Fatalf("step %s", out.Step)
+	}
+	// A volume with data appears now.
+	n.prepare(t)
+	n.commit(t, labRoster(t, []*node{n}, nil))
+	n.release(t)
+	want := n.state(t).ClusterID
+	if _, err := a.act(t.Context(), out); err != nil {
+		t.Fatal(err)
+	}
+	if n.state(t).ClusterID != want || a.seeded {
+		t.Errorf("the data were replaced, or it says that it has seeded: %t", a.seeded)
+	}
+	if out := step(); out.Step != decision.StepFind {
+		t.Errorf("data that appeared are not held against the records: %s", out.Rule)
+	}
+}
+
+// TestReleasedThenOther: a directory that replaces the released seed is not handed over in its
+// place.
+func TestReleasedThenOther(t *testing.T) {
+	t.Parallel()
+	_, nodes, _ := pendingTrio(t, 3)
+	n := nodes[0]
+	a := newAgent(n.config(t))
+	if err := a.observe(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.release(decision.Outcome{}); err != nil || a.disk != decision.DiskReleased {
+		t.Fatalf("%v, %s", err, a.disk)
+	}
+	other := newLab(t, 2).node(t, "m1")
+	other.commit(t, labRoster(t, []*node{other}, map[string]seed.DiskID{"m2": someDisk("b")}))
+	other.release(t)
+	n.mount(t, other.data)
+	if done, err := a.act(t.Context(), decision.Outcome{Step: decision.StepKeep}); done || err != nil {
+		t.Errorf("handed over without a check: %v", err)
+	}
+	if err := a.observe(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if out := decision.Decide(a.input(false)); a.disk != decision.DiskOurs || out.Step != decision.StepFind {
+		t.Errorf("the other data are %s, and the next step is %s", a.disk, out.Step)
+	}
+}
+
+// TestVanishedWithoutDNS: when a pending seed disappears, the disk is empty and needs a plan
+// from discovery.
+func TestVanishedWithoutDNS(t *testing.T) {
+	t.Parallel()
+	_, nodes, _ := pendingTrio(t, 1)
+	n := nodes[0]
+	n.breakDNS(n.name, &discovery.Error{Kind: discovery.Retry, Msg: "no DNS"})
+	a := newAgent(n.config(t))
+	defer func() {
+		if err := a.close(nil); err != nil {
+			t.Error(err)
+		}
+	}()
+	for _, want := range []decision.Step{decision.StepFind, decision.StepOpenBarrier, decision.StepWait} {
+		if err := a.observe(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		out := decision.Decide(a.input(false))
+		if out.Step != want {
+			t.Fatalf("step %s, want %s", out.Step, want)
+		}
+		if want != decision.StepWait {
+			if _, err := a.act(t.Context(), out); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	n.lose(t)
+	a.watcher.Store(peerset.Set{Peers: []discovery.Peer{{Host: "m1.example.org"}}}) // and discovery answers now
+	if err := a.observe(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if out := decision.Decide(a.input(false)); out.Step != decision.StepFind {
+		t.Errorf("the next step is %s, with the plan of a directory that has gone", out.Step)
+	}
+}
+
+// TestNotSeeded: a report says "seeded" only if this run has written the seed.
+func TestNotSeeded(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	nodes := l.nodes(t)
+	r := labRoster(t, nodes, nil)
+	// Two fakes that make m1's proposal would need to know its run; fakes that are bound do
+	// not.
+	for _, n := range nodes[1:] {
+		a := n.boundAnswer(t, "committed", r, "run of "+n.name)
+		l.serve(t, n.ip, fakeAgent(fixedAnswer(a))) // m1 commits and releases
+	}
+	run := nodes[0].start(t)
+	if res := run.ok(); res.Action != Seeded {
+		t.Errorf("seeded by this run: %s", res.Action)
+	}
+
+	a := newAgent(nodes[0].config(t))
+	a.seeded = true // the seed is gone
+	if err := a.observe(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	a.plan = nodes[0].plan(t).Born(seed.Roster{{Member: nodes[0].id(t), Disk: someDisk("a")}}, false)
+	a.stored = true
+	if err := a.reset(); err != nil || a.seeded || a.plan != nil {
+		t.Errorf("the seed of another run is called its own: %v", err)
+	}
+}
+
+// TestUnwritable: if the disk cannot be written to, the run ends with 31 and says that nothing
+// was written.
+func TestUnwritable(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	if err := os.MkdirAll(n.data, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(n.data, "member"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.start(t).refused(exit.Damaged, "misplaced", "member is not a directory")
+	if err := os.Remove(filepath.Join(n.data, "member")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.RemoveAll(n.data); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(n.data, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.start(t).refused(exit.Damaged, "misplaced", "check that the volume is mounted")
+}
+
+// TestSweep: what a killed run has left behind is removed and reported, but not by a dry run.
+func TestSweep(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	stage := filepath.Join(n.data, ".etcdinit-seed-0123456789abcdef")
+	if err := os.MkdirAll(stage, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Init(t.Context(), n.config(t), true); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(stage); err != nil {
+		t.Errorf("a dry run has removed it: %v", err)
+	}
+	n.start(t).ok()
+	if _, err := os.Stat(stage); !os.IsNotExist(err) {
+		t.Errorf("it is still there: %v", err)
+	}
+}
+
+// TestNoStepForChangedDirectory: there is no step for a directory that has changed.
+func TestNoStepForChangedDirectory(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	a := newAgent(n.config(t))
+	if err := a.observe(t.Context()); err != nil || !a.unchanged() {
+		t.Fatalf("still: %t, %v", a.unchanged(), err)
+	}
+	n.prepare(t)
+	if a.unchanged() {
+		t.Error("a directory with a disk ID is what an empty one was")
+	}
+	if a.mayAct() {
+		t.Error("ready to act on another directory")
+	}
+}
+
+// TestPeerIsAnsweredAgainAfterChange: a peer that got no answer because of a file that came and went gets one again.
+func TestPeerIsAnsweredAgainAfterChange(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	if err := os.MkdirAll(n.data, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	a := newAgent(n.config(t))
+	if err := a.observe(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(n.data, "x")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if a.answerHolds() {
+		t.Error("the old state is told of a directory that has changed")
+	}
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	a.asked = true
+	if err := a.inspectDisk(); err != nil || a.asked {
+		t.Errorf("the barrier is not opened again: %v", err)
+	}
+}
+
+// TestNoStepFromOldRound: there is no step for a decision from an old round.
+func TestNoStepFromOldRound(t *testing.T) {
+	t.Parallel()
+	_, nodes, _ := pendingTrio(t, 1)
+	a := newAgent(nodes[0].config(t))
+	a.Log = zap.NewNop()
+	if err := a.inspectDisk(); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.find(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.openBarrier(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := a.close(nil); err != nil {
+			t.Error(err)
+		}
+	}()
+	a.began = boottime.Now() - 3*time.Second // the process has slept since
+	if err := a.release(decision.Outcome{}); err != nil {
+		t.Fatal(err)
+	}
+	if !nodes[0].state(t).Pending {
+		t.Error("released on an old round")
+	}
+	a.began = boottime.Now()
+	if err := a.release(decision.Outcome{}); err != nil {
+		t.Fatal(err)
+	}
+	if nodes[0].state(t).Pending {
+		t.Error("not released on a new round")
+	}
+}

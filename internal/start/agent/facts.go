@@ -1,0 +1,141 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// facts collects what the agent knows, for a message.
+func (a *agent) facts() *diagnosis.Facts {
+	f := &diagnosis.Facts{
+		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, EtcdsList: a.Discovery.List != nil,
+		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: a.dry, Commands: a.Commands,
+		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
+		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
+		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,
+		View: a.view, LastSeen: a.lastSeen, Proof: a.proof,
+		Join: a.cluster.Status, Removal: a.unfinishedRemoval(),
+	}
+	if !a.barrierOpened.IsZero() {
+		f.BarrierAge = time.Since(a.barrierOpened)
+	}
+	if a.found != nil {
+		f.Addr = a.found.Addr
+	}
+	if a.disk == decision.DiskPending && a.found != nil && a.found.Self >= 0 {
+		if plan, err := seed.New(a.spec(*a.found)); err == nil {
+			f.Drift = a.state.Compare(plan)
+		}
+	}
+	if a.Restore != nil {
+		f.Recovery = a.Restore.Source.Recovery()
+		f.Restoring = f.Recovery == nil && !a.Restore.Location.Standing()
+	}
+	return f
+}
+
+// refusal is the error for a decision that ends the run. It first looks up what the printed
+// commands need.
+func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
+	err := a.checkRestart(ctx, func(_ context.Context, n *restartcheck.Node) error { return a.restart.Refusal(out.Rule, n) })
+	if err != nil {
+		return err
+	}
+	f := a.facts()
+	if out.Rule == decision.RuleUnlistedCaller {
+		return f.UnlistedCaller(a.caller)
+	}
+	f.Restoring = f.Restoring && a.disk.Empty() && !a.restore.UsesLocation() // a directory that was named without a slash
+	switch {                                                                 // the advice differs in a cluster of one
+	case out.Rule != decision.RuleDamaged:
+	case a.Discovery.List != nil:
+		f.Size = 0 // the list may be stale
+	case f.Size == 0:
+		f.Size = len(a.finder().AnySize(ctx, barrier.MaxMembers))
+	}
+	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
+		f.DeadUnknown = a.cluster.DeadUnknown(ctx)
+	}
+	e := f.Refusal(out)
+	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == decision.RuleOtherRuns) {
+		e.Details = append(e.Details, exit.Detail("gave up", context.Cause(ctx).Error()))
+	}
+	return e
+}
+
+// stopped is the error of a wait that was interrupted.
+func (a *agent) stopped(ctx context.Context) error {
+	return a.interruptedIn(context.Cause(ctx), "the other members")
+}
+
+// tooLate is the error of a run whose time ran out before a step.
+func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
+	if step == decision.StepOpenBarrier && a.blocked != nil {
+		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
+	}
+	if step == decision.StepStage && a.restore.UsesLocation() {
+		if awaited, err := a.restore.LocationTimeout(ctx, &a.view); err != nil {
+			return err
+		} else if len(awaited) > 0 {
+			return a.refusal(ctx, decision.Outcome{Step: decision.StepRefuse, Rule: decision.RuleWait, Status: exit.Disagree, Peers: awaited})
+		}
+	}
+	if step == decision.StepStage { // the source may know which members it has waited for
+		_, err := a.Restore.Source.Choose(ctx, a.peers())
+		if exit.Refusal(err) != nil {
+			return err
+		}
+	}
+	what := "release the seed"
+	switch step {
+	case decision.StepFind, decision.StepAwaitDiscovery:
+		what = "ask discovery"
+	case decision.StepOpenBarrier, decision.StepProbe:
+		what = "ask the other members"
+	case decision.StepStage:
+		what = "read the snapshot"
+	case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone:
+		what = "write the seed"
+	case decision.StepPoll, decision.StepAddLearner, decision.StepRemoveLearner, decision.StepCopy, decision.StepSetAside, decision.StepGiveUp:
+		what = "join the running cluster"
+	case decision.StepWait, decision.StepRelease, decision.StepRevoke, decision.StepKeep, decision.StepRefuse:
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonTimeout, Msg: "--timeout left no time to " + what,
+		Details: []string{exit.Detail("gave up", context.Cause(ctx).Error())}, Note: a.facts().Note(),
+		Hints: []string{"run again, with a longer --timeout if this repeats"},
+	}
+}
+
+// interrupted is the error after a signal. It describes what the directory contains now.
+func (a *agent) interrupted(cause error) error {
+	what, _ := a.waiting.last()
+	return a.interruptedIn(cause, what)
+}
+
+// interruptedIn is interrupted for a signal during a wait. what names the awaited thing, or is "".
+func (a *agent) interruptedIn(cause error, what string) error {
+	_, why := a.waiting.last()
+	return interruption(cause, what, why, a.facts())
+}
+
+func interruption(cause error, what, why string, f *diagnosis.Facts) error {
+	e := &exit.Error{Status: exit.Of(cause), Reason: exit.ReasonOf(cause), Note: f.Note(), Err: cause}
+	if what != "" {
+		e.Err = fmt.Errorf("%w while waiting for %s", cause, what)
+	}
+	if !strings.Contains(cause.Error(), why) {
+		e.Details = []string{why}
+	}
+	return e
+}

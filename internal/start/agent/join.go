@@ -1,0 +1,230 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/join"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// joinNode is what the tracker needs to know about this node now.
+func (a *agent) joinNode() join.Node {
+	return join.Node{
+		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Exec(),
+		EtcdVersion: a.EtcdVersion,
+		Plan:        a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.copyTried && !a.state.Fed,
+		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
+	}
+}
+
+// isJoiner reports whether the directory belongs to a member that was added to a running
+// cluster.
+func (a *agent) isJoiner() bool {
+	return a.state != nil && a.state.Record != nil && a.state.Record.Kind == seed.RecordJoin
+}
+
+// poll asks the running cluster about this node.
+func (a *agent) poll(ctx context.Context) error {
+	defer a.span("consult")()
+	if a.Connect == nil {
+		return settings(exit.ReasonIfRunning, "this command does not change a running cluster", nil)
+	}
+	if err := a.cluster.Poll(ctx, a.joinNode()); err != nil {
+		return a.clusterError(ctx, err)
+	}
+	if a.cluster.DBSize > 0 && a.cluster.WillJoin() { // a disk that is too small is reported before any wait
+		spec := a.dirSpec()
+		spec.Room = a.cluster.DBSize
+		if err := seed.Ready(a.state, spec); err != nil {
+			return err
+		}
+	}
+	if a.cluster.ShortLog && !a.copyTried {
+		a.copyTried = true
+		a.Log.Info("no database copy: the leader sends its short log")
+	}
+	for _, w := range diagnosis.JoinWarnings(&a.cluster.Status, a.Etcd) {
+		a.warnOf(w)
+	}
+	return nil
+}
+
+// clusterError explains an error of the tracker, which may be nil.
+func (a *agent) clusterError(ctx context.Context, err error) error {
+	if err != nil && sleep.Canceled(ctx) {
+		return a.stopped(ctx)
+	}
+	return diagnosis.ClusterRefused(err)
+}
+
+// addLearner adds this node as a learner, in place of the entry that has its URLs if there is one, and
+// writes its seed at once. The seed ties the new ID to this disk. It stays pending until the members
+// have shown that they reach this node.
+func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
+	if !a.mayAct() || a.pollExpired(ctx) {
+		return nil
+	}
+	a.changing = true
+	if a.cluster.Running.Mine != decision.Absent {
+		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
+			return err
+		}
+		if out.Rule == decision.RuleReplace && len(a.cluster.OthersLost) > 0 { // they remove themselves first
+			a.cluster.Running.Asked = false
+			return nil
+		}
+	}
+	joined, err := a.cluster.AddLearner(ctx, a.joinNode())
+	if joined == nil {
+		return a.clusterError(ctx, err)
+	}
+	plan, err := seed.NewJoiner(a.spec(*a.found), *joined)
+	if err != nil {
+		return err
+	}
+	if err := a.holdingAnswers(func() error { return a.write(ctx, plan) }); err != nil {
+		return err
+	}
+	if err := a.reset(); err != nil { // this node is now the added member, and stops answering other agents
+		return err
+	}
+	if a.disk != decision.DiskJoining || a.state.MemberID != joined.Self.ID {
+		return nil // another run was faster; the loop decides again, and removes what is not used
+	}
+	a.plan, a.stored, a.restart.Discovered, a.pause = a.planOf(a.state), true, decision.DiscoveredSelf, 0
+	return nil
+}
+
+// pollExpired reports whether the cluster must be polled again before its members are changed.
+func (a *agent) pollExpired(ctx context.Context) bool {
+	expired := a.cluster.Expire(a.clock())
+	if expired {
+		a.reportWait(ctx, 0, progress.Wait{For: "the running cluster", Cause: "its last answers took too long to act on"})
+	}
+	return expired
+}
+
+// removeOwnEntry removes the entry with this node's URLs, after a note of that is on the disk.
+func (a *agent) removeOwnEntry(ctx context.Context, out decision.Outcome) (bool, error) {
+	if confirmed, err := a.cluster.ConfirmOwn(ctx, a.joinNode()); !confirmed {
+		return false, a.clusterError(ctx, err)
+	}
+	if noted, err := a.noteRemoval(); err != nil || !noted {
+		return false, err
+	}
+	removed, err := a.cluster.RemoveOwn(ctx, out.Rule)
+	return removed, a.clusterError(ctx, err)
+}
+
+// noteRemoval records durably which member is about to be removed. If this run is killed before it has
+// added this node, the next run can then explain and finish the replacement.
+func (a *agent) noteRemoval() (bool, error) {
+	c := &a.cluster
+	running := c.Running
+	err := a.holdingAnswers(func() error {
+		err := a.dir.note(a.spec(*a.found), seed.Removal{
+			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs,
+			Invited: running.Mine == decision.NewLearner,
+		}, a.Log)
+		if err != nil && !changedMeanwhile(err) {
+			return err
+		}
+		return a.reinspect()
+	})
+	if err != nil {
+		return false, err
+	}
+	if !a.disk.Empty() || a.state.Removal == nil || a.state.Removal.MemberID != c.Mine.ID {
+		return false, a.reset() // another process changed the directory
+	}
+	c.Running = running
+	return true, nil
+}
+
+// unfinishedRemoval returns the note of an earlier run that removed the member with this node's URLs
+// and was killed before it added this node. It returns nil if there was no such run.
+func (a *agent) unfinishedRemoval() *seed.Removal {
+	if a.state == nil || a.state.Removal == nil || a.plan == nil || !hosturl.Same(a.state.Removal.PeerURLs, a.plan.Self.PeerURLs) {
+		return nil
+	}
+	r := a.state.Removal
+	for i := range a.view.Peers {
+		p := &a.view.Peers[i]
+		listed := slices.ContainsFunc(p.Last.Members, func(l barrier.Member) bool { return l.ID == r.MemberID.String() })
+		if p.Status.Etcd() && !p.Counted && (listed || p.Last.ClusterID != r.ClusterID.String()) {
+			return nil
+		}
+	}
+	return r
+}
+
+// removeDeadLearner removes a dead learner that blocks this node.
+func (a *agent) removeDeadLearner(ctx context.Context) error {
+	if !a.mayAct() || a.pollExpired(ctx) {
+		a.cluster.Running.Asked = false
+		return nil
+	}
+	return a.clusterError(ctx, a.cluster.RemoveDeadLearner(ctx, a.joinNode()))
+}
+
+// setAside moves a learner's seed aside if the cluster does not list that learner: it was
+// removed before it ever ran.
+func (a *agent) setAside() error {
+	if !a.mayAct() {
+		return nil
+	}
+	id := a.state.MemberID
+	if !a.state.Pending { // released, and never started
+		if err := a.dir.unrelease(a.state); err != nil && !changedMeanwhile(err) {
+			return err
+		}
+	}
+	aside, err := a.dir.withdraw(a.state, a.Log)
+	if err != nil && !changedMeanwhile(err) {
+		return err
+	}
+	if err == nil {
+		a.Log.Warn("moved the seed aside: its learner never ran, and the cluster no longer lists it",
+			zap.Stringer("member_id", id), zap.Strings("to", aside))
+	}
+	a.cluster.Listening, a.cluster.Invited = 0, false // the learner that was added by hand for this node is gone
+	return a.reinspectAndReset()
+}
+
+// giveUp removes the learner and moves its seed aside. That is safe, because the learner never voted
+// and etcd never ran on the seed.
+func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, err error) {
+	if !a.mayAct() {
+		return false, nil
+	}
+	e := a.facts().Refusal(out)
+	if err := a.cluster.Cluster().Remove(ctx, a.state.MemberID); err != nil {
+		e.Note = "The learner could not be removed, so its seed stays. The next run continues from there."
+		return true, errors.Join(e, err)
+	}
+	a.Log.Warn("removed the learner from the running cluster", zap.String("member_id", a.state.MemberID.String()))
+	e.Note = "The learner was removed again."
+	if old := a.cluster.Replaced; old != 0 {
+		e.Note += " The lost member " + old.String() + " had already been removed, so the cluster has one voter less."
+	}
+	if !a.state.Pending {
+		if err := a.dir.unrelease(a.state); err != nil {
+			return true, errors.Join(e, err)
+		}
+	}
+	if _, err := a.dir.withdraw(a.state, a.Log); err != nil {
+		return true, errors.Join(e, err)
+	}
+	return true, e
+}

@@ -1,0 +1,219 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/boottime"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// polling is an agent "c" with an empty disk whose member voted in a running
+// cluster of a, b and c, and that answers at its own peer URL.
+func polling(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
+	t.Helper()
+	a = newTestAgent(t, "c", "a", "b", "c")
+	f = clustertest.New()
+	for i, m := range a.plan.Members {
+		for j := range f.Listed.Members {
+			if f.Listed.Members[j].Name == m.Name {
+				f.Listed.Members[j].PeerURLs = a.plan.Members[i].PeerURLs
+			}
+		}
+	}
+	f.Listed.Members[2].IsLearner = false
+	f.Unreachable[clustertest.LearnerID] = 1 << 20 // it does not run
+	url = freeURL(t)
+	var err error
+	a.barrier, err = barrier.Open(t.Context(), barrier.Config{
+		Start: barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}, Listen: []string{url}, Clock: boottime.Now, Log: a.Log,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := a.barrier.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	a.watcher, a.callers = &peerset.Watcher{}, a.barrier.Callers
+	a.IfRunning = decision.Replace
+	a.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
+	return a, f, url
+}
+
+// freeURL is a peer URL on this host where nothing listens.
+func freeURL(t *testing.T) string {
+	t.Helper()
+	var lc net.ListenConfig
+	l, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err = l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return "http://" + l.Addr().String()
+}
+
+// calls is the call of an etcd to a member's URL, for the member with this ID.
+func calls(t *testing.T, url, from string, to types.ID, peerURLs string) {
+	t.Helper()
+	if err := call(t.Context(), url, from, to, peerURLs); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func call(ctx context.Context, url, from string, to types.ID, peerURLs string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/raft/stream/message/"+from, http.NoBody)
+	if err != nil {
+		return err
+	}
+	for name, value := range map[string]string{
+		"X-Server-From": from, "X-Raft-To": to.String(), "X-Etcd-Cluster-ID": "c0ffee", "X-PeerURLs": peerURLs,
+	} {
+		req.Header.Set(name, value)
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer http.DefaultClient.CloseIdleConnections()
+	if err := resp.Body.Close(); err != nil || resp.StatusCode != http.StatusNotFound {
+		return fmt.Errorf("HTTP %d, %w: a member that joins answers 404", resp.StatusCode, err)
+	}
+	return nil
+}
+
+func (a *agent) mustPoll(t *testing.T) {
+	t.Helper()
+	if err := a.poll(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestRemoveAgain: before a member is removed, a quorum of the member lists is checked again.
+func TestRemoveAgain(t *testing.T) {
+	a, f, _ := polling(t)
+	a.onDisk(t)
+	a.mustPoll(t)
+	if removed, err := a.removeOwnEntry(t.Context(),
+		decision.Outcome{Rule: decision.RuleReplace}); removed || err != nil || len(f.Removed) > 0 {
+		t.Errorf("removed %v by lists that do not agree: %v", f.Removed, err)
+	}
+	if a.cluster.Running.Asked {
+		t.Error("the cluster is not asked again")
+	}
+	f.Agreeing = 2
+	a.mustPoll(t)
+	if removed, err := a.removeOwnEntry(t.Context(),
+		decision.Outcome{Rule: decision.RuleReplace}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
+		t.Errorf("removed %t, %v: %v", removed, f.Removed, err)
+	}
+	if a.cluster.Replaced != clustertest.LearnerID {
+		t.Error("what was removed is forgotten")
+	}
+	if st, err := seed.Inspect(a.Etcd.DataDir,
+		""); err != nil || st.Removal == nil || st.Removal.MemberID != clustertest.LearnerID || st.Removal.Invited {
+		t.Errorf("nothing on the disk tells of it: %+v, %v", st, err)
+	}
+}
+
+func TestSetAsideIsLoggedOnlyIfTheSeedWasMoved(t *testing.T) {
+	for _, failure := range []error{nil, &seed.Error{Kind: seed.Changed}} {
+		a := newTestAgent(t, "c", "a", "b", "c")
+		a.onDisk(t)
+		core, logs := observer.New(zap.WarnLevel)
+		a.Log, a.state.Pending = zap.New(core), true
+		a.dir.withdraw = func(*seed.State, *zap.Logger) ([]string, error) { return nil, failure }
+		if err := a.setAside(); err != nil || (logs.FilterMessageSnippet("moved the seed aside").Len() == 1) != (failure == nil) {
+			t.Errorf("the move returned %v: %v, %v", failure, logs.All(), err)
+		}
+	}
+}
+
+// onDisk gives the agent a data directory, which is empty.
+func (a *agent) onDisk(t *testing.T) {
+	t.Helper()
+	a.Etcd.DataDir, a.found = t.TempDir(), &peerset.Set{Self: 2}
+	for _, m := range a.plan.Members {
+		a.found.Peers = append(a.found.Peers, discovery.Peer{Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
+	}
+	if err := a.reinspect(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestCutShort: the note of a killed run counts only for this node's URLs, for the cluster
+// that runs, and for a member that is no longer listed.
+func TestCutShort(t *testing.T) {
+	a, f, _ := polling(t)
+	note := seed.Removal{MemberID: clustertest.LearnerID, ClusterID: f.Listed.ClusterID, Name: "c", PeerURLs: a.plan.Self.PeerURLs}
+	lists := func(cluster string, ids ...string) []barrier.PeerView {
+		v := barrier.PeerView{Status: barrier.OtherCluster, Last: barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: cluster}}
+		for _, id := range ids {
+			v.Last.Members = append(v.Last.Members, barrier.Member{ID: id})
+		}
+		return []barrier.PeerView{v}
+	}
+	for name, tt := range map[string]struct {
+		peers []barrier.PeerView
+		spoil func(*seed.Removal)
+		want  bool
+	}{
+		"removed":           {lists("c0ffee", "1", "2"), nil, true},
+		"not removed":       {lists("c0ffee", "1", "2", clustertest.LearnerID.String()), nil, false},
+		"another cluster":   {lists("bad", "1", "2"), nil, false},
+		"another node's":    {lists("c0ffee", "1", "2"), func(r *seed.Removal) { r.PeerURLs = []string{"http://d:2380"} }, false},
+		"nobody has a note": {lists("c0ffee", "1", "2"), func(r *seed.Removal) { *r = seed.Removal{} }, false},
+	} {
+		n := note
+		if tt.spoil != nil {
+			tt.spoil(&n)
+		}
+		a.state.Removal, a.view.Peers = &n, tt.peers
+		if got := a.unfinishedRemoval() != nil; got != tt.want {
+			t.Errorf("%s: cut short: %t", name, got)
+		}
+		if got := strings.Contains(a.facts().Refusal(decision.Outcome{Rule: decision.RuleUnlisted}).Error(),
+			"had removed c (ID "); got != tt.want {
+			t.Errorf("%s: the refusal names the removal: %t", name, got)
+		}
+		for _, invited := range []bool{false, true} {
+			n.Invited = invited
+			if got := a.input(false).Running.Invited; got != (tt.want && invited) {
+				t.Errorf("%s: welcome %t, invited %t", name, got, invited)
+			}
+		}
+	}
+}
+
+// TestEarlierRequestsStillCount: calls of the members from before the seed was written still count afterwards,
+// when this node answers again.
+func TestEarlierRequestsStillCount(t *testing.T) {
+	a, f, url := polling(t)
+	calls(t, url, "1", clustertest.LearnerID, "http://a:2380")
+	calls(t, url, "2", 9, "http://b:2380")
+	a.disk, a.state.MemberID, a.state.ClusterID = decision.DiskJoining, clustertest.LearnerID, f.Listed.ClusterID
+	b, err := barrier.New(a.barrierConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := b.Callers(clustertest.LearnerID.String(), f.Listed.ClusterID.String()); len(got) != 1 || got[0].From != "1" {
+		t.Errorf("callers for this member: %+v", got)
+	}
+}

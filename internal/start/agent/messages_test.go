@@ -1,0 +1,217 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// newTestAgent is a run of one of some members, which has seen nothing yet.
+func newTestAgent(t *testing.T, self string, names ...string) *agent {
+	t.Helper()
+	spec := seed.Spec{DataDir: filepath.Join(t.TempDir(), "data"), Token: "t", Self: self}
+	for _, name := range names {
+		spec.Members = append(spec.Members,
+			seed.Member{Name: name, PeerURLs: []string{"http://" + name + ".example.org:2380"}, ClientURLs: []string{clientURL(name)}})
+	}
+	plan, err := seed.New(spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := newAgent(Config{
+		Node: Node{
+			Etcd: &etcdconf.Config{DataDir: spec.DataDir, InitialClusterToken: "t"}, Discovery: peerset.Options{Source: "srv://example.org"},
+			Log: zap.NewNop(),
+		},
+	})
+	a.plan = plan
+	a.state = &seed.State{Kind: seed.Empty, DataDir: spec.DataDir}
+	return a
+}
+
+// seesAs lets the agent see its peers, by name, and itself, in one round.
+func (a *agent) seesAs(start barrier.Start, peers map[string]barrier.ProbeResult) {
+	plan := barrierPlan(a.plan)
+	var r barrier.Round
+	for _, member := range plan.Members {
+		s := peers[member.Name]
+		s.Peer, s.URL = member.ID, member.PeerURLs[0]
+		if s.Answer.State != "" {
+			s.Answer.Digest, s.Answer.MemberID, s.Answer.Nonce = plan.Digest, member.ID, "of "+member.Name
+		}
+		if member.ID == plan.Self {
+			if s.Kind == barrier.NoAnswer {
+				s.Kind, s.Answer = barrier.Agent, barrier.Answer{MemberID: plan.Self, Nonce: "mine"}
+			}
+			r.Self = s
+			continue
+		}
+		r.Peers = append(r.Peers, s)
+	}
+	start.Nonce, start.Plan = "mine", plan
+	a.view, a.asked = barrier.NewMachine(start).Observe(r, 0).View(), true
+}
+
+func (a *agent) sees(peers map[string]barrier.ProbeResult) {
+	a.seesAs(barrier.Start{State: barrier.Waiting, Without: a.Without}, peers)
+}
+
+// TestRows: each missing peer has a row with the time since which it is in its state.
+func TestRows(t *testing.T) {
+	a := newTestAgent(t, "a", "a", "b", "c")
+	look := func(peers map[string]barrier.ProbeResult) map[string]progress.Row {
+		a.sees(peers)
+		list := a.facts().Wait(decision.Decide(a.input(false))).Rows
+		a.stampRows(list)
+		rows := map[string]progress.Row{}
+		for _, r := range list {
+			rows[r.Name] = r
+		}
+		return rows
+	}
+	refused := barrier.ProbeResult{Detail: "connection refused"}
+	first := look(map[string]barrier.ProbeResult{"b": refused, "c": {Trust: barrier.BadCert, Detail: "it is for d"}})
+	if r := first["b"]; r.URL != "http://b.example.org:2380" || r.State != "unreachable" || r.Why != "connection refused" || r.Since.IsZero() {
+		t.Errorf("b: %+v", r)
+	}
+	if r := first["c"]; r.State != "bad certificate" || r.Why != "it is for d" {
+		t.Errorf("c: %+v", r)
+	}
+	time.Sleep(2 * time.Millisecond)
+	second := look(map[string]barrier.ProbeResult{"b": {Detail: "no route to host"}, "c": refused})
+	if !second["b"].Since.Equal(first["b"].Since) || second["b"].Why != "no route to host" {
+		t.Errorf("b: unreachable since %v, and was since %v", second["b"].Since, first["b"].Since)
+	}
+	if !second["c"].Since.After(first["c"].Since) {
+		t.Error("c has changed, and its time has not")
+	}
+}
+
+// TestRehearse: errors that are known before any peer is asked cause one warning.
+func TestRehearse(t *testing.T) {
+	const autoTLS = "auto-tls for peers: no certificate is checked, so every host that reaches the peer port can claim to be a peer"
+	a := newTestAgent(t, "a", "a", "b", "c")
+	a.Etcd.PeerTLS = etcdconf.TLS{AutoTLS: true}
+	a.checkOwnCert()
+	a.checkOwnCert()
+	if !slices.Equal(a.warnings, []string{autoTLS}) {
+		t.Errorf("warnings %q", a.warnings)
+	}
+	a = newTestAgent(t, "a", "a", "b", "c")
+	a.Etcd.PeerTLS = etcdconf.TLS{CertFile: "/nonexistent/cert.pem", KeyFile: "/nonexistent/key.pem"}
+	a.checkOwnCert()
+	a.Etcd.PeerTLS.AutoTLS = true // with the files, etcd ignores it
+	a.checkOwnCert()
+	if len(a.warnings) != 1 || !strings.HasPrefix(a.warnings[0], "this member's own peer certificate: ") || !strings.Contains(a.warnings[0],
+		"/nonexistent/cert.pem") {
+		t.Errorf("warnings %q", a.warnings)
+	}
+	if err := a.openBarrier(t.Context()); exit.Of(err) != exit.Config {
+		t.Errorf("without the certificate: %v", err)
+	}
+	if err := a.close(nil); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestCertificates checks that a problem is reported once, also if more peers turn out to have it.
+func TestCertificates(t *testing.T) {
+	a := newTestAgent(t, "a", "a", "b", "c")
+	expired := barrier.ProbeResult{Trust: barrier.BadCert, Cause: barrier.CauseExpired, Detail: "it expired at noon"}
+	a.sees(map[string]barrier.ProbeResult{"b": expired})
+	a.warnOfCertificates()
+	a.sees(map[string]barrier.ProbeResult{"b": expired, "c": expired})
+	a.warnOfCertificates()
+	if len(a.warnings) != 1 || !strings.Contains(a.warnings[0], "it expired at noon") {
+		t.Errorf("warnings %q", a.warnings)
+	}
+}
+
+// TestAside: the commands leave an empty directory, in both layouts, and no file is lost.
+func TestAside(t *testing.T) {
+	t.Parallel()
+	for _, separate := range []bool{false, true} {
+		n := newLab(t, 2).node(t, "m1")
+		if separate {
+			n.wal = filepath.Join(t.TempDir(), "wal")
+		}
+		n.commit(t, labRoster(t, []*node{n}, map[string]seed.DiskID{"m2": someDisk("b")}))
+		for _, command := range fixcmd.MoveAside(n.state(t), n.wal, "not-released") {
+			if out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
+				t.Errorf("%s: %v: %s", command, err, out)
+			}
+		}
+		if s := n.state(t); s.Kind != seed.Empty || s.DiskID != "" {
+			t.Errorf("separate wal-dir: %t: %s: %s", separate, s.Kind, s.Reason)
+		}
+		n.prepare(t)
+	}
+}
+
+// TestHandoffFaults: an error while writing the handoff is reported, and the warnings of the
+// handoff are in the report.
+func TestHandoffFaults(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	n.start(t, func(c *Config) { c.Handoff.EnvFile = t.TempDir() }).refused(exit.Write, "output", "--env-file", "is a directory")
+	n.start(t, func(c *Config) { c.Handoff.ConfigOut = filepath.Join(os.DevNull, "x") }).refused(exit.Write, "output", "--config-out")
+	if _, err := os.Stat("/dev/full"); err == nil {
+		n.start(t, func(c *Config) { c.Handoff.EnvFile = "/dev/full" }).refused(exit.Write, "handoff", "--env-file",
+			"the seed in "+n.data+" is committed")
+	}
+	out := filepath.Join(t.TempDir(), "a", "etcd.yaml")
+	res := n.start(t, func(c *Config) {
+		c.Handoff.ConfigOut, c.Handoff.ListenSelf, c.Discovery.SelfIP = out, true, netip.MustParseAddr(n.ip)
+	}).ok()
+	data, err := os.ReadFile(out)
+	if err != nil || res.ConfigOut != out || !strings.Contains(string(data), n.peerURL("m1")) {
+		t.Errorf("%s, %v, %+v", data, err, res)
+	}
+}
+
+// TestMessagesWithoutMoreFacts: the messages if the agent does not know more.
+func TestMessagesWithoutMoreFacts(t *testing.T) {
+	a := newTestAgent(t, "a", "a", "b")
+	if _, err := a.act(t.Context(), decision.Outcome{Step: decision.Step(99)}); err == nil {
+		t.Error("an unknown step passes")
+	}
+	for d := decision.DiskEmpty; d <= decision.DiskDamaged; d++ {
+		if d.String() == "" {
+			t.Errorf("no words for disk %d", int(d))
+		}
+	}
+	if got := a.facts().Committed(); got != "nothing was written" {
+		t.Error(got)
+	}
+	a.seeded = true
+	if got := a.facts().Committed(); !strings.Contains(got, "is complete") {
+		t.Error(got)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := a.stopped(ctx); !errors.Is(err, context.Canceled) {
+		t.Error(err)
+	}
+	a.reportState(&seed.State{Ignored: []string{"/d/x.tmp"}, Foreign: []string{"/d/y", "/d/lost+found"}, RecordProblem: "it cannot be read"})
+	if !slices.Equal(a.warnings, []string{"it cannot be read"}) {
+		t.Errorf("warnings %q", a.warnings)
+	}
+}

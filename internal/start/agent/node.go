@@ -1,0 +1,91 @@
+package agent
+
+import (
+	"context"
+	"errors"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/peertls"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Discover returns the peers, and which of them this node is. See peerset.Finder.Discover.
+func Discover(ctx context.Context, n Node, waitForSelf bool) (*peerset.Set, error) {
+	ctx, cancel := sleep.WithTimeout(ctx, n.Timeout)
+	defer cancel()
+	var waiting lastWait
+	finder := &peerset.Finder{Options: n.Discovery, Etcd: n.Etcd, Log: n.Log, OnWait: waiting.before(n.OnWait)}
+	facts := &diagnosis.Facts{Etcd: n.Etcd, Source: n.Discovery.Source, Pod: n.Discovery.Pod, Commands: n.Commands}
+	found, err := finder.Discover(ctx, waitForSelf)
+	if err != nil && waitForSelf && sleep.Canceled(ctx) {
+		what, why := waiting.last()
+		err = interruption(err, what, why, facts)
+	}
+	return found, explainDiscovery(err, finder, facts)
+}
+
+// explainDiscovery adds to an error of discovery how this node would be recognised. Any other error
+// is returned as it is.
+func explainDiscovery(err error, finder *peerset.Finder, facts *diagnosis.Facts) error {
+	e, ok := errors.AsType[*discovery.Error](err)
+	if !ok {
+		return err
+	}
+	var node diagnosis.Identity
+	node.Local, node.Err = finder.Local()
+	if len(e.Seen) > 0 {
+		_, matchErr := finder.Match(e.Seen)
+		mismatch, known := errors.AsType[*discovery.Error](matchErr)
+		node.Missing = known && mismatch.Kind == discovery.NotSelf
+	}
+	return facts.DiscoveryFailed(err, node)
+}
+
+// Probe is Discover, plus what each peer reports about itself now.
+func Probe(ctx context.Context, n Node) (*peerset.Set, *barrier.View, error) {
+	ctx, cancel := sleep.WithTimeout(ctx, n.Timeout)
+	defer cancel()
+	found, err := Discover(ctx, n, false)
+	if err != nil {
+		return found, nil, err
+	}
+	plan, err := seed.New(found.Spec(seed.Spec{DataDir: n.Etcd.DataDir, WALDir: n.Etcd.WALDir, Token: n.Etcd.Token()}, n.Etcd))
+	if err != nil {
+		return found, nil, err
+	}
+	view, err := n.probe(ctx, "", barrier.Start{Plan: barrierPlan(plan), State: barrier.Waiting}, found.Peers)
+	return found, &view, err
+}
+
+// probe asks the members of a plan once, at the addresses of the given peers if they have any.
+func (n *Node) probe(ctx context.Context, etcdVersion string, as barrier.Start, peers []discovery.Peer) (barrier.View, error) {
+	var book peerset.AddressBook
+	book.Update(peers)
+	view, err := barrier.Prober{TLS: n.peerTLS(etcdVersion), Dial: book.Dial, Log: n.Log}.Round(ctx, as)
+	if err != nil {
+		return view, settings(exit.ReasonPeerTLS, "cannot ask the peers", err)
+	}
+	return view, nil
+}
+
+func (n *Node) peerTLS(etcdVersion string) peertls.Config {
+	t := n.Etcd.PeerTLS
+	minor, _ := etcdconf.Minor(etcdVersion)
+	return peertls.Config{
+		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
+		CAFile: t.TrustedCAFile, ClientCertAuth: t.ClientCertAuth, Auto: t.AutoTLS,
+		AllowedCN: t.AllowedCN, AllowedHostname: t.AllowedHostname, CRLFile: t.CRLFile, SkipClientSAN: t.SkipClientSAN,
+		CipherSuites: n.Etcd.CipherSuites, MinVersion: n.Etcd.TLSMinVersion, MaxVersion: n.Etcd.TLSMaxVersion, EtcdMinor: minor,
+	}
+}
+
+// Ask probes the members of a plan once, and answers none.
+func (n *Node) Ask(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
+	return n.probe(ctx, "", barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
+}

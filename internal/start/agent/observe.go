@@ -1,0 +1,361 @@
+package agent
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// observe reads everything that may have changed: the directory, discovery and the peers. It writes
+// nothing.
+func (a *agent) observe(ctx context.Context) error {
+	if err := a.inspectDisk(); err != nil {
+		return err
+	}
+	if err := a.checkDisk(); err != nil {
+		return err
+	}
+	if err := a.checkSeeding(ctx); err != nil {
+		return err
+	}
+	if err := a.takeLookup(); err != nil {
+		return err
+	}
+	if a.barrier == nil && a.caller.Kind == barrier.Etcd {
+		return a.followCluster(ctx)
+	}
+	if a.barrier == nil || a.restart.Discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
+		return nil
+	}
+	if again, err := a.reloadCA(); again || err != nil {
+		return err
+	}
+	view := a.round(ctx)
+	switch {
+	case sleep.Canceled(ctx):
+		return a.stopped(ctx)
+	case ctx.Err() != nil:
+		return nil // a round that the timeout has cut off is incomplete
+	}
+	a.view, a.asked = view, view.Fresh
+	a.warnOfCertificates()
+	a.scheduleLookup()
+	if a.Restore != nil && a.disk.Empty() && a.asked && a.restore.FollowPeers(&a.view, a.barrier) {
+		return a.replan()
+	}
+	return a.followCluster(ctx)
+}
+
+// seedingCheckTime is how long a member with data waits for files that it does not need.
+const seedingCheckTime = 500 * time.Millisecond
+
+// checkSeeding checks the settings of a bootstrap, a restore and a join. For a member with data, a
+// problem with them is a warning.
+func (a *agent) checkSeeding(ctx context.Context) error {
+	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
+	if a.CheckSeeding == nil || !needed && a.seedingErr != nil && a.restart.Verdict(a.state).Rejoin == decision.RejoinNever {
+		return nil
+	}
+	limited, cancel := ctx, func() {}
+	if !needed {
+		limited, cancel = context.WithTimeout(ctx, seedingCheckTime)
+	}
+	defer cancel()
+	switch a.seedingErr = a.CheckSeeding(limited); {
+	case a.seedingErr == nil:
+		a.CheckSeeding = nil
+	case sleep.Canceled(ctx):
+		return a.interrupted(context.Cause(ctx))
+	case needed:
+		return a.seedingErr
+	default:
+		m := exit.Describe(a.seedingErr)
+		m.Note = "A member with data starts without this, but a join or a restore would fail."
+		a.warnOf(m)
+	}
+	return nil
+}
+
+// maxCuts is how often a round that was cut off is repeated: addresses may change at each lookup.
+const maxCuts = 2
+
+// round asks the peers, and asks again if the addresses that it dials turn out to be old.
+func (a *agent) round(ctx context.Context) barrier.View {
+	for cuts := 0; ; cuts++ {
+		select {
+		case <-a.watcher.Moved:
+			a.barrier.Redial()
+		default:
+		}
+		a.began = a.clock()
+		round, cancel := a.watcher.RoundContext(ctx)
+		view := a.barrier.Round(round)
+		cut := round.Err() != nil
+		cancel()
+		if !cut || ctx.Err() != nil || cuts == maxCuts {
+			return view
+		}
+	}
+}
+
+// inspectFirst examines the directory at the start of a run. If a killed run has left something
+// there, that is removed, and inspectDisk examines the result.
+func (a *agent) inspectFirst() error {
+	defer a.span("inspect")()
+	state, err := a.dir.inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	if len(state.Leftovers)+len(state.Staged) > 0 {
+		return a.removeLeftovers()
+	}
+	a.setState(state)
+	a.reportState(state)
+	return nil
+}
+
+// inspectDisk examines the directory if it is not known yet, or has changed.
+func (a *agent) inspectDisk() error {
+	if !a.withheld.Swap(false) && a.state != nil && a.unchanged() {
+		return nil
+	}
+	defer a.span("inspect")()
+	state, err := a.dir.inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	first := a.state == nil
+	return a.holdingAnswers(func() error { // otherwise a peer could still get the old state in an answer
+		a.released = false // the seed that this run has released is gone
+		a.setState(state)
+		a.reportState(state)
+		if first {
+			return nil
+		}
+		a.Log.Warn("the data directory has changed: deciding again", zap.String("dir", state.DataDir), zap.String("now", a.disk.String()))
+		return a.reset()
+	})
+}
+
+// reset forgets all that was decided for the previous content of the directory, and stops answering
+// peers until the barrier is opened again.
+func (a *agent) reset() error {
+	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
+	a.asked, a.view, a.proof = false, barrier.View{}, barrier.Proof{}
+	a.restart.Discovered, a.restart.WithoutDNS = decision.DiscoveredUnasked, false
+	a.cluster.Reset()
+	a.began = 0
+	if a.stored || !a.disk.Empty() {
+		a.plan = nil
+	}
+	if a.barrier == nil {
+		return nil
+	}
+	err := a.barrier.Close()
+	a.barrier = nil
+	return err
+}
+
+// unchanged reports whether the directory is the same as at the last examination. It costs a
+// few system calls and runs before each answer and each step.
+func (a *agent) unchanged() bool {
+	last := a.examined.Load()
+	return last != nil && a.dir.unchanged(last)
+}
+
+// answerHolds reports whether the last answer may be given again. While a snapshot is read, the
+// directory itself may appear, which does not change its content.
+func (a *agent) answerHolds() bool {
+	if a.unchanged() {
+		return true
+	}
+	if last := a.examined.Load(); last != nil && a.staging.Load() {
+		now, err := a.dir.inspect(last.DataDir, last.WALDir)
+		if err == nil && now.Kind == last.Kind && now.ClusterID == last.ClusterID && now.MemberID == last.MemberID {
+			a.examined.Store(now)
+			return true
+		}
+	}
+	a.withheld.Store(true)
+	return false
+}
+
+// setState records a state of the directory. Later checks for changes compare with it.
+func (a *agent) setState(state *seed.State) {
+	if a.Discovery.List != nil && state.Kind == seed.Valid {
+		a.followData(state)
+	}
+	a.state, a.disk = state, a.diskOf(state)
+	a.examined.Store(state)
+}
+
+// reinspect reads the directory again after this agent has changed it.
+func (a *agent) reinspect() error {
+	state, err := a.dir.inspect(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	a.setState(state)
+	a.asked, a.cluster.Running.Asked = false, false
+	return nil
+}
+
+func (a *agent) reinspectAndReset() error {
+	if err := a.reinspect(); err != nil {
+		return err
+	}
+	return a.reset()
+}
+
+// diskOf turns the state of a directory into its kind for the decision.
+func (a *agent) diskOf(s *seed.State) decision.Disk {
+	switch {
+	case s.Rebirth != "":
+		return decision.DiskRecovering
+	case s.Kind == seed.Empty && s.DiskID != "":
+		return decision.DiskPrepared
+	case s.Kind == seed.Empty:
+		return decision.DiskEmpty
+	case s.Kind != seed.Valid:
+		return decision.DiskDamaged
+	case slices.Contains(s.Removed, s.MemberID):
+		return decision.DiskRemoved
+	case s.Self == nil:
+		return decision.DiskUnnamed
+	case s.PackageDefault && a.Discovery.Size > 1:
+		return decision.DiskPackage
+	case !s.Pending && a.released:
+		return decision.DiskReleased
+	case s.Pristine && s.Record != nil && s.Record.Kind == seed.RecordJoin: // also released, and never started
+		return decision.DiskJoining
+	case !s.Pending:
+		return decision.DiskOurs
+	case !s.Pristine:
+		return decision.DiskUsed
+	case s.Record == nil && !a.madeForToken(s):
+		return decision.DiskOtherToken
+	case s.Record == nil:
+		return decision.DiskNoMetadata
+	case s.Record.Token != a.Etcd.Token():
+		return decision.DiskOtherToken
+	}
+	return decision.DiskPending
+}
+
+// madeForToken reports whether a seed without metadata was made for the configured token. Such a seed
+// does not store its token, but has the cluster ID that etcd computes from it.
+func (a *agent) madeForToken(s *seed.State) bool {
+	spec := a.dirSpec()
+	spec.Members, spec.Self, spec.MaxLearners = s.Members, s.Self.Name, a.Etcd.MaxLearners
+	plan, err := seed.New(spec)
+	return err == nil && plan.ClusterID == s.ClusterID
+}
+
+// planOf makes a plan from a directory with data. It checks nothing, because the data of a stock etcd
+// need not follow the rules of a bootstrap.
+func (c *Config) planOf(s *seed.State) *seed.Plan {
+	token := c.Etcd.Token()
+	if s.Record != nil && s.Record.Token != "" {
+		token = s.Record.Token
+	}
+	return &seed.Plan{
+		ClusterID: s.ClusterID, MemberID: s.MemberID, Self: *s.Self, Members: s.Members, Token: token,
+		DataDir: s.DataDir, WALDir: s.WALDir,
+	}
+}
+
+// removeLeftovers removes or finishes what a killed run of etcdinit left behind.
+func (a *agent) removeLeftovers() error {
+	if a.dry || a.Restore != nil && a.Restore.ReadOnly {
+		return nil
+	}
+	removed, err := seed.Clean(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return err
+	}
+	if a.Restore == nil {
+		staged, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir)
+		if err != nil {
+			return err
+		}
+		removed = append(removed, staged...)
+	}
+	for _, path := range removed {
+		a.Log.Info("removed incomplete staging directory "+path+" from an earlier run", zap.String("path", path))
+	}
+	return nil
+}
+
+func (a *agent) reportState(s *seed.State) {
+	if len(s.Ignored) > 0 {
+		a.Log.Info("leftovers beside the data are ignored", zap.Strings("paths", s.Ignored))
+	}
+	if foreign := slices.DeleteFunc(slices.Clone(s.Foreign),
+		func(p string) bool { return strings.HasSuffix(p, "lost+found") }); len(foreign) > 0 {
+		a.Log.Info("files that are not etcd's are left alone", zap.Strings("paths", foreign))
+	}
+	if s.Kind == seed.Empty {
+		for _, other := range s.Foreign {
+			if _, err := os.Stat(filepath.Join(other, "member", "snap", "db")); err == nil {
+				a.warn(s.DataDir + " is empty, and " + other + " has the data of an etcd: check data-dir")
+			}
+		}
+	}
+	if s.LogAlone {
+		a.warn(s.DataDir + " has a complete log and no database: it is kept, and etcd makes a new database from the log")
+	}
+	if s.Unused != "" {
+		a.warn(s.Unused +
+			" was made by an etcd that was started too early, and was never used: it counts as empty, and is moved aside before the seed is written")
+	}
+	if s.RecordProblem != "" {
+		a.warn(s.RecordProblem)
+	}
+}
+
+// warnOfCertificates reports each finding about a peer's certificate once.
+func (a *agent) warnOfCertificates() {
+	for _, m := range diagnosis.CertificateWarnings(a.view.Peers) {
+		if !a.warned[m.Msg] {
+			a.warned[m.Msg] = true
+			a.warnOf(m)
+		}
+	}
+}
+
+// actTime is how long after its time limit a round may still be acted on. A round takes all of
+// that limit if a peer does not answer.
+const actTime = time.Second
+
+// roundIsOld reports whether the last round began too long ago to act on, as after the process was
+// suspended.
+func (a *agent) roundIsOld() bool {
+	return a.began > 0 && a.clock()-a.began > a.view.Plan.RoundTime()+actTime
+}
+
+// mayAct reports whether a step may be made now: the directory has not changed since the
+// decision, and the round is not too old. If not, the loop looks again.
+func (a *agent) mayAct() bool { return !a.roundIsOld() && a.unchanged() }
+
+// unmarkedDir is the data directory, or a separate wal-dir, if its volume lacks the file that
+// --require-mark names; "" if neither does.
+func (a *agent) unmarkedDir() string {
+	for _, dir := range []string{a.Etcd.DataDir, a.Etcd.WALDir} {
+		if a.RequireMark != "" && dir != "" && !seed.OnVolume(dir, a.RequireMark) {
+			return dir
+		}
+	}
+	return ""
+}

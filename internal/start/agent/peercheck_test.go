@@ -1,0 +1,390 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// used is the node m1 with data on which an etcd has run.
+func used(t *testing.T) *node {
+	t.Helper()
+	n := released(t)
+	n.vote(t)
+	return n
+}
+
+// othersRun serves the same etcd as m2 and m3.
+func (n *node) othersRun(t *testing.T, etcd http.Handler) {
+	t.Helper()
+	n.serve(t, n.lab.ip(2), etcd)
+	n.serve(t, n.lab.ip(3), etcd)
+}
+
+// answeringStreams makes an etcd answer the request for a raft stream with a status.
+func answeringStreams(status int, etcd http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/raft/stream/") {
+			w.WriteHeader(status)
+			return
+		}
+		etcd.ServeHTTP(w, r)
+	})
+}
+
+// withoutM1 is an etcd of the node's cluster that does not list it.
+func (n *node) withoutM1(t *testing.T, streamStatus int) http.Handler {
+	t.Helper()
+	list := slices.DeleteFunc(n.list(t, "m2", "m3"), func(l listed) bool { return l.name == "m1" })
+	return answeringStreams(streamStatus, fakeEtcd(n.state(t).ClusterID.String(), func() []listed { return list }))
+}
+
+func (n *node) allStarted(t *testing.T, cluster string) http.Handler {
+	t.Helper()
+	list := n.list(t, "m1", "m2", "m3")
+	return fakeEtcd(cluster, func() []listed { return list })
+}
+
+func (n *node) verify(t *testing.T) error {
+	t.Helper()
+	_, err := Check(t.Context(), n.config(t, limit(labTime)).Node, n.state(t))
+	return err
+}
+
+func ifRunning(policy decision.IfRunning) func(*Config) {
+	return func(c *Config) { c.IfRunning = policy }
+}
+
+func TestRestartBesideAnotherCluster(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.othersRun(t, n.allStarted(t, "c9"))
+	before, old := tree(t, n.data), n.state(t).ClusterID.String()
+	clustertest.WantRefusal(t, n.verify(t), exit.Foreign, "cluster-replaced", old, "c9")
+	n.startAs(t, true).refused(exit.Foreign, "cluster-replaced")
+	n.start(t, func(c *Config) { c.RestartCheck = decision.CheckLocal }).ok()
+	if tree(t, n.data) != before {
+		t.Error("the directory has changed before a real refusal")
+	}
+	n.start(t, ifRunning(decision.Replace)).refused(exit.Foreign, "cluster-replaced", old, "c9")
+	if notes, err := seed.ReadNotes(n.data); err != nil || len(notes.ReplacedBy) != 1 || notes.ReplacedBy[0] != 0xc9 {
+		t.Errorf("notes %+v, %v", notes, err)
+	}
+}
+
+// TestRestartWithANote: with one member of each cluster, only the note tells old from new.
+func TestRestartWithANote(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.serve(t, n.lab.ip(2), n.allStarted(t, "c9"))
+	n.serve(t, n.lab.ip(3), n.allStarted(t, n.state(t).ClusterID.String()))
+	n.start(t).ok()
+	must(t, seed.NoteReplaced(n.data, 0xc9))
+	n.start(t).refused(exit.Foreign, "cluster-replaced")
+}
+
+// TestRestartAsksAsEtcdResolves: DNS has moved to another cluster with the same names, and /etc/hosts
+// still leads to this one.
+func TestRestartAsksAsEtcdResolves(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.othersRun(t, n.allStarted(t, "c9"))
+	n.serve(t, n.lab.ip(12), n.allStarted(t, n.state(t).ClusterID.String()))
+	n.hosts = map[string]string{"m2.example.org": n.lab.ip(12), "m3.example.org": n.lab.ip(13)}
+	n.start(t).ok()
+}
+
+// TestRestartWithAHungResolver: the peers are still asked, at their discovered addresses.
+func TestRestartWithAHungResolver(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.othersRun(t, n.allStarted(t, "c9"))
+	node := n.config(t).Node
+	node.Discovery.Resolve = func(ctx context.Context, _, _ string) ([]netip.Addr, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	_, err := Check(t.Context(), node, n.state(t))
+	clustertest.WantRefusal(t, err, exit.Foreign, "cluster-replaced")
+}
+
+// TestRestartBesideAForcedMember: a member with --force-new-cluster reports all others as removed.
+func TestRestartBesideAForcedMember(t *testing.T) {
+	t.Parallel()
+	for policy, reason := range map[decision.IfRunning]string{decision.Refuse: "removal-unconfirmed", decision.Replace: "rejoin-pending"} {
+		t.Run(string(policy), func(t *testing.T) {
+			t.Parallel()
+			n := used(t)
+			alone := slices.DeleteFunc(n.list(t, "m2"), func(l listed) bool { return l.name != "m2" })
+			etcd := fakeEtcd(n.state(t).ClusterID.String(), func() []listed { return alone })
+			forced, before := n.serve(t, n.lab.ip(2), answeringStreams(http.StatusGone, etcd)), tree(t, n.data)
+			n.start(t, ifRunning(policy), limit(time.Second)).refused(exit.Disagree, reason, "--force-new-cluster")
+			clustertest.WantRefusal(t, n.verify(t), exit.Disagree, "removal-unconfirmed", "--force-new-cluster")
+			r := n.start(t, ifRunning(policy))
+			r.sees("confirm or deny the removal")
+			forced.Close()
+			if res := r.ok(); res.Action != Kept || tree(t, n.data) != before {
+				t.Errorf("the data was not kept: %+v", res)
+			}
+		})
+	}
+}
+
+func TestRestartWithoutEvidence(t *testing.T) {
+	t.Parallel()
+	for name, etcd := range map[string]func(*testing.T, *node) http.Handler{
+		"garbage": func(*testing.T, *node) http.Handler { return http.NotFoundHandler() },
+		"no answer": func(*testing.T, *node) http.Handler {
+			return http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		},
+		"an old member list": func(t *testing.T, n *node) http.Handler { t.Helper(); return n.withoutM1(t, http.StatusNotFound) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := used(t)
+			n.othersRun(t, etcd(t, n))
+			if res := n.start(t, ifRunning(decision.Join)).ok(); res.Action != Kept || len(res.Warnings) > 0 {
+				t.Errorf("%+v", res)
+			}
+		})
+	}
+}
+
+// TestRestartOfAClone: --size is stale, so discovery has more peers than expected.
+func TestRestartOfAClone(t *testing.T) {
+	t.Parallel()
+	staleSize := func(c *Config) { c.Discovery.Size = 3 }
+	clone := func(t *testing.T, streamStatus int) *node {
+		t.Helper()
+		n := used(t)
+		n.serve(t, n.lab.ip(9), answeringStreams(streamStatus, n.allStarted(t, n.state(t).ClusterID.String())))
+		n.dns("m1", n.lab.ip(9))
+		n.dns("m4", n.lab.ip(4))
+		return n
+	}
+	t.Run("the original answers", func(t *testing.T) {
+		t.Parallel()
+		n := clone(t, http.StatusNotFound)
+		n.ttl = time.Second
+		r := n.start(t, staleSize)
+		r.sees("stale records to expire")
+		r.refused(exit.Foreign, "disk-copied", n.lab.ip(9))
+	})
+	t.Run("--self-ip is that of the original", func(t *testing.T) {
+		t.Parallel()
+		n := clone(t, http.StatusNotFound)
+		n.forget("m4")
+		n.start(t, func(c *Config) { c.Discovery.SelfIP = netip.MustParseAddr(n.lab.ip(9)) }).refused(exit.Foreign, "disk-copied")
+	})
+	t.Run("another member answers at a stale address", func(t *testing.T) {
+		t.Parallel()
+		clone(t, http.StatusPreconditionFailed).start(t, staleSize).ok()
+	})
+	t.Run("the original is down", func(t *testing.T) {
+		t.Parallel()
+		n := used(t)
+		n.dns("m1", n.lab.ip(9))
+		n.dns("m4", n.ip)
+		n.start(t, staleSize, limit(time.Second)).refused(exit.Disagree, "foreign-data")
+	})
+}
+
+// wantMovedAside waits until a run has moved the member aside.
+func (n *node) wantMovedAside(t *testing.T, was *seed.State) {
+	t.Helper()
+	until(t, "the data is not moved aside", func() bool {
+		s, err := seed.Inspect(filepath.Join(n.data, "etcdinit-removed-"+was.MemberID.String()), "")
+		return err == nil && s.Kind == seed.Valid
+	})
+}
+
+func TestRestartOfARolledBackSeed(t *testing.T) {
+	t.Parallel()
+	n := released(t)
+	was := n.state(t)
+	n.othersRun(t, n.allStarted(t, was.ClusterID.String()))
+	clustertest.WantRefusal(t, n.verify(t), exit.Unsafe, "disk-rolled-back")
+	n.start(t, ifRunning(decision.Join)).refused(exit.Unsafe, "disk-rolled-back")
+	n.start(t, ifRunning(decision.Replace))
+	n.wantMovedAside(t, was)
+}
+
+// editMembers changes the node's own entry in its database.
+func (n *node) editMembers(t *testing.T, change func(tx *bolt.Tx, id []byte) error) {
+	t.Helper()
+	id := []byte(n.state(t).MemberID.String())
+	db, err := bolt.Open(filepath.Join(n.data, "member", "snap", "db"), 0o600, nil)
+	must(t, err)
+	must(t, errors.Join(db.Update(func(tx *bolt.Tx) error { return change(tx, id) }), db.Close()))
+}
+
+func (n *node) recordRemoval(t *testing.T) {
+	t.Helper()
+	n.editMembers(t, func(tx *bolt.Tx, id []byte) error {
+		return errors.Join(tx.Bucket([]byte("members")).Delete(id), tx.Bucket([]byte("members_removed")).Put(id, []byte("removed")))
+	})
+}
+
+func TestRestartOfARemovedMember(t *testing.T) {
+	t.Parallel()
+	removed := func(t *testing.T) *node {
+		t.Helper()
+		n := used(t)
+		n.othersRun(t, n.withoutM1(t, http.StatusGone))
+		return n
+	}
+	join := ifRunning(decision.Join)
+	t.Run("refuse", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		clustertest.WantRefusal(t, n.verify(t), exit.Foreign, "removed")
+		n.start(t).refused(exit.Foreign, "removed", "mv "+n.data+"/member ")
+	})
+	t.Run("join", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		was := n.state(t)
+		if res := n.startAs(t, true, join).ok(); res.Action != WouldSeed || n.state(t).Kind != seed.Valid {
+			t.Errorf("dry run: %+v", res)
+		}
+		n.start(t, join, func(c *Config) { c.ReplaceAfter = time.Second }).sees("--replace-after")
+		n.wantMovedAside(t, was)
+	})
+	t.Run("its own data records the removal", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		was := n.state(t)
+		n.recordRemoval(t)
+		n.start(t).refused(exit.Foreign, "removed")
+		n.start(t, join, limit(time.Second), func(c *Config) { c.ReplaceAfter = time.Hour }).refused(exit.Disagree, "rejoin-pending")
+		if res := n.startAs(t, true, join).ok(); res.Action != WouldSeed {
+			t.Errorf("dry run: %+v", res)
+		}
+		n.start(t, join)
+		n.wantMovedAside(t, was)
+	})
+	t.Run("it boots before its peers", func(t *testing.T) {
+		t.Parallel()
+		n := used(t)
+		was, etcd := n.state(t), n.withoutM1(t, http.StatusGone)
+		n.recordRemoval(t)
+		n.start(t, join).sees("no discovered member")
+		n.othersRun(t, etcd)
+		n.wantMovedAside(t, was)
+	})
+	t.Run("the password arrives late", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		was := n.state(t)
+		var delivered atomic.Bool
+		r := n.start(t, join, func(c *Config) {
+			c.CheckSeeding = func(context.Context) error {
+				if delivered.Load() {
+					return nil
+				}
+				return errors.New("no password")
+			}
+		})
+		r.sees("join again", "no password")
+		delivered.Store(true)
+		n.wantMovedAside(t, was)
+	})
+	t.Run("a learner joins again once", func(t *testing.T) {
+		t.Parallel()
+		n := used(t)
+		n.editMembers(t, func(tx *bolt.Tx, id []byte) error {
+			members := tx.Bucket([]byte("members"))
+			return members.Put(id, bytes.Replace(members.Get(id), []byte("{"), []byte(`{"isLearner":true,`), 1))
+		})
+		n.othersRun(t, n.withoutM1(t, http.StatusGone))
+		was, second := n.state(t), filepath.Join(t.TempDir(), "member")
+		must(t, os.CopyFS(second, os.DirFS(filepath.Join(n.data, "member"))))
+		r := n.start(t, join)
+		n.wantMovedAside(t, was)
+		r.stop(errors.New("stopped"))
+		<-r.done
+		must(t, os.Rename(second, filepath.Join(n.data, "member")))
+		n.start(t, join).refused(exit.Foreign, "removed")
+	})
+	t.Run("before --replace-after", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		n.start(t, join, limit(time.Second), func(c *Config) { c.ReplaceAfter = time.Hour }).refused(exit.Disagree, "rejoin-pending")
+	})
+	t.Run("without a quorum", func(t *testing.T) {
+		t.Parallel()
+		n := used(t)
+		n.serve(t, n.lab.ip(2), n.withoutM1(t, http.StatusGone))
+		n.start(t, join, limit(time.Second)).refused(exit.Disagree, "rejoin-pending", "a minority")
+	})
+	t.Run("no longer discovered", func(t *testing.T) {
+		t.Parallel()
+		n := removed(t)
+		n.forget("m1")
+		n.start(t, join).refused(exit.Foreign, "removed")
+	})
+}
+
+// TestStaleListOfOne: an etcd that is not in the list connects to the peer port before the bootstrap.
+func TestStaleListOfOne(t *testing.T) {
+	t.Parallel()
+	for _, listsNode := range []bool{true, false} {
+		n := newLab(t, 1).node(t, "m1")
+		caller := "http://" + n.addr(n.lab.ip(2))
+		list := []listed{{id: "b2", name: "m2", urls: []string{caller}, started: true}}
+		if listsNode {
+			list = append(list, listed{id: "a1", name: "m1", urls: []string{n.peerURL("m1")}, started: true})
+		}
+		n.serve(t, n.lab.ip(2), fakeEtcd("c9", func() []listed { return list }))
+		r := n.start(t, ifRunning(decision.Replace))
+		until(t, "the node does not listen", func() bool {
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.addr(n.ip)+"/raft/stream/message/b2", http.NoBody)
+			must(t, err)
+			req.Header = http.Header{"X-Server-From": {"b2"}, "X-Raft-To": {"a1"}, "X-Etcd-Cluster-Id": {"c9"}, "X-Peerurls": {caller}}
+			resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+			return err == nil && resp.Body.Close() == nil
+		})
+		if !listsNode {
+			r.ok()
+			continue
+		}
+		r.refused(exit.Unsafe, "cluster-runs", "c9", caller)
+		if s := n.state(t); s.Kind != seed.Empty {
+			t.Errorf("the directory is %s", s.Kind)
+		}
+	}
+}
+
+func TestRestartBesideAnOldPatch(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	etcd := n.allStarted(t, n.state(t).ClusterID.String())
+	n.othersRun(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/version" {
+			fmt.Fprint(w, `{"etcdserver":"3.5.21","etcdcluster":"3.5.0"}`)
+			return
+		}
+		etcd.ServeHTTP(w, r)
+	}))
+	res := n.start(t, func(c *Config) { c.EtcdVersion = "3.6.16" }).ok()
+	if len(res.Warnings) == 0 || !strings.Contains(res.Warnings[0], "runs etcd 3.5.21, but an upgrade to 3.6 needs 3.5.32") {
+		t.Errorf("warnings = %q, want one about the patch release", res.Warnings)
+	}
+}

@@ -1,0 +1,187 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/stall"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/dbcopy"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// stage makes one attempt to choose and read the snapshot, and does what its result calls for.
+func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
+	defer a.staging.Store(false) // only after the directory was inspected again
+	got, err := a.restore.Attempt(ctx, restore.Node{
+		Peers: a.peers(), Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
+		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
+			return a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is resumed after StallTime
+		},
+	})
+	if a.reading += got.Compared + got.Read; got.Chose {
+		a.pause = 0
+	}
+	switch {
+	case got.Staged != nil:
+		return a.propose(got.Staged, got.Read)
+	case len(got.Awaited) > 0:
+		out.Peers = got.Awaited
+		return a.wait(ctx, out)
+	case got.Wait.For != "":
+		a.staging.Store(false)
+		a.pause = min(max(2*a.pause, maxPause/8), maxPause)
+		a.reportWait(ctx, a.pause, got.Wait)
+		a.awaitNews(ctx, a.pause)
+		if sleep.Canceled(ctx) {
+			return a.interrupted(context.Cause(ctx))
+		}
+	case got.Stopped != nil:
+		return a.interrupted(got.Stopped)
+	case got.DirChanged:
+		return a.reinspectAndReset()
+	}
+	return err
+}
+
+// stageSnapshot writes the snapshot to a staging directory beside the data. Peers get answers meanwhile.
+func (a *agent) stageSnapshot(ctx context.Context, s seed.Snapshot) (*seed.Staged, error) {
+	defer a.span("snapshot")()
+	a.staging.Store(true)
+	return seed.Stage(ctx, a.dirSpec(), s, a.Log)
+}
+
+// propose offers the peers a snapshot that was read in the given time.
+func (a *agent) propose(staged *seed.Staged, took time.Duration) (err error) {
+	if err = a.reinspect(); err != nil { // the directory itself may be new
+		return err
+	}
+	if !a.disk.Empty() {
+		return a.reset()
+	}
+	if err = a.replan(); err != nil {
+		return err
+	}
+	a.Log.Info("the snapshot was read: waiting until all members have the same one",
+		zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256), zap.String("file_sha256", staged.File),
+		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version),
+		zap.Duration("took", took.Round(time.Millisecond)))
+	a.pause = 0
+	return nil
+}
+
+// replan makes the plan again after its content has changed. The peers must then be asked again.
+func (a *agent) replan() error {
+	plan, err := a.planFor(*a.found)
+	if err != nil {
+		return err
+	}
+	a.plan, a.asked = plan, false
+	if a.barrier != nil {
+		a.barrier.Replan(barrierPlan(plan))
+	}
+	return nil
+}
+
+func (a *agent) peers() restore.Peers {
+	ask := func(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
+		return a.probe(ctx, a.EtcdVersion, barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
+	}
+	return restore.Peers{Facts: a.facts(), Barrier: a.barrier, Ask: ask, Warn: a.warnOf, OnWait: a.OnWait}
+}
+
+// describeContent names the data that a plan's members start with, for the other members; "" for
+// none. The text is only shown: members agree by the plan's digest.
+func describeContent(plan *seed.Plan) string {
+	r := plan.Restored
+	switch {
+	case r == nil:
+		return ""
+	case r.SHA256 == "":
+		return "a snapshot that it has not read yet"
+	}
+	text := "the snapshot with SHA-256 " + r.FileSum()
+	if r.Bump > 0 {
+		text += " and " + strconv.FormatUint(r.Bump, 10) + " more revisions"
+	}
+	return text
+}
+
+// whileProgressing returns a context for reading a snapshot or a member's database. When ctx ends
+// because of --timeout, the read continues as long as data arrives. Otherwise a slow download would
+// start again in each run and never finish. The caller calls moved whenever data arrives, and limit is
+// the longest time allowed between two such calls.
+func (a *agent) whileProgressing(ctx context.Context, limit time.Duration) (reading context.Context, moved, end func()) {
+	reading, cancel := context.WithCancelCause(a.unlimited)
+	var transfer stall.Detector
+	stop := context.AfterFunc(ctx, func() {
+		transfer.Wait(reading, limit)
+		cancel(context.Cause(ctx))
+	})
+	return reading, transfer.Progress, func() { stop(); cancel(nil) }
+}
+
+// extended moves the run's deadline by the time that it spent reading a snapshot or a member's database.
+func (a *agent) extended(ctx context.Context, cancel context.CancelFunc) (context.Context, context.CancelFunc) {
+	at, limited := ctx.Deadline()
+	if a.reading == 0 || !limited {
+		return ctx, cancel
+	}
+	cancel()
+	at, a.reading = at.Add(a.reading), 0
+	return context.WithDeadlineCause(a.unlimited, at, sleep.TimeoutError{After: a.Timeout})
+}
+
+// reportRestored reports, once, that the cluster started with a snapshot's content: if the
+// volumes are missing one day, old data must not come back unnoticed.
+func (a *agent) reportRestored() {
+	r := a.state.Record
+	switch {
+	case a.seeded && r != nil && r.Restored != nil:
+		a.warnOf(restoredMessage(r.Restored))
+	case a.seeded && a.restore.StartsEmpty() && r != nil && r.Kind != seed.RecordJoin:
+		a.warn("the cluster starts empty: there is no snapshot in " + a.Restore.Source.Name() + " (--restore-allow-empty)")
+	case a.Restore != nil && !a.seeded:
+		a.Log.Info("the existing data is kept: a snapshot is restored only if the disks of all members are empty",
+			zap.String("snapshot", a.Restore.Source.Name()))
+	}
+}
+
+// restoredMessage describes the snapshot that a new cluster starts with.
+func restoredMessage(c *seed.Content) exit.Message {
+	revision, taken := strconv.FormatInt(c.Revision, 10), ""
+	if c.Bump > 0 {
+		revision += fmt.Sprintf(" (+%d)", c.Bump)
+	}
+	if !c.Modified.IsZero() {
+		taken = c.Modified.Format(time.RFC3339) + " (" + phrase.Age(time.Since(c.Modified)) + " old)"
+	}
+	m := exit.Message{
+		Msg:     "the cluster starts with the content of the snapshot " + c.Source,
+		Details: []string{exit.Detail("revision", revision), exit.Detail("taken", taken), exit.Detail("SHA-256", c.FileSum())},
+	}
+	if c.Rebirth != nil {
+		m.Msg, m.Details = "the new cluster starts with recovered data", []string{exit.Detail("source", c.Source), m.Details[0]}
+	}
+	return m
+}
+
+// warnOfV2Keys warns before a snapshot is read, and so also in a dry run. A recovery has its own
+// warning, because it can look at the old data.
+func (a *agent) warnOfV2Keys(plan *seed.Plan) {
+	if plan != nil && plan.Restored != nil && plan.Restored.SHA256 == "" && a.Etcd.EnableV2() && a.Restore.Source.Recovery() == nil {
+		a.warnOf(exit.Message{
+			Msg:   "v2 keys will be lost in a restore: enable-v2 is set, but a snapshot contains only v3 keys",
+			Hints: []string{"export the v2 keys from the old cluster, and write them again after the restore"},
+		})
+	}
+}

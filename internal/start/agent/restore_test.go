@@ -1,0 +1,311 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// snapshotOf is a snapshot of a member's database, as saved by etcdctl.
+func snapshotOf(t *testing.T, n *node) seed.Snapshot {
+	t.Helper()
+	data := clustertest.SnapshotOf(t, n.data)
+	return seed.Snapshot{Name: n.name + ".db", Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+		return io.NopCloser(bytes.NewReader(data)), int64(len(data)), time.Now().Add(-3 * time.Hour), nil
+	}}
+}
+
+// TestRestoreBesideRunning: if the cluster already runs, the snapshot is not read.
+func TestRestoreBesideRunning(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	nodes := l.nodes(t)
+	l.serve(t, l.ip(2), fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t, "m1", "m2", "m3") }))
+	r := seed.Snapshot{Name: "a.db", Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+		t.Error("the snapshot is read")
+		return nil, 0, time.Time{}, io.ErrUnexpectedEOF
+	}}
+	nodes[0].start(t, with(r)).refused(exit.Unsafe, "cluster-runs")
+}
+
+// TestRestoredBirth: all members start with the content of one snapshot. If one of them has
+// another snapshot, none starts.
+func TestRestoredBirth(t *testing.T) {
+	t.Parallel()
+	one, other := snapshotOf(t, released(t)), snapshotOf(t, released(t))
+	for _, size := range []int{1, 3} {
+		nodes := newLab(t, size).nodes(t)
+		for _, r := range startAll(t, nodes, with(one)) {
+			res := r.ok()
+			if res.Restored == nil || !slices.ContainsFunc(res.Warnings, func(w string) bool {
+				return strings.Contains(w, "the cluster starts with the content of the snapshot") && strings.Contains(w, "3 hours old")
+			}) {
+				t.Errorf("of %d, %s says %q, restored %v", size, r.n.name, res.Warnings, res.Restored)
+			}
+		}
+		wantBootstrapped(t, nodes...)
+		again := nodes[0].start(t, with(other)).ok()
+		if again.Action != Kept || again.Restored == nil {
+			t.Errorf("a restart with another snapshot: %+v", again)
+		}
+	}
+	// While one member still reads, the others say so. If one never starts, there is no new cluster.
+	goOn := make(chan struct{})
+	slow := one
+	slow.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		r, size, modified, err := one.Open(ctx)
+		return io.NopCloser(readerFunc(func(p []byte) (int, error) {
+			select {
+			case <-goOn:
+			case <-ctx.Done():
+			}
+			return r.Read(p)
+		})), size, modified, err
+	}
+	three := newLab(t, 3).nodes(t)
+	both := []*running{three[0].start(t, with(slow)), three[1].start(t, with(one), limit(4*time.Second))}
+	both[1].sees("m1: restores a snapshot that it has not read yet")
+	both[1].refused(exit.Disagree, "", "m3: unreachable")
+	if s := three[1].state(t); s.Kind != seed.Empty {
+		t.Errorf("%s is seeded", three[1].name)
+	}
+	close(goOn)
+	allOK(t, append(startAll(t, three[1:], with(one)), both[0]))
+	wantBootstrapped(t, three...)
+
+	nodes := newLab(t, 2).nodes(t)
+	list := []*running{nodes[0].start(t, with(one), limit(3*time.Second)), nodes[1].start(t, with(other), limit(3*time.Second))}
+	for _, r := range list {
+		r.refused(exit.Disagree, "", "the snapshot with SHA-256")
+		if s := r.n.state(t); s.Kind != seed.Empty {
+			t.Errorf("%s is seeded", r.n.name)
+		}
+	}
+}
+
+// TestSnapshotUnreadable: a disk or a network mount that fails in the middle of the snapshot is
+// no bug.
+func TestSnapshotUnreadable(t *testing.T) {
+	t.Parallel()
+	r := snapshotOf(t, released(t))
+	open := r.Open
+	r.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		good, size, modified, err := open(ctx)
+		fails := readerFunc(func([]byte) (int, error) { return 0, syscall.EIO })
+		return io.NopCloser(io.MultiReader(io.LimitReader(good, 9000), fails)), size, modified, err
+	}
+	n := newLab(t, 1).nodes(t)[0]
+	n.start(t, with(r)).refused(exit.Write, "snapshot-unreadable", r.Name+" failed at byte 9000: input/output error")
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+// dripping is a download of which a tenth comes every 140 ms, and nothing after some parts.
+type dripping struct {
+	ctx   context.Context
+	data  *bytes.Reader
+	parts int
+}
+
+func (d *dripping) Read(p []byte) (int, error) {
+	d.parts--
+	if d.parts < 0 {
+		<-d.ctx.Done()
+		return 0, context.Cause(d.ctx)
+	}
+	time.Sleep(140 * time.Millisecond)
+	return d.data.Read(p[:min(len(p), int(d.data.Size()/10)+1)])
+}
+
+// TestSlowSnapshot: --timeout does not end a download that is slow, only one that stands still. The
+// run then has as much time left as before.
+func TestSlowSnapshot(t *testing.T) {
+	t.Parallel()
+	data := clustertest.SnapshotOf(t, released(t).data)
+	for name, parts := range map[string]int{"slow": 20, "stands still": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			slow := seed.Snapshot{Name: "slow.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+				return io.NopCloser(&dripping{ctx, bytes.NewReader(data), parts}), int64(len(data)), time.Time{}, nil
+			}}
+			a := newAgent(newLab(t, 1).node(t, "m1").config(t, limit(time.Second), with(slow)))
+			defer func() { must(t, a.close(nil)) }()
+			a.unlimited = t.Context()
+			must(t, a.inspectDisk())
+			must(t, a.find(t.Context()))
+			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
+			err := a.stage(ctx, decision.Outcome{})
+			if !sleep.Expired(ctx) {
+				t.Error("the read has ended before its time")
+			}
+			if parts < 10 {
+				clustertest.WantRefusal(t, err, exit.Write, "snapshot-unreadable", "no more data arrives from the snapshot slow.db")
+				cancel()
+				return
+			}
+			must(t, err)
+			ctx, cancel = a.extended(ctx, cancel)
+			defer cancel()
+			if ctx.Err() != nil {
+				t.Error(context.Cause(ctx))
+			}
+		})
+	}
+}
+
+// TestDifferingPeerEnds: the member that ends last still names both snapshots.
+func TestDifferingPeerEnds(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	list := startAll(t, newLab(t, 2).nodes(t), limit(12*time.Second), func(c *Config) { with(snapshotOf(t, released(t)))(c) })
+	const theirs, mine = "restores the snapshot with SHA-256", "this node the snapshot with SHA-256"
+	list[1].sees(theirs, mine)
+	list[0].stop(interrupt())
+	list[1].refused(exit.Disagree, "peers-disagree", theirs, mine) // it has asked again by then
+}
+
+// TestPeersSeeProgress: the other members show how much of the snapshot a member has read.
+func TestPeersSeeProgress(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 2).nodes(t)
+	stuck := seed.Snapshot{Name: "large.db", Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		data := &clustertest.Endless{}
+		return io.NopCloser(io.MultiReader(io.LimitReader(data, 1<<20-1), untilDue{}, io.LimitReader(data, 1),
+			&dripping{ctx: ctx})), 50e6, time.Time{}, nil
+	}}
+	nodes[0].start(t, with(stuck)).sees("the snapshot large.db", "1 of 50 MB")
+	nodes[1].start(t, with(snapshotOf(t, released(t)))).sees("m1: restores a snapshot that it is still reading (1 of 50 MB")
+}
+
+// untilDue is an empty reader that ends when the next report of progress is due.
+type untilDue struct{}
+
+func (untilDue) Read([]byte) (int, error) {
+	time.Sleep(progress.Interval)
+	return 0, io.EOF
+}
+
+// with restores a snapshot.
+func with(s seed.Snapshot) func(*Config) {
+	return func(c *Config) { c.Restore = &restore.Config{Source: restore.FromSnapshot(s)} }
+}
+
+// overturned is a source whose choice no longer holds once outdated is set.
+type overturned struct {
+	restore.SnapshotSource
+	outdated bool
+}
+
+func (o *overturned) Outdated(*barrier.View) bool { return o.outdated }
+
+func (o *overturned) Choose(ctx context.Context, peers restore.Peers) (restore.Choice, error) {
+	if o.outdated {
+		return restore.Choice{}, restore.ErrChooseAgain
+	}
+	return o.SnapshotSource.Choose(ctx, peers)
+}
+
+// TestChoiceOverturned checks that the agent no longer proposes a snapshot that its source gave up.
+func TestChoiceOverturned(t *testing.T) {
+	t.Parallel()
+	source := &overturned{SnapshotSource: restore.FromSnapshot(snapshotOf(t, released(t)))}
+	a := newAgent(newLab(t, 2).node(t, "m1").config(t, func(c *Config) { c.Restore = &restore.Config{Source: source} }))
+	defer func() { must(t, a.close(nil)) }()
+	must(t, a.inspectDisk())
+	must(t, a.find(t.Context()))
+	must(t, a.openBarrier(t.Context()))
+	must(t, a.stage(t.Context(), decision.Outcome{}))
+	if a.restore.Due(&a.view) {
+		t.Error("the snapshot is staged, but would be read again")
+	}
+	if source.outdated = true; !a.restore.Due(&a.view) {
+		t.Error("an outdated snapshot would be used")
+	}
+	must(t, a.stage(t.Context(), decision.Outcome{}))
+	if a.plan.Restored.SHA256 != "" {
+		t.Errorf("the plan still has the old snapshot: %v", a.plan)
+	}
+}
+
+// TestReadOnlyWarnings checks the warnings for a snapshot with which the cluster would reject writes.
+func TestReadOnlyWarnings(t *testing.T) {
+	t.Parallel()
+	data := clustertest.SnapshotOf(t, released(t).data)
+	data = data[:len(data)-sha256.Size]
+	for _, tt := range []struct {
+		name, quota string
+		alarm       bool
+		want        string
+	}{
+		{"healthy", "0", false, ""},
+		{"no quota", "-1", false, ""},
+		{"above the quota", "4096", false, "exceeds quota-backend-bytes"},
+		{"an alarm", "0", true, "contains an alarm (NOSPACE)"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			path := filepath.Join(t.TempDir(), "db")
+			must(t, os.WriteFile(path, data, 0o600))
+			if tt.alarm {
+				raiseNoSpace(t, path)
+			}
+			n := newLab(t, 1).nodes(t)[0]
+			n.flags = append(n.flags, etcdFlag("quota-backend-bytes", tt.quota))
+			file := seed.Snapshot{Name: "db", Unchecked: true, Open: func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+				f, err := os.Open(path)
+				return f, -1, time.Time{}, err
+			}}
+			got := strings.Join(n.start(t, with(file)).ok().Warnings, "\n")
+			if !strings.Contains(got, tt.want) || strings.Contains(got, "etcdctl alarm disarm") != (tt.want != "") {
+				t.Errorf("want %q in the warnings: %s", tt.want, got)
+			}
+		})
+	}
+}
+
+// raiseNoSpace stores an alarm in a database, as etcd does.
+func raiseNoSpace(t *testing.T, path string) {
+	t.Helper()
+	db := backend.NewDefaultBackend(zap.NewNop(), path)
+	alarms := schema.NewAlarmBackend(zap.NewNop(), db)
+	alarms.CreateAlarmBucket()
+	alarms.MustPutAlarm(&etcdserverpb.AlarmMember{MemberID: 1, Alarm: etcdserverpb.AlarmType_NOSPACE})
+	must(t, db.Close())
+}
+
+// TestPeersSeeFileSum checks that peers are shown the sum that sha256sum prints, and that this sum is
+// not part of the digest by which they agree.
+func TestPeersSeeFileSum(t *testing.T) {
+	t.Parallel()
+	plan := newLab(t, 2).node(t, "m1").plan(t)
+	plan.Restored = &seed.Content{SHA256: "aaaa"}
+	before := barrierPlan(plan)
+	plan.Restored.File = "ffff"
+	if got := barrierPlan(plan); !strings.HasSuffix(got.Content, "SHA-256 ffff") || got.Digest != before.Digest {
+		t.Errorf("with the file's sum: %+v; without: %+v", got, before)
+	}
+}

@@ -1,0 +1,173 @@
+package agent
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Result is what an agent did, or would do on a dry run. Its JSON form is the
+// machine-readable report.
+type Result struct {
+	Message   string        `json:"message"`
+	Action    Action        `json:"action"`
+	ClusterID string        `json:"clusterID"` // empty until the members have agreed on a roster
+	MemberID  string        `json:"memberID"`
+	DiskID    seed.DiskID   `json:"diskID,omitempty"`
+	Name      string        `json:"name"`
+	Learner   bool          `json:"learner,omitempty"`
+	Joined    bool          `json:"-"` // etcdinit has added this member to a running cluster
+	DataDir   string        `json:"dataDir"`
+	WALDir    string        `json:"walDir,omitempty"`
+	EnvFile   string        `json:"envFile,omitempty"`
+	ConfigOut string        `json:"configOut,omitempty"`
+	Members   []seed.Member `json:"members,omitempty"`
+	// Restored is the snapshot that the member started with.
+	Restored *seed.Content    `json:"restored,omitempty"`
+	Warnings []string         `json:"warnings,omitempty"`
+	Spans    []Span           `json:"spans,omitempty"`
+	Handoff  etcdconf.Handoff `json:"-"`
+	Plan     *seed.Plan       `json:"-"`
+}
+
+// Action is what was done with a data directory.
+type Action string
+
+const (
+	// Seeded means that an empty directory now has a complete member.
+	Seeded Action = "seeded"
+	// Kept means that the directory is unchanged, except that its pending marker may have been removed.
+	Kept Action = "kept"
+	// LeftEmpty means that an operator has added the member, and etcd joins by itself.
+	LeftEmpty Action = "left empty"
+	// WouldSeed is the result of a dry run with an empty directory.
+	WouldSeed Action = "would seed"
+	// WouldKeep is the result of a dry run with a valid directory.
+	WouldKeep Action = "would keep"
+	// WouldWait is the result of a dry run while peers are missing or disagree.
+	WouldWait Action = "would wait"
+)
+
+// Span is one step of a run, for the report's timeline.
+type Span struct {
+	Step  string    `json:"step"`
+	Start time.Time `json:"start"`
+	Ms    float64   `json:"ms"`
+}
+
+// result ends a run that was not refused. It writes the handoff, except in a dry run.
+func (a *agent) result() (*Result, error) {
+	if !a.barrierOpened.IsZero() {
+		a.endSpan("rendezvous", a.barrierOpened)
+	}
+	r := a.outcome()
+	if a.dryAction == WouldWait {
+		r.Message = "would wait: " + a.dryWait
+	}
+	self, initialCluster := a.state.Self, ""
+	if a.rule == decision.RuleAdded {
+		self, initialCluster = &a.plan.Self, addedResult(r, &a.view, &a.plan.Self)
+		r.Action, r.Plan = cmp.Or(a.dryAction, LeftEmpty), nil
+	}
+	if !a.dry {
+		a.reportRestored()
+		if a.disk == decision.DiskOurs && !a.seeded && len(a.Without) > 0 {
+			a.warnOf(exit.Message{
+				Msg:     "--without is only for the first start",
+				Details: []string{"if other disks are lost, it could start a new, empty cluster without the disk that has the data"},
+				Hints:   []string{"remove the flag now"},
+			})
+		}
+		if s := a.state; len(s.ListedAt) > 0 {
+			a.warnOf(exit.Message{
+				Msg:   "the cluster still has this member's wrong URL " + strings.Join(s.ListedAt, ","),
+				Hints: []string{"when it has a quorum again, correct the URL: " + a.facts().UpdateOwnURLs(s.Self.PeerURLs)},
+			})
+		}
+		if len(a.state.Staged) > 0 {
+			if _, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
+				a.warn("the staged copy of the snapshot stays: " + err.Error())
+			}
+		}
+		r.Handoff = a.handoff().For(self)
+		r.Handoff.InitialCluster = initialCluster
+		if a.rule == decision.RuleAdded && r.ClusterID == a.plan.ClusterID.String() && !a.expectsCluster(a.state) {
+			// Stock members have computed their cluster from the same list. It cannot be joined before it has a leader.
+			r.Handoff.InitialCluster, r.Handoff.Bootstraps = a.Etcd.InitialCluster, true
+		}
+		if err := a.writeHandoff(r); err != nil {
+			return r, err
+		}
+	}
+	r.Warnings, r.Spans = a.warnings, a.spans
+	return r, nil
+}
+
+// outcome describes what became of the directory. In a dry run, it describes the plan.
+func (a *agent) outcome() *Result {
+	s := a.state
+	r := &Result{Action: Kept, DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, DiskID: s.DiskID}
+	switch {
+	case a.dryAction != "":
+		r.Action = a.dryAction
+	case a.seeded:
+		r.Action = Seeded
+	}
+	if s.Kind != seed.Valid || s.Self == nil { // a dry run on the data of a removed member has no Self
+		if a.plan == nil { // it would wait for its volume first, or move its data aside
+			r.Message = string(r.Action) + " " + r.DataDir
+			return r
+		}
+		r.Plan, r.MemberID, r.Name, r.Members = a.plan, a.plan.MemberID.String(), a.plan.Self.Name, a.plan.Members
+		if a.Quorum == QuorumNone {
+			r.ClusterID = a.plan.ClusterID.String()
+		}
+		r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") in " + r.DataDir
+		return r
+	}
+	if s.Record != nil {
+		r.DiskID, r.Restored = s.Record.DiskID, s.Record.Restored
+	}
+	r.ClusterID, r.MemberID, r.Name, r.Members = s.ClusterID.String(), s.MemberID.String(), s.Self.Name, s.Members
+	r.Learner, r.Joined = s.Self.IsLearner, a.isJoiner()
+	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
+	if a.dryAction == WouldSeed && a.restart.Verdict(s).Rejoin == decision.RejoinNow {
+		r.Message = "would move the data of " + phrase.Member(s.Self.Name, s.MemberID) + " aside and join again"
+	} else if !a.seeded {
+		r.Message = "already initialised as " + phrase.Member(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID
+		if a.restart.WithoutDNS {
+			r.Message += ", DNS not used"
+		}
+		if s.Self.IsLearner {
+			r.Message += ", a learner"
+		}
+	}
+	return r
+}
+
+// writeHandoff writes the settings that etcd still needs, from the members bucket. Before
+// that, it removes the pending marker of a directory on which an etcd has run.
+func (a *agent) writeHandoff(r *Result) error {
+	if a.disk == decision.DiskUsed {
+		a.warnOf(exit.Message{
+			Msg:   a.state.DataDir + " was not released, but an etcd has run on it, so it is kept",
+			Hints: []string{"check that etcd starts only after etcdinit has finished"},
+		})
+		if err := a.dir.release(a.state); err != nil {
+			return err
+		}
+	}
+	r.EnvFile, r.ConfigOut = a.Handoff.EnvFile, a.Handoff.ConfigOut
+	return a.handoff().Write(r.Handoff)
+}
+
+func (a *agent) handoff() *handoff.Builder {
+	return &handoff.Builder{Options: a.Handoff, Etcd: a.Etcd, Discovery: a.Discovery, Found: a.found, Warn: a.warnOf}
+}

@@ -1,0 +1,103 @@
+package agent
+
+import (
+	"context"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// updateProof adds the last round to the proof of a withdrawal, as long as the seed is pending.
+func (a *agent) updateProof() {
+	if a.disk != decision.DiskPending || a.proof.StillAdvises(&a.view, a.clock()) {
+		return
+	}
+	if !barrier.DiskReplaced(&a.view) {
+		a.proof = barrier.Proof{}
+		return
+	}
+	a.proof.AddRound(&a.view, a.clock())
+}
+
+// Withdraw takes back this member's seed if it is pending and no write can have been
+// acknowledged under its roster. It deletes nothing: it returns the paths that the seed was
+// moved to. The next run gives the disk another ID.
+func Withdraw(ctx context.Context, node Node) ([]string, error) {
+	a := newAgent(Config{Node: node, dry: true}) // it answers no peer
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	defer func() { _ = a.close(nil) }() // only a goroutine was started
+	if err := a.inspectDisk(); err != nil {
+		return nil, err
+	}
+	if a.disk == decision.DiskRecovering { // the pending seed is next to the data
+		etcd := *a.Etcd
+		var err error
+		if etcd.DataDir, etcd.WALDir, err = seed.RebirthDirs(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
+			return nil, err
+		}
+		a.Etcd = &etcd
+		if err = a.reinspect(); err != nil {
+			return nil, err
+		}
+	}
+	if a.disk != decision.DiskPending {
+		return nil, &exit.Error{
+			Status: exit.Foreign, Reason: exit.ReasonNotPending, Msg: "nothing to withdraw: " + a.Etcd.DataDir + " is " + a.disk.String(),
+			Note: "Only a seed that is committed and not yet released can be withdrawn.",
+		}
+	}
+	if err := a.find(ctx); err != nil {
+		return nil, err
+	}
+	if err := a.openBarrier(ctx); err != nil {
+		return nil, err
+	}
+	for {
+		a.began = a.clock()
+		a.view, a.asked = a.barrier.Round(ctx), true
+		if ctx.Err() != nil {
+			return nil, a.unproven(ctx)
+		}
+		if !a.unchanged() {
+			return nil, &exit.Error{
+				Status: exit.Disagree, Reason: exit.ReasonNotProven, Msg: a.Etcd.DataDir + " changed while the members were being asked",
+				Note: "The seed is not withdrawn.", Hints: []string{"run this command again"},
+			}
+		}
+		a.proof.AddRound(&a.view, a.clock())
+		if a.proof.Holds() && a.mayAct() {
+			return a.dir.withdraw(a.state, a.Log)
+		}
+		a.scheduleLookup()
+		wait := progress.Wait{For: "the proof that no write was acknowledged", Cause: a.proof.Missing}
+		if a.sleep(ctx, barrier.ProofTime/4, wait) != nil {
+			return nil, a.unproven(ctx)
+		}
+	}
+}
+
+// unproven is the refusal of a withdrawal.
+func (a *agent) unproven(ctx context.Context) error {
+	if !sleep.Expired(ctx) {
+		return a.stopped(ctx)
+	}
+	out := decision.Outcome{}
+	for _, p := range a.view.Peers {
+		if !p.Committed {
+			out.Peers = append(out.Peers, p)
+		}
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonNotProven,
+		Msg:     "cannot prove that cluster " + a.state.ClusterID.String() + " has never acknowledged a write",
+		Details: []string{exit.Detail("missing", a.proof.Missing), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error()},
+		Note:    "The seed in " + a.Etcd.DataDir + " is not withdrawn.",
+		Hints:   []string{"each of " + strings.Join(a.facts().Others(), ", ") + " must run its init while you withdraw"},
+	}
+}

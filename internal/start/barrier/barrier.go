@@ -1,0 +1,286 @@
+package barrier
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/etcdinit/etcdinit/internal/base/roster"
+	"github.com/etcdinit/etcdinit/internal/start/peertls"
+)
+
+// Config is the start state of a Barrier.
+type Config struct {
+	Start
+	// Listen are the member's listen-peer-urls. Without any, no peer gets an answer.
+	Listen []string
+	TLS    peertls.Config
+	Dial   DialFunc // nil: the system's resolver and dialer
+	Bind   BindFunc // nil: this host's addresses
+	// Joining makes other agents get 503 instead of this agent's state. A node that joins a running
+	// cluster sets it, because its peers get their information from etcd.
+	Joining bool
+	// Callers are the requests that an earlier Barrier of this process has got at the same URL.
+	Callers []Caller
+	// Snapshot opens the snapshot for the other members; nil if this node has none for them.
+	// An error reports that it is not ready yet.
+	Snapshot func() (*os.File, error)
+	// Unchanged reports whether the directory is unchanged since the last step. It is called
+	// before each answer; once it returns false, peers get no answer until the next step.
+	Unchanged func() bool
+	// Clock is the time since boot, including the time that the machine slept.
+	Clock func() time.Duration
+	Log   *zap.Logger
+}
+
+// Barrier is one agent's end of the barrier. Its methods are called from one goroutine.
+type Barrier struct {
+	prober    prober
+	server    *server
+	log       *zap.Logger
+	unchanged func() bool
+	clock     func() time.Duration
+	wake      chan struct{}
+	wakeLimit *rate.Limiter // limits how often unknown clients can make this agent start a round
+
+	acting chan struct{} // full while the directory changes: peers then wait for the new state
+
+	mu           sync.Mutex
+	machine      Machine
+	suspended    bool // the directory has changed: peers get no answer about it
+	joining      bool // see Config.Joining
+	raftClients  raftClients
+	announced    map[string]announcement  // the announcements since the last round began
+	lastRequest  map[string]time.Duration // when each peer last sent a request
+	firstRequest map[string]time.Duration // each peer's first request since it last answered
+	refused      map[string]refusal       // the requests with a certificate that etcd would refuse
+	began        time.Duration            // when the last round began
+	probedSelf   time.Duration            // when a round last asked at this member's own URL
+	probing      bool                     // a round is running, so nobody needs to wake the agent
+	informed     map[string]bool          // the peers that know that this agent is committed, or are released
+	answered     map[string]bool          // the peers that ever got an answer
+	peerInformed chan struct{}
+}
+
+// New makes a Barrier that only probes, for read-only commands. They may run a single round, so
+// each round waits for the answer at this member's own URL.
+func New(cfg Config) (*Barrier, error) {
+	m, err := cfg.TLS.Load()
+	if err != nil {
+		return nil, err
+	}
+	b := &Barrier{
+		prober: prober{client: client{checker: m, dial: cfg.Dial}, selfWait: RoundTime},
+		log:    cfg.Log, unchanged: cfg.Unchanged, clock: cfg.Clock,
+		acting: make(chan struct{}, 1), wake: make(chan struct{}, 1), wakeLimit: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
+		joining: cfg.Joining, raftClients: make(raftClients),
+		announced: make(map[string]announcement), lastRequest: make(map[string]time.Duration),
+		firstRequest: make(map[string]time.Duration),
+		refused:      make(map[string]refusal), informed: make(map[string]bool),
+		answered: make(map[string]bool), peerInformed: make(chan struct{}, 1),
+	}
+	for _, c := range cfg.Callers {
+		b.raftClients[[3]string{c.From, c.To, c.Cluster}] = c
+	}
+	if b.prober.dial == nil {
+		b.prober.dial = (&net.Dialer{}).DialContext
+	}
+	if b.unchanged == nil {
+		b.unchanged = func() bool { return true }
+	}
+	if b.clock == nil {
+		began := time.Now()
+		b.clock = func() time.Duration { return time.Since(began) }
+	}
+	b.prober.clock, b.prober.onLateHandshake = b.clock, func() { signal(b.wake) }
+	start := cfg.Start
+	if start.Nonce == "" {
+		start.Nonce = rand.Text()
+	}
+	b.machine = NewMachine(start)
+	return b, nil
+}
+
+// Open makes a Barrier that answers its peers from now on. If a listen address is in use or
+// missing, the error is a *ListenError.
+func Open(ctx context.Context, cfg Config) (*Barrier, error) {
+	b, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	b.prober.selfWait = selfWaitShort
+	if cfg.Bind == nil {
+		cfg.Bind = (&net.ListenConfig{}).Listen
+	}
+	b.server, err = serve(ctx, cfg.Listen, cfg.Bind, b.prober.checker, cfg.Snapshot, b.answer, b.refuse, b.raft, b.log)
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// Round asks every peer and returns the new view.
+func (b *Barrier) Round(ctx context.Context) View {
+	b.mu.Lock()
+	plan, c := b.machine.Plan, b.announcement()
+	clear(b.announced) // the round's answers replace them
+	select {
+	case <-b.wake: // this round covers a pending wake-up
+	default:
+	}
+	b.began, b.probing = b.clock(), true
+	var own *ProbeResult
+	counts := selfProbeInterval
+	if b.prober.missedSelf {
+		counts = selfRetryInterval
+	}
+	if !b.machine.ProbesSelf() && b.began-b.probedSelf < counts {
+		last := b.machine.self
+		own = &last
+	} else {
+		b.probedSelf = b.began
+	}
+	b.mu.Unlock()
+	r := b.prober.round(ctx, plan, c, own)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.probing, r.Took = false, b.clock()-b.began
+	if plan.Digest == b.machine.Plan.Digest {
+		b.machine = b.machine.Observe(r, b.clock())
+	}
+	if p := b.machine.proposal(); b.suspended || p != nil && key(p) != c.key && b.wakeLimit.Allow() {
+		signal(b.wake) // the peers learn of a new proposal only by the next round
+	}
+	b.wakeIfUseful()
+	for _, s := range r.Peers {
+		if s.Answer.State == Released {
+			b.informed[s.Peer] = true // a released peer needs nothing from this agent
+		}
+		if s.Kind != NoAnswer {
+			delete(b.firstRequest, s.Peer)
+		}
+	}
+	return b.view()
+}
+
+// View returns the current view. Only tests call it; a run takes the view of its last Round.
+func (b *Barrier) View() View {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.view()
+}
+
+func (b *Barrier) view() View {
+	v := b.machine.View()
+	for i := range v.Peers {
+		at, lastRequest := b.lastRequest[v.Peers[i].Member.ID]
+		v.Peers[i].Contacted = lastRequest && b.clock()-at < contactWindow
+		v.Peers[i].Answered = b.answered[v.Peers[i].Member.ID]
+		if r, ok := b.refused[v.Peers[i].Member.ID]; ok && b.clock()-r.at < contactWindow {
+			v.Peers[i].Refused, v.Peers[i].RefusedCause = r.reason, r.cause
+			v.Peers[i].Contacted = true
+		}
+		first, firstRequest := b.firstRequest[v.Peers[i].Member.ID]
+		v.Peers[i].OneWay = v.Peers[i].Status == Unreachable && lastRequest && b.clock()-at < oneWayWindow && firstRequest && first < b.began
+	}
+	return v
+}
+
+// SetContent changes the description of the data with which this agent's plan begins.
+func (b *Barrier) SetContent(content string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.machine.Plan.Content = content
+}
+
+// SetRestore changes the choice that this agent announces.
+func (b *Barrier) SetRestore(r Restore) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.machine.Restore = r
+}
+
+// Replan sets another plan; only before the disk is committed.
+func (b *Barrier) Replan(p Plan) {
+	b.step(func(m Machine) Machine { return m.Replan(p) })
+}
+
+// Prepared tells peers that the disk has an ID. Call it after that is durable.
+func (b *Barrier) Prepared(disk roster.DiskID) {
+	b.step(func(m Machine) Machine { return m.Prepare(disk) })
+}
+
+// Committed tells peers that the disk is committed. Call it after that is durable.
+func (b *Barrier) Committed(r roster.Roster) {
+	b.step(func(m Machine) Machine { return m.Commit(r) })
+}
+
+// Released tells peers that etcd may start. Call it when that is durable. The next round is the
+// last one, so it waits longer for this member's own URL.
+func (b *Barrier) Released() {
+	b.prober.selfWait = max(b.prober.selfWait, selfWaitLong)
+	b.step(Machine.Release)
+}
+
+func (b *Barrier) step(next func(Machine) Machine) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.machine = next(b.machine)
+	b.suspended = false
+}
+
+// Act runs a step that changes the directory. Peers that ask meanwhile are answered afterwards, with
+// the new state.
+func (b *Barrier) Act(step func() error) error {
+	b.acting <- struct{}{}
+	defer func() { <-b.acting }()
+	return step()
+}
+
+// Transport connects to one host as a round does, but does not limit the length of a response.
+func (b *Barrier) Transport(host string) *http.Transport {
+	config := b.prober.checker.ClientConfig(host)
+	if verify := config.VerifyConnection; verify != nil {
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			err := verify(state)
+			if err != nil {
+				b.log.Warn("the certificate of " + host + ": " + err.Error())
+			}
+			return err
+		}
+	}
+	return &http.Transport{DialContext: b.prober.dial, DisableKeepAlives: true, DisableCompression: true, TLSClientConfig: config}
+}
+
+// Redial makes the next round dial every member: one of them has moved.
+func (b *Barrier) Redial() {
+	b.prober.reset()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.probedSelf = -selfProbeInterval
+}
+
+// Close stops answering and frees the listen addresses.
+func (b *Barrier) Close() error {
+	b.prober.reset()
+	if b.server == nil {
+		return nil
+	}
+	b.mu.Lock()
+	b.suspended = true // peers get no answer until Act has made the next step
+	b.mu.Unlock()
+	err := b.server.close()
+	if errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,76 @@
+package barrier
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+)
+
+// EtcdAnswer is what an etcd reports on its peer port. It is the zero value if no etcd has answered.
+type EtcdAnswer struct {
+	ProbeResult
+	Removed  bool // it knows that the asking member was removed
+	IsMember bool // it is the asking member itself
+}
+
+// MemberAt returns the listed member that has one of the peer URLs.
+func (a EtcdAnswer) MemberAt(urls []string) (Member, bool) {
+	i := slices.IndexFunc(a.Members, func(m Member) bool { return hosturl.Share(m.PeerURLs, urls) })
+	if i < 0 {
+		return Member{}, false
+	}
+	return a.Members[i], true
+}
+
+// Question says for whom an etcd is asked. With the zero value, only its member list is read.
+type Question struct {
+	Cluster, Member string
+	OwnURL          bool // the URLs are that member's own
+}
+
+// AskEtcd asks at all URLs of one peer at the same time, and returns the first answer of an etcd. It
+// may be called from several goroutines.
+func (b *Barrier) AskEtcd(ctx context.Context, urls []string, q Question) EtcdAnswer {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan EtcdAnswer, len(urls))
+	for _, u := range urls {
+		go func() { answers <- b.prober.askEtcd(ctx, u, q) }()
+	}
+	for range urls {
+		if a := <-answers; a.Kind == Etcd {
+			return a
+		}
+	}
+	return EtcdAnswer{}
+}
+
+func (p *prober) askEtcd(ctx context.Context, raw string, q Question) EtcdAnswer {
+	u, ok := hosturl.Split(raw)
+	if !ok {
+		return EtcdAnswer{}
+	}
+	session := p.begin(u, http.Header{}, 0)
+	defer session.close()
+	a := EtcdAnswer{ProbeResult: ProbeResult{URL: raw}}
+	a.identifyEtcd(ctx, session)
+	a.Addr = session.addr
+	listed := slices.ContainsFunc(a.Members, func(m Member) bool { return m.ID == q.Member })
+	if a.Kind != Etcd || a.ClusterID != q.Cluster || listed && !q.OwnURL {
+		return a
+	}
+	// This is the request for a raft stream (streamHandler in etcd's rafthttp). etcd answers 410 to a
+	// removed sender, 404 if the sender is not among its peers, as it is not itself, and otherwise 412
+	// because the recipient is wrong. It never opens the stream. Without X-PeerURLs it stores nothing.
+	session.header = http.Header{
+		"X-Etcd-Cluster-Id": {q.Cluster}, "X-Server-From": {q.Member}, "X-Raft-To": {"0"},
+		"X-Server-Version": {a.Version}, "X-Min-Cluster-Version": {"3.0.0"},
+	}
+	if resp, err := session.get(ctx, raftPath+"/stream/message/"+q.Member); err == nil {
+		a.Removed = resp.status == http.StatusGone
+		a.IsMember = resp.status == http.StatusNotFound && listed
+	}
+	return a
+}

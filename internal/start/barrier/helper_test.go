@@ -1,0 +1,166 @@
+package barrier
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest"
+
+	"github.com/etcdinit/etcdinit/internal/base/roster"
+	"github.com/etcdinit/etcdinit/internal/start/peertls"
+)
+
+// freeURLs returns loopback addresses that are free now.
+func freeURLs(t *testing.T, scheme string, n int) []string {
+	t.Helper()
+	urls := make([]string, 0, n)
+	var held []net.Listener
+	for range n {
+		l := listenOn(t, "127.0.0.1:0")
+		held = append(held, l)
+		urls = append(urls, scheme+"://"+l.Addr().String())
+	}
+	for _, l := range held { // only now, so that each is a different one
+		closeIt(t, l)
+	}
+	return urls
+}
+
+func listenOn(t *testing.T, addr string) net.Listener {
+	t.Helper()
+	var lc net.ListenConfig
+	l, err := lc.Listen(t.Context(), "tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func closeIt(t *testing.T, c io.Closer) {
+	t.Helper()
+	if err := c.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// respond answers a request, if the client is still there.
+func respond(w io.Writer, text string) {
+	if _, err := io.WriteString(w, text); err != nil {
+		return
+	}
+}
+
+func planAt(urls []string, self int) Plan {
+	p := Plan{Digest: "d"}
+	for i, u := range urls {
+		p.Members = append(p.Members, Member{ID: fmt.Sprintf("a%d", i), Name: fmt.Sprintf("m%d", i), PeerURLs: []string{u}})
+	}
+	p.Self = p.Members[self].ID
+	return p
+}
+
+// diskAt is the disk of one member of a plan.
+func diskAt(id string) roster.DiskID { return roster.DiskID(strings.Repeat("0", 32-len(id)) + id) }
+
+// rosterAt has a disk for each member of a plan.
+func rosterAt(p Plan) (r roster.Roster) {
+	for _, m := range p.Members {
+		r = append(r, roster.Seat{Member: m.ID, Disk: diskAt(m.ID)})
+	}
+	return r
+}
+
+// logger writes to the test's log until the test ends: the connections of a closed server end
+// later, and net/http may log that.
+func logger(t *testing.T) *zap.Logger {
+	t.Helper()
+	l := &testLog{T: t}
+	t.Cleanup(func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.ended = true
+	})
+	return zaptest.NewLogger(l)
+}
+
+type testLog struct {
+	*testing.T
+	mu    sync.Mutex
+	ended bool
+}
+
+func (l *testLog) Logf(format string, args ...any) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.ended {
+		l.T.Logf(format, args...)
+	}
+}
+
+func openAt(t *testing.T, cfg Config) *Barrier {
+	t.Helper()
+	cfg.Log = logger(t)
+	b, err := Open(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := b.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return b
+}
+
+func startAt(t *testing.T, urls []string, self int, tls peertls.Config) *Barrier {
+	t.Helper()
+	return openAt(t, Config{Start: Start{Plan: planAt(urls, self), State: Waiting}, Listen: []string{urls[self]}, TLS: tls})
+}
+
+// selfStatus is what a barrier sees at its own URL: on a busy machine that may take longer than
+// one round waits for it.
+func selfStatus(t *testing.T, b *Barrier) (seen PeerStatus) {
+	t.Helper()
+	for range 50 {
+		if seen = b.Round(t.Context()).Self; seen != Unreachable {
+			break
+		}
+	}
+	return seen
+}
+
+// prepare gives each agent its disk.
+func prepare(barriers ...*Barrier) {
+	for _, b := range barriers {
+		b.Prepared(diskAt(b.machine.Plan.Self))
+	}
+}
+
+// commit binds each agent's disk to the roster of all.
+func commit(barriers ...*Barrier) {
+	prepare(barriers...)
+	for _, b := range barriers {
+		b.Committed(rosterAt(b.machine.Plan))
+	}
+}
+
+// announcementOf is what an agent would report about itself now.
+func announcementOf(b *Barrier) announcement {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.announcement()
+}
+
+// statuses are those of the peers.
+func statuses(v View) string {
+	var out []string
+	for i := range v.Peers {
+		out = append(out, v.Peers[i].Status.String())
+	}
+	return strings.Join(out, ", ")
+}

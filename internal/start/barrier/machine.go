@@ -1,0 +1,417 @@
+package barrier
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/roster"
+)
+
+// State is what an agent reports about its own disk. During a run it only advances, unless the
+// directory itself changes.
+type State string
+
+// The states, in their order.
+const (
+	Waiting   State = "waiting"   // the disk is empty, the plan is known, nothing is written
+	Prepared  State = "prepared"  // the disk has an ID and nothing more
+	Committed State = "committed" // the seed is committed to a roster and marked as pending
+	Released  State = "released"  // the pending marker is removed, and etcd may start
+)
+
+// Start is the state with which a run begins.
+type Start struct {
+	Nonce     string // new in every run
+	Plan      Plan
+	State     State
+	Disk      roster.DiskID // from Prepared on
+	Roster    roster.Roster // the roster that the disk is committed to, from Committed on
+	ClusterID string        // set only for a seed without a roster
+	Without   []string      // the names of the members that the roster leaves out
+	// Withdrawn are the clusters whose seed was withdrawn on this disk. They are only reported, because
+	// other members need them to withdraw their own seeds.
+	Withdrawn []string
+	// LogPosition is what this disk has of a cluster that a recovery restores. This run only reports
+	// it.
+	LogPosition *LogPosition
+	// Restore is this member's choice for a restore. This run only reports it.
+	Restore Restore
+}
+
+// Machine has what an agent knows. It is a value: no method changes its receiver. It does no
+// I/O and has no clock.
+type Machine struct {
+	Start
+	fresh bool // there was a round since the last change of state or plan
+	peers []peerState
+	self  ProbeResult
+	// proposed is the last complete proposal. It identifies an etcd of that bootstrap after the agent
+	// beside it has exited.
+	proposed roster.Roster
+}
+
+type peerState struct {
+	member    Member
+	last      ProbeResult
+	committed bool
+	list      string        // what an etcd of this agent's cluster lists
+	since     time.Duration // when that list was first seen
+	stable    bool
+}
+
+// NewMachine starts in the state of the disk.
+func NewMachine(s Start) Machine {
+	m := Machine{Start: s}
+	if s.Roster != nil {
+		m.ClusterID = text(s.Roster.ClusterID(s.Plan.Digest))
+	}
+	return m.Replan(s.Plan)
+}
+
+// Replan sets another plan. Everything known about the peers belonged to the old one and is
+// dropped.
+func (m Machine) Replan(plan Plan) Machine {
+	m.Plan, m.fresh, m.self, m.proposed = plan, false, ProbeResult{}, nil
+	m.peers = nil
+	for _, p := range plan.Others() {
+		m.peers = append(m.peers, peerState{member: p, last: ProbeResult{Peer: p.ID}})
+	}
+	return m
+}
+
+// Prepare records that the disk has an ID now.
+func (m Machine) Prepare(disk roster.DiskID) Machine {
+	m.State, m.Disk, m.fresh = Prepared, disk, false
+	if p := m.proposal(); p != nil {
+		m.proposed = rosterOf(p) // peers get it from now on, and may commit to it
+	}
+	return m
+}
+
+// Commit records that the disk is committed to a roster now.
+func (m Machine) Commit(r roster.Roster) Machine {
+	m.State, m.Roster, m.fresh = Committed, r, false
+	m.ClusterID = text(r.ClusterID(m.Plan.Digest))
+	m.peers = slices.Clone(m.peers)
+	for i := range m.peers {
+		m.peers[i].committed = m.provesCommitted(&m.peers[i].last)
+	}
+	return m
+}
+
+// Release records that etcd may start on the disk now.
+func (m Machine) Release() Machine {
+	m.State, m.fresh = Released, false
+	return m
+}
+
+// Observe adds a complete round of probes. now is the time since boot, including the time that
+// the machine slept, when the round ended.
+func (m Machine) Observe(r Round, now time.Duration) Machine {
+	m.fresh, m.self = true, r.Self
+	m.peers = slices.Clone(m.peers)
+	for i := range m.peers {
+		for j := range r.Peers {
+			if s := &r.Peers[j]; s.Peer == m.peers[i].member.ID {
+				m.observe(&m.peers[i], s, now, r.Took)
+			}
+		}
+	}
+	if p := m.proposal(); p != nil {
+		m.proposed = rosterOf(p)
+	}
+	return m
+}
+
+func (m Machine) observe(k *peerState, s *ProbeResult, now, took time.Duration) {
+	k.last = *s
+	k.committed = k.committed || m.provesCommitted(s)
+	list := ""
+	if m.committed() && s.Kind == Etcd && s.ClusterID == m.ClusterID {
+		list = listKey(s.Members)
+	}
+	if list != k.list {
+		k.list, k.since = list, now
+	}
+	k.stable = list != "" && (now-took-k.since >= stableListTime || m.allStarted(s.Members))
+}
+
+// committed reports whether this disk is committed to a roster.
+func (m Machine) committed() bool { return m.State == Committed || m.State == Released }
+
+// provesCommitted reports whether a probe result proves that the member's disk is committed to this agent's roster.
+func (m Machine) provesCommitted(s *ProbeResult) bool {
+	if !m.committed() || m.Roster == nil {
+		return false
+	}
+	now := m.status(s)
+	return (now == IsCommitted || now == IsReleased) && s.Answer.Roster.Equal(m.Roster)
+}
+
+// allStarted reports whether a list has all members of this agent's roster, and all others as started.
+// An etcd that is still replaying its log does not have such a list.
+func (m Machine) allStarted(list []Member) bool {
+	for _, p := range m.Plan.Members {
+		i := slices.IndexFunc(list, func(l Member) bool { return l.ID == p.ID })
+		inRoster := m.Roster == nil || m.Roster.Disk(p.ID) != ""
+		if i < 0 || inRoster && p.ID != m.Plan.Self && !list[i].Started {
+			return false
+		}
+	}
+	return true
+}
+
+// listKey is a list of members as text; never empty.
+func listKey(list []Member) string {
+	var b strings.Builder
+	b.WriteString("list")
+	for _, l := range list {
+		b.WriteString(" " + l.ID + plusMinus(l.Started))
+	}
+	return b.String()
+}
+
+// status returns what a probe result of a member means.
+func (m Machine) status(s *ProbeResult) PeerStatus {
+	switch s.Kind {
+	case Agent:
+		return m.agent(s.Peer, &s.Answer)
+	case Etcd:
+		return m.etcd(s)
+	case Garbage:
+		return Unknown
+	case NoAnswer:
+	}
+	return Unreachable
+}
+
+func (m Machine) agent(asked string, a *Answer) PeerStatus {
+	switch {
+	case a.MemberID != asked && !m.otherID(asked, a):
+		return WrongMember
+	case a.Digest != m.Plan.Digest:
+		return OtherPlan
+	case a.State == Waiting:
+		return IsWaiting
+	case a.State == Prepared:
+		return IsPrepared
+	case a.State == Committed:
+		return IsCommitted
+	case a.State == Released:
+		return IsReleased
+	}
+	return Unknown
+}
+
+// otherID reports whether the agent belongs to the right member but with another ID: with
+// another token, all IDs are different.
+func (m Machine) otherID(asked string, a *Answer) bool {
+	if a.Digest == m.Plan.Digest {
+		return false
+	}
+	want := slices.IndexFunc(m.Plan.Members, func(x Member) bool { return x.ID == asked })
+	got := slices.IndexFunc(a.Members, func(x Member) bool { return x.ID == a.MemberID })
+	return want >= 0 && got >= 0 && slices.Equal(m.Plan.Members[want].PeerURLs, a.Members[got].PeerURLs)
+}
+
+// etcd classifies the answer of an etcd. It relies on positive evidence only, because a member that is
+// listed as not started may still have run.
+func (m Machine) etcd(s *ProbeResult) PeerStatus {
+	if !m.committed() || s.ClusterID != m.ClusterID {
+		return OtherCluster
+	}
+	published, listed := false, false
+	for _, l := range s.Members {
+		if l.ID != m.Plan.Self {
+			published = published || l.Started
+			continue
+		}
+		if l.Started {
+			return Started
+		}
+		listed = true
+	}
+	switch {
+	case listed:
+		return Unstarted
+	case published:
+		return Removed
+	}
+	return Inconclusive
+}
+
+// own returns what answers at this member's own URL. A bootstrap needs it only for messages, because
+// the proposals of the others prove that they reach this run there.
+func (m Machine) own() PeerStatus {
+	s := &m.self
+	if s.Kind == Agent && s.Answer.MemberID == m.Plan.Self {
+		if s.Answer.Nonce == m.Nonce {
+			return ThisRun
+		}
+		return Duplicate
+	}
+	own := *s
+	own.Peer = m.Plan.Self
+	return m.status(&own)
+}
+
+// ProbesSelf reports whether each round must ask at this member's own URL. Before the release, the
+// proposals of the others prove who answers there, so it is not needed if this run or nobody answered
+// last. After the release, a copy of this disk must not be missed. It is also needed while an etcd
+// runs, which may be this very member.
+func (m Machine) ProbesSelf() bool {
+	known := m.own() == ThisRun || m.self.Cause == CauseNotAwaited
+	return !known || m.State == Released || slices.ContainsFunc(m.peers, func(k peerState) bool { return k.last.Kind == Etcd })
+}
+
+// proposal is the roster that this agent would commit to. For each member that is not left out, it has
+// the disk and the run that answered at the member's URL. It is nil while one of them is missing.
+func (m Machine) proposal() []ProposalEntry {
+	if m.State != Prepared {
+		return nil
+	}
+	p := make([]ProposalEntry, 0, len(m.Plan.Members))
+	for _, member := range m.Plan.Members {
+		if slices.Contains(m.Without, member.Name) {
+			continue
+		}
+		entry := ProposalEntry{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
+		if member.ID != m.Plan.Self {
+			entry.Disk, entry.Nonce = m.reached(member.ID)
+		}
+		if entry.Disk == "" {
+			return nil
+		}
+		p = append(p, entry)
+	}
+	return p
+}
+
+// reached returns the disk and the run at a member's URL; "" if there is none to
+// propose.
+func (m Machine) reached(id string) (disk roster.DiskID, nonce string) {
+	for i := range m.peers {
+		k := &m.peers[i]
+		if k.member.ID != id {
+			continue
+		}
+		a := &k.last.Answer
+		switch m.status(&k.last) {
+		case IsPrepared:
+			return a.Disk, a.Nonce
+		case IsCommitted:
+			return a.Roster.Disk(id), a.Nonce
+		case OtherCluster:
+			return m.bootstrapDisk(id, k.last.ClusterID), ""
+		case Unreachable, Unknown, WrongMember, OtherPlan, IsWaiting, IsReleased, Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
+		}
+	}
+	return "", ""
+}
+
+// bootstrapDisk returns the disk of a member whose etcd was started on a pending seed. It recognises
+// that etcd by the cluster ID of a roster that this agent has proposed, or that a peer is committed
+// to.
+func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
+	if m.proposed != nil && text(m.proposed.ClusterID(m.Plan.Digest)) == cluster {
+		return m.proposed.Disk(id)
+	}
+	for i := range m.peers {
+		s := &m.peers[i].last
+		if m.status(s) == IsCommitted && text(s.Answer.Roster.ClusterID(m.Plan.Digest)) == cluster {
+			return s.Answer.Roster.Disk(id)
+		}
+	}
+	return ""
+}
+
+// agreed is rule 1 of the protocol for one peer: it is prepared and proposes the same roster as this
+// agent, or it is committed to that roster.
+func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
+	switch m.status(&k.last) {
+	case IsPrepared:
+		return slices.Equal(k.last.Answer.Proposal, p)
+	case IsCommitted:
+		return k.last.Answer.Roster.Equal(r)
+	case OtherCluster:
+		return k.last.ClusterID == text(r.ClusterID(m.Plan.Digest))
+	case Unreachable, Unknown, WrongMember, OtherPlan, IsWaiting, IsReleased, Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
+	}
+	return false
+}
+
+// View returns the current view.
+func (m Machine) View() View {
+	v := View{
+		Plan: m.Plan, State: m.State, Disk: m.Disk, Roster: m.Roster, ClusterID: m.ClusterID,
+		Fresh: m.fresh, Self: m.own(), SelfLast: m.self, Peers: make([]PeerView, len(m.peers)),
+	}
+	p := m.proposal()
+	if p != nil {
+		v.Roster = rosterOf(p)
+		v.ClusterID = text(v.Roster.ClusterID(m.Plan.Digest))
+	}
+	for i := range m.peers {
+		k := &m.peers[i]
+		v.Peers[i] = PeerView{
+			Member: k.member, Status: m.status(&k.last), LeftOut: slices.Contains(m.Without, k.member.Name),
+			Agreed: p != nil && m.agreed(k, p, v.Roster), Committed: k.committed, StableList: k.stable, Last: k.last,
+		}
+		if v.Peers[i].Status == OtherCluster && m.State == Prepared {
+			v.Peers[i].Counted = m.bootstrapDisk(k.member.ID, k.last.ClusterID) != ""
+		}
+	}
+	return v
+}
+
+// Answer is what this agent tells a peer that asks.
+func (m Machine) Answer() Answer {
+	a := Answer{
+		Format: Format, Digest: m.Plan.Digest, MemberID: m.Plan.Self, Nonce: m.Nonce, State: m.State,
+		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn,
+		Members: m.Plan.Members, Content: sanitize(m.Plan.Content), LogPosition: m.LogPosition, Restore: m.Restore,
+	}
+	if badText(a.Restore.Snapshot) { // a file may have any name, and peers would drop the whole answer
+		a.Restore.Snapshot = ""
+	}
+	if m.committed() {
+		a.ClusterID, a.Roster = m.ClusterID, m.Roster
+	}
+	return a
+}
+
+// String lists everything that the machine knows. Equal machines have equal text. Only tests call it.
+func (m Machine) String() string {
+	var b strings.Builder
+	put := func(words ...string) {
+		for _, w := range words {
+			b.WriteString(w)
+			b.WriteByte(' ')
+		}
+	}
+	put(m.Nonce, m.Plan.Digest, string(m.State), string(m.Disk), m.ClusterID, plusMinus(m.fresh), m.own().String())
+	for _, s := range m.proposed {
+		put(string(s.Disk))
+	}
+	for i := range m.peers {
+		k := &m.peers[i]
+		a := &k.last.Answer
+		put("/", k.member.ID, m.status(&k.last).String(), plusMinus(k.committed), plusMinus(k.stable), k.list, k.since.String(), k.last.ClusterID)
+		put(a.Nonce, string(a.Disk), a.ClusterID)
+		for _, s := range a.Proposal {
+			put(s.Member, string(s.Disk), s.Nonce)
+		}
+		for _, s := range a.Roster {
+			put(string(s.Disk))
+		}
+	}
+	return b.String()
+}
+
+func plusMinus(yes bool) string {
+	if yes {
+		return "+"
+	}
+	return "-"
+}

@@ -1,0 +1,542 @@
+package barrier
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/roster"
+)
+
+// Disk IDs for tests, in the form that the protocol requires.
+var (
+	diskA = roster.DiskID(strings.Repeat("a", 32))
+	diskB = roster.DiskID(strings.Repeat("b", 32))
+	diskC = roster.DiskID(strings.Repeat("c", 32))
+	diskX = roster.DiskID(strings.Repeat("e", 32))
+)
+
+func trio() Plan {
+	return Plan{Digest: "d", Self: "a1", Members: []Member{
+		{ID: "a1", Name: "a", PeerURLs: []string{"http://192.0.2.1:2380"}},
+		{ID: "b1", Name: "b", PeerURLs: []string{"http://192.0.2.2:2380"}},
+		{ID: "c2", Name: "c", PeerURLs: []string{"http://192.0.2.3:2380"}},
+	}}
+}
+
+func abc(a, b, c roster.DiskID) roster.Roster {
+	return roster.Roster{{Member: "a1", Disk: a}, {Member: "b1", Disk: b}, {Member: "c2", Disk: c}}
+}
+
+func allThree() roster.Roster { return abc(diskA, diskB, diskC) }
+
+// proposed is a proposal of allThree with the given runs.
+func proposed(a, b, c string) []ProposalEntry {
+	return []ProposalEntry{
+		{Seat: roster.Seat{Member: "a1", Disk: diskA}, Nonce: a},
+		{Seat: roster.Seat{Member: "b1", Disk: diskB}, Nonce: b},
+		{Seat: roster.Seat{Member: "c2", Disk: diskC}, Nonce: c},
+	}
+}
+
+func start(state State) Start {
+	s := Start{Nonce: "me", Plan: trio(), State: state}
+	if state != Waiting {
+		s.Disk = diskA
+	}
+	if state == Committed || state == Released {
+		s.Roster = allThree()
+	}
+	return s
+}
+
+func agentAt(id, nonce string, state State) ProbeResult {
+	a := Answer{Format: Format, Digest: "d", MemberID: id, Nonce: nonce, State: state}
+	if state != Waiting {
+		a.Disk = allThree().Disk(id)
+	}
+	if state == Committed || state == Released {
+		a.Roster = allThree()
+		a.ClusterID = text(a.Roster.ClusterID("d"))
+	}
+	return ProbeResult{Peer: id, Kind: Agent, Answer: a}
+}
+
+func proposing(s ProbeResult, p []ProposalEntry) ProbeResult {
+	s.Answer.Proposal = p
+	return s
+}
+
+func committedTo(s ProbeResult, r roster.Roster) ProbeResult {
+	s.Answer.Roster, s.Answer.Disk = r, r.Disk(s.Answer.MemberID)
+	return s
+}
+
+func mine() string { return text(allThree().ClusterID("d")) }
+
+func etcdAt(id, cluster string, listed ...Member) ProbeResult {
+	return ProbeResult{Peer: id, Kind: Etcd, ClusterID: cluster, Members: listed}
+}
+
+func unreachable(id string) ProbeResult { return ProbeResult{Peer: id} }
+
+func withDigest(s ProbeResult, digest string) ProbeResult {
+	s.Answer.Digest = digest
+	return s
+}
+
+func withMember(s ProbeResult, id string) ProbeResult {
+	s.Answer.MemberID = id
+	return s
+}
+
+func round(peers ...ProbeResult) Round { return Round{Peers: peers} }
+
+// TestStatus: what one probe result of b means for a, whose disk is committed.
+func TestStatus(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		s    ProbeResult
+		want PeerStatus
+	}{
+		{"silence", unreachable("b1"), Unreachable},
+		{"garbage", ProbeResult{Peer: "b1", Kind: Garbage}, Unknown},
+		{"waiting", agentAt("b1", "n", Waiting), IsWaiting},
+		{"prepared", agentAt("b1", "n", Prepared), IsPrepared},
+		{"committed", agentAt("b1", "n", Committed), IsCommitted},
+		{"released", agentAt("b1", "n", Released), IsReleased},
+		{"a state of the future", agentAt("b1", "n", "dancing"), Unknown},
+		{"another plan", withDigest(agentAt("b1", "n", Committed), "x"), OtherPlan},
+		{"another member", withMember(agentAt("b1", "n", Committed), "c2"), WrongMember},
+		{"myself behind a load balancer", withMember(agentAt("b1", "me", Waiting), "a1"), WrongMember},
+		{"etcd before its first election", etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1"}, Member{ID: "c2"}), Unstarted},
+		{"etcd that lists nobody yet", etcdAt("b1", mine()), Inconclusive},
+		{"etcd, I am not started", etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1", Started: true}), Unstarted},
+		{"etcd, I am started", etcdAt("b1", mine(), Member{ID: "b1", Started: true}, Member{ID: "a1", Started: true}), Started},
+		{"etcd, I am not listed", etcdAt("b1", mine(), Member{ID: "b1", Started: true}, Member{ID: "c2"}), Removed},
+		{"etcd, I am not listed, nobody has published", etcdAt("b1", mine(), Member{ID: "b1"}), Inconclusive},
+		{"another cluster", etcdAt("b1", "c9", Member{ID: "a1", Started: true}), OtherCluster},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			m := NewMachine(start(Committed)).Observe(round(tt.s, unreachable("c2")), 0)
+			if got := m.View().Peers[0].Status; got != tt.want {
+				t.Errorf("got %v, want %v", got, tt.want)
+			}
+		})
+	}
+}
+
+// TestStatusUncommitted: for a disk that is not committed, every etcd only counts as running.
+func TestStatusUncommitted(t *testing.T) {
+	for _, state := range []State{Waiting, Prepared} {
+		m := NewMachine(start(state)).Observe(round(etcdAt("b1", mine(), Member{ID: "a1"}), unreachable("c2")), 0)
+		if got := m.View().Peers[0].Status; got != OtherCluster {
+			t.Errorf("%s: %v", state, got)
+		}
+	}
+}
+
+// TestOtherToken: with another token all IDs are different; the URLs identify the member.
+func TestOtherToken(t *testing.T) {
+	s := withMember(withDigest(agentAt("b1", "n", Waiting), "x"), "f9")
+	s.Answer.Members = []Member{{ID: "f9", Name: "b", PeerURLs: []string{"http://192.0.2.2:2380"}}}
+	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != OtherPlan {
+		t.Errorf("at its URL: %v", got)
+	}
+	s.Answer.Members[0].PeerURLs[0] = "http://192.0.2.3:2380"
+	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != WrongMember {
+		t.Errorf("at another's URL: %v", got)
+	}
+	// An agent never reports this: its own member is not in its plan, or its URL is another one
+	// under the same digest.
+	s.Answer.Members[0].ID = "f8"
+	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != WrongMember {
+		t.Errorf("not in its own plan: %v", got)
+	}
+	s.Answer.Members = []Member{{ID: "f9", Name: "b", PeerURLs: []string{"http://192.0.2.2:2380"}}}
+	if got := NewMachine(start(Waiting)).Observe(round(withDigest(s, "d")), 0).View().Peers[0].Status; got != WrongMember {
+		t.Errorf("another ID under one digest: %v", got)
+	}
+}
+
+// TestSelf: what answers at this member's own URL.
+func TestSelf(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		s    ProbeResult
+		want PeerStatus
+	}{
+		{"this run", agentAt("a1", "me", Waiting), ThisRun},
+		{"this run, before it planned again", withDigest(agentAt("a1", "me", Waiting), "old"), ThisRun},
+		{"another run", agentAt("a1", "other", Committed), Duplicate},
+		{"another member", agentAt("b1", "n", Waiting), WrongMember},
+		{"nothing", unreachable("a1"), Unreachable},
+		{"garbage", ProbeResult{Peer: "a1", Kind: Garbage}, Unknown},
+		{"etcd of mine", etcdAt("a1", mine(), Member{ID: "a1"}), Unstarted},
+		{"etcd of mine, which is me", etcdAt("a1", mine(), Member{ID: "a1", Started: true}), Started},
+		{"etcd of others", etcdAt("a1", "c9"), OtherCluster},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			v := NewMachine(start(Committed)).Observe(Round{Self: tt.s}, 0).View()
+			if v.Self != tt.want || v.SelfLast.Kind != tt.s.Kind {
+				t.Errorf("got %v (%v), want %v", v.Self, v.SelfLast.Kind, tt.want)
+			}
+		})
+	}
+}
+
+// TestProposal: the roster that a prepared disk would be committed to.
+func TestProposal(t *testing.T) {
+	b, c := agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)
+	for _, tt := range []struct {
+		name    string
+		without []string
+		b, c    ProbeResult
+		want    []ProposalEntry
+	}{
+		{"all prepared", nil, b, c, proposed("me", "nb", "nc")},
+		{"one waits", nil, b, agentAt("c2", "nc", Waiting), nil},
+		{"one is silent", nil, b, unreachable("c2"), nil},
+		{"one is released", nil, b, agentAt("c2", "nc", Released), nil},
+		{"one has another plan", nil, b, withDigest(c, "x"), nil},
+		{"one is bound", nil, b, agentAt("c2", "nc", Committed), proposed("me", "nb", "nc")},
+		{"an unknown etcd", nil, b, etcdAt("c2", "c9"), nil},
+		{"an etcd of the roster that a peer is bound to", nil, agentAt("b1", "nb", Committed), etcdAt("c2", mine()), proposed("me", "nb", "")},
+		{"one left out", []string{"c"}, b, unreachable("c2"), proposed("me", "nb", "")[:2]},
+		{"one left out that answers", []string{"c"}, b, c, proposed("me", "nb", "")[:2]},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := start(Prepared)
+			s.Without = tt.without
+			m := NewMachine(s).Observe(round(tt.b, tt.c), 0)
+			if got := m.Answer().Proposal; !slices.Equal(got, tt.want) {
+				t.Errorf("got %v, want %v", got, tt.want)
+			}
+			if v := m.View(); (v.Roster == nil) != (tt.want == nil) || v.Roster != nil && v.ClusterID != text(v.Roster.ClusterID("d")) {
+				t.Errorf("view: roster %v, cluster %s", v.Roster, v.ClusterID)
+			}
+		})
+	}
+	for _, state := range []State{Waiting, Committed, Released} {
+		if p := NewMachine(start(state)).Observe(round(b, c), 0).Answer().Proposal; p != nil {
+			t.Errorf("%s proposes %v", state, p)
+		}
+	}
+}
+
+// TestAgreed: what rule 1 requires of one peer.
+func TestAgreed(t *testing.T) {
+	all := proposed("me", "nb", "nc")
+	c := proposing(agentAt("c2", "nc", Prepared), all)
+	for _, tt := range []struct {
+		name string
+		b    ProbeResult
+		want bool
+	}{
+		{"the same", proposing(agentAt("b1", "nb", Prepared), all), true},
+		{"no proposal yet", agentAt("b1", "nb", Prepared), false},
+		{"another run of mine", proposing(agentAt("b1", "nb", Prepared), proposed("other", "nb", "nc")), false},
+		{"another run of c", proposing(agentAt("b1", "nb", Prepared), proposed("me", "nb", "x")), false},
+		{"one seat less", proposing(agentAt("b1", "nb", Prepared), all[:2]), false},
+		{"bound to it", agentAt("b1", "nb", Committed), true},
+		{"bound to another", committedTo(agentAt("b1", "nb", Committed), abc(diskX, diskB, diskC)), false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			v := NewMachine(start(Prepared)).Observe(round(tt.b, c), 0).View()
+			if v.Peers[0].Agreed != tt.want || !v.Peers[1].Agreed {
+				t.Errorf("b %t, c %t", v.Peers[0].Agreed, v.Peers[1].Agreed)
+			}
+		})
+	}
+}
+
+// TestEtcdOfProposedRosterCounts: an etcd of a bootstrap that I propose, or to which a peer is committed.
+func TestEtcdOfProposedRosterCounts(t *testing.T) {
+	b, c := agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)
+	whole := NewMachine(start(Prepared)).Observe(round(b, c), 0)
+	view := func(m Machine, peers ...ProbeResult) PeerView { return m.Observe(round(peers...), 0).View().Peers[0] }
+	if p := view(whole, etcdAt("b1", mine()), c); !p.Counted || !p.Agreed {
+		t.Errorf("of my last proposal: %+v", p)
+	}
+	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), c); p.Counted {
+		t.Error("of a birth that nobody has told of")
+	}
+	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Committed)); !p.Counted || !p.Agreed {
+		t.Errorf("of the birth that c is bound to: %+v", p)
+	}
+	if p := view(whole, etcdAt("b1", "c9"), c); p.Counted || p.Agreed {
+		t.Error("of another birth")
+	}
+	if p := view(NewMachine(start(Prepared)), etcdAt("b1", "c9"), agentAt("c2", "nc", Committed)); p.Counted || p.Agreed {
+		t.Error("of another birth than the one that c is bound to")
+	}
+	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Released)); p.Counted {
+		t.Error("of the birth that c is released under: nothing is counted then")
+	}
+	// The proposal is made as soon as the disk has its ID: peers get it.
+	fresh := NewMachine(start(Waiting)).Observe(round(b, c), 0).Prepare(diskA)
+	if fresh.Answer().Proposal == nil {
+		t.Fatal("nothing is proposed")
+	}
+	if p := view(fresh, etcdAt("b1", mine()), c); !p.Counted {
+		t.Error("of the proposal that was made by the disk's own ID")
+	}
+	// With another plan, everything known about the peers is gone.
+	other := trio()
+	other.Digest = "e"
+	if p := whole.Replan(other).Observe(round(etcdAt("b1", mine()), withDigest(c, "e")), 0).View().Peers[0]; p.Counted {
+		t.Error("of a proposal for another plan")
+	}
+}
+
+// TestCommitted: the result of a sequence of probe results of b.
+func TestCommitted(t *testing.T) {
+	c, r := agentAt("b1", "1", Committed), agentAt("b1", "1", Released)
+	for _, tt := range []struct {
+		name string
+		seen []ProbeResult
+		want bool
+	}{
+		{"waiting", []ProbeResult{agentAt("b1", "1", Waiting)}, false},
+		{"prepared", []ProbeResult{agentAt("b1", "1", Prepared)}, false},
+		{"committed", []ProbeResult{c}, true},
+		{"released", []ProbeResult{r}, true},
+		{"committed to another roster", []ProbeResult{committedTo(c, abc(diskA, diskX, diskC))}, false},
+		{"committed, then silent", []ProbeResult{c, unreachable("b1")}, true},
+		{"committed, then another disk", []ProbeResult{c, agentAt("b1", "2", Waiting)}, true},
+		{"committed, then another plan", []ProbeResult{c, withDigest(c, "x")}, true},
+		{"committed, then etcd", []ProbeResult{c, etcdAt("b1", mine())}, true},
+		{"an etcd alone", []ProbeResult{etcdAt("b1", mine())}, false},
+		{"another member", []ProbeResult{withMember(c, "c2")}, false},
+		{"another plan", []ProbeResult{withDigest(c, "x")}, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			m := NewMachine(start(Committed))
+			for _, s := range tt.seen {
+				m = m.Observe(round(s), 0)
+			}
+			if got := m.View().Peers[0].Committed; got != tt.want {
+				t.Errorf("got %t", got)
+			}
+		})
+	}
+	// Sightings before this member's own commit count, if they are of the same roster.
+	m := NewMachine(start(Prepared)).Observe(round(c, committedTo(agentAt("c2", "1", Committed), abc(diskX, diskB, diskC))),
+		0).Commit(allThree())
+	if v := m.View(); !v.Peers[0].Committed || v.Peers[1].Committed {
+		t.Errorf("after the commit: b %t, c %t", v.Peers[0].Committed, v.Peers[1].Committed)
+	}
+}
+
+// TestStableList: which lists of an etcd of this agent's cluster count.
+func TestStableList(t *testing.T) {
+	none := []Member{{ID: "a1"}, {ID: "b1"}, {ID: "c2"}}
+	some := []Member{{ID: "a1"}, {ID: "b1", Started: true}, {ID: "c2"}}
+	all := []Member{{ID: "a1"}, {ID: "b1", Started: true}, {ID: "c2", Started: true}}
+	type look struct {
+		at   time.Duration
+		list []Member
+		id   string
+	}
+	at := func(ms int, list []Member) look { return look{time.Duration(ms) * time.Millisecond, list, mine()} }
+	for _, tt := range []struct {
+		name  string
+		looks []look
+		want  bool
+	}{
+		{"once", []look{at(0, none)}, false},
+		{"twice at once", []look{at(0, none), at(999, none)}, false},
+		{"a second apart", []look{at(0, none), at(1000, none)}, true},
+		{"a second apart, with others between", []look{at(0, none), at(500, some), at(1000, none)}, false},
+		{"a second apart, from the last change on", []look{at(0, none), at(500, some), at(1500, some)}, true},
+		{"all others have published", []look{at(0, all)}, true},
+		{"an empty list", []look{at(0, nil), at(1000, nil)}, true},
+		{"another cluster between", []look{at(0, none), {500, none, "c9"}, at(1000, none)}, false},
+		{"another cluster", []look{{0, all, "c9"}, {time.Minute, all, "c9"}}, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			m := NewMachine(start(Committed))
+			for _, l := range tt.looks {
+				m = m.Observe(round(etcdAt("b1", l.id, l.list...)), l.at)
+			}
+			if got := m.View().Peers[0].StableList; got != tt.want {
+				t.Errorf("got %t", got)
+			}
+		})
+	}
+	slow := round(etcdAt("b1", at(0, none).id, none...))
+	slow.Took = RoundTime // its answers may be that old
+	if m := NewMachine(start(Committed)).Observe(round(etcdAt("b1", at(0, none).id, none...)),
+		0); m.Observe(slow, RoundTime+stableListTime/2).View().Peers[0].StableList {
+		t.Error("the duration of a round counts as time between two rounds")
+	}
+	// A member that the roster leaves out is not awaited, but must be listed.
+	s := start(Committed)
+	s.Roster = allThree()[:2]
+	left := text(s.Roster.ClusterID("d"))
+	if !NewMachine(s).Observe(round(etcdAt("b1", left, some...)), 0).View().Peers[0].StableList {
+		t.Error("one that was left out is waited for")
+	}
+	if NewMachine(s).Observe(round(etcdAt("b1", left, some[:2]...)), 0).View().Peers[0].StableList {
+		t.Error("a list of a part is whole")
+	}
+}
+
+// TestStepNeedsANewRound: no step is based on what was seen before the last one.
+func TestStepNeedsANewRound(t *testing.T) {
+	m := NewMachine(start(Waiting))
+	fresh := func(when string, want bool) {
+		t.Helper()
+		if got := m.View().Fresh; got != want {
+			t.Errorf("%s: fresh %t", when, got)
+		}
+	}
+	fresh("at first", false)
+	all := round(agentAt("b1", "1", Committed), agentAt("c2", "1", Committed))
+	m = m.Observe(all, 0)
+	fresh("after a round", true)
+	m = m.Prepare(diskA)
+	fresh("after a disk ID", false)
+	m = m.Observe(all, 0).Commit(allThree())
+	fresh("after a commit", false)
+	m = m.Observe(all, 0).Release()
+	fresh("after a release", false)
+	m = m.Observe(all, 0)
+	fresh("after a round", true)
+	m = NewMachine(start(Waiting)).Observe(all, 0).Replan(trio())
+	fresh("after a plan", false)
+	if v := m.View(); v.Peers[0].Status != Unreachable || v.Peers[0].Committed {
+		t.Errorf("a new plan remembers %v", v.Peers[0].Status)
+	}
+}
+
+// TestAnswer: the answer in each state.
+func TestAnswer(t *testing.T) {
+	b, c := agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)
+	for _, state := range []State{Waiting, Prepared, Committed, Released} {
+		s := start(state)
+		s.Without = []string{"x"}
+		a := NewMachine(s).Observe(round(b, c), 0).Answer()
+		if a.Format != 2 || a.State != state || a.MemberID != "a1" || a.Nonce != "me" || a.Digest != "d" || len(a.Members) != 3 ||
+			len(a.Without) != 1 {
+			t.Errorf("%s: %+v", state, a)
+		}
+		if (a.Disk != "") != (state != Waiting) || (a.Proposal != nil) != (state == Prepared) ||
+			(a.Roster != nil) != (state == Committed || state == Released) || (a.ClusterID != "") != (a.Roster != nil) {
+			t.Errorf("%s: %+v", state, a)
+		}
+		if a.Roster != nil && a.ClusterID != mine() {
+			t.Errorf("%s: cluster %s", state, a.ClusterID)
+		}
+		if err := a.check(); err != nil {
+			t.Errorf("%s is an answer that is not believed: %v", state, err)
+		}
+	}
+}
+
+// TestLeftOut: --without names it.
+func TestLeftOut(t *testing.T) {
+	s := start(Waiting)
+	s.Without = []string{"c"}
+	v := NewMachine(s).View()
+	if v.Peers[0].LeftOut || !v.Peers[1].LeftOut {
+		t.Errorf("%+v", v.Peers)
+	}
+}
+
+// TestFirstEdition: a seed without a roster has its cluster's ID, and no peer is committed to it.
+func TestFirstEdition(t *testing.T) {
+	s := Start{Nonce: "me", Plan: trio(), State: Committed, ClusterID: "c1"}
+	m := NewMachine(s).Observe(round(etcdAt("b1", "c1", Member{ID: "a1"}), agentAt("c2", "n", Committed)), 0)
+	if v := m.View(); v.Peers[0].Status != Unstarted || v.Peers[1].Committed || v.ClusterID != "c1" {
+		t.Errorf("%+v", v)
+	}
+}
+
+// TestMachineIsAValue: no method changes its receiver.
+func TestMachineIsAValue(t *testing.T) {
+	m := NewMachine(start(Prepared)).Observe(round(agentAt("b1", "1", Committed), agentAt("c2", "1", Prepared)), 0)
+	before := m.String()
+	_ = m.Observe(round(agentAt("b1", "2", Committed), unreachable("c2")), time.Hour)
+	_ = m.Commit(allThree())
+	_ = m.Commit(allThree()).Release()
+	_ = m.Replan(trio())
+	if after := m.String(); after != before {
+		t.Errorf("it was\n%s\nand is\n%s", before, after)
+	}
+	if m.Observe(round(agentAt("b1", "2", Committed)), 0).String() == before {
+		t.Error("the text does not show what is known")
+	}
+}
+
+func TestStatusNames(t *testing.T) {
+	if Duplicate.String() != "another run of this member" || Removed.String() != "running, does not list this member" ||
+		!IsReleased.Agrees() || OtherCluster.Agrees() || !Removed.Etcd() || ThisRun.Etcd() {
+		t.Error("standings are shifted")
+	}
+}
+
+// TestPlan: my member, and the others.
+func TestPlan(t *testing.T) {
+	p := trio()
+	p.Self = "b1"
+	if got := p.Me(); got.Name != "b" || len(got.PeerURLs) != 1 {
+		t.Errorf("I am %+v", got)
+	}
+	if others := p.Others(); len(others) != 2 || others[0].Name != "a" || others[1].Name != "c" || len(p.Members) != 3 {
+		t.Errorf("the others are %+v", others)
+	}
+	p.Self = "ff"
+	if got := p.Me(); got.ID != "ff" || got.Name != "" || len(p.Others()) != 3 {
+		t.Errorf("a stranger is %+v", got)
+	}
+}
+
+// TestMachineString: the simulation treats machines with equal text as equal, so whatever
+// changes a view or an answer must change the text.
+func TestMachineString(t *testing.T) {
+	b, all := agentAt("b1", "nb", Prepared), proposed("me", "nb", "nc")
+	elsewhere := agentAt("b1", "nb", Prepared)
+	elsewhere.Answer.Disk = diskX
+	sightings := []ProbeResult{
+		unreachable("b1"),
+		{Peer: "b1", Kind: Garbage},
+		agentAt("b1", "nb", Waiting), agentAt("b1", "n2", Waiting),
+		b, elsewhere, agentAt("b1", "n2", Prepared), proposing(b, all), proposing(b, proposed("other", "nb", "nc")), proposing(b, all[:2]),
+		withDigest(b, "x"), withMember(b, "c2"),
+		agentAt("b1", "nb", Committed), committedTo(agentAt("b1", "nb", Committed), abc(diskA, diskB, diskX)),
+		committedTo(agentAt("b1", "nb", Committed), abc(diskA, diskX, diskC)),
+		agentAt("b1", "nb", Released), committedTo(agentAt("b1", "nb", Released), abc(diskA, diskB, diskX)),
+		etcdAt("b1", mine()), etcdAt("b1", mine(), Member{ID: "a1"}), etcdAt("b1", mine(), Member{ID: "a1", Started: true}),
+		etcdAt("b1", mine(), Member{ID: "b1", Started: true}),
+		etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1", Started: true}, Member{ID: "c2", Started: true}),
+		etcdAt("b1", "c9"), etcdAt("b1", "c8", Member{ID: "a1"}),
+	}
+	c := proposing(agentAt("c2", "nc", Prepared), all)
+	var machines []Machine
+	for _, state := range []State{Waiting, Prepared, Committed, Released} {
+		machines = append(machines, NewMachine(start(state)), NewMachine(start(state)).Observe(round(unreachable("b1"), unreachable("c2")), 0))
+		for _, s := range sightings {
+			once := NewMachine(start(state)).Observe(round(s, c), time.Second)
+			machines = append(machines, once, once.Observe(round(s, c), time.Hour), once.Observe(round(s, unreachable("c2")), time.Hour),
+				once.Observe(round(unreachable("b1"), c), time.Second))
+		}
+	}
+	texts := make(map[string]string)
+	for _, m := range machines {
+		v, a := m.View(), m.Answer()
+		text := fmt.Append(nil, v.State, v.Disk, v.Roster, v.ClusterID, v.Fresh, v.Self, a.Proposal)
+		for _, p := range v.Peers {
+			reply := p.Last.Answer
+			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.Counted, p.Committed, p.StableList, reply.Nonce, reply.Disk,
+				reply.Proposal, reply.Roster)
+		}
+		known := string(text)
+		if other, ok := texts[m.String()]; ok && other != known {
+			t.Errorf("two machines are called %q:\n%s\n%s", m, other, known)
+		}
+		texts[m.String()] = known
+	}
+}

@@ -1,0 +1,203 @@
+package barrier
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+)
+
+// prober asks members for their state.
+type prober struct {
+	client
+	// selfWait is how long a complete round still waits for the answer at this member's own URL.
+	selfWait   time.Duration
+	missedSelf bool // the last round ended before this member's own URL had answered
+}
+
+// round asks every other member at the same time, and this member's own URL if last is nil.
+// Otherwise, last is what answered there before.
+func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *ProbeResult) Round {
+	ctx, cancel := context.WithTimeout(ctx, plan.RoundTime())
+	defer cancel()
+	others := plan.Others()
+	r := Round{Peers: make([]ProbeResult, len(others)), Self: ProbeResult{Peer: plan.Self, Cause: CauseNotAwaited, Detail: "no answer yet"}}
+	ask := func(m Member) ProbeResult {
+		s := p.member(ctx, m, c, plan.connectionAge(m, c.state))
+		switch {
+		case s.Cause == CauseTimeout:
+			s.Detail = "no answer within " + plan.RoundTime().String()
+		case s.Kind == Agent && s.Answer.Digest == plan.Digest:
+			s.Answer.Members = plan.Members // the peer has left them out, see planHeader
+		}
+		return s
+	}
+	own := make(chan ProbeResult, 1)
+	if last != nil {
+		own <- *last
+	} else {
+		go func() { own <- ask(plan.Me()) }()
+	}
+	var wg sync.WaitGroup
+	for i, m := range others {
+		wg.Go(func() { r.Peers[i] = ask(m) })
+	}
+	wg.Wait()
+	selfWait := p.selfWait
+	if slices.ContainsFunc(r.Peers, func(s ProbeResult) bool { return s.Kind == Etcd }) {
+		selfWait = max(selfWait, selfWaitLong)
+		if last != nil { // that etcd may be this very member, so ask at its own URL again
+			<-own
+			go func() { own <- ask(plan.Me()) }()
+		}
+	}
+	if p.missedSelf && slices.ContainsFunc(r.Peers, func(s ProbeResult) bool { return s.Kind == NoAnswer }) {
+		selfWait = max(selfWait, selfWaitLong) // it may lead to a distant machine, and there is time to find out
+	}
+	select {
+	case r.Self = <-own:
+	case <-time.After(selfWait):
+	}
+	p.missedSelf = r.Self.Cause == CauseNotAwaited
+	return r
+}
+
+// member asks at the member's peer URLs, in their order, until one answers.
+func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge time.Duration) ProbeResult {
+	switch len(m.PeerURLs) {
+	case 0:
+		return ProbeResult{Peer: m.ID, Cause: CauseOther, Detail: "it has no peer URL"}
+	case 1:
+		return p.ask(ctx, m.ID, m.PeerURLs[0], c, maxAge)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan ProbeResult, len(m.PeerURLs))
+	var unreachable ProbeResult
+	for asked, answered := 0, 0; answered < len(m.PeerURLs); {
+		var next <-chan time.Time // stays nil, which blocks, if no URL is left
+		if asked < len(m.PeerURLs) {
+			at := m.PeerURLs[asked]
+			go func() { answers <- p.ask(ctx, m.ID, at, c, maxAge) }()
+			asked++
+			next = time.After(nextURLTime)
+		}
+		select {
+		case s := <-answers:
+			if s.Kind != NoAnswer {
+				return s
+			}
+			answered++
+			if !unreachable.Busy && unreachable.Trust == Trusted { // keep a failure that says more than "unreachable"
+				unreachable = s
+			}
+		case <-next:
+		}
+	}
+	return unreachable
+}
+
+// ask probes one URL. If maxAge is not 0, a connection to an agent serves later rounds for that long.
+func (p *prober) ask(ctx context.Context, id, raw string, c announcement, maxAge time.Duration) ProbeResult {
+	s := ProbeResult{Peer: id, URL: raw}
+	u, ok := hosturl.Split(raw)
+	if !ok {
+		s.Cause, s.Detail = CauseOther, raw+" is not of the form http://host:port"
+		return s
+	}
+	header := http.Header{planHeader: {c.digest}}
+	if c.id != "" {
+		header.Set(announcementHeader, c.String())
+	}
+	session := p.begin(u, header, maxAge)
+	s.identify(ctx, session)
+	s.Addr = session.addr
+	if maxAge > 0 && (s.Kind == Agent || s.Cause == CauseTimeout) { // after a timeout, only a running handshake is left
+		session.keep()
+	} else {
+		session.close()
+	}
+	return s
+}
+
+// identify requests the state and finds out what kind of process answers.
+func (s *ProbeResult) identify(ctx context.Context, session *session) {
+	resp, err := session.get(ctx, Path)
+	switch {
+	case err != nil:
+		s.fail(err)
+	case resp.header.Get(refusedHeader) != "":
+		s.Trust = RefusesMine
+		s.Cause, s.Detail = parseRefusal(resp.body)
+	case resp.status == http.StatusOK && resp.bodyErr != nil:
+		s.Kind, s.Detail = Garbage, "answer broken off: "+sanitize(resp.bodyErr.Error())
+	case resp.status == http.StatusOK:
+		if s.Answer, err = parseAnswer(resp.body); err != nil {
+			s.Kind, s.Detail = Garbage, err.Error()
+			return
+		}
+		s.Kind, s.key = Agent, key(s.Answer.Proposal)
+	case resp.status >= http.StatusInternalServerError || resp.status == http.StatusTooManyRequests:
+		s.Cause, s.Detail = CauseOther, "it is busy: HTTP "+strconv.Itoa(resp.status)
+		s.Busy = resp.header.Get(busyHeader) != ""
+	default:
+		s.identifyEtcd(ctx, session)
+		if s.Kind == Garbage {
+			s.Detail = "HTTP " + strconv.Itoa(resp.status) + " from a process that is neither etcdinit nor etcd: " + s.Detail
+		}
+	}
+}
+
+// identifyEtcd recognizes etcd by the cluster ID header, which its peer port sends from the start.
+func (s *ProbeResult) identifyEtcd(ctx context.Context, session *session) {
+	resp, err := session.get(ctx, "/members")
+	if err != nil {
+		s.fail(err)
+		return
+	}
+	s.Kind = Garbage
+	id := headerID(resp.header, "X-Etcd-Cluster-Id")
+	if resp.status != http.StatusOK || !validID(id) {
+		s.Detail = "no cluster ID at /members"
+		return
+	}
+	var list []struct {
+		ID         uint64   `json:"id"`
+		Name       string   `json:"name"`
+		PeerURLs   []string `json:"peerURLs"`
+		ClientURLs []string `json:"clientURLs"`
+		IsLearner  bool     `json:"isLearner"`
+	}
+	if len(resp.body) > maxAnswer || json.Unmarshal(resp.body, &list) != nil || len(list) > MaxMembers {
+		s.Detail = "no list of members at /members"
+		return
+	}
+	s.Kind, s.ClusterID = Etcd, id
+	for _, m := range list {
+		s.Members = append(s.Members, Member{
+			ID: text(m.ID), Name: sanitize(m.Name), PeerURLs: sanitizeAll(m.PeerURLs), ClientURLs: sanitizeAll(m.ClientURLs),
+			Learner: m.IsLearner, Started: len(m.ClientURLs) > 0,
+		})
+	}
+	s.Version = etcdVersion(ctx, session)
+}
+
+// etcdVersion returns the server version, or "" if the request fails.
+func etcdVersion(ctx context.Context, session *session) string {
+	var v struct {
+		Server string `json:"etcdserver"`
+	}
+	resp, err := session.get(ctx, "/version")
+	if err != nil || len(resp.body) > maxVersion || json.Unmarshal(resp.body, &v) != nil {
+		return ""
+	}
+	return sanitize(v.Server)
+}
+
+// maxVersion limits the body of etcd's /version.
+const maxVersion = 4 << 10

@@ -1,0 +1,130 @@
+package barrier
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+)
+
+const (
+	// ProofTime is the time between the two checks of a proof.
+	ProofTime = time.Second
+	// adviceTime is how long the commands that withdraw a roster are still printed after a member has
+	// stopped answering. Members with the same --timeout exit one after the other.
+	adviceTime = 10 * time.Second
+)
+
+// Proof shows that no write can have been acknowledged under a roster. It holds if each member
+// answers, and so many disks were never released that the others are no quorum. A disk whose seed was
+// withdrawn counts as pending. Two checks must find the same runs.
+type Proof struct {
+	first   map[string]string // the runs that answered pending at the first check
+	since   time.Duration
+	runs    map[string]string // the same at the last check
+	last    time.Duration     // when that was
+	proven  bool
+	Missing string // why the proof fails, in words
+	// TooFew is set if all members answer, but too few disks of the roster are left to ever complete the
+	// proof.
+	TooFew bool
+}
+
+// AddRound adds a view to the proof.
+func (p *Proof) AddRound(v *View, now time.Duration) {
+	p.last = now
+	runs := make(map[string]string)
+	p.runs, p.Missing = runs, ""
+	for i := range v.Peers {
+		peer := &v.Peers[i]
+		if v.Roster.Disk(peer.Member.ID) == "" {
+			continue
+		}
+		answer := &peer.Last.Answer
+		standing := peer.Status
+		if plansAnew(peer) {
+			standing = IsWaiting
+		}
+		switch standing {
+		case IsWaiting, IsPrepared, IsCommitted:
+			unbound := answer.State == Prepared && answer.Disk == v.Roster.Disk(peer.Member.ID)
+			if unbound || answer.Roster.Equal(v.Roster) || slices.Contains(answer.Withdrawn, v.ClusterID) {
+				runs[peer.Member.ID] = answer.Nonce
+			} // or it is on another disk: the disk of the roster is lost, or on another host
+		case Unreachable, Unknown, WrongMember, OtherPlan, IsReleased, OtherCluster,
+			Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
+			p.Missing = peer.Member.Name + " is " + peer.Status.String()
+		}
+	}
+	// The disks that may have been released without this node's knowledge must be fewer than a
+	// quorum of the members, Q: of R disks in the roster, R-Q+1 pending ones, this one included,
+	// leave Q-1.
+	need := max(len(v.Roster)-(len(v.Plan.Members)/2+1)+1, 1)
+	pending := len(runs) + 1
+	p.TooFew = p.Missing == "" && pending < need
+	if p.TooFew {
+		p.Missing = fmt.Sprintf("only %d of its disks answer as pending or withdrawn, %d are needed", pending, need)
+	}
+	switch {
+	case p.Missing != "":
+		p.first, p.since, p.proven = nil, now, false
+	case p.first == nil || !maps.Equal(p.first, runs):
+		p.first, p.since, p.proven = runs, now, false
+	case now-p.since >= ProofTime:
+		p.proven = true
+	}
+}
+
+// Holds reports whether the proof is complete.
+func (p *Proof) Holds() bool { return p.proven && p.Missing == "" }
+
+// plansAnew reports that a peer has another plan, and its disk is not committed.
+func plansAnew(p *PeerView) bool {
+	return p.Status == OtherPlan && (p.Last.Answer.State == Waiting || p.Last.Answer.State == Prepared)
+}
+
+// DiskReplaced reports that a disk of the roster is no longer at its member's URL, or that its
+// member has another plan now: this roster cannot be completed.
+func DiskReplaced(v *View) bool {
+	return slices.ContainsFunc(v.Peers, func(p PeerView) bool {
+		want := v.Roster.Disk(p.Member.ID)
+		return want != "" && (p.Status.Agrees() && p.Last.Answer.Disk != want || plansAnew(&p))
+	})
+}
+
+// StillAdvises reports whether messages keep the advice of the earlier rounds. They do if members have
+// only just stopped answering, none is known to be released, and no disk of the roster has come back.
+// That is safe, because Withdraw makes its own proof.
+func (p *Proof) StillAdvises(v *View, now time.Duration) bool {
+	silent := false
+	for i := range v.Peers {
+		peer := &v.Peers[i]
+		disk := v.Roster.Disk(peer.Member.ID)
+		back := disk != "" && peer.Last.Answer.Disk == disk && p.runs[peer.Member.ID] == ""
+		if back || peer.Status == IsReleased || peer.Status.Etcd() {
+			return false
+		}
+		silent = silent || peer.Status == Unreachable && !peer.LeftOut
+	}
+	return silent && (p.Holds() || p.TooFew) && now-p.last < adviceTime
+}
+
+// Progress describes how far the proof has come. Simulations compare states by it.
+func (p *Proof) Progress() (runs map[string]string, since time.Duration, proven bool) {
+	return p.first, p.since, p.proven
+}
+
+// Host is the host of the URL at which the peer was dialled.
+func (p *PeerView) Host() string {
+	if p.Last.URL != "" {
+		return hosturl.Host(p.Last.URL)
+	}
+	return hosturl.FirstHost(p.Member.PeerURLs)
+}
+
+// SameMembers reports whether two plans have the same members.
+func SameMembers(a, b []Member) bool {
+	return slices.EqualFunc(a, b, func(x, y Member) bool { return x.ID == y.ID && x.Name == y.Name })
+}

@@ -1,0 +1,137 @@
+package barrier
+
+import (
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/roster"
+)
+
+// Kind is the kind of process that answered at a member's peer URL.
+type Kind int
+
+// The kinds.
+const (
+	NoAnswer Kind = iota // no answer, or a listener that is too busy
+	Agent                // an etcdinit
+	Etcd                 // an etcd that gave its cluster's ID
+	Garbage              // anything else, or an agent with another format
+)
+
+// ProbeResult is the result of dialing one member's own peer URL.
+type ProbeResult struct {
+	Peer string
+	Kind Kind
+	URL  string // the URL that answered, or the last one that did not
+	Addr string // remote address of the connection, if there was one
+
+	Answer    Answer   // the answer of an Agent
+	ClusterID string   // of an Etcd
+	Members   []Member // an Etcd's /members, as far as it has them
+	Version   string   // an Etcd's server version, if known
+	Cause     Cause    // NoAnswer: why
+	Detail    string   // NoAnswer, Garbage: what was seen, as a message
+	Certs     []string // findings about its certificate, as a message
+	Trust     Trust    // NoAnswer: whether certificates or TLS prevented an answer
+	Busy      bool     // NoAnswer: an agent runs there that tells nothing now; it may be joining
+
+	key string // of an Agent's proposal: each incoming request compares all peers, so it is computed only once
+}
+
+// Round is one round of probes: a probe result of every other member, and of this agent's own URL.
+type Round struct {
+	Peers []ProbeResult
+	Self  ProbeResult
+	Took  time.Duration // an answer may be as old as that
+}
+
+// PeerStatus is what a probe result means for this agent.
+type PeerStatus int
+
+// The kinds of answer at a member's URL.
+const (
+	Unreachable  PeerStatus = iota // nobody answers
+	Unknown                        // something that is neither an etcd nor an agent of this format
+	WrongMember                    // the agent of another member
+	OtherPlan                      // an agent with another plan
+	IsWaiting                      // an agent with this agent's plan whose disk is empty
+	IsPrepared                     // an agent whose disk has an ID
+	IsCommitted                    // an agent whose disk is committed to any roster
+	IsReleased                     // an agent whose etcd may start
+	OtherCluster                   // an etcd of another cluster than the one that this disk is committed to
+	Inconclusive                   // an etcd of this agent's cluster whose list proves nothing yet
+	Unstarted                      // an etcd of this agent's cluster that lists this member as not started
+	Started                        // an etcd of this agent's cluster that lists this member as started
+	Removed                        // an etcd of this agent's cluster that lists started members, but not this member
+	ThisRun                        // this very run; only at this member's own URL
+	Duplicate                      // another run with this member's ID; only at this member's own URL
+)
+
+func (s PeerStatus) String() string {
+	return [...]string{
+		"silent", "unknown", "astray", "another plan", "waiting", "prepared", "committed", "released",
+		"running", "running, lists no members yet", "running, lists this member as not started", "running, lists this member as started",
+		"running, does not list this member", "this run", "another run of this member",
+	}[s]
+}
+
+// Agrees reports whether an agent with this agent's plan answered.
+func (s PeerStatus) Agrees() bool { return s >= IsWaiting && s <= IsReleased }
+
+// Etcd reports whether an etcd answered.
+func (s PeerStatus) Etcd() bool { return s >= OtherCluster && s <= Removed }
+
+// PeerView is what is known about one peer.
+type PeerView struct {
+	Member    Member
+	Status    PeerStatus // in the last round
+	Last      ProbeResult
+	LeftOut   bool // this agent's --without names it
+	Agreed    bool // its answer in the last round is what rule 1 requires
+	Committed bool // its disk is known to be committed to this agent's roster; later answers do not change that
+	OneWay    bool // it has sent a request to this agent, but did not answer a later probe
+	Answered  bool // it has sent a request and got an answer
+	// Counted is set for an etcd that was started on a pending seed, of a roster that this agent
+	// proposes or that a peer is committed to.
+	Counted bool
+	// StableList is set if an etcd of this agent's cluster gave the same list twice, at least a second
+	// apart, or a list in which all other members have published.
+	StableList bool
+	// Contacted is set if the peer has sent a request to this agent a short while ago, even a refused
+	// one. The client's identity is not verified, and an agent that gives no answers records no
+	// requests.
+	Contacted bool
+	// Refused reports why its last requests got no answer, if etcd would refuse their certificate.
+	// The client's identity is not verified, so this is only for messages.
+	Refused string
+	// RefusedCause classifies Refused.
+	RefusedCause Cause
+}
+
+// Summary is its status in the last round, in a word or two.
+func (p *PeerView) Summary() string {
+	if p.Status == Unreachable {
+		switch p.Last.Trust {
+		case BadCert:
+			return "bad certificate"
+		case RefusesMine:
+			return "refuses this node's certificate"
+		case NoCommonTLS:
+			return "no TLS in common"
+		case Trusted:
+		}
+	}
+	return p.Status.String()
+}
+
+// View is the input of a decision.
+type View struct {
+	Plan      Plan
+	State     State
+	Disk      roster.DiskID
+	Roster    roster.Roster // committed to, or else proposed; nil while an entry is missing
+	ClusterID string        // of Roster
+	Fresh     bool          // there was a complete round since the last change of state or plan
+	Self      PeerStatus
+	SelfLast  ProbeResult // of this agent's own URL
+	Peers     []PeerView
+}

@@ -1,0 +1,145 @@
+// Package dbcopy copies the database of a running member into this node's data directory. A joining
+// node copies from a follower, which spares the leader. The package chooses that donor, and accepts
+// a copy only if its term and index belong together.
+package dbcopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Options are the settings of a copy.
+type Options struct {
+	Spec        seed.Spec // of the directory that gets the database
+	EtcdVersion string    // of the etcd that will run here; "" if unknown
+	EnableV2    bool      // the etcd here serves the v2 API
+	Connect     etcdclient.Connect
+	Dial        etcdclient.DialFunc
+	// Plan makes the seed's plan from a copied database. It fails with seed.Changed if the
+	// database does not list the new member yet.
+	Plan func(*seed.Staged) (*seed.Plan, error)
+
+	Log    *zap.Logger
+	OnWait func(progress.Wait) // may be nil
+	OnData func()              // is called whenever data arrives; may be nil
+}
+
+// retryPause is the time until a database is read again that did not list the new member.
+const retryPause = 200 * time.Millisecond
+
+// ForJoin chooses a donor, and replaces the pending seed of a new member by one with the donor's
+// database. If the stream breaks off or is damaged, it tries another donor.
+func ForJoin(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.List, o Options) (Donor, error) {
+	candidates, need := donors(ctx, cluster, list)
+	if err := o.checkNoV2(ctx, cluster, candidates); err != nil {
+		return Donor{}, err
+	}
+	var failed error
+	for range maxTries {
+		donor, err := chooseDonor(candidates, o.EtcdVersion)
+		if err != nil {
+			return donor, cmp.Or(failed, err)
+		}
+		if err = o.replaceSeed(ctx, cluster, donor, need); err == nil || !othersMayDoBetter(ctx, err) {
+			return donor, err
+		}
+		failed = err
+		o.Log.Warn("discarded an unusable database copy: trying another member",
+			zap.Stringer("from", donor.ID), zap.String("at", donor.Endpoint), zap.Error(err))
+		candidates = slices.DeleteFunc(candidates, func(d Donor) bool { return d.ID == donor.ID })
+	}
+	return Donor{}, failed
+}
+
+// replaceSeed reads one member's database into the seed.
+func (o *Options) replaceSeed(ctx context.Context, cluster etcdclient.Cluster, donor Donor, need uint64) error {
+	link, err := o.Connect([]string{donor.Endpoint}, o.Dial)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	r := reader{
+		link: link, beside: cluster, donor: donor, spec: o.Spec, log: o.Log, onWait: o.OnWait, onData: o.OnData, over: true, need: need,
+	}
+	for range maxTries {
+		var staged *seed.Staged
+		if staged, err = r.read(ctx); err != nil {
+			return err
+		}
+		var plan *seed.Plan
+		if plan, err = o.Plan(staged); err == nil {
+			return plan.Replace(ctx, o.Log)
+		}
+		if !exit.IsSeed(err, seed.Changed) {
+			return err
+		}
+		err = errors.New(err.Error()) // it is the database that is old; this directory has not changed
+		o.OnWait(progress.Wait{For: "a donor whose database lists this member", Cause: err.Error()})
+		if cause := sleep.For(ctx, retryPause); cause != nil {
+			return cause
+		}
+	}
+	return err
+}
+
+// FromSurvivor stages the database of a member whose cluster has no quorum. Nothing is written to
+// that cluster meanwhile, so the copy may take any time.
+func FromSurvivor(ctx context.Context, endpoint string, o Options) (*seed.Staged, error) {
+	link, err := o.Connect([]string{endpoint}, o.Dial)
+	if err != nil {
+		return nil, err
+	}
+	defer link.Close()
+	status, err := link.Status(ctx, endpoint)
+	if err != nil {
+		return nil, err
+	}
+	r := reader{link: link, donor: Donor{status.MemberID, endpoint, status}, spec: o.Spec, log: o.Log, onWait: o.OnWait, slow: true}
+	return r.read(ctx)
+}
+
+// LogIsShort reports whether the leader can send a new member everything faster than a database
+// can be copied. Usually it sends its log, of which etcd keeps 5000 entries. If the log begins
+// later, as after a restore, it sends its small database.
+func LogIsShort(leader etcdclient.Status, etcdVersion string) bool {
+	return !etcdconf.Older(leader.Version, etcdVersion) && leader.Committed < maxTail && leader.DBSize < shortDB &&
+		uint64(max(leader.Revision, 0)) <= leader.Committed
+}
+
+// othersMayDoBetter reports whether only that member was the problem, so that another one may
+// do better.
+func othersMayDoBetter(ctx context.Context, err error) bool {
+	if _, none := errors.AsType[NoDonorError](err); none || ctx.Err() != nil || exit.Refusal(err) != nil ||
+		errors.Is(err, errors.ErrUnsupported) {
+		return false
+	}
+	e, ok := errors.AsType[*seed.Error](err)
+	return !ok || e.Kind == seed.Invalid
+}
+
+// donors asks each voter at each of its client URLs. need is the last entry that any of them
+// knows as committed: a database that has it also has this member.
+func donors(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.List) (found []Donor, need uint64) {
+	for _, m := range list.Voters() {
+		for _, endpoint := range m.ClientURLs {
+			// localhost or a load balancer may lead to another member
+			if s, err := cluster.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
+				found, need = append(found, Donor{m.ID, endpoint, s}), max(need, s.Committed)
+				break
+			}
+		}
+	}
+	return found, need
+}

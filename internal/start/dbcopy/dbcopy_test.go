@@ -1,0 +1,297 @@
+package dbcopy
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// TestChooseGiver: a healthy follower that has applied most; the leader only if its database
+// is small; no etcd that may send a wrong database.
+func TestChooseGiver(t *testing.T) {
+	t.Parallel()
+	giver := func(id uint64, change func(*etcdclient.Status)) Donor {
+		s := etcdclient.Status{Leader: 1, Version: "3.6.1", Applied: 100, DBSize: 1 << 30}
+		if change != nil {
+			change(&s)
+		}
+		return Donor{ID: types.ID(id), Endpoint: "http://m" + strconv.FormatUint(id, 10) + ":2379", Status: s}
+	}
+	leader := giver(1, nil)
+	small := giver(1, func(s *etcdclient.Status) { s.DBSize = 1 << 20 })
+	follower := giver(2, nil)
+	ahead := giver(3, func(s *etcdclient.Status) { s.Applied = 101 })
+	sick := giver(4, func(s *etcdclient.Status) { s.Errors, s.Applied = []string{"NOSPACE"}, 200 })
+	learner := giver(5, func(s *etcdclient.Status) { s.IsLearner, s.Applied = true, 200 })
+	lost := giver(6, func(s *etcdclient.Status) { s.Leader, s.Applied = 0, 200 })
+	old := giver(7, func(s *etcdclient.Status) { s.Version = "3.5.5" })
+	ancient := giver(8, func(s *etcdclient.Status) { s.Version = "3.4.30" })
+	for _, tt := range []struct {
+		name   string
+		givers []Donor
+		here   string
+		want   uint64
+		why    string
+	}{
+		{"a follower", []Donor{leader, follower}, "", 2, ""},
+		{"the one that is ahead", []Donor{leader, follower, ahead}, "3.6.0", 3, ""},
+		{"not one that is sick, a learner, or without a leader", []Donor{sick, learner, lost, follower, leader}, "3.6.0", 2, ""},
+		{"the leader alone, large", []Donor{leader}, "", 0, "only the leader"},
+		{"the leader alone, small", []Donor{small}, "", 1, ""},
+		{"nobody", nil, "", 0, "no member is healthy enough"},
+		{"none is healthy", []Donor{sick, lost}, "", 0, "no member is healthy enough"},
+		{"an old one among them", []Donor{leader, follower, old}, "", 0, "3.5.6"},
+		{"3.4", []Donor{ancient}, "", 0, "3.5.6"},
+		{"an unknown minor", []Donor{follower, giver(9, func(s *etcdclient.Status) { s.Version = "3.99.0" })}, "", 0, "3.99.0 runs at"},
+		{"an unknown minor here", []Donor{leader, follower}, "3.99.0", 0, "3.99.0 will run here"},
+		{"3.4 here", []Donor{leader, follower}, "3.4.30", 0, "3.4.30"},
+	} {
+		got, err := chooseDonor(tt.givers, tt.here)
+		var none NoDonorError
+		if uint64(got.ID) != tt.want || (err != nil) != (tt.why != "") ||
+			err != nil && (!errors.As(err, &none) || !strings.Contains(err.Error(), tt.why)) {
+			t.Errorf("%s: %+v, %v; want %d, %q", tt.name, got, err, tt.want, tt.why)
+		}
+	}
+}
+
+// TestTail: the entries that come while the rest of a database is read and opened.
+func TestTail(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		rate       float64
+		size, read int64
+		took       time.Duration
+		over       bool
+	}{
+		{0, 10 << 30, 64 << 20, time.Second, false},
+		{300, 1_250_000_000, 64 << 20, 400 * time.Millisecond, false}, // 7.5 s and 3.75 s to open it
+		{300, 1_250_000_000, 64 << 20, time.Second, true},
+		{100, 1_250_000_000, 64 << 20, time.Second, false},
+		{1000, 1_250_000_000, 0, 0, false}, // nothing is known yet
+	} {
+		if got := predictEntries(tt.rate, tt.size, tt.read, tt.took) > maxTail; got != tt.over {
+			t.Errorf("%+v: %.0f entries", tt, predictEntries(tt.rate, tt.size, tt.read, tt.took))
+		}
+	}
+}
+
+// scripted is a member whose status changes from call to call.
+type scripted struct {
+	etcdclient.Cluster // nil: nothing else is called
+	statuses           []etcdclient.Status
+	opened             int
+	image              func() io.Reader // nil: the stream breaks off
+}
+
+func (s *scripted) Status(context.Context, string) (etcdclient.Status, error) {
+	st := s.statuses[0]
+	if len(s.statuses) > 1 {
+		s.statuses = s.statuses[1:]
+	}
+	return st, nil
+}
+
+func (s *scripted) Snapshot(context.Context) (io.ReadCloser, error) {
+	s.opened++
+	if s.image != nil {
+		return io.NopCloser(s.image()), nil
+	}
+	return nil, errors.New("the stream broke off")
+}
+
+// TestReaderBreaks: a stream that does not start, or breaks off, leaves nothing behind.
+func TestReaderBreaks(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	link := &scripted{statuses: []etcdclient.Status{{MemberID: 1, Term: 2, Applied: 10}}}
+	r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop()}
+	if _, err := r.read(t.Context()); err == nil || !strings.Contains(err.Error(), "broke off") || link.opened != 1 {
+		t.Errorf("%v after %d tries", err, link.opened)
+	}
+	if st, err := seed.Inspect(dir, ""); err != nil || st.Kind != seed.Empty || len(st.Staged)+len(st.Leftovers) > 0 {
+		t.Errorf("left behind: %+v, %v", st, err)
+	}
+}
+
+// TestReaderTerm: a database has its index and its term as two values, and a member that
+// starts from an index with another term accepts nothing. Only a term that the source had
+// before and after the read counts, and the source must stay the same member.
+func TestReaderTerm(t *testing.T) {
+	t.Parallel()
+	data := clustertest.Snapshot(t)
+	at := func(id, term, applied uint64) etcdclient.Status {
+		return etcdclient.Status{MemberID: types.ID(id), Term: term, Applied: applied}
+	}
+	for _, tt := range []struct {
+		name     string
+		statuses []etcdclient.Status // one before and one after each read; the last one stays
+		need     uint64
+		opened   int
+		why      string
+	}{
+		{"its own", []etcdclient.Status{at(1, 1, 1)}, 0, 1, ""},
+		{"one below", []etcdclient.Status{at(1, 2, 1)}, 0, maxTries, "term 2 before, 1 in the image, 2 after"},
+		{"one above", []etcdclient.Status{at(1, 0, 1)}, 0, maxTries, "term 0 before, 1 in the image, 0 after"},
+		{"it rose meanwhile, then not", []etcdclient.Status{at(1, 1, 1), at(1, 2, 1), at(1, 1, 1)}, 0, 2, ""},
+		{"another member answers afterwards", []etcdclient.Status{at(1, 1, 1), at(2, 1, 1)}, 0, 1, "member 2 answers at"},
+		{"another member answers first", []etcdclient.Status{at(2, 1, 1)}, 0, 0, "member 2 answers at"},
+		{"it applies what it must first", []etcdclient.Status{at(1, 1, 0), at(1, 1, 0), at(1, 1, 1)}, 1, 1, ""},
+		{"too many came meanwhile", []etcdclient.Status{at(1, 1, 1), at(1, 1, lateTail+2)}, 0, 1, "would send it again"},
+	} {
+		link := &scripted{statuses: tt.statuses, image: func() io.Reader { return bytes.NewReader(data) }}
+		r := reader{
+			link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: t.TempDir()}, log: zap.NewNop(), need: tt.need,
+		}
+		_, err := r.read(t.Context())
+		if (err == nil) != (tt.why == "") || err != nil && !strings.Contains(err.Error(), tt.why) || link.opened != tt.opened {
+			t.Errorf("%s: %v after %d reads, want %q after %d", tt.name, err, link.opened, tt.why, tt.opened)
+		}
+	}
+}
+
+// pause is a part of a stream that has no data and takes this long.
+type pause time.Duration
+
+func (p pause) Read([]byte) (int, error) {
+	<-time.After(time.Duration(p))
+	return 0, io.EOF
+}
+
+// silent is a member that does not answer a status request.
+type silent struct{ etcdclient.Cluster }
+
+func (silent) Status(context.Context, string) (etcdclient.Status, error) {
+	return etcdclient.Status{}, context.DeadlineExceeded
+}
+
+// TestReaderOverflow: if more entries would come than the leader keeps, the read ends early,
+// with the reason. Without the donor's own answer about them, it goes on.
+func TestReaderOverflow(t *testing.T) {
+	t.Parallel()
+	const gb, sent = 1 << 30, smallDB + 8<<20
+	busy := func(id types.ID) etcdclient.Cluster {
+		return &scripted{statuses: []etcdclient.Status{{MemberID: id, Term: 1, DBSize: gb, Applied: 100_000}}}
+	}
+	for name, tt := range map[string]struct {
+		beside etcdclient.Cluster
+		early  bool
+	}{"busy": {busy(1), true}, "another member answers": {busy(2), false}, "no answer": {silent{}, false}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			stream, dir, shown := &clustertest.Endless{}, t.TempDir(), ""
+			link := &scripted{statuses: []etcdclient.Status{{MemberID: 1, Term: 1, DBSize: gb}}, image: func() io.Reader {
+				return io.MultiReader(io.LimitReader(stream, smallDB), pause(rateTime), io.LimitReader(stream, sent-smallDB))
+			}}
+			r := reader{
+				link: link, beside: tt.beside, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop(),
+				onWait: func(w progress.Wait) { shown = w.Cause },
+			}
+			_, err := r.read(t.Context())
+			if !strings.Contains(shown, " of 1074 MB, ") || !strings.HasSuffix(shown, " left") {
+				t.Errorf("the progress was %q", shown)
+			}
+			none, _ := errors.AsType[NoDonorError](err)
+			if strings.Contains(string(none), "and the leader keeps 5000") != tt.early || (stream.Offset < sent) != tt.early {
+				t.Errorf("%v after %d bytes", err, stream.Offset)
+			}
+			if st, err := seed.Inspect(dir, ""); err != nil || len(st.Staged)+len(st.Leftovers) > 0 {
+				t.Errorf("left behind: %+v, %v", st, err)
+			}
+		})
+	}
+}
+
+// frozenMember sends a first piece, then nothing until its context ends.
+type frozenMember struct {
+	scripted
+	piece []byte
+}
+
+func (f *frozenMember) Snapshot(ctx context.Context) (io.ReadCloser, error) {
+	if f.piece == nil { // the client asks again and again
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	r, w := io.Pipe()
+	go func() {
+		_, _ = w.Write(f.piece) // the reader may have closed its end
+		<-ctx.Done()
+		_ = w.CloseWithError(ctx.Err()) // as documented
+	}()
+	return r, nil
+}
+
+// TestReaderFrozen: a stream that does not start, or stops, ends with its reason and leaves
+// nothing behind.
+func TestReaderFrozen(t *testing.T) {
+	t.Parallel()
+	data := clustertest.Snapshot(t)
+	for name, piece := range map[string][]byte{"in the middle": data[:len(data)/2], "from the start": nil} {
+		dir := t.TempDir()
+		link := &frozenMember{scripted{statuses: []etcdclient.Status{{MemberID: 1, Term: 1}}}, piece}
+		r := reader{
+			link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: dir}, log: zap.NewNop(),
+			stall: 200 * time.Millisecond,
+		}
+		if _, err := r.read(t.Context()); err == nil || !strings.Contains(err.Error(), "no progress for 200ms") {
+			t.Errorf("%s: %v", name, err)
+		}
+		if st, err := seed.Inspect(dir, ""); err != nil || len(st.Staged)+len(st.Leftovers) > 0 {
+			t.Errorf("%s: left behind: %+v, %v", name, st, err)
+		}
+	}
+}
+
+// TestOtherDonorAfterError: after an error of one member, another one may work.
+func TestOtherDonorAfterError(t *testing.T) {
+	t.Parallel()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for name, tt := range map[string]struct {
+		ctx  context.Context // of a test
+		err  error
+		want bool
+	}{
+		"broke off": {t.Context(), errors.New("unexpected EOF"), true}, "damaged": {t.Context(), &seed.Error{Kind: seed.Invalid}, true},
+		"no space": {t.Context(), &seed.Error{Kind: seed.Write}, false}, "another run": {t.Context(), &seed.Error{Kind: seed.Changed}, false},
+		"too slow": {t.Context(), NoDonorError("slow"), false}, "interrupted": {ended, errors.New("x"), false},
+		"the file system": {t.Context(), errors.ErrUnsupported, false},
+	} {
+		if got := othersMayDoBetter(tt.ctx, tt.err); got != tt.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestLogIsShort(t *testing.T) {
+	for _, tt := range []struct {
+		name           string
+		entries        uint64
+		size, revision int64
+		short          bool
+	}{
+		{"a few small entries", 10, 20 << 10, 3, true},
+		{"many entries", maxTail, 20 << 10, 3, false},
+		{"large entries", 10, shortDB, 3, false},
+		{"restored", 10, 20 << 10, 1e9, false},
+	} {
+		leader := etcdclient.Status{Committed: tt.entries, DBSize: tt.size, Revision: tt.revision}
+		if LogIsShort(leader, "") != tt.short {
+			t.Errorf("%s: a short log is %t", tt.name, !tt.short)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package dbcopy
+
+import (
+	"fmt"
+
+	"github.com/coreos/go-semver/semver"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+)
+
+const (
+	// maxTries is how often a database is read again if its term may not belong to its index,
+	// or if it does not have this member yet.
+	maxTries = 3
+	// smallDB is the size in bytes below which a copy is so quick that the write rate is not measured.
+	smallDB = 64 << 20
+	// shortDB is the size in bytes of a database that takes longer to copy than the few entries
+	// that made it. An empty one has 20 kB.
+	shortDB = 1 << 20
+	// leaderDB is the size up to which the leader is asked for its database if no other member
+	// can give it. The leader sends a larger one in the usual way.
+	leaderDB = 100 << 20
+	// maxTail is how many entries may come while a database is read and opened. etcd 3.6 keeps
+	// 5000 in the leader's log.
+	maxTail = 4000
+	// lateTail is the same limit once the database is here.
+	lateTail = 4500
+)
+
+// Donor is a member that may give its database to a joining one.
+type Donor struct {
+	ID       types.ID
+	Endpoint string
+	Status   etcdclient.Status
+}
+
+// NoDonorError says why no member gives its database to a joining one. The node still joins,
+// and the leader sends it all data.
+type NoDonorError string
+
+func (n NoDonorError) Error() string { return string(n) }
+
+// chooseDonor takes the follower that has applied most, among the healthy ones with the same
+// leader. It takes the leader only if there is no follower and the database is small.
+func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
+	var best, leader *Donor
+	for i := range candidates {
+		g := &candidates[i]
+		switch {
+		case len(g.Status.Errors) > 0 || g.Status.IsLearner || g.Status.Leader == 0:
+		case !Usable(g.Status.Version):
+			return Donor{}, NoDonorError("etcd " + g.Status.Version + " runs at " + g.Endpoint + ": only 3.5.6 and newer send a complete database")
+		case etcdconf.NewerThanKnown(g.Status.Version):
+			return Donor{}, NoDonorError("etcd " + g.Status.Version + " runs at " + g.Endpoint + ": this etcdinit does not know its database")
+		case g.Status.Leader == g.ID:
+			leader = g
+		case best == nil || g.Status.Applied > best.Status.Applied:
+			best = g
+		}
+	}
+	if etcdconf.Older(etcdHere, "3.5.0") {
+		return Donor{}, NoDonorError("etcd " + etcdHere + " will run here: only 3.5 and newer start from another member's database")
+	}
+	switch {
+	case etcdconf.NewerThanKnown(etcdHere):
+		return Donor{}, NoDonorError("etcd " + etcdHere + " will run here: this etcdinit does not know its database")
+	case best != nil:
+		return *best, nil
+	case leader == nil:
+		return Donor{}, NoDonorError("no member is healthy enough to give its database")
+	case leader.Status.DBSize > leaderDB:
+		return Donor{}, NoDonorError(fmt.Sprintf("only the leader could give its database of %d MB, which it sends anyway",
+			leader.Status.DBSize/1e6))
+	}
+	return *leader, nil
+}
+
+// Usable reports whether this version of etcd sends a database that can be used: before 3.5.6
+// its index may be wrong, and in 3.4 it has no term.
+func Usable(version string) bool {
+	v, err := semver.NewVersion(version)
+	return err == nil && v.Major == 3 && !v.LessThan(semver.Version{Major: 3, Minor: 5, Patch: 6})
+}

@@ -1,0 +1,175 @@
+package dbcopy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/report/stall"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// predictEntries predicts how many entries come while the rest of a database is read and opened.
+func predictEntries(rate float64, size, read int64, took time.Duration) float64 {
+	if read <= 0 || took <= 0 {
+		return 0
+	}
+	whole := time.Duration(float64(took) * float64(max(size, read)) / float64(read))
+	return rate * (whole + time.Duration(float64(bootTimeGB)*float64(size)/1e9)).Seconds()
+}
+
+// reader reads the database of one member.
+type reader struct {
+	link   etcdclient.Cluster
+	beside etcdclient.Cluster // for requests during the stream: a failed one on link would end it; nil if slow
+	donor  Donor
+	spec   seed.Spec
+	log    *zap.Logger
+	onWait func(progress.Wait)
+	onData func()        // is called whenever data arrives; may be nil
+	over   bool          // beside the pending seed of a joining member
+	slow   bool          // it may take as long as it needs: nothing else is written meanwhile
+	need   uint64        // the entry that the database must have applied
+	stall  time.Duration // 0: StallTime
+}
+
+// status asks the member and checks that it is still the same one: behind a load balancer
+// another member may answer, and its term says nothing about this member's database.
+func (r *reader) status(ctx context.Context) (etcdclient.Status, error) {
+	s, err := r.link.Status(ctx, r.donor.Endpoint)
+	if err == nil && s.MemberID != r.donor.ID {
+		err = fmt.Errorf("member %s answers at %s, where member %s answered before", s.MemberID, r.donor.Endpoint, r.donor.ID)
+	}
+	return s, err
+}
+
+// caughtUp waits until the member has applied what its cluster had committed before.
+func (r *reader) caughtUp(ctx context.Context) (etcdclient.Status, error) {
+	for began := time.Now(); ; {
+		s, err := r.status(ctx)
+		switch {
+		case err != nil || s.Applied >= r.need:
+			return s, err
+		case time.Since(began) > catchUpTime:
+			return s, fmt.Errorf("member %s at %s has applied entry %d of %d", r.donor.ID, r.donor.Endpoint, s.Applied, r.need)
+		}
+		if err := sleep.For(ctx, catchUpPause); err != nil {
+			return s, err
+		}
+	}
+}
+
+// read stages the member's database. etcd stores index and term one after the other, so a copy
+// may have a new index with an old term, and a member that starts from it accepts nothing.
+// Terms only rise along the log. So if the member's own term was the same before and after the
+// read, it is the right one.
+func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
+	var seen string
+	for range maxTries {
+		before, err := r.caughtUp(ctx)
+		if err != nil {
+			return nil, err
+		}
+		staged, err := r.stage(ctx, before)
+		if err != nil {
+			return nil, err
+		}
+		after, err := r.status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if before.Term == after.Term && staged.Term == after.Term {
+			if behind := after.Applied - min(after.Applied, staged.Index); !r.slow && behind > lateTail {
+				return nil, NoDonorError(fmt.Sprintf("%d entries arrived during the copy, so the leader would send it again", behind))
+			}
+			return staged, nil
+		}
+		seen = fmt.Sprintf("term %d before, %d in the image, %d after", before.Term, staged.Term, after.Term)
+		r.log.Info("the leader changed while the database was read: reading it again", zap.String("seen", seen))
+		if _, err := seed.Unstage(r.spec.DataDir, r.spec.WALDir); err != nil {
+			return nil, err
+		}
+	}
+	e := &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonTermChanges, Msg: "the raft term changed during each of three copies of the database",
+		Details: []string{exit.Detail("donor", r.donor.Endpoint), exit.Detail("last copy", seen)},
+	}
+	if r.slow {
+		e.Note = "With pre-vote: false, a member without a quorum keeps starting new terms. Nothing was changed."
+		e.Hints = []string{"use etcdinit rescue --rebirth instead"}
+	}
+	return nil, e
+}
+
+// writeRate is how many entries per second the member has applied since it had the given status. It is 0
+// if the member does not say, because read checks the number of entries again at the end.
+func (r *reader) writeRate(ctx context.Context, before etcdclient.Status, since time.Time) float64 {
+	now, err := r.beside.Status(ctx, r.donor.Endpoint)
+	if err != nil || now.MemberID != before.MemberID {
+		return 0
+	}
+	return float64(now.Applied-min(now.Applied, before.Applied)) / time.Since(since).Seconds()
+}
+
+func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Staged, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	ctx, transfer := stall.Watch(ctx, cmp.Or(r.stall, StallTime)) // if the member is gone, its client retries forever
+	defer transfer.Stop()
+	transfer.Pause()
+	pace, began := progress.NewPace(), time.Now()
+	rate, measured := 0.0, r.slow
+	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
+		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
+		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+			transfer.Progress()
+			body, err := r.link.Snapshot(ctx)
+			if err != nil {
+				return nil, 0, time.Time{}, err
+			}
+			if body = transfer.Reader(body); r.onData != nil {
+				body = progress.Reader{ReadCloser: body, OnData: r.onData}
+			}
+			return body, -1, time.Time{}, nil
+		},
+		Progress: func(read, _ int64) {
+			if !measured && read >= smallDB && time.Since(began) >= rateTime {
+				asked := time.Now()
+				rate, measured = r.writeRate(ctx, status, began), true
+				began = began.Add(time.Since(asked)) // the stream stood still, which says nothing about its speed
+			}
+			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail {
+				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would arrive while %d MB are copied (%.0f a second), and the leader keeps 5000",
+					n, status.DBSize/1e6, rate)))
+			}
+			if text, due := pace.Text(read, status.DBSize); due && r.onWait != nil {
+				r.onWait(progress.Wait{For: "the database of a member", Cause: text})
+			}
+		},
+	}, r.log)
+	if err != nil && ctx.Err() != nil && !exit.IsSeed(err, seed.Write) { // the error of the broken read does not matter
+		err = context.Cause(ctx)
+	}
+	return staged, err
+}
+
+const (
+	// bootTimeGB is the time that etcd takes to open a database, per gigabyte.
+	bootTimeGB = 3 * time.Second
+	// StallTime is how long a database may send nothing. A dead host is noticed earlier by the
+	// connection itself, a member with a hanging disk is not.
+	StallTime = stall.Limit
+	// catchUpTime is how long a member has to apply what its cluster has committed.
+	catchUpTime  = 10 * time.Second
+	catchUpPause = 100 * time.Millisecond
+	// rateTime is how long, from the start of a copy, the entries of a cluster are counted to know their rate.
+	rateTime = time.Second
+)

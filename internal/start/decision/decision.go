@@ -1,0 +1,164 @@
+// Package decision chooses an agent's next step from what the agent has observed. The choice is one
+// table, of which the first matching row wins. The package does no I/O, so the simulations run the
+// same table as the program. docs/design/decisions.md is generated from it.
+package decision
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+)
+
+// Discovered is what discovery says about a directory that has data.
+type Discovered int
+
+// What discovery has said.
+const (
+	DiscoveredUnasked Discovered = iota // it was not asked yet
+	DiscoveredNothing                   // no complete answer; a restart does not need one
+	DiscoveredSelf                      // this node has the name that is in the data
+	DiscoveredOther                     // this node has another member's name
+	DiscoveredNobody                    // the answer is complete and does not have this node
+)
+
+// Policy is what the operator has set for bootstraps.
+type Policy struct {
+	AskNobody bool      // --bootstrap-quorum=none
+	Without   []string  // the members that a roster leaves out
+	Existing  bool      // initial-cluster-state: existing in etcd's configuration
+	EtcdsList bool      // there is no discovery source, so the members are those of initial-cluster
+	IfRunning IfRunning // what an empty disk does if its cluster runs; "" is Refuse
+}
+
+// RestartCheck says how much is checked before etcd opens a directory with data.
+type RestartCheck string
+
+// The values of --restart-check. The zero value means CheckAll.
+const (
+	CheckAll   RestartCheck = "all"   // the disk and one round of the peers
+	CheckLocal RestartCheck = "local" // the disk alone
+	CheckOff   RestartCheck = "off"   // only that the data is complete, and that discovery does not contradict it
+)
+
+// Input is everything that a decision is made from.
+type Input struct {
+	Disk       Disk
+	Discovered Discovered
+	Cached     bool // an answer without this node may be cached, and there is time to ask again
+	Members    int  // the number of members in the plan; 0 while there is no plan
+	Policy     Policy
+	Unmarked   bool // its volume lacks the file that --require-mark names, and may not be mounted yet
+	Restoring  bool // the new cluster starts with a snapshot that was not read here yet
+	Asked      bool // View comes from a round after the last step
+	View       barrier.View
+	Running    Running // what the running cluster has reported on its client port
+	Restart    Restart
+	Expired    bool // --timeout has passed
+	// UnlistedCaller is set if an etcd that is not in the plan lists this node's URL.
+	UnlistedCaller bool
+	// AddedForASecond is set if NeverStarted has held that long.
+	AddedForASecond bool
+	// OwnChange is set if this run, or one that was killed, has begun to change the running cluster.
+	OwnChange bool
+}
+
+// Step is what to do next.
+type Step int
+
+// The steps.
+const (
+	StepWait           Step = iota // waits a moment and looks again
+	StepFind                       // asks discovery
+	StepOpenBarrier                // starts to answer the peers, and to ask them
+	StepProbe                      // asks the peers once, or this member's own URL
+	StepAwaitDiscovery             // waits until caches may have newer records
+	StepStage                      // reads the snapshot that the new cluster starts with
+	StepPrepare                    // gives the disk its ID
+	StepCommit                     // writes the seed, committed to the roster and marked as pending
+	StepSeedAlone                  // writes the seed without the pending marker and waits for no other member
+	StepRelease                    // removes the pending marker
+	StepPoll                       // asks the running cluster on its client port
+	StepAddLearner                 // adds this node as a learner, in place of any member with its URLs, and writes its seed
+	StepCopy                       // reads another member's database and puts it into the seed
+	StepRemoveLearner              // removes a dead learner that keeps this node out
+	StepSetAside                   // moves a seed or data aside that can never run
+	StepGiveUp                     // removes the learner, moves its seed aside, and refuses
+	StepRevoke                     // puts the pending marker back, and refuses
+	StepKeep                       // hands over the directory as it is: etcd may start
+	StepRefuse                     // changes nothing and exits with Outcome.Status
+)
+
+func (s Step) String() string {
+	return [...]string{
+		"wait", "find", "open barrier", "probe", "await records", "stage", "prepare", "commit", "seed alone", "release",
+		"consult", "admit", "feed", "clear", "set aside", "give up", "revoke", "keep", "refuse",
+	}[s]
+}
+
+// Writes reports whether a step writes to the directory.
+func (s Step) Writes() bool {
+	return s == StepPrepare || s == StepCommit || s == StepSeedAlone || s == StepAddLearner || s == StepRelease
+}
+
+// Outcome is the result of Decide.
+type Outcome struct {
+	Step   Step
+	Status exit.Status // of StepRefuse, StepRevoke and StepGiveUp
+	Rule   Rule        // the row of the table that matched
+	// Peers are the peers that the row is about: those that are missing, or those that run.
+	Peers []barrier.PeerView
+}
+
+// Row is one row of the decision table. It has a description for the documentation, and the
+// condition in code.
+type Row struct {
+	Rule   Rule
+	Step   Step
+	Status exit.Status // of a refusal, and of StepWait after the timeout
+
+	disk, peers, out string
+	when             cond
+	about            []peerCond
+}
+
+// Table is a list of rows, of which the first match decides. Tests drop and change rows.
+type Table []Row
+
+// rowOf builds a row from its description and its condition.
+func rowOf(rule Rule, disk, peers, out string,
+	when cond, step Step, status exit.Status, about ...peerCond,
+) Row {
+	return Row{Rule: rule, Step: step, Status: status, disk: disk, peers: peers, out: out, when: when, about: about}
+}
+
+// Decide is the whole decision: the first matching row.
+func Decide(in Input) Outcome { return allRows().Decide(&in) }
+
+var allRows = sync.OnceValue(NewTable) //nolint:gochecknoglobals // a table that never changes
+
+// Decide returns the outcome of the first row that matches.
+func (rows Table) Decide(in *Input) Outcome {
+	for i := range rows {
+		r := &rows[i]
+		if !r.when(in) {
+			continue
+		}
+		out := Outcome{Step: r.Step, Rule: r.Rule}
+		switch {
+		case r.Step == StepRefuse || r.Step == StepRevoke || r.Step == StepGiveUp:
+			out.Status = r.Status
+		case r.Step == StepWait && in.Expired:
+			out.Step, out.Status = StepRefuse, r.Status
+		}
+		for j := range in.View.Peers {
+			p := &in.View.Peers[j]
+			if slices.ContainsFunc(r.about, func(about peerCond) bool { return about(p, in) }) {
+				out.Peers = append(out.Peers, *p)
+			}
+		}
+		return out
+	}
+	return Outcome{Step: StepRefuse, Status: exit.Bug}
+}

@@ -1,0 +1,699 @@
+package decision
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/base/roster"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/verdict"
+)
+
+// simulation is the variable that turns the long tests on.
+const simulation = "ETCDINIT_SIMULATION"
+
+var updateTable = flag.Bool("update-table", false, "rewrite the decision table in docs/design")
+
+func abc() barrier.Plan {
+	return barrier.Plan{
+		Digest: "d", Self: "a1",
+		Members: []barrier.Member{{ID: "a1", Name: "a", PeerURLs: []string{myURL}}, {ID: "b1", Name: "b"}, {ID: "c1", Name: "c"}},
+	}
+}
+
+const myURL = "http://a:2380"
+
+func rosterFrom(a, b, c roster.DiskID) (r roster.Roster) {
+	for _, s := range []roster.Seat{{Member: "a1", Disk: a}, {Member: "b1", Disk: b}, {Member: "c1", Disk: c}} {
+		if s.Disk != "" {
+			r = append(r, s)
+		}
+	}
+	return r
+}
+
+// peerStates is every state of one peer: what it is now, what is known about it, and how its
+// roster compares to mine.
+func peerStates() []barrier.PeerView {
+	var out []barrier.PeerView
+	with := func(now barrier.PeerStatus, r roster.Roster, change ...func(*barrier.PeerView)) {
+		v := barrier.PeerView{Status: now}
+		v.Last.Answer.Roster = r
+		for _, c := range change {
+			c(&v)
+		}
+		out = append(out, v)
+	}
+	leftOut := func(v *barrier.PeerView) { v.LeftOut = true }
+	agreed := func(v *barrier.PeerView) { v.Agreed = true }
+	counted := func(v *barrier.PeerView) { v.Counted = true }
+	bound := func(v *barrier.PeerView) { v.Committed = true }
+	firm := func(v *barrier.PeerView) { v.StableList = true }
+	mine, near, far := rosterFrom("da", "db", "dc"), rosterFrom("da", "x", "dc"), rosterFrom("x", "db", "dc")
+	for now := barrier.Unreachable; now <= barrier.Removed; now++ {
+		with(now, far)
+		if !now.Etcd() {
+			with(now, far, leftOut)
+		}
+		with(now, far, bound)
+	}
+	with(barrier.IsPrepared, nil, agreed)
+	with(barrier.IsCommitted, mine, agreed)
+	with(barrier.IsCommitted, mine, bound)
+	with(barrier.IsReleased, mine)
+	with(barrier.IsReleased, mine, bound)
+	with(barrier.IsReleased, near)
+	with(barrier.OtherCluster, nil, counted)
+	with(barrier.OtherCluster, nil, counted, agreed)
+	me := []string{myURL}
+	for _, members := range [][]barrier.Member{
+		{{ID: "91", PeerURLs: me, Learner: true}},
+		{{ID: "91", PeerURLs: me, Name: "a", Learner: true}, {ID: "92", Learner: true, Started: true}, {ID: "93"}},
+		{{ID: "91", PeerURLs: me}, {ID: "92", Started: true}},
+		{{ID: "91", PeerURLs: me, Name: "a", Started: true}},
+	} {
+		with(barrier.OtherCluster, nil, func(v *barrier.PeerView) { v.Last.Members = members })
+	}
+	with(barrier.Inconclusive, nil, firm)
+	with(barrier.Unstarted, nil, firm)
+	with(barrier.Started, nil, firm)
+	return out
+}
+
+type policy struct {
+	name string
+	Policy
+}
+
+func policies() []policy {
+	return []policy{
+		{name: "all"},
+		{"none", Policy{AskNobody: true}},
+		{"existing", Policy{Existing: true}},
+		{"none, existing", Policy{AskNobody: true, Existing: true}},
+		{"without b", Policy{Without: []string{"b"}}},
+		{"without too many", Policy{Without: []string{"b", "c"}}},
+		{"without myself", Policy{Without: []string{"a"}}},
+		{"without a stranger", Policy{Without: []string{"x"}}},
+		{"join", Policy{IfRunning: Join}},
+		{"replace", Policy{IfRunning: Replace}},
+		{"existing, join", Policy{Existing: true, IfRunning: Join}},
+		{"etcd's list", Policy{EtcdsList: true}},
+		{"etcd's list, existing", Policy{EtcdsList: true, Existing: true}},
+		{"existing, none, replace", Policy{Existing: true, AskNobody: true, IfRunning: Replace}},
+	}
+}
+
+// own is everything that can answer at my own URL.
+type own struct {
+	standing barrier.PeerStatus
+	twin     bool // bound to my roster
+}
+
+func owns() (list []own) {
+	for s := barrier.Unreachable; s <= barrier.Duplicate; s++ {
+		list = append(list, own{s, false}, own{s, true})
+	}
+	return list
+}
+
+// expected is the specification, written a second time as one function instead of a table.
+func expected(in *Input) (Step, exit.Status, Rule) {
+	e := expectation{in: in, seen: make(map[barrier.PeerStatus]bool)}
+	for _, p := range in.View.Peers {
+		e.peer(&p)
+	}
+	e.all = len(in.View.Peers) == in.Members-1
+	switch in.Disk {
+	case DiskRecovering:
+		return StepRefuse, 42, RuleRecovering
+	case DiskDamaged:
+		return StepRefuse, 44, RuleDamaged
+	case DiskRemoved:
+		return e.restart()
+	case DiskUnnamed:
+		return StepRefuse, 43, RuleUnnamed
+	case DiskPackage:
+		return StepRefuse, 43, RulePackage
+	case DiskOtherToken:
+		return StepRefuse, 43, RuleOtherToken
+	case DiskUsed, DiskOurs:
+		return e.data()
+	case DiskReleased:
+		own := in.View.Self == barrier.Duplicate && len(in.View.Roster) > 0 && slices.Equal(in.View.SelfLast.Answer.Roster, in.View.Roster)
+		if e.seen[barrier.Started] || own {
+			return StepRevoke, 42, RuleContradicted
+		}
+		return StepKeep, 0, RuleHandOver
+	case DiskPending, DiskNoMetadata:
+		return e.pending()
+	case DiskJoining:
+		return e.joining()
+	case DiskEmpty, DiskPrepared:
+	}
+	return e.unbound()
+}
+
+type expectation struct {
+	in   *Input
+	seen map[barrier.PeerStatus]bool
+	all  bool // every peer is in the view
+	// the rest counts peers
+	counted, uncounted, mineReleased, myDiskReleased, waitsForMe int
+	notBound, notAgreed, notThere                                int
+	added                                                        int // etcds that list me as a learner which has not started
+	listStarted, listUnstarted                                   int // etcds that list me so
+	longest                                                      []barrier.Member
+}
+
+func (e *expectation) peer(p *barrier.PeerView) {
+	v := &e.in.View
+	e.seen[p.Status] = true
+	count := func(n *int, yes bool) {
+		if yes {
+			*n++
+		}
+	}
+	etcd := p.Status >= barrier.OtherCluster && p.Status <= barrier.Removed
+	released := p.Status == barrier.IsReleased
+	theirs := p.Last.Answer.Roster
+	seat := ""
+	for _, s := range v.Roster {
+		if s.Member == p.Member.ID {
+			seat = string(s.Disk)
+		}
+	}
+	mySeat := roster.DiskID("")
+	for _, s := range theirs {
+		if s.Member == "a1" {
+			mySeat = s.Disk
+		}
+	}
+	count(&e.counted, p.Counted)
+	count(&e.uncounted, etcd && !p.Counted)
+	for _, m := range p.Last.Members {
+		count(&e.added, etcd && !p.Counted && m.Learner && m.Name == "" && !m.Started)
+	}
+	if list := p.Last.Members; etcd && !p.Counted && len(list) > 0 { // each list begins with me
+		count(&e.listStarted, list[0].Started)
+		count(&e.listUnstarted, !list[0].Started)
+		if len(list) > len(e.longest) {
+			e.longest = list
+		}
+	}
+	count(&e.mineReleased, released && slices.Equal(theirs, v.Roster))
+	count(&e.myDiskReleased, released && mySeat == v.Disk)
+	count(&e.waitsForMe, p.Status == barrier.Unstarted && p.StableList)
+	count(&e.notBound, seat != "" && !p.Committed)
+	count(&e.notAgreed, !p.LeftOut && !p.Agreed)
+	agent := p.Status == barrier.IsWaiting || p.Status == barrier.IsPrepared || p.Status == barrier.IsCommitted
+	count(&e.notThere, !p.LeftOut && !agent)
+}
+
+func (e *expectation) wait(status exit.Status, rule Rule) (Step, exit.Status, Rule) {
+	if e.in.Expired {
+		return StepRefuse, status, rule
+	}
+	return StepWait, 0, rule
+}
+
+func (e *expectation) data() (Step, exit.Status, Rule) {
+	switch e.in.Discovered {
+	case DiscoveredUnasked:
+		return StepFind, 0, RuleDiscover
+	case DiscoveredOther:
+		return StepRefuse, 43, RuleForeignDisk
+	case DiscoveredNobody:
+		if !e.in.Asked {
+			return StepProbe, 0, RuleNobodyProbe
+		}
+		s := e.in.View.Self
+		if s == barrier.Duplicate || s > barrier.OtherCluster && s <= barrier.Removed {
+			if e.in.Cached && !e.in.Expired {
+				return StepAwaitDiscovery, 0, RuleNobodyCached
+			}
+			return StepRefuse, 43, RuleNobodyTwice
+		}
+	case DiscoveredNothing, DiscoveredSelf:
+	}
+	return e.restart()
+}
+
+func (e *expectation) restart() (Step, exit.Status, Rule) {
+	r := e.in.Restart
+	switch {
+	case r.Due:
+		return StepProbe, 0, RuleRestartAsk
+	case r.Verdict == verdict.Removed && r.Rejoin == RejoinNow:
+		return StepSetAside, 0, RuleRejoin
+	case r.Verdict == verdict.Removed && r.Rejoin == RejoinLater:
+		return e.wait(34, RuleRejoinWait)
+	case e.in.Disk == DiskRemoved:
+		return StepRefuse, 43, RuleRemovedDisk
+	case r.Verdict == verdict.Removed:
+		return StepRefuse, 43, RuleRemovedWhileDown
+	case r.Verdict == verdict.Duplicate && e.in.Cached && !e.in.Expired:
+		return StepAwaitDiscovery, 0, RuleCopyCached
+	case r.Verdict == verdict.Duplicate:
+		return StepRefuse, 43, RuleCopyRuns
+	case r.Verdict == verdict.RolledBack && r.Rejoin == RejoinNow:
+		return StepSetAside, 0, RuleRolledBackReplace
+	case r.Verdict == verdict.RolledBack:
+		return StepRefuse, 42, RuleRolledBack
+	case r.Verdict == verdict.Replaced:
+		return StepRefuse, 43, RuleClusterReplaced
+	}
+	return StepKeep, 0, RuleKeep
+}
+
+func (e *expectation) pending() (Step, exit.Status, Rule) {
+	in, second := e.in, e.in.Disk == DiskPending
+	switch {
+	case in.Policy.AskNobody && second:
+		return StepRefuse, 20, RulePendingNone
+	case in.Policy.AskNobody:
+		return StepRelease, 0, RuleFirstNone
+	case in.Discovered == DiscoveredUnasked:
+		return StepFind, 0, RuleDiscover
+	case in.Discovered == DiscoveredOther:
+		return StepRefuse, 43, RuleForeignDisk
+	case !in.Asked:
+		return StepOpenBarrier, 0, RulePendingAsk
+	case e.seen[barrier.Started]:
+		return StepRefuse, 42, RuleReplaced
+	case e.seen[barrier.Removed]:
+		return StepRefuse, 42, RuleRemoved
+	case second && e.all && e.notBound == 0:
+		return StepRelease, 0, RuleAllCommitted
+	case second && e.mineReleased > 0:
+		return StepRelease, 0, RuleReleased
+	case e.waitsForMe > 0:
+		return StepRelease, 0, RuleUnstarted
+	case e.seen[barrier.OtherCluster]:
+		return e.wait(42, RuleOtherRuns)
+	}
+	return e.wait(34, RulePendingWait)
+}
+
+func (e *expectation) unbound() (Step, exit.Status, Rule) {
+	in, v, hasID := e.in, &e.in.View, e.in.Disk == DiskPrepared
+	names := in.Policy.Without
+	minority := 2*len(names) < in.Members
+	wrong := !minority || slices.Contains(names, "a") || slices.Contains(names, "x")
+	twice := make(map[roster.DiskID]int)
+	most := 0
+	for _, s := range v.Roster {
+		twice[s.Disk]++
+		most = max(most, twice[s.Disk])
+	}
+	switch {
+	case in.Unmarked:
+		return e.wait(42, RuleUnmarked)
+	case in.Members == 0:
+		return StepFind, 0, RulePlan
+	case in.UnlistedCaller:
+		return StepRefuse, 42, RuleUnlistedCaller
+	case in.Policy.AskNobody && !in.Policy.Existing:
+		return StepSeedAlone, 0, RuleNone
+	case in.Members == 1 && !in.Policy.Existing && in.Restoring:
+		return StepStage, 0, RuleStageAlone
+	case in.Members == 1 && !in.Policy.Existing:
+		return StepSeedAlone, 0, RuleAlone
+	case wrong:
+		return StepRefuse, 20, RuleWithout
+	case !in.Asked:
+		return StepOpenBarrier, 0, RuleAsk
+	case v.Self >= barrier.OtherCluster && v.Self <= barrier.Removed:
+		return StepRefuse, 42, RuleOwnEtcd
+	case in.Policy.EtcdsList && !in.OwnChange && e.listUnstarted > 0:
+		if othersPublished := len(e.longest) < 3; e.listStarted == 0 && (in.AddedForASecond || othersPublished) {
+			return StepKeep, 0, RuleAdded
+		}
+		return e.wait(34, RuleAddedWait)
+	case e.uncounted > 0:
+		return e.running()
+	case in.Policy.Existing && in.Policy.IfRunning == "" && !in.Policy.EtcdsList:
+		return StepRefuse, 42, RuleExisting
+	case in.Policy.Existing:
+		return e.wait(34, RuleToJoin)
+	case hasID && e.myDiskReleased > 0 && e.counted > 0:
+		return e.wait(42, RuleEarly)
+	case hasID && e.myDiskReleased > 0:
+		return StepRefuse, 42, RuleCopied
+	case e.seen[barrier.IsReleased]:
+		return StepRefuse, 42, RuleBootstrappedWithout
+	case hasID && most > 1:
+		return StepRefuse, 20, RuleShared
+	case in.Restoring:
+		return StepStage, 0, RuleStage
+	case hasID && len(v.Roster) > 0 && e.all && e.notAgreed == 0:
+		return StepCommit, 0, RuleAllAgree
+	case !hasID && e.all && e.notThere == 0:
+		return StepPrepare, 0, RuleAllThere
+	}
+	return e.wait(34, RuleWait)
+}
+
+// product has every input as a number whose digits have different bases.
+type product struct {
+	peers     []barrier.PeerView
+	owns      []own
+	policies  []policy
+	rosters   []roster.Roster
+	members   []int
+	running   []Running
+	unmarked  []bool
+	restoring []bool
+
+	// at fills these in for each of some million inputs.
+	in    Input
+	plan  barrier.Plan
+	two   [2]barrier.PeerView
+	other roster.Roster
+}
+
+// wholeProduct covers bootstraps.
+func wholeProduct() *product {
+	return &product{
+		peers: peerStates(), owns: owns(), policies: policies(),
+		rosters: []roster.Roster{nil, rosterFrom("da", "db", "dc"), rosterFrom("da", "db", ""), rosterFrom("da", "db", "db")},
+		members: []int{3, 1, 0}, running: []Running{{}}, unmarked: []bool{false}, restoring: []bool{false, true},
+	}
+}
+
+// joinProduct covers running clusters: each answer of the cluster with each policy and each
+// directory, but only a few states of the peers and of this member's URL.
+func joinProduct() *product {
+	var few []barrier.PeerView
+	for _, v := range peerStates() {
+		if v.Status == barrier.Unreachable && !v.LeftOut && !v.Committed || v.Status == barrier.OtherCluster && !v.Agreed && !v.Committed ||
+			v.Status == barrier.IsReleased && v.Committed {
+			few = append(few, v)
+		}
+	}
+	return &product{
+		peers: few, owns: []own{{barrier.ThisRun, false}, {barrier.Duplicate, false}, {barrier.OtherCluster, false}}, policies: policies(),
+		rosters: []roster.Roster{nil}, members: []int{3, 1, 0}, running: runnings(), unmarked: []bool{false, false, false, true},
+		restoring: []bool{false, false, true},
+	}
+}
+
+func (p *product) size() int {
+	return len(p.peers) * len(p.peers) * len(p.owns) * len(p.policies) * len(p.rosters) * len(p.members) * len(p.running) * len(
+		p.unmarked) * len(p.restoring) * 2 * 2 * 6 * int(DiskDamaged+1)
+}
+
+// at returns input n; it is valid until the next call.
+func (p *product) at(n int) *Input {
+	if p.other == nil {
+		p.plan, p.other = abc(), rosterFrom("x", "y", "z")
+	}
+	// Few rows depend on these, so they vary along with the digits instead of multiplying the product.
+	k := n / 97
+	check := Restart{Due: k%7 == 0, Verdict: verdict.Verdict(k / 7 % int(verdict.Removed+1)), Rejoin: Rejoin(k / 42 % 3)}
+	digit := func(base int) int {
+		d := n % base
+		n /= base
+		return d
+	}
+	in := &p.in
+	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Discovered: Discovered(digit(6)), Asked: digit(2) == 0, Expired: digit(2) == 0}
+	in.Restart, in.UnlistedCaller = check, k%29 == 0
+	in.AddedForASecond, in.OwnChange = k%5 == 0, k%11 < 3
+	if in.Discovered > DiscoveredNobody {
+		in.Discovered, in.Cached = DiscoveredNobody, true
+	}
+	for i := range p.two {
+		p.two[i] = p.peers[digit(len(p.peers))]
+		p.two[i].Member = p.plan.Members[i+1]
+	}
+	o := p.owns[digit(len(p.owns))]
+	in.Policy = p.policies[digit(len(p.policies))].Policy
+	in.View = barrier.View{Plan: p.plan, Disk: "da", Roster: p.rosters[digit(len(p.rosters))], Self: o.standing, Peers: p.two[:]}
+	in.Members = p.members[digit(len(p.members))]
+	in.Running = p.running[digit(len(p.running))]
+	in.Unmarked = p.unmarked[digit(len(p.unmarked))]
+	in.Restoring = p.restoring[digit(len(p.restoring))]
+	if in.Members < 3 {
+		in.View.Peers = nil
+	}
+	in.View.SelfLast.Answer.Roster = p.other
+	if o.twin {
+		in.View.SelfLast.Answer.Roster = in.View.Roster
+	}
+	return in
+}
+
+// wrongAt compares one input; "" means correct.
+func (p *product) wrongAt(rows []Row, n int, used map[Rule]int) string {
+	in := p.at(n)
+	got := Table(rows).Decide(in)
+	step, status, rule := expected(in)
+	used[got.Rule]++
+	if got.Step == step && got.Status == status && got.Rule == rule {
+		return ""
+	}
+	return fmt.Sprintf("input %d, %+v:\ngot %v %d by %q, want %v %d by %q", n, in, got.Step, got.Status, got.Rule, step, status, rule)
+}
+
+// some visits every stride'th input. If the stride has no common factor with the size, each
+// value of each digit meets most other values.
+func (p *product) some(rows []Row, first, stride int, used map[Rule]int) (wrong string, inputs int) {
+	for n := first; n < p.size(); n += stride {
+		if wrong := p.wrongAt(rows, n, used); wrong != "" {
+			return wrong, inputs
+		}
+		inputs++
+	}
+	return "", inputs
+}
+
+// TestDecideProduct: the table decides as specified, and every row is reachable. There are
+// billions of inputs, so this visits an even sample; a larger one with ETCDINIT_SIMULATION.
+func TestDecideProduct(t *testing.T) {
+	stride := map[string]int{"": 20011, "ci": 1009, "full": 53}[os.Getenv(simulation)]
+	used := make(map[Rule]int)
+	rows := NewTable()
+	wrong, inputs := wholeProduct().some(rows, 0, stride, used)
+	if wrong != "" {
+		t.Fatal(wrong)
+	}
+	wrong, joins := joinProduct().some(rows, 0, stride/50*2+1, used)
+	if wrong != "" {
+		t.Fatal(wrong)
+	}
+	for _, r := range rows {
+		if used[r.Rule] == 0 {
+			t.Errorf("no input reaches the row %q", r.Rule)
+		}
+	}
+	t.Logf("%d inputs of %d, about running clusters %d of %d", inputs, wholeProduct().size(), joins, joinProduct().size())
+}
+
+// noticed is the first input for which a table decides wrongly, searched in finer and finer
+// samples of both products. It is "" if the table is right for all of them.
+func noticed(rows []Row) string {
+	births, joins := wholeProduct(), joinProduct()
+	for _, part := range []struct {
+		of     *product
+		stride int
+	}{{joins, 100_003}, {births, 100_003}, {joins, 4999}, {births, 4999}, {joins, 499}, {joins, 53}, {births, 499}} {
+		if wrong, _ := part.of.some(rows, 0, part.stride, make(map[Rule]int)); wrong != "" {
+			return wrong
+		}
+	}
+	return ""
+}
+
+// TestDecideMutants: the product detects each missing row, and each row with a wrong decision.
+func TestDecideMutants(t *testing.T) {
+	if os.Getenv(simulation) == "" {
+		t.Skip("it takes a minute: set " + simulation + "=ci, as bash .ci/run simulation does")
+	}
+	t.Parallel()
+	for i, r := range NewTable() {
+		if noticed(slices.Delete(NewTable(), i, i+1)) == "" {
+			t.Errorf("nobody misses the row %q", r.Rule)
+		}
+		rows := NewTable()
+		rows[i].Step = StepWait
+		if r.Step == StepWait {
+			rows[i].Step = StepRelease
+		}
+		if noticed(rows) == "" {
+			t.Errorf("nobody sees that the row %q decides %v", r.Rule, rows[i].Step)
+		}
+		if r.Status == 0 {
+			continue
+		}
+		rows = NewTable()
+		rows[i].Status++
+		if noticed(rows) == "" {
+			t.Errorf("nobody sees the status of the row %q", r.Rule)
+		}
+	}
+}
+
+// TestDecideMinority: --without may name up to a minority, for every size.
+func TestDecideMinority(t *testing.T) {
+	for members, most := range map[int]int{2: 0, 3: 1, 4: 1, 5: 2, 6: 2, 7: 3} {
+		var plan barrier.Plan
+		var view []barrier.PeerView
+		var names []string
+		for i := range members {
+			m := barrier.Member{ID: fmt.Sprintf("a%d", i), Name: fmt.Sprintf("m%d", i)}
+			plan.Members = append(plan.Members, m)
+			if i > 0 {
+				view = append(view, barrier.PeerView{Member: m, Status: barrier.IsWaiting})
+				names = append(names, m.Name)
+			}
+		}
+		plan.Self = "a0"
+		for k := range members {
+			for i := range view {
+				view[i].LeftOut = i < k
+				view[i].Status = barrier.IsWaiting
+				if i < k {
+					view[i].Status = barrier.Unreachable
+				}
+			}
+			want := StepPrepare
+			if k > most {
+				want = StepRefuse
+			}
+			in := Input{Members: members, Policy: Policy{Without: names[:k]}, Asked: true, View: barrier.View{Plan: plan, Peers: view}}
+			if got := Decide(in); got.Step != want {
+				t.Errorf("%d members, without %d: got %v (%s), want %v", members, k, got.Step, got.Rule, want)
+			}
+		}
+	}
+}
+
+// TestDecideMissingPeer: a view that lacks a peer of the plan decides nothing.
+func TestDecideMissingPeer(t *testing.T) {
+	plan := abc()
+	one := []barrier.PeerView{{Member: plan.Members[1], Status: barrier.IsPrepared, Agreed: true, Committed: true}}
+	for disk, want := range map[Disk]Rule{DiskEmpty: RuleWait, DiskPrepared: RuleWait, DiskPending: RulePendingWait} {
+		in := Input{
+			Disk: disk, Discovered: DiscoveredNothing, Members: 3, Asked: true,
+			View: barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: one},
+		}
+		if got := Decide(in); got.Rule != want {
+			t.Errorf("disk %v: %v by %q, want %q", disk, got.Step, got.Rule, want)
+		}
+	}
+}
+
+// TestDecideAbout: each row names the right peers.
+func TestDecideAbout(t *testing.T) {
+	plan := abc()
+	for _, tt := range []struct {
+		name   string
+		disk   Disk
+		b, c   barrier.PeerStatus
+		change func(b, c *barrier.PeerView)
+		want   []string
+	}{
+		{"silent", DiskEmpty, barrier.IsWaiting, barrier.Unreachable, nil, []string{"c"}},
+		{"another plan", DiskEmpty, barrier.OtherPlan, barrier.Unreachable, nil, []string{"b", "c"}},
+		{"left out", DiskEmpty, barrier.Unreachable, barrier.Unreachable, func(b, _ *barrier.PeerView) { b.LeftOut = true }, []string{"c"}},
+		{
+			"another proposal", DiskPrepared, barrier.IsPrepared, barrier.IsPrepared, func(b, _ *barrier.PeerView) { b.Agreed = true },
+			[]string{"c"},
+		},
+		{"runs", DiskEmpty, barrier.OtherCluster, barrier.Unreachable, nil, []string{"b"}},
+		{
+			"runs, and is counted", DiskPrepared, barrier.OtherCluster, barrier.IsPrepared,
+			func(b, _ *barrier.PeerView) { b.Counted, b.Agreed = true, true },
+			[]string{"c"},
+		},
+		{"released without me", DiskEmpty, barrier.IsReleased, barrier.IsWaiting, nil, []string{"b"}},
+		{"not bound", DiskPending, barrier.IsCommitted, barrier.IsCommitted, func(_, c *barrier.PeerView) { c.Committed = true }, []string{"b"}},
+		{"another cluster", DiskPending, barrier.IsCommitted, barrier.OtherCluster, nil, []string{"c"}},
+		{"unstarted", DiskPending, barrier.Unstarted, barrier.Unstarted, func(b, _ *barrier.PeerView) { b.StableList = true }, []string{"b"}},
+		{"removed", DiskPending, barrier.Removed, barrier.Unreachable, nil, []string{"b"}},
+		{"replaced", DiskPending, barrier.Unreachable, barrier.Started, nil, []string{"c"}},
+		{"contradicted", DiskReleased, barrier.Unreachable, barrier.Started, nil, []string{"c"}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			b := barrier.PeerView{Member: plan.Members[1], Status: tt.b}
+			c := barrier.PeerView{Member: plan.Members[2], Status: tt.c}
+			if tt.change != nil {
+				tt.change(&b, &c)
+			}
+			v := barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: []barrier.PeerView{b, c}}
+			out := Decide(Input{Disk: tt.disk, Discovered: DiscoveredNothing, Members: 3, Asked: true, View: v})
+			var got []string
+			for _, p := range out.Peers {
+				got = append(got, p.Member.Name)
+			}
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("%s is about %v, want %v", out.Rule, got, tt.want)
+			}
+		})
+	}
+}
+
+const (
+	tableFile  = "../../../docs/design/decisions.md"
+	tableBegin = "<!-- decision table: go test ./internal/start/decision -run TestDecideTable -update-table -->\n"
+	tableEnd   = "<!-- end of decision table -->\n"
+)
+
+func markdown() string {
+	var b strings.Builder
+	b.WriteString("| # | data dir | peers | outcome | exit status |\n|--|--|--|--|--|\n")
+	for i, r := range NewTable() {
+		status := ""
+		switch r.Step {
+		case StepRefuse, StepRevoke, StepGiveUp:
+			status = strconv.Itoa(int(r.Status))
+		case StepWait:
+			status = fmt.Sprintf("%d after the timeout", r.Status)
+		case StepKeep, StepSeedAlone:
+			status = "0"
+		case StepRelease:
+			status = "(continues as released)"
+		case StepPrepare:
+			status = "(continues as prepared)"
+		case StepCommit:
+			status = "(continues as pending)"
+		case StepAddLearner:
+			status = "(continues as joining)"
+		case StepSetAside:
+			status = "(continues as empty)"
+		case StepFind, StepOpenBarrier, StepProbe, StepAwaitDiscovery, StepStage, StepPoll, StepRemoveLearner, StepCopy:
+			status = "(continues)"
+		}
+		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, r.disk, r.peers, r.out, status)
+	}
+	return b.String()
+}
+
+// TestDecideTable: the documented table is the one in the code.
+func TestDecideTable(t *testing.T) {
+	data, err := os.ReadFile(tableFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, rest, ok := strings.Cut(string(data), tableBegin)
+	documented, after, ok2 := strings.Cut(rest, tableEnd)
+	if !ok || !ok2 {
+		t.Fatalf("%s lacks the markers of the decision table", tableFile)
+	}
+	if documented == markdown() {
+		return
+	}
+	if !*updateTable {
+		t.Fatalf("the decision table in %s is not the one that decides; run with -update-table\n%s", tableFile, markdown())
+	}
+	if err := os.WriteFile(tableFile, []byte(before+tableBegin+markdown()+tableEnd+after), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}

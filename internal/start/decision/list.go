@@ -1,0 +1,83 @@
+package decision
+
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+)
+
+// The rows about a member that an operator has added to a running cluster.
+const (
+	RuleAdded     Rule = "added by hand, etcd joins by itself"
+	RuleAddedWait Rule = "added by hand, the list may be old"
+	RuleVoterOwed Rule = "a voter was added for me, and the quorum needs it"
+)
+
+// addedRows let etcd join under an ID that has never been used. They apply only without a discovery
+// source, where the operator manages the members as with stock etcd.
+func addedRows() []Row {
+	byHand := all(on(DiskEmpty, DiskPrepared), func(in *Input) bool { return in.Policy.EtcdsList && !in.OwnChange })
+	settled := func(in *Input) bool {
+		_, ok := NeverStarted(&in.View)
+		return ok && (in.AddedForASecond || othersPublished(&in.View))
+	}
+	unstarted := func(v *barrier.PeerView, in *Input) bool {
+		me, listed := barrier.EtcdAnswer{ProbeResult: v.Last}.MemberAt(in.View.Plan.Me().PeerURLs)
+		return runs(v, in) && listed && !me.Started
+	}
+	return []Row{
+		rowOf(RuleAdded, "empty; no discovery source",
+			"each etcd that lists me has me as never started: for a second, or once where all others have published; etcdinit has not added me",
+			"etcd joins by itself under that ID; nothing is added or promoted",
+			all(byHand, settled), StepKeep, 0, runs),
+		rowOf(RuleAddedWait, "empty; no discovery source", "the same only just now, or by only some of them",
+			"wait: an etcd that lags behind or is starting has an old list",
+			all(byHand, anyPeer(unstarted)), StepWait, exit.Disagree, runs),
+	}
+}
+
+// NeverStarted returns the answer of a running etcd, if all that list this node's peer URLs have them
+// under one ID that has never started.
+func NeverStarted(v *barrier.View) (answer barrier.EtcdAnswer, ok bool) {
+	var id string
+	for i := range v.Peers {
+		this := barrier.EtcdAnswer{ProbeResult: v.Peers[i].Last}
+		me, listed := this.MemberAt(v.Plan.Me().PeerURLs)
+		if !listed || !runs(&v.Peers[i], nil) {
+			continue
+		}
+		if me.Started || ok && (me.ID != id || this.ClusterID != answer.ClusterID) {
+			return answer, false
+		}
+		if !ok || len(this.Members) > len(answer.Members) {
+			answer, id, ok = this, me.ID, true
+		}
+	}
+	return answer, ok
+}
+
+func othersPublished(v *barrier.View) bool {
+	answer, _ := NeverStarted(v)
+	return !slices.ContainsFunc(answer.Members, func(m barrier.Member) bool {
+		return !m.Started && !hosturl.Share(m.PeerURLs, v.Plan.Me().PeerURLs)
+	})
+}
+
+// quorumNeedsMe reports whether this node was added as a voter, and the voters that have started are no
+// quorum without it. Nobody can then remove it again.
+func quorumNeedsMe(in *Input) bool {
+	answer, ok := NeverStarted(&in.View)
+	me, _ := answer.MemberAt(in.View.Plan.Me().PeerURLs)
+	voters, started := 0, 0
+	for _, m := range answer.Members {
+		if !m.Learner {
+			voters++
+		}
+		if !m.Learner && m.Started {
+			started++
+		}
+	}
+	return ok && !me.Learner && me.Name == "" && started > 0 && started <= voters/2
+}

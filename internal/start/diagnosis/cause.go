@@ -1,0 +1,245 @@
+package diagnosis
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/join"
+	"github.com/etcdinit/etcdinit/internal/start/upgrade"
+)
+
+// ClusterRefused explains a request that the running cluster has refused for good. Any other error,
+// also nil, is returned as it is.
+func ClusterRefused(err error) error {
+	if _, known := errors.AsType[*etcdclient.Error](err); !known {
+		return err
+	}
+	return &exit.Error{Status: exit.Unsafe, Reason: exit.ReasonClusterRefused, Msg: "the running cluster rejected a request", Err: err}
+}
+
+const (
+	quotaHint = "set quota-backend-bytes to the value of the other members"
+	stopOther = "stop the other machine, or give this node its own name and peer URL"
+)
+
+// JoinWarnings lists what a poll could not check.
+func JoinWarnings(s *join.Status, etcd *etcdconf.Config) (warnings []exit.Message) {
+	if s.MayExceedQuota {
+		quota, _ := etcd.Quota()
+		warnings = append(warnings, exit.Message{ // without the database's size, so that it is logged only once
+			Msg:     "the cluster's database is larger than etcd's default quota",
+			Details: []string{exit.Detail("quota-backend-bytes", strconv.FormatInt(quota, 10))},
+			Note:    "With that quota, this member would make the whole cluster read-only.",
+			Hints:   []string{quotaHint},
+		})
+	}
+	if m, ok := upgrade.UntestedWarning(s.UntestedVersion); ok {
+		warnings = append(warnings, m)
+	}
+	if s.VersionUnknown {
+		warnings = append(warnings, exit.Message{
+			Msg:   "cannot check that this node's etcd can read the cluster's data, because its version is unknown",
+			Hints: []string{"set --etcd-version"},
+		})
+	}
+	return warnings
+}
+
+// hinted is a cause with hints and nothing else.
+func hinted(cause string, hints ...string) exit.Message {
+	return exit.Message{Msg: cause, Hints: hints}
+}
+
+// memberName is a member's name. A member that has not started has one only in the plan.
+func (f *Facts) memberName(m etcdclient.Member) string {
+	return cmp.Or(m.Name, f.plannedName(m.PeerURLs), "member "+m.ID.String())
+}
+
+// joinCause explains why this node cannot join now.
+func (f *Facts) joinCause() exit.Message {
+	c, me := &f.Join.Cause, f.short()
+	member, mine := f.memberName(c.Member), f.Join.Mine.ID.String()
+	switch c.Kind {
+	case join.None:
+	case join.RequestFailed:
+		return f.failedRequest(c.Err)
+	case join.OtherCluster:
+		return f.otherClusterAnswers()
+	case join.NotListed:
+		return hinted("the cluster does not list this node's learner " + f.State.MemberID.String())
+	case join.LearnerConnected:
+		return hinted("learner "+mine+" runs on another machine, and "+member+" is connected to it", stopOther)
+	case join.LearnerNotCalled:
+		return hinted("no member has connected to this node for learner " + mine + " yet")
+	case join.HasLearner:
+		return f.blockingLearners()
+	case join.VoterUnreachable:
+		return exit.Message{
+			Msg: "cannot ask " + member + " for its status", Details: []string{exit.Detail("error", c.Err.Error())},
+			Hints: []string{"start " + member + ", with --if-running=replace if its disk is lost too"},
+		}
+	case join.VoterAlarm:
+		return f.voterAlarm()
+	case join.NoLeader:
+		return hinted("no other voter reports that it is the leader")
+	case join.NotFollowing:
+		return hinted(fmt.Sprintf("member %s does not follow the leader %s", c.Status.MemberID, c.Leader.MemberID))
+	case join.Lagging:
+		return hinted(fmt.Sprintf("member %s has applied only %d of %d entries", c.Status.MemberID, c.Status.Applied, c.Leader.Committed))
+	case join.StillAnswers:
+		return exit.Message{
+			Msg: me + " still runs on another host", Hints: []string{stopOther},
+			Details: []string{exit.Detail("answers at", strings.Join(f.Join.Mine.ClientURLs, ", "))},
+		}
+	case join.NotCalling:
+		return hinted(member+" has not connected to this node",
+			member+" may still resolve "+me+" to the old host",
+			"after a power loss, its connection to the old host takes minutes to time out")
+	case join.NoMetrics:
+		return exit.Message{
+			Msg:     "cannot read the peer traffic of " + member + " from its /metrics",
+			Details: []string{exit.Detail("client URLs", strings.Join(c.Member.ClientURLs, ", "))},
+			Hints: []string{
+				"with listen-client-http-urls, set listen-metrics-urls on every member, with the same port and an address that this node can reach",
+			},
+		}
+	case join.StillSends:
+		return hinted(f.memberName(c.Sender)+" still runs on another host, and "+member+" receives data from it", stopOther)
+	case join.GracePeriod:
+		return exit.Message{
+			Msg:     fmt.Sprintf("%s is replaced after --replace-after %s", me, f.ReplaceAfter),
+			Details: []string{exit.Detail("others healthy since", c.Since.UTC().Format(time.TimeOnly)+" UTC")},
+		}
+	case join.NeedsVersion, join.EtcdTooOld, join.LastOfMinor, join.V2Keys, join.EtcdTooNew:
+		return f.versionMismatch()
+	}
+	return exit.Message{}
+}
+
+// otherClusterAnswers explains client ports that belong to another cluster than expected.
+func (f *Facts) otherClusterAnswers() exit.Message {
+	c := &f.Join.Cause
+	expected := exit.Detail("peer URL", "cluster "+c.ClusterID+" at "+c.URL)
+	if c.URL == "" {
+		expected = exit.Detail("this node was added to", "cluster "+c.ClusterID)
+	}
+	return exit.Message{
+		Msg: "another cluster answers at the members' client URLs",
+		Details: []string{
+			exit.Detail("client URLs", "cluster "+f.Join.List.ClusterID.String()+" at "+strings.Join(f.Join.Endpoints, ", ")), expected,
+		},
+		Hints: []string{"check advertise-client-urls on the members, and any proxy in front of them"},
+	}
+}
+
+// voterAlarm explains the errors in a voter's status.
+func (f *Facts) voterAlarm() exit.Message {
+	c := &f.Join.Cause
+	if len(c.Status.Alarms) == 0 {
+		return hinted(f.memberName(c.Member) + " reports " + strings.Join(c.Status.Errors, ", "))
+	}
+	alarm := c.Status.Alarms[0]
+	m := exit.Message{Msg: "the cluster has a " + string(alarm.Kind) + " alarm"}
+	if about, listed := f.Join.List.ByID(alarm.Member); listed {
+		m.Details = []string{exit.Detail("raised for", f.memberName(about))}
+	}
+	m.Hints = []string{"replace the member whose data is corrupt, then run:"}
+	if alarm.Kind == etcdclient.NoSpace {
+		m.Hints = []string{"compact and defragment the members, or raise their quota-backend-bytes, then run:"}
+	}
+	m.Commands = []string{f.Commands.Etcdctl(f.Join.Endpoints) + " alarm disarm"}
+	return m
+}
+
+// versionMismatch explains why the etcd here must not join.
+func (f *Facts) versionMismatch() exit.Message {
+	c, here := &f.Join.Cause, "etcd "+f.EtcdVersion
+	m := exit.Message{Details: []string{exit.Detail(f.memberName(c.Member), "etcd "+c.Version)}}
+	switch c.Kind {
+	case join.NeedsVersion:
+		m.Msg, m.Hints = "the version of this node's etcd is unknown, and the cluster runs etcd 3.4", []string{"set --etcd-version"}
+		m.Note = "Joining with etcd 3.6 or later would permanently crash this cluster."
+	case join.LastOfMinor:
+		m.Msg, m.Hints = here+" is older than the etcd of every other voter", []string{"install the minor version that the other voters run"}
+		m.Note = "Without the lost member the cluster has the newer version, so this node could not join."
+	case join.V2Keys:
+		m.Msg, m.Details = here+" cannot join a cluster that has keys of the v2 API", []string{exit.Detail("served by", f.memberName(c.Member))}
+		m.Hints = []string{"install etcd 3.5 here", "before an upgrade, move the clients to the v3 API and delete the v2 keys"}
+	case join.EtcdTooNew:
+		m.Msg, m.Hints = here+" is more than one minor version ahead of the cluster", []string{"install the cluster's minor version"}
+		m.Note = "A cluster is upgraded by one minor version at a time."
+	default: // join.EtcdTooOld
+		m.Msg, m.Hints = here+" is too old for a cluster of version "+c.Version, []string{"install that minor version or the next one"}
+		m.Details = []string{exit.Detail("reported by", f.memberName(c.Member))}
+	}
+	return m
+}
+
+// versionReason is the reason of a refusal for the version of the etcd here.
+func versionReason(kind join.Kind) exit.Reason {
+	switch kind {
+	case join.NeedsVersion:
+		return exit.ReasonEtcdUnknown
+	case join.V2Keys:
+		return exit.ReasonV2Keys
+	case join.EtcdTooNew:
+		return exit.ReasonEtcdTooNew
+	default: // join.EtcdTooOld or join.LastOfMinor
+		return exit.ReasonEtcdTooOld
+	}
+}
+
+// failedRequest explains a request that may succeed later.
+func (f *Facts) failedRequest(err error) exit.Message {
+	m := hinted("cannot ask the running cluster")
+	switch etcdclient.ReasonOf(err) {
+	case etcdclient.LearnerLimit:
+		return f.blockingLearners()
+	case etcdclient.Unhealthy:
+		m.Msg = "etcd changes its members only after the voters have been connected for five seconds"
+		if len(f.Join.OthersLost) > 0 {
+			m.Hints = []string{"start " + phrase.List(f.Join.OthersLost, " and ", f.memberName) + " with --if-running=replace"}
+		}
+	case etcdclient.Unreachable, etcdclient.NoQuorum:
+		for i := range f.View.Peers {
+			if down, _ := f.withoutQuorum(f.View.Peers[i].Last.Members); down && f.View.Peers[i].Status.Etcd() {
+				m.Hints = []string{
+					"too few voters answer at their peer URLs, so start the others first",
+					"if most disks are lost for good, stop etcd on every node and run on all of them:",
+				}
+				m.Commands = []string{f.Commands.Etcdinit("rescue --rebirth --dry-run")}
+			}
+		}
+	default: // the cluster has answered
+		m.Msg = "the running cluster rejected a request for now"
+	}
+	m.Details = []string{exit.Detail("error", err.Error())}
+	return m
+}
+
+// blockingLearners explains that another learner must be promoted or removed first.
+func (f *Facts) blockingLearners() exit.Message {
+	m := hinted("another learner must become a voter first")
+	for _, learner := range slices.DeleteFunc(slices.Clone(f.Join.List.Members), func(m etcdclient.Member) bool { return !m.IsLearner }) {
+		text := phrase.Member(cmp.Or(learner.Name, f.plannedName(learner.PeerURLs)), learner.ID)
+		switch learner.ID {
+		case f.Join.Mine.ID:
+			continue
+		case f.Join.DeadLearner.ID:
+			text += ", unreachable"
+			m.Hints = []string{"if the machine of that learner will not come back, run:"}
+			m.Commands = []string{f.Commands.Remove(f.Join.Endpoints, learner.ID.String())}
+		}
+		m.Details = append(m.Details, exit.Detail("learner", text))
+	}
+	return m
+}

@@ -1,0 +1,82 @@
+package diagnosis
+
+import (
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+)
+
+// certificateProblem returns what is wrong with a certificate, as the end of a sentence, and the remedy.
+func certificateProblem(cause barrier.Cause) (problem, hint string) {
+	switch cause {
+	case barrier.CauseWrongName:
+		return "is for other names", "issue peer certificates that contain the host names of the peer URLs"
+	case barrier.CauseExpired:
+		return "has expired", "renew the peer certificate, or correct the clock if the date is wrong"
+	case barrier.CauseUnknownAuthority:
+		return "is not signed by a trusted CA", "give every node the peer trusted-ca-file of the CA that signed the certificates"
+	case barrier.CauseSourceAddress:
+		return "does not cover its source address",
+			"add the members' names or addresses to the certificate, publish matching PTR records, or set peer-skip-client-san-verification"
+	default: // only the evidence describes it
+		return "is not accepted", "check the peer certificate against the peer TLS settings of every node"
+	}
+}
+
+// badCertificate is about a peer whose certificate etcd on this node would refuse.
+func badCertificate(cause barrier.Cause, detail string) Finding {
+	problem, hint := certificateProblem(cause)
+	return Finding{rank: mistake, cause: "the certificate of %s " + problem, problem: "bad certificate", example: detail, hint: hint}
+}
+
+// tlsFinding is about a peer with which the handshake fails.
+func tlsFinding(r *barrier.ProbeResult) Finding {
+	switch r.Trust {
+	case barrier.RefusesMine:
+		_, hint := certificateProblem(r.Cause)
+		return Finding{
+			rank: mistake, cause: "this node's peer certificate is refused by %s",
+			problem: "refuses this node's certificate", example: r.Detail, hint: hint,
+		}
+	case barrier.NoCommonTLS:
+		return Finding{
+			rank: mistake, cause: "the TLS handshake with %s fails", problem: "no TLS in common: " + r.Detail,
+			hint: "compare cipher-suites, tls-min-version and tls-max-version on the nodes",
+		}
+	case barrier.BadCert, barrier.Trusted:
+	}
+	return badCertificate(r.Cause, r.Detail)
+}
+
+// ownTLSFinding is about a handshake that fails at this node's own peer URL.
+func ownTLSFinding(r *barrier.ProbeResult) Finding {
+	problem, hint := certificateProblem(r.Cause)
+	return Finding{rank: mistake, cause: "this node's peer certificate " + problem, problem: "bad certificate", example: r.Detail, hint: hint}
+}
+
+// refusedHere is about a peer whose requests get no answer, because etcd would refuse its certificate.
+func refusedHere(p *barrier.PeerView) Finding {
+	found := badCertificate(p.RefusedCause, p.Refused)
+	found.problem = "its requests are refused here"
+	return found
+}
+
+// CertificateWarnings returns one warning for each kind of certificate problem among the peers. Its Msg
+// names no peer, so it stays the same when more peers turn out to have the problem.
+func CertificateWarnings(peers []barrier.PeerView) []exit.Message {
+	var groups []group
+	for i := range peers {
+		p := &peers[i]
+		if p.Last.Trust == barrier.BadCert || p.Last.Trust == barrier.RefusesMine {
+			groups = addFinding(groups, tlsFinding(&p.Last), p)
+		}
+		if p.Refused != "" {
+			groups = addFinding(groups, refusedHere(p), p)
+		}
+	}
+	var warnings []exit.Message
+	for i := range groups {
+		g := &groups[i]
+		warnings = append(warnings, exit.Message{Msg: g.causeFor("a peer"), Details: []string{g.detail()}, Hints: []string{g.hint}})
+	}
+	return warnings
+}

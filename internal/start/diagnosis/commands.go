@@ -1,0 +1,131 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+)
+
+// A node gets into a running cluster by one start with --if-running=join. What is printed for that
+// depends on who starts etcdinit:
+//
+//	a shell            the same command line with the flag
+//	systemd            the variable in the service manager's environment, and a restart of the unit
+//	anything else      no command; the hint names the flag and its variable
+
+// adviseJoin ends a message with the way into the running cluster. The hint begins with lead, such as
+// "to add this node". The commands in first come before the start.
+func (f *Facts) adviseJoin(e *exit.Error, lead string, peers []barrier.PeerView, first ...string) {
+	start := f.addition(peers)
+	e.Commands = slices.Concat(first, start)
+	switch {
+	case len(start) > 0:
+		e.Hints = append(e.Hints, lead+", run:")
+	case len(first) > 0:
+		e.Hints = append(e.Hints, lead+", run this and then "+f.startWith("join")+":")
+	default:
+		e.Hints = append(e.Hints, lead+", "+f.startWith("join"))
+	}
+}
+
+// listsOnlyItself reports whether an empty disk would start a new cluster once its member is removed:
+// nobody connects to it then, and it knows nobody to ask.
+func (f *Facts) listsOnlyItself() bool {
+	members, _ := f.Etcd.StockMembers()
+	return f.EtcdsList && len(members) == 1
+}
+
+// startWith tells the operator to change --if-running where no command can do that.
+func (f *Facts) startWith(policy string) string {
+	text := "start with --if-running=" + policy + " (ETCDINIT_IF_RUNNING=" + policy + ")"
+	if policy == "join" && f.listsOnlyItself() {
+		text = "list all members in initial-cluster, set initial-cluster-state to existing, and " + text
+	}
+	if !f.Commands.Exec {
+		text += ", followed by etcdinit promote"
+	}
+	return text
+}
+
+// endpoints are the client URLs of the other members.
+func (f *Facts) endpoints(peers []barrier.PeerView) []string {
+	var endpoints []string
+	for i := range peers {
+		for _, l := range peers[i].Last.Members {
+			if hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) {
+				continue
+			}
+			for _, u := range hosturl.ReplaceWildcard(l.ClientURLs, l.PeerURLs) {
+				if !slices.Contains(endpoints, u) {
+					endpoints = append(endpoints, u)
+				}
+			}
+		}
+	}
+	if len(endpoints) == 0 { // none has published a client URL: take the port of this node's own configuration
+		for i := range peers {
+			endpoints = append(endpoints, f.Etcd.ClientURLsOn(peers[i].Host())...)
+		}
+	}
+	return endpoints
+}
+
+// etcdctl is the command with the endpoints and certificates that this node knows.
+func (f *Facts) etcdctl(peers []barrier.PeerView) string {
+	return f.Commands.Etcdctl(f.endpoints(peers))
+}
+
+// aside moves the data out of etcd's way, because etcd starts from any data that it finds.
+func (f *Facts) aside(suffix string) []string {
+	return fixcmd.MoveAside(f.State, f.Etcd.WALDir, suffix)
+}
+
+// removal removes a member of the cluster that runs at the peers.
+func (f *Facts) removal(peers []barrier.PeerView, id string) string {
+	return f.Commands.Remove(f.endpoints(peers), id)
+}
+
+// ownRemoval removes the member that has this node's peer URLs. It returns nil if a complete member
+// list shows that there is none.
+func (f *Facts) ownRemoval(peers []barrier.PeerView) []string {
+	absent := false
+	for i := range peers {
+		members := peers[i].Last.Members
+		if at := f.ownEntry(members); at >= 0 {
+			return []string{f.removal(peers, members[at].ID)}
+		}
+		absent = absent || !f.partial(members)
+	}
+	if absent {
+		return nil
+	}
+	return []string{f.removal(peers, f.Plan.MemberID.String())}
+}
+
+// ownEntry is the index of the member with this node's peer URLs, or -1.
+func (f *Facts) ownEntry(members []barrier.Member) int {
+	return slices.IndexFunc(members, func(l barrier.Member) bool { return hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) })
+}
+
+// addition starts this node so that it joins, and promotes it. It returns nil if no command can do
+// that. A node joins a cluster of etcd 3.4 only if it states which etcd it runs.
+func (f *Facts) addition(peers []barrier.PeerView) []string {
+	if f.listsOnlyItself() {
+		return nil
+	}
+	c := f.Commands
+	old := slices.ContainsFunc(peers, func(p barrier.PeerView) bool { return etcdconf.Older(p.Last.Version, "3.5.0") })
+	if old && f.EtcdVersion == "" {
+		c = c.WithVersion()
+	}
+	return c.Enter(c.Join)
+}
+
+// UpdateOwnURLs is the command that changes this member's peer URLs in its cluster.
+func (f *Facts) UpdateOwnURLs(peerURLs []string) string {
+	return fixcmd.Update(f.Commands.Etcdctl(f.Etcd.OwnClientURLs()), f.State.MemberID.String(), peerURLs)
+}

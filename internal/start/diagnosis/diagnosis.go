@@ -1,0 +1,144 @@
+// Package diagnosis explains a decision to the operator. The agent collects what it knows in a
+// Facts value, and this package makes the cause, the evidence and the commands from it. It does no
+// I/O, so every message can be tested from a plain value.
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/join"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Facts is everything that an agent knows when it waits or refuses.
+type Facts struct {
+	Etcd         *etcdconf.Config
+	EtcdVersion  string // "" if unknown
+	Source       string // of discovery
+	EtcdsList    bool   // there is no source, so the members are those of initial-cluster
+	Size         int
+	Without      []string
+	RequireMark  string
+	ReplaceAfter time.Duration
+	Pod          bool // this is a Kubernetes container
+	Dry          bool // the run answers no peer and writes nothing
+	Commands     fixcmd.Commands
+
+	Disk        decision.Disk
+	State       *seed.State // nil if the run does not read the directory
+	Plan        *seed.Plan  // nil until the members are known
+	Seeded      bool        // this run has written the seed
+	Released    bool        // this run has released it
+	UnmarkedDir string      // a directory whose volume lacks the file of RequireMark
+	Restoring   bool        // the run was given one snapshot, so the operator probably wants to go back to it
+
+	Discovered bool       // discovery has returned a complete answer
+	Addr       netip.Addr // the address by which this node was recognised in it
+	// Drift compares a pending seed with that answer. It is the zero value if they cannot be compared.
+	Drift seed.Comparison
+	// Mismatch is why discovery contradicts the data in the directory.
+	Mismatch error
+
+	View       barrier.View
+	BarrierAge time.Duration      // how long this node has answered its peers; 0 if it has not
+	LastSeen   map[string]Finding // by member ID: why the run waited for a peer when that last answered
+	Proof      barrier.Proof
+
+	Join        join.Status
+	DeadUnknown []etcdclient.Member // listed members that discovery lacks, and that do not run
+	Removal     *seed.Removal       // what an earlier run removed before it was killed
+	Recovery    *Recovery           // nil unless this is rescue --rebirth
+}
+
+// Refusal explains a decision that ends the run.
+func (f *Facts) Refusal(out decision.Outcome) *exit.Error {
+	e := f.refuse(out)
+	if out.Rule != decision.RuleForeignDisk || e.Status == 0 {
+		e.Status = out.Status
+	}
+	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
+		for _, m := range f.DeadUnknown {
+			e.Commands = append(e.Commands, f.removal(out.Peers, m.ID.String()))
+		}
+	}
+	if e.Status == exit.Disagree && out.Rule != decision.RuleForeignDisk {
+		e.Details = append(e.Details, f.place()...)
+	}
+	return e
+}
+
+// Wait explains a decision to wait. The caller sets the times.
+func (f *Facts) Wait(out decision.Outcome) progress.Wait {
+	w := progress.Wait{For: f.joinAwaited(out), Rows: f.rows(out)}.Because(f.waitMessage(out))
+	if w.For == "" {
+		w.Title = fmt.Sprintf("%d of %d members ready", len(f.Plan.Members)-len(out.Peers), len(f.Plan.Members))
+		w.For = w.Title
+		if len(w.Rows) > 0 {
+			w.For += ", awaiting " + phrase.List(w.Rows, ", ", func(r progress.Row) string { return r.Name + " (" + r.State + ")" })
+		}
+	}
+	if e := f.wayOut(); e != nil { // without --timeout, no refusal would ever show it
+		m := exit.Describe(e)
+		w.Cause += "; " + m.String()
+		m.Details = slices.Concat(w.Why.Details, m.Details)
+		w.Why = m
+	}
+	return w
+}
+
+// Awaited returns, by member ID, why the run waits for each peer. An unreachable peer keeps its
+// last reason. Members with the same --timeout exit one after the other, and the last one must
+// still report what they disagreed about.
+func (f *Facts) Awaited(out decision.Outcome) map[string]Finding {
+	seen := make(map[string]Finding)
+	for i := range out.Peers {
+		if p := &out.Peers[i]; unreachable(p) {
+			seen[p.Member.ID] = f.LastSeen[p.Member.ID]
+		} else {
+			seen[p.Member.ID] = f.finding(p)
+		}
+	}
+	return seen
+}
+
+// Attach adds the machine-readable facts to err, if it is a refusal. rule is the last decision.
+func (f *Facts) Attach(err error, rule decision.Rule) error {
+	e := exit.Refusal(err)
+	if e == nil || f.State == nil {
+		return err
+	}
+	facts := &exit.Facts{Rule: string(rule), DataDir: f.State.DataDir, Self: exit.Member{State: f.Disk.String(), DiskID: f.State.DiskID}}
+	if f.Source != "" {
+		facts.Source = SourceName(f.Source)
+	}
+	if f.Plan != nil {
+		facts.Self.Name, facts.Self.PeerURLs = f.Plan.Self.Name, f.Plan.Self.PeerURLs
+	}
+	if f.State.Kind == seed.Valid {
+		facts.Self.ClusterID = f.State.ClusterID.String()
+	}
+	if r := f.State.Record; r != nil {
+		facts.Self.DiskID = r.DiskID
+	}
+	for i := range f.View.Peers {
+		p := &f.View.Peers[i]
+		facts.Peers = append(facts.Peers, exit.Member{
+			Name: p.Member.Name, PeerURLs: p.Member.PeerURLs, Address: p.Last.Addr, State: p.Status.String(),
+			ClusterID: cmp.Or(p.Last.ClusterID, p.Last.Answer.ClusterID), DiskID: p.Last.Answer.Disk,
+		})
+	}
+	e.Facts = facts
+	return err
+}

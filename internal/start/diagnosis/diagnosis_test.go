@@ -1,0 +1,391 @@
+package diagnosis
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// newFacts are the facts of a run of one of some members, which has seen nothing yet.
+func newFacts(t *testing.T, self string, names ...string) *Facts {
+	t.Helper()
+	spec := seed.Spec{DataDir: "/data", Token: "t", Self: self}
+	for _, name := range names {
+		host := "http://" + name + ".example.org"
+		spec.Members = append(spec.Members, seed.Member{Name: name, PeerURLs: []string{host + ":2380"}, ClientURLs: []string{host + ":2379"}})
+	}
+	plan, err := seed.New(spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	etcd := &etcdconf.Config{DataDir: spec.DataDir, InitialClusterToken: "t", ListenClientURLs: []string{"http://0.0.0.0:2379"}}
+	return &Facts{
+		Etcd: etcd, Source: "srv://example.org",
+		Commands: fixcmd.Commands{
+			Etcd: etcd, Flags: " --size=3",
+			Join:    fixcmd.Start{Run: []string{"etcdinit init --size=3 --if-running=join", "etcd &"}},
+			Replace: fixcmd.Start{Run: []string{"etcdinit init --size=3 --if-running=replace", "etcd &"}},
+		},
+		Plan: plan, State: &seed.State{Kind: seed.Empty, DataDir: spec.DataDir}, View: barrier.View{Plan: barrierPlan(plan)},
+	}
+}
+
+func barrierPlan(plan *seed.Plan) barrier.Plan {
+	p := barrier.Plan{Digest: plan.Digest(), Self: plan.MemberID.String()}
+	for _, m := range plan.Members {
+		p.Members = append(p.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs})
+	}
+	return p
+}
+
+// input is what the decision table would get with these facts.
+func (f *Facts) input(expired bool) decision.Input {
+	return decision.Input{
+		Disk: f.Disk, Members: len(f.Plan.Members), Policy: decision.Policy{Without: f.Without}, Asked: true, View: f.View, Expired: expired,
+	}
+}
+
+func someDisk(digit string) seed.DiskID { return seed.DiskID(strings.Repeat(digit, 32)) }
+
+// seesAs lets the agent see its peers, by name, and itself, in one round.
+func (f *Facts) seesAs(start barrier.Start, peers map[string]barrier.ProbeResult) {
+	plan := barrierPlan(f.Plan)
+	var r barrier.Round
+	for _, member := range plan.Members {
+		s := peers[member.Name]
+		s.Peer, s.URL = member.ID, member.PeerURLs[0]
+		if s.Answer.State != "" {
+			s.Answer.Digest, s.Answer.MemberID, s.Answer.Nonce = plan.Digest, member.ID, "of "+member.Name
+		}
+		if member.ID == plan.Self {
+			if s.Kind == barrier.NoAnswer {
+				s.Kind, s.Answer = barrier.Agent, barrier.Answer{MemberID: plan.Self, Nonce: "mine"}
+			}
+			r.Self = s
+			continue
+		}
+		r.Peers = append(r.Peers, s)
+	}
+	start.Nonce, start.Plan = "mine", plan
+	f.View = barrier.NewMachine(start).Observe(r, 0).View()
+}
+
+func (f *Facts) sees(peers map[string]barrier.ProbeResult) {
+	f.seesAs(barrier.Start{State: barrier.Waiting, Without: f.Without}, peers)
+}
+
+// TestHints: a wait with a usual cause has a hint, in the progress line and in the refusal,
+// and no other wait has.
+func TestHints(t *testing.T) {
+	const (
+		ordered = "podManagementPolicy: Parallel"
+		sidecar = "exclude the peer port from the mesh"
+	)
+	silent := func(detail string) barrier.ProbeResult { return barrier.ProbeResult{Detail: detail} }
+	refused := silent(syscall.ECONNREFUSED.Error())
+	reset := barrier.ProbeResult{Detail: syscall.ECONNRESET.Error(), Cause: barrier.CauseConnectionCut}
+	closed := barrier.ProbeResult{Detail: "it closed the connection", Cause: barrier.CauseConnectionCut}
+	waiting := barrier.ProbeResult{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}}
+	pods := []string{"etcd-0", "etcd-1", "etcd-2"}
+	tests := []struct {
+		name  string
+		self  string
+		names []string
+		peers map[string]barrier.ProbeResult
+		want  string // "": no hint
+	}{
+		{"the first pod, and no other", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, ordered},
+		{"the second pod, the first waits", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": waiting, "etcd-2": refused}, ordered},
+		{
+			"by number, not by letter", "etcd-9",
+			[]string{"etcd-8", "etcd-9", "etcd-10"},
+			map[string]barrier.ProbeResult{"etcd-8": waiting, "etcd-10": refused},
+			ordered,
+		},
+		{"pods before this one are silent", "etcd-2", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-1": refused}, ""},
+		{"pods on both sides are silent", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-2": refused}, ""},
+		{
+			"a later pod answers, and not with this plan", "etcd-0", pods,
+			map[string]barrier.ProbeResult{"etcd-1": {Kind: barrier.Garbage, Detail: "HTTP 404"}, "etcd-2": refused},
+			"",
+		},
+		{
+			"a later pod has a bad certificate", "etcd-0", pods,
+			map[string]barrier.ProbeResult{"etcd-1": {Trust: barrier.BadCert, Detail: "it is for etcd-9"}, "etcd-2": refused},
+			"",
+		},
+		{"names without numbers", "a", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"b": refused, "c": refused}, ""},
+		{
+			"this name has no number", "etcd-x",
+			[]string{"etcd-x", "etcd-1", "etcd-2"},
+			map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused},
+			"",
+		},
+		{"a name that ends in a dash", "etcd-", []string{"etcd-", "etcd-1"}, map[string]barrier.ProbeResult{"etcd-1": refused}, ""},
+		{"connections are closed", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": refused, "c": closed}, sidecar},
+		{"connections are reset", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": reset, "c": refused}, sidecar},
+		{"all of them, in pods", "etcd-2", pods, map[string]barrier.ProbeResult{"etcd-0": reset, "etcd-1": reset}, sidecar},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			f := newFacts(t, tt.self, tt.names...)
+			f.sees(tt.peers)
+			if text := f.podHint(decision.Decide(f.input(false)).Peers); text != "" {
+				t.Errorf("a hint about pods outside of a pod: %s", text)
+			}
+			f.Pod = true
+			out := decision.Decide(f.input(false))
+			if out.Step != decision.StepWait {
+				t.Fatalf("decided %q, not a wait", out.Rule)
+			}
+			err := f.Refusal(decision.Decide(f.input(true)))
+			clustertest.WantRefusal(t, err, exit.Disagree, "peers-disagree")
+			for where, text := range map[string]string{"the progress line": f.Why(out), "the refusal": err.Error()} {
+				for _, hint := range []string{ordered, sidecar} {
+					if got, want := strings.Contains(text, hint), hint == tt.want; got != want {
+						t.Errorf("%s: hint %.30q... is there: %t, want %t, in %s", where, hint, got, want, text)
+					}
+				}
+			}
+		})
+	}
+}
+
+// TestRefusalNamesNodeAndSource: the refusal after a wait has this node, its directory and the source.
+func TestRefusalNamesNodeAndSource(t *testing.T) {
+	f := newFacts(t, "a", "a", "b")
+	f.sees(nil)
+	f.Discovered = true
+	for source, want := range map[string]string{
+		"srv://example.org":                        "srv://example.org",
+		"exec:consul?token=secret":                 "exec:consul",
+		"https://me:secret@example.org/list?key=s": "https://me:xxxxx@example.org/list",
+		"static:?peer=a=http://192.0.2.1:2380":     "static:",
+	} {
+		f.Source = source
+		last := f.Refusal(decision.Decide(f.input(true))).Error()
+		if !strings.Contains(last, "this node: a (http://a.example.org:2380); data directory: /data; source: "+want+";") {
+			t.Errorf("%s: %s", source, last)
+		}
+	}
+}
+
+// TestInboundBlocked: if no peer connects to this node, although others answer it, that is reported.
+func TestInboundBlocked(t *testing.T) {
+	waiting := barrier.ProbeResult{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}}
+	etcd := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "c9"}
+	for _, tt := range []struct {
+		name  string
+		peers map[string]barrier.ProbeResult
+		heard string
+		met   time.Duration
+		dry   bool
+		want  string
+	}{
+		{
+			"both answer",
+			map[string]barrier.ProbeResult{"b": waiting, "c": waiting},
+			"", time.Minute, false,
+			"check that no firewall on this host drops port 2380, and that http://a.example.org:2380 leads",
+		},
+		{"one answers", map[string]barrier.ProbeResult{"b": waiting}, "", time.Minute, false, "no firewall"},
+		{"too early", map[string]barrier.ProbeResult{"b": waiting}, "", time.Second, false, ""},
+		{"one has called", map[string]barrier.ProbeResult{"b": waiting, "c": waiting}, "c", time.Minute, false, ""},
+		{"nobody answers", nil, "", time.Minute, false, ""},
+		{"an etcd does not call", map[string]barrier.ProbeResult{"b": waiting, "c": etcd}, "", time.Minute, false, ""},
+		{"this run answers nobody", map[string]barrier.ProbeResult{"b": waiting}, "", time.Minute, true, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f := newFacts(t, "a", "a", "b", "c")
+			f.sees(tt.peers)
+			f.BarrierAge, f.Dry = tt.met, tt.dry
+			for i := range f.View.Peers {
+				f.View.Peers[i].Contacted = f.View.Peers[i].Member.Name == tt.heard
+			}
+			if got := f.inboundBlocked().hint; (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
+				t.Errorf("%q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+// roster is a roster of some members' disks, each named by one digit.
+func (f *Facts) roster(disks map[string]seed.DiskID) (r seed.Roster) {
+	for _, m := range f.Plan.Members {
+		if d := disks[m.Name]; d != "" {
+			r = append(r, seed.Seat{Member: m.ID.String(), Disk: someDisk(string(d))})
+		}
+	}
+	return r
+}
+
+// TestMessagesAboutOwnURL: the messages about this member's own URL.
+func TestMessagesAboutOwnURL(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		see  barrier.ProbeResult
+		now  barrier.PeerStatus
+		want string // "": nothing
+	}{
+		{"mine", barrier.ProbeResult{}, barrier.ThisRun, ""},
+		{"silent", barrier.ProbeResult{Detail: "connection refused"}, barrier.Unreachable, "does not lead to it (connection refused)"},
+		{
+			"double",
+			barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{State: barrier.Prepared, Disk: someDisk("b")}},
+			barrier.Duplicate, "two agents have the identity of a",
+		},
+		{
+			"astray",
+			barrier.ProbeResult{Addr: "192.0.2.9:1", Answer: barrier.Answer{MemberID: "beef"}},
+			barrier.WrongMember,
+			"leads to member beef (192.0.2.9:1)",
+		},
+		{"an etcd", barrier.ProbeResult{ClusterID: "c9"}, barrier.OtherCluster, "an etcd of cluster c9 answers at http://a.example.org:2380"},
+		{"another plan", barrier.ProbeResult{Addr: "192.0.2.9:1"}, barrier.OtherPlan, "an etcdinit with another plan answers"},
+	} {
+		f := newFacts(t, "a", "a", "b")
+		f.Addr = netip.MustParseAddr("192.0.2.1")
+		f.sees(nil)
+		f.View.Self, f.View.SelfLast = tt.now, tt.see
+		got := f.ownWords()
+		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+	f := newFacts(t, "a", "a", "b")
+	f.sees(nil)
+	f.View.Self, f.View.Peers[0].Committed = barrier.Unreachable, true
+	if got := f.ownWords(); got != "" {
+		t.Errorf("a peer is bound with this disk, so its URL leads here for that peer: %s", got)
+	}
+	f.View.Peers[0].Committed, f.View.Disk = false, someDisk("a")
+	f.View.Peers[0].Last.Answer.Proposal = []barrier.ProposalEntry{{Seat: seed.Seat{Disk: someDisk("a")}}}
+	if got := f.ownWords(); got != "" {
+		t.Errorf("a peer proposes this disk, so its URL leads here for that peer: %s", got)
+	}
+	f.View.Peers[0].Last.Answer.Proposal = nil
+	f.Dry, f.View.Self, f.View.SelfLast.Answer.Disk = true, barrier.Duplicate, someDisk("a")
+	if got := f.ownWords(); got != "" {
+		t.Errorf("beside a command that only looks, this node's own init is called a second one: %s", got)
+	}
+}
+
+func TestPlanDiff(t *testing.T) {
+	f := newFacts(t, "a", "a", "b")
+	same := barrierPlan(f.Plan).Members
+	if got, want := f.planDiff(same), "the same members with other roles (learners)"; got != want {
+		t.Errorf("got %s", got)
+	}
+	ids := slices.Clone(same)
+	ids[0].ID = "beef"
+	if got, want := f.planDiff(ids), "the same members with another initial-cluster-token (here it is "+f.Etcd.Token()+")"; got != want {
+		t.Errorf("got %s", got)
+	}
+	other := slices.Clone(same)
+	i := slices.IndexFunc(other, func(m barrier.Member) bool { return m.Name == "b" })
+	other[i].Name, other[i].PeerURLs = "c", []string{"http://c.example.org:2380"}
+	if got, want := f.planDiff(other), "-b=http://b.example.org:2380 +c=http://c.example.org:2380 (- here, + there)"; got != want {
+		t.Errorf("got %s", got)
+	}
+}
+
+// TestStartable: a complete directory from which etcd starts.
+func TestStartable(t *testing.T) {
+	self := &seed.Member{ID: 1, Name: "etcd-0"}
+	tests := []struct {
+		name   string
+		in     seed.State
+		reason string // "" is startable
+		want   string
+	}{
+		{"empty", seed.State{Kind: seed.Empty}, "", ""},
+		{"ours", seed.State{Kind: seed.Valid, MemberID: 1, Self: self}, "", ""},
+		{"another member was removed", seed.State{Kind: seed.Valid, MemberID: 1, Self: self, Removed: []types.ID{2}}, "", ""},
+		{
+			"removed",
+			seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2, Removed: []types.ID{1}},
+			"removed",
+			"/d holds member 1, which was removed from cluster 2",
+		},
+		{
+			"a joiner that has not caught up",
+			seed.State{Kind: seed.Valid, DataDir: "/d", MemberID: 1, ClusterID: 2},
+			"unnamed",
+			"has not caught up",
+		},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			err := Startable(&tt.in)
+			if tt.reason == "" {
+				if err != nil || Sound(&tt.in) != nil {
+					t.Fatal(err)
+				}
+				return
+			}
+			clustertest.WantRefusal(t, err, exit.Foreign, tt.reason, tt.want)
+		})
+	}
+	torn := &seed.State{Kind: seed.Broken, Reason: "torn", LogLost: true}
+	for _, err := range []error{Startable(torn), Sound(torn)} {
+		clustertest.WantRefusal(t, err, exit.Damaged, "damaged", "torn", "--if-running=replace")
+	}
+	if err := Sound(&seed.State{Kind: seed.Broken, Reason: "proxy", Layout: true}); strings.Contains(err.Error(), "--if-running=replace") {
+		t.Errorf("nothing that was voted is lost: %v", err)
+	}
+	clustertest.WantRefusal(t, Sound(&seed.State{Kind: seed.Broken, Reason: "torn", Misplaced: true}), exit.Damaged, "misplaced",
+		"check that the volume is mounted")
+}
+
+// TestRefusalURLOrder: a running cluster may list this member's URLs in another order than discovery.
+func TestRefusalURLOrder(t *testing.T) {
+	t.Parallel()
+	f := newFacts(t, "a", "a", "b", "c")
+	spec := seed.Spec{DataDir: f.Etcd.DataDir, Token: "t", Self: "a", Members: []seed.Member{
+		{Name: "a", PeerURLs: []string{"http://10.0.0.1:2380", "http://10.1.0.1:2380"}},
+		{Name: "b", PeerURLs: []string{"http://b:2380"}},
+		{Name: "c", PeerURLs: []string{"http://c:2380"}},
+	}}
+	var err error
+	if f.Plan, err = seed.New(spec); err != nil {
+		t.Fatal(err)
+	}
+	s := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "77", Members: []barrier.Member{
+		{
+			ID: "abc", Name: "a", PeerURLs: []string{"http://10.1.0.1:2380", "http://10.0.0.1:2380"}, ClientURLs: []string{"http://10.0.0.1:2379"},
+			Started: true,
+		},
+		{ID: "b", Name: "b", PeerURLs: []string{"http://b:2380"}, ClientURLs: []string{"http://b:2379"}, Started: true},
+		{ID: "c", Name: "c", PeerURLs: []string{"http://c:2380"}, ClientURLs: []string{"http://c:2379"}, Started: true},
+	}}
+	f.sees(map[string]barrier.ProbeResult{"b": s, "c": s})
+	e := f.Refusal(decision.Decide(f.input(false)))
+	if commands := strings.Join(e.Commands, "\n"); !strings.HasSuffix(e.Commands[0], " abc") || strings.Contains(commands,
+		"http://10.0.0.1:2379") {
+		t.Errorf("%s\n%s", e.Msg, commands)
+	}
+}
+
+// TestLeftOverMembers: only before 3.6 can the database have members that etcd does not use.
+func TestLeftOverMembers(t *testing.T) {
+	extra := seed.Comparison{Removed: []seed.Member{{Name: "old"}}}
+	for version, want := range map[string]bool{"3.4.0": true, "3.5.0": true, "3.6.0": false, "": false} {
+		text := MembersDiffer(&seed.State{ClusterVersion: version, Members: make([]seed.Member, 4)}, extra, 3).String()
+		if strings.Contains(text, "left over from a restore") != want {
+			t.Errorf("%q: %s", version, text)
+		}
+	}
+}

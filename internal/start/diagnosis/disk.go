@@ -1,0 +1,273 @@
+package diagnosis
+
+import (
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Startable returns the refusal for a directory that is valid, but from which etcd would not
+// start as a member; or nil.
+func Startable(s *seed.State) error {
+	switch {
+	case s.Rebirth != "":
+		return &exit.Error{
+			Status: exit.Unsafe, Reason: exit.ReasonRebirthUnfinished, Msg: "etcdinit rescue --rebirth has not finished in " + s.DataDir,
+			Details: []string{exit.Detail("new seed", s.Rebirth)},
+			Note:    "Other members may already run the new cluster. Do not start etcd here.",
+			Hints:   []string{"run the same rescue command again, on every node"},
+		}
+	case s.Kind != seed.Valid:
+		return Sound(s)
+	case slices.Contains(s.Removed, s.MemberID):
+		e := removed(s)
+		e.Hints = append(e.Hints, "to add this node again, move "+filepath.Join(s.DataDir, "member")+" aside and start with --if-running=join")
+		return e
+	case s.Self == nil:
+		return &exit.Error{
+			Status: exit.Foreign, Reason: exit.ReasonUnnamed, Msg: s.DataDir + " belongs to a new member that has not caught up yet",
+			Details: []string{exit.Detail("member", s.MemberID.String()), exit.Detail("cluster", s.ClusterID.String())},
+			Note:    "The member was added with etcdctl. Its name and URLs are not in the data yet.",
+			Hints:   []string{"start etcd once with the settings that etcdctl member add printed (name, initial-cluster, initial-cluster-state)"},
+		}
+	}
+	return nil
+}
+
+// removed is the refusal for the data of a member that was removed, without the way back.
+func removed(s *seed.State) *exit.Error {
+	return &exit.Error{
+		Status: exit.Foreign, Reason: exit.ReasonRemoved,
+		Msg:   fmt.Sprintf("%s holds member %s, which was removed from cluster %s", s.DataDir, s.MemberID, s.ClusterID),
+		Note:  "etcd cannot start with this data. " + unchanged,
+		Hints: []string{"if this is the wrong volume, attach the right one"},
+	}
+}
+
+// removedDisk is the refusal for data that records the removal of its own member.
+func (f *Facts) removedDisk() *exit.Error {
+	e := removed(f.State)
+	f.adviseJoin(e, "to add this node again", f.View.Peers, f.aside("removed")...)
+	return e
+}
+
+// unchanged ends the note of a refusal that has left a member's data alone.
+const unchanged = "Nothing was changed."
+
+// Note is Committed as a sentence, for the Note of an error.
+func (f *Facts) Note() string {
+	text := f.Committed()
+	return strings.ToUpper(text[:1]) + text[1:] + "."
+}
+
+// Committed says what an interrupted run leaves behind.
+func (f *Facts) Committed() string {
+	switch {
+	case f.Disk == decision.DiskPending || f.Disk == decision.DiskNoMetadata || f.Disk == decision.DiskJoining:
+		return "the seed in " + f.Etcd.DataDir + " stays, not released: the next run continues from there"
+	case f.Seeded:
+		return "the seed in " + f.Etcd.DataDir + " is complete"
+	case f.Disk == decision.DiskPrepared:
+		return "no member data was written"
+	}
+	return "nothing was written"
+}
+
+// OnDisk says what the directory has now, so that a human knows whether anything was
+// written. state is nil if the directory cannot be read.
+func (f *Facts) OnDisk(state *seed.State) string {
+	dir := f.Etcd.DataDir
+	switch {
+	case state == nil:
+		return "the committed state cannot be read"
+	case state.Kind == seed.Empty && state.DiskID != "":
+		return "nothing is committed but the disk ID in " + dir
+	case state.Kind == seed.Empty:
+		return "nothing is committed"
+	case state.Kind != seed.Valid:
+		return "the committed state is incomplete (etcdinit inspect says why)"
+	case state.Pending:
+		return "the seed in " + dir + " is committed, not released"
+	case f.Released:
+		return "the seed in " + dir + " is committed and released"
+	case f.Seeded:
+		return "the seed in " + dir + " is committed"
+	}
+	return "the data in " + dir + " are unchanged"
+}
+
+// packageDefault is the refusal for a one-member cluster on localhost, such as the one that a
+// distribution's package starts when it is installed. It may have keys that somebody needs.
+func (f *Facts) packageDefault(size int) *exit.Error {
+	s := f.State
+	origin, commands := "the etcd package, or an etcd with default settings", []string{"systemctl stop etcd"}
+	if s.Record != nil {
+		origin, commands = "etcdinit", nil
+	}
+	return &exit.Error{
+		Status: exit.Foreign, Reason: exit.ReasonPackageDefault,
+		Msg: fmt.Sprintf("%s holds a one-member cluster on localhost, not a member of this %d-member cluster", s.DataDir, size),
+		Details: []string{
+			exit.Detail("member", f.stored()), exit.Detail("cluster", s.ClusterID.String()), exit.Detail("created by", origin),
+		},
+		Note: unchanged,
+		Hints: []string{
+			"to keep its keys, run etcdctl snapshot save FILE first, and start all members with --restore-snapshot FILE",
+			"to make room for the new member, stop that etcd and move its data aside:",
+		},
+		Commands: append(commands, f.aside("package-default")...),
+	}
+}
+
+// stored names the member in the data directory.
+func (f *Facts) stored() string {
+	return memberAt(f.State.Self.Name, f.State.MemberID, f.State.Self.PeerURLs)
+}
+
+func memberAt(name string, id fmt.Stringer, peerURLs []string) string {
+	return phrase.Member(name, id) + " at " + strings.Join(peerURLs, ",")
+}
+
+// neverReleased is the note about a pending seed that can be moved aside.
+const neverReleased = "The seed was never released, so no etcd has run on it."
+
+// otherToken is the refusal for a pending seed that was made for another token.
+func (f *Facts) otherToken() *exit.Error {
+	s := f.State
+	stored := ""
+	if s.Record != nil {
+		stored = s.Record.Token
+	}
+	return &exit.Error{
+		Reason: exit.ReasonAnotherToken, Msg: "the seed in " + s.DataDir + " was made with another initial-cluster-token",
+		Details: []string{
+			exit.Detail("seed", f.stored()), exit.Detail("cluster", s.ClusterID.String()),
+			exit.Detail("stored token", stored), exit.Detail("configured token", f.Etcd.Token()),
+		},
+		Note:     neverReleased,
+		Hints:    []string{"set the token back, or move the seed aside:"},
+		Commands: f.aside("another-token"),
+	}
+}
+
+// ForeignData is the refusal for another member's data.
+func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery.Peer, running []barrier.PeerView) error {
+	s := f.State
+	if s.PackageDefault {
+		return f.packageDefault(len(plan.Members))
+	}
+	e := &exit.Error{
+		Status: exit.Foreign, Reason: exit.ReasonForeignData, Msg: s.DataDir + " belongs to another member", Note: unchanged,
+		Details: []string{
+			exit.Detail("data of", memberAt(c.StoredSelf.Name, s.MemberID, c.StoredSelf.PeerURLs)),
+			exit.Detail("this node", memberAt(c.Wanted.Name, plan.MemberID, c.Wanted.PeerURLs)),
+			exit.Detail("cluster", s.ClusterID.String()),
+		},
+	}
+	same := c.StoredSelf.Name == c.Wanted.Name
+	if same {
+		e.Msg = "the peer URL stored in " + s.DataDir + " differs from the discovered one"
+	}
+	update := func(ctl string) []string { return []string{fixcmd.Update(ctl, s.MemberID.String(), c.Wanted.PeerURLs)} }
+	switch {
+	case same && s.Pending && s.Pristine: // with another name it may be another node's volume
+		e.Reason, e.Note = exit.ReasonForeignSeed, neverReleased
+		e.Hints, e.Commands = []string{"if the discovered URL is right, move the seed aside:"}, f.aside("not-released")
+	case AddressOf(c.StoredSelf.PeerURLs, record):
+		e.Reason, e.Msg = exit.ReasonAddressStored, "the data in "+s.DataDir+" has this node's address, but discovery has its name"
+		e.Hints = []string{"start etcd here as it was started before, run this command, and then start it with etcdinit again:"}
+		e.Commands = update(f.Commands.Etcdctl(f.Etcd.ClientURLsOn(hosturl.Host(c.StoredSelf.PeerURLs[0]))))
+	case same && len(running) > 0:
+		e.Hints = []string{"if the URL has changed, update it in the running cluster and start again:"}
+		e.Commands = update(f.etcdctl(running))
+	case same:
+		e.Hints = []string{
+			"if the URL has changed, put the old record back, start the cluster, and change the URL there first: " + update("etcdctl")[0],
+			"if the " + f.volume() + " is left from an earlier cluster, use a fresh one",
+		}
+	default:
+		e.Hints = []string{"attach the " + f.volume() + " of " + c.Wanted.Name + ", or give this node the address of " + c.StoredSelf.Name}
+		if len(running) > 0 { // not a numbered command: with swapped volumes it would do harm
+			e.Hints = append(e.Hints, "only if "+c.StoredSelf.Name+" was renamed, update its URL: "+update(f.etcdctl(running))[0])
+		}
+	}
+	return e
+}
+
+// WrongScheme reports that the peers cannot reach this member, because etcd now listens with TLS and
+// its URL is http, or the reverse. It returns "" if that is not so. A cluster of one has no peers.
+func (f *Facts) WrongScheme() string {
+	if f.Disk != decision.DiskOurs || f.State.Self == nil || len(f.State.Members) < 2 {
+		return ""
+	}
+	stored, scheme := f.State.Self.PeerURLs, f.Etcd.PeerTLS.Scheme()
+	if len(stored) == 0 || slices.ContainsFunc(stored, func(u string) bool { return strings.HasPrefix(u, scheme+"://") }) {
+		return ""
+	}
+	return fmt.Sprintf("the cluster reaches %s at %s, but etcd is configured for %s between peers",
+		f.State.Self.Name, strings.Join(stored, ","), scheme)
+}
+
+// SchemeRefusal is final if an etcd of the cluster has answered, and has no new URL for this member.
+// evidence is from WrongScheme.
+func SchemeRefusal(evidence string, running []barrier.PeerView) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonPeerScheme, Msg: "peer TLS was switched on or off, but this member's peer URL was not changed",
+		Details: []string{evidence}, Note: unchanged,
+		Hints: []string{"undo that change of the configuration, and follow etcd's documentation to switch between http and https"},
+	}
+	if len(running) == 0 {
+		e.Status, e.Note = exit.Disagree, "No other member answers, so it is unknown whether the cluster has a new URL. "+unchanged
+	}
+	return e
+}
+
+// volume names a data directory's storage, in the words of this environment.
+func (f *Facts) volume() string {
+	if f.Pod {
+		return "volume (PVC)"
+	}
+	return "volume"
+}
+
+// AddressOf reports whether the stored URLs have an address of this node's record, at its
+// port.
+func AddressOf(stored []string, record discovery.Peer) bool {
+	for _, u := range stored {
+		addr, err := netip.ParseAddr(hosturl.Host(u))
+		if err != nil || !slices.Contains(record.Addrs, addr.Unmap()) || !strings.HasSuffix(u, ":"+strconv.Itoa(int(record.Port))) {
+			return false
+		}
+	}
+	return len(stored) > 0
+}
+
+// copiedRefusal is the refusal for the data of a member that runs on another host.
+func (f *Facts) copiedRefusal() *exit.Error {
+	s, last := f.State, &f.View.SelfLast
+	who := "another run of etcdinit with this member's ID"
+	if last.Kind == barrier.Etcd {
+		who = "an etcd of its cluster " + last.ClusterID
+	}
+	return &exit.Error{
+		Reason: exit.ReasonDiskCopied, Msg: s.DataDir + " is a copy of a member that runs on another host",
+		Details: []string{
+			exit.Detail("data of", f.stored()), exit.Detail("its URL leads to", who+inParentheses(last.Addr)),
+			exit.Detail("discovery", exit.Describe(f.Mismatch).Msg),
+		},
+		Note:  unchanged,
+		Hints: []string{"two machines must not run as one member: stop one of them, or move the copy aside"},
+	}
+}

@@ -1,0 +1,83 @@
+package diagnosis
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// maxHints is the number of hints in one message.
+const maxHints = 3
+
+// podHint explains waits that have a usual cause in Kubernetes, but only if the symptom was seen.
+func (f *Facts) podHint(peers []barrier.PeerView) string {
+	if !f.Pod {
+		return ""
+	}
+	own := ordinal(f.Plan.Self.Name)
+	later, cut := len(peers) > 0 && own >= 0, false
+	for i := range peers {
+		p := &peers[i]
+		later = later && unreachable(p) && ordinal(p.Member.Name) > own
+		cut = cut || p.Last.Cause == barrier.CauseConnectionCut
+	}
+	switch {
+	case later:
+		return "set podManagementPolicy: Parallel in the StatefulSet, because OrderedReady starts later pods only when this one is ready"
+	case cut:
+		return "a service mesh's sidecar does not run during init containers: exclude the peer port from the mesh, or run init as a sidecar"
+	}
+	return ""
+}
+
+// inboundBlocked reports that other nodes answer, but none connects to this one. It returns the zero
+// Finding if that is not so.
+func (f *Facts) inboundBlocked() Finding {
+	if f.BarrierAge < inboundTime || f.Dry || f.Disk == decision.DiskNoMetadata || f.reached() {
+		return Finding{}
+	}
+	var answering []barrier.PeerView
+	for i := range f.View.Peers {
+		p := &f.View.Peers[i]
+		switch {
+		case p.LeftOut:
+		case p.Contacted || p.Status.Etcd():
+			return Finding{}
+		case p.Status.Agrees() || p.Status == barrier.OtherPlan:
+			answering = append(answering, *p)
+		}
+	}
+	if len(answering) == 0 || len(f.Plan.Self.PeerURLs) == 0 {
+		return Finding{}
+	}
+	url := f.Plan.Self.PeerURLs[0]
+	return Finding{
+		rank: blocked, cause: "no peer can connect to this node",
+		problem: "no peer has connected, although this node reaches " + names(answering),
+		hint:    "check that no firewall on this host drops port " + port(url) + ", and that " + url + " leads here from the other nodes",
+	}
+}
+
+// port is the port of a peer URL of the plan, which was checked before.
+func port(url string) string {
+	u, _ := hosturl.Split(url)
+	return strconv.FormatUint(uint64(u.Port), 10)
+}
+
+// ordinal is only for a hint: no decision depends on a name.
+func ordinal(name string) int {
+	i := strings.LastIndexByte(name, '-')
+	n, err := strconv.ParseUint(name[i+1:], 10, 31)
+	if i < 0 || err != nil {
+		return -1
+	}
+	return int(n)
+}
+
+// inboundTime is how long no peer has to connect before that is reported. Each agent asks every other
+// one at least once in a few seconds.
+const inboundTime = 5 * time.Second

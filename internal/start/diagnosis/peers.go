@@ -1,0 +1,507 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Finding is what keeps one member from being ready. Peers with equal findings share a line.
+type Finding struct {
+	rank    rank
+	cause   string // the first line if no finding ranks higher; %s stands for the peers
+	problem string // the evidence, without the peer's name and URL
+	hint    string
+	// example is evidence that differs among peers with the same problem. One of them is shown.
+	example string
+	// sum is the short checksum of the peer's snapshot, if that is the problem.
+	sum string
+}
+
+// rank orders findings by how likely they are the cause of a wait.
+type rank int
+
+const (
+	waits   rank = iota // the peer waits for something itself
+	absent              // nothing answers
+	blocked             // the network is in the way
+	mistake             // a setting, a certificate or a disk is wrong
+)
+
+// group is a finding with the peers that have it. It has no peers if it is about this node.
+type group struct {
+	Finding
+	peers []barrier.PeerView
+}
+
+// explain says why the barrier waits. The likeliest cause comes first.
+func (f *Facts) explain(out decision.Outcome) exit.Message {
+	var groups []group
+	for _, own := range []Finding{f.ownFinding(), f.inboundBlocked()} {
+		if own.problem != "" {
+			groups = append(groups, group{Finding: own})
+		}
+	}
+	for i := range out.Peers {
+		p := &out.Peers[i]
+		groups = addFinding(groups, f.finding(p), p)
+		if before := f.LastSeen[p.Member.ID]; before.problem != "" && unreachable(p) {
+			before.problem = "when it last answered: " + before.problem
+			groups = addFinding(groups, before, p)
+		}
+	}
+	for i := range f.View.Peers { // also a peer that is ready may be unable to ask this node
+		if p := &f.View.Peers[i]; p.Refused != "" && p.Last.Trust != barrier.BadCert {
+			groups = addFinding(groups, refusedHere(p), p)
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b group) int {
+		return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(names(a.peers), names(b.peers)))
+	})
+	m := exit.Message{Msg: fmt.Sprintf("not all %d members are ready to start", len(f.Plan.Members))}
+	if hint := f.podHint(out.Peers); hint != "" {
+		m.Hints = []string{hint}
+	}
+	for i := range groups {
+		g := &groups[i]
+		if i == 0 && g.cause != "" {
+			m.Msg = cmp.Or(f.differentSums(groups), g.headline())
+		}
+		m.Details = append(m.Details, g.detail())
+		if g.hint != "" && len(m.Hints) < maxHints && !slices.Contains(m.Hints, g.hint) {
+			m.Hints = append(m.Hints, g.hint)
+		}
+	}
+	return m
+}
+
+// differentSums is a first line with the checksums of this node's snapshot and of up to three others. It
+// is "" unless different snapshots are the first finding.
+func (f *Facts) differentSums(groups []group) string {
+	ours := shortSum(f.View.Plan.Content)
+	var theirs []string
+	for i := range groups {
+		if sum := groups[i].sum; sum == "" || sum == ours || len(theirs) == 3 {
+			break
+		}
+		theirs = append(theirs, groups[i].sum)
+	}
+	if ours == "" || len(theirs) == 0 {
+		return ""
+	}
+	return "the snapshots differ: SHA-256 " + ours + " here, " + strings.Join(theirs, ", ") + " on peers"
+}
+
+// shortSum returns the first digits of the SHA-256 in the field content of the peer protocol, or "".
+func shortSum(content string) string {
+	sum := regexp.MustCompile(`[0-9a-f]{64}`).FindString(content)
+	return sum[:min(len(sum), 12)]
+}
+
+func addFinding(groups []group, found Finding, p *barrier.PeerView) []group {
+	for i := range groups {
+		if g := &groups[i]; len(g.peers) > 0 && g.problem == found.problem && g.hint == found.hint {
+			g.peers = append(g.peers, *p)
+			return groups
+		}
+	}
+	return append(groups, group{found, []barrier.PeerView{*p}})
+}
+
+func (g *group) headline() string {
+	who := names(g.peers)
+	if len(who) > maxNames {
+		who = count(len(g.peers), "peer")
+	}
+	return g.causeFor(who)
+}
+
+func (found *Finding) causeFor(peers string) string {
+	return strings.Replace(found.cause, "%s", peers, 1)
+}
+
+// maxURLs is the number of peers in a line up to which their URLs are shown.
+const maxURLs = 3
+
+func (g *group) detail() string {
+	var urls []string
+	if len(g.peers) <= maxURLs && g.example == "" {
+		for i := range g.peers {
+			urls = append(urls, peerURL(&g.peers[i]))
+		}
+		slices.Sort(urls)
+	}
+	return exit.Detail(cmp.Or(names(g.peers), "here"), g.evidence()+inParentheses(strings.Join(urls, ", ")))
+}
+
+func (found *Finding) evidence() string {
+	if found.example == "" {
+		return found.problem
+	}
+	return found.problem + ": " + found.example
+}
+
+func peerURL(p *barrier.PeerView) string {
+	return cmp.Or(p.Last.URL, strings.Join(p.Member.PeerURLs, ","))
+}
+
+// rows are the peers that the agent waits for, sorted by name.
+func (f *Facts) rows(out decision.Outcome) []progress.Row {
+	list := make([]progress.Row, 0, len(out.Peers))
+	for i := range out.Peers {
+		p := &out.Peers[i]
+		row := progress.Row{Name: p.Member.Name, URL: peerURL(p), State: p.Summary(), Why: p.Last.Detail}
+		if unreachable(p) {
+			row.State = "unreachable"
+		}
+		if row.Why == "" {
+			found := f.finding(p)
+			row.Why = found.evidence()
+		}
+		list = append(list, row)
+	}
+	slices.SortFunc(list, func(a, b progress.Row) int { return cmp.Compare(a.Name, b.Name) })
+	return list
+}
+
+// Why says on one line why the run must wait.
+func (f *Facts) Why(out decision.Outcome) string {
+	return progress.Wait{}.Because(f.waitMessage(out)).Cause
+}
+
+// waitMessage has the evidence and the hints of a wait.
+func (f *Facts) waitMessage(out decision.Outcome) exit.Message {
+	if m := f.joinWhy(out); m.Msg != "" {
+		return m
+	}
+	m := f.explain(out)
+	return exit.Message{Details: m.Details, Note: m.Note, Hints: m.Hints[:min(len(m.Hints), 1)]}
+}
+
+// PeerMessage says on one line what is known about a peer.
+func (f *Facts) PeerMessage(p *barrier.PeerView) string {
+	g := group{f.finding(p), []barrier.PeerView{*p}}
+	return strings.Join(exit.Message{Details: []string{g.detail()}}.Evidence(), "")
+}
+
+// unreachable reports that a peer does not answer, and TLS is not the reason.
+func unreachable(p *barrier.PeerView) bool {
+	return p.Status == barrier.Unreachable && p.Last.Trust == barrier.Trusted
+}
+
+// finding says why a peer is not ready.
+func (f *Facts) finding(p *barrier.PeerView) Finding {
+	if found, ok := f.recoveryFinding(p); ok {
+		return found
+	}
+	last := &p.Last
+	switch p.Status {
+	case barrier.Unreachable:
+		if last.Trust != barrier.Trusted {
+			return tlsFinding(last)
+		}
+		return f.networkFinding(p)
+	case barrier.Unknown:
+		return Finding{
+			rank: mistake, cause: "something other than etcd or etcdinit answers for %s", problem: "cannot be understood: " + last.Detail,
+			hint: "check the peer URL's scheme and port, and that no proxy is in between",
+		}
+	case barrier.WrongMember:
+		return f.wrongMember("the peer URL of %s leads to another member", last)
+	case barrier.OtherPlan:
+		if theirs, ours := last.Answer.Content, f.View.Plan.Content; theirs != ours {
+			return Finding{
+				rank: mistake, cause: "the snapshot to restore differs on %s",
+				hint:    "give every node the same --restore-snapshot, check that all see the same files, and wait until each has read it",
+				problem: "restores " + cmp.Or(theirs, "nothing") + ", this node " + cmp.Or(ours, "nothing"), sum: shortSum(theirs),
+			}
+		}
+		return f.otherPlan(last.Answer.Members)
+	case barrier.IsWaiting:
+		if f.Disk == decision.DiskPending {
+			return f.lostDisk(p)
+		}
+		return waiting("is up, but has not committed yet")
+	case barrier.IsPrepared:
+		return f.preparedFinding(p)
+	case barrier.IsCommitted, barrier.IsReleased:
+		return f.committedFinding(p)
+	case barrier.OtherCluster:
+		return Finding{
+			rank: mistake, cause: "an etcd of another cluster answers for %s", problem: "an etcd of another cluster, " + last.ClusterID,
+			hint: "correct discovery, or stop that etcd",
+		}
+	case barrier.Inconclusive, barrier.Unstarted, barrier.Started, barrier.Removed, barrier.ThisRun, barrier.Duplicate:
+	}
+	return waiting(p.Status.String())
+}
+
+func waiting(problem string) Finding {
+	return Finding{rank: waits, cause: "the bootstrap is still waiting for %s", problem: problem}
+}
+
+// networkFinding is about a peer that does not answer.
+func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
+	found := Finding{rank: absent, cause: "cannot reach %s", problem: "unreachable"}
+	if p.Last.Detail != "" {
+		found.problem += ": " + p.Last.Detail
+	}
+	firewall := "check that no firewall blocks port " + port(p.Member.PeerURLs[0])
+	switch {
+	case p.OneWay || p.Contacted:
+		found.rank, found.cause = blocked, "connections work only from %s to this node, not back"
+		found.problem += ", but it connects to this node"
+		found.hint = firewall + " on that host, and that its address has not changed"
+	case p.Last.Cause == barrier.CauseTimeout:
+		found.rank, found.cause = blocked, "connections to %s time out"
+		found.hint = firewall + ", and that the hosts are up"
+	case p.Last.Cause == barrier.CauseDNS:
+		found.hint = "check that the peers' host names resolve on this node"
+	case p.Last.Cause == barrier.CauseConnectionRefused && f.Recovery != nil:
+		found.hint = "run the same command on every node"
+	case p.Last.Cause == barrier.CauseConnectionRefused:
+		found.hint = "start etcdinit on every member, because a new cluster needs all of them"
+	default:
+		found.hint = "check that the hosts are up, and " + strings.TrimPrefix(firewall, "check ")
+	}
+	return found
+}
+
+func (f *Facts) wrongMember(cause string, last *barrier.ProbeResult) Finding {
+	return Finding{
+		rank: mistake, cause: cause, problem: "its URL leads to member " + f.nameOf(last.Answer.MemberID) + inParentheses(last.Addr),
+		hint: "a peer URL must lead to one host: check its DNS record, and that no load balancer is in between",
+	}
+}
+
+func (f *Facts) otherPlan(theirs []barrier.Member) Finding {
+	found := Finding{
+		rank: mistake, cause: "the member list or the cluster token differs on %s", problem: "plans another cluster: " + f.planDiff(theirs),
+		hint: "give every node the same discovery source, --size and initial-cluster-token",
+	}
+	if ours := len(f.View.Plan.Members); len(theirs) != ours {
+		found.cause = "the number of members differs on %s"
+		found.hint = fmt.Sprintf("give every node the same --size and discovery source (%d members here, %d there)", ours, len(theirs))
+	}
+	return found
+}
+
+func otherWithout(problem string) Finding {
+	return Finding{rank: mistake, cause: "--without differs on %s", problem: problem, hint: "give all members the same --without"}
+}
+
+// preparedFinding says where a prepared peer does not agree: which disk it got at which member's URL.
+func (f *Facts) preparedFinding(p *barrier.PeerView) Finding {
+	theirs := p.Last.Answer.Proposal
+	prepared := waiting("is prepared, but has not committed yet")
+	switch {
+	case f.Disk == decision.DiskPending && f.View.Roster.Disk(p.Member.ID) != p.Last.Answer.Disk:
+		return f.lostDisk(p)
+	case theirs == nil:
+		return waiting("does not see all members yet")
+	case f.Disk == decision.DiskPending || f.Disk == decision.DiskNoMetadata:
+		return prepared
+	}
+	twoHosts := func(name string, there, here seed.DiskID) Finding {
+		return Finding{
+			rank: mistake, cause: "one member's name leads to different hosts here and on %s",
+			problem: fmt.Sprintf("sees another disk for %s: %s there, %s here", name, there, here),
+			hint:    "compare the addresses that etcdinit discover prints on each node, and check that only one host is " + name,
+		}
+	}
+	me := f.View.Plan.Me()
+	for _, s := range theirs {
+		if s.Member == me.ID && s.Disk != f.View.Disk {
+			return twoHosts(me.Name, s.Disk, f.View.Disk)
+		}
+	}
+	for _, m := range f.Plan.Members {
+		id := m.ID.String()
+		i := slices.IndexFunc(theirs, func(s barrier.ProposalEntry) bool { return s.Member == id })
+		switch ours := f.View.Roster.Disk(id); {
+		case f.View.Roster == nil:
+		case i < 0 && ours != "":
+			return otherWithout("leaves out " + m.Name + ", but this node does not")
+		case i >= 0 && ours == "":
+			return otherWithout("waits for " + m.Name + ", which this node leaves out")
+		case i >= 0 && theirs[i].Disk != ours:
+			return twoHosts(m.Name, theirs[i].Disk, ours)
+		}
+	}
+	return prepared
+}
+
+// committedFinding says why a peer that has committed does not help this node.
+func (f *Facts) committedFinding(p *barrier.PeerView) Finding {
+	answer, me := &p.Last.Answer, f.Plan.Self.Name
+	found := Finding{rank: mistake, cause: "the bootstrap was committed with other disks on %s"}
+	switch theirs := answer.Roster.Disk(f.Plan.MemberID.String()); {
+	case f.Disk == decision.DiskPending:
+		found.problem = fmt.Sprintf("is committed to another roster: cluster %s with disk %s, but this seed has cluster %s with disk %s",
+			answer.ClusterID, answer.Disk, f.View.ClusterID, f.View.Roster.Disk(p.Member.ID))
+		return found
+	case theirs != "" && theirs != f.View.Disk && f.View.Disk != "":
+		found.problem = fmt.Sprintf("is committed to another disk for %s: %s there, %s here", me, theirs, f.View.Disk)
+		found.hint = "attach this node's earlier disk, or follow the message on the committed nodes if it is lost"
+		return found
+	case theirs == "":
+		return otherWithout("is committed to a roster that leaves out " + me)
+	}
+	for _, m := range f.View.Plan.Members {
+		if answer.Roster.Disk(m.ID) == "" && !slices.Contains(f.Without, m.Name) {
+			found = otherWithout("is committed to a roster that leaves out " + m.Name)
+			found.hint = "give this node the same --without " + m.Name + ", which can join later"
+			return found
+		}
+	}
+	return waiting(p.Status.String())
+}
+
+// lostDisk reports that a disk of this seed's roster is not where it was.
+func (f *Facts) lostDisk(p *barrier.PeerView) Finding {
+	return Finding{
+		rank: mistake, cause: "the disk of %s has changed during the bootstrap",
+		problem: fmt.Sprintf("has %s, but this seed is committed to disk %s", otherDisk(p.Last.Answer.Disk), f.View.Roster.Disk(p.Member.ID)),
+		hint:    "check that the first disk is attached there, and that the member's name still leads to the same host",
+	}
+}
+
+// ownFinding says what is wrong with this member's own URL. It returns the zero Finding if the URL
+// leads here, or if a missing answer has no meaning.
+func (f *Facts) ownFinding() Finding {
+	last := &f.View.SelfLast
+	url := strings.Join(f.Plan.Self.PeerURLs, ",")
+	taken := func(by string) Finding {
+		return Finding{
+			rank: mistake, cause: "another node answers at this node's peer URL", problem: by + " answers at " + url + inParentheses(last.Addr),
+			hint: "check that only this node has the address of " + f.Plan.Self.Name,
+		}
+	}
+	switch f.View.Self {
+	case barrier.ThisRun:
+		return Finding{}
+	case barrier.Duplicate:
+		return f.duplicate(url)
+	case barrier.WrongMember:
+		return f.wrongMember("this node's peer URL leads to another member", last)
+	case barrier.OtherCluster, barrier.Inconclusive, barrier.Unstarted, barrier.Started, barrier.Removed:
+		return taken("an etcd of cluster " + last.ClusterID)
+	case barrier.OtherPlan:
+		return taken("an etcdinit with another plan")
+	case barrier.Unreachable, barrier.Unknown, barrier.IsWaiting, barrier.IsPrepared, barrier.IsCommitted, barrier.IsReleased:
+	}
+	if last.Trust != barrier.Trusted {
+		return ownTLSFinding(last)
+	}
+	// A dry run and a seed without metadata do not answer at the URL.
+	if f.reached() || f.Dry || f.Disk == decision.DiskNoMetadata || last.Cause == barrier.CauseNotAwaited {
+		return Finding{}
+	}
+	return Finding{
+		rank: waits, problem: "its own peer URL " + url + " does not lead to it" + inParentheses(last.Detail),
+		hint: "check that this node's name resolves to it and that listen-peer-urls covers it, unless it is behind NAT",
+	}
+}
+
+func (f *Facts) duplicate(url string) Finding {
+	last := &f.View.SelfLast
+	if f.Dry && last.Answer.Disk == f.View.Disk {
+		return Finding{} // this node's own init, next to a command that only checks
+	}
+	here := ""
+	if f.Addr.IsValid() {
+		here = f.Addr.String()
+	}
+	return Finding{
+		rank: mistake, cause: "two nodes run as " + f.short(), hint: "stop one of the two nodes that run as " + f.Plan.Self.Name,
+		problem: fmt.Sprintf("two agents have the identity of %s: this one%s with %s, and one with %s that answers at %s%s",
+			f.me(), inParentheses(here), otherDisk(f.View.Disk), otherDisk(last.Answer.Disk), url, inParentheses(last.Addr)),
+	}
+}
+
+// ownWords is the evidence of ownFinding.
+func (f *Facts) ownWords() string {
+	found := f.ownFinding()
+	return found.evidence()
+}
+
+// reached reports whether any peer has connected to this node or proposes its disk: then its URL
+// leads here for them.
+func (f *Facts) reached() bool {
+	return slices.ContainsFunc(f.View.Peers, func(p barrier.PeerView) bool {
+		return slices.ContainsFunc(p.Last.Answer.Proposal, func(s barrier.ProposalEntry) bool { return s.Disk == f.View.Disk && s.Disk != "" }) ||
+			p.Committed
+	})
+}
+
+func otherDisk(d seed.DiskID) string {
+	if d == "" {
+		return "an empty disk"
+	}
+	return "disk " + string(d)
+}
+
+// planDiff compares two lists: - is only here, + is only there.
+func (f *Facts) planDiff(theirs []barrier.Member) string {
+	var here, there []string
+	ids := make(map[string]bool)
+	for _, x := range f.View.Plan.Members {
+		here = append(here, memberURLs(x))
+		ids[x.ID] = true
+	}
+	sameIDs := len(theirs) == len(here)
+	for _, x := range theirs {
+		there = append(there, memberURLs(x))
+		sameIDs = sameIDs && ids[x.ID]
+	}
+	var out []string
+	for _, l := range here {
+		if !slices.Contains(there, l) {
+			out = append(out, "-"+l)
+		}
+	}
+	for _, l := range there {
+		if !slices.Contains(here, l) {
+			out = append(out, "+"+l)
+		}
+	}
+	switch {
+	case len(out) > 0:
+		return strings.Join(out, " ") + " (- here, + there)"
+	case sameIDs:
+		return "the same members with other roles (learners)"
+	}
+	return "the same members with another initial-cluster-token (here it is " + f.Etcd.Token() + ")"
+}
+
+// Seen says what was seen of a peer in addition to its state.
+func Seen(p *barrier.PeerView) string {
+	last := &p.Last
+	parts := slices.Clone(last.Certs)
+	switch last.Kind {
+	case barrier.Etcd:
+		parts = append(parts, fmt.Sprintf("etcd %s of cluster %s, %d members", last.Version, last.ClusterID, len(last.Members)))
+	case barrier.Agent:
+		text := fmt.Sprintf("etcdinit of member %s, %s", last.Answer.MemberID, last.Answer.State)
+		if last.Answer.Disk != "" {
+			text += ", disk " + string(last.Answer.Disk)
+		}
+		if last.Answer.ClusterID != "" {
+			text += ", cluster " + last.Answer.ClusterID
+		}
+		parts = append(parts, text)
+	case barrier.NoAnswer, barrier.Garbage:
+		if len(parts) == 0 {
+			parts = append(parts, last.Detail)
+		}
+	}
+	return strings.Join(parts, "; ")
+}

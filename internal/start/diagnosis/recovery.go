@@ -1,0 +1,60 @@
+package diagnosis
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// Recovery is what the messages need to know about a run of rescue --rebirth.
+type Recovery struct {
+	Of      types.ID // the lost cluster; 0 for a run that only lists each member's data
+	DataDir string   // of the old data
+	Chosen  bool     // the members have agreed on the newest data
+}
+
+// recoveryFinding says why a peer keeps the others from choosing the newest data. It returns false if
+// the peer does not.
+func (f *Facts) recoveryFinding(p *barrier.PeerView) (Finding, bool) {
+	b := f.Recovery
+	if b == nil || b.Chosen || p.Last.Kind != barrier.Agent || p.Status == barrier.WrongMember {
+		return Finding{}, false
+	}
+	found := Finding{rank: mistake, cause: "the rescue command differs on %s", hint: "run the same command on every node"}
+	switch position := p.Last.Answer.LogPosition; {
+	case position == nil:
+		found.problem = "runs etcdinit without rescue --rebirth"
+	case !barrier.SameMembers(p.Last.Answer.Members, f.View.Plan.Members):
+		found = f.otherPlan(p.Last.Answer.Members)
+	case b.Of != 0 && position.Of == "":
+		found.problem = "only checks, with --dry-run"
+	case b.Of != 0 && position.Of != b.Of.String():
+		found.problem = fmt.Sprintf("recovers cluster %s, this node %s", position.Of, b.Of)
+	default:
+		found = waiting("has reported its data, but has not connected to this node yet")
+	}
+	return found, true
+}
+
+// EtcdRuns is the refusal of a recovery while an etcd runs.
+func (f *Facts) EtcdRuns(out decision.Outcome) *exit.Error {
+	peers := f.runningPeers(out)
+	b, last := f.Recovery, &peers[0].Last
+	e := &exit.Error{
+		Reason: exit.ReasonEtcdRuns, Msg: "cannot recover the cluster while an etcd is running",
+		Details: []string{exit.Detail("cluster", last.ClusterID), exit.Detail("running at", at(peers))}, Note: unchanged,
+		Hints: []string{"stop etcd on every node first, so that nothing is written while the members compare their data"},
+	}
+	if b.Of != 0 && last.ClusterID != b.Of.String() {
+		e.Msg = "an etcd is running that does not belong to the lost cluster"
+		e.Hints = []string{
+			"if it belongs to the recovered cluster, move " + filepath.Join(b.DataDir, "member") + " aside and start with --if-running=join",
+		}
+	}
+	return e
+}

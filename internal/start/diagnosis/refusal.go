@@ -1,0 +1,290 @@
+package diagnosis
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// refuse chooses the message for a rule.
+func (f *Facts) refuse(out decision.Outcome) *exit.Error {
+	switch out.Rule {
+	case decision.RuleDamaged:
+		return f.damaged()
+	case decision.RuleRecovering, decision.RuleUnnamed:
+		return asExit(Startable(f.State))
+	case decision.RuleRemovedDisk:
+		return f.removedDisk()
+	case decision.RulePackage:
+		return f.packageDefault(f.Size)
+	case decision.RuleOtherToken:
+		return f.otherToken()
+	case decision.RulePendingNone:
+		return f.pendingWithoutQuorum()
+	case decision.RuleForeignDisk:
+		return asExit(f.Mismatch)
+	case decision.RuleNobodyTwice:
+		return f.copiedRefusal()
+	case decision.RuleWithout:
+		return f.badWithout()
+	case decision.RuleExisting:
+		return f.noExistingCluster(out)
+	case decision.RuleRunning, decision.RuleOwnEtcd:
+		if f.Recovery != nil {
+			return f.EtcdRuns(out)
+		}
+		return f.runningRefusal(out)
+	case decision.RuleUnmarked:
+		return f.unmarked()
+	case decision.RuleCopied, decision.RuleEarly:
+		return f.diskIDTaken(out)
+	case decision.RuleBootstrappedWithout:
+		return f.bootstrappedWithout(out)
+	case decision.RuleShared:
+		return f.sharedDisk()
+	case decision.RuleReplaced:
+		return f.ranElsewhere(out)
+	case decision.RuleRemoved:
+		return f.removedBeforeStart(out)
+	case decision.RuleOtherRuns:
+		return f.otherClusterRuns(out)
+	case decision.RulePendingWait:
+		return f.pendingRefusal(out)
+	case decision.RuleWait:
+		return f.disagreement(out)
+	case decision.RuleContradicted:
+		return f.contradicted(out)
+	default:
+		return f.joinRefusal(out)
+	}
+}
+
+func (f *Facts) noExistingCluster(out decision.Outcome) *exit.Error {
+	return &exit.Error{
+		Reason: exit.ReasonInitialClusterStateExisting, Msg: `initial-cluster-state is "existing", but no running cluster answers`,
+		Details: append(f.explain(out).Details, f.directory()), Note: f.Note(),
+		Hints: []string{
+			"to join a cluster, start again when its other members are running",
+			"to start a new cluster, set initial-cluster-state to new on every node",
+		},
+	}
+}
+
+func (f *Facts) unmarked() *exit.Error {
+	return &exit.Error{
+		Reason: exit.ReasonNoMark, Msg: "the volume of " + f.UnmarkedDir + " lacks the file that --require-mark names",
+		Details: []string{exit.Detail("--require-mark", f.RequireMark), f.directory()}, Note: f.Note(),
+		Hints: []string{mountHint, "if the right volume is mounted and new, create the file on it"},
+	}
+}
+
+func (f *Facts) diskIDTaken(out decision.Outcome) *exit.Error {
+	return &exit.Error{
+		Reason: exit.ReasonDiskCopied, Msg: "a copy of this disk was already seeded elsewhere",
+		Details: []string{
+			f.directory(), exit.Detail("disk ID", string(f.State.DiskID)),
+			exit.Detail("counted by", names(out.Peers)), exit.Detail("cluster", out.Peers[0].Last.Answer.ClusterID),
+		},
+		Note:  f.Note(),
+		Hints: []string{"use the machine or volume that has the seeded copy"},
+	}
+}
+
+func (f *Facts) bootstrappedWithout(out decision.Outcome) *exit.Error {
+	answer := &out.Peers[0].Last.Answer
+	disk := answer.Roster.Disk(f.Plan.MemberID.String())
+	e := &exit.Error{
+		Reason: exit.ReasonClusterRuns, Msg: "the cluster was bootstrapped without " + f.short() + " (--without)",
+		Details: []string{
+			f.directory(), exit.Detail("cluster", answer.ClusterID), exit.Detail("released at", at(out.Peers)),
+			exit.Detail("original disk", string(disk)),
+		},
+		Note: f.Note(),
+	}
+	lead := "to add this node once the cluster is running"
+	if disk != "" {
+		e.Msg, e.Hints = "the cluster was bootstrapped with another disk for "+f.short(), []string{mountHint}
+		lead = "if that disk is lost and no other node has taken its place"
+	}
+	f.adviseJoin(e, lead, out.Peers, f.ownRemoval(out.Peers)...)
+	return e
+}
+
+func (f *Facts) sharedDisk() *exit.Error {
+	x, y, _ := f.View.Roster.Shared()
+	return &exit.Error{
+		Reason: exit.ReasonDiskShared, Msg: "two members have the same disk ID",
+		Details: []string{exit.Detail("members", f.nameOf(x)+", "+f.nameOf(y)), exit.Detail("disk ID", string(f.View.Roster.Disk(x)))},
+		Note:    f.Note(),
+		Hints: []string{
+			"if they share a directory, give each member its own",
+			"if this disk is a copy of the other, move its ID aside, and it gets a new one:",
+		},
+		Commands: fixcmd.MoveDiskID(f.Etcd.DataDir),
+	}
+}
+
+func (f *Facts) ranElsewhere(out decision.Outcome) *exit.Error {
+	e := &exit.Error{
+		Reason: exit.ReasonDiskCopied, Msg: f.short() + " has already run on a copy of this disk",
+		Details: []string{f.directory(), exit.Detail("member", f.me()), exit.Detail("listed as started by", at(out.Peers))},
+		Note:    neverReleased,
+		Hints:   []string{"if the other disk still exists, use that one"},
+	}
+	f.adviseJoin(e, "if the other disk is gone", out.Peers, append(f.aside("not-released"), f.ownRemoval(out.Peers)...)...)
+	return e
+}
+
+func (f *Facts) removedBeforeStart(out decision.Outcome) *exit.Error {
+	e := &exit.Error{
+		Reason: exit.ReasonRemoved, Msg: f.short() + " was removed from its cluster before it first started",
+		Details: []string{
+			f.directory(), exit.Detail("member", f.me()), exit.Detail("cluster", f.State.ClusterID.String()),
+			exit.Detail("not listed by", at(out.Peers)),
+		},
+		Note: neverReleased,
+	}
+	f.adviseJoin(e, "to add this node again", out.Peers, f.aside("not-released")...)
+	return e
+}
+
+func (f *Facts) otherClusterRuns(out decision.Outcome) *exit.Error {
+	p := &out.Peers[0]
+	e := &exit.Error{
+		Reason: exit.ReasonAnotherClusterRuns, Msg: "an etcd of another cluster runs at " + p.Last.URL,
+		Details: []string{
+			exit.Detail("expected", p.Member.Name+" of cluster "+f.State.ClusterID.String()), exit.Detail("found", "cluster "+p.Last.ClusterID),
+		},
+		Note: f.Note(),
+	}
+	if f.strange(p.Last.Members) {
+		f.adviseOnStrangeCluster(e, out.Peers, p.Last.Members)
+	} else {
+		f.adviseJoin(e, "to join that cluster instead", out.Peers, append(f.aside("not-released"), f.ownRemoval(out.Peers)...)...)
+	}
+	return e
+}
+
+// contradicted is the refusal after a release that a second check has disproved.
+func (f *Facts) contradicted(out decision.Outcome) *exit.Error {
+	seen := exit.Detail("listed as started by", at(out.Peers))
+	if last := &f.View.SelfLast; len(out.Peers) == 0 {
+		seen = exit.Detail("another run", "answers at this member's own URL "+last.URL+inParentheses(last.Addr))
+	}
+	return &exit.Error{
+		Reason: exit.ReasonDiskCopied, Msg: "a copy of this disk was released at the same time",
+		Details: []string{f.directory(), exit.Detail("member", f.me()), seen},
+		Note:    "The seed is marked as pending again.",
+		Hints:   []string{"stop the other process, or move this directory aside"},
+	}
+}
+
+// asExit returns the exit error that an error already is, if it is one.
+func asExit(err error) *exit.Error {
+	if e := exit.Refusal(err); e != nil {
+		return e
+	}
+	return &exit.Error{Msg: err.Error()}
+}
+
+// place is the evidence of which node this is, where its data is, and where the members were found.
+func (f *Facts) place() []string {
+	list := []string{exit.Detail("this node", f.Plan.Self.Name+inParentheses(strings.Join(f.Plan.Self.PeerURLs, ","))), f.directory()}
+	if f.Discovered {
+		list = append(list, exit.Detail("source", SourceName(f.Source)))
+	}
+	return list
+}
+
+func (f *Facts) directory() string { return exit.Detail("data directory", f.Etcd.DataDir) }
+
+// maxNames is the length of the names in a first line. Longer ones are left to the evidence.
+const maxNames = 32
+
+// short is this member's name for a first line.
+func (f *Facts) short() string {
+	if len(f.Plan.Self.Name) > maxNames {
+		return "this member"
+	}
+	return f.Plan.Self.Name
+}
+
+// inParentheses is a remark to append to a text, or "" if the remark is empty.
+func inParentheses(remark string) string {
+	if remark == "" {
+		return ""
+	}
+	return " (" + remark + ")"
+}
+
+// SourceName is a source without its parameters and password, which may be long or secret.
+func SourceName(source string) string {
+	u, err := url.Parse(source)
+	if err != nil {
+		return "the discovery source"
+	}
+	return hosturl.Shown(*u)
+}
+
+func (f *Facts) badWithout() *exit.Error {
+	others := f.Others()
+	e := &exit.Error{
+		Reason:  exit.ReasonWithout,
+		Details: []string{exit.Detail("--without", strings.Join(f.Without, ", ")), exit.Detail("other members", strings.Join(others, ", "))},
+	}
+	switch {
+	case len(others) == 0:
+		e.Msg = "--without is set, but this node is the only member"
+	case slices.ContainsFunc(f.Without, func(name string) bool { return !slices.Contains(others, name) }):
+		e.Msg = "--without has a name that is not among the other members"
+	default:
+		e.Msg = fmt.Sprintf("--without may name at most %d of %d members, which is a minority", (len(f.Plan.Members)-1)/2, len(f.Plan.Members))
+	}
+	return e
+}
+
+func (f *Facts) me() string { return phrase.Member(f.Plan.Self.Name, f.Plan.MemberID) }
+
+// Others are the names of the plan's other members.
+func (f *Facts) Others() []string {
+	var list []string
+	for _, p := range f.Plan.Members {
+		if p.ID != f.Plan.MemberID {
+			list = append(list, p.Name)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// nameOf is the name of a member of the plan.
+func (f *Facts) nameOf(id string) string {
+	for _, m := range f.Plan.Members {
+		if m.ID.String() == id {
+			return m.Name
+		}
+	}
+	return id
+}
+
+func names(peers []barrier.PeerView) string {
+	list := make([]string, len(peers))
+	for i := range peers {
+		list[i] = peers[i].Member.Name
+	}
+	slices.Sort(list)
+	return strings.Join(list, ", ")
+}
+
+// at names the place of an answer.
+func at(peers []barrier.PeerView) string {
+	return phrase.List(peers, ", ", func(p barrier.PeerView) string { return p.Last.URL })
+}

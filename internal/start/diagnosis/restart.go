@@ -1,0 +1,181 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/verdict"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// ClusterReplaced is the refusal for the data of a cluster whose place another one has taken.
+func (f *Facts) ClusterReplaced(r verdict.Result) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Foreign, Reason: exit.ReasonClusterReplaced,
+		Msg:     "this data belongs to cluster " + f.State.ClusterID.String() + ", but the other members run cluster " + r.Cluster(),
+		Details: f.restartDetails(r, "other cluster at"),
+		Note:    "Starting it could put two clusters behind the same names. The data was not changed.",
+		Hints: []string{
+			"if the wrong volume is mounted, mount the right one and start again",
+			"if this data is the one to keep, stop the other cluster's members, and remove the file member/etcdinit-replaced-by-" + r.Cluster(),
+		},
+	}
+	f.adviseRestartEmpty(e, "to join the running cluster", "old-cluster", r)
+	return e
+}
+
+// Contested is the warning for a start beside another cluster that may be the older one.
+func (f *Facts) Contested(r verdict.Result) exit.Message {
+	return exit.Message{
+		Msg:     "starting as a member of cluster " + f.State.ClusterID.String() + ", although some peers run cluster " + r.Cluster(),
+		Details: f.restartDetails(r, "other cluster at"),
+		Hints:   []string{"stop the members of the cluster that was given up, and move their data aside"},
+	}
+}
+
+// RunsElsewhere is the refusal for the data of a member that answers from another machine.
+func (f *Facts) RunsElsewhere(r verdict.Result) *exit.Error {
+	return &exit.Error{
+		Status: exit.Foreign, Reason: exit.ReasonDiskCopied,
+		Msg:     "the member in this data directory is already running on another machine",
+		Details: append(f.restartDetails(r, "running at"), exit.Detail("address", r.Witnesses[0].Answer.Addr)),
+		Note:    "A second etcd with the same member ID can crash the first. Nothing was changed.",
+		Hints: []string{
+			"if the member is moving here, stop it on the other machine, and point its URL to this one",
+			"if this machine is a clone, move the copied data aside:",
+		},
+		Commands: f.aside("copied"),
+	}
+}
+
+// RemovedByPeers is the refusal for the data of a member that was removed while it was down.
+func (f *Facts) RemovedByPeers(r verdict.Result) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Foreign, Reason: exit.ReasonRemoved,
+		Msg:     "this member was removed from cluster " + f.State.ClusterID.String() + " while it was down",
+		Details: f.restartDetails(r, "reported by"),
+		Note:    "etcd would exit at once with this data. Nothing was changed.",
+	}
+	lead := "to add this node again"
+	if r.Proof != verdict.Proven {
+		e.Hints = []string{"if that etcd was started with --force-new-cluster, this data may be newer than its own"}
+		lead = "if the removal is real"
+	}
+	f.adviseRestartEmpty(e, lead, "removed", r)
+	return e
+}
+
+// RejoinPending is the error of a member that was reported as removed, and could neither start nor join
+// again within --timeout. joins says whether --if-running lets it join.
+func (f *Facts) RejoinPending(r verdict.Result, obstacle string, joins bool) *exit.Error {
+	if r.Proof == verdict.Unconfirmed {
+		e := &exit.Error{
+			Status: exit.Disagree, Reason: exit.ReasonRemovalUnconfirmed,
+			Msg:     "a minority of the voters reports this member as removed",
+			Details: f.restartDetails(r, "reported by"), Note: unchanged,
+			Hints: []string{"if that etcd was started with --force-new-cluster by mistake, stop it: this member then starts by itself"},
+		}
+		if joins {
+			e.Reason = exit.ReasonRejoinPending
+		}
+		f.adviseRestartEmpty(e, "if the removal is real and the other voters are gone", "removed", r)
+		return e
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonRejoinPending,
+		Msg:     "this member was removed from cluster " + f.State.ClusterID.String() + " and cannot join again yet",
+		Details: []string{exit.Detail("data directory", f.State.DataDir), exit.Detail("reason", obstacle)},
+		Note:    "Nothing was changed.",
+		Hints: []string{
+			"if the removal was planned, stop this node and take it out of discovery",
+			"otherwise start again, with a --timeout that is longer than --replace-after",
+		},
+	}
+}
+
+// RolledBack is the refusal for a seed that has never run, although its member has.
+func (f *Facts) RolledBack(r verdict.Result) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Unsafe, Reason: exit.ReasonDiskRolledBack,
+		Msg:     "this volume was rolled back: etcd has never run on it, but its member has run before",
+		Details: f.restartDetails(r, "reported by"),
+		Note:    "Starting from an older copy could lose writes. Nothing was changed.",
+		Hints:   []string{"if the member's current volume still exists, mount it and start again"},
+	}
+	f.adviseRestartEmpty(e, "to replace the member", "rolled-back", r)
+	return e
+}
+
+// UnlistedCaller is the refusal for a bootstrap beside a running cluster that discovery does not show.
+func (f *Facts) UnlistedCaller(caller barrier.EtcdAnswer) *exit.Error {
+	name := func(m barrier.Member) string { return cmp.Or(m.Name, m.ID) }
+	return &exit.Error{
+		Status: exit.Unsafe, Reason: exit.ReasonClusterRuns,
+		Msg: "the data directory is empty, but this node's cluster is running on members that discovery lacks",
+		Details: []string{
+			exit.Detail("data directory", f.Etcd.DataDir),
+			exit.Detail("cluster", caller.ClusterID+" at "+caller.URL),
+			exit.Detail("its members", phrase.List(caller.Members, ", ", name)),
+			exit.Detail("discovered", phrase.List(f.Plan.Members, ", ", func(m seed.Member) string { return m.Name })),
+		},
+		Note: "A bootstrap would start a second, empty cluster. No member data was written.",
+		Hints: []string{
+			"update the discovery source and --size to the cluster's present members, and start again",
+			"if that cluster was given up, stop its members first",
+		},
+	}
+}
+
+// AllMoved is the refusal for a member whose whole cluster has new peer URLs and does not run.
+func (f *Facts) AllMoved(c seed.Comparison) *exit.Error {
+	return &exit.Error{
+		Status: exit.Foreign, Reason: exit.ReasonForeignData,
+		Msg: "the peer URLs of all members have changed, so etcd would not find its peers",
+		Details: []string{
+			exit.Detail("data directory", f.State.DataDir),
+			exit.Detail("member", phrase.Member(c.StoredSelf.Name, f.State.MemberID)+" of cluster "+f.State.ClusterID.String()),
+			exit.Detail("stored URL", strings.Join(c.StoredSelf.PeerURLs, ",")),
+			exit.Detail("discovered URL", strings.Join(c.Wanted.PeerURLs, ",")),
+		},
+		Note: "Nothing was changed.",
+		Hints: []string{
+			"if the " + f.volume() + " is left from an earlier cluster, use a fresh one",
+			"if the old URLs still work, start the cluster with them, and change one member at a time: " +
+				fixcmd.Update("etcdctl", f.State.MemberID.String(), c.Wanted.PeerURLs),
+			"if the old URLs are gone, run this on every node, and then the command that it prints:",
+		},
+		Commands: []string{f.Commands.Etcdinit("rescue --rebirth --dry-run")},
+	}
+}
+
+func (f *Facts) restartDetails(r verdict.Result, witnessLabel string) []string {
+	s := f.State
+	member := s.MemberID.String()
+	if s.Self != nil {
+		member = phrase.Member(s.Self.Name, s.MemberID)
+	}
+	return []string{
+		exit.Detail("data directory", s.DataDir),
+		exit.Detail("member", member+" of cluster "+s.ClusterID.String()),
+		exit.Detail(witnessLabel, phrase.List(r.Witnesses, ", ", func(p verdict.Peer) string { return p.Answer.URL })),
+	}
+}
+
+// adviseRestartEmpty ends a refusal with the commands that move the data aside and let the node join.
+func (f *Facts) adviseRestartEmpty(e *exit.Error, lead, suffix string, r verdict.Result) {
+	peers := witnesses(r)
+	f.adviseJoin(e, lead, peers, slices.Concat(f.aside(suffix), f.ownRemoval(peers))...)
+}
+
+// witnesses are the peers of a verdict, in the form that the commands are built from.
+func witnesses(r verdict.Result) (peers []barrier.PeerView) {
+	for _, p := range r.Witnesses {
+		peers = append(peers, barrier.PeerView{Member: barrier.Member{Name: p.Name, PeerURLs: p.URLs}, Last: p.Answer.ProbeResult})
+	}
+	return peers
+}

@@ -1,0 +1,216 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// runningPeers are the peers at which an etcd answers, or this member itself if one answers only at its
+// own URL.
+func (f *Facts) runningPeers(out decision.Outcome) []barrier.PeerView {
+	if len(out.Peers) > 0 {
+		return out.Peers
+	}
+	return []barrier.PeerView{{Member: f.View.Plan.Me(), Status: f.View.Self, Last: f.View.SelfLast}}
+}
+
+// mountHint comes first whenever an empty directory should have data.
+const mountHint = "if the volume is not mounted, mount it and start again"
+
+// runningRefusal is the refusal for an empty disk beside a running cluster. The first row that
+// matches gives the one remedy:
+//
+//	an etcd answers at this node's URL      correct the address; a live member is never removed
+//	no listed member is a discovered one    correct discovery
+//	no quorum, and a snapshot was given     move the old data aside where etcd still runs
+//	most disks are empty                    recover from the newest disk
+//	no quorum                               start the other members
+//	this node is, or may be, listed         remove the member, then join
+//	otherwise                               join
+func (f *Facts) runningRefusal(out decision.Outcome) *exit.Error {
+	peers := f.runningPeers(out)
+	complete := slices.IndexFunc(peers, func(p barrier.PeerView) bool { return !f.partial(p.Last.Members) })
+	last := &peers[max(complete, 0)].Last
+	e := &exit.Error{
+		Reason: exit.ReasonClusterRuns, Msg: f.short() + " has an empty data directory, but its cluster is running", Note: f.Note(),
+		Details: []string{f.directory(), exit.Detail("cluster", clusterOf(last, complete >= 0)), exit.Detail("running on", names(peers))},
+	}
+	listed := f.ownEntry(last.Members) >= 0
+	down, lost := f.withoutQuorum(last.Members)
+	switch {
+	case out.Rule == decision.RuleOwnEtcd:
+		f.adviseOnOwnURL(e, peers)
+	case f.strange(last.Members):
+		e.Msg = "the etcd that runs at the discovered addresses has other members"
+		f.adviseOnStrangeCluster(e, peers, last.Members)
+	case listed && down:
+		f.adviseWithoutQuorum(e, peers, lost)
+	case listed || complete < 0:
+		f.adviseOnLostDisk(e, peers)
+	default:
+		e.Msg = "the cluster is running, and " + f.short() + " is not a member of it"
+		e.Details = append(e.Details,
+			exit.Detail("not listed", strings.Join(f.Plan.Self.PeerURLs, ",")),
+			exit.Detail("discovered", fmt.Sprintf("%d members", len(f.Plan.Members))), f.unfinishedRemoval())
+		f.adviseJoin(e, "to add this node", peers)
+	}
+	if f.Disk == decision.DiskPrepared {
+		e.Note += " If no cluster should be running, etcd was started on a seed that was not released."
+	}
+	return e
+}
+
+// clusterOf describes the cluster of an etcd that has answered.
+func clusterOf(r *barrier.ProbeResult, complete bool) string {
+	text := r.ClusterID
+	if r.Version != "" {
+		text += ", etcd " + r.Version
+	}
+	if !complete {
+		return text + ", does not list its members yet"
+	}
+	return text + ", " + count(len(r.Members), "member")
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+// unfinishedRemoval is the evidence of a replacement that an earlier run has begun, or "".
+func (f *Facts) unfinishedRemoval() string {
+	if f.Removal == nil {
+		return ""
+	}
+	return exit.Detail("earlier run", "had removed "+phrase.Member(f.Removal.Name, f.Removal.MemberID)+
+		" and was killed before it added this node, so the cluster has one member less")
+}
+
+func (f *Facts) adviseOnOwnURL(e *exit.Error, peers []barrier.PeerView) {
+	e.Msg = "an etcd already runs at this node's peer URL " + strings.Join(f.Plan.Self.PeerURLs, ",")
+	e.Details = append(e.Details, exit.Detail("own URL", "answered by cluster "+f.View.SelfLast.ClusterID+inParentheses(f.View.SelfLast.Addr)))
+	e.Hints = []string{
+		"if the URL leads to another member, correct the address",
+		"if " + f.Plan.Self.Name + " runs on another machine that this one is to replace, stop that etcd and start again",
+		"to see the members, run:",
+	}
+	e.Commands = []string{f.etcdctl(peers) + " member list"}
+}
+
+func (f *Facts) adviseOnLostDisk(e *exit.Error, peers []barrier.PeerView) {
+	e.Note = "Starting empty under the old member ID could lose writes. " + e.Note
+	e.Hints = []string{mountHint}
+	if f.Restoring {
+		e.Hints = append(e.Hints, restoreHint(peers))
+	}
+	// A container cannot run commands, and replace needs only one setting. It needs three voters, too.
+	if len(f.addition(peers)) == 0 && len(f.Plan.Members) >= 3 {
+		e.Hints = append(e.Hints, "if the data is lost, "+f.startWith("replace"))
+		return
+	}
+	f.adviseJoin(e, "if the data is lost", peers, f.ownRemoval(peers)...)
+}
+
+func restoreHint(running []barrier.PeerView) string {
+	return "to go back to the snapshot, stop etcd on " + names(running) + ", move its member directory aside, and start all nodes again"
+}
+
+// adviseWithoutQuorum is for a cluster that cannot change its members. lost is from withoutQuorum.
+func (f *Facts) adviseWithoutQuorum(e *exit.Error, running []barrier.PeerView, lost bool) {
+	var missing []barrier.PeerView
+	for i := range f.View.Peers {
+		if p := &f.View.Peers[i]; !p.Status.Etcd() {
+			missing = append(missing, *p)
+		}
+	}
+	if len(missing) > 0 {
+		e.Details = append(e.Details, exit.Detail("not running on", names(missing)))
+	}
+	const rescue = ", stop etcd on every node and run this on all of them:"
+	e.Commands = []string{f.Commands.Etcdinit("rescue --rebirth --dry-run")}
+	switch {
+	case f.Restoring:
+		e.Msg = "cannot restore the snapshot until the old data is moved aside on every node"
+		e.Hints = []string{restoreHint(running), "to keep that member's data instead, see etcdinit rescue --help"}
+		e.Commands = nil // a recovery would bring back the state that the operator wants to leave
+	case lost || len(missing) == 0:
+		e.Msg = "too many voters have empty data directories, so the cluster has lost its quorum"
+		e.Hints = []string{mountHint, "if the disks are lost for good" + rescue}
+	default:
+		e.Msg = f.short() + " has an empty data directory, and its cluster has no quorum"
+		e.Hints = []string{mountHint, "start " + names(missing) + " first, then this node again", "if most disks are lost for good" + rescue}
+	}
+}
+
+// adviseOnStrangeCluster is for a running cluster that has none of the discovered members.
+func (f *Facts) adviseOnStrangeCluster(e *exit.Error, peers []barrier.PeerView, members []barrier.Member) {
+	e.Details = append(e.Details, exit.Detail("its members", phrase.List(members, ", ", memberURLs)))
+	e.Hints = []string{
+		"if it is another cluster, correct discovery or stop that etcd",
+		"if it knows its members by other URLs, run etcdinit on them first, which prints how to update the URLs",
+		"to see its members, run:",
+	}
+	e.Commands = []string{f.etcdctl(peers) + " member list"}
+}
+
+func memberURLs(m barrier.Member) string { return m.Name + "=" + strings.Join(m.PeerURLs, ",") }
+
+// withoutQuorum reports whether most voters of a running cluster are known not to run: this node is one
+// of them, and the others are in the records, and no etcd answers there; lost: their agents say that
+// their disks are empty, too.
+func (f *Facts) withoutQuorum(members []barrier.Member) (down, lost bool) {
+	if f.partial(members) {
+		return false, false
+	}
+	voters, runs, kept := 0, 0, 0
+	for _, m := range members {
+		if m.Learner {
+			continue
+		}
+		voters++
+		i := slices.IndexFunc(f.View.Peers, func(p barrier.PeerView) bool { return hosturl.Same(m.PeerURLs, p.Member.PeerURLs) })
+		switch {
+		case hosturl.Same(m.PeerURLs, f.Plan.Self.PeerURLs):
+		case i < 0 || f.View.Peers[i].Status.Etcd():
+			runs, kept = runs+1, kept+1
+		case f.View.Peers[i].Status != barrier.IsWaiting && f.View.Peers[i].Status != barrier.IsPrepared:
+			kept++
+		}
+	}
+	return runs <= voters/2, kept <= voters/2
+}
+
+// partial reports that a member list may be only the beginning of one. After a restart, etcd 3.4 and
+// 3.5 add the members again one by one, and their client URLs after that.
+func (f *Facts) partial(members []barrier.Member) bool {
+	return len(members) < len(f.Plan.Members) &&
+		!slices.ContainsFunc(members, func(m barrier.Member) bool { return m.Started || !f.planned(m.PeerURLs) })
+}
+
+// strange reports whether a running cluster has no member of the records.
+func (f *Facts) strange(members []barrier.Member) bool {
+	return len(members) > 0 && !slices.ContainsFunc(members, func(l barrier.Member) bool { return f.planned(l.PeerURLs) })
+}
+
+// planned reports whether a member that a running cluster lists is one of the plan's.
+func (f *Facts) planned(peerURLs []string) bool { return f.plannedName(peerURLs) != "" }
+
+// plannedName is the plan's name for the member with these URLs; "" if the plan does not have it.
+func (f *Facts) plannedName(peerURLs []string) string {
+	for _, m := range f.Plan.Members {
+		if hosturl.Same(m.PeerURLs, peerURLs) {
+			return cmp.Or(m.Name, phrase.Unnamed)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,184 @@
+// Package handoff writes the settings that etcd still needs when its data directory is ready: its
+// name and its advertised URLs. They come from the member's own data, so a restart needs no
+// discovery. etcd gets them in an environment file or in a resolved copy of its configuration.
+package handoff
+
+import (
+	"cmp"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/atomicfile"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Options say how etcd gets its settings.
+type Options struct {
+	EnvFile    string // a file for systemd's EnvironmentFile=; "" for none
+	ConfigOut  string // a file for etcd's complete configuration; "" for none
+	ListenSelf bool   // etcd listens on this member's address instead of a wildcard
+	// Owner is etcd's user, or nil. It gets ConfigOut, which may be readable by its owner only. It does
+	// not get EnvFile, whose variables also reach commands that systemd runs as root.
+	Owner *seed.Owner
+	// Check refuses settings with which etcd cannot be started. It is set if this run goes on to
+	// start etcd itself.
+	Check func(etcdconf.Handoff) error
+}
+
+// Exec reports whether this run goes on to start etcd.
+func (o *Options) Exec() bool { return o.Check != nil }
+
+// Builder makes and writes the settings for one node.
+type Builder struct {
+	Options
+	Etcd      *etcdconf.Config
+	Discovery peerset.Options
+	Found     *peerset.Set // the last answer of discovery; nil if there is none
+	Warn      func(exit.Message)
+}
+
+// For returns the settings with which etcd starts as the given member.
+func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
+	host := hosturl.FirstHost(self.PeerURLs)
+	h := etcdconf.Handoff{Name: self.Name, AdvertisePeerURLs: self.PeerURLs, AdvertiseClientURLs: b.advertised(host, self.ClientURLs)}
+	if b.Discovery.List != nil { // etcd runs as it would without etcdinit
+		h.Name = cmp.Or(b.Etcd.Name, h.Name)
+		if len(b.Etcd.AdvertisePeerURLs) > 0 {
+			h.AdvertisePeerURLs = b.Etcd.AdvertisePeerURLs
+		}
+	}
+	if b.Etcd.DefaultDataDir { // it follows from the configured name, which may be replaced
+		h.DataDir = b.Etcd.DataDir
+	}
+	if !b.ListenSelf {
+		return h
+	}
+	addr := b.ListenAddr(host)
+	if !addr.IsValid() {
+		b.Warn(exit.Message{
+			Msg:   "--listen-self: this member's address is not known or not local",
+			Note:  "The listen URLs stay as they are.",
+			Hints: []string{"if discovery is unavailable, set --self-ip", "behind NAT, remove --listen-self"},
+		})
+		return h
+	}
+	h.ListenPeerURLs = etcdconf.ListenSelf(b.Etcd.ListenPeerURLs, addr)
+	h.ListenClientURLs = etcdconf.ListenSelf(b.Etcd.ListenClientURLs, addr)
+	return h
+}
+
+// Verify refuses a member as which etcd could not be started. It writes nothing.
+func (b *Builder) Verify(self *seed.Member) error {
+	h := b.For(self)
+	if b.ConfigOut != "" || b.Exec() && b.Etcd.File != "" {
+		if _, err := b.Etcd.Resolved(h); err != nil {
+			return err
+		}
+	}
+	if !b.Exec() {
+		return nil
+	}
+	return b.Check(h)
+}
+
+// Write writes the settings to the files that the options name.
+func (b *Builder) Write(h etcdconf.Handoff) error {
+	if b.EnvFile != "" {
+		kept := h
+		if b.Discovery.List != nil { // the next run may read this file, and needs the list
+			kept.InitialCluster = cmp.Or(h.InitialCluster, b.Etcd.InitialCluster)
+		}
+		env := etcdconf.EnvFile(kept)
+		if b.Etcd.DiscoverySRV != "" && b.Etcd.DiscoverySRVName == "" {
+			// The file empties etcd's own setting, and the next run may read that file.
+			env = append(env, "ETCDINIT_DISCOVERY="+b.Discovery.Source+"\n"...)
+		}
+		if err := atomicfile.Write(b.EnvFile, env, 0o644); err != nil {
+			return &exit.Error{Status: exit.Write, Reason: exit.ReasonHandoff, Msg: "--env-file " + b.EnvFile + " cannot be written", Err: err}
+		}
+	}
+	if b.ConfigOut == "" {
+		return nil
+	}
+	data, err := b.Etcd.Resolved(h)
+	if err != nil {
+		return err
+	}
+	if err := atomicfile.WriteOwned(b.ConfigOut, data, b.configMode(), b.configOwner()); err != nil {
+		return &exit.Error{Status: exit.Write, Reason: exit.ReasonHandoff, Msg: "--config-out " + b.ConfigOut + " cannot be written", Err: err}
+	}
+	return nil
+}
+
+// configOwner returns nil unless this process is root, because no other user can give a file away.
+func (b *Builder) configOwner() *atomicfile.Owner {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	return (*atomicfile.Owner)(b.Owner)
+}
+
+// configMode keeps the permissions of the static configuration file.
+func (b *Builder) configMode() os.FileMode {
+	if info, err := os.Stat(b.Etcd.File); b.Etcd.File != "" && err == nil {
+		return info.Mode().Perm()
+	}
+	return 0o644
+}
+
+// ListenAddr returns the address for --listen-self: the one that matched, or the one that
+// was set, or the IP in the peer URL. It is not valid if this host does not have that address,
+// as behind NAT.
+func (b *Builder) ListenAddr(host string) netip.Addr {
+	addr := b.Discovery.SelfIP
+	if b.Found != nil && b.Found.Addr.IsValid() {
+		addr = b.Found.Addr
+	}
+	if !addr.IsValid() {
+		var err error
+		if addr, err = netip.ParseAddr(host); err != nil {
+			return netip.Addr{}
+		}
+	}
+	if local, err := b.Discovery.Addrs(""); err == nil && !addr.IsLoopback() && !slices.Contains(local, addr) {
+		return netip.Addr{}
+	}
+	return addr
+}
+
+// advertised are the client URLs for etcd's start. They are not part of the member's identity.
+// The configuration comes first, then discovery's current answer. The stored URLs come last, and
+// only if they fit what etcd listens on now.
+func (b *Builder) advertised(host string, stored []string) []string {
+	if len(b.Etcd.AdvertiseClients) > 0 {
+		return b.Etcd.AdvertiseClients
+	}
+	if b.Found != nil && b.Found.Self >= 0 && len(b.Found.Peer().ClientURLs) > 0 {
+		return b.Found.Peer().ClientURLs
+	}
+	now := b.Etcd.ClientURLsOn(host)
+	if len(stored) > 0 && (len(now) == 0 || b.fits(stored, host)) {
+		return stored
+	}
+	return now
+}
+
+// fits reports whether the stored client URLs match what etcd listens on now: the scheme, and,
+// if they have the member's own host, the port. On another host, the port may be mapped.
+func (b *Builder) fits(stored []string, host string) bool {
+	for _, u := range stored {
+		if !slices.ContainsFunc(b.Etcd.PublicListeners(), func(l etcdconf.Listener) bool {
+			return strings.HasPrefix(u, l.Scheme+"://") && (hosturl.Host(u) != host || strings.HasSuffix(u, ":"+strconv.Itoa(int(l.Port))))
+		}) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,116 @@
+package handoff
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// TestHandoff: the settings for etcd, from the content of the directory.
+func TestHandoff(t *testing.T) {
+	var warnings []string
+	b := &Builder{Etcd: &etcdconf.Config{}, Warn: func(w exit.Message) { warnings = []string{w.Msg} }}
+	self := &seed.Member{Name: "a", PeerURLs: []string{"http://192.0.2.7:2380"}}
+	b.Etcd.ListenPeerURLs, b.Etcd.ListenClientURLs = []string{"http://0.0.0.0:2380"}, []string{"http://0.0.0.0:2379"}
+	h := b.For(self)
+	if !slices.Equal(h.AdvertiseClientURLs, []string{"http://192.0.2.7:2379"}) || h.ListenPeerURLs != nil {
+		t.Errorf("never published: %+v", h)
+	}
+	b.Etcd.AdvertiseClients = []string{"http://a.example.org:2379"}
+	if h := b.For(self); !slices.Equal(h.AdvertiseClientURLs, b.Etcd.AdvertiseClients) {
+		t.Errorf("as configured: %+v", h)
+	}
+	b.ListenSelf = true
+	b.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) {
+		return []netip.Addr{netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("192.0.2.8"), netip.MustParseAddr("192.0.2.9")}, nil
+	}
+	for _, tt := range []struct {
+		name string
+		set  func()
+		want string
+	}{
+		{"the URL's own", func() {}, "192.0.2.7"},
+		{"as given", func() { b.Discovery.SelfIP = netip.MustParseAddr("192.0.2.8") }, "192.0.2.8"},
+		{"as found", func() { b.Found = &peerset.Set{Addr: netip.MustParseAddr("192.0.2.9")} }, "192.0.2.9"},
+	} {
+		tt.set()
+		if h := b.For(self); !slices.Equal(h.ListenPeerURLs, []string{"http://" + tt.want + ":2380"}) || len(warnings) > 0 {
+			t.Errorf("%s: %+v, %q", tt.name, h, warnings)
+		}
+	}
+	b.Found, b.Discovery.SelfIP = nil, netip.MustParseAddr("203.0.113.1") // NAT
+	if h := b.For(self); h.ListenPeerURLs != nil || len(warnings) != 1 {
+		t.Errorf("not this host's: %+v, %q", h, warnings)
+	}
+	b.Found, b.Discovery.SelfIP, self.PeerURLs = nil, netip.Addr{}, []string{"http://a.example.org:2380"}
+	if h := b.For(self); h.ListenPeerURLs != nil || len(warnings) != 1 || !strings.Contains(warnings[0],
+		"--listen-self: this member's address is not known") {
+		t.Errorf("not known: %+v, %q", h, warnings)
+	}
+}
+
+// TestAdvertisedClients: client URLs come from the configuration, then from discovery
+// and what etcd listens on now, then from the data.
+func TestAdvertisedClients(t *testing.T) {
+	t.Parallel()
+	tls := []etcdconf.Flag{{Name: "cert-file", Value: "c"}, {Name: "key-file", Value: "k"}}
+	for _, tt := range []struct {
+		name   string
+		flags  []etcdconf.Flag
+		found  []string
+		stored []string
+		want   string
+	}{
+		{
+			"the configuration",
+			[]etcdconf.Flag{{Name: "advertise-client-urls", Value: "http://lb.example.org:80"}},
+			[]string{"http://m1.example.org:2379"},
+			[]string{"http://m1.example.org:2379"},
+			"http://lb.example.org:80",
+		},
+		{"discovery", nil, []string{"http://m1.example.org:12379"}, []string{"http://m1.example.org:2379"}, "http://m1.example.org:12379"},
+		{"silent, as stored", nil, nil, []string{"http://m1.example.org:2379"}, "http://m1.example.org:2379"},
+		{"silent, another name stored", nil, nil, []string{"http://public.example.org:32379"}, "http://public.example.org:32379"},
+		{
+			"silent, another port now",
+			[]etcdconf.Flag{{Name: "listen-client-urls", Value: "http://0.0.0.0:4001"}},
+			nil,
+			[]string{"http://m1.example.org:2379"},
+			"http://m1.example.org:4001",
+		},
+		{
+			"silent, TLS now", append([]etcdconf.Flag{{Name: "listen-client-urls", Value: "https://0.0.0.0:2379"}}, tls...), nil,
+			[]string{"http://public.example.org:2379"},
+			"https://m1.example.org:2379",
+		},
+		{"nothing stored", nil, nil, nil, "http://m1.example.org:2379"},
+		{
+			"a socket alone",
+			[]etcdconf.Flag{{Name: "listen-client-urls", Value: "unix://localhost:1"}},
+			nil,
+			[]string{"http://m1.example.org:2379"},
+			"http://m1.example.org:2379",
+		},
+	} {
+		flags := append([]etcdconf.Flag{{Name: "data-dir", Value: "/d"}, {Name: "listen-client-urls", Value: "http://0.0.0.0:2379"}}, tt.flags...)
+		etcd, err := etcdconf.Load("", flags, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := &Builder{Etcd: etcd}
+		self := &seed.Member{Name: "m1", PeerURLs: []string{"http://m1.example.org:2380"}, ClientURLs: tt.stored}
+		if tt.found != nil {
+			b.Found = &peerset.Set{Peers: []discovery.Peer{{ClientURLs: tt.found}}}
+		}
+		if got := strings.Join(b.For(self).AdvertiseClientURLs, ","); got != tt.want {
+			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package join
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// The methods of this file change the member list. They report whether they did. If the cluster
+// refuses a change for now, the next poll has that as its cause, and no error is returned.
+
+// ConfirmOwn checks that enough voters still list the entry with this node's URLs as it was at the
+// last poll. It must succeed before RemoveOwn.
+func (t *Tracker) ConfirmOwn(ctx context.Context, n Node) (confirmed bool, err error) {
+	t.node = n
+	if err := t.connect(); err != nil { // to all members in the list
+		return false, t.noteRefusal(ctx, err)
+	}
+	voters := len(t.List.Voters())
+	need := len(t.remaining())
+	if t.Running.Mine != decision.OldVoter {
+		// A learner has no vote, so one answer is enough where all members share a client URL.
+		need = min(etcdclient.Quorum(voters), len(t.Endpoints))
+	}
+	if agreed := t.conn.Cluster.Agreed(ctx, t.Mine); agreed < need {
+		return false, t.noteRefusal(ctx, &etcdclient.Error{
+			Reason: etcdclient.NoQuorum, What: "remove member " + t.Mine.ID.String(),
+			Err: fmt.Errorf("%d members list it as before, %d must", agreed, need),
+		})
+	}
+	return true, nil
+}
+
+// RemoveOwn removes the entry with this node's URLs.
+func (t *Tracker) RemoveOwn(ctx context.Context, rule decision.Rule) (removed bool, err error) {
+	change, cancel := etcdclient.ChangeContext(ctx, t.unanswered)
+	defer cancel()
+	t.Invited = t.Invited || t.Running.Mine == decision.NewLearner // also if the answer to the removal is late
+	if err := t.conn.Cluster.Remove(change, t.Mine.ID); err != nil {
+		return false, t.noteRefusal(ctx, err)
+	}
+	t.node.Log.Warn("removed a member from the running cluster", zap.String("rule", string(rule)), zap.Stringer("member_id", t.Mine.ID),
+		zap.String("name", t.Mine.Name), zap.Stringer("was", t.Running.Mine), zap.Strings("peer_urls", t.Mine.PeerURLs))
+	if t.Running.Mine == decision.OldVoter {
+		t.Replaced, t.RemovedAt = t.Mine.ID, t.node.Clock()
+	}
+	t.Running.Mine, t.Lost, t.LostSince = decision.Absent, 0, 0
+	return true, nil
+}
+
+// AddLearner adds this node as a learner. It returns what the seed needs, or nil if the node was
+// not added.
+func (t *Tracker) AddLearner(ctx context.Context, n Node) (*seed.Joined, error) {
+	t.node = n
+	m, list, err := t.addLearner(ctx)
+	if err != nil {
+		return nil, t.noteRefusal(ctx, err)
+	}
+	ids := []zap.Field{zap.Stringer("member_id", m.ID), zap.Stringer("cluster_id", list.ClusterID)}
+	if list.ClusterID != t.List.ClusterID {
+		if err := t.conn.Cluster.Remove(ctx, m.ID); err != nil {
+			n.Log.Warn("added a learner to another cluster by mistake, and cannot remove it", append(ids, zap.Error(err))...)
+		}
+		t.Running.Asked = false
+		return nil, nil
+	}
+	n.Log.Info("added to the running cluster as a learner", ids...)
+	t.List, t.Listening = list, 0
+	return &seed.Joined{ClusterID: list.ClusterID, Members: list.Members, Self: seed.Member{
+		ID: m.ID, Name: n.Plan.Self.Name, PeerURLs: m.PeerURLs, ClientURLs: n.Plan.Self.ClientURLs, IsLearner: true,
+	}}, nil
+}
+
+// addLearner retries while the URL is taken. After a removal, etcd adds no member with the same
+// URL until that change is applied everywhere.
+func (t *Tracker) addLearner(ctx context.Context) (etcdclient.Member, etcdclient.List, error) {
+	const retries, pause = 3, 200 * time.Millisecond
+	for try := 0; ; try++ {
+		change, cancel := etcdclient.ChangeContext(ctx, t.unanswered)
+		m, list, err := t.conn.Cluster.AddLearner(change, t.node.Plan.Self.PeerURLs)
+		cancel()
+		if etcdclient.ReasonOf(err) != etcdclient.URLTaken || try == retries || sleep.For(ctx, pause) != nil {
+			return m, list, err
+		}
+	}
+}
+
+// RemoveDeadLearner removes the dead learner that blocks this node, if a quorum of the voters lists
+// it as this node does.
+func (t *Tracker) RemoveDeadLearner(ctx context.Context, n Node) error {
+	t.node = n
+	if err := t.connect(); err != nil {
+		return t.noteRefusal(ctx, err)
+	}
+	dead := t.DeadLearner
+	t.Running.Asked, t.DeadSince = false, 0
+	if t.conn.Cluster.Agreed(ctx, dead) < etcdclient.Quorum(len(t.List.Voters())) {
+		return nil
+	}
+	if err := t.conn.Cluster.Remove(ctx, dead.ID); err != nil {
+		return t.noteRefusal(ctx, err)
+	}
+	t.Refused = nil
+	n.Log.Warn("removed an unreachable learner that blocked this node",
+		zap.Stringer("member_id", dead.ID), zap.String("name", dead.Name), zap.Strings("peer_urls", dead.PeerURLs),
+		zap.Duration("replace_after", n.ReplaceAfter))
+	return nil
+}
+
+// noteRefusal keeps a failed change for the next poll. It returns err if waiting cannot help.
+func (t *Tracker) noteRefusal(ctx context.Context, err error) error {
+	if sleep.Canceled(ctx) {
+		return err
+	}
+	t.Refused, t.refusedAt, t.Running.Asked = err, t.node.Clock(), false
+	switch etcdclient.ReasonOf(err) {
+	case etcdclient.Unreachable:
+		t.unanswered++
+	case etcdclient.Other:
+		return err
+	default: // the next poll waits or refuses
+	}
+	return nil
+}

@@ -1,0 +1,143 @@
+package join
+
+import (
+	"context"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// WillJoin reports whether this node is going to change the member list, now or after a wait. If
+// not, it is refused for a reason that matters more than its credentials or its disk.
+func (t *Tracker) WillJoin() bool {
+	r := &t.Running
+	if t.node.Disk == decision.DiskJoining || r.UnknownMembers || r.Several || r.Denied || r.WrongVersion || r.Full {
+		return false
+	}
+	switch r.Mine {
+	case decision.OldVoter:
+		return t.node.IfRunning == decision.Replace && !r.Few
+	case decision.OldLearner:
+		return t.node.IfRunning != decision.Refuse && !r.Answers
+	case decision.NewVoter:
+		return false
+	case decision.Absent, decision.NewLearner:
+	}
+	return true
+}
+
+// checkPermission returns an error if the cluster will deny this node's credentials a change of
+// its members. It asks until the cluster has answered once.
+func (t *Tracker) checkPermission(ctx context.Context) error {
+	if t.permitted || !t.WillJoin() {
+		return nil
+	}
+	err := t.conn.Cluster.MayChange(ctx)
+	if t.permitted = err == nil; etcdclient.ReasonOf(err) == etcdclient.Denied {
+		return err
+	}
+	return nil
+}
+
+// checkSize asks how large the cluster's database is. It must fit here before anything is changed.
+// Otherwise the lost member would be gone, and a learner without data would block all others.
+func (t *Tracker) checkSize(ctx context.Context) {
+	for _, m := range t.remaining() {
+		if s, err := t.statusOf(ctx, m); err == nil {
+			t.DBSize = s.DBSize
+			t.checkQuota()
+			return
+		}
+	}
+}
+
+// checkQuota finds a quota that is smaller than the cluster's database. The new member would raise
+// an alarm that makes the whole cluster read-only. If no quota is set here, etcd may get one in
+// another way, unless its configuration is complete.
+//
+// While a replacement waits for an alarm, the quota is not checked. The database may exceed the
+// quota of every member, and it shrinks when the operator ends the alarm.
+func (t *Tracker) checkQuota() {
+	quota, set := t.node.Etcd.Quota()
+	exceeds := t.DBSize >= quota && t.Cause.Kind != VoterAlarm
+	t.Running.Full = exceeds && (set || t.node.ConfigComplete)
+	t.MayExceedQuota = exceeds && !t.Running.Full
+}
+
+// checkVersion compares the version of the etcd that will run here with the cluster's.
+func (t *Tracker) checkVersion(ctx context.Context) {
+	n := &t.node
+	joins := n.IfRunning != decision.Refuse || t.Running.Mine == decision.NewLearner
+	var cause Cause
+	switch t.VersionUnknown = joins && n.EtcdVersion == ""; {
+	case t.VersionUnknown:
+		cause = t.needsVersion(ctx)
+	case n.EtcdVersion != "":
+		cause = t.wrongVersion(ctx)
+	}
+	if cause.Exists() {
+		t.Running.WrongVersion, t.Cause = true, cause
+	}
+}
+
+// needsVersion looks for a member of etcd 3.4. etcd 3.6 writes an entry on which every etcd 3.4
+// crashes, at each start.
+func (t *Tracker) needsVersion(ctx context.Context) Cause {
+	for m, s := range t.answering(ctx) {
+		if etcdconf.NewerThanKnown(s.Version) {
+			t.UntestedVersion = s.Version
+		}
+		if etcdconf.Older(s.Version, "3.5.0") {
+			return Cause{Kind: NeedsVersion, Member: m, Version: s.Version}
+		}
+	}
+	return Cause{}
+}
+
+// wrongVersion checks that the etcd here can join. It asks all voters: they differ during an
+// upgrade, and in its first seconds a member of any minor reports the format of 3.5.
+func (t *Tracker) wrongVersion(ctx context.Context) Cause {
+	var member etcdclient.Member
+	var oldest etcdclient.Status
+	answered := 0
+	for m, s := range t.answering(ctx) {
+		answered++
+		if etcdconf.Older(t.node.EtcdVersion, s.StorageVersion) {
+			return Cause{Kind: EtcdTooOld, Member: m, Version: s.StorageVersion}
+		}
+		if oldest.Version == "" || etcdconf.Older(s.Version, oldest.Version) {
+			member, oldest = m, s
+		}
+	}
+	here, known := etcdconf.Minor(t.node.EtcdVersion)
+	switch there, ok := etcdconf.Minor(oldest.Version); {
+	case !known || !ok:
+	case here < there && t.Running.Mine == decision.OldVoter:
+		// The lost member may be the last one that keeps the cluster at this minor. etcd upgrades
+		// the cluster within seconds of its removal. A voter that is down may keep it there too.
+		if answered >= len(t.remaining()) {
+			return Cause{Kind: LastOfMinor, Member: member, Version: oldest.Version}
+		}
+	case here < there && oldest.StorageVersion == "": // before 3.6, the data has the minor of the oldest server
+		return Cause{Kind: EtcdTooOld, Member: member, Version: oldest.Version}
+	case here > there+1:
+		return Cause{Kind: EtcdTooNew, Member: member, Version: oldest.Version}
+	case here == 6 && there == 5 && !t.node.Etcd.SkipsV2Check():
+		return t.v2Keys(ctx)
+	}
+	return Cause{}
+}
+
+// v2Keys looks for a voter with keys of the v2 API. etcd 3.6 exits when the leader sends them.
+func (t *Tracker) v2Keys(ctx context.Context) Cause {
+	for m := range t.answering(ctx) {
+		for _, endpoint := range hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs) {
+			if has, err := t.conn.Cluster.HasV2Keys(ctx, endpoint); has && err == nil {
+				return Cause{Kind: V2Keys, Member: m}
+			}
+		}
+	}
+	return Cause{}
+}

@@ -1,0 +1,165 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/dbcopy"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// checkJoining checks the learner whose seed is on this disk.
+func (t *Tracker) checkJoining(ctx context.Context) {
+	if t.Running.Ours = !t.node.State.Pending; t.Running.Ours && t.Running.Mine == decision.OldLearner {
+		_, err := t.statusOf(ctx, t.Mine)
+		t.Running.Answers = err == nil
+	}
+	t.checkListed()
+	t.proveURL(ctx)
+	t.ShortLog = t.Running.Proved && t.node.WantsCopy && t.logIsShort(ctx)
+	t.Running.CanCopy = t.node.WantsCopy && !t.ShortLog
+}
+
+// checkListed notes whether the cluster lists this disk's learner. A list can be old, so the
+// learner must be missing for a while before that counts.
+func (t *Tracker) checkListed() {
+	if t.Running.OnDisk = t.Mine.ID == t.node.State.MemberID; t.Running.OnDisk {
+		t.Gone = 0
+		return
+	}
+	now := t.node.Clock()
+	if t.Gone = cmp.Or(t.Gone, now); now-t.Gone < goneTime {
+		t.Running.Retryable, t.Cause = true, Cause{Kind: NotListed}
+	}
+}
+
+// proveURL counts the voters that have connected to this process for the new member ID. A quorum
+// of them proves that the peer URL points here.
+func (t *Tracker) proveURL(ctx context.Context) {
+	n, now := &t.node, t.node.Clock()
+	if t.Listening == 0 || now-t.began-t.waited > maxPollAge { // the process may have slept in this poll
+		t.Listening = now
+	}
+	t.Callers, t.Connected = n.Callers(n.State.MemberID.String(), n.State.ClusterID.String()), 0
+	voters, localhost := t.List.Voters(), false
+	for _, v := range voters {
+		for _, c := range t.Callers {
+			if c.From == v.ID.String() && now-c.At < recentContact {
+				t.Connected++
+				localhost = localhost || onlyLoopback(c.PeerURLs)
+			}
+		}
+	}
+	t.Running.Localhost = localhost && !onlyLoopback(n.Plan.Self.PeerURLs[:1]) // or it is a cluster on one host
+	if t.Running.Proved = t.Connected >= etcdclient.Quorum(len(voters)) && t.leaderConnects(ctx); t.Running.Proved {
+		t.Listening = now
+	}
+	t.Running.Late = now-t.Listening >= ContactTime
+}
+
+func onlyLoopback(urls []string) bool {
+	return len(urls) > 0 && !slices.ContainsFunc(urls, func(u string) bool { return !hosturl.Loopback(hosturl.Host(u)) })
+}
+
+// leaderConnects reports whether the leader is among the callers, or is not known. Only the leader
+// sends a new member its data.
+func (t *Tracker) leaderConnects(ctx context.Context) bool {
+	for _, s := range t.answering(ctx) {
+		if s.Leader != 0 {
+			return calledBy(t.Callers, s.Leader.String(), t.node.Clock())
+		}
+	}
+	return true
+}
+
+func (t *Tracker) logIsShort(ctx context.Context) bool {
+	for _, s := range t.answering(ctx) {
+		if s.Leader == s.MemberID {
+			return dbcopy.LogIsShort(s, t.node.EtcdVersion)
+		}
+	}
+	return false
+}
+
+// learnerElsewhere checks whether the learner with this node's URLs may be another machine. The
+// members would then not connect to this node for a new learner either. After ContactTime without
+// a connection, no other machine is likely to start as that learner.
+func (t *Tracker) learnerElsewhere(ctx context.Context) Cause {
+	now := t.node.Clock()
+	if t.learner != t.Mine.ID {
+		t.learner, t.learnerSince = t.Mine.ID, now
+	}
+	if voter, found := t.connectedVoter(ctx, t.Mine.ID); found {
+		return Cause{Kind: LearnerConnected, Member: voter}
+	}
+	if calledBy(t.node.Callers(t.Mine.ID.String(), t.List.ClusterID.String()), "", now) || now-t.learnerSince >= ContactTime {
+		return Cause{}
+	}
+	return Cause{Kind: LearnerNotCalled}
+}
+
+// learnersGone reports whether the learners that blocked this node are gone, and then forgets the
+// refusal.
+func (t *Tracker) learnersGone() bool {
+	if etcdclient.ReasonOf(t.Refused) != etcdclient.LearnerLimit ||
+		slices.ContainsFunc(t.List.Members, func(m etcdclient.Member) bool { return m.IsLearner && m.ID != t.Mine.ID }) {
+		return false
+	}
+	t.Refused = nil
+	return true
+}
+
+// findDeadLearner looks for a dead learner that blocks this node. Discovery must list that learner.
+// Any other one is for the operator to remove.
+func (t *Tracker) findDeadLearner(ctx context.Context) {
+	blocked := etcdclient.ReasonOf(t.Refused) == etcdclient.LearnerLimit ||
+		t.Running.Mine == decision.OldVoter && t.node.IfRunning == decision.Replace
+	var dead *etcdclient.Member
+	for i := range t.List.Members {
+		if m := &t.List.Members[i]; m.IsLearner && m.ID != t.Mine.ID && t.answersNowhere(ctx, m) {
+			dead = m
+		}
+	}
+	now := t.node.Clock()
+	switch {
+	case dead == nil:
+		t.DeadLearner, t.DeadSince = etcdclient.Member{}, 0
+	case dead.ID != t.DeadLearner.ID || t.DeadSince == 0:
+		t.DeadLearner, t.DeadSince = *dead, now
+	}
+	// ContactTime covers the moment between the end of its agent and the start of its etcd.
+	t.Running.Dead = blocked && dead != nil && now-t.DeadSince >= max(t.node.ReplaceAfter, ContactTime) && !t.mayBeConnected(ctx, dead.ID)
+}
+
+// answersNowhere reports whether a discovered member is unreachable at its client and peer URLs. A
+// busy agent counts as an answer, because it may be copying a large database.
+func (t *Tracker) answersNowhere(ctx context.Context, m *etcdclient.Member) bool {
+	for i := range t.node.View.Peers {
+		if p := &t.node.View.Peers[i]; hosturl.Same(p.Member.PeerURLs, m.PeerURLs) {
+			if p.Status != barrier.Unreachable || p.Last.Busy || p.OneWay || p.Contacted {
+				return false
+			}
+			_, err := t.statusOf(ctx, *m)
+			return err != nil
+		}
+	}
+	return false
+}
+
+// mayBeConnected reports whether a voter is connected to the member, or whether too few voters
+// report that they are not. Then perhaps only this node cannot reach it.
+func (t *Tracker) mayBeConnected(ctx context.Context, id types.ID) bool {
+	reported := t.contacts(ctx, id)
+	for _, contact := range reported {
+		if contact.Connected {
+			return true
+		}
+	}
+	return len(reported) < etcdclient.Quorum(len(t.List.Voters()))
+}

@@ -1,0 +1,188 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Poll asks the cluster for its members and, where it matters, for their health. The result is in
+// Status. A failure that may pass is part of that result, and only a final one is returned.
+func (t *Tracker) Poll(ctx context.Context, n Node) error {
+	t.node = n
+	last, lostSince := t.Status, t.LostSince
+	if n.Clock()-t.began-t.waited > ContactTime { // the process may have slept, so no member could connect
+		t.Listening = 0
+	}
+	t.Running, t.Cause, t.LostSince = decision.Running{Asked: true, Several: severalClusters(&n.View)}, Cause{}, 0
+	t.began, t.waited, t.unreachable = n.Clock(), 0, make(map[types.ID]error)
+	t.ageLimit, t.nextAgeLimit, t.OthersLost = t.nextAgeLimit, 0, nil
+	defer func() { t.ended = n.Clock() }()
+	err := t.connect()
+	if err == nil {
+		t.List, err = t.conn.Cluster.List(ctx)
+	}
+	switch {
+	case err != nil && sleep.Canceled(ctx):
+		return err
+	case err != nil && sleep.Expired(ctx) && last.Cause.Exists(): // the last answer still holds
+		t.Running, t.Cause, t.OthersLost, t.Running.Asked = last.Running, last.Cause, last.OthersLost, true
+		return nil
+	case err != nil:
+		return t.noteFailure(err)
+	}
+	if t.Cause = t.otherCluster(); t.Cause.Exists() {
+		t.Running.Several = true
+		return nil
+	}
+	t.readList()
+	if n.Disk == decision.DiskJoining {
+		t.checkJoining(ctx)
+		return nil
+	}
+	if err := t.checkPermission(ctx); err != nil {
+		return t.noteFailure(err)
+	}
+	t.findOthersLost(ctx)
+	t.checkEntry(ctx, lostSince)
+	t.findDeadLearner(ctx)
+	if err := t.Refused; err != nil && !t.learnersGone() { // a failed change counts until its reason has passed
+		if etcdclient.ReasonOf(err) != etcdclient.LearnerLimit || t.began-t.refusedAt >= addInterval {
+			t.Refused = nil
+		}
+		return t.noteFailure(err)
+	}
+	t.checkSize(ctx)
+	t.checkVersion(ctx)
+	return nil
+}
+
+// readList notes what follows from the member list alone.
+func (t *Tracker) readList() {
+	t.Mine, t.Running.Mine = t.ownEntry()
+	// The plan of a disk that is joining was made from the list, so no member is unknown to it.
+	t.Running.UnknownMembers = t.node.Disk != decision.DiskJoining && len(Unknown(t.List, t.node.Plan)) > 0
+	if !t.Running.UnknownMembers {
+		t.unknownSince = 0
+	} else if t.unknownSince == 0 {
+		t.unknownSince = t.began
+	}
+	t.Running.Recent = t.began-t.unknownSince < discoveryLag
+	t.Running.Voters = len(t.List.Voters())
+	t.Running.Few = t.Running.Voters < MinVoters
+	if t.began-t.RemovedAt >= ContactTime {
+		t.RemovedAt = 0
+	}
+	t.Running.JustRemoved = t.RemovedAt != 0
+}
+
+// ownEntry is the entry with this node's URLs. For a disk that is joining, it is the entry with
+// the ID on that disk.
+func (t *Tracker) ownEntry() (etcdclient.Member, decision.Entry) {
+	m, listed := t.List.Of(t.node.Plan.Self.PeerURLs)
+	if t.node.Disk == decision.DiskJoining {
+		m, listed = t.List.ByID(t.node.State.MemberID)
+	}
+	switch {
+	case !listed:
+		return m, decision.Absent
+	case m.IsLearner && m.Started():
+		return m, decision.OldLearner
+	case m.IsLearner:
+		return m, decision.NewLearner
+	case m.Started():
+		return m, decision.OldVoter
+	}
+	return m, decision.NewVoter
+}
+
+// Unknown returns the listed members whose peer URLs are not in the plan.
+func Unknown(list etcdclient.List, plan *seed.Plan) []etcdclient.Member {
+	return slices.DeleteFunc(slices.Clone(list.Members), func(m etcdclient.Member) bool {
+		return slices.ContainsFunc(plan.Members, func(p seed.Member) bool { return hosturl.Same(p.PeerURLs, m.PeerURLs) })
+	})
+}
+
+// severalClusters reports whether etcds of more than one cluster answer for the planned members.
+func severalClusters(view *barrier.View) bool {
+	ids := make(map[string]bool)
+	for i := range view.Peers {
+		if p := &view.Peers[i]; p.Last.Kind == barrier.Etcd && !p.Counted {
+			ids[p.Last.ClusterID] = true
+		}
+	}
+	return len(ids) > 1
+}
+
+// otherCluster checks that the client ports belong to the same cluster as the peer ports, and to
+// the cluster that this disk was added to.
+func (t *Tracker) otherCluster() Cause {
+	n := &t.node
+	if n.Disk == decision.DiskJoining && t.List.ClusterID != n.State.ClusterID {
+		return Cause{Kind: OtherCluster, ClusterID: n.State.ClusterID.String()}
+	}
+	for i := range n.View.Peers {
+		if p := &n.View.Peers[i]; p.Last.Kind == barrier.Etcd && !p.Counted && p.Last.ClusterID != t.List.ClusterID.String() {
+			return Cause{Kind: OtherCluster, ClusterID: p.Last.ClusterID, URL: p.Last.URL}
+		}
+	}
+	return Cause{}
+}
+
+// checkEntry checks whether the entry with this node's URLs may be replaced.
+func (t *Tracker) checkEntry(ctx context.Context, lostSince time.Duration) {
+	switch t.Running.Mine {
+	case decision.OldVoter:
+		if t.node.IfRunning == decision.Replace {
+			t.checkReplacement(ctx, lostSince)
+		}
+	case decision.OldLearner:
+		_, err := t.statusOf(ctx, t.Mine)
+		t.Running.Answers = err == nil
+		// Its name may lead to another machine only from this node.
+		if cause := t.learnerElsewhere(ctx); cause.Exists() && !t.Running.Answers && t.node.IfRunning != decision.Refuse {
+			t.Running.Retryable, t.Cause = true, cause
+		}
+	case decision.NewLearner:
+		// It is removed even if no member can be added now. The voter that is down may have lost
+		// its disk, and is replaced only when there is no learner.
+		if cause := t.learnerElsewhere(ctx); cause.Exists() {
+			t.Running.Retryable, t.Cause = true, cause
+		}
+	case decision.Absent, decision.NewVoter:
+	}
+}
+
+// noteFailure keeps a failed request as the cause. It returns err if waiting cannot help.
+func (t *Tracker) noteFailure(err error) error {
+	t.Cause = Cause{Kind: RequestFailed, Err: err}
+	e, known := errors.AsType[*etcdclient.Error](err)
+	if !known {
+		return err
+	}
+	if e.Reason != t.blocked || t.blockedSince == 0 {
+		t.blocked, t.blockedSince = e.Reason, t.node.Clock()
+	}
+	switch {
+	case e.Reason == etcdclient.Denied:
+		t.Running.Denied = true
+	case e.Retryable():
+		t.Running.Retryable = true
+	default:
+		return err
+	}
+	if e.Reason == etcdclient.Unreachable || e.Reason == etcdclient.NoQuorum {
+		t.conn.Close() // the next connection may use other ports
+	}
+	return nil
+}

@@ -1,0 +1,204 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+)
+
+// link is the direction from a lost member to a voter.
+type link struct{ voter, sender types.ID }
+
+// receipt is how many bytes a voter had received from another member, and since when.
+type receipt struct {
+	bytes uint64
+	since time.Duration // since boot
+}
+
+// hasEmptyDisk reports whether an agent with this node's plan and an empty disk answers at the
+// peer URLs. An agent that lacks its volume marker does not answer.
+func (t *Tracker) hasEmptyDisk(peerURLs []string) bool {
+	return slices.ContainsFunc(t.node.View.Peers, func(p barrier.PeerView) bool {
+		return hosturl.Same(p.Member.PeerURLs, peerURLs) && (p.Status == barrier.IsWaiting || p.Status == barrier.IsPrepared)
+	})
+}
+
+// findOthersLost lists the other voters that have lost their disks. A voter that is only
+// unreachable is not among them.
+func (t *Tracker) findOthersLost(ctx context.Context) {
+	for _, m := range t.List.Voters() {
+		if m.ID == t.Mine.ID || !m.Started() || !t.hasEmptyDisk(m.PeerURLs) {
+			continue
+		}
+		if _, err := t.statusOf(ctx, m); err != nil {
+			t.OthersLost = append(t.OthersLost, m)
+		}
+	}
+	t.Running.OthersLost = len(t.OthersLost)
+}
+
+// IsLost reports whether the member is this node's entry, or another voter whose disk is lost.
+func (s *Status) IsLost(id types.ID) bool {
+	return id == s.Mine.ID || slices.ContainsFunc(s.OthersLost, func(m etcdclient.Member) bool { return m.ID == id })
+}
+
+// remaining lists the voters whose disks are not lost.
+func (t *Tracker) remaining() []etcdclient.Member {
+	return slices.DeleteFunc(t.List.Voters(), func(m etcdclient.Member) bool { return t.IsLost(m.ID) })
+}
+
+// checkReplacement checks whether the voter whose disk is lost here may be removed. That must hold
+// at every poll during --replace-after. since is when it first held, or 0. A node removes only its
+// own voter.
+//
+//	another member                                   | the time
+//	-------------------------------------------------|--------------------------------
+//	is a healthy voter                               | runs
+//	has been lost at every poll, and sends nothing   | runs
+//	was lost, and is now removed or healthy          | runs
+//	is lost, and was not at the last poll            | starts again
+//	is lost at its URL, but sends from another host  | stops
+//	is unreachable, lags, has an alarm, is a learner | stops
+func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
+	if t.Lost != t.Mine.ID {
+		t.Lost, since = t.Mine.ID, 0
+	}
+	before := t.LostWith
+	t.LostWith = nil
+	for _, m := range t.OthersLost {
+		t.LostWith = append(t.LostWith, m.ID)
+		if !slices.Contains(before, m.ID) {
+			since = 0
+		}
+	}
+	if t.Cause = t.othersUnhealthy(ctx); t.Cause.Exists() {
+		return
+	}
+	if t.Cause = t.mayStillRun(ctx); t.Cause.Exists() {
+		return
+	}
+	now := t.node.Clock()
+	if since == 0 {
+		t.firstTraffic = nil
+	}
+	if since == 0 || now-since >= t.node.ReplaceAfter { // at the first poll, and again before the removal
+		if t.Cause = t.stillSends(ctx); t.Cause.Exists() {
+			return
+		}
+	}
+	t.LostSince = cmp.Or(since, now)
+	t.Running.Healthy, t.Running.GraceElapsed = true, now-t.LostSince >= t.node.ReplaceAfter
+	t.Cause = Cause{Kind: GracePeriod, Since: time.Now().Add(t.LostSince - now)}
+}
+
+// othersUnhealthy checks that every member that is not lost is a voter that follows the leader closely.
+func (t *Tracker) othersUnhealthy(ctx context.Context) Cause {
+	var all []etcdclient.Status
+	var leader etcdclient.Status
+	for _, m := range t.List.Members {
+		if t.IsLost(m.ID) {
+			continue
+		}
+		if m.IsLearner {
+			return Cause{Kind: HasLearner, Member: m}
+		}
+		s, err := t.statusOf(ctx, m)
+		switch {
+		case err != nil:
+			return Cause{Kind: VoterUnreachable, Member: m, Err: err}
+		case len(s.Errors) > 0:
+			return Cause{Kind: VoterAlarm, Member: m, Status: s}
+		case s.Leader == s.MemberID:
+			leader = s
+		}
+		all = append(all, s)
+	}
+	if leader.MemberID == 0 {
+		return Cause{Kind: NoLeader}
+	}
+	for _, s := range all {
+		switch {
+		case s.Leader != leader.MemberID || s.Term != leader.Term:
+			return Cause{Kind: NotFollowing, Status: s, Leader: leader}
+		case s.Applied+etcdclient.MaxLag < leader.Committed && t.lags(ctx, s.MemberID, leader.Committed):
+			return Cause{Kind: Lagging, Status: s, Leader: leader}
+		}
+	}
+	return Cause{}
+}
+
+// lags asks a voter again that seemed to lag. It may only have answered before the leader did.
+func (t *Tracker) lags(ctx context.Context, id types.ID, committed uint64) bool {
+	m, _ := t.List.ByID(id)
+	s, err := t.conn.Cluster.StatusOf(ctx, m)
+	return err != nil || s.Applied+etcdclient.MaxLag < committed
+}
+
+// mayStillRun checks whether the member with this node's URLs may run on another host. If it does
+// not, every other voter that connects to it reaches this process.
+func (t *Tracker) mayStillRun(ctx context.Context) Cause {
+	if _, err := t.statusOf(ctx, t.Mine); err == nil {
+		return Cause{Kind: StillAnswers}
+	}
+	callers := t.node.Callers(t.Mine.ID.String(), t.List.ClusterID.String())
+	for _, v := range t.remaining() {
+		if !calledBy(callers, v.ID.String(), t.node.Clock()) {
+			return Cause{Kind: NotCalling, Member: v}
+		}
+	}
+	return Cause{}
+}
+
+// stillSends looks for a voter that still receives data from a lost member, which then runs on
+// another host. The voters connect to that member's name, which points to an agent now. But they count
+// the bytes that they receive, and that count must not have grown since the first poll.
+func (t *Tracker) stillSends(ctx context.Context) Cause {
+	traffic, quiet := make(map[link]etcdclient.Contact), make(map[link]bool)
+	lost := append([]etcdclient.Member{t.Mine}, t.OthersLost...)
+	for _, sender := range lost {
+		for voter, contact := range t.contacts(ctx, sender.ID) {
+			l := link{voter, sender.ID}
+			traffic[l], quiet[l] = contact, t.isQuiet(l, contact.Received)
+		}
+	}
+	for _, voter := range t.remaining() {
+		for _, sender := range lost {
+			l := link{voter.ID, sender.ID}
+			now, known := traffic[l]
+			first, again := t.firstTraffic[l]
+			switch {
+			case !known:
+				return Cause{Kind: NoMetrics, Member: voter}
+			case now.Connected && !quiet[l], again && now.Received != 0 && now.Received != first.Received: // a restart resets the count
+				return Cause{Kind: StillSends, Member: voter, Sender: sender}
+			}
+		}
+	}
+	if t.firstTraffic == nil {
+		t.firstTraffic = traffic
+	}
+	return Cause{}
+}
+
+// isQuiet reports whether a voter has received nothing from a member for ContactTime. Then they are
+// not connected, whatever the voter reports: an etcd may count a connection from before it was a
+// member, and never notice its end. This proves nothing alone, because followers send each other
+// almost nothing. But here the leader has answered too, and all voters connect to this process.
+func (t *Tracker) isQuiet(pair link, received uint64) bool {
+	now := t.node.Clock()
+	if last, known := t.received[pair]; known && last.bytes == received {
+		return now-last.since >= ContactTime
+	}
+	if t.received == nil {
+		t.received = make(map[link]receipt)
+	}
+	t.received[pair] = receipt{received, now}
+	return false
+}

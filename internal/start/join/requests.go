@@ -1,0 +1,151 @@
+package join
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// connect opens the connection to the members' client ports.
+func (t *Tracker) connect() error {
+	t.Endpoints = t.endpoints()
+	return t.conn.Open(t.node.Connect, t.Endpoints, t.node.Dial)
+}
+
+// endpoints lists the client URLs of the voters, without those whose disks are empty. A learner
+// would refuse most requests.
+func (t *Tracker) endpoints() []string {
+	n := &t.node
+	var urls []string
+	add := func(clientURLs, peerURLs []string) {
+		if !hosturl.Same(peerURLs, n.Plan.Self.PeerURLs) && !t.hasEmptyDisk(peerURLs) {
+			urls = append(urls, hosturl.ReplaceWildcard(clientURLs, peerURLs)...)
+		}
+	}
+	for i := range n.View.Peers {
+		for _, m := range n.View.Peers[i].Last.Members {
+			if !m.Learner {
+				add(m.ClientURLs, m.PeerURLs)
+			}
+		}
+	}
+	for _, m := range t.List.Voters() {
+		add(m.ClientURLs, m.PeerURLs)
+	}
+	if n.Disk == decision.DiskJoining {
+		for _, m := range n.State.Members {
+			if !m.IsLearner && m.ID != n.State.MemberID {
+				add(m.ClientURLs, m.PeerURLs)
+			}
+		}
+	}
+	if len(urls) == 0 { // no member has published a client URL
+		for i := range n.View.Peers {
+			if p := &n.View.Peers[i]; p.Status.Etcd() {
+				urls = append(urls, n.Etcd.ClientURLsOn(p.Host())...)
+			}
+		}
+	}
+	urls = slices.DeleteFunc(urls, func(u string) bool { return strings.HasPrefix(u, "unix") })
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+// statusOf asks a member for its status. An unreachable member is asked only once in a poll.
+func (t *Tracker) statusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error) {
+	if err := t.unreachable[m.ID]; err != nil {
+		return etcdclient.Status{}, err
+	}
+	began := t.node.Clock()
+	s, err := t.conn.Cluster.StatusOf(ctx, m)
+	if etcdclient.ReasonOf(err) == etcdclient.Unreachable {
+		t.unreachable[m.ID] = err
+		t.noteWait(began, len(m.ClientURLs))
+	}
+	return s, err
+}
+
+// noteWait adds up the time of requests that got no answer, at most their time limit.
+func (t *Tracker) noteWait(began time.Duration, requests int) {
+	t.waited += min(t.node.Clock()-began, time.Duration(requests)*etcdclient.DialTime)
+}
+
+// answering asks one voter after the other for its status, and yields those that answer.
+func (t *Tracker) answering(ctx context.Context) iter.Seq2[etcdclient.Member, etcdclient.Status] {
+	return func(yield func(etcdclient.Member, etcdclient.Status) bool) {
+		for _, m := range t.List.Voters() {
+			if s, err := t.statusOf(ctx, m); err == nil && !yield(m, s) {
+				return
+			}
+		}
+	}
+}
+
+// contacts returns each other voter's traffic with a member, wherever that member runs. A voter
+// that does not report its traffic is left out.
+func (t *Tracker) contacts(ctx context.Context, id types.ID) map[types.ID]etcdclient.Contact {
+	reported := make(map[types.ID]etcdclient.Contact)
+	for _, m := range t.List.Voters() {
+		if m.ID == id || t.unreachable[m.ID] != nil {
+			continue
+		}
+		for _, endpoint := range m.ClientURLs {
+			began := t.node.Clock()
+			request, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
+			peers, err := t.conn.Cluster.Peers(request, endpoint)
+			cancel()
+			if err == nil {
+				reported[m.ID] = peers[id]
+				break
+			}
+			t.noteWait(began, 1)
+			t.node.Log.Debug("cannot read a member's peer traffic", zap.String("endpoint", endpoint), zap.Error(err))
+		}
+	}
+	return reported
+}
+
+// connectedVoter returns a voter that reports a connection to the member.
+func (t *Tracker) connectedVoter(ctx context.Context, id types.ID) (voter etcdclient.Member, found bool) {
+	reported := t.contacts(ctx, id)
+	for _, m := range t.List.Voters() {
+		if reported[m.ID].Connected {
+			return m, true
+		}
+	}
+	return voter, false
+}
+
+// calledBy reports whether a member has recently sent one of the requests. With an empty from,
+// any member counts.
+func calledBy(callers []barrier.Caller, from string, now time.Duration) bool {
+	return slices.ContainsFunc(callers, func(c barrier.Caller) bool { return (from == "" || c.From == from) && now-c.At < recentContact })
+}
+
+// DeadUnknown returns the members that discovery lacks and that do not run anywhere. It returns
+// none if discovery lacks all members, because that is another cluster.
+func (t *Tracker) DeadUnknown(ctx context.Context) (dead []etcdclient.Member) {
+	unknown := Unknown(t.List, t.node.Plan)
+	if len(unknown) == len(t.List.Members) {
+		return nil
+	}
+	for _, m := range unknown {
+		if _, err := t.conn.Cluster.StatusOf(ctx, m); err == nil || ctx.Err() != nil {
+			continue
+		}
+		if _, connected := t.connectedVoter(ctx, m.ID); !connected {
+			dead = append(dead, m)
+		}
+	}
+	return dead
+}

@@ -1,0 +1,282 @@
+// Package peertls checks peer certificates as etcd does, so that a bad certificate is reported
+// before etcd starts.
+//
+// Config holds etcd's peer TLS settings. Load turns it into a Checker, which provides the TLS
+// configurations for listening and dialing. The Checker accepts the certificates that etcd
+// accepts, and explains each refusal with Findings. CheckOwnCert applies the same checks to this
+// member's own certificates. All files are subject to the size limit of package smallfile.
+package peertls
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"math/big"
+	"net"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+
+	"github.com/etcdinit/etcdinit/internal/base/smallfile"
+)
+
+// Config is the peer TLS configuration of etcd.
+type Config struct {
+	CertFile, KeyFile             string
+	ClientCertFile, ClientKeyFile string // used for dialing, if set
+	CAFile                        string
+	ClientCertAuth                bool
+	// Auto is peer-auto-tls: encrypted, but no identity is checked. etcd ignores it if there
+	// are certificate files.
+	Auto bool
+	// AllowedCN and AllowedHostname are lists, joined by commas.
+	AllowedCN, AllowedHostname string
+	CRLFile                    string
+	SkipClientSAN              bool
+	CipherSuites               []string
+	MinVersion, MaxVersion     string // as etcd spells them: TLS1.2
+	EtcdMinor                  int    // 3.N of the etcd that will run; 0: unknown
+}
+
+// Unchecked reports that no certificate is checked.
+func (t Config) Unchecked() bool { return t.Auto && t.CertFile == "" && t.KeyFile == "" }
+
+// Checker applies the certificate checks of one Config.
+type Checker struct {
+	tls            Config
+	server, client *tls.Certificate
+	roots          *x509.CertPool // nil: the system's
+	// listen and dial are etcd's own configurations of both sides, with its checks.
+	listen, dial      *tls.Config
+	requireClientCert bool // a client must have a certificate
+	unchecked         bool
+	sourceChecker     *sourceChecker
+}
+
+// Load reads the files.
+func (t Config) Load() (*Checker, error) {
+	m := &Checker{
+		tls: t, requireClientCert: t.ClientCertAuth || t.CAFile != "", unchecked: t.Unchecked(),
+		sourceChecker: newSourceChecker(net.DefaultResolver),
+	}
+	info, err := t.info()
+	if err != nil {
+		return nil, err
+	}
+	if m.unchecked {
+		cert, certErr := selfSigned()
+		if certErr != nil {
+			return nil, certErr
+		}
+		m.server, m.client, m.requireClientCert = cert, cert, false
+		m.listen = &tls.Config{
+			Certificates: []tls.Certificate{*cert},
+			MinVersion:   max(info.MinVersion, tls.VersionTLS12), MaxVersion: info.MaxVersion, CipherSuites: info.CipherSuites,
+		}
+		m.dial = m.listen.Clone()
+		return m, nil
+	}
+	if err = t.checkSizes(); err != nil {
+		return nil, err
+	}
+	if t.CertFile != "" {
+		if err = m.readFiles(); err != nil {
+			return nil, err
+		}
+		if m.listen, err = info.ServerConfig(); err != nil {
+			return nil, fmt.Errorf("peer TLS: %w", err)
+		}
+		m.listen.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.serverPair() }
+	}
+	if m.dial, err = info.ClientConfig(); err != nil {
+		return nil, fmt.Errorf("peer TLS: %w", err)
+	}
+	if t.CertFile != "" {
+		m.dial.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return t.clientPair() }
+	}
+	return m, nil
+}
+
+// checkSizes refuses an oversized file before etcd's library reads it without a limit. The code
+// that uses a file reports all other errors.
+func (t Config) checkSizes() error {
+	for _, path := range []string{t.CertFile, t.KeyFile, t.ClientCertFile, t.ClientKeyFile, t.CAFile, t.CRLFile} {
+		if _, err := smallfile.Read(path); errors.Is(err, smallfile.ErrTooLarge) {
+			return fmt.Errorf("peer TLS: %w", err)
+		}
+	}
+	return nil
+}
+
+// readFiles reads the certificates and the CA. Unlike etcd's library, it names the file in an error.
+func (m *Checker) readFiles() (err error) {
+	if m.server, err = m.tls.serverPair(); err != nil {
+		return err
+	}
+	if m.client, err = m.tls.clientPair(); err != nil {
+		return err
+	}
+	if m.tls.CAFile != "" {
+		m.roots, err = readCA(m.tls.CAFile)
+	}
+	return err
+}
+
+// serverPair reads the listener's certificate. As in etcd, every handshake reads it again, so a
+// renewed certificate takes effect at once.
+func (t Config) serverPair() (*tls.Certificate, error) {
+	pair, err := readPair(t.CertFile, t.KeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("peer certificate %s with key %s: %w", t.CertFile, t.KeyFile, err)
+	}
+	return &pair, nil
+}
+
+// clientPair reads the certificate for outgoing connections.
+func (t Config) clientPair() (*tls.Certificate, error) {
+	if t.ClientCertFile == "" {
+		return t.serverPair()
+	}
+	pair, err := readPair(t.ClientCertFile, t.ClientKeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("peer client certificate %s with key %s: %w", t.ClientCertFile, t.ClientKeyFile, err)
+	}
+	return &pair, nil
+}
+
+// readPair is tls.LoadX509KeyPair with a size limit.
+func readPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := smallfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := smallfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
+// info converts the configuration to etcd's own type.
+func (t Config) info() (transport.TLSInfo, error) {
+	info := transport.TLSInfo{
+		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
+		TrustedCAFile: t.CAFile, ClientCertAuth: t.ClientCertAuth, CRLFile: t.CRLFile, SkipClientSANVerify: t.SkipClientSAN,
+		AllowedCNs: splitList(t.AllowedCN), AllowedHostnames: splitList(t.AllowedHostname),
+	}
+	if strings.Contains(t.AllowedCN, ",") {
+		info.AllowedCNs = append(info.AllowedCNs, t.AllowedCN) // etcd 3.4 and 3.5 read the whole text as one name
+	}
+	var err error
+	if info.CipherSuites, err = tlsutil.GetCipherSuites(t.CipherSuites); err != nil {
+		return info, fmt.Errorf("cipher-suites: %w", err)
+	}
+	if info.MinVersion, err = tlsutil.GetTLSVersion(t.MinVersion); err != nil {
+		return info, fmt.Errorf("tls-min-version: %w", err)
+	}
+	if info.MaxVersion, err = tlsutil.GetTLSVersion(t.MaxVersion); err != nil {
+		return info, fmt.Errorf("tls-max-version: %w", err)
+	}
+	return info, nil
+}
+
+func splitList(joined string) []string {
+	if joined == "" {
+		return nil
+	}
+	return strings.Split(joined, ",")
+}
+
+func readCA(path string) (*x509.CertPool, error) {
+	pem, err := smallfile.Read(path)
+	if err != nil {
+		return nil, fmt.Errorf("peer trusted CA: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("peer trusted CA %s holds no certificate", path)
+	}
+	return roots, nil
+}
+
+// ServerConfig returns the listener's configuration. It accepts any client certificate, so that a
+// refused client can be sent the reason. The server must call CheckClient before it answers.
+func (m *Checker) ServerConfig() *tls.Config {
+	c := m.listen.Clone()
+	c.NextProtos, c.VerifyPeerCertificate = []string{"http/1.1"}, nil
+	if m.requireClientCert {
+		c.ClientAuth = tls.RequireAnyClientCert
+	}
+	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return nil, hello.Conn.SetDeadline(time.Now().Add(HandshakeTimeout)) // net/http gives only ioTimeout
+	}
+	return c
+}
+
+// ClientConfig makes the same checks as etcd's, but reports everything that is wrong. A
+// connection that fails them is not used.
+func (m *Checker) ClientConfig(host string) *tls.Config {
+	c := m.dial.Clone()
+	allowed, roots := c.VerifyPeerCertificate, c.RootCAs
+	c.ServerName, c.VerifyPeerCertificate = host, nil
+	c.InsecureSkipVerify = true // VerifyConnection does it, and gives the reasons
+	if m.unchecked {
+		return c
+	}
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		findings := m.verify(s.PeerCertificates, requirements{roots, host, x509.ExtKeyUsageServerAuth, allowed}, time.Now())
+		if len(findings) > 0 {
+			return &CertError{Findings: findings}
+		}
+		return nil
+	}
+	return c
+}
+
+// selfSigned is the certificate of peer-auto-tls.
+func selfSigned() (*tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	template := x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{Organization: []string{"etcdinit"}},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(365 * 24 * time.Hour),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+	}
+	der, err := x509.CreateCertificate(rand.Reader, &template, &template, &key.PublicKey, key)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+}
+
+const (
+	// HandshakeTimeout is how long two agents may take to complete a TLS handshake. That goes on after the end of a
+	// round: otherwise, agents that are too slow for a round would never get further.
+	HandshakeTimeout = 20 * time.Second
+	// sourceLookupTimeout limits the lookups for one client: the answer must be sent in time.
+	sourceLookupTimeout = 1500 * time.Millisecond
+	// acceptedSourceTTL and refusedSourceTTL are how long the result for a client's address is kept: agents
+	// call many times a second.
+	acceptedSourceTTL, refusedSourceTTL = 5 * time.Second, time.Second
+)
+
+// CanListen reports whether there is a certificate for an https listener.
+func (m *Checker) CanListen() bool { return m.listen != nil }
+
+// WithoutChecks returns a copy that accepts any server certificate.
+func (m *Checker) WithoutChecks() *Checker {
+	open := *m
+	open.unchecked = true
+	return &open
+}

@@ -1,0 +1,282 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// State is what one run knows about its restore. Without a Config, it restores nothing.
+type State struct {
+	config *Config
+	staged *seed.Staged // the snapshot, read and checked; nil: not yet
+	chosen locationChoice
+	bump   uint64  // as far as it is agreed
+	heard  answers // what the peers have chosen
+}
+
+// New returns the state at the start of a run. config may be nil.
+func New(config *Config) State {
+	return State{config: config, bump: cmp.Or(config, &Config{}).Bump, heard: answers{}}
+}
+
+// Node is what an attempt needs from the agent. Its Facts have the peers' answers and etcd's configuration.
+type Node struct {
+	Peers
+	Dir seed.Spec
+	Log *zap.Logger
+	// WhileProgressing returns a context that outlasts --timeout as long as moved is called.
+	WhileProgressing func(context.Context) (reading context.Context, moved, end func())
+	Stage            func(context.Context, seed.Snapshot) (*seed.Staged, error)
+	// Replan makes the plan again. It is called before a read, so that no peer agrees to the old plan meanwhile.
+	Replan func() error
+}
+
+// Result says how an attempt has ended. At most one of the first five fields is set.
+type Result struct {
+	Staged     *seed.Staged       // a snapshot was read and checked
+	Awaited    []barrier.PeerView // their answers are needed for the choice
+	Wait       progress.Wait      // the location has failed, and may work later
+	Stopped    error              // the cause of a context that was canceled during the read
+	DirChanged bool               // the data directory has changed during the read
+	Chose      bool               // the choice in the location is a new one
+	// Compared and Read are how long it took to compare the snapshots, and to read the staged one.
+	Compared, Read time.Duration
+}
+
+// attempt is one call of State.Attempt.
+type attempt struct {
+	*State
+	Node
+	Result
+	view *barrier.View
+}
+
+// Attempt lets the source choose the snapshot, and reads it. It never waits for a peer or the location.
+func (s *State) Attempt(ctx context.Context, node Node) (Result, error) {
+	a := &attempt{State: s, Node: node, view: &node.Facts.View}
+	choice, err := s.config.Source.Choose(ctx, node.Peers)
+	switch {
+	case errors.Is(err, ErrChooseAgain):
+		err = a.chooseAgain(err)
+	case err != nil:
+	case len(choice.Awaited) > 0:
+		a.Awaited = choice.Awaited
+	case s.UsesLocation():
+		err = a.stageFromLocation(ctx, choice.Snapshot)
+	default:
+		err = a.stageSnapshot(ctx, choice)
+	}
+	return a.Result, err
+}
+
+// Due reports whether the snapshot was not read yet, or may have to be chosen again.
+func (s *State) Due(view *barrier.View) bool {
+	return s.config != nil && (s.unread(view) || s.choiceInDoubt(view))
+}
+
+func (s *State) unread(view *barrier.View) bool {
+	return !s.chosen.empty && (s.staged == nil || !s.staged.There() || s.config.Source.Outdated(view))
+}
+
+// StartsEmpty reports whether the location has no snapshot, and the cluster starts without one.
+func (s *State) StartsEmpty() bool { return s.chosen.empty }
+
+// WithContent adds to a plan the data that the members start with.
+func (s *State) WithContent(plan *seed.Plan, view *barrier.View, diskEmpty bool) (*seed.Plan, error) {
+	switch {
+	case s.config == nil, s.chosen.empty:
+		return plan, nil
+	case diskEmpty && s.unread(view):
+		return plan.Staging(s.config.Source.Name()), nil
+	}
+	return plan.Restoring(s.staged, s.bump)
+}
+
+// chooseAgain forgets the staged snapshot. From then on no member agrees to it.
+func (a *attempt) chooseAgain(why error) error {
+	a.Log.Warn(why.Error())
+	a.staged = nil
+	return a.Replan()
+}
+
+// stageSnapshot reads the snapshot into a staging directory beside the data. Peers get answers
+// meanwhile, but none agrees to a plan whose snapshot is unknown.
+func (a *attempt) stageSnapshot(ctx context.Context, choice Choice) error {
+	a.OnWait(progress.Wait{})
+	s := choice.Snapshot
+	pace := progress.NewPace()
+	ctx, moved, end := a.WhileProgressing(ctx)
+	defer end()
+	open := s.Open
+	s.Open = func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		r, size, modified, err := open(ctx)
+		if p, isPacked := r.(packedStream); isPacked {
+			r = watchedPacked{progress.Reader{ReadCloser: r, OnData: moved}, p}
+		} else if _, isFile := r.(*snapstore.File); err == nil && !isFile { // a file may be cloned, and its reads are large
+			r = progress.Reader{ReadCloser: r, OnData: moved}
+		}
+		return r, size, modified, err
+	}
+	s.Progress = func(read, size int64) {
+		moved()
+		text, due := pace.Text(read, size)
+		if !due {
+			return
+		}
+		a.OnWait(progress.Wait{For: "the snapshot " + s.Name, Cause: text}.Within(ctx, progress.Interval))
+		if a.Barrier != nil {
+			a.Barrier.SetContent("a snapshot that it is still reading (" + text + ")")
+		}
+	}
+	staged, err := a.Stage(ctx, s)
+	if err != nil {
+		return a.notStaged(ctx, s.Name, err, pace.Last())
+	}
+	staged.Rebirth = choice.Origin
+	return a.useStaged(staged, pace.Elapsed())
+}
+
+// useStaged checks a snapshot that was read in the given time.
+func (a *attempt) useStaged(staged *seed.Staged, took time.Duration) error {
+	if err := a.checkSnapshotVersion(staged); err != nil {
+		return err
+	}
+	a.warnOfReadOnly(&staged.Content)
+	if taken, ok := snapshot.Taken(staged.Source); ok { // a copy of the file has a later time
+		staged.Modified = taken
+	}
+	a.staged, a.chosen.obstacle = staged, nil
+	a.Staged, a.Read = staged, took
+	a.updateBump(a.view, a.Barrier)
+	return nil
+}
+
+// packedStream is a snapshot that is unpacked while it is read. See seed.Snapshot.
+type packedStream interface{ FileSum() string }
+
+type watchedPacked struct {
+	progress.Reader
+	packedStream
+}
+
+// nothingSeeded is the note of every error that ends a restore before its commit.
+const nothingSeeded = "Nothing was seeded."
+
+// notStaged handles an error in reading the snapshot. read describes how much was read.
+func (a *attempt) notStaged(ctx context.Context, name string, err error, read string) error {
+	failed, known := errors.AsType[*seed.Error](err)
+	switch {
+	case ctx.Err() != nil && exit.Refusal(err) == nil && sleep.Expired(ctx):
+		return &exit.Error{
+			Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: "no more data arrives from the snapshot " + name,
+			Details: []string{exit.Detail("read", read), context.Cause(ctx).Error()}, Note: nothingSeeded,
+			Hints: []string{"check the server or the network mount that holds the snapshot"},
+		}
+	case ctx.Err() != nil && exit.Refusal(err) == nil:
+		a.Stopped = context.Cause(ctx)
+		return nil
+	case errors.Is(err, ErrChooseAgain):
+		return a.chooseAgain(err)
+	case exit.IsSeed(err, seed.Changed):
+		a.DirChanged = true
+		return nil
+	case known && failed.Kind == seed.Invalid:
+		unusable := &exit.Error{Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: failed.Msg, Note: nothingSeeded, Err: failed.Err}
+		if failed.Err != nil { // with a detail, the underlying error gets its own line
+			unusable.Details = []string{exit.Detail("data directory", a.Facts.Etcd.DataDir)}
+		}
+		return unusable
+	case exit.Refusal(err) != nil: // the error of the source
+		refused := *exit.Refusal(err)
+		refused.Note = cmp.Or(refused.Note, nothingSeeded)
+		return &refused
+	case known:
+		return err
+	default: // a disk or a network mount has failed
+		return &exit.Error{
+			Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: "the snapshot could not be read to its end",
+			Details: []string{exit.Detail("snapshot", name)}, Note: nothingSeeded, Err: err,
+			Hints: []string{"check the disk or the network mount that holds it, or restore another copy"},
+		}
+	}
+}
+
+// checkSnapshotVersion refuses a snapshot that the etcd here could not read: a newer one, or
+// one that is two minors older (etcd upgrades only from one minor to the next).
+func (a *attempt) checkSnapshotVersion(s *seed.Staged) error {
+	minor, known := etcdconf.Minor(a.Facts.EtcdVersion)
+	have, ok := etcdconf.Minor(s.Version)
+	details := []string{exit.Detail("snapshot", s.Source)}
+	origin, fitting := fmt.Sprintf("the snapshot comes from etcd 3.%d", have), fmt.Sprintf("etcd 3.%d or 3.%d", have, have+1)
+	refuse := func(cause, hint string) error {
+		return &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonSnapshotVersion, Msg: origin + ", and etcd " + a.Facts.EtcdVersion + " " + cause,
+			Details: details, Note: nothingSeeded, Hints: []string{hint},
+		}
+	}
+	switch {
+	case !ok || have == 0: // a cluster reports 3.0 until its leader knows the version of every member
+		a.Warn(exit.Message{
+			Msg: "the snapshot does not record its etcd version, so compatibility is not checked", Details: details,
+			Hints: []string{"run the minor version that took the snapshot, or the next one"},
+		})
+	case !known:
+		a.Warn(exit.Message{
+			Msg: origin + ", and the version of the etcd here is unknown", Details: details,
+			Hints: []string{"it must be " + fitting + "; set --etcd-version to have this checked"},
+		})
+	case have > minor:
+		return refuse("cannot read newer data", "restore with "+fitting)
+	case have+1 < minor:
+		return refuse("cannot skip a minor version", "restore with "+fitting+", then upgrade")
+	}
+	return nil
+}
+
+// warnOfReadOnly warns of a snapshot with which the new cluster would reject writes.
+func (a *attempt) warnOfReadOnly(c *seed.Content) {
+	source := exit.Detail("snapshot", c.Source)
+	disarm := []string{a.Facts.Commands.Etcdctl(a.Facts.Etcd.OwnClientURLs()) + " alarm disarm"}
+	quota, set := a.Facts.Etcd.Quota()
+	if c.Size >= quota {
+		limit := fmt.Sprintf("%d bytes", quota)
+		if !set {
+			limit += " (etcd's default)"
+		}
+		a.Warn(exit.Message{
+			Msg:      "the snapshot exceeds quota-backend-bytes, so the new cluster will reject writes",
+			Details:  []string{source, exit.Detail("database", fmt.Sprintf("%d bytes", c.Size)), exit.Detail("quota", limit)},
+			Hints:    []string{fmt.Sprintf("set quota-backend-bytes to %d on every node, restart etcd, and run:", 2*c.Size)},
+			Commands: disarm,
+		})
+	}
+	if len(c.Alarms) == 0 {
+		return
+	}
+	m := exit.Message{
+		Msg:     "the snapshot contains an alarm (" + strings.Join(c.Alarms, ", ") + "), so the new cluster will reject writes",
+		Details: []string{source}, Commands: disarm,
+	}
+	if slices.Contains(c.Alarms, "CORRUPT") {
+		m.Hints = []string{"the old members had different data: check that the snapshot is from a healthy member"}
+	}
+	m.Hints = append(m.Hints, "when etcd is running, run:")
+	a.Warn(m)
+}

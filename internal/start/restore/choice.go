@@ -1,0 +1,147 @@
+package restore
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// The members of a restore must use the same snapshot and the same bump. Both are part of the plan's
+// digest, so members that differ never commit. This file only makes them converge, by the first table
+// under "Restores" in docs/design/protocol.md.
+
+const (
+	// MinBump is the smallest default bump of a revision that no restore has raised yet.
+	MinBump = 1_000_000_000
+	// targetInterval is the time in which the target grows by one. No etcd writes that fast, so a later
+	// restore begins above every revision that an earlier one reached.
+	targetInterval = 10 * time.Microsecond
+)
+
+// RevisionTarget is the revision to which a restore at the given time raises a snapshot by default.
+func RevisionTarget(now time.Time) uint64 {
+	epoch := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+	return MinBump + uint64(max(now.Sub(epoch), 0)/targetInterval)
+}
+
+// DefaultBump is the bump that raises a revision to the target. A revision that has reached the target
+// is raised by it, so that a later restore of that snapshot still begins higher.
+func DefaultBump(target, revision uint64) uint64 {
+	if revision >= target {
+		return target
+	}
+	return max(target-revision, leastBump(revision))
+}
+
+// leastBump protects against a clock that is not set, here or on a peer.
+func leastBump(revision uint64) uint64 {
+	if revision < MinBump {
+		return MinBump
+	}
+	return 1
+}
+
+// answers has the last answer of each peer's agent in this run, by member ID. A peer that is
+// unreachable for a moment keeps its entry, so that no choice changes back and forth.
+type answers map[string]barrier.Answer
+
+func (heard answers) update(view *barrier.View) {
+	for i := range view.Peers {
+		switch p := &view.Peers[i]; {
+		case p.Status.Agrees(), p.Status == barrier.OtherPlan:
+			heard[p.Member.ID] = p.Last.Answer
+		case p.Status.Etcd():
+			delete(heard, p.Member.ID)
+		}
+	}
+}
+
+// restoring lists the answers of the peers that restore, in ascending order of their IDs. lower is
+// how many of them have a lower ID than this member.
+func (heard answers) restoring(view *barrier.View) (list []barrier.Answer, lower int) {
+	for _, m := range view.Plan.Members {
+		answer, ok := heard[m.ID]
+		leftOut := slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool { return p.Member.ID == m.ID && p.LeftOut })
+		switch {
+		case m.ID == view.Plan.Self:
+			lower = len(list)
+		case ok && !leftOut && (answer.Content != "" || answer.Restore != barrier.Restore{}):
+			list = append(list, answer)
+		}
+	}
+	return list, lower
+}
+
+func isCommitted(a barrier.Answer) bool { return len(a.Roster) > 0 }
+
+// followed returns the choice that this member follows, or false if it makes its own.
+func (heard answers) followed(view *barrier.View) (barrier.Restore, bool) {
+	list, lower := heard.restoring(view)
+	if at := slices.IndexFunc(list, isCommitted); at >= 0 {
+		return list[at].Restore, true
+	}
+	if lower > 0 {
+		return list[0].Restore, true
+	}
+	return barrier.Restore{}, false
+}
+
+// bump returns the default bump of a member with the given target, for a snapshot with that revision.
+func (heard answers) bump(view *barrier.View, target, revision uint64) uint64 {
+	list, _ := heard.restoring(view)
+	if !slices.ContainsFunc(list, isCommitted) && slices.ContainsFunc(list, func(a barrier.Answer) bool { return a.Restore.Bump == 0 }) {
+		return MinBump
+	}
+	if choice, ok := heard.followed(view); ok {
+		return max(cmp.Or(choice.Bump, MinBump), leastBump(revision))
+	}
+	return DefaultBump(target, revision)
+}
+
+// FollowPeers takes a round of answers into account. It reports whether the plan's content has changed.
+func (s *State) FollowPeers(view *barrier.View, b *barrier.Barrier) bool {
+	s.heard.update(view)
+	return s.updateBump(view, b) && s.staged != nil // without a snapshot, the bump is not in the plan yet
+}
+
+// updateBump follows the peers and the staged snapshot. It reports whether the bump has changed.
+func (s *State) updateBump(view *barrier.View, b *barrier.Barrier) bool {
+	if !s.config.AgreeOnBump {
+		return false
+	}
+	var revision uint64
+	if s.staged != nil {
+		revision = uint64(s.staged.Revision)
+	}
+	old := s.bump
+	if s.bump = s.heard.bump(view, s.config.Bump, revision); s.bump != old && b != nil {
+		b.SetRestore(s.Announced())
+	}
+	return s.bump != old
+}
+
+// Announced is what this member tells its peers about the restore.
+func (s *State) Announced() (choice barrier.Restore) {
+	if s.config != nil && s.config.AgreeOnBump {
+		choice.Bump = s.bump
+	}
+	choice.Snapshot = s.chosen.name
+	return choice
+}
+
+// Committed is the choice that a pending seed was made with.
+func Committed(c *seed.Content) (choice barrier.Restore) {
+	if c == nil || c.Rebirth != nil {
+		return choice
+	}
+	choice.Bump = c.Bump
+	if !strings.HasPrefix(c.Source, "http://") && !strings.HasPrefix(c.Source, "https://") { // a URL's path may be a secret
+		choice.Snapshot = path.Base(c.Source)
+	}
+	return choice
+}

@@ -1,0 +1,268 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// A member that restores from a location follows the second table under "Restores" in
+// docs/design/protocol.md. "Empty" is never taken from a peer.
+
+// relistInterval is how often a member checks that its choice still exists, while peers disagree.
+const relistInterval = 5 * time.Second
+
+// Location is a directory or a bucket from which the members choose a snapshot.
+type Location struct {
+	Source *snapshot.Source
+	// AllowEmpty starts an empty cluster if the location has no snapshot. Source then counts as a
+	// location even if it is a path that does not exist.
+	AllowEmpty bool
+}
+
+// Standing reports, without any I/O, whether l is known to be a location. Such a setting stays in the
+// configuration, and does not show that the operator wants to discard the data that is left.
+func (l *Location) Standing() bool { return l != nil && (l.AllowEmpty || l.Source.NamesLocation()) }
+
+// locationChoice is what this member has chosen in a location.
+type locationChoice struct {
+	name     string // "" if there is no choice, or the location is empty
+	empty    bool   // the cluster starts without a snapshot
+	followed bool   // name comes from a peer
+	listed   time.Time
+	obstacle error // why the last attempt had to wait for the location, or nil
+}
+
+// UsesLocation reports whether the snapshot is chosen from a location. It may look at a local path.
+func (s *State) UsesLocation() bool {
+	l := s.config.Location
+	return l != nil && (l.AllowEmpty || s.chosen.name != "" || l.Source.IsLocation())
+}
+
+// choiceInDoubt reports whether the choice in a location must be checked again.
+func (s *State) choiceInDoubt(view *barrier.View) bool {
+	c := &s.chosen
+	if c.name == "" && !c.empty {
+		return false
+	}
+	peer, follows := s.heard.followed(view)
+	switch {
+	case peer.Snapshot != "":
+		return peer.Snapshot != c.name
+	case c.followed && !follows: // the seed that had this snapshot was withdrawn
+		return true
+	}
+	return PeersDiffer(view) && time.Since(c.listed) > relistInterval
+}
+
+// PeersDiffer reports whether a peer has another plan. It does not wake this agent when it changes it.
+func PeersDiffer(view *barrier.View) bool {
+	return slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.OtherPlan && !p.LeftOut })
+}
+
+// unheard are the peers that may still have data, or have not learned yet that this member has none.
+// The second condition lets all members report a refusal, and not only the one that exits first.
+func (s *State) unheard(view *barrier.View) []barrier.PeerView {
+	return slices.DeleteFunc(slices.Clone(view.Peers), func(p barrier.PeerView) bool {
+		_, heard := s.heard[p.Member.ID]
+		return p.LeftOut || heard && p.Answered
+	})
+}
+
+// stageFromLocation makes one attempt to choose and read a snapshot. It never waits for long, so that
+// the loop notices a running cluster. template has the checks that the snapshot must pass.
+func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot) error {
+	peer, follows := a.heard.followed(a.view)
+	if peer.Snapshot != "" {
+		return a.followSnapshot(ctx, peer.Snapshot, template)
+	}
+	if a.chosen.followed && !follows {
+		return a.setChoice(locationChoice{})
+	}
+	if a.Awaited = a.unheard(a.view); len(a.Awaited) > 0 {
+		a.chosen.listed = time.Now()
+		return nil
+	}
+	ready := a.chosen.empty || a.staged != nil && a.staged.There()
+	listing, err := a.listLocation(ctx)
+	switch {
+	case ready && (err != nil || listing.Has(a.chosen.name)):
+		return nil
+	case err != nil:
+		return a.awaitLocation(ctx, err)
+	}
+	newest, err := a.newestIn(ctx, listing)
+	switch {
+	case exit.Of(err) == exit.Unusable:
+		return withNote(err)
+	case err != nil:
+		return a.awaitLocation(ctx, err)
+	case newest.File.Name == "":
+		return a.startEmpty()
+	}
+	if err = a.setChoice(locationChoice{name: newest.File.Name}); err != nil {
+		return err
+	}
+	err = a.stageListed(ctx, listing, template)
+	if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
+		listing.AdviseBefore(e, newest.Before)
+	}
+	return err
+}
+
+// followSnapshot reads the snapshot that a peer has chosen.
+func (a *attempt) followSnapshot(ctx context.Context, name string, template seed.Snapshot) error {
+	if err := a.setChoice(locationChoice{name: name, followed: true, obstacle: a.chosen.obstacle}); err != nil {
+		return err
+	}
+	source := a.config.Location.Source
+	listing, err := a.listLocation(ctx)
+	if err == nil && listing.Has(name) {
+		err = a.stageListed(ctx, listing, template)
+		if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
+			if newest, failed := a.newestIn(ctx, listing); failed == nil && newest.File.Name == name {
+				listing.AdviseBefore(e, newest.Before)
+			}
+		}
+		return err
+	}
+	template.Name = source.Path(name)
+	if staged, _ := seed.FindStaged(ctx, a.Dir, template); staged != nil { // the wait reports an ended context
+		return a.useStaged(staged, 0)
+	}
+	if err == nil {
+		err = &exit.Error{
+			Status: exit.Disagree, Reason: exit.ReasonSnapshotNotShared, Msg: "another member restores a snapshot that is not in " + source.Name,
+			Details: []string{exit.Detail("snapshot", name)},
+			Hints: []string{
+				"all nodes must see the same location: check the mount, or the bucket and the endpoint",
+				"if the snapshot was deleted after a member committed to it, put it back or run etcdinit withdraw there",
+			},
+		}
+	}
+	return a.awaitLocation(ctx, err)
+}
+
+// stageListed reads the chosen file. If that is gone, the next attempt lists the location again.
+func (a *attempt) stageListed(ctx context.Context, listing *snapshot.Listing, s seed.Snapshot) error {
+	s.Name, s.Open = listing.Path(a.chosen.name), listing.Opener(a.chosen.name)
+	a.chosen.obstacle = nil
+	err := a.stageSnapshot(ctx, Choice{Snapshot: s})
+	if snapstore.IsChanged(err) {
+		gone := exit.Refusal(err) // its hint is for commands that do not retry
+		return a.awaitLocation(ctx, &exit.Error{Status: gone.Status, Reason: gone.Reason, Msg: gone.Msg})
+	}
+	return err
+}
+
+func (a *attempt) listLocation(ctx context.Context) (*snapshot.Listing, error) {
+	const limit = time.Minute
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	defer func() { a.chosen.listed = time.Now() }()
+	return a.config.Location.Source.List(ctx)
+}
+
+// newestIn chooses a snapshot. Comparing packed files can take long, and does not count for --timeout.
+func (a *attempt) newestIn(ctx context.Context, listing *snapshot.Listing) (snapshot.Choice, error) {
+	pace := progress.NewPace()
+	reading, moved, end := a.WhileProgressing(ctx)
+	defer end()
+	newest, err := listing.Newest(reading, time.Now(), func() {
+		moved()
+		if _, due := pace.Text(0, -1); due && pace.Elapsed() > time.Second {
+			a.OnWait(progress.Wait{For: a.awaitedLocation(), Cause: "comparing their revisions"}.Within(reading, progress.Interval))
+		}
+	})
+	if err == nil {
+		a.Compared += pace.Elapsed()
+		for _, w := range newest.Warnings() {
+			a.Warn(w)
+		}
+	}
+	return newest, err
+}
+
+// startEmpty handles a location without a snapshot.
+func (a *attempt) startEmpty() error {
+	if l := a.config.Location; !l.AllowEmpty {
+		e := l.Source.EmptyError()
+		e.Hints = append(e.Hints, "for a first start without a snapshot, set --restore-allow-empty (ETCDINIT_RESTORE_ALLOW_EMPTY=true)")
+		return withNote(e)
+	}
+	return a.setChoice(locationChoice{empty: true})
+}
+
+// setChoice announces a choice. If it is another one, no member agrees to the old one any more.
+func (a *attempt) setChoice(c locationChoice) error {
+	old := a.chosen
+	a.chosen, a.chosen.listed = c, old.listed
+	if c.name == old.name && c.empty == old.empty {
+		return nil
+	}
+	if c.name != "" {
+		a.Log.Info("chose a snapshot", zap.String("snapshot", c.name), zap.Bool("chosen_by_peer", c.followed))
+	}
+	if a.Barrier != nil {
+		a.Barrier.SetRestore(a.Announced())
+	}
+	a.staged, a.Chose = nil, true
+	return a.Replan()
+}
+
+// awaitLocation ends the attempt with a wait.
+func (a *attempt) awaitLocation(ctx context.Context, obstacle error) error {
+	if exit.ReasonOf(obstacle) == exit.ReasonBackupSettings { // they are read only once
+		return withNote(obstacle)
+	}
+	if exit.Refusal(obstacle) == nil && ctx.Err() == nil {
+		obstacle = &exit.Error{
+			Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: "cannot read " + a.awaitedLocation(), Err: obstacle,
+		}
+	}
+	if exit.Refusal(obstacle) != nil && (ctx.Err() == nil || a.chosen.obstacle == nil) { // the end of the time is no cause
+		a.chosen.obstacle = obstacle
+	}
+	if a.Barrier != nil && a.unread(a.view) {
+		a.Barrier.SetContent("a snapshot that it cannot get from its location")
+	}
+	a.chosen.listed = time.Now()
+	a.Wait = progress.Wait{For: a.awaitedLocation(), Cause: obstacle.Error(), Why: exit.Describe(obstacle)}
+	return nil
+}
+
+func (a *attempt) awaitedLocation() string {
+	return "the snapshots in " + a.config.Location.Source.Name
+}
+
+// LocationTimeout explains a run whose time ran out while it waited to choose a snapshot. It returns
+// the location's error, or else the peers that it waited for, if there are any.
+func (s *State) LocationTimeout(ctx context.Context, view *barrier.View) ([]barrier.PeerView, error) {
+	if e := exit.Refusal(s.chosen.obstacle); e != nil {
+		late := *e
+		late.Details = append(slices.Clone(e.Details), exit.Detail("gave up", context.Cause(ctx).Error()))
+		return nil, withNote(&late)
+	}
+	if s.chosen.empty || s.staged != nil {
+		return slices.DeleteFunc(slices.Clone(view.Peers), func(p barrier.PeerView) bool { return p.LeftOut || p.Status.Agrees() }), nil
+	}
+	return s.unheard(view), nil
+}
+
+// withNote adds to a refusal that nothing was seeded.
+func withNote(err error) error {
+	if e, ok := errors.AsType[*exit.Error](err); ok && e.Note == "" {
+		e.Note = nothingSeeded
+	}
+	return err
+}

@@ -1,0 +1,204 @@
+// Package verdict decides whether etcd may open a directory with data, from what the directory
+// stores and what its peers answer. It does no I/O. Only positive evidence prevents a start: a peer
+// that gives no usable answer is ignored.
+//
+// The first matching row decides. docs/design/restart.md explains the rows and their limits.
+//
+//	1  this member answers at its own URL                                Duplicate
+//	2  a peer reports it as removed, and no quorum still lists it        Removed
+//	3  the seed has never run, but the member is listed as started       RolledBack
+//	4  another cluster answers, from which this one was recovered, or
+//	   the other members of this cluster answer as a quorum              Contested
+//	5  another cluster answers, which an earlier refusal has noted       Replaced
+//	6  another cluster answers for a majority                            Replaced
+//	7  the data records the removal of its own member                    Removed
+//	8  another cluster answers                                           Contested
+//	9  anything else                                                     Start
+package verdict
+
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+)
+
+// Disk is what a data directory stores about itself. IDs are in etcd's text form.
+type Disk struct {
+	Cluster, Member string
+	PeerURLs        []string
+	Pristine        bool     // no etcd has run on it
+	Removed         bool     // it records the removal of its own member
+	Predecessor     string   // the cluster that it was recovered from, if known
+	ReplacedBy      []string // the clusters that earlier refusals have noted
+}
+
+// Peer is a stored or discovered member, which may be this node's own, with its answer.
+type Peer struct {
+	Name       string
+	URLs       []string
+	Own        bool // these are this node's URLs
+	Stored     bool // the data lists it
+	Voter      bool // the data lists it as a voter
+	Discovered bool
+	// Pending is set while its answer may still arrive.
+	Pending bool
+	// Answer is the zero value unless an etcd has answered.
+	Answer barrier.EtcdAnswer
+}
+
+// Verdict is the result of a row.
+type Verdict int
+
+// The verdicts. Start and Contested let etcd start.
+const (
+	Start      Verdict = iota // nothing contradicts the data
+	Contested                 // another cluster answers, but it is not known to be the newer one
+	Replaced                  // another cluster has taken this node's place
+	Duplicate                 // this member runs on another machine
+	RolledBack                // the member has run, but not on this disk
+	Removed                   // the cluster has removed this member
+)
+
+// Result is a verdict with its evidence.
+type Result struct {
+	Verdict   Verdict
+	Witnesses []Peer // the peers whose answers the verdict rests on
+	// Proof says, with Removed, how certain the removal is.
+	Proof Proof
+	// Quorum is set with Removed if the witnesses are a quorum of the present voters.
+	Quorum bool
+}
+
+// Proof is the certainty of a removal. A member that was started with --force-new-cluster reports all
+// others as removed, so a report by a minority proves nothing.
+type Proof int
+
+// The values of Proof.
+const (
+	Unconfirmed Proof = iota // a minority of the stored voters reports it, and others have yet to answer
+	Unprovable               // all other stored voters report it, and they are no majority
+	Proven                   // the data records it, or a majority of the stored voters reports it
+)
+
+// Cluster is the ID of the witnesses' cluster, or "" if there is no witness.
+func (r Result) Cluster() string {
+	if len(r.Witnesses) == 0 {
+		return ""
+	}
+	return r.Witnesses[0].Answer.ClusterID
+}
+
+// Decide applies the table.
+func Decide(d Disk, peers []Peer) Result {
+	ours := filter(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
+	if w := filter(ours, func(p Peer) bool { return p.Own && p.Answer.IsMember }); len(w) > 0 {
+		return Result{Verdict: Duplicate, Witnesses: w}
+	}
+	if w := filter(ours, func(p Peer) bool { return p.Answer.Removed }); len(w) > 0 && !d.listedByQuorum(peers) {
+		return Result{Verdict: Removed, Witnesses: w, Proof: d.proof(peers), Quorum: isQuorum(w)}
+	}
+	if w := filter(ours, func(p Peer) bool { return d.entryAt(p).Started }); len(w) > 0 && d.Pristine {
+		return Result{Verdict: RolledBack, Witnesses: w}
+	}
+	var result Result
+	rivals := filter(peers, d.isRival)
+	for _, rival := range rivals {
+		result.Witnesses = filter(rivals, func(p Peer) bool { return p.Answer.ClusterID == rival.Answer.ClusterID })
+		if d.replacedBy(result.Witnesses, len(ours), peers) {
+			result.Verdict = Replaced
+			return result
+		}
+		result.Verdict = Contested
+	}
+	if d.Removed {
+		return Result{Verdict: Removed, Proof: Proven}
+	}
+	return result
+}
+
+// Settled reports whether etcd may start whatever the pending peers answer.
+func Settled(d Disk, peers []Peer) bool {
+	if d.Pristine || d.Removed || len(d.ReplacedBy) > 0 || slices.ContainsFunc(peers, func(p Peer) bool { return p.Own && p.Pending }) {
+		return false
+	}
+	ours := count(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
+	possibleRivals := count(peers, func(p Peer) bool { return p.Pending || d.isRival(p) })
+	return ours > 0 && possibleRivals <= ours+1 && d.listedByQuorum(peers) && Decide(d, peers).Verdict == Start
+}
+
+// replacedBy applies rows 4 to 6 to the members of one other cluster. ours is the number of peers
+// that answer for this disk's cluster.
+func (d Disk) replacedBy(rivals []Peer, ours int, peers []Peer) bool {
+	majority := func(in func(Peer) bool) bool { return count(rivals, in) > count(peers, in)/2 }
+	isVoter := func(p Peer) bool { return p.Voter }
+	serving := count(peers, func(p Peer) bool { return p.Voter && !p.Own && p.Answer.ClusterID == d.Cluster })
+	switch cluster := rivals[0].Answer.ClusterID; {
+	case cluster == d.Predecessor, serving > count(peers, isVoter)/2:
+		return false
+	case slices.Contains(d.ReplacedBy, cluster):
+		return true
+	}
+	return len(rivals) > ours+1 && (majority(func(p Peer) bool { return p.Stored }) || majority(func(p Peer) bool { return p.Discovered }))
+}
+
+// proof weighs the reports of a removal. It counts against the stored voters, because a witness may
+// list nobody but itself.
+func (d Disk) proof(peers []Peer) Proof {
+	voters := filter(peers, func(p Peer) bool { return p.Voter })
+	reports := count(voters, func(p Peer) bool { return !p.Own && p.Answer.Removed })
+	switch {
+	case d.Removed, reports > len(voters)/2:
+		return Proven
+	case reports == count(voters, func(p Peer) bool { return !p.Own }):
+		return Unprovable
+	}
+	return Unconfirmed
+}
+
+// isRival reports whether p belongs to another cluster that uses this cluster's URLs. A stale address
+// can lead to an unrelated etcd, which lists none of them.
+func (d Disk) isRival(p Peer) bool {
+	if p.Answer.ClusterID == "" || p.Answer.ClusterID == d.Cluster {
+		return false
+	}
+	_, listsNode := p.Answer.MemberAt(d.PeerURLs)
+	_, listsItself := p.Answer.MemberAt(p.URLs)
+	return listsNode || p.Stored && listsItself
+}
+
+// entryAt returns this member's entry in the list of p, or the zero value.
+func (d Disk) entryAt(p Peer) barrier.Member {
+	for _, m := range p.Answer.Members {
+		if m.ID == d.Member && p.Answer.ClusterID == d.Cluster {
+			return m
+		}
+	}
+	return barrier.Member{}
+}
+
+// listedByQuorum reports whether other voters still list this member, and are a quorum together with
+// it. A peer that was restarted with --force-new-cluster reports all others as removed.
+func (d Disk) listedByQuorum(peers []Peer) bool {
+	voters := filter(peers, func(p Peer) bool { return p.Voter })
+	own := count(voters, func(p Peer) bool { return p.Own })
+	others := count(voters, func(p Peer) bool { return !p.Own && d.entryAt(p).ID != "" })
+	return others > 0 && own+others > len(voters)/2
+}
+
+// isQuorum reports whether the peers are a quorum of the voters that one of them lists.
+func isQuorum(peers []Peer) bool {
+	return slices.ContainsFunc(peers, func(lister Peer) bool {
+		voters := filter(lister.Answer.Members, func(m barrier.Member) bool { return !m.Learner })
+		present := count(voters, func(m barrier.Member) bool {
+			return slices.ContainsFunc(peers, func(p Peer) bool { return hosturl.Share(p.URLs, m.PeerURLs) })
+		})
+		return present > len(voters)/2
+	})
+}
+
+func filter[T any](list []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(v T) bool { return !keep(v) })
+}
+
+func count[T any](list []T, match func(T) bool) int { return len(filter(list, match)) }

@@ -1,0 +1,59 @@
+package snapshot
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/stall"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// CheckOptions are the settings of Source.Check.
+type CheckOptions struct {
+	// Unchecked accepts a snapshot without a checksum, or with a wrong one.
+	Unchecked bool
+	// TempDir gets a temporary copy of a snapshot that is not a plain file.
+	TempDir string
+	OnRead  func(read, size int64)
+	Warn    func(exit.Message)
+}
+
+// Check reads and checks the snapshot that a restore from the source would use.
+func (s *Source) Check(ctx context.Context, o CheckOptions) (*seed.Content, error) {
+	file := seed.Snapshot{Name: s.Name, Open: s.Open, Unchecked: o.Unchecked, Progress: o.OnRead}
+	if s.IsLocation() {
+		listing, err := s.List(ctx)
+		if err != nil {
+			return nil, err
+		}
+		newest, err := listing.Newest(ctx, time.Now(), func() {})
+		if err != nil {
+			return nil, err
+		}
+		for _, w := range newest.Warnings() {
+			o.Warn(w)
+		}
+		if newest.File.Name == "" {
+			return nil, s.EmptyError()
+		}
+		file.Name, file.Open = listing.Path(newest.File.Name), listing.Opener(newest.File.Name)
+	}
+	if s.IsWeb() || s.at.IsS3() {
+		return seed.ReadStream(ctx, file, o.TempDir)
+	}
+	return snapstore.Guard(ctx, s.S3, "read", file.Name, func(ctx context.Context, progress *stall.Detector) (*seed.Content, error) {
+		if !isPlainFile(file.Name) {
+			progress.Pause() // the stream has its own guard
+			return seed.ReadStream(ctx, file, o.TempDir)
+		}
+		return seed.ReadSnapshot(ctx, file.Name, o.Unchecked, func(read, size int64) {
+			progress.Progress()
+			if read >= size {
+				progress.Allow(size) // for the check of the database
+			}
+			o.OnRead(read, size)
+		})
+	})
+}

@@ -1,0 +1,155 @@
+package snapshot
+
+import (
+	"context"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/stall"
+	"github.com/etcdinit/etcdinit/internal/storage/encryption"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+)
+
+// IsLocation reports whether the snapshot must be chosen from a listing. It sends no request, so
+// every s3:// URL counts as a location. A path that does not exist counts only if it ends in a slash.
+// A path on an unresponsive file system counts too: a listing waits for it, and may still find one file.
+func (s *Source) IsLocation() bool {
+	if s.client != nil {
+		return false
+	}
+	if s.at.IsS3() || s.NamesLocation() {
+		return true
+	}
+	quick := snapstore.S3Options{Timeout: time.Second}
+	isDir, err := snapstore.Guard(context.Background(), quick, "read", s.place, func(context.Context, *stall.Detector) (bool, error) {
+		info, err := os.Stat(s.place)
+		return err == nil && info.IsDir(), nil
+	})
+	return isDir || err != nil
+}
+
+// NamesLocation reports whether the text alone suggests a location: a path that ends in a slash, or an
+// s3:// URL that does not end in the name of one of our snapshots.
+func (s *Source) NamesLocation() bool {
+	_, name := s.at.Split()
+	_, ours := snapstore.ParseName(name)
+	return s.client == nil && (strings.HasSuffix(s.place, "/") || s.at.IsS3() && !ours)
+}
+
+// IsWeb reports whether the source is an http or https URL, which cannot be listed.
+func (s *Source) IsWeb() bool { return s.client != nil }
+
+// EmptyError is the refusal of a location that has no snapshot.
+func (s *Source) EmptyError() *exit.Error {
+	e := unusable(exit.ReasonSnapshotLocationEmpty, "there is no snapshot in "+s.Name)
+	e.Hints = []string{"check the location; a volume that is not mounted looks empty"}
+	return e
+}
+
+// Listing is the content of a location at one time.
+type Listing struct {
+	source *Source
+	store  snapstore.Store
+	files  []snapstore.Entry
+	single bool // the source names this one file
+}
+
+// List reads the names in the location. If the source names one file instead, the listing has only
+// that file. An error never means that the location is empty.
+func (s *Source) List(ctx context.Context) (*Listing, error) {
+	parent, name := s.at.Split()
+	if s.stores == nil {
+		s.stores = []snapstore.Store{snapstore.NewStore(s.at, s.S3), snapstore.NewStore(parent, s.S3)}
+	}
+	folder, around := s.stores[0], s.stores[1]
+	mayBeFile := name != "" && !strings.HasSuffix(s.place, "/")
+	_, ours := snapstore.ParseName(name)
+	var listErr error
+	if !ours || !mayBeFile {
+		var files []snapstore.Entry
+		if files, listErr = folder.List(ctx); listErr == nil && (len(files) > 0 || !mayBeFile) {
+			return &Listing{source: s, store: folder, files: files}, nil
+		}
+		if !mayBeFile || snapstore.IsTemporary(listErr) || listErr != nil && ctx.Err() != nil {
+			return nil, listErr
+		}
+	}
+	switch file, err := around.Stat(ctx, name); {
+	case err == nil && (ours || file.Size > 0): // some servers show a folder as an empty object
+		return &Listing{source: s, store: around, files: []snapstore.Entry{file}, single: true}, nil
+	case listErr != nil:
+		return nil, listErr
+	case ours, snapstore.IsTemporary(err), err != nil && (exit.Refusal(err) == nil || namesSnapshot(name)):
+		return nil, err
+	}
+	return &Listing{source: s, store: folder}, nil // a policy for the prefix may deny the request for the object
+}
+
+// ListStore is List for a store that is known to be a location. id may be nil.
+func ListStore(ctx context.Context, store snapstore.Store, id *encryption.Identity) (*Listing, error) {
+	files, err := store.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &Listing{source: &Source{Name: store.Location().String(), at: store.Location(), Identity: id}, store: store, files: files}, nil
+}
+
+// TryOpen reads only the beginning of a file, which shows whether the key fits.
+func (l *Listing) TryOpen(ctx context.Context, file snapstore.Entry) error {
+	pages := &pageReader{ctx: ctx, listing: l, file: file, onData: func() {}}
+	defer pages.close()
+	return pages.reopen(0)
+}
+
+// Ours returns the snapshots that `snapshot save` wrote, the oldest first.
+func (l *Listing) Ours() []snapstore.Snapshot { return snapstore.Snapshots(l.files) }
+
+// namesSnapshot reports whether a name is more likely that of a snapshot than that of a folder.
+func namesSnapshot(name string) bool {
+	_, dated := Taken(name)
+	return dated || slices.Contains([]string{".db", ".snap", ".gz", ".zst", ".zip", snapstore.EncryptedSuffix}, path.Ext(name))
+}
+
+// Path is the path or the s3:// URL of a file in the location.
+func (l *Listing) Path(name string) string { return l.store.Location().Join(name) }
+
+// Has reports whether the listing has a file of this name.
+func (l *Listing) Has(name string) bool {
+	_, found := l.find(name)
+	return found
+}
+
+func (l *Listing) find(name string) (snapstore.Entry, bool) {
+	at := slices.IndexFunc(l.files, func(f snapstore.Entry) bool { return f.Name == name })
+	if at < 0 {
+		return snapstore.Entry{Name: name}, false
+	}
+	return l.files[at], true
+}
+
+// Opener returns the function that opens a file of the listing, like Source.Open. If the file is
+// replaced or deleted meanwhile, snapstore.IsChanged is true for the error.
+func (l *Listing) Opener(name string) func(context.Context) (io.ReadCloser, int64, time.Time, error) {
+	file, _ := l.find(name)
+	return func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
+		var raw io.ReadCloser
+		var err error
+		if l.store.Location().IsS3() {
+			raw, err = l.source.resumable(ctx, func(ctx context.Context, offset int64) (io.ReadCloser, error) {
+				return l.store.Open(ctx, file, offset)
+			})
+		} else {
+			raw, err = l.store.Open(ctx, file, 0)
+		}
+		if err != nil {
+			return nil, 0, time.Time{}, err
+		}
+		r, size, err := unpack(ctx, l.Path(name), raw, file.Size, l.source.Identity)
+		return r, size, file.Modified, err
+	}
+}

@@ -1,0 +1,310 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/storage/encryption"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+)
+
+// docs/design/restore.md has the tables that Listing.Newest follows. "Ours" are the files with the names
+// of `snapshot save`, which are never opened. "Others" are the files of other tools.
+
+const (
+	// compared is how many snapshots of other tools are compared by revision.
+	compared = 5
+	// maxExamined limits the requests if many snapshots cannot be read.
+	maxExamined = 50
+	// clockError is how much a name may be later than that of a higher revision of the same cluster.
+	clockError = time.Hour
+	// maxDepth is how many levels of subfolders are searched. A link can form a loop.
+	maxDepth = 8
+)
+
+// Choice is the result of Listing.Newest.
+type Choice struct {
+	File     snapstore.Entry // its Name is "" if the location is empty
+	Revision int64           // 0 if the source names one file
+	Before   string          // the snapshot to use if that one is damaged; "" if there is none
+	// Unreadable warns of older snapshots that were not compared.
+	Unreadable []exit.Message
+	// Ignored warns of files that are not snapshots.
+	Ignored []exit.Message
+}
+
+// Warnings returns all warnings.
+func (c Choice) Warnings() []exit.Message { return slices.Concat(c.Ignored, c.Unreadable) }
+
+// Newest chooses the snapshot to restore. An error with the status exit.Unusable is final. Any other
+// is a failure of the location. onData is called whenever data arrives.
+func (l *Listing) Newest(ctx context.Context, now time.Time, onData func()) (Choice, error) {
+	if l.single {
+		return Choice{File: l.files[0]}, nil
+	}
+	ours := l.Ours()
+	ranked, err := l.rankOurs(ours, now)
+	if err != nil {
+		return Choice{}, err
+	}
+	others, ignored, err := l.others(ctx, onData)
+	if err != nil {
+		return Choice{}, err
+	}
+	choice := l.warnings(others, ignored)
+	if len(ours)+len(others) == 0 {
+		return choice, l.checkEmpty(ctx, ignored, onData)
+	}
+	intact := slices.DeleteFunc(slices.Clone(others), func(c candidate) bool { return c.problem != nil })
+	slices.SortFunc(intact, better)
+	if len(ours) > 0 && (len(others) == 0 || !written(others[0].file).After(ours[len(ours)-1].Time)) {
+		if len(intact) > 0 && intact[0].revision > ranked[0].revision {
+			return choice, l.outranked(intact[0], ranked[0])
+		}
+		ranked = append(ranked, intact...)
+	} else {
+		ranked = append(ranked, intact...)
+		slices.SortFunc(ranked, better)
+		at := slices.IndexFunc(others, func(c candidate) bool { return c.problem != nil })
+		if at == 0 || at > 0 && written(others[at].file).After(written(ranked[0].file)) {
+			return choice, l.newestUnreadable(others[at], ranked)
+		}
+	}
+	choice.File, choice.Revision = ranked[0].file, ranked[0].revision
+	if len(ranked) > 1 {
+		choice.Before = ranked[1].file.Name
+	}
+	return choice, nil
+}
+
+// rankOurs orders our snapshots from the one to restore downwards, or refuses to choose.
+func (l *Listing) rankOurs(ours []snapstore.Snapshot, now time.Time) ([]candidate, error) {
+	if len(ours) == 0 {
+		return nil, nil
+	}
+	newest := ours[len(ours)-1]
+	var same, other []candidate // the oldest first
+	for _, s := range ours {
+		if c := (candidate{file: s.File, revision: s.Revision}); s.ClusterID == newest.ClusterID {
+			same = append(same, c)
+		} else {
+			other = append(other, c)
+		}
+	}
+	ranked := slices.Concat(slices.SortedFunc(slices.Values(same), better), slices.SortedFunc(slices.Values(other), better))
+	switch best := ranked[0]; {
+	case len(other) > 0 && ranked[len(same)].revision > best.revision:
+		return nil, l.outranked(ranked[len(same)], best)
+	case len(other) > 0 && !written(other[len(other)-1].file).Before(written(same[0].file)):
+		refusal := unusable(exit.ReasonSnapshotAmbiguous, "two clusters have saved in turn to "+l.source.Name)
+		return nil, l.offerBoth(refusal, other[len(other)-1], best)
+	case newest.Time.Sub(written(best.file)) >= clockError && !newest.Time.After(now):
+		return nil, l.outranked(best, same[len(same)-1])
+	}
+	return ranked, nil
+}
+
+// better sorts the highest revision first, and then the last name.
+func better(a, b candidate) int {
+	return cmp.Or(cmp.Compare(b.revision, a.revision), strings.Compare(b.file.Name, a.file.Name))
+}
+
+// others examines the files of other tools, the newest first, until it has enough snapshots.
+func (l *Listing) others(ctx context.Context, onData func()) (found []candidate, ignored []snapstore.Entry, _ error) {
+	files := slices.DeleteFunc(slices.Clone(l.files), func(f snapstore.Entry) bool {
+		_, ours := snapstore.ParseName(f.Name)
+		return ours
+	})
+	slices.SortFunc(files, func(a, b snapstore.Entry) int {
+		return cmp.Or(written(b).Compare(written(a)), strings.Compare(b.Name, a.Name))
+	})
+	intact := 0
+	for _, file := range files {
+		switch c, err := l.examine(ctx, file, onData); {
+		case err != nil:
+			return nil, nil, err
+		case c == nil:
+			ignored = append(ignored, file)
+		default:
+			if found = append(found, *c); c.problem == nil {
+				intact++
+			}
+		}
+		if intact == compared || len(found) == maxExamined {
+			break
+		}
+	}
+	return found, ignored, nil
+}
+
+// written prefers the time in a file's name, because a copy of a folder changes the modification times.
+// The name may have more extensions, as in NAME.keep.
+func written(file snapstore.Entry) time.Time {
+	for name := file.Name; ; name = stem(name) {
+		if ours, ok := snapstore.ParseName(name); ok {
+			return ours.Time
+		}
+		if taken, ok := Taken(name); ok {
+			return taken
+		}
+		if name == stem(name) {
+			return file.Modified
+		}
+	}
+}
+
+// warnings returns a Choice that has only the warnings.
+func (l *Listing) warnings(others []candidate, ignored []snapstore.Entry) (choice Choice) {
+	if len(ignored) > 0 {
+		choice.Ignored = []exit.Message{{Msg: "files that are not snapshots are skipped in " + l.source.Name, Details: []string{names(ignored)}}}
+	}
+	for _, c := range others {
+		if c.problem != nil && len(choice.Unreadable) < compared {
+			choice.Unreadable = append(choice.Unreadable, exit.Message{
+				Msg: "the older snapshot " + l.Path(c.file.Name) + " is skipped, because it cannot be read", Details: []string{c.problem.Error()},
+			})
+		}
+	}
+	return choice
+}
+
+// newestUnreadable is the error of a location whose newest snapshot cannot be read. ranked has the others.
+func (l *Listing) newestUnreadable(newest candidate, ranked []candidate) error {
+	e := unusable(exit.ReasonSnapshotUnusable, "the newest snapshot is damaged: "+l.Path(newest.file.Name), newest.problem.Error())
+	switch {
+	case snapstore.IsDenied(newest.problem): // a restore waits for the permission
+		return newest.problem
+	case snapstore.IsArchived(newest.problem), encryption.IsKeyError(newest.problem):
+		e = exit.Refusal(newest.problem)
+	case errors.Is(newest.problem, errUnknownFormat):
+		e.Msg = "the newest file may be a snapshot, but cannot be read: " + l.Path(newest.file.Name)
+		e.Hints = []string{"if it is a snapshot, decrypt or unpack it; otherwise move it away"}
+	}
+	if len(ranked) > 0 {
+		l.AdviseBefore(e, ranked[0].file.Name)
+	}
+	return e
+}
+
+// checkEmpty refuses a location that has no snapshot, but is not empty.
+func (l *Listing) checkEmpty(ctx context.Context, ignored []snapstore.Entry, onData func()) error {
+	switch folder, err := l.folderWithSnapshots(ctx, maxDepth, onData); {
+	case err != nil:
+		return err
+	case folder != "":
+		e := unusable(exit.ReasonSnapshotInSubfolder, l.source.Name+" has no snapshot, but a folder in it has", exit.Detail("folder", folder))
+		e.Hints = []string{"if that folder has the snapshots of this cluster, use it as the location; otherwise use an empty folder"}
+		return e
+	}
+	large := slices.DeleteFunc(slices.Clone(ignored), func(f snapstore.Entry) bool { return f.Size < minDatabase })
+	if len(large) == 0 {
+		return nil
+	}
+	e := unusable(exit.ReasonSnapshotUnusable, l.source.Name+" is not empty, but none of its files is a snapshot",
+		exit.Detail("files", names(large)))
+	e.Hints = []string{
+		"if a snapshot is encrypted or packed with something other than age, gzip, zstd or zip, unpack it first",
+		"otherwise use a location of its own for the snapshots",
+	}
+	return e
+}
+
+// folderWithSnapshots returns a subfolder that has a snapshot, or "". It begins with the last name, which
+// is the newest if the folders are named by date.
+func (l *Listing) folderWithSnapshots(ctx context.Context, depth int, onData func()) (string, error) {
+	folders, err := l.store.Folders(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, folder := range slices.Backward(folders) {
+		inner, err := ListStore(ctx, folder, l.source.Identity)
+		if err != nil {
+			return "", err
+		}
+		onData()
+		for _, file := range inner.files {
+			if _, ours := snapstore.ParseName(file.Name); ours {
+				return folder.Location().Join(""), nil
+			}
+			if c, err := inner.examine(ctx, file, onData); err != nil {
+				return "", err
+			} else if c != nil {
+				return folder.Location().Join(""), nil
+			}
+		}
+		if depth > 1 {
+			if found, err := inner.folderWithSnapshots(ctx, depth-1, onData); found != "" || err != nil {
+				return found, err
+			}
+		}
+	}
+	return "", nil
+}
+
+func (l *Listing) outranked(older, newest candidate) error {
+	e := unusable(exit.ReasonSnapshotAmbiguous, "an older snapshot has a higher revision than the newest in "+l.source.Name)
+	return l.offerBoth(e, older, newest)
+}
+
+// offerBoth completes the refusal to choose between two snapshots.
+func (l *Listing) offerBoth(e *exit.Error, older, newest candidate) error {
+	describe := func(c candidate) string {
+		cluster := "unknown"
+		if name, ours := snapstore.ParseName(c.file.Name); ours {
+			cluster = name.ClusterID.String()
+		}
+		return fmt.Sprintf("%s (cluster %s, revision %d)", c.file.Name, cluster, c.revision)
+	}
+	e.Details = []string{exit.Detail("older", describe(older)), exit.Detail("newest", describe(newest))}
+	e.Hints = []string{"a cluster may have started empty by accident, two clusters may share this location, or a clock was wrong"}
+	l.advise(e, "to restore the older or the newest one", older.file.Name, newest.file.Name)
+	return e
+}
+
+// AdviseBefore adds to the error of a damaged snapshot how to restore the one before, if there is one.
+// A snapshot that only lacks its key is no reason to give up its data.
+func (l *Listing) AdviseBefore(e *exit.Error, before string) {
+	if before != "" && !encryption.IsKeyError(e) {
+		l.advise(e, "to restore the snapshot before it, which has older data", before)
+	}
+}
+
+// advise ends a message with the way to restore each of the files.
+func (l *Listing) advise(e *exit.Error, lead string, files ...string) {
+	switch {
+	case l.source.Command == nil:
+		paths := make([]string, len(files))
+		for i, name := range files {
+			paths[i] = l.Path(name)
+		}
+		e.Hints = append(e.Hints, lead+", set --restore-snapshot (ETCDINIT_RESTORE_SNAPSHOT) on every node to "+strings.Join(paths, " or "))
+		return
+	case len(files) == 1:
+		e.Hints = append(e.Hints, lead+", run on every node:")
+	default:
+		e.Hints = append(e.Hints, lead+", run one of these commands, the same on every node:")
+	}
+	for _, name := range files {
+		e.Commands = append(e.Commands, l.source.Command(l.Path(name)))
+	}
+}
+
+func unusable(reason exit.Reason, msg string, details ...string) *exit.Error {
+	return &exit.Error{Status: exit.Unusable, Reason: reason, Msg: msg, Details: details}
+}
+
+func names(files []snapstore.Entry) string {
+	const shown = 5
+	text := phrase.List(files[:min(len(files), shown)], ", ", func(f snapstore.Entry) string { return f.Name })
+	if len(files) > shown {
+		text += fmt.Sprintf(" and %d more", len(files)-shown)
+	}
+	return text
+}
