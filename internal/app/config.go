@@ -53,7 +53,7 @@ func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdco
 func (a *app) nodeConfig(c *cli.Context) (agent.Node, error) {
 	node, err := a.readNode(c, nil)
 	// On a host, the size may be only in a unit. The size of a running cluster is its own.
-	if err == nil && (c.Bool("rebirth") || !a.onHost && node.Discovery.List == nil) {
+	if err == nil && (c.Bool("rebirth") || !a.onHost && !node.Discovery.FromInitialCluster()) {
 		err = checkSize(node)
 	}
 	return node, err
@@ -65,7 +65,7 @@ func checkSize(node agent.Node) error {
 	case o.Size == 0 && strings.HasPrefix(o.Source, "srv:"):
 		return usageWithHints("--size N is missing: SRV records do not show whether an answer is complete",
 			"set --size or ETCDINIT_SIZE to the number of members")
-	case o.List == nil || o.Size == len(o.List):
+	case !o.FromInitialCluster() || o.Size == len(o.List):
 		return nil
 	case node.Etcd.InitialCluster != "":
 		return node.Etcd.CheckInitialAlone(o.Size)
@@ -115,7 +115,7 @@ func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.O
 	case etcd.DiscoverySRV != "":
 		o.Source = "srv://" + etcd.DiscoverySRV
 	default:
-		members, err := etcd.StockMembers()
+		members, err := etcd.EffectiveMembers()
 		o.Source, o.List, o.Size, errs = "initial-cluster", members, cmp.Or(o.Size, len(members)), append(errs, err)
 	}
 	if o.Size < 0 {

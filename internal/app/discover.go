@@ -39,7 +39,7 @@ func (a *app) runDiscover(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if node.Discovery.List != nil && node.Etcd.InitialCluster == "" {
+	if node.Discovery.FromInitialCluster() && node.Etcd.InitialCluster == "" {
 		return noSource(node.Etcd)
 	}
 	node.Commands.Flags = "" // the error would recommend this same command

@@ -74,7 +74,7 @@ func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 		}
 		cfg.finder = &peerset.Finder{Options: node.Discovery, Etcd: node.Etcd, Log: a.log, OnWait: a.progress.Show}
 		cfg.commands = node.Commands
-		if node.Discovery.List != nil { // it may be stale, so it only gives the first endpoints
+		if node.Discovery.FromInitialCluster() { // it may be stale, so it only gives the first endpoints
 			if len(cfg.endpoints) == 0 {
 				cfg.endpoints = cfg.finder.ListedEndpoints()
 			}

@@ -186,7 +186,7 @@ func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
 		return
 	}
 	// A learner that was added by hand knows no voter's client URL, and its promotion is the operator's.
-	if !r.Joined && (cfg.Discovery.List != nil || a.lookupEnv("ETCDINIT_ENDPOINTS")+a.lookupEnv("ETCDCTL_ENDPOINTS") == "") {
+	if !r.Joined && (cfg.Discovery.FromInitialCluster() || a.lookupEnv("ETCDINIT_ENDPOINTS")+a.lookupEnv("ETCDCTL_ENDPOINTS") == "") {
 		a.log.Info("this learner was not added by etcdinit, and stays one until etcdctl member promote is run")
 		return
 	}

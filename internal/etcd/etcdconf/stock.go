@@ -17,18 +17,18 @@ import (
 // DefaultName is the name of a member that is given none.
 const DefaultName = "default"
 
-// StockMembers returns the members that etcd itself would start with: those of initial-cluster, or
+// EffectiveMembers returns the members that etcd itself would start with: those of initial-cluster, or
 // else this member alone.
-func (c *Config) StockMembers() ([]seed.Member, error) {
+func (c *Config) EffectiveMembers() ([]seed.Member, error) {
 	members, err := c.InitialMembers()
 	if err != nil || len(members) > 0 {
 		return members, err
 	}
-	return []seed.Member{c.StockSelf()}, nil
+	return []seed.Member{c.EffectiveSelf()}, nil
 }
 
-// StockSelf is this member as etcd itself would name and advertise it.
-func (c *Config) StockSelf() seed.Member {
+// EffectiveSelf is this member as etcd itself would name and advertise it.
+func (c *Config) EffectiveSelf() seed.Member {
 	self := seed.Member{Name: cmp.Or(c.Name, DefaultName), PeerURLs: c.AdvertisePeerURLs}
 	if len(self.PeerURLs) > 0 {
 		return self
@@ -45,7 +45,7 @@ func (c *Config) StockSelf() seed.Member {
 // CheckStored refuses an initial-cluster, or the cluster of one that its absence implies, that differs
 // from the members in the data.
 func (c *Config) CheckStored(stored []seed.Member) error {
-	listed, err := c.StockMembers()
+	listed, err := c.EffectiveMembers()
 	if err != nil || samePeers(listed, stored) {
 		return err
 	}

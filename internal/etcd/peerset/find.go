@@ -120,7 +120,7 @@ func AtDeadline(err error) error {
 
 // awaitPeers asks until the set is complete; short is called after each incomplete answer.
 func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, short func()) ([]discovery.Peer, error) {
-	if f.List != nil {
+	if f.FromInitialCluster() {
 		return f.listedPeers(ctx), nil
 	}
 	provider = f.hostNetwork(provider)
@@ -167,7 +167,7 @@ func (f *Finder) Now(ctx context.Context, provider discovery.Provider, retry boo
 
 // PeersNow is the answer of Now: the whole set, or a part of it with the error.
 func (f *Finder) PeersNow(ctx context.Context, provider discovery.Provider, retry bool) ([]discovery.Peer, error) {
-	if f.List != nil {
+	if f.FromInitialCluster() {
 		return f.listedPeers(ctx), nil
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -62,7 +62,7 @@ func (f *Finder) listedPeers(ctx context.Context) []discovery.Peer {
 func (f *Finder) ListedEndpoints() []string {
 	urls := slices.Clone(f.Etcd.OwnClientURLs())
 	for _, m := range f.List {
-		if host := hosturl.FirstHost(m.PeerURLs); m.Name != f.Etcd.StockSelf().Name && !hosturl.Loopback(host) {
+		if host := hosturl.FirstHost(m.PeerURLs); m.Name != f.Etcd.EffectiveSelf().Name && !hosturl.Loopback(host) {
 			urls = append(urls, f.Etcd.ClientURLsOn(host)...)
 		}
 	}

@@ -25,7 +25,7 @@ import (
 type Options struct {
 	Registry   discovery.Registry
 	Source     string // the discovery source's URL
-	List       List   // takes the place of a source if it is not nil
+	List       List   // replaces the source if it is not nil; see FromInitialCluster
 	Size       int    // the expected number of members; 0 if the source knows it
 	DNSServers []netip.AddrPort
 	ResolvConf string
@@ -46,6 +46,10 @@ type Options struct {
 	// Resolve is the system's resolver. It is net.DefaultResolver if nil.
 	Resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
+
+// FromInitialCluster reports whether there is no discovery source, so that the members are those of
+// etcd's own initial-cluster. This is the mode of the bare prefix, "etcdinit exec -- etcd ...".
+func (o *Options) FromInitialCluster() bool { return o.List != nil }
 
 // Addrs returns this host's addresses on the given interfaces, or on all of them.
 func (o *Options) Addrs(iface string) ([]netip.Addr, error) {
@@ -75,7 +79,7 @@ type Finder struct {
 
 // Open opens the discovery source. A List needs none.
 func (f *Finder) Open() (provider discovery.Provider, err error) {
-	if f.List == nil {
+	if !f.FromInitialCluster() {
 		provider, err = f.Registry.Open(f.Source, f.Env())
 	}
 	return provider, err

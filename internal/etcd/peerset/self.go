@@ -22,7 +22,7 @@ func (f *Finder) matchNew(peers []discovery.Peer) (Set, error) {
 // CheckSwapped is the error for a node whose host name is another member's.
 func (f *Finder) CheckSwapped(found Set) error {
 	local, err := f.Local()
-	if err != nil || f.List != nil {
+	if err != nil || f.FromInitialCluster() {
 		return err
 	}
 	return discovery.Swapped(found.Peers, found.Self, local)
@@ -46,7 +46,7 @@ func (f *Finder) Match(peers []discovery.Peer) (Set, error) {
 			i, err = other, nil
 		}
 	}
-	if f.List != nil {
+	if f.FromInitialCluster() {
 		if named := f.configured(peers); named >= 0 {
 			i, err = named, nil
 		} else if err != nil {

@@ -219,7 +219,7 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 	b.position.ClusterID, b.position.MemberID = b.here.ClusterID.String(), b.here.MemberID.String()
 	b.position.Term, b.position.Index, b.position.Learner = b.here.Term, b.here.Index, state.Self != nil && state.Self.IsLearner
 	b.members, b.version = state.Members, state.Version
-	if b.Node.Discovery.List != nil { // a stale list would silently become the new cluster
+	if b.Node.Discovery.FromInitialCluster() { // a stale list would silently become the new cluster
 		if err := b.Node.Etcd.CheckStored(state.Members); err != nil {
 			return err
 		}

@@ -298,7 +298,7 @@ func (a *agent) input(expired bool) decision.Input {
 		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
 			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.expectsCluster(a.state), IfRunning: a.IfRunning,
-			EtcdsList: a.Discovery.List != nil,
+			FromInitialCluster: a.Discovery.FromInitialCluster(),
 		},
 	}
 	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {

@@ -31,7 +31,7 @@ func (a *agent) heardUnlisted(ctx context.Context) bool {
 	if a.Quorum == QuorumNone || a.recovers() {
 		return false
 	}
-	b, wait, mayBeStale := a.barrier, time.Duration(0), a.joins() || a.Discovery.List != nil
+	b, wait, mayBeStale := a.barrier, time.Duration(0), a.joins() || a.Discovery.FromInitialCluster()
 	switch {
 	case b == nil && !mayBeStale:
 		return false

@@ -50,7 +50,7 @@ func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
 			return nil, err
 		}
 	}
-	discovered := a.Discovery.List == nil // otherwise there is nothing to compare etcd's configuration with
+	discovered := !a.Discovery.FromInitialCluster() // otherwise there is nothing to compare etcd's configuration with
 	if err := a.Etcd.CheckAdvertise(len(found.Peers), self.PeerURLs, self.ClientURLs); err != nil && discovered {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func (a *agent) checkWritable(step decision.Step) error {
 			user = a.Owner.UID
 		}
 		// Without a source, etcd compares its list with its peer URLs itself, and resolves the names for that.
-		if err := a.Etcd.CheckInitialAlone(a.Discovery.Size); err != nil && a.Discovery.List == nil {
+		if err := a.Etcd.CheckInitialAlone(a.Discovery.Size); err != nil && !a.Discovery.FromInitialCluster() {
 			return err
 		}
 		if err := a.Etcd.CheckFiles(user); err != nil {

@@ -18,7 +18,7 @@ import (
 // facts collects what the agent knows, for a message.
 func (a *agent) facts() *diagnosis.Facts {
 	f := &diagnosis.Facts{
-		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, EtcdsList: a.Discovery.List != nil,
+		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, FromInitialCluster: a.Discovery.FromInitialCluster(),
 		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: a.dry, Commands: a.Commands,
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
@@ -58,7 +58,7 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	f.Restoring = f.Restoring && a.disk.Empty() && !a.restore.UsesLocation() // a directory that was named without a slash
 	switch {                                                                 // the advice differs in a cluster of one
 	case out.Rule != decision.RuleDamaged:
-	case a.Discovery.List != nil:
+	case a.Discovery.FromInitialCluster():
 		f.Size = 0 // the list may be stale
 	case f.Size == 0:
 		f.Size = len(a.finder().AnySize(ctx, barrier.MaxMembers))

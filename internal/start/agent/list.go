@@ -18,7 +18,7 @@ import (
 // rarely updated after the bootstrap. An etcd counts if it lists the URL at which it was asked, or if it
 // has connected here and lists this node.
 func (a *agent) followCluster(ctx context.Context) error {
-	if a.Discovery.List == nil || !a.disk.Empty() || a.plan == nil || a.recovers() {
+	if !a.Discovery.FromInitialCluster() || !a.disk.Empty() || a.plan == nil || a.recovers() {
 		return nil
 	}
 	if a.barrier != nil && a.expectsCluster(a.state) && a.caller.Kind != barrier.Etcd {
@@ -51,7 +51,7 @@ func (a *agent) followCluster(ctx context.Context) error {
 // other.
 func (c *Config) followData(s *seed.State) {
 	if s.Self == nil && !slices.Contains(s.Removed, s.MemberID) { // it has joined by itself, and has not caught up
-		self := c.Etcd.StockSelf()
+		self := c.Etcd.EffectiveSelf()
 		self.ID, s.Self = s.MemberID, &self
 	}
 	listed := func(m seed.Member) bool { return s.Self != nil && hosturl.Share(m.PeerURLs, s.Self.PeerURLs) }

@@ -194,7 +194,7 @@ func (a *agent) answerHolds() bool {
 
 // setState records a state of the directory. Later checks for changes compare with it.
 func (a *agent) setState(state *seed.State) {
-	if a.Discovery.List != nil && state.Kind == seed.Valid {
+	if a.Discovery.FromInitialCluster() && state.Kind == seed.Valid {
 		a.followData(state)
 	}
 	a.state, a.disk = state, a.diskOf(state)

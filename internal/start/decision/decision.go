@@ -28,8 +28,10 @@ type Policy struct {
 	AskNobody bool      // --bootstrap-quorum=none
 	Without   []string  // the members that a roster leaves out
 	Existing  bool      // initial-cluster-state: existing in etcd's configuration
-	EtcdsList bool      // there is no discovery source, so the members are those of initial-cluster
 	IfRunning IfRunning // what an empty disk does if its cluster runs; "" is Refuse
+
+	// FromInitialCluster means that there is no discovery source, so the members are those of initial-cluster.
+	FromInitialCluster bool
 }
 
 // RestartCheck says how much is checked before etcd opens a directory with data.

@@ -104,8 +104,8 @@ func policies() []policy {
 		{"join", Policy{IfRunning: Join}},
 		{"replace", Policy{IfRunning: Replace}},
 		{"existing, join", Policy{Existing: true, IfRunning: Join}},
-		{"etcd's list", Policy{EtcdsList: true}},
-		{"etcd's list, existing", Policy{EtcdsList: true, Existing: true}},
+		{"etcd's list", Policy{FromInitialCluster: true}},
+		{"etcd's list, existing", Policy{FromInitialCluster: true, Existing: true}},
 		{"existing, none, replace", Policy{Existing: true, AskNobody: true, IfRunning: Replace}},
 	}
 }
@@ -331,14 +331,14 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return StepOpenBarrier, 0, RuleAsk
 	case v.Self >= barrier.OtherCluster && v.Self <= barrier.Removed:
 		return StepRefuse, 42, RuleOwnEtcd
-	case in.Policy.EtcdsList && !in.OwnChange && e.listUnstarted > 0:
+	case in.Policy.FromInitialCluster && !in.OwnChange && e.listUnstarted > 0:
 		if othersPublished := len(e.longest) < 3; e.listStarted == 0 && (in.AddedForASecond || othersPublished) {
 			return StepKeep, 0, RuleAdded
 		}
 		return e.wait(34, RuleAddedWait)
 	case e.uncounted > 0:
 		return e.running()
-	case in.Policy.Existing && in.Policy.IfRunning == "" && !in.Policy.EtcdsList:
+	case in.Policy.Existing && in.Policy.IfRunning == "" && !in.Policy.FromInitialCluster:
 		return StepRefuse, 42, RuleExisting
 	case in.Policy.Existing:
 		return e.wait(34, RuleToJoin)

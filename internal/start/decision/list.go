@@ -18,7 +18,7 @@ const (
 // addedRows let etcd join under an ID that has never been used. They apply only without a discovery
 // source, where the operator manages the members as with stock etcd.
 func addedRows() []Row {
-	byHand := all(on(DiskEmpty, DiskPrepared), func(in *Input) bool { return in.Policy.EtcdsList && !in.OwnChange })
+	byHand := all(on(DiskEmpty, DiskPrepared), func(in *Input) bool { return in.Policy.FromInitialCluster && !in.OwnChange })
 	settled := func(in *Input) bool {
 		_, ok := NeverStarted(&in.View)
 		return ok && (in.AddedForASecond || othersPublished(&in.View))

@@ -149,7 +149,7 @@ func emptyRows() []Row {
 	single := func(in *Input) bool { return in.Members == 1 }
 	existing := func(in *Input) bool { return in.Policy.Existing }
 	joins := func(in *Input) bool {
-		return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace || in.Policy.EtcdsList
+		return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace || in.Policy.FromInitialCluster
 	}
 	return slices.Concat([]Row{
 		rowOf(RuleUnmarked, "empty, and without the file that `--require-mark` names", "not asked", "wait: the volume may be mounted later",

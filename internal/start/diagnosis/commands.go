@@ -35,8 +35,8 @@ func (f *Facts) adviseJoin(e *exit.Error, lead string, peers []barrier.PeerView,
 // listsOnlyItself reports whether an empty disk would start a new cluster once its member is removed:
 // nobody connects to it then, and it knows nobody to ask.
 func (f *Facts) listsOnlyItself() bool {
-	members, _ := f.Etcd.StockMembers()
-	return f.EtcdsList && len(members) == 1
+	members, _ := f.Etcd.EffectiveMembers()
+	return f.FromInitialCluster && len(members) == 1
 }
 
 // startWith tells the operator to change --if-running where no command can do that.

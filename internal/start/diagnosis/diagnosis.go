@@ -27,7 +27,6 @@ type Facts struct {
 	Etcd         *etcdconf.Config
 	EtcdVersion  string // "" if unknown
 	Source       string // of discovery
-	EtcdsList    bool   // there is no source, so the members are those of initial-cluster
 	Size         int
 	Without      []string
 	RequireMark  string
@@ -35,6 +34,9 @@ type Facts struct {
 	Pod          bool // this is a Kubernetes container
 	Dry          bool // the run answers no peer and writes nothing
 	Commands     fixcmd.Commands
+
+	// FromInitialCluster means that there is no discovery source, so the members are those of initial-cluster.
+	FromInitialCluster bool
 
 	Disk        decision.Disk
 	State       *seed.State // nil if the run does not read the directory

@@ -48,7 +48,7 @@ type Builder struct {
 func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 	host := hosturl.FirstHost(self.PeerURLs)
 	h := etcdconf.Handoff{Name: self.Name, AdvertisePeerURLs: self.PeerURLs, AdvertiseClientURLs: b.advertised(host, self.ClientURLs)}
-	if b.Discovery.List != nil { // etcd runs as it would without etcdinit
+	if b.Discovery.FromInitialCluster() { // etcd runs as it would without etcdinit
 		h.Name = cmp.Or(b.Etcd.Name, h.Name)
 		if len(b.Etcd.AdvertisePeerURLs) > 0 {
 			h.AdvertisePeerURLs = b.Etcd.AdvertisePeerURLs
@@ -92,7 +92,7 @@ func (b *Builder) Verify(self *seed.Member) error {
 func (b *Builder) Write(h etcdconf.Handoff) error {
 	if b.EnvFile != "" {
 		kept := h
-		if b.Discovery.List != nil { // the next run may read this file, and needs the list
+		if b.Discovery.FromInitialCluster() { // the next run may read this file, and needs the list
 			kept.InitialCluster = cmp.Or(h.InitialCluster, b.Etcd.InitialCluster)
 		}
 		env := etcdconf.EnvFile(kept)

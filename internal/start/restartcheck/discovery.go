@@ -35,7 +35,7 @@ func (r run) askDiscovery(ctx context.Context) error {
 	before := r.Mismatch
 	r.Mismatch = nil
 	r.otherTokenUsed()
-	if r.Finder.List != nil && !r.State.Pending {
+	if r.Finder.FromInitialCluster() && !r.State.Pending {
 		r.compareList(ctx)
 		return nil
 	}
@@ -218,7 +218,7 @@ func (r run) mayBeLate(c seed.Comparison, found peerset.Set) bool {
 	case !sameName && r.Finder.SelfName != "":
 		return false
 	}
-	return fromDNS && r.Finder.List == nil
+	return fromDNS && !r.Finder.FromInitialCluster()
 }
 
 // allMoved reports whether discovery has this member under its stored name, and none of the stored URLs.
