@@ -39,7 +39,7 @@ const (
 // restartRows act on the result of package verdict.
 func restartRows() []Row {
 	data, anyData := on(DiskUsed, DiskOurs), on(DiskUsed, DiskOurs, DiskRemoved)
-	verdict := func(v verdict.Verdict) cond { return func(in *Input) bool { return in.Restart.Verdict == v } }
+	found := func(v verdict.Verdict) cond { return func(in *Input) bool { return in.Restart.Verdict == v } }
 	rejoin := func(r Rejoin) cond { return func(in *Input) bool { return in.Restart.Rejoin == r } }
 	cached := func(in *Input) bool { return in.Cached && !in.Expired }
 	return []Row{
@@ -47,22 +47,22 @@ func restartRows() []Row {
 			"they are asked once, see [the restart check](restart.md)",
 			all(anyData, func(in *Input) bool { return in.Restart.Due }), StepProbe, 0),
 		rowOf(RuleCopyCached, "data", "this member answers at its own URL, for less than the records' TTL", "they are asked again",
-			all(data, verdict(verdict.Duplicate), cached), StepAwaitDiscovery, 0),
+			all(data, found(verdict.Duplicate), cached), StepAwaitDiscovery, 0),
 		rowOf(RuleCopyRuns, "data", "this member answers at its own URL", "a copy of the disk",
-			all(data, verdict(verdict.Duplicate)), StepRefuse, exit.Foreign),
+			all(data, found(verdict.Duplicate)), StepRefuse, exit.Foreign),
 		rowOf(RuleRejoin, "data", "the removal of this member is proven, a quorum reports it, and it may join again",
 			"the data is moved aside; then the disk counts as empty",
-			all(anyData, verdict(verdict.Removed), rejoin(RejoinNow)), StepSetAside, 0),
+			all(anyData, found(verdict.Removed), rejoin(RejoinNow)), StepSetAside, 0),
 		rowOf(RuleRejoinWait, "data", "this member is reported as removed; a majority, discovery or `--replace-after` is awaited", "wait",
-			all(anyData, verdict(verdict.Removed), rejoin(RejoinLater)), StepWait, exit.Disagree),
+			all(anyData, found(verdict.Removed), rejoin(RejoinLater)), StepWait, exit.Disagree),
 		rowOf(RuleRemovedWhileDown, "data", "this member was removed, and may not join again", "nothing is touched",
-			all(data, verdict(verdict.Removed)), StepRefuse, exit.Foreign),
+			all(data, found(verdict.Removed)), StepRefuse, exit.Foreign),
 		rowOf(RuleRolledBackReplace, "a released seed that has never run", "this member is listed as started; `--if-running=replace`",
 			"the seed is moved aside; then the disk counts as empty",
-			all(data, verdict(verdict.RolledBack), rejoin(RejoinNow)), StepSetAside, 0),
+			all(data, found(verdict.RolledBack), rejoin(RejoinNow)), StepSetAside, 0),
 		rowOf(RuleRolledBack, "a released seed that has never run", "this member is listed as started", "the disk of that member is lost",
-			all(data, verdict(verdict.RolledBack)), StepRefuse, exit.Unsafe),
+			all(data, found(verdict.RolledBack)), StepRefuse, exit.Unsafe),
 		rowOf(RuleClusterReplaced, "data", "another cluster has taken this node's place", "the data stays, with a note of that cluster",
-			all(data, verdict(verdict.Replaced)), StepRefuse, exit.Foreign),
+			all(data, found(verdict.Replaced)), StepRefuse, exit.Foreign),
 	}
 }
