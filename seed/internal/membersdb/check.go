@@ -32,6 +32,9 @@ func (p *pageFile) check() (*Contents, error) {
 	if err := p.checkMetas(); err != nil {
 		return nil, err
 	}
+	if err := p.checkMetaHeaders(); err != nil {
+		return nil, err
+	}
 	c, err := p.contents()
 	if err != nil {
 		return nil, err
@@ -46,10 +49,36 @@ func (p *pageFile) check() (*Contents, error) {
 }
 
 // checkMetas finds a meta page with a valid checksum that would make bbolt use another page size.
+// If the first meta page is damaged, bbolt searches for the second one at each power of two from 1 KiB.
 func (p *pageFile) checkMetas() error {
-	for _, off := range []int64{0, p.pageSize} {
-		if m, err := readMeta(p.f, p.size, off); errors.Is(err, errPageSize) || err == nil && m.pageSize != p.pageSize {
+	offsets := []int64{0, p.pageSize}
+	if _, err := readMeta(p.f, p.size, 0); err != nil {
+		for off := int64(1 << 10); off < p.pageSize; off *= 2 {
+			offsets = append(offsets, off)
+		}
+	}
+	for _, off := range offsets {
+		m, err := readMeta(p.f, p.size, off)
+		if errors.Is(err, errPageSize) || (err == nil && m.pageSize != p.pageSize) {
 			return errors.New("its two meta pages do not match")
+		}
+	}
+	return nil
+}
+
+// checkMetaHeaders checks the number and the type of both meta pages, which their checksums do not
+// cover. bbolt's check refuses a wrong header even on the meta page that is not in use.
+func (p *pageFile) checkMetaHeaders() error {
+	for id := range uint64(2) {
+		header, err := p.read(id, pageHeader)
+		if err != nil {
+			return err
+		}
+		if number := binary.NativeEndian.Uint64(header); number != id {
+			return fmt.Errorf("meta page %d: has the number %d in its header", id, number)
+		}
+		if flags := binary.NativeEndian.Uint16(header[8:]); flags != flagMeta {
+			return fmt.Errorf("meta page %d: is of another kind (flags %#x)", id, flags)
 		}
 	}
 	return nil

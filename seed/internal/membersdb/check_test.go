@@ -93,6 +93,43 @@ func etcdutlStatus(path string) error {
 	})
 }
 
+// Each byte of both meta pages is changed, with and without a new checksum.
+func TestCheckAgreesWithBoltOnMetaPages(t *testing.T) {
+	t.Parallel()
+	data := sample(t)
+	for _, page := range []int{0, os.Getpagesize()} {
+		for at := page; at < page+pageHeader+metaSize; at++ {
+			for _, seal := range []bool{false, true} {
+				changed := bytes.Clone(data)
+				changed[at] ^= 0x81
+				if seal {
+					sealMeta(changed)
+				}
+				if _, err := CheckIn(bytes.NewReader(changed), int64(len(changed))); err != nil {
+					continue
+				}
+				if err := etcdutlStatus(onDisk(t, changed).Name()); err != nil {
+					t.Errorf("byte %d, with a new checksum: %t: %v", at, seal, err)
+				}
+			}
+		}
+	}
+}
+
+// The first meta page is damaged, and bbolt's search for the second one finds another page size first.
+func TestCheckRefusesAMisplacedMetaPage(t *testing.T) {
+	t.Parallel()
+	data := sample(t)
+	stray := bytes.Clone(data[:pageHeader+metaSize])
+	binary.NativeEndian.PutUint32(stray[pageHeader+8:], 2048)
+	sealMeta(stray)
+	copy(data[1024:], stray)
+	data[pageHeader] ^= 1
+	if _, err := CheckIn(bytes.NewReader(data), int64(len(data))); !strings.Contains(fmt.Sprint(err), "do not match") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 // FuzzCheck damages a database. If Check accepts it, etcdutl does too, and bbolt opens it as etcd does.
 func FuzzCheck(f *testing.F) {
 	data, r := sample(f), rand.New(rand.NewPCG(1, 1))
@@ -100,6 +137,11 @@ func FuzzCheck(f *testing.F) {
 	for range 200 {
 		at := 2*os.Getpagesize() + r.IntN(len(data)-2*os.Getpagesize())
 		f.Add(append(binary.BigEndian.AppendUint32(nil, uint32(at)), byte(r.Uint32())))
+	}
+	for at := 0; at < pageHeader+metaSize; at += 4 {
+		for _, page := range []int{0, os.Getpagesize()} {
+			f.Add(append(binary.BigEndian.AppendUint32(nil, uint32(page+at)), 3))
+		}
 	}
 	f.Fuzz(func(t *testing.T, changes []byte) {
 		changed := damaged(data, changes[:min(len(changes), 100)])
