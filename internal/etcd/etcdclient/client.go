@@ -317,6 +317,15 @@ func (c *Client) Touch(ctx context.Context) error {
 
 // Status asks the member at one endpoint.
 func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
+	s, err := c.reportedStatus(ctx, endpoint)
+	if err == nil {
+		s.Applied = c.appliedIndex(ctx, endpoint, s)
+	}
+	return s, err
+}
+
+// reportedStatus returns the status as etcd reports it.
+func (c *Client) reportedStatus(ctx context.Context, endpoint string) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, DialTime)
 	defer cancel()
 	m, err := c.only(ctx, endpoint)

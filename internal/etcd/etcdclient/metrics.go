@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
@@ -37,7 +39,7 @@ func (c *Client) metrics(ctx context.Context, endpoint string, read func(io.Read
 // It tries the ports of this node's configuration on that member's hosts. That is a guess, so a page
 // counts only if it has the member's ID.
 func (c *Client) metricsElsewhere(ctx context.Context, endpoint string) (page []byte, found bool) {
-	status, err := c.Status(ctx, endpoint)
+	status, err := c.reportedStatus(ctx, endpoint)
 	if err != nil {
 		return nil, false
 	}
@@ -56,11 +58,15 @@ func (c *Client) metricsElsewhere(ctx context.Context, endpoint string) (page []
 			}
 		}
 	}
-	identity := []byte("\netcd_server_id{server_id=\"" + status.MemberID.String() + "\"} 1\n")
 	return firstAnswer(ctx, urls, func(ctx context.Context, url string) ([]byte, bool) {
 		page, err := c.access.metricsPage(ctx, url)
-		return page, err == nil && bytes.Contains(page, identity)
+		return page, err == nil && isPageOf(page, status.MemberID)
 	})
+}
+
+// isPageOf reports whether a page of metrics is from this member.
+func isPageOf(page []byte, id types.ID) bool {
+	return bytes.Contains(page, []byte("\netcd_server_id{server_id=\""+id.String()+"\"} 1\n"))
 }
 
 // metricsPage returns /metrics of a URL.
