@@ -131,6 +131,9 @@ backup:
   existingClaim: ""
   # The subdirectory on that claim; by default the name of the StatefulSet.
   directory: ""
+  # The volume for the Job's temporary copy of the database, such as {ephemeral: {volumeClaimTemplate: …}}.
+  # By default an emptyDir.
+  tempVolume: {}
   encryption:
     # Public keys of age (age1…). Snapshots are encrypted for each of them.
     recipients: []

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"encoding/hex"
 	"fmt"
 	"math"
@@ -92,9 +91,10 @@ func (a *app) readSnapshot(c *cli.Context, place string, onRead func(read, size 
 		return nil, usage(err)
 	}
 	a.connectSource(c, source)
-	return source.Check(c.Context, snapshot.CheckOptions{
-		Unchecked: c.Bool("skip-hash-check"), TempDir: cmp.Or(a.lookupEnv("TMPDIR"), "/tmp"), OnRead: onRead,
-		Warn: func(m exit.Message) { m.Warn(a.log) },
+	return inTempDir(a.tempDirs(), func(dir string) (*seed.Content, error) {
+		return source.Check(c.Context, snapshot.CheckOptions{
+			Unchecked: c.Bool("skip-hash-check"), TempDir: dir, OnRead: onRead, Warn: func(m exit.Message) { m.Warn(a.log) },
+		})
 	})
 }
 

@@ -1,13 +1,16 @@
 package app
 
 import (
+	"cmp"
 	"errors"
+	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
@@ -28,7 +31,8 @@ snapshot, the exit status is 40.
 
 FILE may also be a URL, a directory or s3://bucket/prefix. In a location, the
 snapshot that a restore would choose is checked. A download or a file packed with
-age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR.
+age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR, by default
+/var/tmp or else /tmp.
 
    etcdctl snapshot save backup.db
    etcdinit snapshot status backup.db
@@ -101,4 +105,34 @@ func (a *app) runSnapshotStatus(c *cli.Context) error {
 		t.row(name, memberWords(m))
 	}
 	return t.print()
+}
+
+// tempDirs returns the directories to try for a temporary copy of a snapshot. It prefers /var/tmp,
+// because /tmp is often in memory.
+func (a *app) tempDirs() []string {
+	if dir := a.lookupEnv("TMPDIR"); dir != "" {
+		return []string{dir}
+	}
+	return []string{"/var/tmp", "/tmp"}
+}
+
+// inTempDir calls read with the first directory that can be written. It tries the next one if the copy
+// does not fit.
+func inTempDir(dirs []string, read func(dir string) (*seed.Content, error)) (*seed.Content, error) {
+	var first error
+	for i, dir := range dirs {
+		if _, err := os.Stat(dir); i < len(dirs)-1 && (err != nil || fsaccess.Dir(dir) != nil) {
+			continue
+		}
+		content, err := read(dir)
+		if err == nil {
+			return content, nil
+		}
+		// The first error is the cause, because a pipe cannot be read twice.
+		first = cmp.Or(first, err)
+		if !exit.IsSeed(err, seed.Write) {
+			break
+		}
+	}
+	return nil, first
 }

@@ -115,20 +115,13 @@ func (a *app) saveSnapshot(c *cli.Context) (*backup.Result, error) {
 	result, err := backup.Save(c.Context, backup.Options{
 		Recipients: recipients, Identity: id,
 		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(c, cfg), Timeout: cfg.timeout,
-		RequireRestorable: c.Bool("require-restorable"), TempDirs: a.saveTempDirs(), Log: a.log, OnWait: a.progress.Show,
+		RequireRestorable: c.Bool("require-restorable"), Log: a.log, OnWait: a.progress.Show,
+		TempDirs: a.tempDirs(), InPod: a.pod(),
 	})
 	if result == nil {
 		return nil, err
 	}
 	return result, cmp.Or(err, a.printSaved(store.Location(), result))
-}
-
-// saveTempDirs prefers /var/tmp, because /tmp is often in memory.
-func (a *app) saveTempDirs() []string {
-	if dir := a.lookupEnv("TMPDIR"); dir != "" {
-		return []string{dir}
-	}
-	return []string{"/var/tmp", "/tmp"}
 }
 
 func readPolicy(c *cli.Context) (snapstore.Policy, error) {

@@ -35,6 +35,8 @@ Only the CronJobs use the service account, which may not exist yet when a hook r
 {{- $values := $root.Values -}}
 {{- $backup := eq .name "backup" -}}
 {{- $identity := and $backup $values.backup.encryption.existingSecret -}}
+{{- $ownTempDir := false -}}
+{{- range $values.etcdinit.env }}{{ if eq .name "TMPDIR" }}{{ $ownTempDir = true }}{{ end }}{{ end -}}
 {{- $endpoints := list -}}
 {{- range until (int $values.members) -}}
 {{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:2379" (include "etcd.scheme" $root) (include "etcd.fullname" $root) . (include "etcd.domain" $root)) -}}
@@ -64,6 +66,10 @@ containers:
   {{- end }}
   {{- include "etcd.authEnv" $root | nindent 2 }}
   {{- if $backup }}{{ include "etcd.s3Env" $root | nindent 2 }}{{ end }}
+  {{- /* Otherwise a writable /var/tmp would take the place of the chosen volume. */}}
+  {{- if and $backup $values.backup.tempVolume (not $ownTempDir) }}
+  - {name: TMPDIR, value: /tmp}
+  {{- end }}
   {{- if $identity }}{{ include "etcd.identityEnv" $root | nindent 2 }}{{ end }}
   {{- range $values.etcdinit.env }}
   {{- if not (has .name (list "ETCDINIT_DISCOVERY" "ETCDINIT_SIZE" "ETCDINIT_METRICS_FILE")) }}{{ list . | toYaml | nindent 2 }}{{ end }}
@@ -88,7 +94,8 @@ volumes:
 {{- $credentials := include "etcd.credentialVolumes" $root }}
 {{- .early | empty | ternary $credentials (replace "  secret:\n" "  secret:\n    optional: true\n" $credentials) }}
 {{- if $backup }}
-- {name: snapshot-check, emptyDir: {}}
+- name: snapshot-check
+  {{- $values.backup.tempVolume | default (dict "emptyDir" dict) | toYaml | nindent 2 }}
 {{- end }}
 {{- if and $backup $values.backup.existingClaim }}
 - name: backup

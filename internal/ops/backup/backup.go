@@ -39,6 +39,8 @@ type Options struct {
 	RequireRestorable bool
 	// TempDirs are tried in turn for a copy of a snapshot that cannot be checked where it is stored.
 	TempDirs []string
+	// InPod keeps that copy visible to the kubelet.
+	InPod bool
 	// Locate says where the cluster is. It is called before each attempt, and its error ends the run.
 	Locate func(ctx context.Context) (Cluster, error)
 	// Timeout limits each listing, and each search for a member to read from. It does not limit a
@@ -75,6 +77,8 @@ type run struct {
 	before    *snapshot.Listing  // from before the cluster was asked; nil if listing is not allowed
 	revision  int64              // of the source, when it was chosen
 	unchecked error              // why the saved database could not be checked, or nil
+	// copyFailure is why a temporary copy failed during a stream. Later attempts go without a copy.
+	copyFailure error
 }
 
 // Save saves a snapshot unless the policy skips it, and then prunes. If it fails after the snapshot
@@ -155,7 +159,7 @@ func (r *run) removeUnfinished(ctx context.Context) {
 }
 
 // save starts again, with another member if there is one, when a member's stream breaks or its
-// database is damaged.
+// database is damaged. It also starts again when the temporary copy fails.
 func (r *run) save(ctx context.Context) (*Result, error) {
 	for attempt := 1; ; {
 		from, err := r.findSource(ctx)
@@ -166,9 +170,14 @@ func (r *run) save(ctx context.Context) (*Result, error) {
 		from.close()
 		broken, isBroken := errors.AsType[*streamError](err)
 		damage, isDamaged := errors.AsType[*damageError](err)
+		failedCopy, isFailedCopy := errors.AsType[*copyError](err)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return nil, fmt.Errorf("%w while saving the snapshot", context.Cause(ctx))
+		case isFailedCopy:
+			r.copyFailure = failedCopy.err
+			r.Log.Warn("the temporary copy failed; starting again without it", zap.Error(failedCopy.err))
+			continue
 		case isDamaged:
 			r.damaged[from.member.ID] = damage
 			exit.Message{
@@ -215,9 +224,9 @@ func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
 		stored.w = w
 		database := r.newChecker(w, from.status.DBSize)
 		defer database.close()
-		err := r.stream(ctx, from, stored, database)
+		size, err := r.stream(ctx, from, stored, database.temp)
 		if err == nil {
-			err = database.check(ctx)
+			err = database.check(ctx, size)
 		}
 		r.unchecked = database.failure
 		return err

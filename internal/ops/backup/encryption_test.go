@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // useNewKey encrypts for a new key, and returns its private part.
@@ -46,7 +47,8 @@ func TestEncryptedSave(t *testing.T) {
 				must(t, err)
 				for _, entry := range entries {
 					data, err := os.ReadFile(filepath.Join(dir, entry.Name()))
-					if err != nil || !encryption.Recognizes(data) && string(data) != "earlier" {
+					isCopy := strings.HasSuffix(entry.Name(), visibleSuffix) && !seed.BeginsLikeSnapshot(data)
+					if err != nil || (!encryption.Recognizes(data) && !isCopy && string(data) != "earlier") {
 						t.Errorf("%s is not encrypted: %v", entry.Name(), err)
 					}
 				}

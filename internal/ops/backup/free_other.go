@@ -2,5 +2,5 @@
 
 package backup
 
-// freeSpace does not know the free space on this system.
-func freeSpace(string) (free int64, known bool) { return 0, false }
+// spaceOf cannot measure a file system on this platform.
+func spaceOf(string) (_ space, known bool) { return space{}, false }

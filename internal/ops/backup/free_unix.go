@@ -4,11 +4,12 @@ package backup
 
 import "golang.org/x/sys/unix"
 
-// freeSpace returns the bytes that a user without privileges can still write to dir.
-func freeSpace(dir string) (free int64, known bool) {
+// spaceOf measures the file system of dir.
+func spaceOf(dir string) (_ space, known bool) {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 {
-		return 0, false
+		return space{}, false
 	}
-	return int64(fs.Bavail) * int64(fs.Bsize), true // the types of both differ by platform
+	block := int64(fs.Bsize) // The types of the fields differ by platform.
+	return space{free: int64(fs.Bavail) * block, total: int64(fs.Blocks) * block}, true
 }

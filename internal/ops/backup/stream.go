@@ -33,21 +33,13 @@ type streamError struct{ err error }
 
 func (e *streamError) Error() string { return e.err.Error() }
 
-// stream writes the member's snapshot to w, and fails unless its checksum is right. plain gets it
-// without compression and encryption.
-func (r *run) stream(ctx context.Context, from *source, w, plain io.Writer) (err error) {
-	ctx, transfer := stall.Watch(ctx, stallTime)
-	defer transfer.Stop()
-	in, err := from.client.Snapshot(ctx)
-	if err != nil {
-		return &streamError{transfer.Explain(err)}
-	}
-	in = transfer.Reader(in)
-	defer in.Close()
+// stream writes the member's snapshot to w, and fails unless its checksum is right. It returns the size
+// without compression and encryption. If temp is not nil, the snapshot passes through that copy.
+func (r *run) stream(ctx context.Context, from *source, w io.Writer, temp *tempCopy) (read int64, err error) {
 	if len(r.Recipients) > 0 {
 		var encrypted io.WriteCloser
 		if encrypted, err = r.Recipients.Encrypt(w); err != nil {
-			return err
+			return 0, err
 		}
 		defer func() {
 			if err == nil {
@@ -58,16 +50,29 @@ func (r *run) stream(ctx context.Context, from *source, w, plain io.Writer) (err
 	}
 	out, err := compress(w, r.Compression)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer func() {
 		if closeErr := out.Close(); err == nil { // after a failure it only ends the compressor's goroutines
 			err = closeErr
 		}
 	}()
+	request, transfer := stall.Watch(ctx, stallTime)
+	defer transfer.Stop()
+	in, err := from.client.Snapshot(request)
+	if err != nil {
+		return 0, &streamError{transfer.Explain(err)}
+	}
+	in = transfer.Reader(in)
+	if temp != nil {
+		in = newSpool(temp, in, transfer.Stop)
+	}
+	defer in.Close()
 	pace := progress.NewPace()
-	var read int64
-	return copyVerified(io.MultiWriter(out, plain), func(p []byte) (int, error) {
+	err = copyVerified(out, func(p []byte) (int, error) {
+		if ctx.Err() != nil { // Reading the temporary copy does not notice that.
+			return 0, context.Cause(ctx)
+		}
 		n, err := fill(in, p)
 		read += int64(n)
 		if text, due := pace.Text(read, max(read, from.status.DBSize)); due && pace.Elapsed() >= progress.Interval {
@@ -75,6 +80,7 @@ func (r *run) stream(ctx context.Context, from *source, w, plain io.Writer) (err
 		}
 		return n, err
 	})
+	return read, err
 }
 
 // fill reads until p is full. Unlike io.ReadFull, it returns the reader's own error.
@@ -103,9 +109,12 @@ func copyVerified(w io.Writer, read func([]byte) (int, error)) error {
 			size += int64(body)
 			held = copy(buffer, buffer[body:held])
 		}
+		_, copyFailed := errors.AsType[*copyError](readErr)
 		switch {
 		case readErr == nil:
 			continue
+		case copyFailed:
+			return readErr
 		case !errors.Is(readErr, io.EOF):
 			return &streamError{fmt.Errorf("the stream broke after %d bytes: %w", size, readErr)}
 		case size == 0 || size%sectorSize != 0:

@@ -71,7 +71,7 @@ spec:
             - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
             - {name: snapshot-check, mountPath: /tmp}
           volumes:
-          # With S3 or compression, the check of the database needs a temporary copy.
+          # With S3, compression or encryption, the check of the database needs a temporary copy.
           - {name: snapshot-check, emptyDir: {}}
           - name: config
             configMap:
