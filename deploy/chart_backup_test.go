@@ -1,6 +1,11 @@
 package deploy
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+)
 
 func TestChartBackupTempVolume(t *testing.T) {
 	t.Parallel()
@@ -12,4 +17,24 @@ func TestChartBackupTempVolume(t *testing.T) {
 	})
 	_, err := template(t, "etcd", "helm", "--set", volume+",backup.tempVolume.emptyDir.medium=Memory")
 	refused(t, err, "tempVolume")
+}
+
+func TestChartRefusesRecipientsThatASaveWould(t *testing.T) {
+	t.Parallel()
+	hybrid, err := age.GenerateHybridIdentity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	postQuantum := hybrid.Recipient().String()
+	for keys, want := range map[string]string{
+		postQuantum:                              "",
+		postQuantum[:1000]:                       "must be a public key",
+		recipient + "q":                          "must be a public key",
+		"age1yubikey1" + strings.Repeat("q", 59): "plugins",
+		"age1se1" + strings.Repeat("q", 55):      "plugins",
+		postQuantum + "," + recipient:            "cannot mix",
+	} {
+		_, err := template(t, "etcd", "helm", "--set", withS3+",backup.encryption.recipients={"+keys+"}")
+		refused(t, err, want)
+	}
 }

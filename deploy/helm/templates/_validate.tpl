@@ -159,10 +159,18 @@
 {{- define "etcd.validateEncryption" -}}
 {{- $backup := .Values.backup -}}
 {{- $encryption := $backup.encryption -}}
+{{- $kinds := dict -}}
 {{- range $encryption.recipients -}}
-{{- if not (regexMatch "^age1[0-9a-z]{58,}$" .) -}}{{/* Not shown: it may be a private key. */}}
-{{- fail "backup.encryption.recipients: each must be a public key that begins with age1, as age-keygen -y prints it" -}}
+{{- if regexMatch "^age1[02-9ac-hj-np-z]{58}$" . -}}
+{{- $_ := set $kinds "classic" true -}}
+{{- else if and (regexMatch "^age1pq1[02-9ac-hj-np-z]+$" .) (eq (len .) 1959) -}}
+{{- $_ := set $kinds "post-quantum" true -}}
+{{- else -}}{{/* Not shown: it may be a private key. */}}
+{{- fail "backup.encryption.recipients: each must be a public key that begins with age1, as age-keygen -y prints it. Keys of plugins, such as age1yubikey1, are not supported" -}}
 {{- end -}}
+{{- end -}}
+{{- if gt (len $kinds) 1 -}}
+{{- fail "backup.encryption.recipients: age cannot mix post-quantum keys (age1pq1) with others" -}}
 {{- end -}}
 {{- include "etcd.needs" (list "backup.encryption" $encryption (list "recipients") $backup.enabled "backup.enabled=true") -}}
 {{- include "etcd.needs" (list "backup.encryption" $encryption (list "existingSecretKey") $encryption.existingSecret "backup.encryption.existingSecret") -}}

@@ -81,6 +81,8 @@ func TestRecipientsAreRefused(t *testing.T) {
 		{public + "," + public[:60], "", "key 2 of --age-recipient is not an age public key"},
 		{"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5", "", "SSH keys"},
 		{private, "", "is a private key"},
+		{fileWith(t, public), "", "use --age-recipients-file"},
+		{"keys.txt", "", "use --age-recipients-file"},
 		{public + "," + hybrid.Recipient().String(), "", "post-quantum"},
 		{public, fileWith(t, "# nobody\n"), "contains no public key"},
 		{public, "missing", "missing: no such file"},
@@ -100,14 +102,15 @@ func TestIdentitiesAreRefused(t *testing.T) {
 	recipients, err := ReadRecipients(t.Context(), []string{public}, "")
 	must(t, err)
 	for path, want := range map[string]string{
-		"":                               "no key is set",
-		"missing":                        "missing: no such file",
-		private:                          "not the key itself",
-		fileWith(t, ""):                  "contains no private key",
-		fileWith(t, public):              "is a public key",
-		fileWith(t, private[:70]):        "incomplete or mistyped",
-		fileWith(t, "key: "+private):     "does not begin with",
-		fileWith(t, other+"\n#"+private): "encrypted for another key",
+		"":                                   "no key is set",
+		"missing":                            "missing: no such file",
+		private:                              "not the key itself",
+		fileWith(t, ""):                      "contains no private key",
+		fileWith(t, public):                  "is a public key",
+		fileWith(t, private[:70]):            "incomplete or mistyped",
+		fileWith(t, pluginKey):               "does not begin with",
+		fileWith(t, other+"\n"+private[:70]): "the key in line 2 of",
+		fileWith(t, other+"\n#"+private):     "encrypted for another key",
 	} {
 		file, err := recipients.sample()
 		must(t, err)
@@ -118,6 +121,19 @@ func TestIdentitiesAreRefused(t *testing.T) {
 		}
 		if path != "" {
 			clustertest.WantRefusal(t, recipients.CheckReadableBy(t.Context(), IdentityIn(path)), exit.Config, "backup-key")
+		}
+	}
+}
+
+const pluginKey = "AGE-PLUGIN-YUBIKEY-1QYPQXPQ9QCRSSZG2NXY8H"
+
+func TestUnusableLinesOfAnIdentityAreSkipped(t *testing.T) {
+	private, public := newKey(t)
+	recipients, err := ReadRecipients(t.Context(), []string{public}, "")
+	must(t, err)
+	for _, line := range []string{pluginKey, public, private[:70], "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5"} {
+		for _, text := range []string{line + "\n" + private, private + "\n" + line} {
+			must(t, recipients.CheckReadableBy(t.Context(), IdentityIn(fileWith(t, text))))
 		}
 	}
 }

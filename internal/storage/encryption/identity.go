@@ -22,6 +22,8 @@ const (
 	HeadSize = 64
 	// header begins every age file that is not armored.
 	header = "age-encryption.org/"
+	// maxSkipped is how many unusable lines of a key file a message names.
+	maxSkipped = 3
 )
 
 // Recognizes reports whether a file that begins with head is encrypted with age.
@@ -30,11 +32,14 @@ func Recognizes(head []byte) bool { return bytes.HasPrefix(head, []byte(header))
 func isArmored(head []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(head), []byte(armor.Header)) }
 
 // Identity is a file with private keys. It is read only when a key is needed, and then only once,
-// because it may be a pipe. A nil *Identity has no key.
+// because it may be a pipe. Lines that cannot be used, such as the keys of plugins, are skipped.
+// A nil *Identity has no key.
 type Identity struct {
 	path string
 	mu   sync.Mutex
 	keys []age.Identity
+	// skipped says why each of the file's other lines cannot be used.
+	skipped []string
 }
 
 // IdentityIn returns nil if path is "". It does not touch the file.
@@ -59,24 +64,44 @@ func (id *Identity) load(ctx context.Context) ([]age.Identity, error) {
 		return nil, err
 	}
 	var keys []age.Identity
+	var skipped []string
 	for _, w := range words {
-		parsed, err := age.ParseIdentities(strings.NewReader(w.text)) // its error may quote a part of the key
-		switch {
-		case err == nil:
-			keys = append(keys, parsed...)
-		case strings.HasPrefix(w.text, "age1"):
-			return nil, fmt.Errorf("line %d of %s is a public key, and not a private one", w.line, id.path)
-		case strings.HasPrefix(w.text, privatePrefix):
-			return nil, fmt.Errorf("the key in line %d of %s is incomplete or mistyped", w.line, id.path)
-		default:
-			return nil, fmt.Errorf("line %d of %s does not begin with %s; %s", w.line, id.path, privatePrefix, onlyNativeKeys)
+		parsed, err := age.ParseIdentities(strings.NewReader(w.text)) // Its error may quote a part of the key.
+		if err != nil {
+			skipped = append(skipped, id.unusableReason(w))
 		}
+		keys = append(keys, parsed...)
+	}
+	if len(keys) == 0 && len(skipped) > 0 {
+		return nil, errors.New(skipped[0])
 	}
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("%s contains no private key", id.path)
 	}
+	skipped = slices.Compact(skipped)
 	id.keys = keys
+	id.skipped = skipped[:min(len(skipped), maxSkipped)]
 	return keys, nil
+}
+
+// unusableReason explains why w is not a private key, without quoting it.
+func (id *Identity) unusableReason(w word) string {
+	switch {
+	case strings.HasPrefix(w.text, "age1"):
+		return fmt.Sprintf("line %d of %s is a public key, and not a private one", w.line, id.path)
+	case strings.HasPrefix(w.text, privatePrefix):
+		return fmt.Sprintf("the key in line %d of %s is incomplete or mistyped", w.line, id.path)
+	}
+	return fmt.Sprintf("line %d of %s does not begin with %s; %s", w.line, id.path, privatePrefix, onlyNativeKeys)
+}
+
+// withSkipped adds the skipped lines to a refusal, because the right key may be one of them. The keys
+// must be loaded.
+func (id *Identity) withSkipped(e *exit.Error) *exit.Error {
+	for _, reason := range id.skipped {
+		e.Details = append(e.Details, exit.Detail("skipped", reason))
+	}
+	return e
 }
 
 // Decrypt returns the content of an age file with the given name. IsKeyError is true for the error
@@ -104,12 +129,12 @@ func (id *Identity) Decrypt(ctx context.Context, name string, file *bufio.Reader
 		if !slices.Contains(e.StanzaTypes, "X25519") && !slices.Contains(e.StanzaTypes, "mlkem768x25519") {
 			hint = "decrypt it with the age program, because " + onlyNativeKeys
 		}
-		return nil, keyError(name+" is encrypted for another key", exit.Detail("key file", id.path), hint)
+		return nil, id.withSkipped(keyError(name+" is encrypted for another key", exit.Detail("key file", id.path), hint))
 	}
 	return content, err
 }
 
-func keyError(msg, detail, hint string) error {
+func keyError(msg, detail, hint string) *exit.Error {
 	e := &exit.Error{Status: exit.Unusable, Reason: exit.ReasonSnapshotKey, Msg: msg, Hints: []string{hint}}
 	if detail != "" {
 		e.Details = []string{detail}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"filippo.io/age"
@@ -32,7 +33,13 @@ func ReadRecipients(ctx context.Context, keys []string, path string) (Recipients
 		return nil
 	}
 	for i, w := range splitWords(strings.Join(keys, "\n")) {
-		if err := add(w, fmt.Sprintf("key %d of --age-recipient", i+1)); err != nil {
+		where := fmt.Sprintf("key %d of --age-recipient", i+1)
+		if looksLikeFile(w.text) {
+			return nil, badRecipient(where+" is the name of a file, and not a key",
+				"for a file with public keys, use --age-recipients-file (ETCDINIT_AGE_RECIPIENTS_FILE)",
+				"for a file with a private key, give the public key that age-keygen -y FILE prints")
+		}
+		if err := add(w, where); err != nil {
 			return nil, err
 		}
 	}
@@ -59,9 +66,21 @@ func ReadRecipients(ctx context.Context, keys []string, path string) (Recipients
 	return all, nil
 }
 
+// looksLikeFile reports whether text was meant as a path. No key contains a slash or a dot.
+func looksLikeFile(text string) bool {
+	if strings.ContainsAny(text, `/\.`) {
+		return true
+	}
+	if strings.HasPrefix(text, "age1") {
+		return false
+	}
+	_, err := os.Stat(text)
+	return err == nil
+}
+
 const onlyNativeKeys = "SSH keys, passphrases and plugins of age are not supported"
 
-func badRecipient(msg string, hints ...string) error {
+func badRecipient(msg string, hints ...string) *exit.Error {
 	return &exit.Error{Status: exit.Config, Reason: exit.ReasonBackupKey, Msg: msg, Hints: hints}
 }
 
@@ -92,8 +111,8 @@ func (r Recipients) CheckReadableBy(ctx context.Context, id *Identity) error {
 		return err
 	}
 	if _, err = age.Decrypt(file, keys...); err != nil {
-		return badRecipient("no recipient matches the key in "+id.path+", so a restore could not decrypt the snapshot",
-			"add its public key to the recipients; age-keygen -y prints it")
+		return id.withSkipped(badRecipient("no recipient matches the key in "+id.path+", so a restore could not decrypt the snapshot",
+			"add its public key to the recipients; age-keygen -y prints it"))
 	}
 	return nil
 }
