@@ -388,3 +388,21 @@ func TestRestartBesideAnOldPatch(t *testing.T) {
 		t.Errorf("warnings = %q, want one about the patch release", res.Warnings)
 	}
 }
+
+// TestRestartAfterARecoveryElsewhere: the successor runs on m2 and on the new machines m4 and m5.
+func TestRestartAfterARecoveryElsewhere(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.forget("m1")
+	n.forget("m3")
+	n.dns("m4", n.lab.ip(4))
+	n.dns("m5", n.lab.ip(5))
+	var successor []listed
+	for _, name := range n.names {
+		successor = append(successor, listed{id: "a" + name[1:], name: name, urls: []string{n.peerURL(name)}, started: true})
+	}
+	for _, name := range n.names {
+		n.serve(t, n.addrs[name], fakeEtcd("c9", func() []listed { return successor }))
+	}
+	n.start(t).refused(exit.Foreign, "cluster-replaced", n.peerURL("m5"))
+}

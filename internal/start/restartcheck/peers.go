@@ -119,7 +119,7 @@ func (r run) storedURLs() []string {
 }
 
 // restartPeers merges the stored members with the discovered peers.
-func restartPeers(d verdict.Disk, stored []seed.Member, discovered []discovery.Peer) (peers []verdict.Peer) {
+func restartPeers(d verdict.Disk, stored []seed.Member, discovered []discovery.Peer, fromSource bool) (peers []verdict.Peer) {
 	for _, m := range stored {
 		peers = append(peers, verdict.Peer{Name: m.Name, URLs: m.PeerURLs, Stored: true, Voter: !m.IsLearner})
 	}
@@ -129,6 +129,7 @@ func restartPeers(d verdict.Disk, stored []seed.Member, discovered []discovery.P
 			i, peers = len(peers), append(peers, verdict.Peer{Name: p.Name, URLs: p.PeerURLs})
 		}
 		peers[i].Discovered = true
+		peers[i].FromSource = fromSource
 	}
 	for i := range peers {
 		peers[i].Own = hosturl.Share(peers[i].URLs, d.PeerURLs)
@@ -151,7 +152,7 @@ func storedHosts(peers []verdict.Peer) (hosts []string) {
 // askEtcds asks all peers in parallel, until the start is settled or the time is over.
 func (r run) askEtcds(ctx context.Context, d verdict.Disk) []verdict.Peer {
 	defer r.Span("peers")()
-	peers := restartPeers(d, r.State.Members, r.lastLookup)
+	peers := restartPeers(d, r.State.Members, r.lastLookup, !r.Finder.FromInitialCluster())
 	prober := r.Prober
 	if prober.Dial == nil {
 		prober.Dial = r.Finder.DialAsEtcd(r.lastLookup, storedHosts(peers))

@@ -29,6 +29,8 @@ type world struct {
 	decide decider
 	nodes  []*process
 	all    []int
+	// fromList makes the peers entries of initial-cluster instead of a discovery source.
+	fromList bool
 }
 
 func url(node int) []string { return []string{"http://m" + strconv.Itoa(node) + ":2380"} }
@@ -73,7 +75,8 @@ func (w *world) check(p *process) Result {
 	for i := range w.nodes {
 		stored := slices.Contains(p.members, i)
 		peers = append(peers, Peer{
-			URLs: url(i), Own: url(i)[0] == p.disk.PeerURLs[0], Stored: stored, Voter: stored, Discovered: true, Pending: true,
+			URLs: url(i), Own: url(i)[0] == p.disk.PeerURLs[0], Stored: stored, Voter: stored, Pending: true,
+			Discovered: true, FromSource: !w.fromList,
 		})
 	}
 	for _, i := range w.Perm(len(peers)) {
@@ -154,6 +157,19 @@ func (w *world) oldDisksReturn(old []*process) error {
 	return nil
 }
 
+// recoverElsewhere stops the old cluster, and runs its successor on node 0 and on new machines.
+func (w *world) recoverElsewhere() {
+	w.stopAll()
+	successor := []int{0}
+	for i := range len(w.all) + 1 { // enough for a majority of the discovered peers, which include the old machines
+		successor = append(successor, len(w.all)+i)
+	}
+	w.nodes[0] = w.member("new", 0, successor)
+	for _, i := range successor[1:] {
+		w.nodes = append(w.nodes, w.member("new", i, successor))
+	}
+}
+
 func scenarios() map[string]func(*world) error {
 	restored := func(*Disk) {}
 	return map[string]func(*world) error{
@@ -174,6 +190,21 @@ func scenarios() map[string]func(*world) error {
 			return want(w.restart(0), Replaced)
 		},
 		"old disks return one by one": func(w *world) error { return w.oldDisksReturn(w.replaceCluster(restored)) },
+		"old machines return after a recovery elsewhere": func(w *world) error {
+			w.recoverElsewhere()
+			w.nodes[2].running = w.IntN(2) == 0 // it has started while no new member answered
+			return want(w.restart(1), Replaced)
+		},
+		"a stale initial-cluster leads to another cluster": func(w *world) error {
+			w.recoverElsewhere()
+			w.fromList = true
+			return w.churn(w.all[1:])
+		},
+		"discovery leads to another cluster at no stored URL": func(w *world) error {
+			w.recoverElsewhere()
+			w.nodes[0].running = false
+			return w.churn(w.all[1:])
+		},
 		"one stale member boots first": func(w *world) error {
 			w.stopAll()
 			w.nodes[0] = w.member("earlier", 0, w.all)

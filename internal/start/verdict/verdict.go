@@ -40,7 +40,8 @@ type Peer struct {
 	Own        bool // these are this node's URLs
 	Stored     bool // the data lists it
 	Voter      bool // the data lists it as a voter
-	Discovered bool
+	Discovered bool // a discovery source or initial-cluster lists it
+	FromSource bool // a discovery source lists it, which is more current than initial-cluster
 	// Pending is set while its answer may still arrive.
 	Pending bool
 	// Answer is the zero value unless an etcd has answered.
@@ -102,7 +103,7 @@ func Decide(d Disk, peers []Peer) Result {
 		return Result{Verdict: RolledBack, Witnesses: w}
 	}
 	var result Result
-	rivals := filter(peers, d.isRival)
+	rivals := d.rivals(peers)
 	for _, rival := range rivals {
 		result.Witnesses = filter(rivals, func(p Peer) bool { return p.Answer.ClusterID == rival.Answer.ClusterID })
 		if d.replacedBy(result.Witnesses, len(ours), peers) {
@@ -123,7 +124,7 @@ func Settled(d Disk, peers []Peer) bool {
 		return false
 	}
 	ours := count(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
-	possibleRivals := count(peers, func(p Peer) bool { return p.Pending || d.isRival(p) })
+	possibleRivals := count(peers, func(p Peer) bool { return p.Pending || d.isRival(p) || (p.FromSource && d.isOther(p)) })
 	return ours > 0 && possibleRivals <= ours+1 && d.listedByQuorum(peers) && Decide(d, peers).Verdict == Start
 }
 
@@ -156,15 +157,30 @@ func (d Disk) proof(peers []Peer) Proof {
 	return Unconfirmed
 }
 
+// rivals returns the peers that count for another cluster. A cluster that answers at a stored member's
+// URL counts with all of its members that a discovery source lists. After a recovery onto new machines,
+// those members have none of the stored URLs.
+func (d Disk) rivals(peers []Peer) []Peer {
+	atStoredURL := func(cluster string) bool {
+		return slices.ContainsFunc(peers, func(p Peer) bool { return p.Stored && p.Answer.ClusterID == cluster && d.isRival(p) })
+	}
+	return filter(peers, func(p Peer) bool { return d.isRival(p) || (p.FromSource && atStoredURL(p.Answer.ClusterID)) })
+}
+
+// isOther reports whether p has answered for another cluster.
+func (d Disk) isOther(p Peer) bool {
+	return p.Answer.ClusterID != "" && p.Answer.ClusterID != d.Cluster
+}
+
 // isRival reports whether p belongs to another cluster that uses this cluster's URLs. A stale address
 // can lead to an unrelated etcd, which lists none of them.
 func (d Disk) isRival(p Peer) bool {
-	if p.Answer.ClusterID == "" || p.Answer.ClusterID == d.Cluster {
+	if !d.isOther(p) {
 		return false
 	}
 	_, listsNode := p.Answer.MemberAt(d.PeerURLs)
 	_, listsItself := p.Answer.MemberAt(p.URLs)
-	return listsNode || p.Stored && listsItself
+	return listsNode || (p.Stored && listsItself)
 }
 
 // entryAt returns this member's entry in the list of p, or the zero value.
