@@ -16,6 +16,10 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -405,4 +409,25 @@ func TestRestartAfterARecoveryElsewhere(t *testing.T) {
 		n.serve(t, n.addrs[name], fakeEtcd("c9", func() []listed { return successor }))
 	}
 	n.start(t).refused(exit.Foreign, "cluster-replaced", n.peerURL("m5"))
+}
+
+// TestRestartOfRestoredData: the other nodes have not been restored yet, and still run the old cluster.
+func TestRestartOfRestoredData(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 3).node(t, "m1")
+	n.stock(t, func(int, *seed.Member) {})
+	must(t, os.Remove(filepath.Join(n.data, "member", "etcdinit-seed.json")))
+	log, err := wal.Open(zap.NewNop(), filepath.Join(n.data, "member", "wal"), &walpb.Snapshot{})
+	must(t, err)
+	_, _, _, err = log.ReadAll()
+	must(t, err)
+	conf := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
+	must(t, log.SaveSnapshot(&walpb.Snapshot{Index: new(uint64(3)), Term: new(uint64(1)), ConfState: conf}))
+	must(t, log.Close())
+	n.othersRun(t, n.allStarted(t, "c9"))
+	if res := n.start(t).ok(); !strings.Contains(strings.Join(res.Warnings, "\n"), "some peers run cluster c9") {
+		t.Errorf("warnings: %q", res.Warnings)
+	}
+	n.vote(t)
+	n.start(t).refused(exit.Foreign, "cluster-replaced")
 }

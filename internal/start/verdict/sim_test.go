@@ -189,6 +189,19 @@ func scenarios() map[string]func(*world) error {
 			w.nodes[0] = w.member("new", 0, []int{0})
 			return want(w.restart(0), Replaced)
 		},
+		"restored node by node": func(w *world) error {
+			for _, i := range w.Perm(len(w.all)) {
+				w.nodes[i] = w.member("new", i, w.all)
+				w.nodes[i].started = nil
+				w.nodes[i].disk.Pristine = true
+				w.nodes[i].disk.JustRestored = true
+				w.nodes[i].disk.ReplacedBy = [][]string{nil, {"old"}}[w.IntN(2)]
+				if v := w.restart(i); !w.nodes[i].running {
+					return fmt.Errorf("the restored node %d is refused with verdict %d", i, v)
+				}
+			}
+			return nil
+		},
 		"old disks return one by one": func(w *world) error { return w.oldDisksReturn(w.replaceCluster(restored)) },
 		"old machines return after a recovery elsewhere": func(w *world) error {
 			w.recoverElsewhere()
@@ -339,6 +352,7 @@ func TestMutants(t *testing.T) {
 		{"2", "a member was removed", turn(Removed, Start)},
 		{"3", "a seed is rolled back", turn(RolledBack, Start)},
 		{"4", "recovered disks beside old members", forget(func(d *Disk) { d.Predecessor = "" })},
+		{"4 after a restore", "restored node by node", forget(func(d *Disk) { d.JustRestored = false })},
 		{"5", "old disks return one by one", forget(func(d *Disk) { d.ReplacedBy = nil })},
 		{"6", "restored by hand on this node", noMajority},
 		{"7", "a member that records its removal boots first", forget(func(d *Disk) { d.Removed = false })},

@@ -7,8 +7,8 @@
 //	1  this member answers at its own URL                                Duplicate
 //	2  a peer reports it as removed, and no quorum still lists it        Removed
 //	3  the seed has never run, but the member is listed as started       RolledBack
-//	4  another cluster answers, from which this one was recovered, or
-//	   the other members of this cluster answer as a quorum              Contested
+//	4  another cluster answers, but this one was recovered from it, or
+//	   was just restored, or its other members answer as a quorum        Contested
 //	5  another cluster answers, which an earlier refusal has noted       Replaced
 //	6  another cluster answers for a majority                            Replaced
 //	7  the data records the removal of its own member                    Removed
@@ -28,6 +28,7 @@ type Disk struct {
 	Cluster, Member string
 	PeerURLs        []string
 	Pristine        bool     // no etcd has run on it
+	JustRestored    bool     // etcdutl or etcdctl has restored it, and no etcd has run on it
 	Removed         bool     // it records the removal of its own member
 	Predecessor     string   // the cluster that it was recovered from, if known
 	ReplacedBy      []string // the clusters that earlier refusals have noted
@@ -135,7 +136,7 @@ func (d Disk) replacedBy(rivals []Peer, ours int, peers []Peer) bool {
 	isVoter := func(p Peer) bool { return p.Voter }
 	serving := count(peers, func(p Peer) bool { return p.Voter && !p.Own && p.Answer.ClusterID == d.Cluster })
 	switch cluster := rivals[0].Answer.ClusterID; {
-	case cluster == d.Predecessor, serving > count(peers, isVoter)/2:
+	case cluster == d.Predecessor, d.JustRestored, serving > count(peers, isVoter)/2:
 		return false
 	case slices.Contains(d.ReplacedBy, cluster):
 		return true

@@ -39,6 +39,8 @@ type Log struct {
 	// Copied means that the log is exactly what WriteFrom makes, so no etcd has accepted anything on
 	// it.
 	Copied bool
+	// Restored means that the log begins like that of a member that was restored from a snapshot.
+	Restored bool
 	// Bootstrap holds the members of the log's first configuration changes.
 	Bootstrap []*membership.Member
 	// Whole means that every record was read, so Last and Commit are those of the log.
@@ -144,7 +146,7 @@ func newLog(dir string, names []string) (*Log, error) {
 }
 
 // head reads a segment's checksum and metadata records; in the first segment also what
-// follows, up to headLimit, and only up to the first state record if there are more segments.
+// follows, up to headLimit, and only up to the end of the bootstrap if there are more segments.
 func (l *Log) head(path string, first, only bool) error {
 	f, err := regular.Open(path)
 	if err != nil {
@@ -199,7 +201,10 @@ func (l *Log) header(dec wal.Decoder, path string, first bool) error {
 func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 	t := newTrack(l, nil)
 	rec := &walpb.Record{}
-	for dec.LastOffset() < headLimit && (only || t.states == 0) { // of a long log, only the bootstrap is needed
+	// Of a long log, only the bootstrap is needed. It ends with a state record, which a restore follows
+	// with a snapshot record.
+	for inBootstrap := true; dec.LastOffset() < headLimit && (only || inBootstrap); {
+		inBootstrap = t.states == 0
 		err := dec.Decode(rec)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			if only {
@@ -217,6 +222,7 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 		}
 	}
 	l.Bootstrap = t.bootstrap
+	l.Restored = t.restored != nil
 	return nil
 }
 
@@ -282,7 +288,8 @@ type track struct {
 	states    int
 	snapshots []*walpb.Snapshot
 	bootstrap []*membership.Member
-	other     bool // it has other records than a bootstrap
+	restored  *walpb.Snapshot // the record that ends a restore, or nil
+	other     bool            // it has other records than a bootstrap
 	replay    *replay
 }
 
@@ -328,6 +335,9 @@ func (t *track) add(rec *walpb.Record) error {
 			return fmt.Errorf("snapshot: %w", err)
 		}
 		t.snapshots = append(t.snapshots, &s)
+		if t.endsRestore(&s) {
+			t.restored = &s
+		}
 		if t.next > 0 {
 			t.next = max(t.next, s.GetIndex()+1)
 		}
@@ -351,6 +361,12 @@ func (t *track) configuration(e *raftpb.Entry) {
 		return
 	}
 	t.bootstrap = append(t.bootstrap, &m)
+}
+
+// endsRestore reports whether s directly follows the bootstrap and covers it. A running etcd makes no
+// snapshot that early.
+func (t *track) endsRestore(s *walpb.Snapshot) bool {
+	return !t.other && t.states == 1 && t.entries > 0 && s.GetIndex() == t.entries && s.GetTerm() == 1
 }
 
 func (t *track) pristine() bool {
