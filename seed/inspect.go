@@ -93,6 +93,7 @@ func assess(dirs layout, st *State, fd *found) error {
 	if err != nil {
 		return err
 	}
+	dropRestoredMembers(dirs, fd.listing, log, db)
 	fd.log, fd.db = log, db
 	st.MemberID, st.ClusterID = log.Member, log.Cluster
 	st.Removed, st.Version = db.Removed, versionOf(db)

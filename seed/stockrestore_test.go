@@ -1,9 +1,13 @@
 package seed_test
 
 import (
+	"errors"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
@@ -45,5 +49,55 @@ func TestRestoredByEtcd(t *testing.T) {
 	writeSteps(t, ours.DataDir, endRestore)
 	if mustInspect(t, ours).RestoredByEtcd {
 		t.Error("a restore by etcdinit counts as one by etcd's tools")
+	}
+}
+
+// endRestore34 is endRestore for etcdctl 3.4, which does not record the voters.
+func endRestore34(w *wal.WAL) error {
+	return w.SaveSnapshot(&walpb.Snapshot{Index: new(uint64(3)), Term: new(uint64(1)), ConfState: &raftpb.ConfState{}})
+}
+
+func TestMembersAfterRestoreByEtcdctl34(t *testing.T) {
+	const oldMember = `{"id":171,"name":"old","peerURLs":["http://127.0.0.9:2380"]}`
+	addOld := func(tx *bolt.Tx, _ types.ID) error {
+		return tx.Bucket([]byte("members")).Put([]byte("ab"), []byte(oldMember))
+	}
+	onlyOld := func(tx *bolt.Tx, self types.ID) error {
+		err := tx.DeleteBucket([]byte("members"))
+		_, createErr := tx.CreateBucket([]byte("members"))
+		return errors.Join(err, createErr, addOld(tx, self))
+	}
+	onceRemoved := func(tx *bolt.Tx, self types.ID) error {
+		return tx.Bucket([]byte("members_removed")).Put([]byte(self.String()), []byte("removed"))
+	}
+	for _, tt := range []struct {
+		name   string
+		log    []logStep
+		change func(tx *bolt.Tx, self types.ID) error
+		want   seed.Kind
+	}{
+		{"just restored", []logStep{endRestore34}, onlyOld, seed.Valid},
+		{"etcd has run without a quorum", []logStep{endRestore34, commitTo(3)}, onlyOld, seed.Valid},
+		{"the new members have published themselves", []logStep{endRestore34, entries(4, 6, 1), commitTo(6)}, addOld, seed.Valid},
+		{"the old cluster had removed this ID", []logStep{endRestore34}, onceRemoved, seed.Valid},
+		{"the same after a snapshot from the leader", []logStep{endRestore34, snapshotRecord(9), commitTo(9)}, onceRemoved, seed.Valid},
+		{"the log lacks entries", []logStep{endRestore34, snapshotRecord(9), commitTo(9)}, onlyOld, seed.Broken},
+		{"etcdutl replaces the members", []logStep{endRestore}, onlyOld, seed.Broken},
+		{"no restore", nil, onlyOld, seed.Broken},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			spec, plan := stockData(t)
+			writeSteps(t, spec.DataDir, tt.log...)
+			setApplied(t, spec.DataDir, 3, "3.4.0")
+			edit(t, spec.DataDir, func(tx *bolt.Tx) error { return tt.change(tx, plan.MemberID) })
+			st := mustInspect(t, spec)
+			if st.Kind != tt.want {
+				t.Fatalf("%s: %s", st.Kind, st.Reason)
+			}
+			sameID := func(a, b seed.Member) bool { return a.ID == b.ID }
+			if st.Kind == seed.Valid && (st.Self == nil || len(st.Removed) > 0 || !slices.EqualFunc(st.Members, plan.Members, sameID)) {
+				t.Errorf("members %+v, removed %v", st.Members, st.Removed)
+			}
+		})
 	}
 }

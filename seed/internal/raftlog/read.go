@@ -41,6 +41,8 @@ type Log struct {
 	Copied bool
 	// Restored means that the log begins like that of a member that was restored from a snapshot.
 	Restored bool
+	// RestoredBy34 means that etcdctl 3.4 or older has made that restore. Its record has no voters.
+	RestoredBy34 bool
 	// Bootstrap holds the members of the log's first configuration changes.
 	Bootstrap []*membership.Member
 	// Whole means that every record was read, so Last and Commit are those of the log.
@@ -55,6 +57,8 @@ type Log struct {
 	// FromDatabase means that the log lacks the data with which the member started, because its
 	// database was restored or copied from another member (Check and Replay only).
 	FromDatabase bool
+	// Skips means that a snapshot from the leader has taken the place of some entries (Check and Replay only).
+	Skips bool
 	// Members and Removed are the result of the committed entries (Replay only).
 	Members []*membership.Member
 	Removed []types.ID
@@ -223,6 +227,7 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 	}
 	l.Bootstrap = t.bootstrap
 	l.Restored = t.restored != nil
+	l.RestoredBy34 = l.Restored && len(t.restored.GetConfState().GetVoters()) == 0
 	return nil
 }
 
@@ -289,6 +294,7 @@ type track struct {
 	snapshots []*walpb.Snapshot
 	bootstrap []*membership.Member
 	restored  *walpb.Snapshot // the record that ends a restore, or nil
+	skips     bool            // a snapshot record was past the last entry
 	other     bool            // it has other records than a bootstrap
 	replay    *replay
 }
@@ -335,6 +341,9 @@ func (t *track) add(rec *walpb.Record) error {
 			return fmt.Errorf("snapshot: %w", err)
 		}
 		t.snapshots = append(t.snapshots, &s)
+		if s.GetIndex() > t.last {
+			t.skips = true
+		}
 		if t.endsRestore(&s) {
 			t.restored = &s
 		}
@@ -409,6 +418,7 @@ func (t *track) finish(l *Log) {
 	l.Whole, l.Snapshots = true, nil
 	l.Last, l.LastTerm = t.last, t.lastTerm
 	l.FromDatabase = t.fromDatabase()
+	l.Skips = t.skips
 	l.Commit = t.state.GetCommit()
 	for _, s := range t.snapshots {
 		if s.GetIndex() == 0 || s.GetIndex() > l.Commit { // etcd ignores a record above the commit index
