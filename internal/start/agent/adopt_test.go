@@ -116,3 +116,28 @@ func TestAddressStoredUnderTheName(t *testing.T) {
 		t.Errorf("%q", res.Warnings)
 	}
 }
+
+// TestListGivesTheURLToAnotherName: the machines were renumbered, and initial-cluster was not updated.
+func TestListGivesTheURLToAnotherName(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, advertises string // the data is that of m1
+		starts           bool
+	}{{"m1", "m1", true}, {"m1", "m3", true}, {"renamed", "m1", true}, {"renamed", "m3", false}} {
+		n := used(t)
+		n.flags = []etcdconf.Flag{etcdFlag("name", tt.name), etcdFlag("initial-advertise-peer-urls", n.peerURL(tt.advertises))}
+		r := n.start(t, func(c *Config) {
+			c.Discovery.List = []seed.Member{
+				{Name: tt.name, PeerURLs: []string{n.peerURL("m3")}},
+				{Name: "m2", PeerURLs: []string{n.peerURL("m1")}},
+			}
+		})
+		if !tt.starts {
+			r.refused(exit.Foreign, "foreign-data")
+			continue
+		}
+		if res := r.ok(); !strings.Contains(strings.Join(res.Warnings, "\n"), "peer URL to another name") {
+			t.Errorf("%+v: warnings %q", tt, res.Warnings)
+		}
+	}
+}

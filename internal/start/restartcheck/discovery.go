@@ -119,8 +119,9 @@ func (r run) askDiscovery(ctx context.Context) error {
 	}
 }
 
-// compareList compares the data with etcd's own member list, which may be stale. Only one thing in it
-// counts against a start: it has this node and the stored member as two different entries.
+// compareList compares the data with initial-cluster, which may be stale. The list counts against a start
+// only if it has this node and the stored member as two entries, and neither the name nor the advertised
+// URL of this node is the stored one.
 func (r run) compareList(ctx context.Context) {
 	r.Discovered = decision.DiscoveredNothing
 	found, err := r.Finder.Quick(ctx, nil, false)
@@ -132,7 +133,22 @@ func (r run) compareList(ctx context.Context) {
 		r.Found, r.Discovered, r.lastLookup = &found, decision.DiscoveredSelf, found.Peers
 		return
 	}
-	if plan, err := seed.New(found.Spec(r.Dir, r.Etcd)); err == nil && stored >= 0 {
+	if stored < 0 {
+		return
+	}
+	if self := r.State.Self; found.Peer().Name == self.Name || hosturl.Share(r.Etcd.AdvertisePeerURLs, self.PeerURLs) {
+		r.Warn(exit.Message{
+			Msg: "initial-cluster gives this member's peer URL to another name",
+			Details: []string{
+				exit.Detail("peer URL", strings.Join(self.PeerURLs, ",")),
+				exit.Detail("listed as", found.Peers[stored].Name),
+			},
+			Note:  "etcd does not read that list while it has data.",
+			Hints: []string{"correct the list, because a replacement of this node's disk would use it"},
+		})
+		return
+	}
+	if plan, err := seed.New(found.Spec(r.Dir, r.Etcd)); err == nil {
 		r.Discovered, r.Mismatch = decision.DiscoveredOther, r.Facts.ForeignData(r.State.Compare(plan), plan, found.Peer(), nil)
 	}
 }
