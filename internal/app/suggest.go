@@ -26,6 +26,9 @@ func suggestFlag(err error, c *cli.Command) string {
 	if !ok {
 		return ""
 	}
+	if c.Name == "defrag" && flag == "cluster" { // etcdctl needs this flag
+		return "leave out --cluster; etcdinit defrag always takes all members of the cluster"
+	}
 	var names []string
 	for _, f := range c.Flags {
 		names = append(names, f.Names()...)
