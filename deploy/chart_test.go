@@ -223,7 +223,11 @@ func TestChartDefrag(t *testing.T) {
 	t.Parallel()
 	const job = "CronJob etcd/etcd-defrag"
 	all, plain := chart(t, "--set", "defrag.enabled=true,defrag.minFree=1Gi,defrag.compact=true"), chart(t)
-	expect(t, podSpec(all[job]), map[string]string{"containers/defrag/args": "[defrag, --min-free=1Gi, --compact]"})
+	expect(t, podSpec(all[job]), map[string]string{
+		"containers/defrag/args":                       "[defrag, --min-free=1Gi]",
+		"containers/defrag/env/ETCDINIT_COMPACT/value": `"true"`,
+	})
+	expect(t, all[job], map[string]string{"spec/startingDeadlineSeconds": "3600"})
 	if delete(all, job); !reflect.DeepEqual(all, plain) {
 		t.Error("defrag is on by default, or changes more than its CronJob")
 	}

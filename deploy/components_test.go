@@ -76,3 +76,9 @@ func TestEncryptionComponent(t *testing.T) {
 		}
 	}
 }
+
+func TestDefragComponentSkipsAMissedRun(t *testing.T) {
+	t.Parallel()
+	all := overlay(t, "namespace: prod\nresources: [../base]\ncomponents: [../components/defrag]\n")
+	expect(t, all["CronJob prod/etcd-defrag"], map[string]string{"spec/startingDeadlineSeconds": "3600"})
+}

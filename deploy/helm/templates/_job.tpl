@@ -64,6 +64,10 @@ containers:
   - {name: ETCDINIT_CERT, value: /etc/etcd-tls/tls.crt}
   - {name: ETCDINIT_KEY, value: /etc/etcd-tls/tls.key}
   {{- end }}
+  {{- if and (eq .name "defrag") $values.defrag.compact }}
+  {{- /* The flag --compact would also let the Job work on a full cluster that lacks a voter. */}}
+  - {name: ETCDINIT_COMPACT, value: "true"}
+  {{- end }}
   {{- include "etcd.authEnv" $root | nindent 2 }}
   {{- if $backup }}{{ include "etcd.s3Env" $root | nindent 2 }}{{ end }}
   {{- /* Otherwise a writable /var/tmp would take the place of the chosen volume. */}}

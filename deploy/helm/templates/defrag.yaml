@@ -3,7 +3,6 @@
 {{- if $defrag.enabled }}
 {{- $args := list "defrag" }}
 {{- with $defrag.minFree }}{{ $args = append $args (printf "--min-free=%s" .) }}{{ end }}
-{{- if $defrag.compact }}{{ $args = append $args "--compact" }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata: {{- include "etcd.metadata" (dict "root" . "name" (include "etcd.jobName" (list . "defrag"))) | nindent 2 }}
@@ -14,6 +13,8 @@ spec:
   {{- end }}
   suspend: {{ $defrag.suspend | default false }}
   concurrencyPolicy: Forbid
+  # A missed run is skipped. Kubernetes would otherwise start it at any time of the day.
+  startingDeadlineSeconds: 3600
   jobTemplate:
     spec:
       # etcdinit does its own waiting. A retry could block a member again, at a busier time.

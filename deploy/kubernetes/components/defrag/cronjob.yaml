@@ -9,6 +9,8 @@ metadata:
 spec:
   schedule: 40 3 * * *
   concurrencyPolicy: Forbid
+  # A missed run is skipped. Kubernetes would otherwise start it at any time of the day.
+  startingDeadlineSeconds: 3600
   jobTemplate:
     spec:
       # etcdinit does its own waiting. A retry could block a member again, at a busier time.
