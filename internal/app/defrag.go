@@ -29,10 +29,15 @@ have the same timer. --timeout limits each wait, but not a defragmentation.
    etcdinit defrag --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit defrag --endpoints http://etcd-1:2379 --compact
 
-Under the alarm NOSPACE, it takes every voter and then disarms the alarm.
+It waits for a member that is sending a snapshot. On a member's host, it first
+checks that the disk has room for a copy of the database.
+
+Under the alarm NOSPACE, it takes every voter, disarms the alarm and tests a write.
+With --compact on the command line, a quorum of healthy voters is then enough.
 
 Exit statuses: 0 done, or nothing to do; 20 refused credentials; 34 a voter is not
-healthy, or another run has the lock; 40 etcd refused, or the quota is still full.`,
+healthy, or another run has the lock; 40 etcd refused, the disk has no room, or the
+alarm stays.`,
 		Flags: append(membersFlags(5*time.Minute),
 			&cli.StringFlag{
 				Name: "min-free", Value: defaultMinFree, EnvVars: []string{"ETCDINIT_MIN_FREE"},
@@ -41,6 +46,10 @@ healthy, or another run has the lock; 40 etcd refused, or the quota is still ful
 			&cli.BoolFlag{
 				Name: "compact", EnvVars: []string{"ETCDINIT_COMPACT"},
 				Usage: "before defragmenting, discard the history of all keys; watchers that are behind must start over",
+			},
+			&cli.BoolFlag{
+				Name: "no-disk-check", EnvVars: []string{"ETCDINIT_NO_DISK_CHECK"},
+				Usage: "defragment even if this member's disk has no room for a copy of the database",
 			},
 			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be defragmented, but change nothing"}),
 		Action: a.runDefrag,
@@ -78,6 +87,7 @@ func (a *app) runDefrag(c *cli.Context) error {
 	result, err := defrag.Run(c.Context, defrag.Options{
 		Endpoints: at.Endpoints, MinFree: minFree, Compact: c.Bool("compact"), DryRun: c.Bool("dry-run"), Timeout: cfg.timeout,
 		Log: a.log, OnWait: a.progress.Show,
+		LocalDisk: a.localDisk(c), QuorumIsEnough: a.compactsByHand(c),
 		Connect: func(endpoints []string) (defrag.Cluster, error) {
 			return etcdclient.OpenContext(c.Context, endpoints, at.Access)
 		},
@@ -86,6 +96,19 @@ func (a *app) runDefrag(c *cli.Context) error {
 		return err
 	}
 	return cmp.Or(err, a.printDefrag(result))
+}
+
+// localDisk returns the function that reads this member's disk, or nil if the disk is not to be checked.
+func (a *app) localDisk(c *cli.Context) func() (defrag.Disk, error) {
+	if c.Bool("no-disk-check") {
+		return nil
+	}
+	return func() (defrag.Disk, error) { return defrag.ReadDisk(a.dataDir, a.walDir) }
+}
+
+// compactsByHand reports whether --compact is on the command line. Timers set its variable instead.
+func (a *app) compactsByHand(c *cli.Context) bool {
+	return c.Bool("compact") && a.onCommandLine("compact")
 }
 
 func (a *app) printDefrag(r *defrag.Result) error {

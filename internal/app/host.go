@@ -101,7 +101,8 @@ func readEnvFile(c *cli.Context, path string) (envfile.File, error) {
 func (a *app) applicable(c *cli.Context, command string, variables map[string]string) map[string]string {
 	// A manual run must neither be skipped nor delete anything. The rest is meant for a service.
 	unused := []string{
-		"keep", "keep-for", "min-age", "compact", "timeout", "metrics-file", "report", "promote-wait", "log-level", "log-format",
+		"keep", "keep-for", "min-age", "compact", "no-disk-check",
+		"timeout", "metrics-file", "report", "promote-wait", "log-level", "log-format",
 	}
 	given := func(name string) bool {
 		_, from := a.accessSetting(c, name)

@@ -8,6 +8,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // connectionTo returns a connection that leads to this very member.
@@ -39,6 +41,50 @@ func (c *Client) Compact(ctx context.Context, m Member, revision int64) error {
 		return nil
 	}
 	return failure("compact the history on "+m.Name, err)
+}
+
+// Activity is the long-running work of a member.
+type Activity struct {
+	SendsSnapshot bool // to a client or to another member
+	Defragments   bool // etcd 3.4 does not report it
+}
+
+// ActivityOf reads from a member's metrics what it is doing.
+func (c *Client) ActivityOf(ctx context.Context, m Member) (Activity, error) {
+	var err error = &Error{Unreachable, "ask " + m.Name, errors.New("it has published no client URL")}
+	for _, endpoint := range m.ClientURLs {
+		var found samples
+		if found, err = c.samplesOf(ctx, endpoint, m.ID); err != nil {
+			continue
+		}
+		snapshot := map[string]string{"grpc_service": "etcdserverpb.Maintenance", "grpc_method": "Snapshot"}
+		toClients := found.sum("grpc_server_started_total", snapshot) - found.sum("grpc_server_handled_total", snapshot)
+		toMembers := found.sum("etcd_network_snapshot_send_inflights_total", nil)
+		return Activity{SendsSnapshot: toClients > 0 || toMembers > 0, Defragments: found.sum("etcd_disk_defrag_inflight", nil) > 0}, nil
+	}
+	return Activity{}, err
+}
+
+// TestWrite checks that a member accepts a write of the given size, and changes no key. If a quota
+// refuses the write, etcd raises the alarm NOSPACE, and the error is ErrNoSpace.
+func (c *Client) TestWrite(ctx context.Context, m Member, size int64) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	defer cancel()
+	conn, err := c.connectionTo(ctx, m)
+	if err != nil {
+		return err
+	}
+	put := &etcdserverpb.PutRequest{Key: []byte("etcdinit"), Value: make([]byte, size)}
+	// A transaction without a condition never runs its Failure branch, but etcd counts the branch against the quota.
+	request := &etcdserverpb.TxnRequest{Failure: []*etcdserverpb.RequestOp{{Request: &etcdserverpb.RequestOp_RequestPut{RequestPut: put}}}}
+	_, err = etcdserverpb.NewKVClient(conn).Txn(ctx, request)
+	known := etcdError(err)
+	if errors.Is(known, ErrNoSpace) {
+		err = ErrNoSpace
+	} else if size > 0 && (errors.Is(known, rpctypes.ErrRequestTooLarge) || status.Code(err) == codes.ResourceExhausted) {
+		return c.TestWrite(ctx, m, size/2) // the member has a lower max-request-bytes
+	}
+	return failure("test a write through "+m.Name, err)
 }
 
 // Disarm clears one alarm.

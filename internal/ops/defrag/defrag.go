@@ -33,6 +33,7 @@ type Cluster interface {
 	List(ctx context.Context) (etcdclient.List, error)
 	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
 	Quota(ctx context.Context, endpoint string) (int64, error)
+	ActivityOf(ctx context.Context, m etcdclient.Member) (etcdclient.Activity, error)
 	MayChange(ctx context.Context) error
 
 	GrantLease(ctx context.Context, id etcdclient.LeaseID, ttl time.Duration) error
@@ -43,6 +44,7 @@ type Cluster interface {
 	MoveLeader(ctx context.Context, leader etcdclient.Member, to types.ID) error
 	Defragment(ctx context.Context, m etcdclient.Member) error
 	Disarm(ctx context.Context, alarm etcdclient.Alarm) error
+	TestWrite(ctx context.Context, m etcdclient.Member, size int64) error
 	Close() error
 }
 
@@ -56,7 +58,22 @@ type Options struct {
 	Timeout   time.Duration // of each wait; 0 is no limit
 	Log       *zap.Logger
 	OnWait    func(progress.Wait)
+
+	// LocalDisk reads the disk of the member on this host. If it is nil, the free space is not checked.
+	LocalDisk func() (Disk, error)
+	// QuorumIsEnough lets a run under the alarm NOSPACE leave out unhealthy voters.
+	QuorumIsEnough bool
 }
+
+// notice is a message that a run logs only once.
+type notice int
+
+const (
+	noLock notice = iota
+	unknownDisk
+	votersLeftOut
+	crashingRelease
+)
 
 // run is the state of one run.
 type run struct {
@@ -65,8 +82,18 @@ type run struct {
 	lock      lock
 	result    *Result // nil until the members are known
 	permitted bool
-	unlocked  bool // the warning about the missing lock was logged
-	requested bool // a change was sent
+	requested bool   // a change was sent
+	leftOut   survey // the unhealthy voters that the run does not wait for
+	logged    []notice
+}
+
+// firstTime reports whether a notice is still to be logged, and marks it as logged.
+func (r *run) firstTime(n notice) bool {
+	if slices.Contains(r.logged, n) {
+		return false
+	}
+	r.logged = append(r.logged, n)
+	return true
 }
 
 // step is a request that takes long, and that --timeout does not interrupt.
@@ -150,8 +177,7 @@ func (r *run) check(ctx context.Context) (survey, *exit.Error) {
 			Hints: []string{"let it finish; the lock of a killed run expires after " + lockTime.String()},
 		}
 	case errors.Is(err, etcdclient.ErrNoSpace):
-		if !r.unlocked {
-			r.unlocked = true
+		if r.firstTime(noLock) {
 			r.Log.Warn("a full cluster grants no lock, so do not start a second defragmentation now")
 		}
 	case err != nil:
@@ -162,7 +188,7 @@ func (r *run) check(ctx context.Context) (survey, *exit.Error) {
 	return r.survey(ctx) // another run may have acted since the first answers
 }
 
-// survey asks every member, and fails unless all voters are healthy.
+// survey asks every member, and fails unless each voter is healthy or left out.
 func (r *run) survey(ctx context.Context) (survey, *exit.Error) {
 	if r.conn.Cluster == nil {
 		if err := r.connect(r.Endpoints); err != nil {
@@ -188,7 +214,7 @@ func (r *run) survey(ctx context.Context) (survey, *exit.Error) {
 	if denied := s.denied(); denied != nil {
 		return nil, r.failed(denied)
 	}
-	if refusal := s.unhealthy(); refusal != nil {
+	if refusal := r.leaveOut(ctx, s); refusal != nil {
 		return nil, refusal
 	}
 	// The lock must be renewed while the member at the given endpoint is being defragmented.
@@ -237,41 +263,82 @@ func (r *run) hasWork(s survey) bool { return r.compactionDue() || len(r.due(s))
 // checked again first.
 func (r *run) choose(ctx context.Context, s survey) (next *step, done bool, _ *exit.Error) {
 	due := r.due(s)
-	successor, hasFollower := s.successor()
 	switch {
 	case r.DryRun:
-		r.plan(s)
-		return nil, true, nil
+		return nil, true, r.plan(s)
 	case r.compactionDue():
 		return &step{"the compaction", func(ctx context.Context) *exit.Error { return r.compact(ctx, s) }}, true, nil
 	case len(due) == 0:
 		return nil, true, r.disarm(ctx, s)
-	case due[0].leads() && hasFollower:
+	}
+	m := due[0]
+	if refusal := r.checkDisk(s, m); refusal != nil {
+		return nil, false, refusal
+	}
+	if refusal := r.checkNoStream(ctx, m); refusal != nil {
+		return nil, false, refusal
+	}
+	successor, hasFollower := s.successor()
+	switch {
+	case m.leads() && hasFollower:
 		r.requested = true
-		if err := r.conn.Cluster.MoveLeader(ctx, due[0].Member, successor.ID); err != nil {
+		if err := r.conn.Cluster.MoveLeader(ctx, m.Member, successor.ID); err != nil {
 			return nil, false, r.failed(err)
 		}
 		r.result.NewLeader = successor.name()
-		r.Log.Info("moved the leadership", zap.String("from", due[0].name()), zap.String("to", successor.name()))
+		r.Log.Info("moved the leadership", zap.String("from", m.name()), zap.String("to", successor.name()))
 		return nil, false, nil
 	case !hasFollower:
 		r.Log.Warn("the cluster has only one voter, so it answers no request until the defragmentation ends")
 	}
-	m := due[0]
 	return &step{"the defragmentation of " + m.name(), func(ctx context.Context) *exit.Error { return r.defragment(ctx, m) }}, true, nil
 }
 
+// checkNoStream delays the defragmentation of a member that is sending a snapshot. etcd would block all
+// requests, and then wait for the end of that stream.
+func (r *run) checkNoStream(ctx context.Context, m member) *exit.Error {
+	activity, err := r.conn.Cluster.ActivityOf(ctx, m.Member)
+	if err != nil {
+		r.Log.Debug("cannot tell whether a member is sending a snapshot", zap.String("name", m.name()), zap.Error(err))
+	}
+	if !activity.SendsSnapshot {
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonDefragDelayed, Msg: m.name() + " is sending a snapshot, so it cannot be defragmented yet",
+		Hints: []string{"let the backup or the joining member finish, or raise --timeout", "if a backup hangs, stop it"},
+	}
+}
+
 // plan fills in the result of a dry run.
-func (r *run) plan(s survey) {
+func (r *run) plan(s survey) *exit.Error {
+	due := r.due(s)
+	if len(due) > 0 {
+		if refusal := r.checkDisk(s, due[0]); refusal != nil {
+			return refusal
+		}
+		r.warnOfCrash(due[0])
+	}
 	if r.Compact {
 		r.result.Compacted = s.leader().status.Revision
 	}
-	for _, m := range r.due(s) {
+	for _, m := range due {
 		row := r.result.member(m.ID)
 		row.Outcome, row.SizeAfter = WouldDefragment, m.status.DBSizeInUse
 		if successor, ok := s.successor(); ok && m.leads() {
 			r.result.NewLeader = successor.name()
 		}
+	}
+	return nil
+}
+
+// warnOfCrash warns if a member's release of etcd does not survive a failed defragmentation.
+func (r *run) warnOfCrash(m member) {
+	if crashesOnFailure(m.status.Version) && r.firstTime(crashingRelease) {
+		exit.Message{
+			Msg:   m.name() + " runs etcd " + m.status.Version + ", which crashes if its disk fills up during a defragmentation",
+			Hints: []string{"upgrade to etcd 3.4.35, 3.5.17 or later"},
+		}.Warn(r.Log)
 	}
 }
 
@@ -290,17 +357,25 @@ func (r *run) compact(ctx context.Context, s survey) *exit.Error {
 }
 
 func (r *run) defragment(ctx context.Context, m member) *exit.Error {
+	r.warnOfCrash(m)
 	began := time.Now()
 	if err := r.conn.Cluster.Defragment(ctx, m.Member); err != nil {
 		refusal := r.failed(err)
 		if refusal.Status != exit.Config {
-			refusal.Reason, refusal.Msg = exit.ReasonDefragFailed, "the defragmentation of "+m.name()+" failed, so no other member is touched"
-			refusal.Hints = []string{"read the log of " + m.name() + ", and check that its disk has room for a second copy of the database"}
+			refusal.Reason = exit.ReasonDefragFailed
+			refusal.Msg = "the defragmentation of " + m.name() + " failed, so no other member is touched"
+			refusal.Note = "After a failure, etcd leaves its partial copy member/snap/" + partialCopies + " in the data directory."
+			refusal.Hints = []string{
+				"read the log of " + m.name() + ", and check that its disk has room for a second copy of the database",
+				"if that log shows the failure, free the space: delete member/snap/" + partialCopies + " there, or restart " + m.name(),
+			}
 		}
 		return refusal
 	}
-	took, row := time.Since(began).Round(time.Millisecond), r.result.member(m.ID)
-	row.Outcome, row.Seconds = Defragmented, took.Seconds()
+	took := time.Since(began).Round(time.Millisecond)
+	row := r.result.member(m.ID)
+	row.Outcome = Defragmented
+	row.Seconds = took.Seconds()
 	r.Log.Info("defragmented a member", zap.String("name", m.name()), zap.Duration("took", took))
 	return nil
 }

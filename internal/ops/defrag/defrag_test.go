@@ -11,6 +11,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
@@ -157,7 +159,7 @@ func TestStopsEarly(t *testing.T) {
 
 	c.during = func(context.Context, etcdclient.Member) error { return errors.New("no space left on device") }
 	_, err := Run(t.Context(), o)
-	clustertest.WantRefusal(t, err, exit.Unusable, "defrag-failed", "no space left", c.order[0])
+	clustertest.WantRefusal(t, err, exit.Unusable, "defrag-failed", "no space left", "delete member/snap/db.tmp.*", "restart "+c.order[0])
 	c.wantNoLock()
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -223,5 +225,79 @@ func TestAlarmStaysWhileFull(t *testing.T) {
 	clustertest.WantRefusal(t, err, exit.Unusable, "quota-full", "--compact")
 	if len(c.servers[0].Server.Alarms()) == 0 {
 		t.Error("the alarm was disarmed")
+	}
+}
+
+// The test of a write must count against the quota without changing a key.
+func TestWriteCountsAgainstTheQuota(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	client, err := etcdclient.Open(c.urls, etcdclient.Access{})
+	must(t, err)
+	defer client.Close()
+	list, err := client.List(t.Context())
+	must(t, err)
+	revision := c.revision()
+	must(t, client.TestWrite(t.Context(), list.Members[0], 3<<20)) // above both limits for a request
+	if c.revision() != revision {
+		t.Error("a key was written")
+	}
+	for c.servers[0].Server.Backend().Size() < quota-largestWrite {
+		must(t, c.put("key"))
+		c.servers[0].Server.Backend().ForceCommit() // the size grows only with a commit
+	}
+	if err := client.TestWrite(t.Context(), list.Members[0], largestWrite); !errors.Is(err, etcdclient.ErrNoSpace) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// This test is not parallel, because all servers in one process share their metrics.
+func TestWaitsForAnotherToolsSnapshot(t *testing.T) {
+	c := startCluster(t, 1)
+	c.writeHistory()
+	// A small, fixed window keeps the stream open until it is read.
+	tool, err := clientv3.New(clientv3.Config{
+		Endpoints: c.urls, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithInitialWindowSize(64 << 10)},
+	})
+	must(t, err)
+	defer tool.Close()
+	c.servers[0].Server.Backend().ForceCommit()
+	streaming, endStream := context.WithCancel(t.Context())
+	defer endStream()
+	stream, err := tool.SnapshotWithVersion(streaming)
+	must(t, err)
+	defer stream.Snapshot.Close()
+
+	o := c.options()
+	o.MinFree = 0
+	waited := false
+	o.OnWait = func(w progress.Wait) {
+		if strings.Contains(w.Cause, "is sending a snapshot") {
+			waited = true
+			endStream()
+		}
+	}
+	c.during = func(context.Context, etcdclient.Member) error {
+		if !waited {
+			return errors.New("the snapshot stream is open")
+		}
+		return nil
+	}
+	_, err = Run(t.Context(), o)
+	must(t, err)
+}
+
+func TestReadDisk(t *testing.T) {
+	t.Parallel()
+	etcd := startCluster(t, 1).servers[0]
+	disk, err := ReadDisk(etcd.Config().Dir, "")
+	must(t, err)
+	if disk.ClusterID != etcd.Server.Cluster().ID() || disk.MemberID != etcd.Server.MemberID() || disk.Free <= 0 {
+		t.Errorf("got %+v", disk)
+	}
+	for _, dir := range []string{"", t.TempDir()} {
+		if _, err := ReadDisk(dir, ""); err == nil {
+			t.Errorf("%q has no member", dir)
+		}
 	}
 }

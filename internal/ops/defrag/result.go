@@ -14,7 +14,7 @@ const (
 	Defragmented    Outcome = "defragmented"
 	Skipped         Outcome = "skipped" // it is a learner, or has too little free space
 	WouldDefragment Outcome = "would be defragmented"
-	NotDefragmented Outcome = "not defragmented" // the run failed first; the last request may still take effect
+	NotDefragmented Outcome = "not defragmented" // it was left out, or the run failed; the last request may still take effect
 )
 
 // Member is the result for one member. Its sizes are those of the database file, in bytes.

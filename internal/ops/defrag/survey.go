@@ -16,6 +16,8 @@ type member struct {
 	etcdclient.Member
 	status etcdclient.Status
 	err    error
+	// leftOut marks an unhealthy voter that the run does not wait for.
+	leftOut bool
 }
 
 func (m member) name() string { return cmp.Or(m.Name, m.ID.String()) }
@@ -37,7 +39,7 @@ func takeSurvey(ctx context.Context, cluster Cluster, list etcdclient.List) surv
 	var s survey
 	for _, m := range list.Members {
 		status, err := cluster.StatusOf(ctx, m)
-		s = append(s, member{m, status, err})
+		s = append(s, member{Member: m, status: status, err: err})
 	}
 	slices.SortFunc(s, func(x, y member) int { return cmp.Compare(x.ID, y.ID) })
 	// In a busy cluster, a member that was asked before the leader only seems to be behind.
@@ -50,8 +52,9 @@ func takeSurvey(ctx context.Context, cluster Cluster, list etcdclient.List) surv
 	return s
 }
 
+// voters returns the voters that take part in the run.
 func (s survey) voters() survey {
-	return slices.DeleteFunc(slices.Clone(s), func(m member) bool { return m.IsLearner })
+	return slices.DeleteFunc(slices.Clone(s), func(m member) bool { return m.IsLearner || m.leftOut })
 }
 
 // leader returns the zero member if no member reports that it leads.
@@ -138,14 +141,32 @@ func (s survey) problem(m member) string {
 	return ""
 }
 
+// unhealthyVoters returns the voters that have a problem.
+func (s survey) unhealthyVoters() survey {
+	return slices.DeleteFunc(s.voters(), func(m member) bool { return s.problem(m) == "" })
+}
+
+// problems describes each unhealthy voter.
+func (s survey) problems() []string {
+	var details []string
+	for _, m := range s.unhealthyVoters() {
+		details = append(details, exit.Detail(m.name(), s.problem(m)))
+	}
+	return details
+}
+
+// hasQuorum reports whether the leader is healthy, and the healthy voters are a quorum.
+func (s survey) hasQuorum() bool {
+	voters := len(s.voters())
+	return s.problem(s.leader()) == "" && voters-len(s.unhealthyVoters()) >= etcdclient.Quorum(voters)
+}
+
+// full reports whether the leader has a NOSPACE alarm. A member that is cut off may report an old one.
+func (s survey) full() bool { return len(survey{s.leader()}.spaceAlarms()) > 0 }
+
 // unhealthy returns nil if every voter is healthy.
 func (s survey) unhealthy() *exit.Error {
-	var details []string
-	for _, m := range s.voters() {
-		if problem := s.problem(m); problem != "" {
-			details = append(details, exit.Detail(m.name(), problem))
-		}
-	}
+	details := s.problems()
 	if len(details) == 0 {
 		return nil
 	}
