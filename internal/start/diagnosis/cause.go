@@ -152,10 +152,12 @@ func (f *Facts) voterAlarm() exit.Message {
 	if about, listed := f.Join.List.ByID(alarm.Member); listed {
 		m.Details = []string{exit.Detail("raised for", f.memberName(about))}
 	}
-	m.Hints = []string{"replace the member whose data is corrupt, then run:"}
 	if alarm.Kind == etcdclient.NoSpace {
-		m.Hints = []string{"compact and defragment the members, or raise their quota-backend-bytes, then run:"}
+		m.Hints = []string{"raise quota-backend-bytes and run etcdctl alarm disarm, or discard the history of all keys with:"}
+		m.Commands = []string{f.Commands.FreeQuota(f.Join.Endpoints)}
+		return m
 	}
+	m.Hints = []string{"replace the member whose data is corrupt, then run:"}
 	m.Commands = []string{f.Commands.Etcdctl(f.Join.Endpoints) + " alarm disarm"}
 	return m
 }

@@ -43,7 +43,7 @@ func TestReplacementUnderAlarm(t *testing.T) {
 	}})
 	out := decision.Outcome{Rule: decision.RuleUnhealthy, Status: exit.Disagree}
 	for _, text := range []string{f.Wait(out).Cause, exit.Describe(f.Refusal(out)).Text()} {
-		if !strings.Contains(text, "NOSPACE alarm") || !strings.Contains(text, "alarm disarm") || strings.Contains(text, "memberID") {
+		if !strings.Contains(text, "NOSPACE alarm") || !strings.Contains(text, "defrag --compact") || strings.Contains(text, "memberID") {
 			t.Error(text)
 		}
 	}
