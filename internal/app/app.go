@@ -60,6 +60,8 @@ type app struct {
 	secrets  redact.Secrets // Out, Err, the log and the report are filtered by them
 	command  string         // the name of the running command
 
+	warnedOfObjections bool
+
 	onHost        bool              // the configuration comes from ConfigDir
 	hostVariables map[string]string // those variables in Environ that come from there
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/user"
 	"path/filepath"
 	"strconv"
@@ -21,21 +22,66 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// etcdConfig reads etcd's configuration as etcd would. command is the etcd command line that
-// will be run; its flags count like flags of this program.
-func (a *app) etcdConfig(c *cli.Context, command []string) (*etcdconf.Config, error) {
-	if err := a.checkVariables(c); err != nil {
-		return nil, err
-	}
+// readEtcd reads etcd's configuration as etcd would. command is the etcd command line that will be run,
+// or nil. Its flags count like flags of this program. readEtcd fails only for a file that cannot be
+// read. The caller decides what the result's Objections mean.
+func (a *app) readEtcd(c *cli.Context, command []string) (*etcdconf.Config, error) {
+	objections := a.checkVariables(c)
 	file, flags, err := etcdSettings(c, command)
+	objections.Add(etcdconf.Fatal, err)
+	etcd, err := etcdconf.Read(file, flags, a.Environ)
+	if err != nil {
+		return nil, cmp.Or(objections.Refusal(etcdconf.Misleading), err) // such as quotes around the file's name
+	}
+	etcd.Objections = append(objections, etcd.Objections...)
+	a.dataDir = etcd.DataDir
+	a.walDir = etcd.WALDir
+	return etcd, nil
+}
+
+// strictEtcdConfig is readEtcd for a command with which people check a configuration.
+func (a *app) strictEtcdConfig(c *cli.Context) (*etcdconf.Config, error) {
+	etcd, err := a.readEtcd(c, nil)
 	if err != nil {
 		return nil, err
 	}
-	etcd, err := etcdconf.Load(file, flags, a.Environ)
-	if err == nil {
-		a.dataDir, a.walDir = etcd.DataDir, etcd.WALDir
+	return etcd, etcd.Objections.Refusal(etcdconf.Harmless)
+}
+
+// etcdConfig is readEtcd for a command that works on this node's member and does not start it. A mistake
+// that etcd tolerates is a warning, unless it may be the reason why the data directory has no member.
+func (a *app) etcdConfig(c *cli.Context, command []string) (*etcdconf.Config, error) {
+	etcd, err := a.readEtcd(c, command)
+	if err != nil {
+		return nil, err
 	}
-	return etcd, err
+	least := etcdconf.Misleading
+	if hasEntry(etcd.DataDir, "member") {
+		least = etcdconf.Fatal
+	}
+	if err := etcd.Objections.Refusal(least); err != nil {
+		return nil, err
+	}
+	a.warnOfObjections(etcd)
+	return etcd, nil
+}
+
+// warnOfObjections turns the objections to a configuration into warnings, once in a run.
+func (a *app) warnOfObjections(etcd *etcdconf.Config) {
+	if !a.warnedOfObjections {
+		for _, objection := range etcd.Objections {
+			objection.Warning().Warn(a.log)
+		}
+	}
+	a.warnedOfObjections = true
+	etcd.Objections = nil
+	etcd.IgnoredDataDir = ""
+}
+
+// hasEntry reports whether a directory is known to contain a name.
+func hasEntry(dir, name string) bool {
+	_, err := os.Lstat(filepath.Join(dir, name))
+	return err == nil
 }
 
 // etcdSettings returns etcd's configuration file and flags, from its command line and from this one.
@@ -49,9 +95,18 @@ func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdco
 	return cmp.Or(c.String("config-file"), file), flags, err
 }
 
-// nodeConfig is readNode for a command that needs a complete answer from a discovery source.
+// nodeConfig is completeNode with the configuration of etcdConfig.
 func (a *app) nodeConfig(c *cli.Context) (agent.Node, error) {
-	node, err := a.readNode(c, nil)
+	etcd, err := a.etcdConfig(c, nil)
+	if err != nil {
+		return agent.Node{}, err
+	}
+	return a.completeNode(c, etcd)
+}
+
+// completeNode is readNode for a command that needs a complete answer from a discovery source.
+func (a *app) completeNode(c *cli.Context, etcd *etcdconf.Config) (agent.Node, error) {
+	node, err := a.readNode(c, etcd, nil)
 	// On a host, the size may be only in a unit. The size of a running cluster is its own.
 	if err == nil && (c.Bool("rebirth") || !a.onHost && !node.Discovery.FromInitialCluster()) {
 		err = checkSize(node)
@@ -82,16 +137,13 @@ func noSource(etcd *etcdconf.Config) error {
 	return usageWithHints("no discovery source", "set --discovery-srv DOMAIN, --discovery URL, or etcd's initial-cluster")
 }
 
-// readNode reads etcd's configuration and the settings of discovery. It reads no password.
-func (a *app) readNode(c *cli.Context, command []string) (agent.Node, error) {
-	etcd, err := a.etcdConfig(c, command)
-	if err != nil {
-		return agent.Node{}, err
-	}
+// readNode adds the settings of discovery to etcd's configuration. It reads no password.
+func (a *app) readNode(c *cli.Context, etcd *etcdconf.Config, command []string) (agent.Node, error) {
 	node := agent.Node{
 		Etcd: etcd, Timeout: c.Duration("timeout"), Log: a.log, OnWait: a.progress.Show, Commands: a.repairCommands(c, etcd, command),
 	}
 	node.Commands.Access, _ = a.accessSettings(c, etcd) // only for printed commands; whoever connects reports the error
+	var err error
 	node.Discovery, err = a.discoveryOptions(c, etcd)
 	if node.Timeout < 0 {
 		err = errors.Join(err, fmt.Errorf("--timeout %s is negative; 0 means no limit", node.Timeout))
@@ -116,7 +168,12 @@ func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.O
 		o.Source = "srv://" + etcd.DiscoverySRV
 	default:
 		members, err := etcd.EffectiveMembers()
-		o.Source, o.List, o.Size, errs = "initial-cluster", members, cmp.Or(o.Size, len(members)), append(errs, err)
+		if err != nil { // it is among the objections, and a member with data needs no list
+			members = []seed.Member{etcd.EffectiveSelf()}
+		}
+		o.Source = "initial-cluster"
+		o.List = members
+		o.Size = cmp.Or(o.Size, len(members))
 	}
 	if o.Size < 0 {
 		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", o.Size))
@@ -146,13 +203,9 @@ func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.O
 
 // initConfig reads the settings of init and exec. command is etcd's command line, or nil for init.
 // A member with data needs neither those of a join nor those of a restore, so the agent decides what
-// a problem with them means.
-func (a *app) initConfig(c *cli.Context, command []string) (cfg agent.Config, err error) {
-	a.openOutputs(c, command)
-	cfg.Node, err = a.readNode(c, command)
-	if cfg.Etcd == nil {
-		return cfg, err
-	}
+// a problem with them means. It also decides about the objections to etcd's configuration.
+func (a *app) initConfig(c *cli.Context, etcd *etcdconf.Config, command []string) (cfg agent.Config, err error) {
+	cfg.Node, err = a.readNode(c, etcd, command)
 	a.metrics.certificates = cfg.Etcd.Certificates
 	cfg.Report, cfg.EtcdVersion = a.report, c.String("etcd-version")
 	cfg.Handoff = handoff.Options{EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self")}

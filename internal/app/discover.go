@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 )
@@ -30,12 +31,17 @@ writes nothing. It waits for this node to appear only if --timeout is set.
 }
 
 func (a *app) runDiscover(c *cli.Context) error {
-	if a.namesNoData(c) { // the loader requires a data-dir, discovery does not
-		if err := c.Set("data-dir", "."); err != nil {
-			return err
-		}
+	etcd, err := a.readEtcd(c, nil)
+	if err != nil {
+		return err
 	}
-	node, err := a.nodeConfig(c)
+	if etcd.File == "" { // discovery needs no data directory
+		etcd.AcceptNameless()
+	}
+	if err := etcd.Objections.Refusal(etcdconf.Harmless); err != nil {
+		return err
+	}
+	node, err := a.completeNode(c, etcd)
 	if err != nil {
 		return err
 	}
@@ -67,11 +73,6 @@ func (a *app) runDiscover(c *cli.Context) error {
 		t.row(mark, p.Name, strings.Join(addrs, ","), strings.Join(p.PeerURLs, ","), strings.Join(p.ClientURLs, ","))
 	}
 	return cmp.Or(t.print(), selfErr)
-}
-
-// namesNoData reports that neither a configuration file nor a data directory is given.
-func (a *app) namesNoData(c *cli.Context) bool {
-	return c.String("config-file")+c.String("data-dir")+a.lookupEnv("ETCD_CONFIG_FILE")+a.lookupEnv("ETCD_DATA_DIR") == ""
 }
 
 // probed is what one peer just answered.

@@ -63,20 +63,23 @@ func (a *app) runExec(c *cli.Context) error {
 	if flag := misplaced(command[1:]); flag != "" {
 		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
 	}
-	file, flags, _ := etcdSettings(c, command) // CheckCommand has read them
-	_, etcdsOwn, _ := etcdconf.ExecFlags(command)
-	switch stock := etcdconf.Glance(file, flags, a.Environ); {
-	case c.String("discovery") != "" || stock.HasSRV:
-	case stock.Unmanaged != "" && len(flags) == len(etcdsOwn) && c.String("config-file") == "": // otherwise etcd would lack settings
+	etcd, err := a.readEtcd(c, command)
+	if err == nil && startsUnchecked(c, etcd) {
 		exit.Message{
-			Msg:  "etcd starts unchecked, because etcdinit cannot manage a member with " + stock.Unmanaged,
+			Msg:  "etcd starts unchecked, because etcdinit cannot manage a member with " + etcd.Unmanaged(),
 			Note: "There is no check for a lost disk or for damaged or foreign data, no replacement and no restore.",
 		}.Warn(a.log)
 		return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
-	case stock.Nameless:
-		a.Environ = append([]string{"ETCD_NAME=" + etcdconf.DefaultName}, a.Environ...)
 	}
-	cfg, err := a.initConfig(c, command)
+	a.openOutputs(c, command)
+	if err != nil {
+		return err
+	}
+	if etcd.Nameless() && etcd.File == "" && !hasSource(c, etcd) { // plain "etcd" works, too
+		etcd.AcceptNameless()
+		etcd.Name = etcdconf.DefaultName
+	}
+	cfg, err := a.initConfig(c, etcd, command)
 	if err != nil {
 		return err
 	}
@@ -111,6 +114,23 @@ func (a *app) runExec(c *cli.Context) error {
 	a.metrics.result = r
 	a.endMetrics(exit.Done, "")
 	return a.become(c.Context, cfg, r, path, command)
+}
+
+// hasSource reports whether a discovery source is set.
+func hasSource(c *cli.Context, etcd *etcdconf.Config) bool {
+	return c.String("discovery") != "" || etcd.DiscoverySRV != ""
+}
+
+// startsUnchecked reports whether etcd gets its command line as it is, because the member cannot be
+// managed.
+func startsUnchecked(c *cli.Context, etcd *etcdconf.Config) bool {
+	return etcd.Unmanaged() != "" && !hasSource(c, etcd) && !hasEtcdFlags(c)
+}
+
+// hasEtcdFlags reports whether settings of etcd are given before "--". etcd gets those only by a handoff.
+func hasEtcdFlags(c *cli.Context) bool {
+	file, flags, _ := etcdSettings(c, nil)
+	return file != "" || len(flags) > 0
 }
 
 // misplaced returns the first flag of this program among etcd's arguments, or "". It skips

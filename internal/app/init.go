@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
@@ -56,7 +57,12 @@ Exit statuses (retry after 30 to 34; the others need an operator):
 }
 
 func (a *app) runInit(c *cli.Context) error {
-	cfg, err := a.initConfig(c, nil)
+	a.openOutputs(c, nil)
+	etcd, err := a.readEtcd(c, nil)
+	if err != nil {
+		return err
+	}
+	cfg, err := a.initConfig(c, etcd, nil)
 	if err != nil {
 		return err
 	}
@@ -69,7 +75,9 @@ func (a *app) runInit(c *cli.Context) error {
 	}
 	a.progress.Clear()
 	a.metrics.result = r
-	if unreported := a.writeReport(r); unreported != nil {
+	if unreported := a.writeReport(r); unreported != nil && r.Action == agent.Kept {
+		a.log.Warn("etcd can start without the report", zap.Error(unreported))
+	} else if unreported != nil {
 		return &exit.Error{
 			Status: exit.Of(unreported), Reason: exit.ReasonOf(unreported), Err: unreported,
 			Details: []string{exit.Detail("result", r.Message)}, Note: "Everything else is done. The next run continues from there.",

@@ -71,7 +71,7 @@ discovery source, it checks only the directory itself.
 }
 
 func (a *app) runVerify(c *cli.Context) error {
-	etcd, err := a.etcdConfig(c, nil)
+	etcd, err := a.strictEtcdConfig(c)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (a *app) runVerify(c *cli.Context) error {
 		err = diagnosis.Startable(state)
 	default:
 		var node agent.Node
-		if node, err = a.nodeConfig(c); err == nil {
+		if node, err = a.completeNode(c, etcd); err == nil {
 			node.Commands.Rerun = nil // it is unknown here how the service is started
 			_, err = agent.Check(c.Context, node, state)
 		}

@@ -131,9 +131,10 @@ func (a *app) warnOfUnknownVariables(c *cli.Context) {
 	}
 }
 
-// checkVariables refuses a variable whose value includes quotes, and an unknown variable of
-// this program that is one letter off a known one.
-func (a *app) checkVariables(c *cli.Context) error {
+// checkVariables objects to a variable whose value includes quotes, and to an unknown variable of
+// this program that is one letter off a known one. A lost setting of this program is always misleading,
+// because it may be the discovery source, the restore or the volume marker.
+func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
 	const prefix = variablePrefix
 	var names []string
 	for _, f := range c.Command.Flags {
@@ -153,18 +154,24 @@ func (a *app) checkVariables(c *cli.Context) error {
 			continue
 		}
 		if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
-			return usageWithHints("the value of "+name+" includes quotes", "remove the quotes; docker run --env-file keeps them in the value")
+			severity := etcdconf.Misleading
+			if !ours {
+				severity = etcdconf.SeverityIfLost(name)
+			}
+			const hint = "remove the quotes; docker run --env-file keeps them in the value"
+			objections.Add(severity, usageWithHints("the value of "+name+" includes quotes", hint))
 		}
 		if !ours || slices.Contains(ofAnyCommand, given) || generatedVariable(name, value) {
 			continue
 		}
 		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && a.lookupEnv(theirs) == "" {
-			return usageWithHints("no such variable: "+name, "did you mean "+theirs+"?")
+			objections.Add(etcdconf.Misleading, usageWithHints("no such variable: "+name, "did you mean "+theirs+"?"))
+			continue
 		}
 		right := prefix + envName(suggest.Closest(given, names))
 		if right != prefix && right != name && a.lookupEnv(right) == "" {
-			return usageWithHints("no such variable: "+name, "did you mean "+right+"?")
+			objections.Add(etcdconf.Misleading, usageWithHints("no such variable: "+name, "did you mean "+right+"?"))
 		}
 	}
-	return nil
+	return objections
 }

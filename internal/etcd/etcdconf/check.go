@@ -1,7 +1,7 @@
 package etcdconf
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"net/netip"
@@ -14,17 +14,17 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// check refuses settings that can never work, whatever discovery finds.
-func (c *Config) check() error {
+// check objects to settings that are wrong whatever discovery finds.
+func (c *Config) check() {
 	for _, k := range refusedKeys() {
 		s, ok := c.settings[k.flag]
 		if !ok || s.value == "" {
 			continue
 		}
 		if v, err := k.canonical(s.value); err != nil {
-			return invalid(s.place, err)
+			c.Objections.Add(Fatal, invalid(s.place, err))
 		} else if k.kind != boolean || v == "true" {
-			return refused(k.flag, s)
+			c.Objections.Add(Misleading, refused(k.flag, s))
 		}
 	}
 	for _, bad := range []struct {
@@ -37,16 +37,18 @@ func (c *Config) check() error {
 		{"advertise-client-urls", checkHost(c.AdvertiseClients)},
 	} {
 		if bad.err != nil {
-			return invalid(c.place(bad.flag), bad.err)
+			c.Objections.Add(Fatal, invalid(c.place(bad.flag), bad.err))
 		}
 	}
 	if s := c.InitialClusterState; s != "" && s != "new" && s != "existing" {
-		return invalidf("%s: %q is neither new nor existing", c.place("initial-cluster-state"), s)
+		c.Objections.Add(Fatal, invalidf("%s: %q is neither new nor existing", c.place("initial-cluster-state"), s))
 	}
-	if _, err := c.InitialMembers(); err != nil {
-		return err
-	}
-	return cmp.Or(c.checkTiming(), c.checkTLS(), c.checkDirs())
+	_, listErr := c.InitialMembers()
+	c.Objections.Add(Misleading, listErr) // an etcd with data does not parse the list
+	c.Objections.Add(Fatal, c.checkTiming())
+	c.checkTLS()
+	c.Objections.Add(Tolerated, c.checkAdvertisedScheme())
+	c.checkDirs()
 }
 
 // warnOfWildcards warns of an advertised 0.0.0.0 or [::]. etcd starts with it, but on every other
@@ -66,22 +68,30 @@ func (c *Config) warnOfWildcards() {
 	}
 }
 
-// checkDirs refuses a missing data-dir, and a path that a shell should have expanded.
-func (c *Config) checkDirs() error {
-	if c.DataDir == "" {
-		const why = "etcd would use NAME.etcd in its working directory, and the name is not known yet"
+// checkDirs objects to a missing data-dir, and to a path that a shell should have expanded.
+func (c *Config) checkDirs() {
+	if c.DefaultDataDir && c.Name == "" {
+		const why = "etcd uses NAME.etcd in its working directory, which is default.etcd without a name"
+		c.nameless = withHint(invalidf("no data directory given"), "give --data-dir, ETCD_DATA_DIR or --config-file", why)
 		if c.File != "" {
-			return withHint(invalidf("%s has no data-dir", c.File), "add data-dir", why)
+			c.nameless = withHint(invalidf("%s has no data-dir", c.File), "add data-dir", why)
 		}
-		return withHint(invalidf("no data directory given"), "give --data-dir, ETCD_DATA_DIR or --config-file", why)
+		c.Objections.Add(Misleading, c.nameless)
 	}
 	for _, dir := range []struct{ flag, path string }{{"data-dir", c.DataDir}, {"wal-dir", c.WALDir}} {
 		if what := unexpanded(dir.path); what != "" {
-			return withHint(invalidf("%s is %s, with %s that no shell expands", c.place(dir.flag), dir.path, what),
-				"write the final path", "etcd would make a directory with exactly this name")
+			cause := invalidf("%s is %s, with %s that no shell expands", c.place(dir.flag), dir.path, what)
+			c.Objections.Add(Misleading, withHint(cause, "write the final path", "etcd uses a directory with exactly this name"))
 		}
 	}
-	return nil
+}
+
+// Nameless reports whether neither a name nor a data directory is given. DataDir is then default.etcd.
+func (c *Config) Nameless() bool { return c.nameless != nil }
+
+// AcceptNameless withdraws the objection to a Nameless configuration.
+func (c *Config) AcceptNameless() {
+	c.Objections = slices.DeleteFunc(c.Objections, func(o Objection) bool { return errors.Is(o.Err, c.nameless) })
 }
 
 // Settings that are checked although etcdinit does not use them. Flags and variables have them in any
@@ -148,7 +158,7 @@ func unexpanded(path string) string {
 
 // checkTLS compares the URLs' schemes with the TLS sections: etcd ignores a certificate if the
 // URL is http, and the scheme is part of the hash that makes a member ID.
-func (c *Config) checkTLS() error {
+func (c *Config) checkTLS() {
 	for _, side := range []struct {
 		tls    TLS
 		prefix string
@@ -164,21 +174,26 @@ func (c *Config) checkTLS() error {
 			if side.tls.CertFile == "" {
 				have, missing = keyFile, cert
 			}
-			return withHint(invalidf("TLS needs both a certificate and a key"), "set both, or neither",
-				c.place(have)+" is given", c.called(missing)+" is not")
+			severity := Fatal
+			if side.flag == "listen-client-urls" && !slices.ContainsFunc(side.listen, secure) {
+				severity = Tolerated // etcd never opens these files
+			}
+			c.Objections.Add(severity, withHint(invalidf("TLS needs both a certificate and a key"), "set both, or neither",
+				c.place(have)+" is given", c.called(missing)+" is not"))
+			continue
 		}
 		for _, u := range side.listen {
 			if secure(u) && !side.tls.Enabled() {
-				return withHint(invalidf("%s: %q is https, but TLS is not configured", c.place(side.flag), u), "configure TLS, or use http",
-					fmt.Sprintf("there is no %s and %s (nor %s)", c.called(cert), c.called(keyFile), c.called(side.prefix+"auto-tls")))
+				cause := invalidf("%s: %q is https, but TLS is not configured", c.place(side.flag), u)
+				c.Objections.Add(Fatal, withHint(cause, "configure TLS, or use http",
+					fmt.Sprintf("there is no %s and %s (nor %s)", c.called(cert), c.called(keyFile), c.called(side.prefix+"auto-tls"))))
 			}
 			if side.flag == "listen-peer-urls" && plain(u) && side.tls.Enabled() {
-				return withHint(invalidf("%s: %q is http, so etcd would ignore the certificate", c.place(side.flag), u),
-					"make it https", c.tlsPlace()+" configures TLS for peers")
+				cause := invalidf("%s: %q is http, so etcd would ignore the certificate", c.place(side.flag), u)
+				c.Objections.Add(Tolerated, withHint(cause, "make it https", c.tlsPlace()+" configures TLS for peers"))
 			}
 		}
 	}
-	return c.checkAdvertisedScheme()
 }
 
 // tlsPlace is the setting that makes the peers use https.
@@ -224,7 +239,7 @@ func (c *Config) CheckListen(size int, self ...netip.Addr) error {
 		return nil
 	}
 	if len(c.ListenPeerURLs) == 0 {
-		return withHint(invalidf("listen-peer-urls is absent, so etcd listens on %s", defaultPeerURL),
+		return withHint(invalidf("listen-peer-urls is absent, so etcd listens on %s", DefaultPeerURL),
 			"set it, for example to "+c.exampleListen(), fmt.Sprintf("the other %d members cannot reach it there", size-1))
 	}
 	for _, l := range c.PeerListeners() {
@@ -394,7 +409,8 @@ func describePeers(peers []seed.Member) string {
 // refused reports why a setting of refusedKeys cannot be used.
 func refused(flag string, s setting) error {
 	if flag == "force-new-cluster" {
-		return withHint(invalidf("%s: it makes each member a separate cluster", s.place), "remove it")
+		return withHint(invalidf("%s: it makes each member a separate cluster", s.place), "remove it, and recover a lost quorum with etcdinit rescue",
+			"etcdinit never passes this setting on to a member that it manages")
 	}
 	return withHint(invalidf("%s: etcd's discovery service cannot be used with etcdinit", s.place),
 		"remove its settings and use discovery-srv, or --discovery with another source",

@@ -4,8 +4,8 @@
 // etcd can be configured in two ways and never mixes them. With a configuration file
 // (--config-file, otherwise ETCD_CONFIG_FILE), only the file's keys count: etcd silently ignores
 // other flags and ETCD_* variables. Without one, a flag overrides its variable, and an empty
-// variable counts as missing. Load follows the same rules. But if etcd would ignore a
-// different value, Load refuses it and names both places.
+// variable counts as missing. Read follows the same rules, and refuses no setting. It collects the
+// mistakes that it finds as objections, and the caller decides what they mean.
 package etcdconf
 
 import (
@@ -54,11 +54,16 @@ type Config struct {
 	MaxLearners                         int
 	// DefaultDataDir means that DataDir is etcd's default, NAME.etcd.
 	DefaultDataDir bool
+	// IgnoredDataDir is the value of ETCD_DATA_DIR if etcd ignores it for the file's other directory.
+	IgnoredDataDir string
+	// Objections are the mistakes in the configuration. A value that etcd cannot parse is absent above.
+	Objections Objections
 	// Warnings are about values that some minors of etcd read differently, or not at all.
 	Warnings []string
 
 	doc      []byte             // the configuration file as it was read
 	settings map[string]setting // by flag name: every etcd setting that was given
+	nameless error              // the objection that neither a name nor a data-dir is given, or nil
 }
 
 // Handoff has the settings that etcd still needs when its directory is seeded. They come from
@@ -73,6 +78,8 @@ type Handoff struct {
 	InitialCluster string
 	// Bootstraps means that this etcd takes part in a bootstrap that stock members have begun.
 	Bootstraps bool
+	// Restart means that the member has data, so no setting of etcd makes the handoff fail.
+	Restart bool
 	// ListenPeerURLs and ListenClientURLs are set by --listen-self only.
 	ListenPeerURLs, ListenClientURLs []string
 }

@@ -15,58 +15,77 @@ type argument struct {
 }
 
 // arguments finds etcd's flags in a command line whose first word is etcd, by the rules of
-// Go's flag package: one dash or two, up to the first word that is not a flag.
-func arguments(args []string) ([]argument, error) {
-	known := allKeys()
-	var all []argument
-	for i := 1; i < len(args); {
+// Go's flag package: one dash or two, up to the first word that is not a flag. rest is the part
+// that it cannot parse.
+func arguments(args []string) (all []argument, rest []string) {
+	i := min(1, len(args))
+	for i < len(args) {
 		word := args[i]
 		if len(word) < 2 || word[0] != '-' || word == "--" {
 			break
 		}
 		name, value, given := strings.Cut(strings.TrimPrefix(word[1:], "-"), "=")
 		a := argument{Flag: Flag{name, value}, first: i, last: i + 1}
+		k, known := allKeys()[name]
+		known = known || name == "config-file"
+		hasNext := i+1 < len(args)
 		switch {
 		case given:
-		case known[name].kind == boolean && known[name].flag != "", slices.Contains([]string{"version", "help", "h"}, name):
+		case k.kind == boolean, slices.Contains([]string{"version", "help", "h"}, name):
 			a.Value = "true"
-		case i+1 < len(args):
-			a.Value, a.last = args[i+1], i+2
+		case !known && (!hasNext || strings.HasPrefix(args[i+1], "-")): // a newer etcd may have this boolean flag
+			a.Value = "true"
+		case hasNext:
+			a.Value = args[i+1]
+			a.last = i + 2
 		default:
-			return nil, invalidf("etcd's command line: flag --%s has no value", name)
+			return all, args[i:]
 		}
 		all = append(all, a)
 		i = a.last
 	}
-	return all, nil
+	return all, args[i:]
 }
 
 // CheckCommand refuses the command line of a wrapper that starts etcd: the settings for etcd would
-// go to the wrapper. Such a command line has words that are not flags, or one-letter
-// flags, which etcd does not have.
+// go to the wrapper. Such a command line does not begin with a flag of etcd, and has words that are not
+// flags, or one-letter flags.
 func CheckCommand(args []string) error {
-	all, err := arguments(args)
-	end, strange := min(1, len(args)), ""
-	for _, a := range all {
-		end = a.last
-		if len(a.Name) == 1 && a.Name != "h" {
-			strange = "-" + a.Name
+	all, rest := arguments(args)
+	if len(all) > 0 {
+		if _, known := allKeys()[all[0].Name]; known || all[0].Name == "config-file" {
+			return nil
 		}
 	}
-	if end < len(args) {
-		strange = args[end]
+	foreign := ""
+	for _, a := range all {
+		if len(a.Name) == 1 && a.Name != "h" && a.Name != "v" { // etcd accepts -v, and ignores it
+			foreign = "-" + a.Name
+		}
 	}
-	if err != nil || strange == "" {
-		return err
+	if len(rest) > 0 {
+		foreign = rest[0]
+	}
+	if foreign == "" {
+		return nil
+	}
+	return unparsed(args[0], foreign)
+}
+
+// unparsed is the error for a word of a command line at which etcd would exit.
+func unparsed(program, word string) error {
+	if strings.HasPrefix(word, "--") && word != "--" {
+		return invalidf("etcd's command line: flag %s has no value", word)
 	}
 	return withHint(invalidf("the command after -- must be etcd with its flags"),
-		fmt.Sprintf("if %s starts etcd, put it in front of etcdinit", args[0]), fmt.Sprintf("%q is not a flag of etcd", strange))
+		fmt.Sprintf("if %s starts etcd, put it in front of etcdinit", program), fmt.Sprintf("%q is not a flag of etcd", word))
 }
 
 // ExecFlags reads an etcd command line (args[0] is etcd itself): its configuration file, and
-// the flags that etcd knows.
+// the flags that etcd knows. The error is for a word at which etcd would exit. The results then have
+// the flags before that word.
 func ExecFlags(args []string) (file string, flags []Flag, err error) {
-	all, err := arguments(args)
+	all, rest := arguments(args)
 	known := allKeys()
 	for _, a := range all {
 		if a.Name == "config-file" {
@@ -75,46 +94,53 @@ func ExecFlags(args []string) (file string, flags []Flag, err error) {
 			flags = append(flags, a.Flag)
 		}
 	}
+	if len(rest) > 0 && !slices.Equal(rest, []string{"--"}) {
+		err = unparsed(args[0], rest[0])
+	}
 	return file, flags, err
 }
 
 // ExecArgs changes an etcd command line (args[0] is etcd itself) for the handoff. If there is
 // a resolved configuration file, it replaces the command's own file. A flag with the same
 // value as the handoff is removed, because etcd exits if a flag and a variable set the same
-// thing. A flag with another value is an error, because it would override the handoff.
+// thing. A flag with another value is an error, except at a restart, where it is removed, too.
 func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
-	all, err := arguments(args)
-	if err != nil {
-		return nil, err
-	}
+	all, rest := arguments(args)
 	want := h.settled()
-	end := min(1, len(args))
-	out := slices.Clone(args[:end])
+	out := slices.Clone(args[:min(1, len(args))])
 	for i, a := range all {
-		end = a.last
 		value, ours := want[a.Name]
 		if a.Name == "config-file" {
-			ours, value, a.Value = resolved != "", "", ""
+			ours = resolved != ""
 		}
 		if !ours && !strings.HasPrefix(a.Name, "discovery-") {
 			out = append(out, args[a.first:a.last]...)
 			continue
 		}
-		// These are replaced as in a file. There is a warning for the name, and etcdinit has used the lists.
-		replaced := slices.Contains([]string{"name", "initial-cluster-state", "initial-cluster", "discovery-srv", "discovery-srv-name"}, a.Name)
-		narrowed := a.Name == "listen-peer-urls" || a.Name == "listen-client-urls" // requested by --listen-self
+		if h.Restart || !ours || overrides(a.Name) {
+			continue
+		}
 		// Of a repeated flag, etcd takes the last.
 		overridden := slices.ContainsFunc(all[i+1:], func(later argument) bool { return later.Name == a.Name })
 		if same, err := sameSetting(a.Flag, value); err != nil {
 			return nil, err
-		} else if !same && ours && !narrowed && !replaced && !overridden {
+		} else if !same && !overridden {
 			return nil, contradiction(a.Flag, value)
 		}
 	}
 	if resolved != "" {
 		out = append(out, "--config-file="+resolved)
 	}
-	return append(out, args[end:]...), nil
+	return append(out, rest...), nil
+}
+
+// overrides reports whether the handoff replaces a flag without an error, as it does in a file.
+func overrides(flag string) bool {
+	return slices.Contains([]string{
+		"config-file", "name", "initial-cluster-state", "initial-cluster",
+		"discovery-srv", "discovery-srv-name", "discovery-fallback", "discovery-proxy",
+		"listen-peer-urls", "listen-client-urls", // the handoff has these only with --listen-self
+	}, flag)
 }
 
 func sameSetting(f Flag, value string) (bool, error) {
@@ -151,11 +177,9 @@ func contradiction(f Flag, value string) error {
 // was written to; it is needed if etcd has a configuration file, here or in its own command
 // line or environment.
 func (c *Config) Exec(h Handoff, args, environ []string, resolved string) (argv, env []string, err error) {
-	named, _, err := ExecFlags(args)
+	named, _, _ := ExecFlags(args) // etcd itself reports a word that it cannot parse
 	named = cmp.Or(named, lookup(environ)["ETCD_CONFIG_FILE"])
 	switch {
-	case err != nil:
-		return nil, nil, err
 	case named != "" && named != c.File:
 		return nil, nil, withHint(invalidf("etcd would read another configuration file than etcdinit"),
 			"name the same file, or none, in etcd's command line and in ETCD_CONFIG_FILE",
@@ -181,7 +205,7 @@ func (c *Config) Exec(h Handoff, args, environ []string, resolved string) (argv,
 // variable if etcd's command line has the flag: etcd exits on both.
 func (c *Config) passFlags(h Handoff, argv, env []string) []string {
 	settled := h.settled()
-	all, _ := arguments(argv) // ExecArgs has read them
+	all, _ := arguments(argv)
 	for _, a := range all {
 		settled[a.Name] = a.Value
 		env = without(env, variable(a.Name))

@@ -39,9 +39,11 @@ type document struct {
 	spelled  map[string]string          // keys as written in the file
 	raw      map[string]json.RawMessage // the values by path, as etcd's parser reads them
 	warnings []string
+
+	objections Objections
 }
 
-// parseFile parses etcd's configuration file and checks its keys. path is only for messages.
+// parseFile parses etcd's configuration file. path is only for messages.
 func parseFile(path string, data []byte) (*document, error) {
 	d := &document{
 		path: path, lines: map[string]int{}, null: map[string]bool{},
@@ -53,15 +55,12 @@ func parseFile(path string, data []byte) (*document, error) {
 	}
 	d.root = root
 	if top := d.mapping(); top != nil {
-		if err := d.index("", top); err != nil {
-			return nil, err
-		}
+		d.index("", top)
 	}
 	if err = d.flatten("", text); err != nil {
 		return nil, invalid(path, err)
 	}
-	err = d.checkKeys()
-	return d, err
+	return d, nil
 }
 
 // flatten stores the values of a section and of its subsections. To etcd, upper and lower case
@@ -86,16 +85,13 @@ func (d *document) flatten(prefix string, text json.RawMessage) error {
 	return nil
 }
 
-// values are the file's values by flag name, only of the settings that matter here.
-func (d *document) values() map[string]string {
-	values := map[string]string{}
-	for _, k := range readKeys() {
-		values[k.flag] = ""
-		if raw, ok := d.raw[k.yamlPath()]; ok {
-			values[k.flag] = textOf(raw)
-		}
+// value is the file's value of a setting, or "".
+func (d *document) value(k key) string {
+	raw, ok := d.raw[k.yamlPath()]
+	if !ok {
+		return ""
 	}
-	return values
+	return textOf(raw)
 }
 
 // textOf is a value of the file in the form of a flag's value.
@@ -121,33 +117,39 @@ func (d *document) mapping() *yamlv3.Node {
 	return top
 }
 
-// index stores each key's line, and refuses a key that occurs twice: etcd would silently use
-// one of the two. To etcd, upper and lower case are the same.
-func (d *document) index(prefix string, m *yamlv3.Node) error {
+// index stores each key's line, and objects to a key that occurs twice: etcd silently uses one of
+// the two. To etcd, upper and lower case are the same.
+func (d *document) index(prefix string, m *yamlv3.Node) {
 	spelled := map[string]string{}
 	for i := 0; i+1 < len(m.Content); i += 2 {
 		k, v := m.Content[i], m.Content[i+1]
 		name := prefix + strings.ToLower(k.Value)
-		if name, found := invisibleIn(k.Value); found && isKeyName(strings.TrimSpace(visible(k.Value))) {
-			return withHint(invalidf("%s:%d: key %+q contains %s", d.path, k.Line, k.Value, name), "type the line again; etcd ignores this key")
-		}
-		if first, twice := d.lines[name]; twice && k.Tag != "!!merge" {
-			if spelled[name] != k.Value {
-				return invalidf("%s:%d: key %q is the same as %q in line %d: etcd ignores upper and lower case",
-					d.path, k.Line, k.Value, spelled[name], first)
+		if character, found := invisibleIn(k.Value); found {
+			if meant := strings.TrimSpace(visible(k.Value)); isKeyName(meant) {
+				cause := invalidf("%s:%d: key %+q contains %s", d.path, k.Line, k.Value, character)
+				d.objections.Add(SeverityIfLost(prefix+meant), withHint(cause, "type the line again; etcd ignores this key"))
 			}
-			return invalidf("%s:%d: key %q occurs twice, first in line %d", d.path, k.Line, k.Value, first)
 		}
-		d.lines[name], spelled[name] = k.Line, k.Value
-		d.null[name], d.anchored[name] = v.ShortTag() == "!!null", v.Anchor != ""
+		if earlier, twice := spelled[name]; twice && k.Tag != "!!merge" {
+			d.objections.Add(SeverityIfLost(name), d.duplicate(k, earlier, d.lines[name]))
+		}
+		spelled[name] = k.Value
+		d.lines[name] = k.Line
+		d.null[name] = v.ShortTag() == "!!null"
+		d.anchored[name] = v.Anchor != ""
 		d.spelled[name] = k.Value
 		if v.Kind == yamlv3.MappingNode {
-			if err := d.index(name+".", v); err != nil {
-				return err
-			}
+			d.index(name+".", v)
 		}
 	}
-	return nil
+}
+
+// duplicate describes a key that an earlier line has, too.
+func (d *document) duplicate(k *yamlv3.Node, earlier string, line int) error {
+	if earlier != k.Value {
+		return invalidf("%s:%d: key %q is the same as %q in line %d: etcd ignores upper and lower case", d.path, k.Line, k.Value, earlier, line)
+	}
+	return invalidf("%s:%d: key %q occurs twice, first in line %d", d.path, k.Line, k.Value, line)
 }
 
 // has reports whether the file itself has the key, with a value.

@@ -95,8 +95,8 @@ func TestExecFlags(t *testing.T) {
 		{"boolean with a value", "etcd --peer-auto-tls=false --name a", "", []Flag{{"peer-auto-tls", "false"}, {"name", "a"}}},
 		{"file", "etcd --config-file /e.yaml", "/e.yaml", nil},
 		{"file with one dash", "etcd -config-file=/e.yaml", "/e.yaml", nil},
-		{"a word ends flags", "etcd gateway start --name a", "", nil},
-		{"two dashes end flags", "etcd --name a -- --data-dir /d", "", []Flag{{"name", "a"}}},
+		{"two dashes at the end", "etcd --name a --", "", []Flag{{"name", "a"}}},
+		{"an unknown flag without a value", "etcd --future --name a -v", "", []Flag{{"name", "a"}}},
 		{"flags that etcd may know one day", "etcd --future x --name a", "", []Flag{{"name", "a"}}},
 		{"a value that looks like a flag", "etcd --name --data-dir", "", []Flag{{"name", "--data-dir"}}},
 	}
@@ -108,8 +108,15 @@ func TestExecFlags(t *testing.T) {
 			}
 		})
 	}
-	if _, _, err := ExecFlags([]string{"etcd", "--name"}); err == nil || !strings.Contains(err.Error(), "--name") {
-		t.Errorf("a flag without a value: %v", err)
+	for args, want := range map[string]string{
+		"etcd --name a --data-dir":       "--data-dir has no value",
+		"etcd --name a -- --data-dir /d": `"--" is not a flag`,
+		"etcd --name a b --data-dir /d":  `"b" is not a flag`,
+	} {
+		_, got, err := ExecFlags(strings.Fields(args))
+		if err == nil || !strings.Contains(err.Error(), want) || !slices.Equal(got, []Flag{{"name", "a"}}) {
+			t.Errorf("%s: got %v, %v", args, got, err)
+		}
 	}
 }
 
@@ -242,7 +249,6 @@ func TestExecRefuses(t *testing.T) {
 			[]string{"--initial-advertise-peer-urls", "other.example.org", "etcd-0.example.org"},
 		},
 		{"malformed", "", "etcd --initial-advertise-peer-urls=here", "", nil, []string{"--initial-advertise-peer-urls", "http://host:port"}},
-		{"no value", "", "etcd --name", "", nil, []string{"--name"}},
 		{"another file", "/e.yaml", "etcd --config-file /f.yaml", "/run/e.yaml", nil, []string{"/e.yaml", "/f.yaml"}},
 		{"another file in variable", "", "etcd", "", []string{"ETCD_CONFIG_FILE=/f.yaml"}, []string{"none", "/f.yaml"}},
 		{"no resolved file", "/e.yaml", "etcd", "", nil, []string{"/e.yaml", "--config-out"}},

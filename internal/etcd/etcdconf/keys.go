@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
+	"go.etcd.io/etcd/client/pkg/v3/types"
 )
 
 // kind is the type of a value for etcd.
@@ -244,11 +245,11 @@ func (k key) fallback() string {
 	}
 	return map[string]string{
 		"name":                        "default",
-		"listen-peer-urls":            defaultPeerURL,
+		"listen-peer-urls":            DefaultPeerURL,
 		"listen-client-urls":          defaultClientURL,
-		"initial-advertise-peer-urls": defaultPeerURL,
+		"initial-advertise-peer-urls": DefaultPeerURL,
 		"advertise-client-urls":       defaultClientURL,
-		"initial-cluster":             "default=" + defaultPeerURL,
+		"initial-cluster":             "default=" + DefaultPeerURL,
 		"initial-cluster-token":       defaultToken,
 		"initial-cluster-state":       "new",
 		"max-learners":                "1",
@@ -319,6 +320,35 @@ func (k key) checkText(value string) error {
 		return invalidf("%q is neither simple nor jwt,sign-method=…,pub-key=…", value)
 	}
 	return nil
+}
+
+// read stores a value in its field of Config. URLs that etcd accepts are stored even if there is an
+// error, because etcd will use them.
+func (k key) read(c *Config, value string) error {
+	canonical, err := k.canonical(value)
+	if err == nil {
+		k.set(c, canonical)
+	} else if accepted, ok := k.etcdURLs(value); ok {
+		k.set(c, accepted)
+	}
+	return err
+}
+
+// etcdURLs parses a list of URLs with etcd's own parser, which accepts more than canonical does.
+func (k key) etcdURLs(value string) (canonical string, ok bool) {
+	if k.kind != urls {
+		return "", false
+	}
+	parsed, err := types.NewURLs(strings.Split(value, ","))
+	return parsed.String(), err == nil
+}
+
+// severityOf is the severity of a value that canonical refuses.
+func (k key) severityOf(value string) Severity {
+	if _, ok := k.etcdURLs(value); ok {
+		return Tolerated
+	}
+	return Fatal
 }
 
 // set stores a canonical value in its field of Config.

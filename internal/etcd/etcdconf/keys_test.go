@@ -22,6 +22,10 @@ func verdict(t *testing.T, line string) (refused, warned bool, text string) {
 	if err != nil {
 		return true, false, err.Error()
 	}
+	d.checkKeys()
+	if err := d.objections.Refusal(Harmless); err != nil {
+		return true, false, err.Error()
+	}
 	return false, len(d.warnings) > 0, strings.Join(d.warnings, "; ")
 }
 

@@ -12,32 +12,40 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// Load reads etcd's configuration as etcd itself would: from the file that a flag or
-// ETCD_CONFIG_FILE names, otherwise from the flags and ETCD_* variables. Its errors are
-// *exit.Error.
-func Load(file string, flags []Flag, environ []string) (*Config, error) {
+// Read reads etcd's configuration as etcd itself would: from the file that a flag or
+// ETCD_CONFIG_FILE names, otherwise from the flags and ETCD_* variables. It fails only if that file
+// cannot be read or is not YAML. Every other mistake is in the result's Objections.
+func Read(file string, flags []Flag, environ []string) (*Config, error) {
 	env := lookup(environ)
-	file = cmp.Or(file, env["ETCD_CONFIG_FILE"])
-	given, err := givenSettings(flags, env)
-	if err != nil {
-		return nil, err
+	c := &Config{File: cmp.Or(file, env["ETCD_CONFIG_FILE"]), settings: map[string]setting{}}
+	given := c.givenSettings(flags, env)
+	if c.File == "" {
+		c.checkVariableNames(env)
+		c.fromSettings(given)
+	} else {
+		if err := c.fromFile(); err != nil {
+			return nil, err
+		}
+		c.checkIgnored(given)
 	}
-	c := &Config{File: file, settings: map[string]setting{}}
-	if file != "" {
-		err = c.fromFile(given)
-	} else if err = misspelt(env); err == nil {
-		err = c.fromSettings(given)
+	if c.DataDir == "" {
+		c.DefaultDataDir = true
+		c.DataDir = cmp.Or(c.Name, DefaultName) + ".etcd"
 	}
-	if err != nil {
-		return nil, err
-	}
-	if c.DefaultDataDir = c.DataDir == "" && c.Name != ""; c.DefaultDataDir {
-		c.DataDir = c.Name + ".etcd"
-	}
-	if err := c.check(); err != nil {
-		return nil, err
-	}
+	c.check()
 	c.warnOfWildcards()
+	return c, nil
+}
+
+// Load is Read for a caller that accepts no mistake. Its errors are *exit.Error.
+func Load(file string, flags []Flag, environ []string) (*Config, error) {
+	c, err := Read(file, flags, environ)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Objections.Refusal(Harmless); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 
@@ -55,14 +63,15 @@ func lookup(environ []string) map[string]string {
 }
 
 // givenSettings has the values of each setting by flag name: the flag's first, then the
-// variable's. A flag that etcd does not have is refused.
-func givenSettings(flags []Flag, env map[string]string) (map[string][]setting, error) {
+// variable's.
+func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][]setting {
 	given := map[string][]setting{}
 	known := allKeys()
 	for _, f := range flags {
 		k, ok := known[f.Name]
 		if !ok {
-			return nil, invalidf("flag --%s: etcd has no such flag", f.Name)
+			c.Objections.Add(Fatal, invalidf("flag --%s: etcd has no such flag", f.Name))
+			continue
 		}
 		if k.kind == boolean && f.Value == "" {
 			f.Value = "true"
@@ -74,12 +83,12 @@ func givenSettings(flags []Flag, env map[string]string) (map[string][]setting, e
 			given[name] = append(given[name], setting{v, "variable " + variable(name)})
 		}
 	}
-	return given, nil
+	return given
 }
 
-// misspelt refuses an unknown variable that is one letter off a known one, unless the known
-// one is set, too.
-func misspelt(env map[string]string) error {
+// checkVariableNames objects to an unknown variable that is one letter off a known one, unless the
+// known one is set, too.
+func (c *Config) checkVariableNames(env map[string]string) {
 	known := allKeys()
 	names := append(slices.DeleteFunc(sortedKeys(known), func(name string) bool { return strings.HasPrefix(name, "!") }), "config-file")
 	for _, name := range sortedKeys(env) {
@@ -90,7 +99,8 @@ func misspelt(env map[string]string) error {
 		flag := strings.ToLower(strings.ReplaceAll(given, "_", "-"))
 		if flag == "ca-file" || flag == "peer-ca-file" { // their names in etcd 2
 			if right := strings.Replace(flag, "ca-file", "trusted-ca-file", 1); env[variable(right)] == "" {
-				return withHint(invalidf("variable %s: etcd 3 does not know it and ignores it", name), "its name is "+variable(right)+" now")
+				cause := invalidf("variable %s: etcd 3 does not know it and ignores it", name)
+				c.Objections.Add(Tolerated, withHint(cause, "its name is "+variable(right)+" now"))
 			}
 			continue
 		}
@@ -98,14 +108,14 @@ func misspelt(env map[string]string) error {
 			continue
 		}
 		if right := suggest.Closest(flag, names); right != "" && env[variable(right)] == "" {
-			return withHint(invalidf("variable %s: etcd does not know it and ignores it", name), "did you mean "+variable(right)+"?")
+			cause := invalidf("variable %s: etcd does not know it and ignores it", name)
+			c.Objections.Add(SeverityIfLost(right), withHint(cause, "did you mean "+variable(right)+"?"))
 		}
 	}
-	return nil
 }
 
 // fromSettings reads flags and variables: a flag overrides its variable.
-func (c *Config) fromSettings(given map[string][]setting) error {
+func (c *Config) fromSettings(given map[string][]setting) {
 	for _, name := range sortedKeys(given) {
 		s := given[name][0]
 		if s.value == "" && name != "initial-cluster-token" {
@@ -117,7 +127,7 @@ func (c *Config) fromSettings(given map[string][]setting) error {
 			continue
 		}
 		if _, err := k.canonical(s.value); err != nil && k.everywhere() {
-			return invalid(s.place, err)
+			c.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
 		} else if err != nil {
 			c.Warnings = append(c.Warnings, s.place+": "+err.Error()+k.refusedBy())
 		}
@@ -127,17 +137,14 @@ func (c *Config) fromSettings(given map[string][]setting) error {
 		if !ok {
 			continue
 		}
-		value, err := k.canonical(s.value)
-		if err != nil {
-			return invalid(s.place, err)
+		if err := k.read(c, s.value); err != nil {
+			c.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
 		}
-		k.set(c, value)
 	}
-	return nil
 }
 
-// fromFile reads only the file's keys, and refuses different values in flags and variables.
-func (c *Config) fromFile(given map[string][]setting) error {
+// fromFile reads the file's keys.
+func (c *Config) fromFile() error {
 	data, err := smallfile.ReadUpTo(c.File, maxFileSize)
 	if err != nil {
 		return invalid("read etcd's configuration file", err)
@@ -146,25 +153,21 @@ func (c *Config) fromFile(given map[string][]setting) error {
 	if err != nil {
 		return err
 	}
+	d.checkKeys()
 	c.doc = data
 	c.Warnings = d.warnings
-	values := d.values()
+	c.Objections = append(c.Objections, d.objections...)
 	for _, k := range readKeys() {
-		value := values[k.flag]
-		if k.kind == integer && value == "0" || k.kind == boolean && value == "false" {
+		value := d.value(k)
+		if (k.kind == integer && value == "0") || (k.kind == boolean && value == "false") {
 			value = "" // treated as absent
 		}
 		if value == "" && !d.has(k.yamlPath()) {
 			continue
 		}
-		place := d.place(k.yamlPath())
-		canonical, err := k.canonical(value)
-		if err != nil {
-			return invalid(place, err)
-		}
-		c.settings[k.flag] = setting{value, place}
+		c.settings[k.flag] = setting{value, d.place(k.yamlPath())}
 		if k.value != nil {
-			k.set(c, canonical)
+			_ = k.read(c, value) // checkKeys has objected to a wrong value
 		}
 	}
 	for path, k := range fileKeys() {
@@ -172,41 +175,58 @@ func (c *Config) fromFile(given map[string][]setting) error {
 			c.settings[k.flag] = setting{textOf(raw), d.place(path)}
 		}
 	}
-	return c.compare(given)
-}
-
-// compare refuses a flag or variable that etcd would ignore because of the file, unless it has
-// the file's value (or etcd's default if the key is missing).
-func (c *Config) compare(given map[string][]setting) error {
-	for _, k := range readKeys() {
-		for _, g := range given[k.flag] {
-			want, err := k.canonical(g.value)
-			if err != nil {
-				return invalid(g.place, err)
-			}
-			s, inFile := c.settings[k.flag]
-			if !inFile || s.value == "" && k.flag != "initial-cluster-token" {
-				if want == k.fallback() || want == "" {
-					continue
-				}
-				if k.path == "-" {
-					return withHint(ignoredByFile(g), "remove it, or configure etcd without a file", c.File+" can have no key for it")
-				}
-				return withHint(ignoredByFile(g), "put it into the file, or remove it", c.File+" has no "+k.yamlPath())
-			}
-			have, err := k.canonical(s.value)
-			if err != nil {
-				return invalid(s.place, err)
-			}
-			if want != have && (!k.isPath() || filepath.Clean(want) != filepath.Clean(have)) {
-				return withHint(ignoredByFile(g), "make them equal, or remove one", fmt.Sprintf("%s is %q", s.place, s.value))
-			}
-		}
+	if raw, given := d.raw["proxy"]; given { // etcd's main program reads this key, not its package embed
+		c.settings["proxy"] = setting{textOf(raw), d.place("proxy")}
 	}
 	return nil
 }
 
-// ignoredByFile is the refusal of a flag or variable that has no effect.
+// checkIgnored objects to each flag and variable that etcd ignores because of the file.
+func (c *Config) checkIgnored(given map[string][]setting) {
+	for _, k := range readKeys() {
+		for _, g := range given[k.flag] {
+			err := c.compare(k, g)
+			if err == nil {
+				continue
+			}
+			severity := SeverityIfLost(k.flag)
+			switch g.place { // Debian's unit always sets these two
+			case "variable ETCD_NAME":
+				severity = Harmless
+			case "variable ETCD_DATA_DIR":
+				severity = Harmless
+				c.IgnoredDataDir = g.value
+			}
+			c.Objections.Add(severity, err)
+		}
+	}
+}
+
+// compare returns an error unless an ignored setting has the file's value, or etcd's default if the
+// key is missing.
+func (c *Config) compare(k key, ignored setting) error {
+	want, err := k.canonical(ignored.value)
+	if err != nil {
+		return invalid(ignored.place, err)
+	}
+	s, inFile := c.settings[k.flag]
+	if !inFile || (s.value == "" && k.flag != "initial-cluster-token") {
+		switch {
+		case want == k.fallback() || want == "":
+			return nil
+		case k.path == "-":
+			return withHint(ignoredByFile(ignored), "remove it, or configure etcd without a file", c.File+" can have no key for it")
+		}
+		return withHint(ignoredByFile(ignored), "put it into the file, or remove it", c.File+" has no "+k.yamlPath())
+	}
+	have, _ := k.canonical(s.value) // a wrong value in the file has its own objection
+	if want == have || (k.isPath() && filepath.Clean(want) == filepath.Clean(have)) {
+		return nil
+	}
+	return withHint(ignoredByFile(ignored), "make them equal, or remove one", fmt.Sprintf("%s is %q", s.place, s.value))
+}
+
+// ignoredByFile is the objection to a flag or variable that has no effect.
 func ignoredByFile(s setting) *exit.Error {
 	e := invalidf("with a configuration file, etcd ignores %s", s.place)
 	e.Details = []string{fmt.Sprintf("%s is %q", s.place, s.value)}

@@ -21,20 +21,27 @@ type Launch struct {
 	ConfigOut bool
 }
 
-// CheckVersion reports the problems that are known before discovery: what Exec or Resolved would
-// refuse for every member, a flag that this etcd lacks, and a setting that it would not read
-// from a file. version is that of the etcd that will run, or "" if it is unknown. A problem that
-// depends on an unknown version is a warning.
+// CheckVersion finds the problems that are known before discovery. version is that of the etcd that
+// will run, or "" if it is unknown. A problem that depends on an unknown version is a warning.
+//
+// It adds an objection for a flag that this etcd lacks, and for a setting that the handoff cannot
+// replace. The error is for a launch in which etcd would get other settings than the given ones.
 func (c *Config) CheckVersion(version string, l Launch) (warnings []string, err error) {
 	if len(l.Command) > 0 {
-		if _, _, err := c.Exec(Handoff{}, l.Command, l.Environ, os.DevNull); err != nil {
+		if _, _, err := c.Exec(Handoff{Restart: true}, l.Command, l.Environ, os.DevNull); err != nil {
 			return nil, err
+		}
+		if c.Objections.Refusal(Misleading) == nil { // otherwise it could repeat an objection in other words
+			_, err := ExecArgs(Handoff{}, l.Command, os.DevNull)
+			c.Objections.Add(Misleading, err)
 		}
 	}
-	if l.ConfigOut || len(l.Command) > 0 && c.File != "" {
-		if _, err := c.Resolved(Handoff{}); err != nil {
+	if l.ConfigOut || (len(l.Command) > 0 && c.File != "") {
+		_, err := c.Resolved(Handoff{})
+		if err != nil && c.File == "" {
 			return nil, err
 		}
+		c.Objections.Add(Misleading, err)
 	}
 	v := &versionCheck{Config: c, version: version}
 	v.minor, _ = Minor(version)
@@ -42,15 +49,15 @@ func (c *Config) CheckVersion(version string, l Launch) (warnings []string, err 
 		v.patch, err = strconv.Atoi(strings.TrimSuffix(parts[2], strings.TrimLeft(parts[2], digits)))
 		v.patchKnown = err == nil
 	}
-	if err := v.checkFlags(l.Command); err != nil {
-		return nil, err
-	}
+	c.Objections.Add(Fatal, v.checkFlags(l.Command))
 	if c.File != "" {
-		err = v.checkOwnFile()
+		c.Objections.Add(Fatal, v.checkOwnFile())
 	} else if l.ConfigOut {
-		err = v.checkFileFromFlags()
+		if err := v.checkFileFromFlags(); err != nil {
+			return nil, err
+		}
 	}
-	return v.warnings, err
+	return v.warnings, nil
 }
 
 // versionCheck compares a configuration with one release of etcd.
@@ -81,10 +88,7 @@ func (v *versionCheck) checkFlags(command []string) error {
 	if v.minor < oldestMinor || v.minor > NewestMinor {
 		return nil
 	}
-	all, err := arguments(command)
-	if err != nil {
-		return err
-	}
+	all, _ := arguments(command)
 	for _, a := range all {
 		k := allKeys()[a.Name]
 		switch {

@@ -1,6 +1,7 @@
 package etcdconf
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -39,6 +40,7 @@ func TestCheckVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 		warnings, err := c.CheckVersion(tt.version, Launch{Command: strings.Fields(tt.command), ConfigOut: tt.command == ""})
+		err = cmp.Or(err, c.Objections.Refusal(Harmless))
 		if (err != nil) != (tt.refusal != "") || !strings.Contains(fmt.Sprint(err), tt.refusal) ||
 			(len(warnings) > 0) != (tt.warning != "") || !strings.Contains(fmt.Sprint(warnings), tt.warning) {
 			t.Errorf("%+v: got %q, %v", tt, warnings, err)

@@ -14,7 +14,18 @@ import (
 // Resolved is the configuration file plus the handoff. Comments and other keys stay;
 // initial-cluster and the discovery keys are removed. Without a configuration file it is made
 // from the flags and variables.
+//
+// A merge key or an alias can make a file impossible to change. At a restart, the result is then the
+// file as it is, because etcd needs no handoff to open its data.
 func (c *Config) Resolved(h Handoff) ([]byte, error) {
+	out, err := c.resolve(h)
+	if err != nil && h.Restart && c.File != "" && !c.enabled("force-new-cluster") {
+		return c.doc, nil
+	}
+	return out, err
+}
+
+func (c *Config) resolve(h Handoff) ([]byte, error) {
 	d, err := c.document()
 	if err != nil {
 		return nil, err
@@ -31,11 +42,11 @@ func (c *Config) Resolved(h Handoff) ([]byte, error) {
 	if d.null["peer-transport-security"] {
 		remove(top, func(name string) bool { return name == "peer-transport-security" })
 	}
-	have := d.values()
-	have["initial-cluster"] = "" // it was just removed
 	for _, f := range h.flags() {
-		if !hasValue(f.Name, have[f.Name], f.Value) { // otherwise it stays as its author wrote it
-			set(top, scalar(f.Value), f.Name)
+		k := allKeys()[f.Name]
+		removed := f.Name == "initial-cluster"
+		if removed || !hasValue(f.Name, d.value(k), f.Value) { // otherwise it stays as its author wrote it
+			set(top, k.node(f.Value), f.Name)
 		}
 	}
 	out, err := encode(d.root)
@@ -51,17 +62,17 @@ func checkResolved(path string, h Handoff, out []byte) error {
 	if err != nil {
 		return err
 	}
-	got := d.values()
+	got := func(flag string) string { return d.value(allKeys()[flag]) }
 	for _, f := range h.flags() {
-		if !hasValue(f.Name, got[f.Name], f.Value) {
+		if !hasValue(f.Name, got(f.Name), f.Value) {
 			return withHint(invalidf("%s: %s cannot be changed", path, f.Name), "write the key without an alias or a merge",
-				"the file sets "+strconv.Quote(got[f.Name]), "this member needs "+strconv.Quote(f.Value))
+				"the file sets "+strconv.Quote(got(f.Name)), "this member needs "+strconv.Quote(f.Value))
 		}
 	}
 	for _, flag := range []string{
 		"initial-cluster", "discovery", "discovery-srv", "discovery-srv-name", "discovery-endpoints", "discovery-token", "discovery-config",
 	} {
-		if got[flag] != "" && h.settled()[flag] == "" {
+		if got(flag) != "" && h.settled()[flag] == "" {
 			return withHint(invalidf("%s: %s comes from a merge key (<<), so it cannot be removed", path, flag),
 				"write the keys without a merge")
 		}
@@ -194,15 +205,22 @@ const (
 	digits  = "0123456789"
 )
 
-// set sets the value of name, and replaces an existing one.
+// set sets the value of name. It replaces every existing one, because a key may occur twice.
 func set(m, value *yamlv3.Node, name string) {
+	replaced := false
 	for i := 0; i+1 < len(m.Content); i += 2 {
 		if strings.EqualFold(m.Content[i].Value, name) {
 			old := m.Content[i+1]
-			value.HeadComment, value.LineComment, value.FootComment = old.HeadComment, old.LineComment, old.FootComment
-			m.Content[i+1] = value
-			return
+			node := *value
+			node.HeadComment = old.HeadComment
+			node.LineComment = old.LineComment
+			node.FootComment = old.FootComment
+			m.Content[i+1] = &node
+			replaced = true
 		}
+	}
+	if replaced {
+		return
 	}
 	k := &yamlv3.Node{Kind: yamlv3.ScalarNode, Value: name}
 	if m.Style&yamlv3.FlowStyle != 0 && value.Kind == yamlv3.ScalarNode { // JSON, most likely

@@ -10,7 +10,6 @@ import (
 	"go.etcd.io/etcd/pkg/v3/netutil"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
-	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -33,7 +32,7 @@ func (c *Config) EffectiveSelf() seed.Member {
 	if len(self.PeerURLs) > 0 {
 		return self
 	}
-	self.PeerURLs = []string{defaultPeerURL}
+	self.PeerURLs = []string{DefaultPeerURL}
 	if l := c.PeerListeners(); len(l) > 0 && l[0].Host == netip.IPv4Unspecified().String() {
 		if host, err := netutil.GetDefaultHost(); err == nil && host != "" {
 			self.PeerURLs = []string{c.PeerTLS.Scheme() + "://" + hosturl.Join(host, l[0].Port)}
@@ -59,60 +58,38 @@ func StartsNoMember(args []string) bool {
 	if len(args) > 1 && (args[1] == "gateway" || args[1] == "grpc-proxy") {
 		return true
 	}
-	all, _ := arguments(args) // CheckCommand reports the error
+	all, _ := arguments(args)
 	return slices.ContainsFunc(all, func(a argument) bool {
 		on, _ := strconv.ParseBool(a.Value)
 		return a.Name == "help" || a.Name == "h" || a.Name == "version" && on
 	})
 }
 
-// Survey is what etcd's settings show before any of them is checked.
-type Survey struct {
-	HasSRV bool // discovery-srv is set
-	// Nameless means that flags and variables give neither a name nor a data directory.
-	Nameless bool
-	// Unmanaged names a setting with which etcdinit cannot prepare the member, or is "".
-	Unmanaged string
-}
-
-// Glance reads the settings that Load would read, and refuses none of them.
-func Glance(file string, flags []Flag, environ []string) Survey {
-	env, values := lookup(environ), map[string]string{}
-	if file = cmp.Or(file, env["ETCD_CONFIG_FILE"]); file != "" {
-		data, _ := smallfile.ReadUpTo(file, maxFileSize) // Load reports both errors
-		if d, _ := parseFile(file, data); d != nil {
-			values = d.values()
-		}
-	} else {
-		for _, k := range readKeys() {
-			values[k.flag] = env[variable(k.flag)]
-		}
-		for _, f := range flags {
-			values[f.Name] = f.Value
-		}
-	}
-	s := Survey{HasSRV: values["discovery-srv"] != "", Nameless: file == "" && values["name"]+values["data-dir"] == ""}
+// Unmanaged names a setting with which etcdinit cannot prepare the member, or returns "".
+func (c *Config) Unmanaged() string {
+	given := func(flag string) bool { return c.settings[flag].value != "" }
 	uses := func(match func(url string) bool, flags ...string) bool {
 		return slices.ContainsFunc(flags, func(flag string) bool {
-			return slices.ContainsFunc(strings.Split(values[flag], ","), match)
+			return slices.ContainsFunc(strings.Split(c.settings[flag].value, ","), match)
 		})
 	}
-	peerURLs := []string{"listen-peer-urls", "initial-advertise-peer-urls", "initial-cluster"}
-	autoTLS, _ := strconv.ParseBool(values["peer-auto-tls"])
-	switch forced, _ := strconv.ParseBool(values["force-new-cluster"]); {
-	case forced:
-		s.Unmanaged = "force-new-cluster"
-	case values["discovery"]+values["discovery-config"]+values["discovery-endpoints"]+values["discovery-token"] != "":
-		s.Unmanaged = "etcd's discovery service"
-	case uses(func(u string) bool { return strings.Contains(u, "unix://") || strings.Contains(u, "unixs://") }, peerURLs[1:]...):
-		s.Unmanaged = "a unix socket as a peer URL"
-	case (autoTLS || values["peer-cert-file"] != "") && uses(func(u string) bool { return strings.Contains(u, "http://") }, peerURLs...):
-		s.Unmanaged = "peer TLS and http peer URLs"
-	case uses(func(u string) bool {
+	socket := func(u string) bool { return strings.Contains(u, "unix:/") || strings.Contains(u, "unixs:/") }
+	http := func(u string) bool { return strings.Contains(u, "http://") }
+	portZero := func(u string) bool {
 		return strings.HasSuffix(strings.TrimSpace(u), ":0") && !strings.Contains(u, "unix")
-	},
-		append(peerURLs, "listen-client-urls", "advertise-client-urls")...):
-		s.Unmanaged = "port 0"
 	}
-	return s
+	peerURLs := []string{"listen-peer-urls", "initial-advertise-peer-urls", "initial-cluster"}
+	switch {
+	case c.enabled("force-new-cluster"):
+		return "force-new-cluster"
+	case slices.ContainsFunc([]string{"discovery", "discovery-config", "discovery-endpoints", "discovery-token"}, given):
+		return "etcd's discovery service"
+	case uses(socket, "initial-advertise-peer-urls", "initial-cluster"):
+		return "a unix socket as a peer URL"
+	case (c.PeerTLS.AutoTLS || c.PeerTLS.CertFile != "") && uses(http, peerURLs...):
+		return "peer TLS and http peer URLs"
+	case uses(portZero, append(peerURLs, "listen-client-urls", "advertise-client-urls")...):
+		return "port 0"
+	}
+	return ""
 }

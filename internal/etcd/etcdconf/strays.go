@@ -12,13 +12,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/suggest"
 )
 
-// hintSeparator separates the cause from the hint in the result of stray.
-const hintSeparator = "\n"
-
-// checkKeys compares every key of the file with the table. It refuses a value that etcd cannot
+// checkKeys compares every key of the file with the table. It objects to a value that etcd cannot
 // read, a key in the wrong place, and a key that is one letter off. etcd silently ignores the
 // last two. An unknown key is left alone: a newer etcd may know it.
-func (d *document) checkKeys() error {
+func (d *document) checkKeys() {
 	known := fileKeys()
 	paths := sortedKeys(d.raw)
 	slices.SortStableFunc(paths, func(a, b string) int { return d.lines[a] - d.lines[b] })
@@ -27,21 +24,15 @@ func (d *document) checkKeys() error {
 		outer := known[parent(path)]
 		switch {
 		case ok:
-			if err := d.checkValue(k, path); err != nil {
-				return err
-			}
+			d.checkValue(k, path)
 		case empty(d.raw[path]), path == "discovery-endpoints", path == "discovery-token":
 		case parent(path) == "" && !d.anchored[path], outer.kind == section && outer.flag == "":
-			if advice := d.stray(known, path); advice != "" {
-				cause, hint, found := strings.Cut(advice, hintSeparator)
-				if !found {
-					hint = "remove the key"
-				}
-				return withHint(invalidf("%s: %s", d.place(path), cause), hint)
+			if s := d.stray(known, path); s.cause != "" {
+				cause := invalidf("%s: %s", d.place(path), s.cause)
+				d.objections.Add(SeverityIfLost(s.meant), withHint(cause, cmp.Or(s.hint, "remove the key")))
 			}
 		}
 	}
-	return nil
 }
 
 // empty reports whether a value is empty. Such a value is harmless under any key.
@@ -49,28 +40,30 @@ func empty(raw json.RawMessage) bool {
 	return slices.Contains([]string{"null", `""`, "false", "{}", "[]"}, string(bytes.TrimSpace(raw)))
 }
 
-// checkValue refuses a value with which etcd does not start. If only some minors have the key,
+// checkValue objects to a value with which etcd does not start. If only some minors have the key,
 // the others start: then it is a warning, unless the key matters here.
-func (d *document) checkValue(k key, path string) error {
+func (d *document) checkValue(k key, path string) {
 	raw := d.raw[path]
 	msg := ""
+	severity := Fatal
 	if !k.kind.reads(raw) {
 		msg = k.kind.wants(raw)
 	} else if k.kind == text || k.kind == urls || k.kind == list {
 		if _, err := k.canonical(textOf(raw)); err != nil {
 			msg = err.Error()
+			severity = k.severityOf(textOf(raw))
 		}
 	}
 	if msg == "" {
-		return nil
+		return
 	}
 	msg = d.place(path) + ": " + msg
 	oneText := k.kind == list && bytes.HasPrefix(raw, []byte(`"`)) // etcd 3.4 ignores allowed-cn, whatever its value is
-	if k.everywhere() || k.value != nil && !oneText {
-		return invalidf("%s", msg)
+	if k.everywhere() || (k.value != nil && !oneText) {
+		d.objections.Add(severity, invalidf("%s", msg))
+		return
 	}
 	d.warnings = append(d.warnings, msg+k.refusedBy())
-	return nil
 }
 
 // everywhere reports whether each minor has the key.
@@ -118,50 +111,65 @@ func (k kind) wants(raw json.RawMessage) string {
 	return "etcd reads a whole number here, not a " + is
 }
 
-// stray reports which key an unknown key was probably meant to be; "" if it resembles none.
-func (d *document) stray(known map[string]key, path string) string {
+// strayKey describes a key that etcd ignores. The cause is "" if it resembles no known key.
+type strayKey struct {
+	cause, hint string
+	meant       string // the name of the key that was probably meant, or ""
+}
+
+// stray reports which key an unknown key was probably meant to be.
+func (d *document) stray(known map[string]key, path string) strayKey {
 	within, name := parent(path), leaf(path)
 	const ignored = "etcd does not know this key here and ignores it"
 	if right := nearest(known, within, d.spelled[path]); right != "" {
-		return ignored + hintSeparator + "did you mean " + right + "?"
+		return strayKey{cause: ignored, hint: "did you mean " + right + "?", meant: right}
 	}
 	if within == "" && (name == "ca-file" || name == "peer-ca-file") { // their names in etcd 2
 		name = strings.Replace(name, "ca-file", "trusted-ca-file", 1)
 	}
 	if rightful := places(known, within, name); len(rightful) > 0 {
-		return ignored + hintSeparator + "it belongs to " + strings.Join(rightful, " or to ")
+		return strayKey{cause: ignored, hint: "it belongs to " + strings.Join(rightful, " or to "), meant: name}
 	}
 	if strings.HasSuffix(name, "crl-file") {
-		return "it is only a flag of etcd, and with a configuration file etcd ignores flags"
+		return strayKey{cause: "it is only a flag of etcd, and with a configuration file etcd ignores flags"}
 	}
 	if strings.HasSuffix(within, "-transport-security") {
-		return ignored // TLS requirements must not get lost
+		return strayKey{cause: ignored} // TLS requirements must not get lost
 	}
 	if within == "" && !strings.HasPrefix(name, "x-") && bytes.HasPrefix(d.raw[path], []byte("{")) {
 		return d.buried(known, path)
 	}
-	return ""
+	return strayKey{}
 }
 
-// buried finds a known key of etcd in an unknown section.
-func (d *document) buried(known map[string]key, section string) string {
+// buried finds a known key of etcd in an unknown section. Of several, it prefers one whose loss is
+// misleading.
+func (d *document) buried(known map[string]key, section string) strayKey {
+	var first strayKey
 	for _, path := range sortedKeys(d.raw) {
 		if !strings.HasPrefix(path, section+".") || empty(d.raw[path]) {
 			continue
 		}
 		name := leaf(path)
+		var found strayKey
 		switch _, top := known[name]; {
 		case !strings.Contains(name, "-"):
 			// A word like name can mean anything.
 		case slices.Contains([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-auth"}, name),
 			strings.HasSuffix(name, "-transport-security"):
-			return "etcd does not know this key and ignores it, so it runs without TLS" + hintSeparator +
-				name + " belongs to " + strings.Join(places(known, section, name), " or to ")
+			found = strayKey{
+				cause: "etcd does not know this key and ignores it, so it runs without TLS",
+				hint:  name + " belongs to " + strings.Join(places(known, section, name), " or to "),
+			}
 		case top && !d.has(name):
-			return "etcd does not know this key and ignores it" + hintSeparator + name + " belongs to the top level"
+			found = strayKey{cause: "etcd does not know this key and ignores it", hint: name + " belongs to the top level", meant: name}
 		}
+		if SeverityIfLost(found.meant) == Misleading {
+			return found
+		}
+		first = cmp.Or(first, found)
 	}
-	return ""
+	return first
 }
 
 // places are the sections where etcd knows the key, or the key whose flag has this name.

@@ -11,10 +11,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
-const (
-	defaultPeerURL   = "http://localhost:2380"
-	defaultClientURL = "http://localhost:2379"
-)
+// DefaultPeerURL is the peer URL of an etcd that is given none.
+const DefaultPeerURL = "http://localhost:2380"
+
+const defaultClientURL = "http://localhost:2379"
 
 // Listener is one parsed listen URL. For a unix socket, Host is its path, and there is no
 // port.
@@ -53,7 +53,7 @@ func ListenSelf(listen []string, addr netip.Addr) []string {
 }
 
 // PeerListeners returns listen-peer-urls, or etcd's default.
-func (c *Config) PeerListeners() []Listener { return listeners(c.ListenPeerURLs, defaultPeerURL) }
+func (c *Config) PeerListeners() []Listener { return listeners(c.ListenPeerURLs, DefaultPeerURL) }
 
 // ClientListeners returns listen-client-urls, or etcd's default.
 func (c *Config) ClientListeners() []Listener {

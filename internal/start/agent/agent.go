@@ -225,6 +225,9 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	if startsCluster(out.Step) && a.heardUnlisted(ctx) {
 		return false, nil
 	}
+	if err := a.checkObjectionsBefore(out); err != nil {
+		return true, err
+	}
 	if out.Step.Writes() { // the run has made progress
 		a.lastSeen = nil
 	}
@@ -366,6 +369,9 @@ func settings(reason exit.Reason, msg string, err error) error {
 
 // dryAct replaces act in a dry run. It performs the steps that write nothing, and reports the others.
 func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, err error) {
+	if err := a.checkObjectionsBefore(out); err != nil {
+		return true, err
+	}
 	switch out.Step {
 	case decision.StepFind:
 		return false, a.find(ctx)

@@ -24,6 +24,9 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.inspectDisk(); err != nil {
 		return err
 	}
+	if err := a.checkObjections(); err != nil {
+		return err
+	}
 	if err := a.checkDisk(); err != nil {
 		return err
 	}

@@ -98,6 +98,7 @@ func (a *agent) result() (*Result, error) {
 		}
 		r.Handoff = a.handoff().For(self)
 		r.Handoff.InitialCluster = initialCluster
+		r.Handoff.Restart = r.Action == Kept
 		if a.rule == decision.RuleAdded && r.ClusterID == a.plan.ClusterID.String() && !a.expectsCluster(a.state) {
 			// Stock members have computed their cluster from the same list. It cannot be joined before it has a leader.
 			r.Handoff.InitialCluster, r.Handoff.Bootstraps = a.Etcd.InitialCluster, true

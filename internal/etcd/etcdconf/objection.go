@@ -1,0 +1,70 @@
+package etcdconf
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// Severity is how much harm a mistake in the configuration can do. The caller decides from which
+// severity on it refuses, because that depends on what it is about to do.
+type Severity int
+
+// The severities, in ascending order.
+const (
+	// Harmless is a variable that a distribution's unit always sets, and that etcd ignores.
+	Harmless Severity = iota
+	// Tolerated is a setting that etcd ignores or takes literally.
+	Tolerated
+	// Misleading is a tolerated setting that may hide the member's data or its cluster.
+	Misleading
+	// Fatal is a setting with which etcd does not start.
+	Fatal
+)
+
+// Objection is one mistake in the configuration.
+type Objection struct {
+	Severity Severity
+	Err      error // an *exit.Error with status 20
+}
+
+// Warning is the objection as a warning, for a run that goes on.
+func (o Objection) Warning() exit.Message {
+	m := exit.Describe(o.Err)
+	if o.Severity == Fatal {
+		m.Note = "etcd is likely to exit because of this."
+	}
+	return m
+}
+
+// Objections are the mistakes in a configuration, in the order in which they were found.
+type Objections []Objection
+
+// Add records err, unless it is nil or recorded already.
+func (o *Objections) Add(severity Severity, err error) {
+	if err == nil || slices.ContainsFunc(*o, func(known Objection) bool { return known.Err.Error() == err.Error() }) {
+		return
+	}
+	*o = append(*o, Objection{Severity: severity, Err: err})
+}
+
+// Refusal returns the error of the first objection that has at least the given severity, or nil.
+func (o Objections) Refusal(least Severity) error {
+	for _, objection := range o {
+		if objection.Severity >= least {
+			return objection.Err
+		}
+	}
+	return nil
+}
+
+// SeverityIfLost is the severity of a mistake that keeps a setting from taking effect. The setting
+// is given as a flag name, a top-level key or a variable.
+func SeverityIfLost(setting string) Severity {
+	switch dashed(strings.TrimPrefix(setting, "ETCD_")) {
+	case "data-dir", "wal-dir", "initial-cluster", "initial-cluster-state", "discovery-srv", "discovery-srv-name", "config-file":
+		return Misleading
+	}
+	return Tolerated
+}

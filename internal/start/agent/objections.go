@@ -1,0 +1,75 @@
+package agent
+
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// checkObjections decides what the mistakes in etcd's configuration mean for the directory as it is.
+// For a member with data, all are warnings. Before a seed is written or released, those that may hide
+// the data or the cluster are refused, and so are those with which etcd would not start.
+func (a *agent) checkObjections() error {
+	switch a.disk {
+	case decision.DiskEmpty, decision.DiskPrepared, decision.DiskPending, decision.DiskNoMetadata, decision.DiskJoining:
+		if err := a.Etcd.Objections.Refusal(etcdconf.Misleading); err != nil {
+			return err
+		}
+	default:
+	}
+	if a.disk.Empty() && a.Etcd.IgnoredDataDir != "" && hasData(a.Etcd.IgnoredDataDir) {
+		return &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonConfiguration,
+			Msg: "the data directory is empty, but the one in ETCD_DATA_DIR has data",
+			Details: []string{
+				exit.Detail("data directory", a.Etcd.DataDir), exit.Detail("ETCD_DATA_DIR", a.Etcd.IgnoredDataDir),
+			},
+			Note: "With a configuration file, etcd ignores the variable.",
+			Hints: []string{
+				"if that is this member's data, set data-dir in " + a.Etcd.File + " to it",
+				"otherwise move that directory away, or unset the variable",
+			},
+		}
+	}
+	for _, objection := range a.Etcd.Objections {
+		a.warnOf(objection.Warning())
+	}
+	return nil
+}
+
+// hasData reports whether a directory has an etcd's files, other than a package's default cluster.
+func hasData(dir string) bool {
+	state, err := seed.Inspect(dir, "")
+	if err != nil {
+		return exit.IsSeed(err, seed.Busy)
+	}
+	if state.PackageDefault && slices.Contains(state.Members[0].PeerURLs, etcdconf.DefaultPeerURL) {
+		return false
+	}
+	return state.Kind != seed.Empty
+}
+
+// checkObjectionsBefore refuses a step for which the configuration must have fewer mistakes than the
+// directory alone requires. A new, empty cluster tolerates none, because they are cheapest to fix now.
+func (a *agent) checkObjectionsBefore(out decision.Outcome) error {
+	switch {
+	case a.startsEmptyCluster(out):
+		return a.Etcd.Objections.Refusal(etcdconf.Tolerated)
+	case out.Step == decision.StepSetAside: // the data must not be moved for a join that is then refused
+		return a.Etcd.Objections.Refusal(etcdconf.Misleading)
+	}
+	return nil
+}
+
+// startsEmptyCluster reports whether a decision leads to a new cluster without a snapshot. A node that
+// is set up neither to join nor to restore gets there as soon as it has found no running cluster.
+func (a *agent) startsEmptyCluster(out decision.Outcome) bool {
+	if out.Rule == decision.RuleWait {
+		return !a.joins() && a.Restore == nil
+	}
+	bootstraps := out.Step == decision.StepPrepare || startsCluster(out.Step)
+	return bootstraps && a.plan.Restored == nil
+}
