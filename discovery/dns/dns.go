@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	miekg "github.com/miekg/dns"
@@ -19,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery/internal/count"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
@@ -145,7 +145,7 @@ func (p *provider) reverse(ctx context.Context, pass *resolve.Pass, addrs []neti
 	}
 	answers := make([]resolve.Answer, len(addrs))
 	errs := make([]error, len(addrs))
-	var wg sync.WaitGroup
+	var wg panics.Group
 	for i, a := range addrs {
 		wg.Go(func() {
 			var name string

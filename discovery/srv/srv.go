@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 )
 
 // provider asks for the records of one service in one domain.
@@ -229,12 +230,12 @@ func (p *provider) addresses(ctx context.Context, pass *resolve.Pass, a resolve.
 // addressesAndClients asks for the client records while it looks up the addresses. Client records
 // are optional, so a failure to get them is only a warning.
 func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, a resolve.Answer, peers []discovery.Peer) error {
-	resolved := make(chan error, 1)
-	go func() { resolved <- p.addresses(ctx, pass, a, peers) }()
+	resolved := make(chan panics.Result[error], 1)
+	go func() { resolved <- panics.Try(func() error { return p.addresses(ctx, pass, a, peers) }) }()
 	soon, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
 	clients, clientErr := pass.Ask(soon, p.owner(p.client), dns.TypeSRV)
-	if err := <-resolved; err != nil {
+	if err := (<-resolved).Get(); err != nil {
 		return err
 	}
 	if clientErr != nil {

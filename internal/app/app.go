@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -24,6 +23,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery/http"
 	"github.com/etcdinit/etcdinit/discovery/srv"
 	"github.com/etcdinit/etcdinit/discovery/static"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/report/redact"
@@ -87,12 +87,13 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	}
 	a.findSecrets()
 	defer func() {
-		if bug := recover(); bug != nil {
+		if value := recover(); value != nil {
+			bug := panics.Of(value)
 			status = exit.Bug
 			a.progress.Clear()
 			a.fail(&exit.Error{
-				Status: status, Msg: fmt.Sprint("bug: ", bug), Hints: []string{"please report this bug with all of these lines"},
-				Details: strings.Split(strings.ReplaceAll(string(debug.Stack()), "\t", "  "), "\n"),
+				Status: status, Msg: fmt.Sprint("bug: ", bug.Value), Hints: []string{"please report this bug with all of these lines"},
+				Details: strings.Split(strings.ReplaceAll(bug.Stack, "\t", "  "), "\n"),
 			}, status)
 		}
 	}()

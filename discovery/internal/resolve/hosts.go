@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/miekg/dns"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 )
 
 // Host is what DNS says about a host name.
@@ -40,7 +40,7 @@ func (p *Pass) Hosts(ctx context.Context, names []string) (map[string]Host, erro
 	names = slices.Compact(names)
 	hosts := make([]Host, len(names))
 	errs := make([]*discovery.Error, len(names))
-	var wg sync.WaitGroup
+	var wg panics.Group
 	slots := make(chan struct{}, maxParallel)
 	for i, name := range names {
 		slots <- struct{}{}
@@ -131,7 +131,7 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 	answers, errs := make([]Answer, len(types)), make([]error, len(types))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var wg sync.WaitGroup
+	var wg panics.Group
 	for i, t := range types {
 		wg.Go(func() {
 			answers[i], errs[i] = p.Ask(ctx, name, t)

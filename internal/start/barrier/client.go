@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
 )
 
@@ -77,7 +78,10 @@ func (c *client) connect(ctx context.Context, u hosturl.URL) (*connection, error
 	}
 	conn := &connection{socket: socket, ready: make(chan struct{})}
 	go func() {
-		conn.http, conn.err = c.handshake(context.WithoutCancel(ctx), socket, u)
+		conn.err = panics.Catch(func() (err error) {
+			conn.http, err = c.handshake(context.WithoutCancel(ctx), socket, u)
+			return err
+		})
 		conn.opened = c.clock()
 		late := conn.err == nil && u.Scheme == "https" && errors.Is(ctx.Err(), context.DeadlineExceeded)
 		close(conn.ready)
@@ -206,6 +210,9 @@ func (s *session) send(ctx context.Context, path string) (*response, error) {
 }
 
 func (s *session) roundTrip(ctx context.Context, path string) (*response, error) {
+	if bug, ok := errors.AsType[*panics.Error](s.conn.err); ok {
+		panic(bug) // it says nothing about the peer, so the caller decides what it means
+	}
 	if s.conn.err != nil {
 		return nil, s.conn.err
 	}

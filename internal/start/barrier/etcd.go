@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 )
 
 // EtcdAnswer is what an etcd reports on its peer port. It is the zero value if no etcd has answered.
@@ -35,12 +36,12 @@ type Question struct {
 func (b *Barrier) AskEtcd(ctx context.Context, urls []string, q Question) EtcdAnswer {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan EtcdAnswer, len(urls))
+	answers := make(chan panics.Result[EtcdAnswer], len(urls))
 	for _, u := range urls {
-		go func() { answers <- b.prober.askEtcd(ctx, u, q) }()
+		go func() { answers <- panics.Try(func() EtcdAnswer { return b.prober.askEtcd(ctx, u, q) }) }()
 	}
 	for range urls {
-		if a := <-answers; a.Kind == Etcd {
+		if a := (<-answers).Get(); a.Kind == Etcd {
 			return a
 		}
 	}

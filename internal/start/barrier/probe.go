@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 )
 
 // prober asks members for their state.
@@ -37,13 +37,14 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Pro
 		}
 		return s
 	}
-	own := make(chan ProbeResult, 1)
+	own := make(chan panics.Result[ProbeResult], 1)
+	askOwn := func() { own <- panics.Try(func() ProbeResult { return ask(plan.Me()) }) }
 	if last != nil {
-		own <- *last
+		own <- panics.Try(func() ProbeResult { return *last })
 	} else {
-		go func() { own <- ask(plan.Me()) }()
+		go askOwn()
 	}
-	var wg sync.WaitGroup
+	var wg panics.Group
 	for i, m := range others {
 		wg.Go(func() { r.Peers[i] = ask(m) })
 	}
@@ -53,14 +54,15 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Pro
 		selfWait = max(selfWait, selfWaitLong)
 		if last != nil { // that etcd may be this very member, so ask at its own URL again
 			<-own
-			go func() { own <- ask(plan.Me()) }()
+			go askOwn()
 		}
 	}
 	if p.missedSelf && slices.ContainsFunc(r.Peers, func(s ProbeResult) bool { return s.Kind == NoAnswer }) {
 		selfWait = max(selfWait, selfWaitLong) // it may lead to a distant machine, and there is time to find out
 	}
 	select {
-	case r.Self = <-own:
+	case answer := <-own:
+		r.Self = answer.Get()
 	case <-time.After(selfWait):
 	}
 	p.missedSelf = r.Self.Cause == CauseNotAwaited
@@ -77,18 +79,19 @@ func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge ti
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan ProbeResult, len(m.PeerURLs))
+	answers := make(chan panics.Result[ProbeResult], len(m.PeerURLs))
 	var unreachable ProbeResult
 	for asked, answered := 0, 0; answered < len(m.PeerURLs); {
 		var next <-chan time.Time // stays nil, which blocks, if no URL is left
 		if asked < len(m.PeerURLs) {
 			at := m.PeerURLs[asked]
-			go func() { answers <- p.ask(ctx, m.ID, at, c, maxAge) }()
+			go func() { answers <- panics.Try(func() ProbeResult { return p.ask(ctx, m.ID, at, c, maxAge) }) }()
 			asked++
 			next = time.After(nextURLTime)
 		}
 		select {
-		case s := <-answers:
+		case answer := <-answers:
+			s := answer.Get()
 			if s.Kind != NoAnswer {
 				return s
 			}
