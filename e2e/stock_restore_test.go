@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
 // TestRestoredByEtcdctl34: that tool leaves the old members in the database. A copy of a cluster starts
@@ -36,5 +38,35 @@ func TestRestoredByEtcdctl34(t *testing.T) {
 		if strings.Contains(etcd.Log(), "some peers run cluster") {
 			t.Errorf("the original cluster was asked:\n%s", etcd.Log())
 		}
+	}
+}
+
+// TestRestoredNodeByNode: each node is stopped, restored by etcdutl and started in turn. The first two
+// serve while the third still runs the old cluster.
+func TestRestoredNodeByNode(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 3, family: "4"})
+	c.ByAddress = true
+	var old []*lab.Proc
+	for _, h := range c.hosts {
+		old = append(old, h.Etcd("3.6", c.StockArgs(h, c.hosts, "data", "new")...))
+	}
+	c.Healthy(c.hosts...)
+	c.hosts[0].Put("key", "saved")
+	first := c.hosts[0]
+	first.MustRun(c.Tool("etcd-3.6/etcdctl"), "--endpoints", first.Endpoint(), "snapshot", "save", "snapshot.db")
+	first.Put("key", "unwanted")
+
+	members := phrase.List(c.hosts, ",", func(h *lab.Host) string { return h.Name + "=" + c.URL(h, 2380) })
+	for i, h := range c.hosts[:2] {
+		old[i].Kill()
+		h.MustRun(c.Tool("etcd-3.6/etcdutl"), "snapshot", "restore", first.Path("snapshot.db"), "--data-dir", "restored",
+			"--name", h.Name, "--initial-cluster", members, "--initial-advertise-peer-urls", c.URL(h, 2380))
+		etcd := h.Start(etcdinit, slices.Concat([]string{"exec", "--", c.Tool("etcd-3.6")}, c.StockArgs(h, c.hosts, "restored", "new"))...)
+		etcd.WaitLog("some peers run cluster", 20*time.Second)
+	}
+	c.Healthy(c.hosts[:2]...)
+	if got := first.Get("key"); got != "saved" {
+		t.Errorf("the key is %q", got)
 	}
 }

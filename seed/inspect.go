@@ -109,7 +109,7 @@ func assess(dirs layout, st *State, fd *found) error {
 		}
 	}
 	st.Pristine = log.Pristine && db.ConsistentIndex <= log.Last
-	st.RestoredByEtcd = log.Restored && !fd.listing.metadata && !st.Pending
+	st.JustRestored = log.JustRestored && !fd.listing.metadata && !st.Pending
 	st.PackageDefault = packageDefault(st.Members)
 	if st.Pending && fd.listing.linked == filepath.Join(dirs.data, memberDir) {
 		return broken("%s is a symbolic link, and the seed in it is not released yet: name its target's parent as data-dir", fd.listing.linked)

@@ -92,9 +92,9 @@ type State struct {
 
 	// Pristine means that no etcd has run on the seed: term 1, vote 0, last index N.
 	Pristine bool `json:"pristine"`
-	// RestoredByEtcd means that the log begins with a restore by etcdutl or etcdctl. It is no longer set
-	// once etcd has purged the log's first segment.
-	RestoredByEtcd bool `json:"-"`
+	// JustRestored means that etcdutl or etcdctl has restored the data, and no etcd has run on it. Such
+	// data is not Pristine, because these tools record a vote.
+	JustRestored bool `json:"-"`
 	// Fed means that the database was copied from another member (see Plan.Fed), and no etcd has run on
 	// it.
 	Fed bool `json:"fed,omitempty"`

@@ -30,24 +30,24 @@ func endRestore(w *wal.WAL) error {
 	return w.SaveSnapshot(&walpb.Snapshot{Index: new(uint64(3)), Term: new(uint64(1)), ConfState: conf})
 }
 
-func TestRestoredByEtcd(t *testing.T) {
+func TestJustRestored(t *testing.T) {
 	spec, _ := stockData(t)
-	if mustInspect(t, spec).RestoredByEtcd {
+	if mustInspect(t, spec).JustRestored {
 		t.Error("a bootstrap counts as a restore")
 	}
 	writeSteps(t, spec.DataDir, endRestore)
-	if st := mustInspect(t, spec); !st.RestoredByEtcd || !st.Pristine {
+	if st := mustInspect(t, spec); !st.JustRestored {
 		t.Errorf("after the restore: %+v", st)
 	}
-	writeSteps(t, spec.DataDir, cutAfter(commitTo(3)))
-	if st := mustInspect(t, spec); !st.RestoredByEtcd || st.Pristine || st.Segments != 2 {
+	writeSteps(t, spec.DataDir, commitTo(3))
+	if st := mustInspect(t, spec); st.JustRestored {
 		t.Errorf("after etcd has run: %+v", st)
 	}
 
 	ours := trio(t.TempDir(), "m1")
 	mustApply(t, ours)
 	writeSteps(t, ours.DataDir, endRestore)
-	if mustInspect(t, ours).RestoredByEtcd {
+	if mustInspect(t, ours).JustRestored {
 		t.Error("a restore by etcdinit counts as one by etcd's tools")
 	}
 }
@@ -78,6 +78,7 @@ func TestMembersAfterRestoreByEtcdctl34(t *testing.T) {
 	}{
 		{"just restored", []logStep{endRestore34}, onlyOld, seed.Valid},
 		{"etcd has run without a quorum", []logStep{endRestore34, commitTo(3)}, onlyOld, seed.Valid},
+		{"the log has a second segment", []logStep{endRestore34, cutAfter(commitTo(3))}, onlyOld, seed.Valid},
 		{"the new members have published themselves", []logStep{endRestore34, entries(4, 6, 1), commitTo(6)}, addOld, seed.Valid},
 		{"the old cluster had removed this ID", []logStep{endRestore34}, onceRemoved, seed.Valid},
 		{"the same after a snapshot from the leader", []logStep{endRestore34, snapshotRecord(9), commitTo(9)}, onceRemoved, seed.Valid},

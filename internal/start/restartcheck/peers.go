@@ -94,7 +94,7 @@ func (r run) askPeers(ctx, unlimited context.Context) error {
 func (r run) restartDisk() verdict.Disk {
 	s := r.State
 	d := verdict.Disk{Cluster: s.ClusterID.String(), Member: s.MemberID.String(), PeerURLs: r.storedURLs(), Pristine: s.Pristine}
-	d.JustRestored = s.Pristine && s.RestoredByEtcd
+	d.JustRestored = s.JustRestored
 	d.Removed = r.Disk == decision.DiskRemoved
 	if r.Discovered == decision.DiscoveredSelf {
 		d.PeerURLs = slices.Concat(d.PeerURLs, r.Found.Peer().PeerURLs)

@@ -193,7 +193,6 @@ func scenarios() map[string]func(*world) error {
 			for _, i := range w.Perm(len(w.all)) {
 				w.nodes[i] = w.member("new", i, w.all)
 				w.nodes[i].started = nil
-				w.nodes[i].disk.Pristine = true
 				w.nodes[i].disk.JustRestored = true
 				w.nodes[i].disk.ReplacedBy = [][]string{nil, {"old"}}[w.IntN(2)]
 				if v := w.restart(i); !w.nodes[i].running {

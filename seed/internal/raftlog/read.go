@@ -39,9 +39,9 @@ type Log struct {
 	// Copied means that the log is exactly what WriteFrom makes, so no etcd has accepted anything on
 	// it.
 	Copied bool
-	// Restored means that the log begins like that of a member that was restored from a snapshot.
-	Restored bool
-	// RestoredBy34 means that etcdctl 3.4 or older has made that restore. Its record has no voters.
+	// JustRestored means that the log has nothing but the records of a restore from a snapshot.
+	JustRestored bool
+	// RestoredBy34 means that the log begins with a restore by etcdctl 3.4 or older, which records no voters.
 	RestoredBy34 bool
 	// Bootstrap holds the members of the log's first configuration changes.
 	Bootstrap []*membership.Member
@@ -214,7 +214,10 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 			if only {
 				t.finish(l)
 				untouched := l.FirstIndex == 0 && errors.Is(err, io.EOF)
-				l.Pristine, l.Bare, l.Copied = untouched && t.pristine(), untouched && t.bare(), untouched && t.copied()
+				l.Pristine = untouched && t.pristine()
+				l.Bare = untouched && t.bare()
+				l.Copied = untouched && t.copied()
+				l.JustRestored = untouched && t.justRestored()
 			}
 			break
 		}
@@ -226,8 +229,7 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 		}
 	}
 	l.Bootstrap = t.bootstrap
-	l.Restored = t.restored != nil
-	l.RestoredBy34 = l.Restored && len(t.restored.GetConfState().GetVoters()) == 0
+	l.RestoredBy34 = t.restored != nil && len(t.restored.GetConfState().GetVoters()) == 0
 	return nil
 }
 
@@ -376,6 +378,10 @@ func (t *track) configuration(e *raftpb.Entry) {
 // snapshot that early.
 func (t *track) endsRestore(s *walpb.Snapshot) bool {
 	return !t.other && t.states == 1 && t.entries > 0 && s.GetIndex() == t.entries && s.GetTerm() == 1
+}
+
+func (t *track) justRestored() bool {
+	return t.restored != nil && !t.other && t.states == 1 && t.begins()
 }
 
 func (t *track) pristine() bool {
