@@ -151,8 +151,6 @@ func (a *agent) warnOfConfig() {
 
 // Init prepares this node's data directory and writes the handoff. With dry, it decides but writes
 // nothing.
-//
-// It observes, decides and acts in a loop, until a step ends the run.
 func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	cfg.dry = dry
 	a := newAgent(cfg)
@@ -165,7 +163,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 		a.restart.RoundTime = restartcheck.RoundTime
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
-	defer func() { cancel() }() //nolint:gocritic // it may be replaced, see extended
+	defer cancel()
 	defer func() {
 		err = a.facts().Attach(a.explainFailedWrite(explainDiscovery(a.close(err), a.finder(), a.facts())), a.rule)
 	}()
@@ -174,23 +172,33 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 			return nil, err
 		}
 	}
-	for done := false; !done; {
-		ctx, cancel = a.extended(ctx, cancel) //nolint:fatcontext // made from that of the whole run: it does not grow
-		if err = a.observe(ctx); err != nil {
-			return nil, err
-		}
-		done, err = a.step(ctx, decision.Decide(a.input(sleep.Expired(ctx))))
-		switch {
-		case err == nil:
-			a.locked = time.Time{}
-		case seed.Locked(err):
-			done, err = false, a.waitForLock(ctx, err)
-		}
-		if err != nil {
-			return nil, err
-		}
+	if err := a.enforceRefusals(ctx, func() error { return a.loop(ctx) }); err != nil {
+		return nil, err
 	}
 	return a.result()
+}
+
+// loop observes, decides and acts, until a step ends the run.
+func (a *agent) loop(ctx context.Context) error {
+	cancel := func() {}
+	defer func() { cancel() }() //nolint:gocritic // extended may replace it
+	for {
+		ctx, cancel = a.extended(ctx, cancel) //nolint:fatcontext // Each context derives from a.unlimited, so they do not nest.
+		if err := a.observe(ctx); err != nil {
+			return err
+		}
+		done, err := a.step(ctx, decision.Decide(a.input(sleep.Expired(ctx))))
+		switch {
+		case seed.Locked(err):
+			if err := a.waitForLock(ctx, err); err != nil {
+				return err
+			}
+		case err != nil, done:
+			return err
+		default:
+			a.locked = time.Time{}
+		}
+	}
 }
 
 // step performs a decision. Before the first step and before each write, it checks that all output
@@ -216,7 +224,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	if a.dry {
 		return a.dryAct(ctx, out)
 	}
-	if sleep.Expired(ctx) && out.Step != decision.StepRefuse && out.Step != decision.StepKeep && out.Step != decision.StepRevoke {
+	if sleep.Expired(ctx) && !a.outlastsTimeout(out.Step) {
 		return true, a.tooLate(ctx, out.Step)
 	}
 	if out.Step != decision.StepWait {
@@ -283,6 +291,13 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		return true, a.refusal(ctx, out)
 	}
 	return true, fmt.Errorf("no act for the step %q", out.Step)
+}
+
+// outlastsTimeout reports whether a step is performed after --timeout. That limit alone never stops a
+// restart: its lookups then get no answer, and its waits end at once.
+func (a *agent) outlastsTimeout(step decision.Step) bool {
+	ends := step == decision.StepRefuse || step == decision.StepKeep || step == decision.StepRevoke
+	return ends || (a.restarts() && step != decision.StepSetAside)
 }
 
 // holdingAnswers runs a step that changes the directory. Peers that ask meanwhile get the

@@ -73,7 +73,7 @@ func (a *agent) checkWritable(step decision.Step) error {
 		{"--config-out", a.Handoff.ConfigOut, exit.ReasonOutput, false},
 		{"--report", a.Report, exit.ReasonReport, true},
 	} {
-		if out.path == "" {
+		if out.path == "" || (out.reason == exit.ReasonReport && a.restarts()) { // the caller warns of the report
 			continue
 		}
 		if err := fsaccess.File(out.path, out.inPlace); err != nil {

@@ -122,7 +122,12 @@ func (a *agent) inspectFirst() error {
 		return err
 	}
 	if len(state.Leftovers)+len(state.Staged) > 0 {
-		return a.removeLeftovers()
+		err := a.removeLeftovers()
+		if err == nil || seed.Locked(err) || state.Kind != seed.Valid || state.Pending {
+			return err
+		}
+		a.warnInstead("the leftovers of an earlier run cannot be removed", err)
+		return nil
 	}
 	a.setState(state)
 	a.reportState(state)

@@ -3,6 +3,8 @@ package agent
 import (
 	"context"
 
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -19,8 +21,8 @@ func (a *agent) checkRestart(ctx context.Context, step func(context.Context, *re
 		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Mode: a.RestartCheck, IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter,
 		Joins: a.joins(), SeedingErr: a.seedingErr, Dry: a.dry,
 		State: a.state, Disk: a.disk, Dir: a.dirSpec(), Facts: a.facts(), Found: a.found,
-		Finder: a.finder(), Prober: barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}, Ask: a.askOnce,
-		Unchanged: a.unchanged, Clock: a.clock, Sleep: a.sleep, Span: a.span, Warn: a.warnOf, Log: a.Log,
+		Finder: a.finder(), Prober: barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}, Ask: a.askOrWarn,
+		Unchanged: a.unchanged, Clock: a.clock, Sleep: a.sleep, Span: a.span, Warn: a.warnOf, WarnInstead: a.warnInstead, Log: a.Log,
 	}
 	err := step(ctx, n)
 	if a.found = n.Found; err != nil && sleep.Canceled(ctx) {
@@ -51,11 +53,24 @@ func (a *agent) checkDisk() error {
 // probeOwn asks which process answers at this member's own URL. Discovery does not list this node, so
 // its disk may be a copy.
 func (a *agent) probeOwn(ctx context.Context, n *restartcheck.Node) (err error) {
-	if a.view, err = a.askOnce(ctx, a.plan, a.found.Peers); err == nil {
+	if a.view, err = a.askOrWarn(ctx, a.plan, a.found.Peers); err == nil {
 		a.asked = true
 		a.restart.NoteUnlisted(ctx, n)
 	}
 	return err
+}
+
+// askOrWarn is askOnce. In a restart, a failure counts as no answer.
+func (a *agent) askOrWarn(ctx context.Context, plan *seed.Plan, peers []discovery.Peer) (view barrier.View, err error) {
+	err = panics.Catch(func() error {
+		view, err = a.askOnce(ctx, plan, peers)
+		return err
+	})
+	if a.tolerates(err) {
+		a.warnInstead("cannot ask the peers", err)
+		return barrier.View{}, nil
+	}
+	return view, err
 }
 
 // setDataAside moves data aside that can never run again. The loop continues with an empty directory.

@@ -67,7 +67,9 @@ type Node struct {
 	Sleep     func(context.Context, time.Duration, progress.Wait) error
 	Span      func(step string) (end func())
 	Warn      func(exit.Message)
-	Log       *zap.Logger
+	// WarnInstead reports an error that counts as no answer.
+	WarnInstead func(what string, err error)
+	Log         *zap.Logger
 }
 
 // run is one call of a Check.

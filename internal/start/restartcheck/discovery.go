@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -39,7 +40,7 @@ func (r run) askDiscovery(ctx context.Context) error {
 		r.compareList(ctx)
 		return nil
 	}
-	provider, err := r.Finder.Open()
+	provider, err := r.open()
 	if err != nil && (r.Disk == decision.DiskOurs || r.Disk == decision.DiskUsed) { // a plugin may be missing
 		r.noContradiction(peerset.Set{}, err)
 		return nil
@@ -284,10 +285,28 @@ func (r run) otherTokenUsed() {
 	}
 }
 
-// lookUpStored is one lookup for a directory with data. An answer with more peers than --size is
+// open opens the discovery source. A panic is returned as an error.
+func (r run) open() (provider discovery.Provider, err error) {
+	err = panics.Catch(func() error {
+		provider, err = r.Finder.Open()
+		return err
+	})
+	return provider, err
+}
+
+// lookUpStored is lookUp, with a panic returned as an error.
+func (r run) lookUpStored(ctx context.Context, provider discovery.Provider, patient bool) (found peerset.Set, err error) {
+	err = panics.Catch(func() error {
+		found, err = r.lookUp(ctx, provider, patient)
+		return err
+	})
+	return found, err
+}
+
+// lookUp is one lookup for a directory with data. An answer with more peers than --size is
 // rejected by discovery, but its size does not matter for the question of which member this node is.
 // It is therefore fetched again without that limit, and counts if it contradicts the data.
-func (r run) lookUpStored(ctx context.Context, provider discovery.Provider, patient bool) (peerset.Set, error) {
+func (r run) lookUp(ctx context.Context, provider discovery.Provider, patient bool) (peerset.Set, error) {
 	end := r.Span("discover")
 	found, err := r.Finder.Quick(ctx, provider, patient)
 	end()
@@ -325,6 +344,9 @@ func (r run) noContradiction(found peerset.Set, err error) {
 	case known && (e.Kind == discovery.Config || e.Kind == discovery.Plugin):
 		r.Discovered = decision.DiscoveredNothing
 		r.Warn(exit.Message{Msg: "cannot ask discovery, which a restart does not need", Details: []string{err.Error()}})
+	case !known:
+		r.Discovered = decision.DiscoveredNothing
+		r.WarnInstead("cannot ask discovery", err)
 	default:
 		r.Discovered = decision.DiscoveredNothing
 		r.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", err.Error()))

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
-	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -43,6 +43,14 @@ func (c *Check) Verdict(state *seed.State) decision.Restart {
 		return decision.Restart{Due: true}
 	}
 	return decision.Restart{Verdict: c.peers.result.Verdict, Rejoin: c.peers.rejoin}
+}
+
+// LastVerdict is the result of the last round about the given directory, even if another round is due.
+func (c *Check) LastVerdict(state *seed.State) verdict.Verdict {
+	if c.peers.of != state {
+		return verdict.Start
+	}
+	return c.peers.result.Verdict
 }
 
 // Obstacle is why a removed member does not join again now, or "".
@@ -160,7 +168,7 @@ func (r run) askEtcds(ctx context.Context, d verdict.Disk) []verdict.Peer {
 	}
 	ask, err := prober.Etcds()
 	if err != nil {
-		r.Log.Info("cannot ask the peers before the restart", zap.Error(err))
+		r.WarnInstead("cannot ask the peers", err)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.RoundTime)
@@ -168,16 +176,25 @@ func (r run) askEtcds(ctx context.Context, d verdict.Disk) []verdict.Peer {
 	type answer struct {
 		peer int
 		barrier.EtcdAnswer
+		err error
 	}
 	answers := make(chan answer, len(peers))
 	for i, p := range peers {
 		peers[i].Pending = true
 		go func() {
-			answers <- answer{i, ask(ctx, p.URLs, barrier.Question{Cluster: d.Cluster, Member: d.Member, OwnURL: p.Own})}
+			got := answer{peer: i}
+			got.err = panics.Catch(func() error {
+				got.EtcdAnswer = ask(ctx, p.URLs, barrier.Question{Cluster: d.Cluster, Member: d.Member, OwnURL: p.Own})
+				return nil
+			})
+			answers <- got
 		}()
 	}
 	for range peers {
 		got := <-answers
+		if got.err != nil {
+			r.WarnInstead("cannot ask "+peers[got.peer].Name, got.err)
+		}
 		got.IsMember = got.IsMember && !r.isOwnAddr(got.Addr) // verify may be given a backup of the etcd that runs here
 		peers[got.peer].Answer, peers[got.peer].Pending = got.EtcdAnswer, false
 		if verdict.Settled(d, peers) {

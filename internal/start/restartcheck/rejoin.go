@@ -21,7 +21,7 @@ const rejoinPause = 2 * time.Second
 // findRemoved asks discovery whether it still lists the member of a removed disk at this node.
 func (r run) findRemoved(ctx context.Context) {
 	r.Discovered = decision.DiscoveredNothing
-	provider, err := r.Finder.Open()
+	provider, err := r.open()
 	if err != nil {
 		return
 	}
