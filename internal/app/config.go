@@ -161,6 +161,7 @@ func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.O
 		Registry: a.registry, Source: c.String("discovery"), Size: c.Int("size"), ResolvConf: c.String("resolv-conf"),
 		PluginDirs: c.StringSlice("plugin-dir"), SelfName: c.String("self-name"), Interface: c.String("interface"), Pod: a.pod(),
 	}
+	o.SizeGiven = o.Size > 0
 	var errs []error
 	switch {
 	case o.Source != "":
@@ -223,7 +224,11 @@ func (a *app) initConfig(c *cli.Context, etcd *etcdconf.Config, command []string
 		return cfg, usage(err)
 	}
 	checkJoin, restoreErr := a.prepareJoin(c, &cfg), a.restoreConfig(c, &cfg)
-	cfg.CheckSeeding = func(ctx context.Context) error { return cmp.Or(checkSize(cfg.Node), checkJoin(ctx), restoreErr) }
+	var sizeErr error
+	if !cfg.SizeAwaitsSnapshot() {
+		sizeErr = checkSize(cfg.Node)
+	}
+	cfg.CheckSeeding = func(ctx context.Context) error { return cmp.Or(sizeErr, checkJoin(ctx), restoreErr) }
 	return cfg, nil
 }
 

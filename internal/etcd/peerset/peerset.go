@@ -27,6 +27,7 @@ type Options struct {
 	Source     string // the discovery source's URL
 	List       List   // replaces the source if it is not nil; see FromInitialCluster
 	Size       int    // the expected number of members; 0 if the source knows it
+	SizeGiven  bool   // Size comes from --size, and not from the length of List
 	DNSServers []netip.AddrPort
 	ResolvConf string
 	PluginDirs []string

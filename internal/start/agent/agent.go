@@ -61,6 +61,7 @@ type agent struct {
 
 	restart restartcheck.Check
 	restore restore.State
+	members restoreMembers
 	caller  barrier.EtcdAnswer // an etcd outside the plan that lists this node; the zero value if there is none
 
 	watcher       *peerset.Watcher // repeats discovery while the agent waits
@@ -130,6 +131,7 @@ func newAgent(cfg Config) *agent {
 	return &agent{
 		Config: cfg, unlimited: context.Background(), waiting: last,
 		warned: make(map[string]bool), since: make(map[string]progress.Row), restore: restore.New(cfg.Restore),
+		members: restoreMembers{readsFirst: cfg.readsSnapshotFirst()},
 	}
 }
 
@@ -266,6 +268,9 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepRelease:
 		return false, a.holdingAnswers(func() error { return a.release(out) })
 	case decision.StepPoll:
+		if changed, err := a.dropStaged(); changed {
+			return false, err
+		}
 		return false, a.poll(ctx)
 	case decision.StepAddLearner:
 		return false, a.addLearner(ctx, out)
@@ -315,13 +320,14 @@ func (a *agent) input(expired bool) decision.Input {
 		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.Cached(), Asked: a.asked, View: a.view, Running: a.cluster.Running,
 		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
-			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.expectsCluster(a.state), IfRunning: a.IfRunning,
+			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.mustNotBootstrap(), IfRunning: a.IfRunning,
 			FromInitialCluster: a.Discovery.FromInitialCluster(),
 		},
 	}
 	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {
 		in.Restart = a.restart.Verdict(a.state)
 	}
+	in.SnapshotFirst = a.snapshotFirst()
 	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
 	in.AddedForASecond = a.addedSince > 0 && a.began-a.addedSince >= time.Second
 	in.OwnChange = a.changing || a.state != nil && a.state.Removal != nil
@@ -404,6 +410,9 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner,
 		decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
 		a.dryAction = WouldSeed
+		if out.Rule == decision.RuleSnapshotFirst && a.listSettings().Size != len(a.Discovery.List) {
+			a.warn("a dry run does not read the snapshot, which may name other members than initial-cluster does")
+		}
 	case decision.StepRelease, decision.StepKeep:
 		a.dryAction = WouldKeep
 	case decision.StepRevoke, decision.StepRefuse, decision.StepGiveUp:

@@ -38,6 +38,7 @@ func (a *agent) facts() *diagnosis.Facts {
 		}
 	}
 	if a.Restore != nil {
+		f.RestoreMembers = a.members.facts()
 		f.Recovery = a.Restore.Source.Recovery()
 		f.Restoring = f.Recovery == nil && !a.Restore.Location.Standing()
 	}
@@ -82,6 +83,9 @@ func (a *agent) stopped(ctx context.Context) error {
 func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	if step == decision.StepOpenBarrier && a.blocked != nil {
 		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
+	}
+	if step == decision.StepStage && a.members.obstacle != nil {
+		return a.facts().NoClusterNoSnapshot(a.members.obstacle, context.Cause(ctx))
 	}
 	if step == decision.StepStage && a.restore.UsesLocation() {
 		if awaited, err := a.restore.LocationTimeout(ctx, &a.view); err != nil {

@@ -65,8 +65,12 @@ func (c *Config) followData(s *seed.State) {
 // expectsCluster reports whether an empty disk must not start a new cluster. A list of one has no
 // barrier to stop a node whose join was interrupted, so the traces of that join do.
 func (c *Config) expectsCluster(s *seed.State) bool {
-	interrupted := len(c.Discovery.List) == 1 && s != nil && (s.Removal != nil || len(s.Withdrawn) > 0)
-	return c.Etcd.InitialClusterState == "existing" || interrupted
+	return c.Etcd.InitialClusterState == "existing" || c.joinInterrupted(s)
+}
+
+// joinInterrupted reports whether the disk of a node with a list of one has traces of a join.
+func (c *Config) joinInterrupted(s *seed.State) bool {
+	return len(c.Discovery.List) == 1 && s != nil && (s.Removal != nil || len(s.Withdrawn) > 0)
 }
 
 func seedMembers(listed []barrier.Member) (members []seed.Member) {

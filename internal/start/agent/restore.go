@@ -1,7 +1,9 @@
 package agent
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -11,46 +13,108 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/report/stall"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/dbcopy"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // stage makes one attempt to choose and read the snapshot, and does what its result calls for.
 func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
+	if left := time.Until(a.members.retryAt); left > 0 {
+		return a.pauseRestore(ctx, min(left, maxPause), diagnosis.AwaitSnapshot(a.members.obstacle))
+	}
+	if out.Rule == decision.RuleSnapshotFirst && !a.listenedFirst(ctx) {
+		return nil
+	}
 	defer a.staging.Store(false) // only after the directory was inspected again
-	got, err := a.restore.Attempt(ctx, restore.Node{
-		Peers: a.peers(), Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
-		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
-			return a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is resumed after StallTime
-		},
-	})
-	if a.reading += got.Compared + got.Read; got.Chose {
+	began := time.Now()
+	got, err := a.attempt(ctx)
+	a.reading += got.Compared + got.Read
+	if got.Chose {
 		a.pause = 0
 	}
+	if failure := cmp.Or(err, got.Obstacle); failure != nil && a.outwaits(failure) {
+		if a.members.obstacle == nil || !sleep.Expired(ctx) { // the end of the time is no cause
+			a.members.postpone(failure, time.Since(began))
+		}
+		return a.reinspectAfterFailedRead()
+	}
+	a.members.obstacle = nil
 	switch {
 	case got.Staged != nil:
-		return a.propose(got.Staged, got.Read)
+		if err := a.propose(got.Staged, got.Read); err != nil {
+			return err
+		}
+		return a.chooseMembers(got.Staged.Members)
+	case err == nil && got.Chose && a.restore.StartsEmpty():
+		return a.chooseMembers(nil)
 	case len(got.Awaited) > 0:
 		out.Peers = got.Awaited
 		return a.wait(ctx, out)
 	case got.Wait.For != "":
 		a.staging.Store(false)
 		a.pause = min(max(2*a.pause, maxPause/8), maxPause)
-		a.reportWait(ctx, a.pause, got.Wait)
-		a.awaitNews(ctx, a.pause)
-		if sleep.Canceled(ctx) {
-			return a.interrupted(context.Cause(ctx))
-		}
+		return a.pauseRestore(ctx, a.pause, got.Wait)
 	case got.Stopped != nil:
 		return a.interrupted(got.Stopped)
 	case got.DirChanged:
 		return a.reinspectAndReset()
 	}
 	return err
+}
+
+// attempt calls restore.State.Attempt. If an etcd appears meanwhile, a failure does not count, and the
+// loop decides again.
+func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
+	watched, stop := a.untilClusterAppears(ctx)
+	got, err := a.restore.Attempt(watched, restore.Node{
+		Peers: a.peers(), Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
+		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.members.readsFirst && a.expectsCluster(a.state),
+		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
+			return a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is resumed after StallTime
+		},
+	})
+	appeared := stop()
+	if appeared && got.Staged == nil && !a.restore.StartsEmpty() {
+		return restore.Result{Chose: got.Chose, Compared: got.Compared}, a.reinspectAfterFailedRead()
+	}
+	return got, err
+}
+
+// reinspectAfterFailedRead examines the directory, which a failed read has touched. If it is as empty as
+// before, the barrier stays open and remembers the etcds that have connected.
+func (a *agent) reinspectAfterFailedRead() error {
+	before := a.state.DiskID
+	return a.holdingAnswers(func() error {
+		if err := a.reinspect(); err != nil {
+			return err
+		}
+		if a.disk.Empty() && a.state.DiskID == before {
+			return nil
+		}
+		return a.reset()
+	})
+}
+
+// outwaits reports whether the node waits in spite of a failed attempt. A node that expects a running
+// cluster does, because that cluster may return and needs no snapshot.
+func (a *agent) outwaits(failure error) bool {
+	return a.members.readsFirst && a.expectsCluster(a.state) && !seed.Locked(failure)
+}
+
+// pauseRestore reports a wait between two attempts, and pauses until a peer reports a change.
+func (a *agent) pauseRestore(ctx context.Context, d time.Duration, w progress.Wait) error {
+	a.reportWait(ctx, d, w)
+	a.awaitNews(ctx, d)
+	if sleep.Canceled(ctx) {
+		return a.interrupted(context.Cause(ctx))
+	}
+	return nil
 }
 
 // stageSnapshot writes the snapshot to a staging directory beside the data. Peers get answers meanwhile.
@@ -124,7 +188,9 @@ func (a *agent) whileProgressing(ctx context.Context, limit time.Duration) (read
 	reading, cancel := context.WithCancelCause(a.unlimited)
 	var transfer stall.Detector
 	stop := context.AfterFunc(ctx, func() {
-		transfer.Wait(reading, limit)
+		if !errors.Is(context.Cause(ctx), errClusterAppeared) {
+			transfer.Wait(reading, limit)
+		}
 		cancel(context.Cause(ctx))
 	})
 	return reading, transfer.Progress, func() { stop(); cancel(nil) }

@@ -58,6 +58,9 @@ type Input struct {
 	Running    Running // what the running cluster has reported on its client port
 	Restart    Restart
 	Expired    bool // --timeout has passed
+	// SnapshotFirst is set if there is no discovery source, and the members of a new cluster depend on
+	// a snapshot that was not read yet.
+	SnapshotFirst bool
 	// UnlistedCaller is set if an etcd that is not in the plan lists this node's URL.
 	UnlistedCaller bool
 	// AddedForASecond is set if NeverStarted has held that long.

@@ -321,11 +321,11 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return StepRefuse, 42, RuleUnlistedCaller
 	case in.Policy.AskNobody && !in.Policy.Existing:
 		return StepSeedAlone, 0, RuleNone
-	case in.Members == 1 && !in.Policy.Existing && in.Restoring:
+	case in.Members == 1 && !in.SnapshotFirst && !in.Policy.Existing && in.Restoring:
 		return StepStage, 0, RuleStageAlone
-	case in.Members == 1 && !in.Policy.Existing:
+	case in.Members == 1 && !in.SnapshotFirst && !in.Policy.Existing:
 		return StepSeedAlone, 0, RuleAlone
-	case wrong:
+	case wrong && !in.SnapshotFirst:
 		return StepRefuse, 20, RuleWithout
 	case !in.Asked:
 		return StepOpenBarrier, 0, RuleAsk
@@ -338,6 +338,8 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return e.wait(34, RuleAddedWait)
 	case e.uncounted > 0:
 		return e.running()
+	case in.SnapshotFirst:
+		return StepStage, 0, RuleSnapshotFirst
 	case in.Policy.Existing && in.Policy.IfRunning == "" && !in.Policy.FromInitialCluster:
 		return StepRefuse, 42, RuleExisting
 	case in.Policy.Existing:
@@ -426,6 +428,7 @@ func (p *product) at(n int) *Input {
 	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Discovered: Discovered(digit(6)), Asked: digit(2) == 0, Expired: digit(2) == 0}
 	in.Restart, in.UnlistedCaller = check, k%29 == 0
 	in.AddedForASecond, in.OwnChange = k%5 == 0, k%11 < 3
+	in.SnapshotFirst = k%13 < 2
 	if in.Discovered > DiscoveredNobody {
 		in.Discovered, in.Cached = DiscoveredNobody, true
 	}

@@ -46,6 +46,7 @@ const (
 	RuleAsk                 Rule = "peers not asked"
 	RuleOwnEtcd             Rule = "an etcd at my own URL"
 	RuleRunning             Rule = "a cluster runs"
+	RuleSnapshotFirst       Rule = "the snapshot names the members"
 	RuleExisting            Rule = "existing, no cluster runs"
 	RuleToJoin              Rule = "existing, no cluster runs yet"
 	RuleEarly               Rule = "released with my disk, beside an etcd"
@@ -146,7 +147,8 @@ func pendingRows() []Row {
 // emptyRows decide whether to give a disk its ID, and whether to seed it.
 func emptyRows() []Row {
 	empty := on(DiskEmpty, DiskPrepared)
-	single := func(in *Input) bool { return in.Members == 1 }
+	snapshotFirst := func(in *Input) bool { return in.SnapshotFirst }
+	single := func(in *Input) bool { return in.Members == 1 && !in.SnapshotFirst }
 	existing := func(in *Input) bool { return in.Policy.Existing }
 	joins := func(in *Input) bool {
 		return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace || in.Policy.FromInitialCluster
@@ -167,12 +169,16 @@ func emptyRows() []Row {
 			all(empty, single, not(existing)), StepSeedAlone, 0),
 		rowOf(RuleWithout, "empty", "`--without` names more than a minority, this member, or a member that is not in the plan",
 			"refused as a setting",
-			all(empty, badWithout), StepRefuse, exit.Config),
+			all(empty, badWithout, not(snapshotFirst)), StepRefuse, exit.Config),
 		rowOf(RuleAsk, "empty", "not asked yet", "they are asked",
 			all(empty, not(asked)), StepOpenBarrier, 0),
 		rowOf(RuleOwnEtcd, "empty", "an etcd at my own URL", "another etcd runs as this member",
 			all(empty, ownEtcd), StepRefuse, exit.Unsafe, runs),
 	}, addedRows(), runningRows(), []Row{
+		rowOf(RuleSnapshotFirst,
+			"empty; a snapshot must be restored and was not read yet; no discovery source, and a list of one or the state `existing`",
+			"no etcd", "it is read, and [the members are chosen](restore.md#who-the-members-are); `existing` then ends if there are any",
+			all(empty, snapshotFirst), StepStage, 0),
 		rowOf(RuleExisting, "empty", "no etcd, and `initial-cluster-state: existing` without `--if-running`", "a new cluster is never started",
 			all(empty, existing, not(joins)), StepRefuse, exit.Unsafe, awaitedEtcd),
 		rowOf(RuleToJoin, "empty", "no etcd, and `initial-cluster-state: existing` with `--if-running` or without a discovery source",

@@ -46,6 +46,8 @@ type Facts struct {
 	UnmarkedDir string      // a directory whose volume lacks the file of RequireMark
 	Restoring   bool        // the run was given one snapshot, so the operator probably wants to go back to it
 
+	RestoreMembers RestoreMembers
+
 	Discovered bool       // discovery has returned a complete answer
 	Addr       netip.Addr // the address by which this node was recognised in it
 	// Drift compares a pending seed with that answer. It is the zero value if they cannot be compared.

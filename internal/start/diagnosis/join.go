@@ -90,6 +90,9 @@ func (f *Facts) joinMessage(out decision.Outcome) (reason exit.Reason, m exit.Me
 			Hints: []string{stopOther},
 		}
 	case decision.RuleToJoin:
+		if f.RestoreMembers.Chosen {
+			return exit.ReasonNobodyRuns, f.restoreNeedsList()
+		}
 		return exit.ReasonNobodyRuns, exit.Message{
 			Msg: `initial-cluster-state is "existing", but no member of the cluster answers`, Details: f.explain(out).Details,
 			Hints: []string{"start the other members", "to bootstrap a new cluster, remove initial-cluster-state"},

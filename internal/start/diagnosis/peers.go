@@ -182,8 +182,11 @@ func (f *Facts) waitMessage(out decision.Outcome) exit.Message {
 	if m := f.joinWhy(out); m.Msg != "" {
 		return m
 	}
+	if out.Rule == decision.RuleToJoin && f.RestoreMembers.Chosen {
+		return f.restoreNeedsList()
+	}
 	m := f.explain(out)
-	return exit.Message{Details: m.Details, Note: m.Note, Hints: m.Hints[:min(len(m.Hints), 1)]}
+	return f.withRestoreHint(exit.Message{Details: m.Details, Note: m.Note, Hints: m.Hints[:min(len(m.Hints), 1)]})
 }
 
 // PeerMessage says on one line what is known about a peer.
@@ -290,6 +293,9 @@ func (f *Facts) otherPlan(theirs []barrier.Member) Finding {
 	if ours := len(f.View.Plan.Members); len(theirs) != ours {
 		found.cause = "the number of members differs on %s"
 		found.hint = fmt.Sprintf("give every node the same --size and discovery source (%d members here, %d there)", ours, len(theirs))
+	}
+	if f.FromInitialCluster && f.Plan.Restored != nil {
+		found.hint = "give every node the same complete initial-cluster, --size and initial-cluster-token"
 	}
 	return found
 }

@@ -13,7 +13,7 @@ import (
 
 // disagreement is the refusal when the members have not agreed in time.
 func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
-	m := f.explain(out)
+	m := f.withRestoreHint(f.explain(out))
 	return &exit.Error{Reason: exit.ReasonPeersDisagree, Msg: m.Msg, Details: m.Details, Note: f.Note(), Hints: m.Hints}
 }
 

@@ -46,6 +46,11 @@ type Node struct {
 	Stage            func(context.Context, seed.Snapshot) (*seed.Staged, error)
 	// Replan makes the plan again. It is called before a read, so that no peer agrees to the old plan meanwhile.
 	Replan func() error
+	// MembersUnknown means that the snapshot takes part in choosing the members. The peers of the
+	// present plan may then be the wrong ones, so the attempt does not wait for their answers.
+	MembersUnknown bool
+	// NeverEmpty forbids a cluster without a snapshot, even if Location.AllowEmpty is set.
+	NeverEmpty bool
 }
 
 // Result says how an attempt has ended. At most one of the first five fields is set.
@@ -56,6 +61,7 @@ type Result struct {
 	Stopped    error              // the cause of a context that was canceled during the read
 	DirChanged bool               // the data directory has changed during the read
 	Chose      bool               // the choice in the location is a new one
+	Obstacle   error              // the failure that Wait describes
 	// Compared and Read are how long it took to compare the snapshots, and to read the staged one.
 	Compared, Read time.Duration
 }
@@ -88,10 +94,11 @@ func (s *State) Attempt(ctx context.Context, node Node) (Result, error) {
 
 // Due reports whether the snapshot was not read yet, or may have to be chosen again.
 func (s *State) Due(view *barrier.View) bool {
-	return s.config != nil && (s.unread(view) || s.choiceInDoubt(view))
+	return s.config != nil && (s.Unread(view) || s.choiceInDoubt(view))
 }
 
-func (s *State) unread(view *barrier.View) bool {
+// Unread reports whether a snapshot is needed and this node has no copy of it.
+func (s *State) Unread(view *barrier.View) bool {
 	return !s.chosen.empty && (s.staged == nil || !s.staged.There() || s.config.Source.Outdated(view))
 }
 
@@ -103,7 +110,7 @@ func (s *State) WithContent(plan *seed.Plan, view *barrier.View, diskEmpty bool)
 	switch {
 	case s.config == nil, s.chosen.empty:
 		return plan, nil
-	case diskEmpty && s.unread(view):
+	case diskEmpty && s.Unread(view):
 		return plan.Staging(s.config.Source.Name()), nil
 	}
 	return plan.Restoring(s.staged, s.bump)

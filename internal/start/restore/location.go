@@ -89,7 +89,8 @@ func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot)
 	if a.chosen.followed && !follows {
 		return a.setChoice(locationChoice{})
 	}
-	if a.Awaited = a.unheard(a.view); len(a.Awaited) > 0 {
+	if unheard := a.unheard(a.view); len(unheard) > 0 && !a.MembersUnknown {
+		a.Awaited = unheard
 		a.chosen.listed = time.Now()
 		return nil
 	}
@@ -195,7 +196,13 @@ func (a *attempt) newestIn(ctx context.Context, listing *snapshot.Listing) (snap
 
 // startEmpty handles a location without a snapshot.
 func (a *attempt) startEmpty() error {
-	if l := a.config.Location; !l.AllowEmpty {
+	l := a.config.Location
+	if a.NeverEmpty {
+		e := l.Source.EmptyError()
+		e.Hints = append(e.Hints, "for a first start without a snapshot, set initial-cluster-state to new, and --restore-allow-empty")
+		return withNote(e)
+	}
+	if !l.AllowEmpty {
 		e := l.Source.EmptyError()
 		e.Hints = append(e.Hints, "for a first start without a snapshot, set --restore-allow-empty (ETCDINIT_RESTORE_ALLOW_EMPTY=true)")
 		return withNote(e)
@@ -233,10 +240,11 @@ func (a *attempt) awaitLocation(ctx context.Context, obstacle error) error {
 	if exit.Refusal(obstacle) != nil && (ctx.Err() == nil || a.chosen.obstacle == nil) { // the end of the time is no cause
 		a.chosen.obstacle = obstacle
 	}
-	if a.Barrier != nil && a.unread(a.view) {
+	if a.Barrier != nil && a.Unread(a.view) {
 		a.Barrier.SetContent("a snapshot that it cannot get from its location")
 	}
 	a.chosen.listed = time.Now()
+	a.Obstacle = obstacle
 	a.Wait = progress.Wait{For: a.awaitedLocation(), Cause: obstacle.Error(), Why: exit.Describe(obstacle)}
 	return nil
 }

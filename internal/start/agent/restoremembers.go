@@ -1,0 +1,218 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// restoreMembers is the state of a restore without a discovery source, in which the snapshot takes part
+// in choosing the members.
+type restoreMembers struct {
+	// readsFirst means that the snapshot must be read before any cluster is proposed.
+	readsFirst bool
+	// settings are those of the first choice. They are nil until then.
+	settings *restore.Settings
+	chosen   restore.Members
+	snapshot []seed.Member // the members of the snapshot that was read last
+
+	obstacle error     // why the last attempt has failed although the node must keep waiting, or nil
+	retryAt  time.Time // when the next attempt may follow that failure
+}
+
+// readsSnapshotFirst reports whether an empty node must read the snapshot to know its members.
+func (c *Config) readsSnapshotFirst() bool {
+	return c.Discovery.FromInitialCluster() && c.Restore != nil && !c.recovers() && c.listSettings().ReadsFirst()
+}
+
+// SizeAwaitsSnapshot reports whether --size exceeds etcd's list, and can be checked only when a
+// snapshot has named the members.
+func (c *Config) SizeAwaitsSnapshot() bool {
+	return c.readsSnapshotFirst() && c.Discovery.Size > len(c.Discovery.List)
+}
+
+// listSettings returns the settings that the configuration alone determines.
+func (c *Config) listSettings() restore.Settings {
+	s := restore.Settings{List: c.Discovery.List, Existing: c.Etcd.InitialClusterState == "existing"}
+	if c.Discovery.SizeGiven {
+		s.Size = c.Discovery.Size
+	}
+	return s
+}
+
+// snapshotFirst reports whether the members of a new cluster still depend on an unread snapshot.
+func (a *agent) snapshotFirst() bool {
+	return a.members.readsFirst && a.disk.Empty() && a.restore.Unread(&a.view)
+}
+
+// mustNotBootstrap reports whether an empty disk may only become part of a running cluster. A snapshot
+// whose members are known lifts the state "existing".
+func (a *agent) mustNotBootstrap() bool {
+	if a.members.settings != nil {
+		return a.members.chosen.Origin == restore.Nobody
+	}
+	return a.expectsCluster(a.state)
+}
+
+// chooseMembers applies the table of members to a snapshot that was just read. snapshot is nil if the
+// location is empty and the cluster may start without one.
+func (a *agent) chooseMembers(snapshot []seed.Member) error {
+	m := &a.members
+	if !m.readsFirst {
+		return nil
+	}
+	if m.settings == nil {
+		s := a.listSettings()
+		s.Self = seed.Member{Name: a.found.Peer().Name, PeerURLs: a.found.Peer().PeerURLs}
+		s.Rejoining = a.joinInterrupted(a.state)
+		m.settings = &s
+	}
+	chosen := m.settings.Members(snapshot)
+	// A peer may have chosen an older snapshot, or a running cluster may have extended the list. A
+	// node that has learned of other members in either way never starts alone.
+	if len(chosen.List) <= 1 && len(a.Discovery.List) > 1 {
+		return nil
+	}
+	if chosen.Origin != restore.Nobody && !m.settings.Fit(chosen) {
+		return diagnosis.RestoreSizeDiffers(m.settings.Size, chosen.List, snapshot)
+	}
+	m.chosen = chosen
+	m.snapshot = restore.Distinct(snapshot)
+	switch {
+	case chosen.Origin == restore.Nobody:
+		return nil
+	case chosen.Origin == restore.OnlyThisNode && len(m.snapshot) > 1:
+		a.warnOf(diagnosis.RestoresAlone(m.settings.Self, m.snapshot))
+	case chosen.Origin == restore.SnapshotMembers:
+		names := phrase.List(chosen.List, ", ", func(m seed.Member) string { return m.Name })
+		a.Log.Info("the members of the restored cluster are those of the snapshot", zap.String("members", names))
+	}
+	return a.useMembers(chosen)
+}
+
+// useMembers makes the next plan from the given members. A single member closes its barrier, because
+// it writes its seed without one.
+func (a *agent) useMembers(m restore.Members) error {
+	if len(m.List) > 1 && slices.EqualFunc(m.List, a.Discovery.List, sameEntry) {
+		return nil
+	}
+	if a.watcher != nil {
+		a.watcher.Stop()
+		a.watcher = nil
+	}
+	a.Discovery.List = m.List
+	a.Discovery.SelfName = m.Self
+	a.plan = nil
+	a.barrierOpened = time.Time{} // the next barrier must listen for a running cluster again
+	return a.reset()
+}
+
+func sameEntry(a, b seed.Member) bool {
+	return a.Name == b.Name && slices.Equal(a.PeerURLs, b.PeerURLs)
+}
+
+// listenedFirst gives a running cluster time to connect before the snapshot is touched. It returns
+// false if the loop must observe again.
+func (a *agent) listenedFirst(ctx context.Context) bool {
+	listen := listenTime
+	if len(a.plan.Members) == 1 {
+		listen = listenAloneTime
+	}
+	left := listen - time.Since(a.barrierOpened)
+	if deadline, limited := ctx.Deadline(); limited { // the restore itself needs time, too
+		left = min(left, deadline.Sub(a.barrierOpened)/4-time.Since(a.barrierOpened))
+	}
+	if left > 0 {
+		a.awaitNews(ctx, left)
+		return false
+	}
+	return !a.heardUnlisted(ctx)
+}
+
+// errClusterAppeared ends an attempt to read the snapshot.
+var errClusterAppeared = errors.New("a running etcd has appeared")
+
+// clusterWatchInterval is how often a node looks for a running cluster while it reads a snapshot.
+const clusterWatchInterval = time.Second
+
+// untilClusterAppears returns a context that ends when another etcd connects to this node, or answers
+// at a member's URL. A slow or unresponsive location thus cannot delay the replacement of one disk.
+// The function stop ends the watch, and reports whether an etcd has appeared.
+func (a *agent) untilClusterAppears(ctx context.Context) (watched context.Context, stop func() bool) {
+	b := a.barrier
+	if b == nil || !a.Discovery.FromInitialCluster() || a.recovers() {
+		return ctx, func() bool { return false }
+	}
+	prober := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}
+	start := barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}
+	callers := len(b.AllCallers())
+	running := countEtcds(&a.view)
+	watched, cancel := context.WithCancelCause(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for sleep.For(watched, clusterWatchInterval) == nil {
+			view, _ := prober.Round(watched, start) // the barrier has already loaded the same TLS settings
+			if len(b.AllCallers()) > callers || countEtcds(&view) > running {
+				cancel(errClusterAppeared)
+			}
+		}
+	}()
+	return watched, func() bool {
+		cancel(nil)
+		<-done
+		return errors.Is(context.Cause(watched), errClusterAppeared) || len(b.AllCallers()) > callers
+	}
+}
+
+func countEtcds(view *barrier.View) (n int) {
+	for i := range view.Peers {
+		if view.Peers[i].Status.Etcd() {
+			n++
+		}
+	}
+	return n
+}
+
+// maxRetryPause is the longest time between two attempts to read a snapshot that cannot be used.
+const maxRetryPause = time.Minute
+
+// postpone records a failed attempt of a node whose cluster may still return. The pause grows with the
+// time that the attempt took, so that a large damaged snapshot is not downloaded without a break.
+func (m *restoreMembers) postpone(obstacle error, took time.Duration) {
+	m.obstacle = obstacle
+	m.retryAt = time.Now().Add(min(max(4*took, maxPause), maxRetryPause))
+}
+
+// dropStaged removes the copy of a snapshot once a cluster runs, because a join may need the space.
+// It reports whether the directory has changed.
+func (a *agent) dropStaged() (changed bool, err error) {
+	if !a.members.readsFirst || !a.disk.Empty() || len(a.state.Staged) == 0 {
+		return false, nil
+	}
+	return true, a.holdingAnswers(func() error {
+		if _, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
+			return err
+		}
+		return a.reinspect()
+	})
+}
+
+// facts describes the choice of members for a message.
+func (m *restoreMembers) facts() diagnosis.RestoreMembers {
+	return diagnosis.RestoreMembers{
+		Chosen:       m.settings != nil,
+		FromSnapshot: m.chosen.Origin == restore.SnapshotMembers,
+		Snapshot:     m.snapshot,
+	}
+}

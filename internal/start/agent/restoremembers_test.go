@@ -1,0 +1,285 @@
+package agent
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+func (n *node) ipURL() string { return "http://" + n.addr(n.ip) }
+
+// withList configures a node as stock etcd is configured, and returns the option that removes its
+// discovery source.
+func (n *node) withList(t *testing.T, state string, members ...*node) func(*Config) {
+	t.Helper()
+	var entries []string
+	for _, m := range members {
+		entries = append(entries, m.name+"="+m.ipURL())
+	}
+	n.flags = []etcdconf.Flag{
+		etcdFlag("name", n.name), etcdFlag("initial-advertise-peer-urls", n.ipURL()),
+		etcdFlag("initial-cluster", strings.Join(entries, ",")), etcdFlag("initial-cluster-state", state),
+	}
+	return func(c *Config) {
+		list, err := c.Etcd.EffectiveMembers()
+		must(t, err)
+		c.Discovery = peerset.Options{Source: "initial-cluster", List: list, Size: len(list)}
+	}
+}
+
+func givenSize(n int) func(*Config) {
+	return func(c *Config) {
+		c.Discovery.Size = n
+		c.Discovery.SizeGiven = true
+	}
+}
+
+// backupOf returns a location with one snapshot of a cluster with these members.
+func backupOf(t *testing.T, nodes ...*node) string {
+	t.Helper()
+	spec := seed.Spec{DataDir: t.TempDir(), Token: "old", Self: nodes[0].name}
+	for _, n := range nodes {
+		spec.Members = append(spec.Members, seed.Member{Name: n.name, PeerURLs: []string{n.ipURL()}})
+	}
+	plan, err := seed.New(spec)
+	must(t, err)
+	must(t, plan.Apply(t.Context(), zap.NewNop()))
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, savedName(1)), clustertest.SnapshotOf(t, spec.DataDir), 0o600))
+	return dir
+}
+
+func wantRestoredMembers(t *testing.T, members int, nodes ...*node) {
+	t.Helper()
+	record := wantBootstrapped(t, nodes...)
+	if got := len(nodes[0].state(t).Members); record.Restored == nil || got != members {
+		t.Errorf("%d members, restored %v", got, record.Restored)
+	}
+}
+
+func TestRestoreWithEtcdsLists(t *testing.T) {
+	t.Parallel()
+	type listOf func(all []*node, i int) (state string, members []*node)
+	for name, style := range map[string]listOf{
+		"only itself":           func(all []*node, i int) (string, []*node) { return "new", all[i : i+1] },
+		"only itself, existing": func(all []*node, i int) (string, []*node) { return "existing", all[i : i+1] },
+		"complete, existing":    func(all []*node, _ int) (string, []*node) { return "existing", all[:3] },
+		"as each join left it": func(all []*node, i int) (string, []*node) {
+			return []string{"new", "existing", "existing"}[i], all[:i+1]
+		},
+		"with a retired member": func(all []*node, i int) (string, []*node) { return "existing", []*node{all[i], all[3]} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := newLab(t, 4).nodes(t)
+			nodes := all[:3]
+			dir := backupOf(t, nodes...)
+			var runs []*running
+			for i, n := range nodes {
+				state, members := style(all, i)
+				runs = append(runs, n.start(t, n.withList(t, state, members...), from(t, dir)))
+			}
+			allOK(t, runs)
+			wantRestoredMembers(t, 3, nodes...)
+		})
+	}
+}
+
+func TestRestoreWaitsForTheSnapshotsMembers(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	dir := backupOf(t, nodes...)
+	start := func(n *node, change ...func(*Config)) *running {
+		return n.start(t, append([]func(*Config){n.withList(t, "new", n), from(t, dir), givenSize(3)}, change...)...)
+	}
+	runs := []*running{start(nodes[0]), start(nodes[1])}
+	for _, r := range runs {
+		r.sees("m3", "--size 1")
+		r.stop(os.ErrClosed)
+		<-r.done
+	}
+	wantUnseeded(t, nodes...)
+	allOK(t, []*running{start(nodes[0], leaveOut("m3")), start(nodes[1], leaveOut("m3"))})
+	wantRestoredMembers(t, 3, nodes[:2]...)
+}
+
+func TestRestoreAloneWithAListOfOne(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		state      string
+		size       int
+		inSnapshot bool
+		warns      bool
+	}{
+		"--size 1":            {"new", 1, true, false},
+		"--size 1, existing":  {"existing", 1, true, false},
+		"not in the snapshot": {"new", 0, false, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := newLab(t, 3).nodes(t)
+			n, old := nodes[0], nodes[1:]
+			if tt.inSnapshot {
+				old = nodes
+			}
+			change := []func(*Config){n.withList(t, tt.state, n), from(t, backupOf(t, old...))}
+			if tt.size > 0 {
+				change = append(change, givenSize(tt.size))
+			}
+			res := n.start(t, change...).ok()
+			wantRestoredMembers(t, 1, n)
+			if warned := strings.Contains(strings.Join(res.Warnings, "\n"), "restores alone"); warned != tt.warns {
+				t.Errorf("warnings: %q", res.Warnings)
+			}
+		})
+	}
+}
+
+func TestRestoreComparesTheSize(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	n := nodes[0]
+	list := n.withList(t, "new", n)
+	n.start(t, list, from(t, backupOf(t, nodes...)), givenSize(5)).refused(exit.Config, "configuration", "--size is 5", "3 members")
+	n.start(t, list, from(t, t.TempDir()), allowEmpty, givenSize(3)).refused(exit.Config, "configuration", "--size is 3", "1 member")
+	wantUnseeded(t, n)
+}
+
+func TestExistingWithAListOfOneNeedsMembers(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	n := nodes[0]
+	n.start(t, n.withList(t, "existing", n), from(t, backupOf(t, nodes[1:]...))).sees("needs a complete initial-cluster or --size 1")
+	wantUnseeded(t, n)
+}
+
+func TestRestoreNamesDifferentMembers(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	dir := backupOf(t, nodes...)
+	stale := nodes[0].start(t, nodes[0].withList(t, "new", nodes[:2]...), from(t, dir))
+	nodes[1].start(t, nodes[1].withList(t, "new", nodes[1]), from(t, dir)).sees("plans another cluster: -m3")
+	stale.sees("plans another cluster: +m3", "complete initial-cluster")
+	wantUnseeded(t, nodes...)
+}
+
+// TestExistingOutwaitsItsLocation checks that no failure of the location ends the run before the timeout,
+// and that a repaired location is used.
+func TestExistingOutwaitsItsLocation(t *testing.T) {
+	t.Parallel()
+	for name, content := range map[string]string{
+		"empty":     "",
+		"damaged":   strings.Repeat("\x00\x01", 20000),
+		"encrypted": "age-encryption.org/v1\n-> X25519 " + strings.Repeat("A", 1000),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := newLab(t, 2).nodes(t)
+			dir := t.TempDir()
+			if content != "" {
+				must(t, os.WriteFile(filepath.Join(dir, savedName(1)), []byte(content), 0o600))
+			}
+			var runs []*running
+			for _, n := range nodes {
+				runs = append(runs, n.start(t, n.withList(t, "existing", nodes...), from(t, dir), allowEmpty))
+			}
+			for _, r := range runs {
+				r.sees("a running cluster or a usable snapshot")
+			}
+			wantUnseeded(t, nodes...)
+			must(t, os.Rename(filepath.Join(backupOf(t, nodes...), savedName(1)), filepath.Join(dir, savedName(1))))
+			allOK(t, runs)
+			wantRestoredMembers(t, 2, nodes...)
+		})
+	}
+}
+
+func TestExistingEndsWithARetryableStatus(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	r := n.start(t, n.withList(t, "existing", n), from(t, t.TempDir()), allowEmpty, givenSize(1), limit(3*time.Second))
+	r.refused(exit.Disagree, string(exit.ReasonNobodyRuns), "there is no snapshot in")
+}
+
+// runOldCluster starts an etcd on the second node that lists all nodes, and connects to the first as
+// etcd does.
+func runOldCluster(t *testing.T, nodes []*node) {
+	t.Helper()
+	var members []listed
+	for i, n := range nodes {
+		members = append(members, listed{id: "a" + string(rune('0'+i)), name: n.name, urls: []string{n.ipURL()}, started: true})
+	}
+	nodes[1].serve(t, nodes[1].ip, fakeEtcd("c0ffee", func() []listed { return members }))
+	done := make(chan struct{})
+	t.Cleanup(func() { <-done })
+	go func() {
+		defer close(done)
+		for ; t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
+			_ = call(t.Context(), nodes[0].ipURL(), "a1", 0xa0, nodes[1].ipURL()) // the node may not listen yet
+		}
+	}()
+}
+
+// TestOneLostDiskNeedsNoLocation has a web server that never answers. A cluster that runs from the start
+// keeps the node from asking it, and a cluster that returns later ends the request.
+func TestOneLostDiskNeedsNoLocation(t *testing.T) {
+	t.Parallel()
+	for _, state := range []string{"new", "existing"} {
+		for name, late := range map[string]bool{"running": false, "returning": true} {
+			t.Run(state+", "+name, func(t *testing.T) {
+				t.Parallel()
+				var asked atomic.Bool
+				web := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+					asked.Store(true)
+					<-r.Context().Done()
+				}))
+				t.Cleanup(web.Close)
+				nodes := newLab(t, 3).nodes(t)
+				n := nodes[0]
+				if !late {
+					runOldCluster(t, nodes)
+				}
+				r := n.start(t, n.withList(t, state, n), from(t, web.URL+"/snapshot.db"), limit(time.Hour))
+				if late {
+					until(t, "the snapshot is not requested", asked.Load)
+					runOldCluster(t, nodes)
+				}
+				if _, err := r.end(); exit.Of(err) != exit.Unsafe || asked.Load() != late {
+					t.Errorf("snapshot requested: %t, result: %v", asked.Load(), err)
+				}
+				wantUnseeded(t, n)
+			})
+		}
+	}
+}
+
+// TestPendingRestoreWithAListOfOne restarts nodes that were killed after their commit.
+func TestPendingRestoreWithAListOfOne(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	dir := backupOf(t, nodes...)
+	for range 2 {
+		var runs []*running
+		for _, n := range nodes {
+			runs = append(runs, n.start(t, n.withList(t, "existing", n), from(t, dir)))
+		}
+		allOK(t, runs)
+		wantRestoredMembers(t, 3, nodes...)
+		for _, n := range nodes {
+			must(t, seed.Unrelease(n.state(t)))
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// RestoreMembers describes how a restore without a discovery source has found its members.
+type RestoreMembers struct {
+	Chosen       bool          // a snapshot was read, and compared with etcd's list
+	FromSnapshot bool          // the members are those of the snapshot
+	Snapshot     []seed.Member // the members of that snapshot
+}
+
+const completeListHint = "to restore, list all members in initial-cluster on every node"
+
+// MemberList describes members as initial-cluster lists them.
+func MemberList(members []seed.Member) string {
+	var entries []string
+	for _, m := range members {
+		for _, u := range m.PeerURLs {
+			entries = append(entries, m.Name+"="+u)
+		}
+	}
+	slices.Sort(entries)
+	return strings.Join(entries, ",")
+}
+
+// RestoresAlone is the warning for a node that restores the snapshot of a larger cluster by itself.
+func RestoresAlone(self seed.Member, snapshot []seed.Member) exit.Message {
+	return exit.Message{
+		Msg: fmt.Sprintf("this node restores alone, because it is not among the snapshot's %d members", len(snapshot)),
+		Details: []string{
+			exit.Detail("this node", MemberList([]seed.Member{self})), exit.Detail("snapshot", MemberList(snapshot)),
+		},
+		Note: "Other nodes that restore the same snapshot start a separate cluster.",
+		Hints: []string{
+			"for one cluster, move the data aside and list all members in initial-cluster on every node",
+			"if a cluster of one is intended, set --size 1",
+		},
+	}
+}
+
+// RestoreSizeDiffers is the refusal of a --size that is not the number of members of the restored cluster.
+func RestoreSizeDiffers(size int, members, snapshot []seed.Member) *exit.Error {
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonConfiguration,
+		Msg:     fmt.Sprintf("--size is %d, but the restored cluster would have %s", size, count(len(members), "member")),
+		Details: []string{exit.Detail("members", MemberList(members)), exit.Detail("snapshot", MemberList(snapshot))},
+		Note:    "Nothing was seeded.",
+		Hints:   []string{"correct or remove --size", "for other members, list them in initial-cluster or in a discovery source"},
+	}
+}
+
+// restoreNeedsList explains why a node with a list of one and the state "existing" does not restore.
+func (f *Facts) restoreNeedsList() exit.Message {
+	m := exit.Message{
+		Msg: "no cluster answers, and a restore needs a complete initial-cluster or --size 1",
+		Details: []string{
+			exit.Detail("initial-cluster", "lists only this node"),
+			exit.Detail("initial-cluster-state", f.Etcd.InitialClusterState),
+			exit.Detail("snapshot", MemberList(f.RestoreMembers.Snapshot)),
+		},
+		Hints: []string{"if other members still have their data, start them", completeListHint},
+	}
+	if f.Etcd.InitialClusterState != "existing" {
+		m.Details[1] = exit.Detail("data directory", "has traces of an interrupted join")
+		m.Msg = "no cluster answers, and a restore needs a complete initial-cluster"
+		return m
+	}
+	m.Hints = append(m.Hints, "to restore a cluster of one, set --size 1")
+	return m
+}
+
+// AwaitSnapshot is the wait of a node whose cluster may still return, and whose snapshot cannot be used.
+func AwaitSnapshot(obstacle error) progress.Wait {
+	m := exit.Describe(obstacle)
+	m.Note = "The cluster may still return, so this node keeps listening."
+	return progress.Wait{For: "a running cluster or a usable snapshot"}.Because(m)
+}
+
+// NoClusterNoSnapshot ends that wait at the timeout. The status permits a retry, whatever is wrong with
+// the snapshot, because the other members may return with their data.
+func (f *Facts) NoClusterNoSnapshot(obstacle, timeout error) *exit.Error {
+	m := exit.Describe(obstacle)
+	hints := append([]string{"if other members still have their data, start them"}, m.Hints...)
+	e := &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonNobodyRuns, Msg: "no member of the cluster answers, and no snapshot can be restored",
+		Details: slices.Concat([]string{exit.Detail("restore", m.Msg)}, m.Details, []string{exit.Detail("gave up", timeout.Error())}),
+		Note:    f.Note(), Hints: hints, Commands: m.Commands,
+	}
+	if len(hints) > maxHints {
+		e.Hints = m.Hints
+	}
+	return e
+}
+
+// withRestoreHint explains in a wait for the snapshot's members where they come from, and how to restore
+// without them.
+func (f *Facts) withRestoreHint(m exit.Message) exit.Message {
+	if !f.RestoreMembers.FromSnapshot || !f.Disk.Empty() {
+		return m
+	}
+	names := phrase.List(f.RestoreMembers.Snapshot, ", ", func(m seed.Member) string { return m.Name })
+	m.Details = append(slices.Clone(m.Details), exit.Detail("the snapshot's members", names))
+	hint := "to restore this node alone, set --size 1 with an initial-cluster that lists only this node"
+	if f.listsOnlyItself() {
+		hint = "to restore this node alone, set --size 1"
+	}
+	m.Hints = append(slices.Clone(m.Hints[:min(len(m.Hints), maxHints-1)]), hint)
+	return m
+}

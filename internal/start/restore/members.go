@@ -1,0 +1,91 @@
+package restore
+
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Settings are what a node without a discovery source knows about the members of a restored cluster,
+// before it has read the snapshot.
+type Settings struct {
+	List     peerset.List // etcd's initial-cluster
+	Self     seed.Member  // this node's entry in the list
+	Existing bool         // initial-cluster-state is "existing"
+	Size     int          // the value of --size, or 0 if it is not set
+	// Rejoining means that the disk has traces of an interrupted join. Such a node belongs to a
+	// cluster of several, whatever its list contains.
+	Rejoining bool
+}
+
+// Origin is where the members of a restored cluster come from.
+type Origin int
+
+// The origins of the members.
+const (
+	Nobody          Origin = iota // the members are unknown, so no cluster may start
+	ListMembers                   // the members are those of etcd's list
+	SnapshotMembers               // the members are those that the snapshot records
+	OnlyThisNode                  // the list has only this node, and the snapshot gives it no peers
+)
+
+// Members are the members of a restored cluster. All of them are voters.
+type Members struct {
+	Origin Origin
+	List   peerset.List
+	Self   string // the name of this node's entry
+}
+
+// ReadsFirst reports whether the snapshot must be read before the node may propose a cluster. Only a
+// list of several members with the state "new" describes a new cluster by itself.
+func (s Settings) ReadsFirst() bool { return s.Existing || len(s.List) == 1 }
+
+// Members returns the members of a cluster that is restored from a snapshot with the given members.
+// The cases are the rows of "Who the members are" in docs/design/restore.md.
+func (s Settings) Members(snapshot []seed.Member) Members {
+	recorded := Distinct(snapshot)
+	self := indexOf(recorded, s.Self)
+	several := len(s.List) > 1
+	listed := Members{Origin: ListMembers, List: s.List, Self: s.Self.Name}
+	switch {
+	case s.Size == len(s.List) && (several || !s.Rejoining):
+		return listed
+	case several && !s.Existing:
+		return listed
+	case several && (self < 0 || Includes(s.List, recorded)):
+		return listed
+	case len(recorded) > 1 && self >= 0:
+		return Members{Origin: SnapshotMembers, List: recorded, Self: recorded[self].Name}
+	case !s.Existing && !s.Rejoining:
+		return Members{Origin: OnlyThisNode, List: s.List, Self: s.Self.Name}
+	}
+	return Members{Origin: Nobody}
+}
+
+// Fit reports whether --size, if it is set, is the number of the members.
+func (s Settings) Fit(m Members) bool { return s.Size == 0 || s.Size == len(m.List) }
+
+// Distinct turns the members in a database into a list of voters with distinct names and peer URLs.
+// A member that has never started is named by its ID. A database that etcdctl 3.4 has restored may
+// contain the same peer URL twice.
+func Distinct(stored []seed.Member) peerset.List {
+	var members []seed.Member
+	for _, m := range stored {
+		if len(m.PeerURLs) > 0 {
+			m.PeerURLs = hosturl.CanonicalSet(m.PeerURLs)
+			members = append(members, m)
+		}
+	}
+	return peerset.List{}.With(members)
+}
+
+// Includes reports whether a list has an entry for each of the members. Only peer URLs are compared.
+func Includes(list, members []seed.Member) bool {
+	return !slices.ContainsFunc(members, func(m seed.Member) bool { return indexOf(list, m) < 0 })
+}
+
+func indexOf(list []seed.Member, m seed.Member) int {
+	return slices.IndexFunc(list, func(entry seed.Member) bool { return hosturl.Share(entry.PeerURLs, m.PeerURLs) })
+}
