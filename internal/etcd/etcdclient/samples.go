@@ -18,8 +18,6 @@ type samples map[string]*dto.MetricFamily
 // samplesOf reads the metrics of one member. It fails if the endpoint leads to another member, as
 // it may behind a load balancer.
 func (c *Client) samplesOf(ctx context.Context, endpoint string, id types.ID) (found samples, err error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
-	defer cancel()
 	err = c.metrics(ctx, endpoint, func(r io.Reader) error {
 		page, err := io.ReadAll(r)
 		if err != nil {
@@ -60,6 +58,8 @@ func (c *Client) appliedIndex(ctx context.Context, endpoint string, s Status) ui
 	if s.Applied+MaxLag >= s.Committed {
 		return s.Applied
 	}
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
 	found, err := c.samplesOf(ctx, endpoint, s.MemberID)
 	if err != nil {
 		return s.Applied

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -29,7 +31,7 @@ func (r *run) leaveOut(ctx context.Context, s survey) *exit.Error {
 		if r.requested && !r.leftOut.contains(m) {
 			return refusal
 		}
-		if activity, err := r.conn.Cluster.ActivityOf(ctx, m.Member); err == nil && activity.Defragments {
+		if r.defragments(ctx, m) || sleep.Over(ctx) {
 			return refusal
 		}
 	}
@@ -44,6 +46,14 @@ func (r *run) leaveOut(ctx context.Context, s survey) *exit.Error {
 		s[i].leftOut = unhealthy.contains(m)
 	}
 	return nil
+}
+
+// defragments reports whether a voter that gives no status is only busy with a defragmentation.
+func (r *run) defragments(ctx context.Context, m member) bool {
+	ctx, cancel := context.WithTimeout(ctx, etcdclient.DialTime) // its host may be off
+	defer cancel()
+	activity, err := r.conn.Cluster.ActivityOf(ctx, m.Member)
+	return err == nil && activity.Defragments
 }
 
 func (s survey) contains(m member) bool {

@@ -1,12 +1,15 @@
 package defrag
 
 import (
+	"context"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
@@ -114,6 +117,31 @@ func TestWaitsForASnapshotStream(t *testing.T) {
 	_, err = Run(t.Context(), o)
 	must(t, err)
 	c.wantChanges(t, allThree)
+}
+
+// slowMetrics is a cluster whose metrics take longer than the run may wait.
+type slowMetrics struct {
+	*model
+	timeOut func()
+}
+
+func (c slowMetrics) ActivityOf(context.Context, etcdclient.Member) (etcdclient.Activity, error) {
+	c.timeOut()
+	return etcdclient.Activity{}, errDown
+}
+
+func TestTimeoutDoesNotSkipTheStreamCheck(t *testing.T) {
+	t.Parallel()
+	c := newModel(3)
+	o := c.options()
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	o.Connect = func([]string) (Cluster, error) {
+		return slowMetrics{c, func() { cancel(sleep.TimeoutError{After: o.Timeout}) }}, nil
+	}
+	_, err := Run(ctx, o)
+	clustertest.WantRefusal(t, err, exit.Disagree, "defrag-delayed")
+	c.wantChanges(t, "")
 }
 
 func TestQuorumIsEnough(t *testing.T) {
