@@ -2,5 +2,5 @@
 
 package fsaccess
 
-// FreeSpace does not know the free space on this system.
-func FreeSpace(string) (free int64, known bool) { return 0, false }
+// SpaceOf cannot measure a file system on this platform.
+func SpaceOf(string) (_ Space, known bool) { return Space{}, false }

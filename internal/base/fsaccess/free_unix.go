@@ -4,11 +4,12 @@ package fsaccess
 
 import "golang.org/x/sys/unix"
 
-// FreeSpace returns the bytes that a user without privileges can still write to dir.
-func FreeSpace(dir string) (free int64, known bool) {
+// SpaceOf measures the file system of dir.
+func SpaceOf(dir string) (_ Space, known bool) {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 {
-		return 0, false
+		return Space{}, false
 	}
-	return int64(fs.Bavail) * int64(fs.Bsize), true // the types of both differ by platform
+	block := int64(fs.Bsize) // The types of the fields differ by platform.
+	return Space{Free: int64(fs.Bavail) * block, Total: int64(fs.Blocks) * block}, true
 }

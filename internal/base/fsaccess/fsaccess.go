@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 )
 
+// Space describes a file system, in bytes. Free is what a user without privileges can still write.
+type Space struct{ Free, Total int64 }
+
 // Dir checks that this user can make a file in the directory at path, or make the directory if
 // it is missing. It writes nothing. Its error is an *os.PathError that names what cannot be
 // written, or what is in the way.

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 )
 
 const (
@@ -40,11 +42,11 @@ func newTempCopy(dir string, size int64, inPod bool) (*tempCopy, error) {
 	removeLeftovers(dir)
 	const mib = 1 << 20
 	need := size + min(size, maxSpare)
-	disk, known := spaceOf(dir)
-	if known && disk.free < need {
-		return nil, fmt.Errorf("a temporary copy needs %d MiB, and %s has %d MiB free", (need+mib-1)/mib, dir, disk.free/mib)
+	disk, known := fsaccess.SpaceOf(dir)
+	if known && disk.Free < need {
+		return nil, fmt.Errorf("a temporary copy needs %d MiB, and %s has %d MiB free", (need+mib-1)/mib, dir, disk.Free/mib)
 	}
-	if inPod || (known && disk.nearlyFullAfter(size)) {
+	if inPod || (known && nearlyFullAfter(disk, size)) {
 		return newVisibleCopy(dir)
 	}
 	f, err := os.CreateTemp(dir, tempPrefix)
@@ -57,11 +59,10 @@ func newTempCopy(dir string, size int64, inPod bool) (*tempCopy, error) {
 	return &tempCopy{file: f}, nil
 }
 
-// space describes a file system, in bytes. free is what a user without privileges can still write.
-type space struct{ free, total int64 }
-
 // nearlyFullAfter reports whether a kubelet would evict pods after size more bytes are written.
-func (s space) nearlyFullAfter(size int64) bool { return s.free-size < s.total/100*evictionPercent }
+func nearlyFullAfter(disk fsaccess.Space, size int64) bool {
+	return disk.Free-size < disk.Total/100*evictionPercent
+}
 
 func newVisibleCopy(dir string) (*tempCopy, error) {
 	secret := make([]byte, 32)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -58,8 +59,8 @@ func TestVisibleCopyIsReadAtAnyOffset(t *testing.T) {
 }
 
 func TestNearlyFull(t *testing.T) {
-	disk := space{free: 2000, total: 10_000}
-	if disk.nearlyFullAfter(500) || !disk.nearlyFullAfter(501) {
+	disk := fsaccess.Space{Free: 2000, Total: 10_000}
+	if nearlyFullAfter(disk, 500) || !nearlyFullAfter(disk, 501) {
 		t.Error("the limit is not at 15% of the disk")
 	}
 }

@@ -35,11 +35,11 @@ func ReadDisk(dataDir, walDir string) (Disk, error) {
 		return Disk{}, err
 	}
 	dir := filepath.Join(dataDir, "member", "snap")
-	free, known := fsaccess.FreeSpace(dir)
+	space, known := fsaccess.SpaceOf(dir)
 	if !known {
 		return Disk{}, errors.New("cannot read the free space of " + dir)
 	}
-	return Disk{ClusterID: id.ClusterID, MemberID: id.MemberID, Dir: dir, Free: free}, nil
+	return Disk{ClusterID: id.ClusterID, MemberID: id.MemberID, Dir: dir, Free: space.Free}, nil
 }
 
 // checkDisk refuses to defragment the next member if the local disk has no room for a copy of the
