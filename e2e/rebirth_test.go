@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -67,7 +68,8 @@ func TestRebirth(t *testing.T) {
 		for _, lost := range [][]int{{0, 2}, {1}} {
 			t.Run(version+", "+strconv.Itoa(len(lost))+" lost", func(t *testing.T) {
 				c, old := bereaved(t, version, shape{size: 3, family: "4"}, lost...)
-				start := time.Now()
+				began := time.Now()
+				start := began
 				command := strings.Join(c.rebirthArgs(version, "--old-cluster", old), " ")
 				c.Each(c.hosts, func(h *lab.Host) {
 					res := h.Run(etcdinit, c.rebirthArgs(version, "--dry-run")...)
@@ -108,7 +110,7 @@ func TestRebirth(t *testing.T) {
 				if got := c.hosts[0].Get("last"); got != "written" {
 					t.Errorf("the last write that was acknowledged is %q", got)
 				}
-				if revision := c.SameHash(c.hosts...); revision <= 1e9 {
+				if revision := c.SameHash(c.hosts...); revision < int64(restore.RevisionTarget(began)) {
 					t.Errorf("the revision was not raised: %d", revision)
 				}
 				if res := c.hosts[0].TryEtcdctl("get", "key1", "--rev", "10"); !strings.Contains(res.Stderr, "required revision has been compacted") {

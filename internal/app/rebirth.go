@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/ops/recovery"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -23,6 +27,13 @@ func (a *app) runRebirth(c *cli.Context) error {
 		return err
 	}
 	r := recovery.Options{Node: node, Bump: c.Uint64("bump-revision")}
+	if r.Bump > barrier.MaxBump {
+		return usage(fmt.Errorf("--bump-revision %d: etcd's revisions end at %d", r.Bump, int64(math.MaxInt64)))
+	}
+	if !c.IsSet("bump-revision") {
+		r.Bump = restore.RevisionTarget(time.Now())
+		r.AgreeOnBump = true
+	}
 	if r.Owner, r.RequireMark, err = readVolume(c); err != nil {
 		return usage(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/ops/takeover"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -67,7 +68,7 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 			},
 			&cli.StringFlag{Name: "etcd", Value: "etcd", Usage: "with --rebirth: `PATH` of the etcd that opens a copy of the newest data"},
 			&cli.Uint64Flag{
-				Name: "bump-revision", Value: 1_000_000_000,
+				Name: "bump-revision", Value: restore.MinBump, DefaultText: "up to a revision that grows with time",
 				Usage: "with --rebirth: add `N` to the revision and mark everything before it as compacted, so that clients notice; 0 = off",
 			},
 			&cli.StringFlag{

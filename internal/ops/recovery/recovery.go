@@ -36,6 +36,8 @@ type Options struct {
 	EtcdPath, EtcdVersion string
 	// Bump is added to the latest revision, and everything before it is marked as compacted.
 	Bump uint64
+	// AgreeOnBump makes Bump a target, as in restore.Config.
+	AgreeOnBump bool
 	// OnSurvey is called with the data of each member, before anything is written.
 	OnSurvey func(Survey)
 
@@ -97,7 +99,7 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 	b.source.Name = "the newest data of the lost cluster"
 	cfg := agent.Config{
 		Node: r.Node, Owner: r.Owner, RequireMark: r.RequireMark, EtcdVersion: r.EtcdVersion, IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
-		Restore: &restore.Config{Source: b, Bump: r.Bump, ReadOnly: r.Of == 0},
+		Restore: &restore.Config{Source: b, Bump: r.Bump, AgreeOnBump: r.AgreeOnBump, ReadOnly: r.Of == 0},
 	}
 	cfg.Etcd = &etcd
 	if _, err = agent.Init(ctx, cfg, false); err != nil && !errors.Is(err, errSurveyed) {

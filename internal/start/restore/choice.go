@@ -136,10 +136,13 @@ func (s *State) Announced() (choice barrier.Restore) {
 
 // Committed is the choice that a pending seed was made with.
 func Committed(c *seed.Content) (choice barrier.Restore) {
-	if c == nil || c.Rebirth != nil {
+	if c == nil {
 		return choice
 	}
 	choice.Bump = c.Bump
+	if c.Rebirth != nil { // A recovery has no location.
+		return choice
+	}
 	if !strings.HasPrefix(c.Source, "http://") && !strings.HasPrefix(c.Source, "https://") { // a URL's path may be a secret
 		choice.Snapshot = path.Base(c.Source)
 	}

@@ -1,0 +1,51 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+)
+
+func TestMembersAgreeOnTheBump(t *testing.T) {
+	t.Parallel()
+	const target = 5_000_000_000_000
+	for _, tt := range []struct {
+		name     string
+		fixed    uint64 // the bump of the last node, as an older release has it; 0 for the target
+		low, top uint64 // the limits of the bump
+	}{
+		{"all have a target", 0, target - 100, target + 100},
+		{"one knows no target", restore.MinBump, restore.MinBump, restore.MinBump},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			nodes, _, _, of := lostCluster3(t)
+			ends := make(chan error, len(nodes))
+			for i, n := range nodes {
+				r := Options{Node: n.config(t, labTime), Of: of.ClusterID, Bump: target + uint64(i), AgreeOnBump: true, OnSurvey: func(Survey) {}}
+				if tt.fixed != 0 && i == len(nodes)-1 {
+					r.Bump = tt.fixed
+					r.AgreeOnBump = false
+				}
+				go func() {
+					_, err := Run(t.Context(), r)
+					ends <- err
+				}()
+			}
+			for range nodes {
+				must(t, <-ends)
+			}
+			wantReborn(t, of, nodes...)
+			for _, n := range nodes {
+				content := n.state(t).Record.Restored
+				if content.Bump < tt.low || content.Bump > tt.top {
+					t.Errorf("%s has the bump %d", n.name, content.Bump)
+				}
+				// A member that is restarted after its commit must lead the others to the same bump.
+				if got := restore.Committed(content); got.Bump != content.Bump || got.Snapshot != "" {
+					t.Errorf("%s would announce %+v", n.name, got)
+				}
+			}
+		})
+	}
+}
