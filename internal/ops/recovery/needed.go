@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
@@ -70,20 +71,49 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 // runOnceStopped runs the recovery as soon as no etcd of the lost cluster runs.
 func runOnceStopped(ctx context.Context, r Options, state *seed.State) (*agent.Result, error) {
 	for {
-		running, err := askRunning(ctx, r.Node, state, cmp.Or(r.Of, state.ClusterID))
-		if err != nil {
+		if err := awaitStop(ctx, r.Node, state, cmp.Or(r.Of, state.ClusterID)); err != nil {
 			return nil, err
 		}
-		if running == "" {
-			if result, err := Run(ctx, r); exit.ReasonOf(err) != exit.ReasonEtcdRuns {
-				return result, err
-			}
-		} else if r.Node.OnWait != nil {
-			r.Node.OnWait(progress.Wait{For: "all members to stop", Cause: running + " still runs, without a quorum", Next: stopInterval})
+		if result, err := Run(ctx, r); exit.ReasonOf(err) != exit.ReasonEtcdRuns {
+			return result, err
 		}
 		if err := sleep.For(ctx, stopInterval); err != nil {
 			return nil, err
 		}
+	}
+}
+
+// awaitStop waits until no etcd of the lost cluster runs. Meanwhile it reports this disk, so that members
+// that restart together see that they are a quorum.
+func awaitStop(ctx context.Context, node agent.Node, state *seed.State, lost types.ID) error {
+	running, err := askRunning(ctx, node, state, lost)
+	if running != "" && state.Kind == seed.Valid {
+		if report, err := node.Announce(ctx, waitingReport(state)); err != nil {
+			node.Log.Warn("cannot report this disk to the other members while waiting", zap.Error(err))
+		} else {
+			defer report.Close()
+		}
+	}
+	for running != "" {
+		if node.OnWait != nil {
+			node.OnWait(progress.Wait{For: "all members to stop", Cause: running + " still runs, without a quorum", Next: stopInterval})
+		}
+		if err = sleep.For(ctx, stopInterval); err != nil {
+			return err
+		}
+		running, err = askRunning(ctx, node, state, lost)
+	}
+	return err
+}
+
+// waitingReport says whose disk this is. It lists no members, so no recovery takes it for a member's
+// report and goes on without this node.
+func waitingReport(state *seed.State) barrier.Start {
+	id := state.MemberID.String()
+	return barrier.Start{
+		State:       barrier.Waiting,
+		Plan:        barrier.Plan{Digest: "waiting for all members to stop", Self: id},
+		LogPosition: &barrier.LogPosition{ClusterID: state.ClusterID.String(), MemberID: id},
 	}
 }
 
@@ -98,24 +128,33 @@ func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost ty
 	if err != nil {
 		return "", err
 	}
-	present := 0
+	disks := 0 // of the voters that do not run
 	if state.Self != nil && !state.Self.IsLearner {
-		present++
+		disks++
 	}
+	running := 0
 	for i := range view.Peers {
 		switch p := &view.Peers[i]; {
+		case reportsOwnDisk(p, lost):
+			disks++
 		case p.Last.Kind != barrier.Etcd:
 		case lost != 0 && p.Last.ClusterID != lost.String():
 			return "", &SkippedError{p.Member.Name + " runs in another cluster, " + p.Last.ClusterID}
 		default:
 			name = p.Member.Name
-			present++
+			running++
 		}
 	}
-	if name != "" && present >= etcdclient.Quorum(voters) {
-		return "", &SkippedError{"enough members are running for a quorum"}
+	if running > 0 && running+disks >= etcdclient.Quorum(voters) {
+		return "", &SkippedError{"enough members are running for a quorum, or have their data"}
 	}
 	return name, nil
+}
+
+// reportsOwnDisk reports whether an etcdinit at a stored member's URL has the data of that very member.
+func reportsOwnDisk(p *barrier.PeerView, cluster types.ID) bool {
+	position := p.Last.Answer.LogPosition
+	return p.Last.Kind == barrier.Agent && position != nil && position.ClusterID == cluster.String() && position.MemberID == p.Member.ID
 }
 
 // knownVoters returns the voters to ask, and how many the cluster has. A member with data has stored

@@ -1,0 +1,209 @@
+package recovery
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// serveEtcd answers on the node's peer port as an etcd of the cluster does, until stop is called.
+func (n *node) serveEtcd(t *testing.T, cluster types.ID) (stop func()) {
+	t.Helper()
+	var members []map[string]any
+	for _, m := range n.plan(t).Members {
+		members = append(members, map[string]any{"id": uint64(m.ID), "name": m.Name, "peerURLs": m.PeerURLs})
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("/members", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Etcd-Cluster-Id", cluster.String())
+		_ = json.NewEncoder(w).Encode(members) // The client may be gone.
+	})
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", n.addr.String())
+	must(t, err)
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: labTime}
+	go func() { _ = server.Serve(l) }()
+	stop = sync.OnceFunc(func() { _ = server.Close() })
+	t.Cleanup(stop)
+	return stop
+}
+
+// ifNeeded runs RunIfNeeded, and describes its end: "recovered", "surveyed", "skipped: WHY" or the error.
+func ifNeeded(t *testing.T, r Options) string {
+	t.Helper()
+	r.OnSurvey = func(Survey) {}
+	result, err := RunIfNeeded(t.Context(), r)
+	skipped, isSkipped := errors.AsType[*SkippedError](err)
+	switch {
+	case isSkipped:
+		return "skipped: " + skipped.Why
+	case err != nil:
+		return err.Error()
+	case result != nil:
+		return "recovered"
+	}
+	return "surveyed"
+}
+
+// Each letter of a case is one node:
+//
+//	D  has its data, and runs the command      R  runs an etcd of the cluster
+//	E  is empty, and runs the command          O  runs an etcd of another cluster
+//	B  has damaged data, and runs the command  -  is down
+//	N  has the data of another cluster, and runs the command
+func TestIfNeededTable(t *testing.T) {
+	t.Parallel()
+	const late = "skipped: not all members took part"
+	for _, tt := range []struct{ name, nodes, dry, confirmed string }{
+		{"a damaged disk", "B--", "skipped: the data in", "skipped: the data in"},
+		{"the disk of another cluster", "N--", late, "skipped: this member already belongs to another cluster"},
+		{"an etcd of another cluster", "DO-", "skipped: m2 runs in another cluster", "skipped: m2 runs in another cluster"},
+		{"a quorum with this disk", "DR-", "skipped: enough members are running", "skipped: enough members are running"},
+		{"a quorum without this disk", "ERR", "skipped: enough members are running", "skipped: enough members are running"},
+		{"an etcd without a quorum", "ER-", late, late},
+		{"empty disks make no quorum", "DREE-", late, late},
+		{"the disks are a quorum", "DD-", "skipped: enough members have their data", "skipped: enough members have their data"},
+		{"a member does not report", "DE-", late, late},
+		{"no data", "EEE", "surveyed", "skipped: no member has data"},
+		{"the quorum is lost", "DEE", "surveyed", "recovered"},
+	} {
+		for _, confirmed := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, confirmed %t", tt.name, confirmed), func(t *testing.T) {
+				t.Parallel()
+				nodes, cluster := arrange(t, tt.nodes)
+				want := tt.dry
+				var of types.ID
+				if confirmed {
+					want = tt.confirmed
+					of = cluster
+				}
+				timeout := labTime
+				if want == late {
+					timeout = 1500 * time.Millisecond // longer than stopInterval
+				}
+				var runs sync.WaitGroup
+				for _, n := range nodes {
+					r := Options{Node: n.config(t, timeout), Of: of}
+					runs.Go(func() {
+						if got := ifNeeded(t, r); !strings.HasPrefix(got, want) {
+							t.Errorf("%s: %q, want %q", n.name, got, want)
+						}
+					})
+				}
+				runs.Wait()
+			})
+		}
+	}
+}
+
+// arrange makes the nodes of a case, and returns those that run the command.
+func arrange(t *testing.T, letters string) (running []*node, cluster types.ID) {
+	t.Helper()
+	nodes := newNodes(t, len(letters))
+	cluster = nodes[0].plan(t).ClusterID
+	for i, n := range nodes {
+		switch letters[i] {
+		case 'R':
+			n.serveEtcd(t, cluster)
+		case 'O':
+			n.serveEtcd(t, cluster+1)
+		case 'D':
+			n.giveData(t)
+		case 'B':
+			n.giveData(t)
+			must(t, os.WriteFile(filepath.Join(n.data, "member", "snap", "db"), []byte("damaged"), 0o600))
+		case 'N':
+			spec := n.spec()
+			spec.Token = "another"
+			plan, err := seed.New(spec)
+			must(t, err)
+			must(t, plan.Apply(t.Context(), zap.NewNop()))
+		}
+		if strings.Contains("DEBN", letters[i:i+1]) {
+			running = append(running, n)
+		}
+	}
+	return running, cluster
+}
+
+// giveData seeds the node, and stores the snapshot that a temporary etcd would make of it.
+func (n *node) giveData(t *testing.T) {
+	t.Helper()
+	must(t, n.plan(t).Apply(t.Context(), zap.NewNop()))
+	must(t, seed.Prepare(n.within(t).spec(), zap.NewNop()))
+	past, err := seed.PastOf(n.state(t))
+	must(t, err)
+	must(t, os.WriteFile(seed.RebirthSnapshot(n.data, *past), clustertest.SnapshotOf(t, n.data), 0o600))
+}
+
+// Four of five members restart with their disks while the fifth runs. Each starts its etcd once it is skipped.
+func TestIfNeededCountsTheDisksOfWaitingMembers(t *testing.T) {
+	t.Parallel()
+	nodes, cluster := arrange(t, "RDDDD")
+	var runs sync.WaitGroup
+	for _, n := range nodes {
+		r := Options{Node: n.config(t, labTime), Of: cluster}
+		runs.Go(func() {
+			if got := ifNeeded(t, r); !strings.HasPrefix(got, "skipped: enough members") {
+				t.Errorf("%s: %s", n.name, got)
+			}
+			n.serveEtcd(t, cluster)
+		})
+	}
+	runs.Wait()
+}
+
+// The last etcd of a lost cluster stops while the others wait, and its node then takes part.
+func TestIfNeededRecoversAfterTheLastEtcdStops(t *testing.T) {
+	t.Parallel()
+	nodes, cluster := arrange(t, "DDEEE")
+	stop := nodes[1].serveEtcd(t, cluster)
+	waiting := make(chan struct{})
+	onWait := sync.OnceFunc(func() { close(waiting) })
+	var runs sync.WaitGroup
+	for i, n := range nodes {
+		r := Options{Node: n.config(t, labTime), Of: cluster}
+		if i == 0 {
+			r.Node.OnWait = func(progress.Wait) { onWait() }
+		}
+		runs.Go(func() {
+			if i == 1 {
+				<-waiting
+				stop()
+			}
+			if got := ifNeeded(t, r); got != "recovered" {
+				t.Errorf("%s: %s", n.name, got)
+			}
+		})
+	}
+	runs.Wait()
+}
+
+func TestIfNeededFinishesACommittedRecovery(t *testing.T) {
+	t.Parallel()
+	nodes, inner, newest, of := lostCluster3(t)
+	n := nodes[0]
+	n.bindAgain(t, newest, of, rosterOf(t, inner))
+	must(t, seed.Release(inner[0].state(t)))
+	if got := ifNeeded(t, Options{Node: n.config(t, labTime)}); !strings.HasPrefix(got, "skipped") || n.state(t).Rebirth == "" {
+		t.Errorf("the dry run: %s", got)
+	}
+	if got := ifNeeded(t, Options{Node: n.config(t, labTime), Of: of.ClusterID}); got != "recovered" {
+		t.Errorf("the confirmed run: %s", got)
+	}
+	wantReborn(t, of, n)
+}
