@@ -7,6 +7,7 @@ import (
 	"math"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,7 +15,9 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/internal/ops/recovery"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
@@ -37,10 +40,15 @@ func (a *app) runRebirth(c *cli.Context) error {
 	if r.Owner, r.RequireMark, err = readVolume(c); err != nil {
 		return usage(err)
 	}
+	r.WithDiscovery = func(source string) string {
+		words := withSettings(a.words(), c.NArg(), []setting{{"discovery", shell.Word(source)}})
+		return strings.Join(words, " ")
+	}
 	run, ifNeeded := recovery.Run, c.Bool("if-needed")
 	if ifNeeded {
 		run = recovery.RunIfNeeded
 	}
+	etcdPath, noEtcd := findEtcd(c.String("etcd"))
 	if !c.Bool("dry-run") && (!ifNeeded || c.String("old-cluster") != "") {
 		if r.Of, err = types.IDFromString(c.String("old-cluster")); err != nil || r.Of == 0 {
 			return usageWithHints("rescue --rebirth needs --old-cluster ID",
@@ -49,13 +57,13 @@ func (a *app) runRebirth(c *cli.Context) error {
 		if r.AtLeast, err = parseAtLeast(c.String("at-least")); err != nil {
 			return usage(err)
 		}
-		if r.EtcdPath, err = exec.LookPath(c.String("etcd")); err == nil {
-			r.EtcdPath, err = filepath.Abs(r.EtcdPath) // it runs in another directory
+		if noEtcd != nil {
+			return noEtcd
 		}
-		if err != nil {
-			return usage(fmt.Errorf("--etcd: %w", err))
-		}
+		r.EtcdPath = etcdPath
 		r.EtcdVersion = a.etcdVersion(c.Context, r.EtcdPath)
+	} else if noEtcd != nil {
+		exit.Describe(noEtcd).Warn(a.log)
 	}
 	var survey recovery.Survey
 	r.OnSurvey = func(left recovery.Survey) {
@@ -72,7 +80,21 @@ func (a *app) runRebirth(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return a.printRecovery(survey, result)
+	return a.printRecovery(survey, result, noEtcd == nil)
+}
+
+// findEtcd returns the absolute path of the temporary etcd, which runs in another directory.
+func findEtcd(name string) (string, error) {
+	path, err := exec.LookPath(name)
+	if err == nil {
+		path, err = filepath.Abs(path)
+	}
+	if err != nil {
+		return "", usageWithHints("there is no etcd for the recovery to run: --etcd: "+err.Error(),
+			"set --etcd to an etcd of the minor version that ran here",
+			"if etcd runs only in a container, take the program from its image or from etcd's release")
+	}
+	return path, nil
 }
 
 // printIfNeeded ends a run with --if-needed. Its settings come from a manifest, so it prints no command.
@@ -99,22 +121,30 @@ func (a *app) printIfNeeded(survey *recovery.Survey, result *agent.Result, err e
 }
 
 // printRecovery prints the result, which is nil after a dry run, and the next commands.
-func (a *app) printRecovery(survey recovery.Survey, result *agent.Result) error {
+func (a *app) printRecovery(survey recovery.Survey, result *agent.Result, hasEtcd bool) error {
 	next := a.restartOf()
+	var nodeFlags []string
 	if result == nil {
-		next = a.confirmation(&survey)
+		next, nodeFlags = a.confirmation(&survey)
 	}
 	if a.asJSON {
 		return a.printJSON(struct {
-			Survey   recovery.Survey `json:"remains"`
-			Result   *agent.Result   `json:"result,omitempty"`
-			Commands []string        `json:"commands"`
-		}{survey, result, next})
+			Survey    recovery.Survey `json:"remains"`
+			Result    *agent.Result   `json:"result,omitempty"`
+			Commands  []string        `json:"commands"`
+			NodeFlags []string        `json:"nodeFlags,omitempty"` // each node must add its own values to the commands
+		}{survey, result, next, nodeFlags})
 	}
 	if result != nil {
 		fmt.Fprintln(a.Out, result.Message)
 		fmt.Fprintln(a.Out, "now start etcd here, with the same service as before")
 	} else if len(next) > 0 {
+		if !hasEtcd {
+			fmt.Fprintln(a.Out, "this node has no etcd to run: install it first, or give its path with --etcd")
+		}
+		if len(nodeFlags) > 0 {
+			fmt.Fprintln(a.Out, "each node must add its own values of "+strings.Join(nodeFlags, ", ")+", as in its dry run")
+		}
 		fmt.Fprintln(a.Out, "to continue, run on every node:")
 	}
 	numbered(a.Out, next)
@@ -137,20 +167,38 @@ func parseAtLeast(text string) (p seed.Past, err error) {
 }
 
 // confirmation is the command that names the old cluster; none if there is no single cluster to
-// continue from, or if it still has its quorum.
-func (a *app) confirmation(r *recovery.Survey) []string {
+// continue from, or if it still has its quorum. The command is for every node, so it lacks the flags
+// that describe this one. Their names are returned as nodeFlags.
+func (a *app) confirmation(r *recovery.Survey) (commands, nodeFlags []string) {
 	if r.Newest == "" || r.CanRestart() {
-		return nil
+		return nil, nil
 	}
 	var line []string
-	for _, word := range a.words() {
-		if name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "="); name != "dry-run" {
-			line = append(line, word)
+	words := a.words()
+	for i := 0; i < len(words); i++ {
+		switch name := flagName(a.args[i]); {
+		case describesNode(name):
+			nodeFlags = append(nodeFlags, "--"+name)
+			if !strings.Contains(a.args[i], "=") {
+				i++ // The next word is its value.
+			}
+		case name != "dry-run":
+			line = append(line, words[i])
 		}
 	}
 	id, atLeast := r.Confirmation()
 	line = append(line, "--old-cluster", id, "--at-least", atLeast)
-	return []string{strings.Join(line, " ")}
+	slices.Sort(nodeFlags)
+	return []string{strings.Join(line, " ")}, slices.Compact(nodeFlags)
+}
+
+// describesNode reports whether a flag gives a node's own identity, addresses or files. Each such flag has a value.
+func describesNode(flag string) bool {
+	switch flag {
+	case "name", "data-dir", "wal-dir", "self-name", "self-ip", "cert", "key":
+		return true
+	}
+	return strings.HasSuffix(flag, "-urls") || strings.HasSuffix(flag, "cert-file") || strings.HasSuffix(flag, "key-file")
 }
 
 // printSurvey lists the data of each member, and what a recovery can lose.

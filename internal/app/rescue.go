@@ -44,6 +44,7 @@ than any snapshot. Stop etcd everywhere, and run this on all nodes at once. The
 members compare their data; a real etcd applies the newest log to its
 end, on a copy; all members of the new cluster start with the result.
 Old data is moved aside only after all nodes have committed to the new cluster.
+--discovery overrides initial-cluster.
 
    etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 --dry-run
    etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 --old-cluster ID --at-least TERM/ENTRY

@@ -38,6 +38,8 @@ type Options struct {
 	Bump uint64
 	// AgreeOnBump makes Bump a target, as in restore.Config.
 	AgreeOnBump bool
+	// WithDiscovery returns this run's command with another discovery source. It may be nil.
+	WithDiscovery func(source string) string
 	// OnSurvey is called with the data of each member, before anything is written.
 	OnSurvey func(Survey)
 
@@ -95,7 +97,12 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 	}
 	b.warnOfV2Keys(state)
 	etcd := *r.Node.Etcd
-	etcd.DataDir, etcd.WALDir, etcd.InitialClusterState = within, wal, ""
+	etcd.DataDir = within
+	etcd.WALDir = wal
+	etcd.InitialClusterState = ""
+	if !r.Node.Discovery.FromInitialCluster() {
+		etcd.InitialCluster = "" // It may be stale, and etcd does not read it once there is data.
+	}
 	b.source.Name = "the newest data of the lost cluster"
 	cfg := agent.Config{
 		Node: r.Node, Owner: r.Owner, RequireMark: r.RequireMark, EtcdVersion: r.EtcdVersion, IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
@@ -221,10 +228,8 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 	b.position.ClusterID, b.position.MemberID = b.here.ClusterID.String(), b.here.MemberID.String()
 	b.position.Term, b.position.Index, b.position.Learner = b.here.Term, b.here.Index, state.Self != nil && state.Self.IsLearner
 	b.members, b.version = state.Members, state.Version
-	if b.Node.Discovery.FromInitialCluster() { // a stale list would silently become the new cluster
-		if err := b.Node.Etcd.CheckStored(state.Members); err != nil {
-			return err
-		}
+	if err = b.checkList(state.Members); err != nil {
+		return err
 	}
 	voters, err := seed.Voters(state)
 	for _, m := range voters {

@@ -1,0 +1,46 @@
+package recovery
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// checkList refuses to take the members from a stale initial-cluster, which would silently become the
+// new cluster.
+func (b *recovery) checkList(stored []seed.Member) error {
+	if !b.Node.Discovery.FromInitialCluster() {
+		return nil
+	}
+	err := b.Node.Etcd.CheckStored(stored)
+	e := exit.Refusal(err)
+	if e == nil {
+		return err
+	}
+	source := staticSource(stored)
+	e.Note = nothingChanged
+	e.Hints = []string{
+		"to recover with other members, list them in --discovery, which overrides initial-cluster",
+		"to recover with the stored members, add this on every node: --discovery " + shell.Word(source),
+	}
+	if b.WithDiscovery != nil && !b.ifNeeded {
+		e.Commands = []string{b.WithDiscovery(source)}
+	}
+	return e
+}
+
+// staticSource is the discovery source that lists the members. It leaves out a member without a name,
+// because that one was added but has never started.
+func staticSource(members []seed.Member) string {
+	readable := strings.NewReplacer("%3A", ":", "%2F", "/", "%3D", "=", "%2C", ",", "%5B", "[", "%5D", "]")
+	var peers []string
+	for _, m := range members {
+		if m.Name != "" {
+			peers = append(peers, "peer="+readable.Replace(url.QueryEscape(m.Name+"="+strings.Join(m.PeerURLs, ","))))
+		}
+	}
+	return "static:?" + strings.Join(peers, "&")
+}
