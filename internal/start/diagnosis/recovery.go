@@ -29,6 +29,8 @@ func (f *Facts) recoveryFinding(p *barrier.PeerView) (Finding, bool) {
 	switch position := p.Last.Answer.LogPosition; {
 	case position == nil:
 		found.problem = "runs etcdinit without rescue --rebirth"
+	case len(p.Last.Answer.Members) == 0:
+		found = waiting("waits for an etcd of the lost cluster to stop")
 	case !barrier.SameMembers(p.Last.Answer.Members, f.View.Plan.Members):
 		found = f.otherPlan(p.Last.Answer.Members)
 	case b.Of != 0 && position.Of == "":
