@@ -7,6 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -216,9 +218,7 @@ func (d directory) failure(action, path string, err error) error {
 	case errors.Is(err, syscall.ENOTDIR):
 		return badSettings(d.at.Dir+" is not a directory", nil, "a location is a directory; etcdinit chooses the names of the files in it")
 	case errors.Is(err, fs.ErrNotExist) && path == d.at.Dir:
-		return missing("directory", path, "if its volume is not mounted, mount it",
-			fmt.Sprintf("if it is a new location, create it for the user that runs etcd: mkdir -m 700 -- %[1]s && chown -- %[2]s %[1]s",
-				shell.Word(path), serviceUser()))
+		return missing("directory", path, missingDirectoryHints(path)...)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return full(path, err)
 	case isA[*os.LinkError](err) && errors.Is(err, errors.ErrUnsupported):
@@ -227,6 +227,27 @@ func (d directory) failure(action, path string, err error) error {
 		return denied(action, path, err)
 	}
 	return unavailable(action, path, err)
+}
+
+// missingDirectoryHints says how to get the directory, unless its name shows that a file was meant.
+func missingDirectoryHints(path string) []string {
+	parent := filepath.Dir(filepath.Clean(path))
+	fileEndings := []string{".db", ".snap", ".snapshot", ".bak", ".backup", ".gz", ".zst", ".zip", ".age"}
+	if slices.Contains(fileEndings, filepath.Ext(filepath.Clean(path))) {
+		return []string{
+			"a location is a directory, and etcdinit chooses the names of the files in it: give a directory, such as " + shell.Word(parent),
+			"if this is the name of a directory, mount its volume or create it",
+		}
+	}
+	mkdir := "mkdir"
+	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {
+		mkdir = "mkdir -p"
+	}
+	return []string{
+		"if its volume is not mounted, mount it",
+		fmt.Sprintf("if it is a new location, create it for the user that runs etcd: %[1]s -m 700 -- %[2]s && chown -- %[3]s %[2]s",
+			mkdir, shell.Word(path), serviceUser()),
+	}
 }
 
 // serviceUser is the likely user of etcd. Root only stands in for it.

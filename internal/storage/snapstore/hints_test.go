@@ -1,0 +1,51 @@
+package snapstore
+
+import (
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+func TestHintsForAMissingDirectory(t *testing.T) {
+	hintsFor := func(dir string) string {
+		_, err := NewStore(Location{Dir: dir}, S3Options{}).List(t.Context())
+		if !IsMissing(err) {
+			t.Fatalf("%s: %v", dir, err)
+		}
+		return strings.Join(exit.Refusal(err).Hints, "\n")
+	}
+	if hints := hintsFor(filepath.Join(t.TempDir(), "backup.db")); strings.Contains(hints, "mkdir") {
+		t.Errorf("the hints for the name of a file: %s", hints)
+	}
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip(err)
+	}
+	for _, name := range []string{"new one", "backups/etcd/snapshots"} {
+		dir := filepath.Join(t.TempDir(), name)
+		command := regexp.MustCompile(`mkdir [^&]*`).FindString(hintsFor(dir))
+		out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput()
+		if _, statErr := os.Stat(dir); err != nil || statErr != nil {
+			t.Errorf("%q: %v, %v: %s", command, err, statErr, out)
+		}
+	}
+}
+
+func TestCertificateForAnotherHostShowsItsNames(t *testing.T) {
+	for want, cert := range map[string]*x509.Certificate{
+		`"s3.example.org", 192.0.2.1`: {DNSNames: []string{"s3.example.org"}, IPAddresses: []net.IP{{192, 0, 2, 1}}},
+		`common name "minio"`:         {Subject: pkix.Name{CommonName: "minio"}},
+	} {
+		e := new(s3Client).certificateFailure("list", "s3://b", cert.VerifyHostname("192.0.2.9"))
+		if details := strings.Join(e.Details, "\n"); !strings.Contains(details, want) {
+			t.Errorf("the details are %q, want %q", details, want)
+		}
+	}
+}
