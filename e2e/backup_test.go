@@ -475,7 +475,9 @@ func (f *faults) sourceDies(t *testing.T, small savedSnapshot) {
 			})
 			server.ServeHTTP(w, r)
 		})
-		wantEnd(t, f.h.Run(etcdinit, f.saveArgs(e.location, "--keep", "2")...), 0, "the snapshot stream failed; starting again")
+		// Without a temporary copy, the stream is still open while the upload is held up.
+		args := slices.Concat([]string{"TMPDIR=/missing", etcdinit}, f.saveArgs(e.location, "--keep", "2"))
+		wantEnd(t, f.h.Run("env", args...), 0, "the snapshot stream failed; starting again")
 		f.wantIntact(t, e, 1, 1)
 		if n := f.uploads(e); n != 0 {
 			t.Errorf("%d uploads were not aborted", n)
