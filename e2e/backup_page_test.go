@@ -35,14 +35,19 @@ func TestBackupPage(t *testing.T) {
 	m.sh(first, block("status"))
 
 	spare.Write("root-password", "unused\n")
-	m.launch(spare, strings.ReplaceAll(block("drill"), "\\\n", ""))
-	m.Eventually("the drill", time.Minute, func() error {
-		if got := spare.Run("sh", "-ec", block("drill-read")); !strings.Contains(got.Stdout, "greeting") {
-			return errors.New(got.Stdout + got.Stderr)
-		}
-		return nil
-	})
-	m.stop(spare)
+	drill := func(key string) {
+		m.launch(spare, strings.ReplaceAll(block("drill"), "\\\n", ""))
+		m.Eventually("the drill", time.Minute, func() error {
+			if got := spare.Run("sh", "-ec", block("drill-read")); !strings.Contains(got.Stdout, key) {
+				return errors.New(got.Stdout + got.Stderr)
+			}
+			return nil
+		})
+		m.stop(spare)
+	}
+	drill("greeting")
+	m.sh(first, "etcdctl put after-the-first-drill yes\n"+block("save"))
+	drill("after-the-first-drill")
 
 	m.sh(first, block("key"))
 	for _, h := range m.hosts[1:] {
