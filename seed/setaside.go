@@ -59,14 +59,18 @@ func SetAside(st *State) (aside []string, err error) {
 	return aside, nil
 }
 
+// SetAsideDirs lists the subdirectories that SetAside has made in the data-dir that st describes.
+func SetAsideDirs(st *State) []string {
+	return slices.DeleteFunc(slices.Clone(st.Foreign), func(path string) bool {
+		return !strings.HasPrefix(filepath.Base(path), removedPrefix) || filepath.Dir(path) != st.DataDir
+	})
+}
+
 // LastSetAside inspects the data that SetAside has moved most recently within the directory that st
 // describes. It returns nil if no such data is left, or none can be read.
 func LastSetAside(st *State) (last *State) {
-	for _, path := range st.Foreign {
+	for _, path := range SetAsideDirs(st) {
 		name, walDir := filepath.Base(path), ""
-		if !strings.HasPrefix(name, removedPrefix) || filepath.Dir(path) != st.DataDir {
-			continue
-		}
 		if st.WALDir != filepath.Join(st.DataDir, innerWALDir) {
 			walDir = filepath.Join(st.WALDir, name)
 		}

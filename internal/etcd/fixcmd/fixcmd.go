@@ -114,6 +114,29 @@ type Start struct {
 	Undo []string
 }
 
+// WithList returns the start with another value of initial-cluster. It fails, and returns the zero
+// Start, unless the commands contain the configured value. They do not if a unit or a file has it.
+func (s Start) WithList(configured, list string) (_ Start, ok bool) {
+	if configured == "" || len(s.Run) == 0 {
+		return Start{}, false
+	}
+	var pairs []string
+	for _, prefix := range []string{"--initial-cluster=", "-initial-cluster="} {
+		pairs = append(pairs, " "+shell.Word(prefix+configured)+" ", " "+shell.Word(prefix+list)+" ")
+	}
+	for _, prefix := range []string{"-initial-cluster ", " ETCD_INITIAL_CLUSTER="} {
+		pairs = append(pairs, prefix+shell.Word(configured)+" ", prefix+shell.Word(list)+" ")
+	}
+	run := make([]string, len(s.Run))
+	for i, command := range s.Run {
+		run[i] = strings.TrimSuffix(strings.NewReplacer(pairs...).Replace(command+" "), " ")
+	}
+	if run[0] == s.Run[0] {
+		return Start{}, false
+	}
+	return Start{Run: run, Undo: s.Undo}, true
+}
+
 // Enter makes this node a voter of its running cluster, with Join or Replace. It returns nil for
 // the zero Start.
 func (c Commands) Enter(s Start) []string {

@@ -62,7 +62,8 @@ type agent struct {
 	restart restartcheck.Check
 	restore restore.State
 	members restoreMembers
-	caller  barrier.EtcdAnswer // an etcd outside the plan that lists this node; the zero value if there is none
+	caller  barrier.EtcdAnswer // an etcd that discovery lacks and that lists this node; the zero value if there is none
+	own     ownCluster
 
 	watcher       *peerset.Watcher // repeats discovery while the agent waits
 	barrier       *barrier.Barrier // nil while peers get no answer
@@ -328,6 +329,7 @@ func (a *agent) input(expired bool) decision.Input {
 		in.Restart = a.restart.Verdict(a.state)
 	}
 	in.SnapshotFirst = a.snapshotFirst()
+	in.Cluster = a.own.Basis
 	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
 	in.AddedForASecond = a.addedSince > 0 && a.began-a.addedSince >= time.Second
 	in.OwnChange = a.changing || a.state != nil && a.state.Removal != nil

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -23,15 +24,17 @@ const (
 	listenAloneTime = time.Second
 )
 
-// heardUnlisted reports whether an etcd outside the plan has connected to the peer port and lists this
-// node's URL. The plan is then stale, and a bootstrap would start a second cluster. It waits for such
-// a connection only where lists are expected to go stale: if nodes may join, or if the list is etcd's
-// own initial-cluster.
+// heardUnlisted reports whether an etcd outside the plan has connected to the peer port and may be of
+// this node's cluster. The plan is then stale, and a bootstrap would start a second cluster. It waits for
+// such a connection only where lists are expected to go stale: if nodes may join, or if the list is
+// etcd's own initial-cluster.
 func (a *agent) heardUnlisted(ctx context.Context) bool {
 	if a.Quorum == QuorumNone || a.recovers() {
 		return false
 	}
-	b, wait, mayBeStale := a.barrier, time.Duration(0), a.joins() || a.Discovery.FromInitialCluster()
+	b := a.barrier
+	mayBeStale := a.joins() || a.Discovery.FromInitialCluster()
+	var wait time.Duration
 	switch {
 	case b == nil && !mayBeStale:
 		return false
@@ -43,38 +46,72 @@ func (a *agent) heardUnlisted(ctx context.Context) bool {
 		}
 		defer b.Close()
 		wait = listenAloneTime
+		a.own.listened = true
 	case mayBeStale:
-		wait = listenTime - time.Since(a.barrierOpened)
+		wait = listenTime - a.barrierAge()
 	}
-	if deadline, limited := ctx.Deadline(); limited { // the bootstrap itself needs time, too
-		wait = min(wait, time.Until(deadline)/2)
-	}
-	if wait > 0 && sleep.For(ctx, wait) != nil {
+	if !listen(ctx, wait) {
 		return false
 	}
-	a.caller = dialBack(ctx, b, a.plan)
-	return a.caller.Kind == barrier.Etcd
-}
-
-// dialBack returns the answer of a caller outside the plan that lists this node, or the zero value. The
-// members of the plan are asked by the barrier.
-func dialBack(ctx context.Context, b *barrier.Barrier, plan *seed.Plan) barrier.EtcdAnswer {
-	callers := slices.DeleteFunc(b.AllCallers(), func(c barrier.Caller) bool {
-		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, c.PeerURLs) })
-	})
-	ctx, cancel := context.WithTimeout(ctx, barrier.RoundTime/2)
-	defer cancel()
-	answers := make(chan barrier.EtcdAnswer, len(callers))
-	for _, c := range callers {
-		go func() { answers <- b.AskEtcd(ctx, c.PeerURLs, barrier.Question{}) }()
+	a.askCallers(ctx, b)
+	if a.choosesCluster() {
+		a.own.Ownership = decision.OwnCluster(a.evidence())
+		return a.own.Basis != decision.NoCluster
 	}
-	for range callers {
-		answer := <-answers
-		if _, listed := answer.MemberAt(plan.Self.PeerURLs); listed {
-			return answer
+	for _, answer := range a.own.answers {
+		if _, listed := answer.MemberAt(a.plan.Self.PeerURLs); listed {
+			a.caller = answer
+			return true
 		}
 	}
-	return barrier.EtcdAnswer{}
+	return false
+}
+
+// listen gives running etcds time to connect, and reports whether it was not interrupted. It leaves half
+// of the remaining --timeout for the steps that follow.
+func listen(ctx context.Context, wait time.Duration) bool {
+	if deadline, limited := ctx.Deadline(); limited {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	return wait <= 0 || sleep.For(ctx, wait) == nil
+}
+
+// barrierAge is how long this run has answered its peers, or 0 if it has not.
+func (a *agent) barrierAge() time.Duration {
+	if a.barrierOpened.IsZero() {
+		return 0
+	}
+	return time.Since(a.barrierOpened)
+}
+
+// askCallers asks each etcd outside the plan that has connected during this run for its members. The
+// members of the plan are asked by the barrier.
+func (a *agent) askCallers(ctx context.Context, b *barrier.Barrier) {
+	for _, c := range b.AllCallers() {
+		same := func(known barrier.Caller) bool { return known.From == c.From && known.Cluster == c.Cluster }
+		a.own.callers = append(slices.DeleteFunc(a.own.callers, same), c)
+	}
+	callers := outsidePlan(a.own.callers, a.plan)
+	ctx, cancel := context.WithTimeout(ctx, barrier.RoundTime/2)
+	defer cancel()
+	answers := make([]barrier.EtcdAnswer, len(callers))
+	var wg sync.WaitGroup
+	for i, c := range callers {
+		if !hosturl.Share(c.PeerURLs, a.plan.Self.PeerURLs) { // two members that both advertise localhost
+			wg.Go(func() { answers[i] = b.AskEtcd(ctx, c.PeerURLs, barrier.Question{}) })
+		}
+	}
+	wg.Wait()
+	a.own.answers = slices.DeleteFunc(answers, func(answer barrier.EtcdAnswer) bool { return answer.Kind != barrier.Etcd })
+}
+
+// outsidePlan returns the callers that are none of the plan's other members.
+func outsidePlan(callers []barrier.Caller, plan *seed.Plan) []barrier.Caller {
+	return slices.DeleteFunc(slices.Clone(callers), func(c barrier.Caller) bool {
+		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool {
+			return m.ID != plan.MemberID && hosturl.Share(m.PeerURLs, c.PeerURLs)
+		})
+	})
 }
 
 // startsCluster reports whether a step writes the seed of a new cluster.

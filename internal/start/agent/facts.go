@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -25,9 +24,7 @@ func (a *agent) facts() *diagnosis.Facts {
 		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,
 		View: a.view, LastSeen: a.lastSeen, Proof: a.proof,
 		Join: a.cluster.Status, Removal: a.unfinishedRemoval(),
-	}
-	if !a.barrierOpened.IsZero() {
-		f.BarrierAge = time.Since(a.barrierOpened)
+		BarrierAge: a.barrierAge(), Own: a.own.Ownership, JoinTrace: joinTrace(a.state), SetAside: a.lastSetAside(),
 	}
 	if a.found != nil {
 		f.Addr = a.found.Addr

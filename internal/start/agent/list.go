@@ -1,12 +1,11 @@
 package agent
 
 import (
-	"context"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
-	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -14,51 +13,21 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// followCluster extends etcd's own member list by the members of a running cluster, because that list is
-// rarely updated after the bootstrap. An etcd counts if it lists the URL at which it was asked, or if it
-// has connected here and lists this node.
-func (a *agent) followCluster(ctx context.Context) error {
-	if !a.Discovery.FromInitialCluster() || !a.disk.Empty() || a.plan == nil || a.recovers() {
-		return nil
-	}
-	if a.barrier != nil && a.expectsCluster(a.state) && a.caller.Kind != barrier.Etcd {
-		a.caller = dialBack(ctx, a.barrier, a.plan)
-	}
-	running := slices.Clone(a.caller.Members)
-	for _, p := range a.view.Peers {
-		if _, listsItself := (barrier.EtcdAnswer{ProbeResult: p.Last}).MemberAt(p.Member.PeerURLs); listsItself && p.Status.Etcd() {
-			running = append(running, p.Last.Members...)
-		}
-	}
-	if _, added := decision.NeverStarted(&a.view); !added {
-		a.addedSince = 0
-	} else if a.addedSince == 0 {
-		a.addedSince = a.clock()
-	}
-	list := a.Discovery.List.With(seedMembers(running))
-	if len(list) == len(a.Discovery.List) || len(list) > barrier.MaxMembers {
-		return nil
-	}
-	a.Log.Info("the running cluster has members that initial-cluster lacks", zap.Int("members", len(list)-len(a.Discovery.List)))
-	if a.watcher != nil {
-		a.watcher.Stop()
-	}
-	a.Discovery.List, a.watcher, a.plan, a.caller = list, nil, nil, barrier.EtcdAnswer{}
-	return a.reset()
-}
-
 // followData corrects etcd's own member list, and the state of a directory, by what each knows of the
 // other.
-func (c *Config) followData(s *seed.State) {
+func (a *agent) followData(s *seed.State) {
 	if s.Self == nil && !slices.Contains(s.Removed, s.MemberID) { // it has joined by itself, and has not caught up
-		self := c.Etcd.EffectiveSelf()
+		self := a.Etcd.EffectiveSelf()
 		self.ID, s.Self = s.MemberID, &self
 	}
 	listed := func(m seed.Member) bool { return s.Self != nil && hosturl.Share(m.PeerURLs, s.Self.PeerURLs) }
-	s.PackageDefault = s.PackageDefault && !slices.ContainsFunc(c.Discovery.List, listed)
-	if c.joins() { // a removed member must know whom to ask
+	s.PackageDefault = s.PackageDefault && !slices.ContainsFunc(a.Discovery.List, listed)
+	if a.joins() { // a removed member must know whom to ask
 		others := slices.DeleteFunc(slices.Clone(s.Members), func(m seed.Member) bool { return m.ID == s.MemberID })
-		c.Discovery.List = c.Discovery.List.With(others)
+		a.Discovery.List = a.Discovery.List.With(others)
+	}
+	if !s.Pending || (s.Record != nil && s.Record.Kind == seed.RecordJoin) { // the cluster of another pending seed has never run
+		a.own.onDisk = s.ClusterID.String()
 	}
 }
 
@@ -70,7 +39,23 @@ func (c *Config) expectsCluster(s *seed.State) bool {
 
 // joinInterrupted reports whether the disk of a node with a list of one has traces of a join.
 func (c *Config) joinInterrupted(s *seed.State) bool {
-	return len(c.Discovery.List) == 1 && s != nil && (s.Removal != nil || len(s.Withdrawn) > 0)
+	return len(c.Discovery.List) == 1 && joinTrace(s) != ""
+}
+
+// joinTrace is the path of what an unfinished join has left in a directory, or "".
+func joinTrace(s *seed.State) string {
+	if s == nil {
+		return ""
+	}
+	switch aside := seed.SetAsideDirs(s); {
+	case s.Removal != nil:
+		return filepath.Join(s.DataDir, ".etcdinit-removal.json")
+	case len(aside) > 0:
+		return strings.Join(aside, ", ")
+	case len(s.Withdrawn) > 0:
+		return filepath.Join(s.DataDir, "etcdinit-withdrawn-*")
+	}
+	return ""
 }
 
 func seedMembers(listed []barrier.Member) (members []seed.Member) {

@@ -36,14 +36,14 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.takeLookup(); err != nil {
 		return err
 	}
-	if a.barrier == nil && a.caller.Kind == barrier.Etcd {
-		return a.followCluster(ctx)
-	}
 	if a.barrier == nil || a.restart.Discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
 		return nil
 	}
 	if again, err := a.reloadCA(); again || err != nil {
 		return err
+	}
+	if a.choosesCluster() { // before the round, whose answers must be recent when they are acted on
+		a.askCallers(ctx, a.barrier)
 	}
 	view := a.round(ctx)
 	switch {

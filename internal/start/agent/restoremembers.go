@@ -11,6 +11,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
@@ -56,8 +57,12 @@ func (a *agent) snapshotFirst() bool {
 }
 
 // mustNotBootstrap reports whether an empty disk may only become part of a running cluster. A snapshot
-// whose members are known lifts the state "existing".
+// whose members are known lifts the state "existing". A list of one would start without asking anyone,
+// so it must not once an etcd has connected.
 func (a *agent) mustNotBootstrap() bool {
+	if len(a.Discovery.List) == 1 && a.own.Basis != decision.NoCluster {
+		return true
+	}
 	if a.members.settings != nil {
 		return a.members.chosen.Origin == restore.Nobody
 	}

@@ -99,7 +99,8 @@ func (a *agent) result() (*Result, error) {
 		r.Handoff = a.handoff().For(self)
 		r.Handoff.InitialCluster = initialCluster
 		r.Handoff.Restart = r.Action == Kept
-		if a.rule == decision.RuleAdded && r.ClusterID == a.plan.ClusterID.String() && !a.expectsCluster(a.state) {
+		sameList := a.rule == decision.RuleAdded && len(a.own.learned) == 0 && r.ClusterID == a.plan.ClusterID.String()
+		if sameList && !a.expectsCluster(a.state) {
 			// Stock members have computed their cluster from the same list. It cannot be joined before it has a leader.
 			r.Handoff.InitialCluster, r.Handoff.Bootstraps = a.Etcd.InitialCluster, true
 		}

@@ -1,6 +1,7 @@
 package barrier
 
 import (
+	"slices"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/roster"
@@ -93,6 +94,8 @@ type PeerView struct {
 	// Counted is set for an etcd that was started on a pending seed, of a roster that this agent
 	// proposes or that a peer is committed to.
 	Counted bool
+	// Foreign is set for an etcd that View.HideOtherClusters has hidden.
+	Foreign bool
 	// StableList is set if an etcd of this agent's cluster gave the same list twice, at least a second
 	// apart, or a list in which all other members have published.
 	StableList bool
@@ -134,4 +137,24 @@ type View struct {
 	Self      PeerStatus
 	SelfLast  ProbeResult // of this agent's own URL
 	Peers     []PeerView
+}
+
+// HideOtherClusters makes the etcds of other clusters count as unknown processes, so that nothing is
+// concluded from their answers. It changes nothing unless an etcd of the given cluster has answered.
+func (v *View) HideOtherClusters(own string) {
+	if !slices.ContainsFunc(v.Peers, func(p PeerView) bool { return p.Status.Etcd() && p.Last.ClusterID == own }) {
+		return
+	}
+	for i := range v.Peers {
+		p := &v.Peers[i]
+		if !p.Status.Etcd() || p.Counted || p.Last.ClusterID == own {
+			continue
+		}
+		p.Foreign = true
+		p.Status = Unknown
+		p.Last = ProbeResult{
+			Peer: p.Last.Peer, Kind: Garbage, URL: p.Last.URL, Addr: p.Last.Addr, ClusterID: p.Last.ClusterID,
+			Detail: "an etcd of another cluster, " + p.Last.ClusterID,
+		}
+	}
 }

@@ -61,7 +61,9 @@ type Input struct {
 	// SnapshotFirst is set if there is no discovery source, and the members of a new cluster depend on
 	// a snapshot that was not read yet.
 	SnapshotFirst bool
-	// UnlistedCaller is set if an etcd that is not in the plan lists this node's URL.
+	// Cluster is the result of OwnCluster. It is NoCluster with a discovery source.
+	Cluster Basis
+	// UnlistedCaller is set if an etcd that discovery lacks lists this node's URL.
 	UnlistedCaller bool
 	// AddedForASecond is set if NeverStarted has held that long.
 	AddedForASecond bool

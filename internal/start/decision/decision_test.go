@@ -331,6 +331,18 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return StepOpenBarrier, 0, RuleAsk
 	case v.Self >= barrier.OtherCluster && v.Self <= barrier.Removed:
 		return StepRefuse, 42, RuleOwnEtcd
+	case in.Cluster == NoPeerURL:
+		return StepRefuse, 42, RuleNoPeerURL
+	case in.Cluster == Disputed:
+		return StepRefuse, 42, RuleDisputed
+	case in.Cluster == Ambiguous:
+		return e.wait(42, RuleAmbiguous)
+	case in.Cluster == Unrelated && in.Policy.IfRunning != "":
+		return e.wait(42, RuleUnrelatedWait)
+	case in.Cluster == Unrelated:
+		return StepRefuse, 42, RuleUnrelated
+	case in.Cluster == UnansweredCaller, in.Cluster != NoCluster && e.uncounted == 0:
+		return e.wait(42, RuleUnansweredCaller)
 	case in.Policy.FromInitialCluster && !in.OwnChange && e.listUnstarted > 0:
 		if othersPublished := len(e.longest) < 3; e.listStarted == 0 && (in.AddedForASecond || othersPublished) {
 			return StepKeep, 0, RuleAdded
@@ -429,6 +441,9 @@ func (p *product) at(n int) *Input {
 	in.Restart, in.UnlistedCaller = check, k%29 == 0
 	in.AddedForASecond, in.OwnChange = k%5 == 0, k%11 < 3
 	in.SnapshotFirst = k%13 < 2
+	if k%17 < 4 {
+		in.Cluster = Basis(k / 17 % int(NoPeerURL+1))
+	}
 	if in.Discovered > DiscoveredNobody {
 		in.Discovered, in.Cached = DiscoveredNobody, true
 	}

@@ -158,7 +158,7 @@ func emptyRows() []Row {
 			all(empty, func(in *Input) bool { return in.Unmarked }), StepWait, exit.Unsafe),
 		rowOf(RulePlan, "empty", "not asked; the members are not known", "discovery is asked until it is complete",
 			all(empty, func(in *Input) bool { return in.Members == 0 }), StepFind, 0),
-		rowOf(RuleUnlistedCaller, "empty", "an etcd outside the plan has connected here, and lists this node's URL", "the plan is stale",
+		rowOf(RuleUnlistedCaller, "empty", "an etcd that the discovery source lacks has connected here, and lists this node's URL", "the plan is stale",
 			all(empty, func(in *Input) bool { return in.UnlistedCaller }), StepRefuse, exit.Unsafe),
 		rowOf(RuleNone, "empty", "not asked: `--bootstrap-quorum=none`", "seeded with the cluster ID that etcd computes",
 			all(empty, askNobody, not(existing)), StepSeedAlone, 0),
@@ -174,7 +174,7 @@ func emptyRows() []Row {
 			all(empty, not(asked)), StepOpenBarrier, 0),
 		rowOf(RuleOwnEtcd, "empty", "an etcd at my own URL", "another etcd runs as this member",
 			all(empty, ownEtcd), StepRefuse, exit.Unsafe, runs),
-	}, addedRows(), runningRows(), []Row{
+	}, clusterRows(), addedRows(), runningRows(), []Row{
 		rowOf(RuleSnapshotFirst,
 			"empty; a snapshot must be restored and was not read yet; no discovery source, and a list of one or the state `existing`",
 			"no etcd", "it is read, and [the members are chosen](restore.md#who-the-members-are); `existing` then ends if there are any",

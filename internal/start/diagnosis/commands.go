@@ -16,6 +16,9 @@ import (
 //	a shell            the same command line with the flag
 //	systemd            the variable in the service manager's environment, and a restart of the unit
 //	anything else      no command; the hint names the flag and its variable
+//
+// Without a discovery source, a node that no cluster lists is added only if its list leads to that
+// cluster. A command line therefore gets the complete list. Where none can, the hint has it.
 
 // adviseJoin ends a message with the way into the running cluster. The hint begins with lead, such as
 // "to add this node". The commands in first come before the start.
@@ -41,10 +44,23 @@ func (f *Facts) listsOnlyItself() bool {
 
 // startWith tells the operator to change --if-running where no command can do that.
 func (f *Facts) startWith(policy string) string {
-	text := "start with --if-running=" + policy + " (ETCDINIT_IF_RUNNING=" + policy + ")"
-	if policy == "join" && f.listsOnlyItself() {
-		text = "list all members in initial-cluster, set initial-cluster-state to existing, and " + text
+	text := f.startWithFlag(policy)
+	if policy != "join" || (!f.listsOnlyItself() && !f.listIsStale()) {
+		return text
 	}
+	list := "list all members in initial-cluster"
+	if members := f.ownMembers(); len(members) > 0 {
+		list = "set initial-cluster to " + f.completeList(members)
+	}
+	if f.listsOnlyItself() {
+		list += ", set initial-cluster-state to existing,"
+	}
+	return list + " and " + text
+}
+
+// startWithFlag is the part of startWith that names the flag.
+func (f *Facts) startWithFlag(policy string) string {
+	text := "start with --if-running=" + policy + " (ETCDINIT_IF_RUNNING=" + policy + ")"
 	if !f.Commands.Exec {
 		text += ", followed by etcdinit promote"
 	}
@@ -121,6 +137,11 @@ func (f *Facts) addition(peers []barrier.PeerView) []string {
 	old := slices.ContainsFunc(peers, func(p barrier.PeerView) bool { return etcdconf.Older(p.Last.Version, "3.5.0") })
 	if old && f.EtcdVersion == "" {
 		c = c.WithVersion()
+	}
+	if f.listDiffers() {
+		if start, ok := c.Join.WithList(f.Etcd.InitialCluster, f.completeList(f.ownMembers())); ok || f.listIsStale() {
+			return c.Enter(start)
+		}
 	}
 	return c.Enter(c.Join)
 }

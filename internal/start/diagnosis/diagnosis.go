@@ -60,6 +60,10 @@ type Facts struct {
 	LastSeen   map[string]Finding // by member ID: why the run waited for a peer when that last answered
 	Proof      barrier.Proof
 
+	Own       decision.Ownership // which running cluster is this node's; only without a discovery source
+	JoinTrace string             // the path of what an unfinished join has left in the directory, or ""
+	SetAside  *seed.State        // the data of a removed member in the directory, or nil
+
 	Join        join.Status
 	DeadUnknown []etcdclient.Member // listed members that discovery lacks, and that do not run
 	Removal     *seed.Removal       // what an earlier run removed before it was killed
@@ -138,8 +142,12 @@ func (f *Facts) Attach(err error, rule decision.Rule) error {
 	}
 	for i := range f.View.Peers {
 		p := &f.View.Peers[i]
+		status := p.Status
+		if p.Foreign {
+			status = barrier.OtherCluster
+		}
 		facts.Peers = append(facts.Peers, exit.Member{
-			Name: p.Member.Name, PeerURLs: p.Member.PeerURLs, Address: p.Last.Addr, State: p.Status.String(),
+			Name: p.Member.Name, PeerURLs: p.Member.PeerURLs, Address: p.Last.Addr, State: status.String(),
 			ClusterID: cmp.Or(p.Last.ClusterID, p.Last.Answer.ClusterID), DiskID: p.Last.Answer.Disk,
 		})
 	}

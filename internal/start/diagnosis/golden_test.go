@@ -107,6 +107,21 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 		return f.ClusterReplaced(result)
 	case decision.RuleUnlistedCaller:
 		return f.UnlistedCaller(result.Witnesses[0].Answer)
+	case decision.RuleNoPeerURL, decision.RuleUnansweredCaller:
+		f.Own.Caller = barrier.Caller{From: "b1", To: "a1", Cluster: "c9c9c9c9c9c9c9c9", PeerURLs: f.peer("b").Member.PeerURLs}
+		if rule == decision.RuleNoPeerURL {
+			f.Own.Answers = []barrier.EtcdAnswer{result.Witnesses[0].Answer}
+		}
+	case decision.RuleDisputed, decision.RuleAmbiguous, decision.RuleUnrelated, decision.RuleUnrelatedWait:
+		other := barrier.EtcdAnswer{ProbeResult: f.etcd("c", "x", "y")}
+		other.ClusterID, other.URL = "77", "http://c.example.org:2380"
+		f.Own.Answers = []barrier.EtcdAnswer{other}
+		if rule == decision.RuleDisputed || rule == decision.RuleAmbiguous {
+			f.Own.Answers = append(f.Own.Answers, result.Witnesses[0].Answer)
+		}
+		if rule == decision.RuleUnrelatedWait {
+			f.Own.ClusterID, f.JoinTrace = "c9c9c9c9c9c9c9c9", "/data/.etcdinit-removal.json"
+		}
 	case decision.RuleSeveral:
 		f.Join.Cause = join.Cause{Kind: join.OtherCluster, ClusterID: "77", URL: "http://c.example.org:2380"}
 	case decision.RuleWrongVersion:

@@ -89,7 +89,20 @@ func (f *Facts) joinMessage(out decision.Outcome) (reason exit.Reason, m exit.Me
 			Msg: me + " already runs as a learner on another host", Details: f.entryDetails(),
 			Hints: []string{stopOther},
 		}
+	case decision.RuleNoPeerURL:
+		return exit.ReasonClusterRuns, f.noPeerURL()
+	case decision.RuleDisputed:
+		return exit.ReasonClusterRuns, f.disputed()
+	case decision.RuleAmbiguous:
+		return exit.ReasonSeveralClusters, f.ambiguous()
+	case decision.RuleUnansweredCaller:
+		return exit.ReasonClusterRuns, f.unansweredCaller()
+	case decision.RuleUnrelated, decision.RuleUnrelatedWait:
+		return exit.ReasonClusterRuns, f.unrelated()
 	case decision.RuleToJoin:
+		if f.interruptedAlone() {
+			return exit.ReasonNobodyRuns, f.interruptedJoin()
+		}
 		if f.RestoreMembers.Chosen {
 			return exit.ReasonNobodyRuns, f.restoreNeedsList()
 		}
@@ -247,9 +260,15 @@ func (f *Facts) joinWhy(out decision.Outcome) exit.Message {
 			Msg: f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?",
 		}
 	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral, decision.RuleStaleDiscovery, decision.RuleJoinWait,
-		decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleOthersFirst, decision.RuleAddedWait:
+		decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleOthersFirst, decision.RuleAddedWait,
+		decision.RuleAmbiguous, decision.RuleUnansweredCaller, decision.RuleUnrelatedWait:
 		_, m := f.joinMessage(out)
 		return m
+	case decision.RuleToJoin:
+		if f.interruptedAlone() {
+			return f.interruptedJoin()
+		}
+		return exit.Message{}
 	default: // the others do not wait for a running cluster
 		return exit.Message{}
 	}
@@ -272,6 +291,8 @@ func (f *Facts) joinAwaited(out decision.Outcome) string {
 		return fmt.Sprintf("the members to connect to this node (%d of %d)", f.Join.Connected, len(f.Join.List.Voters()))
 	case decision.RuleToJoin:
 		return "a running cluster"
+	case decision.RuleAmbiguous, decision.RuleUnansweredCaller, decision.RuleUnrelatedWait:
+		return "this node's own cluster"
 	case decision.RuleStaleDiscovery:
 		return "discovery to list all members"
 	default: // the others do not wait for a running cluster

@@ -22,13 +22,14 @@ func (t *Tracker) connect() error {
 	return t.conn.Open(t.node.Connect, t.Endpoints, t.node.Dial)
 }
 
-// endpoints lists the client URLs of the voters, without those whose disks are empty. A learner
-// would refuse most requests.
+// endpoints lists the client URLs of the voters, without those whose disks are empty or whose
+// hosts now run another cluster. A learner would refuse most requests.
 func (t *Tracker) endpoints() []string {
 	n := &t.node
 	var urls []string
 	add := func(clientURLs, peerURLs []string) {
-		if !hosturl.Same(peerURLs, n.Plan.Self.PeerURLs) && !t.hasEmptyDisk(peerURLs) {
+		foreign := func(p barrier.PeerView) bool { return p.Foreign && hosturl.Share(p.Member.PeerURLs, peerURLs) }
+		if !hosturl.Same(peerURLs, n.Plan.Self.PeerURLs) && !t.hasEmptyDisk(peerURLs) && !slices.ContainsFunc(n.View.Peers, foreign) {
 			urls = append(urls, hosturl.ReplaceWildcard(clientURLs, peerURLs)...)
 		}
 	}

@@ -1,0 +1,136 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/join"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// ownCluster is what a node without a discovery source has found out about its running cluster.
+type ownCluster struct {
+	decision.Ownership
+	onDisk   string       // the cluster of the data that this run has found in the directory
+	polled   string       // the cluster that the tracker's observations are about
+	learned  peerset.List // the entries that a running cluster has added to the list
+	listened bool         // the members of a running cluster have had time to connect
+
+	callers []barrier.Caller     // every etcd that has connected during this run
+	answers []barrier.EtcdAnswer // the last answers of those outside the plan
+
+	setAside    *seed.State // the data of a removed member in the directory, or nil
+	setAsideFor *seed.State // the state of the directory in which setAside was looked up
+}
+
+// choosesCluster reports whether this node must find out by itself which running cluster is its own.
+// A discovery source settles that, and so does data on the disk.
+func (a *agent) choosesCluster() bool {
+	return a.Discovery.FromInitialCluster() && a.disk.Empty() && a.plan != nil && !a.recovers()
+}
+
+// followCluster runs after each round. It finds this node's cluster, hides the etcds of all others from
+// the view, and extends the list by the cluster's members.
+func (a *agent) followCluster(ctx context.Context) error {
+	if a.Discovery.FromInitialCluster() && a.disk == decision.DiskJoining {
+		a.view.HideOtherClusters(a.state.ClusterID.String())
+	}
+	if !a.choosesCluster() {
+		return nil
+	}
+	own := &a.own
+	own.Ownership = decision.OwnCluster(a.evidence())
+	if own.Basis.NeedsListening() && !own.listened && !a.dry {
+		own.listened = listen(ctx, listenAloneTime-a.barrierAge())
+		a.asked = false // the next round also asks those who have connected meanwhile
+		return nil
+	}
+	if !own.Basis.Found() {
+		a.addedSince = 0
+		return nil
+	}
+	if own.polled != own.ClusterID {
+		a.cluster.Close()
+		a.cluster = join.Tracker{}
+		a.addedSince = 0
+		own.polled = own.ClusterID
+	}
+	a.view.HideOtherClusters(own.ClusterID)
+	if _, added := decision.NeverStarted(&a.view); !added {
+		a.addedSince = 0
+	} else if a.addedSince == 0 {
+		a.addedSince = a.clock()
+	}
+	return a.extendList()
+}
+
+// evidence collects what decision.OwnCluster needs.
+func (a *agent) evidence() *decision.Evidence {
+	e := &decision.Evidence{
+		Self:      barrier.Member{Name: cmp.Or(a.Etcd.Name, a.plan.Self.Name), PeerURLs: a.plan.Self.PeerURLs},
+		NoPeerURL: a.lacksPeerURL(),
+		Known:     a.own.onDisk, Callers: outsidePlan(a.own.callers, a.plan), Answers: a.own.answers,
+	}
+	if r := a.state.Removal; r != nil && hosturl.Share(r.PeerURLs, a.plan.Self.PeerURLs) {
+		e.Known = r.ClusterID.String()
+	}
+	if old := a.lastSetAside(); old != nil {
+		e.RemovedFrom = old.ClusterID.String()
+	}
+	for _, p := range a.view.Peers {
+		if slices.ContainsFunc(a.own.learned, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, p.Member.PeerURLs) }) {
+			e.Learned = append(e.Learned, p)
+		} else {
+			e.Listed = append(e.Listed, p)
+		}
+	}
+	return e
+}
+
+// lacksPeerURL reports whether this node's peer URL is one of etcd's defaults, by which no other
+// member need know it.
+func (a *agent) lacksPeerURL() bool {
+	unset := len(a.Etcd.AdvertisePeerURLs) == 0 && a.Etcd.InitialCluster == ""
+	return unset || hosturl.FirstHost(a.plan.Self.PeerURLs) == "localhost"
+}
+
+// lastSetAside returns the data of a removed member that was moved aside in the empty directory, or nil.
+func (a *agent) lastSetAside() *seed.State {
+	if a.state == nil || !a.disk.Empty() {
+		return nil
+	}
+	if a.own.setAsideFor != a.state {
+		a.own.setAside = seed.LastSetAside(a.state)
+		a.own.setAsideFor = a.state
+	}
+	return a.own.setAside
+}
+
+// extendList adds the members of this node's cluster to etcd's own list, which is rarely updated after
+// the bootstrap. The plan is then made again.
+func (a *agent) extendList() error {
+	list := a.Discovery.List
+	for i := range a.own.Answers {
+		list = list.With(seedMembers(a.own.Answers[i].Members))
+	}
+	added := list[len(a.Discovery.List):]
+	if len(added) == 0 || len(list) > barrier.MaxMembers {
+		return nil
+	}
+	a.Log.Info("the running cluster has members that initial-cluster lacks", zap.Int("members", len(added)))
+	if a.watcher != nil {
+		a.watcher.Stop()
+	}
+	a.own.learned = append(a.own.learned, added...)
+	a.Discovery.List = list
+	a.watcher = nil
+	a.plan = nil
+	return a.reset()
+}

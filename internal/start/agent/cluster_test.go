@@ -1,0 +1,220 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// bare is host 1 of a lab, without a discovery source. Host i has the name mi and the member ID i.
+type bare struct{ *node }
+
+// newBare gives the node an initial-cluster with these hosts. Without any, it has no peer URL either.
+func newBare(t *testing.T, hosts ...int) bare {
+	t.Helper()
+	b := bare{newLab(t, 1).node(t, "m1")}
+	b.flags = []etcdconf.Flag{etcdFlag("name", "m1")}
+	if len(hosts) > 0 {
+		b.flags = append(b.flags, etcdFlag("initial-advertise-peer-urls", b.url(1)), etcdFlag("initial-cluster", b.initialCluster(hosts...)))
+	}
+	return b
+}
+
+func (b bare) url(host int) string { return "http://" + b.addr(b.lab.ip(host)) }
+
+func (b bare) initialCluster(hosts ...int) string {
+	var entries []string
+	for _, m := range b.started(hosts...) {
+		entries = append(entries, m.name+"="+m.urls[0])
+	}
+	return strings.Join(entries, ",")
+}
+
+func (b bare) started(hosts ...int) (members []listed) {
+	for _, h := range hosts {
+		members = append(members, listed{id: strconv.Itoa(h), name: "m" + strconv.Itoa(h), urls: []string{b.url(h)}, started: true})
+	}
+	return members
+}
+
+// runs starts an etcd of the cluster on each of the hosts.
+func (b bare) runs(t *testing.T, cluster string, members []listed, hosts ...int) {
+	t.Helper()
+	for _, h := range hosts {
+		b.serve(t, b.lab.ip(h), fakeEtcd(cluster, func() []listed { return members }))
+	}
+}
+
+// connects lets an etcd with that peer URL try to reach the node until the test ends.
+func (b bare) connects(t *testing.T, cluster, from string) {
+	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	t.Cleanup(func() { stop(); wg.Wait() })
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.url(1)+"/raft/stream/message/4", http.NoBody)
+	must(t, err)
+	req.Header = http.Header{"X-Server-From": {"4"}, "X-Raft-To": {"1"}, "X-Etcd-Cluster-Id": {cluster}, "X-Peerurls": {from}}
+	wg.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+			if resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req); err == nil {
+				_ = resp.Body.Close() // only the request matters
+			}
+		}
+	})
+}
+
+func (b bare) start(t *testing.T, change ...func(*Config)) *running {
+	t.Helper()
+	return b.node.start(t, append(change, func(c *Config) {
+		members, err := c.Etcd.EffectiveMembers()
+		must(t, err)
+		c.Discovery = peerset.Options{Source: "initial-cluster", List: members, Size: len(members), SelfIP: netip.MustParseAddr(b.ip)}
+	})...)
+}
+
+// wantPolled starts the node with --if-running=replace, and checks whose client ports it would use.
+func (b bare) wantPolled(t *testing.T, names ...string) {
+	t.Helper()
+	var got, want []string
+	_, err := b.start(t, ifRunning(decision.Replace), func(c *Config) {
+		c.Connect = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
+			got = endpoints
+			return nil, errors.New("the test ends here")
+		}
+	}).end()
+	for _, name := range names {
+		want = append(want, clientURL(name))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("connected to %q, want %q: %v", got, want, err)
+	}
+}
+
+// TestStaleList: the list has the hosts 1 to 3, and the node's cluster a now runs on 1, 4 and 5.
+func TestStaleList(t *testing.T) {
+	t.Parallel()
+	lost := func(t *testing.T) bare {
+		t.Helper()
+		t.Parallel()
+		b := newBare(t, 1, 2, 3)
+		b.runs(t, "a", b.started(1, 4, 5), 4, 5)
+		return b
+	}
+	t.Run("the old hosts are gone", func(t *testing.T) {
+		b := lost(t)
+		b.connects(t, "a", b.url(4))
+		b.wantPolled(t, "m4", "m5")
+	})
+	t.Run("one is in another cluster", func(t *testing.T) {
+		b := lost(t)
+		b.runs(t, "b", b.started(3, 6, 7), 3, 6, 7)
+		b.connects(t, "a", b.url(4))
+		b.wantPolled(t, "m4", "m5")
+	})
+	t.Run("and the node's cluster does not connect", func(t *testing.T) {
+		b := lost(t)
+		b.runs(t, "b", b.started(3, 6, 7), 3, 6, 7)
+		b.start(t).refused(exit.Unsafe, "cluster-runs", "no cluster that is known to be this node's")
+		r := b.start(t, ifRunning(decision.Replace))
+		r.sees("no cluster that is known to be this node's")
+	})
+	t.Run("both are in another cluster", func(t *testing.T) {
+		b := lost(t)
+		b.runs(t, "b", b.started(2, 3, 7), 2, 3, 7)
+		b.connects(t, "a", b.url(4))
+		b.start(t, ifRunning(decision.Replace)).refused(exit.Unsafe, "cluster-runs", "initial-cluster leads to another")
+	})
+	t.Run("and a replacement was interrupted", func(t *testing.T) {
+		b := lost(t)
+		b.runs(t, "b", b.started(2, 3, 7), 2, 3, 7)
+		must(t, seed.NoteRemoval(b.spec(), seed.Removal{MemberID: 1, ClusterID: 0xa, PeerURLs: []string{b.url(1)}}, zap.NewNop()))
+		b.start(t, ifRunning(decision.Replace)).sees("a, which does not answer")
+	})
+	t.Run("the printed command has the complete list", func(t *testing.T) {
+		b := lost(t)
+		b.connects(t, "a", b.url(4))
+		command := func(hosts ...int) string { return "etcdinit init --initial-cluster " + b.initialCluster(hosts...) }
+		_, err := b.start(t, func(c *Config) { c.Commands.Join.Run = []string{command(1, 2, 3)} }).end()
+		if e := exit.Refusal(err); e == nil || !slices.Contains(e.Commands, command(1, 4, 5)) {
+			t.Errorf("no command %q in %+v", command(1, 4, 5), e)
+		}
+		// This start has its list elsewhere, so it would not find the cluster after a removal.
+		_, err = b.start(t).end()
+		if e := exit.Refusal(err); e == nil || len(e.Commands) > 0 || !strings.Contains(strings.Join(e.Hints, ""), "--if-running=replace") {
+			t.Errorf("%+v", e)
+		}
+	})
+}
+
+// TestNewNodeWithAList: a cluster that does not list the node is joined if it has most of the list. A
+// member whose address now belongs to another cluster is not asked.
+func TestNewNodeWithAList(t *testing.T) {
+	t.Parallel()
+	b := newBare(t, 1, 2, 3)
+	b.runs(t, "a", b.started(2, 3, 4, 5), 2, 3, 4)
+	b.runs(t, "b", b.started(5, 6), 5)
+	b.wantPolled(t, "m2", "m3", "m4")
+}
+
+// TestAddedBesideAnOldMember: an etcd outside the list has no say while a listed one has added the node.
+func TestAddedBesideAnOldMember(t *testing.T) {
+	t.Parallel()
+	b := newBare(t, 1, 2)
+	b.flags = append(b.flags, etcdFlag("initial-cluster-state", "existing"))
+	b.runs(t, "a", b.started(1, 2, 4), 4)
+	b.connects(t, "a", b.url(4))
+	added := append(b.started(2), listed{id: "91", urls: []string{b.url(1)}})
+	b.serve(t, b.lab.ip(2), fakeEtcd("b", func() []listed {
+		time.Sleep(100 * time.Millisecond) // the old member connects first
+		return added
+	}))
+	if res := b.start(t).ok(); res.Action != LeftEmpty || res.ClusterID != "b" || len(res.Members) != 2 {
+		t.Errorf("%s in cluster %s with %v", res.Action, res.ClusterID, res.Members)
+	}
+}
+
+// TestListOfOneDoesNotStartAlone: each of these shows that the node belongs to a cluster.
+func TestListOfOneDoesNotStartAlone(t *testing.T) {
+	t.Parallel()
+	t.Run("an etcd connects, and no peer URL is set", func(t *testing.T) {
+		t.Parallel()
+		b := newBare(t)
+		b.runs(t, "a", b.started(1, 4), 4)
+		b.connects(t, "a", b.url(4))
+		b.start(t).refused(exit.Unsafe, "cluster-runs", "has a member at this node's address", b.url(1))
+	})
+	t.Run("an etcd connects, and cannot be asked", func(t *testing.T) {
+		t.Parallel()
+		b := newBare(t, 1)
+		b.connects(t, "a", b.url(4))
+		r := b.start(t)
+		r.sees("cannot be asked for its members")
+		b.runs(t, "a", b.started(1, 4), 4)
+		r.refused(exit.Unsafe, "cluster-runs", "running on: m4")
+	})
+	t.Run("the data of a removed member was moved aside", func(t *testing.T) {
+		t.Parallel()
+		b := newBare(t, 1)
+		aside := filepath.Join(b.data, "etcdinit-removed-1")
+		must(t, os.MkdirAll(aside, 0o700))
+		b.start(t, ifRunning(decision.Replace)).sees("has begun to join a cluster", aside)
+	})
+}

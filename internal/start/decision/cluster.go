@@ -1,0 +1,226 @@
+package decision
+
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+)
+
+// Evidence is what an empty node without a discovery source knows about running clusters. Its
+// initial-cluster may be years old, so the etcd at a listed address may belong to any cluster.
+type Evidence struct {
+	// Self has this node's peer URLs, and the name under which etcd publishes it.
+	Self barrier.Member
+	// NoPeerURL is set if no peer URL is configured, so that Self has only etcd's default.
+	NoPeerURL bool
+	// Known is the cluster in which this node has begun to replace its member, or whose data this
+	// run has found on the disk.
+	Known string
+	// RemovedFrom is the cluster of a removed member whose data was moved aside here.
+	RemovedFrom string
+	// Listed are the other entries of the list. Learned are the members that a running cluster has added to it.
+	Listed, Learned []barrier.PeerView
+	// Callers are the etcds outside of both that have connected to this node. Answers has the
+	// member lists of those that could be asked.
+	Callers []barrier.Caller
+	Answers []barrier.EtcdAnswer
+}
+
+// Basis says why a cluster is this node's, or why none is.
+type Basis int
+
+// The values of Basis.
+const (
+	NoCluster Basis = iota // no etcd answers, and none that concerns this node has connected
+
+	ByDisk        // the disk names the cluster
+	ByListedEtcd  // an etcd at a listed URL lists this node
+	ByCaller      // an etcd that has connected lists this node
+	ByRemovedData // no etcd lists this node, but it was removed from this cluster
+	ByMajority    // no etcd lists this node, but this cluster has most entries of its list
+
+	Unrelated        // etcds answer, and none of them belongs to this node's cluster
+	Ambiguous        // several clusters have the same claim
+	Disputed         // a caller lists this node under another name, or the list leads to another cluster
+	UnansweredCaller // an etcd has connected to a list of one, and cannot be asked
+	NoPeerURL        // an etcd has connected to a node without a configured peer URL
+)
+
+// Found reports whether this node's cluster is known and answers.
+func (b Basis) Found() bool { return b >= ByDisk && b <= ByMajority }
+
+// NeedsListening reports whether an etcd that has not connected yet could change the result. It
+// then counts only after the node has listened for a while.
+func (b Basis) NeedsListening() bool {
+	return b == ByRemovedData || b == ByMajority || b == Unrelated || b == Disputed
+}
+
+// Ownership says which running cluster is this node's.
+type Ownership struct {
+	Basis Basis
+	// ClusterID is this node's cluster. With Unrelated, it is the one that the disk names, if any.
+	ClusterID string
+	// Answers are those of this node's cluster if that was found, and otherwise those that conflict.
+	Answers []barrier.EtcdAnswer
+	// Caller is set with UnansweredCaller and NoPeerURL.
+	Caller barrier.Caller
+}
+
+// OwnCluster decides which running cluster an empty node belongs to. No other cluster is joined or
+// changed. The first case that applies decides, in the order of the table in docs/design/join.md.
+func OwnCluster(e *Evidence) Ownership {
+	listed := etcdAnswers(e.Listed)
+	indirect := slices.Concat(etcdAnswers(e.Learned), e.Answers)
+	answers := slices.Concat(listed, indirect)
+	listsMe := func(a barrier.EtcdAnswer) bool {
+		_, ok := a.MemberAt(e.Self.PeerURLs)
+		return ok
+	}
+	choose := func(basis Basis, clusters ...string) Ownership {
+		theirs := keep(answers, func(a barrier.EtcdAnswer) bool { return slices.Contains(clusters, a.ClusterID) })
+		switch {
+		case len(clusters) > 1:
+			return Ownership{Basis: Ambiguous, Answers: theirs}
+		case len(theirs) == 0:
+			return Ownership{Basis: Unrelated, ClusterID: clusters[0], Answers: answers}
+		}
+		return Ownership{Basis: basis, ClusterID: clusters[0], Answers: theirs}
+	}
+	byList, byCall := keep(listed, listsMe), keep(indirect, listsMe)
+	if len(listed)+len(etcdAnswers(e.Learned))+len(byCall) == 0 && !slices.Contains(clusterIDs(answers), e.Known) {
+		return e.unidentifiedCaller()
+	}
+	switch {
+	case e.Known != "":
+		return choose(ByDisk, e.Known)
+	case len(byList) > 0:
+		return choose(ByListedEtcd, clusterIDs(byList)...)
+	}
+	unlisted := Ownership{Basis: Unrelated, Answers: answers}
+	if e.RemovedFrom != "" {
+		unlisted = choose(ByRemovedData, e.RemovedFrom)
+	} else if clusters := keep(clusterIDs(listed), e.hasMajority); len(clusters) > 0 {
+		unlisted = choose(ByMajority, clusters...)
+	}
+	if len(byCall) == 0 {
+		return unlisted
+	}
+	named := clusterIDs(keep(byCall, e.listsMyName))
+	rival := unlisted.Basis != Unrelated && !slices.Contains(named, unlisted.ClusterID)
+	switch {
+	case rival:
+		return Ownership{Basis: Disputed, Answers: slices.Concat(byCall, unlisted.Answers)}
+	case len(named) == 0:
+		return Ownership{Basis: Disputed, Answers: byCall}
+	}
+	return choose(ByCaller, named...)
+}
+
+// unidentifiedCaller is the result if no answer concerns this node. An etcd connects only to its own
+// members, so a caller may still be of this node's cluster. That matters for a list of one, because no
+// barrier keeps it from starting a second cluster.
+func (e *Evidence) unidentifiedCaller() Ownership {
+	if len(e.Listed) > 0 {
+		return Ownership{}
+	}
+	for _, c := range e.Callers {
+		answers := keep(e.Answers, func(a barrier.EtcdAnswer) bool { return a.ClusterID == c.Cluster })
+		switch {
+		case e.NoPeerURL:
+			return Ownership{Basis: NoPeerURL, Answers: answers, Caller: c}
+		case len(answers) == 0:
+			return Ownership{Basis: UnansweredCaller, Caller: c}
+		}
+	}
+	return Ownership{}
+}
+
+// listsMyName reports whether the member at this node's peer URL has this node's name. A member that
+// was added by hand has no name until it starts.
+func (e *Evidence) listsMyName(a barrier.EtcdAnswer) bool {
+	me, _ := a.MemberAt(e.Self.PeerURLs)
+	return me.Name == e.Self.Name || (me.Name == "" && !me.Started)
+}
+
+// hasMajority reports whether a cluster has more than half of the list's other entries. Entries with an
+// empty disk do not count, so that several nodes can be added at once.
+func (e *Evidence) hasMajority(cluster string) bool {
+	theirs := keep(etcdAnswers(e.Listed), func(a barrier.EtcdAnswer) bool { return a.ClusterID == cluster })
+	entries, members := 0, 0
+	for i := range e.Listed {
+		p := &e.Listed[i]
+		if state := p.Last.Answer.State; p.Last.Kind == barrier.Agent && (state == barrier.Waiting || state == barrier.Prepared) {
+			continue
+		}
+		entries++
+		isEntry := func(m barrier.Member) bool { return hosturl.Share(m.PeerURLs, p.Member.PeerURLs) }
+		isMember := slices.ContainsFunc(theirs, func(a barrier.EtcdAnswer) bool { return slices.ContainsFunc(a.Members, isEntry) })
+		if isMember && (!runs(p, nil) || p.Last.ClusterID == cluster) {
+			members++
+		}
+	}
+	return 2*members > entries
+}
+
+// etcdAnswers are the answers of the peers that run, apart from those of a bootstrap with this node.
+func etcdAnswers(peers []barrier.PeerView) (answers []barrier.EtcdAnswer) {
+	for i := range peers {
+		if runs(&peers[i], nil) {
+			answers = append(answers, barrier.EtcdAnswer{ProbeResult: peers[i].Last})
+		}
+	}
+	return answers
+}
+
+// clusterIDs lists each cluster once.
+func clusterIDs(answers []barrier.EtcdAnswer) (ids []string) {
+	for i := range answers {
+		if id := answers[i].ClusterID; !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// keep returns the elements that pass the test, in a new slice.
+func keep[T any](list []T, test func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !test(x) })
+}
+
+// The rows about an empty disk whose own cluster was not found among those that run.
+const (
+	RuleNoPeerURL        Rule = "an etcd connects, no peer URL is set"
+	RuleDisputed         Rule = "listed only by a doubtful caller"
+	RuleAmbiguous        Rule = "several clusters may be mine"
+	RuleUnansweredCaller Rule = "an etcd connects, and does not answer"
+	RuleUnrelatedWait    Rule = "only other clusters answer, waits"
+	RuleUnrelated        Rule = "only other clusters answer"
+)
+
+// clusterRows act on the result of OwnCluster. The rows after them see only etcds of this node's cluster.
+func clusterRows() []Row {
+	basis := func(b Basis) cond { return func(in *Input) bool { return in.Cluster == b } }
+	found := func(in *Input) bool { return in.Cluster.Found() }
+	joins := func(in *Input) bool { return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace }
+	row := func(rule Rule, peers, out string, when cond, step Step) Row {
+		return rowOf(rule, "empty; no discovery source", peers, out, all(on(DiskEmpty, DiskPrepared), when), step, exit.Unsafe)
+	}
+	return []Row{
+		row(RuleNoPeerURL, "an etcd has connected here, and this node has no configured peer URL", "the disk of a member is probably lost",
+			basis(NoPeerURL), StepRefuse),
+		row(RuleDisputed, "only an etcd that has connected lists me: under another name, or while the list leads to another cluster",
+			"a human must decide, see [which cluster](join.md#which-cluster-is-this-nodes)",
+			basis(Disputed), StepRefuse),
+		row(RuleAmbiguous, "several clusters have the same claim to this node", "wait: it is unknown which one is mine",
+			basis(Ambiguous), StepWait),
+		row(RuleUnansweredCaller, "an etcd has connected to a list of one and cannot be asked, or no member of my cluster answers at its URL",
+			"wait: a new cluster is never started",
+			either(basis(UnansweredCaller), all(found, not(anyPeer(runs)))), StepWait),
+		row(RuleUnrelatedWait, "etcds answer, and none is of my cluster; `--if-running=join` or `replace`", "wait: my cluster may be down",
+			all(basis(Unrelated), joins), StepWait),
+		row(RuleUnrelated, "etcds answer, and none is of my cluster", "this disk does not belong to them",
+			basis(Unrelated), StepRefuse),
+	}
+}

@@ -1,0 +1,230 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// The messages of this file are for an empty node without a discovery source that has not found its
+// own cluster.
+
+const secondCluster = "A bootstrap would start a second, empty cluster."
+
+// unrelated explains that the etcds at the listed addresses are not known to be this node's cluster.
+func (f *Facts) unrelated() exit.Message {
+	m := exit.Message{
+		Msg:     "initial-cluster leads to no cluster that is known to be this node's",
+		Details: append([]string{f.directory()}, f.clusterDetails()...),
+	}
+	if own := f.Own.ClusterID; own != "" {
+		m.Details = append(m.Details, exit.Detail("this node's cluster", own+", which does not answer"))
+		m.Hints = []string{"start the members of cluster " + own + ", and list them in initial-cluster"}
+		if f.JoinTrace != "" {
+			m.Hints = append(m.Hints, "if that cluster is gone for good, move "+f.JoinTrace+" out of the data directory")
+		}
+		return m
+	}
+	m.Note = "An address in an old list may belong to another cluster by now."
+	m.Hints = []string{"if this node is a member of a cluster that is down, start the other members"}
+	if clusters := f.clusters(); len(clusters) == 1 {
+		m.Hints = append(m.Hints, "only if this node is meant to join cluster "+clusters[0].ClusterID+
+			", set initial-cluster to "+f.completeList(clusters[0].Members)+" and "+f.startWithFlag("join"))
+	} else {
+		m.Hints = append(m.Hints, "to add this node, list its cluster's members in initial-cluster and "+f.startWithFlag("join"))
+	}
+	return m
+}
+
+// disputed explains why a cluster that has connected here is not taken for this node's.
+func (f *Facts) disputed() exit.Message {
+	m := exit.Message{
+		Msg:     "one cluster lists this node's peer URL, but initial-cluster leads to another",
+		Details: append([]string{f.directory()}, f.clusterDetails()...),
+		Note:    "This address, or one in the list, may have belonged to another cluster before.",
+		Hints: []string{
+			mountHint,
+			"set initial-cluster to the present members of this node's cluster, and start again",
+			"if this address is left over in a cluster that is not this node's, remove that member there",
+		},
+	}
+	if clusters := f.clusters(); len(clusters) == 1 {
+		m.Msg = "a running cluster lists this node's peer URL under another name than " + f.short()
+	}
+	return m
+}
+
+// ambiguous explains that several clusters could be this node's.
+func (f *Facts) ambiguous() exit.Message {
+	return exit.Message{
+		Msg: "several running clusters could be this node's", Details: f.clusterDetails(),
+		Hints: []string{
+			"if one of them has replaced the other, stop the members of the old one",
+			"otherwise, list only the present members of this node's cluster in initial-cluster",
+		},
+	}
+}
+
+// unansweredCaller explains the wait for an etcd that has connected here.
+func (f *Facts) unansweredCaller() exit.Message {
+	return exit.Message{
+		Msg:     "an etcd has connected to this node, but its cluster cannot be asked for its members",
+		Details: slices.Concat([]string{f.directory()}, f.callerDetails(), f.clusterDetails()),
+		Note:    secondCluster,
+		Hints: []string{
+			mountHint,
+			"if this node is a member of that cluster, list its members in initial-cluster, and check that their peer ports can be reached",
+			"if that cluster was given up, stop its members and start this node again",
+		},
+	}
+}
+
+// noPeerURL is the refusal for a node that a running cluster knows by a URL that is not configured here.
+func (f *Facts) noPeerURL() exit.Message {
+	url := "the URL at which that cluster lists this node"
+	for i := range f.Own.Answers {
+		for _, m := range f.Own.Answers[i].Members {
+			if m.ID == f.Own.Caller.To {
+				url = strings.Join(m.PeerURLs, ",")
+			}
+		}
+	}
+	return exit.Message{
+		Msg:     "the data directory is empty, but a running cluster has a member at this node's address",
+		Details: slices.Concat([]string{f.directory()}, f.callerDetails(), f.clusterDetails()),
+		Note:    secondCluster,
+		Hints: []string{
+			mountHint,
+			"if the data is lost, set initial-advertise-peer-urls to " + url + " and " + f.startWithFlag("replace"),
+			"if that cluster was given up, stop its members first",
+		},
+	}
+}
+
+// interruptedAlone reports whether only the trace of a join keeps this node from a bootstrap.
+func (f *Facts) interruptedAlone() bool {
+	return f.JoinTrace != "" && f.FromInitialCluster && f.Etcd.InitialClusterState != "existing"
+}
+
+// interruptedJoin explains the wait of a list of one whose join has not finished.
+func (f *Facts) interruptedJoin() exit.Message {
+	complete := "list all members of its cluster in initial-cluster"
+	if old := f.SetAside; old != nil {
+		members := make([]barrier.Member, len(old.Members))
+		for i, m := range old.Members {
+			members[i] = barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs}
+		}
+		complete = "set initial-cluster to the members of its cluster, which were last " + f.completeList(members)
+	}
+	return exit.Message{
+		Msg:     "this node has begun to join a cluster, but initial-cluster lists no other member",
+		Details: []string{f.directory(), exit.Detail("left by the join", f.JoinTrace)},
+		Note:    secondCluster,
+		Hints: []string{
+			"to finish the join, " + complete,
+			"to start a new cluster instead, move " + f.JoinTrace + " out of the data directory",
+		},
+	}
+}
+
+// callerDetails describes the etcd that has connected here, if the result is about one.
+func (f *Facts) callerDetails() []string {
+	c := &f.Own.Caller
+	if c.From == "" {
+		return nil
+	}
+	return []string{
+		exit.Detail("connected", "member "+c.From+" of cluster "+c.Cluster+inParentheses(strings.Join(c.PeerURLs, ","))),
+		exit.Detail("looking for", "member "+c.To),
+	}
+}
+
+// clusters has one answer of each cluster that the result is about, the one with the most members.
+func (f *Facts) clusters() []barrier.EtcdAnswer {
+	answers := slices.Clone(f.Own.Answers)
+	slices.SortFunc(answers, func(a, b barrier.EtcdAnswer) int {
+		return cmp.Or(cmp.Compare(a.ClusterID, b.ClusterID), cmp.Compare(len(b.Members), len(a.Members)), cmp.Compare(a.URL, b.URL))
+	})
+	return slices.CompactFunc(answers, func(a, b barrier.EtcdAnswer) bool { return a.ClusterID == b.ClusterID })
+}
+
+func (f *Facts) clusterDetails() (details []string) {
+	for _, a := range f.clusters() {
+		details = append(details,
+			exit.Detail("cluster", a.ClusterID+" at "+a.URL), exit.Detail("its members", phrase.List(a.Members, ", ", memberURLs)))
+	}
+	return details
+}
+
+// ownMembers are the members of this node's running cluster, or nil if that was not found.
+func (f *Facts) ownMembers() []barrier.Member {
+	if clusters := f.clusters(); f.Own.Basis.Found() && len(clusters) > 0 {
+		return clusters[0].Members
+	}
+	return nil
+}
+
+// completeList is the value of initial-cluster with this node and the given members. etcd needs a
+// different name for each, so the ID stands in for a name that is missing or repeated.
+func (f *Facts) completeList(members []barrier.Member) string {
+	self := f.Plan.Self
+	urls := map[string][]string{self.Name: self.PeerURLs}
+	for _, m := range members {
+		if hosturl.Share(m.PeerURLs, self.PeerURLs) {
+			continue
+		}
+		if _, taken := urls[m.Name]; taken || m.Name == "" || strings.ContainsAny(m.Name, "=, ") {
+			m.Name = m.ID
+		}
+		urls[m.Name] = m.PeerURLs
+	}
+	var entries []string
+	for name := range urls {
+		for _, u := range urls[name] {
+			entries = append(entries, name+"="+u)
+		}
+	}
+	slices.Sort(entries)
+	return strings.Join(entries, ",")
+}
+
+// compareList counts the other entries of initial-cluster, the other members of this node's running
+// cluster, and those that are both. All are 0 if that cluster was not found.
+func (f *Facts) compareList() (entries, members, both int) {
+	running := f.ownMembers()
+	if len(running) == 0 {
+		return 0, 0, 0
+	}
+	configured, _ := f.Etcd.EffectiveMembers() // a list that cannot be parsed has no entries
+	others := slices.DeleteFunc(configured, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, f.Plan.Self.PeerURLs) })
+	for _, m := range running {
+		if hosturl.Share(m.PeerURLs, f.Plan.Self.PeerURLs) {
+			continue
+		}
+		members++
+		if slices.ContainsFunc(others, func(entry seed.Member) bool { return hosturl.Share(entry.PeerURLs, m.PeerURLs) }) {
+			both++
+		}
+	}
+	return len(others), members, both
+}
+
+// listDiffers reports whether initial-cluster has other members than this node's running cluster.
+func (f *Facts) listDiffers() bool {
+	entries, members, both := f.compareList()
+	return both < max(entries, members)
+}
+
+// listIsStale reports whether initial-cluster may not lead to this node's cluster once that no longer
+// lists this node.
+func (f *Facts) listIsStale() bool {
+	entries, _, both := f.compareList()
+	return f.listDiffers() && 2*both <= entries && f.Own.Basis != decision.ByMajority
+}
