@@ -2,7 +2,6 @@ package app
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -10,7 +9,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/auth"
-	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 func (a *app) authCommand() *cli.Command {
@@ -29,7 +27,7 @@ existing password. The password comes from --password-file or ETCDINIT_PASSWORD.
    ETCDINIT_PASSWORD_FILE=/run/secrets/root etcdinit auth enable --endpoints http://etcd-1:2379
 
 Exit statuses: 0 authentication is on, and root has this password; 20 root has
-another password; 34 no quorum within --timeout; 40 etcd refused.`,
+another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refused.`,
 			Flags:  membersFlags(10 * time.Minute),
 			Action: a.runAuthEnable,
 		}, a.authBootstrapCommand()},
@@ -50,15 +48,13 @@ func (a *app) runAuthEnable(c *cli.Context) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
+	find := a.clusterFinder(cfg)
 	result, err := auth.Enable(ctx, auth.Options{
 		Password: password, Log: a.log, OnWait: a.progress.Show,
 		Connect: func(ctx context.Context) (auth.Cluster, []string, error) {
-			at := a.locate(ctx, cfg)
-			if exit.Of(at.Err) == exit.Config {
-				return nil, nil, at.Err
-			}
-			if at.Err != nil && len(at.Endpoints) == 0 {
-				return nil, nil, fmt.Errorf("discovery: %w", at.Err)
+			at, err := find(ctx)
+			if err != nil {
+				return nil, at.Endpoints, err
 			}
 			cluster, err := etcdclient.Open(at.Endpoints, at.Access)
 			return cluster, at.Endpoints, err

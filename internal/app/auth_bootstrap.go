@@ -6,8 +6,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/ops/auth"
+	"github.com/etcdinit/etcdinit/internal/ops/locate"
 )
 
 func (a *app) authBootstrapCommand() *cli.Command {
@@ -44,8 +44,11 @@ func (a *app) runAuthBootstrap(c *cli.Context) error {
 		return auth.Bootstrapped(etcd.DataDir)
 	}
 	var access etcdclient.Access
-	local := etcdconf.LocalURLs(etcd.ClientListeners())
-	connect := func(context.Context) (auth.Cluster, []string, error) {
+	connect := func(ctx context.Context) (auth.Cluster, []string, error) {
+		local, err := locate.Own(ctx, etcd, access)
+		if err != nil {
+			return nil, etcd.OwnClientURLs(), err
+		}
 		cluster, err := etcdclient.Open(local, access)
 		return cluster, local, err
 	}

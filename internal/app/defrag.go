@@ -36,8 +36,8 @@ Under the alarm NOSPACE, it takes every voter, disarms the alarm and tests a wri
 With --compact on the command line, a quorum of healthy voters is then enough.
 
 Exit statuses: 0 done, or nothing to do; 20 refused credentials; 34 a voter is not
-healthy, or another run has the lock; 40 etcd refused, the disk has no room, or the
-alarm stays.`,
+healthy, or another run has the lock; 40 wrong cluster, etcd refused, the disk has
+no room, or the alarm stays.`,
 		Flags: append(membersFlags(5*time.Minute),
 			&cli.StringFlag{
 				Name: "min-free", Value: defaultMinFree, EnvVars: []string{"ETCDINIT_MIN_FREE"},
@@ -74,15 +74,9 @@ func (a *app) runDefrag(c *cli.Context) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at := a.locate(ctx, cfg)
-	if exit.Of(at.Err) == exit.Config {
-		return at.Err
-	}
-	if at.Err != nil && len(at.Peers) == 0 && len(cfg.endpoints) == 0 && !sleep.Canceled(ctx) {
-		exit.Message{
-			Msg:     "discovery failed, so only the etcd on this host is asked for the members",
-			Details: []string{exit.Detail("error", exit.Describe(at.Err).Msg)},
-		}.Warn(a.log)
+	at, err := a.findCluster(ctx, cfg, c.Bool("dry-run"), exit.ReasonDefragDelayed)
+	if err != nil {
+		return err
 	}
 	result, err := defrag.Run(c.Context, defrag.Options{
 		Endpoints: at.Endpoints, MinFree: minFree, Compact: c.Bool("compact"), DryRun: c.Bool("dry-run"), Timeout: cfg.timeout,

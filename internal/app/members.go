@@ -2,25 +2,18 @@ package app
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
-	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/ops/health"
-	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/report/progress"
 )
 
 func (a *app) membersCommand() *cli.Command {
@@ -39,7 +32,7 @@ Without a configuration or endpoints, it reads /etc/etcd/etcd.yaml and
 /etc/etcd/etcdinit.env. So do the other commands for a running cluster.
 
 Exit statuses: 0 no problem; 20 the credentials are refused; 34 there is a problem,
-or discovery or the cluster cannot be asked.`,
+or discovery or the cluster cannot be asked; 40 the endpoints lead to a wrong cluster.`,
 		Flags:  membersFlags(30 * time.Second),
 		Action: a.runMembers, Subcommands: []*cli.Command{a.removeCommand()},
 	}
@@ -57,94 +50,6 @@ func membersFlags(timeout time.Duration) []cli.Flag {
 	return flags
 }
 
-// membersConfig has the settings of members and of members remove.
-type membersConfig struct {
-	finder    *peerset.Finder // nil with --endpoints alone
-	endpoints []string
-	commands  fixcmd.Commands
-	timeout   time.Duration
-}
-
-func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
-	cfg := membersConfig{endpoints: endpoints(c), timeout: c.Duration("timeout")}
-	if len(cfg.endpoints) == 0 || c.String("discovery") != "" || c.Int("size") != 0 && a.onMember(c) {
-		node, err := a.nodeConfig(c)
-		if err != nil {
-			return cfg, err
-		}
-		cfg.finder = &peerset.Finder{Options: node.Discovery, Etcd: node.Etcd, Log: a.log, OnWait: a.progress.Show}
-		cfg.commands = node.Commands
-		if node.Discovery.FromInitialCluster() { // it may be stale, so it only gives the first endpoints
-			if len(cfg.endpoints) == 0 {
-				cfg.endpoints = cfg.finder.ListedEndpoints()
-			}
-			cfg.finder = nil
-		}
-		if a.onHost && node.Discovery.Size == 0 && strings.HasPrefix(node.Discovery.Source, "srv:") {
-			a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
-			if cfg.finder = nil; len(cfg.endpoints) == 0 {
-				cfg.endpoints = node.Etcd.OwnClientURLs()
-			}
-		}
-	} else {
-		if cfg.timeout < 0 {
-			return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 = no limit", cfg.timeout))
-		}
-		etcd, err := a.clientConfig(c)
-		if err != nil {
-			return cfg, err
-		}
-		cfg.commands = fixcmd.Commands{Etcd: etcd, Pod: a.pod()}
-	}
-	var err error
-	if cfg.commands.Access, err = a.access(c.Context, c, cfg.commands.Etcd); err != nil {
-		return cfg, usage(err)
-	}
-	return cfg, nil
-}
-
-// onMember reports whether a member's configuration or data directory is given.
-func (a *app) onMember(c *cli.Context) bool {
-	return cmp.Or(c.String("config-file"), c.String("data-dir"), a.lookupEnv("ETCD_CONFIG_FILE"), a.lookupEnv("ETCD_DATA_DIR")) != ""
-}
-
-// clientConfig reads etcd's configuration on a host that need not be a member. Its DataDir is ""
-// if none is given.
-func (a *app) clientConfig(c *cli.Context) (*etcdconf.Config, error) {
-	if a.onMember(c) {
-		return a.etcdConfig(c, nil)
-	}
-	etcd, err := a.etcdConfig(c, []string{"etcd", "--data-dir=unused"}) // etcdconf requires one
-	if err == nil {
-		etcd.DataDir, a.dataDir = "", ""
-	}
-	return etcd, err
-}
-
-// locate asks discovery once. It leaves half of the timeout for the cluster.
-func (a *app) locate(ctx context.Context, cfg membersConfig) locate.Cluster {
-	ctx, cancel := sleep.WithTimeout(ctx, cfg.timeout/2)
-	defer cancel()
-	defer a.showIfSlow(ctx, "discovery")()
-	return locate.Discover(ctx, cfg.finder, cfg.endpoints, cfg.commands.Access)
-}
-
-// showIfSlow shows a wait unless end is called within a second, so that a quick answer logs nothing.
-func (a *app) showIfSlow(ctx context.Context, what string) (end func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var showing sync.WaitGroup
-	showing.Go(func() {
-		if sleep.For(ctx, time.Second) == nil {
-			a.progress.Show(progress.Wait{For: what, Cause: "no answer yet"}.Within(ctx, 0))
-		}
-	})
-	return func() {
-		cancel()
-		showing.Wait()
-		a.progress.Clear()
-	}
-}
-
 func (a *app) runMembers(c *cli.Context) error {
 	cfg, err := a.membersConfig(c)
 	if err != nil {
@@ -152,17 +57,33 @@ func (a *app) runMembers(c *cli.Context) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at := a.locate(ctx, cfg)
+	at, findErr := a.awaitCluster(ctx, a.discoverCluster(ctx, cfg), cfg.briefly())
+	// Of several clusters, the likeliest is still reported, because the report may explain the other one.
+	several := exit.Refusal(findErr) != nil && at.Access.Scope.ClusterID != 0
+	if findErr != nil && !several && !isRequestError(findErr) {
+		return findErr
+	}
+	connect := func(open func() (*etcdclient.Client, error)) func() (health.Cluster, error) {
+		return func() (health.Cluster, error) {
+			if findErr != nil && !several {
+				return nil, findErr
+			}
+			return open()
+		}
+	}
 	endWait := a.showIfSlow(ctx, "the members at "+strings.Join(at.Endpoints, ", "))
 	report, err := health.Compare(ctx, health.Options{
-		Peers: at.Peers, DiscoveryErr: at.Err, Endpoints: at.Endpoints, Commands: cfg.commands, Now: time.Now(),
-		Connect:             func() (health.Cluster, error) { return at.Open(ctx, at.Endpoints) },
-		ConnectWithoutLogin: func() (health.Cluster, error) { return etcdclient.Open(at.Endpoints, at.Access.WithoutLogin()) },
-		HasLeader:           at.Access.HasLeader,
+		Peers: at.Peers, DiscoveryErr: at.DiscoveryErr, Endpoints: at.Endpoints, Commands: cfg.commands, Now: time.Now(),
+		Connect:             connect(func() (*etcdclient.Client, error) { return at.Open(ctx, at.Endpoints) }),
+		ConnectWithoutLogin: connect(func() (*etcdclient.Client, error) { return etcdclient.Open(at.Endpoints, at.Access.WithoutLogin()) }),
+		HasLeader:           at.Access.HasLeader, OtherClusterAt: at.OtherClusterAt,
 	})
 	endWait()
 	if err != nil {
 		return err
+	}
+	if several {
+		return cmp.Or(a.printMembers(report), findErr)
 	}
 	return cmp.Or(a.printMembers(report), report.Err())
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 )
 
@@ -47,9 +48,10 @@ func TestMembersWaitsForDiscovery(t *testing.T) {
 				Source: "slow:", Size: 1,
 				Registry: discovery.Registry{"slow": func(*url.URL, discovery.Env) (discovery.Provider, error) { return slowSource{}, nil }},
 			}}
-			at := a.locate(t.Context(), membersConfig{finder: finder, timeout: timeout, endpoints: []string{"unix://none:1"}})
-			if (at.Err == nil) != answers || !strings.Contains(logged.String(), "waiting: discovery") {
-				t.Errorf("--timeout=%s: error %v, log %q", timeout, at.Err, logged.String())
+			target := locate.Target{Finder: finder, Endpoints: []string{"unix://none:1"}}
+			at := a.discoverCluster(t.Context(), membersConfig{target: target, timeout: timeout})
+			if (at.DiscoveryErr == nil) != answers || !strings.Contains(logged.String(), "waiting: discovery") {
+				t.Errorf("--timeout=%s: error %v, log %q", timeout, at.DiscoveryErr, logged.String())
 			}
 		})
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/ops/promotion"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
@@ -34,8 +35,9 @@ node. It accepts and ignores the discovery flags of init.
 
    etcdinit promote --wait --config-file /etc/etcd/etcd.yaml
 
-Exit statuses: 0 the member votes; 34 not yet; 42 it was removed from the cluster;
-45 its data differs, so it was removed from the cluster (its disk is unchanged).`,
+Exit statuses: 0 the member votes; 34 not yet; 40 the endpoints belong to several
+clusters; 42 it was removed from the cluster; 45 its data differs, so it was removed
+from the cluster (its disk is unchanged).`,
 		Flags: slices.Concat(etcdFlags(), ignoredDiscoveryFlags(), accessFlags(moreEndpoints), []cli.Flag{
 			&cli.BoolFlag{Name: "wait", Usage: "keep trying until the member votes", EnvVars: []string{"ETCDINIT_PROMOTE_WAIT"}},
 			&cli.BoolFlag{Name: "stay", Usage: "like --wait, then keep running until stopped (for a sidecar)"},
@@ -84,17 +86,17 @@ func (a *app) runPromote(c *cli.Context) error {
 	if err != nil {
 		return usage(err)
 	}
+	ctx, stop := promotion.WhileRunning(c.Context, beside)
 	cfg := promotion.Options{
 		Etcd: etcd, Endpoints: endpoints(c), NoVerify: c.Bool("no-verify"),
 		Wait: c.Bool("wait") || c.Bool("stay"), Timeout: c.Duration("timeout"),
 		Log: a.log, OnWait: a.progress.Show,
-		Connect: access.Connect,
+		Connect: locate.Target{Endpoints: endpoints(c), Node: etcd, Access: access}.ConnectToStored(ctx),
 		Peers: func() (promotion.Hasher, error) {
 			return etcdclient.NewPeers(etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners()))
 		},
 	}
 	began := time.Now()
-	ctx, stop := promotion.WhileRunning(c.Context, beside)
 	changed, id, err := promotion.Run(ctx, cfg)
 	stop()
 	a.progress.Clear()

@@ -82,15 +82,9 @@ func (a *app) runRemove(c *cli.Context) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at := a.locate(ctx, cfg)
-	if exit.Of(at.Err) == exit.Config {
-		return at.Err
-	}
-	if at.Err != nil && len(at.Peers) == 0 && len(cfg.endpoints) == 0 && !sleep.Canceled(ctx) {
-		exit.Message{
-			Msg:     "discovery failed, so only the etcd on this host is asked for the members",
-			Details: []string{exit.Detail("error", exit.Describe(at.Err).Msg)},
-		}.Warn(a.log)
+	at, err := a.findCluster(ctx, cfg, c.Bool("dry-run"), exit.ReasonRemovalDelayed)
+	if err != nil {
+		return err
 	}
 	result, err := removal.Remove(ctx, removal.Options{
 		Members: c.Args().Slice(), Endpoints: at.Endpoints, Peers: at.Peers, DryRun: c.Bool("dry-run"), Log: a.log, OnWait: a.progress.Show,

@@ -114,7 +114,7 @@ func (a *app) saveSnapshot(c *cli.Context) (*backup.Result, error) {
 	}
 	result, err := backup.Save(c.Context, backup.Options{
 		Recipients: recipients, Identity: id,
-		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(c, cfg), Timeout: cfg.timeout,
+		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(cfg), Timeout: cfg.timeout,
 		RequireRestorable: c.Bool("require-restorable"), Log: a.log, OnWait: a.progress.Show,
 		TempDirs: a.tempDirs(), InPod: a.pod(),
 	})

@@ -36,6 +36,8 @@ type Access struct {
 	// MetricsListeners are where this node's etcd serves metrics besides its client URLs. The other
 	// members probably use the same ports.
 	MetricsListeners []etcdconf.Listener
+	// Scope names the cluster that has been found, and where its members have answered.
+	Scope Scope
 
 	// This node's etcd listens at localAddrs and presents localCertFile. Certificates rarely name
 	// such an address (127.0.0.1), so that very certificate is accepted there without a name.

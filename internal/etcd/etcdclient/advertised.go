@@ -3,8 +3,13 @@ package etcdclient
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"sync"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
@@ -25,18 +30,13 @@ func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string) []s
 	ctx, cancel := context.WithTimeout(ctx, DialTime)
 	defer cancel()
 	urls, _ := firstAnswer(ctx, peerURLs, func(ctx context.Context, peerURL string) ([]string, bool) {
-		var members []struct {
-			PeerURLs   []string `json:"peerURLs"`
-			ClientURLs []string `json:"clientURLs"`
-			IsLearner  bool     `json:"isLearner"`
-		}
-		page, err := a.get(ctx, "list the members at "+peerURL, peerURL+"/members")
-		if err != nil || json.Unmarshal(page, &members) != nil {
+		list, err := a.PeerList(ctx, peerURL)
+		if err != nil {
 			return nil, false
 		}
 		var urls []string
-		for _, m := range members {
-			for _, u := range hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs) {
+		for _, m := range list.Members {
+			for _, u := range m.ClientURLs {
 				// Another host's socket or loopback address would lead to whatever runs here.
 				at, isTCP := hosturl.Split(u)
 				if isTCP && !m.IsLearner && (!hosturl.Loopback(at.Host) || hosturl.Loopback(hosturl.Host(peerURL))) {
@@ -48,6 +48,42 @@ func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string) []s
 		return slices.Compact(urls), len(urls) > 0
 	})
 	return urls
+}
+
+// PeerList returns the member list of the etcd at a peer URL. The access must be that for peer ports.
+// It needs no quorum and no user, and a learner answers too.
+func (a Access) PeerList(ctx context.Context, peerURL string) (List, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
+	what := "list the members at " + peerURL
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, peerURL+"/members", http.NoBody)
+	if err != nil {
+		return List{}, &Error{Other, what, err}
+	}
+	resp, err := a.roundTrip(req)
+	if err != nil {
+		return List{}, &Error{Unreachable, what, err}
+	}
+	defer resp.Body.Close()
+	var members []struct {
+		ID         uint64   `json:"id"`
+		Name       string   `json:"name"`
+		PeerURLs   []string `json:"peerURLs"`
+		ClientURLs []string `json:"clientURLs"`
+		IsLearner  bool     `json:"isLearner"`
+	}
+	cluster, err := types.IDFromString(resp.Header.Get("X-Etcd-Cluster-Id"))
+	if err != nil || json.NewDecoder(io.LimitReader(resp.Body, peersLimit)).Decode(&members) != nil {
+		return List{}, &Error{Other, what, fmt.Errorf("no member list of an etcd (HTTP %s)", resp.Status)}
+	}
+	list := List{ClusterID: cluster}
+	for _, m := range members {
+		list.Members = append(list.Members, Member{
+			ID: types.ID(m.ID), Name: m.Name, IsLearner: m.IsLearner,
+			PeerURLs: m.PeerURLs, ClientURLs: hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs),
+		})
+	}
+	return list, nil
 }
 
 // firstAnswer asks all URLs at once, and returns the first answer that is accepted.

@@ -76,6 +76,8 @@ func (l List) ByID(id types.ID) (Member, bool) {
 
 // Status is what one member reports about itself.
 type Status struct {
+	Endpoint         string // where it answered, which need not be an advertised URL
+	ClusterID        types.ID
 	MemberID, Leader types.ID
 	Version          string // "3.7.3"
 	StorageVersion   string // "3.7.0"; "" before etcd 3.6
@@ -100,6 +102,8 @@ type Client struct {
 	single map[string]*grpc.ClientConn
 	// plain has the addresses of http endpoints as keys. gRPC reads it from its own goroutines.
 	plain *sync.Map
+	// reachedAt has the endpoint at which each member last answered.
+	reachedAt map[types.ID]string
 }
 
 // Open makes a client for the endpoints, which are URLs. With a password it logs in at once, which
@@ -141,7 +145,10 @@ func OpenContext(ctx context.Context, endpoints []string, access Access) (*Clien
 		}
 		return nil, explained(ctx, what+" at "+strings.Join(endpoints, ","), err, endpoints, access)
 	}
-	return &Client{endpoints: endpoints, access: access, v3: c, single: make(map[string]*grpc.ClientConn), plain: plain}, nil
+	return &Client{
+		endpoints: endpoints, access: access, v3: c, plain: plain,
+		single: make(map[string]*grpc.ClientConn), reachedAt: make(map[types.ID]string),
+	}, nil
 }
 
 // at adds the endpoints to the description of a request that any of them may have got.
@@ -337,7 +344,13 @@ func (c *Client) reportedStatus(ctx context.Context, endpoint string) (Status, e
 		c.drop(endpoint)
 		return Status{}, c.statusFailure(ctx, endpoint, err)
 	}
+	cluster := types.ID(r.Header.GetClusterId())
+	if want := c.access.Scope.ClusterID; want != 0 && cluster != want {
+		c.drop(endpoint)
+		return Status{}, &Error{Other, "ask " + endpoint + " for its status", fmt.Errorf("cluster %s answers there, not %s", cluster, want)}
+	}
 	return Status{
+		Endpoint: endpoint, ClusterID: cluster,
 		MemberID: types.ID(r.Header.GetMemberId()), Leader: types.ID(r.Leader), Version: r.Version, StorageVersion: r.StorageVersion,
 		Term: r.RaftTerm, Committed: r.RaftIndex, Applied: r.RaftAppliedIndex, Revision: r.Header.GetRevision(), DBSize: r.DbSize,
 		DBSizeInUse: r.DbSizeInUse, IsLearner: r.IsLearner, Errors: r.Errors, Alarms: alarmsIn(r.Errors),
@@ -371,25 +384,32 @@ func (c *Client) refuses(ctx context.Context, endpoint string) error {
 	return nil
 }
 
-// StatusOf asks a member at each of its client URLs until it answers.
+// StatusOf asks a member wherever its ID answers: at an advertised URL, or else at another endpoint
+// that is known.
 func (c *Client) StatusOf(ctx context.Context, m Member) (Status, error) {
 	_, s, err := c.reach(ctx, m)
 	return s, err
 }
 
 // reach is StatusOf. It also returns the endpoint whose connection leads to that member.
-func (c *Client) reach(ctx context.Context, m Member) (at string, s Status, err error) {
-	err = &Error{Unreachable, "ask " + m.Name, errors.New("it has published no client URL")}
-	for _, endpoint := range m.ClientURLs {
-		if s, err = c.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
+func (c *Client) reach(ctx context.Context, m Member) (string, Status, error) {
+	var failed error = &Error{Unreachable, "ask " + m.Name, errors.New("it has published no client URL")}
+	for _, endpoint := range c.routesTo(m) {
+		s, err := c.Status(ctx, endpoint)
+		if err == nil && s.MemberID == m.ID {
+			c.reachedAt[m.ID] = endpoint
 			return endpoint, s, nil
 		}
 		if err == nil {
 			c.drop(endpoint) // behind a load balancer, the next connection may lead to it
 			err = &Error{Other, "ask " + m.Name, fmt.Errorf("member %s answers at %s, not %s", s.MemberID, endpoint, m.ID)}
 		}
+		// Messages name the advertised URLs. Refused credentials matter wherever they were refused.
+		if slices.Contains(m.ClientURLs, endpoint) || (ReasonOf(err) == Denied && c.access.Scope.Endpoints[endpoint] == m.ID) {
+			failed = err
+		}
 	}
-	return "", Status{}, err
+	return "", Status{}, failed
 }
 
 func listOf(h *etcdserverpb.ResponseHeader, members []*etcdserverpb.Member) List {

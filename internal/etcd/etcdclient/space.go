@@ -52,7 +52,7 @@ type Activity struct {
 // ActivityOf reads from a member's metrics what it is doing.
 func (c *Client) ActivityOf(ctx context.Context, m Member) (Activity, error) {
 	var err error = &Error{Unreachable, "ask " + m.Name, errors.New("it has published no client URL")}
-	for _, endpoint := range m.ClientURLs {
+	for _, endpoint := range c.routesTo(m) {
 		var found samples
 		if found, err = c.samplesOf(ctx, endpoint, m.ID); err != nil {
 			continue

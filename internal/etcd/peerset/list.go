@@ -58,18 +58,6 @@ func (f *Finder) listedPeers(ctx context.Context) []discovery.Peer {
 	return peers
 }
 
-// ListedEndpoints are this node's own client URLs, and the other listed hosts with the same ports.
-func (f *Finder) ListedEndpoints() []string {
-	urls := slices.Clone(f.Etcd.OwnClientURLs())
-	for _, m := range f.List {
-		if host := hosturl.FirstHost(m.PeerURLs); m.Name != f.Etcd.EffectiveSelf().Name && !hosturl.Loopback(host) {
-			urls = append(urls, f.Etcd.ClientURLsOn(host)...)
-		}
-	}
-	slices.Sort(urls)
-	return slices.Compact(urls)
-}
-
 // configured is the index of the listed peer that has this node's name or, failing that, its advertised
 // peer URLs. It is -1 if there is none.
 func (f *Finder) configured(peers []discovery.Peer) int {

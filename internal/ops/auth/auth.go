@@ -46,7 +46,7 @@ type Cluster interface {
 type Options struct {
 	Password string // of root
 	// Connect finds the cluster and connects without a user. It is called for each round, because
-	// discovery may know the members only later. An error with the status exit.Config ends the run.
+	// discovery may know the members only later. A wrong setting or a wrong cluster ends the run.
 	Connect func(ctx context.Context) (_ Cluster, endpoints []string, _ error)
 	Log     *zap.Logger
 	OnWait  func(progress.Wait)
@@ -75,8 +75,8 @@ func Enable(ctx context.Context, o Options) (Result, error) {
 // round is done if root can log in. An error with the status exit.Disagree is a reason to wait.
 func round(ctx context.Context, o Options, result *Result) (done bool, _ *exit.Error) {
 	cluster, endpoints, err := o.Connect(ctx)
-	if exit.Of(err) == exit.Config {
-		return false, &exit.Error{Status: exit.Config, Err: err}
+	if status := exit.Of(err); status == exit.Config || exit.ReasonOf(err) == exit.ReasonWrongCluster {
+		return false, &exit.Error{Status: status, Err: err}
 	}
 	if err == nil {
 		defer cluster.Close()
@@ -162,6 +162,9 @@ func delayed(err error) *exit.Error {
 	return &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonAuthDelayed,
 		Msg: "cannot ask the cluster", Details: []string{exit.Detail("error", err.Error())},
-		Hints: []string{"run etcdinit members to check the endpoints and the quorum, then this command again"},
+		Hints: []string{
+			"run etcdinit members to check the endpoints and the quorum, then this command again",
+			"if the members serve clients at other URLs, set --endpoints",
+		},
 	}
 }

@@ -54,8 +54,6 @@ type Options struct {
 type Cluster struct {
 	Endpoints []string
 	Connect   func(endpoints []string) (etcdclient.Cluster, error)
-	// Expected, if not nil, describes the cluster that the endpoints must belong to.
-	Expected *Expected
 }
 
 // Result describes the snapshot that a run saved, or the one that made it unnecessary.

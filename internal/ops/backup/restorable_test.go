@@ -2,16 +2,13 @@ package backup
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
-	"errors"
 	"net/http"
 	"os"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore/s3test"
@@ -146,34 +143,4 @@ func TestAPredecessorIsPrunedOnlyIfARestoreWouldWork(t *testing.T) {
 	w.wantFiles(older, newest, higher, w.save().File.Name)
 	must(t, w.Store.Remove(t.Context(), higher))
 	w.wantFiles(newest, w.save().File.Name)
-}
-
-func TestEndpointsMustBelongToTheExpectedCluster(t *testing.T) {
-	const peerURL = "http://a:2380"
-	for _, tt := range []struct {
-		name     string
-		expected Expected
-		refused  bool
-		warnings int
-	}{
-		{"a member is discovered", Expected{PeerURLs: [][]string{{peerURL}}, Endpoints: []string{"down"}}, false, 0},
-		{"no member is discovered", Expected{PeerURLs: [][]string{{"http://x:2380"}}, Endpoints: []string{"down"}}, true, 0},
-		{"the local etcd is a member", Expected{PeerURLs: [][]string{{"http://x:2380"}}, Endpoints: []string{"c"}}, false, 0},
-		{"the local etcd is in another cluster", Expected{PeerURLs: [][]string{nil}, Endpoints: []string{"other"}}, true, 0},
-		{"nothing is known", Expected{PeerURLs: [][]string{nil}, Endpoints: []string{"down"}}, false, 1},
-	} {
-		w := newWorld(t)
-		w.a.list.Members[0].PeerURLs = []string{peerURL}
-		w.members["down"], w.members["other"] = &member{err: errors.New("refused")}, &member{list: etcdclient.List{ClusterID: clusterID + 1}}
-		cluster, err := w.Locate(t.Context())
-		must(t, err)
-		cluster.Expected = &tt.expected
-		w.Locate = func(context.Context) (Cluster, error) { return cluster, nil }
-		if _, err = Save(t.Context(), w.Options); tt.refused {
-			clustertest.WantRefusal(t, err, exit.Unusable, "wrong-cluster")
-			w.wantFiles()
-		} else if err != nil || w.logs.Len() != tt.warnings {
-			t.Errorf("%s: %v, with the warnings %v", tt.name, err, w.logs.All())
-		}
-	}
 }

@@ -67,6 +67,7 @@ func (r *run) findSource(ctx context.Context) (chosen *source, _ error) {
 			Details: describe(rejected), Note: nothingSaved,
 			Hints: []string{
 				"run etcdinit members with the same configuration to see what is wrong",
+				"if the members serve clients at other URLs, set --endpoints",
 				"to copy the possibly outdated data of a member without a quorum, use etcdctl snapshot save",
 			},
 		}
@@ -91,7 +92,7 @@ func (r *run) choose(ctx context.Context, cluster Cluster) (chosen *source, reje
 	if err != nil {
 		return nil, []*source{{endpoint: strings.Join(cluster.Endpoints, ", "), err: err}}, nil
 	}
-	if err = cmp.Or(r.checkExpected(ctx, cluster, list), r.checkDamaged(list)); err != nil {
+	if err = r.checkDamaged(list); err != nil {
 		return nil, nil, err
 	}
 	sources := survey(ctx, cluster, list)

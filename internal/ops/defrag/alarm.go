@@ -119,22 +119,13 @@ func (r *run) readQuotas(ctx context.Context, s survey) quotas {
 		if m.err != nil { // a learner that is down, or a voter that is left out
 			continue
 		}
-		if quota, err := r.readQuota(ctx, m); err != nil {
+		if quota, err := r.conn.Cluster.Quota(ctx, m.status.Endpoint); err != nil {
 			r.Log.Warn("cannot read the quota of "+m.name()+", so the alarm may return at the next write", zap.Error(err))
 		} else {
 			q[m.ID] = quota
 		}
 	}
 	return q
-}
-
-func (r *run) readQuota(ctx context.Context, m member) (quota int64, err error) {
-	for _, url := range m.ClientURLs {
-		if quota, err = r.conn.Cluster.Quota(ctx, url); err == nil {
-			break
-		}
-	}
-	return quota, err
 }
 
 // filled describes the databases that use at least this share of their quota.

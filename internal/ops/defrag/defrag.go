@@ -220,7 +220,7 @@ func (r *run) survey(ctx context.Context) (survey, *exit.Error) {
 	// The lock must be renewed while the member at the given endpoint is being defragmented.
 	var urls []string
 	for _, m := range s.voters() {
-		urls = append(urls, m.ClientURLs...)
+		urls = append(urls, m.status.Endpoint)
 	}
 	if err := r.connect(urls); err != nil {
 		return nil, r.failed(err)

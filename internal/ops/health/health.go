@@ -7,6 +7,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -46,8 +47,10 @@ type Options struct {
 	// Without a quorum nobody can log in. These two then find out what they can without a user.
 	ConnectWithoutLogin func() (Cluster, error)
 	HasLeader           func(ctx context.Context, endpoint string) (bool, error)
-	Commands            fixcmd.Commands // its Etcd names this host's data directory, if any
-	Now                 time.Time
+	// OtherClusterAt returns the cluster that answers at a member's URLs in place of this one, if any.
+	OtherClusterAt func(ctx context.Context, m etcdclient.Member, cluster types.ID) etcdclient.List
+	Commands       fixcmd.Commands // its Etcd names this host's data directory, if any
+	Now            time.Time
 }
 
 // survey is everything that is known about the cluster. The report is made from it without I/O.
@@ -68,6 +71,8 @@ type observation struct {
 	quota                    int64
 	clientExpiry, peerExpiry time.Time
 	leaderConnected          bool // the leader reaches its peer port; only read if err is set
+	// other is the cluster that answers in the member's place. It is only read if err is set.
+	other etcdclient.List
 	// logEnd is the last entry in this host's data directory, if that belongs to the member.
 	// acknowledged is an entry that the member once had on its disk.
 	logEnd, acknowledged uint64
@@ -170,7 +175,7 @@ func (s *survey) askMembers(ctx context.Context, cluster Cluster) {
 		status, err := cluster.StatusOf(ctx, m)
 		s.seen[m.ID] = observation{status: status, err: err}
 		if err == nil && status.Leader == m.ID {
-			leaderURL = m.ClientURLs[0]
+			leaderURL = status.Endpoint
 		}
 	}
 	for _, m := range s.list.Members {
@@ -202,12 +207,16 @@ func listMembers(ctx context.Context, cluster Cluster) (etcdclient.List, error) 
 // unknown.
 func (s *survey) withDetails(ctx context.Context, cluster Cluster, m etcdclient.Member, leaderURL string) observation {
 	o := s.seen[m.ID]
+	// A member that is simply down is not asked again, because each request may take until its timeout.
+	if o.err != nil && (etcdclient.ReasonOf(o.err) != etcdclient.Unreachable || etcdclient.AdvertisesOnlyLoopback(m)) {
+		o.other = s.OtherClusterAt(ctx, m, s.list.ClusterID)
+	}
 	o.peerExpiry = optional(cluster.CertificateExpiry(ctx, m.PeerURLs[0]))
 	if o.err == nil {
-		o.quota = optional(cluster.Quota(ctx, m.ClientURLs[0]))
+		o.quota = optional(cluster.Quota(ctx, o.status.Endpoint))
 	}
 	if o.err == nil || denied(o.err) {
-		o.clientExpiry = optional(cluster.CertificateExpiry(ctx, m.ClientURLs[0]))
+		o.clientExpiry = optional(cluster.CertificateExpiry(ctx, cmp.Or(o.status.Endpoint, m.ClientURLs[0])))
 		return o
 	}
 	if leaderURL == "" {
@@ -278,8 +287,12 @@ func (s *survey) compared() bool { return s.DiscoveryErr == nil && len(s.Peers) 
 func (s *survey) reachable() []string {
 	var urls []string
 	for _, m := range s.list.Voters() {
-		if s.seen[m.ID].err == nil {
+		switch o := s.seen[m.ID]; {
+		case o.err != nil:
+		case slices.Contains(m.ClientURLs, o.status.Endpoint):
 			urls = append(urls, m.ClientURLs...)
+		default:
+			urls = append(urls, o.status.Endpoint)
 		}
 	}
 	if len(urls) == 0 {

@@ -30,7 +30,7 @@ func healthySurvey() *survey {
 		m := etcdclient.Member{ID: id, Name: name, PeerURLs: []string{host + ":2380"}, ClientURLs: []string{host + ":2379"}}
 		s.Peers = append(s.Peers, discovery.Peer{Name: name, PeerURLs: m.PeerURLs})
 		s.list.Members = append(s.list.Members, m)
-		s.seen[id] = observation{status: etcdclient.Status{MemberID: id, Leader: 0xa, Revision: 7}}
+		s.seen[id] = observation{status: etcdclient.Status{Endpoint: m.ClientURLs[0], MemberID: id, Leader: 0xa, Revision: 7}}
 	}
 	return s
 }
@@ -89,6 +89,10 @@ func TestReport(t *testing.T) {
 	logEnds := func(at uint64) change {
 		return observe("c", func(o *observation) { o.logEnd, o.acknowledged = at, 60 })
 	}
+	displacedBy := func(peerURL string) change {
+		other := etcdclient.List{ClusterID: 0xbad, Members: []etcdclient.Member{{ID: 1, PeerURLs: []string{peerURL}}}}
+		return observe("c", func(o *observation) { o.other = other })
+	}
 	for _, tt := range []struct {
 		name        string
 		changes     []change
@@ -112,6 +116,8 @@ func TestReport(t *testing.T) {
 		{"learner, no configuration", []change{learner, func(s *survey) { s.Commands.Etcd.DataDir = "" }}, Learner, differ, "promote", "--data"},
 		{"unreachable learner", []change{learner, down}, LearnerUnreachable, differ, remove, "promote"},
 		{"unreachable", []change{down}, Unreachable, differ, "start etcd there", remove},
+		{"separate cluster", []change{down, displacedBy("http://c:2380")}, OtherCluster, differ, "started a separate cluster bad", remove},
+		{"address reused", []change{down, displacedBy("http://x:2380")}, OtherCluster, differ, remove, "separate"},
 		{"client port blocked", []change{down, connected}, Unreachable, differ, "firewall", "start etcd"},
 		{"only the peer port answers", []change{down, peerCert(1000 * time.Hour)}, Unreachable, differ, "see its log", "start etcd"},
 		{"rolled back", []change{down, logEnds(9)}, Unreachable, differ, "the log ends at entry 9", "start etcd"},

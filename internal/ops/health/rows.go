@@ -30,6 +30,8 @@ const (
 	Unstarted          State = "never started"
 	Learner            State = "learner"
 	LearnerUnreachable State = "silent learner"
+	// OtherCluster means that an etcd of another cluster answers at the member's URLs.
+	OtherCluster State = "another cluster"
 	// NotAsked means that the request failed for a reason that tells nothing about the member.
 	NotAsked State = "cannot ask"
 )
@@ -173,6 +175,8 @@ func (s *survey) health(m etcdclient.Member, name string) Row {
 	case !m.Started():
 		return row.with(Unstarted, "it was added as a voter and counts for the quorum, but has never started",
 			"remove it, then start its node with --if-running=join:").run(s.removal(m))
+	case o.err != nil && o.other.ClusterID != 0:
+		return s.displaced(m, row)
 	case o.err != nil:
 		return s.unanswered(m, row)
 	case m.IsLearner && s.Commands.Etcd.DataDir == "":
@@ -193,6 +197,21 @@ func (s *survey) health(m etcdclient.Member, name string) Row {
 		return row.with(Unhealthy, strings.Join(o.status.Errors, "; "))
 	}
 	return row.with(Same, "")
+}
+
+// displaced completes the row of a member at whose URLs another cluster answers. If that cluster has
+// no other member, the node has lost its disk and has bootstrapped from a list with only itself.
+func (s *survey) displaced(m etcdclient.Member, row Row) Row {
+	other := s.seen[m.ID].other
+	if len(other.Members) == 1 && hosturl.Share(other.Members[0].PeerURLs, m.PeerURLs) {
+		return row.with(OtherCluster, "its node has started a separate cluster "+other.ClusterID.String()+", whose clients see other data",
+			"stop etcd there now; the writes that it has accepted exist only in its new data directory",
+			"if its volume was not mounted, mount it and start etcd again",
+			"if its data is lost, move the new data directory aside and start with --if-running=replace")
+	}
+	return row.with(OtherCluster, "cluster "+other.ClusterID.String()+" answers at its address",
+		"if its node should be in this cluster, "+replaceHint,
+		"if the address now belongs to that cluster, remove the member:").run(s.removal(m))
 }
 
 // unanswered completes the row of a member whose status request failed.

@@ -1,23 +1,46 @@
-// Package locate finds the client URLs at which a running cluster answers.
+// Package locate finds the running cluster that a command is meant for, and the client URLs at which
+// it answers. An address does not tell which cluster answers there, so each endpoint is asked for its
+// cluster ID before it is used. docs/design/commands.md has the rules.
 package locate
 
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// Cluster is where the running cluster is to be asked.
+// Target is what a command has been told about its cluster. It has Endpoints, Node or both.
+type Target struct {
+	Endpoints []string
+	// Inherited means that Endpoints come from ETCDCTL_ENDPOINTS. A shell may still have that variable
+	// from work on another cluster.
+	Inherited bool
+	Finder    *peerset.Finder  // nil without a discovery source
+	Node      *etcdconf.Config // nil if no member's configuration is given
+	Access    etcdclient.Access
+	Log       *zap.Logger
+}
+
+// Cluster is where the running cluster is asked.
 type Cluster struct {
-	Peers     []discovery.Peer // may be incomplete if Err is set
-	Err       error            // of discovery
+	Peers        []discovery.Peer // may be incomplete if DiscoveryErr is set
+	DiscoveryErr error
+	// Endpoints all belong to one cluster once Find has succeeded. Otherwise they are where the search begins.
 	Endpoints []string
 	Access    etcdclient.Access // dials the addresses that discovery returned
+
+	target Target
 }
 
 // Open connects to members. The login gets half of the time that is left, because it blocks without a
@@ -28,6 +51,145 @@ func (at Cluster) Open(ctx context.Context, endpoints []string) (*etcdclient.Cli
 	return etcdclient.OpenContext(ctx, endpoints, at.Access)
 }
 
+// Find asks each endpoint once, and returns the result of Discover limited to one cluster.
+//
+// The error is an *etcdclient.Error if the cluster does not answer or refuses the credentials, and an
+// *exit.Error if the wrong cluster or more than one answers. For more than one, the result is still
+// limited to the likeliest of them, so that it can be reported.
+func (at Cluster) Find(ctx context.Context) (Cluster, error) {
+	node := newNode(at.target.Node)
+	if len(at.Endpoints) == 0 {
+		return at.findFromNode(ctx, node)
+	}
+	// This node's own etcd is not waited for, unless it must tell which cluster is this node's.
+	required := union(at.Endpoints)
+	checked := at.target.Inherited && node.etcd != nil
+	if checked && node.stored.ClusterID == 0 {
+		required = union(required, node.endpoints())
+	}
+	all := identify(ctx, at.Access, union(required, node.endpoints()), func(got answers) bool { return len(got.at(required)) == len(required) })
+	given := all.at(at.Endpoints)
+	own := node.clusterIn(all)
+	switch clusters := given.clusters(); {
+	case len(clusters) > 1 && slices.Contains(clusters, own):
+		return at.limitedTo(own, given, all), severalClusters(given)
+	case len(clusters) > 1:
+		return at.limitedTo(clusters[0], given, all), severalClusters(given)
+	case len(clusters) == 0 && given.anyAnswered():
+		return at, nil // only a user may ask for the IDs, as through a proxy
+	case len(clusters) == 0 || len(given.voters(clusters[0])) == 0:
+		return at, given.failure()
+	default:
+		found := at.limitedTo(clusters[0], given, all)
+		if checked && clusters[0] != own {
+			if err := found.checkInherited(ctx, node, own); err != nil {
+				return at, err
+			}
+		}
+		return found, nil
+	}
+}
+
+// limitedTo returns the cluster with this ID. Its endpoints are the voters among candidates, and its
+// members may be reached at any endpoint in all.
+func (at Cluster) limitedTo(cluster types.ID, candidates, all answers) Cluster {
+	at.Endpoints = candidates.voters(cluster)
+	at.Access.Scope = all.scope(cluster)
+	return at
+}
+
+// checkInherited checks that the cluster of ETCDCTL_ENDPOINTS is the configured one. own is this node's
+// cluster, which is another one, or 0 if it is unknown.
+func (at Cluster) checkInherited(ctx context.Context, node node, own types.ID) error {
+	details := []string{
+		exit.Detail("endpoints", strings.Join(at.Endpoints, ", ")), exit.Detail("their cluster", at.Access.Scope.ClusterID.String()),
+	}
+	hints := []string{"unset ETCDCTL_ENDPOINTS", "to use the cluster at these endpoints, set --endpoints"}
+	var expected []string
+	for _, p := range at.Peers {
+		expected = append(expected, p.PeerURLs...)
+	}
+	if own == 0 {
+		expected = append(expected, node.peerURLs()...)
+	}
+	switch {
+	case len(expected) > 0:
+		list, err := at.listAt(ctx, at.Endpoints[0])
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(list.Members, func(m etcdclient.Member) bool { return hosturl.Share(m.PeerURLs, expected) }) {
+			return nil
+		}
+	case own == 0:
+		exit.Message{Msg: "cannot check that ETCDCTL_ENDPOINTS names the configured cluster", Details: details, Hints: hints}.Warn(at.target.Log)
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "ETCDCTL_ENDPOINTS names another cluster than the configuration does",
+		Details: details, Note: nothingChanged, Hints: hints,
+	}
+}
+
+// listAt returns the member list of one endpoint. It logs in only if etcd requires that.
+func (at Cluster) listAt(ctx context.Context, endpoint string) (etcdclient.List, error) {
+	list, err := localList(ctx, endpoint, at.Access.WithoutLogin())
+	if etcdclient.NeedsUser(err) && at.Access.Password != "" {
+		return localList(ctx, endpoint, at.Access)
+	}
+	return list, err
+}
+
+func localList(ctx context.Context, endpoint string, access etcdclient.Access) (etcdclient.List, error) {
+	ctx, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
+	defer cancel()
+	client, err := etcdclient.OpenContext(ctx, []string{endpoint}, access)
+	if err != nil {
+		return etcdclient.List{}, err
+	}
+	defer client.Close()
+	return client.LocalList(ctx)
+}
+
+// OtherClusterAt returns the cluster that answers at a member's URLs in place of the given one. Its
+// ID is 0 if there is none, and it has no members if it does not list them without a user.
+func (at Cluster) OtherClusterAt(ctx context.Context, m etcdclient.Member, cluster types.ID) etcdclient.List {
+	peers := at.Access.WithoutLogin() // many clusters have one CA for both ports
+	if at.target.Node != nil {
+		peers = peerAccess(at.target.Node, at.Access)
+	}
+	for _, url := range m.PeerURLs {
+		if list, err := peers.PeerList(ctx, url); err == nil && list.ClusterID != cluster {
+			return list
+		}
+	}
+	if etcdclient.AdvertisesOnlyLoopback(m) && !hosturl.Loopback(hosturl.FirstHost(m.PeerURLs)) {
+		return etcdclient.List{} // whatever answers there runs on this host
+	}
+	for _, a := range identify(ctx, at.Access, m.ClientURLs, nil) {
+		if a.ClusterID != 0 && a.ClusterID != cluster {
+			list, _ := localList(ctx, a.endpoint, at.Access.WithoutLogin()) // the ID is enough for a report
+			list.ClusterID = a.ClusterID
+			return list
+		}
+	}
+	return etcdclient.List{}
+}
+
+const nothingChanged = "Nothing was changed or saved."
+
+func severalClusters(got answers) error {
+	var details []string
+	for _, cluster := range got.clusters() {
+		details = append(details, exit.Detail("cluster "+cluster.String(), strings.Join(got.of(cluster).endpoints(), ", ")))
+	}
+	return &exit.Error{
+		Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "the endpoints belong to more than one cluster",
+		Details: details, Note: nothingChanged,
+		Hints: []string{"set --endpoints to the client URLs of one cluster"},
+	}
+}
+
 func halfOfTimeLeft(ctx context.Context) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok {
 		return context.WithTimeout(ctx, time.Until(deadline)/2)
@@ -35,58 +197,9 @@ func halfOfTimeLeft(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
-// Discover asks discovery once, unless finder is nil. Endpoints that are given are kept.
-func Discover(ctx context.Context, finder *peerset.Finder, endpoints []string, access etcdclient.Access) Cluster {
-	at := Cluster{Endpoints: endpoints, Access: access}
-	if finder != nil {
-		var provider discovery.Provider
-		if provider, at.Err = finder.Open(); at.Err == nil {
-			at.Peers, at.Err = finder.PeersNow(ctx, provider, false)
-		}
-	}
-	book := &peerset.AddressBook{}
-	book.Update(at.Peers)
-	at.Access.Dial = book.Dial
-	if finder != nil && len(endpoints) == 0 {
-		at.Endpoints = finder.Endpoints(at.Peers)
-		at.Endpoints = reachableEndpoints(ctx, finder.Etcd, at)
-	}
-	return at
-}
-
-// Others returns the client URLs of the other members, for a node on which no etcd runs.
-func Others(ctx context.Context, etcd *etcdconf.Config, found peerset.Set, access etcdclient.Access) []string {
-	finder := peerset.Finder{Etcd: etcd}
-	at := Cluster{Peers: slices.Delete(slices.Clone(found.Peers), found.Self, found.Self+1), Access: access}
-	at.Endpoints = finder.Endpoints(at.Peers)
-	own := func(u string) bool { return slices.Contains(etcd.AdvertiseClients, u) }
-	if reachable := slices.DeleteFunc(slices.Clone(reachableEndpoints(ctx, etcd, at)), own); len(reachable) > 0 {
-		return reachable
-	}
-	return at.Endpoints
-}
-
-// reachableEndpoints corrects the endpoints that were derived from the peers' hosts. If none of them
-// accepts a connection, clients may have a network of their own. The client URLs then come
-// from the peer ports, or else from this node's configuration.
-func reachableEndpoints(ctx context.Context, etcd *etcdconf.Config, at Cluster) []string {
-	ctx, cancel := halfOfTimeLeft(ctx)
-	defer cancel()
-	probing, stop := halfOfTimeLeft(ctx)
-	defer stop()
-	if len(at.Peers) == 0 || at.Access.Connects(probing, at.Endpoints) {
-		return at.Endpoints
-	}
-	var peerURLs []string
-	for _, p := range at.Peers {
-		peerURLs = append(peerURLs, p.PeerURLs...)
-	}
-	peers := etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners())
-	peers.Dial = at.Access.Dial
-	if urls := peers.AdvertisedClientURLs(ctx, peerURLs); len(urls) > 0 {
-		return urls
-	}
-	urls := slices.Concat(at.Endpoints, etcd.AdvertiseClients)
+// union returns the URLs of all lists, sorted and without duplicates.
+func union(lists ...[]string) []string {
+	urls := slices.Concat(lists...)
 	slices.Sort(urls)
 	return slices.Compact(urls)
 }

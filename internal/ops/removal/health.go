@@ -61,6 +61,16 @@ func (h health) healthy(voters []etcdclient.Member) []etcdclient.Member {
 	return slices.DeleteFunc(slices.Clone(voters), func(m etcdclient.Member) bool { return h.problem(m) != "" })
 }
 
+// endpoints returns the URLs at which these members have answered.
+func (h health) endpoints(members []etcdclient.Member) []string {
+	var urls []string
+	for _, m := range members {
+		urls = append(urls, h[m.ID].status.Endpoint)
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
 func (h health) leads(m etcdclient.Member) bool {
 	return h[m.ID].err == nil && h[m.ID].status.Leader == m.ID
 }

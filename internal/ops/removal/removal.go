@@ -172,7 +172,7 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 		return false, err
 	}
 	// A member that is asked to remove itself stops before it answers.
-	if err := r.connect(clientURLs(healthy)); err != nil {
+	if err := r.connect(h.endpoints(healthy)); err != nil {
 		return false, r.failed(err)
 	}
 	if !r.permitted {
@@ -311,13 +311,4 @@ func (r *removal) annotated(e *exit.Error) *exit.Error {
 		e.Note = "The same command continues where this one stopped."
 	}
 	return e
-}
-
-func clientURLs(members []etcdclient.Member) []string {
-	var urls []string
-	for _, m := range members {
-		urls = append(urls, m.ClientURLs...)
-	}
-	slices.Sort(urls)
-	return slices.Compact(urls)
 }

@@ -62,7 +62,7 @@ func (m *model) StatusOf(_ context.Context, of etcdclient.Member) (etcdclient.St
 	if slices.Contains(m.down, of.ID) {
 		return etcdclient.Status{}, failure(etcdclient.Unreachable)
 	}
-	return etcdclient.Status{MemberID: of.ID, Leader: m.leader, Alarms: m.alarms}, nil
+	return etcdclient.Status{Endpoint: of.ClientURLs[0], MemberID: of.ID, Leader: m.leader, Alarms: m.alarms}, nil
 }
 
 func (m *model) MoveLeader(_ context.Context, _ etcdclient.Member, to types.ID) error {

@@ -1,0 +1,55 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+)
+
+// TestCommandsWithAStaleList runs the commands on a node whose initial-cluster names a host that now
+// has another cluster. Both clusters have authentication on, with the same password.
+func TestCommandsWithAStaleList(t *testing.T) {
+	t.Parallel()
+	for _, version := range minors("3.6") {
+		t.Run(version, func(t *testing.T) {
+			c := lab.NewCluster(t, lab.Shape{Family: "4", ByAddress: true})
+			ours, stranger := c.Nodes("m", 1, 3), c.Node("reused")
+			var procs []*lab.Proc
+			for _, h := range ours {
+				procs = append(procs, h.Etcd(version, c.StockArgs(h, ours, "data", "new")...))
+			}
+			stranger.Etcd(version, c.StockArgs(stranger, []*lab.Host{stranger}, "data", "new")...)
+			c.Healthy(append(slices.Clone(ours), stranger)...)
+			stranger.Put("key", "old")
+			stranger.Put("key", "new")
+
+			h := ours[0]
+			h.Write("password", "secret\n")
+			h.MustRun("mkdir", "backups")
+			h.Write("etcd.yaml", "name: m1\ndata-dir: data\nlisten-client-urls: http://0.0.0.0:2379\n"+
+				"advertise-client-urls: "+c.URL(h, 2379)+"\ninitial-advertise-peer-urls: "+c.URL(h, 2380)+"\n"+
+				"initial-cluster: m1="+c.URL(h, 2380)+",m2="+c.URL(ours[1], 2380)+",reused="+c.URL(stranger, 2380)+"\n")
+			run := func(status int, want string, args ...string) {
+				t.Helper()
+				res := h.WantStatus(status, etcdinit, append(args, "--config-file=etcd.yaml", "--password-file=password")...)
+				if !strings.Contains(res.Stdout+res.Stderr, want) {
+					t.Errorf("%v lacks %q:\n%s%s", args, want, res.Stdout, res.Stderr)
+				}
+			}
+			run(0, "is on now", "auth", "enable")
+			run(0, "is on now", "auth", "enable", "--endpoints="+c.URL(stranger, 2379))
+			run(40, "more than one cluster", "defrag", "--compact", "--endpoints="+c.URL(h, 2379)+","+c.URL(stranger, 2379))
+			run(0, "m3", "defrag", "--compact")
+			run(0, "not a member", "members", "remove", "reused")
+
+			procs[0].Kill()
+			run(0, " from m", "snapshot", "save", "backups")
+			run(34, "2 of 3 voters are healthy", "members")
+			wantAll(t, "the other cluster's history", stranger.Etcdctl("--user=root:secret", "get", "key", "--rev=2"), "old")
+		})
+	}
+}

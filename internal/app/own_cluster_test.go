@@ -1,0 +1,160 @@
+package app
+
+import (
+	"bytes"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+func (m testMember) endpoint() string { return m.ListenClientUrls[0].String() }
+
+func (m testMember) peerURL() string { return m.ListenPeerUrls[0].String() }
+
+// flags are the member's configuration, with these members in initial-cluster besides itself.
+func (m testMember) flags(dataDir string, listed ...testMember) []string {
+	list := m.Name + "=" + m.peerURL()
+	for i, other := range listed {
+		list += fmt.Sprintf(",listed%d=%s", i, other.peerURL())
+	}
+	return []string{
+		"--name=" + m.Name, "--data-dir=" + dataDir, "--listen-client-urls=" + m.endpoint(), "--advertise-client-urls=" + m.endpoint(),
+		"--listen-peer-urls=" + m.peerURL(), "--initial-advertise-peer-urls=" + m.peerURL(), "--initial-cluster=" + list,
+	}
+}
+
+func (m testMember) client(t *testing.T) *clientv3.Client {
+	t.Helper()
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{m.endpoint()}, Logger: zap.NewNop()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func (m testMember) clusterID(t *testing.T) string {
+	t.Helper()
+	status, err := m.client(t).Status(t.Context(), m.endpoint())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("%x", status.Header.ClusterId)
+}
+
+// runWith runs a command with these variables on a host whose files are in dir, and checks its output.
+func runWith(t *testing.T, dir string, environ []string, status exit.Status, want string, args ...string) string {
+	t.Helper()
+	for _, variable := range environ { // the flags read the process's environment
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+		defer os.Unsetenv(name)
+	}
+	var out bytes.Buffer
+	got := Run(t.Context(), append([]string{"etcdinit"}, args...), IO{Out: &out, Err: &out, ConfigDir: dir, Environ: environ})
+	if got != status || !strings.Contains(out.String(), want) {
+		t.Errorf("%v: status %d, want %d and %q:\n%s", args, got, status, want, &out)
+	}
+	return out.String()
+}
+
+// changingCommands are those that change or save a cluster.
+func changingCommands(t *testing.T, snapshots string) [][]string {
+	t.Helper()
+	password := filepath.Join(t.TempDir(), "password")
+	writeFiles(t, filepath.Dir(password), map[string]string{"password": "secret\n"})
+	return [][]string{
+		{"defrag", "--compact"},
+		{"members", "remove", "m0"},
+		{"snapshot", "save", snapshots},
+		{"auth", "enable", "--password-file", password},
+	}
+}
+
+// TestCommandsUseThisNodesCluster has a list that names a member of another cluster.
+func TestCommandsUseThisNodesCluster(t *testing.T) {
+	ours, _ := startCluster(t, 3, func(*embed.Config) {})
+	theirs, _ := startCluster(t, 1, func(*embed.Config) {})
+	node, stranger, id := ours[0], theirs[0], ours[0].clusterID(t)
+	snapshots, empty := t.TempDir(), t.TempDir()
+	for range 2 {
+		if _, err := stranger.client(t).Put(t.Context(), "key", "value"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	members := []string{"members", "--timeout=20s"}
+	both := "--endpoints=" + node.endpoint() + "," + stranger.endpoint()
+	inherited := []string{"ETCDCTL_ENDPOINTS=" + stranger.endpoint()}
+
+	runWith(t, "", nil, exit.Done, id, slices.Concat(members, node.flags(empty, stranger))...)
+	runWith(t, "", nil, exit.Unusable, "more than one cluster", "members", both)
+	runWith(t, "", nil, exit.Unusable, "more than one cluster", slices.Concat([]string{"promote", both}, node.flags(node.Dir))...)
+	for _, command := range changingCommands(t, snapshots) {
+		runWith(t, "", nil, exit.Unusable, "more than one cluster", append(command, both)...)
+		for _, dataDir := range []string{node.Dir, empty} {
+			runWith(t, "", inherited, exit.Unusable, "ETCDCTL_ENDPOINTS names another cluster", slices.Concat(command, node.flags(dataDir))...)
+		}
+	}
+	runWith(t, "", []string{"ETCDCTL_ENDPOINTS=" + ours[1].endpoint()}, exit.Done, id, slices.Concat(members, node.flags(empty))...)
+	runWith(t, "", []string{"ETCDINIT_ENDPOINTS=" + stranger.endpoint()}, exit.Done, stranger.clusterID(t),
+		slices.Concat(members, node.flags(node.Dir))...)
+
+	node.stop()
+	for _, dataDir := range []string{node.Dir, empty} {
+		runWith(t, "", nil, exit.Disagree, "cluster "+id, slices.Concat(members, node.flags(dataDir, stranger, ours[1]))...)
+	}
+	for _, command := range changingCommands(t, snapshots) {
+		runWith(t, "", nil, exit.Disagree, "--endpoints", slices.Concat(command, []string{"--timeout=500ms"}, node.flags(empty, stranger))...)
+	}
+
+	if files, err := os.ReadDir(snapshots); err != nil || len(files) > 0 {
+		t.Errorf("saved %v, %v", files, err)
+	}
+	if _, err := stranger.client(t).Get(t.Context(), "key", clientv3.WithRev(2)); err != nil {
+		t.Errorf("the other cluster was changed: %v", err)
+	}
+}
+
+// TestMembersAreReachedAtTheGivenEndpoints has members that all advertise the same loopback URL.
+func TestMembersAreReachedAtTheGivenEndpoints(t *testing.T) {
+	var first []url.URL
+	members, _ := startCluster(t, 2, func(c *embed.Config) {
+		if first == nil {
+			first = c.ListenClientUrls
+		}
+		c.AdvertiseClientUrls = first
+	})
+	endpoints := "--endpoints=" + members[0].endpoint() + "," + members[1].endpoint()
+	runWith(t, "", nil, exit.Done, "2 of 2 voters are healthy", "members", endpoints)
+	runWith(t, "", nil, exit.Done, "defragmented", "defrag", "--min-free=0", endpoints)
+	runWith(t, "", nil, exit.Done, "would be removed", "members", "remove", "--dry-run", "m0", endpoints)
+	runWith(t, "", nil, exit.Done, "2 of 2 voters are healthy", append([]string{"members"}, members[1].flags(members[1].Dir)...)...)
+}
+
+// TestSeparateClusterAtAMembersAddress starts a cluster of one in place of a member. It has that
+// member's ID, because etcd computes it from the peer URL and the token.
+func TestSeparateClusterAtAMembersAddress(t *testing.T) {
+	ours, _ := startCluster(t, 3, func(*embed.Config) {})
+	lost := ours[2]
+	lost.stop()
+	startCluster(t, 1, func(c *embed.Config) {
+		c.ListenPeerUrls, c.AdvertisePeerUrls = lost.ListenPeerUrls, lost.ListenPeerUrls
+		c.ListenClientUrls, c.AdvertiseClientUrls = lost.ListenClientUrls, lost.ListenClientUrls
+	})
+	const found = "m2: its node has started a separate cluster"
+	flags := ours[0].flags(ours[0].Dir)
+	runWith(t, "", nil, exit.Disagree, found, append([]string{"members"}, flags...)...)
+	runWith(t, "", nil, exit.Disagree, found, "members", "--endpoints="+ours[0].endpoint())
+	runWith(t, "", nil, exit.Unusable, found, "members", "--endpoints="+ours[0].endpoint()+","+ours[1].endpoint()+","+lost.endpoint())
+	runWith(t, "", nil, exit.Disagree, "answers there", append([]string{"defrag", "--compact", "--dry-run"}, flags...)...)
+}

@@ -1,0 +1,71 @@
+package locate
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+)
+
+// Discover asks discovery once, if there is a source. Endpoints that are given are kept.
+func (t Target) Discover(ctx context.Context) Cluster {
+	at := Cluster{Endpoints: t.Endpoints, Access: t.Access, target: t}
+	if t.Finder != nil {
+		var provider discovery.Provider
+		provider, at.DiscoveryErr = t.Finder.Open()
+		if at.DiscoveryErr == nil {
+			at.Peers, at.DiscoveryErr = t.Finder.PeersNow(ctx, provider, false)
+		}
+	}
+	book := &peerset.AddressBook{}
+	book.Update(at.Peers)
+	at.Access.Dial = book.Dial
+	if len(t.Endpoints) == 0 && len(at.Peers) > 0 {
+		at.Endpoints = t.Finder.Endpoints(at.Peers)
+		at.Endpoints = reachableEndpoints(ctx, t.Finder.Etcd, at)
+	}
+	return at
+}
+
+// Others returns the client URLs of the other members, for a node on which no etcd runs.
+func Others(ctx context.Context, etcd *etcdconf.Config, found peerset.Set, access etcdclient.Access) []string {
+	finder := peerset.Finder{Etcd: etcd}
+	at := Cluster{Peers: slices.Delete(slices.Clone(found.Peers), found.Self, found.Self+1), Access: access}
+	at.Endpoints = finder.Endpoints(at.Peers)
+	own := func(u string) bool { return slices.Contains(etcd.AdvertiseClients, u) }
+	if reachable := slices.DeleteFunc(slices.Clone(reachableEndpoints(ctx, etcd, at)), own); len(reachable) > 0 {
+		return reachable
+	}
+	return at.Endpoints
+}
+
+// reachableEndpoints corrects the endpoints that were derived from the peers' hosts. If none of them
+// accepts a connection, clients may have a network of their own. The client URLs then come
+// from the peer ports, or else from this node's configuration.
+func reachableEndpoints(ctx context.Context, etcd *etcdconf.Config, at Cluster) []string {
+	ctx, cancel := halfOfTimeLeft(ctx)
+	defer cancel()
+	probing, stop := halfOfTimeLeft(ctx)
+	defer stop()
+	if len(at.Peers) == 0 || at.Access.Connects(probing, at.Endpoints) {
+		return at.Endpoints
+	}
+	var peerURLs []string
+	for _, p := range at.Peers {
+		peerURLs = append(peerURLs, p.PeerURLs...)
+	}
+	if urls := peerAccess(etcd, at.Access).AdvertisedClientURLs(ctx, peerURLs); len(urls) > 0 {
+		return urls
+	}
+	return union(at.Endpoints, etcd.AdvertiseClients)
+}
+
+// peerAccess returns etcd's own access to the peer ports, with the dialer of the client access.
+func peerAccess(etcd *etcdconf.Config, client etcdclient.Access) etcdclient.Access {
+	access := etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners())
+	access.Dial = client.Dial
+	return access
+}

@@ -1,0 +1,228 @@
+package locate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// node is what this host knows about its own member. It is the zero value on any other host.
+type node struct {
+	etcd   *etcdconf.Config
+	stored seed.Identity // zero if the data directory is empty or cannot be read
+	listed []seed.Member // the entries of initial-cluster, which may be years old
+}
+
+// newNode ignores data and a list that cannot be read, because a client needs neither.
+func newNode(etcd *etcdconf.Config) node {
+	n := node{etcd: etcd}
+	if etcd == nil {
+		return n
+	}
+	n.listed, _ = etcd.InitialMembers()
+	if etcd.DataDir != "" {
+		n.stored, _ = seed.Identify(etcd.DataDir, etcd.WALDir)
+	}
+	return n
+}
+
+// peerURLs returns the peer URLs that the configuration gives this node, if any.
+func (n node) peerURLs() []string {
+	if len(n.etcd.AdvertisePeerURLs) > 0 {
+		return n.etcd.AdvertisePeerURLs
+	}
+	name := n.etcd.EffectiveSelf().Name
+	if i := slices.IndexFunc(n.listed, func(m seed.Member) bool { return m.Name == name }); i >= 0 {
+		return n.listed[i].PeerURLs
+	}
+	return nil
+}
+
+// endpoints returns the client URLs of this node's own etcd.
+func (n node) endpoints() []string {
+	if n.etcd == nil {
+		return nil
+	}
+	listeners := n.etcd.ClientListeners()
+	urls := slices.Concat(etcdconf.LocalURLs(listeners), hosturl.ReplaceWildcard(n.etcd.AdvertiseClients, n.peerURLs()))
+	// With --listen-self, etcd listens only at the member's own address. The stored URLs may be old, but
+	// the stored cluster ID rules out another cluster there.
+	if r := n.stored.Record; r != nil {
+		urls = slices.Concat(urls, r.ClientURLs, n.etcd.ClientURLsOn(hosturl.FirstHost(r.PeerURLs)))
+	}
+	return union(urls)
+}
+
+// clusterIn returns this node's cluster: that of its data, or else the only one that answers at its
+// own endpoints. It is 0 if that is unknown.
+func (n node) clusterIn(all answers) types.ID {
+	if n.stored.ClusterID != 0 {
+		return n.stored.ClusterID
+	}
+	if clusters := all.at(n.endpoints()).clusters(); len(clusters) == 1 {
+		return clusters[0]
+	}
+	return 0
+}
+
+// isIn reports whether a member list is that of this node's cluster, and has this node.
+func (n node) isIn(list etcdclient.List) bool {
+	if n.stored.ClusterID != 0 && list.ClusterID != n.stored.ClusterID {
+		return false
+	}
+	return slices.ContainsFunc(list.Members, func(m etcdclient.Member) bool {
+		return m.ID == n.stored.MemberID || hosturl.Share(m.PeerURLs, n.peerURLs())
+	})
+}
+
+// clientURLsOf returns where the members of a list probably serve clients.
+func (n node) clientURLsOf(members []etcdclient.Member) []string {
+	var urls []string
+	for _, m := range members {
+		urls = append(urls, m.ClientURLs...)
+		if len(m.ClientURLs) == 0 || etcdclient.AdvertisesOnlyLoopback(m) {
+			urls = append(urls, n.etcd.ClientURLsOn(hosturl.FirstHost(m.PeerURLs))...)
+		}
+	}
+	return union(urls)
+}
+
+// askOwn asks this node's own etcd. With a stored cluster ID, the first answer that has it is enough.
+func (n node) askOwn(ctx context.Context, access etcdclient.Access) answers {
+	return identify(ctx, access, n.endpoints(), func(got answers) bool { return len(got.of(n.stored.ClusterID)) > 0 })
+}
+
+// Own returns the client URLs at which the etcd of this node's data directory answers as a voter.
+func Own(ctx context.Context, etcd *etcdconf.Config, access etcdclient.Access) ([]string, error) {
+	n := newNode(etcd)
+	own := n.askOwn(ctx, access)
+	if urls := own.voters(n.stored.ClusterID); len(urls) > 0 {
+		return urls, nil
+	}
+	return nil, own.failure()
+}
+
+// findFromNode begins at this node's own etcd, and takes the other members from its list.
+func (at Cluster) findFromNode(ctx context.Context, n node) (Cluster, error) {
+	at.Endpoints = n.endpoints()
+	own := n.askOwn(ctx, at.Access)
+	cluster := n.clusterIn(own)
+	if cluster == 0 && len(own.clusters()) > 1 {
+		return at, severalClusters(own)
+	}
+	if len(own.of(cluster)) == 0 {
+		return at.findFromList(ctx, n, own)
+	}
+	others := slices.DeleteFunc(n.clientURLsOf(at.ownMembers(ctx, n, own.voters(cluster), cluster)), func(url string) bool {
+		return slices.Contains(at.Endpoints, url)
+	})
+	all := slices.Concat(own, identify(ctx, at.Access, others, func(got answers) bool {
+		return len(own.voters(cluster)) > 0 || len(got.voters(cluster)) > 0
+	}))
+	if len(all.voters(cluster)) == 0 {
+		return at, own.of(cluster).failure()
+	}
+	return at.limitedTo(cluster, all, all), nil
+}
+
+// ownMembers returns the members that this node's running etcd lists. It does not log in, because
+// that needs a quorum. If etcd lists them only for a user or is a learner, its peer port is asked, and
+// the last resort is initial-cluster.
+func (at Cluster) ownMembers(ctx context.Context, n node, voters []string, cluster types.ID) []etcdclient.Member {
+	ctx, cancel := halfOfTimeLeft(ctx)
+	defer cancel()
+	if len(voters) > 0 {
+		if list, err := localList(ctx, voters[0], at.Access.WithoutLogin()); err == nil {
+			return list.Members
+		}
+	}
+	for _, url := range etcdconf.LocalURLs(n.etcd.PeerListeners()) {
+		if list, err := peerAccess(n.etcd, at.Access).PeerList(ctx, url); err == nil && list.ClusterID == cluster {
+			return list.Members
+		}
+	}
+	return n.listed
+}
+
+// findFromList is for a node whose own etcd is down. A host in initial-cluster counts only if it lists
+// this node, because its address may have gone to another cluster.
+func (at Cluster) findFromList(ctx context.Context, n node, own answers) (Cluster, error) {
+	hosts := slices.DeleteFunc(slices.Clone(n.listed), func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, n.peerURLs()) })
+	lists := make([]etcdclient.List, len(hosts))
+	errs := make([]error, len(hosts))
+	var asking sync.WaitGroup
+	for i, host := range hosts {
+		asking.Go(func() { lists[i], errs[i] = at.listOfHost(ctx, n, host) })
+	}
+	asking.Wait()
+	var urls []string
+	var clusters []types.ID
+	for i, list := range lists {
+		if errs[i] == nil && n.isIn(list) {
+			clusters = append(clusters, list.ClusterID)
+			urls = slices.Concat(urls, n.clientURLsOf(list.Members), n.clientURLsOf(hosts[i:i+1]))
+		}
+	}
+	// The members have answered a moment ago, so they are not waited for again, unless there are rivals.
+	agreed := len(slices.Compact(slices.Clone(clusters))) == 1
+	all := identify(ctx, at.Access, urls, func(got answers) bool { return agreed && len(got.voters(clusters[0])) > 0 })
+	ours := all.where(func(a answer) bool { return slices.Contains(clusters, a.ClusterID) })
+	switch found := ours.clusters(); {
+	case len(found) > 1:
+		return at, severalClusters(ours)
+	case len(found) == 1 && len(ours.voters(found[0])) > 0:
+		return at.limitedTo(found[0], ours, all), nil
+	}
+	return at, listFailure(own, all, errs)
+}
+
+// listOfHost returns the member list of the etcd on a listed host. The peer port comes first, because
+// it needs no login, and the client port is only a guess.
+func (at Cluster) listOfHost(ctx context.Context, n node, host seed.Member) (etcdclient.List, error) {
+	ctx, cancel := halfOfTimeLeft(ctx)
+	defer cancel()
+	var atClientPort answers
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	clientCtx, stop := context.WithCancel(ctx)
+	defer stop()
+	asking.Go(func() { atClientPort = identify(clientCtx, at.Access, n.clientURLsOf([]seed.Member{host}), nil) })
+	peerCtx, stopPeer := halfOfTimeLeft(ctx)
+	defer stopPeer()
+	if list, err := peerAccess(n.etcd, at.Access).PeerList(peerCtx, host.PeerURLs[0]); err == nil {
+		return list, nil
+	}
+	asking.Wait()
+	for _, a := range atClientPort {
+		if a.err == nil && !a.IsLearner && (n.stored.ClusterID == 0 || a.ClusterID == n.stored.ClusterID) {
+			return at.listAt(ctx, a.endpoint)
+		}
+	}
+	return etcdclient.List{}, atClientPort.failure()
+}
+
+// listFailure is the error for a node whose own etcd and listed hosts lead to no cluster. Refused
+// credentials come first, because waiting does not fix them.
+func listFailure(own, members answers, hostErrs []error) error {
+	failed := own.failure()
+	if failed.Reason == etcdclient.Denied {
+		return failed
+	}
+	for _, err := range append(hostErrs, members.failure()) {
+		if etcdclient.ReasonOf(err) == etcdclient.Denied {
+			return err
+		}
+	}
+	if len(hostErrs) > 0 && len(members) == 0 {
+		failed.Err = fmt.Errorf("%w, and no other host in initial-cluster lists this node", failed.Err)
+	}
+	return failed
+}

@@ -1,0 +1,38 @@
+package locate
+
+import (
+	"context"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+)
+
+// ConnectToStored returns a function that connects to the cluster of this node's data directory, for
+// a caller that has its own candidates. It leaves out those at which that cluster does not answer.
+//
+// If the given endpoints all belong to one other cluster, it connects to them instead. The caller
+// must compare the cluster ID of the first member list with the stored one, and report the difference.
+func (t Target) ConnectToStored(ctx context.Context) etcdclient.Connect {
+	return func(candidates []string, dial etcdclient.DialFunc) (etcdclient.Cluster, error) {
+		n := newNode(t.Node)
+		cluster := n.stored.ClusterID
+		access := t.Access
+		access.Dial = dial
+		all := identify(ctx, access, candidates, func(got answers) bool { return len(got.voters(cluster)) > 0 })
+		given := all.at(t.Endpoints)
+		switch clusters := given.clusters(); {
+		case len(clusters) > 1:
+			return nil, severalClusters(given)
+		case len(clusters) == 1 && clusters[0] != cluster:
+			return access.Connect(given.of(clusters[0]).endpoints(), dial)
+		}
+		endpoints := all.voters(cluster)
+		if len(endpoints) == 0 { // a learner's refusal tells the caller why there is no voter
+			endpoints = all.where(func(a answer) bool { return a.err == nil && (a.ClusterID == cluster || a.ClusterID == 0) }).endpoints()
+		}
+		if len(endpoints) == 0 {
+			return nil, all.failure()
+		}
+		access.Scope = all.scope(cluster)
+		return access.Connect(endpoints, dial)
+	}
+}
