@@ -8,7 +8,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
-	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/join"
@@ -18,10 +17,9 @@ import (
 // ownCluster is what a node without a discovery source has found out about its running cluster.
 type ownCluster struct {
 	decision.Ownership
-	onDisk   string       // the cluster of the data that this run has found in the directory
-	polled   string       // the cluster that the tracker's observations are about
-	learned  peerset.List // the entries that a running cluster has added to the list
-	listened bool         // the members of a running cluster have had time to connect
+	onDisk   string // the cluster of the data that this run has found in the directory
+	polled   string // the cluster that the tracker's observations are about
+	listened bool   // the members of a running cluster have had time to connect
 
 	callers []barrier.Caller     // every etcd that has connected during this run
 	answers []barrier.EtcdAnswer // the last answers of those outside the plan
@@ -51,6 +49,11 @@ func (a *agent) followCluster(ctx context.Context) error {
 		own.listened = listen(ctx, listenAloneTime-a.barrierAge())
 		a.asked = false // the next round also asks those who have connected meanwhile
 		return nil
+	}
+	if own.Basis == decision.Unrelated && own.ClusterID == "" && a.snapshotFirst() {
+		// The snapshot may show that these addresses are not among the members of the restore.
+		own.Ownership = decision.Ownership{}
+		a.view.HideOtherClusters("")
 	}
 	if !own.Basis.Found() {
 		a.addedSince = 0
@@ -84,14 +87,25 @@ func (a *agent) evidence() *decision.Evidence {
 	if old := a.lastSetAside(); old != nil {
 		e.RemovedFrom = old.ClusterID.String()
 	}
-	for _, p := range a.view.Peers {
-		if slices.ContainsFunc(a.own.learned, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, p.Member.PeerURLs) }) {
-			e.Learned = append(e.Learned, p)
-		} else {
-			e.Listed = append(e.Listed, p)
+	// The plan may have members of a snapshot in place of the configured ones. Their addresses are as
+	// old as that snapshot, so they count no more than those that a running cluster has added.
+	e.Learned = slices.Clone(a.view.Peers)
+	for _, entry := range a.otherEntries() {
+		i := slices.IndexFunc(e.Learned, func(p barrier.PeerView) bool { return hosturl.Share(p.Member.PeerURLs, entry.PeerURLs) })
+		if i < 0 {
+			e.Listed = append(e.Listed, barrier.PeerView{Member: barrier.Member{Name: entry.Name, PeerURLs: entry.PeerURLs}})
+			continue
 		}
+		e.Listed = append(e.Listed, e.Learned[i])
+		e.Learned = slices.Delete(e.Learned, i, i+1)
 	}
 	return e
+}
+
+// otherEntries are the members of the configured initial-cluster, without this node.
+func (a *agent) otherEntries() []seed.Member {
+	configured, _ := a.Etcd.EffectiveMembers() // the plan was made from them, so they can be parsed
+	return slices.DeleteFunc(configured, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, a.plan.Self.PeerURLs) })
 }
 
 // lacksPeerURL reports whether this node's peer URL is one of etcd's defaults, by which no other
@@ -120,15 +134,14 @@ func (a *agent) extendList() error {
 	for i := range a.own.Answers {
 		list = list.With(seedMembers(a.own.Answers[i].Members))
 	}
-	added := list[len(a.Discovery.List):]
-	if len(added) == 0 || len(list) > barrier.MaxMembers {
+	added := len(list) - len(a.Discovery.List)
+	if added == 0 || len(list) > barrier.MaxMembers {
 		return nil
 	}
-	a.Log.Info("the running cluster has members that initial-cluster lacks", zap.Int("members", len(added)))
+	a.Log.Info("the running cluster has members that initial-cluster lacks", zap.Int("members", added))
 	if a.watcher != nil {
 		a.watcher.Stop()
 	}
-	a.own.learned = append(a.own.learned, added...)
 	a.Discovery.List = list
 	a.watcher = nil
 	a.plan = nil

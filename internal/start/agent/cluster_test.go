@@ -218,3 +218,33 @@ func TestListOfOneDoesNotStartAlone(t *testing.T) {
 		b.start(t, ifRunning(decision.Replace)).sees("has begun to join a cluster", aside)
 	})
 }
+
+// TestRestoreBesideAnotherCluster: all disks are lost, and host 4 has gone to another cluster.
+func TestRestoreBesideAnotherCluster(t *testing.T) {
+	t.Parallel()
+	hosts := func(t *testing.T) []*node {
+		t.Helper()
+		t.Parallel()
+		all := newLab(t, 4).nodes(t)
+		b := bare{all[0]}
+		b.runs(t, "b", b.started(4, 5), 4)
+		return all
+	}
+	t.Run("the list has that host, and the snapshot does not", func(t *testing.T) {
+		all := hosts(t)
+		dir := backupOf(t, all[:3]...)
+		retired := &node{lab: all[0].lab, name: "m9", ip: all[0].lab.ip(9)}
+		var runs []*running
+		for _, n := range all[:3] {
+			runs = append(runs, n.start(t, n.withList(t, "existing", n, all[3], retired), from(t, dir)))
+		}
+		allOK(t, runs)
+		wantRestoredMembers(t, 3, all[:3]...)
+	})
+	t.Run("the snapshot has that host, and the list does not", func(t *testing.T) {
+		all := hosts(t)
+		n := all[0]
+		r := n.start(t, n.withList(t, "new", n), from(t, backupOf(t, n, all[3])), ifRunning(decision.Replace))
+		r.sees("no cluster that is known to be this node's")
+	})
+}

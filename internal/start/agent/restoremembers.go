@@ -182,7 +182,7 @@ func (a *agent) untilClusterAppears(ctx context.Context) (watched context.Contex
 
 func countEtcds(view *barrier.View) (n int) {
 	for i := range view.Peers {
-		if view.Peers[i].Status.Etcd() {
+		if view.Peers[i].Status.Etcd() || view.Peers[i].Foreign {
 			n++
 		}
 	}

@@ -141,8 +141,9 @@ type View struct {
 
 // HideOtherClusters makes the etcds of other clusters count as unknown processes, so that nothing is
 // concluded from their answers. It changes nothing unless an etcd of the given cluster has answered.
+// If own is "", all are hidden.
 func (v *View) HideOtherClusters(own string) {
-	if !slices.ContainsFunc(v.Peers, func(p PeerView) bool { return p.Status.Etcd() && p.Last.ClusterID == own }) {
+	if own != "" && !slices.ContainsFunc(v.Peers, func(p PeerView) bool { return p.Status.Etcd() && p.Last.ClusterID == own }) {
 		return
 	}
 	for i := range v.Peers {

@@ -20,7 +20,8 @@ type Evidence struct {
 	Known string
 	// RemovedFrom is the cluster of a removed member whose data was moved aside here.
 	RemovedFrom string
-	// Listed are the other entries of the list. Learned are the members that a running cluster has added to it.
+	// Listed are the other entries of initial-cluster. Learned are further members, which a running
+	// cluster, the data or a snapshot has named.
 	Listed, Learned []barrier.PeerView
 	// Callers are the etcds outside of both that have connected to this node. Answers has the
 	// member lists of those that could be asked.
