@@ -127,6 +127,7 @@ const (
 	ReasonRosterLost                  Reason = "roster-lost"
 	ReasonRunsElsewhere               Reason = "runs-elsewhere"
 	ReasonSeveralClusters             Reason = "several-clusters"
+	ReasonStockBootstrap              Reason = "stock-bootstrap"
 	ReasonSnapshotAmbiguous           Reason = "snapshot-ambiguous"
 	ReasonSnapshotCertificate         Reason = "snapshot-certificate"
 	ReasonSnapshotInSubfolder         Reason = "snapshot-in-subfolder"

@@ -248,3 +248,49 @@ func TestRestoreBesideAnotherCluster(t *testing.T) {
 		r.sees("no cluster that is known to be this node's")
 	})
 }
+
+// TestStockBootstrap: a node with a restore or --enable-auth takes no part in a cluster that stock etcd has
+// created with it, whether or not the others have a quorum. It joins one to which it was added.
+func TestStockBootstrap(t *testing.T) {
+	t.Parallel()
+	auth := func(c *Config) { c.EnableAuth = true }
+	restores := func(c *Config) {
+		from(t, t.TempDir())(c)
+	}
+	for _, tt := range []struct {
+		name                  string
+		setting               func(*Config)
+		quorum, added, refuse bool
+	}{
+		{name: "a restore", setting: restores, refuse: true},
+		{name: "authentication, beside a quorum", setting: auth, quorum: true, refuse: true},
+		{name: "neither", setting: func(*Config) {}},
+		{name: "added by hand", setting: restores, quorum: true, added: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			b := newBare(t, 1, 2, 3)
+			spec := b.spec()
+			var err error
+			spec.Members, err = b.config(t).Etcd.EffectiveMembers()
+			must(t, err)
+			stock, err := seed.New(spec)
+			must(t, err)
+			var members []listed
+			for _, m := range stock.Members {
+				entry := listed{id: m.ID.String(), name: m.Name, urls: m.PeerURLs, started: tt.quorum && m.Name != "m1"}
+				if tt.added && m.Name == "m1" {
+					entry = listed{id: "91", urls: m.PeerURLs}
+				}
+				members = append(members, entry)
+			}
+			b.runs(t, stock.ClusterID.String(), members, 3)
+			r := b.start(t, tt.setting)
+			if tt.refuse {
+				r.refused(exit.Unsafe, "stock-bootstrap", "running on: m3")
+			} else if res := r.ok(); res.Action != LeftEmpty {
+				t.Errorf("the action is %s", res.Action)
+			}
+		})
+	}
+}

@@ -24,6 +24,7 @@ func (a *agent) facts() *diagnosis.Facts {
 		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,
 		View: a.view, LastSeen: a.lastSeen, Proof: a.proof,
 		Join: a.cluster.Status, Removal: a.unfinishedRemoval(),
+		HasRestore: a.Restore != nil, EnableAuth: a.EnableAuth,
 		BarrierAge: a.barrierAge(), Own: a.own.Ownership, JoinTrace: joinTrace(a.state), SetAside: a.lastSetAside(),
 	}
 	if a.found != nil {

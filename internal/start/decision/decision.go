@@ -32,6 +32,8 @@ type Policy struct {
 
 	// FromInitialCluster means that there is no discovery source, so the members are those of initial-cluster.
 	FromInitialCluster bool
+	// CustomBootstrap is set if a new cluster needs a restore or authentication, which stock etcd would leave out.
+	CustomBootstrap bool
 }
 
 // RestartCheck says how much is checked before etcd opens a directory with data.

@@ -80,6 +80,10 @@ func peerStates() []barrier.PeerView {
 	} {
 		with(barrier.OtherCluster, nil, func(v *barrier.PeerView) { v.Last.Members = members })
 	}
+	with(barrier.OtherCluster, nil, func(v *barrier.PeerView) { // a bootstrap by stock members
+		v.Last.Members = []barrier.Member{{ID: "91", PeerURLs: me, Name: "a"}, {ID: "92"}, {ID: "93"}}
+		v.Last.ClusterID = stockClusterID(v.Last.Members)
+	})
 	with(barrier.Inconclusive, nil, firm)
 	with(barrier.Unstarted, nil, firm)
 	with(barrier.Started, nil, firm)
@@ -106,6 +110,7 @@ func policies() []policy {
 		{"existing, join", Policy{Existing: true, IfRunning: Join}},
 		{"etcd's list", Policy{FromInitialCluster: true}},
 		{"etcd's list, existing", Policy{FromInitialCluster: true, Existing: true}},
+		{"etcd's list, a restore", Policy{FromInitialCluster: true, CustomBootstrap: true}},
 		{"existing, none, replace", Policy{Existing: true, AskNobody: true, IfRunning: Replace}},
 	}
 }
@@ -169,6 +174,7 @@ type expectation struct {
 	notBound, notAgreed, notThere                                int
 	added                                                        int // etcds that list me as a learner which has not started
 	listStarted, listUnstarted                                   int // etcds that list me so
+	stock                                                        int // etcds of a stock bootstrap; only those have a cluster ID here
 	longest                                                      []barrier.Member
 }
 
@@ -206,6 +212,7 @@ func (e *expectation) peer(p *barrier.PeerView) {
 		if len(list) > len(e.longest) {
 			e.longest = list
 		}
+		count(&e.stock, p.Last.ClusterID != "")
 	}
 	count(&e.mineReleased, released && slices.Equal(theirs, v.Roster))
 	count(&e.myDiskReleased, released && mySeat == v.Disk)
@@ -344,7 +351,11 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 	case in.Cluster == UnansweredCaller, in.Cluster != NoCluster && e.uncounted == 0:
 		return e.wait(42, RuleUnansweredCaller)
 	case in.Policy.FromInitialCluster && !in.OwnChange && e.listUnstarted > 0:
-		if othersPublished := len(e.longest) < 3; e.listStarted == 0 && (in.AddedForASecond || othersPublished) {
+		agree := e.listStarted == 0 && (e.stock == 0 || e.stock == e.listUnstarted)
+		if othersPublished := len(e.longest) < 3; agree && (in.AddedForASecond || othersPublished) {
+			if in.Policy.CustomBootstrap && e.stock > 0 {
+				return StepRefuse, 42, RuleStockBootstrap
+			}
 			return StepKeep, 0, RuleAdded
 		}
 		return e.wait(34, RuleAddedWait)

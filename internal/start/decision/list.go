@@ -1,7 +1,10 @@
 package decision
 
 import (
+	"crypto/sha1" //nolint:gosec // etcd derives cluster IDs with it
+	"encoding/binary"
 	"slices"
+	"strconv"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -10,9 +13,10 @@ import (
 
 // The rows about a member that an operator has added to a running cluster.
 const (
-	RuleAdded     Rule = "added by hand, etcd joins by itself"
-	RuleAddedWait Rule = "added by hand, the list may be old"
-	RuleVoterOwed Rule = "a voter was added for me, and the quorum needs it"
+	RuleStockBootstrap Rule = "stock members bootstrap without my restore or authentication"
+	RuleAdded          Rule = "added by hand, etcd joins by itself"
+	RuleAddedWait      Rule = "added by hand, the list may be old"
+	RuleVoterOwed      Rule = "a voter was added for me, and the quorum needs it"
 )
 
 // addedRows let etcd join under an ID that has never been used. They apply only without a discovery
@@ -27,7 +31,12 @@ func addedRows() []Row {
 		me, listed := barrier.EtcdAnswer{ProbeResult: v.Last}.MemberAt(in.View.Plan.Me().PeerURLs)
 		return runs(v, in) && listed && !me.Started
 	}
+	customBootstrap := func(in *Input) bool { return in.Policy.CustomBootstrap }
 	return []Row{
+		rowOf(RuleStockBootstrap, "empty; no discovery source; a restore or `--enable-auth` is set",
+			"as in the next row, and stock etcd has bootstrapped that cluster with me in its list",
+			"that bootstrap would ignore the setting",
+			all(byHand, customBootstrap, settled, inStockBootstrap), StepRefuse, exit.Unsafe, runs),
 		rowOf(RuleAdded, "empty; no discovery source",
 			"each etcd that lists me has me as never started: for a second, or once where all others have published; etcdinit has not added me",
 			"etcd joins by itself under that ID; nothing is added or promoted",
@@ -56,6 +65,32 @@ func NeverStarted(v *barrier.View) (answer barrier.EtcdAnswer, ok bool) {
 		}
 	}
 	return answer, ok
+}
+
+// inStockBootstrap reports whether this node is an original member of a cluster that stock etcd has
+// created. A member that was added later has no name until it starts. etcd derives the ID of a new
+// cluster from the IDs of its members, while etcdinit derives it from their disks.
+func inStockBootstrap(in *Input) bool {
+	answer, _ := NeverStarted(&in.View)
+	if me, _ := answer.MemberAt(in.View.Plan.Me().PeerURLs); me.Name == "" {
+		return false
+	}
+	return answer.ClusterID == stockClusterID(answer.Members)
+}
+
+// stockClusterID is the ID that etcd gives a new cluster of these members.
+func stockClusterID(members []barrier.Member) string {
+	ids := make([]uint64, len(members))
+	for i, m := range members {
+		ids[i], _ = strconv.ParseUint(m.ID, 16, 64) // the probe has made the text from a number
+	}
+	slices.Sort(ids)
+	var all []byte
+	for _, id := range ids {
+		all = binary.BigEndian.AppendUint64(all, id)
+	}
+	sum := sha1.Sum(all) //nolint:gosec // etcd's own derivation
+	return strconv.FormatUint(binary.BigEndian.Uint64(sum[:8]), 16)
 }
 
 func othersPublished(v *barrier.View) bool {

@@ -33,6 +33,8 @@ type Facts struct {
 	ReplaceAfter time.Duration
 	Pod          bool // this is a Kubernetes container
 	Dry          bool // the run answers no peer and writes nothing
+	HasRestore   bool // a new cluster would start from a snapshot
+	EnableAuth   bool // a new cluster would get authentication
 	Commands     fixcmd.Commands
 
 	// FromInitialCluster means that there is no discovery source, so the members are those of initial-cluster.

@@ -137,6 +137,11 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 		s.Kind, s.Self = seed.Valid, nil
 	case decision.RuleRemovedDisk:
 		s.Kind, s.Removed = seed.Valid, []types.ID{s.MemberID}
+	case decision.RuleStockBootstrap:
+		founded := f.etcd("a", "b", "c")
+		founded.Members[0].Started = false
+		f.HasRestore = true
+		f.sees(probes{"b": founded})
 	case decision.RuleVoterOwed:
 		added := f.etcd("a", "b")
 		added.Members[0].Name, added.Members[0].Started = "", false

@@ -47,6 +47,30 @@ func (f *Facts) voterOwed(out decision.Outcome) *exit.Error {
 	}
 }
 
+// stockBootstrap explains that etcds without etcdinit have started this node's cluster.
+func (f *Facts) stockBootstrap(out decision.Outcome) exit.Message {
+	var flags []string
+	if f.HasRestore {
+		flags = append(flags, "--restore-snapshot")
+	}
+	if f.EnableAuth {
+		flags = append(flags, "--enable-auth")
+	}
+	settings := strings.Join(flags, " and ")
+	answer, _ := decision.NeverStarted(&f.View)
+	return exit.Message{
+		Msg: "stock etcd has bootstrapped this node's cluster without " + settings,
+		Details: []string{
+			f.directory(), exit.Detail("cluster", clusterOf(&answer.ProbeResult, true)), exit.Detail("running on", names(out.Peers)),
+		},
+		Hints: []string{
+			"if that cluster has no data that you need, stop etcd on " + names(out.Peers) +
+				", move its member directory aside, and start every node through etcdinit with " + settings,
+			"to join that cluster as it is, start this node once without " + settings,
+		},
+	}
+}
+
 // joinMessage explains a wait for a running cluster, or a refusal that needs no membership change.
 func (f *Facts) joinMessage(out decision.Outcome) (reason exit.Reason, m exit.Message) {
 	c, me := &f.Join, f.short()
@@ -110,6 +134,8 @@ func (f *Facts) joinMessage(out decision.Outcome) (reason exit.Reason, m exit.Me
 			Msg: `initial-cluster-state is "existing", but no member of the cluster answers`, Details: f.explain(out).Details,
 			Hints: []string{"start the other members", "to bootstrap a new cluster, remove initial-cluster-state"},
 		}
+	case decision.RuleStockBootstrap:
+		return exit.ReasonStockBootstrap, f.stockBootstrap(out)
 	case decision.RuleAddedWait:
 		return exit.ReasonClusterNotReady, exit.Message{
 			Msg: "the running members do not yet agree that " + me + " has never started", Details: []string{exit.Detail("asked", at(out.Peers))},
