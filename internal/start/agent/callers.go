@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/seed"
@@ -22,6 +23,8 @@ const (
 	// listenAloneTime is the same for a list of one, where no other node listens. It also covers the
 	// first retransmission of a connection attempt that was dropped while the host was down.
 	listenAloneTime = time.Second
+	// defaultPeerPort is where etcd listens for peers unless listen-peer-urls is set.
+	defaultPeerPort = 2380
 )
 
 // heardUnlisted reports whether an etcd outside the plan has connected to the peer port and may be of
@@ -36,7 +39,7 @@ func (a *agent) heardUnlisted(ctx context.Context) bool {
 	mayBeStale := a.joins() || a.Discovery.FromInitialCluster()
 	var wait time.Duration
 	switch {
-	case b == nil && !mayBeStale:
+	case b == nil && (!mayBeStale || a.onlyLocal()):
 		return false
 	case b == nil:
 		var err error
@@ -65,6 +68,13 @@ func (a *agent) heardUnlisted(ctx context.Context) bool {
 		}
 	}
 	return false
+}
+
+// onlyLocal reports whether this node has etcd's default peer listener, to which no other host can connect,
+// and does not expect to join a cluster.
+func (a *agent) onlyLocal() bool {
+	custom := func(l etcdconf.Listener) bool { return l.Host != "localhost" || l.Port != defaultPeerPort }
+	return !a.joins() && !slices.ContainsFunc(a.Etcd.PeerListeners(), custom)
 }
 
 // listen gives running etcds time to connect, and reports whether it was not interrupted. It leaves half

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -292,5 +293,26 @@ func TestStockBootstrap(t *testing.T) {
 				t.Errorf("the action is %s", res.Action)
 			}
 		})
+	}
+}
+
+// TestSingleMemberOnLocalhost: a single member listens for running members only if they could connect.
+func TestSingleMemberOnLocalhost(t *testing.T) {
+	t.Parallel()
+	for listener, wantListen := range map[string]bool{
+		"": false, "http://localhost:2380": false, "http://0.0.0.0:2380": true, "http://localhost:2380,http://192.0.2.1:2380": true,
+	} {
+		b := newBare(t)
+		b.flags = append(b.flags, etcdFlag("listen-peer-urls", listener))
+		listened := false
+		res := b.start(t, func(c *Config) {
+			c.bind = func(context.Context, string, string) (net.Listener, error) {
+				listened = true
+				return nil, errors.New("the test opens no port")
+			}
+		}).ok()
+		if res.Action != Seeded || listened != wantListen {
+			t.Errorf("listen-peer-urls %q: %s, listened: %t", listener, res.Action, listened)
+		}
 	}
 }
