@@ -316,3 +316,11 @@ func TestSingleMemberOnLocalhost(t *testing.T) {
 		}
 	}
 }
+
+// TestWaitNamesWithout: the wait for a missing member shows how to bootstrap without it.
+func TestWaitNamesWithout(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	runs := startAll(t, nodes[:2])
+	runs[0].sees("only if there is no data on m3, start all other members with --without m3")
+}

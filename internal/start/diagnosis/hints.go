@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,6 +33,26 @@ func (f *Facts) podHint(peers []barrier.PeerView) string {
 		return "a service mesh's sidecar does not run during init containers: exclude the peer port from the mesh, or run init as a sidecar"
 	}
 	return ""
+}
+
+// offerWithout adds the way to bootstrap without unreachable members, if the hints have room for it. It
+// warns of members with data, because leaving those out would start a second, empty cluster.
+func (f *Facts) offerWithout(hints []string, out decision.Outcome) []string {
+	minority := (len(f.Plan.Members) - 1) / 2
+	missing := slices.DeleteFunc(slices.Clone(out.Peers), func(p barrier.PeerView) bool { return !unreachable(&p) || p.Contacted })
+	if out.Rule != decision.RuleWait || f.Recovery != nil || len(missing) == 0 || len(f.Without) >= minority || len(hints) >= maxHints {
+		return hints
+	}
+	flags := slices.Clone(f.Without)
+	for i := range missing {
+		flags = append(flags, missing[i].Member.Name)
+	}
+	slices.Sort(flags)
+	hint := "to leave out a minority that has no data, start all other members with --without NAME"
+	if len(flags) <= minority {
+		hint = "only if there is no data on " + names(missing) + ", start all other members with --without " + strings.Join(flags, " --without ")
+	}
+	return append(slices.Clone(hints), hint)
 }
 
 // inboundBlocked reports that other nodes answer, but none connects to this one. It returns the zero

@@ -186,7 +186,7 @@ func (f *Facts) waitMessage(out decision.Outcome) exit.Message {
 		return f.restoreNeedsList()
 	}
 	m := f.explain(out)
-	return f.withRestoreHint(exit.Message{Details: m.Details, Note: m.Note, Hints: m.Hints[:min(len(m.Hints), 1)]})
+	return f.withRestoreHint(exit.Message{Details: m.Details, Note: m.Note, Hints: f.offerWithout(m.Hints[:min(len(m.Hints), 1)], out)})
 }
 
 // PeerMessage says on one line what is known about a peer.

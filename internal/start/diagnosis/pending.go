@@ -13,7 +13,9 @@ import (
 
 // disagreement is the refusal when the members have not agreed in time.
 func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
-	m := f.withRestoreHint(f.explain(out))
+	m := f.explain(out)
+	m.Hints = f.offerWithout(m.Hints, out)
+	m = f.withRestoreHint(m)
 	return &exit.Error{Reason: exit.ReasonPeersDisagree, Msg: m.Msg, Details: m.Details, Note: f.Note(), Hints: m.Hints}
 }
 
