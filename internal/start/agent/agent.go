@@ -78,6 +78,7 @@ type agent struct {
 	pause         time.Duration // the length of the last pause between rounds
 	cluster       join.Tracker  // what a running cluster has reported
 	changing      bool          // this run has begun to change that cluster's members
+	graceRuns     bool          // the last wait was for --replace-after, and nothing was changed since
 	addedSince    time.Duration // since when it lists this node as never started, or 0
 	proof         barrier.Proof // for the message about a roster that cannot be completed
 	locked        time.Time     // when this run first found the directory locked by another etcdinit
@@ -232,6 +233,9 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	}
 	if out.Step != decision.StepWait {
 		a.waiting.forget()
+	}
+	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.Writes() {
+		a.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && a.joins())
 	}
 	if startsCluster(out.Step) && a.heardUnlisted(ctx) {
 		return false, nil

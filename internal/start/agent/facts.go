@@ -128,10 +128,17 @@ func (a *agent) interrupted(cause error) error {
 // interruptedIn is interrupted for a signal during a wait. what names the awaited thing, or is "".
 func (a *agent) interruptedIn(cause error, what string) error {
 	_, why := a.waiting.last()
-	return interruption(cause, what, why, a.facts())
+	e := interruption(cause, what, why, a.facts())
+	if a.graceRuns {
+		e.Hints = []string{
+			"--replace-after " + a.ReplaceAfter.String() + " starts again with each process: if a startup probe or a start timeout " +
+				"has sent this signal, raise its limit or shorten --replace-after",
+		}
+	}
+	return e
 }
 
-func interruption(cause error, what, why string, f *diagnosis.Facts) error {
+func interruption(cause error, what, why string, f *diagnosis.Facts) *exit.Error {
 	e := &exit.Error{Status: exit.Of(cause), Reason: exit.ReasonOf(cause), Note: f.Note(), Err: cause}
 	if what != "" {
 		e.Err = fmt.Errorf("%w while waiting for %s", cause, what)

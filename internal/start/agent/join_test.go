@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
@@ -16,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/boottime"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
@@ -215,5 +217,24 @@ func TestEarlierRequestsStillCount(t *testing.T) {
 	}
 	if got := b.Callers(clustertest.LearnerID.String(), f.Listed.ClusterID.String()); len(got) != 1 || got[0].From != "1" {
 		t.Errorf("callers for this member: %+v", got)
+	}
+}
+
+// TestSignalInGracePeriod: a run that is stopped while it waits for --replace-after reports that the time
+// starts again, also if the signal arrives during the next poll. No other wait does.
+func TestSignalInGracePeriod(t *testing.T) {
+	for rule, wantHint := range map[decision.Rule]bool{decision.RuleGracePeriod: true, decision.RuleUnhealthy: false} {
+		a, _, _ := polling(t)
+		a.ReplaceAfter = 5 * time.Minute
+		ctx, stop := context.WithCancel(t.Context())
+		stop()
+		_, inWait := a.act(ctx, decision.Outcome{Step: decision.StepWait, Rule: rule})
+		a.mustPoll(t)
+		for _, err := range []error{inWait, a.stopped(ctx)} {
+			hints := strings.Join(exit.Describe(err).Hints, "")
+			if strings.Contains(hints, "--replace-after 5m0s starts again") != wantHint {
+				t.Errorf("%s: %v, hints %q", rule, err, hints)
+			}
+		}
 	}
 }
