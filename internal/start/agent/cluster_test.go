@@ -266,6 +266,7 @@ func TestStockBootstrap(t *testing.T) {
 		{name: "a restore", setting: restores, refuse: true},
 		{name: "authentication, beside a quorum", setting: auth, quorum: true, refuse: true},
 		{name: "neither", setting: func(*Config) {}},
+		{name: "removed and added again", setting: func(*Config) {}, quorum: true, added: true},
 		{name: "added by hand", setting: restores, quorum: true, added: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -289,8 +290,8 @@ func TestStockBootstrap(t *testing.T) {
 			r := b.start(t, tt.setting)
 			if tt.refuse {
 				r.refused(exit.Unsafe, "stock-bootstrap", "running on: m3")
-			} else if res := r.ok(); res.Action != LeftEmpty {
-				t.Errorf("the action is %s", res.Action)
+			} else if res := r.ok(); res.Action != LeftEmpty || res.Handoff.Bootstraps == tt.added {
+				t.Errorf("the action is %s, and etcd gets the state new: %t", res.Action, res.Handoff.Bootstraps)
 			}
 		})
 	}

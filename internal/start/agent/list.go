@@ -85,3 +85,10 @@ func addedResult(r *Result, view *barrier.View, self *seed.Member) (initialClust
 	r.Message = self.Name + " was added to cluster " + r.ClusterID + " and has never started: etcd joins by itself as " + r.MemberID
 	return strings.Join(entries, ",")
 }
+
+// computesSameIDs reports whether etcd would compute the cluster ID and the member ID of r from its
+// configured list. A member that was removed and added again has another ID.
+func (a *agent) computesSameIDs(r *Result) bool {
+	configured := len(a.plan.Members) == len(a.otherEntries())+1
+	return configured && r.ClusterID == a.plan.ClusterID.String() && r.MemberID == a.plan.MemberID.String()
+}

@@ -99,8 +99,7 @@ func (a *agent) result() (*Result, error) {
 		r.Handoff = a.handoff().For(self)
 		r.Handoff.InitialCluster = initialCluster
 		r.Handoff.Restart = r.Action == Kept
-		sameList := a.rule == decision.RuleAdded && len(a.plan.Members) == len(a.otherEntries())+1 && r.ClusterID == a.plan.ClusterID.String()
-		if sameList && !a.expectsCluster(a.state) {
+		if a.rule == decision.RuleAdded && a.computesSameIDs(r) && !a.expectsCluster(a.state) {
 			// Stock members have computed their cluster from the same list. It cannot be joined before it has a leader.
 			r.Handoff.InitialCluster, r.Handoff.Bootstraps = a.Etcd.InitialCluster, true
 		}
