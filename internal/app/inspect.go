@@ -85,9 +85,11 @@ func (a *app) runVerify(c *cli.Context) error {
 	if err = diagnosis.Sound(state); err != nil {
 		return err
 	}
-	warn := func(m exit.Message) { m.Warn(a.log) }
-	restartcheck.WarnOfExpiry(etcd, warn)
-	if err = restartcheck.CheckEtcd(etcd, c.String("etcd-version"), state, warn); err != nil {
+	findings, err := restartcheck.CheckEtcd(etcd, c.String("etcd-version"), state)
+	for _, m := range append(restartcheck.Expiry(etcd), findings...) {
+		m.Warn(a.log)
+	}
+	if err != nil {
 		return err
 	}
 	switch {

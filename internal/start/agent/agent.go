@@ -59,7 +59,7 @@ type agent struct {
 	reading   time.Duration   // the time that downloads took and --timeout was not yet extended by
 	withheld  atomic.Bool     // a peer was denied an answer, so the barrier must be opened again
 
-	restart restartcheck.Check
+	restart restartState
 	restore restore.State
 	members restoreMembers
 	caller  barrier.EtcdAnswer // an etcd that discovery lacks and that lists this node; the zero value if there is none
@@ -160,11 +160,11 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a := newAgent(cfg)
 	a.warnOfConfig()
 	if a.RestartCheck != decision.CheckOff {
-		restartcheck.WarnOfExpiry(a.Etcd, a.warnOf)
+		a.warnOfAll(restartcheck.Expiry(a.Etcd))
 	}
 	a.unlimited = ctx
 	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
-		a.restart.RoundTime = restartcheck.RoundTime
+		a.restart.roundTime = restartcheck.RoundTime
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -220,18 +220,13 @@ func (a *agent) step(ctx context.Context, out decision.Outcome) (done bool, err 
 
 // act does one step. It reports whether the run is done.
 func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err error) {
-	if out.Rule == decision.RuleRestartAsk {
-		return false, a.checkRestart(ctx, func(ctx context.Context, n *restartcheck.Node) error {
-			return a.restart.AskPeers(ctx, a.unlimited, n)
-		})
-	}
 	if a.dry {
 		return a.dryAct(ctx, out)
 	}
 	if sleep.Expired(ctx) && !a.outlastsTimeout(out.Step) {
 		return true, a.tooLate(ctx, out.Step)
 	}
-	if out.Step != decision.StepWait {
+	if out.Step != decision.StepWait && out.Step != decision.StepAskPeers {
 		a.waiting.forget()
 	}
 	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.Writes() {
@@ -252,14 +247,14 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepOpenBarrier:
 		return false, a.openBarrier(ctx)
 	case decision.StepProbe:
-		return false, a.checkRestart(ctx, a.probeOwn)
+		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
+	case decision.StepAskPeers:
+		return false, a.orInterrupted(ctx, a.askPeers(ctx))
 	case decision.StepAwaitDiscovery:
-		err := a.checkRestart(ctx, a.restart.AwaitDiscovery)
-		a.asked = a.asked && a.restart.Discovered != decision.DiscoveredUnasked
-		return false, err
+		return false, a.orInterrupted(ctx, a.awaitDiscovery(ctx))
 	case decision.StepWait:
 		if out.Rule == decision.RuleRejoinWait {
-			return false, a.checkRestart(ctx, a.restart.AwaitRejoin)
+			return false, a.orInterrupted(ctx, a.awaitRejoin(ctx))
 		}
 		return false, a.wait(ctx, out)
 	case decision.StepStage:
@@ -307,7 +302,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 // restart: its lookups then get no answer, and its waits end at once.
 func (a *agent) outlastsTimeout(step decision.Step) bool {
 	ends := step == decision.StepRefuse || step == decision.StepKeep || step == decision.StepRevoke
-	return ends || (a.restarts() && step != decision.StepSetAside)
+	return ends || step == decision.StepAskPeers || (a.restarts() && step != decision.StepSetAside)
 }
 
 // holdingAnswers runs a step that changes the directory. Peers that ask meanwhile get the
@@ -322,7 +317,8 @@ func (a *agent) holdingAnswers(step func() error) error {
 // input collects what the decision table needs to know.
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
-		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.Cached(), Asked: a.asked, View: a.view, Running: a.cluster.Running,
+		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.cachePause > 0,
+		Asked: a.asked, View: a.view, Running: a.cluster.Running,
 		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
 			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.mustNotBootstrap(), IfRunning: a.IfRunning,
@@ -330,7 +326,7 @@ func (a *agent) input(expired bool) decision.Input {
 		},
 	}
 	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {
-		in.Restart = a.restart.Verdict(a.state)
+		in.Restart = a.peersVerdict()
 	}
 	in.SnapshotFirst = a.snapshotFirst()
 	in.Cluster = a.own.Basis
@@ -379,6 +375,13 @@ func (a *agent) warnOf(m exit.Message) {
 	a.warnings = append(a.warnings, text)
 }
 
+// warnOfAll gives each of the warnings once.
+func (a *agent) warnOfAll(warnings []exit.Message) {
+	for _, m := range warnings {
+		a.warnOf(m)
+	}
+}
+
 // span measures a step: defer a.span("discover")().
 func (a *agent) span(step string) func() {
 	start := time.Now()
@@ -405,9 +408,12 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepOpenBarrier:
 		return false, a.openBarrier(ctx)
 	case decision.StepProbe:
-		return false, a.checkRestart(ctx, a.probeOwn)
+		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
+	case decision.StepAskPeers:
+		return false, a.orInterrupted(ctx, a.askPeers(ctx))
 	case decision.StepWait, decision.StepAwaitDiscovery:
-		a.dryAction, a.dryWait = WouldWait, a.restart.Obstacle()
+		a.dryAction = WouldWait
+		a.dryWait = a.restart.round.obstacle
 		if out.Rule != decision.RuleRejoinWait {
 			a.dryWait = a.facts().Why(out)
 		}

@@ -105,7 +105,7 @@ func (a *agent) find(ctx context.Context) error {
 		return a.findPlan(ctx)
 	}
 	a.plan, a.stored = a.planOf(a.state), true
-	return a.checkRestart(ctx, a.restart.AskDiscovery)
+	return a.orInterrupted(ctx, a.askDiscovery(ctx))
 }
 
 // findPlan finds the peers and makes the plan for this member's directory.

@@ -10,7 +10,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
-	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -46,9 +45,8 @@ func (a *agent) facts() *diagnosis.Facts {
 // refusal is the error for a decision that ends the run. It first looks up what the printed
 // commands need.
 func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
-	err := a.checkRestart(ctx, func(_ context.Context, n *restartcheck.Node) error { return a.restart.Refusal(out.Rule, n) })
-	if err != nil {
-		return err
+	if err := a.peersRefusal(out.Rule); err != nil {
+		return a.orInterrupted(ctx, err)
 	}
 	f := a.facts()
 	if out.Rule == decision.RuleUnlistedCaller {
@@ -102,7 +100,7 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	switch step {
 	case decision.StepFind, decision.StepAwaitDiscovery:
 		what = "ask discovery"
-	case decision.StepOpenBarrier, decision.StepProbe:
+	case decision.StepOpenBarrier, decision.StepProbe, decision.StepAskPeers:
 		what = "ask the other members"
 	case decision.StepStage:
 		what = "read the snapshot"

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -68,7 +69,7 @@ const seedingCheckTime = 500 * time.Millisecond
 // problem with them is a warning.
 func (a *agent) checkSeeding(ctx context.Context) error {
 	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
-	if a.CheckSeeding == nil || !needed && a.seedingErr != nil && a.restart.Verdict(a.state).Rejoin == decision.RejoinNever {
+	if a.CheckSeeding == nil || !needed && a.seedingErr != nil && a.peersVerdict().Rejoin == decision.RejoinNever {
 		return nil
 	}
 	limited, cancel := ctx, func() {}
@@ -126,7 +127,7 @@ func (a *agent) inspectFirst() error {
 		if err == nil || seed.Locked(err) || state.Kind != seed.Valid || state.Pending {
 			return err
 		}
-		a.warnInstead("the leftovers of an earlier run cannot be removed", err)
+		a.warnOf(restartcheck.Failure("the leftovers of an earlier run cannot be removed", err))
 		return nil
 	}
 	a.setState(state)

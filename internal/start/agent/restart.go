@@ -2,9 +2,8 @@ package agent
 
 import (
 	"context"
+	"time"
 
-	"github.com/etcdinit/etcdinit/discovery"
-	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -15,17 +14,48 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// checkRestart runs one step of the restart check.
-func (a *agent) checkRestart(ctx context.Context, step func(context.Context, *restartcheck.Node) error) error {
-	n := &restartcheck.Node{
-		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Mode: a.RestartCheck, IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter,
-		Joins: a.joins(), SeedingErr: a.seedingErr, Dry: a.dry,
-		State: a.state, Disk: a.disk, Dir: a.dirSpec(), Facts: a.facts(), Found: a.found,
-		Finder: a.finder(), Prober: barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}, Ask: a.askOrWarn,
-		Unchanged: a.unchanged, Clock: a.clock, Sleep: a.sleep, Span: a.span, Warn: a.warnOf, WarnInstead: a.warnInstead, Log: a.Log,
+// restartState is what a run has learned about its data. restart_discovery.go and restart_peers.go have
+// the steps that fill it.
+type restartState struct {
+	restartcheck.Evidence
+	// roundTime limits a round of the peers. With 0, they are not asked.
+	roundTime time.Duration
+	round     peerRound
+	// missingUntil is when cached DNS answers that omit this node expire. It is zero before the first wait.
+	missingUntil time.Time
+	// cachePause is the pause before such an answer is fetched again. It is 0 if the answer is final.
+	cachePause time.Duration
+}
+
+// hasMember reports whether the directory has a member that needs no bootstrap or join to start.
+func (a *agent) hasMember() bool { return a.disk == decision.DiskOurs || a.disk == decision.DiskUsed }
+
+// restartNode collects what package restartcheck needs to know.
+func (a *agent) restartNode() restartcheck.Node {
+	return restartcheck.Node{
+		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Mode: a.RestartCheck, Dry: a.dry,
+		FromInitialCluster: a.Discovery.FromInitialCluster(), SelfName: a.Discovery.SelfName,
+		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Joins: a.joins(), SeedingErr: a.seedingErr,
+		State: a.state, Disk: a.disk, Dir: a.dirSpec(),
+		Evidence: a.restart.Evidence, Found: a.found, Facts: a.facts(), Log: a.Log,
 	}
-	err := step(ctx, n)
-	if a.found = n.Found; err != nil && sleep.Canceled(ctx) {
+}
+
+// pauseRestart waits, and then makes discovery and the peers due again. At --timeout the last results stand.
+func (a *agent) pauseRestart(ctx context.Context, d time.Duration, w progress.Wait) error {
+	switch {
+	case a.sleep(ctx, d, w) == nil:
+		a.restart.Discovered = decision.DiscoveredUnasked
+		a.restart.round.stale = true
+	case !sleep.Expired(ctx):
+		return context.Cause(ctx)
+	}
+	return nil
+}
+
+// orInterrupted returns err, as the error of an interrupted run if a signal has arrived.
+func (a *agent) orInterrupted(ctx context.Context, err error) error {
+	if err != nil && sleep.Canceled(ctx) {
 		return a.interrupted(err)
 	}
 	return err
@@ -34,8 +64,7 @@ func (a *agent) checkRestart(ctx context.Context, step func(context.Context, *re
 // checkDisk runs the checks of a restart that need no peer. Damage changes the state of the directory,
 // so that the decision table refuses it. An etcd that does not fit the data is an error.
 func (a *agent) checkDisk() error {
-	hasRun := a.disk == decision.DiskOurs || a.disk == decision.DiskUsed
-	if !hasRun || a.RestartCheck == decision.CheckOff || a.verified == a.state {
+	if !a.hasMember() || a.RestartCheck == decision.CheckOff || a.verified == a.state {
 		return nil
 	}
 	defer a.span("check")()
@@ -44,33 +73,13 @@ func (a *agent) checkDisk() error {
 		return err
 	}
 	a.setState(state)
-	if a.verified = state; state.Kind != seed.Valid {
+	a.verified = state
+	if state.Kind != seed.Valid {
 		return nil
 	}
-	return restartcheck.CheckEtcd(a.Etcd, a.EtcdVersion, state, a.warnOf)
-}
-
-// probeOwn asks which process answers at this member's own URL. Discovery does not list this node, so
-// its disk may be a copy.
-func (a *agent) probeOwn(ctx context.Context, n *restartcheck.Node) (err error) {
-	if a.view, err = a.askOrWarn(ctx, a.plan, a.found.Peers); err == nil {
-		a.asked = true
-		a.restart.NoteUnlisted(ctx, n)
-	}
+	warnings, err := restartcheck.CheckEtcd(a.Etcd, a.EtcdVersion, state)
+	a.warnOfAll(warnings)
 	return err
-}
-
-// askOrWarn is askOnce. In a restart, a failure counts as no answer.
-func (a *agent) askOrWarn(ctx context.Context, plan *seed.Plan, peers []discovery.Peer) (view barrier.View, err error) {
-	err = panics.Catch(func() error {
-		view, err = a.askOnce(ctx, plan, peers)
-		return err
-	})
-	if a.tolerates(err) {
-		a.warnInstead("cannot ask the peers", err)
-		return barrier.View{}, nil
-	}
-	return view, err
 }
 
 // setDataAside moves data aside that can never run again. The loop continues with an empty directory.
@@ -83,7 +92,7 @@ func (a *agent) setDataAside() error {
 	}
 	if err == nil {
 		m := exit.Message{Msg: "member " + member.String() + " was removed, so its data was moved aside and this node joins again"}
-		if a.restart.Verdict(a.state).Verdict == verdict.RolledBack {
+		if a.peersVerdict().Verdict == verdict.RolledBack {
 			m.Msg = "the volume was rolled back, so its seed was moved aside and the disk counts as lost"
 		}
 		for _, path := range aside {
@@ -99,7 +108,8 @@ func (a *agent) setDataAside() error {
 // members, and writes nothing. It returns the warnings. A seed that is not released is no error.
 func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) {
 	a := newAgent(Config{Node: node, dry: true})
-	a.unlimited, a.restart.RoundTime = ctx, barrier.RoundTime
+	a.unlimited = ctx
+	a.restart.roundTime = barrier.RoundTime
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	a.warnOfConfig()

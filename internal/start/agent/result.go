@@ -139,7 +139,7 @@ func (a *agent) outcome() *Result {
 	r.ClusterID, r.MemberID, r.Name, r.Members = s.ClusterID.String(), s.MemberID.String(), s.Self.Name, s.Members
 	r.Learner, r.Joined = s.Self.IsLearner, a.isJoiner()
 	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
-	if a.dryAction == WouldSeed && a.restart.Verdict(s).Rejoin == decision.RejoinNow {
+	if a.dryAction == WouldSeed && a.peersVerdict().Rejoin == decision.RejoinNow {
 		r.Message = "would move the data of " + phrase.Member(s.Self.Name, s.MemberID) + " aside and join again"
 	} else if !a.seeded {
 		r.Message = "already initialised as " + phrase.Member(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID

@@ -432,6 +432,7 @@ func (w *live) round(i int8) (err error) {
 			w.startEtcd(i)
 			return nil
 		case decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepStage, decision.StepRevoke, decision.StepProbe,
+			decision.StepAskPeers,
 			decision.StepAwaitDiscovery:
 			if w.dataLeft() {
 				w.broken("S3: host %d goes on to a birth by %q, while a quorum has its data", i, out.Rule)

@@ -294,7 +294,8 @@ func (w *world) begin(i int8) error {
 		return w.startEtcd(i)
 	case decision.StepRefuse:
 		w.refuse(h)
-	case decision.StepWait, decision.StepFind, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepStage, decision.StepPrepare,
+	case decision.StepWait, decision.StepFind, decision.StepProbe,
+		decision.StepAskPeers, decision.StepAwaitDiscovery, decision.StepStage, decision.StepPrepare,
 		decision.StepCommit, decision.StepSeedAlone, decision.StepRelease, decision.StepRevoke, decision.StepPoll, decision.StepAddLearner,
 		decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d: without asking, %v by %q", i, out.Step, out.Rule)
@@ -525,7 +526,8 @@ func (w *world) decideFor(i int8) error {
 		}
 		h.leaving = true
 	case decision.StepWait:
-	case decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepSeedAlone,
+	case decision.StepFind, decision.StepOpenBarrier, decision.StepProbe,
+		decision.StepAskPeers, decision.StepAwaitDiscovery, decision.StepSeedAlone,
 		decision.StepPoll, decision.StepAddLearner, decision.StepCopy, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d: after a round, %v by %q", i, out.Step, out.Rule)
 	}
@@ -591,7 +593,8 @@ func (w *world) do(i, vol int8) error {
 	case decision.StepRevoke:
 		w.unfree(h, gen)
 		w.refuse(h)
-	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery,
+	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe,
+		decision.StepAskPeers, decision.StepAwaitDiscovery,
 		decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepPoll, decision.StepAddLearner, decision.StepCopy,
 		decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 		return fmt.Errorf("host %d has no act for %v", i, step)
@@ -640,7 +643,8 @@ func (w *world) thaw(i int8) error {
 		return err
 	case decision.StepRevoke:
 		w.unfree(&ghost, z.run.gen)
-	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe, decision.StepAwaitDiscovery, decision.StepStage,
+	case decision.StepWait, decision.StepFind, decision.StepOpenBarrier, decision.StepProbe,
+		decision.StepAskPeers, decision.StepAwaitDiscovery, decision.StepStage,
 		decision.StepSeedAlone, decision.StepKeep, decision.StepRefuse, decision.StepPoll, decision.StepAddLearner, decision.StepCopy,
 		decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp:
 	}

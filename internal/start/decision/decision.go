@@ -81,7 +81,8 @@ const (
 	StepWait           Step = iota // waits a moment and looks again
 	StepFind                       // asks discovery
 	StepOpenBarrier                // starts to answer the peers, and to ask them
-	StepProbe                      // asks the peers once, or this member's own URL
+	StepProbe                      // asks which process answers at this member's own URL
+	StepAskPeers                   // asks the peers once whether etcd may open the data
 	StepAwaitDiscovery             // waits until caches may have newer records
 	StepStage                      // reads the snapshot that the new cluster starts with
 	StepPrepare                    // gives the disk its ID
@@ -101,7 +102,7 @@ const (
 
 func (s Step) String() string {
 	return [...]string{
-		"wait", "find", "open barrier", "probe", "await records", "stage", "prepare", "commit", "seed alone", "release",
+		"wait", "find", "open barrier", "probe", "ask peers", "await records", "stage", "prepare", "commit", "seed alone", "release",
 		"consult", "admit", "feed", "clear", "set aside", "give up", "revoke", "keep", "refuse",
 	}[s]
 }

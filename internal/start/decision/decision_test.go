@@ -256,7 +256,7 @@ func (e *expectation) restart() (Step, exit.Status, Rule) {
 	r := e.in.Restart
 	switch {
 	case r.Due:
-		return StepProbe, 0, RuleRestartAsk
+		return StepAskPeers, 0, RuleRestartAsk
 	case r.Verdict == verdict.Removed && r.Rejoin == RejoinNow:
 		return StepSetAside, 0, RuleRejoin
 	case r.Verdict == verdict.Removed && r.Rejoin == RejoinLater:
@@ -697,7 +697,8 @@ func markdown() string {
 			status = "(continues as joining)"
 		case StepSetAside:
 			status = "(continues as empty)"
-		case StepFind, StepOpenBarrier, StepProbe, StepAwaitDiscovery, StepStage, StepPoll, StepRemoveLearner, StepCopy:
+		case StepFind, StepOpenBarrier, StepProbe,
+			StepAskPeers, StepAwaitDiscovery, StepStage, StepPoll, StepRemoveLearner, StepCopy:
 			status = "(continues)"
 		}
 		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, r.disk, r.peers, r.out, status)

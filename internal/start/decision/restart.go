@@ -45,7 +45,7 @@ func restartRows() []Row {
 	return []Row{
 		rowOf(RuleRestartAsk, "data, also of a removed member that may join again", "not asked yet; `--restart-check=all`",
 			"they are asked once, see [the restart check](restart.md)",
-			all(anyData, func(in *Input) bool { return in.Restart.Due }), StepProbe, 0),
+			all(anyData, func(in *Input) bool { return in.Restart.Due }), StepAskPeers, 0),
 		rowOf(RuleCopyCached, "data", "this member answers at its own URL, for less than the records' TTL", "they are asked again",
 			all(data, found(verdict.Duplicate), cached), StepAwaitDiscovery, 0),
 		rowOf(RuleCopyRuns, "data", "this member answers at its own URL", "a copy of the disk",

@@ -13,30 +13,32 @@ import (
 
 // CheckEtcd refuses an etcd that cannot run on valid data. state comes from seed.Check, and version is
 // "" if it is unknown.
-func CheckEtcd(etcd *etcdconf.Config, version string, state *seed.State, warn func(exit.Message)) error {
+func CheckEtcd(etcd *etcdconf.Config, version string, state *seed.State) (warnings []exit.Message, err error) {
 	if state.DatabaseAhead > 0 {
-		warn(diagnosis.DatabaseAhead(state))
+		warnings = append(warnings, diagnosis.DatabaseAhead(state))
 	}
-	return upgrade.Check(upgrade.Etcd{
+	return warnings, upgrade.Check(upgrade.Etcd{
 		Version: version, NextCompatible: etcd.NextClusterVersionCompatible(), SkipsV2Check: etcd.SkipsV2Check(),
 	}, state)
 }
 
-// warnOfOldPeers warns of each member whose release is too old for an upgrade to this node's etcd.
-func (r run) warnOfOldPeers(peers []verdict.Peer) {
+// oldPeers returns a warning for each member whose release is too old for an upgrade to this node's etcd.
+func (n Node) oldPeers(peers []verdict.Peer) (warnings []exit.Message) {
 	for _, p := range peers {
-		m, ok := upgrade.PatchWarning(r.EtcdVersion, p.Name, p.Answer.Version)
-		if ok && p.Answer.ClusterID == r.State.ClusterID.String() {
-			r.Warn(m)
+		m, ok := upgrade.PatchWarning(n.EtcdVersion, p.Name, p.Answer.Version)
+		if ok && p.Answer.ClusterID == n.State.ClusterID.String() {
+			warnings = append(warnings, m)
 		}
 	}
+	return warnings
 }
 
-// WarnOfExpiry warns of each of this member's certificates that has expired or soon will.
-func WarnOfExpiry(etcd *etcdconf.Config, warn func(exit.Message)) {
+// Expiry returns a warning for each of this member's certificates that has expired or soon will.
+func Expiry(etcd *etcdconf.Config) (warnings []exit.Message) {
 	for _, c := range etcd.Certificates() {
 		if m, ok := c.ExpiryWarning(time.Now()); ok {
-			warn(m)
+			warnings = append(warnings, m)
 		}
 	}
+	return warnings
 }

@@ -8,10 +8,9 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
-	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -22,123 +21,60 @@ import (
 // RoundTime is how long unreachable peers can delay a restart.
 const RoundTime = 350 * time.Millisecond
 
-// peerRound is the result of asking the peers.
-type peerRound struct {
-	of     *seed.State // the state of the directory that the other fields are about
-	stale  bool        // the peers must be asked again
-	result verdict.Result
-	notes  seed.Notes
-
-	removedSince time.Duration // when the removal was first proven, since boot
-	rejoin       decision.Rejoin
-	obstacle     string // why the node does not join again now, although --if-running allows it
+// Round is the result of asking the peers once.
+type Round struct {
+	verdict.Result
+	Warnings []exit.Message
 }
 
-// Verdict is the result of the last round about the given directory, for the decision table.
-func (c *Check) Verdict(state *seed.State) decision.Restart {
-	switch {
-	case c.RoundTime == 0:
-		return decision.Restart{}
-	case c.peers.of != state, c.peers.stale:
-		return decision.Restart{Due: true}
+// AskPeers asks all stored and discovered peers in parallel, until the start is settled or the limit has
+// passed. It fails only if the data directory cannot be read.
+func AskPeers(ctx context.Context, n Node, finder *peerset.Finder, prober barrier.Prober, limit time.Duration) (Round, error) {
+	notes, err := seed.ReadNotes(n.State.DataDir)
+	if err != nil {
+		return Round{}, err
 	}
-	return decision.Restart{Verdict: c.peers.result.Verdict, Rejoin: c.peers.rejoin}
+	disk := n.verdictDisk(notes)
+	peers, warnings := n.askEtcds(ctx, disk, finder, prober, limit)
+	round := Round{Result: verdict.Decide(disk, peers), Warnings: append(warnings, n.oldPeers(peers)...)}
+	if round.Verdict == verdict.Contested {
+		round.Warnings = append(round.Warnings, n.Facts.Contested(round.Result))
+	}
+	return round, nil
 }
 
-// LastVerdict is the result of the last round about the given directory, even if another round is due.
-func (c *Check) LastVerdict(state *seed.State) verdict.Verdict {
-	if c.peers.of != state {
-		return verdict.Start
+// verdictDisk describes the data for package verdict.
+func (n Node) verdictDisk(notes seed.Notes) verdict.Disk {
+	s := n.State
+	d := verdict.Disk{
+		Cluster: s.ClusterID.String(), Member: s.MemberID.String(), PeerURLs: n.storedURLs(),
+		Pristine: s.Pristine, JustRestored: s.JustRestored, Removed: n.Disk == decision.DiskRemoved,
 	}
-	return c.peers.result.Verdict
-}
-
-// Obstacle is why a removed member does not join again now, or "".
-func (c *Check) Obstacle() string { return c.peers.obstacle }
-
-// AskPeers asks the peers once about the data in the directory. --timeout does not cut the round short,
-// because that would turn a slow discovery into an unchecked start. unlimited is ctx without it.
-func (c *Check) AskPeers(ctx, unlimited context.Context, n *Node) error {
-	return run{c, n}.askPeers(ctx, unlimited)
-}
-
-func (r run) askPeers(ctx, unlimited context.Context) error {
-	c := &r.peers
-	if c.of != r.State {
-		*c = peerRound{of: r.State}
-	}
-	if r.Disk == decision.DiskRemoved {
-		r.findRemoved(ctx)
-	}
-	var err error
-	if c.notes, err = seed.ReadNotes(r.State.DataDir); err != nil {
-		return err
-	}
-	disk := r.restartDisk()
-	peers := r.askEtcds(unlimited, disk)
-	r.warnOfOldPeers(peers)
-	result := verdict.Decide(disk, peers)
-	if sleep.Canceled(ctx) {
-		return context.Cause(ctx)
-	}
-	if c.result.Verdict != verdict.Removed || c.result.Proof != verdict.Proven {
-		c.removedSince = r.Clock()
-	}
-	c.result = result
-	c.stale = false
-	c.rejoin, c.obstacle = r.mayRejoin()
-	if c.result.Verdict == verdict.Duplicate {
-		r.cached = r.cachePause(ctx)
-	}
-	if c.result.Verdict == verdict.Contested {
-		r.Warn(r.Facts.Contested(c.result))
-	}
-	if c.obstacle != "" && c.rejoin == decision.RejoinNever && r.Joins {
-		r.Warn(exit.Message{Msg: "this node cannot join again by itself", Details: []string{exit.Detail("reason", c.obstacle)}})
-	}
-	return nil
-}
-
-func (r run) restartDisk() verdict.Disk {
-	s := r.State
-	d := verdict.Disk{Cluster: s.ClusterID.String(), Member: s.MemberID.String(), PeerURLs: r.storedURLs(), Pristine: s.Pristine}
-	d.JustRestored = s.JustRestored
-	d.Removed = r.Disk == decision.DiskRemoved
-	if r.Discovered == decision.DiscoveredSelf {
-		d.PeerURLs = slices.Concat(d.PeerURLs, r.Found.Peer().PeerURLs)
+	if n.Discovered == decision.DiscoveredSelf {
+		d.PeerURLs = slices.Concat(d.PeerURLs, n.Found.Peer().PeerURLs)
 	}
 	if rec := s.Record; rec != nil && rec.Restored != nil && rec.Restored.Rebirth != nil {
 		d.Predecessor = rec.Restored.Rebirth.Of.ClusterID.String()
 	}
-	for _, id := range r.peers.notes.ReplacedBy {
+	for _, id := range notes.ReplacedBy {
 		d.ReplacedBy = append(d.ReplacedBy, id.String())
 	}
 	return d
 }
 
-// storedURLs are the member's peer URLs according to its data. A removed member's data may lack them.
-func (r run) storedURLs() []string {
-	switch s := r.State; {
-	case s.Self != nil:
-		return s.Self.PeerURLs
-	case s.Record != nil:
-		return s.Record.PeerURLs
-	}
-	return nil
-}
-
-// restartPeers merges the stored members with the discovered peers.
-func restartPeers(d verdict.Disk, stored []seed.Member, discovered []discovery.Peer, fromSource bool) (peers []verdict.Peer) {
-	for _, m := range stored {
+// verdictPeers merges the stored members with the discovered peers.
+func (n Node) verdictPeers(d verdict.Disk) (peers []verdict.Peer) {
+	for _, m := range n.State.Members {
 		peers = append(peers, verdict.Peer{Name: m.Name, URLs: m.PeerURLs, Stored: true, Voter: !m.IsLearner})
 	}
-	for _, p := range discovered {
+	for _, p := range n.Seen {
 		i := slices.IndexFunc(peers, func(known verdict.Peer) bool { return hosturl.Share(known.URLs, p.PeerURLs) })
 		if i < 0 {
-			i, peers = len(peers), append(peers, verdict.Peer{Name: p.Name, URLs: p.PeerURLs})
+			i = len(peers)
+			peers = append(peers, verdict.Peer{Name: p.Name, URLs: p.PeerURLs})
 		}
 		peers[i].Discovered = true
-		peers[i].FromSource = fromSource
+		peers[i].FromSource = !n.FromInitialCluster
 	}
 	for i := range peers {
 		peers[i].Own = hosturl.Share(peers[i].URLs, d.PeerURLs)
@@ -158,20 +94,19 @@ func storedHosts(peers []verdict.Peer) (hosts []string) {
 	return hosts
 }
 
-// askEtcds asks all peers in parallel, until the start is settled or the time is over.
-func (r run) askEtcds(ctx context.Context, d verdict.Disk) []verdict.Peer {
-	defer r.Span("peers")()
-	peers := restartPeers(d, r.State.Members, r.lastLookup, !r.Finder.FromInitialCluster())
-	prober := r.Prober
+// askEtcds returns the peers with their answers. A failure counts as no answer, and causes a warning.
+func (n Node) askEtcds(ctx context.Context, d verdict.Disk, finder *peerset.Finder, prober barrier.Prober, limit time.Duration) (
+	peers []verdict.Peer, warnings []exit.Message,
+) {
+	peers = n.verdictPeers(d)
 	if prober.Dial == nil {
-		prober.Dial = r.Finder.DialAsEtcd(r.lastLookup, storedHosts(peers))
+		prober.Dial = finder.DialAsEtcd(n.Seen, storedHosts(peers))
 	}
 	ask, err := prober.Etcds()
 	if err != nil {
-		r.WarnInstead("cannot ask the peers", err)
-		return nil
+		return nil, []exit.Message{Failure("cannot ask the peers", err)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.RoundTime)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	type answer struct {
 		peer int
@@ -192,58 +127,55 @@ func (r run) askEtcds(ctx context.Context, d verdict.Disk) []verdict.Peer {
 	}
 	for range peers {
 		got := <-answers
+		p := &peers[got.peer]
 		if got.err != nil {
-			r.WarnInstead("cannot ask "+peers[got.peer].Name, got.err)
+			warnings = append(warnings, Failure("cannot ask "+p.Name, got.err))
 		}
-		got.IsMember = got.IsMember && !r.isOwnAddr(got.Addr) // verify may be given a backup of the etcd that runs here
-		peers[got.peer].Answer, peers[got.peer].Pending = got.EtcdAnswer, false
+		got.IsMember = got.IsMember && !n.isOwnAddr(finder, got.Addr) // verify may be given a backup of the etcd that runs here
+		p.Answer = got.EtcdAnswer
+		p.Pending = false
 		if verdict.Settled(d, peers) {
 			cancel()
 		}
 	}
-	return peers
+	return peers, warnings
 }
 
 // isOwnAddr reports whether host:port has the address of this host by which discovery has recognised it.
 // An address from --self-ip does not count, because a clone has the same flag.
-func (r run) isOwnAddr(hostPort string) bool {
+func (n Node) isOwnAddr(finder *peerset.Finder, hostPort string) bool {
 	addr, err := netip.ParseAddrPort(hostPort)
-	if err != nil || r.Discovered != decision.DiscoveredSelf || addr.Addr().Unmap() != r.Found.Addr {
+	if err != nil || n.Discovered != decision.DiscoveredSelf || addr.Addr().Unmap() != n.Found.Addr {
 		return false
 	}
-	local, err := r.Finder.Local()
-	return err == nil && slices.Contains(local.Addrs, r.Found.Addr)
+	local, err := finder.Local()
+	return err == nil && slices.Contains(local.Addrs, n.Found.Addr)
 }
 
 // Refusal returns the error for a rule that rests on the peers' answers, or nil for any other rule.
-func (c *Check) Refusal(rule decision.Rule, n *Node) error {
-	f, result := n.Facts, c.peers.result
+// obstacle is from MayRejoin.
+func Refusal(n Node, rule decision.Rule, result verdict.Result, obstacle string) error {
 	switch rule {
 	case decision.RuleCopyRuns:
-		return f.RunsElsewhere(result)
+		return n.Facts.RunsElsewhere(result)
 	case decision.RuleRemovedWhileDown:
-		return f.RemovedByPeers(result)
+		return n.Facts.RemovedByPeers(result)
 	case decision.RuleRejoinWait:
-		return f.RejoinPending(result, c.peers.obstacle, n.Joins)
+		return n.Facts.RejoinPending(result, obstacle, n.Joins)
 	case decision.RuleRolledBack:
-		return f.RolledBack(result)
+		return n.Facts.RolledBack(result)
 	case decision.RuleClusterReplaced:
-		if err := (run{c, n}).noteReplaced(); err != nil {
-			n.Warn(exit.Message{Msg: "cannot record this refusal, so a retry may start the old data", Details: []string{err.Error()}})
-		}
-		return f.ClusterReplaced(result)
+		return n.Facts.ClusterReplaced(result)
 	default:
 		return nil
 	}
 }
 
-func (r run) noteReplaced() error {
-	if r.Dry {
-		return nil
-	}
-	id, err := types.IDFromString(r.peers.result.Cluster())
+// NoteReplaced records in the data directory which cluster has taken this node's place.
+func NoteReplaced(dataDir string, result verdict.Result) error {
+	id, err := types.IDFromString(result.Cluster())
 	if err != nil {
 		return err
 	}
-	return seed.NoteReplaced(r.State.DataDir, id)
+	return seed.NoteReplaced(dataDir, id)
 }

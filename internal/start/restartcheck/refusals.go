@@ -1,12 +1,28 @@
 package restartcheck
 
-import "github.com/etcdinit/etcdinit/internal/report/exit"
+import (
+	"errors"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/panics"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
 
 // MayStop reports whether err may keep a member with data from starting. Any other error must become a
 // warning.
 func MayStop(err error) bool {
 	_, listed := refusals()[exit.ReasonOf(err)]
 	return listed
+}
+
+// Failure is the warning for an error that does not stop a restart. what is the thing that has failed.
+func Failure(what string, err error) exit.Message {
+	m := exit.Message{Msg: what + ", which does not stop a member with data", Details: []string{err.Error()}}
+	if bug, ok := errors.AsType[*panics.Error](err); ok {
+		m.Details = append(m.Details, strings.Split(strings.ReplaceAll(bug.Stack, "\t", "  "), "\n")...)
+		m.Hints = []string{"please report this bug with all of these lines"}
+	}
+	return m
 }
 
 // refusals are the only reasons that may stop a member with data, each with its exit statuses. A test

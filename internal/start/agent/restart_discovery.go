@@ -1,0 +1,206 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// askDiscovery finds out whether the data belongs to this node.
+func (a *agent) askDiscovery(ctx context.Context) error {
+	n := a.restartNode()
+	a.restart.Mismatch = nil
+	a.warnOfAll(restartcheck.CompareToken(n))
+	if n.FromInitialCluster && !n.State.Pending {
+		a.accept(a.compareList(ctx, n))
+		return nil
+	}
+
+	source, err := restartcheck.OpenSource(a.finder())
+	if err != nil && a.hasMember() { // a plugin may be missing
+		a.accept(restartcheck.WithoutAnswer(n, restartcheck.Lookup{Err: err}))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	lookup := a.lookUp(ctx, n, source)
+	if sleep.Canceled(ctx) {
+		return context.Cause(ctx)
+	}
+	finding := a.compare(ctx, n, lookup)
+	if finding.Discovered == decision.DiscoveredOther {
+		return a.awaitCorrection(ctx, n, source, finding)
+	}
+	a.accept(finding)
+	return nil
+}
+
+// awaitCorrection asks discovery again while its answer conflicts with the data. Only a conclusive answer
+// ends the conflict. If the directory changes meanwhile, discovery stays unasked.
+func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source discovery.Provider, finding restartcheck.Finding) error {
+	final := time.Now().Add(max(finding.Conflict.Lasts, peerset.MinRecheck))
+	for finding.Discovered == decision.DiscoveredOther {
+		a.restart.Mismatch = finding.Mismatch
+		a.warnOfAll(finding.Warnings)
+		pause, again := finding.Conflict.Pause(time.Until(final))
+		if !again || ctx.Err() != nil {
+			break
+		}
+		err := a.sleep(ctx, discovery.BeforeDeadline(ctx, pause), finding.Conflict.Wait)
+		if errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if !a.dry && !a.unchanged() { // the right volume may have been mounted
+			return nil
+		}
+
+		lookup := a.lookUp(ctx, n, source)
+		if sleep.Canceled(ctx) {
+			return context.Cause(ctx)
+		}
+		if lookup.Conclusive() {
+			finding = a.compare(ctx, n, lookup)
+		} else if a.dry {
+			break
+		}
+	}
+	a.accept(finding)
+	return nil
+}
+
+// lookUp asks the discovery source once, and remembers the peers for the round that follows.
+func (a *agent) lookUp(ctx context.Context, n restartcheck.Node, source discovery.Provider) restartcheck.Lookup {
+	defer a.span("discover")()
+	lookup := restartcheck.LookUp(ctx, n, a.finder(), source)
+	if len(lookup.Seen) > 0 {
+		a.restart.Seen = lookup.Seen
+	}
+	return lookup
+}
+
+// compare compares an answer of the discovery source with the data, and asks the peers if that needs them.
+func (a *agent) compare(ctx context.Context, n restartcheck.Node, lookup restartcheck.Lookup) restartcheck.Finding {
+	var running []barrier.PeerView
+	if restartcheck.NeedsPeers(n, lookup) {
+		running = a.runningMembers(ctx, n, lookup)
+	}
+	var omitted error
+	if !a.restart.missingUntil.IsZero() {
+		omitted = n.Mismatch
+	}
+	return restartcheck.Compare(n, lookup, running, omitted)
+}
+
+// compareList compares initial-cluster with the data.
+func (a *agent) compareList(ctx context.Context, n restartcheck.Node) restartcheck.Finding {
+	found, err := a.finder().Quick(ctx, nil, false)
+	if err != nil {
+		return restartcheck.Finding{Discovered: decision.DiscoveredNothing}
+	}
+	finding := restartcheck.CompareList(n, found)
+	if finding.Found != nil {
+		a.restart.Seen = found.Peers
+	}
+	return finding
+}
+
+// accept makes a finding the state of the run.
+func (a *agent) accept(f restartcheck.Finding) {
+	a.restart.Discovered = f.Discovered
+	a.restart.Mismatch = f.Mismatch
+	a.restart.WithoutDNS = a.restart.WithoutDNS || f.WithoutDNS
+	a.found = cmp.Or(f.Found, a.found)
+	a.warnOfAll(f.Warnings)
+}
+
+// runningMembers returns the running members that list this member. They are asked at the discovered
+// URLs and, if none answers there, at the stored URLs.
+func (a *agent) runningMembers(ctx context.Context, n restartcheck.Node, lookup restartcheck.Lookup) []barrier.PeerView {
+	for _, plan := range []*seed.Plan{lookup.Plan, a.plan} {
+		view, err := a.askOrWarn(ctx, plan, lookup.Found.Peers)
+		if err != nil {
+			return nil
+		}
+		if running := restartcheck.Running(n, view); len(running) > 0 {
+			return running
+		}
+	}
+	return nil
+}
+
+// askOrWarn is askOnce. In a restart, a failure counts as no answer.
+func (a *agent) askOrWarn(ctx context.Context, plan *seed.Plan, peers []discovery.Peer) (view barrier.View, err error) {
+	err = panics.Catch(func() error {
+		view, err = a.askOnce(ctx, plan, peers)
+		return err
+	})
+	if a.tolerates(err) {
+		a.warnOf(restartcheck.Failure("cannot ask the peers", err))
+		return barrier.View{}, nil
+	}
+	return view, err
+}
+
+// probeOwn asks which process answers at this member's own URL. Discovery does not list this node, so
+// its disk may be a copy.
+func (a *agent) probeOwn(ctx context.Context) error {
+	view, err := a.askOrWarn(ctx, a.plan, a.found.Peers)
+	a.view = view
+	if err != nil {
+		return err
+	}
+	a.asked = true
+	a.restart.cachePause = a.cachePause(ctx)
+	a.warnOf(restartcheck.Disagreement(a.restart.Mismatch))
+	return nil
+}
+
+// awaitDiscovery waits while caches may still have old records, in which another member has this node's
+// name or address.
+func (a *agent) awaitDiscovery(ctx context.Context) error {
+	a.restart.missingUntil = a.cachedUntil()
+	cause := "this member already answers at its own URL, from another machine"
+	if a.restart.Mismatch != nil {
+		cause = a.restart.Mismatch.Error()
+	}
+	err := a.pauseRestart(ctx, a.restart.cachePause, progress.Wait{For: "stale records to expire", Cause: cause})
+	if a.restart.Discovered == decision.DiscoveredUnasked {
+		a.asked = false
+	}
+	return err
+}
+
+// cachedUntil is when the first answer without this node expires. Later answers of a cache have a
+// shorter TTL.
+func (a *agent) cachedUntil() time.Time {
+	return cmp.Or(a.restart.missingUntil, time.Now().Add(discovery.MaxTTL(a.restart.Seen)))
+}
+
+// cachePause is how long to wait before an answer without this node is fetched again. It is 0 if the
+// answer is final, or if there is no time for that.
+func (a *agent) cachePause(ctx context.Context) time.Duration {
+	left := time.Until(a.cachedUntil())
+	if left <= 0 || a.dry {
+		return 0
+	}
+	pause := min(peerset.RecheckAfter(discovery.MaxTTL(a.restart.Seen)), max(left, peerset.MinRecheck))
+	if deadline, limited := ctx.Deadline(); limited { // a last lookup that is cut off would hide what is known now
+		pause = min(pause, time.Until(deadline)-peerset.QuickTime)
+	}
+	return max(pause, 0)
+}

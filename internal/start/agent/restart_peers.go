@@ -1,0 +1,125 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
+	"github.com/etcdinit/etcdinit/internal/start/verdict"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// rejoinPause is the longest time between two checks while a removed member waits to join again.
+const rejoinPause = 2 * time.Second
+
+// peerRound is the result of the last round of the peers.
+type peerRound struct {
+	of     *seed.State // the state of the directory that the other fields are about
+	stale  bool        // the peers must be asked again
+	result verdict.Result
+
+	removedSince time.Duration // when the removal was first proven, since boot
+	rejoin       decision.Rejoin
+	obstacle     string // why the node does not join again now, although --if-running allows it
+}
+
+// peersVerdict is the result of the last round about the present directory, for the decision table.
+func (a *agent) peersVerdict() decision.Restart {
+	round := &a.restart.round
+	switch {
+	case a.restart.roundTime == 0:
+		return decision.Restart{}
+	case round.of != a.state, round.stale:
+		return decision.Restart{Due: true}
+	}
+	return decision.Restart{Verdict: round.result.Verdict, Rejoin: round.rejoin}
+}
+
+// askPeers asks the peers once about the data in the directory. --timeout does not cut the round short,
+// because that would turn a slow discovery into an unchecked start.
+func (a *agent) askPeers(ctx context.Context) error {
+	last := &a.restart.round
+	if last.of != a.state {
+		*last = peerRound{of: a.state}
+	}
+	if a.disk == decision.DiskRemoved {
+		a.findRemoved(ctx)
+	}
+	n := a.restartNode()
+	prober := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}
+	start := time.Now()
+	round, err := restartcheck.AskPeers(a.unlimited, n, a.finder(), prober, a.restart.roundTime)
+	if err != nil {
+		return err
+	}
+	a.endSpan("peers", start)
+	if sleep.Canceled(ctx) {
+		return context.Cause(ctx)
+	}
+
+	if last.result.Verdict != verdict.Removed || last.result.Proof != verdict.Proven {
+		last.removedSince = a.clock()
+	}
+	last.result = round.Result
+	last.stale = false
+	last.rejoin, last.obstacle = restartcheck.MayRejoin(n, round.Result, a.graceLeft())
+	if round.Verdict == verdict.Duplicate {
+		a.restart.cachePause = a.cachePause(ctx)
+	}
+	a.warnOfAll(round.Warnings)
+	if last.obstacle != "" && last.rejoin == decision.RejoinNever && n.Joins {
+		a.warnOf(exit.Message{Msg: "this node cannot join again by itself", Details: []string{exit.Detail("reason", last.obstacle)}})
+	}
+	return nil
+}
+
+// findRemoved asks discovery whether it still lists the member of a removed disk at this node.
+func (a *agent) findRemoved(ctx context.Context) {
+	a.restart.Discovered = decision.DiscoveredNothing
+	source, err := restartcheck.OpenSource(a.finder())
+	if err != nil {
+		return
+	}
+	n := a.restartNode()
+	lookup := a.lookUp(ctx, n, source)
+	a.restart.Discovered = restartcheck.CompareRemoved(n, lookup)
+	if a.restart.Discovered == decision.DiscoveredSelf {
+		a.found = &lookup.Found
+	}
+}
+
+// graceLeft is how long a removed member still waits before it joins again.
+func (a *agent) graceLeft() time.Duration {
+	return a.ReplaceAfter - (a.clock() - a.restart.round.removedSince)
+}
+
+// awaitRejoin waits a moment while this member is reported as removed.
+func (a *agent) awaitRejoin(ctx context.Context) error {
+	round := &a.restart.round
+	pause := rejoinPause
+	if left := a.graceLeft(); left > 0 {
+		pause = min(pause, left)
+	}
+	wait := progress.Wait{For: "this removed member to join again", Cause: round.obstacle}
+	if round.result.Proof == verdict.Unconfirmed {
+		wait.For = "the other members to confirm or deny the removal"
+		a.warnOf(exit.Describe(a.facts().RejoinPending(round.result, round.obstacle, a.joins())))
+	}
+	return a.pauseRestart(ctx, pause, wait)
+}
+
+// peersRefusal returns the error for a rule that rests on the peers' answers, or nil for any other rule.
+func (a *agent) peersRefusal(rule decision.Rule) error {
+	round := &a.restart.round
+	if rule == decision.RuleClusterReplaced && !a.dry {
+		if err := restartcheck.NoteReplaced(a.state.DataDir, round.result); err != nil {
+			a.warnOf(exit.Message{Msg: "cannot record this refusal, so a retry may start the old data", Details: []string{err.Error()}})
+		}
+	}
+	return restartcheck.Refusal(a.restartNode(), rule, round.result, round.obstacle)
+}

@@ -1,0 +1,97 @@
+package restartcheck
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// othersStart is how long the other members may take to answer if all are started at once.
+const othersStart = 10 * time.Second
+
+// Conflict is a conflict between discovery and the data. A DNS update may still resolve it.
+type Conflict struct {
+	// Lasts is how long the conflict may take to end by itself. With 0, it is final.
+	Lasts time.Duration
+	// UntilTimeout means that DNS may be corrected at any time, so only --timeout ends the wait.
+	UntilTimeout bool
+	Wait         progress.Wait
+}
+
+// Pause returns the pause before discovery is asked again, or false if the conflict is final. left is
+// the time until the first conflict of this wait should have ended by itself.
+func (c Conflict) Pause(left time.Duration) (_ time.Duration, again bool) {
+	pause := peerset.RecheckAfter(c.Lasts)
+	switch {
+	case c.UntilTimeout:
+		return pause, true
+	case c.Lasts == 0, left <= 0:
+		return 0, false
+	}
+	return min(pause, max(left, peerset.MinRecheck)), true
+}
+
+// conflict is the Finding for an answer that has another member or another URL at this node.
+func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) Finding {
+	f := Finding{Discovered: decision.DiscoveredOther}
+	if words := n.Facts.WrongScheme(); words != "" {
+		f.Mismatch = diagnosis.SchemeRefusal(words, running)
+		f.Conflict.Wait = progress.Wait{For: "the running cluster", Cause: words}
+		if len(running) == 0 { // the others may be starting, too
+			f.Conflict.Lasts = othersStart
+		}
+		return f
+	}
+
+	f.Mismatch = n.Facts.ForeignData(c, l.Plan, l.Found.Peer(), running)
+	if len(running) == 0 && n.allMoved(l.Plan) {
+		f.Mismatch = n.Facts.AllMoved(c)
+	}
+	cause := "discovery names " + c.Wanted.Name + " for this address, but the data belongs to " + c.StoredSelf.Name
+	if c.Wanted.Name == c.StoredSelf.Name {
+		cause = "discovery has another peer URL for " + c.Wanted.Name + " than the data"
+	}
+	f.Conflict = Conflict{
+		Lasts:        discovery.MaxTTL(l.Found.Peers), // caches may have the old addresses
+		UntilTimeout: !n.Dry && n.dnsMayResolve(c, l.Found),
+		Wait:         progress.Wait{For: "DNS to name this member", Cause: cause},
+	}
+	if f.Conflict.UntilTimeout {
+		exit.Refusal(f.Mismatch).Status = exit.Disagree
+		// Without a --timeout, no error would ever show the fix.
+		f.Warnings = []exit.Message{exit.Describe(f.Mismatch)}
+	}
+	return f
+}
+
+// dnsMayResolve reports whether a correction of DNS can end a conflict. A TTL says nothing about how
+// soon a record is updated.
+func (n Node) dnsMayResolve(c seed.Comparison, found peerset.Set) bool {
+	self := found.Peer()
+	switch sameName := c.Wanted.Name == c.StoredSelf.Name; {
+	case n.State.PackageDefault, diagnosis.AddressOf(c.StoredSelf.PeerURLs, self), sameName && n.State.Pending:
+		return false // the data is at fault
+	case !sameName && n.SelfName != "", n.FromInitialCluster:
+		return false
+	}
+	_, notAnAddress := netip.ParseAddr(self.Host)
+	return self.TTL > 0 || (notAnAddress != nil && found.Addr.IsValid())
+}
+
+// allMoved reports whether discovery has this member under its stored name, and none of the stored URLs.
+func (n Node) allMoved(plan *seed.Plan) bool {
+	kept := slices.ContainsFunc(n.State.Members, func(stored seed.Member) bool {
+		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return hosturl.Share(stored.PeerURLs, m.PeerURLs) })
+	})
+	return !kept && n.Disk == decision.DiskOurs && len(n.State.Members) > 1 && n.State.Self.Name == plan.Self.Name
+}

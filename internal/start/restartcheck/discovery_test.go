@@ -1,0 +1,213 @@
+package restartcheck
+
+import (
+	"cmp"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const ttl = 30 * time.Second
+
+func urls(host string) []string { return []string{"http://" + host + ":2380"} }
+
+// peers makes discovered peers from entries of the form NAME or NAME=HOST. This node is the first.
+func peers(entries ...string) (found peerset.Set) {
+	for _, entry := range entries {
+		name, host, _ := strings.Cut(entry, "=")
+		host = cmp.Or(host, name)
+		found.Peers = append(found.Peers, discovery.Peer{Name: name, Host: host, Port: 2380, PeerURLs: urls(host), TTL: ttl})
+	}
+	return found
+}
+
+// member is a node whose data is that of the first of the given peers.
+func member(t *testing.T, stored peerset.Set) Node {
+	t.Helper()
+	dir := seed.Spec{DataDir: t.TempDir(), Token: "token"}
+	etcd, err := etcdconf.Load("", []etcdconf.Flag{{Name: "data-dir", Value: dir.DataDir}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan, err := seed.New(stored.Spec(dir, etcd))
+	if err != nil {
+		t.Fatal(err)
+	}
+	state := &seed.State{
+		Kind: seed.Valid, DataDir: dir.DataDir, ClusterID: plan.ClusterID, MemberID: plan.MemberID, Self: &plan.Self, Members: plan.Members,
+	}
+	return Node{
+		Etcd: etcd, State: state, Disk: decision.DiskOurs, Dir: dir, Log: zap.NewNop(),
+		Facts: &diagnosis.Facts{Etcd: etcd, State: state, Disk: decision.DiskOurs, Plan: plan},
+	}
+}
+
+// want is the expected Finding. Its texts need only be parts of the actual ones.
+type want struct {
+	discovered decision.Discovered
+	status     exit.Status
+	reason     exit.Reason
+	warning    string
+}
+
+func (w want) check(t *testing.T, f Finding) {
+	t.Helper()
+	if f.Discovered != w.discovered || exit.Of(f.Mismatch) != w.status || exit.ReasonOf(f.Mismatch) != w.reason {
+		t.Errorf("discovered %d with status %d: %v", f.Discovered, exit.Of(f.Mismatch), f.Mismatch)
+	}
+	if f.Discovered == decision.DiscoveredSelf && f.Found == nil {
+		t.Error("the answer is not passed on")
+	}
+	var warnings string
+	for _, m := range f.Warnings {
+		warnings += m.String()
+	}
+	if !strings.Contains(warnings, w.warning) || (w.warning == "" && warnings != "") {
+		t.Errorf("warnings %q, want %q", warnings, w.warning)
+	}
+}
+
+func TestCompare(t *testing.T) {
+	const self, other, nobody, nothing = decision.DiscoveredSelf, decision.DiscoveredOther, decision.DiscoveredNobody, decision.DiscoveredNothing
+	timeout, notSelf := &discovery.Error{Kind: discovery.Retry}, &discovery.Error{Kind: discovery.NotSelf}
+	trio, swapped, moved := peers("m1", "m2", "m3"), peers("m2", "m1", "m3"), peers("m1=new", "m2", "m3")
+	named := peers("m1", "m2", "m3")
+	named.Peers[0].Addrs = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	for _, tt := range []struct {
+		name     string
+		stored   peerset.Set // trio if it is empty
+		change   func(*Node)
+		found    peerset.Set
+		err      error
+		listedAt string // the host at which a running member lists this one
+		omitted  error
+		want     want
+		lasts    time.Duration
+	}{
+		{name: "the same members", found: trio, want: want{discovered: self}},
+		{name: "another name", found: peers("a=m1", "m2", "m3"), want: want{discovered: self, warning: "another name"}},
+		{name: "one more member", found: peers("m1", "m2", "m3", "m4"), want: want{discovered: self, warning: "m4"}},
+		{name: "no answer", err: timeout, want: want{discovered: nothing}},
+		{name: "no plugin", err: &discovery.Error{Kind: discovery.Plugin}, want: want{discovered: nothing, warning: "cannot ask"}},
+		{name: "a bug", err: errors.New("bug"), want: want{discovered: nothing, warning: "cannot ask"}},
+		{name: "an unusable answer", err: &discovery.Error{Kind: discovery.Unusable}, want: want{discovered: nothing, warning: "not agree"}},
+		{name: "without this node", found: trio, err: notSelf, want: want{nobody, exit.NotSelf, "not-self", ""}},
+		{name: "no answer after one without this node", err: timeout, omitted: notSelf, want: want{nobody, exit.NotSelf, "not-self", ""}},
+		{name: "another member", found: swapped, want: want{other, exit.Disagree, "foreign-data", "another member"}, lasts: ttl},
+		{
+			name: "another member, in a dry run", found: swapped, change: func(n *Node) { n.Dry = true },
+			want: want{other, exit.Foreign, "foreign-data", ""}, lasts: ttl,
+		},
+		{
+			name: "another member by --self-name", found: swapped, change: func(n *Node) { n.SelfName = "m2" },
+			want: want{other, exit.Foreign, "foreign-data", ""}, lasts: ttl,
+		},
+		{name: "a new URL that the cluster has", found: moved, listedAt: "new", want: want{discovered: self}},
+		{
+			name: "a new URL that the cluster lacks", found: moved, listedAt: "m1",
+			want: want{other, exit.Disagree, "foreign-data", "member update"}, lasts: ttl,
+		},
+		{
+			name: "new URLs for all", found: peers("m1=a", "m2=b", "m3=c"),
+			want: want{other, exit.Disagree, "foreign-data", "URLs of all members"}, lasts: ttl,
+		},
+		{
+			name: "its address is stored", stored: peers("m1=192.0.2.1", "m2", "m3"), found: named,
+			want: want{discovered: self, warning: "stored peer URL differs"},
+		},
+		{
+			name: "its address is stored under another name", stored: peers("a=192.0.2.1", "m2", "m3"), found: named,
+			want: want{other, exit.Foreign, "address-stored", ""}, lasts: ttl,
+		},
+		{
+			name: "peer TLS was switched on, and nobody runs", found: moved, change: func(n *Node) { n.Etcd.PeerTLS.AutoTLS = true },
+			want: want{other, exit.Disagree, "peer-scheme", ""}, lasts: othersStart,
+		},
+		{
+			name: "peer TLS was switched on here only", found: moved, listedAt: "m1", change: func(n *Node) { n.Etcd.PeerTLS.AutoTLS = true },
+			want: want{other, exit.Config, "peer-scheme", ""},
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if len(tt.stored.Peers) == 0 {
+				tt.stored = trio
+			}
+			n := member(t, tt.stored)
+			if tt.change != nil {
+				tt.change(&n)
+			}
+			l := Lookup{Found: tt.found, Err: tt.err}
+			if l.Err == nil {
+				l.Plan, l.PlanErr = seed.New(l.Found.Spec(n.Dir, n.Etcd))
+			}
+			var view barrier.View
+			if tt.listedAt != "" {
+				entry := barrier.Member{ID: n.State.MemberID.String(), PeerURLs: urls(tt.listedAt)}
+				answer := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: n.State.ClusterID.String(), Members: []barrier.Member{entry}}
+				view.Peers = []barrier.PeerView{{Last: answer}}
+			}
+			f := Compare(n, l, Running(n, view), tt.omitted)
+			tt.want.check(t, f)
+			if f.Conflict.Lasts != tt.lasts {
+				t.Errorf("the conflict lasts %s", f.Conflict.Lasts)
+			}
+			if statuses := refusals()[tt.want.reason]; f.Discovered == other && !slices.Contains(statuses, tt.want.status) {
+				t.Errorf("the list of refusals has the statuses %v", statuses)
+			}
+		})
+	}
+}
+
+func TestCompareList(t *testing.T) {
+	stale := want{discovered: decision.DiscoveredNothing, warning: "another name"}
+	for _, tt := range []struct {
+		name       string
+		list       peerset.Set
+		advertised []string
+		want       want
+	}{
+		{"the stored entry", peers("m1", "m2"), nil, want{discovered: decision.DiscoveredSelf}},
+		{"the stored URL is not listed", peers("m4", "m2"), nil, want{discovered: decision.DiscoveredNothing}},
+		{"the stored name", peers("m1=m0", "m2=m1"), nil, stale},
+		{"the stored URL is advertised", peers("m0", "m2=m1"), urls("m1"), stale},
+		{"another member", peers("m2", "m1"), urls("m2"), want{decision.DiscoveredOther, exit.Foreign, "foreign-data", ""}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			n := member(t, peers("m1", "m2", "m3"))
+			n.Etcd.AdvertisePeerURLs = tt.advertised
+			tt.want.check(t, CompareList(n, tt.list))
+		})
+	}
+}
+
+func TestPause(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		conflict    Conflict
+		left, pause time.Duration // a pause of 0 means that the conflict is final
+	}{
+		{"no TTL", Conflict{}, time.Second, 0},
+		{"within the TTL", Conflict{Lasts: 3 * time.Second}, time.Minute, 3 * time.Second},
+		{"near the end of the TTL", Conflict{Lasts: 3 * time.Second}, time.Second, time.Second},
+		{"after the TTL", Conflict{Lasts: 3 * time.Second}, -time.Second, 0},
+		{"DNS may be corrected", Conflict{Lasts: 3 * time.Second, UntilTimeout: true}, -time.Second, 3 * time.Second},
+	} {
+		if pause, again := tt.conflict.Pause(tt.left); pause != tt.pause || again != (tt.pause > 0) {
+			t.Errorf("%s: %s, %t", tt.name, pause, again)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package restartcheck
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/verdict"
+)
+
+// TestMayRejoin breaks one precondition at a time.
+func TestMayRejoin(t *testing.T) {
+	type input struct {
+		Node
+		verdict.Result
+		graceLeft time.Duration
+	}
+	const never, later, now = decision.RejoinNever, decision.RejoinLater, decision.RejoinNow
+	for _, tt := range []struct {
+		name     string
+		change   func(*input)
+		want     decision.Rejoin
+		obstacle string
+	}{
+		{"all are met", func(*input) {}, now, ""},
+		{"not removed", func(in *input) { in.Verdict = verdict.Replaced }, never, ""},
+		{"--if-running=refuse", func(in *input) { in.Joins = false }, never, ""},
+		{"a minority reports it", func(in *input) { in.Proof = verdict.Unconfirmed }, later, "no majority"},
+		{"the only other voter reports it", func(in *input) { in.Proof = verdict.Unprovable }, never, "--force-new-cluster"},
+		{"discovery does not answer", func(in *input) { in.Discovered = decision.DiscoveredNothing }, later, "no complete answer"},
+		{"discovery lacks this node", func(in *input) { in.Discovered = decision.DiscoveredNobody }, never, "does not list"},
+		{"discovery lacks the witnesses", func(in *input) { in.Witnesses = []verdict.Peer{{}} }, later, "no discovered member"},
+		{"no password", func(in *input) { in.SeedingErr = errors.New("no password") }, later, "no password"},
+		{"no room", func(in *input) { in.State.DBSize = 1 << 60 }, never, "space"},
+		{"no quorum", func(in *input) { in.Quorum = false }, later, "no quorum"},
+		{"within the grace period", func(in *input) { in.graceLeft = time.Second }, later, "--replace-after"},
+		{"rolled back, with join", func(in *input) { in.Verdict = verdict.RolledBack }, never, ""},
+		{"rolled back, with replace", func(in *input) {
+			in.Verdict = verdict.RolledBack
+			in.IfRunning = decision.Replace
+		}, now, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			in := input{
+				Node:   member(t, peers("m1", "m2", "m3")),
+				Result: verdict.Result{Verdict: verdict.Removed, Proof: verdict.Proven, Quorum: true, Witnesses: []verdict.Peer{{Discovered: true}}},
+			}
+			in.Joins = true
+			in.IfRunning = decision.Join
+			in.Discovered = decision.DiscoveredSelf
+			tt.change(&in)
+			got, obstacle := MayRejoin(in.Node, in.Result, in.graceLeft)
+			if got != tt.want || !strings.Contains(obstacle, tt.obstacle) || (tt.obstacle == "" && obstacle != "") {
+				t.Errorf("got %d, %q", got, obstacle)
+			}
+		})
+	}
+}
