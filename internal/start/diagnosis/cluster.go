@@ -5,12 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
-	"github.com/etcdinit/etcdinit/internal/start/decision"
-	"github.com/etcdinit/etcdinit/seed"
 )
 
 // The messages of this file are for an empty node without a discovery source that has not found its
@@ -36,9 +33,9 @@ func (f *Facts) unrelated() exit.Message {
 	m.Hints = []string{"if this node is a member of a cluster that is down, start the other members"}
 	if clusters := f.clusters(); len(clusters) == 1 {
 		m.Hints = append(m.Hints, "only if this node is meant to join cluster "+clusters[0].ClusterID+
-			", set initial-cluster to "+f.completeList(clusters[0].Members)+" and "+f.startWithFlag("join"))
+			", set initial-cluster to "+f.completeList(clusters[0].Members)+" and "+f.startWith("join"))
 	} else {
-		m.Hints = append(m.Hints, "to add this node, list its cluster's members in initial-cluster and "+f.startWithFlag("join"))
+		m.Hints = append(m.Hints, "to add this node, list its cluster's members in initial-cluster and "+f.startWith("join"))
 	}
 	return m
 }
@@ -102,7 +99,7 @@ func (f *Facts) noPeerURL() exit.Message {
 		Note:    secondCluster,
 		Hints: []string{
 			mountHint,
-			"if the data is lost, set initial-advertise-peer-urls to " + url + " and " + f.startWithFlag("replace"),
+			"if the data is lost, set initial-advertise-peer-urls to " + url + " and " + f.startWith("replace"),
 			"if that cluster was given up, stop its members first",
 		},
 	}
@@ -117,11 +114,7 @@ func (f *Facts) interruptedAlone() bool {
 func (f *Facts) interruptedJoin() exit.Message {
 	complete := "list all members of its cluster in initial-cluster"
 	if old := f.SetAside; old != nil {
-		members := make([]barrier.Member, len(old.Members))
-		for i, m := range old.Members {
-			members[i] = barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs}
-		}
-		complete = "set initial-cluster to the members of its cluster, which were last " + f.completeList(members)
+		complete = "set initial-cluster to the members of its cluster, which were last " + f.completeList(storedMembers(old))
 	}
 	return exit.Message{
 		Msg:     "this node has begun to join a cluster, but initial-cluster lists no other member",
@@ -163,68 +156,3 @@ func (f *Facts) clusterDetails() (details []string) {
 	return details
 }
 
-// ownMembers are the members of this node's running cluster, or nil if that was not found.
-func (f *Facts) ownMembers() []barrier.Member {
-	if clusters := f.clusters(); f.Own.Basis.Found() && len(clusters) > 0 {
-		return clusters[0].Members
-	}
-	return nil
-}
-
-// completeList is the value of initial-cluster with this node and the given members. etcd needs a
-// different name for each, so the ID stands in for a name that is missing or repeated.
-func (f *Facts) completeList(members []barrier.Member) string {
-	self := f.Plan.Self
-	urls := map[string][]string{self.Name: self.PeerURLs}
-	for _, m := range members {
-		if hosturl.Share(m.PeerURLs, self.PeerURLs) {
-			continue
-		}
-		if _, taken := urls[m.Name]; taken || m.Name == "" || strings.ContainsAny(m.Name, "=, ") {
-			m.Name = m.ID
-		}
-		urls[m.Name] = m.PeerURLs
-	}
-	var entries []string
-	for name := range urls {
-		for _, u := range urls[name] {
-			entries = append(entries, name+"="+u)
-		}
-	}
-	slices.Sort(entries)
-	return strings.Join(entries, ",")
-}
-
-// compareList counts the other entries of initial-cluster, the other members of this node's running
-// cluster, and those that are both. All are 0 if that cluster was not found.
-func (f *Facts) compareList() (entries, members, both int) {
-	running := f.ownMembers()
-	if len(running) == 0 {
-		return 0, 0, 0
-	}
-	configured, _ := f.Etcd.EffectiveMembers() // a list that cannot be parsed has no entries
-	others := slices.DeleteFunc(configured, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, f.Plan.Self.PeerURLs) })
-	for _, m := range running {
-		if hosturl.Share(m.PeerURLs, f.Plan.Self.PeerURLs) {
-			continue
-		}
-		members++
-		if slices.ContainsFunc(others, func(entry seed.Member) bool { return hosturl.Share(entry.PeerURLs, m.PeerURLs) }) {
-			both++
-		}
-	}
-	return len(others), members, both
-}
-
-// listDiffers reports whether initial-cluster has other members than this node's running cluster.
-func (f *Facts) listDiffers() bool {
-	entries, members, both := f.compareList()
-	return both < max(entries, members)
-}
-
-// listIsStale reports whether initial-cluster may not lead to this node's cluster once that no longer
-// lists this node.
-func (f *Facts) listIsStale() bool {
-	entries, _, both := f.compareList()
-	return f.listDiffers() && 2*both <= entries && f.Own.Basis != decision.ByMajority
-}

@@ -29,9 +29,9 @@ func (f *Facts) adviseJoin(e *exit.Error, lead string, peers []barrier.PeerView,
 	case len(start) > 0:
 		e.Hints = append(e.Hints, lead+", run:")
 	case len(first) > 0:
-		e.Hints = append(e.Hints, lead+", run this and then "+f.startWith("join")+":")
+		e.Hints = append(e.Hints, lead+", run this and then "+f.startToJoin(peers)+":")
 	default:
-		e.Hints = append(e.Hints, lead+", "+f.startWith("join"))
+		e.Hints = append(e.Hints, lead+", "+f.startToJoin(peers))
 	}
 }
 
@@ -42,24 +42,24 @@ func (f *Facts) listsOnlyItself() bool {
 	return f.FromInitialCluster && len(members) == 1
 }
 
-// startWith tells the operator to change --if-running where no command can do that.
-func (f *Facts) startWith(policy string) string {
-	text := f.startWithFlag(policy)
-	if policy != "join" || (!f.listsOnlyItself() && !f.listIsStale()) {
-		return text
+// startToJoin tells the operator which settings let this node join, where no command can change them.
+func (f *Facts) startToJoin(peers []barrier.PeerView) string {
+	members := f.membersToJoin(peers)
+	if !f.listsOnlyItself() && !f.listIsStale(members) {
+		return f.startWith("join")
 	}
 	list := "list all members in initial-cluster"
-	if members := f.ownMembers(); len(members) > 0 {
+	if len(members) > 0 {
 		list = "set initial-cluster to " + f.completeList(members)
 	}
 	if f.listsOnlyItself() {
 		list += ", set initial-cluster-state to existing,"
 	}
-	return list + " and " + text
+	return list + " and " + f.startWith("join")
 }
 
-// startWithFlag is the part of startWith that names the flag.
-func (f *Facts) startWithFlag(policy string) string {
+// startWith tells the operator to change --if-running where no command can do that.
+func (f *Facts) startWith(policy string) string {
 	text := "start with --if-running=" + policy + " (ETCDINIT_IF_RUNNING=" + policy + ")"
 	if !f.Commands.Exec {
 		text += ", followed by etcdinit promote"
@@ -138,8 +138,8 @@ func (f *Facts) addition(peers []barrier.PeerView) []string {
 	if old && f.EtcdVersion == "" {
 		c = c.WithVersion()
 	}
-	if f.listDiffers() {
-		if start, ok := c.Join.WithList(f.Etcd.InitialCluster, f.completeList(f.ownMembers())); ok || f.listIsStale() {
+	if members := f.membersToJoin(peers); f.listDiffers(members) {
+		if start, ok := c.Join.WithList(f.Etcd.InitialCluster, f.completeList(members)); ok || f.listIsStale(members) {
 			return c.Enter(start)
 		}
 	}
