@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,63 +39,93 @@ func (cfg membersConfig) briefly() time.Duration {
 	return min(etcdclient.CallTime, cfg.timeout/2)
 }
 
+// membersConfig reads the settings of a command that needs a client connection and nothing else.
 func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
 	cfg := membersConfig{timeout: c.Duration("timeout")}
-	cfg.target = locate.Target{
-		Endpoints: endpoints(c), Log: a.log,
-		Inherited: len(endpoints(c)) > 0 && !a.onCommandLine("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == "",
+	if cfg.timeout < 0 {
+		return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 means no limit", cfg.timeout))
 	}
-	if len(endpoints(c)) == 0 || c.String("discovery") != "" || (c.Int("size") != 0 && a.onMember(c)) {
-		node, err := a.nodeConfig(c)
+	given := len(endpoints(c)) > 0
+	inherited := given && !a.onCommandLine("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == ""
+	etcd, err := a.clientConfig(c, given && !inherited)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.target = locate.Target{Endpoints: endpoints(c), Inherited: inherited, Log: a.log}
+	cfg.commands = fixcmd.Commands{Etcd: etcd, Pod: a.pod()}
+	// Without any setting, etcd's defaults describe this node. A discovery source or endpoints alone
+	// may name a cluster that the etcd on this host does not belong to.
+	hasSource := c.String("discovery") != "" || etcd.DiscoverySRV != ""
+	if describesMember(etcd) || (!given && !hasSource) {
+		cfg.target.Node = etcd
+	}
+	if hasSource && (!given || c.String("discovery") != "" || (c.Int("size") != 0 && describesMember(etcd))) {
+		cfg.target.Finder, err = a.clusterDiscovery(c, etcd)
 		if err != nil {
 			return cfg, err
 		}
-		cfg.commands = node.Commands
-		cfg.target.Node = node.Etcd
-		switch {
-		case node.Discovery.FromInitialCluster():
-		case a.onHost && node.Discovery.Size == 0 && strings.HasPrefix(node.Discovery.Source, "srv:"):
-			a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
-		default:
-			cfg.target.Finder = &peerset.Finder{Options: node.Discovery, Etcd: node.Etcd, Log: a.log, OnWait: a.progress.Show}
-		}
-	} else {
-		if cfg.timeout < 0 {
-			return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 = no limit", cfg.timeout))
-		}
-		etcd, err := a.clientConfig(c)
-		if err != nil {
-			return cfg, err
-		}
-		cfg.commands = fixcmd.Commands{Etcd: etcd, Pod: a.pod()}
-		if a.onMember(c) {
-			cfg.target.Node = etcd
-		}
 	}
-	var err error
-	cfg.commands.Access, err = a.access(c.Context, c, cfg.commands.Etcd)
+	cfg.commands.Access, err = a.access(c.Context, c, etcd)
 	if err != nil {
 		return cfg, usage(err)
 	}
 	return cfg, nil
 }
 
-// onMember reports whether a member's configuration or data directory is given.
-func (a *app) onMember(c *cli.Context) bool {
-	return cmp.Or(c.String("config-file"), c.String("data-dir"), a.lookupEnv("ETCD_CONFIG_FILE"), a.lookupEnv("ETCD_DATA_DIR")) != ""
+// describesMember reports whether a configuration is about an etcd on this host.
+func describesMember(etcd *etcdconf.Config) bool {
+	return etcd.File != "" || etcd.DataDir != "" || len(etcd.ListenClientURLs) > 0 || len(etcd.AdvertiseClients) > 0
 }
 
-// clientConfig reads etcd's configuration on a host that need not be a member. Its DataDir is ""
-// if none is given.
-func (a *app) clientConfig(c *cli.Context) (*etcdconf.Config, error) {
-	if a.onMember(c) {
-		return a.etcdConfig(c, nil)
+// clientConfig reads etcd's configuration on a host that need not be a member. A mistake in etcd's
+// settings is only a warning. So is a file that cannot be read, if it is optional. DataDir is "" if
+// neither a name nor a data directory is given.
+func (a *app) clientConfig(c *cli.Context, optional bool) (*etcdconf.Config, error) {
+	// A misspelt variable of this program may be the endpoints or the key for encryption.
+	for _, objection := range a.checkVariables(c) {
+		if strings.Contains(exit.Describe(objection.Err).Msg, variablePrefix) {
+			return nil, objection.Err
+		}
 	}
-	etcd, err := a.etcdConfig(c, []string{"etcd", "--data-dir=unused"}) // etcdconf requires one
-	if err == nil {
-		etcd.DataDir, a.dataDir = "", ""
+	etcd, err := a.readEtcd(c, nil)
+	if err != nil && optional {
+		m := exit.Describe(err)
+		m.Note = "Only the given endpoints and credentials are used."
+		m.Warn(a.log)
+		return &etcdconf.Config{}, nil
 	}
-	return etcd, err
+	if err != nil {
+		return nil, &exit.Error{Status: exit.Of(err), Err: err, Hints: []string{"to do without etcd's configuration, set --endpoints"}}
+	}
+	if etcd.Nameless() {
+		etcd.AcceptNameless()
+		etcd.DataDir = ""
+		a.dataDir = ""
+	}
+	// An objection that would stop etcd says little here: a client is often given only a part of the settings.
+	for i := range etcd.Objections {
+		etcd.Objections[i].Severity = min(etcd.Objections[i].Severity, etcdconf.Misleading)
+	}
+	a.warnOfObjections(etcd)
+	return etcd, nil
+}
+
+// clusterDiscovery returns the finder for a discovery source. It is nil if a member's SRV records cannot
+// be used, because the cluster is then found through that member.
+func (a *app) clusterDiscovery(c *cli.Context, etcd *etcdconf.Config) (*peerset.Finder, error) {
+	node, err := a.readNode(c, etcd, nil)
+	if err != nil {
+		return nil, err
+	}
+	switch err := checkSize(node); {
+	case err == nil:
+		return &peerset.Finder{Options: node.Discovery, Etcd: etcd, Log: a.log, OnWait: a.progress.Show}, nil
+	case describesMember(etcd) || len(endpoints(c)) > 0:
+		a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
+		return nil, nil
+	default:
+		return nil, &exit.Error{Status: exit.Config, Err: err, Hints: []string{"to skip discovery, set --endpoints"}}
+	}
 }
 
 // discoverCluster asks discovery once. It leaves half of the timeout for the cluster.
@@ -108,14 +137,19 @@ func (a *app) discoverCluster(ctx context.Context, cfg membersConfig) locate.Clu
 	return cfg.target.Discover(ctx)
 }
 
-// clusterSearch returns a function that asks discovery, for a command that can do without it. Only a
-// wrong setting of discovery is an error. Another failure is a warning, which is logged once.
+// clusterSearch returns a function that asks discovery. On a member, only a wrong setting of discovery
+// is an error. Another failure is a warning there, which is logged once.
 func (a *app) clusterSearch(cfg membersConfig) func(context.Context) (locate.Cluster, error) {
 	warned := false
 	return func(ctx context.Context) (locate.Cluster, error) {
 		at := a.discoverCluster(ctx, cfg)
 		if exit.Of(at.DiscoveryErr) == exit.Config {
 			return at, at.DiscoveryErr
+		}
+		if at.DiscoveryErr != nil && len(at.Endpoints) == 0 && cfg.target.Node == nil {
+			return at, &exit.Error{
+				Status: exit.Of(at.DiscoveryErr), Err: at.DiscoveryErr, Hints: []string{"to skip discovery, give only --endpoints"},
+			}
 		}
 		if at.DiscoveryErr != nil && len(at.Endpoints) == 0 && !warned && !sleep.Over(ctx) {
 			warned = true

@@ -158,3 +158,37 @@ func TestSeparateClusterAtAMembersAddress(t *testing.T) {
 	runWith(t, "", nil, exit.Unusable, found, "members", "--endpoints="+ours[0].endpoint()+","+ours[1].endpoint()+","+lost.endpoint())
 	runWith(t, "", nil, exit.Disagree, "answers there", append([]string{"defrag", "--compact", "--dry-run"}, flags...)...)
 }
+
+// TestCommandsNeedOnlyAConnection gives configurations with which no member could start.
+func TestCommandsNeedOnlyAConnection(t *testing.T) {
+	members, _ := startCluster(t, 1, func(*embed.Config) {})
+	m, dir := members[0], t.TempDir()
+	listeners := "listen-client-urls: " + m.endpoint() + "\nlisten-peer-urls: " + m.peerURL() + "\n"
+	writeFiles(t, dir, map[string]string{
+		"password":       "secret\n",
+		"nameless.yaml":  listeners,
+		"misspelt.yaml":  listeners + "name: m0\ndata-dri: /data\nsnapshot-cuont: 5\n",
+		"list.yaml":      listeners + "data-dir: /missing\ninitial-cluster: m0,m1=\ninitial-cluster-state: old\n",
+		"peer-tls.yaml":  listeners + "peer-transport-security:\n  cert-file: /missing.crt\n",
+		"no-size.yaml":   listeners + "discovery-srv: example.invalid\n",
+		"not-a-map.yaml": "ETCD_NAME=m0\n",
+	})
+	config := func(name string) string { return "--config-file=" + filepath.Join(dir, name+".yaml") }
+	commands := [][]string{{"members"}, {"defrag"}, {"snapshot", "save", t.TempDir()}, {"auth", "enable"}}
+	for _, command := range commands {
+		if command[0] == "auth" {
+			command = append(command, "--password-file="+filepath.Join(dir, "password"))
+		}
+		for _, name := range []string{"nameless", "misspelt", "list", "peer-tls", "no-size"} {
+			runWith(t, "", []string{"ETCD_NAME=other"}, exit.Done, "", append(command, config(name))...)
+		}
+		for _, name := range []string{"missing", "not-a-map"} {
+			runWith(t, "", nil, exit.Config, "set --endpoints", append(command, config(name))...)
+			runWith(t, "", nil, exit.Done, "Only the given endpoints", append(command, config(name), "--endpoints="+m.endpoint())...)
+		}
+		runWith(t, "", []string{"ETCDINIT_ENDPOINT=" + m.endpoint()}, exit.Config, "did you mean ETCDINIT_ENDPOINTS",
+			append(command, config("nameless"))...)
+	}
+	m.stop()
+	runWith(t, "", nil, exit.Disagree, "set --endpoints", "members", config("nameless"), "--timeout=500ms")
+}

@@ -5,6 +5,7 @@ package locate
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +21,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// Target is what a command has been told about its cluster. It has Endpoints, Node or both.
+// Target is what a command has been told about its cluster.
 type Target struct {
 	Endpoints []string
 	// Inherited means that Endpoints come from ETCDCTL_ENDPOINTS. A shell may still have that variable
@@ -58,7 +59,11 @@ func (at Cluster) Open(ctx context.Context, endpoints []string) (*etcdclient.Cli
 // limited to the likeliest of them, so that it can be reported.
 func (at Cluster) Find(ctx context.Context) (Cluster, error) {
 	node := newNode(at.target.Node)
-	if len(at.Endpoints) == 0 {
+	switch {
+	case len(at.Endpoints) > 0:
+	case node.etcd == nil:
+		return at, &etcdclient.Error{Reason: etcdclient.Unreachable, What: "reach the cluster", Err: errors.New("no client URL is known")}
+	default:
 		return at.findFromNode(ctx, node)
 	}
 	// This node's own etcd is not waited for, unless it must tell which cluster is this node's.
