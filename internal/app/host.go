@@ -113,10 +113,14 @@ func (a *app) applicable(c *cli.Context, command string, variables map[string]st
 	if login := []string{"user", "password", "password-file"}; slices.ContainsFunc(login, given) || command == "rescue" {
 		unused = append(unused, login...)
 	}
-	for _, group := range [][]string{{"cert", "key"}, {"cacert"}, {"endpoints"}} {
+	for _, group := range [][]string{{"cert", "key"}, {"cacert"}} {
 		if slices.ContainsFunc(group, given) {
 			unused = append(unused, group...)
 		}
+	}
+	// The endpoints of a rescue must lead to another node, and those in the file often name this one.
+	if len(endpoints(c)) > 0 || command == "rescue" {
+		unused = append(unused, "endpoints")
 	}
 	used := maps.Clone(variables)
 	for _, name := range unused {
