@@ -287,6 +287,11 @@ func (a *app) readSettings(c *cli.Context, name string) error {
 			return err
 		}
 	}
+	if a.ConfigDir != "" && strings.HasPrefix(name, "snapshot ") {
+		if err := a.readHostSnapshotSettings(c, name); err != nil {
+			return err
+		}
+	}
 	if name != "completion" && name != "version" {
 		a.warnOfUnknownVariables(c)
 	}

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -13,11 +14,11 @@ import (
 func recipientFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "age-recipient", EnvVars: []string{"ETCDINIT_AGE_RECIPIENT"}, Category: groupSave,
+			Name: "age-recipient", EnvVars: []string{recipientVariable}, Category: groupSave,
 			Usage: "encrypt the snapshot for this public `KEY` of age; repeat the flag, or separate keys with commas",
 		},
 		&cli.StringFlag{
-			Name: "age-recipients-file", EnvVars: []string{"ETCDINIT_AGE_RECIPIENTS_FILE"}, Category: groupSave,
+			Name: "age-recipients-file", EnvVars: []string{recipientsFileVariable}, Category: groupSave,
 			Usage: "encrypt the snapshot for each public key in `FILE`",
 		},
 	}
@@ -25,7 +26,7 @@ func recipientFlags() []cli.Flag {
 
 func identityFlag(category string) cli.Flag {
 	return &cli.StringFlag{
-		Name: "age-identity-file", EnvVars: []string{"ETCDINIT_AGE_IDENTITY_FILE"}, Category: category,
+		Name: "age-identity-file", EnvVars: []string{identityVariable}, Category: category,
 		Usage: "decrypt snapshots with the private keys of age in `FILE`; snapshot save checks its recipients against them",
 	}
 }
@@ -34,19 +35,40 @@ func identity(c *cli.Context) *encryption.Identity {
 	return encryption.IdentityIn(c.String("age-identity-file"))
 }
 
-// recipients returns nil if the snapshot is not to be encrypted. A flag with an empty value is an
-// error, so that an unset shell variable cannot turn encryption off.
-func (a *app) recipients(c *cli.Context, id *encryption.Identity) (encryption.Recipients, error) {
-	keys, path := c.StringSlice("age-recipient"), c.String("age-recipients-file")
-	if strings.Join(keys, "")+path == "" && !a.onCommandLine("age-recipient") && !a.onCommandLine("age-recipients-file") {
-		if id != nil {
+// hasRecipients reports whether the snapshot is to be encrypted. A flag with an empty value counts, and
+// is an error later, so that an unset shell variable cannot turn encryption off.
+func (a *app) hasRecipients(c *cli.Context) bool {
+	given := strings.Join(c.StringSlice("age-recipient"), "") + c.String("age-recipients-file")
+	return strings.TrimSpace(given) != "" || a.onCommandLine("age-recipient") || a.onCommandLine("age-recipients-file")
+}
+
+// warnOfNoEncryption warns if a setting suggests that a plain snapshot is a mistake.
+func (a *app) warnOfNoEncryption(id *encryption.Identity) {
+	for _, variable := range []string{recipientVariable, recipientsFileVariable} {
+		if slices.ContainsFunc(a.Environ, func(kv string) bool { return strings.HasPrefix(kv, variable+"=") }) {
 			exit.Message{
-				Msg:   "the snapshot is not encrypted, because --age-identity-file only decrypts",
-				Hints: []string{"set --age-recipient (ETCDINIT_AGE_RECIPIENT) to the public key"},
+				Msg:   "the snapshot is not encrypted, because " + variable + " is set but empty",
+				Hints: []string{"give it a value, or remove it if snapshots are meant to be plain"},
 			}.Warn(a.log)
+			return
 		}
+	}
+	if id != nil {
+		exit.Message{
+			Msg:   "the snapshot is not encrypted, because --age-identity-file only decrypts",
+			Hints: []string{"set --age-recipient (ETCDINIT_AGE_RECIPIENT) to the public key"},
+		}.Warn(a.log)
+	}
+}
+
+// recipients returns nil if the snapshot is not to be encrypted.
+func (a *app) recipients(c *cli.Context, id *encryption.Identity) (encryption.Recipients, error) {
+	if !a.hasRecipients(c) {
+		a.warnOfNoEncryption(id)
 		return nil, nil
 	}
+	keys := c.StringSlice("age-recipient")
+	path := c.String("age-recipients-file")
 	ctx, cancel := sleep.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	recipients, err := encryption.ReadRecipients(ctx, keys, path)

@@ -138,8 +138,15 @@ func (a *app) applicable(c *cli.Context, command string, variables map[string]st
 
 // adopt adds the variables to those of this run, and sets the flags that they stand for.
 func (a *app) adopt(c *cli.Context, variables map[string]string, path string) error {
-	a.hostVariables = variables
-	a.Environ = slices.DeleteFunc(slices.Clone(a.Environ), func(kv string) bool { return variables[strings.TrimSuffix(kv, "=")] != "" })
+	if a.hostVariables == nil {
+		a.hostVariables = make(map[string]string)
+	}
+	maps.Copy(a.hostVariables, variables)
+	a.Environ = slices.DeleteFunc(slices.Clone(a.Environ), func(kv string) bool {
+		name, _, _ := strings.Cut(kv, "=")
+		_, replaced := variables[name]
+		return replaced
+	})
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		a.Environ = append(a.Environ, name+"="+variables[name])
 		if a.Setenv != nil {

@@ -95,6 +95,7 @@ func Save(ctx context.Context, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.warnOfPlain(result)
 	found, pruneErr := r.askAndPrune(ctx, result)
 	if r.unchecked != nil && found.restorable != No {
 		found.restorable, found.problem = No, notChecked(r.unchecked)

@@ -1,0 +1,106 @@
+package app
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+	"go.etcd.io/etcd/server/v3/embed"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore/s3test"
+)
+
+func newKey(t *testing.T) *age.X25519Identity {
+	t.Helper()
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+// TestSaveOnAHostThatEncrypts names the cluster in each way that turns the host's files off.
+func TestSaveOnAHostThatEncrypts(t *testing.T) {
+	members, _ := startCluster(t, 1, func(*embed.Config) {})
+	endpoint, key := members[0].endpoint(), newKey(t)
+	dir, location, elsewhere := t.TempDir(), t.TempDir(), t.TempDir()
+	link := filepath.Join(dir, "link")
+	if err := os.Symlink(location, link); err != nil {
+		t.Fatal(err)
+	}
+	writeFiles(t, dir, map[string]string{
+		"etcd.yaml": "listen-client-urls: " + endpoint + "\n",
+		"key.txt":   key.String(),
+		"etcdinit.env": "SNAPSHOT_LOCATION=" + location + "\nETCDINIT_AGE_RECIPIENT=" + key.Recipient().String() +
+			"\nETCDINIT_AGE_IDENTITY_FILE=" + filepath.Join(dir, "key.txt") + "\n",
+	})
+	const encrypted, plain = ".db.age (", ".db ("
+	save := func(want string, environ []string, args ...string) string {
+		t.Helper()
+		return runWith(t, dir, environ, exit.Done, want, append([]string{"snapshot", "save"}, args...)...)
+	}
+	given := "--endpoints=" + endpoint
+	save(encrypted, nil, location, given)
+	save(encrypted, nil, link+"/", "--config-file="+filepath.Join(dir, "etcd.yaml"))
+	save(encrypted, []string{"ETCDCTL_ENDPOINTS=" + endpoint}, "file://"+location)
+	save(encrypted, []string{"ETCDINIT_AGE_RECIPIENT="}, location, given)
+	save(encrypted, []string{"ETCDINIT_AGE_RECIPIENT=\n"})
+	runWith(t, dir, nil, exit.Done, "digest", "snapshot", "status", location)
+
+	callers := "--age-recipient=" + newKey(t).Recipient().String()
+	save(encrypted, nil, location, given, callers)
+	runWith(t, dir, nil, exit.Unusable, "key", "snapshot", "status", location)
+
+	if out := save(plain, nil, elsewhere, given); strings.Contains(out, "warn") {
+		t.Errorf("a location that never had an encrypted snapshot:\n%s", out)
+	}
+	save("is set but empty", []string{"ETCDINIT_AGE_RECIPIENT=\n"}, elsewhere, given)
+	save(encrypted, nil, elsewhere, given, callers)
+	save("although the previous one in this location is", nil, elsewhere, given)
+
+	writeFiles(t, dir, map[string]string{"etcdinit.env": "SNAPSHOT_LOCATION=" + location + "\nETCDINIT_AGE_RECIPIENT=\n"})
+	save("is set but empty", nil)
+}
+
+// TestPackagedLocationIsTheHosts stops each save at its retention flag, so that nothing is written there.
+func TestPackagedLocationIsTheHosts(t *testing.T) {
+	unit, err := os.ReadFile("../../deploy/systemd/snapshot/etcdinit-snapshot.service")
+	if err != nil || !strings.Contains(string(unit), "\nEnvironment="+locationVariable+"="+packagedLocation+"\n") {
+		t.Errorf("the unit does not save to %s: %v", packagedLocation, err)
+	}
+	args := []string{"snapshot", "save", packagedLocation, "--keep=0", "--endpoints=" + freeURL(t)[0].String()}
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string]string{"etcdinit.env": "ETCDINIT_AGE_RECIPIENT=" + newKey(t).Recipient().String() + "\n"})
+	runWith(t, dir, nil, exit.Config, recipientVariable, args...)
+
+	unreadable := t.TempDir()
+	if err := os.Mkdir(filepath.Join(unreadable, hostEnvFile), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	runWith(t, unreadable, nil, exit.Config, "the snapshot is not encrypted", args...)
+}
+
+func TestHostsBucketGetsItsSettings(t *testing.T) {
+	server, other := s3test.Start(t), s3test.Start(t)
+	server.Put(t, "etcd/old/in-the-hosts-bucket", []byte("data"))
+	file := "SNAPSHOT_LOCATION=s3://" + s3test.Bucket + "/etcd\n"
+	for name, value := range server.Env() {
+		file += name + "=" + value + "\n"
+	}
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string]string{"etcdinit.env": file + "AWS_SESSION_TOKEN=of-the-host\n"})
+	list := []string{"snapshot", "list", "s3://" + s3test.Bucket + "/etcd/old"}
+	runWith(t, dir, []string{"AWS_ENDPOINT_URL=" + server.URL}, exit.Done, "in-the-hosts-bucket", list...)
+
+	var environ []string
+	for name, value := range other.Env() {
+		environ = append(environ, name+"="+value)
+	}
+	writeFiles(t, dir, map[string]string{"etcdinit.env": file + "AWS_ENDPOINT_URL_S3=" + server.URL + "\n"})
+	if out := runWith(t, dir, environ, exit.Done, "no snapshots", list...); strings.Contains(out, "host's settings") {
+		t.Errorf("another server got the host's settings:\n%s", out)
+	}
+}
