@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
@@ -52,4 +53,18 @@ func TestCommandsWithAStaleList(t *testing.T) {
 			wantAll(t, "the other cluster's history", stranger.Etcdctl("--user=root:secret", "get", "key", "--rev=2"), "old")
 		})
 	}
+}
+
+// TestAuthBootstrapWithListenSelf has an etcd that does not listen on loopback.
+func TestAuthBootstrapWithListenSelf(t *testing.T) {
+	t.Parallel()
+	c := lab.NewCluster(t, lab.Shape{Family: "4", ByAddress: true})
+	hosts := c.Nodes("m", 1, 1)
+	h := hosts[0]
+	h.Write("password", "secret\n")
+	h.Write("etcd.yaml", strings.Replace(c.Config(), "discovery-srv: example.org\n", "", 1))
+	h.MustRun(etcdinit, c.InitArgs(hosts, "30s", "--listen-self", "--enable-auth")...)
+	h.Etcd("3.6", "--config-file", "run.yaml")
+	bootstrap := h.Start(etcdinit, "auth", "bootstrap", "--config-file=etcd.yaml", "--password-file=password")
+	bootstrap.WaitLog("authentication is on now", 30*time.Second)
 }

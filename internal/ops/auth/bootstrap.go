@@ -27,7 +27,14 @@ func Bootstrap(ctx context.Context, dataDir string, o Options, password func() (
 	if o.Password, err = password(); err != nil {
 		return result, err
 	}
-	if result, err = Enable(ctx, o); err != nil && !errors.Is(err, etcdclient.ErrWrongPassword) {
+	result, err = Enable(ctx, o)
+	if errors.Is(err, etcdclient.ErrWrongPassword) {
+		exit.Message{
+			Msg:   "somebody else has turned authentication on, and root has another password",
+			Note:  "Backups and replacements that log in with the configured password will fail.",
+			Hints: []string{"configure root's current password, or change it with etcdctl user passwd root"},
+		}.Warn(o.Log)
+	} else if err != nil {
 		return result, err
 	}
 	return result, seed.NoteAuthEnabled(dataDir)
