@@ -232,7 +232,9 @@ func (f compatFixture) run(t *testing.T, env []string, line string) compatRun {
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), *compatBinary, strings.Fields(line)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = f.root, &stdout, &stderr
-	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"), "ETCDINIT_LOG_FORMAT=json"}, env...)
+	cmd.Env = append([]string{
+		"PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"), "ETCDINIT_LOG_FORMAT=json", "ETCDINIT_RESTORE_SNAPSHOT=",
+	}, env...)
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		t.Error(err)
 	}

@@ -26,7 +26,7 @@ etcdinit() {
 
 for arch in "$here" arm64 s390x; do
 	[ -e "$work/etcdinit-$arch" ] || CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -trimpath -o "$work/etcdinit-$arch" ./cmd/etcdinit
-	etcdinit "$arch" init --data-dir "$work/$arch" --self-ip 192.0.2.2 --bootstrap-quorum none --initial-cluster-token qemu \
+	etcdinit "$arch" init --restore-snapshot= --data-dir "$work/$arch" --self-ip 192.0.2.2 --bootstrap-quorum none --initial-cluster-token qemu \
 		--listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379 \
 		--discovery 'static:?peer=a=http://192.0.2.1:2380&peer=b=http://192.0.2.2:2380&peer=c=http://192.0.2.3:2380' \
 		>"$work/$arch.log" 2>&1 || { cat "$work/$arch.log" >&2; fail "init on $arch exits with an error"; }
