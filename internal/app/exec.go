@@ -64,12 +64,11 @@ func (a *app) runExec(c *cli.Context) error {
 		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
 	}
 	etcd, err := a.readEtcd(c, command)
+	if err == nil && a.startsProxy(c, etcd, path) {
+		return a.execProxy(c, path, command)
+	}
 	if err == nil && startsUnchecked(c, etcd) {
-		exit.Message{
-			Msg:  "etcd starts unchecked, because etcdinit cannot manage a member with " + etcd.Unmanaged(),
-			Note: "There is no check for a lost disk or for damaged or foreign data, no replacement and no restore.",
-		}.Warn(a.log)
-		return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
+		return a.execUnchecked(c, etcd, path, command)
 	}
 	a.openOutputs(c, command)
 	if err != nil {
@@ -119,18 +118,6 @@ func (a *app) runExec(c *cli.Context) error {
 // hasSource reports whether a discovery source is set.
 func hasSource(c *cli.Context, etcd *etcdconf.Config) bool {
 	return c.String("discovery") != "" || etcd.DiscoverySRV != ""
-}
-
-// startsUnchecked reports whether etcd gets its command line as it is, because the member cannot be
-// managed.
-func startsUnchecked(c *cli.Context, etcd *etcdconf.Config) bool {
-	return etcd.Unmanaged() != "" && !hasSource(c, etcd) && !hasEtcdFlags(c)
-}
-
-// hasEtcdFlags reports whether settings of etcd are given before "--". etcd gets those only by a handoff.
-func hasEtcdFlags(c *cli.Context) bool {
-	file, flags, _ := etcdSettings(c, nil)
-	return file != "" || len(flags) > 0
 }
 
 // misplaced returns the first flag of this program among etcd's arguments, or "". It skips

@@ -65,6 +65,12 @@ func StartsNoMember(args []string) bool {
 	})
 }
 
+// V2Proxy reports whether the configuration turns on the v2 proxy of etcd 3.4 and 3.5.
+func (c *Config) V2Proxy() bool {
+	mode := c.settings["proxy"].value
+	return mode == "on" || mode == "readonly"
+}
+
 // Unmanaged names a setting with which etcdinit cannot prepare the member, or returns "".
 func (c *Config) Unmanaged() string {
 	given := func(flag string) bool { return c.settings[flag].value != "" }

@@ -1,0 +1,153 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// markInterval is how often an unchecked start looks for the file of --require-mark.
+const markInterval = 250 * time.Millisecond
+
+// startsProxy reports whether etcd will run as a v2 proxy. Only 3.4 and 3.5 have one, and a directory
+// with a member's data always starts that member.
+func (a *app) startsProxy(c *cli.Context, etcd *etcdconf.Config, path string) bool {
+	if hasEntry(etcd.DataDir, "member") || (!etcd.V2Proxy() && !hasEntry(etcd.DataDir, "proxy")) {
+		return false
+	}
+	version := c.String("etcd-version")
+	if version == "" {
+		version = a.etcdVersion(c.Context, path)
+	}
+	minor, _ := etcdconf.Minor(version)
+	return minor <= 5
+}
+
+// execProxy replaces this process by a v2 proxy.
+func (a *app) execProxy(c *cli.Context, path string, command []string) error {
+	if hasEtcdFlags(c) {
+		return usageWithHints("a v2 proxy does not get the settings of etcd that are before --", "write them after --")
+	}
+	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
+}
+
+// startsUnchecked reports whether etcd gets its command line as it is, because the member cannot be
+// managed.
+func startsUnchecked(c *cli.Context, etcd *etcdconf.Config) bool {
+	return etcd.Unmanaged() != "" && !hasSource(c, etcd) && !hasEtcdFlags(c)
+}
+
+// hasEtcdFlags reports whether settings of etcd are given before "--". etcd gets those only by a handoff.
+func hasEtcdFlags(c *cli.Context) bool {
+	file, flags, _ := etcdSettings(c, nil)
+	return file != "" || len(flags) > 0
+}
+
+// execUnchecked replaces this process by an etcd that cannot be managed.
+func (a *app) execUnchecked(c *cli.Context, etcd *etcdconf.Config, path string, command []string) error {
+	if err := a.checkEmptyUnchecked(c, etcd); err != nil {
+		a.openOutputs(c, command)
+		return err
+	}
+	a.progress.Clear()
+	exit.Message{
+		Msg:     "etcd starts unchecked, because etcdinit cannot manage a member with " + etcd.Unmanaged(),
+		Details: []string{exit.Detail("ignored", strings.Join(droppedFlags(c), ", "))},
+		Note:    "There is no check for a lost disk or for damaged or foreign data, no replacement and no restore.",
+	}.Warn(a.log)
+	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
+}
+
+// droppedFlags returns the flags of this program that are set, and that an unchecked start ignores.
+func droppedFlags(c *cli.Context) []string {
+	var dropped []string
+	for _, f := range slices.Concat(discoveryFlags(), seedFlags()) {
+		name := f.Names()[0]
+		used := name == "require-mark" || name == "timeout" || name == "etcd-version"
+		if value := fmt.Sprint(c.Value(name)); c.IsSet(name) && !used && value != "" && value != "false" {
+			dropped = append(dropped, "--"+name)
+		}
+	}
+	return dropped
+}
+
+// checkEmptyUnchecked keeps an unchecked etcd from starting on an empty disk against a setting of
+// this program.
+func (a *app) checkEmptyUnchecked(c *cli.Context, etcd *etcdconf.Config) error {
+	_, mark, err := readVolume(c)
+	if err != nil {
+		return usage(err)
+	}
+	if err := a.awaitMark(c, etcd, mark); err != nil {
+		return err
+	}
+	var setting string
+	switch {
+	case c.String("restore-snapshot") != "":
+		setting = "--restore-snapshot"
+	case c.Bool("enable-auth"):
+		setting = "--enable-auth"
+	case a.missedRestore(c) != nil:
+		setting = restoreVariable + " in " + hostEnvFile
+	}
+	if setting == "" || !isEmpty(etcd) {
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonConfiguration,
+		Msg:     "etcd would start on an empty disk and ignore " + setting,
+		Details: []string{exit.Detail("data directory", etcd.DataDir), "etcdinit cannot manage a member with " + etcd.Unmanaged()},
+		Note:    "Nothing was changed.",
+		Hints: []string{
+			"change etcd's configuration, so that it does not use " + etcd.Unmanaged(),
+			"to start an empty cluster anyway, run with --restore-snapshot= and without --enable-auth",
+		},
+	}
+}
+
+// awaitMark waits while the data directory is empty and its volume lacks the file of --require-mark.
+func (a *app) awaitMark(c *cli.Context, etcd *etcdconf.Config, mark string) error {
+	if mark == "" {
+		return nil
+	}
+	ctx, cancel := sleep.WithTimeout(c.Context, c.Duration("timeout"))
+	defer cancel()
+	dirs := []string{etcd.DataDir, etcd.WALDir}
+	for attempt := 1; ; attempt++ {
+		i := slices.IndexFunc(dirs, func(dir string) bool { return dir != "" && !seed.OnVolume(dir, mark) })
+		if i < 0 || !isEmpty(etcd) {
+			return nil
+		}
+		unmarked := &exit.Error{
+			Status: exit.Unsafe, Reason: exit.ReasonNoMark,
+			Msg:     "the volume of " + dirs[i] + " lacks the file that --require-mark names",
+			Details: []string{exit.Detail("--require-mark", mark)},
+			Note:    "Nothing was changed.",
+			Hints:   []string{"check that the volume is mounted", "if the right volume is mounted and new, create the file on it"},
+		}
+		a.progress.Show(progress.Wait{For: "the volume", Attempt: attempt}.Because(exit.Message{Msg: unmarked.Msg}).Within(ctx, markInterval))
+		if sleep.For(ctx, markInterval) == nil {
+			continue
+		}
+		if sleep.Canceled(ctx) {
+			return context.Cause(ctx)
+		}
+		return unmarked
+	}
+}
+
+// isEmpty reports whether etcd would find no data. A directory that cannot be read is left to etcd.
+func isEmpty(etcd *etcdconf.Config) bool {
+	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
+	return err == nil && state.Kind == seed.Empty
+}
