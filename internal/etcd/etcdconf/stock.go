@@ -41,6 +41,20 @@ func (c *Config) EffectiveSelf() seed.Member {
 	return self
 }
 
+// DefaultClientURLs returns what etcd advertises without advertise-client-urls. It returns nil if etcd
+// does not start without that setting.
+func (c *Config) DefaultClientURLs() []string {
+	if c.File == "" && len(c.ListenClientURLs) > 0 {
+		return nil
+	}
+	if l := c.ClientListeners(); len(l) > 0 && l[0].Host == netip.IPv4Unspecified().String() {
+		if host, err := netutil.GetDefaultHost(); err == nil && host != "" {
+			return []string{"http://" + hosturl.Join(host, l[0].Port)}
+		}
+	}
+	return []string{defaultClientURL}
+}
+
 // CheckStored refuses an initial-cluster, or the cluster of one that its absence implies, that differs
 // from the members in the data.
 func (c *Config) CheckStored(stored []seed.Member) error {

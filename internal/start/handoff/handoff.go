@@ -160,6 +160,9 @@ func (b *Builder) advertised(host string, stored []string) []string {
 	if len(b.Etcd.AdvertiseClients) > 0 {
 		return b.Etcd.AdvertiseClients
 	}
+	if b.Discovery.FromInitialCluster() && len(stored) > 0 && slices.Equal(stored, b.Etcd.DefaultClientURLs()) {
+		return stored // the member has run without etcdinit, which must not change its URLs
+	}
 	if b.Found != nil && b.Found.Self >= 0 && len(b.Found.Peer().ClientURLs) > 0 {
 		return b.Found.Peer().ClientURLs
 	}
