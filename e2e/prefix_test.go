@@ -249,3 +249,18 @@ func TestPrefixRestoresOnLoopback(t *testing.T) {
 	wantAll(t, "the restored key", etcdctl("get", "greeting"), "hello")
 	wantAll(t, "the log", restored.Log(), "backups/")
 }
+
+// TestPrefixSkipsTheFirstCorruptionCheck: as with stock etcd, the initial corruption check runs at a
+// restart, and not at the first start of a cluster.
+func TestPrefixSkipsTheFirstCorruptionCheck(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 1, family: "4"})
+	for _, wantCheck := range []bool{false, true} {
+		etcd := c.hosts[0].Start(etcdinit, "exec", "--", c.Tool("etcd-3.7"), "--feature-gates=InitialCorruptCheck=true")
+		etcd.WaitLog("ready to serve client requests", time.Minute)
+		etcd.Stop()
+		if checked := strings.Contains(etcd.Log(), "starting initial corruption check"); checked != wantCheck {
+			t.Errorf("etcd has checked: %t, want %t", checked, wantCheck)
+		}
+	}
+}

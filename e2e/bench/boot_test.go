@@ -4,6 +4,7 @@ package bench
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -39,6 +40,33 @@ func BenchmarkBoot(b *testing.B) {
 				c.Healthy(c.members...)
 				return took(time.Since(began))
 			}})
+		})
+	}
+}
+
+// BenchmarkBootWithCorruptCheck is BenchmarkBoot with etcd's initial corruption check, as kubespray sets
+// it. etcdinit runs as the prefix of stock etcd's command line.
+func BenchmarkBootWithCorruptCheck(b *testing.B) {
+	bin := build(b)
+	for _, version := range []string{"3.5", "3.6", "3.7"} {
+		check := "--feature-gates=InitialCorruptCheck=true"
+		if version == "3.5" {
+			check = "--experimental-initial-corrupt-check"
+		}
+		b.Run("etcd="+version, func(b *testing.B) {
+			c := newCluster(b, 3, options{version: version, heartbeat: 100})
+			boot := func(prefix ...string) sample {
+				defer c.wipe(c.members...)
+				began := time.Now()
+				for i, h := range c.members {
+					command := slices.Concat(prefix, []string{c.Tool("etcd-" + version), check}, c.StockArgs(h, c.members, "data", "new"))
+					c.etcd[i] = h.Start(command[0], command[1:]...)
+				}
+				c.Healthy(c.members...)
+				return took(time.Since(began))
+			}
+			bin.compare(b, func(etcdinit string) sample { return boot(etcdinit, "exec", "--") },
+				variant{"stock", func() sample { return boot() }})
 		})
 	}
 }

@@ -256,7 +256,6 @@ production_changes() {
 	# etcd has taken the settings that show only in its log.
 	on "$n" systemctl restart etcd
 	on "$n" journalctl -b -u etcd >"$dir/journal"
-	grep -q '"bootstrap-defrag-threshold-bytes":104857600' "$dir/journal" || fail "etcd does not consider a defragmentation at its start"
 	grep -q '"auto-compaction-retention":"1h0m0s"' "$dir/journal" || fail "etcd does not compact"
 	! grep -q 'simple token is not cryptographically signed' "$dir/journal" || fail "etcd does not use JWT"
 	! grep -qFf "$dir/source/root-password" "$dir/journal" || fail "the root password is in the journal"

@@ -82,6 +82,8 @@ type Handoff struct {
 	Restart bool
 	// ListenPeerURLs and ListenClientURLs are set by --listen-self only.
 	ListenPeerURLs, ListenClientURLs []string
+	// Overrides replace other settings of etcd for this start.
+	Overrides []Flag
 }
 
 // Flag is one of etcd's flags on a command line.

@@ -117,7 +117,7 @@ func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
 			out = append(out, args[a.first:a.last]...)
 			continue
 		}
-		if h.Restart || !ours || overrides(a.Name) {
+		if h.Restart || !ours || h.replaces(a.Name) {
 			continue
 		}
 		// Of a repeated flag, etcd takes the last.
@@ -134,8 +134,11 @@ func ExecArgs(h Handoff, args []string, resolved string) ([]string, error) {
 	return append(out, rest...), nil
 }
 
-// overrides reports whether the handoff replaces a flag without an error, as it does in a file.
-func overrides(flag string) bool {
+// replaces reports whether the handoff replaces a flag without an error, as it does in a file.
+func (h Handoff) replaces(flag string) bool {
+	if slices.ContainsFunc(h.Overrides, func(f Flag) bool { return f.Name == flag }) {
+		return true
+	}
 	return slices.Contains([]string{
 		"config-file", "name", "initial-cluster-state", "initial-cluster",
 		"discovery-srv", "discovery-srv-name", "discovery-fallback", "discovery-proxy",
@@ -152,10 +155,10 @@ func sameSetting(f Flag, value string) (bool, error) {
 	if err != nil {
 		return false, invalid("etcd's command line: flag --"+f.Name, err)
 	}
-	if k.kind == boolean && have == "false" {
-		have = ""
-	}
 	want, err := k.canonical(value)
+	if k.kind == boolean {
+		return (have == "true") == (want == "true"), err
+	}
 	return have == want, err
 }
 
@@ -242,7 +245,7 @@ func (h Handoff) flags() []Flag {
 		{"initial-cluster", h.InitialCluster},
 		{"initial-cluster-state", state},
 	}
-	return slices.DeleteFunc(all, func(f Flag) bool { return f.Value == "" })
+	return slices.DeleteFunc(append(all, h.Overrides...), func(f Flag) bool { return f.Value == "" })
 }
 
 // emptied are the settings with which etcd would search for a cluster on its own, or start

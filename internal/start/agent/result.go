@@ -99,6 +99,10 @@ func (a *agent) result() (*Result, error) {
 		r.Handoff = a.handoff().For(self)
 		r.Handoff.InitialCluster = initialCluster
 		r.Handoff.Restart = r.Action == Kept
+		a.handoff().SkipDefragWithoutRoom(&r.Handoff, a.state.DBSize)
+		if a.state.Pristine && !a.isJoiner() {
+			a.handoff().SkipCorruptCheck(&r.Handoff)
+		}
 		if a.rule == decision.RuleAdded && a.computesSameIDs(r) && !a.expectsCluster(a.state) {
 			// Stock members have computed their cluster from the same list. It cannot be joined before it has a leader.
 			r.Handoff.InitialCluster, r.Handoff.Bootstraps = a.Etcd.InitialCluster, true

@@ -92,6 +92,9 @@ func (b *Builder) Verify(self *seed.Member) error {
 func (b *Builder) Write(h etcdconf.Handoff) error {
 	if b.EnvFile != "" {
 		kept := h
+		if b.Exec() { // this run's etcd does not read the file, and a later one must not get the overrides
+			kept.Overrides = nil
+		}
 		if b.Discovery.FromInitialCluster() { // the next run may read this file, and needs the list
 			kept.InitialCluster = cmp.Or(h.InitialCluster, b.Etcd.InitialCluster)
 		}

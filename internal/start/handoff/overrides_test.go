@@ -1,0 +1,74 @@
+//go:build linux || darwin
+
+package handoff
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+func TestSkipDefragWithoutRoom(t *testing.T) {
+	const (
+		key      = "bootstrap-defrag-threshold-megabytes"
+		variable = "ETCD_EXPERIMENTAL_BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES"
+		small    = 1 << 20
+		huge     = 1 << 60 // no volume has room for it
+	)
+	for _, tt := range []struct {
+		name           string
+		line, variable string // with a line, there is a file
+		noOutput       bool
+		dbSize         int64
+		output         string // a line of the written file
+		warning        string
+	}{
+		{name: "room", line: key + ": 1", dbSize: small, output: key + ": 1"},
+		{name: "file", line: key + ": 1", dbSize: huge, output: key + ": 0", warning: "turned off"},
+		{name: "variable", variable: variable + "=100", dbSize: huge, output: variable + "=0", warning: "turned off"},
+		{name: "turned off by the previous run", variable: variable + "=0", dbSize: huge, output: variable + "=0"},
+		{name: "no handoff", line: key + ": 1", noOutput: true, dbSize: huge, warning: "cannot turn"},
+		{name: "alias", line: key + ": &n 1\nmax-wals: *n", dbSize: huge, output: key + ": &n 1", warning: "cannot turn"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dir := t.TempDir()
+			if err := os.MkdirAll(filepath.Join(dir, "member", "snap"), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			out := filepath.Join(dir, "out")
+			options := Options{EnvFile: out}
+			file := ""
+			if tt.line != "" {
+				options = Options{ConfigOut: out}
+				file = filepath.Join(dir, "etcd.yaml")
+				if err := os.WriteFile(file, []byte("data-dir: "+dir+"\n"+tt.line+"\n"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if tt.noOutput {
+				options = Options{}
+			}
+			etcd, err := etcdconf.Load(file, nil, []string{"ETCD_DATA_DIR=" + dir, tt.variable})
+			if err != nil {
+				t.Fatal(err)
+			}
+			warning := ""
+			b := &Builder{Options: options, Etcd: etcd, Warn: func(m exit.Message) { warning += m.String() }}
+			h := etcdconf.Handoff{Restart: true}
+			b.SkipDefragWithoutRoom(&h, tt.dbSize)
+			if err := b.Write(h); err != nil {
+				t.Fatal(err)
+			}
+			if (warning == "") != (tt.warning == "") || !strings.Contains(warning, tt.warning) {
+				t.Errorf("the warning is %q, want %q", warning, tt.warning)
+			}
+			if written, _ := os.ReadFile(out); !tt.noOutput && !strings.Contains(string(written), tt.output+"\n") {
+				t.Errorf("no %q in\n%s", tt.output, written)
+			}
+		})
+	}
+}
