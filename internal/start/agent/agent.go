@@ -2,7 +2,7 @@
 //
 // Init is one loop. It observes the directory, discovery and the peers, lets package decision choose
 // a step, and performs that step. The steps of a new cluster are in bootstrap.go and restore.go, those
-// for a directory with data in restart.go, and those for a running cluster in join.go. The packages
+// for a directory with data in restart*.go, and those for a running cluster in join.go. The packages
 // restore, restartcheck and join gather the evidence for them. Every step that seeds a directory or
 // moves data is in this package.
 package agent
@@ -169,7 +169,10 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	defer func() {
-		err = a.facts().Attach(a.explainFailedWrite(explainDiscovery(a.close(err), a.finder(), a.facts())), a.rule)
+		err = a.close(err)
+		err = explainDiscovery(err, a.finder(), a.facts())
+		err = a.explainFailedWrite(err)
+		err = a.facts().Attach(err, a.rule)
 	}()
 	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
 		if err = a.waitForLock(ctx, err); err != nil {

@@ -37,7 +37,8 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.takeLookup(); err != nil {
 		return err
 	}
-	if a.barrier == nil || a.restart.Discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty() {
+	discoveryDue := a.restart.Discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty()
+	if a.barrier == nil || discoveryDue {
 		return nil
 	}
 	if again, err := a.reloadCA(); again || err != nil {
@@ -69,7 +70,7 @@ const seedingCheckTime = 500 * time.Millisecond
 // problem with them is a warning.
 func (a *agent) checkSeeding(ctx context.Context) error {
 	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
-	if a.CheckSeeding == nil || !needed && a.seedingErr != nil && a.peersVerdict().Rejoin == decision.RejoinNever {
+	if a.CheckSeeding == nil || (!needed && a.seedingErr != nil && a.peersVerdict().Rejoin == decision.RejoinNever) {
 		return nil
 	}
 	limited, cancel := ctx, func() {}
@@ -163,7 +164,8 @@ func (a *agent) inspectDisk() error {
 func (a *agent) reset() error {
 	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
 	a.asked, a.view, a.proof = false, barrier.View{}, barrier.Proof{}
-	a.restart.Discovered, a.restart.WithoutDNS = decision.DiscoveredUnasked, false
+	a.restart.Discovered = decision.DiscoveredUnasked
+	a.restart.WithoutDNS = false
 	a.cluster.Reset()
 	a.began = 0
 	if a.stored || !a.disk.Empty() {
