@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -66,6 +67,10 @@ func (l *listing) bareDB(path string) (bool, error) {
 	if l.metadata || l.pending || l.half || len(l.markers) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored,
 		showsUse) || l.memberForeign || l.linked != "" {
 		return false, nil
+	}
+	// The file is empty if etcd was killed before it had written the first pages.
+	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+		return true, nil
 	}
 	bare, err := membersdb.Bare(path, lockWait)
 	if errors.Is(err, membersdb.ErrLocked) || errors.Is(err, fs.ErrPermission) {

@@ -148,6 +148,10 @@ func TestInspect(t *testing.T) {
 				t.Errorf("%+v", st)
 			}
 		}},
+		{name: "a first start that was killed at once", kind: seed.Empty, make: func(t *testing.T, data, _ string) {
+			t.Helper()
+			write(t, data+"/member/snap/db", "")
+		}},
 		{name: "a first start without space for its log", kind: seed.Empty, make: func(t *testing.T, data, _ string) {
 			t.Helper()
 			bareDB(t, data)
