@@ -258,3 +258,17 @@ tests:
       exp_annotations:
         summary: "never: this member has never reported a snapshot"
         description: "Check that etcdinit-snapshot.service has succeeded, and that node_exporter reads /var/lib/etcdinit/snapshot.prom."
+- name: the forecast of a restart
+  interval: 1m
+  input_series:
+  - {series: 'etcdinit_forecast_risk{instance="a",risk="starts-alone"}', values: 1x5}
+  - {series: 'etcdinit_forecast_risk{instance="a",risk="unjoined-members"}', values: 0x5}
+  - {series: 'etcdinit_forecast_risk{instance="b",risk="starts-alone"}', values: 0x5}
+  alert_rule_test:
+  - alertname: EtcdinitDiskLossRisk
+    eval_time: 2m
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a, risk: starts-alone}
+      exp_annotations:
+        summary: "a: a loss of disks could split the cluster or block its restore (starts-alone)"
+        description: "The warning at etcd's last start has the fix, and so has etcdinit verify. The next restart updates the metric."

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/forecast"
 	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -48,7 +49,7 @@ func (a *app) runInspect(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(a.printState(state), diagnosis.Sound(state))
+	return cmp.Or(a.printState(state, nil), diagnosis.Sound(state))
 }
 
 func (a *app) verifyCommand() *cli.Command {
@@ -59,9 +60,12 @@ func (a *app) verifyCommand() *cli.Command {
 It also asks the other members whether the cluster still lists this one. Without a
 discovery source, it checks only the directory itself.
 
+Given the settings with which the member is started, it also prints what this node
+would do if its disk, or all disks, were lost.
+
    etcdinit verify --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit verify --data-dir /var/lib/etcd --deep`,
-		Flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{
+		Flags: slices.Concat(etcdFlags(), discoveryFlags(), forecastFlags(), []cli.Flag{
 			&cli.BoolFlag{Name: "deep", Usage: "read every WAL record and every database page"},
 			etcdVersionFlag(),
 			outputFlag(),
@@ -92,6 +96,7 @@ func (a *app) runVerify(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	var checked agent.Checked
 	switch {
 	case state.Kind != seed.Valid:
 	case c.String("discovery") == "" && etcd.DiscoverySRV == "":
@@ -100,14 +105,18 @@ func (a *app) runVerify(c *cli.Context) error {
 		var node agent.Node
 		if node, err = a.completeNode(c, etcd); err == nil {
 			node.Commands.Rerun = nil // it is unknown here how the service is started
-			_, err = agent.Check(c.Context, node, state)
+			checked, err = agent.Check(c.Context, node, state)
 		}
 	}
 	if err != nil {
 		return err
 	}
 	a.progress.Clear()
-	if err := a.printState(state); err != nil {
+	outlook, err := a.verifyForecast(c, etcd, state, checked.Found)
+	if err != nil {
+		return err
+	}
+	if err := a.printState(state, outlook); err != nil {
 		return err
 	}
 	if state.Kind == seed.Empty {
@@ -119,10 +128,10 @@ func (a *app) runVerify(c *cli.Context) error {
 	return nil
 }
 
-// printState prints a State for a human or a machine.
-func (a *app) printState(s *seed.State) error {
+// printState prints a State for a human or a machine. outlook may be nil.
+func (a *app) printState(s *seed.State, outlook *forecast.Forecast) error {
 	if a.asJSON {
-		return a.printJSON(s)
+		return a.printJSON(verified{s, outlook})
 	}
 	t := a.table()
 	t.row("data dir", s.DataDir)
@@ -170,6 +179,9 @@ func (a *app) printState(s *seed.State) error {
 		if len(l.paths) > 0 {
 			t.row(l.name, strings.Join(l.paths, " "))
 		}
+	}
+	if outlook != nil {
+		t.row("forecast", outlook.Message)
 	}
 	return t.print()
 }

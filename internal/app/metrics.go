@@ -14,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/forecast"
 )
 
 // metrics is the file that node_exporter's textfile collector reads
@@ -78,6 +79,13 @@ func (m metrics) encode(v versions, o *outcome) []byte {
 			steps = append(steps, sample(sums[step], "step", step))
 		}
 		g.add("step_seconds", "How long each step of the last run took.", steps...)
+		if r.Forecast != nil {
+			var risks []*dto.Metric
+			for _, risk := range forecast.Risks() {
+				risks = append(risks, sample(oneIf(slices.Contains(r.Forecast.Risks, risk)), "risk", string(risk)))
+			}
+			g.add("forecast_risk", "1 if the last restart found settings that would make the loss of a disk worse.", risks...)
+		}
 	}
 	return g.Bytes()
 }

@@ -42,8 +42,8 @@ func (a *app) writeReport(r *agent.Result) error {
 }
 
 // encodeReport fits the report into reportLimit bytes. It drops the timeline, the member list,
-// the warnings, the facts, the details, the commands and the hints, in this order and only if needed.
-// It cuts the message last.
+// the warnings, the forecast, the facts, the details, the commands and the hints, in this order and only
+// if needed. It cuts the message last.
 func encodeReport(o outcome) []byte {
 	var short agent.Result // a copy: the caller's result stays complete
 	if o.Result != nil {
@@ -56,6 +56,7 @@ func encodeReport(o outcome) []byte {
 		func() { short.Spans = nil },
 		func() { short.Members = nil },
 		func() { short.Warnings = nil },
+		func() { short.Forecast = nil },
 		func() { o.Facts = nil },
 		func() {
 			for len(o.Details) > 0 && len(encode(o)) > reportLimit {

@@ -90,6 +90,12 @@ groups:
     annotations:
       summary: "{{ $labels.instance }}: etcdinit exits with {{ $value }} ({{ $labels.reason }})"
       description: "A human must act: journalctl -u etcd -u etcdinit has the commands."
+  - alert: EtcdinitDiskLossRisk
+    expr: etcdinit_forecast_risk == 1
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }}: a loss of disks could split the cluster or block its restore ({{ $labels.risk }})"
+      description: "The warning at etcd's last start has the fix, and so has etcdinit verify. The next restart updates the metric."
   - alert: EtcdinitCertificateExpires
     expr: etcdinit_certificate_expiry_time_seconds - time() < 14 * 24 * 3600
     labels: {severity: warning}

@@ -50,6 +50,9 @@ type agent struct {
 	released bool                       // this run has removed the pending marker
 	seeded   bool                       // this run has written the seed
 
+	// configuredList is etcd's list before the data, a running cluster or a snapshot has changed it.
+	configuredList peerset.List
+
 	found     *peerset.Set    // discovery's last complete answer with this node in it, or nil
 	plan      *seed.Plan      // the seed that an empty directory would get, or that a pending one has
 	stored    bool            // plan comes from the directory, not from discovery
@@ -133,7 +136,7 @@ func newAgent(cfg Config) *agent {
 	return &agent{
 		Config: cfg, unlimited: context.Background(), waiting: last,
 		warned: make(map[string]bool), since: make(map[string]progress.Row), restore: restore.New(cfg.Restore),
-		members: restoreMembers{readsFirst: cfg.readsSnapshotFirst()},
+		members: restoreMembers{readsFirst: cfg.readsSnapshotFirst()}, configuredList: cfg.Discovery.List,
 	}
 }
 

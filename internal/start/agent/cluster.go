@@ -78,7 +78,7 @@ func (a *agent) followCluster(ctx context.Context) error {
 func (a *agent) evidence() *decision.Evidence {
 	e := &decision.Evidence{
 		Self:      barrier.Member{Name: cmp.Or(a.Etcd.Name, a.plan.Self.Name), PeerURLs: a.plan.Self.PeerURLs},
-		NoPeerURL: a.lacksPeerURL(),
+		NoPeerURL: a.lacksPeerURL(a.plan.Self.PeerURLs),
 		Known:     a.own.onDisk, Callers: outsidePlan(a.own.callers, a.plan), Answers: a.own.answers,
 	}
 	if r := a.state.Removal; r != nil && hosturl.Share(r.PeerURLs, a.plan.Self.PeerURLs) {
@@ -110,9 +110,9 @@ func (a *agent) otherEntries() []seed.Member {
 
 // lacksPeerURL reports whether this node's peer URL is one of etcd's defaults, by which no other
 // member need know it.
-func (a *agent) lacksPeerURL() bool {
-	unset := len(a.Etcd.AdvertisePeerURLs) == 0 && a.Etcd.InitialCluster == ""
-	return unset || hosturl.FirstHost(a.plan.Self.PeerURLs) == "localhost"
+func (c *Config) lacksPeerURL(own []string) bool {
+	unset := len(c.Etcd.AdvertisePeerURLs) == 0 && c.Etcd.InitialCluster == ""
+	return unset || hosturl.FirstHost(own) == "localhost"
 }
 
 // lastSetAside returns the data of a removed member that was moved aside in the empty directory, or nil.

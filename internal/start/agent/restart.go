@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -104,9 +105,15 @@ func (a *agent) setDataAside() error {
 	return a.reinspectAndReset()
 }
 
+// Checked is the result of Check.
+type Checked struct {
+	Warnings []string
+	Found    *peerset.Set // the answer of discovery, or nil if there was none with this node
+}
+
 // Check compares a valid directory with discovery, as a restart does, and with the running
-// members, and writes nothing. It returns the warnings. A seed that is not released is no error.
-func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) {
+// members, and writes nothing. A seed that is not released is no error.
+func Check(ctx context.Context, node Node, state *seed.State) (Checked, error) {
 	a := newAgent(Config{Node: node, dry: true})
 	a.unlimited = ctx
 	a.restart.roundTime = barrier.RoundTime
@@ -118,13 +125,13 @@ func Check(ctx context.Context, node Node, state *seed.State) ([]string, error) 
 	for {
 		out := decision.Decide(a.input(sleep.Expired(ctx)))
 		if out.Step == decision.StepOpenBarrier {
-			return a.warnings, nil
+			return Checked{a.warnings, a.found}, nil
 		}
 		if out.Rule == decision.RuleRejoinWait { // a start would wait
-			return a.warnings, a.refusal(ctx, out)
+			return Checked{a.warnings, a.found}, a.refusal(ctx, out)
 		}
 		if done, err := a.act(ctx, out); done || err != nil {
-			return a.warnings, err
+			return Checked{a.warnings, a.found}, err
 		}
 	}
 }

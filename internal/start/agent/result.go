@@ -9,6 +9,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/forecast"
 	"github.com/etcdinit/etcdinit/internal/start/handoff"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -29,6 +30,8 @@ type Result struct {
 	EnvFile   string        `json:"envFile,omitempty"`
 	ConfigOut string        `json:"configOut,omitempty"`
 	Members   []seed.Member `json:"members,omitempty"`
+	// Forecast is what a loss of disks would lead to. Only a restart has one.
+	Forecast *forecast.Forecast `json:"forecast,omitempty"`
 	// Restored is the snapshot that the member started with.
 	Restored *seed.Content    `json:"restored,omitempty"`
 	Warnings []string         `json:"warnings,omitempty"`
@@ -111,7 +114,9 @@ func (a *agent) result() (*Result, error) {
 			return r, err
 		}
 	}
-	r.Warnings, r.Spans = a.warnings, a.spans
+	r.Forecast = a.reportForecast()
+	r.Warnings = a.warnings
+	r.Spans = a.spans
 	return r, nil
 }
 

@@ -572,7 +572,8 @@ func TestCheck(t *testing.T) {
 	check := func(t *testing.T, n *node) ([]string, error) {
 		t.Helper()
 		before := tree(t, n.data)
-		warnings, err := Check(t.Context(), n.config(t, limit(labTime)).Node, n.state(t))
+		checked, err := Check(t.Context(), n.config(t, limit(labTime)).Node, n.state(t))
+		warnings := checked.Warnings
 		if now := tree(t, n.data); now != before {
 			t.Errorf("the directory has changed from\n%sto\n%s", before, now)
 		}

@@ -1,0 +1,81 @@
+package app
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/forecast"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// forecastFlags are the flags of init that decide what an empty disk does.
+func forecastFlags() []cli.Flag {
+	names := []string{"bootstrap-quorum", "if-running", "require-mark", "restore-snapshot", "restore-allow-empty"}
+	return slices.DeleteFunc(seedFlags(), func(f cli.Flag) bool { return !slices.Contains(names, f.Names()[0]) })
+}
+
+// verifyForecast returns the forecast that a restart with these settings would log, and gives its
+// warnings. found is the answer of the discovery source, or nil. The result is nil if the command was
+// not given enough of etcd's settings.
+func (a *app) verifyForecast(c *cli.Context, etcd *etcdconf.Config, state *seed.State, found *peerset.Set) (*forecast.Forecast, error) {
+	if state.Kind != seed.Valid || state.Pending || !hasMembersSettings(c, etcd, state) {
+		return nil, nil //nolint:nilnil // a directory can be verified without a forecast
+	}
+	node, err := a.readNode(c, etcd, nil)
+	if err != nil {
+		return nil, err
+	}
+	cfg := agent.Config{Node: node, RequireMark: c.String("require-mark")}
+	if err := errors.Join(readQuorum(c, &cfg), readJoin(c, &cfg)); err != nil {
+		return nil, usage(err)
+	}
+	seedingErr := a.restoreConfig(c, &cfg)
+	if cfg.Discovery.FromInitialCluster() && !cfg.SizeAwaitsSnapshot() {
+		seedingErr = cmp.Or(seedingErr, checkSize(cfg.Node))
+	}
+	f := cfg.Forecast(state, found, seedingErr)
+	if f != nil {
+		for _, w := range f.Warnings {
+			w.Warn(a.log)
+		}
+	}
+	return f, nil
+}
+
+// hasMembersSettings reports whether the settings can be those with which the member runs. A command that
+// names only a directory has etcd's defaults, which fit only a single member at the default URL.
+func hasMembersSettings(c *cli.Context, etcd *etcdconf.Config, state *seed.State) bool {
+	if c.String("discovery")+etcd.DiscoverySRV+etcd.InitialCluster+etcd.File != "" || len(etcd.AdvertisePeerURLs) > 0 {
+		return true
+	}
+	if len(etcd.ListenPeerURLs) > 0 {
+		return true
+	}
+	return len(state.Members) == 1 && hosturl.Share(state.Members[0].PeerURLs, etcd.EffectiveSelf().PeerURLs)
+}
+
+// verified is the JSON output of verify: the fields of the state, and the forecast.
+type verified struct {
+	state    *seed.State
+	forecast *forecast.Forecast
+}
+
+// MarshalJSON appends the forecast to the state's object. A struct cannot embed the state, because that
+// has its own MarshalJSON.
+func (v verified) MarshalJSON() ([]byte, error) {
+	state, err := json.Marshal(v.state)
+	if err != nil || v.forecast == nil {
+		return state, err
+	}
+	forecast, err := json.Marshal(v.forecast)
+	return slices.Concat(bytes.TrimSuffix(state, []byte("}")), []byte(`,"forecast":`), forecast, []byte("}")), err
+}

@@ -1,0 +1,108 @@
+// Package forecast tells the operator of a healthy member what that node would do after the loss of its
+// disk, or of all disks. It runs the decision table and the table of restored members on the imagined
+// loss, so it does no I/O and cannot disagree with them.
+package forecast
+
+import (
+	"fmt"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Node is a member with data, and the settings with which it is started.
+type Node struct {
+	Stored  []seed.Member // the members in the data
+	Self    seed.Member   // this node among them
+	Removed int           // how many members the data records as removed
+
+	// Configured are the members of etcd's list, or those of the discovery source.
+	Configured []seed.Member
+	Entry      seed.Member // this node among them
+	NoPeerURL  bool        // no peer URL is configured, so Entry has etcd's default
+	Size       int         // the value of --size, or 0 if it is not set
+
+	Policy      decision.Policy
+	Restore     string // the name of the snapshot or its location, or "" if no restore is configured
+	AllowEmpty  bool   // an empty location starts an empty cluster
+	RequireMark string
+	// Refused is the status with which an empty disk would reject these settings, or 0.
+	Refused exit.Status
+}
+
+// Forecast is what a node would do after a loss. Its JSON form is part of the report.
+type Forecast struct {
+	Message string `json:"message"`
+	// DiskLost assumes that all other members run and are healthy.
+	DiskLost Outcome `json:"diskLost"`
+	// AllDisksLost assumes that the newest snapshot has the stored members, and that all nodes agree.
+	AllDisksLost Outcome `json:"allDisksLost"`
+	Risks        []Risk  `json:"risks,omitempty"`
+	// Warnings explain the risks, with their fixes.
+	Warnings []exit.Message `json:"-"`
+}
+
+// Outcome is how the start of an empty node ends.
+type Outcome struct {
+	Action  Action      `json:"action"`
+	Status  exit.Status `json:"status,omitempty"`  // of Stop and Wait
+	Members int         `json:"members,omitempty"` // of the new cluster, with Restore and Bootstrap
+}
+
+// Action is the kind of an Outcome.
+type Action string
+
+// The actions.
+const (
+	Stop      Action = "stop"      // the node exits at once
+	Wait      Action = "wait"      // it waits until --timeout, and exits
+	Replace   Action = "replace"   // it removes its old member, and joins as a new one
+	Join      Action = "join"      // it joins without removing a member
+	Restore   Action = "restore"   // it starts a new cluster with the snapshot's data
+	Bootstrap Action = "bootstrap" // it starts a new cluster without data
+	Unchecked Action = "unchecked" // it starts empty under its computed ID, and asks no other member
+)
+
+// For returns the forecast for a node.
+func For(n Node) *Forecast {
+	one := n.lose(thisDisk)
+	all := n.lose(allDisks)
+	f := &Forecast{DiskLost: one.Outcome, AllDisksLost: all.Outcome}
+	f.Message = "if this disk is lost: " + n.describe(one.Outcome) + "; if all disks are lost: " + n.describe(all.Outcome)
+	if n.RequireMark != "" {
+		f.Message += "; an empty volume first needs the file " + n.RequireMark
+	}
+	if risk, warning := n.risk(all); risk != "" {
+		f.Risks = []Risk{risk}
+		f.Warnings = []exit.Message{warning}
+	}
+	return f
+}
+
+func (n *Node) describe(o Outcome) string {
+	switch o.Action {
+	case Stop:
+		return fmt.Sprintf("stop (%d)", o.Status)
+	case Wait:
+		return fmt.Sprintf("wait, then stop (%d)", o.Status)
+	case Replace:
+		return "replace this member"
+	case Join:
+		return "join as a new member"
+	case Restore:
+		return "restore from " + n.Restore + " with " + countMembers(o.Members)
+	case Bootstrap:
+		return "start an empty cluster with " + countMembers(o.Members)
+	case Unchecked:
+		return "start empty without asking the other members"
+	}
+	return string(o.Action)
+}
+
+func countMembers(n int) string {
+	if n == 1 {
+		return "1 member"
+	}
+	return fmt.Sprintf("%d members", n)
+}

@@ -1,0 +1,102 @@
+package forecast
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// named returns one member for each letter.
+func named(letters string) (members []seed.Member) {
+	for _, name := range strings.Split(letters, "") {
+		members = append(members, seed.Member{Name: name, PeerURLs: []string{"http://" + name + ":2380"}})
+	}
+	return members
+}
+
+func TestForecast(t *testing.T) {
+	type changes []func(*Node)
+	var (
+		restores   = func(n *Node) { n.Restore = "/b/" }
+		allowEmpty = func(n *Node) { n.AllowEmpty = true }
+		existing   = func(n *Node) { n.Policy.Existing = true }
+		replaces   = func(n *Node) { n.Policy.IfRunning = decision.Replace }
+		source     = func(n *Node) { n.Policy.FromInitialCluster = false }
+		noBarrier  = func(n *Node) { n.Policy.AskNobody = true }
+		size       = func(size int) func(*Node) { return func(n *Node) { n.Size = size } }
+		noPeerURL  = func(n *Node) {
+			n.Entry.PeerURLs = []string{"http://localhost:2380"}
+			n.Configured = []seed.Member{n.Entry}
+			n.NoPeerURL = true
+		}
+	)
+	const (
+		stop, wait, replace  = "stop (42)", "wait, then stop (34)", "replace this member"
+		empty1, empty3       = "start an empty cluster with 1 member", "start an empty cluster with 3 members"
+		restored1, restored3 = "restore from /b/ with 1 member", "restore from /b/ with 3 members"
+		unchecked            = "start empty without asking the other members"
+	)
+	for name, tt := range map[string]struct {
+		stored, configured string
+		changes            changes
+		one, all           string
+		risk               Risk
+		fix                string
+	}{
+		"complete list":       {"abc", "abc", nil, stop, empty3, "", ""},
+		"replace and restore": {"abc", "abc", changes{replaces, restores}, replace, restored3, "", ""},
+		"existing":            {"abc", "abc", changes{existing}, stop, wait, "", ""},
+		"existing, restore":   {"abc", "abc", changes{existing, restores}, stop, restored3, "", ""},
+		"list of one": {
+			"abc", "a", changes{replaces}, replace, empty1, StartsAlone, "initial-cluster to a=http://a:2380,b=http://b:2380,c=http://c:2380",
+		},
+		"list of one, existing":    {"abc", "a", changes{existing}, stop, wait, "", ""},
+		"list of one, restore":     {"abc", "a", changes{restores}, stop, restored3, "", ""},
+		"list of one, size 1":      {"abc", "a", changes{restores, size(1)}, stop, restored1, StartsAlone, "--size 3"},
+		"list of one, size 5":      {"abc", "a", changes{restores, size(5)}, stop, "stop (20)", "", ""},
+		"list of one, allow empty": {"abc", "a", changes{restores, allowEmpty}, stop, restored3, StartsAlone, "remove --restore-allow-empty"},
+		"existing, allow empty":    {"abc", "a", changes{restores, allowEmpty, existing}, stop, restored3, "", ""},
+		"no peer URL":              {"abc", "a", changes{noPeerURL, replaces, restores}, stop, restored1, StartsAlone, "set initial-cluster"},
+		"stale list":               {"abc", "abx", changes{replaces}, replace, empty3, "", ""},
+		"stale list, restore":      {"abc", "abx", changes{restores}, stop, restored3, RestoreMembersDiffer, "c=http://c:2380"},
+		"stale list, existing":     {"abc", "abx", changes{restores, existing}, stop, restored3, "", ""},
+		"longer list, existing": {
+			"abc", "abcx", changes{restores, existing}, stop, "restore from /b/ with 4 members", RestoreMembersDiffer, "set initial-cluster",
+		},
+		"two members":          {"ab", "ab", changes{replaces}, wait, "start an empty cluster with 2 members", "", ""},
+		"one member":           {"a", "a", changes{restores}, restored1, restored1, "", ""},
+		"one member, existing": {"a", "a", changes{restores, existing}, wait, wait, RestoreMembersDiffer, "--size 1"},
+		"clusters of one":      {"a", "abc", nil, wait, empty3, UnjoinedMembers, "--if-running=join"},
+		"shrunk to one":        {"a", "abc", changes{func(n *Node) { n.Removed = 2 }}, wait, empty3, "", ""},
+		"no barrier":           {"abc", "abc", changes{noBarrier}, unchecked, unchecked, "", ""},
+		"wrong settings":       {"abc", "abc", changes{func(n *Node) { n.Refused = exit.Config }}, "stop (20)", "stop (20)", "", ""},
+		"source":               {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
+		"source, existing":     {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
+		"source of one":        {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},
+		"source of one, joins": {"abc", "a", changes{source, replaces}, stop, empty1, StartsAlone, "discovery source"},
+		"source lacks a member": {
+			"abcd", "abc", changes{source, replaces, restores}, "stop (40)", restored3, RestoreMembersDiffer, "discovery source",
+		},
+	} {
+		n := Node{Stored: named(tt.stored), Configured: named(tt.configured), Self: named("a")[0], Entry: named("a")[0]}
+		n.Policy.FromInitialCluster = true
+		for _, change := range tt.changes {
+			change(&n)
+		}
+		f := For(n)
+		if want := "if this disk is lost: " + tt.one + "; if all disks are lost: " + tt.all; f.Message != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", name, f.Message, want)
+		}
+		switch {
+		case tt.risk == "" && len(f.Risks)+len(f.Warnings) == 0:
+		case !slices.Equal(f.Risks, []Risk{tt.risk}):
+			t.Errorf("%s: risks %q, want %q", name, f.Risks, tt.risk)
+		case !strings.Contains(strings.Join(f.Warnings[0].Hints, "\n"), tt.fix):
+			t.Errorf("%s: no %q in %q", name, tt.fix, f.Warnings[0].Hints)
+		}
+	}
+}

@@ -1,0 +1,206 @@
+package forecast
+
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/join"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// loss is an imagined disaster.
+type loss int
+
+const (
+	thisDisk          loss = iota // the other members run
+	allDisks                      // the other members start empty
+	allDisksAndBackup             // they start empty, and the backup location is empty, too
+)
+
+// ending is the result of an imagined start.
+type ending struct {
+	Outcome
+	members []seed.Member // those that the node would wait for
+	nobody  bool          // the snapshot was read, and names no members for this node
+}
+
+// start is an imagined start of the node with an empty disk.
+type start struct {
+	*Node
+	what    loss
+	in      decision.Input
+	members []seed.Member // of the plan
+	self    seed.Member   // this node in the plan
+	running []seed.Member // the stored members whose etcd runs
+}
+
+// lose follows the decision table from an empty disk to the end of the run.
+func (n *Node) lose(what loss) ending {
+	if n.Refused != 0 {
+		return ending{Outcome: Outcome{Action: Stop, Status: n.Refused}, members: n.Configured}
+	}
+	s := &start{Node: n, what: what, members: n.Configured, self: n.Entry}
+	s.in = decision.Input{Disk: decision.DiskEmpty, Policy: n.Policy, Restoring: n.Restore != ""}
+	s.in.SnapshotFirst = s.in.Restoring && n.Policy.FromInitialCluster && n.restoreSettings().ReadsFirst()
+	if what == thisDisk {
+		s.running = without(n.Stored, n.Self)
+		s.findCluster()
+	}
+	snapshot := n.Stored
+	if what == allDisksAndBackup {
+		snapshot = nil
+	}
+	nobody := false
+	for {
+		s.observe()
+		out := decision.Decide(s.in)
+		if out.Step != decision.StepStage {
+			return ending{Outcome: s.outcome(out, snapshot != nil), members: s.members, nobody: nobody}
+		}
+		if s.in.SnapshotFirst {
+			chosen := n.restoreSettings().Members(snapshot)
+			nobody = chosen.Origin == restore.Nobody
+			if !nobody && !n.restoreSettings().Fit(chosen) {
+				return ending{Outcome: Outcome{Action: Stop, Status: exit.Config}, members: chosen.List}
+			}
+			s.useMembers(chosen)
+		}
+		s.in.Restoring = false
+		s.in.SnapshotFirst = false
+	}
+}
+
+func (n *Node) restoreSettings() restore.Settings {
+	return restore.Settings{List: n.Configured, Self: n.Entry, Existing: n.Policy.Existing, Size: n.Size}
+}
+
+func (s *start) useMembers(chosen restore.Members) {
+	if chosen.Origin == restore.Nobody {
+		return
+	}
+	s.members = chosen.List
+	s.self.Name = chosen.Self
+	s.in.Policy.Existing = false
+}
+
+// findCluster imagines that the running members answer at their URLs and connect to this node.
+func (s *start) findCluster() {
+	if len(s.running) == 0 || s.Policy.AskNobody {
+		return
+	}
+	if !s.Policy.FromInitialCluster {
+		listens := len(s.members) > 1 || s.Policy.IfRunning == decision.Join || s.Policy.IfRunning == decision.Replace
+		planned := slices.ContainsFunc(s.running, func(m seed.Member) bool { return has(s.members, m) })
+		s.in.UnlistedCaller = listens && !planned && has(s.Stored, s.Entry)
+		return
+	}
+	s.observe()
+	evidence := decision.Evidence{Self: barrierMember(s.Entry), NoPeerURL: s.NoPeerURL, Listed: s.in.View.Peers}
+	for _, m := range s.running {
+		if !has(s.members, m) {
+			evidence.Callers = append(evidence.Callers, barrier.Caller{Cluster: clusterID, PeerURLs: m.PeerURLs})
+			evidence.Answers = append(evidence.Answers, barrier.EtcdAnswer{ProbeResult: s.etcdAnswer()})
+		}
+	}
+	s.in.Cluster = decision.OwnCluster(&evidence).Basis
+	if s.in.Cluster.Found() {
+		s.members = peerset.List(s.members).With(s.Stored)
+	}
+	if s.in.Cluster != decision.NoCluster && len(s.members) == 1 {
+		s.in.Policy.Existing = true
+	}
+}
+
+// clusterID stands for the ID of the stored cluster.
+const clusterID = "stored"
+
+func (s *start) etcdAnswer() barrier.ProbeResult {
+	answer := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: clusterID}
+	for _, m := range s.Stored {
+		listed := barrierMember(m)
+		listed.Started = true
+		answer.Members = append(answer.Members, listed)
+	}
+	return answer
+}
+
+// observe fills in what the node would see when it has asked everybody and waited as long as it must.
+func (s *start) observe() {
+	view := barrier.View{Plan: barrier.Plan{Self: s.self.Name}, Self: barrier.ThisRun}
+	for _, m := range s.members {
+		peer := barrier.PeerView{Member: barrierMember(m), LeftOut: slices.Contains(s.Policy.Without, m.Name)}
+		view.Plan.Members = append(view.Plan.Members, peer.Member)
+		switch {
+		case m.Name == s.self.Name:
+			continue
+		case has(s.running, m):
+			peer.Status = barrier.OtherCluster
+			peer.Last = s.etcdAnswer()
+		case s.what != thisDisk:
+			peer.Status = barrier.IsWaiting
+		}
+		view.Peers = append(view.Peers, peer)
+	}
+	s.in.Members = len(s.members)
+	s.in.View = view
+	s.in.Asked = true
+	s.in.Running = s.polled()
+}
+
+// polled is what the running cluster would report on its client port.
+func (s *start) polled() decision.Running {
+	r := decision.Running{Asked: true, Healthy: true, GraceElapsed: true, UnknownMembers: !restore.Includes(s.members, s.Stored)}
+	for _, m := range s.Stored {
+		if !m.IsLearner {
+			r.Voters++
+		}
+	}
+	r.Few = r.Voters < join.MinVoters
+	r.Retryable = r.Few && !s.Self.IsLearner // the remaining voter of two has no quorum
+	switch {
+	case !hosturl.Share(s.Entry.PeerURLs, s.Self.PeerURLs):
+		r.Mine = decision.Absent
+	case s.Self.IsLearner:
+		r.Mine = decision.OldLearner
+	default:
+		r.Mine = decision.OldVoter
+	}
+	return r
+}
+
+// outcome describes the decision with which the run would end.
+func (s *start) outcome(out decision.Outcome, hasSnapshot bool) Outcome {
+	creates := out.Step == decision.StepSeedAlone || out.Step == decision.StepPrepare
+	switch {
+	case out.Rule == decision.RuleNone && len(s.members) > 1:
+		return Outcome{Action: Unchecked}
+	case creates && s.Restore != "" && hasSnapshot:
+		return Outcome{Action: Restore, Members: len(s.members)}
+	case creates:
+		return Outcome{Action: Bootstrap, Members: len(s.members)}
+	case out.Step == decision.StepAddLearner && s.in.Running.Mine == decision.Absent:
+		return Outcome{Action: Join}
+	case out.Step == decision.StepAddLearner:
+		return Outcome{Action: Replace}
+	case out.Step == decision.StepWait:
+		late := s.in
+		late.Expired = true
+		return Outcome{Action: Wait, Status: decision.Decide(late).Status}
+	}
+	return Outcome{Action: Stop, Status: out.Status}
+}
+
+func barrierMember(m seed.Member) barrier.Member {
+	return barrier.Member{ID: m.Name, Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.IsLearner}
+}
+
+func has(list []seed.Member, m seed.Member) bool { return restore.Includes(list, []seed.Member{m}) }
+
+func without(list []seed.Member, omitted ...seed.Member) []seed.Member {
+	return slices.DeleteFunc(slices.Clone(list), func(m seed.Member) bool { return has(omitted, m) })
+}
