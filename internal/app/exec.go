@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -64,6 +65,9 @@ func (a *app) runExec(c *cli.Context) error {
 		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
 	}
 	etcd, err := a.readEtcd(c, command)
+	if broken, ok := errors.AsType[*etcdconf.SyntaxError](err); ok && hasEntry(broken.DataDir, "member") && !hasEtcdFlags(c) {
+		return a.execUnparsed(c, err, path, command)
+	}
 	if err == nil && a.startsProxy(c, etcd, path) {
 		return a.execProxy(c, path, command)
 	}

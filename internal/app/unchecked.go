@@ -68,6 +68,15 @@ func (a *app) execUnchecked(c *cli.Context, etcd *etcdconf.Config, path string, 
 	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
 }
 
+// execUnparsed leaves a configuration file that cannot be parsed to etcd. The member has data, so an
+// etcd that accepts the file starts no new cluster.
+func (a *app) execUnparsed(c *cli.Context, cause error, path string, command []string) error {
+	m := exit.Describe(cause)
+	m.Note = "etcd is likely to exit because of this. Otherwise it starts unchecked."
+	m.Warn(a.log)
+	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
+}
+
 // droppedFlags returns the flags of this program that are set, and that an unchecked start ignores.
 func droppedFlags(c *cli.Context) []string {
 	var dropped []string

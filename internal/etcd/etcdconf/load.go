@@ -14,7 +14,7 @@ import (
 
 // Read reads etcd's configuration as etcd itself would: from the file that a flag or
 // ETCD_CONFIG_FILE names, otherwise from the flags and ETCD_* variables. It fails only if that file
-// cannot be read or is not YAML. Every other mistake is in the result's Objections.
+// cannot be read, or with a *SyntaxError. Every other mistake is in the result's Objections.
 func Read(file string, flags []Flag, environ []string) (*Config, error) {
 	env := lookup(environ)
 	c := &Config{File: cmp.Or(file, env["ETCD_CONFIG_FILE"]), settings: map[string]setting{}}
@@ -151,7 +151,7 @@ func (c *Config) fromFile() error {
 	}
 	d, err := parseFile(c.File, data)
 	if err != nil {
-		return err
+		return &SyntaxError{DataDir: dataDirByLines(data), err: err}
 	}
 	d.checkKeys()
 	c.doc = data

@@ -2,6 +2,7 @@ package etcdconf
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -42,6 +43,31 @@ func parseYAML(data []byte) (root *yamlv3.Node, text []byte, err error) {
 	// Without a target, like etcd's own nested structs: "name: 12" is not a text.
 	text, err = yaml.YAMLToJSON(data)
 	return root, text, err
+}
+
+// SyntaxError is the error for a configuration file that cannot be parsed.
+type SyntaxError struct {
+	// DataDir is the data directory according to those lines that can be parsed by themselves.
+	DataDir string
+	err     error
+}
+
+func (e *SyntaxError) Error() string { return e.err.Error() }
+
+func (e *SyntaxError) Unwrap() error { return e.err }
+
+// dataDirByLines finds the data directory in a file that cannot be parsed as a whole.
+func dataDirByLines(data []byte) string {
+	var keys struct {
+		Name    string `yaml:"name"`
+		DataDir string `yaml:"data-dir"`
+	}
+	for line := range bytes.Lines(data) {
+		if bytes.HasPrefix(line, []byte("name:")) || bytes.HasPrefix(line, []byte("data-dir:")) {
+			_ = yamlv3.Unmarshal(line, &keys) // a broken line sets nothing
+		}
+	}
+	return cmp.Or(keys.DataDir, cmp.Or(keys.Name, DefaultName)+".etcd")
 }
 
 // contentError is valid YAML that cannot be a configuration.
