@@ -66,6 +66,12 @@ func newLaunch(r *rand.Rand, addr string) launch {
 	for range 1 + r.IntN(3) {
 		pick(r, slips...)()
 	}
+	if c.settings["advertise-client-urls"] == "" { // with a discovery source, etcdinit is meant to fill it in
+		delete(c.settings, "discovery-srv")
+	}
+	if c.settings["discovery-srv"] != "" { // etcd refuses both
+		delete(c.settings, "initial-cluster")
+	}
 	return c.launch()
 }
 
@@ -96,6 +102,7 @@ func (c *randomConfig) valueSlips() []func() {
 		c.set("advertise-client-urls", "http://0.0.0.0:2379", "https://"+c.addr+":2379", "http://user@"+c.addr+":2379", c.url(2379)+", "+c.url(4001)),
 		c.set("listen-client-urls", "http://localhost:2379", "http://127.0.0.1:2379,unix://etcd.sock:0", "http://127.0.0.1:2379,unix:etcd.sock"),
 		c.set("discovery-fallback", "exit"),
+		c.set("discovery-srv", "example.org"),
 		c.set("force-new-cluster", "true", "false"),
 		c.set("quota-backend-bytes", "8G", "-1", "8589934592"),
 		c.set("log-level", "WARN", "verbose"),
@@ -125,7 +132,7 @@ func (c *randomConfig) fileSlips() []func() {
 		c.add(&c.flags, "--name=host", "--data-dir=elsewhere", "--force-new-cluster", "--advertise-client-urls=http://other.example.org:2379"),
 		c.add(&c.after, "ca-file: ca.crt", "cert-file: tls.crt", "peer-crl-file: crl", "proxy: 'off'", "etcd: {wal-dir: elsewhere}"),
 		c.add(&c.after, "client-transport-security: {cert-file: missing.crt}", "peer-transport-security: {ca-file: ca.crt}", "discovery:"),
-		c.add(&c.after, "log-level: info\nlog-level: warn", "Log-Level: warn", "max-wals\u00a0: 3", "---\nname: second"),
+		c.add(&c.after, "log-level: info\nlog-level: warn", "Log-Level: warn", "max-wals\u00a0: 3", "---\nname: second", "\tlog-level: info"),
 		c.add(&c.before, "x-all: &all {initial-cluster: 'm1="+c.url(2380)+"'}\n<<: *all", "initial-cluster-state: &state new\nx-state: *state"),
 		c.repeatKey,
 	}
@@ -177,13 +184,14 @@ func (c *randomConfig) launch() launch {
 		dataDir: cmp.Or(c.settings["data-dir"], cmp.Or(c.settings["name"], "default")+".etcd"),
 		walDir:  c.settings["wal-dir"],
 	}
-	var lines []string
+	var lines, members []string // the file as YAML and as JSON
 	for _, name := range slices.Sorted(maps.Keys(c.settings)) {
 		value := c.settings[name]
 		isBoolean := value == "true" || value == "false"
 		switch form := c.rand.IntN(4); {
 		case c.inFile:
 			lines = append(lines, name+": "+yamlValue(value))
+			members = append(members, strconv.Quote(name)+": "+yamlValue(value))
 		case form == 0 && !isBoolean:
 			l.args = append(l.args, "-"+name, value)
 		case form <= 1:
@@ -195,6 +203,9 @@ func (c *randomConfig) launch() launch {
 	if c.inFile {
 		text := strings.Join(slices.Concat(c.before, lines, c.after), "\n") + "\n"
 		l.file = pick(c.rand, text, text, "\ufeff"+text, strings.ReplaceAll(text, "\n", "\r\n"))
+		if len(c.before)+len(c.after) == 0 && c.rand.IntN(3) == 0 {
+			l.file = "{" + strings.Join(members, ", ") + "}"
+		}
 		if c.rand.IntN(3) == 0 {
 			l.env = append(l.env, "ETCD_CONFIG_FILE=etcd.yml")
 		} else {

@@ -126,6 +126,7 @@ func TestOnlyThePrefix(t *testing.T) {
 			c.ByAddress = c.TLS
 			c.CoreDNS(c.dns, lab.NewZone("example.org", time.Minute).Addrs(c.hosts...))
 			u := &stockUnits{c, style, map[*lab.Host]map[string]string{}, map[*lab.Host]*lab.Proc{}}
+			c.Setenv("ETCD_HEARBEAT_INTERVAL", "100") // etcd ignores the misspelled name, and it must stop nothing here
 			first, three, prefix := c.hosts[0], c.hosts[:3], []string{etcdinit, "exec", "--"}
 			for i, h := range three {
 				switch {
