@@ -35,6 +35,9 @@ $ETCDINIT_CACERT, $ETCDINIT_CERT, $ETCDINIT_KEY and $ETCDINIT_USER (name:passwor
 otherwise etcdctl's $ETCDCTL_* variables, otherwise etcd's own certificate. The
 password can also come from the file in $ETCDINIT_PASSWORD_FILE.
 
+With etcd's initial corruption check, the first boot of three members takes about
+14 s longer than with stock etcd. exec has no such delay.
+
 Exit statuses (retry after 30 to 34; the others need an operator):
    0   done
    20  wrong flags or configuration
