@@ -36,7 +36,7 @@ func (a *app) runAuthBootstrap(c *cli.Context) error {
 	if c.Args().Present() { // not shown: it may be the password
 		return usageWithHints("auth bootstrap takes no arguments", seeHelp("auth bootstrap"))
 	}
-	etcd, err := a.etcdConfig(c, nil)
+	etcd, err := a.etcdConfig(c)
 	if err != nil {
 		return err
 	}

@@ -50,8 +50,8 @@ func (a *app) strictEtcdConfig(c *cli.Context) (*etcdconf.Config, error) {
 
 // etcdConfig is readEtcd for a command that works on this node's member and does not start it. A mistake
 // that etcd tolerates is a warning, unless it may be the reason why the data directory has no member.
-func (a *app) etcdConfig(c *cli.Context, command []string) (*etcdconf.Config, error) {
-	etcd, err := a.readEtcd(c, command)
+func (a *app) etcdConfig(c *cli.Context) (*etcdconf.Config, error) {
+	etcd, err := a.readEtcd(c, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdco
 
 // nodeConfig is completeNode with the configuration of etcdConfig.
 func (a *app) nodeConfig(c *cli.Context) (agent.Node, error) {
-	etcd, err := a.etcdConfig(c, nil)
+	etcd, err := a.etcdConfig(c)
 	if err != nil {
 		return agent.Node{}, err
 	}

@@ -41,7 +41,7 @@ data is damaged.
 }
 
 func (a *app) runInspect(c *cli.Context) error {
-	etcd, err := a.etcdConfig(c, nil)
+	etcd, err := a.etcdConfig(c)
 	if err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ func (a *app) runPromote(c *cli.Context) error {
 	if pid := c.Int("beside"); pid > 0 {
 		beside, _ = os.FindProcess(pid) // it never fails on Unix, and there is no exec elsewhere
 	}
-	etcd, err := a.etcdConfig(c, nil)
+	etcd, err := a.etcdConfig(c)
 	if err != nil {
 		return err
 	}

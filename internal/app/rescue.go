@@ -97,7 +97,7 @@ func (a *app) runRescue(c *cli.Context) error {
 	if err != nil || id == 0 {
 		return usageWithHints("rescue needs --rebirth, or --as-member with a member ID", "etcdctl member list shows the IDs")
 	}
-	etcd, err := a.etcdConfig(c, nil)
+	etcd, err := a.etcdConfig(c)
 	node := agent.Node{Etcd: etcd}
 	if err == nil && (c.String("discovery") != "" || etcd.DiscoverySRV != "" || etcd.InitialCluster != "" && len(endpoints(c)) == 0) {
 		node, err = a.nodeConfig(c)

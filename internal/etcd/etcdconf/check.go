@@ -409,7 +409,8 @@ func describePeers(peers []seed.Member) string {
 // refused reports why a setting of refusedKeys cannot be used.
 func refused(flag string, s setting) error {
 	if flag == "force-new-cluster" {
-		return withHint(invalidf("%s: it makes each member a separate cluster", s.place), "remove it, and recover a lost quorum with etcdinit rescue",
+		return withHint(invalidf("%s: it makes each member a separate cluster", s.place),
+			"remove it, and recover a lost quorum with etcdinit rescue",
 			"etcdinit never passes this setting on to a member that it manages")
 	}
 	return withHint(invalidf("%s: etcd's discovery service cannot be used with etcdinit", s.place),

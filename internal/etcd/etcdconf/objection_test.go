@@ -75,7 +75,8 @@ func TestReadGoesOnAfterAMistake(t *testing.T) {
 	if len(c.Objections) != 3 {
 		t.Errorf("objections: %v", c.Objections)
 	}
-	if c.Name != "b" || c.DataDir != "b.etcd" || c.WALDir != "/wal" || !slices.Equal(c.AdvertiseClients, []string{"http://user@10.0.0.1:2379"}) {
+	sameURLs := slices.Equal(c.AdvertiseClients, []string{"http://user@10.0.0.1:2379"})
+	if c.Name != "b" || c.DataDir != "b.etcd" || c.WALDir != "/wal" || !sameURLs {
 		t.Errorf("got %+v", c)
 	}
 }

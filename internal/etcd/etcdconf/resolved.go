@@ -209,15 +209,16 @@ const (
 func set(m, value *yamlv3.Node, name string) {
 	replaced := false
 	for i := 0; i+1 < len(m.Content); i += 2 {
-		if strings.EqualFold(m.Content[i].Value, name) {
-			old := m.Content[i+1]
-			node := *value
-			node.HeadComment = old.HeadComment
-			node.LineComment = old.LineComment
-			node.FootComment = old.FootComment
-			m.Content[i+1] = &node
-			replaced = true
+		if !strings.EqualFold(m.Content[i].Value, name) {
+			continue
 		}
+		old := m.Content[i+1]
+		node := *value
+		node.HeadComment = old.HeadComment
+		node.LineComment = old.LineComment
+		node.FootComment = old.FootComment
+		m.Content[i+1] = &node
+		replaced = true
 	}
 	if replaced {
 		return
