@@ -133,7 +133,7 @@ func arrange(t *testing.T, letters string) (running []*node, cluster types.ID) {
 			must(t, err)
 			must(t, plan.Apply(t.Context(), zap.NewNop()))
 		}
-		if strings.Contains("DEBN", letters[i:i+1]) {
+		if strings.ContainsRune("DEBN", rune(letters[i])) {
 			running = append(running, n)
 		}
 	}
