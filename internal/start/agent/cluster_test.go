@@ -64,15 +64,15 @@ func (b bare) runs(t *testing.T, cluster string, members []listed, hosts ...int)
 	}
 }
 
-// connects lets an etcd with that peer URL try to reach the node until the test ends.
-func (b bare) connects(t *testing.T, cluster, from string) {
+// connects lets an etcd of cluster a with that peer URL try to reach the node until the test ends.
+func (b bare) connects(t *testing.T, from string) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	t.Cleanup(func() { stop(); wg.Wait() })
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.url(1)+"/raft/stream/message/4", http.NoBody)
 	must(t, err)
-	req.Header = http.Header{"X-Server-From": {"4"}, "X-Raft-To": {"1"}, "X-Etcd-Cluster-Id": {cluster}, "X-Peerurls": {from}}
+	req.Header = http.Header{"X-Server-From": {"4"}, "X-Raft-To": {"1"}, "X-Etcd-Cluster-Id": {"a"}, "X-Peerurls": {from}}
 	wg.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 			if resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req); err == nil {
@@ -121,13 +121,13 @@ func TestStaleList(t *testing.T) {
 	}
 	t.Run("the old hosts are gone", func(t *testing.T) {
 		b := lost(t)
-		b.connects(t, "a", b.url(4))
+		b.connects(t, b.url(4))
 		b.wantPolled(t, "m4", "m5")
 	})
 	t.Run("one is in another cluster", func(t *testing.T) {
 		b := lost(t)
 		b.runs(t, "b", b.started(3, 6, 7), 3, 6, 7)
-		b.connects(t, "a", b.url(4))
+		b.connects(t, b.url(4))
 		b.wantPolled(t, "m4", "m5")
 	})
 	t.Run("and the node's cluster does not connect", func(t *testing.T) {
@@ -140,7 +140,7 @@ func TestStaleList(t *testing.T) {
 	t.Run("both are in another cluster", func(t *testing.T) {
 		b := lost(t)
 		b.runs(t, "b", b.started(2, 3, 7), 2, 3, 7)
-		b.connects(t, "a", b.url(4))
+		b.connects(t, b.url(4))
 		b.start(t, ifRunning(decision.Replace)).refused(exit.Unsafe, "cluster-runs", "initial-cluster leads to another")
 	})
 	t.Run("and a replacement was interrupted", func(t *testing.T) {
@@ -151,7 +151,7 @@ func TestStaleList(t *testing.T) {
 	})
 	t.Run("the printed command has the complete list", func(t *testing.T) {
 		b := lost(t)
-		b.connects(t, "a", b.url(4))
+		b.connects(t, b.url(4))
 		command := func(hosts ...int) string { return "etcdinit init --initial-cluster " + b.initialCluster(hosts...) }
 		_, err := b.start(t, func(c *Config) { c.Commands.Join.Run = []string{command(1, 2, 3)} }).end()
 		if e := exit.Refusal(err); e == nil || !slices.Contains(e.Commands, command(1, 4, 5)) {
@@ -181,7 +181,7 @@ func TestAddedBesideAnOldMember(t *testing.T) {
 	b := newBare(t, 1, 2)
 	b.flags = append(b.flags, etcdFlag("initial-cluster-state", "existing"))
 	b.runs(t, "a", b.started(1, 2, 4), 4)
-	b.connects(t, "a", b.url(4))
+	b.connects(t, b.url(4))
 	added := append(b.started(2), listed{id: "91", urls: []string{b.url(1)}})
 	b.serve(t, b.lab.ip(2), fakeEtcd("b", func() []listed {
 		time.Sleep(100 * time.Millisecond) // the old member connects first
@@ -199,13 +199,13 @@ func TestListOfOneDoesNotStartAlone(t *testing.T) {
 		t.Parallel()
 		b := newBare(t)
 		b.runs(t, "a", b.started(1, 4), 4)
-		b.connects(t, "a", b.url(4))
+		b.connects(t, b.url(4))
 		b.start(t).refused(exit.Unsafe, "cluster-runs", "has a member at this node's address", b.url(1))
 	})
 	t.Run("an etcd connects, and cannot be asked", func(t *testing.T) {
 		t.Parallel()
 		b := newBare(t, 1)
-		b.connects(t, "a", b.url(4))
+		b.connects(t, b.url(4))
 		r := b.start(t)
 		r.sees("cannot be asked for its members")
 		b.runs(t, "a", b.started(1, 4), 4)

@@ -155,4 +155,3 @@ func (f *Facts) clusterDetails() (details []string) {
 	}
 	return details
 }
-
