@@ -51,6 +51,10 @@ func TestCommandsWithAStaleList(t *testing.T) {
 			run(0, " from m", "snapshot", "save", "backups")
 			run(34, "2 of 3 voters are healthy", "members")
 			wantAll(t, "the other cluster's history", stranger.Etcdctl("--user=root:secret", "get", "key", "--rev=2"), "old")
+
+			h.Etcd(version, c.StockArgs(h, ours[:1], "empty", "new")...)
+			c.Healthy(h)
+			run(34, "m1: its node has started a separate cluster", "members")
 		})
 	}
 }

@@ -83,24 +83,24 @@ func TestPackagedLocationIsTheHosts(t *testing.T) {
 	runWith(t, unreadable, nil, exit.Config, "the snapshot is not encrypted", args...)
 }
 
+func environOf(server *s3test.Server) (environ []string) {
+	for name, value := range server.Env() {
+		environ = append(environ, name+"="+value)
+	}
+	return environ
+}
+
 func TestHostsBucketGetsItsSettings(t *testing.T) {
 	server, other := s3test.Start(t), s3test.Start(t)
 	server.Put(t, "etcd/old/in-the-hosts-bucket", []byte("data"))
-	file := "SNAPSHOT_LOCATION=s3://" + s3test.Bucket + "/etcd\n"
-	for name, value := range server.Env() {
-		file += name + "=" + value + "\n"
-	}
+	file := "SNAPSHOT_LOCATION=s3://" + s3test.Bucket + "/etcd\n" + strings.Join(environOf(server), "\n") + "\n"
 	dir := t.TempDir()
 	writeFiles(t, dir, map[string]string{"etcdinit.env": file + "AWS_SESSION_TOKEN=of-the-host\n"})
 	list := []string{"snapshot", "list", "s3://" + s3test.Bucket + "/etcd/old"}
 	runWith(t, dir, []string{"AWS_ENDPOINT_URL=" + server.URL}, exit.Done, "in-the-hosts-bucket", list...)
 
-	var environ []string
-	for name, value := range other.Env() {
-		environ = append(environ, name+"="+value)
-	}
 	writeFiles(t, dir, map[string]string{"etcdinit.env": file + "AWS_ENDPOINT_URL_S3=" + server.URL + "\n"})
-	if out := runWith(t, dir, environ, exit.Done, "no snapshots", list...); strings.Contains(out, "host's settings") {
+	if out := runWith(t, dir, environOf(other), exit.Done, "no snapshots", list...); strings.Contains(out, "host's settings") {
 		t.Errorf("another server got the host's settings:\n%s", out)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -14,6 +15,9 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -23,13 +27,14 @@ func (m testMember) peerURL() string { return m.ListenPeerUrls[0].String() }
 
 // flags are the member's configuration, with these members in initial-cluster besides itself.
 func (m testMember) flags(dataDir string, listed ...testMember) []string {
-	list := m.Name + "=" + m.peerURL()
+	list := []string{m.Name + "=" + m.peerURL()}
 	for i, other := range listed {
-		list += fmt.Sprintf(",listed%d=%s", i, other.peerURL())
+		list = append(list, fmt.Sprintf("listed%d=%s", i, other.peerURL()))
 	}
 	return []string{
 		"--name=" + m.Name, "--data-dir=" + dataDir, "--listen-client-urls=" + m.endpoint(), "--advertise-client-urls=" + m.endpoint(),
-		"--listen-peer-urls=" + m.peerURL(), "--initial-advertise-peer-urls=" + m.peerURL(), "--initial-cluster=" + list,
+		"--listen-peer-urls=" + m.peerURL(), "--initial-advertise-peer-urls=" + m.peerURL(),
+		"--initial-cluster=" + strings.Join(list, ","),
 	}
 }
 
@@ -49,7 +54,7 @@ func (m testMember) clusterID(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprintf("%x", status.Header.ClusterId)
+	return strconv.FormatUint(status.Header.ClusterId, 16)
 }
 
 // runWith runs a command with these variables on a host whose files are in dir, and checks its output.
@@ -58,7 +63,7 @@ func runWith(t *testing.T, dir string, environ []string, status exit.Status, wan
 	for _, variable := range environ { // the flags read the process's environment
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
-		defer os.Unsetenv(name)
+		defer func() { _ = os.Unsetenv(name) }() // t.Setenv restores it later
 	}
 	var out bytes.Buffer
 	got := Run(t.Context(), append([]string{"etcdinit"}, args...), IO{Out: &out, Err: &out, ConfigDir: dir, Environ: environ})
@@ -108,6 +113,14 @@ func TestCommandsUseThisNodesCluster(t *testing.T) {
 	runWith(t, "", []string{"ETCDCTL_ENDPOINTS=" + ours[1].endpoint()}, exit.Done, id, slices.Concat(members, node.flags(empty))...)
 	runWith(t, "", []string{"ETCDINIT_ENDPOINTS=" + stranger.endpoint()}, exit.Done, stranger.clusterID(t),
 		slices.Concat(members, node.flags(node.Dir))...)
+
+	// A promotion also has the URLs in the seed metadata, which may have been reused since.
+	connect := locate.Target{Node: &etcdconf.Config{DataDir: node.Dir}}.ConnectToStored(t.Context())
+	if _, err := connect([]string{stranger.endpoint()}, nil); etcdclient.ReasonOf(err) != etcdclient.Unreachable {
+		t.Errorf("a stored URL of another cluster: %v", err)
+	}
+	runWith(t, "", nil, exit.Unsafe, "is not the cluster of this member",
+		slices.Concat([]string{"promote", "--endpoints=" + stranger.endpoint()}, node.flags(node.Dir))...)
 
 	node.stop()
 	for _, dataDir := range []string{node.Dir, empty} {

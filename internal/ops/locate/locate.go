@@ -72,7 +72,9 @@ func (at Cluster) Find(ctx context.Context) (Cluster, error) {
 	if checked && node.stored.ClusterID == 0 {
 		required = union(required, node.endpoints())
 	}
-	all := identify(ctx, at.Access, union(required, node.endpoints()), func(got answers) bool { return len(got.at(required)) == len(required) })
+	all := identify(ctx, at.Access, union(required, node.endpoints()), func(got answers) bool {
+		return len(got.at(required)) == len(required)
+	})
 	given := all.at(at.Endpoints)
 	own := node.clusterIn(all)
 	switch clusters := given.clusters(); {
