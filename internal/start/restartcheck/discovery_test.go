@@ -3,6 +3,7 @@ package restartcheck
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -72,17 +73,15 @@ func (w want) check(t *testing.T, f Finding) {
 	if f.Discovered == decision.DiscoveredSelf && f.Found == nil {
 		t.Error("the answer is not passed on")
 	}
-	var warnings string
-	for _, m := range f.Warnings {
-		warnings += m.String()
-	}
-	if !strings.Contains(warnings, w.warning) || (w.warning == "" && warnings != "") {
+	warnings := fmt.Sprint(f.Warnings)
+	if !strings.Contains(warnings, w.warning) || (w.warning == "" && len(f.Warnings) > 0) {
 		t.Errorf("warnings %q, want %q", warnings, w.warning)
 	}
 }
 
 func TestCompare(t *testing.T) {
-	const self, other, nobody, nothing = decision.DiscoveredSelf, decision.DiscoveredOther, decision.DiscoveredNobody, decision.DiscoveredNothing
+	const self, other = decision.DiscoveredSelf, decision.DiscoveredOther
+	const nobody, nothing = decision.DiscoveredNobody, decision.DiscoveredNothing
 	timeout, notSelf := &discovery.Error{Kind: discovery.Retry}, &discovery.Error{Kind: discovery.NotSelf}
 	trio, swapped, moved := peers("m1", "m2", "m3"), peers("m2", "m1", "m3"), peers("m1=new", "m2", "m3")
 	named := peers("m1", "m2", "m3")
