@@ -216,7 +216,7 @@ func (a *agent) reportRestored() {
 		a.warnOf(restoredMessage(r.Restored))
 	case a.seeded && a.restore.StartsEmpty() && r != nil && r.Kind != seed.RecordJoin:
 		a.warn("the cluster starts empty: there is no snapshot in " + a.Restore.Source.Name() + " (--restore-allow-empty)")
-	case a.Restore != nil && !a.seeded:
+	case a.Restore != nil && !a.seeded && !a.disk.Empty():
 		a.Log.Info("the existing data is kept: a snapshot is restored only if the disks of all members are empty",
 			zap.String("snapshot", a.Restore.Source.Name()))
 	}

@@ -8,7 +8,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -27,8 +26,9 @@ type restoreMembers struct {
 	chosen   restore.Members
 	snapshot []seed.Member // the members of the snapshot that was read last
 
-	obstacle error     // why the last attempt has failed although the node must keep waiting, or nil
-	retryAt  time.Time // when the next attempt may follow that failure
+	obstacle error         // why the last attempt has failed although the node must keep waiting, or nil
+	retryAt  time.Time     // when the next attempt may follow that failure
+	backoff  time.Duration // the shortest pause after it, which doubles with each failure
 }
 
 // readsSnapshotFirst reports whether an empty node must read the snapshot to know its members.
@@ -99,8 +99,7 @@ func (a *agent) chooseMembers(snapshot []seed.Member) error {
 	case chosen.Origin == restore.OnlyThisNode && len(m.snapshot) > 1:
 		a.warnOf(diagnosis.RestoresAlone(m.settings.Self, m.snapshot))
 	case chosen.Origin == restore.SnapshotMembers:
-		names := phrase.List(chosen.List, ", ", func(m seed.Member) string { return m.Name })
-		a.Log.Info("the members of the restored cluster are those of the snapshot", zap.String("members", names))
+		a.Log.Info("the members of the restored cluster are those of the snapshot", zap.String("members", diagnosis.MemberList(chosen.List)))
 	}
 	return a.useMembers(chosen)
 }
@@ -189,14 +188,19 @@ func countEtcds(view *barrier.View) (n int) {
 	return n
 }
 
-// maxRetryPause is the longest time between two attempts to read a snapshot that cannot be used.
-const maxRetryPause = time.Minute
+const (
+	// maxBackoff is the longest pause after an attempt that has failed at once.
+	maxBackoff = 15 * time.Second
+	// maxRetryPause is the longest pause after any attempt.
+	maxRetryPause = time.Minute
+)
 
 // postpone records a failed attempt of a node whose cluster may still return. The pause grows with the
 // time that the attempt took, so that a large damaged snapshot is not downloaded without a break.
 func (m *restoreMembers) postpone(obstacle error, took time.Duration) {
 	m.obstacle = obstacle
-	m.retryAt = time.Now().Add(min(max(4*took, maxPause), maxRetryPause))
+	m.backoff = min(max(2*m.backoff, time.Second), maxBackoff)
+	m.retryAt = time.Now().Add(min(max(4*took, m.backoff), maxRetryPause))
 }
 
 // dropStaged removes the copy of a snapshot once a cluster runs, because a join may need the space.

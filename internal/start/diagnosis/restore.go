@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/seed"
@@ -107,8 +106,9 @@ func (f *Facts) withRestoreHint(m exit.Message) exit.Message {
 	if !f.RestoreMembers.FromSnapshot || !f.Disk.Empty() {
 		return m
 	}
-	names := phrase.List(f.RestoreMembers.Snapshot, ", ", func(m seed.Member) string { return m.Name })
-	m.Details = append(slices.Clone(m.Details), exit.Detail("the snapshot's members", names))
+	names := append(f.Others(), f.Plan.Self.Name)
+	slices.Sort(names)
+	m.Details = append(slices.Clone(m.Details), exit.Detail("the snapshot's members", strings.Join(names, ", ")))
 	hint := "to restore this node alone, set --size 1 with an initial-cluster that lists only this node"
 	if f.listsOnlyItself() {
 		hint = "to restore this node alone, set --size 1"
