@@ -28,7 +28,7 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 	if left := time.Until(a.members.retryAt); left > 0 {
 		return a.pauseRestore(ctx, min(left, maxPause), diagnosis.AwaitSnapshot(a.members.obstacle))
 	}
-	if out.Rule == decision.RuleSnapshotFirst && !a.listenedFirst(ctx) {
+	if a.choosesCluster() && !a.listenedFirst(ctx) {
 		return nil
 	}
 	defer a.staging.Store(false) // only after the directory was inspected again

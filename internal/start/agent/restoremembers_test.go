@@ -266,6 +266,19 @@ func TestOneLostDiskNeedsNoLocation(t *testing.T) {
 	}
 }
 
+// TestStaleListNeedsNoSnapshot has a list whose other entries are retired, so that only a connection from
+// the running cluster reveals it.
+func TestStaleListNeedsNoSnapshot(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 4).nodes(t)
+	n := nodes[0]
+	runOldCluster(t, nodes[:2])
+	r := n.start(t, n.withList(t, "new", n, nodes[2], nodes[3]), from(t, filepath.Join(t.TempDir(), "missing.db")))
+	if _, err := r.end(); exit.Of(err) != exit.Unsafe {
+		t.Errorf("got %v", err)
+	}
+}
+
 // TestPendingRestoreWithAListOfOne restarts nodes that were killed after their commit.
 func TestPendingRestoreWithAListOfOne(t *testing.T) {
 	t.Parallel()

@@ -12,7 +12,7 @@ import (
 
 // named returns one member for each letter.
 func named(letters string) (members []seed.Member) {
-	for _, name := range strings.Split(letters, "") {
+	for name := range strings.SplitSeq(letters, "") {
 		members = append(members, seed.Member{Name: name, PeerURLs: []string{"http://" + name + ":2380"}})
 	}
 	return members

@@ -10,7 +10,7 @@ import (
 
 // named returns one member for each letter.
 func named(letters string) (members []seed.Member) {
-	for _, name := range strings.Split(letters, "") {
+	for name := range strings.SplitSeq(letters, "") {
 		members = append(members, seed.Member{Name: name, PeerURLs: []string{"http://" + name + ".example.org:2380"}})
 	}
 	return members
@@ -50,12 +50,9 @@ func TestMembers(t *testing.T) {
 	} {
 		s := Settings{List: named(tt.list), Self: named("a")[0], Existing: tt.existing, Size: tt.size}
 		got := s.Members(named(tt.snapshot))
-		names := ""
-		for _, m := range got.List {
-			names += m.Name
-		}
-		if got.Origin != tt.origin || names != tt.want {
-			t.Errorf("%+v: got %q of origin %d", tt, names, got.Origin)
+		sameName := func(a, b seed.Member) bool { return a.Name == b.Name }
+		if got.Origin != tt.origin || !slices.EqualFunc(got.List, named(tt.want), sameName) {
+			t.Errorf("%+v: got %v of origin %d", tt, got.List, got.Origin)
 		}
 	}
 }
