@@ -38,7 +38,10 @@ func (a *agent) choosesCluster() bool {
 // the view, and extends the list by the cluster's members.
 func (a *agent) followCluster(ctx context.Context) error {
 	if a.Discovery.FromInitialCluster() && a.disk == decision.DiskJoining {
-		a.view.HideOtherClusters(a.state.ClusterID.String())
+		id := a.state.ClusterID.String()
+		if slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Status.Etcd() && p.Last.ClusterID == id }) {
+			a.view.HideOtherClusters(id)
+		}
 	}
 	if !a.choosesCluster() {
 		return nil

@@ -137,6 +137,14 @@ func TestStaleList(t *testing.T) {
 		r := b.start(t, ifRunning(decision.Replace))
 		r.sees("no cluster that is known to be this node's")
 	})
+	t.Run("one is in another cluster, and the node's own answers only at a caller's URL", func(t *testing.T) {
+		t.Parallel()
+		b := newBare(t, 1, 2, 3)
+		b.runs(t, "a", b.started(1, 4, 5), 8)
+		b.runs(t, "b", b.started(3), 3)
+		b.connects(t, b.url(8))
+		b.start(t, ifRunning(decision.Replace)).sees("cannot be asked for its members")
+	})
 	t.Run("both are in another cluster", func(t *testing.T) {
 		b := lost(t)
 		b.runs(t, "b", b.started(2, 3, 7), 2, 3, 7)
@@ -166,11 +174,11 @@ func TestStaleList(t *testing.T) {
 }
 
 // TestNewNodeWithAList: a cluster that does not list the node is joined if it has most of the list. A
-// member whose address now belongs to another cluster is not asked.
+// member whose address now belongs to another cluster, or may because it does not answer, is not asked.
 func TestNewNodeWithAList(t *testing.T) {
 	t.Parallel()
 	b := newBare(t, 1, 2, 3)
-	b.runs(t, "a", b.started(2, 3, 4, 5), 2, 3, 4)
+	b.runs(t, "a", b.started(2, 3, 4, 5, 7), 2, 3, 4)
 	b.runs(t, "b", b.started(5, 6), 5)
 	b.wantPolled(t, "m2", "m3", "m4")
 }

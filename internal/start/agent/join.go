@@ -24,7 +24,8 @@ func (a *agent) joinNode() join.Node {
 		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Exec(),
 		EtcdVersion: a.EtcdVersion,
 		Plan:        a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.copyTried && !a.state.Fed,
-		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
+		FromInitialCluster: a.Discovery.FromInitialCluster(),
+		Connect:            a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
 	}
 }
 

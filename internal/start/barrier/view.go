@@ -1,7 +1,6 @@
 package barrier
 
 import (
-	"slices"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/roster"
@@ -140,12 +139,8 @@ type View struct {
 }
 
 // HideOtherClusters makes the etcds of other clusters count as unknown processes, so that nothing is
-// concluded from their answers. It changes nothing unless an etcd of the given cluster has answered.
-// If own is "", all are hidden.
+// concluded from their answers. If own is "", all are hidden.
 func (v *View) HideOtherClusters(own string) {
-	if own != "" && !slices.ContainsFunc(v.Peers, func(p PeerView) bool { return p.Status.Etcd() && p.Last.ClusterID == own }) {
-		return
-	}
 	for i := range v.Peers {
 		p := &v.Peers[i]
 		if !p.Status.Etcd() || p.Counted || p.Last.ClusterID == own {

@@ -23,13 +23,12 @@ func (t *Tracker) connect() error {
 }
 
 // endpoints lists the client URLs of the voters, without those whose disks are empty or whose
-// hosts now run another cluster. A learner would refuse most requests.
+// hosts may run another cluster by now. A learner would refuse most requests.
 func (t *Tracker) endpoints() []string {
 	n := &t.node
 	var urls []string
 	add := func(clientURLs, peerURLs []string) {
-		foreign := func(p barrier.PeerView) bool { return p.Foreign && hosturl.Share(p.Member.PeerURLs, peerURLs) }
-		if !hosturl.Same(peerURLs, n.Plan.Self.PeerURLs) && !t.hasEmptyDisk(peerURLs) && !slices.ContainsFunc(n.View.Peers, foreign) {
+		if !hosturl.Same(peerURLs, n.Plan.Self.PeerURLs) && !t.hasEmptyDisk(peerURLs) && !t.mayHaveLeft(peerURLs) {
 			urls = append(urls, hosturl.ReplaceWildcard(clientURLs, peerURLs)...)
 		}
 	}
@@ -60,6 +59,14 @@ func (t *Tracker) endpoints() []string {
 	urls = slices.DeleteFunc(urls, func(u string) bool { return strings.HasPrefix(u, "unix") })
 	slices.Sort(urls)
 	return slices.Compact(urls)
+}
+
+// mayHaveLeft reports whether a member's address may belong to another cluster: other members answer at
+// their peer URLs, and this one does not. A discovery source is trusted to list no such address.
+func (t *Tracker) mayHaveLeft(peerURLs []string) bool {
+	running := slices.DeleteFunc(slices.Clone(t.node.View.Peers), func(p barrier.PeerView) bool { return !p.Status.Etcd() })
+	answers := slices.ContainsFunc(running, func(p barrier.PeerView) bool { return hosturl.Share(p.Member.PeerURLs, peerURLs) })
+	return t.node.FromInitialCluster && len(running) > 0 && !answers
 }
 
 // statusOf asks a member for its status. An unreachable member is asked only once in a poll.

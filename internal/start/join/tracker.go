@@ -54,6 +54,8 @@ type Node struct {
 	View  barrier.View
 	Disk  decision.Disk
 	State *seed.State
+	// FromInitialCluster is set if there is no discovery source.
+	FromInitialCluster bool
 	// WantsCopy is set until the agent has tried to copy a member's database.
 	WantsCopy bool
 
