@@ -333,3 +333,18 @@ func TestWaitNamesWithout(t *testing.T) {
 	runs := startAll(t, nodes[:2])
 	runs[0].sees("only if there is no data on m3, start all other members with --without m3")
 }
+
+// TestRemovedMembersDoNotBootstrap: removed members that list only each other have moved their data aside.
+func TestRemovedMembersDoNotBootstrap(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	var runs []*running
+	for _, n := range nodes {
+		must(t, os.MkdirAll(filepath.Join(n.data, "etcdinit-removed-1"), 0o700))
+		runs = append(runs, n.start(t, n.withList(t, "new", nodes...), ifRunning(decision.Replace)))
+	}
+	for _, r := range runs {
+		r.sees("has begun to join a cluster")
+	}
+	wantUnseeded(t, nodes...)
+}

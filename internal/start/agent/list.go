@@ -31,15 +31,19 @@ func (a *agent) followData(s *seed.State) {
 	}
 }
 
-// expectsCluster reports whether an empty disk must not start a new cluster. A list of one has no
-// barrier to stop a node whose join was interrupted, so the traces of that join do.
+// expectsCluster reports whether an empty disk must not start a new cluster.
 func (c *Config) expectsCluster(s *seed.State) bool {
 	return c.Etcd.InitialClusterState == "existing" || c.joinInterrupted(s)
 }
 
-// joinInterrupted reports whether the disk of a node with a list of one has traces of a join.
+// joinInterrupted reports whether the disk of a node without a discovery source has traces of a join. In
+// a list of several, the barrier stops a node beside its running cluster. It does not stop removed
+// members that list only each other, so their data counts in any list.
 func (c *Config) joinInterrupted(s *seed.State) bool {
-	return len(c.Discovery.List) == 1 && joinTrace(s) != ""
+	if !c.Discovery.FromInitialCluster() || c.recovers() || joinTrace(s) == "" {
+		return false
+	}
+	return len(c.Discovery.List) == 1 || len(seed.SetAsideDirs(s)) > 0
 }
 
 // joinTrace is the path of what an unfinished join has left in a directory, or "".

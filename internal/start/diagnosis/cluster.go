@@ -110,18 +110,18 @@ func (f *Facts) interruptedAlone() bool {
 	return f.JoinTrace != "" && f.FromInitialCluster && f.Etcd.InitialClusterState != "existing"
 }
 
-// interruptedJoin explains the wait of a list of one whose join has not finished.
+// interruptedJoin explains the wait of a node whose join has not finished.
 func (f *Facts) interruptedJoin() exit.Message {
 	complete := "list all members of its cluster in initial-cluster"
 	if old := f.SetAside; old != nil {
 		complete = "set initial-cluster to the members of its cluster, which were last " + f.completeList(storedMembers(old))
 	}
 	return exit.Message{
-		Msg:     "this node has begun to join a cluster, but initial-cluster lists no other member",
+		Msg:     "this node has begun to join a cluster, and initial-cluster leads to no running member",
 		Details: []string{f.directory(), exit.Detail("left by the join", f.JoinTrace)},
 		Note:    secondCluster,
 		Hints: []string{
-			"to finish the join, " + complete,
+			"to finish the join, start the other members, and " + complete,
 			"to start a new cluster instead, move " + f.JoinTrace + " out of the data directory",
 		},
 	}
