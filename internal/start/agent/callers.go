@@ -23,6 +23,8 @@ const (
 	// listenAloneTime is the same for a list of one, where no other node listens. It also covers the
 	// first retransmission of a connection attempt that was dropped while the host was down.
 	listenAloneTime = time.Second
+	// callerTime is how long an etcd that cannot be asked counts as running after its last connection.
+	callerTime = 10 * time.Second
 	// defaultPeerPort is where etcd listens for peers unless listen-peer-urls is set.
 	defaultPeerPort = 2380
 )
@@ -98,7 +100,9 @@ func (a *agent) barrierAge() time.Duration {
 // members of the plan are asked by the barrier.
 func (a *agent) askCallers(ctx context.Context, b *barrier.Barrier) {
 	for _, c := range b.AllCallers() {
-		same := func(known barrier.Caller) bool { return known.From == c.From && known.Cluster == c.Cluster }
+		same := func(known barrier.Caller) bool {
+			return known.From == c.From && known.To == c.To && known.Cluster == c.Cluster
+		}
 		a.own.callers = append(slices.DeleteFunc(a.own.callers, same), c)
 	}
 	callers := outsidePlan(a.own.callers, a.plan)

@@ -84,6 +84,9 @@ func (a *agent) evidence() *decision.Evidence {
 		NoPeerURL: a.lacksPeerURL(a.plan.Self.PeerURLs),
 		Known:     a.own.onDisk, Callers: outsidePlan(a.own.callers, a.plan), Answers: a.own.answers,
 	}
+	if len(a.plan.Members) > 1 { // a list of one has no barrier, so there a caller counts until the run ends
+		e.Callers = slices.DeleteFunc(e.Callers, func(c barrier.Caller) bool { return a.clock()-c.At > callerTime })
+	}
 	if r := a.state.Removal; r != nil && hosturl.Share(r.PeerURLs, a.plan.Self.PeerURLs) {
 		e.Known = r.ClusterID.String()
 	}

@@ -45,8 +45,8 @@ const (
 	Unrelated        // etcds answer, and none of them belongs to this node's cluster
 	Ambiguous        // several clusters have the same claim
 	Disputed         // a caller lists this node under another name, or the list leads to another cluster
-	UnansweredCaller // an etcd has connected to a list of one, and cannot be asked
-	NoPeerURL        // an etcd has connected to a node without a configured peer URL
+	UnansweredCaller // an etcd has connected, and cannot be asked
+	OtherPeerURL     // an etcd has connected that knows this node by a URL which is not configured here
 )
 
 // Found reports whether this node's cluster is known and answers.
@@ -65,7 +65,7 @@ type Ownership struct {
 	ClusterID string
 	// Answers are those of this node's cluster if that was found, and otherwise those that conflict.
 	Answers []barrier.EtcdAnswer
-	// Caller is set with UnansweredCaller and NoPeerURL.
+	// Caller is set with UnansweredCaller and OtherPeerURL.
 	Caller barrier.Caller
 }
 
@@ -90,8 +90,13 @@ func OwnCluster(e *Evidence) Ownership {
 		return Ownership{Basis: basis, ClusterID: clusters[0], Answers: theirs}
 	}
 	byList, byCall := keep(listed, listsMe), keep(indirect, listsMe)
-	if len(listed)+len(etcdAnswers(e.Learned))+len(byCall) == 0 && !slices.Contains(clusterIDs(answers), e.Known) {
-		return e.unidentifiedCaller()
+	if len(byList)+len(byCall) == 0 && !slices.Contains(clusterIDs(answers), e.Known) {
+		if caller, found := e.unidentifiedCaller(); found {
+			return caller
+		}
+		if len(listed)+len(etcdAnswers(e.Learned)) == 0 {
+			return Ownership{}
+		}
 	}
 	switch {
 	case e.Known != "":
@@ -119,23 +124,25 @@ func OwnCluster(e *Evidence) Ownership {
 	return choose(ByCaller, named...)
 }
 
-// unidentifiedCaller is the result if no answer concerns this node. An etcd connects only to its own
-// members, so a caller may still be of this node's cluster. That matters for a list of one, because no
-// barrier keeps it from starting a second cluster.
-func (e *Evidence) unidentifiedCaller() Ownership {
-	if len(e.Listed) > 0 {
-		return Ownership{}
-	}
+// unidentifiedCaller returns an etcd that has connected here, although no answer lists this node's peer
+// URL. An etcd connects only to its own members, so that etcd may still be of this node's cluster.
+func (e *Evidence) unidentifiedCaller() (result Ownership, found bool) {
 	for _, c := range e.Callers {
-		answers := keep(e.Answers, func(a barrier.EtcdAnswer) bool { return a.ClusterID == c.Cluster })
+		theirs := keep(e.Answers, func(a barrier.EtcdAnswer) bool { return a.ClusterID == c.Cluster })
+		listsCallee := slices.ContainsFunc(theirs, func(a barrier.EtcdAnswer) bool {
+			return slices.ContainsFunc(a.Members, func(m barrier.Member) bool { return m.ID == c.To })
+		})
+		inPlan := slices.ContainsFunc(slices.Concat(e.Listed, e.Learned), func(p barrier.PeerView) bool {
+			return p.Status.Etcd() && p.Last.ClusterID == c.Cluster
+		})
 		switch {
-		case e.NoPeerURL:
-			return Ownership{Basis: NoPeerURL, Answers: answers, Caller: c}
-		case len(answers) == 0:
-			return Ownership{Basis: UnansweredCaller, Caller: c}
+		case e.NoPeerURL, listsCallee:
+			return Ownership{Basis: OtherPeerURL, Answers: theirs, Caller: c}, true
+		case len(theirs) == 0 && !inPlan:
+			return Ownership{Basis: UnansweredCaller, Caller: c}, true
 		}
 	}
-	return Ownership{}
+	return Ownership{}, false
 }
 
 // listsMyName reports whether the member at this node's peer URL has this node's name. A member that
@@ -192,7 +199,7 @@ func keep[T any](list []T, test func(T) bool) []T {
 
 // The rows about an empty disk whose own cluster was not found among those that run.
 const (
-	RuleNoPeerURL        Rule = "an etcd connects, no peer URL is set"
+	RuleOtherPeerURL     Rule = "an etcd connects for another peer URL"
 	RuleDisputed         Rule = "listed only by a doubtful caller"
 	RuleAmbiguous        Rule = "several clusters may be mine"
 	RuleUnansweredCaller Rule = "an etcd connects, and does not answer"
@@ -209,14 +216,14 @@ func clusterRows() []Row {
 		return rowOf(rule, "empty; no discovery source", peers, out, all(on(DiskEmpty, DiskPrepared), when), step, exit.Unsafe)
 	}
 	return []Row{
-		row(RuleNoPeerURL, "an etcd has connected here, and this node has no configured peer URL", "the disk of a member is probably lost",
-			basis(NoPeerURL), StepRefuse),
+		row(RuleOtherPeerURL, "an etcd has connected here for a member whose peer URL is not configured here",
+			"the disk of a member is probably lost", basis(OtherPeerURL), StepRefuse),
 		row(RuleDisputed, "only an etcd that has connected lists me: under another name, or while the list leads to another cluster",
 			"a human must decide, see [which cluster](join.md#which-cluster-is-this-nodes)",
 			basis(Disputed), StepRefuse),
 		row(RuleAmbiguous, "several clusters have the same claim to this node", "wait: it is unknown which one is mine",
 			basis(Ambiguous), StepWait),
-		row(RuleUnansweredCaller, "an etcd has connected to a list of one and cannot be asked, or no member of my cluster answers at its URL",
+		row(RuleUnansweredCaller, "an etcd has connected here and cannot be asked, or no member of my cluster answers at its URL",
 			"wait: a new cluster is never started",
 			either(basis(UnansweredCaller), all(found, not(anyPeer(runs)))), StepWait),
 		row(RuleUnrelatedWait, "etcds answer, and none is of my cluster; `--if-running=join` or `replace`", "wait: my cluster may be down",

@@ -43,6 +43,8 @@ func TestOwnCluster(t *testing.T) {
 	own, renamed := etcdOf("A", "m1", "m4", "m5"), etcdOf("A", "other@m1", "m4", "m5")
 	hasOne, hasTwo := etcdOf("B", "m3", "m6", "m7"), etcdOf("B", "m2", "m3", "m7")
 	call := []barrier.Caller{{From: "m4", To: "m1", Cluster: "A"}}
+	moved := etcdOf("A", "m1", "m4")
+	moved.Members[0].PeerURLs = hostURLs("m1.example.org")
 	counted := at("m2", own)
 	counted.Counted = true
 	for _, tt := range []struct {
@@ -102,9 +104,13 @@ func TestOwnCluster(t *testing.T) {
 		{"removed from another cluster than the list's", Evidence{RemovedFrom: "A", Listed: peers{at("m3", hasTwo)}}, Unrelated, "A"},
 		{"removed long ago, and listed now", Evidence{RemovedFrom: "B", Listed: peers{at("m3", hasOne), at("m4", own)}}, ByListedEtcd, "A"},
 		{"a list of one, and a caller without an answer", Evidence{Callers: call}, UnansweredCaller, ""},
-		{"a longer list, and a caller without an answer", Evidence{Listed: peers{empty("m2")}, Callers: call}, NoCluster, ""},
+		{"a longer list, and a caller without an answer", Evidence{Listed: peers{empty("m2")}, Callers: call}, UnansweredCaller, ""},
+		{"a caller without an answer, and the list is reused", Evidence{Listed: peers{at("m3", hasOne)}, Callers: call}, UnansweredCaller, ""},
+		{"a caller without an answer, whose cluster is listed", Evidence{Listed: peers{at("m4", own)}, Callers: call}, ByListedEtcd, "A"},
+		{"a caller of this node's own bootstrap", Evidence{Listed: peers{counted}, Callers: call}, NoCluster, ""},
+		{"a caller that knows this node by another URL", Evidence{Callers: call, Answers: answers{moved}}, OtherPeerURL, ""},
 		{"a caller that does not list this node", Evidence{Callers: call, Answers: answers{etcdOf("A", "m4")}}, NoCluster, ""},
-		{"the same without a peer URL", Evidence{NoPeerURL: true, Callers: call, Answers: answers{etcdOf("A", "m4")}}, NoPeerURL, ""},
+		{"the same without a peer URL", Evidence{NoPeerURL: true, Callers: call, Answers: answers{etcdOf("A", "m4")}}, OtherPeerURL, ""},
 		{"no peer URL, and no caller", Evidence{NoPeerURL: true}, NoCluster, ""},
 	} {
 		tt.e.Self = barrier.Member{Name: "m1", PeerURLs: hostURLs("m1")}

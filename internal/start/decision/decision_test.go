@@ -338,8 +338,8 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return StepOpenBarrier, 0, RuleAsk
 	case v.Self >= barrier.OtherCluster && v.Self <= barrier.Removed:
 		return StepRefuse, 42, RuleOwnEtcd
-	case in.Cluster == NoPeerURL:
-		return StepRefuse, 42, RuleNoPeerURL
+	case in.Cluster == OtherPeerURL:
+		return StepRefuse, 42, RuleOtherPeerURL
 	case in.Cluster == Disputed:
 		return StepRefuse, 42, RuleDisputed
 	case in.Cluster == Ambiguous:
@@ -453,7 +453,7 @@ func (p *product) at(n int) *Input {
 	in.AddedForASecond, in.OwnChange = k%5 == 0, k%11 < 3
 	in.SnapshotFirst = k%13 < 2
 	if k%17 < 4 {
-		in.Cluster = Basis(k / 17 % int(NoPeerURL+1))
+		in.Cluster = Basis(k / 17 % int(OtherPeerURL+1))
 	}
 	if in.Discovered > DiscoveredNobody {
 		in.Discovered, in.Cached = DiscoveredNobody, true

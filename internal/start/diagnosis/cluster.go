@@ -83,8 +83,8 @@ func (f *Facts) unansweredCaller() exit.Message {
 	}
 }
 
-// noPeerURL is the refusal for a node that a running cluster knows by a URL that is not configured here.
-func (f *Facts) noPeerURL() exit.Message {
+// otherPeerURL is the refusal for a node that a running cluster knows by a URL that is not configured here.
+func (f *Facts) otherPeerURL() exit.Message {
 	url := "the URL at which that cluster lists this node"
 	for i := range f.Own.Answers {
 		for _, m := range f.Own.Answers[i].Members {
@@ -93,13 +93,17 @@ func (f *Facts) noPeerURL() exit.Message {
 			}
 		}
 	}
+	settings := "initial-advertise-peer-urls"
+	if f.Etcd.InitialCluster != "" {
+		settings += " and this node's entry in initial-cluster"
+	}
 	return exit.Message{
 		Msg:     "the data directory is empty, but a running cluster has a member at this node's address",
 		Details: slices.Concat([]string{f.directory()}, f.callerDetails(), f.clusterDetails()),
 		Note:    secondCluster,
 		Hints: []string{
 			mountHint,
-			"if the data is lost, set initial-advertise-peer-urls to " + url + " and " + f.startWith("replace"),
+			"if the data is lost, set " + settings + " to " + url + ", and " + f.startWith("replace"),
 			"if that cluster was given up, stop its members first",
 		},
 	}

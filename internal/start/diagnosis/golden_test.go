@@ -107,9 +107,9 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 		return f.ClusterReplaced(result)
 	case decision.RuleUnlistedCaller:
 		return f.UnlistedCaller(result.Witnesses[0].Answer)
-	case decision.RuleNoPeerURL, decision.RuleUnansweredCaller:
+	case decision.RuleOtherPeerURL, decision.RuleUnansweredCaller:
 		f.Own.Caller = barrier.Caller{From: "b1", To: "a1", Cluster: "c9c9c9c9c9c9c9c9", PeerURLs: f.peer("b").Member.PeerURLs}
-		if rule == decision.RuleNoPeerURL {
+		if rule == decision.RuleOtherPeerURL {
 			f.Own.Answers = []barrier.EtcdAnswer{result.Witnesses[0].Answer}
 		}
 	case decision.RuleDisputed, decision.RuleAmbiguous, decision.RuleUnrelated, decision.RuleUnrelatedWait:

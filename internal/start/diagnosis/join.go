@@ -113,8 +113,8 @@ func (f *Facts) joinMessage(out decision.Outcome) (reason exit.Reason, m exit.Me
 			Msg: me + " already runs as a learner on another host", Details: f.entryDetails(),
 			Hints: []string{stopOther},
 		}
-	case decision.RuleNoPeerURL:
-		return exit.ReasonClusterRuns, f.noPeerURL()
+	case decision.RuleOtherPeerURL:
+		return exit.ReasonClusterRuns, f.otherPeerURL()
 	case decision.RuleDisputed:
 		return exit.ReasonClusterRuns, f.disputed()
 	case decision.RuleAmbiguous:
