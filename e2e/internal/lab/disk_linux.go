@@ -48,6 +48,17 @@ func (h *Host) Disk(name string) *Disk {
 	return d
 }
 
+// Ramfs mounts a file system in memory at a directory of the host, and returns where the test sees it.
+// It ends with the host. Unlike tmpfs, ramfs spends neither time nor memory on the 128 MB that etcd
+// preallocates for its log.
+func (h *Host) Ramfs(name string) string {
+	h.lab.t.Helper()
+	at := filepath.Join(h.lab.Home, name)
+	h.lab.must(os.MkdirAll(h.Path(name), 0o700))
+	h.lab.must(h.ns.do(func() error { return unix.Mount("ramfs", at, "ramfs", 0, "mode=0700") }))
+	return filepath.Join(h.ns.proc, "root", at)
+}
+
 // PowerCut discards everything that was not synced, and mounts the file system again. The caller
 // must first kill the processes that use it.
 //

@@ -46,6 +46,8 @@ import (
 type Lab struct {
 	// Home is where each host's processes see that host's own directory: /srv wherever possible.
 	Home string
+	// OmitLogs leaves it to a failed test to print the logs that matter.
+	OmitLogs bool
 
 	t     testing.TB
 	ctx   context.Context // the life of the test that owns the lab
@@ -226,7 +228,7 @@ func (l *Lab) allHosts() []*Host {
 
 // printLogs prints the end of every process's output when the test failed.
 func (l *Lab) printLogs() {
-	if !l.t.Failed() {
+	if !l.t.Failed() || l.OmitLogs {
 		return
 	}
 	l.mu.Lock()
