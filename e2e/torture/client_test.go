@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
 // client talks to the etcd of its own host, which it always reaches. It never repeats a
@@ -31,15 +33,20 @@ type client struct {
 	fill int // large values that are still to be written
 }
 
-func (c *cluster) newClient(n *node) *client {
-	conn, err := grpc.NewClient("passthrough:///127.0.0.1:2379",
+// dialEtcd connects to the etcd of a host, whenever one runs there.
+func dialEtcd(h *lab.Host) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///127.0.0.1:2379",
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return n.Dial(ctx, "tcp", addr) }),
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return h.Dial(ctx, "tcp", addr) }),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			MinConnectTimeout: time.Second,
 			Backoff:           backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.2, MaxDelay: 100 * time.Millisecond},
 		}),
 		grpc.WithDisableRetry(), grpc.WithDisableServiceConfig())
+}
+
+func (c *cluster) newClient(n *node) *client {
+	conn, err := dialEtcd(n.Host)
 	c.must(err)
 	k := &client{
 		n: n, id: len(c.clients), rng: rand.New(rand.NewPCG(c.s.seed, 1000+uint64(len(c.clients)))), conn: conn, kv: pb.NewKVClient(conn),

@@ -9,11 +9,12 @@
 // client on each host writes and reads all the time. At the end every fault is removed, all
 // hosts that can start do so, and the history of all clients must be linearizable.
 //
-//	ETCDINIT_TORTURE_SEEDS=64    seeds 1 to 64, four clusters side by side
-//	ETCDINIT_TORTURE_SEEDS=5-9   these
-//	ETCDINIT_TORTURE_SEED=7      this one: prints the schedule and what each step met
-//	ETCDINIT_TORTURE_CUTS=200    at least so many power cuts, in TestTorturePowerCuts
-//	ETCDINIT_TORTURE_BINARY=…    the etcdinit to run; the default is built from the source
+//	ETCDINIT_TORTURE_SEEDS=64       seeds 1 to 64, four clusters side by side
+//	ETCDINIT_TORTURE_SEEDS=5-9      these
+//	ETCDINIT_TORTURE_SEED=7         this one: prints the schedule and what each step met
+//	ETCDINIT_TORTURE_CUTS=200       at least so many power cuts, in TestTorturePowerCuts
+//	ETCDINIT_TORTURE_HISTORIES=100  operator histories 1 to 100, in TestTortureHistories; 7-7 prints the steps of one
+//	ETCDINIT_TORTURE_BINARY=…       the etcdinit to run; the default is built from the source
 //
 // In a power cut, unsynced data is lost. If etcdinit then refuses a disk, stock etcd is the oracle:
 // it runs on copies of all disks. If the refused member serves every acknowledged write, with the

@@ -128,10 +128,9 @@ func (c *cluster) heal(ctx context.Context) {
 	}
 }
 
-// seeds are those that the environment sets.
-func seeds(t *testing.T) []uint64 {
+// parseSeeds returns the seeds that the text of a variable names.
+func parseSeeds(t *testing.T, variable, text string) []uint64 {
 	t.Helper()
-	text := os.Getenv("ETCDINIT_TORTURE_SEEDS")
 	first, last, isRange := strings.Cut(text, "-")
 	if !isRange {
 		first, last = "1", text
@@ -139,7 +138,7 @@ func seeds(t *testing.T) []uint64 {
 	a, errA := strconv.ParseUint(first, 10, 64)
 	b, errB := strconv.ParseUint(last, 10, 64)
 	if errA != nil || errB != nil || a < 1 || b < a {
-		t.Fatalf("ETCDINIT_TORTURE_SEEDS=%s: want a count or A-B", text)
+		t.Fatalf("%s=%s: want a count or A-B", variable, text)
 	}
 	list := make([]uint64, 0, b-a+1)
 	for s := a; s <= b; s++ {
@@ -164,7 +163,7 @@ func TestTorture(t *testing.T) {
 		judge(t, play(t, s, etcdinit, true))
 		return
 	}
-	playAll(t, seeds(t)).print(t)
+	playAll(t, parseSeeds(t, "ETCDINIT_TORTURE_SEEDS", os.Getenv("ETCDINIT_TORTURE_SEEDS"))).print(t)
 }
 
 // playAll plays and judges the schedules of these seeds.

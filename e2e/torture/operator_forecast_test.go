@@ -1,0 +1,150 @@
+//go:build e2e
+
+package torture
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// forecast is what etcdinit verify predicts for a node. A nil forecast is that of an older etcdinit,
+// which predicts nothing.
+type forecast struct {
+	Message      string
+	DiskLost     prediction
+	AllDisksLost prediction
+	Risks        []string
+}
+
+type prediction struct {
+	Action          string
+	Status, Members int
+}
+
+func (f *forecast) warns(risk string) bool { return slices.Contains(f.Risks, risk) }
+
+// commitAndKill kills members whose forecast may be needed. A forecast rests on the members in the
+// database, which etcd commits with a delay, or before it computes a hash.
+func (s *site) commitAndKill(members ...*machine) {
+	for _, m := range except(members, s.down()...) {
+		s.await(m.Name+" commits its database", func() bool {
+			return s.request(m, requestLimit, func(ctx context.Context, conn *grpc.ClientConn) error {
+				_, err := pb.NewMaintenanceClient(conn).Hash(ctx, &pb.HashRequest{})
+				return err
+			}) == nil
+		})
+	}
+	s.kill(members...)
+}
+
+// forecast asks etcdinit what would happen to a member that is off and still has its data.
+func (s *site) forecast(m *machine) *forecast {
+	s.writeConfig(m)
+	r := m.Run("env", append(s.settings(m), etcdinit, "verify", "--config-file=etcd.yaml", "--output=json")...)
+	var result struct{ Forecast *forecast }
+	if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil || r.Status != 0 {
+		s.fail("%s is a member with its data, but verify ends with %d:\n%s%s", m.Name, r.Status, r.Stdout, r.Stderr)
+	}
+	if f := result.Forecast; f != nil {
+		s.note("%s: forecast: %s; risks: %v", m.Name, f.Message, f.Risks)
+	} else if os.Getenv("ETCDINIT_TORTURE_BINARY") == "" {
+		s.fail("verify on %s prints no forecast:\n%s", m.Name, r.Stdout)
+	}
+	return result.Forecast
+}
+
+// startsAlone reports whether an empty node that hears from nobody starts a separate cluster. That is
+// the documented exception: neither its list nor a snapshot names its peers.
+func (s *site) startsAlone(m *machine) bool {
+	return len(m.list) == 1 && m.state == "new" && (s.saved == nil || !slices.Contains(s.saved.members, m))
+}
+
+// checkStartAlone compares the forecast with what an empty node has done while all others were off.
+func (s *site) checkStartAlone(m *machine, f *forecast) {
+	if f != nil && f.warns("starts-alone") {
+		if !m.mayStartAlone {
+			s.fail("the forecast of %s warns of a separate cluster without a cause", m.Name)
+		}
+		s.await(m.Name+" starts alone, as forecast", func() bool { return m.alone })
+	} else if f != nil && m.alone && s.saved == nil { // A forecast cannot know that a snapshot lacks this member.
+		s.fail("%s has started a separate cluster, and the forecast had no warning", m.Name)
+	}
+}
+
+// checkLostDisk checks what an empty node has done beside the healthy rest of its cluster.
+func (s *site) checkLostDisk(m *machine, f *forecast) {
+	want := prediction{Action: "stop", Status: 42}
+	if m.replace {
+		want = prediction{Action: "replace"}
+	}
+	if f != nil && f.DiskLost != want {
+		s.fail("the forecast for the disk of %s is %+v, want %+v", m.Name, f.DiskLost, want)
+	}
+	if m.proc != nil {
+		s.seen["replaced"]++
+		if !m.replace {
+			s.fail("%s has replaced its member without --if-running=replace", m.Name)
+		}
+		return
+	}
+	s.seen["refused"]++
+	if m.refusal.Status != 42 {
+		s.fail("%s has lost its disk, and stops with %d instead of 42", m.Name, m.refusal.Status)
+	}
+	// A forecast does not ask the network, so it cannot know of the second cluster.
+	if m.replace && !s.listLeadsToSecond(m, nil) {
+		s.fail("%s has --if-running=replace in a healthy cluster, but is refused", m.Name)
+	}
+}
+
+// restoresMembers reports whether a node arrives at the current members, if a snapshot has them. Its
+// forecast must promise that restore, or else warn.
+func (s *site) restoresMembers(m *machine, f *forecast) bool {
+	listDecides := len(m.list) > 1 && (m.state == "new" || len(except(s.members, m.list...)) == 0)
+	restores := !listDecides || sameMachines(m.list, s.members)
+	if f == nil {
+		return restores
+	}
+	want := prediction{Action: "restore", Members: len(s.members)}
+	if listDecides {
+		want.Members = len(m.list)
+	}
+	if f.AllDisksLost != want || f.warns("restore-members-differ") == restores {
+		s.fail("the forecast of %s for all disks is %+v with the risks %v, want %+v and a warning: %t",
+			m.Name, f.AllDisksLost, f.Risks, want, !restores)
+	}
+	return restores
+}
+
+func sameMachines(a, b []*machine) bool { return len(a) == len(b) && len(except(a, b...)) == 0 }
+
+// checkRestored checks that whoever serves after a disaster has exactly the last snapshot's keys. The
+// disaster has destroyed the later writes, up to the number lostUpTo.
+func (s *site) checkRestored(lostUpTo int) {
+	outcome := "not restored"
+	for _, m := range s.members {
+		if !m.alone && !s.serves(m) {
+			continue
+		}
+		if !m.alone {
+			outcome = "restored"
+		}
+		var keys []string
+		s.await(m.Name+" lists its keys", func() bool {
+			var err error
+			keys, err = s.keys(m)
+			return err == nil
+		})
+		later := slices.ContainsFunc(keys, func(key string) bool { return key > writeKey(s.saved.writes) && key <= writeKey(lostUpTo) })
+		if later || len(without(s.saved.keys, keys...)) > 0 {
+			s.fail("%s does not have the last snapshot's data: %v, want %v", m.Name, keys, s.saved.keys)
+		}
+	}
+	s.note("%s", outcome)
+	s.seen[outcome]++
+}
