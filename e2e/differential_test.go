@@ -114,7 +114,7 @@ func (m *preparedMember) compare(t *testing.T, seed uint64) bool {
 	case stock.err == nil && stock.member.Value != "value":
 		problem = "stock etcd does not use the prepared data"
 	case stock.err == nil && prefixed.err != nil:
-		problem = "stock etcd serves, but the prefix does not: " + prefixed.err.Error()
+		problem = fmt.Sprintf("stock etcd serves, but the prefix does not (status %d): %v", prefixed.status, prefixed.err)
 	case stock.err == nil && !reflect.DeepEqual(stock.member, prefixed.member):
 		problem = fmt.Sprintf("the members differ\nstock:  %+v\nprefix: %+v", stock.member, prefixed.member)
 	case prefixed.status >= 20:

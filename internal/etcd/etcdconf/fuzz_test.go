@@ -56,6 +56,43 @@ func FuzzLoadFile(f *testing.F) {
 	})
 }
 
+// Whatever mistakes a file has, its handoff at a restart succeeds and keeps the directories.
+func FuzzRestartHandoff(f *testing.F) {
+	for _, text := range []string{
+		"", "name: a\nName: b\n", "data-dir: /a\ndata-dir: /b\nwal-dir: 1\n", "name: &n a\ndata-dir: *n\n",
+		"<<: {name: a, initial-cluster: b}\n",
+		`{"name": "a", "advertise-client-urls": ["x"]}`, "x: &x {data-dir: ''}\n<<: *x\n",
+	} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		path := filepath.Join(t.TempDir(), "etcd.yaml")
+		write(t, path, text)
+		before, err := Read(path, nil, nil)
+		if err != nil {
+			oneError(t, err)
+			return
+		}
+		h := exampleHandoff("http")
+		h.Restart = true
+		if before.DefaultDataDir {
+			h.DataDir = before.DataDir
+		}
+		out, err := before.Resolved(h)
+		if err != nil && before.enabled("force-new-cluster") {
+			return // a file is never passed on with this setting
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(t, path, string(out))
+		after, err := Read(path, nil, nil)
+		if err != nil || after.DataDir != before.DataDir || after.WALDir != before.WALDir {
+			t.Fatalf("got %+v, %v from\n%s", after, err, out)
+		}
+	})
+}
+
 // Whatever the environment holds, Load, EnvFile and Exec do not panic.
 func FuzzLoadEnvironment(f *testing.F) {
 	f.Add("ETCD_DATA_DIR=/d\x00ETCD_NAME=a", "etcd --name a")
