@@ -49,7 +49,7 @@ func TestRestoredNodeByNode(t *testing.T) {
 	c.ByAddress = true
 	var old []*lab.Proc
 	for _, h := range c.hosts {
-		old = append(old, h.Etcd("3.6", c.StockArgs(h, c.hosts, "data", "new")...))
+		old = append(old, h.Start(c.Tool("etcd-3.6"), c.StockArgs(h, c.hosts, "data", "new")...))
 	}
 	c.Healthy(c.hosts...)
 	c.hosts[0].Put("key", "saved")
