@@ -92,8 +92,8 @@ type State struct {
 
 	// Pristine means that no etcd has run on the seed: term 1, vote 0, last index N.
 	Pristine bool `json:"pristine"`
-	// JustRestored means that etcdutl or etcdctl has restored the data, and no etcd has run on it. Such
-	// data is not Pristine, because these tools record a vote.
+	// JustRestored means that etcdutl or etcdctl has restored the data, and no leader has written to
+	// it since. Such data is not Pristine, because these tools record a vote.
 	JustRestored bool `json:"-"`
 	// Fed means that the database was copied from another member (see Plan.Fed), and no etcd has run on
 	// it.

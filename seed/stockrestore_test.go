@@ -40,8 +40,12 @@ func TestJustRestored(t *testing.T) {
 		t.Errorf("after the restore: %+v", st)
 	}
 	writeSteps(t, spec.DataDir, commitTo(3))
+	if st := mustInspect(t, spec); !st.JustRestored {
+		t.Errorf("after an election without a quorum: %+v", st)
+	}
+	writeSteps(t, spec.DataDir, entries(4, 4, 1))
 	if st := mustInspect(t, spec); st.JustRestored {
-		t.Errorf("after etcd has run: %+v", st)
+		t.Errorf("after a leader's entry: %+v", st)
 	}
 
 	ours := trio(t.TempDir(), "m1")

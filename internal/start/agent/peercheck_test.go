@@ -417,17 +417,27 @@ func TestRestartOfRestoredData(t *testing.T) {
 	n := newLab(t, 3).node(t, "m1")
 	n.stock(t, func(int, *seed.Member) {})
 	must(t, os.Remove(filepath.Join(n.data, "member", "etcdinit-seed.json")))
-	log, err := wal.Open(zap.NewNop(), filepath.Join(n.data, "member", "wal"), &walpb.Snapshot{})
-	must(t, err)
-	_, _, _, err = log.ReadAll()
-	must(t, err)
-	conf := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
-	must(t, log.SaveSnapshot(&walpb.Snapshot{Index: new(uint64(3)), Term: new(uint64(1)), ConfState: conf}))
-	must(t, log.Close())
+	n.appendToLog(t, func(log *wal.WAL) error {
+		conf := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
+		return log.SaveSnapshot(&walpb.Snapshot{Index: new(uint64(3)), Term: new(uint64(1)), ConfState: conf})
+	})
 	n.othersRun(t, n.allStarted(t, "c9"))
 	if res := n.start(t).ok(); !strings.Contains(strings.Join(res.Warnings, "\n"), "some peers run cluster c9") {
 		t.Errorf("warnings: %q", res.Warnings)
 	}
 	n.vote(t)
+	n.start(t).ok()
+	n.appendToLog(t, func(log *wal.WAL) error {
+		return log.Save(&raftpb.HardState{}, []*raftpb.Entry{{Index: new(uint64(4)), Term: new(uint64(2))}})
+	})
 	n.start(t).refused(exit.Foreign, "cluster-replaced")
+}
+
+func (n *node) appendToLog(t *testing.T, add func(*wal.WAL) error) {
+	t.Helper()
+	log, err := wal.Open(zap.NewNop(), filepath.Join(n.data, "member", "wal"), &walpb.Snapshot{})
+	must(t, err)
+	_, _, _, err = log.ReadAll()
+	must(t, err)
+	must(t, errors.Join(add(log), log.Close()))
 }

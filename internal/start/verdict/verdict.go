@@ -28,7 +28,7 @@ type Disk struct {
 	Cluster, Member string
 	PeerURLs        []string
 	Pristine        bool     // no etcd has run on it
-	JustRestored    bool     // etcdutl or etcdctl has restored it, and no etcd has run on it
+	JustRestored    bool     // etcdutl or etcdctl has restored it, and no leader has written to it
 	Removed         bool     // it records the removal of its own member
 	Predecessor     string   // the cluster that it was recovered from, if known
 	ReplacedBy      []string // the clusters that earlier refusals have noted

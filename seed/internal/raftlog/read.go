@@ -39,7 +39,7 @@ type Log struct {
 	// Copied means that the log is exactly what WriteFrom makes, so no etcd has accepted anything on
 	// it.
 	Copied bool
-	// JustRestored means that the log has nothing but the records of a restore from a snapshot.
+	// JustRestored means that the log begins with a restore from a snapshot, and has no entry after it.
 	JustRestored bool
 	// RestoredBy34 means that the log begins with a restore by etcdctl 3.4 or older, which records no voters.
 	RestoredBy34 bool
@@ -381,7 +381,7 @@ func (t *track) endsRestore(s *walpb.Snapshot) bool {
 }
 
 func (t *track) justRestored() bool {
-	return t.restored != nil && !t.other && t.states == 1 && t.begins()
+	return t.restored != nil && !t.other && t.begins()
 }
 
 func (t *track) pristine() bool {
