@@ -12,6 +12,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
+// startStock starts an etcd that the test will replace by one behind the prefix. Healthy would take the end
+// of a process from Host.Etcd for a failure.
+func startStock(c *cluster, h *lab.Host, version string, args []string) *lab.Proc {
+	return h.Start("env", append([]string{c.Tool("etcd-" + version)}, args...)...)
+}
+
 // TestRestoredByEtcdctl34: that tool leaves the old members in the database. A copy of a cluster starts
 // and restarts behind the prefix, while the original still runs at the addresses of those members.
 func TestRestoredByEtcdctl34(t *testing.T) {
@@ -39,6 +45,16 @@ func TestRestoredByEtcdctl34(t *testing.T) {
 			t.Errorf("the original cluster was asked:\n%s", etcd.Log())
 		}
 	}
+
+	// Once etcd has purged the log's first segment, the log no longer shows the restore.
+	etcd := startStock(c, h, "3.4", append(c.StockArgs(h, []*lab.Host{h}, "data", "new"), "--snapshot-count=10"))
+	c.Healthy(h)
+	h.Write("value", strings.Repeat("x", 1400<<10))
+	h.MustRun("sh", "-ec", "for i in $(seq 70); do "+etcdctl+" --endpoints "+h.Endpoint()+" put big < value; done")
+	etcd.Stop()
+	h.MustRun("rm", "data/member/wal/0000000000000000-0000000000000000.wal")
+	h.Start(etcdinit, slices.Concat([]string{"exec", "--", c.Tool("etcd-3.4")}, c.StockArgs(h, []*lab.Host{h}, "data", "new"))...)
+	c.Healthy(h)
 }
 
 // TestRestoredNodeByNode: each node is stopped, restored by etcdutl and started in turn. The first two
@@ -49,7 +65,7 @@ func TestRestoredNodeByNode(t *testing.T) {
 	c.ByAddress = true
 	var old []*lab.Proc
 	for _, h := range c.hosts {
-		old = append(old, h.Start(c.Tool("etcd-3.6"), c.StockArgs(h, c.hosts, "data", "new")...))
+		old = append(old, startStock(c, h, "3.6", c.StockArgs(h, c.hosts, "data", "new")))
 	}
 	c.Healthy(c.hosts...)
 	c.hosts[0].Put("key", "saved")
@@ -63,7 +79,7 @@ func TestRestoredNodeByNode(t *testing.T) {
 		h.MustRun(c.Tool("etcd-3.6/etcdutl"), "snapshot", "restore", first.Path("snapshot.db"), "--data-dir", "restored",
 			"--name", h.Name, "--initial-cluster", members, "--initial-advertise-peer-urls", c.URL(h, 2380))
 		etcd := h.Start(etcdinit, slices.Concat([]string{"exec", "--", c.Tool("etcd-3.6")}, c.StockArgs(h, c.hosts, "restored", "new"))...)
-		etcd.WaitLog("some peers run cluster", 20*time.Second)
+		etcd.WaitLog("already initialised", 20*time.Second)
 	}
 	c.Healthy(c.hosts[:2]...)
 	if got := first.Get("key"); got != "saved" {

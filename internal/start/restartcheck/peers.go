@@ -36,11 +36,33 @@ func AskPeers(ctx context.Context, n Node, finder *peerset.Finder, prober barrie
 	}
 	disk := n.verdictDisk(notes)
 	peers, warnings := n.askEtcds(ctx, disk, finder, prober, limit)
-	round := Round{Result: verdict.Decide(disk, peers), Warnings: append(warnings, n.oldPeers(peers)...)}
+	result := verdict.Decide(disk, peers)
+	if result.Verdict != verdict.Start { // a normal restart does not read the whole log
+		if members := realMembers(n.State); len(members) < len(n.State.Members) {
+			corrected := *n.State
+			corrected.Members = members
+			n.State = &corrected
+			peers, warnings = n.askEtcds(ctx, disk, finder, prober, limit)
+			result = verdict.Decide(disk, peers)
+		}
+	}
+	round := Round{Result: result, Warnings: append(warnings, n.oldPeers(peers)...)}
 	if round.Verdict == verdict.Contested {
 		round.Warnings = append(round.Warnings, n.Facts.Contested(round.Result))
 	}
 	return round, nil
+}
+
+// realMembers returns the stored members without those that a restore by etcdctl 3.4 has left in the
+// database. The cluster of that snapshot may still run at their URLs.
+func realMembers(s *seed.State) []seed.Member {
+	voters, err := seed.Voters(s)
+	if err != nil {
+		return s.Members
+	}
+	return slices.DeleteFunc(slices.Clone(s.Members), func(m seed.Member) bool {
+		return !m.IsLearner && !slices.ContainsFunc(voters, func(voter seed.Member) bool { return voter.ID == m.ID })
+	})
 }
 
 // verdictDisk describes the data for package verdict.
