@@ -212,9 +212,7 @@ func (a *app) initConfig(c *cli.Context, etcd *etcdconf.Config, command []string
 	cfg.Report, cfg.EtcdVersion = a.report, c.String("etcd-version")
 	cfg.Handoff = handoff.Options{EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self")}
 	if cfg.Handoff.EnvFile != "" && cfg.Handoff.ConfigOut == "" {
-		if err := cfg.Etcd.CheckEnvFile(); err != nil {
-			return cfg, err
-		}
+		cfg.Etcd.Objections.Add(etcdconf.Misleading, cfg.Etcd.CheckEnvFile())
 	}
 	var volumeErr, checkErr error
 	cfg.Owner, cfg.RequireMark, volumeErr = readVolume(c)
