@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
@@ -100,7 +101,7 @@ func (a *app) runVerify(c *cli.Context) error {
 	switch {
 	case state.Kind != seed.Valid:
 	case c.String("discovery") == "" && etcd.DiscoverySRV == "":
-		err = diagnosis.Startable(state)
+		err = diagnosis.Startable(withConfiguredSelf(c, etcd, state))
 	default:
 		var node agent.Node
 		if node, err = a.completeNode(c, etcd); err == nil {
@@ -112,7 +113,7 @@ func (a *app) runVerify(c *cli.Context) error {
 		return err
 	}
 	a.progress.Clear()
-	outlook, err := a.verifyForecast(c, etcd, state, checked.Found)
+	outlook, err := a.verifyForecast(c, etcd, withConfiguredSelf(c, etcd, state), checked.Found)
 	if err != nil {
 		return err
 	}
@@ -238,4 +239,17 @@ func memberWords(m seed.Member) string {
 		words += " learner"
 	}
 	return words
+}
+
+// withConfiguredSelf takes the member's name and URLs from its settings if its data does not have them
+// yet, as a start without a discovery source does.
+func withConfiguredSelf(c *cli.Context, etcd *etcdconf.Config, state *seed.State) *seed.State {
+	if state.Kind != seed.Valid || state.Self != nil || !hasMembersSettings(c, etcd, state) {
+		return state
+	}
+	self := etcd.EffectiveSelf()
+	self.ID = state.MemberID
+	named := *state
+	named.Self = &self
+	return &named
 }
