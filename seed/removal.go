@@ -25,6 +25,8 @@ type Removal struct {
 	// Invited means that the member was a learner that had never started, so it was added for this
 	// node.
 	Invited bool `json:"invited,omitempty"`
+	// Others are the remaining members, at which the next run can find the cluster. An older note has none.
+	Others []Member `json:"others,omitempty"`
 }
 
 const removalVersion = 1

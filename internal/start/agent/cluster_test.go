@@ -348,3 +348,41 @@ func TestRemovedMembersDoNotBootstrap(t *testing.T) {
 	}
 	wantUnseeded(t, nodes...)
 }
+
+// TestInterruptedJoinFindsItsCluster: nobody lists or connects to a removed member with a list of one. It
+// finds its cluster by what the interrupted run has left on the disk.
+func TestInterruptedJoinFindsItsCluster(t *testing.T) {
+	t.Parallel()
+	members := func(b bare, hosts ...int) (list []seed.Member) {
+		for _, m := range b.started(hosts...) {
+			list = append(list, seed.Member{Name: m.name, PeerURLs: m.urls})
+		}
+		return list
+	}
+	t.Run("by the removal note", func(t *testing.T) {
+		t.Parallel()
+		b := newBare(t, 1)
+		note := seed.Removal{MemberID: 1, ClusterID: 0xa, PeerURLs: []string{b.url(1)}, Others: members(b, 4, 5)}
+		note.Others[0].ID, note.Others[1].ID = 4, 5
+		must(t, seed.NoteRemoval(b.spec(), note, zap.NewNop()))
+		r := b.start(t, ifRunning(decision.Replace))
+		r.sees("has begun to join a cluster")
+		r.stop(os.ErrClosed)
+		<-r.done
+		b.runs(t, "a", b.started(4, 5), 4, 5)
+		b.wantPolled(t, "m4", "m5")
+	})
+	t.Run("by the data that was moved aside", func(t *testing.T) {
+		t.Parallel()
+		b := newBare(t, 1)
+		spec := b.spec()
+		spec.Members = members(b, 1, 4, 5)
+		plan, err := seed.New(spec)
+		must(t, err)
+		must(t, plan.Apply(t.Context(), zap.NewNop()))
+		_, err = seed.SetAside(b.state(t))
+		must(t, err)
+		b.runs(t, plan.ClusterID.String(), b.started(4, 5), 4, 5)
+		b.wantPolled(t, "m4", "m5")
+	})
+}

@@ -136,7 +136,7 @@ func (a *agent) noteRemoval() (bool, error) {
 	err := a.holdingAnswers(func() error {
 		err := a.dir.note(a.spec(*a.found), seed.Removal{
 			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs,
-			Invited: running.Mine == decision.NewLearner,
+			Invited: running.Mine == decision.NewLearner, Others: othersThan(c.List.Members, c.Mine.ID),
 		}, a.Log)
 		if err != nil && !changedMeanwhile(err) {
 			return err

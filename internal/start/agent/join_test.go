@@ -130,7 +130,8 @@ func TestRemoveAgain(t *testing.T) {
 		t.Error("what was removed is forgotten")
 	}
 	if st, err := seed.Inspect(a.Etcd.DataDir,
-		""); err != nil || st.Removal == nil || st.Removal.MemberID != clustertest.LearnerID || st.Removal.Invited {
+		""); err != nil || st.Removal == nil || st.Removal.MemberID != clustertest.LearnerID || st.Removal.Invited ||
+		len(st.Removal.Others) != 2 {
 		t.Errorf("nothing on the disk tells of it: %+v, %v", st, err)
 	}
 }

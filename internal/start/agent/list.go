@@ -23,12 +23,35 @@ func (a *agent) followData(s *seed.State) {
 	listed := func(m seed.Member) bool { return s.Self != nil && hosturl.Share(m.PeerURLs, s.Self.PeerURLs) }
 	s.PackageDefault = s.PackageDefault && !slices.ContainsFunc(a.Discovery.List, listed)
 	if a.joins() { // a removed member must know whom to ask
-		others := slices.DeleteFunc(slices.Clone(s.Members), func(m seed.Member) bool { return m.ID == s.MemberID })
-		a.Discovery.List = a.Discovery.List.With(others)
+		a.Discovery.List = a.Discovery.List.With(othersThan(s.Members, s.MemberID))
 	}
 	if !s.Pending || (s.Record != nil && s.Record.Kind == seed.RecordJoin) { // the cluster of another pending seed has never run
 		a.own.onDisk = s.ClusterID.String()
 	}
+}
+
+// followTraces extends etcd's own member list by the members that an interrupted join has left on the
+// empty disk. No etcd connects to a removed member, so a stale list could not find the cluster again.
+// Data that was moved aside may be years old, and therefore does not overrule a list with other members.
+func (a *agent) followTraces() {
+	if !a.Discovery.FromInitialCluster() || !a.disk.Empty() || a.plan != nil || a.recovers() {
+		return
+	}
+	list := a.Discovery.List
+	if note := a.state.Removal; note != nil {
+		if slices.ContainsFunc(list, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, note.PeerURLs) }) {
+			a.Discovery.List = list.With(note.Others)
+		}
+	} else if len(list) == 1 && a.joins() {
+		if old := a.lastSetAside(); old != nil {
+			a.Discovery.List = list.With(othersThan(old.Members, old.MemberID))
+		}
+	}
+}
+
+// othersThan returns the members that have a peer URL, except for the one with the given ID.
+func othersThan(members []seed.Member, id types.ID) []seed.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m seed.Member) bool { return m.ID == id || len(m.PeerURLs) == 0 })
 }
 
 // expectsCluster reports whether an empty disk must not start a new cluster.
@@ -43,7 +66,8 @@ func (c *Config) joinInterrupted(s *seed.State) bool {
 	if !c.Discovery.FromInitialCluster() || c.recovers() || joinTrace(s) == "" {
 		return false
 	}
-	return len(c.Discovery.List) == 1 || len(seed.SetAsideDirs(s)) > 0
+	configured, _ := c.Etcd.EffectiveMembers() // a list that cannot be parsed leads to no plan
+	return len(configured) == 1 || len(seed.SetAsideDirs(s)) > 0
 }
 
 // joinTrace is the path of what an unfinished join has left in a directory, or "".

@@ -208,7 +208,9 @@ func (a *agent) setState(state *seed.State) {
 	if a.Discovery.FromInitialCluster() && state.Kind == seed.Valid {
 		a.followData(state)
 	}
-	a.state, a.disk = state, a.diskOf(state)
+	a.state = state
+	a.disk = a.diskOf(state)
+	a.followTraces()
 	a.examined.Store(state)
 }
 
