@@ -76,6 +76,35 @@ func TestModulesCanBeRunFromAfar(t *testing.T) {
 	}
 }
 
+// "go install …@version" ignores the godebug lines of go.mod, so the program must have them itself.
+func TestGodebugSurvivesGoInstall(t *testing.T) {
+	godebug := regexp.MustCompile(`(?m)^godebug (\S+=\S+)$`)
+	mod := read(t, "go.mod")
+	settings := godebug.FindAllStringSubmatch(mod, -1)
+	if len(settings) == 0 {
+		t.Fatal("found no godebug line in go.mod")
+	}
+	dir := t.TempDir()
+	for name, text := range map[string]string{"go.mod": godebug.ReplaceAllString(mod, ""), "go.sum": read(t, "go.sum")} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	list := exec.CommandContext(t.Context(), "go", "list", "-buildvcs=false", "-modfile", filepath.Join(dir, "go.mod"),
+		"-f", "{{.DefaultGODEBUG}}", "./cmd/etcdinit")
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defaults := strings.Split(strings.TrimSpace(string(out)), ",")
+	for _, setting := range settings {
+		if !slices.Contains(defaults, setting[1]) {
+			t.Errorf("cmd/etcdinit/main.go needs the line //go:debug %s; its defaults are %v", setting[1], defaults)
+		}
+	}
+}
+
 // directive returns the first line of a go.mod that opens with one of the words.
 func directive(mod string, words ...string) string {
 	for line := range strings.Lines(mod) {

@@ -1,6 +1,9 @@
 //go:debug updatemaxprocs=0
 // A waiting run would otherwise look each second whether the processor limit has changed.
 
+//go:debug x509negativeserial=1
+// This repeats the setting of go.mod, which "go install …@version" ignores.
+
 // Command etcdinit prepares an etcd member's data directory before etcd starts.
 package main
 
