@@ -1,7 +1,7 @@
 # The image has only one static binary, and the CAs of public web servers (for a snapshot at an https URL):
 # no shell, no /tmp.
 #
-#   docker build -t etcdinit --build-arg VERSION=v1.0.0 .
+#   docker build -t etcdinit --build-arg VERSION=v1.3.0 .
 #
 # BUILDER is any image with a shell, Debian's CA file, and the Go version that go.mod names, or a newer one.
 # GOPROXY, GOFLAGS and GONOSUMDB are passed to the Go command: with GOPROXY=file:///modules and

@@ -388,19 +388,69 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 	}
 }
 
-// TestOneVersion: pages, manifests and the chart install the same release.
+// shipped reports whether users read or install a file. Tests and their data name other versions on purpose.
+func shipped(name string) bool {
+	if strings.Contains(name, "testdata/") || strings.HasSuffix(name, "_test.go") {
+		return false
+	}
+	return strings.HasPrefix(name, "deploy/") || strings.HasPrefix(name, "docs/") ||
+		slices.Contains([]string{"README.md", "SECURITY.md", "Dockerfile"}, name)
+}
+
+// treeVersion returns the version in Chart.yaml, which the program, the image and the packages share.
+func treeVersion(t *testing.T) string {
+	t.Helper()
+	return strings.TrimPrefix(directive(read(t, "deploy/helm/Chart.yaml"), "version:"), "version: ")
+}
+
+// Pages, manifests, the chart and the release stage name the same release.
 func TestOneVersion(t *testing.T) {
-	installed := regexp.MustCompile(`(?:etcdinit(?:/releases/download/|:|@|-)v|etcdinit_|etcdinit\n +newTag: v|    tag: v)(\d+\.\d+\.\d+)`)
-	found := make(map[string][]string)
+	installed := regexp.MustCompile(`(?:etcdinit(?:/releases/download/|:|@|-)v|etcdinit_|etcdinit\n +newTag: v|    tag: v|` +
+		`\bVERSION=v|- name: etcd\n +version: )(\d+\.\d+\.\d+)`)
+	want := treeVersion(t)
+	found := map[string]bool{}
 	for _, name := range files(t) {
-		if name != "README.md" && !strings.HasPrefix(name, "deploy/") && !strings.HasPrefix(name, "docs/") {
+		if !shipped(name) && name != ".ci/stages" {
 			continue
 		}
 		for _, match := range installed.FindAllStringSubmatch(read(t, name), -1) {
-			found[match[1]] = append(found[match[1]], name)
+			found[name] = true
+			if match[1] != want {
+				t.Errorf("%s has %q, but the version in Chart.yaml is %s", name, match[0], want)
+			}
 		}
 	}
-	if len(found) != 1 {
-		t.Errorf("versions and the files that name them: %v", found)
+	for _, name := range []string{"deploy/helm/values.yaml", "deploy/kubernetes/base/kustomization.yaml", ".ci/stages"} {
+		if !found[name] {
+			t.Errorf("found no version in %s", name)
+		}
+	}
+}
+
+// A tag that differs from the tree's version would publish a chart and pages that name another image.
+func TestReleaseRefusesAnotherVersion(t *testing.T) {
+	const tag = "v1.0.0"
+	tree := "v" + treeVersion(t)
+	for _, command := range [][]string{{"make", "dist"}, {"tools/chart"}} {
+		t.Run(strings.Join(command, " "), func(t *testing.T) {
+			if _, err := exec.LookPath(command[0]); err != nil {
+				t.Skip(err)
+			}
+			dir := t.TempDir()
+			cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
+			cmd.Env = append(os.Environ(), "MAKEFLAGS=", "VERSION="+tag, "DIST="+dir+"/dist", "ETCDINIT_TOOLS_DIR="+dir+"/tools")
+			out, err := cmd.CombinedOutput()
+			if err == nil || !strings.Contains(string(out), "the release is "+tag) || !strings.Contains(string(out), tree) {
+				t.Errorf("want a refusal that names %s and %s, got %v:\n%s", tag, tree, err, out)
+			}
+			if built, err := os.ReadDir(dir); err != nil || len(built) > 0 {
+				t.Errorf("built before the refusal: %v, %v", built, err)
+			}
+		})
+	}
+	for _, accepted := range []string{tree, tag + "-3-g0123abc", "0123abc-dirty"} {
+		if out, err := exec.CommandContext(t.Context(), "tools/version", accepted).CombinedOutput(); err != nil {
+			t.Errorf("tools/version %s: %v\n%s", accepted, err, out)
+		}
 	}
 }

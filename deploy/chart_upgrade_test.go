@@ -8,12 +8,30 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
 
 // released is the chart as it was published in version 1.0.0. Never edit it.
 const released = "testdata/chart-1.0.0"
+
+// imageTag returns the tag of etcdinit's image in today's chart.
+func imageTag(t *testing.T) string {
+	t.Helper()
+	values, err := os.ReadFile("helm/values.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprint(at(parse(t, string(values)), "etcdinit/image/tag"))
+}
+
+// sameImage is the flag that gives an earlier chart today's image of etcdinit. A new image restarts the
+// members, and would hide that nothing else in an upgrade does.
+func sameImage(t *testing.T) string {
+	t.Helper()
+	return "--set=etcdinit.image.tag=" + imageTag(t)
+}
 
 // defaultStrategy is what the API server gives a StatefulSet without an updateStrategy.
 const defaultStrategy = "{type: RollingUpdate, rollingUpdate: {partition: 0, maxUnavailable: 1}}"
@@ -179,7 +197,11 @@ func TestChartKeepsReleasedValues(t *testing.T) {
 		{"etcd", "-f", every, "--set", "etcdinit.exec=true,tls.issuerRef=null,tls.existingSecret=certs"},
 		{"etcd", "--set", "etcdinit.replaceAfter=1m,podMonitor.labels.a=b,networkPolicy.clients[0].podSelector.matchLabels.a=b"},
 	} {
-		unchanged(t, mustTemplate(t, tt[0], released, tt[1:]...), mustTemplate(t, tt[0], "helm", tt[1:]...))
+		args := tt[1:]
+		if !slices.Contains(args, every) { // That file names its own image.
+			args = append(args, sameImage(t))
+		}
+		unchanged(t, mustTemplate(t, tt[0], released, args...), mustTemplate(t, tt[0], "helm", tt[1:]...))
 	}
 }
 
@@ -213,7 +235,7 @@ func TestChartWithReusedValues(t *testing.T) {
 	t.Parallel()
 	dir := withValuesOf(t, released)
 	for _, set := range []string{"members=3", withAuth + ",auth.jwt.existingSecret=key," + withClaim + ",backup.restore=true"} {
-		unchanged(t, mustTemplate(t, "etcd", "helm", "--set", set), mustTemplate(t, "etcd", dir, "--set", set))
+		unchanged(t, mustTemplate(t, "etcd", "helm", "--set", set), mustTemplate(t, "etcd", dir, "--set", set, sameImage(t)))
 	}
 }
 
@@ -221,10 +243,11 @@ func TestChartWithReusedValues(t *testing.T) {
 func TestChartKeepsReleasedSubchart(t *testing.T) {
 	t.Parallel()
 	const values = "{global: {storageClass: fast}, main: {fullnameOverride: main}}"
-	before := mustTemplate(t, "etcd", parent(t, released, values, "main"))
+	image := "--set=main.etcdinit.image.tag=" + imageTag(t)
+	before := mustTemplate(t, "etcd", parent(t, released, values, "main"), image)
 	unchanged(t, before, mustUpgrade(t, before, parent(t, "helm", values, "main")))
 
-	before = mustTemplate(t, "app", parent(t, released, "", "main"))
+	before = mustTemplate(t, "app", parent(t, released, "", "main"), image)
 	unchanged(t, before, mustTemplate(t, "app", parent(t, "helm", "", "main")))
 }
 

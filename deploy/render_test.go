@@ -651,7 +651,7 @@ func TestChartOptions(t *testing.T) {
 	policy, monitor := get(all["NetworkPolicy etcd/etcd"], "spec"), all["PodMonitor etcd/etcd"]
 	for what, got := range map[string][2]any{
 		"etcd's image":     {get(spec, "containers", 0, "image"), "mirror.example.org:5000/etcd/etcd-development/etcd@" + digest},
-		"etcdinit's image": {get(spec, "initContainers", 0, "image"), "mirror.example.org/etcdinit/etcdinit:v1.0.0"},
+		"etcdinit's image": {get(spec, "initContainers", 0, "image"), "mirror.example.org/etcdinit/etcdinit:" + imageTag(t)},
 		"spread over":      {get(spec, "topologySpreadConstraints", 0, "topologyKey"), "topology.kubernetes.io/zone"},
 		"the spread is":    {get(spec, "topologySpreadConstraints", 0, "whenUnsatisfiable"), "ScheduleAnyway"},
 		"a lost volume":    {get(all["ConfigMap etcd/etcd"], "data", "if-running"), "replace"},

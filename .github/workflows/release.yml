@@ -1,5 +1,6 @@
 # A tag v1.2.3 makes a release: archives, packages, chart, bill of materials, formulas,
 # checksums and provenance on GitHub; the image and the chart on ghcr.io, signed. The tag's own signature is not checked.
+# Nothing is published unless the tag is the tree's version.
 name: release
 on:
   push: {tags: ["v[0-9]+.[0-9]+.[0-9]+"]}
@@ -17,6 +18,7 @@ jobs:
       with: {fetch-depth: 0}
     - uses: actions/setup-go@v7
       with: {go-version: 1.26.x, check-latest: true}
+    - run: tools/version "$VERSION"
     - run: tools/notes "$VERSION" >notes.md
     - run: make dist
     - uses: actions/attest-build-provenance@v3

@@ -22,6 +22,14 @@ func helm(t *testing.T, ns, command string) string {
 	return must(t, "helm --namespace %s %s", ns, command)
 }
 
+// earlierChart returns the arguments that install an earlier chart with today's image of etcdinit. The
+// node has no other, and --reuse-values would keep the earlier chart's tag.
+func earlierChart(t *testing.T, version string) string {
+	t.Helper()
+	tag := must(t, `sed -n 's/^version: /v/p' deploy/helm/Chart.yaml`)
+	return "deploy/testdata/chart-" + version + " --set etcdinit.image.tag=" + tag
+}
+
 // withAuth creates the Secret with root's password and returns the values that use it.
 func withAuth(t *testing.T, ns string) string {
 	t.Helper()
@@ -59,12 +67,12 @@ func untouched(t *testing.T, ns string, before map[string]pod, names ...string) 
 	}
 }
 
-// TestChartUpgrade upgrades a release of the chart 1.0.0. No member restarts for that, and the new
-// values work afterwards.
+// TestChartUpgrade upgrades a release of the chart 1.0.0. With the same image, no member restarts
+// for that. The new values work afterwards.
 func TestChartUpgrade(t *testing.T) {
 	const ns = "upgrade"
 	namespace(t, ns)
-	helm(t, ns, "install etcd deploy/testdata/chart-1.0.0 "+healQuickly)
+	helm(t, ns, "install etcd "+earlierChart(t, "1.0.0")+" "+healQuickly)
 	first := allReady(t, ns, 3, 3*time.Minute)
 	c := connect(t, ns, "", service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
@@ -95,7 +103,7 @@ func TestChartUpgradeWithAuth(t *testing.T) {
 	const ns = "upgrade-auth"
 	namespace(t, ns)
 	sharedClaim(t, ns, "backups")
-	helm(t, ns, "install etcd deploy/testdata/chart-1.1.0 "+healQuickly+" "+withAuth(t, ns)+
+	helm(t, ns, "install etcd "+earlierChart(t, "1.1.0")+" "+healQuickly+" "+withAuth(t, ns)+
 		" --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups")
 	first := allReady(t, ns, 3, 3*time.Minute)
 	c := connect(t, ns, rootPassword, service("etcd-client", ns))
