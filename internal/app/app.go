@@ -334,13 +334,13 @@ func (a *app) prepare(c *cli.Context) error {
 // forMachines reports whether a command's output normally ends in a log, unless a terminal
 // starts it. Listings are for a human, or for a script that reads standard output.
 func forMachines(c *cli.Context) bool {
-	names := []string{c.Args().First()} // before the command is known
+	var name string
 	for _, at := range c.Lineage() {
 		if at.Command != nil {
-			names = append(names, at.Command.Name)
+			name = at.Args().First() // The program's own context comes last.
 		}
 	}
-	return slices.Contains(names, "init") || slices.Contains(names, "exec")
+	return name == "init" || name == "exec"
 }
 
 // unfiltered returns the stream behind the filter for secrets.
