@@ -58,7 +58,7 @@ type app struct {
 	progress *progress.Display
 	metrics  metrics
 	secrets  redact.Secrets // Out, Err, the log and the report are filtered by them
-	command  string         // the name of the running command
+	command  command        // the running command
 
 	warnedOfObjections bool
 
@@ -101,8 +101,9 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	if n := len(args); n > 0 && args[n-1] == "--generate-bash-completion" && slices.Contains(args, "--") {
 		return exit.Done
 	}
-	program := a.cli()
-	err := program.RunContext(ctx, flagsFirst(program, args))
+	commands := a.commands()
+	program := a.program(commands)
+	err := program.RunContext(ctx, flagsFirst(program, commands, args))
 	if err == nil && a.unknown != "" {
 		err = a.noCommand(a.unknown)
 	}
@@ -162,7 +163,14 @@ func (a *app) fail(err error, status exit.Status) {
 	}
 }
 
-func (a *app) cli() *cli.App {
+func (a *app) cli() *cli.App { return a.program(a.commands()) }
+
+// program returns the command line with these top-level commands.
+func (a *app) program(commands []command) *cli.App {
+	var built []*cli.Command
+	for _, cmd := range commands {
+		built = append(built, a.buildTopLevel(cmd))
+	}
 	return &cli.App{
 		Name:      "etcdinit",
 		Usage:     "bootstrap, check, heal, back up and restore an etcd cluster",
@@ -190,8 +198,12 @@ ETCDINIT_* variable.`,
 			}
 			return usage(err)
 		},
-		Flags:  logFlags("ETCDINIT_LOG_LEVEL", "ETCDINIT_LOG_FORMAT"),
-		Before: a.prepare,
+		Flags: logFlags("ETCDINIT_LOG_LEVEL", "ETCDINIT_LOG_FORMAT"),
+		Before: func(c *cli.Context) error {
+			// An error in the command's flags already needs the command's log format.
+			a.command = findCommand(commands, c.Args().First())
+			return a.prepare(c)
+		},
 		CommandNotFound: func(c *cli.Context, name string) {
 			if a.unknown = name; len(c.Command.Subcommands) > 0 && c.Command.Name != c.App.Name {
 				a.unknown = c.Command.Name + " " + name
@@ -203,24 +215,7 @@ ETCDINIT_* variable.`,
 			}
 			return cli.ShowAppHelp(c)
 		},
-		Commands: a.commands([]*cli.Command{
-			a.initCommand(),
-			a.discoverCommand(),
-			a.inspectCommand(),
-			a.verifyCommand(),
-			a.execCommand(),
-			a.membersCommand(),
-			a.promoteCommand(),
-			a.authCommand(),
-			a.withdrawCommand(),
-			a.rescueCommand(),
-			a.snapshotCommand(),
-			a.defragCommand(),
-			a.pluginsCommand(),
-			a.completionCommand(),
-			a.versionCommand(),
-			a.copyCommand(),
-		}),
+		Commands: built,
 	}
 }
 
@@ -239,65 +234,6 @@ func logFlags(level, format string) []cli.Flag {
 	}
 }
 
-// commands gives every command the log flags, and the usage error that ends in status 20.
-func (a *app) commands(list []*cli.Command) []*cli.Command {
-	for _, c := range list {
-		for _, each := range slices.Concat(c.Subcommands, []*cli.Command{c}) {
-			name := c.Name
-			if each != c {
-				name += " " + each.Name
-			}
-			each.Flags = append(each.Flags, logFlags("", "")...)
-			each.Before = a.prepare
-			each.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
-				return usageWithHints(err.Error(), suggestFlag(err, each), suggestUnit(err, each), seeHelp(name))
-			}
-			for _, f := range each.Flags {
-				if yes, ok := f.(*cli.BoolFlag); ok {
-					yes.DisableDefaultText = true // the help does not need to say "(default: false)"
-				}
-			}
-			if run := each.Action; run != nil {
-				each.Action = func(ctx *cli.Context) error {
-					if err := a.readSettings(ctx, name); err != nil {
-						return err
-					}
-					return run(ctx)
-				}
-				a.shortHelp(each, name)
-			}
-		}
-		c.HideHelpCommand, c.Category = len(c.Subcommands) == 0, groupOf(c.Name)
-		if run := c.Action; run != nil && c.ArgsUsage == "" {
-			c.Action = func(ctx *cli.Context) error {
-				if ctx.Args().Present() {
-					return usageWithHints(fmt.Sprintf("unexpected argument %q", ctx.Args().First()), seeHelp(c.Name))
-				}
-				return run(ctx)
-			}
-		}
-	}
-	return list
-}
-
-// readSettings completes the settings of a command before it runs, and warns of unknown ones.
-func (a *app) readSettings(c *cli.Context, name string) error {
-	if a.ConfigDir != "" && a.needsHostFiles(c, name) {
-		if err := a.readHostFiles(c, name); err != nil {
-			return err
-		}
-	}
-	if a.ConfigDir != "" && strings.HasPrefix(name, "snapshot ") {
-		if err := a.readHostSnapshotSettings(c, name); err != nil {
-			return err
-		}
-	}
-	if name != "completion" && name != "version" {
-		a.warnOfUnknownVariables(c)
-	}
-	return nil
-}
-
 // prepare makes the logger, and reads -o, before any command runs.
 func (a *app) prepare(c *cli.Context) error {
 	given := func(name string) string {
@@ -311,11 +247,10 @@ func (a *app) prepare(c *cli.Context) error {
 	format := given("log-format")
 	if format == "" {
 		format = "console"
-		if forMachines(c) && !isTerminal(a.Err) {
+		if a.command.logsJSON && !isTerminal(a.Err) {
 			format = "json"
 		}
 	}
-	a.command = c.Command.Name
 	a.progress = progress.NewDisplay(unfiltered(a.Err), a.rich() && format != "json")
 	a.progress.SetRedactor(a.secrets.Text)
 	log, err := newLogger(cmp.Or(given("log-level"), "info"), format, redact.Writer{W: a.progress, Secrets: a.secrets})
@@ -329,18 +264,6 @@ func (a *app) prepare(c *cli.Context) error {
 		return usage(fmt.Errorf("-o %q is not table or json", output))
 	}
 	return nil
-}
-
-// forMachines reports whether a command's output normally ends in a log, unless a terminal
-// starts it. Listings are for a human, or for a script that reads standard output.
-func forMachines(c *cli.Context) bool {
-	var name string
-	for _, at := range c.Lineage() {
-		if at.Command != nil {
-			name = at.Args().First() // The program's own context comes last.
-		}
-	}
-	return name == "init" || name == "exec"
 }
 
 // unfiltered returns the stream behind the filter for secrets.

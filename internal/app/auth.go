@@ -11,15 +11,15 @@ import (
 	"github.com/etcdinit/etcdinit/internal/ops/auth"
 )
 
-func (a *app) authCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "auth",
-		Usage: "turn on etcd's authentication",
-		Subcommands: []*cli.Command{{
-			Name:            "enable",
-			Usage:           "create the user root and turn authentication on",
-			HideHelpCommand: true,
-			Description: `Waits for the cluster, creates the user root and turns authentication on. You can
+func (a *app) authCommand() command {
+	return command{
+		name:    "auth",
+		usage:   "turn on etcd's authentication",
+		heading: headingDaily,
+		subcommands: []command{{
+			name:  "enable",
+			usage: "create the user root and turn authentication on",
+			description: `Waits for the cluster, creates the user root and turns authentication on. You can
 run it any number of times, and on several nodes at once. It never changes an
 existing password. The password comes from --password-file or ETCDINIT_PASSWORD.
 
@@ -28,8 +28,14 @@ existing password. The password comes from --password-file or ETCDINIT_PASSWORD.
 
 Exit statuses: 0 authentication is on, and root has this password; 20 root has
 another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refused.`,
-			Flags:  membersFlags(10 * time.Minute),
-			Action: a.runAuthEnable,
+			flags: membersFlags(10 * time.Minute),
+			run:   a.runAuthEnable,
+
+			mainFlags: []string{
+				"config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "data-dir", "output",
+			},
+			hostFiles: hostFilesUnlessClusterGiven,
+			inherits:  clusterSettings(),
 		}, a.authBootstrapCommand()},
 	}
 }

@@ -10,12 +10,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 )
 
-func (a *app) authBootstrapCommand() *cli.Command {
-	return &cli.Command{
-		Name:            "bootstrap",
-		Usage:           "turn authentication on once, in a cluster that started empty with --enable-auth",
-		HideHelpCommand: true,
-		Description: `Run it beside etcd on every member, at every start. If init or exec had --enable-auth
+func (a *app) authBootstrapCommand() command {
+	return command{
+		name:  "bootstrap",
+		usage: "turn authentication on once, in a cluster that started empty with --enable-auth",
+		description: `Run it beside etcd on every member, at every start. If init or exec had --enable-auth
 when it seeded this member of a new, empty cluster, it waits for the quorum and does
 what auth enable does. It notes that in the data directory, so a later run does not
 undo an etcdctl auth disable. For every other member it does nothing.
@@ -24,11 +23,13 @@ undo an etcdctl auth disable. For every other member it does nothing.
 
 Exit statuses: 0 done, or nothing to do; 20 root exists with another password; 34
 with --check: not done yet; 40 etcd refused.`,
-		Flags: append(append(etcdFlags(), accessFlags("ignored: only this node's etcd is asked")...),
+		flags: append(append(etcdFlags(), accessFlags("ignored: only this node's etcd is asked")...),
 			&cli.BoolFlag{Name: "stay", Usage: "keep running afterwards until stopped (for a sidecar)"},
 			&cli.BoolFlag{Name: "check", Usage: "change nothing, and fail if there is still something to do (for a probe)"},
 			outputFlag()),
-		Action: a.runAuthBootstrap,
+		run: a.runAuthBootstrap,
+
+		mainFlags: []string{"config-file", "stay", "endpoints", "password-file", "user", "data-dir", "output"},
 	}
 }
 

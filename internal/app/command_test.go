@@ -1,8 +1,16 @@
 package app
 
 import (
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
@@ -21,6 +29,103 @@ func TestDefaultLogFormat(t *testing.T) {
 		status := Run(t.Context(), strings.Fields("etcdinit "+line), IO{Out: &stdout, Err: &stderr})
 		if status != exit.Config || strings.HasPrefix(stderr.String(), "{") != wantJSON {
 			t.Errorf("%s: status %d, want JSON %t:\n%s", line, status, wantJSON, &stderr)
+		}
+	}
+}
+
+// everyCommand returns the commands and their subcommands by their full names.
+func everyCommand(commands []command) map[string]*command {
+	all := make(map[string]*command)
+	for i, cmd := range commands {
+		all[cmd.name] = &commands[i]
+		for j, sub := range cmd.subcommands {
+			all[cmd.name+" "+sub.name] = &cmd.subcommands[j]
+		}
+	}
+	return all
+}
+
+// runInstead runs a command with another action and with additional flags.
+func runInstead(t *testing.T, a *app, name string, args []string, action cli.ActionFunc, flags ...cli.Flag) {
+	t.Helper()
+	a.Out = io.Discard
+	a.Err = io.Discard
+	a.args = slices.Concat([]string{"etcdinit"}, strings.Fields(name), args)
+	commands := a.commands()
+	cmd := everyCommand(commands)[name]
+	cmd.run = action
+	cmd.flags = append(cmd.flags, flags...)
+	if err := a.program(commands).RunContext(t.Context(), a.args); err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+}
+
+// TestDeclarations checks the names in each command's properties.
+func TestDeclarations(t *testing.T) {
+	a := &app{}
+	known := knownVariables(a.cli())
+	for name, cmd := range everyCommand(a.commands()) {
+		for _, main := range cmd.mainFlags {
+			if !slices.ContainsFunc(cmd.flags, func(f cli.Flag) bool { return f.Names()[0] == main }) {
+				t.Errorf("%s lacks its main flag --%s", name, main)
+			}
+		}
+		if len(cmd.mainFlags) > 10 || (len(cmd.flags) > 10 && len(cmd.mainFlags) == 0) {
+			t.Errorf("%s: --help must show at most 10 of the command's flags", name)
+		}
+		for _, setting := range cmd.inherits {
+			if !slices.Contains(known, envName(setting)) {
+				t.Errorf("%s inherits %s, which is not the variable of any flag", name, setting)
+			}
+		}
+	}
+}
+
+// TestNewFlagIsNotInherited gives each command a flag that it does not declare as inherited.
+func TestNewFlagIsNotInherited(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string]string{hostEnvFile: "ETCDINIT_WIPE=true\nETCDCTL_WIPE=true\nETCD_NAME=a\n"})
+	for name, cmd := range everyCommand((&app{}).commands()) {
+		exported := make(map[string]string)
+		a := &app{IO: IO{ConfigDir: dir, Setenv: func(name, value string) error {
+			exported[name] = value
+			return nil
+		}}}
+		var wipe bool
+		flag := &cli.BoolFlag{Name: "wipe", EnvVars: []string{"ETCDINIT_WIPE"}, Destination: &wipe}
+		runInstead(t, a, name, nil, func(*cli.Context) error { return nil }, flag)
+
+		want := make(map[string]string)
+		if cmd.hostFiles != hostFilesNever {
+			want["ETCD_NAME"] = "a"
+		}
+		if wipe || a.lookupEnv("ETCDINIT_WIPE") != "" || a.lookupEnv("ETCDCTL_WIPE") != "" || !maps.Equal(exported, want) {
+			t.Errorf("%s: --wipe=%t, variables %q, exported %q", name, wipe, a.Environ, exported)
+		}
+	}
+}
+
+// TestEveryVariableHasAFlag keeps code from reading a variable that no flag declares. Such a variable
+// would count as misspelt, and so be passed on from the host's file.
+func TestEveryVariableHasAFlag(t *testing.T) {
+	known := knownVariables((&app{}).cli())
+	variable := regexp.MustCompile(`"(?:ETCDINIT|ETCDCTL)_(\w+)"`)
+	paths, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range variable.FindAllStringSubmatch(string(source), -1) {
+			if !slices.Contains(known, match[1]) {
+				t.Errorf("%s: no flag has the variable %s", path, match[0])
+			}
 		}
 	}
 }

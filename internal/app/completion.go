@@ -14,16 +14,17 @@ import (
 //go:embed completion
 var completions embed.FS
 
-func (a *app) completionCommand() *cli.Command {
-	return &cli.Command{
-		Name:      "completion",
-		Usage:     "print a completion script for bash, zsh or fish",
-		ArgsUsage: "bash|zsh|fish",
-		Description: `   source <(etcdinit completion bash)
+func (a *app) completionCommand() command {
+	return command{
+		name:      "completion",
+		usage:     "print a completion script for bash, zsh or fish",
+		argsUsage: "bash|zsh|fish",
+		description: `   source <(etcdinit completion bash)
    source <(etcdinit completion zsh)
    etcdinit completion fish | source`,
-		BashComplete: func(*cli.Context) { fmt.Fprintln(a.Out, "bash\nzsh\nfish") },
-		Action: func(c *cli.Context) error {
+		complete:         func(*cli.Context) { fmt.Fprintln(a.Out, "bash\nzsh\nfish") },
+		ignoresVariables: true,
+		run: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return usage(errors.New("completion takes one shell: bash, zsh or fish"))
 			}

@@ -11,13 +11,13 @@ import (
 )
 
 // copyCommand brings this program into a container that has etcd. Neither image has cp.
-func (a *app) copyCommand() *cli.Command {
-	return &cli.Command{
-		Name:      "copy-self",
-		Usage:     "copy this program to a file, for a container whose image lacks it",
-		ArgsUsage: "FILE",
-		Hidden:    true,
-		Action: func(c *cli.Context) error {
+func (a *app) copyCommand() command {
+	return command{
+		name:      "copy-self",
+		usage:     "copy this program to a file, for a container whose image lacks it",
+		argsUsage: "FILE",
+		hidden:    true,
+		run: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return usageWithHints("copy-self needs exactly one file", "usage: etcdinit copy-self FILE")
 			}

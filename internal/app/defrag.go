@@ -18,11 +18,11 @@ import (
 
 const defaultMinFree = "100MiB"
 
-func (a *app) defragCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "defrag",
-		Usage: "defragment the members of the running cluster, one at a time",
-		Description: `Waits until every voter is healthy, defragments one member, and repeats that. The
+func (a *app) defragCommand() command {
+	return command{
+		name:  "defrag",
+		usage: "defragment the members of the running cluster, one at a time",
+		description: `Waits until every voter is healthy, defragments one member, and repeats that. The
 leader comes last, after its leadership has moved. A lock in etcd lets every node
 have the same timer. --timeout limits each wait, but not a defragmentation.
 
@@ -38,7 +38,7 @@ With --compact on the command line, a quorum of healthy voters is then enough.
 Exit statuses: 0 done, or nothing to do; 20 refused credentials; 34 a voter is not
 healthy, or another run has the lock; 40 wrong cluster, etcd refused, the disk has
 no room, or the alarm stays.`,
-		Flags: append(membersFlags(5*time.Minute),
+		flags: append(membersFlags(5*time.Minute),
 			&cli.StringFlag{
 				Name: "min-free", Value: defaultMinFree, EnvVars: []string{"ETCDINIT_MIN_FREE"},
 				Usage: "skip the members whose defragmentation would free less than `SIZE`",
@@ -52,7 +52,17 @@ no room, or the alarm stays.`,
 				Usage: "defragment even if this member's disk has no room for a copy of the database",
 			},
 			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be defragmented, but change nothing"}),
-		Action: a.runDefrag,
+		run: a.runDefrag,
+
+		mainFlags: []string{
+			"min-free", "compact", "config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip",
+		},
+		heading:   headingDaily,
+		hostFiles: hostFilesUnlessClusterGiven,
+		inherits:  append(clusterSettings(), "min-free"),
+		flagHints: map[string]string{
+			"cluster": "leave out --cluster; etcdinit defrag always takes all members of the cluster", // etcdctl needs it.
+		},
 	}
 }
 

@@ -13,20 +13,22 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 )
 
-func (a *app) discoverCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "discover",
-		Usage: "print the members, and which of them this node is",
-		Description: `Discovers the members as init does, and prints them. Reads no data directory and
+func (a *app) discoverCommand() command {
+	return command{
+		name:  "discover",
+		usage: "print the members, and which of them this node is",
+		description: `Discovers the members as init does, and prints them. Reads no data directory and
 writes nothing. It waits for this node to appear only if --timeout is set.
 
    etcdinit discover --discovery-srv example.org --size 3
    etcdinit discover --discovery 'static:?peer=a=http://192.0.2.10:2380' --self-ip 192.0.2.10 -o json`,
-		Flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{
+		flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{
 			outputFlag(),
 			&cli.BoolFlag{Name: "probe", Usage: "also show what runs at each peer URL: etcdinit, etcd or nothing"},
 		}),
-		Action: a.runDiscover,
+		run: a.runDiscover,
+
+		mainFlags: []string{"config-file", "size", "discovery", "timeout", "self-ip", "data-dir", "probe", "output"},
 	}
 }
 

@@ -20,12 +20,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 )
 
-func (a *app) execCommand() *cli.Command {
-	return &cli.Command{
-		Name:      "exec",
-		Usage:     "run init, then etcd",
-		ArgsUsage: "-- etcd [etcd flags]",
-		Description: `Runs init, then replaces itself with the command after --. etcd gets its missing
+func (a *app) execCommand() command {
+	return command{
+		name:      "exec",
+		usage:     "run init, then etcd",
+		argsUsage: "-- etcd [etcd flags]",
+		description: `Runs init, then replaces itself with the command after --. etcd gets its missing
 settings as variables or, if it has a config file, in a copy of that file.
 
 exec reads etcd's flags and config file from that command, so you give them only
@@ -38,8 +38,16 @@ it is enough to put exec in front of an etcd that already runs.
    etcdinit exec --size 3 -- etcd --config-file /etc/etcd/etcd.yaml
    etcdinit exec --size 3 --discovery-srv example.org -- etcd --data-dir /var/lib/etcd \
      --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379`,
-		Flags:  slices.Concat(etcdFlags(), discoveryFlags(), seedFlags()),
-		Action: a.runExec,
+		flags: slices.Concat(etcdFlags(), discoveryFlags(), seedFlags()),
+		run:   a.runExec,
+
+		mainFlags: []string{
+			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "data-dir",
+		},
+		heading:      headingDaily,
+		logsJSON:     true,
+		startsMember: true,
+		wrapsCommand: true,
 	}
 }
 

@@ -8,14 +8,14 @@ import (
 )
 
 // flagsFirst orders a command line as COMMAND [SUBCOMMAND] FLAGS ARGUMENTS, because urfave/cli reads
-// no flag after the first argument, and does not pass a flag on to a subcommand. It leaves exec
-// alone, whose arguments are etcd's command line.
-func flagsFirst(program *cli.App, args []string) []string {
+// no flag after the first argument, and does not pass a flag on to a subcommand. It does not
+// change a command line that wraps another one.
+func flagsFirst(program *cli.App, commands []command, args []string) []string {
 	at := 1
 	for at < len(args) && flagName(args[at]) != "" {
 		at += flagWords(program.Flags, args[at])
 	}
-	if at+1 >= len(args) || args[at] == "exec" || args[len(args)-1] == "--generate-bash-completion" {
+	if at+1 >= len(args) || findCommand(commands, args[at]).wrapsCommand || args[len(args)-1] == "--generate-bash-completion" {
 		return args
 	}
 	command := program.Command(args[at])

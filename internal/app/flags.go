@@ -33,6 +33,11 @@ func flagName(word string) string {
 // envName spells a flag's name as its variable does, without the prefix: SELF_IP for self-ip.
 func envName(flag string) string { return strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) }
 
+// settingName is the reverse of envName.
+func settingName(variable string) string {
+	return strings.ToLower(strings.ReplaceAll(variable, "_", "-"))
+}
+
 // etcdFlags are etcd's flags under their own names. etcdconf reads their variables, because it
 // knows which of them etcd would ignore.
 func etcdFlags() []cli.Flag {

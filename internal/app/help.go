@@ -12,34 +12,8 @@ import (
 
 const helpAll = "help-all"
 
-// fewFlags: a command with at most this many flags shows them all in --help.
-const fewFlags = 12
-
-// mainFlags are the flags that matter most to a reader of the help, the most important ones
-// first. --help shows the first ten that a command has.
-func mainFlags() []string {
-	return []string{
-		"keep", "keep-for", "min-age", "compress", "age-recipient", // only snapshot save has these
-		"min-free", "compact", // only defrag has these
-		"config-file", "down-to", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "size", "discovery", "as-member", "rebirth",
-		"if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run",
-		"data-dir", "report", "probe", "deep", "output",
-	}
-}
-
-// groupOf returns the heading under which the help lists a command. urfave/cli sorts the headings.
-func groupOf(command string) string {
-	switch command {
-	case "exec", "init", "members", "snapshot", "defrag", "auth":
-		return "daily"
-	case "rescue", "inspect", "verify", "withdraw":
-		return "disaster"
-	}
-	return "other"
-}
-
-// shortHelp gives a command --help-all, and one with many flags a short --help.
-func (a *app) shortHelp(c *cli.Command, fullName string) {
+// addHelp gives a command --help-all, and one that has main flags a short --help.
+func (a *app) addHelp(c *cli.Command, cmd command) {
 	flags := slices.Clone(c.Flags)
 	every := &cli.BoolFlag{Name: helpAll, Usage: "show every flag", Hidden: true}
 	c.Flags = append(c.Flags, every)
@@ -49,14 +23,14 @@ func (a *app) shortHelp(c *cli.Command, fullName string) {
 			return run(ctx)
 		}
 		var text strings.Builder
-		text.WriteString(helpHead(c, fullName))
+		text.WriteString(helpHead(c, cmd.fullName))
 		for _, category := range categories(flags) {
 			text.WriteString("\n" + category.name + "\n" + flagTable(category.flags))
 		}
 		_, err := fmt.Fprint(a.Out, text.String())
 		return unprinted(err)
 	}
-	if len(flags) <= fewFlags {
+	if len(cmd.mainFlags) == 0 {
 		return
 	}
 	byName := make(map[string]cli.Flag)
@@ -64,12 +38,12 @@ func (a *app) shortHelp(c *cli.Command, fullName string) {
 		byName[f.Names()[0]] = f // Names runs a regular expression, and this runs at every start
 	}
 	var short []cli.Flag
-	for _, name := range mainFlags() {
-		if f, ok := byName[name]; ok && len(short) < 10 {
+	for _, name := range cmd.mainFlags {
+		if f, ok := byName[name]; ok {
 			short = append(short, f)
 		}
 	}
-	c.CustomHelpTemplate = quoted(helpHead(c, fullName) + "\nFLAGS:\n" + flagTable(append(short, every)))
+	c.CustomHelpTemplate = quoted(helpHead(c, cmd.fullName) + "\nFLAGS:\n" + flagTable(append(short, every)))
 }
 
 // helpHead is the text above the flags.

@@ -27,18 +27,19 @@ const (
 // locationVariable names the location of etcdinit-snapshot.service.
 const locationVariable = "SNAPSHOT_LOCATION"
 
-// needsHostFiles reports whether a command has been given no configuration, so that it would fail
-// without the host's files. A command that starts a member never reads them by itself.
-func (a *app) needsHostFiles(c *cli.Context, name string) bool {
-	switch name {
-	case "snapshot list", "snapshot status":
+// needsHostFiles reports whether the command has been given no configuration, so that it would fail
+// without the host's files.
+func (a *app) needsHostFiles(c *cli.Context) bool {
+	switch a.command.hostFiles {
+	case hostFilesUnlessArgument:
 		return !c.Args().Present()
-	case "members", "members remove", "snapshot save", "auth enable", "defrag":
+	case hostFilesUnlessClusterGiven:
 		return len(endpoints(c)) == 0 && !a.isConfigured(c)
-	case "verify", "rescue", "promote", "inspect": // --endpoints is not enough for these
+	case hostFilesUnlessConfigured:
 		return !a.isConfigured(c)
+	default:
+		return false
 	}
-	return false
 }
 
 // isConfigured reports whether the caller has given a setting of etcd or a discovery source.
@@ -56,7 +57,7 @@ func (a *app) isConfigured(c *cli.Context) bool {
 
 // readHostFiles configures a command as the units of this host are configured. The caller's flags
 // and variables take precedence.
-func (a *app) readHostFiles(c *cli.Context, name string) error {
+func (a *app) readHostFiles(c *cli.Context) error {
 	configFile, envFile := filepath.Join(a.ConfigDir, hostConfigFile), filepath.Join(a.ConfigDir, hostEnvFile)
 	var read []string
 	file, err := readEnvFile(c, envFile)
@@ -71,7 +72,7 @@ func (a *app) readHostFiles(c *cli.Context, name string) error {
 		if len(file.Warnings) > 0 {
 			exit.Message{Msg: "check the syntax of " + envFile, Details: file.Warnings}.Warn(a.log)
 		}
-		if err := a.adopt(c, a.applicable(c, name, file.Variables), envFile); err != nil {
+		if err := a.adopt(c, a.applicable(c, file.Variables), envFile); err != nil {
 			return err
 		}
 		read = append(read, envFile)
@@ -97,29 +98,27 @@ func readEnvFile(c *cli.Context, path string) (envfile.File, error) {
 	return envfile.Parse(data)
 }
 
-// applicable returns the variables of the host's file that a command uses.
-func (a *app) applicable(c *cli.Context, command string, variables map[string]string) map[string]string {
-	// A manual run must neither be skipped nor delete anything. The rest is meant for a service.
-	unused := []string{
-		"keep", "keep-for", "min-age", "compact", "no-disk-check",
-		"timeout", "metrics-file", "report", "promote-wait", "log-level", "log-format",
+// applicable returns the variables of the host's file that the command uses. Of this program's settings,
+// those are the ones that it inherits. Other variables stay: those of etcd, AWS and plugins, and
+// misspelt ones, which are reported later.
+func (a *app) applicable(c *cli.Context, variables map[string]string) map[string]string {
+	var unused []string
+	for _, variable := range knownVariables(c.App) {
+		if name := settingName(variable); !slices.Contains(a.command.inherits, name) {
+			unused = append(unused, name)
+		}
 	}
 	given := func(name string) bool {
 		_, from := a.accessSetting(c, name)
 		return from != unset
 	}
 	// Credentials come from one place, so that root's password is never sent for another user.
-	// A rescue has no quorum, and so cannot log in.
-	if login := []string{"user", "password", "password-file"}; slices.ContainsFunc(login, given) || command == "rescue" {
-		unused = append(unused, login...)
-	}
-	for _, group := range [][]string{{"cert", "key"}, {"cacert"}} {
+	for _, group := range [][]string{loginSettings(), {"cert", "key"}, {"cacert"}} {
 		if slices.ContainsFunc(group, given) {
 			unused = append(unused, group...)
 		}
 	}
-	// The endpoints of a rescue must lead to another node, and those in the file often name this one.
-	if len(endpoints(c)) > 0 || command == "rescue" {
+	if len(endpoints(c)) > 0 {
 		unused = append(unused, "endpoints")
 	}
 	used := maps.Clone(variables)

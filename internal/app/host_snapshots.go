@@ -31,7 +31,7 @@ const (
 //	a save to the host's location      the recipients, unless the caller gives some
 //	any location in the host's bucket  the S3 settings, unless the caller names another server
 //	snapshot status                    the private key
-func (a *app) readHostSnapshotSettings(c *cli.Context, name string) error {
+func (a *app) readHostSnapshotSettings(c *cli.Context) error {
 	path := filepath.Join(a.ConfigDir, hostEnvFile)
 	at, _ := snapstore.ParseLocation(a.locationArgument(c)) // the command reports the error, or takes a web URL
 	needsRecipients := hasFlag(c, "age-recipient") && !a.hasRecipients(c)
@@ -48,7 +48,7 @@ func (a *app) readHostSnapshotSettings(c *cli.Context, name string) error {
 		return nil
 	}
 	used := make(map[string]string)
-	for variable, value := range a.applicable(c, name, file.Variables) {
+	for variable, value := range a.applicable(c, file.Variables) {
 		isS3 := strings.HasPrefix(variable, "AWS_") || variable == "ETCDINIT_S3_INSTANCE_ROLE"
 		isKey := variable == identityVariable && !hasFlag(c, "age-recipient") && hasFlag(c, "age-identity-file")
 		if isKey || (isS3 && a.inHostsBucket(at, file.Variables)) {

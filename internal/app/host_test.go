@@ -44,13 +44,10 @@ func TestApplicable(t *testing.T) {
 		}
 		a := &app{IO: IO{Environ: tt.environ}}
 		var got []string
-		program := &cli.App{Flags: accessFlags(""), Action: func(c *cli.Context) error {
-			got = slices.Sorted(maps.Keys(a.applicable(c, tt.command, file)))
+		runInstead(t, a, tt.command, tt.args, func(c *cli.Context) error {
+			got = slices.Sorted(maps.Keys(a.applicable(c, file)))
 			return nil
-		}}
-		if err := program.Run(append([]string{"etcdinit"}, tt.args...)); err != nil {
-			t.Fatal(err)
-		}
+		})
 		if want := slices.Sorted(slices.Values(tt.kept)); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", tt.name, got, want)
 		}

@@ -11,11 +11,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 )
 
-func (a *app) initCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "init",
-		Usage: "prepare this node's data directory, or keep the data that is there",
-		Description: `Discovers the members, identifies this node among them, and writes what etcd needs
+func (a *app) initCommand() command {
+	return command{
+		name:  "init",
+		usage: "prepare this node's data directory, or keep the data that is there",
+		description: `Discovers the members, identifies this node among them, and writes what etcd needs
 to start as that member. If the directory already holds this member's data, init
 keeps it and does not depend on DNS. It never deletes data.
 
@@ -51,11 +51,18 @@ Exit statuses (retry after 30 to 34; the others need an operator):
    42  unsafe, for example because the cluster is already running
    43  the data belongs to another member or cluster
    44  the data is damaged`,
-		Flags: slices.Concat(etcdFlags(), discoveryFlags(), seedFlags(), []cli.Flag{
+		flags: slices.Concat(etcdFlags(), discoveryFlags(), seedFlags(), []cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Usage: "print the plan; write nothing but the --report"},
 			outputFlag(),
 		}),
-		Action: a.runInit,
+		run: a.runInit,
+
+		mainFlags: []string{
+			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run",
+		},
+		heading:      headingDaily,
+		logsJSON:     true,
+		startsMember: true,
 	}
 }
 

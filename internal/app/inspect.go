@@ -26,18 +26,22 @@ func dirFlags() []cli.Flag {
 	})
 }
 
-func (a *app) inspectCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "inspect",
-		Usage: "print what a data directory holds",
-		Description: `Prints which member and cluster the data belongs to, and its state. Writes
+func (a *app) inspectCommand() command {
+	return command{
+		name:  "inspect",
+		usage: "print what a data directory holds",
+		description: `Prints which member and cluster the data belongs to, and its state. Writes
 nothing. The exit status is 32 if etcd is running on the directory, and 44 if the
 data is damaged.
 
    etcdinit inspect --data-dir /var/lib/etcd
    etcdinit inspect --config-file /etc/etcd/etcd.yaml -o json`,
-		Flags:  append(dirFlags(), outputFlag()),
-		Action: a.runInspect,
+		flags: append(dirFlags(), outputFlag()),
+		run:   a.runInspect,
+
+		heading:       headingDisaster,
+		hostFiles:     hostFilesUnlessConfigured,
+		printsDataDir: true,
 	}
 }
 
@@ -53,11 +57,11 @@ func (a *app) runInspect(c *cli.Context) error {
 	return cmp.Or(a.printState(state, nil), diagnosis.Sound(state))
 }
 
-func (a *app) verifyCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "verify",
-		Usage: "check a data directory, and whether it is this node's",
-		Description: `Makes the checks that init makes on a directory with data, and writes nothing.
+func (a *app) verifyCommand() command {
+	return command{
+		name:  "verify",
+		usage: "check a data directory, and whether it is this node's",
+		description: `Makes the checks that init makes on a directory with data, and writes nothing.
 It also asks the other members whether the cluster still lists this one. Without a
 discovery source, it checks only the directory itself.
 
@@ -66,12 +70,21 @@ would do if its disk, or all disks, were lost.
 
    etcdinit verify --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit verify --data-dir /var/lib/etcd --deep`,
-		Flags: slices.Concat(etcdFlags(), discoveryFlags(), forecastFlags(), []cli.Flag{
+		flags: slices.Concat(etcdFlags(), discoveryFlags(), forecastFlags(), []cli.Flag{
 			&cli.BoolFlag{Name: "deep", Usage: "read every WAL record and every database page"},
 			etcdVersionFlag(),
 			outputFlag(),
 		}),
-		Action: a.runVerify,
+		run: a.runVerify,
+
+		mainFlags: []string{
+			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "data-dir", "deep", "output",
+		},
+		heading:   headingDisaster,
+		hostFiles: hostFilesUnlessConfigured,
+		inherits: slices.Concat(discoverySettings(), tlsSettings(), loginSettings(), []string{
+			"bootstrap-quorum", "if-running", "require-mark", "restore-snapshot", "restore-allow-empty", "etcd-version",
+		}),
 	}
 }
 

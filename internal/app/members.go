@@ -16,11 +16,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-func (a *app) membersCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "members",
-		Usage: "check the running cluster and print the fix for each problem; remove members",
-		Description: `Shows each member's role, version, database size, alarms and certificate expiry, and
+func (a *app) membersCommand() command {
+	return command{
+		name:  "members",
+		usage: "check the running cluster and print the fix for each problem; remove members",
+		description: `Shows each member's role, version, database size, alarms and certificate expiry, and
 compares the members with discovery. For each problem it prints the cause and the
 fix. It changes nothing. To remove members, see etcdinit members remove --help.
 
@@ -33,8 +33,16 @@ Without a configuration or endpoints, it reads /etc/etcd/etcd.yaml and
 
 Exit statuses: 0 no problem; 20 the credentials are refused; 34 there is a problem,
 or discovery or the cluster cannot be asked; 40 the endpoints lead to a wrong cluster.`,
-		Flags:  membersFlags(30 * time.Second),
-		Action: a.runMembers, Subcommands: []*cli.Command{a.removeCommand()},
+		flags:       membersFlags(30 * time.Second),
+		run:         a.runMembers,
+		subcommands: []command{a.removeCommand()},
+
+		mainFlags: []string{
+			"config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "data-dir", "output",
+		},
+		heading:   headingDaily,
+		hostFiles: hostFilesUnlessClusterGiven,
+		inherits:  clusterSettings(),
 	}
 }
 

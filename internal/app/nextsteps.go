@@ -32,7 +32,7 @@ func (a *app) nextSteps(err error) []string {
 		}
 		return nil
 	}
-	if a.command == saveName { // it never uses the data directory
+	if a.command.writesLocation {
 		return lookAtLocation(err)
 	}
 	if reason == exit.ReasonNoMark && a.dataDir != "" {
@@ -54,7 +54,7 @@ func (a *app) nextSteps(err error) []string {
 			return []string{"find /proc/[0-9]*/fd -lname " + shell.Word(dir+"*") + " 2>/dev/null"}
 		}
 	case exit.Foreign: // inspect shows whose data it is; for damaged data it would only repeat the error
-		if a.dataDir != "" && a.command != "inspect" {
+		if a.dataDir != "" && !a.command.printsDataDir {
 			line := "etcdinit inspect --data-dir " + shell.Word(a.dataDir)
 			if a.walDir != "" {
 				line += " --wal-dir " + shell.Word(a.walDir)

@@ -31,41 +31,47 @@ func pluginSizeFlag() cli.Flag {
 	return &cli.IntFlag{Name: "size", Usage: "the source has `N` members", EnvVars: []string{"ETCDINIT_SIZE"}}
 }
 
-func (a *app) pluginsCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "plugins",
-		Usage: "list, call and test discovery plugins",
-		Description: `A plugin is an executable that prints the members. The source exec:NAME?key=value
+func (a *app) pluginsCommand() command {
+	return command{
+		name:  "plugins",
+		usage: "list, call and test discovery plugins",
+		description: `A plugin is an executable that prints the members. The source exec:NAME?key=value
 calls it. Give flags before the plugin's name.
 
    etcdinit plugins list
    etcdinit plugins call hosts file=/etc/hosts
    etcdinit plugins test --size 3 hosts file=/etc/hosts`,
-		Flags:  []cli.Flag{pluginDirFlag(), outputFlag()},
-		Action: a.runPlugins,
-		Subcommands: []*cli.Command{
+		flags: []cli.Flag{pluginDirFlag(), outputFlag()},
+		run:   a.runPlugins,
+		subcommands: []command{
 			{
-				Name: "list", Usage: "list the installed plugins",
-				Flags:  []cli.Flag{pluginDirFlag(), outputFlag()},
-				Action: a.runPlugins,
+				name: "list", usage: "list the installed plugins",
+				flags: []cli.Flag{pluginDirFlag(), outputFlag()},
+				run:   a.runPlugins,
+
+				helpArgument: true,
 			},
 			{
-				Name: "call", Usage: "call a plugin once; print request, response and time", ArgsUsage: "NAME [key=value]...",
-				Description: `Takes the same keys as the source exec:NAME?key=value, also env= and timeout=,
+				name: "call", usage: "call a plugin once; print request, response and time", argsUsage: "NAME [key=value]...",
+				description: `Takes the same keys as the source exec:NAME?key=value, also env= and timeout=,
 and has the exit status that discovery would have.
 
    etcdinit plugins call --size 3 hosts file=/etc/hosts match=etcd-*`,
-				Flags:  []cli.Flag{pluginDirFlag(), pluginSizeFlag(), outputFlag()},
-				Action: a.runPluginsCall,
+				flags: []cli.Flag{pluginDirFlag(), pluginSizeFlag(), outputFlag()},
+				run:   a.runPluginsCall,
+
+				helpArgument: true,
 			},
 			{
-				Name: "test", Usage: "test a plugin against the contract", ArgsUsage: "NAME [key=value]...",
-				Description: `Give parameters that work on this machine. With --size, the plugin must find that
+				name: "test", usage: "test a plugin against the contract", argsUsage: "NAME [key=value]...",
+				description: `Give parameters that work on this machine. With --size, the plugin must find that
 many members. The exit status is 33 if a check fails.
 
    etcdinit plugins test --size 3 hosts file=/etc/hosts match=etcd-*`,
-				Flags:  []cli.Flag{pluginDirFlag(), pluginSizeFlag(), outputFlag()},
-				Action: a.runPluginsTest,
+				flags: []cli.Flag{pluginDirFlag(), pluginSizeFlag(), outputFlag()},
+				run:   a.runPluginsTest,
+
+				helpArgument: true,
 			},
 		},
 	}

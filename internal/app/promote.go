@@ -22,12 +22,12 @@ import (
 
 const detachFlag = "detach"
 
-func (a *app) promoteCommand() *cli.Command {
+func (a *app) promoteCommand() command {
 	const moreEndpoints = "more client `URL`s to ask, besides those in the data directory"
-	return &cli.Command{
-		Name:  "promote",
-		Usage: "make this node's learner a voter as soon as that is safe (while etcd runs)",
-		Description: `A node that joins a running cluster is a learner at first: it does not vote. This
+	return command{
+		name:  "promote",
+		usage: "make this node's learner a voter as soon as that is safe (while etcd runs)",
+		description: `A node that joins a running cluster is a learner at first: it does not vote. This
 command makes it a voter as soon as it has all data, most voters are reachable, the
 cluster has no alarm, and its keys have the same hash as the voters' keys. It does
 nothing if the member already votes, so you can run it after every start on every
@@ -38,7 +38,7 @@ node. It accepts and ignores the discovery flags of init.
 Exit statuses: 0 the member votes; 34 not yet; 40 the endpoints belong to several
 clusters; 42 it was removed from the cluster; 45 its data differs, so it was removed
 from the cluster (its disk is unchanged).`,
-		Flags: slices.Concat(etcdFlags(), ignoredDiscoveryFlags(), accessFlags(moreEndpoints), []cli.Flag{
+		flags: slices.Concat(etcdFlags(), ignoredDiscoveryFlags(), accessFlags(moreEndpoints), []cli.Flag{
 			&cli.BoolFlag{Name: "wait", Usage: "keep trying until the member votes", EnvVars: []string{"ETCDINIT_PROMOTE_WAIT"}},
 			&cli.BoolFlag{Name: "stay", Usage: "like --wait, then keep running until stopped (for a sidecar)"},
 			&cli.BoolFlag{Name: "no-verify", Usage: "do not compare the data with another member's"},
@@ -47,7 +47,13 @@ from the cluster (its disk is unchanged).`,
 			&cli.DurationFlag{Name: "timeout", Usage: "with --wait: give up after `DURATION`; 0 = no limit"},
 			outputFlag(),
 		}),
-		Action: a.runPromote,
+		run: a.runPromote,
+
+		mainFlags: []string{
+			"config-file", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "size", "discovery", "timeout",
+		},
+		hostFiles: hostFilesUnlessConfigured,
+		inherits:  slices.Concat(tlsSettings(), loginSettings(), []string{"endpoints"}),
 	}
 }
 

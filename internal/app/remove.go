@@ -15,13 +15,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-func (a *app) removeCommand() *cli.Command {
-	return &cli.Command{
-		Name:            "remove",
-		Usage:           "remove members from the running cluster without losing its quorum",
-		ArgsUsage:       "NAME|ID... | --down-to N",
-		HideHelpCommand: true,
-		Description: `Checks that the remaining voters keep a healthy quorum, moves the leadership to one
+func (a *app) removeCommand() command {
+	return command{
+		name:      "remove",
+		usage:     "remove members from the running cluster without losing its quorum",
+		argsUsage: "NAME|ID... | --down-to N",
+		description: `Checks that the remaining voters keep a healthy quorum, moves the leadership to one
 of them if necessary, and removes the members one at a time. A member that is
 already gone counts as removed. Data directories are not touched.
 
@@ -37,14 +36,20 @@ remove, it needs no quorum, only one member that answers.
 
 Exit statuses: 0 the members are gone; 20 wrong name, last voter or refused
 credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused.`,
-		Flags: append(membersFlags(time.Minute),
+		flags: append(membersFlags(time.Minute),
 			&cli.IntFlag{Name: "down-to", Usage: "remove all but the first `N` members, instead of named ones"},
 			&cli.StringFlag{
 				Name:  "if-exists",
 				Usage: "with --down-to: succeed at once if DNS has neither `NAME`, such as that of a Service, nor any host of --endpoints",
 			},
 			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be removed, but change nothing"}),
-		Action: a.runRemove,
+		run: a.runRemove,
+
+		mainFlags: []string{
+			"config-file", "down-to", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "dry-run",
+		},
+		hostFiles: hostFilesUnlessClusterGiven,
+		inherits:  clusterSettings(),
 	}
 }
 

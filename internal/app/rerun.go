@@ -27,7 +27,7 @@ const quickReplace = 10 * time.Second
 // repairCommands has what the messages of this run need to print commands.
 func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, command []string) fixcmd.Commands {
 	commands := fixcmd.Commands{Etcd: etcd, Rerun: a.rerun(c, etcd, command), Flags: givenFlags(c, etcd), Pod: a.pod()}
-	if len(commands.Rerun) == 0 || a.command != "init" && a.command != "exec" || c.Bool("dry-run") {
+	if len(commands.Rerun) == 0 || !a.command.startsMember || c.Bool("dry-run") {
 		return commands
 	}
 	commands.Join = a.startWith(c, etcd, command, setting{"if-running", string(decision.Join)})

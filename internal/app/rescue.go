@@ -19,12 +19,12 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-func (a *app) rescueCommand() *cli.Command {
+func (a *app) rescueCommand() command {
 	const survivors = "client `URL`s of the members that still run (default: those of the discovered peers)"
-	return &cli.Command{
-		Name:  "rescue",
-		Usage: "restore a cluster that lost its quorum: after a wrong member add, or with most disks gone",
-		Description: `--as-member ID is for a member that was added as a voter with a wrong URL, or whose
+	return command{
+		name:  "rescue",
+		usage: "restore a cluster that lost its quorum: after a wrong member add, or with most disks gone",
+		description: `--as-member ID is for a member that was added as a voter with a wrong URL, or whose
 machine never started: the cluster now lacks the quorum to remove it. Run it on a node with
 an empty data directory: the node takes that member's place, with a copy of the
 data of a member that still runs. Then start etcd there as usual.
@@ -51,7 +51,7 @@ Old data is moved aside only after all nodes have committed to the new cluster.
 
 Exit statuses: 0 done; 34 a member does not answer; 42 a condition does not hold, or
 an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
-		Flags: slices.Concat(etcdFlags(), discoveryFlags(), accessFlags(survivors), []cli.Flag{
+		flags: slices.Concat(etcdFlags(), discoveryFlags(), accessFlags(survivors), []cli.Flag{
 			&cli.StringFlag{Name: "as-member", Usage: "take the place of the member with this `ID`"},
 			&cli.BoolFlag{Name: "rebirth", Usage: "make a new cluster from the newest data that are left; run it on all nodes"},
 			&cli.BoolFlag{
@@ -81,7 +81,16 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 			&cli.BoolFlag{Name: "dry-run", Usage: "only check and print the conditions"},
 			outputFlag(),
 		}),
-		Action: a.runRescue,
+		run: a.runRescue,
+
+		mainFlags: []string{
+			"config-file", "endpoints", "password-file", "user", "size", "discovery", "as-member", "rebirth", "timeout", "self-ip",
+		},
+		heading:   headingDisaster,
+		hostFiles: hostFilesUnlessConfigured,
+		// A rescue has no quorum, and so cannot log in. Its endpoints must lead to another node, and
+		// those in the host's file often name this one.
+		inherits: slices.Concat(discoverySettings(), tlsSettings(), []string{"old-cluster", "at-least", "require-mark", "owner"}),
 	}
 }
 

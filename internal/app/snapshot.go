@@ -17,15 +17,16 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-func (a *app) snapshotCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "snapshot",
-		Usage: "save, list and check snapshots",
-		Subcommands: []*cli.Command{a.snapshotSaveCommand(), a.snapshotListCommand(), a.snapshotInitCommand(), {
-			Name:      "status",
-			Usage:     "check a snapshot and print a summary",
-			ArgsUsage: "FILE",
-			Description: `Reads the whole file and verifies the checksum at its end. Prints the revision,
+func (a *app) snapshotCommand() command {
+	return command{
+		name:    "snapshot",
+		usage:   "save, list and check snapshots",
+		heading: headingDaily,
+		subcommands: []command{a.snapshotSaveCommand(), a.snapshotListCommand(), a.snapshotInitCommand(), {
+			name:      "status",
+			usage:     "check a snapshot and print a summary",
+			argsUsage: "FILE",
+			description: `Reads the whole file and verifies the checksum at its end. Prints the revision,
 size, etcd version, alarms and members. If the file is truncated, damaged or not a
 snapshot, the exit status is 40.
 
@@ -37,7 +38,7 @@ age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR, by default
    etcdctl snapshot save backup.db
    etcdinit snapshot status backup.db
    etcdinit snapshot status -o json backup.db`,
-			Flags: []cli.Flag{
+			flags: []cli.Flag{
 				&cli.BoolFlag{
 					Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"},
 					Usage: "accept a copy of a database file, which has no checksum at its end",
@@ -47,7 +48,12 @@ age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR, by default
 				locationTimeoutFlag("give up after `DURATION` without progress"),
 				outputFlag(),
 			},
-			Action: a.runSnapshotStatus,
+			run: a.runSnapshotStatus,
+
+			helpArgument:         true,
+			hostFiles:            hostFilesUnlessArgument,
+			hostSnapshotSettings: true,
+			inherits:             []string{"s3-instance-role", "age-identity-file"},
 		}},
 	}
 }

@@ -6,13 +6,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
-func (a *app) snapshotInitCommand() *cli.Command {
-	return &cli.Command{
-		Name:            "init",
-		Usage:           "create the directory for snapshots, and test a write",
-		ArgsUsage:       "DIRECTORY",
-		HideHelpCommand: true,
-		Description: `Creates the directory if it is missing, and checks that this user can write to it.
+func (a *app) snapshotInitCommand() command {
+	return command{
+		name:      "init",
+		usage:     "create the directory for snapshots, and test a write",
+		argsUsage: "DIRECTORY",
+		description: `Creates the directory if it is missing, and checks that this user can write to it.
 Run it once, as the user that saves, while the right volume is mounted. No other
 command creates the directory, because a missing one means a wrong volume.
 
@@ -20,11 +19,13 @@ command creates the directory, because a missing one means a wrong volume.
 
 Exit statuses: 0 the directory is ready; 20 this user may not write there; 31 the
 write failed.`,
-		Flags: []cli.Flag{
+		flags: []cli.Flag{
 			&cli.BoolFlag{Name: "no-write-test", Usage: "accept an existing directory without a write, if it is only for restores"},
 			outputFlag(),
 		},
-		Action: a.runSnapshotInit,
+		run: a.runSnapshotInit,
+
+		hostSnapshotSettings: true,
 	}
 }
 

@@ -14,13 +14,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
-func (a *app) snapshotListCommand() *cli.Command {
-	return &cli.Command{
-		Name:            "list",
-		Usage:           "list the snapshots in a directory or in S3",
-		ArgsUsage:       "LOCATION",
-		HideHelpCommand: true,
-		Description: `Lists the snapshots that snapshot save wrote, the newest last. Other files come
+func (a *app) snapshotListCommand() command {
+	return command{
+		name:      "list",
+		usage:     "list the snapshots in a directory or in S3",
+		argsUsage: "LOCATION",
+		description: `Lists the snapshots that snapshot save wrote, the newest last. Other files come
 first, with their modification time. It reads no file and changes nothing.
 
    etcdinit snapshot list /var/backups/etcd
@@ -28,12 +27,16 @@ first, with their modification time. It reads no file and changes nothing.
 
 Exit statuses: 0 listed, even if there is no snapshot; 20 wrong location or refused
 credentials; 31 the location cannot be listed now.`,
-		Flags: []cli.Flag{
+		flags: []cli.Flag{
 			s3InstanceRoleFlag(""),
 			locationTimeoutFlag("give up after `DURATION`"),
 			outputFlag(),
 		},
-		Action: a.runSnapshotList,
+		run: a.runSnapshotList,
+
+		hostFiles:            hostFilesUnlessArgument,
+		hostSnapshotSettings: true,
+		inherits:             []string{"s3-instance-role"},
 	}
 }
 
@@ -41,8 +44,8 @@ credentials; 31 the location cannot be listed now.`,
 func (a *app) storeArgument(c *cli.Context) (snapstore.Store, error) {
 	given := a.locationArgument(c)
 	if given == "" && c.NArg() != 1 {
-		return nil, usageWithHints("snapshot "+a.command+" needs exactly one location, a directory or s3://bucket/prefix",
-			"usage: etcdinit snapshot "+a.command+" [flags] LOCATION",
+		return nil, usageWithHints(a.command.fullName+" needs exactly one location, a directory or s3://bucket/prefix",
+			"usage: etcdinit "+a.command.fullName+" [flags] LOCATION",
 			"if nothing else is given, it is "+locationVariable+" in /etc/etcd/"+hostEnvFile)
 	}
 	at, err := snapstore.ParseLocation(given)

@@ -19,20 +19,18 @@ import (
 )
 
 const (
-	saveName  = "save"
 	groupSave = "saving and pruning:"
 	// saveMemory is a soft limit. Without it, the heap grows to twice the buffers of the upload and
 	// the compressor, which is too much for a container with 128 MiB.
 	saveMemory = 64 << 20
 )
 
-func (a *app) snapshotSaveCommand() *cli.Command {
-	return &cli.Command{
-		Name:            saveName,
-		Usage:           "save a snapshot of the running cluster to a directory or to S3",
-		ArgsUsage:       "LOCATION",
-		HideHelpCommand: true,
-		Description: `Reads a snapshot from a healthy follower, or else from the leader, and checks it as
+func (a *app) snapshotSaveCommand() command {
+	return command{
+		name:      "save",
+		usage:     "save a snapshot of the running cluster to a directory or to S3",
+		argsUsage: "LOCATION",
+		description: `Reads a snapshot from a healthy follower, or else from the leader, and checks it as
 a restore does. The file appears only when it is complete. LOCATION is an existing
 directory or s3://bucket/prefix. S3 is configured by AWS's variables and files.
 With S3, compression or encryption, the check needs room for a copy in $TMPDIR.
@@ -48,8 +46,17 @@ that is making progress.
 Exit statuses: 0 saved or skipped; 20 wrong location, key or credentials;
 31 the location cannot be written now; 34 no healthy member; 40 a wrong cluster, a
 damaged database on every member, or a restore would not work (--require-restorable).`,
-		Flags:  slices.Concat(membersFlags(time.Minute), saveFlags(), recipientFlags(), []cli.Flag{identityFlag(groupSave)}),
-		Action: a.runSnapshotSave,
+		flags: slices.Concat(membersFlags(time.Minute), saveFlags(), recipientFlags(), []cli.Flag{identityFlag(groupSave)}),
+		run:   a.runSnapshotSave,
+
+		mainFlags: []string{
+			"keep", "keep-for", "min-age", "compress", "age-recipient", "config-file", "endpoints", "password-file", "user", "size",
+		},
+		hostFiles:            hostFilesUnlessClusterGiven,
+		hostSnapshotSettings: true,
+		inherits: append(clusterSettings(),
+			"compress", "require-restorable", "s3-instance-role", "age-recipient", "age-recipients-file", "age-identity-file"),
+		writesLocation: true,
 	}
 }
 

@@ -37,7 +37,7 @@ func TestFlagsFirst(t *testing.T) {
 		if want == "" {
 			want = line
 		}
-		if got := strings.Join(flagsFirst(program, strings.Fields("etcdinit "+line))[1:], " "); got != want {
+		if got := strings.Join(flagsFirst(program, (&app{}).commands(), strings.Fields("etcdinit "+line))[1:], " "); got != want {
 			t.Errorf("%s becomes %s, want %s", line, got, want)
 		}
 	}

@@ -21,13 +21,13 @@ func unknownFlag(err error) (name string, ok bool) {
 }
 
 // suggestFlag returns a hint with a flag that is similar to an unknown one, or "".
-func suggestFlag(err error, c *cli.Command) string {
+func suggestFlag(err error, c *cli.Command, hints map[string]string) string {
 	flag, ok := unknownFlag(err)
 	if !ok {
 		return ""
 	}
-	if c.Name == "defrag" && flag == "cluster" { // etcdctl needs this flag
-		return "leave out --cluster; etcdinit defrag always takes all members of the cluster"
+	if hint, ok := hints[flag]; ok {
+		return hint
 	}
 	var names []string
 	for _, f := range c.Flags {
@@ -124,7 +124,7 @@ func (a *app) warnOfUnknownVariables(c *cli.Context) {
 			continue
 		}
 		hint := "the nearest name is " + variablePrefix + suggest.Nearest(given, known)
-		if flag := strings.ToLower(strings.ReplaceAll(given, "_", "-")); hasFlag(c, flag) {
+		if flag := settingName(given); hasFlag(c, flag) {
 			hint = "give the flag --" + flag + " instead"
 		}
 		exit.Message{Msg: "unknown variable " + name + " is ignored", Hints: []string{hint}}.Warn(a.log)
@@ -139,7 +139,7 @@ func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
 	var names []string
 	for _, f := range c.Command.Flags {
 		for _, v := range variablesOf(f) {
-			names = append(names, strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(v, prefix), "_", "-")))
+			names = append(names, settingName(strings.TrimPrefix(v, prefix)))
 		}
 	}
 	ofAnyCommand := knownVariables(c.App)

@@ -43,13 +43,14 @@ func readVersions(linked, revision string) versions {
 	return v
 }
 
-func (a *app) versionCommand() *cli.Command {
-	return &cli.Command{
-		Name:        "version",
-		Usage:       "print the version",
-		Description: "Prints the version of etcdinit and of the etcd module whose packages write the seed.",
-		Flags:       []cli.Flag{outputFlag()},
-		Action: func(*cli.Context) error {
+func (a *app) versionCommand() command {
+	return command{
+		name:             "version",
+		usage:            "print the version",
+		description:      "Prints the version of etcdinit and of the etcd module whose packages write the seed.",
+		flags:            []cli.Flag{outputFlag()},
+		ignoresVariables: true,
+		run: func(*cli.Context) error {
 			v := readVersions(a.Version, a.Revision)
 			return a.print(v, fmt.Sprintf("etcdinit version: %s\nRevision: %s\netcd module: %s\nGo version: %s\nPlatform: %s",
 				v.Version, cmp.Or(v.Revision, "unknown (built without its repository)"), v.Etcd, v.Go, v.Platform))

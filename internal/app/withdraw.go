@@ -9,11 +9,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 )
 
-func (a *app) withdrawCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "withdraw",
-		Usage: "undo a seed whose cluster can never start",
-		Description: `A seed is tied to the disks that took part in the bootstrap. If one of them is
+func (a *app) withdrawCommand() command {
+	return command{
+		name:  "withdraw",
+		usage: "undo a seed whose cluster can never start",
+		description: `A seed is tied to the disks that took part in the bootstrap. If one of them is
 lost before the cluster has started, the other members wait for it forever. This
 command moves such a seed aside, so that the next init starts over. It deletes
 nothing.
@@ -25,8 +25,11 @@ on this one, then repeat that for each of them.
    etcdinit withdraw --config-file /etc/etcd/etcd.yaml --size 3
 
 Exit statuses: 0 done, 34 no proof before the timeout, 43 no pending seed.`,
-		Flags:  slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{outputFlag()}),
-		Action: a.runWithdraw,
+		flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{outputFlag()}),
+		run:   a.runWithdraw,
+
+		mainFlags: []string{"config-file", "size", "discovery", "timeout", "self-ip", "data-dir", "output"},
+		heading:   headingDisaster,
 	}
 }
 

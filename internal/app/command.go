@@ -1,0 +1,191 @@
+package app
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+)
+
+// command declares a command and its properties. Shared code reads these properties, and never
+// chooses by the name. The zero value of each property is the safe default.
+type command struct {
+	name        string
+	usage       string
+	argsUsage   string
+	description string
+	flags       []cli.Flag
+	subcommands []command
+	run         cli.ActionFunc
+	complete    cli.BashCompleteFunc
+
+	// heading is where the program's help lists a command. The default is headingOther.
+	heading heading
+	// hidden leaves the command out of the help.
+	hidden bool
+	// helpArgument makes the argument "help" show the help of a subcommand.
+	helpArgument bool
+	// mainFlags are the flags that --help shows, in this order. Without any, it shows all flags.
+	mainFlags []string
+	// flagHints has a hint for each flag that users expect, but that the command lacks.
+	flagHints map[string]string
+
+	// hostFiles says when the command reads etcd's configuration and the variables of this host.
+	hostFiles hostFilesRule
+	// hostSnapshotSettings gives the command the host's keys and S3 settings for its location, even if
+	// hostFiles does not apply.
+	hostSnapshotSettings bool
+	// inherits names the settings that a manual run may take from the host's file, spelt like flags.
+	// A setting that deletes data, skips the run or serves only a unit does not belong here.
+	inherits []string
+
+	// logsJSON makes JSON the default log format if standard error is not a terminal.
+	logsJSON bool
+	// ignoresVariables turns off the warning about unknown ETCDINIT_* variables.
+	ignoresVariables bool
+	// wrapsCommand means that the arguments are another program's command line, which keeps its order.
+	wrapsCommand bool
+	// startsMember means that an error may print this command line with another --if-running.
+	startsMember bool
+	// writesLocation means that a failed write concerns a snapshot location, not the data directory.
+	writesLocation bool
+	// printsDataDir means that an error need not recommend etcdinit inspect.
+	printsDataDir bool
+
+	// fullName includes the name of the parent, as in "snapshot save". build sets it.
+	fullName string
+}
+
+// heading is a heading in the program's help. urfave/cli sorts the headings.
+type heading string
+
+const (
+	headingDaily    heading = "daily"
+	headingDisaster heading = "disaster"
+	headingOther    heading = "other"
+)
+
+// hostFilesRule says when a command reads the files in IO.ConfigDir.
+type hostFilesRule int
+
+const (
+	// hostFilesNever is the rule of a command that starts a member, because a host may run two etcds.
+	hostFilesNever hostFilesRule = iota
+	// hostFilesUnlessConfigured applies if the caller gives no setting of etcd and no discovery source.
+	hostFilesUnlessConfigured
+	// hostFilesUnlessClusterGiven is like hostFilesUnlessConfigured, but endpoints are enough, too.
+	hostFilesUnlessClusterGiven
+	// hostFilesUnlessArgument applies if the command has no argument.
+	hostFilesUnlessArgument
+)
+
+// commands lists the top-level commands.
+func (a *app) commands() []command {
+	return []command{
+		a.initCommand(),
+		a.discoverCommand(),
+		a.inspectCommand(),
+		a.verifyCommand(),
+		a.execCommand(),
+		a.membersCommand(),
+		a.promoteCommand(),
+		a.authCommand(),
+		a.withdrawCommand(),
+		a.rescueCommand(),
+		a.snapshotCommand(),
+		a.defragCommand(),
+		a.pluginsCommand(),
+		a.completionCommand(),
+		a.versionCommand(),
+		a.copyCommand(),
+	}
+}
+
+// findCommand returns the command with this name, or the zero command.
+func findCommand(commands []command, name string) command {
+	for _, cmd := range commands {
+		if cmd.name == name {
+			return cmd
+		}
+	}
+	return command{}
+}
+
+// buildTopLevel converts a top-level command and its subcommands for urfave/cli.
+func (a *app) buildTopLevel(cmd command) *cli.Command {
+	built := a.build(cmd, cmd.name)
+	for _, sub := range cmd.subcommands {
+		built.Subcommands = append(built.Subcommands, a.build(sub, cmd.name+" "+sub.name))
+	}
+	built.HideHelpCommand = len(cmd.subcommands) == 0
+	built.Category = string(cmd.heading)
+	if cmd.heading == "" {
+		built.Category = string(headingOther)
+	}
+	if run := built.Action; run != nil && cmd.argsUsage == "" {
+		built.Action = func(c *cli.Context) error {
+			if c.Args().Present() {
+				return usageWithHints(fmt.Sprintf("unexpected argument %q", c.Args().First()), seeHelp(cmd.name))
+			}
+			return run(c)
+		}
+	}
+	return built
+}
+
+// build converts one command for urfave/cli. It adds the log flags, the help, and the usage error
+// that has status 20.
+func (a *app) build(cmd command, fullName string) *cli.Command {
+	cmd.fullName = fullName
+	built := &cli.Command{
+		Name:            cmd.name,
+		Usage:           cmd.usage,
+		ArgsUsage:       cmd.argsUsage,
+		Description:     cmd.description,
+		Flags:           slices.Concat(cmd.flags, logFlags("", "")),
+		BashComplete:    cmd.complete,
+		Hidden:          cmd.hidden,
+		HideHelpCommand: !cmd.helpArgument,
+	}
+	for _, f := range built.Flags {
+		if boolean, ok := f.(*cli.BoolFlag); ok {
+			boolean.DisableDefaultText = true // The help does not need to say "(default: false)".
+		}
+	}
+	built.Before = func(c *cli.Context) error {
+		a.command = cmd
+		return a.prepare(c)
+	}
+	built.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
+		return usageWithHints(err.Error(), suggestFlag(err, built, cmd.flagHints), suggestUnit(err, built), seeHelp(fullName))
+	}
+	if cmd.run == nil {
+		return built
+	}
+	built.Action = func(c *cli.Context) error {
+		if err := a.readSettings(c); err != nil {
+			return err
+		}
+		return cmd.run(c)
+	}
+	a.addHelp(built, cmd)
+	return built
+}
+
+// readSettings completes the settings of the command before it runs, and warns of unknown ones.
+func (a *app) readSettings(c *cli.Context) error {
+	if a.ConfigDir != "" && a.needsHostFiles(c) {
+		if err := a.readHostFiles(c); err != nil {
+			return err
+		}
+	}
+	if a.ConfigDir != "" && a.command.hostSnapshotSettings {
+		if err := a.readHostSnapshotSettings(c); err != nil {
+			return err
+		}
+	}
+	if !a.command.ignoresVariables {
+		a.warnOfUnknownVariables(c)
+	}
+	return nil
+}
