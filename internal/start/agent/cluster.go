@@ -53,7 +53,7 @@ func (a *agent) followCluster(ctx context.Context) error {
 		a.asked = false // the next round also asks those who have connected meanwhile
 		return nil
 	}
-	if own.Basis == decision.Unrelated && own.ClusterID == "" && a.snapshotFirst() {
+	if a.snapshotBeforeCluster() {
 		// The snapshot may show that these addresses are not among the members of the restore.
 		own.Ownership = decision.Ownership{}
 		a.view.HideOtherClusters("")

@@ -56,6 +56,24 @@ func (a *agent) snapshotFirst() bool {
 	return a.members.readsFirst && a.disk.Empty() && a.restore.Unread(&a.view)
 }
 
+// snapshotBeforeCluster reports whether the snapshot is read although etcds answer, none of which lists
+// this node. They may have taken over addresses of a stale list.
+//
+// A node that may join the cluster at most of its list does so without the snapshot, unless other
+// entries are empty too, as they are after the loss of all disks. Even then one failed read is enough,
+// so that a failing location does not block a join.
+func (a *agent) snapshotBeforeCluster() bool {
+	if !a.snapshotFirst() {
+		return false
+	}
+	if a.own.Basis == decision.Unrelated {
+		return a.own.ClusterID == ""
+	}
+	untried := a.members.settings == nil && a.members.obstacle == nil && !a.dry
+	othersEmpty := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Kind == barrier.Agent })
+	return a.own.Basis == decision.ByMajority && untried && (othersEmpty || !a.joins())
+}
+
 // mustNotBootstrap reports whether an empty disk may only become part of a running cluster. A snapshot
 // whose members are known lifts the state "existing". A list of one would start without asking anyone,
 // so it must not once an etcd has connected.

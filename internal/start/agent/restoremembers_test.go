@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -277,6 +278,45 @@ func TestStaleListNeedsNoSnapshot(t *testing.T) {
 	if _, err := r.end(); exit.Of(err) != exit.Unsafe {
 		t.Errorf("got %v", err)
 	}
+}
+
+// TestRestoreBeforeAnotherClustersMajority has a list whose only running entry, host 4, belongs to another
+// cluster by now.
+func TestRestoreBeforeAnotherClustersMajority(t *testing.T) {
+	t.Parallel()
+	hosts := func(t *testing.T) []*node {
+		t.Helper()
+		t.Parallel()
+		all := newLab(t, 4).nodes(t)
+		b := bare{all[0]}
+		b.runs(t, "b", b.started(4, 5), 4)
+		return all
+	}
+	t.Run("refuse", func(t *testing.T) {
+		all := hosts(t)
+		dir := backupOf(t, all[:3]...)
+		var runs []*running
+		for _, n := range all[:3] {
+			runs = append(runs, n.start(t, n.withList(t, "existing", n, all[3]), from(t, dir)))
+		}
+		allOK(t, runs)
+		wantRestoredMembers(t, 3, all[:3]...)
+	})
+	t.Run("replace, beside an empty entry", func(t *testing.T) {
+		all := hosts(t)
+		dir := backupOf(t, all[:3]...)
+		var runs []*running
+		for i, n := range all[:3] {
+			runs = append(runs, n.start(t, n.withList(t, "existing", n, all[(i+1)%3], all[3]), from(t, dir), ifRunning(decision.Replace)))
+		}
+		allOK(t, runs)
+		wantRestoredMembers(t, 3, all[:3]...)
+	})
+	t.Run("without a snapshot", func(t *testing.T) {
+		all := hosts(t)
+		n := all[0]
+		n.start(t, n.withList(t, "existing", n, all[3]), from(t, t.TempDir())).refused(exit.Unsafe, "cluster-runs")
+	})
 }
 
 // TestPendingRestoreWithAListOfOne restarts nodes that were killed after their commit.
