@@ -36,7 +36,7 @@ func TestCommandsWithAStaleList(t *testing.T) {
 				"initial-cluster: m1="+c.URL(h, 2380)+",m2="+c.URL(ours[1], 2380)+",reused="+c.URL(stranger, 2380)+"\n")
 			run := func(status int, want string, args ...string) {
 				t.Helper()
-				res := h.WantStatus(status, etcdinit, append(args, "--config-file=etcd.yaml", "--password-file=password")...)
+				res := h.WantStatus(status, etcdinit, append(args, "--config-file=etcd.yaml", "--password-file=password", "--timeout=30s")...)
 				if !strings.Contains(res.Stdout+res.Stderr, want) {
 					t.Errorf("%v lacks %q:\n%s%s", args, want, res.Stdout, res.Stderr)
 				}
@@ -44,6 +44,12 @@ func TestCommandsWithAStaleList(t *testing.T) {
 			run(0, "is on now", "auth", "enable")
 			run(0, "is on now", "auth", "enable", "--endpoints="+c.URL(stranger, 2379))
 			run(40, "more than one cluster", "defrag", "--compact", "--endpoints="+c.URL(h, 2379)+","+c.URL(stranger, 2379))
+			// Through a proxy, only a user may ask for the cluster ID.
+			proxy := "127.0.0.1:23790"
+			h.Etcd(version, "grpc-proxy", "start", "--listen-addr="+proxy, "--endpoints="+c.URL(stranger, 2379))
+			h.Setenv("ETCDCTL_ENDPOINTS", "http://"+proxy)
+			run(40, "ETCDCTL_ENDPOINTS names another cluster", "defrag", "--compact")
+			h.Setenv("ETCDCTL_ENDPOINTS", "")
 			run(0, "m3", "defrag", "--compact")
 			run(0, "not a member", "members", "remove", "reused")
 

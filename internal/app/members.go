@@ -66,14 +66,14 @@ func (a *app) runMembers(c *cli.Context) error {
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
 	at, findErr := a.awaitCluster(ctx, a.discoverCluster(ctx, cfg), cfg.briefly())
-	// Of several clusters, the likeliest is still reported, because the report may explain the other one.
-	several := exit.Refusal(findErr) != nil && at.Access.Scope.ClusterID != 0
-	if findErr != nil && !several && !isRequestError(findErr) {
+	// A wrong cluster is still reported if it is the likeliest one, because the report may explain the error.
+	doubtful := exit.Refusal(findErr) != nil && at.Access.Scope.ClusterID != 0
+	if findErr != nil && !doubtful && !isRequestError(findErr) {
 		return findErr
 	}
 	connect := func(open func() (*etcdclient.Client, error)) func() (health.Cluster, error) {
 		return func() (health.Cluster, error) {
-			if findErr != nil && !several {
+			if findErr != nil && !doubtful {
 				return nil, findErr
 			}
 			return open()
@@ -90,7 +90,7 @@ func (a *app) runMembers(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if several {
+	if doubtful {
 		return cmp.Or(a.printMembers(report), findErr)
 	}
 	return cmp.Or(a.printMembers(report), report.Err())

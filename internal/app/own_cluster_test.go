@@ -88,8 +88,8 @@ func changingCommands(t *testing.T, snapshots string) [][]string {
 
 // TestCommandsUseThisNodesCluster has a list that names a member of another cluster.
 func TestCommandsUseThisNodesCluster(t *testing.T) {
-	ours, _ := startCluster(t, 3, func(*embed.Config) {})
-	theirs, _ := startCluster(t, 1, func(*embed.Config) {})
+	ours, source := startCluster(t, 3, func(*embed.Config) {})
+	theirs, staleSource := startCluster(t, 1, func(*embed.Config) {})
 	node, stranger, id := ours[0], theirs[0], ours[0].clusterID(t)
 	snapshots, empty := t.TempDir(), t.TempDir()
 	for range 2 {
@@ -106,6 +106,9 @@ func TestCommandsUseThisNodesCluster(t *testing.T) {
 	runWith(t, "", nil, exit.Unusable, "more than one cluster", slices.Concat([]string{"promote", both}, node.flags(node.Dir))...)
 	for _, command := range changingCommands(t, snapshots) {
 		runWith(t, "", nil, exit.Unusable, "more than one cluster", append(command, both)...)
+		runWith(t, "", inherited, exit.Unusable, "ETCDCTL_ENDPOINTS names another cluster", append(command, "--discovery="+source)...)
+		runWith(t, "", nil, exit.Unusable, "discovery leads to another cluster", append(command,
+			"--discovery="+staleSource, "--data-dir="+node.Dir, "--listen-client-urls="+freeURL(t)[0].String())...)
 		for _, dataDir := range []string{node.Dir, empty} {
 			runWith(t, "", inherited, exit.Unusable, "ETCDCTL_ENDPOINTS names another cluster", slices.Concat(command, node.flags(dataDir))...)
 		}
@@ -129,6 +132,9 @@ func TestCommandsUseThisNodesCluster(t *testing.T) {
 	for _, command := range changingCommands(t, snapshots) {
 		runWith(t, "", nil, exit.Disagree, "--endpoints", slices.Concat(command, []string{"--timeout=500ms"}, node.flags(empty, stranger))...)
 	}
+	runWith(t, "", nil, exit.Disagree, "is not known to be this node's",
+		slices.Concat([]string{"defrag", "--compact", "--timeout=2s"}, node.flags(empty),
+			[]string{"--advertise-client-urls=" + stranger.endpoint()})...)
 
 	if files, err := os.ReadDir(snapshots); err != nil || len(files) > 0 {
 		t.Errorf("saved %v, %v", files, err)

@@ -126,7 +126,7 @@ func (all answers) failure() *etcdclient.Error {
 		case a.IsLearner:
 			failed.Err = fmt.Errorf("only a learner answers, at %s", a.endpoint)
 		case a.ClusterID != 0:
-			failed.Err = fmt.Errorf("cluster %s answers at %s, but this node's data belongs to another one", a.ClusterID, a.endpoint)
+			failed.Err = fmt.Errorf("cluster %s answers at %s, but is not known to be this node's", a.ClusterID, a.endpoint)
 		case failed.Err != nil:
 		case request != nil:
 			failed.Err = request.Err

@@ -55,8 +55,8 @@ func (at Cluster) Open(ctx context.Context, endpoints []string) (*etcdclient.Cli
 // Find asks each endpoint once, and returns the result of Discover limited to one cluster.
 //
 // The error is an *etcdclient.Error if the cluster does not answer or refuses the credentials, and an
-// *exit.Error if the wrong cluster or more than one answers. For more than one, the result is still
-// limited to the likeliest of them, so that it can be reported.
+// *exit.Error if the wrong cluster or more than one answers. The result then has a Scope if there is
+// a cluster that may still be reported.
 func (at Cluster) Find(ctx context.Context) (Cluster, error) {
 	node := newNode(at.target.Node)
 	switch {
@@ -68,32 +68,77 @@ func (at Cluster) Find(ctx context.Context) (Cluster, error) {
 	}
 	// This node's own etcd is not waited for, unless it must tell which cluster is this node's.
 	required := union(at.Endpoints)
-	checked := at.target.Inherited && node.etcd != nil
+	checked := at.target.Inherited && (node.etcd != nil || at.target.Finder != nil)
 	if checked && node.stored.ClusterID == 0 {
 		required = union(required, node.endpoints())
 	}
 	all := identify(ctx, at.Access, union(required, node.endpoints()), func(got answers) bool {
 		return len(got.at(required)) == len(required)
 	})
+	if len(all.at(at.Endpoints).clusters()) == 0 {
+		at.identifyByLogin(ctx, all, checked)
+	}
 	given := all.at(at.Endpoints)
 	own := node.clusterIn(all)
-	switch clusters := given.clusters(); {
+	clusters := given.clusters()
+	switch {
 	case len(clusters) > 1 && slices.Contains(clusters, own):
 		return at.limitedTo(own, given, all), severalClusters(given)
 	case len(clusters) > 1:
 		return at.limitedTo(clusters[0], given, all), severalClusters(given)
 	case len(clusters) == 0 && given.anyAnswered():
-		return at, nil // only a user may ask for the IDs, as through a proxy
+		return at, nil // auth enable has no user, and any other command reports that it needs one
 	case len(clusters) == 0 || len(given.voters(clusters[0])) == 0:
 		return at, given.failure()
-	default:
-		found := at.limitedTo(clusters[0], given, all)
-		if checked && clusters[0] != own {
-			if err := found.checkInherited(ctx, node, own); err != nil {
-				return at, err
-			}
-		}
+	}
+	found := at.limitedTo(clusters[0], given, all)
+	if clusters[0] == own {
 		return found, nil
+	}
+	if len(at.target.Endpoints) == 0 && node.stored.ClusterID != 0 {
+		return found, found.notTheStoredCluster(own)
+	}
+	if checked {
+		if err := found.checkInherited(ctx, node, own); err != nil {
+			return at, err
+		}
+	}
+	return found, nil
+}
+
+// identifyByLogin completes the answers of the endpoints that report their cluster only to a user, as
+// a proxy does. Without a password, such an endpoint fails only if its cluster must be checked.
+func (at Cluster) identifyByLogin(ctx context.Context, all answers, checked bool) {
+	for i, a := range all {
+		if a.err == nil && slices.Contains(at.Endpoints, a.endpoint) && (checked || at.Access.Password != "") {
+			status, err := at.statusAt(ctx, a.endpoint)
+			all[i].Identity = etcdclient.Identity{ClusterID: status.ClusterID, MemberID: status.MemberID, IsLearner: status.IsLearner}
+			all[i].err = err
+		}
+	}
+}
+
+// statusAt logs in at one endpoint and asks for its status.
+func (at Cluster) statusAt(ctx context.Context, endpoint string) (etcdclient.Status, error) {
+	client, err := at.Open(ctx, []string{endpoint})
+	if err != nil {
+		return etcdclient.Status{}, err
+	}
+	defer client.Close()
+	return client.Status(ctx, endpoint)
+}
+
+// notTheStoredCluster is the error for a discovery source that leads only to another cluster than that
+// of this node's data.
+func (at Cluster) notTheStoredCluster(stored types.ID) error {
+	return &exit.Error{
+		Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "discovery leads to another cluster than that of this node's data",
+		Details: []string{
+			exit.Detail("endpoints", strings.Join(at.Endpoints, ", ")), exit.Detail("their cluster", at.Access.Scope.ClusterID.String()),
+			exit.Detail("this node's cluster", stored.String()),
+		},
+		Note:  nothingChanged,
+		Hints: []string{"if discovery is out of date, correct it", "to use the cluster at these endpoints, set --endpoints"},
 	}
 }
 
@@ -112,14 +157,12 @@ func (at Cluster) checkInherited(ctx context.Context, node node, own types.ID) e
 		exit.Detail("endpoints", strings.Join(at.Endpoints, ", ")), exit.Detail("their cluster", at.Access.Scope.ClusterID.String()),
 	}
 	hints := []string{"unset ETCDCTL_ENDPOINTS", "to use the cluster at these endpoints, set --endpoints"}
-	var expected []string
+	expected := node.peerURLs()
 	for _, p := range at.Peers {
-		expected = append(expected, p.PeerURLs...)
-	}
-	if own == 0 {
-		expected = append(expected, node.peerURLs()...)
+		expected = slices.Concat(expected, p.PeerURLs)
 	}
 	switch {
+	case own != 0:
 	case len(expected) > 0:
 		list, err := at.listAt(ctx, at.Endpoints[0])
 		if err != nil {
@@ -128,7 +171,7 @@ func (at Cluster) checkInherited(ctx context.Context, node node, own types.ID) e
 		if slices.ContainsFunc(list.Members, func(m etcdclient.Member) bool { return hosturl.Share(m.PeerURLs, expected) }) {
 			return nil
 		}
-	case own == 0:
+	default:
 		exit.Message{Msg: "cannot check that ETCDCTL_ENDPOINTS names the configured cluster", Details: details, Hints: hints}.Warn(at.target.Log)
 		return nil
 	}

@@ -36,6 +36,9 @@ func newNode(etcd *etcdconf.Config) node {
 
 // peerURLs returns the peer URLs that the configuration gives this node, if any.
 func (n node) peerURLs() []string {
+	if n.etcd == nil {
+		return nil
+	}
 	if len(n.etcd.AdvertisePeerURLs) > 0 {
 		return n.etcd.AdvertisePeerURLs
 	}
@@ -120,6 +123,18 @@ func (at Cluster) findFromNode(ctx context.Context, n node) (Cluster, error) {
 	}
 	if len(own.of(cluster)) == 0 {
 		return at.findFromList(ctx, n, own)
+	}
+	// An advertised URL may be a shared name that leads elsewhere by now. Without data to compare with,
+	// it must list this node like any other host.
+	listening := own.at(etcdconf.LocalURLs(n.etcd.ClientListeners())).of(cluster)
+	if n.stored.ClusterID == 0 && len(listening) == 0 && len(n.peerURLs()) > 0 {
+		list, err := at.listAt(ctx, own.of(cluster)[0].endpoint)
+		if etcdclient.ReasonOf(err) == etcdclient.Denied {
+			return at, err
+		}
+		if err != nil || !n.isIn(list) {
+			return at.findFromList(ctx, n, own)
+		}
 	}
 	others := slices.DeleteFunc(n.clientURLsOf(at.ownMembers(ctx, n, own.voters(cluster), cluster)), func(url string) bool {
 		return slices.Contains(at.Endpoints, url)
