@@ -454,3 +454,32 @@ func TestReleaseRefusesAnotherVersion(t *testing.T) {
 		}
 	}
 }
+
+// Examples install the releases of etcd that the tests run.
+func TestExamplesUseTestedEtcd(t *testing.T) {
+	tested := map[string]bool{}
+	for _, name := range files(t) {
+		if strings.HasPrefix(name, "tools/etcd-") && path.Base(name) == "go.mod" {
+			for _, match := range regexp.MustCompile(`go\.etcd\.io/etcd/server/v3 v(\S+)`).FindAllStringSubmatch(read(t, name), -1) {
+				tested[match[1]] = true
+			}
+		}
+	}
+	// Image tags and downloads have a v. Sentences about what a release of etcd can do have none.
+	example := regexp.MustCompile(`(?:\bv|appVersion: |etcd-version=)(3\.[4-9]\.\d+(?:-(?:alpha|beta|rc)\.\d+)?)`)
+	examples := 0
+	for _, name := range files(t) {
+		if !shipped(name) {
+			continue
+		}
+		for _, match := range example.FindAllStringSubmatch(read(t, name), -1) {
+			examples++
+			if !tested[match[1]] {
+				t.Errorf("%s has %q, but the tests run etcd %v", name, match[0], slices.Sorted(maps.Keys(tested)))
+			}
+		}
+	}
+	if examples == 0 {
+		t.Error("found no version of etcd in any example")
+	}
+}
