@@ -483,3 +483,24 @@ func TestExamplesUseTestedEtcd(t *testing.T) {
 		t.Error("found no version of etcd in any example")
 	}
 }
+
+// Options add containers to a member's pod, and the kubelet sorts their statuses by name.
+func TestCommandsSelectContainersByName(t *testing.T) {
+	byIndex := regexp.MustCompile(`(?i)container(?:s|Statuses)\[\d+\]`)
+	podCommand := regexp.MustCompile("kubectl (?:[^`\n]* )?(?:exec|logs) [^`\n…]+")
+	for _, name := range files(t) {
+		if !shipped(name) {
+			continue
+		}
+		text := read(t, name)
+		for _, match := range byIndex.FindAllString(text, -1) {
+			t.Errorf("%s selects a container by its position: %s", name, match)
+		}
+		for _, command := range podCommand.FindAllString(text, -1) {
+			// The pod of a Job has one container.
+			if !strings.Contains(command, " -c ") && !strings.Contains(strings.ToLower(command), "job") {
+				t.Errorf("%s names no container: %s", name, command)
+			}
+		}
+	}
+}

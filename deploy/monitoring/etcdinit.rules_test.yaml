@@ -69,7 +69,7 @@ tests:
     - exp_labels: {severity: critical, namespace: etcd, pod: etcd-0}
       exp_annotations:
         summary: "etcd/etcd-0: etcdinit exits with 42"
-        description: "kubectl -n etcd get pod etcd-0 -o jsonpath='{.status.containerStatuses[0].lastState.terminated.message}' says what to do."
+        description: "kubectl -n etcd get pod etcd-0 -o jsonpath='{.status.containerStatuses[?(@.name==\"etcd\")].lastState.terminated.message}' says what to do."
 - name: one container that waits, and a pod whose init container has its own alert
   interval: 1m
   input_series:
@@ -84,7 +84,7 @@ tests:
     - exp_labels: {severity: warning, namespace: etcd, pod: etcd-0}
       exp_annotations:
         summary: "etcd/etcd-0: etcd has not been ready for more than 10 minutes"
-        description: "kubectl -n etcd logs etcd-0 says whether etcdinit waits, and for which member."
+        description: "kubectl -n etcd logs etcd-0 -c etcd says whether etcdinit waits, and for which member."
 - name: hosts
   interval: 1m
   input_series:

@@ -29,7 +29,7 @@ kubectl -n etcd exec etcd-0 -c etcd -- etcdctl put greeting hello
 [ "$(kubectl -n etcd exec etcd-2 -c etcd -- etcdctl get --print-value-only greeting)" = hello ] || fail "the key is not there"
 kubectl -n etcd delete pvc data-etcd-1 --wait=false
 kubectl -n etcd delete pod etcd-1
-status() { kubectl -n etcd get pod etcd-1 -o jsonpath='{.status.initContainerStatuses[0].state.terminated.exitCode}{.status.initContainerStatuses[0].lastState.terminated.exitCode}'; }
+status() { kubectl -n etcd get pod etcd-1 -o jsonpath='{.status.initContainerStatuses[?(@.name=="etcdinit")].state.terminated.exitCode}{.status.initContainerStatuses[?(@.name=="etcdinit")].lastState.terminated.exitCode}'; }
 for _ in $(seq 60); do [[ "$(status)" != *42* ]] || break; sleep 2; done
 [[ "$(status)" = *42* ]] || fail "a lost volume is not refused with 42"
 echo "ci: kind: three members from the manifests; a lost volume is refused with 42"

@@ -64,7 +64,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.namespace }}/{{ $labels.pod }}: etcd has not been ready for more than 10 minutes"
-      description: "kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} says whether etcdinit waits, and for which member."
+      description: "kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} -c etcd says whether etcdinit waits, and for which member."
   - alert: EtcdinitPodRefuses
     expr: |
       (max by (namespace, pod) (kube_pod_container_status_last_terminated_exitcode{container="etcd"}) == 20
@@ -74,7 +74,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.namespace }}/{{ $labels.pod }}: etcdinit exits with {{ $value }}"
-      description: "kubectl -n {{ $labels.namespace }} get pod {{ $labels.pod }} -o jsonpath='{.status.containerStatuses[0].lastState.terminated.message}' says what to do."
+      description: "kubectl -n {{ $labels.namespace }} get pod {{ $labels.pod }} -o jsonpath='{.status.containerStatuses[?(@.name==\"etcd\")].lastState.terminated.message}' says what to do."
 - name: etcdinit-host
   rules:
   - alert: EtcdinitWaits
