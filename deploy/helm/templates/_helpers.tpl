@@ -4,6 +4,7 @@
 {{- $_ := set . "prepared" true -}}
 {{- include "etcd.fill" (list .Values (include "etcd.laterDefaults" . | fromYaml)) -}}
 {{- include "etcd.renderNames" . -}}
+{{- if .Values.bitnami.enabled }}{{ include "etcd.renderBitnamiValues" . }}{{ end -}}
 {{- include "etcd.validate" . -}}
 {{- include "etcd.convertConfig" . -}}
 {{- include "etcd.lookup" . -}}

@@ -1,0 +1,81 @@
+package deploy
+
+import "testing"
+
+// templatedValues has a template in each value that Bitnami's chart renders.
+const templatedValues = `
+global: {stage: prod}
+commonLabels: {common: "{{ .Release.Name }}"}
+commonAnnotations: {common: "{{ .Values.global.stage | upper }}"}
+podLabels: {"{{ .Release.Name }}-key": pod}
+podAnnotations:
+  long: 'A text that is so long that YAML folds it, in the middle of {{ printf "%s/%s" .Release.Namespace .Release.Name }}'
+  escaped: '{{ "{{" }} with secret "db" }}'
+  number: 1000000
+persistence: {labels: {claim: "{{ .Release.Name }}"}, annotations: {claim: "{{ .Release.Namespace }}"}}
+service: {labels: {service: "{{ .Release.Name }}"}, annotations: {host: "{{ .Release.Name }}.example.org"}}
+serviceAccount: {create: true, annotations: {role: "{{ .Release.Name }}"}}
+podMonitor: {enabled: true, labels: {monitor: "{{ .Release.Name }}"}}
+prometheusRule: {enabled: true, labels: {rule: "{{ .Release.Name }}"}}
+affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: "{{ .Values.global.stage }}"}]}}
+nodeSelector: {stage: "{{ .Values.global.stage }}"}
+tolerations: [{key: "{{ .Release.Name }}", tolerationSeconds: 1000000}]
+topologySpreadConstraints: [{maxSkew: 1, labelSelector: {matchLabels: {release: "{{ .Release.Name }}"}}}]
+extraEnv: [{name: RELEASE, value: "{{ .Release.Name }}"}]
+extraVolumes: [{name: ca, secret: {secretName: "{{ .Release.Name }}-ca"}}]
+extraVolumeMounts: [{name: ca, mountPath: "/{{ .Release.Name }}-ca"}]
+`
+
+func TestChartRendersBitnamiTemplates(t *testing.T) {
+	t.Parallel()
+	all := mustUpgrade(t, bitnami(t, false), "helm", "--set", takeover, "-f", valuesFile(t, parse(t, templatedValues)))
+	set := all["StatefulSet etcd/etcd"]
+	expect(t, set, map[string]string{
+		"metadata/labels/common":                              "etcd",
+		"metadata/annotations/common":                         "PROD",
+		"spec/template/metadata/labels/etcd-key":              "pod",
+		"spec/template/metadata/annotations/long":             "A text that is so long that YAML folds it, in the middle of etcd/etcd",
+		"spec/template/metadata/annotations/escaped":          `'{{ with secret "db" }}'`,
+		"spec/template/metadata/annotations/number":           `"1000000"`,
+		"spec/volumeClaimTemplates/data/metadata/labels":      "{claim: etcd}",
+		"spec/volumeClaimTemplates/data/metadata/annotations": "{claim: etcd}",
+	})
+	expect(t, podSpec(set), map[string]string{
+		"affinity":                                  "{podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: prod}]}}",
+		"nodeSelector":                              "{stage: prod}",
+		"tolerations":                               "[{key: etcd, tolerationSeconds: 1000000}]",
+		"topologySpreadConstraints":                 "[{maxSkew: 1, labelSelector: {matchLabels: {release: etcd}}}]",
+		"containers/etcd/env/RELEASE/value":         "etcd",
+		"volumes/ca/secret/secretName":              "etcd-ca",
+		"containers/etcd/volumeMounts/ca/mountPath": "/etcd-ca",
+	})
+	expect(t, all["Service etcd/etcd"], map[string]string{"metadata/labels/service": "etcd", "metadata/annotations/host": "etcd.example.org"})
+	expect(t, all["ServiceAccount etcd/etcd"], map[string]string{"metadata/annotations/role": "etcd"})
+	expect(t, all["PodMonitor etcd/etcd"], map[string]string{"metadata/labels/monitor": "etcd"})
+	expect(t, all["PrometheusRule etcd/etcd"], map[string]string{"metadata/labels/rule": "etcd"})
+	expect(t, podTemplate(all["Job etcd/etcd-scale-down"]), map[string]string{"metadata/labels/common": "etcd"})
+}
+
+func TestChartRefusesTemplatesThatNeedBitnami(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		`podLabels: {a: '{{ include "common.names.fullname" . }}'}`:      `podLabels: {{ include "common.names.fullname" . }} depends on`,
+		`commonLabels: {a: '{{ template "etcd.fullname" . }}'}`:          `commonLabels: {{ template "etcd.fullname" . }} depends on`,
+		`podAnnotations: {a: '{{ .Values.containerPorts.client }}'}`:     "podAnnotations: {{ .Values.containerPorts.client }} depends on",
+		`persistence: {labels: {a: '{{ $.Chart.Version }}'}}`:            "persistence.labels: {{ $.Chart.Version }} depends on",
+		`nodeSelector: {a: '{{ or .Values.global.a .Values.a }}'}`:       "nodeSelector: {{ or .Values.global.a .Values.a }} depends on",
+		`commonAnnotations: {a: '{{ printf "%c" 39 }}'}`:                 "commonAnnotations: its templates do not give valid YAML",
+		`podAnnotations: {a: 'see .Values.a', b: '{{ .Release.Name }}'}`: "",
+	} {
+		_, err := template(t, "etcd", "helm", "--set", "bitnami.enabled=true", "-f", valuesFile(t, parse(t, values)))
+		refused(t, err, want)
+	}
+}
+
+// Annotations may contain templates for other programs.
+func TestChartTakesAnnotationsLiterallyWithoutBitnami(t *testing.T) {
+	t.Parallel()
+	const vault = `'{{ with secret "db" }}{{ .Data.password }}{{ end }}'`
+	all := chart(t, "-f", valuesFile(t, parse(t, "podAnnotations: {vault: "+vault+"}")))
+	expect(t, all["StatefulSet etcd/etcd"], map[string]string{"spec/template/metadata/annotations/vault": vault})
+}
