@@ -710,6 +710,14 @@ func TestChartNotes(t *testing.T) {
 	if text := notes("etcdinit.replaceAfter=1m"); !strings.Contains(text, "WARNING: etcdinit.replaceAfter has no effect") {
 		t.Error(text)
 	}
+	if text := notes("etcdinit.image.tag=v1.0.0"); !strings.Contains(text, "Set etcdinit.image.tag="+imageTag(t)) {
+		t.Error(text)
+	}
+	for _, tag := range []string{"v99.0.0", "main"} {
+		if text := notes("etcdinit.image.tag=" + tag); strings.Contains(text, "WARNING") {
+			t.Error(text)
+		}
+	}
 	if text := notes("etcdinit.ifRunning=join,image.tag=v3.5.18"); !strings.Contains(text, "a learner counts as ready") {
 		t.Error(text)
 	}

@@ -182,6 +182,12 @@
 {{- /* One line for each value that has no effect or a surprising one. Releases in use may have these, so they are not errors. */ -}}
 {{- define "etcd.warnings" -}}
 {{- $joins := has .Values.etcdinit.ifRunning (list "join" "replace") }}
+{{- $init := .Values.etcdinit.image }}
+{{- if and (not .Values.etcdinit.exec) (not $init.digest) (regexMatch "^v[0-9]+[.][0-9]+[.][0-9]+$" (toString $init.tag)) }}
+{{- if semverCompare (printf "<%s" .Chart.Version) $init.tag }}
+etcdinit.image.tag is {{ $init.tag }}, which is older than this chart. --reuse-values keeps the tag of an earlier chart. Set etcdinit.image.tag=v{{ .Chart.Version }}.
+{{- end }}
+{{- end }}
 {{- if and .Values.etcdinit.replaceAfter (not $joins) }}
 etcdinit.replaceAfter has no effect unless etcdinit.ifRunning is join or replace.
 {{- end }}
