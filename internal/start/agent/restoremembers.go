@@ -239,6 +239,7 @@ func (a *agent) dropStaged() (changed bool, err error) {
 func (m *restoreMembers) facts() diagnosis.RestoreMembers {
 	return diagnosis.RestoreMembers{
 		Chosen:       m.settings != nil,
+		Rejoining:    m.settings != nil && m.settings.Rejoining,
 		FromSnapshot: m.chosen.Origin == restore.SnapshotMembers,
 		Snapshot:     m.snapshot,
 	}

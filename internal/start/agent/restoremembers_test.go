@@ -319,6 +319,24 @@ func TestRestoreBeforeAnotherClustersMajority(t *testing.T) {
 	})
 }
 
+// TestRemovedMembersDoNotRestore has two removed members that list only each other. Their cluster runs
+// elsewhere, and does not connect to them.
+func TestRemovedMembersDoNotRestore(t *testing.T) {
+	t.Parallel()
+	all := newLab(t, 4).nodes(t)
+	removed := all[:2]
+	dir := backupOf(t, all[2:]...)
+	var runs []*running
+	for _, n := range removed {
+		must(t, os.MkdirAll(filepath.Join(n.data, "etcdinit-removed-1"), 0o700))
+		runs = append(runs, n.start(t, n.withList(t, "existing", removed...), from(t, dir)))
+	}
+	for _, r := range runs {
+		r.sees("has begun to join a cluster")
+	}
+	wantUnseeded(t, removed...)
+}
+
 // TestPendingRestoreWithAListOfOne restarts nodes that were killed after their commit.
 func TestPendingRestoreWithAListOfOne(t *testing.T) {
 	t.Parallel()

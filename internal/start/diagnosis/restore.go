@@ -13,11 +13,10 @@ import (
 // RestoreMembers describes how a restore without a discovery source has found its members.
 type RestoreMembers struct {
 	Chosen       bool          // a snapshot was read, and compared with etcd's list
+	Rejoining    bool          // the disk has traces of an interrupted join
 	FromSnapshot bool          // the members are those of the snapshot
 	Snapshot     []seed.Member // the members of that snapshot
 }
-
-const completeListHint = "to restore, list all members in initial-cluster on every node"
 
 // MemberList describes members as initial-cluster lists them.
 func MemberList(members []seed.Member) string {
@@ -59,22 +58,22 @@ func RestoreSizeDiffers(size int, members, snapshot []seed.Member) *exit.Error {
 
 // restoreNeedsList explains why a node with a list of one and the state "existing" does not restore.
 func (f *Facts) restoreNeedsList() exit.Message {
-	m := exit.Message{
+	if f.RestoreMembers.Rejoining {
+		return f.interruptedJoin()
+	}
+	return exit.Message{
 		Msg: "no cluster answers, and a restore needs a complete initial-cluster or --size 1",
 		Details: []string{
 			exit.Detail("initial-cluster", "lists only this node"),
 			exit.Detail("initial-cluster-state", f.Etcd.InitialClusterState),
 			exit.Detail("snapshot", MemberList(f.RestoreMembers.Snapshot)),
 		},
-		Hints: []string{"if other members still have their data, start them", completeListHint},
+		Hints: []string{
+			"if other members still have their data, start them",
+			"to restore, list all members in initial-cluster on every node",
+			"to restore a cluster of one, set --size 1",
+		},
 	}
-	if f.Etcd.InitialClusterState != "existing" {
-		m.Details[1] = exit.Detail("data directory", "has traces of an interrupted join")
-		m.Msg = "no cluster answers, and a restore needs a complete initial-cluster"
-		return m
-	}
-	m.Hints = append(m.Hints, "to restore a cluster of one, set --size 1")
-	return m
 }
 
 // AwaitSnapshot is the wait of a node whose cluster may still return, and whose snapshot cannot be used.

@@ -15,8 +15,8 @@ type Settings struct {
 	Self     seed.Member  // this node's entry in the list
 	Existing bool         // initial-cluster-state is "existing"
 	Size     int          // the value of --size, or 0 if it is not set
-	// Rejoining means that the disk has traces of an interrupted join. Such a node belongs to a
-	// cluster of several, whatever its list contains.
+	// Rejoining means that the disk has traces of an interrupted join. The node may have been
+	// removed from a cluster that still runs, so it restores only as one of a snapshot's several members.
 	Rejoining bool
 }
 
@@ -49,16 +49,19 @@ func (s Settings) Members(snapshot []seed.Member) Members {
 	self := indexOf(recorded, s.Self)
 	several := len(s.List) > 1
 	listed := Members{Origin: ListMembers, List: s.List, Self: s.Self.Name}
+	hasPeers := len(recorded) > 1 && self >= 0
 	switch {
+	case s.Rejoining && !hasPeers:
+		return Members{Origin: Nobody}
 	case s.Size == len(s.List) && (several || !s.Rejoining):
 		return listed
 	case several && !s.Existing:
 		return listed
 	case several && (self < 0 || Includes(s.List, recorded)):
 		return listed
-	case len(recorded) > 1 && self >= 0:
+	case hasPeers:
 		return Members{Origin: SnapshotMembers, List: recorded, Self: recorded[self].Name}
-	case !s.Existing && !s.Rejoining:
+	case !s.Existing:
 		return Members{Origin: OnlyThisNode, List: s.List, Self: s.Self.Name}
 	}
 	return Members{Origin: Nobody}

@@ -69,6 +69,15 @@ func TestRejoiningNodeNeverRestoresAlone(t *testing.T) {
 	}
 }
 
+func TestRemovedMembersRestoreNoSecondCluster(t *testing.T) {
+	for _, size := range []int{0, 2} {
+		s := Settings{List: named("ab"), Self: named("a")[0], Existing: true, Size: size, Rejoining: true}
+		if got := s.Members(named("xyz")); got.Origin != Nobody {
+			t.Errorf("size %d: %+v", size, got)
+		}
+	}
+}
+
 func TestMembersOfAnUntidySnapshot(t *testing.T) {
 	snapshot := []seed.Member{
 		{ID: 1, Name: "a", PeerURLs: []string{"http://b.example.org:2380"}}, // another member has this node's name
