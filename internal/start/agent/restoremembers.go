@@ -25,6 +25,7 @@ type restoreMembers struct {
 	settings *restore.Settings
 	chosen   restore.Members
 	snapshot []seed.Member // the members of the snapshot that was read last
+	unasked  []seed.Member // the entries of the list that are not among the chosen members
 
 	obstacle error         // why the last attempt has failed although the node must keep waiting, or nil
 	retryAt  time.Time     // when the next attempt may follow that failure
@@ -118,6 +119,12 @@ func (a *agent) chooseMembers(snapshot []seed.Member) error {
 		a.warnOf(diagnosis.RestoresAlone(m.settings.Self, m.snapshot))
 	case chosen.Origin == restore.SnapshotMembers:
 		a.Log.Info("the members of the restored cluster are those of the snapshot", zap.String("members", diagnosis.MemberList(chosen.List)))
+	}
+	m.unasked = slices.DeleteFunc(slices.Clone(m.settings.List), func(entry seed.Member) bool {
+		return restore.Includes(chosen.List, []seed.Member{entry})
+	})
+	if len(m.unasked) > 0 {
+		a.warnOf(diagnosis.RestoreIgnoresEntries(m.unasked))
 	}
 	return a.useMembers(chosen)
 }
@@ -240,6 +247,7 @@ func (m *restoreMembers) facts() diagnosis.RestoreMembers {
 	return diagnosis.RestoreMembers{
 		Chosen:       m.settings != nil,
 		Rejoining:    m.settings != nil && m.settings.Rejoining,
+		Unasked:      m.unasked,
 		FromSnapshot: m.chosen.Origin == restore.SnapshotMembers,
 		Snapshot:     m.snapshot,
 	}

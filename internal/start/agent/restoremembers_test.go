@@ -337,6 +337,14 @@ func TestRemovedMembersDoNotRestore(t *testing.T) {
 	wantUnseeded(t, removed...)
 }
 
+func TestRestoreNamesEntriesThatItDoesNotAsk(t *testing.T) {
+	t.Parallel()
+	all := newLab(t, 4).nodes(t)
+	n := all[0]
+	r := n.start(t, n.withList(t, "existing", n, all[1], all[3]), from(t, backupOf(t, all[:3]...)))
+	r.sees("not asked", "m4="+all[3].ipURL(), "may have newer data")
+}
+
 // TestPendingRestoreWithAListOfOne restarts nodes that were killed after their commit.
 func TestPendingRestoreWithAListOfOne(t *testing.T) {
 	t.Parallel()

@@ -15,6 +15,7 @@ type RestoreMembers struct {
 	Chosen       bool          // a snapshot was read, and compared with etcd's list
 	Rejoining    bool          // the disk has traces of an interrupted join
 	FromSnapshot bool          // the members are those of the snapshot
+	Unasked      []seed.Member // the entries of etcd's list that the restored cluster does not have
 	Snapshot     []seed.Member // the members of that snapshot
 }
 
@@ -42,6 +43,16 @@ func RestoresAlone(self seed.Member, snapshot []seed.Member) exit.Message {
 			"for one cluster, move the data aside and list all members in initial-cluster on every node",
 			"if a cluster of one is intended, set --size 1",
 		},
+	}
+}
+
+// RestoreIgnoresEntries is the warning for entries of etcd's list that are not among the snapshot's members.
+func RestoreIgnoresEntries(unasked []seed.Member) exit.Message {
+	return exit.Message{
+		Msg:     "the restore does not wait for entries of initial-cluster that the snapshot lacks",
+		Details: []string{exit.Detail("not asked", MemberList(unasked))},
+		Note:    "If they were added after the snapshot, their disks may have newer data.",
+		Hints:   []string{"if one of them has data, recover from that disk with etcdinit rescue --rebirth instead"},
 	}
 }
 
@@ -108,6 +119,9 @@ func (f *Facts) withRestoreHint(m exit.Message) exit.Message {
 	names := append(f.Others(), f.Plan.Self.Name)
 	slices.Sort(names)
 	m.Details = append(slices.Clone(m.Details), exit.Detail("the snapshot's members", strings.Join(names, ", ")))
+	if unasked := f.RestoreMembers.Unasked; len(unasked) > 0 {
+		m.Details = append(m.Details, exit.Detail("not asked", MemberList(unasked)+" (not in the snapshot, and may have newer data)"))
+	}
 	hint := "to restore this node alone, set --size 1 with an initial-cluster that lists only this node"
 	if f.listsOnlyItself() {
 		hint = "to restore this node alone, set --size 1"
