@@ -80,6 +80,9 @@ func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
 		},
 	})
 	appeared := stop()
+	if appeared {
+		a.askCallers(ctx, a.barrier) // the barrier may be closed before the next round
+	}
 	if appeared && got.Staged == nil && !a.restore.StartsEmpty() {
 		return restore.Result{Chose: got.Chose, Compared: got.Compared}, a.reinspectAfterFailedRead()
 	}
