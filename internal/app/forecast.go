@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"path/filepath"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -12,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
 	"github.com/etcdinit/etcdinit/seed"
@@ -37,6 +39,15 @@ func (a *app) verifyForecast(c *cli.Context, etcd *etcdconf.Config, state *seed.
 	cfg := agent.Config{Node: node, RequireMark: c.String("require-mark")}
 	if err := errors.Join(readQuorum(c, &cfg), readJoin(c, &cfg)); err != nil {
 		return nil, usage(err)
+	}
+	if missed := a.missedRestore(c); missed != nil { // a start with these settings would object, too
+		etcd.Objections.Add(etcdconf.Tolerated, missed)
+		exit.Message{
+			Msg:   "the forecast lacks the restore that " + filepath.Join(a.ConfigDir, hostEnvFile) + " names",
+			Hints: []string{"if etcd's unit loads that file, set --restore-snapshot here, or run verify without etcd's settings"},
+		}.Warn(a.log)
+	} else if a.hostVariables[restoreVariable] != "" {
+		a.log.Info("the forecast assumes that etcd's unit loads " + filepath.Join(a.ConfigDir, hostEnvFile))
 	}
 	seedingErr := a.restoreConfig(c, &cfg)
 	if cfg.Discovery.FromInitialCluster() && !cfg.SizeAwaitsSnapshot() {

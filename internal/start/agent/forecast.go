@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -47,9 +48,10 @@ func (c *Config) Forecast(state *seed.State, found *peerset.Set, seedingErr erro
 		},
 		Size: c.listSettings().Size,
 	}
-	if seedingErr != nil {
-		n.Refused = exit.Of(seedingErr)
+	if err := cmp.Or(c.Etcd.Objections.Refusal(etcdconf.Misleading), seedingErr); err != nil {
+		n.Refused = exit.Of(err)
 	}
+	n.RefusesEmpty = c.Etcd.Objections.Refusal(etcdconf.Tolerated) != nil
 	if c.Restore != nil {
 		n.Restore = c.Restore.Source.Name()
 		n.AllowEmpty = c.Restore.Location != nil && c.Restore.Location.AllowEmpty

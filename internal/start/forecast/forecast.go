@@ -29,6 +29,8 @@ type Node struct {
 	RequireMark string
 	// Refused is the status with which an empty disk would reject these settings, or 0.
 	Refused exit.Status
+	// RefusesEmpty means that the configuration has a mistake with which no empty cluster is started.
+	RefusesEmpty bool
 }
 
 // Forecast is what a node would do after a loss. Its JSON form is part of the report.

@@ -26,6 +26,7 @@ func TestForecast(t *testing.T) {
 		existing   = func(n *Node) { n.Policy.Existing = true }
 		replaces   = func(n *Node) { n.Policy.IfRunning = decision.Replace }
 		source     = func(n *Node) { n.Policy.FromInitialCluster = false }
+		mistake    = func(n *Node) { n.RefusesEmpty = true }
 		noBarrier  = func(n *Node) { n.Policy.AskNobody = true }
 		size       = func(size int) func(*Node) { return func(n *Node) { n.Size = size } }
 		noPeerURL  = func(n *Node) {
@@ -67,17 +68,19 @@ func TestForecast(t *testing.T) {
 		"longer list, existing": {
 			"abc", "abcx", changes{restores, existing}, stop, "restore from /b/ with 4 members", RestoreMembersDiffer, "set initial-cluster",
 		},
-		"two members":          {"ab", "ab", changes{replaces}, wait, "start an empty cluster with 2 members", "", ""},
-		"one member":           {"a", "a", changes{restores}, restored1, restored1, "", ""},
-		"one member, existing": {"a", "a", changes{restores, existing}, wait, wait, RestoreMembersDiffer, "--size 1"},
-		"clusters of one":      {"a", "abc", nil, wait, empty3, UnjoinedMembers, "--if-running=join"},
-		"shrunk to one":        {"a", "abc", changes{func(n *Node) { n.Removed = 2 }}, wait, empty3, "", ""},
-		"no barrier":           {"abc", "abc", changes{noBarrier}, unchecked, unchecked, "", ""},
-		"wrong settings":       {"abc", "abc", changes{func(n *Node) { n.Refused = exit.Config }}, "stop (20)", "stop (20)", "", ""},
-		"source":               {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
-		"source, existing":     {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
-		"source of one":        {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},
-		"source of one, joins": {"abc", "a", changes{source, replaces}, stop, empty1, StartsAlone, "discovery source"},
+		"two members":                {"ab", "ab", changes{replaces}, wait, "start an empty cluster with 2 members", "", ""},
+		"one member":                 {"a", "a", changes{restores}, restored1, restored1, "", ""},
+		"one member, existing":       {"a", "a", changes{restores, existing}, wait, wait, RestoreMembersDiffer, "--size 1"},
+		"clusters of one":            {"a", "abc", nil, wait, empty3, UnjoinedMembers, "--if-running=join"},
+		"shrunk to one":              {"a", "abc", changes{func(n *Node) { n.Removed = 2 }}, wait, empty3, "", ""},
+		"tolerated mistake":          {"abc", "a", changes{replaces, mistake}, replace, "stop (20)", "", ""},
+		"tolerated mistake, restore": {"abc", "abc", changes{restores, mistake}, stop, restored3, "", ""},
+		"no barrier":                 {"abc", "abc", changes{noBarrier}, unchecked, unchecked, "", ""},
+		"wrong settings":             {"abc", "abc", changes{func(n *Node) { n.Refused = exit.Config }}, "stop (20)", "stop (20)", "", ""},
+		"source":                     {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
+		"source, existing":           {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
+		"source of one":              {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},
+		"source of one, joins":       {"abc", "a", changes{source, replaces}, stop, empty1, StartsAlone, "discovery source"},
 		"source lacks a member": {
 			"abcd", "abc", changes{source, replaces, restores}, "stop (40)", restored3, RestoreMembersDiffer, "discovery source",
 		},

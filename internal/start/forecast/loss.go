@@ -176,10 +176,15 @@ func (s *start) polled() decision.Running {
 // outcome describes the decision with which the run would end.
 func (s *start) outcome(out decision.Outcome, hasSnapshot bool) Outcome {
 	creates := out.Step == decision.StepSeedAlone || out.Step == decision.StepPrepare
+	restores := s.Restore != "" && hasSnapshot
+	joins := s.Policy.IfRunning == decision.Join || s.Policy.IfRunning == decision.Replace
+	awaitsBootstrap := out.Rule == decision.RuleWait && !joins
 	switch {
+	case s.RefusesEmpty && !restores && (creates || awaitsBootstrap):
+		return Outcome{Action: Stop, Status: exit.Config}
 	case out.Rule == decision.RuleNone && len(s.members) > 1:
 		return Outcome{Action: Unchecked}
-	case creates && s.Restore != "" && hasSnapshot:
+	case creates && restores:
 		return Outcome{Action: Restore, Members: len(s.members)}
 	case creates:
 		return Outcome{Action: Bootstrap, Members: len(s.members)}
