@@ -206,7 +206,8 @@ func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.O
 // A member with data needs neither those of a join nor those of a restore, so the agent decides what
 // a problem with them means. It also decides about the objections to etcd's configuration.
 func (a *app) initConfig(c *cli.Context, etcd *etcdconf.Config, command []string) (cfg agent.Config, err error) {
-	etcd.Objections.Add(etcdconf.Tolerated, a.missedRestore(c))
+	cfg.MissedRestore = a.missedRestore(c)
+	etcd.Objections.Add(etcdconf.Tolerated, cfg.MissedRestore)
 	cfg.Node, err = a.readNode(c, etcd, command)
 	a.metrics.certificates = cfg.Etcd.Certificates
 	cfg.Report, cfg.EtcdVersion = a.report, c.String("etcd-version")

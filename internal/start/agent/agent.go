@@ -328,7 +328,8 @@ func (a *agent) input(expired bool) decision.Input {
 		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
 			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.mustNotBootstrap(), IfRunning: a.IfRunning,
-			FromInitialCluster: a.Discovery.FromInitialCluster(), CustomBootstrap: a.Restore != nil || a.EnableAuth,
+			FromInitialCluster: a.Discovery.FromInitialCluster(),
+			CustomBootstrap:    a.Restore != nil || a.MissedRestore != nil || a.EnableAuth,
 		},
 	}
 	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {

@@ -262,6 +262,7 @@ func TestRestoreBesideAnotherCluster(t *testing.T) {
 // created with it, whether or not the others have a quorum. It joins one to which it was added.
 func TestStockBootstrap(t *testing.T) {
 	t.Parallel()
+	missed := &exit.Error{Status: exit.Config, Reason: exit.ReasonConfiguration, Msg: "the file names a restore"}
 	auth := func(c *Config) { c.EnableAuth = true }
 	restores := func(c *Config) {
 		from(t, t.TempDir())(c)
@@ -270,9 +271,11 @@ func TestStockBootstrap(t *testing.T) {
 		name                  string
 		setting               func(*Config)
 		quorum, added, refuse bool
+		missed                bool
 	}{
 		{name: "a restore", setting: restores, refuse: true},
 		{name: "authentication, beside a quorum", setting: auth, quorum: true, refuse: true},
+		{name: "a restore that the unit has not loaded", setting: func(c *Config) { c.MissedRestore = missed }, missed: true},
 		{name: "neither", setting: func(*Config) {}},
 		{name: "removed and added again", setting: func(*Config) {}, quorum: true, added: true},
 		{name: "added by hand", setting: restores, quorum: true, added: true},
@@ -296,7 +299,9 @@ func TestStockBootstrap(t *testing.T) {
 			}
 			b.runs(t, stock.ClusterID.String(), members, 3)
 			r := b.start(t, tt.setting)
-			if tt.refuse {
+			if tt.missed {
+				r.refused(exit.Config, "configuration", missed.Msg)
+			} else if tt.refuse {
 				r.refused(exit.Unsafe, "stock-bootstrap", "running on: m3")
 			} else if res := r.ok(); res.Action != LeftEmpty || res.Handoff.Bootstraps == tt.added {
 				t.Errorf("the action is %s, and etcd gets the state new: %t", res.Action, res.Handoff.Bootstraps)

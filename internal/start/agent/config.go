@@ -49,6 +49,8 @@ type Config struct {
 	Quorum  string          // QuorumAll or QuorumNone
 	Without []string        // members that the roster leaves out
 	Restore *restore.Config // the data that it starts with; nil for none
+	// MissedRestore, if not nil, reports that the host names a restore that this run has not got.
+	MissedRestore error
 	// EnableAuth is recorded in the seed, see seed.Spec.
 	EnableAuth bool
 

@@ -48,6 +48,9 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	if err := a.peersRefusal(out.Rule); err != nil {
 		return a.orInterrupted(ctx, err)
 	}
+	if out.Rule == decision.RuleStockBootstrap && a.MissedRestore != nil {
+		return a.MissedRestore
+	}
 	f := a.facts()
 	if out.Rule == decision.RuleUnlistedCaller {
 		return f.UnlistedCaller(a.caller)
