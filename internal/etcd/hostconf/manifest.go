@@ -1,0 +1,181 @@
+package hostconf
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+)
+
+// pod is the part of a Kubernetes Pod that configures etcd.
+type pod struct {
+	Spec struct {
+		Containers []container
+		Volumes    []volume
+	}
+}
+
+type container struct {
+	Name    string
+	Command []string
+	Args    []string
+	Env     []struct{ Name, Value string }
+	Mounts  []mount `yaml:"volumeMounts"`
+}
+
+type mount struct {
+	Name    string
+	Path    string `yaml:"mountPath"`
+	SubPath string `yaml:"subPath"`
+}
+
+type volume struct {
+	Name     string
+	HostPath struct{ Path string } `yaml:"hostPath"`
+}
+
+func (f *File) readManifest(data []byte) error {
+	var p pod
+	if err := yaml.Unmarshal(data, &p); err != nil {
+		// The library's errors of type quote values, which may be secrets.
+		if _, ok := errors.AsType[*yaml.TypeError](err); ok {
+			return errors.New("it is not a valid Pod: a field has the wrong type, or is there twice")
+		}
+		return err
+	}
+	c, err := p.etcd()
+	if err != nil {
+		return err
+	}
+	for _, v := range c.Env {
+		if v.Value != "" { // one with valueFrom is known only to the kubelet
+			f.Variables[v.Name] = expand(v.Value, f.Variables)
+		}
+	}
+	if err := f.readCommand(c); err != nil {
+		return err
+	}
+	f.useHostPaths(&p, c)
+	return nil
+}
+
+// etcd returns the container with that name, or else the only one.
+func (p *pod) etcd() (container, error) {
+	containers := p.Spec.Containers
+	if i := slices.IndexFunc(containers, func(c container) bool { return c.Name == "etcd" }); i >= 0 {
+		return containers[i], nil
+	}
+	if len(containers) == 1 {
+		return containers[0], nil
+	}
+	return container{}, errors.New("the Pod has no container with the name etcd")
+}
+
+// readCommand reads etcd's command line, with or without the prefix.
+func (f *File) readCommand(c container) error {
+	var words []string
+	for _, word := range slices.Concat(c.Command, c.Args) {
+		words = append(words, expand(word, f.Variables))
+	}
+	words, err := withoutShell(words)
+	if err != nil {
+		return err
+	}
+	if end := slices.Index(words, "--"); end >= 2 && words[1] == "exec" {
+		f.Prefixed = true
+		f.PrefixFlags, err = parseFlags(words[2:end])
+		if err != nil {
+			return fmt.Errorf("the command line of etcdinit exec: %w", err)
+		}
+		words = words[end+1:]
+	}
+	// Without a command, the image's entry point is etcd.
+	if len(words) > 0 && !strings.HasPrefix(words[0], "-") {
+		if !strings.HasPrefix(path.Base(words[0]), "etcd") {
+			return fmt.Errorf("the container runs %q, and not etcd", path.Base(words[0]))
+		}
+		words = words[1:]
+	}
+	if err := f.addEtcdFlags(words); err != nil {
+		return fmt.Errorf("etcd's command line: %w", err)
+	}
+	return nil
+}
+
+// withoutShell returns the command that "sh -c" runs. It refuses a script that only a shell can read.
+func withoutShell(words []string) ([]string, error) {
+	if len(words) != 3 || !strings.HasSuffix(words[0], "sh") {
+		return words, nil
+	}
+	script := strings.TrimSpace(strings.ReplaceAll(words[2], "\\\n", " "))
+	if strings.ContainsAny(script, "$`;|&<>\n") {
+		return nil, errors.New("the container runs a shell script, so etcd's command line is not known")
+	}
+	return shell.Split(strings.TrimPrefix(script, "exec "))
+}
+
+// expand replaces $(NAME) as the kubelet does. An unknown name stays, and $$ stands for $.
+func expand(text string, variables map[string]string) string {
+	return regexp.MustCompile(`\$\$|\$\([^)]*\)`).ReplaceAllStringFunc(text, func(match string) string {
+		if match == "$$" {
+			return "$"
+		}
+		if value, ok := variables[match[2:len(match)-1]]; ok {
+			return value
+		}
+		return match
+	})
+}
+
+// useHostPaths replaces the container's paths by the host's.
+func (f *File) useHostPaths(p *pod, c container) {
+	for _, name := range slices.Sorted(maps.Keys(f.Variables)) {
+		value := f.Variables[name]
+		onHost, ok := p.hostPath(c, value)
+		if ok {
+			f.Variables[name] = onHost
+		} else if isEtcdVariable(name) && path.IsAbs(value) && !strings.HasPrefix(value, "/dev/") {
+			f.Warnings = append(f.Warnings, value+" is not on a hostPath volume, so the host's file of that name is used")
+		}
+	}
+	for i, flag := range f.PrefixFlags {
+		if onHost, ok := p.hostPath(c, flag.Value); ok {
+			f.PrefixFlags[i].Value = onHost
+		}
+	}
+}
+
+// hostPath returns where the host has a file of the container. The innermost mount counts.
+func (p *pod) hostPath(c container, file string) (string, bool) {
+	if !path.IsAbs(file) {
+		return "", false
+	}
+	var innermost *mount
+	var below string
+	for i, m := range c.Mounts {
+		rest, inside := strings.CutPrefix(path.Clean(file)+"/", strings.TrimSuffix(path.Clean(m.Path), "/")+"/")
+		if inside && (innermost == nil || len(rest) < len(below)) {
+			innermost = &c.Mounts[i]
+			below = rest
+		}
+	}
+	if innermost == nil {
+		return "", false
+	}
+	i := slices.IndexFunc(p.Spec.Volumes, func(v volume) bool { return v.Name == innermost.Name })
+	if i < 0 || p.Spec.Volumes[i].HostPath.Path == "" {
+		return "", false
+	}
+	onHost := path.Join(p.Spec.Volumes[i].HostPath.Path, innermost.SubPath, below)
+	if strings.HasSuffix(file, "/") { // the final slash marks a location as a directory
+		onHost += "/"
+	}
+	return onHost, true
+}
