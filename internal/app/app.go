@@ -35,7 +35,7 @@ type IO struct {
 	Environ  []string
 	Version  string // set by the linker; "": use the build information
 	Revision string // the same for the commit
-	// ConfigDir has the files that a daily command reads if it is given no configuration. With "",
+	// ConfigDir and its parent have the files that a command reads if it is given no configuration. With "",
 	// none are read.
 	ConfigDir string
 	// Setenv, if it is set, passes a variable from those files on to libraries and plugins.
@@ -62,7 +62,9 @@ type app struct {
 
 	warnedOfObjections bool
 
-	onHost        bool              // the configuration comes from ConfigDir
+	usesHostFiles bool              // the command was given no configuration, and has looked for the host's
+	onHost        bool              // it has found some
+	fromManifest  bool              // etcd's settings are those of a static pod
 	hostVariables map[string]string // those variables in Environ that come from there
 }
 
@@ -135,6 +137,7 @@ func (a *app) fail(err error, status exit.Status) {
 	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
 		m.Hints = defaultHints(exit.ReasonOf(err))
 	}
+	m.Hints = append(a.unitHints(err), m.Hints...)
 	o := outcome{Message: m.Msg, Status: status, Reason: exit.ReasonOf(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
 	facts := zap.Skip()
 	if e := exit.Refusal(err); e != nil && e.Facts != nil {

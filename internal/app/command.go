@@ -71,9 +71,10 @@ type hostFilesRule int
 const (
 	// hostFilesNever is the rule of a command that starts a member, because a host may run two etcds.
 	hostFilesNever hostFilesRule = iota
-	// hostFilesUnlessConfigured applies if the caller gives no setting of etcd and no discovery source.
+	// hostFilesUnlessConfigured applies if the caller gives no setting of etcd.
 	hostFilesUnlessConfigured
-	// hostFilesUnlessClusterGiven is like hostFilesUnlessConfigured, but endpoints are enough, too.
+	// hostFilesUnlessClusterGiven is like hostFilesUnlessConfigured, but endpoints or a discovery source
+	// are enough, too.
 	hostFilesUnlessClusterGiven
 	// hostFilesUnlessArgument applies if the command has no argument.
 	hostFilesUnlessArgument
@@ -137,6 +138,9 @@ func (a *app) buildTopLevel(cmd command) *cli.Command {
 // that has status 20.
 func (a *app) build(cmd command, fullName string) *cli.Command {
 	cmd.fullName = fullName
+	if cmd.hostFiles == hostFilesUnlessConfigured || cmd.hostFiles == hostFilesUnlessClusterGiven {
+		cmd.flags = append(cmd.flags, hostConfigFlag())
+	}
 	built := &cli.Command{
 		Name:            cmd.name,
 		Usage:           cmd.usage,
@@ -174,8 +178,8 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 
 // readSettings completes the settings of the command before it runs, and warns of unknown ones.
 func (a *app) readSettings(c *cli.Context) error {
-	if a.ConfigDir != "" && a.needsHostFiles(c) {
-		if err := a.readHostFiles(c); err != nil {
+	if a.ConfigDir != "" {
+		if err := a.readHost(c); err != nil {
 			return err
 		}
 	}

@@ -46,7 +46,7 @@ func (a *app) verifyForecast(c *cli.Context, etcd *etcdconf.Config, state *seed.
 			Msg:   "the forecast lacks the restore that " + filepath.Join(a.ConfigDir, hostEnvFile) + " names",
 			Hints: []string{"if etcd's unit loads that file, set --restore-snapshot here, or run verify without etcd's settings"},
 		}.Warn(a.log)
-	} else if a.hostVariables[restoreVariable] != "" {
+	} else if a.hostVariables[restoreVariable] != "" && !a.fromManifest {
 		a.log.Info("the forecast assumes that etcd's unit loads " + filepath.Join(a.ConfigDir, hostEnvFile))
 	}
 	seedingErr := a.restoreConfig(c, &cfg)

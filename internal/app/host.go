@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/envfile"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/hostconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -27,67 +29,120 @@ const (
 // locationVariable names the location of etcdinit-snapshot.service.
 const locationVariable = "SNAPSHOT_LOCATION"
 
-// needsHostFiles reports whether the command has been given no configuration, so that it would fail
-// without the host's files.
-func (a *app) needsHostFiles(c *cli.Context) bool {
-	switch a.command.hostFiles {
-	case hostFilesUnlessArgument:
-		return !c.Args().Present()
-	case hostFilesUnlessClusterGiven:
-		return len(endpoints(c)) == 0 && !a.isConfigured(c)
-	case hostFilesUnlessConfigured:
-		return !a.isConfigured(c)
-	default:
-		return false
-	}
-}
-
-// isConfigured reports whether the caller has given a setting of etcd or a discovery source.
-func (a *app) isConfigured(c *cli.Context) bool {
-	given := func(name string) bool {
-		return c.IsSet(name) || a.lookupEnv(etcdconf.Flag{Name: name}.Variable()) != ""
-	}
-	for _, f := range etcdconf.Flags() {
-		if given(f.Name) {
-			return true
+// readHost gives a command the settings of this host, unless the caller has given others.
+func (a *app) readHost(c *cli.Context) error {
+	if !hasFlag(c, hostConfigName) {
+		if a.command.hostFiles == hostFilesUnlessArgument && !c.Args().Present() {
+			return a.readHostFiles(c)
 		}
+		return nil
 	}
-	return given("config-file") || c.String("discovery") != ""
+	inService, err := a.dropDefaultConfigFile(c)
+	if err != nil {
+		return err
+	}
+	if err := checkConfigFileForm(c); err != nil {
+		return err
+	}
+	if c.String("config-file") != "" || a.lookupEnv(configFileVariable) != "" {
+		return nil
+	}
+	// The chosen file may describe a second etcd, to which etcdinit.env does not apply.
+	if path := c.String(hostConfigName); path != "" {
+		file, err := readChosenFile(c, path)
+		if err != nil {
+			return err
+		}
+		a.log.Info("using etcd's settings", zap.String("file", path))
+		return a.adoptHostEtcd(c, file)
+	}
+	if a.hasEtcdSettings(c) {
+		return nil
+	}
+	// A service's discovery source comes from etcdinit.env, so it belongs to this host's etcd.
+	hasSource := c.String("discovery") != "" && !inService
+	if a.command.hostFiles == hostFilesUnlessClusterGiven && (hasSource || len(endpoints(c)) > 0) {
+		return nil
+	}
+	return a.readHostFiles(c)
 }
 
-// readHostFiles configures a command as the units of this host are configured. The caller's flags
-// and variables take precedence.
+// dropDefaultConfigFile unsets ETCD_CONFIG_FILE if it names an etcd.yaml that has no settings, or that
+// another file was chosen over. The packaged services set that variable on every host.
+func (a *app) dropDefaultConfigFile(c *cli.Context) (dropped bool, _ error) {
+	if a.lookupEnv(configFileVariable) != a.ownConfigFile() {
+		return false, nil
+	}
+	if c.String(hostConfigName) == "" && hasSettings(c, a.ownConfigFile()) {
+		return false, nil
+	}
+	return true, a.adopt(c, map[string]string{configFileVariable: ""}, "")
+}
+
+// hasEtcdSettings reports whether the caller has given a setting of etcd.
+func (a *app) hasEtcdSettings(c *cli.Context) bool {
+	return slices.ContainsFunc(etcdconf.Flags(), func(f etcdconf.FlagInfo) bool {
+		return c.IsSet(f.Name) || a.lookupEnv(etcdconf.Flag{Name: f.Name}.Variable()) != ""
+	})
+}
+
+// readHostFiles configures a command as this host's etcd and units are configured. The caller's flags
+// and variables take precedence over etcdinit.env, and that file over etcd's.
 func (a *app) readHostFiles(c *cli.Context) error {
-	configFile, envFile := filepath.Join(a.ConfigDir, hostConfigFile), filepath.Join(a.ConfigDir, hostEnvFile)
 	var read []string
-	file, err := readEnvFile(c, envFile)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
-		exit.Message{
-			Msg: "cannot read " + envFile + ", so its settings are not used", Details: []string{exit.Detail("error", err.Error())},
-			Hints: []string{"run this command as root, or give the settings as flags"},
-		}.Warn(a.log)
-	default:
-		if len(file.Warnings) > 0 {
-			exit.Message{Msg: "check the syntax of " + envFile, Details: file.Warnings}.Warn(a.log)
-		}
-		if err := a.adopt(c, a.applicable(c, file.Variables), envFile); err != nil {
+	var etcd *hostconf.File
+	path := filepath.Join(a.ConfigDir, hostEnvFile)
+	shared, exists := a.readSharedSettings(c, path)
+	if hasFlag(c, hostConfigName) {
+		var err error
+		etcd, err = a.findHostEtcd(c, shared)
+		if err != nil {
 			return err
 		}
-		read = append(read, envFile)
 	}
-	_, err = os.Stat(configFile)
-	if hasFlag(c, "config-file") && a.lookupEnv("ETCD_CONFIG_FILE") == "" && !errors.Is(err, fs.ErrNotExist) {
-		if err := c.Set("config-file", configFile); err != nil {
-			return err
+	if etcd != nil {
+		read = append(read, etcd.Path)
+	}
+	if exists {
+		read = append(read, path)
+	}
+	if etcd != nil && etcd.Form == hostconf.Manifest {
+		// A pod does not load etcdinit.env, so only the manifest tells what its start does.
+		for _, f := range forecastFlags() {
+			delete(shared, variablesOf(f)[0])
 		}
-		read = append([]string{configFile}, read...)
 	}
-	if a.onHost = len(read) > 0; a.onHost {
+	if err := a.adopt(c, a.applicable(c, shared), path); err != nil {
+		return err
+	}
+	a.usesHostFiles = true
+	a.onHost = len(read) > 0
+	if a.onHost {
 		a.log.Info("no configuration was given, so this host's is used", zap.Strings("files", read))
 	}
-	return nil
+	if etcd == nil {
+		return nil
+	}
+	return a.adoptHostEtcd(c, etcd)
+}
+
+// readSharedSettings returns the variables of etcdinit.env. A file that cannot be read is a warning.
+func (a *app) readSharedSettings(c *cli.Context, path string) (variables map[string]string, read bool) {
+	file, err := readEnvFile(c, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false
+	}
+	if err != nil {
+		exit.Message{
+			Msg: "cannot read " + path + ", so its settings are not used", Details: []string{exit.Detail("error", err.Error())},
+			Hints: []string{"run this command as root, or give the settings as flags"},
+		}.Warn(a.log)
+		return nil, false
+	}
+	if len(file.Warnings) > 0 {
+		exit.Message{Msg: "check the syntax of " + path, Details: file.Warnings}.Warn(a.log)
+	}
+	return file.Variables, true
 }
 
 func readEnvFile(c *cli.Context, path string) (envfile.File, error) {
@@ -159,7 +214,8 @@ func (a *app) adopt(c *cli.Context, variables map[string]string, path string) er
 		return err
 	}
 	for _, f := range c.Command.Flags {
-		flag, names := f.Names()[0], variablesOf(f)
+		flag := f.Names()[0]
+		names := variablesOf(f)
 		i := slices.IndexFunc(names, func(name string) bool { return variables[name] != "" })
 		if i < 0 || a.onCommandLine(flag) {
 			continue
@@ -172,14 +228,20 @@ func (a *app) adopt(c *cli.Context, variables map[string]string, path string) er
 	return nil
 }
 
-// locationArgument returns the only argument of a snapshot command, or else the location in the
-// host's file. It is "" if there is no location or more than one.
+// locationArgument returns the only argument of a snapshot command, or else the location of this host's
+// service. It is "" if there is no location or more than one.
 func (a *app) locationArgument(c *cli.Context) string {
-	switch {
-	case c.NArg() == 1:
+	if c.NArg() == 1 {
 		return c.Args().First()
-	case c.NArg() == 0 && a.onHost:
-		return a.lookupEnv(locationVariable)
+	}
+	if c.NArg() > 1 || !a.usesHostFiles {
+		return ""
+	}
+	if a.onHost {
+		return cmp.Or(a.lookupEnv(locationVariable), packagedLocation)
+	}
+	if _, err := os.Stat(packagedLocation); err == nil {
+		return packagedLocation
 	}
 	return ""
 }
