@@ -8,10 +8,10 @@ section: admin
 priority: optional
 maintainer: The etcdinit authors <etcdinit@example.org>
 description: |
-  start a new etcd cluster with the same config file on every node
-  Every machine has the same static etcd configuration. etcdinit finds the
-  members in DNS, works out by IP address which one this machine is, and
-  prepares the data directory before stock etcd starts.
+  bootstrap, back up and restore a stock etcd cluster
+  etcdinit runs in front of etcd. It replaces lost disks, saves snapshots, and
+  restores the cluster after all disks are lost. It also starts a new cluster
+  from DNS, with the same configuration on every machine.
 homepage: https://github.com/etcdinit/etcdinit
 license: Apache-2.0
 umask: 0o022
@@ -40,8 +40,20 @@ contents:
 - {src: "${STAGE}/changelog.gz", dst: /usr/share/doc/etcdinit/changelog.gz, expand: true, file_info: {mode: 0644}}
 - {src: "${STAGE}/lintian", dst: /usr/share/lintian/overrides/etcdinit, expand: true, packager: deb, file_info: {mode: 0644}}
 - {src: deploy/systemd/README.md, dst: /usr/share/doc/etcdinit/README.systemd.md, file_info: {mode: 0644}}
+- {src: deploy/systemd/FORMS.md, dst: /usr/share/doc/etcdinit/FORMS.md, file_info: {mode: 0644}}
 - {src: docs/install-systemd.md, dst: /usr/share/doc/etcdinit/install-systemd.md, file_info: {mode: 0644}}
 - {src: docs/troubleshooting.md, dst: /usr/share/doc/etcdinit/troubleshooting.md, file_info: {mode: 0644}}
+- {src: docs/operations.md, dst: /usr/share/doc/etcdinit/operations.md, file_info: {mode: 0644}}
+- {src: docs/backup.md, dst: /usr/share/doc/etcdinit/backup.md, file_info: {mode: 0644}}
+- {src: docs/flags.md, dst: /usr/share/doc/etcdinit/flags.md, file_info: {mode: 0644}}
+- {src: docs/hosts, dst: /usr/share/doc/etcdinit/hosts, type: tree}
+# What the manual installs is outside /usr/share/doc, which minimized systems leave out.
+- {src: deploy/hosts, dst: /usr/share/etcdinit/hosts, type: tree}
+- {src: deploy/systemd/debian, dst: /usr/share/etcdinit/examples/debian, type: tree}
+- {src: deploy/systemd/config-file, dst: /usr/share/etcdinit/examples/config-file, type: tree}
+- {src: deploy/systemd/oneshot, dst: /usr/share/etcdinit/examples/oneshot, type: tree}
+- {src: deploy/systemd/exec, dst: /usr/share/etcdinit/examples/exec, type: tree}
+# Users' scripts may copy the examples from here.
 - {src: deploy/systemd/debian, dst: /usr/share/doc/etcdinit/examples/debian, type: tree}
 - {src: deploy/systemd/config-file, dst: /usr/share/doc/etcdinit/examples/config-file, type: tree}
 - {src: deploy/systemd/oneshot, dst: /usr/share/doc/etcdinit/examples/oneshot, type: tree}

@@ -1,10 +1,11 @@
-# lab.sh: machines for run.sh: real systemd as PID 1 of booted roots (systemd-nspawn), each in a
+# lab.sh: machines for the stages systemd and hosts: real systemd as PID 1 of booted roots (systemd-nspawn), each in a
 # network namespace of its own, on one bridge with a DNS server. To be sourced.
 #
 # Everything has $lab in its name and is removed by lab_down: processes, mounts, namespaces,
 # cgroups.
 # shellcheck shell=bash
 
+suite=e2e/$(basename "$(dirname "$0")")
 lab=etcdinit-sd-$$
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/$lab-XXXXXX")
 declare -A booted # machine → the process of its systemd-nspawn
@@ -12,8 +13,8 @@ machines=() # those that "every" speaks to
 nameserver=
 servers=() # other processes beside the machines
 
-fail() { echo "e2e/systemd: $*" >&2; exit 1; }
-step() { echo "e2e/systemd: $(printf '%4d s' $SECONDS)  $*"; }
+fail() { echo "$suite: $*" >&2; exit 1; }
+step() { echo "$suite: $(printf '%4d s' $SECONDS)  $*"; }
 
 # lab_root FILE: a Debian root with systemd, as a tar archive; kept, for it takes a minute.
 lab_root() {
