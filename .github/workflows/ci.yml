@@ -33,7 +33,7 @@ jobs:
     - uses: actions/setup-go@v7
       with: {go-version: 1.26.x, check-latest: true}
     - uses: mamba-org/setup-micromamba@v2 # SeaweedFS comes from conda-forge
-      if: contains(fromJSON('["backup", "kubernetes", "systemd"]'), matrix.stage)
+      if: contains(fromJSON('["backup", "hosts", "kubernetes", "systemd"]'), matrix.stage)
       with: {init-shell: none}
     - uses: actions/cache@v5
       with:

@@ -1,0 +1,190 @@
+# kubeadm.sh: three control plane nodes for run.sh. The real kubeadm writes the certificates and the
+# manifests, and each machine runs its static pod under a real kubelet, without an API server. To be sourced.
+# shellcheck shell=bash
+# shellcheck disable=SC2154,SC2034 # run.sh and lab.sh share their variables
+
+etcd_image=localhost/etcd:3.6
+
+name_of() { echo "cp-$(($1 - 40))"; }
+peer_of() { echo "$(name_of "$1")=https://192.0.2.$1:2380"; }
+
+# kubeadm_on N PHASE [EXTRA-ARGS [PATCHES]]: run a phase of kubeadm init, which also writes the manifest
+# of an upgrade. EXTRA-ARGS give etcd the list and the state of a join.
+kubeadm_on() {
+	cat >"$dir/$1/tree/srv/kubeadm.yaml" <<-END
+		apiVersion: kubeadm.k8s.io/v1beta4
+		kind: InitConfiguration
+		localAPIEndpoint: {advertiseAddress: 192.0.2.$1}
+		nodeRegistration: {name: $(name_of "$1"), criSocket: "unix:///run/containerd/containerd.sock"}
+		patches: {directory: "${4-}"}
+		---
+		apiVersion: kubeadm.k8s.io/v1beta4
+		kind: ClusterConfiguration
+		kubernetesVersion: $("$tools/kubeadm/kubeadm" version -o short)
+		etcd: {local: {imageRepository: localhost, imageTag: "${etcd_image#*:}", extraArgs: [${3-}]}}
+	END
+	sh_on "$1" "kubeadm init phase $2 --config /srv/kubeadm.yaml"
+}
+
+# start_kubelet N: containerd and a kubelet, which end with the machine. They are no units, because a
+# service of the machine may not create containers.
+start_kubelet() {
+	local setting tree=$dir/$1/tree
+	install -m 0755 "$tools"/kubeadm/{kubeadm,kubelet,kubectl} "$(command -v containerd)" "$(command -v containerd-shim-runc-v2)" \
+		"$(command -v ctr)" "$(command -v runc)" "$tree/usr/bin/"
+	cp "$dir"/images/*.tar "$tree/srv/"
+	cat >"$tree/srv/containerd.toml" <<-END
+		version = 2
+		[plugins."io.containerd.grpc.v1.cri"]
+		  sandbox_image = "localhost/pause:1"
+		  restrict_oom_score_adj = true
+	END
+	cat >"$tree/srv/kubelet.yaml" <<-END
+		apiVersion: kubelet.config.k8s.io/v1beta1
+		kind: KubeletConfiguration
+		staticPodPath: /etc/kubernetes/manifests
+		fileCheckFrequency: 2s
+		enableServer: false
+		authentication: {webhook: {enabled: false}}
+		authorization: {mode: AlwaysAllow}
+		failCgroupV1: false
+		cgroupsPerQOS: false
+		cgroupRoot: /$lab-$1
+		enforceNodeAllocatable: []
+		failSwapOn: false
+		localStorageCapacityIsolation: false
+		evictionHard: {memory.available: 100Mi}
+		imageGCHighThresholdPercent: 100
+		makeIPTablesUtilChains: false
+	END
+	# The kubelet would change these settings for the whole test host, so it gets files with its values.
+	for setting in kernel/panic=10 kernel/panic_on_oops=1 vm/overcommit_memory=1; do
+		sh_on "$1" "file=\$(mktemp -p /run); echo ${setting#*=} >\$file; mount --bind \$file /proc/sys/${setting%=*}"
+	done
+	# The pods need cgroups of their own, which lab_down removes.
+	sh_on "$1" 'for tree in /sys/fs/cgroup/*/; do mount -o remount,bind,rw "$tree"; done'
+	# An overlay cannot be the upper layer of another one. The kubelet insists on a kernel log.
+	sh_on "$1" 'mkdir -p /var/lib/containerd /etc/kubernetes/manifests; mount -t tmpfs tmpfs /var/lib/containerd; ln -s /dev/null /dev/kmsg
+setsid -f containerd -c /srv/containerd.toml >/srv/containerd.log 2>&1'
+	until_ok 30 containerd on "$1" ctr version
+	sh_on "$1" "ctr -n k8s.io images import /srv/pause.tar; ctr -n k8s.io images import /srv/etcd.tar
+setsid -f kubelet --config /srv/kubelet.yaml --hostname-override $(name_of "$1") >/srv/kubelet.log 2>&1"
+}
+
+# control_plane: one node after kubeadm init, and two that have joined as learners.
+control_plane() {
+	local n phase list='' id first=${machines[0]} pki=/etc/kubernetes/pki/etcd
+	tls=(--cacert "$pki/ca.crt" --cert "$pki/healthcheck-client.crt" --key "$pki/healthcheck-client.key")
+	kubeadm_on "$first" 'certs etcd-ca'
+	for n in "${machines[@]}"; do
+		[ "$n" = "$first" ] || install -D -m 0600 -t "$dir/$n/tree$pki" "$dir/$first/tree$pki"/ca.{crt,key}
+		for phase in server peer healthcheck-client; do kubeadm_on "$n" "certs etcd-$phase"; done
+		list+=",$(peer_of "$n")"
+		if [ "$n" = "$first" ]; then
+			kubeadm_on "$n" 'etcd local'
+		else
+			until_ok 60 "a learner" ctl "$first" member add "$(name_of "$n")" --learner --peer-urls "https://192.0.2.$n:2380"
+			id=$(awk '$1 == "Member" { print $2 }' "$dir/last")
+			kubeadm_on "$n" 'etcd local' "{name: initial-cluster, value: '${list#,}'}, {name: initial-cluster-state, value: existing}"
+			until_ok 120 "the promotion" ctl "$first" member promote "$id"
+		fi
+		until_ok 120 "etcd on machine $n" ctl "$n" endpoint health
+	done
+}
+
+# no_etcd N: the kubelet has stopped the pod.
+no_etcd() { ! on "$1" sh -c 'grep -lxE "etcd|etcdinit" /proc/[0-9]*/comm'; }
+
+# lose_disks N...: these nodes come back with an empty data directory.
+lose_disks() {
+	local n
+	for n in "$@"; do sh_on "$n" 'mv /etc/kubernetes/manifests/etcd.yaml /srv/'; done
+	for n in "$@"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
+	for n in "$@"; do sh_on "$n" 'find /var/lib/etcd -mindepth 1 -delete; mv /srv/etcd.yaml /etc/kubernetes/manifests/'; done
+}
+
+# rewritten N COMMAND...: run a command that changes the manifest, and wait for the new pod.
+rewritten() {
+	local n=$1 before pid='grep -lx etcd /proc/[0-9]*/comm'
+	shift
+	before=$(on "$n" sh -c "$pid" 2>/dev/null || true)
+	"$@"
+	until_ok 180 "a new pod on machine $n" on "$n" sh -c "$pid | grep -vxF '$before'"
+	healthy
+}
+
+# all_disks KEY: the cluster comes back from its newest snapshot, once the location is there.
+all_disks() {
+	local id
+	save "$1"
+	id=$(cluster_id "${machines[0]}")
+	mv "$dir/shared/snapshots" "$dir/shared/away"
+	lose_disks "${machines[@]}"
+	until_ok 120 "a wait for the location" on "${machines[0]}" sh -ec "$(block "$page" log) | grep -A 3 waiting | grep -F /var/backups/etcd/snapshots"
+	mv "$dir/shared/away" "$dir/shared/snapshots"
+	healthy
+	has "$1"
+	[ "$(cluster_id "${machines[0]}")" != "$id" ] || fail "the restored cluster has the old ID"
+}
+
+# lost_quorum: two disks are lost, and the page's commands keep a write that no snapshot has.
+lost_quorum() {
+	local n old newest dry_run
+	put unsaved
+	sh_every "$(block "$page" stop)"
+	for n in "${machines[@]}"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
+	for n in "${machines[@]:1}"; do sh_on "$n" 'find /var/lib/etcd -mindepth 1 -delete'; done
+	dry_run=$(block "$page" dry-run)
+	sh_every "$dry_run"
+	read -r _ old _ newest < <(grep -oE -- '--old-cluster [0-9a-f]+ --at-least [0-9/]+' "$dir/last") || fail "the dry run names no cluster"
+	ran "$(block "$page" rebirth)"
+	# The page runs this in the shell of the dry run, which has its variables.
+	sh_every "$(grep -v '^etcdinit ' <<<"$dry_run"; block "$page" rebirth | sed "s|OLD-CLUSTER-ID|$old|; s|TERM/ENTRY|$newest|")"
+	sh_every "$(block "$page" resume)"
+	healthy
+	has unsaved
+}
+
+with_kubeadm() {
+	local n id first=41
+	mkdir "$dir/images"
+	CGO_ENABLED=0 go build -trimpath -o "$dir/images/" ./e2e/kubernetes/archive ./e2e/kubernetes/pause
+	"$dir/images/archive" localhost/pause:1 "$dir/images/pause.tar" /pause "$dir/images/pause=/pause"
+	"$dir/images/archive" $etcd_image "$dir/images/etcd.tar" /usr/local/bin/etcd "$tools/etcd-3.6/etcd=/usr/local/bin/etcd"
+	start_machines 41 42 43
+	for n in "${machines[@]}"; do start_kubelet "$n"; done
+	control_plane
+	before_the_prefix /etc/kubernetes/manifests/etcd.yaml
+
+	sh_every "$(block "$page" patch)"
+	for n in "${machines[@]}"; do
+		rewritten "$n" sh_on "$n" "$(block "$page" prefix)"
+		forecast "$n"
+	done
+	! on $first sh -ec "$(block "$page" prefix)" 2>/dev/null || [ "$(grep -c -- '- exec$' "$dir/$first/tree/etc/kubernetes/manifests/etcd.yaml")" = 1 ] ||
+		fail "the prefix was applied twice"
+	has before
+	step "$page: adopted, one node at a time"
+
+	# The first node lists only itself.
+	id=$(member_id $first)
+	lose_disks $first
+	until_ok 120 "a readable wait" on $first sh -ec "$(block "$page" log) | grep -F -- --replace-after | grep -vF '\"msg\"'"
+	sh_on $first "sed -i 's/^    env:/&\n    - {name: ETCDINIT_REPLACE_AFTER, value: 5s}/' /etc/kubernetes/patches/etcd-settings*"
+	rewritten $first sh_on $first "$(block "$page" settings)"
+	has before
+	[ "$(member_id $first)" != "$id" ] || fail "the member is back under its old ID"
+	step "$page: a lost disk is replaced"
+	all_disks joined
+	step "$page: restored with the lists of the joins"
+
+	rewritten $first kubeadm_on $first 'etcd local'
+	sh_on $first "$(block "$page" check)"
+	saw /etc/kubernetes/patches/
+	for n in "${machines[@]}"; do rewritten "$n" kubeadm_on "$n" 'etcd local' '' /etc/kubernetes/patches; done
+	! grep -F /etc/kubernetes/patches/ "$dir/last" || fail "members warns although the manifest has the prefix"
+	all_disks upgraded
+	step "$page: kubeadm has applied the patch, and the cluster is restored with lists of one"
+	lost_quorum
+	step "$page: recovered from one disk, with the etcd of the image"
+}

@@ -1,0 +1,155 @@
+#!/usr/bin/env bash
+# run.sh: the pages in docs/hosts, word for word, with the built package. Each kind of host gets three
+# booted Debian machines whose etcd, with TLS, runs before etcdinit is installed.
+#
+#   ETCDINIT_HOSTS_ONLY     only these kinds, of: debian kubespray autobase kubeadm
+#   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/root.tar)
+#
+# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, containerd, runc, apt-get for Debian's etcd,
+# and the tools etcd-3.5, etcd-3.6, kubeadm and nfpm (tools/build).
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+[ "$(id -u)" = 0 ] || { echo "e2e/hosts: needs root" >&2; exit 20; }
+tools=${ETCDINIT_TOOLS_DIR:-$PWD/.cache/tools}
+# shellcheck source=e2e/systemd/lab.sh
+. e2e/systemd/lab.sh
+finish() {
+	trap - EXIT INT TERM
+	local n
+	if [ "$1" != 0 ]; then
+		for n in "${machines[@]}"; do on "$n" journalctl --no-pager >"$dir/$n/journal" 2>&1 || true; done
+	fi
+	lab_down || true
+	if [ "$1" = 0 ]; then rm -rf "$dir"; else
+		rm -rf "${dir:?}"/base "$dir"/*/{tree,work,upper/usr}
+		echo "e2e/hosts: the logs and what the machines wrote are in $dir" >&2
+	fi
+	exit "$1"
+}
+trap 'finish $?' EXIT
+trap 'finish 130' INT
+trap 'finish 143' TERM
+ran=$dir/ran
+# shellcheck source=e2e/readme.sh
+. e2e/readme.sh
+# shellcheck source=e2e/hosts/units.sh
+. e2e/hosts/units.sh
+# shellcheck source=e2e/hosts/kubeadm.sh
+. e2e/hosts/kubeadm.sh
+
+page=  # the page of the current kind
+tls=() # etcdctl's flags for its certificates
+
+# sh_on N COMMANDS: run commands on a machine. Their output is in $dir/last, and is shown if they fail.
+sh_on() { on "$1" sh -ec "$2" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "machine $1: this fails: $2"; }; }
+
+# sh_every COMMANDS: the same on all machines at once.
+sh_every() { every sh -ec "$1" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "this fails: $1"; }; }
+
+# saw TEXT: the last commands have printed it.
+saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output lacks: $1"; }; }
+
+ctl() {
+	local n=$1
+	shift
+	on "$n" /opt/etcdctl --endpoints=https://127.0.0.1:2379 "${tls[@]}" "$@"
+}
+
+# cluster_id N, member_id N: what the etcd on a machine reports of itself.
+cluster_id() { ctl "$1" endpoint status -w fields | awk '/"ClusterID"/ { print $3 }'; }
+member_id() { ctl "$1" endpoint status -w fields | awk '/"MemberID"/ { print $3 }'; }
+
+# healthy: the page's check passes on every machine, and reports three voters.
+healthy() {
+	local n
+	for n in "${machines[@]}"; do
+		until_ok 180 "a healthy cluster" on "$n" sh -ec "$(block "$page" check)"
+		saw '3 of 3 voters'
+	done
+}
+
+# has KEY: all machines are in one cluster, and serve the key.
+has() {
+	local n
+	for n in "${machines[@]}"; do
+		[ "$(ctl "$n" get --print-value-only "$1")" = "of $1" ] || fail "machine $n lacks the key $1"
+		[ "$(cluster_id "$n")" = "$(cluster_id "${machines[0]}")" ] || fail "machine $n is in another cluster"
+	done
+}
+put() { until_ok 60 "a write" ctl "${machines[0]}" put "$1" "of $1"; }
+
+# start_machines N...: boot them with an empty backup volume. Like minimized Ubuntu, they install no documents.
+start_machines() {
+	local n
+	machines=("$@")
+	rm -rf "$dir/shared"
+	for n in "${machines[@]}"; do
+		machine "$n"
+		mkdir -p "$dir/$n/tree/srv/etcdinit/dist"
+		cp -r "$dir/packages" "$dir/$n/tree/srv/etcdinit/dist/"
+		cp "$tools/etcd-3.6/etcdctl" "$dir/$n/tree/opt/"
+		echo 'path-exclude=/usr/share/doc/*' >"$dir/$n/tree/etc/dpkg/dpkg.cfg.d/excludes"
+		boot "$n"
+	done
+	for n in "${machines[@]}"; do until_ok 90 "the boot of machine $n" on "$n" systemctl is-system-running; done
+}
+
+stop_machines() {
+	local n
+	for n in "${machines[@]}"; do
+		pkill -KILL -P "${booted[$n]}" || true
+		wait "${booted[$n]}" || true
+		unset "booted[$n]"
+	done
+	machines=()
+}
+
+# before_the_prefix: the package alone gives the daily commands and both timers. FILE has etcd's settings.
+before_the_prefix() {
+	local n first=${machines[0]}
+	put before
+	sh_every "$(block docs/install-systemd.md deb)"
+	healthy
+	saw "$1"
+	for n in "${machines[@]}"; do
+		sh_on "$n" "$(block "$page" backups)"
+		sh_on "$n" 'systemctl is-active etcdinit-snapshot.timer; systemctl is-active etcdinit-defrag.timer'
+	done
+	[ "$(find "$dir/shared/snapshots" -type f | wc -l)" = 1 ] || fail "the services did not save exactly one snapshot"
+	sh_on "$first" 'etcdinit snapshot save; etcdinit defrag --min-free 0'
+	[ "$(find "$dir/shared/snapshots" -type f | wc -l)" = 2 ] || fail "the manual save is not beside the service's"
+	sh_on "$first" 'echo ETCDINIT_MIN_FREE=0 >>/etc/etcd/etcdinit.env; systemctl start etcdinit-defrag; journalctl -u etcdinit-defrag'
+	saw defragmented
+	step "$page: members, a save, a defragmentation and both services work before the prefix"
+}
+
+# save KEY: the service saves a snapshot with this key.
+save() {
+	put "$1"
+	sh_on "${machines[1]}" 'echo ETCDINIT_MIN_AGE=0s >>/etc/etcd/etcdinit.env; systemctl start etcdinit-snapshot'
+}
+
+# forecast N: the page's command announces the restore.
+forecast() {
+	until_ok 120 "the forecast of machine $1" on "$1" sh -ec "$(block "$page" forecast) | grep restore"
+	saw 'with 3 members'
+}
+
+step "build"
+root=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}
+lab_root "$root"
+mkdir "$dir/base"
+tar -C "$dir/base" -xpf "$root"
+tools/packages "$dir/packages" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
+for name in troubleshooting.md operations.md backup.md hosts/kubeadm.md examples/exec/etcd.service; do
+	dpkg-deb -c "$dir"/packages/*.deb | grep -F "/usr/share/doc/etcdinit/$name" >/dev/null || fail "the package lacks $name"
+done
+lab_net 11 12 13 21 22 23 31 32 33 41 42 43
+
+for kind in ${ETCDINIT_HOSTS_ONLY:-debian kubespray autobase kubeadm}; do
+	page=docs/hosts/$kind.md
+	: >"$ran"
+	"with_$kind"
+	stop_machines
+	complete "$page"
+done

@@ -1,0 +1,133 @@
+# units.sh: the hosts whose etcd is a systemd service, for run.sh. Debian's is its real package. The units
+# and environment files of the other two are our own, in their style. To be sourced.
+# shellcheck shell=bash
+# shellcheck disable=SC2154,SC2034 # run.sh and lab.sh share their variables
+
+# certificates FOLDER OWNER: each machine gets the CA and a certificate for its address.
+certificates() {
+	local n key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 365)
+	openssl req -x509 "${key[@]}" -subj /CN=ca -keyout "$dir/ca.key" -out "$dir/ca.pem" 2>/dev/null
+	for n in "${machines[@]}"; do
+		install -D -m 0644 "$dir/ca.pem" "$dir/$n/tree$1/ca.pem"
+		openssl req -x509 -CA "$dir/ca.pem" -CAkey "$dir/ca.key" "${key[@]}" -subj "/CN=host-$n" -addext basicConstraints=CA:FALSE \
+			-addext extendedKeyUsage=serverAuth,clientAuth -addext "subjectAltName=IP:127.0.0.1,IP:192.0.2.$n" \
+			-keyout "$dir/$n/tree$1/member-key.pem" -out "$dir/$n/tree$1/member.pem" 2>/dev/null
+	done
+	sh_every "chown -R $2 $1; chmod 700 $1"
+	tls=(--cacert "$1/ca.pem" --cert "$1/member.pem" --key "$1/member-key.pem")
+}
+
+# variables N FOLDER: the settings that all three kinds have.
+variables() {
+	local n list='' side
+	for n in "${machines[@]}"; do list+=",host-$n=https://192.0.2.$n:2380"; done
+	cat <<-END
+		ETCD_LISTEN_PEER_URLS=https://192.0.2.$1:2380
+		ETCD_INITIAL_ADVERTISE_PEER_URLS=https://192.0.2.$1:2380
+		ETCD_LISTEN_CLIENT_URLS=https://192.0.2.$1:2379,https://127.0.0.1:2379
+		ETCD_ADVERTISE_CLIENT_URLS=https://192.0.2.$1:2379
+		ETCD_INITIAL_CLUSTER=${list#,}
+	END
+	for side in ETCD ETCD_PEER; do
+		printf '%s\n' "${side}_TRUSTED_CA_FILE=$2/ca.pem" "${side}_CERT_FILE=$2/member.pem" "${side}_KEY_FILE=$2/member-key.pem" \
+			"${side}_CLIENT_CERT_AUTH=true"
+	done
+}
+
+# own_etcd LINE...: etcd 3.5 in /usr/local/bin, its user, and a unit with these lines.
+own_etcd() {
+	local n
+	for n in "${machines[@]}"; do
+		install -m 0755 "$tools/etcd-3.5/etcd" "$dir/$n/tree/usr/local/bin/"
+		printf '%s\n' '[Service]' Type=notify RestartSec=10 "$@" >"$dir/$n/tree/etc/systemd/system/etcd.service"
+	done
+	sh_every 'useradd --system --user-group etcd; install -d -o etcd -g etcd -m 0700 /var/lib/etcd; systemctl daemon-reload'
+}
+
+with_debian() {
+	local n
+	(cd "$dir" && apt-get -qq download etcd-server >apt.log 2>&1) || { cat "$dir/apt.log" >&2; fail "Debian's package could not be fetched"; }
+	start_machines 11 12 13
+	for n in "${machines[@]}"; do cp "$dir"/etcd-server*.deb "$dir/$n/tree/srv/"; done
+	sh_every 'dpkg -i /srv/etcd-server*.deb; systemctl stop etcd; rm -rf /var/lib/etcd/default'
+	certificates /etc/etcd/tls etcd
+	# The name and the data directory are the defaults of Debian's unit.
+	for n in "${machines[@]}"; do
+		{ variables "$n" /etc/etcd/tls; echo 'DAEMON_ARGS="--initial-cluster-token site-1"'; } >>"$dir/$n/tree/etc/default/etcd"
+	done
+	sh_every 'systemctl start etcd'
+	adopt /etc/default/etcd
+}
+
+with_kubespray() {
+	local n folder=/etc/ssl/etcd/ssl
+	start_machines 21 22 23
+	own_etcd User=root EnvironmentFile=/etc/etcd.env ExecStart=/usr/local/bin/etcd NotifyAccess=all Restart=always
+	certificates $folder etcd:root
+	for n in "${machines[@]}"; do
+		{
+			variables "$n" $folder
+			printf 'ETCD_%s\n' "NAME=host-$n" DATA_DIR=/var/lib/etcd INITIAL_CLUSTER_STATE=new PROXY=off METRICS=basic \
+				EXPERIMENTAL_INITIAL_CORRUPT_CHECK=True
+			printf 'ETCDCTL_%s\n' ENDPOINTS=https://127.0.0.1:2379 "CACERT=$folder/ca.pem" "CERT=$folder/member.pem" "KEY=$folder/member-key.pem"
+		} | install -m 0640 /dev/stdin "$dir/$n/tree/etc/etcd.env"
+	done
+	# kubespray ends each run with the state existing.
+	sh_every 'systemctl start etcd; sed -i s/STATE=new/STATE=existing/ /etc/etcd.env'
+	adopt /etc/etcd.env
+}
+
+with_autobase() {
+	local n
+	start_machines 31 32 33
+	own_etcd User=etcd WorkingDirectory=/var/lib/etcd EnvironmentFile=-/etc/etcd/etcd.conf Restart=on-failure TimeoutStartSec=180 \
+		'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/local/bin/etcd"'
+	certificates /etc/etcd/tls etcd
+	for n in "${machines[@]}"; do
+		{
+			variables "$n" /etc/etcd/tls
+			printf 'ETCD_%s\n' "NAME=host-$n" DATA_DIR=/var/lib/etcd INITIAL_CLUSTER_STATE=new INITIAL_CLUSTER_TOKEN=etcd-postgres \
+				AUTO_COMPACTION_RETENTION=1 INITIAL_ELECTION_TICK_ADVANCE=false TLS_MIN_VERSION=TLS1.2
+		} | sed 's/=\(.*\)/="\1"/' >"$dir/$n/tree/etc/etcd/etcd.conf"
+	done
+	sh_every 'systemctl start etcd'
+	adopt /etc/etcd/etcd.conf
+}
+
+# adopt FILE: the whole page, on hosts whose settings are in this file.
+adopt() {
+	local n id lose='systemctl stop etcd; find /var/lib/etcd -mindepth 1 -delete'
+	before_the_prefix "$1"
+	for n in "${machines[@]}"; do
+		id=$(member_id "$n")
+		sh_on "$n" "$(block "$page" prefix)"
+		healthy
+		forecast "$n"
+		[ "$(member_id "$n")" = "$id" ] || fail "the prefix has changed the member of machine $n"
+	done
+	has before
+	step "$page: adopted, one member at a time"
+
+	n=${machines[0]}
+	id=$(member_id "$n")
+	sh_on "$n" "$lose"
+	sh_on "$n" "$(block "$page" start)"
+	until_ok 60 "a readable wait" on "$n" sh -ec "$(block "$page" log) | grep -F -- --replace-after | grep -vF '\"msg\"'"
+	sh_on "$n" 'echo ETCDINIT_REPLACE_AFTER=5s >>/etc/etcd/etcdinit.env'
+	sh_on "$n" 'systemctl stop etcd'
+	sh_on "$n" "$(block "$page" start)"
+	healthy
+	has before
+	[ "$(member_id "$n")" != "$id" ] || fail "the member is back under its old ID"
+	step "$page: a lost disk is replaced"
+
+	save saved
+	id=$(cluster_id "$n")
+	sh_every "$lose"
+	for n in "${machines[@]}"; do sh_on "$n" "$(block "$page" start)"; done
+	healthy
+	has saved
+	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
+	save restored
+	step "$page: all disks are lost, and the cluster is back with its data"
+}
