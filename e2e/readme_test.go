@@ -37,13 +37,14 @@ func TestReadmePrefix(t *testing.T) {
 		m.launch(h, "etcd --config-file /etc/etcd/etcd.yaml")
 	})
 	m.await("etcdctl put greeting hello")
+	m.sh(m.hosts[0], "mkdir -p /var/backups && mount -t tmpfs backups /var/backups")
+	m.await(readme.Block("daily"))
 	for _, h := range m.hosts {
 		m.stop(h)
 		m.launch(h, readme.Block("prefix"))
 		m.wantGreeting(h)
 	}
-	m.await(readme.Block("daily"))
-	m.sh(m.hosts[0], "etcdinit snapshot status /var/lib/etcd-snapshots/")
+	m.sh(m.hosts[0], "etcdinit snapshot status /var/backups/etcd/snapshots/")
 }
 
 // TestInstall installs etcdinit in each way that README.md gives for hosts, and runs the quick start
@@ -75,7 +76,9 @@ func TestInstall(t *testing.T) {
 		quickStart(m)
 	}
 	t.Run("source", func(t *testing.T) {
-		install(t, build(t, span(t, readme, "go install ")), "cp bin/etcdinit /usr/local/bin/")
+		// The variable shows that the command overrides Go's default. The program must start in an empty root.
+		results := build(t, "export CGO_ENABLED=1; "+span(t, readme, "CGO_ENABLED=0 go install "))
+		install(t, results, "chroot bin /etcdinit version; cp bin/etcdinit /usr/local/bin/")
 	})
 	t.Run("package", func(t *testing.T) {
 		install(t, build(t, span(t, readme, "make packages")), pagetest.Read(t, "../docs/install-systemd.md").Block("deb"))
