@@ -2,7 +2,6 @@ package app
 
 import (
 	"context"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -13,13 +12,19 @@ import (
 
 func (a *app) authCommand() command {
 	return command{
-		name:    "auth",
-		usage:   "turn on etcd's authentication",
-		heading: headingDaily,
-		subcommands: []command{{
-			name:  "enable",
-			usage: "create the user root and turn authentication on",
-			description: `Waits for the cluster, creates the user root and turns authentication on. You can
+		name:        "auth",
+		usage:       "turn on etcd's authentication",
+		heading:     headingDaily,
+		subcommands: []command{a.authEnableCommand(), a.authBootstrapCommand()},
+	}
+}
+
+func (a *app) authEnableCommand() command {
+	var o nodeOptions
+	return command{
+		name:  "enable",
+		usage: "create the user root and turn authentication on",
+		description: `Waits for the cluster, creates the user root and turns authentication on. You can
 run it any number of times, and on several nodes at once. It never changes an
 existing password. The password comes from --password-file or ETCDINIT_PASSWORD.
 
@@ -28,23 +33,22 @@ existing password. The password comes from --password-file or ETCDINIT_PASSWORD.
 
 Exit statuses: 0 authentication is on, and root has this password; 20 root has
 another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refused.`,
-			flags: membersFlags(10 * time.Minute),
-			run:   a.runAuthEnable,
+		flags: o.clusterFlags(defaultTimeout),
+		run:   func(c *cli.Context) error { return a.runAuthEnable(c, &o) },
 
-			mainFlags: []string{
-				"config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "data-dir", "output",
-			},
-			hostFiles: hostFilesUnlessClusterGiven,
-			inherits:  clusterSettings(),
-		}, a.authBootstrapCommand()},
+		mainFlags: []string{
+			"config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "data-dir", "output",
+		},
+		hostFiles: hostFilesUnlessClusterGiven,
+		inherits:  clusterSettings(),
 	}
 }
 
-func (a *app) runAuthEnable(c *cli.Context) error {
+func (a *app) runAuthEnable(c *cli.Context, o *nodeOptions) error {
 	if c.Args().Present() { // not shown: it may be the password
 		return usageWithHints("auth enable takes no arguments", seeHelp("auth enable"))
 	}
-	cfg, err := a.membersConfig(c)
+	cfg, err := a.membersConfig(c, o)
 	if err != nil {
 		return err
 	}

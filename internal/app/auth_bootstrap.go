@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -10,7 +11,14 @@ import (
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 )
 
+type authBootstrapOptions struct {
+	access accessOptions
+	stay   bool
+	check  bool
+}
+
 func (a *app) authBootstrapCommand() command {
+	var o authBootstrapOptions
 	return command{
 		name:  "bootstrap",
 		usage: "turn authentication on once, in a cluster that started empty with --enable-auth",
@@ -23,17 +31,24 @@ undo an etcdctl auth disable. For every other member it does nothing.
 
 Exit statuses: 0 done, or nothing to do; 20 root exists with another password; 34
 with --check: not done yet; 40 etcd refused.`,
-		flags: append(append(etcdFlags(), accessFlags("ignored: only this node's etcd is asked")...),
-			&cli.BoolFlag{Name: "stay", Usage: "keep running afterwards until stopped (for a sidecar)"},
-			&cli.BoolFlag{Name: "check", Usage: "change nothing, and fail if there is still something to do (for a probe)"},
-			outputFlag()),
-		run: a.runAuthBootstrap,
+		flags: slices.Concat(etcdFlags(), o.access.flags("ignored: only this node's etcd is asked"), []cli.Flag{
+			&cli.BoolFlag{
+				Name: "stay", Destination: &o.stay,
+				Usage: "keep running afterwards until stopped (for a sidecar)",
+			},
+			&cli.BoolFlag{
+				Name: "check", Destination: &o.check,
+				Usage: "change nothing, and fail if there is still something to do (for a probe)",
+			},
+			outputFlag(),
+		}),
+		run: func(c *cli.Context) error { return a.runAuthBootstrap(c, &o) },
 
 		mainFlags: []string{"config-file", "stay", "endpoints", "password-file", "user", "data-dir", "output"},
 	}
 }
 
-func (a *app) runAuthBootstrap(c *cli.Context) error {
+func (a *app) runAuthBootstrap(c *cli.Context, o *authBootstrapOptions) error {
 	if c.Args().Present() { // not shown: it may be the password
 		return usageWithHints("auth bootstrap takes no arguments", seeHelp("auth bootstrap"))
 	}
@@ -41,7 +56,7 @@ func (a *app) runAuthBootstrap(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.Bool("check") {
+	if o.check {
 		return auth.Bootstrapped(etcd.DataDir)
 	}
 	var access etcdclient.Access
@@ -55,7 +70,7 @@ func (a *app) runAuthBootstrap(c *cli.Context) error {
 	}
 	result, err := auth.Bootstrap(c.Context, etcd.DataDir, auth.Options{Connect: connect, Log: a.log, OnWait: a.progress.Show},
 		func() (string, error) {
-			if access, err = a.access(c.Context, c, etcd); err != nil {
+			if access, err = a.access(c.Context, &o.access, etcd); err != nil {
 				return "", usage(err)
 			}
 			return takeRootPassword(&access)
@@ -67,7 +82,7 @@ func (a *app) runAuthBootstrap(c *cli.Context) error {
 	if result.Changed {
 		text = "authentication is on now"
 	}
-	if err = a.print(result, text); err == nil && c.Bool("stay") {
+	if err = a.print(result, text); err == nil && o.stay {
 		<-c.Done()
 	}
 	return err

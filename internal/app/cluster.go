@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,6 +25,12 @@ import (
 // findPause is the pause between two searches for a cluster that does not answer.
 const findPause = 250 * time.Millisecond
 
+// clusterFlags returns the flags of a command for a running cluster. timeout is the default of --timeout.
+func (o *nodeOptions) clusterFlags(timeout time.Duration) []cli.Flag {
+	const endpoints = "client `URL`s to ask instead of the discovered ones; with these, discovery is optional"
+	return slices.Concat(etcdFlags(), o.discovery.flags(timeout), o.access.flags(endpoints), []cli.Flag{outputFlag()})
+}
+
 // membersConfig has the settings of a command for a running cluster.
 type membersConfig struct {
 	target   locate.Target // without its Access, which is that of commands
@@ -40,32 +47,32 @@ func (cfg membersConfig) briefly() time.Duration {
 }
 
 // membersConfig reads the settings of a command that needs a client connection and nothing else.
-func (a *app) membersConfig(c *cli.Context) (membersConfig, error) {
-	cfg := membersConfig{timeout: c.Duration("timeout")}
+func (a *app) membersConfig(c *cli.Context, o *nodeOptions) (membersConfig, error) {
+	cfg := membersConfig{timeout: o.discovery.timeout}
 	if cfg.timeout < 0 {
 		return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 means no limit", cfg.timeout))
 	}
-	given := len(endpoints(c)) > 0
+	given := len(o.access.endpoints()) > 0
 	inherited := given && !a.onCommandLine("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == ""
 	etcd, err := a.clientConfig(c, given && !inherited)
 	if err != nil {
 		return cfg, err
 	}
-	cfg.target = locate.Target{Endpoints: endpoints(c), Inherited: inherited, Log: a.log}
+	cfg.target = locate.Target{Endpoints: o.access.endpoints(), Inherited: inherited, Log: a.log}
 	cfg.commands = fixcmd.Commands{Etcd: etcd, Pod: a.pod()}
 	// Without any setting, etcd's defaults describe this node. A discovery source or endpoints alone
 	// may name a cluster that the etcd on this host does not belong to.
-	hasSource := c.String("discovery") != "" || etcd.DiscoverySRV != ""
+	hasSource := o.discovery.hasSource(etcd)
 	if describesMember(etcd) || (!given && !hasSource) {
 		cfg.target.Node = etcd
 	}
-	if hasSource && (!given || c.String("discovery") != "" || (c.Int("size") != 0 && describesMember(etcd))) {
-		cfg.target.Finder, err = a.clusterDiscovery(c, etcd)
+	if hasSource && (!given || o.discovery.source != "" || (o.discovery.size != 0 && describesMember(etcd))) {
+		cfg.target.Finder, err = a.clusterDiscovery(c, o, etcd)
 		if err != nil {
 			return cfg, err
 		}
 	}
-	cfg.commands.Access, err = a.access(c.Context, c, etcd)
+	cfg.commands.Access, err = a.access(c.Context, &o.access, etcd)
 	if err != nil {
 		return cfg, usage(err)
 	}
@@ -112,15 +119,15 @@ func (a *app) clientConfig(c *cli.Context, optional bool) (*etcdconf.Config, err
 
 // clusterDiscovery returns the finder for a discovery source. It is nil if a member's SRV records cannot
 // be used, because the cluster is then found through that member.
-func (a *app) clusterDiscovery(c *cli.Context, etcd *etcdconf.Config) (*peerset.Finder, error) {
-	node, err := a.readNode(c, etcd, nil)
+func (a *app) clusterDiscovery(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config) (*peerset.Finder, error) {
+	node, err := a.readNode(c, o, etcd, launch{})
 	if err != nil {
 		return nil, err
 	}
 	switch err := checkSize(node); {
 	case err == nil:
 		return &peerset.Finder{Options: node.Discovery, Etcd: etcd, Log: a.log, OnWait: a.progress.Show}, nil
-	case describesMember(etcd) || len(endpoints(c)) > 0:
+	case describesMember(etcd) || len(o.access.endpoints()) > 0:
 		a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
 		return nil, nil
 	default:

@@ -45,8 +45,6 @@ type command struct {
 	ignoresVariables bool
 	// wrapsCommand means that the arguments are another program's command line, which keeps its order.
 	wrapsCommand bool
-	// startsMember means that an error may print this command line with another --if-running.
-	startsMember bool
 	// writesLocation means that a failed write concerns a snapshot location, not the data directory.
 	writesLocation bool
 	// printsDataDir means that an error need not recommend etcdinit inspect.

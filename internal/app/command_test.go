@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -109,11 +110,70 @@ func TestNewFlagIsNotInherited(t *testing.T) {
 // would count as misspelt, and so be passed on from the host's file.
 func TestEveryVariableHasAFlag(t *testing.T) {
 	known := knownVariables((&app{}).cli())
-	variable := regexp.MustCompile(`"(?:ETCDINIT|ETCDCTL)_(\w+)"`)
+	for path, names := range findInSources(t, `"(?:ETCDINIT|ETCDCTL)_(\w+)"`) {
+		for _, name := range names {
+			if !slices.Contains(known, name) {
+				t.Errorf("%s: no flag has the variable ETCDINIT_%s", path, name)
+			}
+		}
+	}
+}
+
+// TestFlagNamesInTheCode finds a misspelt name where code asks for a flag by name, as it must to learn
+// whether the flag was given.
+func TestFlagNamesInTheCode(t *testing.T) {
+	known := make(map[string]bool)
+	for _, cmd := range everyCommand((&app{}).commands()) {
+		for _, f := range slices.Concat(cmd.flags, logFlags("", "")) {
+			known[f.Names()[0]] = true
+		}
+	}
+	const (
+		contextMethods = `\bc\.(?:String|StringSlice|Bool|Int|Uint64|Duration|Value|IsSet|Set)\(`
+		helpers        = `\b(?:onCommandLine|flagOrVariable|given)\(|\b(?:hasFlag|accessSetting)\(c, |\bsetting\{+`
+	)
+	for path, names := range findInSources(t, `(?:`+contextMethods+`|`+helpers+`)"([^"]*)"`) {
+		for _, name := range names {
+			if !known[name] {
+				t.Errorf("%s: no command has the flag --%s", path, name)
+			}
+		}
+	}
+}
+
+// TestEveryFlagFillsAField checks that each flag of a command has a field of its own.
+func TestEveryFlagFillsAField(t *testing.T) {
+	readElsewhere := make(map[string]bool)
+	for _, f := range append(etcdFlags(), outputFlag()) {
+		readElsewhere[f.Names()[0]] = true
+	}
+	for name, cmd := range everyCommand((&app{}).commands()) {
+		filledBy := make(map[uintptr]string)
+		for _, f := range cmd.flags {
+			flag := f.Names()[0]
+			declaration := reflect.ValueOf(f).Elem()
+			field := declaration.FieldByName("Destination").Pointer()
+			switch {
+			case field == 0 && (readElsewhere[flag] || declaration.FieldByName("Hidden").Bool()):
+			case field == 0:
+				t.Errorf("%s: --%s has no Destination", name, flag)
+			case filledBy[field] != "":
+				t.Errorf("%s: --%s fills the field of --%s", name, flag, filledBy[field])
+			}
+			filledBy[field] = flag
+		}
+	}
+}
+
+// findInSources returns the first group of each match in this package's code, by file.
+func findInSources(t *testing.T, pattern string) map[string][]string {
+	t.Helper()
 	paths, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
+	expression := regexp.MustCompile(pattern)
+	found := make(map[string][]string)
 	for _, path := range paths {
 		if strings.HasSuffix(path, "_test.go") {
 			continue
@@ -122,10 +182,12 @@ func TestEveryVariableHasAFlag(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, match := range variable.FindAllStringSubmatch(string(source), -1) {
-			if !slices.Contains(known, match[1]) {
-				t.Errorf("%s: no flag has the variable %s", path, match[0])
-			}
+		for _, match := range expression.FindAllStringSubmatch(string(source), -1) {
+			found[path] = append(found[path], match[1])
 		}
 	}
+	if len(found) == 0 {
+		t.Fatalf("nothing matches %s", pattern)
+	}
+	return found
 }

@@ -96,19 +96,19 @@ func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdco
 }
 
 // nodeConfig is completeNode with the configuration of etcdConfig.
-func (a *app) nodeConfig(c *cli.Context) (agent.Node, error) {
+func (a *app) nodeConfig(c *cli.Context, o *nodeOptions) (agent.Node, error) {
 	etcd, err := a.etcdConfig(c)
 	if err != nil {
 		return agent.Node{}, err
 	}
-	return a.completeNode(c, etcd)
+	return a.completeNode(c, o, etcd)
 }
 
 // completeNode is readNode for a command that needs a complete answer from a discovery source.
-func (a *app) completeNode(c *cli.Context, etcd *etcdconf.Config) (agent.Node, error) {
-	node, err := a.readNode(c, etcd, nil)
+func (a *app) completeNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config) (agent.Node, error) {
+	node, err := a.readNode(c, o, etcd, launch{})
 	// On a host, the size may be only in a unit. The size of a running cluster is its own.
-	if err == nil && (c.Bool("rebirth") || !a.onHost && !node.Discovery.FromInitialCluster()) {
+	if err == nil && !a.onHost && !node.Discovery.FromInitialCluster() {
 		err = checkSize(node)
 	}
 	return node, err
@@ -138,13 +138,14 @@ func noSource(etcd *etcdconf.Config) error {
 }
 
 // readNode adds the settings of discovery to etcd's configuration. It reads no password.
-func (a *app) readNode(c *cli.Context, etcd *etcdconf.Config, command []string) (agent.Node, error) {
+func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, how launch) (agent.Node, error) {
 	node := agent.Node{
-		Etcd: etcd, Timeout: c.Duration("timeout"), Log: a.log, OnWait: a.progress.Show, Commands: a.repairCommands(c, etcd, command),
+		Etcd: etcd, Timeout: o.discovery.timeout, Log: a.log, OnWait: a.progress.Show, Commands: a.repairCommands(c, etcd, how),
 	}
-	node.Commands.Access, _ = a.accessSettings(c, etcd) // only for printed commands; whoever connects reports the error
+	// These settings serve only printed commands. The code that connects reports an error in them.
+	node.Commands.Access, _ = a.accessSettings(&o.access, etcd)
 	var err error
-	node.Discovery, err = a.discoveryOptions(c, etcd)
+	node.Discovery, err = a.peerOptions(&o.discovery, etcd)
 	if node.Timeout < 0 {
 		err = errors.Join(err, fmt.Errorf("--timeout %s is negative; 0 means no limit", node.Timeout))
 	}
@@ -154,76 +155,85 @@ func (a *app) readNode(c *cli.Context, etcd *etcdconf.Config, command []string) 
 	return node, nil
 }
 
-// discoveryOptions reads where the peers are listed, and how this node is recognised. Each error
+// peerOptions reads where the peers are listed, and how this node is recognised. Each error
 // names its flag.
-func (a *app) discoveryOptions(c *cli.Context, etcd *etcdconf.Config) (peerset.Options, error) {
-	o := peerset.Options{
-		Registry: a.registry, Source: c.String("discovery"), Size: c.Int("size"), ResolvConf: c.String("resolv-conf"),
-		PluginDirs: c.StringSlice("plugin-dir"), SelfName: c.String("self-name"), Interface: c.String("interface"), Pod: a.pod(),
+func (a *app) peerOptions(o *discoveryOptions, etcd *etcdconf.Config) (peerset.Options, error) {
+	peers := peerset.Options{
+		Registry: a.registry, Source: o.source, Size: o.size, ResolvConf: o.resolvConf,
+		PluginDirs: o.pluginDirs.Value(), SelfName: o.selfName, Interface: o.interfaces, Pod: a.pod(),
 	}
-	o.SizeGiven = o.Size > 0
+	peers.SizeGiven = peers.Size > 0
 	var errs []error
 	switch {
-	case o.Source != "":
+	case peers.Source != "":
 	case etcd.DiscoverySRV != "":
-		o.Source = "srv://" + etcd.DiscoverySRV
+		peers.Source = "srv://" + etcd.DiscoverySRV
 	default:
 		members, err := etcd.EffectiveMembers()
 		if err != nil { // it is among the objections, and a member with data needs no list
 			members = []seed.Member{etcd.EffectiveSelf()}
 		}
-		o.Source = "initial-cluster"
-		o.List = members
-		o.Size = cmp.Or(o.Size, len(members))
+		peers.Source = "initial-cluster"
+		peers.List = members
+		peers.Size = cmp.Or(peers.Size, len(members))
 	}
-	if o.Size < 0 {
-		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", o.Size))
+	if peers.Size < 0 {
+		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", peers.Size))
 	}
-	for _, s := range c.StringSlice("dns-server") {
-		if s == "" { // an empty variable
-			continue
-		}
+	for _, s := range withoutEmpty(o.dnsServers.Value()) {
 		server, err := hosturl.Address(s, 53)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("--dns-server %w", err))
 		}
-		o.DNSServers = append(o.DNSServers, server)
+		peers.DNSServers = append(peers.DNSServers, server)
 	}
-	if err := discovery.CheckLocal(o.Interface); err != nil {
+	if err := discovery.CheckLocal(peers.Interface); err != nil {
 		errs = append(errs, fmt.Errorf("--interface: %w", err))
 	}
-	if s := c.String("self-ip"); s != "" {
-		at, err := hosturl.Address(s, 0) // 0: no port was given
+	if o.selfIP != "" {
+		at, err := hosturl.Address(o.selfIP, 0) // The port is 0 if none is given.
 		if err != nil {
 			errs = append(errs, fmt.Errorf("--self-ip %w", err))
 		}
-		o.SelfIP, o.SelfPort = at.Addr().Unmap(), at.Port()
+		peers.SelfIP = at.Addr().Unmap()
+		peers.SelfPort = at.Port()
 	}
-	return o, errors.Join(errs...)
+	return peers, errors.Join(errs...)
 }
 
 // initConfig reads the settings of init and exec. command is etcd's command line, or nil for init.
 // A member with data needs neither those of a join nor those of a restore, so the agent decides what
 // a problem with them means. It also decides about the objections to etcd's configuration.
-func (a *app) initConfig(c *cli.Context, etcd *etcdconf.Config, command []string) (cfg agent.Config, err error) {
-	cfg.MissedRestore = a.missedRestore(c)
-	etcd.Objections.Add(etcdconf.Tolerated, cfg.MissedRestore)
-	cfg.Node, err = a.readNode(c, etcd, command)
-	a.metrics.certificates = cfg.Etcd.Certificates
-	cfg.Report, cfg.EtcdVersion = a.report, c.String("etcd-version")
-	cfg.Handoff = handoff.Options{EnvFile: c.String("env-file"), ConfigOut: c.String("config-out"), ListenSelf: c.Bool("listen-self")}
-	if cfg.Handoff.EnvFile != "" && cfg.Handoff.ConfigOut == "" {
-		cfg.Etcd.Objections.Add(etcdconf.Misleading, cfg.Etcd.CheckEnvFile())
+func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config, command []string) (agent.Config, error) {
+	missedRestore := a.missedRestore(c)
+	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
+	how := o.launch(command)
+	node, nodeErr := a.readNode(c, &o.nodeOptions, etcd, how)
+	a.addJoinCommands(c, o, how, &node.Commands)
+	a.metrics.certificates = etcd.Certificates
+	if o.envFile != "" && o.configOut == "" {
+		etcd.Objections.Add(etcdconf.Misleading, etcd.CheckEnvFile())
 	}
-	var volumeErr, checkErr error
-	cfg.Owner, cfg.RequireMark, volumeErr = readVolume(c)
-	cfg.Handoff.Owner, cfg.EnableAuth = cfg.Owner, c.Bool("enable-auth")
-	cfg.RestartCheck, checkErr = readRestartCheck(c)
-	err = errors.Join(err, volumeErr, checkErr, readQuorum(c, &cfg), readJoin(c, &cfg), outputsApart(c, cfg.Etcd.File))
-	if err != nil {
+	owner, volumeErr := o.volume.check()
+	restartCheck, restartErr := o.readRestartCheck()
+	cfg := agent.Config{
+		Node:          node,
+		Report:        a.report,
+		EtcdVersion:   o.etcdVersion,
+		Owner:         owner,
+		RequireMark:   o.volume.mark,
+		EnableAuth:    o.enableAuth,
+		RestartCheck:  restartCheck,
+		MissedRestore: missedRestore,
+		Handoff:       handoff.Options{EnvFile: o.envFile, ConfigOut: o.configOut, ListenSelf: o.listenSelf, Owner: owner},
+	}
+	quorumErr := o.readQuorum(&cfg)
+	joinErr := o.readJoin(&cfg)
+	if err := errors.Join(nodeErr, volumeErr, restartErr, quorumErr, joinErr, o.outputsApart(etcd.File)); err != nil {
 		return cfg, usage(err)
 	}
-	checkJoin, restoreErr := a.prepareJoin(c, &cfg), a.restoreConfig(c, &cfg)
+	checkJoin := a.prepareJoin(&o.access, &cfg)
+	restoreErr := a.restoreConfig(c, o, &cfg)
 	var sizeErr error
 	if !cfg.SizeAwaitsSnapshot() {
 		sizeErr = checkSize(cfg.Node)
@@ -233,8 +243,9 @@ func (a *app) initConfig(c *cli.Context, etcd *etcdconf.Config, command []string
 }
 
 // readQuorum reads who takes part in a bootstrap.
-func readQuorum(c *cli.Context, cfg *agent.Config) error {
-	cfg.Quorum, cfg.Without = cmp.Or(c.String("bootstrap-quorum"), agent.QuorumAll), c.StringSlice("without")
+func (o *startOptions) readQuorum(cfg *agent.Config) error {
+	cfg.Quorum = cmp.Or(o.quorum, agent.QuorumAll)
+	cfg.Without = o.without.Value()
 	cfg.Discovery.NoBarrier = cfg.Quorum == agent.QuorumNone
 	switch {
 	case cfg.Quorum != agent.QuorumAll && cfg.Quorum != agent.QuorumNone:
@@ -245,17 +256,19 @@ func readQuorum(c *cli.Context, cfg *agent.Config) error {
 	return nil
 }
 
-// readVolume reads --owner and --require-mark. The owner is nil if the flag is not set.
-func readVolume(c *cli.Context) (owner *seed.Owner, mark string, err error) {
-	if s := c.String("owner"); s != "" {
-		if owner, err = parseOwner(s); err != nil {
-			err = fmt.Errorf("--owner %q: %w", s, err)
+// check checks both flags and returns the owner, which is nil without --owner.
+func (o *volumeOptions) check() (owner *seed.Owner, err error) {
+	if o.owner != "" {
+		owner, err = parseOwner(o.owner)
+		if err != nil {
+			err = fmt.Errorf("--owner %q: %w", o.owner, err)
 		}
 	}
-	if mark = c.String("require-mark"); mark == "." || mark == ".." || mark != "" && filepath.Base(mark) != mark {
-		err = errors.Join(err, fmt.Errorf("--require-mark %q must be the name of a file, without a path", mark))
+	isPath := o.mark == "." || o.mark == ".." || filepath.Base(o.mark) != o.mark
+	if o.mark != "" && isPath {
+		err = errors.Join(err, fmt.Errorf("--require-mark %q must be the name of a file, without a path", o.mark))
 	}
-	return owner, mark, err
+	return owner, err
 }
 
 // parseOwner reads USER[:GROUP]. Numbers need no user database, so they work in an image

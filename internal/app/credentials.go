@@ -28,9 +28,15 @@ const (
 	fromFlag
 )
 
-// accessSetting returns a flag of the command, or else its ETCDINIT_* or ETCDCTL_* variable.
+// accessSetting is flagOrVariable for the code that runs before any command.
 func (a *app) accessSetting(c *cli.Context, name string) (string, origin) {
-	value, ours, theirs := c.String(name), a.lookupEnv("ETCDINIT_"+envName(name)), a.lookupEnv("ETCDCTL_"+envName(name))
+	return a.flagOrVariable(name, c.String(name))
+}
+
+// flagOrVariable returns the value of a flag, or else its ETCDINIT_* or ETCDCTL_* variable.
+func (a *app) flagOrVariable(name, value string) (string, origin) {
+	ours := a.lookupEnv("ETCDINIT_" + envName(name))
+	theirs := a.lookupEnv("ETCDCTL_" + envName(name))
 	switch {
 	case value != "" && value != ours:
 		return value, fromFlag
@@ -43,10 +49,10 @@ func (a *app) accessSetting(c *cli.Context, name string) (string, origin) {
 }
 
 // readLogin sets the user, and the password or the name of its file. A password file without a user is root's.
-func (a *app) readLogin(c *cli.Context, access *etcdclient.Access) error {
-	user, userFrom := a.accessSetting(c, "user")
-	password, passwordFrom := a.accessSetting(c, "password")
-	file, fileFrom := a.accessSetting(c, "password-file")
+func (a *app) readLogin(o *accessOptions, access *etcdclient.Access) error {
+	user, userFrom := a.flagOrVariable("user", o.user)
+	password, passwordFrom := a.flagOrVariable("password", o.password)
+	file, fileFrom := a.flagOrVariable("password-file", o.passwordFile)
 	if name, own, found := strings.Cut(user, ":"); found && userFrom > passwordFrom {
 		user, password, passwordFrom = name, own, userFrom
 	}

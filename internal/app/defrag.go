@@ -18,7 +18,16 @@ import (
 
 const defaultMinFree = "100MiB"
 
+type defragOptions struct {
+	nodeOptions
+	minFree     string
+	compact     bool
+	noDiskCheck bool
+	dryRun      bool
+}
+
 func (a *app) defragCommand() command {
+	var o defragOptions
 	return command{
 		name:  "defrag",
 		usage: "defragment the members of the running cluster, one at a time",
@@ -38,21 +47,24 @@ With --compact on the command line, a quorum of healthy voters is then enough.
 Exit statuses: 0 done, or nothing to do; 20 refused credentials; 34 a voter is not
 healthy, or another run has the lock; 40 wrong cluster, etcd refused, the disk has
 no room, or the alarm stays.`,
-		flags: append(membersFlags(5*time.Minute),
+		flags: append(o.clusterFlags(5*time.Minute),
 			&cli.StringFlag{
-				Name: "min-free", Value: defaultMinFree, EnvVars: []string{"ETCDINIT_MIN_FREE"},
+				Name: "min-free", Value: defaultMinFree, EnvVars: []string{"ETCDINIT_MIN_FREE"}, Destination: &o.minFree,
 				Usage: "skip the members whose defragmentation would free less than `SIZE`",
 			},
 			&cli.BoolFlag{
-				Name: "compact", EnvVars: []string{"ETCDINIT_COMPACT"},
+				Name: "compact", EnvVars: []string{"ETCDINIT_COMPACT"}, Destination: &o.compact,
 				Usage: "before defragmenting, discard the history of all keys; watchers that are behind must start over",
 			},
 			&cli.BoolFlag{
-				Name: "no-disk-check", EnvVars: []string{"ETCDINIT_NO_DISK_CHECK"},
+				Name: "no-disk-check", EnvVars: []string{"ETCDINIT_NO_DISK_CHECK"}, Destination: &o.noDiskCheck,
 				Usage: "defragment even if this member's disk has no room for a copy of the database",
 			},
-			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be defragmented, but change nothing"}),
-		run: a.runDefrag,
+			&cli.BoolFlag{
+				Name: "dry-run", Destination: &o.dryRun,
+				Usage: "run the checks and print what would be defragmented, but change nothing",
+			}),
+		run: func(c *cli.Context) error { return a.runDefrag(c, &o) },
 
 		mainFlags: []string{
 			"min-free", "compact", "config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip",
@@ -73,25 +85,25 @@ func parseSize(text string) (int64, bool) {
 	return int64(size), err == nil && size <= math.MaxInt64 && !strings.Contains(text, ",")
 }
 
-func (a *app) runDefrag(c *cli.Context) error {
-	minFree, ok := parseSize(cmp.Or(c.String("min-free"), defaultMinFree))
+func (a *app) runDefrag(c *cli.Context, o *defragOptions) error {
+	minFree, ok := parseSize(cmp.Or(o.minFree, defaultMinFree))
 	if !ok {
-		return usage(fmt.Errorf("--min-free %q is not a size such as 0, 100MiB or 1.5GB", c.String("min-free")))
+		return usage(fmt.Errorf("--min-free %q is not a size such as 0, 100MiB or 1.5GB", o.minFree))
 	}
-	cfg, err := a.membersConfig(c)
+	cfg, err := a.membersConfig(c, &o.nodeOptions)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at, err := a.findCluster(ctx, cfg, c.Bool("dry-run"), exit.ReasonDefragDelayed)
+	at, err := a.findCluster(ctx, cfg, o.dryRun, exit.ReasonDefragDelayed)
 	if err != nil {
 		return err
 	}
 	result, err := defrag.Run(c.Context, defrag.Options{
-		Endpoints: at.Endpoints, MinFree: minFree, Compact: c.Bool("compact"), DryRun: c.Bool("dry-run"), Timeout: cfg.timeout,
+		Endpoints: at.Endpoints, MinFree: minFree, Compact: o.compact, DryRun: o.dryRun, Timeout: cfg.timeout,
 		Log: a.log, OnWait: a.progress.Show,
-		LocalDisk: a.localDisk(c), QuorumIsEnough: a.compactsByHand(c),
+		LocalDisk: a.localDisk(o), QuorumIsEnough: a.compactsByHand(o),
 		Connect: func(endpoints []string) (defrag.Cluster, error) {
 			return etcdclient.OpenContext(c.Context, endpoints, at.Access)
 		},
@@ -103,16 +115,16 @@ func (a *app) runDefrag(c *cli.Context) error {
 }
 
 // localDisk returns the function that reads this member's disk, or nil if the disk is not to be checked.
-func (a *app) localDisk(c *cli.Context) func() (defrag.Disk, error) {
-	if c.Bool("no-disk-check") {
+func (a *app) localDisk(o *defragOptions) func() (defrag.Disk, error) {
+	if o.noDiskCheck {
 		return nil
 	}
 	return func() (defrag.Disk, error) { return defrag.ReadDisk(a.dataDir, a.walDir) }
 }
 
 // compactsByHand reports whether --compact is on the command line. Timers set its variable instead.
-func (a *app) compactsByHand(c *cli.Context) bool {
-	return c.Bool("compact") && a.onCommandLine("compact")
+func (a *app) compactsByHand(o *defragOptions) bool {
+	return o.compact && a.onCommandLine("compact")
 }
 
 func (a *app) printDefrag(r *defrag.Result) error {

@@ -13,7 +13,13 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 )
 
+type discoverOptions struct {
+	nodeOptions
+	probe bool
+}
+
 func (a *app) discoverCommand() command {
+	var o discoverOptions
 	return command{
 		name:  "discover",
 		usage: "print the members, and which of them this node is",
@@ -22,17 +28,20 @@ writes nothing. It waits for this node to appear only if --timeout is set.
 
    etcdinit discover --discovery-srv example.org --size 3
    etcdinit discover --discovery 'static:?peer=a=http://192.0.2.10:2380' --self-ip 192.0.2.10 -o json`,
-		flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{
+		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), []cli.Flag{
 			outputFlag(),
-			&cli.BoolFlag{Name: "probe", Usage: "also show what runs at each peer URL: etcdinit, etcd or nothing"},
+			&cli.BoolFlag{
+				Name: "probe", Destination: &o.probe,
+				Usage: "also show what runs at each peer URL: etcdinit, etcd or nothing",
+			},
 		}),
-		run: a.runDiscover,
+		run: func(c *cli.Context) error { return a.runDiscover(c, &o) },
 
 		mainFlags: []string{"config-file", "size", "discovery", "timeout", "self-ip", "data-dir", "probe", "output"},
 	}
 }
 
-func (a *app) runDiscover(c *cli.Context) error {
+func (a *app) runDiscover(c *cli.Context, o *discoverOptions) error {
 	etcd, err := a.readEtcd(c, nil)
 	if err != nil {
 		return err
@@ -43,7 +52,7 @@ func (a *app) runDiscover(c *cli.Context) error {
 	if err := etcd.Objections.Refusal(etcdconf.Harmless); err != nil {
 		return err
 	}
-	node, err := a.completeNode(c, etcd)
+	node, err := a.completeNode(c, &o.nodeOptions, etcd)
 	if err != nil {
 		return err
 	}
@@ -51,7 +60,7 @@ func (a *app) runDiscover(c *cli.Context) error {
 		return noSource(node.Etcd)
 	}
 	node.Commands.Flags = "" // the error would recommend this same command
-	if c.Bool("probe") {
+	if o.probe {
 		return a.probe(c.Context, node)
 	}
 	found, selfErr := agent.Discover(c.Context, node, c.IsSet("timeout") && node.Timeout > 0)

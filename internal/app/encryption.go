@@ -11,32 +11,35 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/encryption"
 )
 
-func recipientFlags() []cli.Flag {
+func (o *saveOptions) recipientFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "age-recipient", EnvVars: []string{recipientVariable}, Category: groupSave,
+			Name: "age-recipient", EnvVars: []string{recipientVariable}, Category: groupSave, Destination: &o.recipients,
 			Usage: "encrypt the snapshot for this public `KEY` of age; repeat the flag, or separate keys with commas",
 		},
 		&cli.StringFlag{
 			Name: "age-recipients-file", EnvVars: []string{recipientsFileVariable}, Category: groupSave,
-			Usage: "encrypt the snapshot for each public key in `FILE`",
+			Usage:       "encrypt the snapshot for each public key in `FILE`",
+			Destination: &o.recipientsFile,
 		},
 	}
 }
 
-func identityFlag(category string) cli.Flag {
+func (o *locationOptions) identityFlag(category string) cli.Flag {
 	return &cli.StringFlag{
 		Name: "age-identity-file", EnvVars: []string{identityVariable}, Category: category,
-		Usage: "decrypt snapshots with the private keys of age in `FILE`; snapshot save checks its recipients against them",
+		Usage:       "decrypt snapshots with the private keys of age in `FILE`; snapshot save checks its recipients against them",
+		Destination: &o.identityFile,
 	}
 }
 
-func identity(c *cli.Context) *encryption.Identity {
-	return encryption.IdentityIn(c.String("age-identity-file"))
+func (o *locationOptions) identity() *encryption.Identity {
+	return encryption.IdentityIn(o.identityFile)
 }
 
 // hasRecipients reports whether the snapshot is to be encrypted. A flag with an empty value counts, and
-// is an error later, so that an unset shell variable cannot turn encryption off.
+// is an error later, so that an unset shell variable cannot turn encryption off. It reads the flags by name,
+// because it also decides before the command runs whether the host's recipients apply.
 func (a *app) hasRecipients(c *cli.Context) bool {
 	given := strings.Join(c.StringSlice("age-recipient"), "") + c.String("age-recipients-file")
 	return strings.TrimSpace(given) != "" || a.onCommandLine("age-recipient") || a.onCommandLine("age-recipients-file")
@@ -62,16 +65,14 @@ func (a *app) warnOfNoEncryption(id *encryption.Identity) {
 }
 
 // recipients returns nil if the snapshot is not to be encrypted.
-func (a *app) recipients(c *cli.Context, id *encryption.Identity) (encryption.Recipients, error) {
+func (a *app) recipients(c *cli.Context, o *saveOptions, id *encryption.Identity) (encryption.Recipients, error) {
 	if !a.hasRecipients(c) {
 		a.warnOfNoEncryption(id)
 		return nil, nil
 	}
-	keys := c.StringSlice("age-recipient")
-	path := c.String("age-recipients-file")
-	ctx, cancel := sleep.WithTimeout(c.Context, c.Duration("timeout"))
+	ctx, cancel := sleep.WithTimeout(c.Context, o.discovery.timeout)
 	defer cancel()
-	recipients, err := encryption.ReadRecipients(ctx, keys, path)
+	recipients, err := encryption.ReadRecipients(ctx, o.recipients.Value(), o.recipientsFile)
 	if err == nil && id != nil {
 		err = recipients.CheckReadableBy(ctx, id)
 	}

@@ -21,6 +21,7 @@ import (
 )
 
 func (a *app) execCommand() command {
+	var o startOptions
 	return command{
 		name:      "exec",
 		usage:     "run init, then etcd",
@@ -38,20 +39,19 @@ it is enough to put exec in front of an etcd that already runs.
    etcdinit exec --size 3 -- etcd --config-file /etc/etcd/etcd.yaml
    etcdinit exec --size 3 --discovery-srv example.org -- etcd --data-dir /var/lib/etcd \
      --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379`,
-		flags: slices.Concat(etcdFlags(), discoveryFlags(), seedFlags()),
-		run:   a.runExec,
+		flags: slices.Concat(etcdFlags(), o.flags()),
+		run:   func(c *cli.Context) error { return a.runExec(c, &o) },
 
 		mainFlags: []string{
 			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "data-dir",
 		},
 		heading:      headingDaily,
 		logsJSON:     true,
-		startsMember: true,
 		wrapsCommand: true,
 	}
 }
 
-func (a *app) runExec(c *cli.Context) error {
+func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	command := c.Args().Slice()
 	if len(command) == 0 {
 		return usageWithHints("exec needs the command to run", "usage: etcdinit exec [flags] -- etcd [etcd flags]")
@@ -76,21 +76,21 @@ func (a *app) runExec(c *cli.Context) error {
 	if broken, ok := errors.AsType[*etcdconf.SyntaxError](err); ok && hasEntry(broken.DataDir, "member") && !hasEtcdFlags(c) {
 		return a.execUnparsed(c, err, path, command)
 	}
-	if err == nil && a.startsProxy(c, etcd, path) {
+	if err == nil && a.startsProxy(c.Context, o, etcd, path) {
 		return a.execProxy(c, path, command)
 	}
-	if err == nil && startsUnchecked(c, etcd) {
-		return a.execUnchecked(c, etcd, path, command)
+	if err == nil && startsUnchecked(c, o, etcd) {
+		return a.execUnchecked(c, o, etcd, path, command)
 	}
-	a.openOutputs(c, command)
+	a.openOutputs(c, o, command)
 	if err != nil {
 		return err
 	}
-	if etcd.Nameless() && etcd.File == "" && !hasSource(c, etcd) { // plain "etcd" works, too
+	if etcd.Nameless() && etcd.File == "" && !o.discovery.hasSource(etcd) { // plain "etcd" works, too
 		etcd.AcceptNameless()
 		etcd.Name = etcdconf.DefaultName
 	}
-	cfg, err := a.initConfig(c, etcd, command)
+	cfg, err := a.initConfig(c, o, etcd, command)
 	if err != nil {
 		return err
 	}
@@ -128,14 +128,14 @@ func (a *app) runExec(c *cli.Context) error {
 }
 
 // hasSource reports whether a discovery source is set.
-func hasSource(c *cli.Context, etcd *etcdconf.Config) bool {
-	return c.String("discovery") != "" || etcd.DiscoverySRV != ""
+func (o *discoveryOptions) hasSource(etcd *etcdconf.Config) bool {
+	return o.source != "" || etcd.DiscoverySRV != ""
 }
 
 // misplaced returns the first flag of this program among etcd's arguments, or "". It skips
 // --discovery, which etcd has, too.
 func misplaced(args []string) string {
-	ours := slices.Concat(discoveryFlags(), seedFlags())
+	ours := new(startOptions).flags()
 	for _, arg := range args {
 		name := flagName(arg)
 		if name != "discovery" && slices.ContainsFunc(ours, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) }) {

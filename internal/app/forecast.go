@@ -20,24 +20,26 @@ import (
 )
 
 // forecastFlags are the flags of init that decide what an empty disk does.
-func forecastFlags() []cli.Flag {
+func (o *verifyOptions) forecastFlags() []cli.Flag {
 	names := []string{"bootstrap-quorum", "if-running", "require-mark", "restore-snapshot", "restore-allow-empty"}
-	return slices.DeleteFunc(seedFlags(), func(f cli.Flag) bool { return !slices.Contains(names, f.Names()[0]) })
+	return slices.DeleteFunc(o.seedFlags(), func(f cli.Flag) bool { return !slices.Contains(names, f.Names()[0]) })
 }
 
 // verifyForecast returns the forecast that a restart with these settings would log, and gives its
 // warnings. found is the answer of the discovery source, or nil. The result is nil if the command was
 // not given enough of etcd's settings.
-func (a *app) verifyForecast(c *cli.Context, etcd *etcdconf.Config, state *seed.State, found *peerset.Set) (*forecast.Forecast, error) {
-	if state.Kind != seed.Valid || state.Pending || !hasMembersSettings(c, etcd, state) {
+func (a *app) verifyForecast(
+	c *cli.Context, o *verifyOptions, etcd *etcdconf.Config, state *seed.State, found *peerset.Set,
+) (*forecast.Forecast, error) {
+	if state.Kind != seed.Valid || state.Pending || !hasMembersSettings(o, etcd, state) {
 		return nil, nil //nolint:nilnil // a directory can be verified without a forecast
 	}
-	node, err := a.readNode(c, etcd, nil)
+	node, err := a.readNode(c, &o.nodeOptions, etcd, launch{})
 	if err != nil {
 		return nil, err
 	}
-	cfg := agent.Config{Node: node, RequireMark: c.String("require-mark")}
-	if err := errors.Join(readQuorum(c, &cfg), readJoin(c, &cfg)); err != nil {
+	cfg := agent.Config{Node: node, RequireMark: o.volume.mark}
+	if err := errors.Join(o.readQuorum(&cfg), o.readJoin(&cfg)); err != nil {
 		return nil, usage(err)
 	}
 	if missed := a.missedRestore(c); missed != nil { // a start with these settings would object, too
@@ -49,7 +51,7 @@ func (a *app) verifyForecast(c *cli.Context, etcd *etcdconf.Config, state *seed.
 	} else if a.hostVariables[restoreVariable] != "" && !a.fromManifest {
 		a.log.Info("the forecast assumes that etcd's unit loads " + filepath.Join(a.ConfigDir, hostEnvFile))
 	}
-	seedingErr := a.restoreConfig(c, &cfg)
+	seedingErr := a.restoreConfig(c, &o.startOptions, &cfg)
 	if cfg.Discovery.FromInitialCluster() && !cfg.SizeAwaitsSnapshot() {
 		seedingErr = cmp.Or(seedingErr, checkSize(cfg.Node))
 	}
@@ -64,8 +66,8 @@ func (a *app) verifyForecast(c *cli.Context, etcd *etcdconf.Config, state *seed.
 
 // hasMembersSettings reports whether the settings can be those with which the member runs. A command that
 // names only a directory has etcd's defaults, which fit only a single member at the default URL.
-func hasMembersSettings(c *cli.Context, etcd *etcdconf.Config, state *seed.State) bool {
-	if c.String("discovery")+etcd.DiscoverySRV+etcd.InitialCluster+etcd.File != "" || len(etcd.AdvertisePeerURLs) > 0 {
+func hasMembersSettings(o *verifyOptions, etcd *etcdconf.Config, state *seed.State) bool {
+	if o.discovery.source+etcd.DiscoverySRV+etcd.InitialCluster+etcd.File != "" || len(etcd.AdvertisePeerURLs) > 0 {
 		return true
 	}
 	if len(etcd.ListenPeerURLs) > 0 {

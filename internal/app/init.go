@@ -12,6 +12,7 @@ import (
 )
 
 func (a *app) initCommand() command {
+	var o startOptions
 	return command{
 		name:  "init",
 		usage: "prepare this node's data directory, or keep the data that is there",
@@ -51,35 +52,37 @@ Exit statuses (retry after 30 to 34; the others need an operator):
    42  unsafe, for example because the cluster is already running
    43  the data belongs to another member or cluster
    44  the data is damaged`,
-		flags: slices.Concat(etcdFlags(), discoveryFlags(), seedFlags(), []cli.Flag{
-			&cli.BoolFlag{Name: "dry-run", Usage: "print the plan; write nothing but the --report"},
+		flags: slices.Concat(etcdFlags(), o.flags(), []cli.Flag{
+			&cli.BoolFlag{
+				Name: "dry-run", Destination: &o.dryRun,
+				Usage: "print the plan; write nothing but the --report",
+			},
 			outputFlag(),
 		}),
-		run: a.runInit,
+		run: func(c *cli.Context) error { return a.runInit(c, &o) },
 
 		mainFlags: []string{
 			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run",
 		},
-		heading:      headingDaily,
-		logsJSON:     true,
-		startsMember: true,
+		heading:  headingDaily,
+		logsJSON: true,
 	}
 }
 
-func (a *app) runInit(c *cli.Context) error {
-	a.openOutputs(c, nil)
+func (a *app) runInit(c *cli.Context, o *startOptions) error {
+	a.openOutputs(c, o, nil)
 	etcd, err := a.readEtcd(c, nil)
 	if err != nil {
 		return err
 	}
-	cfg, err := a.initConfig(c, etcd, nil)
+	cfg, err := a.initConfig(c, o, etcd, nil)
 	if err != nil {
 		return err
 	}
 	if err := a.checkLaunch(&cfg, nil); err != nil {
 		return err
 	}
-	r, err := agent.Init(c.Context, cfg, c.Bool("dry-run"))
+	r, err := agent.Init(c.Context, cfg, o.dryRun)
 	if err != nil {
 		return err
 	}
@@ -94,7 +97,7 @@ func (a *app) runInit(c *cli.Context) error {
 		}
 	}
 	text := r.Message
-	if r.Plan != nil && c.Bool("dry-run") {
+	if r.Plan != nil && o.dryRun {
 		text = planText(r) + text
 	}
 	return a.print(r, text)

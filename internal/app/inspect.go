@@ -57,7 +57,13 @@ func (a *app) runInspect(c *cli.Context) error {
 	return cmp.Or(a.printState(state, nil), diagnosis.Sound(state))
 }
 
+type verifyOptions struct {
+	startOptions
+	deep bool
+}
+
 func (a *app) verifyCommand() command {
+	var o verifyOptions
 	return command{
 		name:  "verify",
 		usage: "check a data directory, and whether it is this node's",
@@ -70,12 +76,15 @@ would do if its disk, or all disks, were lost.
 
    etcdinit verify --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit verify --data-dir /var/lib/etcd --deep`,
-		flags: slices.Concat(etcdFlags(), discoveryFlags(), forecastFlags(), []cli.Flag{
-			&cli.BoolFlag{Name: "deep", Usage: "read every WAL record and every database page"},
-			etcdVersionFlag(),
+		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), o.forecastFlags(), []cli.Flag{
+			&cli.BoolFlag{
+				Name: "deep", Destination: &o.deep,
+				Usage: "read every WAL record and every database page",
+			},
+			o.etcdVersionFlag(),
 			outputFlag(),
 		}),
-		run: a.runVerify,
+		run: func(c *cli.Context) error { return a.runVerify(c, &o) },
 
 		mainFlags: []string{
 			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "data-dir", "deep", "output",
@@ -88,14 +97,14 @@ would do if its disk, or all disks, were lost.
 	}
 }
 
-func (a *app) runVerify(c *cli.Context) error {
+func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 	etcd, err := a.strictEtcdConfig(c)
 	if err != nil {
 		return err
 	}
 	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
 	if err == nil {
-		state, err = seed.Check(state, seed.CheckOptions{EtcdVersion: c.String("etcd-version"), Deep: c.Bool("deep")})
+		state, err = seed.Check(state, seed.CheckOptions{EtcdVersion: o.etcdVersion, Deep: o.deep})
 	}
 	if err != nil {
 		return err
@@ -103,7 +112,7 @@ func (a *app) runVerify(c *cli.Context) error {
 	if err = diagnosis.Sound(state); err != nil {
 		return err
 	}
-	findings, err := restartcheck.CheckEtcd(etcd, c.String("etcd-version"), state)
+	findings, err := restartcheck.CheckEtcd(etcd, o.etcdVersion, state)
 	for _, m := range append(restartcheck.Expiry(etcd), findings...) {
 		m.Warn(a.log)
 	}
@@ -113,11 +122,11 @@ func (a *app) runVerify(c *cli.Context) error {
 	var checked agent.Checked
 	switch {
 	case state.Kind != seed.Valid:
-	case c.String("discovery") == "" && etcd.DiscoverySRV == "":
-		err = diagnosis.Startable(withConfiguredSelf(c, etcd, state))
+	case !o.discovery.hasSource(etcd):
+		err = diagnosis.Startable(withConfiguredSelf(o, etcd, state))
 	default:
 		var node agent.Node
-		if node, err = a.completeNode(c, etcd); err == nil {
+		if node, err = a.completeNode(c, &o.nodeOptions, etcd); err == nil {
 			node.Commands.Rerun = nil // it is unknown here how the service is started
 			checked, err = agent.Check(c.Context, node, state)
 		}
@@ -126,7 +135,7 @@ func (a *app) runVerify(c *cli.Context) error {
 		return err
 	}
 	a.progress.Clear()
-	outlook, err := a.verifyForecast(c, etcd, withConfiguredSelf(c, etcd, state), checked.Found)
+	outlook, err := a.verifyForecast(c, o, etcd, withConfiguredSelf(o, etcd, state), checked.Found)
 	if err != nil {
 		return err
 	}
@@ -256,8 +265,8 @@ func memberWords(m seed.Member) string {
 
 // withConfiguredSelf takes the member's name and URLs from its settings if its data does not have them
 // yet, as a start without a discovery source does.
-func withConfiguredSelf(c *cli.Context, etcd *etcdconf.Config, state *seed.State) *seed.State {
-	if state.Kind != seed.Valid || state.Self != nil || !hasMembersSettings(c, etcd, state) {
+func withConfiguredSelf(o *verifyOptions, etcd *etcdconf.Config, state *seed.State) *seed.State {
+	if state.Kind != seed.Valid || state.Self != nil || !hasMembersSettings(o, etcd, state) {
 		return state
 	}
 	self := etcd.EffectiveSelf()

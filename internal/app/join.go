@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/urfave/cli/v2"
-
 	"github.com/etcdinit/etcdinit/internal/app/systemd"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -26,21 +24,21 @@ const (
 const skipVerify = "insecure-skip-tls-verify"
 
 // readJoin reads what an empty disk does if its cluster is running.
-func readJoin(c *cli.Context, cfg *agent.Config) error {
-	cfg.IfRunning = decision.IfRunning(cmp.Or(c.String("if-running"), string(decision.Refuse)))
-	cfg.ReplaceAfter = c.Duration("replace-after")
+func (o *startOptions) readJoin(cfg *agent.Config) error {
+	cfg.IfRunning = decision.IfRunning(cmp.Or(o.ifRunning, string(decision.Refuse)))
+	cfg.ReplaceAfter = o.replaceAfter
 	var errs []error
 	switch cfg.IfRunning {
 	case decision.Refuse, decision.Join, decision.Replace:
 	default:
 		errs = append(errs, fmt.Errorf("--if-running %q is not refuse, join or replace", cfg.IfRunning))
 	}
-	switch feed := c.String("feed"); feed {
+	switch o.feed {
 	case "", feedAuto:
 	case feedOff:
 		cfg.NoCopy = true
 	default:
-		errs = append(errs, fmt.Errorf("--feed %q is not auto or off", feed))
+		errs = append(errs, fmt.Errorf("--feed %q is not auto or off", o.feed))
 	}
 	if cfg.ReplaceAfter < 0 {
 		errs = append(errs, fmt.Errorf("--replace-after %s is negative", cfg.ReplaceAfter))
@@ -50,7 +48,7 @@ func readJoin(c *cli.Context, cfg *agent.Config) error {
 
 // prepareJoin sets cfg.Connect, and returns the check that must pass before that is used. The check
 // reads the password, which may be delivered after the run has started.
-func (a *app) prepareJoin(c *cli.Context, cfg *agent.Config) func(context.Context) error {
+func (a *app) prepareJoin(o *accessOptions, cfg *agent.Config) func(context.Context) error {
 	var access *etcdclient.Access
 	cfg.Connect = func(endpoints []string, dial etcdclient.DialFunc) (etcdclient.Cluster, error) {
 		return access.Connect(endpoints, dial)
@@ -62,7 +60,7 @@ func (a *app) prepareJoin(c *cli.Context, cfg *agent.Config) func(context.Contex
 				"raise --timeout or set it to 0 (no limit); otherwise no member is ever replaced")
 		}
 		if access == nil {
-			read, err := a.access(ctx, c, etcd)
+			read, err := a.access(ctx, o, etcd)
 			if err != nil {
 				return usage(err)
 			}
@@ -76,8 +74,8 @@ func (a *app) prepareJoin(c *cli.Context, cfg *agent.Config) func(context.Contex
 }
 
 // access is accessSettings with the password from its file.
-func (a *app) access(ctx context.Context, c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
-	access, err := a.accessSettings(c, etcd)
+func (a *app) access(ctx context.Context, o *accessOptions, etcd *etcdconf.Config) (etcdclient.Access, error) {
+	access, err := a.accessSettings(o, etcd)
 	if err == nil && access.PasswordFile != "" {
 		access.Password, err = readPassword(ctx, access.PasswordFile)
 	}
@@ -87,27 +85,34 @@ func (a *app) access(ctx context.Context, c *cli.Context, etcd *etcdconf.Config)
 // accessSettings returns how to reach the client ports of a running cluster: by the command's own flags,
 // if it has them, then by ETCDINIT_*, then by etcdctl's ETCDCTL_*, then by etcd's own client
 // TLS section.
-func (a *app) accessSettings(c *cli.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
-	given := func(name string) string {
-		value, _ := a.accessSetting(c, name)
+func (a *app) accessSettings(o *accessOptions, etcd *etcdconf.Config) (etcdclient.Access, error) {
+	given := func(name, flag string) string {
+		value, _ := a.flagOrVariable(name, flag)
 		return value
 	}
 	access := etcdclient.AccessOf(etcd.ClientTLS, etcd.ClientListeners())
 	access.MetricsListeners = etcd.MetricsListeners()
-	access.CAFile = cmp.Or(given("cacert"), access.CAFile)
-	if cert, key := given("cert"), given("key"); cert != "" || key != "" {
+	access.CAFile = cmp.Or(given("cacert", o.caFile), access.CAFile)
+	cert := given("cert", o.certFile)
+	key := given("key", o.keyFile)
+	if cert != "" || key != "" {
 		access.CertFile, access.KeyFile = cert, key
 	}
 	if (access.CertFile == "") != (access.KeyFile == "") {
 		return access, usageWithHints("only one of the client certificate and its key is set",
 			"set both ETCDINIT_CERT and ETCDINIT_KEY (or ETCDCTL_CERT and ETCDCTL_KEY)")
 	}
-	unchecked, err := strconv.ParseBool(cmp.Or(given(skipVerify), "false"))
+	var skipFlag string
+	if o.skipVerify != nil {
+		skipFlag = strconv.FormatBool(*o.skipVerify)
+	}
+	skip := given(skipVerify, skipFlag)
+	unchecked, err := strconv.ParseBool(cmp.Or(skip, "false"))
 	if err != nil {
-		return access, usageWithHints(fmt.Sprintf("%s is %q, but must be true or false", skipVerify, given(skipVerify)),
+		return access, usageWithHints(fmt.Sprintf("%s is %q, but must be true or false", skipVerify, skip),
 			"correct ETCDINIT_INSECURE_SKIP_TLS_VERIFY or ETCDCTL_INSECURE_SKIP_TLS_VERIFY")
 	}
 	access.Insecure = access.Insecure || unchecked
-	err = a.readLogin(c, &access)
+	err = a.readLogin(o, &access)
 	return access, err
 }

@@ -73,12 +73,13 @@ func TestAccess(t *testing.T) {
 				}
 				var got etcdclient.Access
 				var err error
-				flags := accessFlags("")
-				if command == "init" {
-					flags = nil
+				var options accessOptions
+				var flags []cli.Flag
+				if command != "init" {
+					flags = options.flags("")
 				}
 				program := &cli.App{Flags: flags, Action: func(c *cli.Context) error {
-					got, err = a.access(c.Context, c, &etcdconf.Config{})
+					got, err = a.access(c.Context, &options, &etcdconf.Config{})
 					return nil
 				}}
 				if parsed := program.Run(append([]string{"x"}, strings.Fields(tt.args)...)); parsed != nil {

@@ -3,7 +3,6 @@ package app
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 )
 
 func (a *app) membersCommand() command {
+	var o nodeOptions
 	return command{
 		name:  "members",
 		usage: "check the running cluster and print the fix for each problem; remove members",
@@ -33,8 +33,8 @@ Without a configuration or endpoints, it reads /etc/etcd/etcd.yaml and
 
 Exit statuses: 0 no problem; 20 the credentials are refused; 34 there is a problem,
 or discovery or the cluster cannot be asked; 40 the endpoints lead to a wrong cluster.`,
-		flags:       membersFlags(30 * time.Second),
-		run:         a.runMembers,
+		flags:       o.clusterFlags(30 * time.Second),
+		run:         func(c *cli.Context) error { return a.runMembers(c, &o) },
 		subcommands: []command{a.removeCommand()},
 
 		mainFlags: []string{
@@ -46,20 +46,8 @@ or discovery or the cluster cannot be asked; 40 the endpoints lead to a wrong cl
 	}
 }
 
-// membersFlags are the flags of members and of members remove, with this default for --timeout.
-func membersFlags(timeout time.Duration) []cli.Flag {
-	flags := slices.Concat(etcdFlags(), discoveryFlags(),
-		accessFlags("client `URL`s to ask instead of the discovered ones; with these, discovery is optional"), []cli.Flag{outputFlag()})
-	for _, f := range flags {
-		if limit, ok := f.(*cli.DurationFlag); ok && limit.Name == "timeout" {
-			limit.Value = timeout
-		}
-	}
-	return flags
-}
-
-func (a *app) runMembers(c *cli.Context) error {
-	cfg, err := a.membersConfig(c)
+func (a *app) runMembers(c *cli.Context, o *nodeOptions) error {
+	cfg, err := a.membersConfig(c, o)
 	if err != nil {
 		return err
 	}

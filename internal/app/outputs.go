@@ -15,11 +15,11 @@ import (
 
 // openOutputs chooses the report and the metrics file before anything can fail, so that they record
 // a refusal, too. It leaves out one that would overwrite an input.
-func (a *app) openOutputs(c *cli.Context, command []string) {
-	if path := c.String("report"); !a.isInput(path, c, command) {
+func (a *app) openOutputs(c *cli.Context, o *startOptions, command []string) {
+	if path := o.report; !a.isInput(c, o, command, path) {
 		a.report = path
 	}
-	if path := c.String("metrics-file"); !c.Bool("dry-run") && !a.isInput(path, c, command) {
+	if path := o.metricsFile; !o.dryRun && !a.isInput(c, o, command, path) {
 		a.startMetrics(path)
 		if path != "" && !strings.HasSuffix(path, ".prom") {
 			a.log.Warn("--metrics-file " + path + ": node_exporter reads only files whose names end in .prom")
@@ -29,11 +29,11 @@ func (a *app) openOutputs(c *cli.Context, command []string) {
 
 // outputsApart refuses to write two outputs to one file, or to overwrite the static
 // configuration or the snapshot.
-func outputsApart(c *cli.Context, configFile string) error {
+func (o *startOptions) outputsApart(configFile string) error {
 	type place struct{ flag, path string }
-	places := []place{{"--config-file", configFile}, {"--restore-snapshot", c.String("restore-snapshot")}}
-	for _, flag := range []string{"config-out", "env-file", "report", "metrics-file"} {
-		here := place{"--" + flag, c.String(flag)}
+	places := []place{{"--config-file", configFile}, {"--restore-snapshot", o.restore.snapshot}}
+	outputs := []place{{"--config-out", o.configOut}, {"--env-file", o.envFile}, {"--report", o.report}, {"--metrics-file", o.metricsFile}}
+	for _, here := range outputs {
 		for _, p := range places {
 			same := sameFile
 			if p.flag == "--restore-snapshot" {
@@ -51,9 +51,10 @@ func outputsApart(c *cli.Context, configFile string) error {
 
 // isInput reports whether the command line reads this file: etcd's configuration, the snapshot,
 // or a word of etcd's own command.
-func (a *app) isInput(path string, c *cli.Context, command []string) bool {
-	words := append([]string{c.String("config-file"), a.lookupEnv("ETCD_CONFIG_FILE")}, command...)
-	return isSnapshot(path, c.String("restore-snapshot")) || slices.ContainsFunc(words, func(word string) bool {
+func (a *app) isInput(c *cli.Context, o *startOptions, command []string, path string) bool {
+	configFile, _, _ := etcdSettings(c, nil)
+	words := append([]string{configFile, a.lookupEnv("ETCD_CONFIG_FILE")}, command...)
+	return isSnapshot(path, o.restore.snapshot) || slices.ContainsFunc(words, func(word string) bool {
 		if _, value, ok := strings.Cut(word, "="); ok && strings.HasPrefix(word, "-") {
 			word = value
 		}

@@ -19,19 +19,28 @@ import (
 	"github.com/etcdinit/etcdinit/plugins/plugintest"
 )
 
-func pluginDirFlag() cli.Flag {
+func pluginDirFlag(dirs *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{
-		Name:    "plugin-dir",
+		Name: "plugin-dir", Destination: dirs,
 		Usage:   "look for exec: plugins in `DIR`; may be repeated (default: " + strings.Join(execplugin.DefaultDirs(), ", ") + ")",
 		EnvVars: []string{"ETCDINIT_PLUGIN_DIR"}, Category: groupFind,
 	}
 }
 
-func pluginSizeFlag() cli.Flag {
-	return &cli.IntFlag{Name: "size", Usage: "the source has `N` members", EnvVars: []string{"ETCDINIT_SIZE"}}
+type pluginOptions struct {
+	dirs cli.StringSlice
+	size int
+}
+
+func (o *pluginOptions) sizeFlag() cli.Flag {
+	return &cli.IntFlag{
+		Name: "size", Destination: &o.size,
+		Usage: "the source has `N` members", EnvVars: []string{"ETCDINIT_SIZE"},
+	}
 }
 
 func (a *app) pluginsCommand() command {
+	var o pluginOptions
 	return command{
 		name:  "plugins",
 		usage: "list, call and test discovery plugins",
@@ -41,50 +50,57 @@ calls it. Give flags before the plugin's name.
    etcdinit plugins list
    etcdinit plugins call hosts file=/etc/hosts
    etcdinit plugins test --size 3 hosts file=/etc/hosts`,
-		flags: []cli.Flag{pluginDirFlag(), outputFlag()},
-		run:   a.runPlugins,
-		subcommands: []command{
-			{
-				name: "list", usage: "list the installed plugins",
-				flags: []cli.Flag{pluginDirFlag(), outputFlag()},
-				run:   a.runPlugins,
+		flags: []cli.Flag{pluginDirFlag(&o.dirs), outputFlag()},
+		run:   func(c *cli.Context) error { return a.runPlugins(c, &o) },
 
-				helpArgument: true,
-			},
-			{
-				name: "call", usage: "call a plugin once; print request, response and time", argsUsage: "NAME [key=value]...",
-				description: `Takes the same keys as the source exec:NAME?key=value, also env= and timeout=,
-and has the exit status that discovery would have.
-
-   etcdinit plugins call --size 3 hosts file=/etc/hosts match=etcd-*`,
-				flags: []cli.Flag{pluginDirFlag(), pluginSizeFlag(), outputFlag()},
-				run:   a.runPluginsCall,
-
-				helpArgument: true,
-			},
-			{
-				name: "test", usage: "test a plugin against the contract", argsUsage: "NAME [key=value]...",
-				description: `Give parameters that work on this machine. With --size, the plugin must find that
-many members. The exit status is 33 if a check fails.
-
-   etcdinit plugins test --size 3 hosts file=/etc/hosts match=etcd-*`,
-				flags: []cli.Flag{pluginDirFlag(), pluginSizeFlag(), outputFlag()},
-				run:   a.runPluginsTest,
-
-				helpArgument: true,
-			},
-		},
+		subcommands: []command{a.pluginsListCommand(), a.pluginsCallCommand(), a.pluginsTestCommand()},
 	}
 }
 
-// pluginDirs accepts the flag before or after the subcommand's name.
-func pluginDirs(c *cli.Context) []string {
-	for _, ctx := range c.Lineage() {
-		if dirs := ctx.StringSlice("plugin-dir"); len(dirs) > 0 {
-			return dirs
-		}
+func (a *app) pluginsListCommand() command {
+	var o pluginOptions
+	return command{
+		name:  "list",
+		usage: "list the installed plugins",
+		flags: []cli.Flag{pluginDirFlag(&o.dirs), outputFlag()},
+		run:   func(c *cli.Context) error { return a.runPlugins(c, &o) },
+
+		helpArgument: true,
 	}
-	return nil
+}
+
+func (a *app) pluginsCallCommand() command {
+	var o pluginOptions
+	return command{
+		name:      "call",
+		usage:     "call a plugin once; print request, response and time",
+		argsUsage: "NAME [key=value]...",
+		description: `Takes the same keys as the source exec:NAME?key=value, also env= and timeout=,
+and has the exit status that discovery would have.
+
+   etcdinit plugins call --size 3 hosts file=/etc/hosts match=etcd-*`,
+		flags: []cli.Flag{pluginDirFlag(&o.dirs), o.sizeFlag(), outputFlag()},
+		run:   func(c *cli.Context) error { return a.runPluginsCall(c, &o) },
+
+		helpArgument: true,
+	}
+}
+
+func (a *app) pluginsTestCommand() command {
+	var o pluginOptions
+	return command{
+		name:      "test",
+		usage:     "test a plugin against the contract",
+		argsUsage: "NAME [key=value]...",
+		description: `Give parameters that work on this machine. With --size, the plugin must find that
+many members. The exit status is 33 if a check fails.
+
+   etcdinit plugins test --size 3 hosts file=/etc/hosts match=etcd-*`,
+		flags: []cli.Flag{pluginDirFlag(&o.dirs), o.sizeFlag(), outputFlag()},
+		run:   func(c *cli.Context) error { return a.runPluginsTest(c, &o) },
+
+		helpArgument: true,
+	}
 }
 
 // listed is one line of the list.
@@ -96,8 +112,8 @@ type listed struct {
 	Problem  string        `json:"problem,omitempty"`
 }
 
-func (a *app) runPlugins(c *cli.Context) error {
-	dirs := pluginDirs(c)
+func (a *app) runPlugins(c *cli.Context, o *pluginOptions) error {
+	dirs := o.dirs.Value()
 	env := discovery.Env{PluginDirs: dirs, Log: a.log}
 	list := []listed{}
 	for _, f := range execplugin.List(dirs) {
@@ -153,9 +169,9 @@ func parameters(info plugins.Info) string {
 }
 
 // pluginArgs reads NAME key=value...
-func pluginArgs(c *cli.Context) (name string, query url.Values, err error) {
+func (a *app) pluginArgs(c *cli.Context, o *pluginOptions) (name string, query url.Values, err error) {
 	if !c.Args().Present() {
-		return "", nil, usageWithHints("the plugin's name is missing", seeHelp("plugins "+c.Command.Name))
+		return "", nil, usageWithHints("the plugin's name is missing", seeHelp(a.command.fullName))
 	}
 	query = url.Values{}
 	for _, arg := range c.Args().Tail() {
@@ -165,19 +181,19 @@ func pluginArgs(c *cli.Context) (name string, query url.Values, err error) {
 		}
 		query.Add(key, value)
 	}
-	if c.Int("size") < 0 {
-		return "", nil, usage(fmt.Errorf("--size %d: a cluster has at least one member", c.Int("size")))
+	if o.size < 0 {
+		return "", nil, usage(fmt.Errorf("--size %d: a cluster has at least one member", o.size))
 	}
 	return c.Args().First(), query, nil
 }
 
-func (a *app) runPluginsCall(c *cli.Context) error {
-	name, query, err := pluginArgs(c)
+func (a *app) runPluginsCall(c *cli.Context, o *pluginOptions) error {
+	name, query, err := a.pluginArgs(c, o)
 	if err != nil {
 		return err
 	}
 	source := &url.URL{Scheme: "exec", Opaque: name, RawQuery: query.Encode()}
-	x, callErr := execplugin.Call(c.Context, source, discovery.Env{PluginDirs: pluginDirs(c), Size: c.Int("size"), Log: a.log})
+	x, callErr := execplugin.Call(c.Context, source, discovery.Env{PluginDirs: o.dirs.Value(), Size: o.size, Log: a.log})
 	if x.Path == "" { // it was never called
 		return callErr
 	}
@@ -193,12 +209,12 @@ func (a *app) runPluginsCall(c *cli.Context) error {
 	return cmp.Or(t.print(), callErr)
 }
 
-func (a *app) runPluginsTest(c *cli.Context) error {
-	name, query, err := pluginArgs(c)
+func (a *app) runPluginsTest(c *cli.Context, o *pluginOptions) error {
+	name, query, err := a.pluginArgs(c, o)
 	if err != nil {
 		return err
 	}
-	opts := plugintest.Options{Size: c.Int("size"), Parameters: map[string]string{}}
+	opts := plugintest.Options{Size: o.size, Parameters: map[string]string{}}
 	for key, values := range query {
 		switch {
 		case key == "env":
@@ -217,7 +233,7 @@ func (a *app) runPluginsTest(c *cli.Context) error {
 			opts.Parameters[key] = values[0]
 		}
 	}
-	path, err := execplugin.Find(pluginDirs(c), name)
+	path, err := execplugin.Find(o.dirs.Value(), name)
 	if err != nil {
 		return err
 	}

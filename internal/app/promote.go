@@ -22,7 +22,18 @@ import (
 
 const detachFlag = "detach"
 
+type promoteOptions struct {
+	access   accessOptions
+	wait     bool
+	stay     bool
+	noVerify bool
+	beside   int
+	detach   bool
+	timeout  time.Duration
+}
+
 func (a *app) promoteCommand() command {
+	var o promoteOptions
 	const moreEndpoints = "more client `URL`s to ask, besides those in the data directory"
 	return command{
 		name:  "promote",
@@ -38,16 +49,34 @@ node. It accepts and ignores the discovery flags of init.
 Exit statuses: 0 the member votes; 34 not yet; 40 the endpoints belong to several
 clusters; 42 it was removed from the cluster; 45 its data differs, so it was removed
 from the cluster (its disk is unchanged).`,
-		flags: slices.Concat(etcdFlags(), ignoredDiscoveryFlags(), accessFlags(moreEndpoints), []cli.Flag{
-			&cli.BoolFlag{Name: "wait", Usage: "keep trying until the member votes", EnvVars: []string{"ETCDINIT_PROMOTE_WAIT"}},
-			&cli.BoolFlag{Name: "stay", Usage: "like --wait, then keep running until stopped (for a sidecar)"},
-			&cli.BoolFlag{Name: "no-verify", Usage: "do not compare the data with another member's"},
-			&cli.IntFlag{Name: "beside", Usage: "`PID` of the etcd that started this command: the two end together", Hidden: true},
-			&cli.BoolFlag{Name: detachFlag, Usage: "start this command again without this flag, and exit", Hidden: true},
-			&cli.DurationFlag{Name: "timeout", Usage: "with --wait: give up after `DURATION`; 0 = no limit"},
+		flags: slices.Concat(etcdFlags(), ignoredDiscoveryFlags(), o.access.flags(moreEndpoints), []cli.Flag{
+			&cli.BoolFlag{
+				Name: "wait", Destination: &o.wait,
+				Usage: "keep trying until the member votes", EnvVars: []string{"ETCDINIT_PROMOTE_WAIT"},
+			},
+			&cli.BoolFlag{
+				Name: "stay", Destination: &o.stay,
+				Usage: "like --wait, then keep running until stopped (for a sidecar)",
+			},
+			&cli.BoolFlag{
+				Name: "no-verify", Destination: &o.noVerify,
+				Usage: "do not compare the data with another member's",
+			},
+			&cli.IntFlag{
+				Name: "beside", Destination: &o.beside,
+				Usage: "`PID` of the etcd that started this command: the two end together", Hidden: true,
+			},
+			&cli.BoolFlag{
+				Name: detachFlag, Destination: &o.detach,
+				Usage: "start this command again without this flag, and exit", Hidden: true,
+			},
+			&cli.DurationFlag{
+				Name: "timeout", Destination: &o.timeout,
+				Usage: "with --wait: give up after `DURATION`; 0 = no limit",
+			},
 			outputFlag(),
 		}),
-		run: a.runPromote,
+		run: func(c *cli.Context) error { return a.runPromote(c, &o) },
 
 		mainFlags: []string{
 			"config-file", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "size", "discovery", "timeout",
@@ -61,7 +90,7 @@ from the cluster (its disk is unchanged).`,
 // --timeout is not among them, because that of promote has no default and no variable.
 func ignoredDiscoveryFlags() []cli.Flag {
 	var flags []cli.Flag
-	for _, f := range discoveryFlags() {
+	for _, f := range new(discoveryOptions).flags(0) {
 		name := f.Names()[0]
 		if name == "timeout" {
 			continue
@@ -75,29 +104,29 @@ func ignoredDiscoveryFlags() []cli.Flag {
 	return flags
 }
 
-func (a *app) runPromote(c *cli.Context) error {
-	if c.Bool(detachFlag) {
+func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
+	if o.detach {
 		_, err := a.startSelf(slices.DeleteFunc(slices.Clone(a.args[1:]), func(arg string) bool { return arg == "--"+detachFlag }))
 		return err
 	}
 	var beside *os.Process // on Linux, it cannot come to mean another process with the same ID
-	if pid := c.Int("beside"); pid > 0 {
+	if pid := o.beside; pid > 0 {
 		beside, _ = os.FindProcess(pid) // it never fails on Unix, and there is no exec elsewhere
 	}
 	etcd, err := a.etcdConfig(c)
 	if err != nil {
 		return err
 	}
-	access, err := a.access(c.Context, c, etcd)
+	access, err := a.access(c.Context, &o.access, etcd)
 	if err != nil {
 		return usage(err)
 	}
 	ctx, stop := promotion.WhileRunning(c.Context, beside)
 	cfg := promotion.Options{
-		Etcd: etcd, Endpoints: endpoints(c), NoVerify: c.Bool("no-verify"),
-		Wait: c.Bool("wait") || c.Bool("stay"), Timeout: c.Duration("timeout"),
+		Etcd: etcd, Endpoints: o.access.endpoints(), NoVerify: o.noVerify,
+		Wait: o.wait || o.stay, Timeout: o.timeout,
 		Log: a.log, OnWait: a.progress.Show,
-		Connect: locate.Target{Endpoints: endpoints(c), Node: etcd, Access: access}.ConnectToStored(ctx),
+		Connect: locate.Target{Endpoints: o.access.endpoints(), Node: etcd, Access: access}.ConnectToStored(ctx),
 		Peers: func() (promotion.Hasher, error) {
 			return etcdclient.NewPeers(etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners()))
 		},
@@ -110,7 +139,7 @@ func (a *app) runPromote(c *cli.Context) error {
 		a.log.Info("etcd has exited, so its promotion stops; the next start resumes it")
 		return nil
 	}
-	if exit.ReasonOf(err) == exit.ReasonLearnerNotOurs && c.Bool("stay") { // a sidecar must not fail
+	if exit.ReasonOf(err) == exit.ReasonLearnerNotOurs && o.stay { // a sidecar must not fail
 		exit.Describe(err).Warn(a.log)
 		<-c.Done()
 		return nil
@@ -128,36 +157,74 @@ func (a *app) runPromote(c *cli.Context) error {
 		ClusterID string `json:"clusterID"`
 		Changed   bool   `json:"changed"`
 	}{id.MemberID.String(), id.ClusterID.String(), changed}, text)
-	if err != nil || !c.Bool("stay") {
+	if err != nil || !o.stay {
 		return err
 	}
 	<-c.Done()
 	return nil
 }
 
-// endpoints are those that were given; an empty variable gives none.
-func endpoints(c *cli.Context) []string {
-	return slices.DeleteFunc(c.StringSlice("endpoints"), func(url string) bool { return url == "" })
+// accessOptions say how to reach a running cluster. A command without these flags still has their
+// variables: see accessSettings.
+type accessOptions struct {
+	urls         cli.StringSlice
+	caFile       string
+	certFile     string
+	keyFile      string
+	user         string
+	password     string
+	passwordFile string
+	skipVerify   *bool // It is nil if the command lacks the flag.
 }
 
-// accessFlags say how to reach a running cluster, with etcdctl's names.
-func accessFlags(endpoints string) []cli.Flag {
+// endpoints returns the endpoints that were given.
+func (o *accessOptions) endpoints() []string { return withoutEmpty(o.urls.Value()) }
+
+// endpoints is accessOptions.endpoints for the code that runs before any command.
+func endpoints(c *cli.Context) []string { return withoutEmpty(c.StringSlice("endpoints")) }
+
+// withoutEmpty returns the values of a list flag. An empty variable gives that flag one empty value.
+func withoutEmpty(values []string) []string {
+	return slices.DeleteFunc(slices.Clone(values), func(value string) bool { return value == "" })
+}
+
+// flags returns the flags that fill o, with etcdctl's names. endpoints is the help for --endpoints.
+func (o *accessOptions) flags(endpoints string) []cli.Flag {
+	o.skipVerify = new(bool)
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "endpoints", Usage: endpoints, EnvVars: []string{"ETCDINIT_ENDPOINTS", "ETCDCTL_ENDPOINTS"}},
-		&cli.StringFlag{Name: "cacert", Usage: "CA `FILE` for the client ports (default: etcd's own)", EnvVars: []string{"ETCDINIT_CACERT"}},
-		&cli.StringFlag{Name: "cert", Usage: "client certificate `FILE` (default: etcd's own)", EnvVars: []string{"ETCDINIT_CERT"}},
-		&cli.StringFlag{Name: "key", Usage: "key `FILE` of the client certificate (default: etcd's own)", EnvVars: []string{"ETCDINIT_KEY"}},
-		&cli.StringFlag{Name: "user", Usage: "`NAME[:PASSWORD]`, if the cluster has authentication on", EnvVars: []string{"ETCDINIT_USER"}},
+		&cli.StringSliceFlag{
+			Name: "endpoints", Destination: &o.urls,
+			Usage: endpoints, EnvVars: []string{"ETCDINIT_ENDPOINTS", "ETCDCTL_ENDPOINTS"},
+		},
+		&cli.StringFlag{
+			Name: "cacert", Destination: &o.caFile,
+			Usage: "CA `FILE` for the client ports (default: etcd's own)", EnvVars: []string{"ETCDINIT_CACERT"},
+		},
+		&cli.StringFlag{
+			Name: "cert", Destination: &o.certFile,
+			Usage: "client certificate `FILE` (default: etcd's own)", EnvVars: []string{"ETCDINIT_CERT"},
+		},
+		&cli.StringFlag{
+			Name: "key", Destination: &o.keyFile,
+			Usage: "key `FILE` of the client certificate (default: etcd's own)", EnvVars: []string{"ETCDINIT_KEY"},
+		},
+		&cli.StringFlag{
+			Name: "user", Destination: &o.user,
+			Usage: "`NAME[:PASSWORD]`, if the cluster has authentication on", EnvVars: []string{"ETCDINIT_USER"},
+		},
 		&cli.StringFlag{
 			Name: "password", Usage: "`PASSWORD` of the user; with it, --user is only the name", EnvVars: []string{"ETCDINIT_PASSWORD"},
+			Destination: &o.password,
 		},
 		&cli.StringFlag{
 			Name: "password-file", Usage: "read the password from `FILE`; the default user is then root",
-			EnvVars: []string{"ETCDINIT_PASSWORD_FILE"},
+			EnvVars:     []string{"ETCDINIT_PASSWORD_FILE"},
+			Destination: &o.passwordFile,
 		},
 		&cli.BoolFlag{
 			Name: skipVerify, Usage: "accept any certificate at the client ports (unsafe: anyone can answer)",
-			EnvVars: []string{"ETCDINIT_INSECURE_SKIP_TLS_VERIFY", "ETCDCTL_INSECURE_SKIP_TLS_VERIFY"},
+			EnvVars:     []string{"ETCDINIT_INSECURE_SKIP_TLS_VERIFY", "ETCDCTL_INSECURE_SKIP_TLS_VERIFY"},
+			Destination: o.skipVerify,
 		},
 	}
 }

@@ -24,12 +24,15 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-func (a *app) runRebirth(c *cli.Context) error {
-	node, err := a.nodeConfig(c)
+func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
+	node, err := a.nodeConfig(c, &o.nodeOptions)
 	if err != nil {
 		return err
 	}
-	r := recovery.Options{Node: node, Bump: c.Uint64("bump-revision")}
+	if err := checkSize(node); err != nil {
+		return err
+	}
+	r := recovery.Options{Node: node, Bump: o.bumpRevision, RequireMark: o.volume.mark}
 	if r.Bump > barrier.MaxBump {
 		return usage(fmt.Errorf("--bump-revision %d: etcd's revisions end at %d", r.Bump, int64(math.MaxInt64)))
 	}
@@ -37,24 +40,25 @@ func (a *app) runRebirth(c *cli.Context) error {
 		r.Bump = restore.RevisionTarget(time.Now())
 		r.AgreeOnBump = true
 	}
-	if r.Owner, r.RequireMark, err = readVolume(c); err != nil {
+	r.Owner, err = o.volume.check()
+	if err != nil {
 		return usage(err)
 	}
 	r.WithDiscovery = func(source string) string {
 		words := withSettings(a.words(), c.NArg(), []setting{{"discovery", shell.Word(source)}})
 		return strings.Join(words, " ")
 	}
-	run, ifNeeded := recovery.Run, c.Bool("if-needed")
-	if ifNeeded {
+	run := recovery.Run
+	if o.ifNeeded {
 		run = recovery.RunIfNeeded
 	}
-	etcdPath, noEtcd := findEtcd(c.String("etcd"))
-	if !c.Bool("dry-run") && (!ifNeeded || c.String("old-cluster") != "") {
-		if r.Of, err = types.IDFromString(c.String("old-cluster")); err != nil || r.Of == 0 {
+	etcdPath, noEtcd := findEtcd(o.etcd)
+	if !o.dryRun && (!o.ifNeeded || o.oldCluster != "") {
+		if r.Of, err = types.IDFromString(o.oldCluster); err != nil || r.Of == 0 {
 			return usageWithHints("rescue --rebirth needs --old-cluster ID",
 				"run it with --dry-run on all nodes first; that prints each member's data, what may be lost, and the ID")
 		}
-		if r.AtLeast, err = parseAtLeast(c.String("at-least")); err != nil {
+		if r.AtLeast, err = parseAtLeast(o.atLeast); err != nil {
 			return usage(err)
 		}
 		if noEtcd != nil {
@@ -74,7 +78,7 @@ func (a *app) runRebirth(c *cli.Context) error {
 	}
 	result, err := run(c.Context, r)
 	a.progress.Clear()
-	if ifNeeded {
+	if o.ifNeeded {
 		return a.printIfNeeded(&survey, result, err)
 	}
 	if err != nil {

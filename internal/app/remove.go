@@ -15,7 +15,15 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
+type removeOptions struct {
+	nodeOptions
+	downTo   int
+	ifExists string
+	dryRun   bool
+}
+
 func (a *app) removeCommand() command {
+	var o removeOptions
 	return command{
 		name:      "remove",
 		usage:     "remove members from the running cluster without losing its quorum",
@@ -36,14 +44,20 @@ remove, it needs no quorum, only one member that answers.
 
 Exit statuses: 0 the members are gone; 20 wrong name, last voter or refused
 credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused.`,
-		flags: append(membersFlags(time.Minute),
-			&cli.IntFlag{Name: "down-to", Usage: "remove all but the first `N` members, instead of named ones"},
+		flags: append(o.clusterFlags(time.Minute),
+			&cli.IntFlag{
+				Name: "down-to", Destination: &o.downTo,
+				Usage: "remove all but the first `N` members, instead of named ones",
+			},
 			&cli.StringFlag{
-				Name:  "if-exists",
+				Name: "if-exists", Destination: &o.ifExists,
 				Usage: "with --down-to: succeed at once if DNS has neither `NAME`, such as that of a Service, nor any host of --endpoints",
 			},
-			&cli.BoolFlag{Name: "dry-run", Usage: "run the checks and print what would be removed, but change nothing"}),
-		run: a.runRemove,
+			&cli.BoolFlag{
+				Name: "dry-run", Destination: &o.dryRun,
+				Usage: "run the checks and print what would be removed, but change nothing",
+			}),
+		run: func(c *cli.Context) error { return a.runRemove(c, &o) },
 
 		mainFlags: []string{
 			"config-file", "down-to", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "dry-run",
@@ -54,17 +68,18 @@ credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused
 }
 
 // checkRemoveArgs checks that either members or --down-to are given.
-func checkRemoveArgs(c *cli.Context) error {
+func checkRemoveArgs(c *cli.Context, o *removeOptions) error {
 	const form = "etcdinit members remove [flags] NAME|ID..."
 	names := c.Args().Slice()
+	hasDownTo := c.IsSet("down-to")
 	switch {
-	case c.IsSet("down-to") && len(names) > 0:
+	case hasDownTo && len(names) > 0:
 		return usageWithHints("--down-to cannot be combined with member names", "remove one of the two")
-	case c.IsSet("down-to") && c.Int("down-to") < 1:
-		return usage(fmt.Errorf("--down-to %d: a cluster has at least one member", c.Int("down-to")))
-	case c.IsSet("if-exists") && (!c.IsSet("down-to") || c.String("if-exists") == "" || len(endpoints(c)) == 0):
+	case hasDownTo && o.downTo < 1:
+		return usage(fmt.Errorf("--down-to %d: a cluster has at least one member", o.downTo))
+	case c.IsSet("if-exists") && (!hasDownTo || o.ifExists == "" || len(o.access.endpoints()) == 0):
 		return usageWithHints("--if-exists needs a name, --down-to and --endpoints", seeHelp("members remove"))
-	case c.IsSet("down-to"):
+	case hasDownTo:
 		return nil
 	case len(names) == 0 || slices.Contains(names, ""):
 		return usageWithHints("the name or ID of a member is missing", "usage: "+form)
@@ -72,28 +87,28 @@ func checkRemoveArgs(c *cli.Context) error {
 	return nil
 }
 
-func (a *app) runRemove(c *cli.Context) error {
-	if err := checkRemoveArgs(c); err != nil {
+func (a *app) runRemove(c *cli.Context, o *removeOptions) error {
+	if err := checkRemoveArgs(c, o); err != nil {
 		return err
 	}
 	// This comes first, because the certificates and the password may not exist yet either.
-	if name := c.String("if-exists"); name != "" && removal.NoCluster(c.Context, net.DefaultResolver, name, endpoints(c)) {
-		return a.print(removal.Result{DryRun: c.Bool("dry-run"), Members: []removal.Target{}, Unconfirmed: true},
+	if name := o.ifExists; name != "" && removal.NoCluster(c.Context, net.DefaultResolver, name, o.access.endpoints()) {
+		return a.print(removal.Result{DryRun: o.dryRun, Members: []removal.Target{}, Unconfirmed: true},
 			"there is no cluster yet: neither "+name+" nor a member is in DNS")
 	}
-	cfg, err := a.membersConfig(c)
+	cfg, err := a.membersConfig(c, &o.nodeOptions)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at, err := a.findCluster(ctx, cfg, c.Bool("dry-run"), exit.ReasonRemovalDelayed)
+	at, err := a.findCluster(ctx, cfg, o.dryRun, exit.ReasonRemovalDelayed)
 	if err != nil {
 		return err
 	}
 	result, err := removal.Remove(ctx, removal.Options{
-		Members: c.Args().Slice(), Endpoints: at.Endpoints, Peers: at.Peers, DryRun: c.Bool("dry-run"), Log: a.log, OnWait: a.progress.Show,
-		DownTo: c.Int("down-to"), LocalMembers: at.Access.LocalMembers,
+		Members: c.Args().Slice(), Endpoints: at.Endpoints, Peers: at.Peers, DryRun: o.dryRun, Log: a.log, OnWait: a.progress.Show,
+		DownTo: o.downTo, LocalMembers: at.Access.LocalMembers,
 		Connect: func(endpoints []string) (removal.Cluster, error) { return at.Open(ctx, endpoints) },
 	})
 	if result == nil {

@@ -24,19 +24,35 @@ import (
 // decided that the data is lost.
 const quickReplace = 10 * time.Second
 
+// launch says how etcd is started after this run. It is zero for a command that starts no member.
+type launch struct {
+	command   []string // This is etcd's command line for exec.
+	configOut string
+	envFile   string
+}
+
+// launch returns how etcd is started. command is etcd's command line, or nil for init.
+func (o *startOptions) launch(command []string) launch {
+	return launch{command: command, configOut: o.configOut, envFile: o.envFile}
+}
+
 // repairCommands has what the messages of this run need to print commands.
-func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, command []string) fixcmd.Commands {
-	commands := fixcmd.Commands{Etcd: etcd, Rerun: a.rerun(c, etcd, command), Flags: givenFlags(c, etcd), Pod: a.pod()}
-	if len(commands.Rerun) == 0 || !a.command.startsMember || c.Bool("dry-run") {
-		return commands
+func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, how launch) fixcmd.Commands {
+	return fixcmd.Commands{Etcd: etcd, Rerun: a.rerun(c, etcd, how), Flags: givenFlags(c, etcd), Pod: a.pod()}
+}
+
+// addJoinCommands adds the commands that repeat a start so that it joins a running cluster.
+func (a *app) addJoinCommands(c *cli.Context, o *startOptions, how launch, commands *fixcmd.Commands) {
+	if len(commands.Rerun) == 0 || o.dryRun {
+		return
 	}
-	commands.Join = a.startWith(c, etcd, command, setting{"if-running", string(decision.Join)})
+	commands.Join = a.startWith(c, commands.Etcd, how, setting{"if-running", string(decision.Join)})
 	replace := []setting{{"if-running", string(decision.Replace)}, {"replace-after", quickReplace.String()}}
-	if limit := c.Duration("timeout"); limit > 0 && limit <= quickReplace {
+	if limit := o.discovery.timeout; limit > 0 && limit <= quickReplace {
 		replace = append(replace, setting{"timeout", "1m"})
 	}
-	commands.Replace = a.startWith(c, etcd, command, replace...)
-	switch decision.IfRunning(c.String("if-running")) {
+	commands.Replace = a.startWith(c, commands.Etcd, how, replace...)
+	switch decision.IfRunning(o.ifRunning) {
 	case decision.Replace:
 		commands.Replace.Run, commands.Replace.Undo = commands.Rerun, nil
 		commands.Join = commands.Replace
@@ -44,7 +60,6 @@ func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, command []st
 		commands.Join = fixcmd.Start{Run: commands.Rerun}
 	case decision.Refuse:
 	}
-	return commands
 }
 
 // setting is a flag of etcdinit with its value.
@@ -52,10 +67,10 @@ type setting struct{ name, value string }
 
 // startWith is the rerun with other settings. A systemd unit gets them through the environment of
 // the service manager, unless the unit has a value of its own, which would win.
-func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, command []string, settings ...setting) fixcmd.Start {
+func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, how launch, settings ...setting) fixcmd.Start {
 	unit := a.unit()
 	if unit == "" {
-		return fixcmd.Start{Run: a.rerun(c, etcd, command, settings...)}
+		return fixcmd.Start{Run: a.rerun(c, etcd, how, settings...)}
 	}
 	if c.IsSet("if-running") {
 		return fixcmd.Start{}
@@ -66,7 +81,7 @@ func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, command []string,
 // rerun lists the commands that start this run and its etcd again: the systemd service, if there is
 // one; nothing, if a container restarts automatically; otherwise this command line with the settings,
 // and etcd with its handoff.
-func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, command []string, settings ...setting) []string {
+func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, how launch, settings ...setting) []string {
 	if a.pod() || os.Getpid() == 1 {
 		return nil
 	}
@@ -77,12 +92,13 @@ func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, command []string, set
 		return nil
 	}
 	again := strings.Join(append(a.variables(), withSettings(a.words(), c.NArg(), settings)...), " ")
-	switch out, env := c.String("config-out"), c.String("env-file"); {
-	case len(command) > 0:
+	switch {
+	case len(how.command) > 0:
 		return []string{again + " &"}
-	case out != "":
-		return []string{again, "etcd --config-file " + shell.Word(out) + " &"}
-	case env != "":
+	case how.configOut != "":
+		return []string{again, "etcd --config-file " + shell.Word(how.configOut) + " &"}
+	case how.envFile != "":
+		env := how.envFile
 		if !strings.Contains(env, "/") {
 			env = "./" + env // otherwise the shell searches PATH for it
 		}
@@ -174,7 +190,7 @@ func givenFlags(c *cli.Context, etcd *etcdconf.Config) string {
 		flags.WriteString(" --" + f.Name + "=" + shell.Word(f.Value))
 	}
 	given := c.LocalFlagNames()
-	for _, f := range discoveryFlags() {
+	for _, f := range new(discoveryOptions).flags(0) {
 		name := f.Names()[0]
 		if !slices.Contains(given, name) || name == "timeout" {
 			continue

@@ -19,7 +19,21 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
+type rescueOptions struct {
+	nodeOptions
+	volume       volumeOptions
+	asMember     string
+	rebirth      bool
+	ifNeeded     bool
+	oldCluster   string
+	atLeast      string
+	etcd         string
+	bumpRevision uint64
+	dryRun       bool
+}
+
 func (a *app) rescueCommand() command {
+	var o rescueOptions
 	const survivors = "client `URL`s of the members that still run (default: those of the discovered peers)"
 	return command{
 		name:  "rescue",
@@ -51,37 +65,50 @@ Old data is moved aside only after all nodes have committed to the new cluster.
 
 Exit statuses: 0 done; 34 a member does not answer; 42 a condition does not hold, or
 an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
-		flags: slices.Concat(etcdFlags(), discoveryFlags(), accessFlags(survivors), []cli.Flag{
-			&cli.StringFlag{Name: "as-member", Usage: "take the place of the member with this `ID`"},
-			&cli.BoolFlag{Name: "rebirth", Usage: "make a new cluster from the newest data that are left; run it on all nodes"},
+		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), o.access.flags(survivors), []cli.Flag{
+			&cli.StringFlag{
+				Name: "as-member", Destination: &o.asMember,
+				Usage: "take the place of the member with this `ID`",
+			},
 			&cli.BoolFlag{
-				Name: "if-needed",
+				Name: "rebirth", Destination: &o.rebirth,
+				Usage: "make a new cluster from the newest data that are left; run it on all nodes",
+			},
+			&cli.BoolFlag{
+				Name: "if-needed", Destination: &o.ifNeeded,
 				Usage: "with --rebirth, before every start of a member: do nothing unless the quorum is lost and all members take part " +
 					"within --timeout; without --old-cluster, a dry run",
 			},
 			&cli.StringFlag{
-				Name: "old-cluster", EnvVars: []string{"ETCDINIT_OLD_CLUSTER"},
+				Name: "old-cluster", EnvVars: []string{"ETCDINIT_OLD_CLUSTER"}, Destination: &o.oldCluster,
 				Usage: "with --rebirth: the `ID` of the lost cluster, as printed by --dry-run",
 			},
 			&cli.StringFlag{
-				Name: "at-least", EnvVars: []string{"ETCDINIT_AT_LEAST"},
+				Name: "at-least", EnvVars: []string{"ETCDINIT_AT_LEAST"}, Destination: &o.atLeast,
 				Usage: "with --rebirth: refuse data that end before `TERM/ENTRY` (--dry-run prints it), because a newer disk is missing now",
 			},
-			&cli.StringFlag{Name: "etcd", Value: "etcd", Usage: "with --rebirth: `PATH` of the etcd that opens a copy of the newest data"},
+			&cli.StringFlag{
+				Name: "etcd", Value: "etcd", Destination: &o.etcd,
+				Usage: "with --rebirth: `PATH` of the etcd that opens a copy of the newest data",
+			},
 			&cli.Uint64Flag{
 				Name: "bump-revision", Value: restore.MinBump, DefaultText: "up to a revision that grows with time",
-				Usage: "with --rebirth: add `N` to the revision and mark everything before it as compacted, so that clients notice; 0 = off",
+				Usage:       "with --rebirth: add `N` to the revision and mark everything before it as compacted, so that clients notice; 0 = off",
+				Destination: &o.bumpRevision,
 			},
 			&cli.StringFlag{
-				Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"},
+				Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Destination: &o.volume.mark,
 				Usage: "with --rebirth: refuse unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the " +
 					"directory or above it, so that an unmounted volume is not taken for a lost disk",
 			},
-			ownerFlag(),
-			&cli.BoolFlag{Name: "dry-run", Usage: "only check and print the conditions"},
+			o.volume.ownerFlag(),
+			&cli.BoolFlag{
+				Name: "dry-run", Destination: &o.dryRun,
+				Usage: "only check and print the conditions",
+			},
 			outputFlag(),
 		}),
-		run: a.runRescue,
+		run: func(c *cli.Context) error { return a.runRescue(c, &o) },
 
 		mainFlags: []string{
 			"config-file", "endpoints", "password-file", "user", "size", "discovery", "as-member", "rebirth", "timeout", "self-ip",
@@ -94,28 +121,28 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 	}
 }
 
-func (a *app) runRescue(c *cli.Context) error {
-	if c.Bool("rebirth") && c.String("as-member") != "" {
+func (a *app) runRescue(c *cli.Context, o *rescueOptions) error {
+	if o.rebirth && o.asMember != "" {
 		return usageWithHints("--rebirth and --as-member cannot be combined",
 			"--rebirth makes a new cluster from the newest disk", "--as-member takes the place of a member that never started")
 	}
-	if c.Bool("rebirth") {
-		return a.runRebirth(c)
+	if o.rebirth {
+		return a.runRebirth(c, o)
 	}
-	id, err := types.IDFromString(c.String("as-member"))
+	id, err := types.IDFromString(o.asMember)
 	if err != nil || id == 0 {
 		return usageWithHints("rescue needs --rebirth, or --as-member with a member ID", "etcdctl member list shows the IDs")
 	}
 	etcd, err := a.etcdConfig(c)
 	node := agent.Node{Etcd: etcd}
-	if err == nil && (c.String("discovery") != "" || etcd.DiscoverySRV != "" || etcd.InitialCluster != "" && len(endpoints(c)) == 0) {
-		node, err = a.nodeConfig(c)
+	if err == nil && (o.discovery.hasSource(etcd) || etcd.InitialCluster != "" && len(o.access.endpoints()) == 0) {
+		node, err = a.nodeConfig(c, &o.nodeOptions)
 	}
 	if err != nil {
 		return err
 	}
-	access, err := a.access(c.Context, c, etcd)
-	owner, _, volumeErr := readVolume(c)
+	access, err := a.access(c.Context, &o.access, etcd)
+	owner, volumeErr := o.volume.check()
 	if err = errors.Join(err, volumeErr); err != nil {
 		return usage(err)
 	}
@@ -131,7 +158,7 @@ func (a *app) runRescue(c *cli.Context) error {
 	}
 	r := takeover.Options{
 		Spec: seed.Spec{DataDir: etcd.DataDir, WALDir: etcd.WALDir, Token: etcd.Token(), Owner: owner},
-		As:   id, Endpoints: endpoints(c), Connect: access.Connect, Log: a.log, OnWait: a.progress.Show,
+		As:   id, Endpoints: o.access.endpoints(), Connect: access.Connect, Log: a.log, OnWait: a.progress.Show,
 	}
 	var checked []takeover.Condition
 	r.OnCondition = func(cond takeover.Condition) {
@@ -147,7 +174,7 @@ func (a *app) runRescue(c *cli.Context) error {
 	err = identifyNode(c.Context, node, access, &r)
 	var plan *seed.Plan
 	if err == nil {
-		plan, err = takeover.Run(c.Context, r, c.Bool("dry-run"))
+		plan, err = takeover.Run(c.Context, r, o.dryRun)
 	}
 	a.progress.Clear()
 	if c.Err() != nil && err != nil { // a signal
@@ -165,17 +192,17 @@ func (a *app) runRescue(c *cli.Context) error {
 			DataDir    string               `json:"dataDir"`
 			Conditions []takeover.Condition `json:"conditions"`
 			Commands   []string             `json:"commands"`
-		}{c.Bool("dry-run"), plan.MemberID.String(), plan.ClusterID.String(), plan.DataDir, checked, next})
+		}{o.dryRun, plan.MemberID.String(), plan.ClusterID.String(), plan.DataDir, checked, next})
 	}
 	what := "seeded"
-	if c.Bool("dry-run") {
+	if o.dryRun {
 		what = "would seed"
 	}
 	_, err = fmt.Fprintf(a.Out, "%s %s as member %s of cluster %s, at %v\n", what, plan.DataDir, plan.MemberID, plan.ClusterID, r.PeerURLs)
 	if err != nil {
 		return unprinted(err)
 	}
-	if !c.Bool("dry-run") {
+	if !o.dryRun {
 		fmt.Fprintln(a.Out, "now start etcd here, with the same service as before; then correct this member's URL in the cluster:")
 	}
 	numbered(a.Out, next)

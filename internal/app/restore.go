@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"encoding/hex"
 	"fmt"
 	"math"
@@ -22,9 +23,19 @@ import (
 // s3Attempts is low, because a restore repeats failed requests itself and reports each failure.
 const s3Attempts = 2
 
+// restoreOptions are the --restore-* flags.
+type restoreOptions struct {
+	snapshot      string
+	allowEmpty    bool
+	bumpRevision  uint64
+	sha256        string
+	skipHashCheck bool
+	location      locationOptions
+}
+
 // restoreConfig reads the settings of a restore.
-func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
-	place := c.String("restore-snapshot")
+func (a *app) restoreConfig(c *cli.Context, o *startOptions, cfg *agent.Config) error {
+	place := o.restore.snapshot
 	if place == "" {
 		for _, name := range []string{"restore-sha256", "restore-skip-hash-check", "restore-bump-revision", "restore-allow-empty"} {
 			if a.onCommandLine(name) {
@@ -38,35 +49,35 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 		return usage(err)
 	}
 	a.snapshot = source.Name
-	sum := strings.ToLower(c.String("restore-sha256"))
+	sum := strings.ToLower(o.restore.sha256)
 	if raw, err := hex.DecodeString(sum); sum != "" && (err != nil || len(raw) != 32) {
 		return usageWithHints("--restore-sha256 is not a SHA-256 sum", "give the 64 hexadecimal digits that sha256sum prints for the snapshot")
 	}
-	if bump := c.Uint64("restore-bump-revision"); bump > barrier.MaxBump {
+	if bump := o.restore.bumpRevision; bump > barrier.MaxBump {
 		return usage(fmt.Errorf("--restore-bump-revision %d: etcd's revisions end at %d", bump, int64(math.MaxInt64)))
 	}
 	if cfg.Quorum == agent.QuorumNone {
 		return usageWithHints("--restore-snapshot is unsafe with --bootstrap-quorum=none",
 			"remove --bootstrap-quorum: with none, old members could get the same cluster ID and join the new cluster")
 	}
-	if source.IsWeb() && c.Bool("restore-allow-empty") {
+	if source.IsWeb() && o.restore.allowEmpty {
 		return usageWithHints("--restore-allow-empty needs a directory or an s3:// location, because a web server cannot be listed",
 			"remove --restore-allow-empty")
 	}
-	a.connectSource(c, source)
-	source.S3.Attempts, source.S3.Timeout = s3Attempts, 0 // the agent applies --timeout
+	a.connectSource(source, o.restore.location, 0) // The agent applies --timeout.
+	source.S3.Attempts = s3Attempts
 	cfg.Restore = &restore.Config{
 		Source: restore.FromSnapshot(seed.Snapshot{
-			Name: source.Name, Open: source.Open, SHA256: sum, Unchecked: c.Bool("restore-skip-hash-check"),
+			Name: source.Name, Open: source.Open, SHA256: sum, Unchecked: o.restore.skipHashCheck,
 		}),
-		Bump: c.Uint64("restore-bump-revision"),
+		Bump: o.restore.bumpRevision,
 	}
 	if !source.IsWeb() {
-		cfg.Restore.Location = &restore.Location{Source: source, AllowEmpty: c.Bool("restore-allow-empty")}
+		cfg.Restore.Location = &restore.Location{Source: source, AllowEmpty: o.restore.allowEmpty}
 	}
 	if len(cfg.Commands.Rerun) > 0 && a.unit() == "" { // the settings of a unit or a container cannot be changed by a command
 		source.Command = func(place string) string {
-			return a.rerun(c, cfg.Etcd, c.Args().Slice(), setting{"restore-snapshot", shell.Word(place)})[0]
+			return a.rerun(c, cfg.Etcd, o.launch(c.Args().Slice()), setting{"restore-snapshot", shell.Word(place)})[0]
 		}
 	}
 	if !c.IsSet("restore-bump-revision") {
@@ -76,8 +87,9 @@ func (a *app) restoreConfig(c *cli.Context, cfg *agent.Config) error {
 }
 
 // connectSource gives a source what it needs to download a snapshot.
-func (a *app) connectSource(c *cli.Context, source *snapshot.Source) {
-	source.S3, source.Identity = a.s3Options(c), identity(c)
+func (a *app) connectSource(source *snapshot.Source, o locationOptions, timeout time.Duration) {
+	source.S3 = a.s3Options(o, timeout)
+	source.Identity = o.identity()
 	source.OnRetry = func(err error) error {
 		a.log.Warn("asking for the snapshot again", zap.Error(err))
 		return nil
@@ -85,15 +97,15 @@ func (a *app) connectSource(c *cli.Context, source *snapshot.Source) {
 }
 
 // readSnapshot checks the snapshot that a restore from place would use.
-func (a *app) readSnapshot(c *cli.Context, place string, onRead func(read, size int64)) (*seed.Content, error) {
+func (a *app) readSnapshot(ctx context.Context, o *statusOptions, place string, onRead func(read, size int64)) (*seed.Content, error) {
 	source, err := snapshot.Parse(place)
 	if err != nil {
 		return nil, usage(err)
 	}
-	a.connectSource(c, source)
+	a.connectSource(source, o.location, o.timeout)
 	return inTempDir(a.tempDirs(), func(dir string) (*seed.Content, error) {
-		return source.Check(c.Context, snapshot.CheckOptions{
-			Unchecked: c.Bool("skip-hash-check"), TempDir: dir, OnRead: onRead, Warn: func(m exit.Message) { m.Warn(a.log) },
+		return source.Check(ctx, snapshot.CheckOptions{
+			Unchecked: o.skipHashCheck, TempDir: dir, OnRead: onRead, Warn: func(m exit.Message) { m.Warn(a.log) },
 		})
 	})
 }

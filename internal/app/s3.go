@@ -8,21 +8,28 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
-// s3InstanceRoleFlag is the only flag about S3. The other settings are AWS's variables and files.
-func s3InstanceRoleFlag(category string) cli.Flag {
+// locationOptions are the flags that give access to the snapshots in a location.
+type locationOptions struct {
+	instanceRole bool
+	identityFile string
+}
+
+// instanceRoleFlag is the only flag about S3. The other settings are AWS's variables and files.
+func (o *locationOptions) instanceRoleFlag(category string) cli.Flag {
 	return &cli.BoolFlag{
 		Name: "s3-instance-role", EnvVars: []string{"ETCDINIT_S3_INSTANCE_ROLE"}, Category: category,
-		Usage: "if there are no other credentials for s3://, get those of the EC2 instance's role from the metadata service",
+		Usage:       "if there are no other credentials for s3://, get those of the EC2 instance's role from the metadata service",
+		Destination: &o.instanceRole,
 	}
 }
 
 // s3Options are the settings for a location.
-func (a *app) s3Options(c *cli.Context) snapstore.S3Options {
-	return snapstore.S3Options{Getenv: a.lookupEnv, InstanceRole: c.Bool("s3-instance-role"), Timeout: c.Duration("timeout"), Log: a.log}
+func (a *app) s3Options(o locationOptions, timeout time.Duration) snapstore.S3Options {
+	return snapstore.S3Options{Getenv: a.lookupEnv, InstanceRole: o.instanceRole, Timeout: timeout, Log: a.log}
 }
 
 // locationTimeoutFlag is the --timeout of the commands that only read a location.
-func locationTimeoutFlag(usage string) cli.Flag {
+func locationTimeoutFlag(timeout *time.Duration, usage string) cli.Flag {
 	return &cli.DurationFlag{
 		Name: "timeout", Value: time.Minute, EnvVars: []string{"ETCDINIT_TIMEOUT"}, Usage: usage + "; 0 means no limit",
 		Action: func(_ *cli.Context, limit time.Duration) error {
@@ -31,5 +38,6 @@ func locationTimeoutFlag(usage string) cli.Flag {
 			}
 			return nil
 		},
+		Destination: timeout,
 	}
 }

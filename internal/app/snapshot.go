@@ -19,14 +19,26 @@ import (
 
 func (a *app) snapshotCommand() command {
 	return command{
-		name:    "snapshot",
-		usage:   "save, list and check snapshots",
-		heading: headingDaily,
-		subcommands: []command{a.snapshotSaveCommand(), a.snapshotListCommand(), a.snapshotInitCommand(), {
-			name:      "status",
-			usage:     "check a snapshot and print a summary",
-			argsUsage: "FILE",
-			description: `Reads the whole file and verifies the checksum at its end. Prints the revision,
+		name:        "snapshot",
+		usage:       "save, list and check snapshots",
+		heading:     headingDaily,
+		subcommands: []command{a.snapshotSaveCommand(), a.snapshotListCommand(), a.snapshotInitCommand(), a.snapshotStatusCommand()},
+	}
+}
+
+type statusOptions struct {
+	location      locationOptions
+	skipHashCheck bool
+	timeout       time.Duration
+}
+
+func (a *app) snapshotStatusCommand() command {
+	var o statusOptions
+	return command{
+		name:      "status",
+		usage:     "check a snapshot and print a summary",
+		argsUsage: "FILE",
+		description: `Reads the whole file and verifies the checksum at its end. Prints the revision,
 size, etcd version, alarms and members. If the file is truncated, damaged or not a
 snapshot, the exit status is 40.
 
@@ -38,33 +50,32 @@ age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR, by default
    etcdctl snapshot save backup.db
    etcdinit snapshot status backup.db
    etcdinit snapshot status -o json backup.db`,
-			flags: []cli.Flag{
-				&cli.BoolFlag{
-					Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"},
-					Usage: "accept a copy of a database file, which has no checksum at its end",
-				},
-				identityFlag(""),
-				s3InstanceRoleFlag(""),
-				locationTimeoutFlag("give up after `DURATION` without progress"),
-				outputFlag(),
+		flags: []cli.Flag{
+			&cli.BoolFlag{
+				Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"}, Destination: &o.skipHashCheck,
+				Usage: "accept a copy of a database file, which has no checksum at its end",
 			},
-			run: a.runSnapshotStatus,
+			o.location.identityFlag(""),
+			o.location.instanceRoleFlag(""),
+			locationTimeoutFlag(&o.timeout, "give up after `DURATION` without progress"),
+			outputFlag(),
+		},
+		run: func(c *cli.Context) error { return a.runSnapshotStatus(c, &o) },
 
-			helpArgument:         true,
-			hostFiles:            hostFilesUnlessArgument,
-			hostSnapshotSettings: true,
-			inherits:             []string{"s3-instance-role", "age-identity-file"},
-		}},
+		helpArgument:         true,
+		hostFiles:            hostFilesUnlessArgument,
+		hostSnapshotSettings: true,
+		inherits:             []string{"s3-instance-role", "age-identity-file"},
 	}
 }
 
-func (a *app) runSnapshotStatus(c *cli.Context) error {
+func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
 	path := a.locationArgument(c)
 	if path == "" && c.NArg() != 1 {
 		return usageWithHints("snapshot status needs exactly one file", "usage: etcdinit snapshot status [flags] FILE")
 	}
 	pace := progress.NewPace()
-	content, err := a.readSnapshot(c, path, func(read, size int64) {
+	content, err := a.readSnapshot(c.Context, o, path, func(read, size int64) {
 		if text, due := pace.Text(read, size); due {
 			a.progress.Show(progress.Wait{For: "the snapshot", Cause: text, Next: time.Second})
 		}

@@ -6,7 +6,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
+type snapshotInitOptions struct {
+	noWriteTest bool
+}
+
 func (a *app) snapshotInitCommand() command {
+	var o snapshotInitOptions
 	return command{
 		name:      "init",
 		usage:     "create the directory for snapshots, and test a write",
@@ -20,17 +25,20 @@ command creates the directory, because a missing one means a wrong volume.
 Exit statuses: 0 the directory is ready; 20 this user may not write there; 31 the
 write failed.`,
 		flags: []cli.Flag{
-			&cli.BoolFlag{Name: "no-write-test", Usage: "accept an existing directory without a write, if it is only for restores"},
+			&cli.BoolFlag{
+				Name: "no-write-test", Destination: &o.noWriteTest,
+				Usage: "accept an existing directory without a write, if it is only for restores",
+			},
 			outputFlag(),
 		},
-		run: a.runSnapshotInit,
+		run: func(c *cli.Context) error { return a.runSnapshotInit(c, &o) },
 
 		hostSnapshotSettings: true,
 	}
 }
 
-func (a *app) runSnapshotInit(c *cli.Context) error {
-	store, err := a.storeArgument(c)
+func (a *app) runSnapshotInit(c *cli.Context, o *snapshotInitOptions) error {
+	store, err := a.storeArgument(c, a.s3Options(locationOptions{}, 0))
 	if err != nil {
 		return err
 	}
@@ -38,7 +46,7 @@ func (a *app) runSnapshotInit(c *cli.Context) error {
 	if at.Dir == "" {
 		return usageWithHints("snapshot init is only for a directory", "a prefix in a bucket needs no preparation")
 	}
-	if err := snapstore.MakeDirectory(at, !c.Bool("no-write-test")); err != nil {
+	if err := snapstore.MakeDirectory(at, !o.noWriteTest); err != nil {
 		return err
 	}
 	return a.print(struct {

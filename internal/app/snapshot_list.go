@@ -14,7 +14,13 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
+type listOptions struct {
+	location locationOptions
+	timeout  time.Duration
+}
+
 func (a *app) snapshotListCommand() command {
+	var o listOptions
 	return command{
 		name:      "list",
 		usage:     "list the snapshots in a directory or in S3",
@@ -28,11 +34,11 @@ first, with their modification time. It reads no file and changes nothing.
 Exit statuses: 0 listed, even if there is no snapshot; 20 wrong location or refused
 credentials; 31 the location cannot be listed now.`,
 		flags: []cli.Flag{
-			s3InstanceRoleFlag(""),
-			locationTimeoutFlag("give up after `DURATION`"),
+			o.location.instanceRoleFlag(""),
+			locationTimeoutFlag(&o.timeout, "give up after `DURATION`"),
 			outputFlag(),
 		},
-		run: a.runSnapshotList,
+		run: func(c *cli.Context) error { return a.runSnapshotList(c, &o) },
 
 		hostFiles:            hostFilesUnlessArgument,
 		hostSnapshotSettings: true,
@@ -41,7 +47,7 @@ credentials; 31 the location cannot be listed now.`,
 }
 
 // storeArgument returns the store that the command's only argument names.
-func (a *app) storeArgument(c *cli.Context) (snapstore.Store, error) {
+func (a *app) storeArgument(c *cli.Context, s3 snapstore.S3Options) (snapstore.Store, error) {
 	given := a.locationArgument(c)
 	if given == "" && c.NArg() != 1 {
 		return nil, usageWithHints(a.command.fullName+" needs exactly one location, a directory or s3://bucket/prefix",
@@ -52,7 +58,7 @@ func (a *app) storeArgument(c *cli.Context) (snapstore.Store, error) {
 	if err != nil {
 		return nil, usage(err)
 	}
-	return snapstore.NewStore(at, a.s3Options(c)), nil
+	return snapstore.NewStore(at, s3), nil
 }
 
 // fileJSON is any file in a location.
@@ -85,12 +91,12 @@ func describeSnapshot(at snapstore.Location, s snapstore.Snapshot) snapshotJSON 
 	}
 }
 
-func (a *app) runSnapshotList(c *cli.Context) error {
-	store, err := a.storeArgument(c)
+func (a *app) runSnapshotList(c *cli.Context, o *listOptions) error {
+	store, err := a.storeArgument(c, a.s3Options(o.location, o.timeout))
 	if err != nil {
 		return err
 	}
-	ctx, cancel := sleep.WithTimeout(c.Context, c.Duration("timeout"))
+	ctx, cancel := sleep.WithTimeout(c.Context, o.timeout)
 	defer cancel()
 	at := store.Location()
 	endWait := a.showIfSlow(ctx, "the listing of "+at.String())

@@ -25,7 +25,21 @@ const (
 	saveMemory = 64 << 20
 )
 
+type saveOptions struct {
+	nodeOptions
+	location          locationOptions
+	keep              int
+	keepFor           string
+	minAge            string
+	compress          string
+	requireRestorable bool
+	metricsFile       string
+	recipients        cli.StringSlice
+	recipientsFile    string
+}
+
 func (a *app) snapshotSaveCommand() command {
+	var o saveOptions
 	return command{
 		name:      "save",
 		usage:     "save a snapshot of the running cluster to a directory or to S3",
@@ -46,8 +60,8 @@ that is making progress.
 Exit statuses: 0 saved or skipped; 20 wrong location, key or credentials;
 31 the location cannot be written now; 34 no healthy member; 40 a wrong cluster, a
 damaged database on every member, or a restore would not work (--require-restorable).`,
-		flags: slices.Concat(membersFlags(time.Minute), saveFlags(), recipientFlags(), []cli.Flag{identityFlag(groupSave)}),
-		run:   a.runSnapshotSave,
+		flags: slices.Concat(o.clusterFlags(time.Minute), o.saveFlags(), o.recipientFlags(), []cli.Flag{o.location.identityFlag(groupSave)}),
+		run:   func(c *cli.Context) error { return a.runSnapshotSave(c, &o) },
 
 		mainFlags: []string{
 			"keep", "keep-for", "min-age", "compress", "age-recipient", "config-file", "endpoints", "password-file", "user", "size",
@@ -60,69 +74,71 @@ damaged database on every member, or a restore would not work (--require-restora
 	}
 }
 
-func saveFlags() []cli.Flag {
+func (o *saveOptions) saveFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.IntFlag{
-			Name: "keep", Base: 10, EnvVars: []string{"ETCDINIT_KEEP"}, Category: groupSave,
+			Name: "keep", Base: 10, EnvVars: []string{"ETCDINIT_KEEP"}, Category: groupSave, Destination: &o.keep,
 			Usage: "after saving, delete all but the newest `N` snapshots of this cluster",
 		},
 		&cli.StringFlag{
-			Name: "keep-for", EnvVars: []string{"ETCDINIT_KEEP_FOR"}, Category: groupSave,
+			Name: "keep-for", EnvVars: []string{"ETCDINIT_KEEP_FOR"}, Category: groupSave, Destination: &o.keepFor,
 			Usage: "after saving, delete the snapshots of this cluster that are older than `DURATION` (36h, 7d)",
 		},
 		&cli.StringFlag{
-			Name: "min-age", EnvVars: []string{"ETCDINIT_MIN_AGE"}, Category: groupSave,
+			Name: "min-age", EnvVars: []string{"ETCDINIT_MIN_AGE"}, Category: groupSave, Destination: &o.minAge,
 			Usage: "skip the run if this cluster has a snapshot younger than `DURATION`, so that every node can have the same timer",
 		},
 		&cli.StringFlag{
-			Name: "compress", EnvVars: []string{"ETCDINIT_COMPRESS"}, Category: groupSave,
+			Name: "compress", EnvVars: []string{"ETCDINIT_COMPRESS"}, Category: groupSave, Destination: &o.compress,
 			Usage: "compress the snapshot with `FORMAT`: gzip, zstd or none (default: none)",
 		},
 		&cli.BoolFlag{
 			Name: "require-restorable", EnvVars: []string{"ETCDINIT_REQUIRE_RESTORABLE"}, Category: groupSave,
-			Usage: "after saving, exit with status 40 if the snapshot could not be checked, or a restore would refuse or choose other data",
+			Usage:       "after saving, exit with status 40 if the snapshot could not be checked, or a restore would refuse or choose other data",
+			Destination: &o.requireRestorable,
 		},
 		&cli.StringFlag{
 			Name: "metrics-file", EnvVars: []string{"ETCDINIT_METRICS_FILE"}, Category: groupSave,
-			Usage: "write the time, size and duration of the last snapshot to `FILE` (NAME.prom) for node_exporter",
+			Usage:       "write the time, size and duration of the last snapshot to `FILE` (NAME.prom) for node_exporter",
+			Destination: &o.metricsFile,
 		},
-		s3InstanceRoleFlag(groupSave),
+		o.location.instanceRoleFlag(groupSave),
 	}
 }
 
-func (a *app) runSnapshotSave(c *cli.Context) error {
+func (a *app) runSnapshotSave(c *cli.Context, o *saveOptions) error {
 	if a.lookupEnv("GOMEMLIMIT") == "" {
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(saveMemory))
 	}
-	result, err := a.saveSnapshot(c)
-	a.writeSnapshotMetrics(c.String("metrics-file"), result)
+	result, err := a.saveSnapshot(c, o)
+	a.writeSnapshotMetrics(o.metricsFile, result)
 	return err
 }
 
 // saveSnapshot saves and prints the result. There is a result with an error if the snapshot was stored.
-func (a *app) saveSnapshot(c *cli.Context) (*backup.Result, error) {
-	store, err := a.storeArgument(c)
+func (a *app) saveSnapshot(c *cli.Context, o *saveOptions) (*backup.Result, error) {
+	store, err := a.storeArgument(c, a.s3Options(o.location, o.discovery.timeout))
 	if err != nil {
 		return nil, err
 	}
-	policy, policyErr := readPolicy(c)
-	compression, compressionErr := readCompression(c)
+	policy, policyErr := o.readPolicy(c)
+	compression, compressionErr := o.readCompression()
 	if err = errors.Join(policyErr, compressionErr); err != nil {
 		return nil, usage(err)
 	}
-	cfg, err := a.membersConfig(c)
+	cfg, err := a.membersConfig(c, &o.nodeOptions)
 	if err != nil {
 		return nil, err
 	}
-	id := identity(c)
-	recipients, err := a.recipients(c, id)
+	id := o.location.identity()
+	recipients, err := a.recipients(c, o, id)
 	if err != nil {
 		return nil, err
 	}
 	result, err := backup.Save(c.Context, backup.Options{
 		Recipients: recipients, Identity: id,
 		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(cfg), Timeout: cfg.timeout,
-		RequireRestorable: c.Bool("require-restorable"), Log: a.log, OnWait: a.progress.Show,
+		RequireRestorable: o.requireRestorable, Log: a.log, OnWait: a.progress.Show,
 		TempDirs: a.tempDirs(), InPod: a.pod(),
 	})
 	if result == nil {
@@ -131,25 +147,24 @@ func (a *app) saveSnapshot(c *cli.Context) (*backup.Result, error) {
 	return result, cmp.Or(err, a.printSaved(store.Location(), result))
 }
 
-func readPolicy(c *cli.Context) (snapstore.Policy, error) {
-	keepFor, keepForErr := readDays(c, "keep-for")
-	minAge, minAgeErr := readDays(c, "min-age")
-	policy := snapstore.Policy{Keep: c.Int("keep"), KeepFor: keepFor, MinAge: minAge}
+func (o *saveOptions) readPolicy(c *cli.Context) (snapstore.Policy, error) {
+	keepFor, keepForErr := readDays("keep-for", o.keepFor)
+	minAge, minAgeErr := readDays("min-age", o.minAge)
+	policy := snapstore.Policy{Keep: o.keep, KeepFor: keepFor, MinAge: minAge}
 	switch err := errors.Join(keepForErr, minAgeErr); {
 	case err != nil:
 		return policy, err
 	case c.IsSet("keep") && policy.Keep < 1:
 		return policy, usageWithHints(fmt.Sprintf("--keep %d: at least one snapshot must be kept", policy.Keep),
 			"to keep all snapshots, leave out --keep and --keep-for")
-	case c.String("keep-for") != "" && keepFor == 0:
+	case o.keepFor != "" && keepFor == 0:
 		return policy, usageWithHints("--keep-for must be longer than 0", "to keep all snapshots, leave out --keep and --keep-for")
 	}
 	return policy, nil
 }
 
 // readDays reads a duration that may start with a number of days. It is 0 if the flag is not set.
-func readDays(c *cli.Context, flag string) (time.Duration, error) {
-	text := c.String(flag)
+func readDays(flag, text string) (time.Duration, error) {
 	d, ok := parseDays(text)
 	if !ok {
 		return 0, fmt.Errorf("--%s %q is not a duration such as 50m, 36h or 7d", flag, text)
@@ -171,8 +186,8 @@ func parseDays(text string) (time.Duration, bool) {
 	return time.Duration(days)*day + d, true
 }
 
-func readCompression(c *cli.Context) (snapstore.Compression, error) {
-	compression := cmp.Or(snapstore.Compression(c.String("compress")), snapstore.Uncompressed)
+func (o *saveOptions) readCompression() (snapstore.Compression, error) {
+	compression := cmp.Or(snapstore.Compression(o.compress), snapstore.Uncompressed)
 	if !slices.Contains([]snapstore.Compression{snapstore.Uncompressed, snapstore.Gzip, snapstore.Zstd}, compression) {
 		return "", fmt.Errorf("--compress %q is not gzip, zstd or none", compression)
 	}

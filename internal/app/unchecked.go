@@ -21,13 +21,13 @@ const markInterval = 250 * time.Millisecond
 
 // startsProxy reports whether etcd will run as a v2 proxy. Only 3.4 and 3.5 have one, and a directory
 // with a member's data always starts that member.
-func (a *app) startsProxy(c *cli.Context, etcd *etcdconf.Config, path string) bool {
+func (a *app) startsProxy(ctx context.Context, o *startOptions, etcd *etcdconf.Config, path string) bool {
 	if hasEntry(etcd.DataDir, "member") || (!etcd.V2Proxy() && !hasEntry(etcd.DataDir, "proxy")) {
 		return false
 	}
-	version := c.String("etcd-version")
+	version := o.etcdVersion
 	if version == "" {
-		version = a.etcdVersion(c.Context, path)
+		version = a.etcdVersion(ctx, path)
 	}
 	minor, _ := etcdconf.Minor(version)
 	return minor <= 5
@@ -43,8 +43,8 @@ func (a *app) execProxy(c *cli.Context, path string, command []string) error {
 
 // startsUnchecked reports whether etcd gets its command line as it is, because the member cannot be
 // managed.
-func startsUnchecked(c *cli.Context, etcd *etcdconf.Config) bool {
-	return etcd.Unmanaged() != "" && !hasSource(c, etcd) && !hasEtcdFlags(c)
+func startsUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config) bool {
+	return etcd.Unmanaged() != "" && !o.discovery.hasSource(etcd) && !hasEtcdFlags(c)
 }
 
 // hasEtcdFlags reports whether settings of etcd are given before "--". etcd gets those only by a handoff.
@@ -54,9 +54,9 @@ func hasEtcdFlags(c *cli.Context) bool {
 }
 
 // execUnchecked replaces this process by an etcd that cannot be managed.
-func (a *app) execUnchecked(c *cli.Context, etcd *etcdconf.Config, path string, command []string) error {
-	if err := a.checkEmptyUnchecked(c, etcd); err != nil {
-		a.openOutputs(c, command)
+func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config, path string, command []string) error {
+	if err := a.checkEmptyUnchecked(c, o, etcd); err != nil {
+		a.openOutputs(c, o, command)
 		return err
 	}
 	a.progress.Clear()
@@ -80,7 +80,7 @@ func (a *app) execUnparsed(c *cli.Context, cause error, path string, command []s
 // droppedFlags returns the flags of this program that are set, and that an unchecked start ignores.
 func droppedFlags(c *cli.Context) []string {
 	var dropped []string
-	for _, f := range slices.Concat(discoveryFlags(), seedFlags()) {
+	for _, f := range new(startOptions).flags() {
 		name := f.Names()[0]
 		used := name == "require-mark" || name == "timeout" || name == "etcd-version"
 		if value := fmt.Sprint(c.Value(name)); c.IsSet(name) && !used && value != "" && value != "false" {
@@ -92,19 +92,18 @@ func droppedFlags(c *cli.Context) []string {
 
 // checkEmptyUnchecked keeps an unchecked etcd from starting on an empty disk against a setting of
 // this program.
-func (a *app) checkEmptyUnchecked(c *cli.Context, etcd *etcdconf.Config) error {
-	_, mark, err := readVolume(c)
-	if err != nil {
+func (a *app) checkEmptyUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config) error {
+	if _, err := o.volume.check(); err != nil {
 		return usage(err)
 	}
-	if err := a.awaitMark(c, etcd, mark); err != nil {
+	if err := a.awaitMark(c.Context, o, etcd); err != nil {
 		return err
 	}
 	var setting string
 	switch {
-	case c.String("restore-snapshot") != "":
+	case o.restore.snapshot != "":
 		setting = "--restore-snapshot"
-	case c.Bool("enable-auth"):
+	case o.enableAuth:
 		setting = "--enable-auth"
 	case a.missedRestore(c) != nil:
 		setting = restoreVariable + " in " + hostEnvFile
@@ -125,11 +124,12 @@ func (a *app) checkEmptyUnchecked(c *cli.Context, etcd *etcdconf.Config) error {
 }
 
 // awaitMark waits while the data directory is empty and its volume lacks the file of --require-mark.
-func (a *app) awaitMark(c *cli.Context, etcd *etcdconf.Config, mark string) error {
+func (a *app) awaitMark(ctx context.Context, o *startOptions, etcd *etcdconf.Config) error {
+	mark := o.volume.mark
 	if mark == "" {
 		return nil
 	}
-	ctx, cancel := sleep.WithTimeout(c.Context, c.Duration("timeout"))
+	ctx, cancel := sleep.WithTimeout(ctx, o.discovery.timeout)
 	defer cancel()
 	dirs := []string{etcd.DataDir, etcd.WALDir}
 	for attempt := 1; ; attempt++ {

@@ -10,6 +10,7 @@ import (
 )
 
 func (a *app) withdrawCommand() command {
+	var o nodeOptions
 	return command{
 		name:  "withdraw",
 		usage: "undo a seed whose cluster can never start",
@@ -25,16 +26,16 @@ on this one, then repeat that for each of them.
    etcdinit withdraw --config-file /etc/etcd/etcd.yaml --size 3
 
 Exit statuses: 0 done, 34 no proof before the timeout, 43 no pending seed.`,
-		flags: slices.Concat(etcdFlags(), discoveryFlags(), []cli.Flag{outputFlag()}),
-		run:   a.runWithdraw,
+		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), []cli.Flag{outputFlag()}),
+		run:   func(c *cli.Context) error { return a.runWithdraw(c, &o) },
 
 		mainFlags: []string{"config-file", "size", "discovery", "timeout", "self-ip", "data-dir", "output"},
 		heading:   headingDisaster,
 	}
 }
 
-func (a *app) runWithdraw(c *cli.Context) error {
-	node, err := a.nodeConfig(c)
+func (a *app) runWithdraw(c *cli.Context, o *nodeOptions) error {
+	node, err := a.nodeConfig(c, o)
 	if err != nil {
 		return err
 	}
