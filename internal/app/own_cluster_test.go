@@ -63,7 +63,7 @@ func runWith(t *testing.T, dir string, environ []string, status exit.Status, wan
 	for _, variable := range environ { // the flags read the process's environment
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
-		defer func() { _ = os.Unsetenv(name) }() // t.Setenv restores it later
+		defer os.Unsetenv(name) //nolint:errcheck,gocritic // at the end of this run; t.Setenv restores it later
 	}
 	var out bytes.Buffer
 	got := Run(t.Context(), append([]string{"etcdinit"}, args...), IO{Out: &out, Err: &out, ConfigDir: dir, Environ: environ})
