@@ -3,18 +3,15 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
-	"golang.org/x/term"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/dns"
@@ -124,48 +121,6 @@ func (a *app) findSecrets() {
 	a.Out, a.Err = redact.Writer{W: unfiltered(a.Out), Secrets: a.secrets}, redact.Writer{W: unfiltered(a.Err), Secrets: a.secrets}
 }
 
-// noCommand is the error for an unknown command, such as "restore" or "snapshot restore".
-func (a *app) noCommand(name string) error {
-	return usageWithHints("no such command: "+name, append(a.suggestCommand(name), seeHelp(""))...)
-}
-
-// fail reports an error once: as a log line for machines, or as text for a human. The report and
-// systemd's status line get it too.
-func (a *app) fail(err error, status exit.Status) {
-	m := exit.Describe(err)
-	m.Commands = a.nextSteps(err)
-	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
-		m.Hints = defaultHints(exit.ReasonOf(err))
-	}
-	m.Hints = append(a.unitHints(err), m.Hints...)
-	o := outcome{Message: m.Msg, Status: status, Reason: exit.ReasonOf(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
-	facts := zap.Skip()
-	if e := exit.Refusal(err); e != nil && e.Facts != nil {
-		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
-	}
-	if a.report != "" && o.Reason != exit.ReasonReport { // the report cannot describe its own failure
-		if rerr := a.saveReport(o); rerr != nil {
-			a.log.Warn("cannot write the report", zap.Error(rerr))
-		}
-	}
-	progress.NotifyFailure(a.secrets.Text(m.Msg))
-	if a.json {
-		m.Commands = nil // an error always has this field, even if it is empty
-		a.log.Error(m.Msg, zap.Int("status", int(status)), zap.String("reason", string(o.Reason)),
-			zap.Inline(m), zap.Strings("commands", o.Commands), facts)
-		return
-	}
-	prefix := "etcdinit: "
-	if a.rich() && a.lookupEnv("NO_COLOR") == "" {
-		prefix = "\x1b[31metcdinit:\x1b[0m "
-	}
-	fmt.Fprint(a.Err, prefix+m.Text())
-	// A wrong setting is named by its message, and the manual has no advice for a bug or a signal.
-	if status >= exit.Incomplete && status <= exit.Differs {
-		fmt.Fprintf(a.Err, "see: status %d, reason %s, in the manual's troubleshooting.md\n", status, o.Reason)
-	}
-}
-
 func (a *app) cli() *cli.App { return a.program(a.commands()) }
 
 // program returns the command line with these top-level commands.
@@ -222,53 +177,6 @@ ETCDINIT_* variable.`,
 	}
 }
 
-// logFlags are allowed before the command, where they have variables, and after it.
-func logFlags(level, format string) []cli.Flag {
-	flag := func(name, usage, env string) cli.Flag {
-		f := &cli.StringFlag{Name: name, Usage: usage, Category: "logging:"}
-		if env != "" {
-			f.EnvVars = []string{env}
-		}
-		return f
-	}
-	return []cli.Flag{
-		flag("log-level", "debug, info, warn or error (default: info)", level),
-		flag("log-format", "console or json (default: console; json for init and exec without a terminal)", format),
-	}
-}
-
-// prepare makes the logger, and reads -o, before any command runs.
-func (a *app) prepare(c *cli.Context) error {
-	given := func(name string) string {
-		for _, at := range c.Lineage() {
-			if value := at.String(name); value != "" {
-				return value
-			}
-		}
-		return ""
-	}
-	format := given("log-format")
-	if format == "" {
-		format = "console"
-		if a.command.logsJSON && !isTerminal(a.Err) {
-			format = "json"
-		}
-	}
-	a.progress = progress.NewDisplay(unfiltered(a.Err), a.rich() && format != "json")
-	a.progress.SetRedactor(a.secrets.Text)
-	log, err := newLogger(cmp.Or(given("log-level"), "info"), format, redact.Writer{W: a.progress, Secrets: a.secrets})
-	if err != nil {
-		return usage(err)
-	}
-	a.log, a.json = log, format == "json"
-	a.progress.SetLogger(log)
-	output := c.String("output")
-	if a.asJSON = output == "json"; !a.asJSON && output != "table" && output != "" {
-		return usage(fmt.Errorf("-o %q is not table or json", output))
-	}
-	return nil
-}
-
 // unfiltered returns the stream behind the filter for secrets.
 func unfiltered(w io.Writer) io.Writer {
 	if filter, ok := w.(redact.Writer); ok {
@@ -276,14 +184,6 @@ func unfiltered(w io.Writer) io.Writer {
 	}
 	return w
 }
-
-func isTerminal(w io.Writer) bool {
-	f, ok := unfiltered(w).(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// rich reports whether standard error is a terminal that understands escape sequences.
-func (a *app) rich() bool { return isTerminal(a.Err) && a.lookupEnv("TERM") != "dumb" }
 
 // lookupEnv reads from the given environment.
 func (a *app) lookupEnv(name string) string {
@@ -293,19 +193,4 @@ func (a *app) lookupEnv(name string) string {
 		}
 	}
 	return ""
-}
-
-// usage is the error for a command line that cannot be run.
-func usage(err error) error {
-	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Err: err}
-}
-
-// usageWithHints is a usage error with those of the hints that are not empty.
-func usageWithHints(cause string, hints ...string) error {
-	hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
-	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Msg: cause, Hints: hints}
-}
-
-func seeHelp(command string) string {
-	return "see " + strings.TrimSpace("etcdinit "+command) + " --help"
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/urfave/cli/v2"
-
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/redact"
@@ -17,36 +15,6 @@ import (
 
 // passwordFileLimit is the size in bytes of the largest password file.
 const passwordFileLimit = 4 << 10
-
-// origin is where a setting comes from. A higher one wins.
-type origin int
-
-const (
-	unset origin = iota
-	fromEtcdctl
-	fromVariable
-	fromFlag
-)
-
-// accessSetting is flagOrVariable for the code that runs before any command.
-func (a *app) accessSetting(c *cli.Context, name string) (string, origin) {
-	return a.flagOrVariable(name, c.String(name))
-}
-
-// flagOrVariable returns the value of a flag, or else its ETCDINIT_* or ETCDCTL_* variable.
-func (a *app) flagOrVariable(name, value string) (string, origin) {
-	ours := a.lookupEnv("ETCDINIT_" + envName(name))
-	theirs := a.lookupEnv("ETCDCTL_" + envName(name))
-	switch {
-	case value != "" && value != ours:
-		return value, fromFlag
-	case ours != "":
-		return ours, fromVariable
-	case theirs != "":
-		return theirs, fromEtcdctl
-	}
-	return "", unset
-}
 
 // readLogin sets the user, and the password or the name of its file. A password file without a user is root's.
 func (a *app) readLogin(o *accessOptions, access *etcdclient.Access) error {

@@ -127,11 +127,6 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	return a.become(c.Context, cfg, r, path, command)
 }
 
-// hasSource reports whether a discovery source is set.
-func (o *discoveryOptions) hasSource(etcd *etcdconf.Config) bool {
-	return o.source != "" || etcd.DiscoverySRV != ""
-}
-
 // misplaced returns the first flag of this program among etcd's arguments, or "". It skips
 // --discovery, which etcd has, too.
 func misplaced(args []string) string {

@@ -10,12 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
-	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -55,100 +51,6 @@ func (a *app) runInspect(c *cli.Context) error {
 		return err
 	}
 	return cmp.Or(a.printState(state, nil), diagnosis.Sound(state))
-}
-
-type verifyOptions struct {
-	startOptions
-	deep bool
-}
-
-func (a *app) verifyCommand() command {
-	var o verifyOptions
-	return command{
-		name:  "verify",
-		usage: "check a data directory, and whether it is this node's",
-		description: `Makes the checks that init makes on a directory with data, and writes nothing.
-It also asks the other members whether the cluster still lists this one. Without a
-discovery source, it checks only the directory itself.
-
-Given the settings with which the member is started, it also prints what this node
-would do if its disk, or all disks, were lost.
-
-   etcdinit verify --config-file /etc/etcd/etcd.yaml --size 3
-   etcdinit verify --data-dir /var/lib/etcd --deep`,
-		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), o.forecastFlags(), []cli.Flag{
-			&cli.BoolFlag{
-				Name: "deep", Destination: &o.deep,
-				Usage: "read every WAL record and every database page",
-			},
-			o.etcdVersionFlag(),
-			outputFlag(),
-		}),
-		run: func(c *cli.Context) error { return a.runVerify(c, &o) },
-
-		mainFlags: []string{
-			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "data-dir", "deep", "output",
-		},
-		heading:   headingDisaster,
-		hostFiles: hostFilesUnlessConfigured,
-		inherits: slices.Concat(discoverySettings(), tlsSettings(), loginSettings(), []string{
-			"bootstrap-quorum", "if-running", "require-mark", "restore-snapshot", "restore-allow-empty", "etcd-version",
-		}),
-	}
-}
-
-func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
-	etcd, err := a.strictEtcdConfig(c)
-	if err != nil {
-		return err
-	}
-	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
-	if err == nil {
-		state, err = seed.Check(state, seed.CheckOptions{EtcdVersion: o.etcdVersion, Deep: o.deep})
-	}
-	if err != nil {
-		return err
-	}
-	if err = diagnosis.Sound(state); err != nil {
-		return err
-	}
-	findings, err := restartcheck.CheckEtcd(etcd, o.etcdVersion, state)
-	for _, m := range append(restartcheck.Expiry(etcd), findings...) {
-		m.Warn(a.log)
-	}
-	if err != nil {
-		return err
-	}
-	var checked agent.Checked
-	switch {
-	case state.Kind != seed.Valid:
-	case !o.discovery.hasSource(etcd):
-		err = diagnosis.Startable(withConfiguredSelf(o, etcd, state))
-	default:
-		var node agent.Node
-		if node, err = a.completeNode(c, &o.nodeOptions, etcd); err == nil {
-			node.Commands.Rerun = nil // it is unknown here how the service is started
-			checked, err = agent.Check(c.Context, node, state)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	a.progress.Clear()
-	outlook, err := a.verifyForecast(c, o, etcd, withConfiguredSelf(o, etcd, state), checked.Found)
-	if err != nil {
-		return err
-	}
-	if err := a.printState(state, outlook); err != nil {
-		return err
-	}
-	if state.Kind == seed.Empty {
-		return &exit.Error{
-			Status: exit.Damaged, Reason: exit.ReasonEmpty, Msg: "nothing to verify: " + state.DataDir + " has no member's data",
-			Hints: []string{"check that the volume is mounted", "for a new member, run etcdinit init before etcd is started"},
-		}
-	}
-	return nil
 }
 
 // printState prints a State for a human or a machine. outlook may be nil.
@@ -261,17 +163,4 @@ func memberWords(m seed.Member) string {
 		words += " learner"
 	}
 	return words
-}
-
-// withConfiguredSelf takes the member's name and URLs from its settings if its data does not have them
-// yet, as a start without a discovery source does.
-func withConfiguredSelf(o *verifyOptions, etcd *etcdconf.Config, state *seed.State) *seed.State {
-	if state.Kind != seed.Valid || state.Self != nil || !hasMembersSettings(o, etcd, state) {
-		return state
-	}
-	self := etcd.EffectiveSelf()
-	self.ID = state.MemberID
-	named := *state
-	named.Self = &self
-	return &named
 }

@@ -1,16 +1,22 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 
+	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/client/pkg/v3/logutil"
 	"go.uber.org/zap"
 	"go.uber.org/zap/buffer"
 	"go.uber.org/zap/zapcore"
+	"golang.org/x/term"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/report/redact"
 )
 
 // newLogger logs with etcd's own encoder settings, so that the lines of both programs look the
@@ -78,3 +84,58 @@ func stringsOf(f zapcore.Field) []string {
 	}
 	return list
 }
+
+// logFlags are allowed before the command, where they have variables, and after it.
+func logFlags(level, format string) []cli.Flag {
+	flag := func(name, usage, env string) cli.Flag {
+		f := &cli.StringFlag{Name: name, Usage: usage, Category: "logging:"}
+		if env != "" {
+			f.EnvVars = []string{env}
+		}
+		return f
+	}
+	return []cli.Flag{
+		flag("log-level", "debug, info, warn or error (default: info)", level),
+		flag("log-format", "console or json (default: console; json for init and exec without a terminal)", format),
+	}
+}
+
+// prepare makes the logger, and reads -o, before any command runs.
+func (a *app) prepare(c *cli.Context) error {
+	given := func(name string) string {
+		for _, at := range c.Lineage() {
+			if value := at.String(name); value != "" {
+				return value
+			}
+		}
+		return ""
+	}
+	format := given("log-format")
+	if format == "" {
+		format = "console"
+		if a.command.logsJSON && !isTerminal(a.Err) {
+			format = "json"
+		}
+	}
+	a.progress = progress.NewDisplay(unfiltered(a.Err), a.rich() && format != "json")
+	a.progress.SetRedactor(a.secrets.Text)
+	log, err := newLogger(cmp.Or(given("log-level"), "info"), format, redact.Writer{W: a.progress, Secrets: a.secrets})
+	if err != nil {
+		return usage(err)
+	}
+	a.log, a.json = log, format == "json"
+	a.progress.SetLogger(log)
+	output := c.String("output")
+	if a.asJSON = output == "json"; !a.asJSON && output != "table" && output != "" {
+		return usage(fmt.Errorf("-o %q is not table or json", output))
+	}
+	return nil
+}
+
+func isTerminal(w io.Writer) bool {
+	f, ok := unfiltered(w).(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// rich reports whether standard error is a terminal that understands escape sequences.
+func (a *app) rich() bool { return isTerminal(a.Err) && a.lookupEnv("TERM") != "dumb" }

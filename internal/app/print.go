@@ -62,3 +62,6 @@ func numbered(w io.Writer, commands []string) {
 		fmt.Fprintf(w, "  %d. %s\n", i+1, command)
 	}
 }
+
+// megabytes formats a size. It rounds up, so that only an empty file has 0.0 MB.
+func megabytes(size int64) string { return fmt.Sprintf("%.1f MB", float64((size+1e5-1)/1e5)/10) }

@@ -4,20 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v2"
-	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/ops/promotion"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/start/agent"
 )
 
 const detachFlag = "detach"
@@ -162,120 +157,4 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 	}
 	<-c.Done()
 	return nil
-}
-
-// accessOptions say how to reach a running cluster. A command without these flags still has their
-// variables: see accessSettings.
-type accessOptions struct {
-	urls         cli.StringSlice
-	caFile       string
-	certFile     string
-	keyFile      string
-	user         string
-	password     string
-	passwordFile string
-	skipVerify   *bool // It is nil if the command lacks the flag.
-}
-
-// endpoints returns the endpoints that were given.
-func (o *accessOptions) endpoints() []string { return withoutEmpty(o.urls.Value()) }
-
-// endpoints is accessOptions.endpoints for the code that runs before any command.
-func endpoints(c *cli.Context) []string { return withoutEmpty(c.StringSlice("endpoints")) }
-
-// withoutEmpty returns the values of a list flag. An empty variable gives that flag one empty value.
-func withoutEmpty(values []string) []string {
-	return slices.DeleteFunc(slices.Clone(values), func(value string) bool { return value == "" })
-}
-
-// flags returns the flags that fill o, with etcdctl's names. endpoints is the help for --endpoints.
-func (o *accessOptions) flags(endpoints string) []cli.Flag {
-	o.skipVerify = new(bool)
-	return []cli.Flag{
-		&cli.StringSliceFlag{
-			Name: "endpoints", Destination: &o.urls,
-			Usage: endpoints, EnvVars: []string{"ETCDINIT_ENDPOINTS", "ETCDCTL_ENDPOINTS"},
-		},
-		&cli.StringFlag{
-			Name: "cacert", Destination: &o.caFile,
-			Usage: "CA `FILE` for the client ports (default: etcd's own)", EnvVars: []string{"ETCDINIT_CACERT"},
-		},
-		&cli.StringFlag{
-			Name: "cert", Destination: &o.certFile,
-			Usage: "client certificate `FILE` (default: etcd's own)", EnvVars: []string{"ETCDINIT_CERT"},
-		},
-		&cli.StringFlag{
-			Name: "key", Destination: &o.keyFile,
-			Usage: "key `FILE` of the client certificate (default: etcd's own)", EnvVars: []string{"ETCDINIT_KEY"},
-		},
-		&cli.StringFlag{
-			Name: "user", Destination: &o.user,
-			Usage: "`NAME[:PASSWORD]`, if the cluster has authentication on", EnvVars: []string{"ETCDINIT_USER"},
-		},
-		&cli.StringFlag{
-			Name: "password", Usage: "`PASSWORD` of the user; with it, --user is only the name", EnvVars: []string{"ETCDINIT_PASSWORD"},
-			Destination: &o.password,
-		},
-		&cli.StringFlag{
-			Name: "password-file", Usage: "read the password from `FILE`; the default user is then root",
-			EnvVars:     []string{"ETCDINIT_PASSWORD_FILE"},
-			Destination: &o.passwordFile,
-		},
-		&cli.BoolFlag{
-			Name: skipVerify, Usage: "accept any certificate at the client ports (unsafe: anyone can answer)",
-			EnvVars:     []string{"ETCDINIT_INSECURE_SKIP_TLS_VERIFY", "ETCDCTL_INSECURE_SKIP_TLS_VERIFY"},
-			Destination: o.skipVerify,
-		},
-	}
-}
-
-// promoteArgs is the command line that promotes the member of this configuration.
-func promoteArgs(etcd *etcdconf.Config) []string {
-	args := []string{"promote", "--wait"}
-	if etcd.File != "" {
-		args = append(args, "--config-file", etcd.File)
-	}
-	for _, f := range etcd.Given() {
-		args = append(args, "--"+f.Name+"="+f.Value)
-	}
-	return args
-}
-
-// startSelf starts this program, and does not wait for it.
-func (a *app) startSelf(args []string) (*exec.Cmd, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	child := exec.Command(self, args...) //nolint:noctx // no context survives the exec of etcd
-	child.Env, child.Stdout, child.Stderr = a.Environ, os.Stderr, os.Stderr
-	err = child.Start()
-	return child, err
-}
-
-// promoteBeside starts a promotion that ends with this process, which is about to become etcd. If it
-// fails, the member stays a learner and no data is at risk. etcd reaps no children, so the promotion is
-// started by a child that exits at once. The init process then adopts it.
-func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
-	if !r.Learner {
-		return
-	}
-	// A learner that was added by hand knows no voter's client URL, and its promotion is the operator's.
-	if !r.Joined && (cfg.Discovery.FromInitialCluster() || a.lookupEnv("ETCDINIT_ENDPOINTS")+a.lookupEnv("ETCDCTL_ENDPOINTS") == "") {
-		a.log.Info("this learner was not added by etcdinit, and stays one until etcdctl member promote is run")
-		return
-	}
-	args := append(promoteArgs(cfg.Etcd), "--beside", strconv.Itoa(os.Getpid()))
-	child, err := a.startSelf(append(slices.Clip(args), "--"+detachFlag))
-	if err == nil {
-		err = child.Wait()
-	}
-	if err != nil {
-		exit.Message{
-			Msg: "cannot start the promotion, so this member stays a learner", Details: []string{exit.Detail("error", err.Error())},
-			Hints: []string{"promote it once etcd runs:"}, Commands: []string{cfg.Commands.Promote()},
-		}.Warn(a.log)
-		return
-	}
-	a.log.Info("promoting this learner beside etcd", zap.Strings("args", args))
 }

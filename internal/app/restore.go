@@ -1,7 +1,6 @@
 package app
 
 import (
-	"context"
 	"encoding/hex"
 	"fmt"
 	"math"
@@ -12,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/shell"
-	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
@@ -94,32 +92,4 @@ func (a *app) connectSource(source *snapshot.Source, o locationOptions, timeout 
 		a.log.Warn("asking for the snapshot again", zap.Error(err))
 		return nil
 	}
-}
-
-// readSnapshot checks the snapshot that a restore from place would use.
-func (a *app) readSnapshot(ctx context.Context, o *statusOptions, place string, onRead func(read, size int64)) (*seed.Content, error) {
-	source, err := snapshot.Parse(place)
-	if err != nil {
-		return nil, usage(err)
-	}
-	a.connectSource(source, o.location, o.timeout)
-	return inTempDir(a.tempDirs(), func(dir string) (*seed.Content, error) {
-		return source.Check(ctx, snapshot.CheckOptions{
-			Unchecked: o.skipHashCheck, TempDir: dir, OnRead: onRead, Warn: func(m exit.Message) { m.Warn(a.log) },
-		})
-	})
-}
-
-// onCommandLine reports whether a flag was typed, and does not come from a variable that may
-// be set for all nodes.
-func (a *app) onCommandLine(name string) bool {
-	for _, arg := range a.args {
-		if arg == "--" {
-			return false
-		}
-		if flagName(arg) == name {
-			return true
-		}
-	}
-	return false
 }

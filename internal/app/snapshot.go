@@ -1,20 +1,9 @@
 package app
 
 import (
-	"cmp"
-	"errors"
-	"os"
-	"strconv"
-	"strings"
-	"time"
-
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
-	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/report/progress"
-	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
-	"github.com/etcdinit/etcdinit/seed"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
 func (a *app) snapshotCommand() command {
@@ -26,104 +15,6 @@ func (a *app) snapshotCommand() command {
 	}
 }
 
-type statusOptions struct {
-	location      locationOptions
-	skipHashCheck bool
-	timeout       time.Duration
-}
-
-func (a *app) snapshotStatusCommand() command {
-	var o statusOptions
-	return command{
-		name:      "status",
-		usage:     "check a snapshot and print a summary",
-		argsUsage: "FILE",
-		description: `Reads the whole file and verifies the checksum at its end. Prints the revision,
-size, etcd version, alarms and members. If the file is truncated, damaged or not a
-snapshot, the exit status is 40.
-
-FILE may also be a URL, a directory or s3://bucket/prefix. In a location, the
-snapshot that a restore would choose is checked. A download or a file packed with
-age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR, by default
-/var/tmp or else /tmp.
-
-   etcdctl snapshot save backup.db
-   etcdinit snapshot status backup.db
-   etcdinit snapshot status -o json backup.db`,
-		flags: []cli.Flag{
-			&cli.BoolFlag{
-				Name: "skip-hash-check", Aliases: []string{"restore-skip-hash-check"}, Destination: &o.skipHashCheck,
-				Usage: "accept a copy of a database file, which has no checksum at its end",
-			},
-			o.location.identityFlag(""),
-			o.location.instanceRoleFlag(""),
-			locationTimeoutFlag(&o.timeout, "give up after `DURATION` without progress"),
-			outputFlag(),
-		},
-		run: func(c *cli.Context) error { return a.runSnapshotStatus(c, &o) },
-
-		helpArgument:         true,
-		hostFiles:            hostFilesUnlessArgument,
-		hostSnapshotSettings: true,
-		inherits:             []string{"s3-instance-role", "age-identity-file"},
-	}
-}
-
-func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
-	path := a.locationArgument(c)
-	if path == "" && c.NArg() != 1 {
-		return usageWithHints("snapshot status needs exactly one file", "usage: etcdinit snapshot status [flags] FILE")
-	}
-	pace := progress.NewPace()
-	content, err := a.readSnapshot(c.Context, o, path, func(read, size int64) {
-		if text, due := pace.Text(read, size); due {
-			a.progress.Show(progress.Wait{For: "the snapshot", Cause: text, Next: time.Second})
-		}
-	})
-	a.progress.Clear()
-	if e, ok := errors.AsType[*seed.Error](err); ok && e.Kind == seed.Invalid && e.Err == nil {
-		return &exit.Error{Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: e.Msg}
-	}
-	if err != nil {
-		return err
-	}
-	origin := " (modification time of the file)"
-	if taken, ok := snapshot.Taken(content.Source); ok {
-		content.Modified, origin = taken, " (from the name of the file)"
-	}
-	if a.asJSON {
-		return a.printJSON(content)
-	}
-	t := a.table()
-	t.row("snapshot", content.Source)
-	if !content.Modified.IsZero() {
-		t.row("taken", content.Modified.Format(time.RFC3339)+origin)
-	}
-	t.row("revision", strconv.FormatInt(content.Revision, 10))
-	t.row("keys", strconv.FormatInt(content.Keys, 10)+" (old revisions too)")
-	t.row("size", strconv.FormatInt(content.Size, 10)+" bytes")
-	if content.Version != "" {
-		t.row("etcd", content.Version)
-	}
-	if len(content.Alarms) > 0 {
-		t.row("alarms", strings.Join(content.Alarms, ", ")+" (a restored cluster rejects writes until etcdctl alarm disarm)")
-	}
-	digest := "right"
-	if !content.Verified {
-		digest = "missing or wrong (--skip-hash-check)"
-	}
-	t.row("digest", digest)
-	t.row("SHA-256", content.File+" (of the file, for --restore-sha256)")
-	for i, m := range content.Members {
-		name := ""
-		if i == 0 {
-			name = "members"
-		}
-		t.row(name, memberWords(m))
-	}
-	return t.print()
-}
-
 // tempDirs returns the directories to try for a temporary copy of a snapshot. It prefers /var/tmp,
 // because /tmp is often in memory.
 func (a *app) tempDirs() []string {
@@ -133,23 +24,17 @@ func (a *app) tempDirs() []string {
 	return []string{"/var/tmp", "/tmp"}
 }
 
-// inTempDir calls read with the first directory that can be written. It tries the next one if the copy
-// does not fit.
-func inTempDir(dirs []string, read func(dir string) (*seed.Content, error)) (*seed.Content, error) {
-	var first error
-	for i, dir := range dirs {
-		if _, err := os.Stat(dir); i < len(dirs)-1 && (err != nil || fsaccess.Dir(dir) != nil) {
-			continue
-		}
-		content, err := read(dir)
-		if err == nil {
-			return content, nil
-		}
-		// The first error is the cause, because a pipe cannot be read twice.
-		first = cmp.Or(first, err)
-		if !exit.IsSeed(err, seed.Write) {
-			break
-		}
+// storeArgument returns the store that the command's only argument names.
+func (a *app) storeArgument(c *cli.Context, s3 snapstore.S3Options) (snapstore.Store, error) {
+	given := a.locationArgument(c)
+	if given == "" && c.NArg() != 1 {
+		return nil, usageWithHints(a.command.fullName+" needs exactly one location, a directory or s3://bucket/prefix",
+			"usage: etcdinit "+a.command.fullName+" [flags] LOCATION",
+			"if nothing else is given, it is "+locationVariable+" in /etc/etcd/"+hostEnvFile)
 	}
-	return nil, first
+	at, err := snapstore.ParseLocation(given)
+	if err != nil {
+		return nil, usage(err)
+	}
+	return snapstore.NewStore(at, s3), nil
 }

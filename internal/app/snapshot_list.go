@@ -1,7 +1,6 @@
 package app
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -44,21 +43,6 @@ credentials; 31 the location cannot be listed now.`,
 		hostSnapshotSettings: true,
 		inherits:             []string{"s3-instance-role"},
 	}
-}
-
-// storeArgument returns the store that the command's only argument names.
-func (a *app) storeArgument(c *cli.Context, s3 snapstore.S3Options) (snapstore.Store, error) {
-	given := a.locationArgument(c)
-	if given == "" && c.NArg() != 1 {
-		return nil, usageWithHints(a.command.fullName+" needs exactly one location, a directory or s3://bucket/prefix",
-			"usage: etcdinit "+a.command.fullName+" [flags] LOCATION",
-			"if nothing else is given, it is "+locationVariable+" in /etc/etcd/"+hostEnvFile)
-	}
-	at, err := snapstore.ParseLocation(given)
-	if err != nil {
-		return nil, usage(err)
-	}
-	return snapstore.NewStore(at, s3), nil
 }
 
 // fileJSON is any file in a location.
@@ -136,6 +120,3 @@ func fileCells(f fileJSON, cluster, revision string) []string {
 	}
 	return []string{name, f.Time.Format(time.RFC3339), age, cluster, revision, megabytes(f.Size)}
 }
-
-// megabytes formats a size. It rounds up, so that only an empty file has 0.0 MB.
-func megabytes(size int64) string { return fmt.Sprintf("%.1f MB", float64((size+1e5-1)/1e5)/10) }

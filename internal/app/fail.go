@@ -1,0 +1,69 @@
+package app
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+)
+
+// fail reports an error once: as a log line for machines, or as text for a human. The report and
+// systemd's status line get it too.
+func (a *app) fail(err error, status exit.Status) {
+	m := exit.Describe(err)
+	m.Commands = a.nextSteps(err)
+	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
+		m.Hints = defaultHints(exit.ReasonOf(err))
+	}
+	m.Hints = append(a.unitHints(err), m.Hints...)
+	o := outcome{Message: m.Msg, Status: status, Reason: exit.ReasonOf(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
+	facts := zap.Skip()
+	if e := exit.Refusal(err); e != nil && e.Facts != nil {
+		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
+	}
+	if a.report != "" && o.Reason != exit.ReasonReport { // the report cannot describe its own failure
+		if rerr := a.saveReport(o); rerr != nil {
+			a.log.Warn("cannot write the report", zap.Error(rerr))
+		}
+	}
+	progress.NotifyFailure(a.secrets.Text(m.Msg))
+	if a.json {
+		m.Commands = nil // an error always has this field, even if it is empty
+		a.log.Error(m.Msg, zap.Int("status", int(status)), zap.String("reason", string(o.Reason)),
+			zap.Inline(m), zap.Strings("commands", o.Commands), facts)
+		return
+	}
+	prefix := "etcdinit: "
+	if a.rich() && a.lookupEnv("NO_COLOR") == "" {
+		prefix = "\x1b[31metcdinit:\x1b[0m "
+	}
+	fmt.Fprint(a.Err, prefix+m.Text())
+	// A wrong setting is named by its message, and the manual has no advice for a bug or a signal.
+	if status >= exit.Incomplete && status <= exit.Differs {
+		fmt.Fprintf(a.Err, "see: status %d, reason %s, in the manual's troubleshooting.md\n", status, o.Reason)
+	}
+}
+
+// noCommand is the error for an unknown command, such as "restore" or "snapshot restore".
+func (a *app) noCommand(name string) error {
+	return usageWithHints("no such command: "+name, append(a.suggestCommand(name), seeHelp(""))...)
+}
+
+// usage is the error for a command line that cannot be run.
+func usage(err error) error {
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Err: err}
+}
+
+// usageWithHints is a usage error with those of the hints that are not empty.
+func usageWithHints(cause string, hints ...string) error {
+	hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Msg: cause, Hints: hints}
+}
+
+func seeHelp(command string) string {
+	return "see " + strings.TrimSpace("etcdinit "+command) + " --help"
+}

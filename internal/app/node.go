@@ -1,0 +1,195 @@
+package app
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// nodeOptions are the flags with which a command finds the other members and connects to them. The
+// fields of flags that a command lacks stay zero.
+type nodeOptions struct {
+	discovery discoveryOptions
+	access    accessOptions
+}
+
+// discoveryOptions say where the peers are listed, and which of them this node is.
+type discoveryOptions struct {
+	size       int
+	source     string
+	dnsServers cli.StringSlice
+	resolvConf string
+	pluginDirs cli.StringSlice
+	timeout    time.Duration
+	selfIP     string
+	selfName   string
+	interfaces string
+}
+
+// defaultTimeout is the --timeout of the commands that wait for other nodes.
+const defaultTimeout = 10 * time.Minute
+
+// flags returns the flags that fill o. timeout is the default of --timeout.
+func (o *discoveryOptions) flags(timeout time.Duration) []cli.Flag {
+	return []cli.Flag{
+		&cli.IntFlag{
+			Name: "size", EnvVars: []string{"ETCDINIT_SIZE"}, Category: groupFind, Destination: &o.size,
+			Usage: "the new cluster has `N` members (required, unless static: lists them)",
+		},
+		&cli.StringFlag{
+			Name: "discovery", EnvVars: []string{"ETCDINIT_DISCOVERY"}, Category: groupFind, Destination: &o.source,
+			Usage: "source `URL`: srv://example.org, dns://etcd.example.org:2380, static:?peer=…, file:///etc/etcdinit/peers.yaml, " +
+				"https://example.org/peers.yaml, exec:NAME?key=value (default: srv:// of --discovery-srv)",
+		},
+		&cli.StringSliceFlag{
+			Name: "dns-server", EnvVars: []string{"ETCDINIT_DNS_SERVER"}, Category: groupFind, Destination: &o.dnsServers,
+			Usage: "ask the DNS server at `IP[:port]` instead of those in resolv.conf; may be repeated",
+		},
+		&cli.StringFlag{
+			Name: "resolv-conf", Value: "/etc/resolv.conf", EnvVars: []string{"ETCDINIT_RESOLV_CONF"}, Category: groupFind,
+			Usage:       "`FILE` with the DNS servers, read again before each attempt",
+			Destination: &o.resolvConf,
+		},
+		pluginDirFlag(&o.pluginDirs),
+		&cli.DurationFlag{
+			Name: "timeout", Value: timeout, EnvVars: []string{"ETCDINIT_TIMEOUT"}, Category: groupFind,
+			Usage:       "give up after `DURATION`; 0 means no limit",
+			Destination: &o.timeout,
+		},
+		&cli.StringFlag{
+			Name: "self-ip", EnvVars: []string{"ETCDINIT_SELF_IP"}, Category: groupSelf, Destination: &o.selfIP,
+			Usage: "this node's `IP[:port]` in DNS, if no local interface has it (NAT, load balancer, mapped port)",
+		},
+		&cli.StringFlag{
+			Name: "self-name", EnvVars: []string{"ETCDINIT_SELF_NAME"}, Category: groupSelf, Destination: &o.selfName,
+			Usage: "this node is member `NAME`, whatever its addresses and ports are",
+		},
+		&cli.StringFlag{
+			Name: "interface", EnvVars: []string{"ETCDINIT_INTERFACE"}, Category: groupSelf, Destination: &o.interfaces,
+			Usage: "use only the addresses of this `INTERFACE` or network (eth0, 10.0.0.0/8); separate several with commas; ! excludes one " +
+				"(!10.0.0.100)",
+		},
+	}
+}
+
+// hasSource reports whether a discovery source is set.
+func (o *discoveryOptions) hasSource(etcd *etcdconf.Config) bool {
+	return o.source != "" || etcd.DiscoverySRV != ""
+}
+
+// nodeConfig is completeNode with the configuration of etcdConfig.
+func (a *app) nodeConfig(c *cli.Context, o *nodeOptions) (agent.Node, error) {
+	etcd, err := a.etcdConfig(c)
+	if err != nil {
+		return agent.Node{}, err
+	}
+	return a.completeNode(c, o, etcd)
+}
+
+// completeNode is readNode for a command that needs a complete answer from a discovery source.
+func (a *app) completeNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config) (agent.Node, error) {
+	node, err := a.readNode(c, o, etcd, launch{})
+	// On a host, the size may be only in a unit. The size of a running cluster is its own.
+	if err == nil && !a.onHost && !node.Discovery.FromInitialCluster() {
+		err = checkSize(node)
+	}
+	return node, err
+}
+
+// checkSize refuses a --size with which the members of a new cluster are not known.
+func checkSize(node agent.Node) error {
+	switch o := node.Discovery; {
+	case o.Size == 0 && strings.HasPrefix(o.Source, "srv:"):
+		return usageWithHints("--size N is missing: SRV records do not show whether an answer is complete",
+			"set --size or ETCDINIT_SIZE to the number of members")
+	case !o.FromInitialCluster() || o.Size == len(o.List):
+		return nil
+	case node.Etcd.InitialCluster != "":
+		return node.Etcd.CheckInitialAlone(o.Size)
+	default:
+		return noSource(node.Etcd)
+	}
+}
+
+func noSource(etcd *etcdconf.Config) error {
+	if etcd.File != "" {
+		return usageWithHints("no discovery source: "+etcd.File+" has no discovery-srv and no initial-cluster",
+			"add discovery-srv: DOMAIN to that file, or set --discovery URL")
+	}
+	return usageWithHints("no discovery source", "set --discovery-srv DOMAIN, --discovery URL, or etcd's initial-cluster")
+}
+
+// readNode adds the settings of discovery to etcd's configuration. It reads no password.
+func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, how launch) (agent.Node, error) {
+	node := agent.Node{
+		Etcd: etcd, Timeout: o.discovery.timeout, Log: a.log, OnWait: a.progress.Show, Commands: a.repairCommands(c, etcd, how),
+	}
+	// These settings serve only printed commands. The code that connects reports an error in them.
+	node.Commands.Access, _ = a.accessSettings(&o.access, etcd)
+	var err error
+	node.Discovery, err = a.peerOptions(&o.discovery, etcd)
+	if node.Timeout < 0 {
+		err = errors.Join(err, fmt.Errorf("--timeout %s is negative; 0 means no limit", node.Timeout))
+	}
+	if err != nil {
+		return node, usage(err)
+	}
+	return node, nil
+}
+
+// peerOptions reads where the peers are listed, and how this node is recognised. Each error
+// names its flag.
+func (a *app) peerOptions(o *discoveryOptions, etcd *etcdconf.Config) (peerset.Options, error) {
+	peers := peerset.Options{
+		Registry: a.registry, Source: o.source, Size: o.size, ResolvConf: o.resolvConf,
+		PluginDirs: o.pluginDirs.Value(), SelfName: o.selfName, Interface: o.interfaces, Pod: a.pod(),
+	}
+	peers.SizeGiven = peers.Size > 0
+	var errs []error
+	switch {
+	case peers.Source != "":
+	case etcd.DiscoverySRV != "":
+		peers.Source = "srv://" + etcd.DiscoverySRV
+	default:
+		members, err := etcd.EffectiveMembers()
+		if err != nil { // it is among the objections, and a member with data needs no list
+			members = []seed.Member{etcd.EffectiveSelf()}
+		}
+		peers.Source = "initial-cluster"
+		peers.List = members
+		peers.Size = cmp.Or(peers.Size, len(members))
+	}
+	if peers.Size < 0 {
+		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", peers.Size))
+	}
+	for _, s := range withoutEmpty(o.dnsServers.Value()) {
+		server, err := hosturl.Address(s, 53)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("--dns-server %w", err))
+		}
+		peers.DNSServers = append(peers.DNSServers, server)
+	}
+	if err := discovery.CheckLocal(peers.Interface); err != nil {
+		errs = append(errs, fmt.Errorf("--interface: %w", err))
+	}
+	if o.selfIP != "" {
+		at, err := hosturl.Address(o.selfIP, 0) // The port is 0 if none is given.
+		if err != nil {
+			errs = append(errs, fmt.Errorf("--self-ip %w", err))
+		}
+		peers.SelfIP = at.Addr().Unmap()
+		peers.SelfPort = at.Port()
+	}
+	return peers, errors.Join(errs...)
+}

@@ -1,0 +1,65 @@
+package app
+
+import (
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+)
+
+// promoteBeside starts a promotion that ends with this process, which is about to become etcd. If it
+// fails, the member stays a learner and no data is at risk. etcd reaps no children, so the promotion is
+// started by a child that exits at once. The init process then adopts it.
+func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
+	if !r.Learner {
+		return
+	}
+	// A learner that was added by hand knows no voter's client URL, and its promotion is the operator's.
+	if !r.Joined && (cfg.Discovery.FromInitialCluster() || a.lookupEnv("ETCDINIT_ENDPOINTS")+a.lookupEnv("ETCDCTL_ENDPOINTS") == "") {
+		a.log.Info("this learner was not added by etcdinit, and stays one until etcdctl member promote is run")
+		return
+	}
+	args := append(promoteArgs(cfg.Etcd), "--beside", strconv.Itoa(os.Getpid()))
+	child, err := a.startSelf(append(slices.Clip(args), "--"+detachFlag))
+	if err == nil {
+		err = child.Wait()
+	}
+	if err != nil {
+		exit.Message{
+			Msg: "cannot start the promotion, so this member stays a learner", Details: []string{exit.Detail("error", err.Error())},
+			Hints: []string{"promote it once etcd runs:"}, Commands: []string{cfg.Commands.Promote()},
+		}.Warn(a.log)
+		return
+	}
+	a.log.Info("promoting this learner beside etcd", zap.Strings("args", args))
+}
+
+// promoteArgs is the command line that promotes the member of this configuration.
+func promoteArgs(etcd *etcdconf.Config) []string {
+	args := []string{"promote", "--wait"}
+	if etcd.File != "" {
+		args = append(args, "--config-file", etcd.File)
+	}
+	for _, f := range etcd.Given() {
+		args = append(args, "--"+f.Name+"="+f.Value)
+	}
+	return args
+}
+
+// startSelf starts this program, and does not wait for it.
+func (a *app) startSelf(args []string) (*exec.Cmd, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	child := exec.Command(self, args...) //nolint:noctx // no context survives the exec of etcd
+	child.Env, child.Stdout, child.Stderr = a.Environ, os.Stderr, os.Stderr
+	err = child.Start()
+	return child, err
+}

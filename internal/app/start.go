@@ -1,0 +1,220 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+)
+
+// startOptions are the flags that init and exec share. verify has some of them.
+type startOptions struct {
+	nodeOptions
+	quorum       string
+	without      cli.StringSlice
+	ifRunning    string
+	replaceAfter time.Duration
+	feed         string
+	enableAuth   bool
+	restartCheck string
+	etcdVersion  string
+	volume       volumeOptions
+	restore      restoreOptions
+	envFile      string
+	configOut    string
+	listenSelf   bool
+	metricsFile  string
+	report       string
+	dryRun       bool // Only init has this flag.
+}
+
+// flags returns the flags that fill o, except those of etcd.
+func (o *startOptions) flags() []cli.Flag {
+	return slices.Concat(o.discovery.flags(defaultTimeout), o.seedFlags())
+}
+
+func (o *startOptions) seedFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{
+			Name: "bootstrap-quorum", Value: agent.QuorumAll, EnvVars: []string{"ETCDINIT_BOOTSTRAP_QUORUM"}, Category: groupSafe,
+			Usage: "`MODE` of a bootstrap: all (no etcd starts before all members agree) or none (skip the barrier, and use the cluster ID " +
+				"that etcd computes)",
+			Destination: &o.quorum,
+		},
+		&cli.StringSliceFlag{
+			Name: "without", Category: groupSafe, Destination: &o.without,
+			Usage: "bootstrap without member `NAME`, which joins later; at most a minority, and the same on all other members",
+		},
+		&cli.StringFlag{
+			Name: "if-running", Value: string(decision.Refuse), EnvVars: []string{"ETCDINIT_IF_RUNNING"}, Category: groupSafe,
+			Usage: "`ACTION` if this disk is empty but its cluster is running: refuse (unless this node was already added as a learner), " +
+				"join (add it as a learner) or replace (also remove the member that lost this disk)",
+			Destination: &o.ifRunning,
+		},
+		&cli.DurationFlag{
+			Name: "replace-after", Value: 5 * time.Minute, EnvVars: []string{"ETCDINIT_REPLACE_AFTER"}, Category: groupSafe,
+			Usage: "wait for `DURATION` before a member is removed: the one that lost this disk (--if-running=replace), or an unreachable " +
+				"learner that blocks this node (join and replace)",
+			Destination: &o.replaceAfter,
+		},
+		&cli.StringFlag{
+			Name: "feed", Value: feedAuto, EnvVars: []string{"ETCDINIT_FEED"}, Category: groupSafe, Destination: &o.feed,
+			Usage: "`MODE` of a joining node's database copy: auto (from a follower, which spares the leader) or off (the leader sends " +
+				"everything)",
+		},
+		&cli.StringFlag{
+			Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Category: groupSafe,
+			Usage: "write nothing unless the volumes of data-dir and wal-dir contain a `FILE` of this name, in the directory or above it " +
+				"(but not in /), so that an unmounted volume is not taken for a lost disk",
+			Destination: &o.volume.mark,
+		},
+		&cli.BoolFlag{
+			Name: "enable-auth", EnvVars: []string{"ETCDINIT_ENABLE_AUTH"}, Category: groupSafe, Destination: &o.enableAuth,
+			Usage: "record in the seed of a new, empty cluster that etcdinit auth bootstrap must turn authentication on",
+		},
+		o.restartCheckFlag(),
+		o.etcdVersionFlag(),
+		&cli.StringFlag{
+			Name: "restore-snapshot", EnvVars: []string{"ETCDINIT_RESTORE_SNAPSHOT"}, Category: groupBack,
+			Usage: "start the new cluster with a snapshot: a file, an http(s) URL, or the newest in a `LOCATION` (a directory or " +
+				"s3://bucket/prefix); the same on every node",
+			Destination: &o.restore.snapshot,
+		},
+		&cli.BoolFlag{
+			Name: "restore-allow-empty", EnvVars: []string{"ETCDINIT_RESTORE_ALLOW_EMPTY"}, Category: groupBack,
+			Usage:       "start an empty cluster if the location of --restore-snapshot exists and has no snapshot",
+			Destination: &o.restore.allowEmpty,
+		},
+		&cli.Uint64Flag{
+			Name: "restore-bump-revision", Value: restore.MinBump, EnvVars: []string{"ETCDINIT_RESTORE_BUMP_REVISION"}, Category: groupBack,
+			DefaultText: "up to a revision that grows with time",
+			Usage: "add `N` to the snapshot's revision and mark everything before it as compacted, so that clients notice the restore; 0 " +
+				"turns this off",
+			Destination: &o.restore.bumpRevision,
+		},
+		&cli.StringFlag{
+			Name: "restore-sha256", EnvVars: []string{"ETCDINIT_RESTORE_SHA256"}, Category: groupBack,
+			Usage:       "accept only a snapshot file with this `SHA256` (as printed by sha256sum)",
+			Destination: &o.restore.sha256,
+		},
+		&cli.BoolFlag{
+			Name: "restore-skip-hash-check", EnvVars: []string{"ETCDINIT_RESTORE_SKIP_HASH_CHECK"}, Category: groupBack,
+			Usage:       "accept a copy of a database file, which has no checksum at its end, or a snapshot with a wrong checksum",
+			Destination: &o.restore.skipHashCheck,
+		},
+		o.restore.location.identityFlag(groupBack),
+		o.restore.location.instanceRoleFlag(groupBack),
+		o.volume.ownerFlag(),
+		&cli.StringFlag{
+			Name: "env-file", EnvVars: []string{"ETCDINIT_ENV_FILE"}, Category: groupOut, Destination: &o.envFile,
+			Usage: "write etcd's missing settings to `FILE`, for systemd's EnvironmentFile=",
+		},
+		&cli.StringFlag{
+			Name: "config-out", EnvVars: []string{"ETCDINIT_CONFIG_OUT"}, Category: groupOut, Destination: &o.configOut,
+			Usage: "write etcd's complete configuration to `FILE`",
+		},
+		&cli.BoolFlag{
+			Name: "listen-self", EnvVars: []string{"ETCDINIT_LISTEN_SELF"}, Category: groupOut, Destination: &o.listenSelf,
+			Usage: "make etcd listen on this member's address instead of 0.0.0.0 or [::]",
+		},
+		&cli.StringFlag{
+			Name: "metrics-file", EnvVars: []string{"ETCDINIT_METRICS_FILE"}, Category: groupOut,
+			Usage:       "write metrics to `FILE` (NAME.prom) for node_exporter's textfile collector",
+			Destination: &o.metricsFile,
+		},
+		&cli.StringFlag{
+			Name: "report", EnvVars: []string{"ETCDINIT_REPORT"}, Category: groupOut, Destination: &o.report,
+			Usage: "write the result or the error to `FILE` as JSON, at most 4096 bytes (/dev/termination-log)",
+		},
+	}
+}
+
+func (o *startOptions) restartCheckFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: "restart-check", Value: string(decision.CheckAll), EnvVars: []string{"ETCDINIT_RESTART_CHECK"}, Category: groupSafe,
+		Usage:       "`MODE` of the check before etcd opens existing data: all (the disk and the peers), local (the disk alone) or off",
+		Destination: &o.restartCheck,
+	}
+}
+
+func (o *startOptions) etcdVersionFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: "etcd-version", EnvVars: []string{"ETCDINIT_ETCD_VERSION"}, Category: groupSafe,
+		Usage:       "`VERSION` of the etcd that will run here, to refuse data that it cannot use (exec asks etcd itself)",
+		Destination: &o.etcdVersion,
+	}
+}
+
+// initConfig reads the settings of init and exec. command is etcd's command line, or nil for init.
+// A member with data needs neither those of a join nor those of a restore, so the agent decides what
+// a problem with them means. It also decides about the objections to etcd's configuration.
+func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config, command []string) (agent.Config, error) {
+	missedRestore := a.missedRestore(c)
+	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
+	how := o.launch(command)
+	node, nodeErr := a.readNode(c, &o.nodeOptions, etcd, how)
+	a.addJoinCommands(c, o, how, &node.Commands)
+	a.metrics.certificates = etcd.Certificates
+	if o.envFile != "" && o.configOut == "" {
+		etcd.Objections.Add(etcdconf.Misleading, etcd.CheckEnvFile())
+	}
+	owner, volumeErr := o.volume.check()
+	restartCheck, restartErr := o.readRestartCheck()
+	cfg := agent.Config{
+		Node:          node,
+		Report:        a.report,
+		EtcdVersion:   o.etcdVersion,
+		Owner:         owner,
+		RequireMark:   o.volume.mark,
+		EnableAuth:    o.enableAuth,
+		RestartCheck:  restartCheck,
+		MissedRestore: missedRestore,
+		Handoff:       handoff.Options{EnvFile: o.envFile, ConfigOut: o.configOut, ListenSelf: o.listenSelf, Owner: owner},
+	}
+	quorumErr := o.readQuorum(&cfg)
+	joinErr := o.readJoin(&cfg)
+	if err := errors.Join(nodeErr, volumeErr, restartErr, quorumErr, joinErr, o.outputsApart(etcd.File)); err != nil {
+		return cfg, usage(err)
+	}
+	checkJoin := a.prepareJoin(&o.access, &cfg)
+	restoreErr := a.restoreConfig(c, o, &cfg)
+	var sizeErr error
+	if !cfg.SizeAwaitsSnapshot() {
+		sizeErr = checkSize(cfg.Node)
+	}
+	cfg.CheckSeeding = func(ctx context.Context) error { return cmp.Or(sizeErr, checkJoin(ctx), restoreErr) }
+	return cfg, nil
+}
+
+// readQuorum reads who takes part in a bootstrap.
+func (o *startOptions) readQuorum(cfg *agent.Config) error {
+	cfg.Quorum = cmp.Or(o.quorum, agent.QuorumAll)
+	cfg.Without = o.without.Value()
+	cfg.Discovery.NoBarrier = cfg.Quorum == agent.QuorumNone
+	switch {
+	case cfg.Quorum != agent.QuorumAll && cfg.Quorum != agent.QuorumNone:
+		return fmt.Errorf("--bootstrap-quorum %q is not all or none", cfg.Quorum)
+	case cfg.Quorum == agent.QuorumNone && len(cfg.Without) > 0:
+		return usageWithHints("--without has no effect with --bootstrap-quorum=none", "remove one of the two flags")
+	}
+	return nil
+}
+
+func (o *startOptions) readRestartCheck() (decision.RestartCheck, error) {
+	switch check := decision.RestartCheck(cmp.Or(o.restartCheck, string(decision.CheckAll))); check {
+	case decision.CheckAll, decision.CheckLocal, decision.CheckOff:
+		return check, nil
+	default:
+		return "", usage(fmt.Errorf("--restart-check %q is not all, local or off", check))
+	}
+}

@@ -1,0 +1,73 @@
+package app
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// volumeOptions are --owner and --require-mark.
+type volumeOptions struct {
+	owner string
+	mark  string
+}
+
+func (o *volumeOptions) ownerFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: "owner", EnvVars: []string{"ETCDINIT_OWNER"}, Category: groupOut, Destination: &o.owner,
+		Usage: "give the data and the file of --config-out to `USER[:GROUP]`, names or numbers (default for the data: the data " +
+			"directory's owner)",
+	}
+}
+
+// check checks both flags and returns the owner, which is nil without --owner.
+func (o *volumeOptions) check() (owner *seed.Owner, err error) {
+	if o.owner != "" {
+		owner, err = parseOwner(o.owner)
+		if err != nil {
+			err = fmt.Errorf("--owner %q: %w", o.owner, err)
+		}
+	}
+	isPath := o.mark == "." || o.mark == ".." || filepath.Base(o.mark) != o.mark
+	if o.mark != "" && isPath {
+		err = errors.Join(err, fmt.Errorf("--require-mark %q must be the name of a file, without a path", o.mark))
+	}
+	return owner, err
+}
+
+// parseOwner reads USER[:GROUP]. Numbers need no user database, so they work in an image
+// without one. Without a group, it is the user's own.
+func parseOwner(s string) (*seed.Owner, error) {
+	name, group, hasGroup := strings.Cut(s, ":")
+	uid, gid := name, name
+	if _, err := strconv.Atoi(name); err != nil {
+		u, err := user.Lookup(name)
+		if err != nil {
+			return nil, err
+		}
+		uid, gid = u.Uid, u.Gid
+	}
+	if _, err := strconv.Atoi(group); err == nil {
+		gid = group
+	} else if hasGroup {
+		g, err := user.LookupGroup(group)
+		if err != nil {
+			return nil, err
+		}
+		gid = g.Gid
+	}
+	userID, userErr := strconv.Atoi(uid)
+	groupID, groupErr := strconv.Atoi(gid)
+	if userID < 0 || groupID < 0 {
+		return nil, errors.New("a user or group number must not be negative")
+	}
+	return &seed.Owner{UID: userID, GID: groupID}, cmp.Or(userErr, groupErr)
+}
