@@ -108,7 +108,7 @@ func (a *app) readHostFiles(c *cli.Context) error {
 	}
 	if etcd != nil && etcd.Form == hostconf.Manifest {
 		// A pod does not load etcdinit.env, so only the manifest tells what its start does.
-		for _, f := range forecastFlags() {
+		for _, f := range new(verifyOptions).forecastFlags() {
 			delete(shared, variablesOf(f)[0])
 		}
 	}
