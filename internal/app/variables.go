@@ -61,8 +61,7 @@ func (a *app) warnOfUnknownVariables(c *cli.Context) {
 }
 
 // checkVariables objects to a variable whose value includes quotes, and to an unknown variable of
-// this program that is one letter off a known one. A lost setting of this program is always misleading,
-// because it may be the discovery source, the restore or the volume marker.
+// this program that is one letter off a known one.
 func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
 	const prefix = variablePrefix
 	var names []string
@@ -83,23 +82,19 @@ func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
 			continue
 		}
 		if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
-			severity := etcdconf.Misleading
-			if !ours {
-				severity = etcdconf.SeverityIfLost(name)
-			}
 			const hint = "remove the quotes; docker run --env-file keeps them in the value"
-			objections.Add(severity, usageWithHints("the value of "+name+" includes quotes", hint))
+			objections.AddLost(name, usageWithHints("the value of "+name+" includes quotes", hint))
 		}
 		if !ours || slices.Contains(ofAnyCommand, given) || generatedVariable(name, value) {
 			continue
 		}
 		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && a.lookupEnv(theirs) == "" {
-			objections.Add(etcdconf.Misleading, usageWithHints("no such variable: "+name, "did you mean "+theirs+"?"))
+			objections.AddLost(name, usageWithHints("no such variable: "+name, "did you mean "+theirs+"?"))
 			continue
 		}
 		right := prefix + envName(suggest.Closest(given, names))
 		if right != prefix && right != name && a.lookupEnv(right) == "" {
-			objections.Add(etcdconf.Misleading, usageWithHints("no such variable: "+name, "did you mean "+right+"?"))
+			objections.AddLost(name, usageWithHints("no such variable: "+name, "did you mean "+right+"?"))
 		}
 	}
 	return objections

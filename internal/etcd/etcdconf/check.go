@@ -81,7 +81,7 @@ func (c *Config) checkDirs() {
 	for _, dir := range []struct{ flag, path string }{{"data-dir", c.DataDir}, {"wal-dir", c.WALDir}} {
 		if what := unexpanded(dir.path); what != "" {
 			cause := invalidf("%s is %s, with %s that no shell expands", c.place(dir.flag), dir.path, what)
-			c.Objections.Add(Misleading, withHint(cause, "write the final path", "etcd uses a directory with exactly this name"))
+			c.Objections.AddLost(dir.flag, withHint(cause, "write the final path", "etcd uses a directory with exactly this name"))
 		}
 	}
 }

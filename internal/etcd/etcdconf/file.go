@@ -127,11 +127,11 @@ func (d *document) index(prefix string, m *yamlv3.Node) {
 		if character, found := invisibleIn(k.Value); found {
 			if meant := strings.TrimSpace(visible(k.Value)); isKeyName(meant) {
 				cause := invalidf("%s:%d: key %+q contains %s", d.path, k.Line, k.Value, character)
-				d.objections.Add(SeverityIfLost(prefix+meant), withHint(cause, "type the line again; etcd ignores this key"))
+				d.objections.AddLost(prefix+meant, withHint(cause, "type the line again; etcd ignores this key"))
 			}
 		}
 		if earlier, twice := spelled[name]; twice && k.Tag != "!!merge" {
-			d.objections.Add(SeverityIfLost(name), d.duplicate(k, earlier, d.lines[name]))
+			d.objections.AddLost(name, d.duplicate(k, earlier, d.lines[name]))
 		}
 		spelled[name] = k.Value
 		d.lines[name] = k.Line

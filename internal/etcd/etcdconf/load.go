@@ -100,7 +100,7 @@ func (c *Config) checkVariableNames(env map[string]string) {
 		if flag == "ca-file" || flag == "peer-ca-file" { // their names in etcd 2
 			if right := strings.Replace(flag, "ca-file", "trusted-ca-file", 1); env[variable(right)] == "" {
 				cause := invalidf("variable %s: etcd 3 does not know it and ignores it", name)
-				c.Objections.Add(Tolerated, withHint(cause, "its name is "+variable(right)+" now"))
+				c.Objections.AddLost(right, withHint(cause, "its name is "+variable(right)+" now"))
 			}
 			continue
 		}
@@ -109,7 +109,7 @@ func (c *Config) checkVariableNames(env map[string]string) {
 		}
 		if right := suggest.Closest(flag, names); right != "" && env[variable(right)] == "" {
 			cause := invalidf("variable %s: etcd does not know it and ignores it", name)
-			c.Objections.Add(SeverityIfLost(right), withHint(cause, "did you mean "+variable(right)+"?"))
+			c.Objections.AddLost(right, withHint(cause, "did you mean "+variable(right)+"?"))
 		}
 	}
 }
@@ -189,15 +189,15 @@ func (c *Config) checkIgnored(given map[string][]setting) {
 			if err == nil {
 				continue
 			}
-			severity := SeverityIfLost(k.flag)
 			switch g.place { // Debian's unit always sets these two
 			case "variable ETCD_NAME":
-				severity = Harmless
+				c.Objections.add(Objection{Severity: Harmless, Err: err, Lost: true})
 			case "variable ETCD_DATA_DIR":
-				severity = Harmless
+				c.Objections.add(Objection{Severity: Harmless, Err: err, Lost: true})
 				c.IgnoredDataDir = g.value
+			default:
+				c.Objections.AddLost(k.flag, err)
 			}
-			c.Objections.Add(severity, err)
 		}
 	}
 }

@@ -27,6 +27,10 @@ const (
 type Objection struct {
 	Severity Severity
 	Err      error // an *exit.Error with status 20
+	// Lost is true if the mistake keeps a setting from taking effect.
+	Lost bool
+	// setting is the flag name of the lost setting, or "" if it is unknown.
+	setting string
 }
 
 // Warning is the objection as a warning, for a run that goes on.
@@ -43,10 +47,21 @@ type Objections []Objection
 
 // Add records err, unless it is nil or recorded already.
 func (o *Objections) Add(severity Severity, err error) {
-	if err == nil || slices.ContainsFunc(*o, func(known Objection) bool { return known.Err.Error() == err.Error() }) {
-		return
+	o.add(Objection{Severity: severity, Err: err})
+}
+
+// AddLost is Add for a mistake that keeps a setting from taking effect. The setting is given as a flag
+// name, a top-level key or a variable.
+func (o *Objections) AddLost(setting string, err error) {
+	flag := dashed(strings.TrimPrefix(setting, "ETCD_"))
+	o.add(Objection{Severity: severityIfLost(flag), Err: err, Lost: true, setting: flag})
+}
+
+func (o *Objections) add(objection Objection) {
+	same := func(known Objection) bool { return known.Err.Error() == objection.Err.Error() }
+	if objection.Err != nil && !slices.ContainsFunc(*o, same) {
+		*o = append(*o, objection)
 	}
-	*o = append(*o, Objection{Severity: severity, Err: err})
 }
 
 // Refusal returns the error of the first objection that has at least the given severity, or nil.
@@ -59,11 +74,15 @@ func (o Objections) Refusal(least Severity) error {
 	return nil
 }
 
-// SeverityIfLost is the severity of a mistake that keeps a setting from taking effect. The setting
-// is given as a flag name, a top-level key or a variable.
-func SeverityIfLost(setting string) Severity {
-	switch dashed(strings.TrimPrefix(setting, "ETCD_")) {
+// severityIfLost is the severity of a mistake that keeps the setting with this flag name from taking
+// effect. A lost setting of etcdinit is always misleading, because it may be the discovery source, the
+// restore or the volume marker.
+func severityIfLost(flag string) Severity {
+	switch flag {
 	case "data-dir", "wal-dir", "initial-cluster", "initial-cluster-state", "discovery-srv", "discovery-srv-name", "config-file":
+		return Misleading
+	}
+	if strings.HasPrefix(flag, "etcdinit-") {
 		return Misleading
 	}
 	return Tolerated

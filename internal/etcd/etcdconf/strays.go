@@ -29,7 +29,7 @@ func (d *document) checkKeys() {
 		case parent(path) == "" && !d.anchored[path], outer.kind == section && outer.flag == "":
 			if s := d.stray(known, path); s.cause != "" {
 				cause := invalidf("%s: %s", d.place(path), s.cause)
-				d.objections.Add(SeverityIfLost(s.meant), withHint(cause, cmp.Or(s.hint, "remove the key")))
+				d.objections.AddLost(s.meant, withHint(cause, cmp.Or(s.hint, "remove the key")))
 			}
 		}
 	}
@@ -164,7 +164,7 @@ func (d *document) buried(known map[string]key, section string) strayKey {
 		case top && !d.has(name):
 			found = strayKey{cause: "etcd does not know this key and ignores it", hint: name + " belongs to the top level", meant: name}
 		}
-		if SeverityIfLost(found.meant) == Misleading {
+		if severityIfLost(found.meant) == Misleading {
 			return found
 		}
 		first = cmp.Or(first, found)
