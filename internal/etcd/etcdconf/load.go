@@ -31,6 +31,11 @@ func Read(file string, flags []Flag, environ []string) (*Config, error) {
 	if c.DataDir == "" {
 		c.DefaultDataDir = true
 		c.DataDir = cmp.Or(c.Name, DefaultName) + ".etcd"
+		for i, objection := range c.Objections {
+			if objection.setting == "name" { // A lost name is then a lost data directory.
+				c.Objections[i].Severity = Misleading
+			}
+		}
 	}
 	c.check()
 	c.warnOfWildcards()
