@@ -49,7 +49,7 @@ func (c *Config) CheckVersion(version string, l Launch) (warnings []string, err 
 		v.patch, err = strconv.Atoi(strings.TrimSuffix(parts[2], strings.TrimLeft(parts[2], digits)))
 		v.patchKnown = err == nil
 	}
-	c.Objections.Add(Fatal, v.checkFlags(l.Command))
+	v.checkFlags(l.Command)
 	if c.File != "" {
 		c.Objections.Add(Fatal, v.checkOwnFile())
 	} else if l.ConfigOut {
@@ -82,31 +82,59 @@ func (v *versionCheck) newerThanTable() bool {
 	return v.patch > map[int]int{4: 23, 5: 35, 6: 16, 7: 3}[v.minor]
 }
 
-// checkFlags refuses a flag on which etcd would exit. Variables do not matter here, because etcd
+// checkFlags objects to each flag on which etcd would exit. Variables do not matter here, because etcd
 // ignores unknown ones.
-func (v *versionCheck) checkFlags(command []string) error {
-	if v.minor < oldestMinor || v.minor > NewestMinor {
-		return nil
-	}
+func (v *versionCheck) checkFlags(command []string) {
 	all, _ := arguments(command)
 	for _, a := range all {
 		k := allKeys()[a.Name]
 		switch {
-		case k.flagSince <= v.minor && v.minor <= k.flagUntil, strings.HasPrefix(a.Name, "discovery"): // Exec removes discovery flags
-		case slices.Contains([]string{"config-file", "version", "help", "h"}, a.Name):
+		case isFlagWithoutKey(a.Name):
 		case k.flagSince == 0:
-			if right := suggest.Closest(a.Name, sortedKeys(allKeys())); right != "" && allKeys()[right].flagSince > 0 {
-				return withHint(invalidf("etcd %s has no flag --%s", v.version, a.Name), "did you mean --"+right+"?")
-			}
-			v.warnf("--%s is not a known flag of etcd %s. etcd exits if it lacks the flag", a.Name, v.version)
+			v.checkUnknownFlag(a.Name)
+		case !v.canJudge(a.Name), k.flagSince <= v.minor && v.minor <= k.flagUntil:
 		case k.flagSince == v.minor+1 && v.newerThanTable():
 			v.warnf("--%s is a flag of etcd 3.%d. etcd %s exits unless the flag was backported", a.Name, k.flagSince, v.version)
 		default:
-			return withHint(invalidf("etcd %s has no flag --%s", v.version, a.Name), "remove it from etcd's command line",
-				fmt.Sprintf("the flag exists in etcd 3.%d to 3.%d", k.flagSince, k.flagUntil))
+			v.Objections.Add(Fatal, withHint(invalidf("etcd %s has no flag --%s", v.version, a.Name), "remove it from etcd's command line",
+				fmt.Sprintf("the flag exists in etcd 3.%d to 3.%d", k.flagSince, k.flagUntil)))
 		}
 	}
-	return nil
+}
+
+// checkUnknownFlag examines a flag that no release in the table has. A newer etcd may have it, so it is
+// an objection only if it looks like a misspelling, or if it may be meant as the data directory.
+func (v *versionCheck) checkUnknownFlag(name string) {
+	flags := slices.DeleteFunc(sortedKeys(allKeys()), func(flag string) bool { return allKeys()[flag].flagSince == 0 })
+	right := suggest.Closest(name, append(flags, "config-file"))
+	unknown := invalidf("--%s is not a known flag of etcd", name)
+	switch {
+	case right != "" && v.canJudge(name):
+		v.Objections.Add(Fatal, withHint(invalidf("etcd %s has no flag --%s", v.version, name), "did you mean --"+right+"?"))
+	case severityIfLost(right) == Misleading:
+		v.Objections.AddLost(right, withHint(unknown, "did you mean --"+right+"?"))
+	case v.DefaultDataDir:
+		v.Objections.AddLost("data-dir", withHint(unknown, "correct the flag, or set data-dir",
+			"without a data-dir, the data directory is "+v.DataDir))
+	case v.canJudge(name):
+		v.warnf("--%s is not a known flag of etcd %s. etcd exits if it lacks the flag", name, v.version)
+	}
+}
+
+// canJudge reports whether the table shows what etcd does with a flag. That needs a known release, and
+// a flag that reaches etcd. Exec removes the discovery flags.
+func (v *versionCheck) canJudge(flag string) bool {
+	return oldestMinor <= v.minor && v.minor <= NewestMinor && !strings.HasPrefix(flag, "discovery")
+}
+
+// isFlagWithoutKey reports whether etcd accepts a flag that is not in the table. Most of these are
+// obsolete, and etcd ignores them. It also ignores --config, but that may be meant as --config-file.
+func isFlagWithoutKey(flag string) bool {
+	return slices.Contains([]string{
+		"config-file", "version", "help", "h",
+		"cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "force", "max-result-buffer", "max-retry-attempts",
+		"peer-heartbeat-interval", "peer-election-timeout", "retry-interval", "snapshot", "v", "vv",
+	}, flag)
 }
 
 // fileSince returns the first release that reads a key from a file as Resolved writes it, if an

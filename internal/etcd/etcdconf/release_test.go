@@ -112,7 +112,9 @@ func TestYAMLErrors(t *testing.T) {
 func TestFlagsThatEtcd38Lacks(t *testing.T) {
 	for _, flag := range []string{"--max-snapshots=5", "--v2-deprecation=write-only"} {
 		for minor, refused := range map[int]bool{7: false, 8: true, NewestMinor + 1: false} {
-			if err := (&versionCheck{minor: minor}).checkFlags([]string{"etcd", flag}); (err != nil) != refused {
+			v := &versionCheck{Config: &Config{}, minor: minor}
+			v.checkFlags([]string{"etcd", flag})
+			if err := v.Objections.Refusal(Fatal); (err != nil) != refused {
 				t.Errorf("%s with 3.%d: %v", flag, minor, err)
 			}
 		}
