@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -55,11 +57,16 @@ func hasEtcdFlags(c *cli.Context) bool {
 
 // execUnchecked replaces this process by an etcd that cannot be managed.
 func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config, path string, command []string) error {
-	if err := a.checkEmptyUnchecked(c, o, etcd); err != nil {
+	// etcd gets every value as it is. Only a setting that does not take effect is a mistake here.
+	etcd.Objections = slices.DeleteFunc(etcd.Objections, func(o etcdconf.Objection) bool { return !o.Lost })
+	missedRestore := a.missedRestore(c)
+	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
+	if err := a.checkEmptyUnchecked(c.Context, o, etcd, missedRestore != nil); err != nil {
 		a.openOutputs(c, o, command)
 		return err
 	}
 	a.progress.Clear()
+	a.warnOfObjections(etcd)
 	exit.Message{
 		Msg:     "etcd starts unchecked, because etcdinit cannot manage a member with " + etcd.Unmanaged(),
 		Details: []string{exit.Detail("ignored", strings.Join(droppedFlags(c), ", "))},
@@ -91,13 +98,17 @@ func droppedFlags(c *cli.Context) []string {
 }
 
 // checkEmptyUnchecked keeps an unchecked etcd from starting on an empty disk against a setting of
-// this program.
-func (a *app) checkEmptyUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config) error {
+// this program, or after a mistake that may hide the data or the cluster.
+func (a *app) checkEmptyUnchecked(ctx context.Context, o *startOptions, etcd *etcdconf.Config, missedRestore bool) error {
 	if _, err := o.volume.check(); err != nil {
 		return usage(err)
 	}
-	if err := a.awaitMark(c.Context, o, etcd); err != nil {
+	if err := a.awaitMark(ctx, o, etcd); err != nil {
 		return err
+	}
+	mistake := cmp.Or(etcd.Objections.Refusal(etcdconf.Misleading), agent.CheckIgnoredDataDir(etcd))
+	if mistake != nil && isEmpty(etcd) {
+		return mistake
 	}
 	var setting string
 	switch {
@@ -105,7 +116,7 @@ func (a *app) checkEmptyUnchecked(c *cli.Context, o *startOptions, etcd *etcdcon
 		setting = "--restore-snapshot"
 	case o.enableAuth:
 		setting = "--enable-auth"
-	case a.missedRestore(c) != nil:
+	case missedRestore:
 		setting = restoreVariable + " in " + hostEnvFile
 	}
 	if setting == "" || !isEmpty(etcd) {

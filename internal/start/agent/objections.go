@@ -20,24 +20,35 @@ func (a *agent) checkObjections() error {
 		}
 	default:
 	}
-	if a.disk.Empty() && a.Etcd.IgnoredDataDir != "" && hasData(a.Etcd.IgnoredDataDir) {
-		return &exit.Error{
-			Status: exit.Config, Reason: exit.ReasonConfiguration,
-			Msg: "the data directory is empty, but the one in ETCD_DATA_DIR has data",
-			Details: []string{
-				exit.Detail("data directory", a.Etcd.DataDir), exit.Detail("ETCD_DATA_DIR", a.Etcd.IgnoredDataDir),
-			},
-			Note: "With a configuration file, etcd ignores the variable.",
-			Hints: []string{
-				"if that is this member's data, set data-dir in " + a.Etcd.File + " to it",
-				"otherwise move that directory away, or unset the variable",
-			},
+	if a.disk.Empty() {
+		if err := CheckIgnoredDataDir(a.Etcd); err != nil {
+			return err
 		}
 	}
 	for _, objection := range a.Etcd.Objections {
 		a.warnOf(objection.Warning())
 	}
 	return nil
+}
+
+// CheckIgnoredDataDir refuses the start on an empty data directory if the directory that etcd ignores
+// in ETCD_DATA_DIR has data.
+func CheckIgnoredDataDir(etcd *etcdconf.Config) error {
+	if etcd.IgnoredDataDir == "" || !hasData(etcd.IgnoredDataDir) {
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonConfiguration,
+		Msg: "the data directory is empty, but the one in ETCD_DATA_DIR has data",
+		Details: []string{
+			exit.Detail("data directory", etcd.DataDir), exit.Detail("ETCD_DATA_DIR", etcd.IgnoredDataDir),
+		},
+		Note: "With a configuration file, etcd ignores the variable.",
+		Hints: []string{
+			"if that is this member's data, set data-dir in " + etcd.File + " to it",
+			"otherwise move that directory away, or unset the variable",
+		},
+	}
 }
 
 // hasData reports whether a directory has an etcd's files, other than a package's default cluster.
