@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -67,12 +70,24 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 	}
 	a.progress.Clear()
 	a.warnOfObjections(etcd)
+	a.warnOfStartDefrag(etcd)
 	exit.Message{
 		Msg:     "etcd starts unchecked, because etcdinit cannot manage a member with " + etcd.Unmanaged(),
 		Details: []string{exit.Detail("ignored", strings.Join(droppedFlags(c), ", "))},
 		Note:    "There is no check for a lost disk or for damaged or foreign data, no replacement and no restore.",
 	}.Warn(a.log)
 	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
+}
+
+// warnOfStartDefrag warns if etcd would defragment at its start without the room for that.
+func (a *app) warnOfStartDefrag(etcd *etcdconf.Config) {
+	db, err := os.Stat(filepath.Join(etcd.DataDir, "member", "snap", "db"))
+	if err != nil {
+		return
+	}
+	// A builder without outputs cannot turn the setting off, and only warns.
+	builder := handoff.Builder{Etcd: etcd, Warn: func(m exit.Message) { m.Warn(a.log) }}
+	builder.SkipDefragWithoutRoom(&etcdconf.Handoff{}, db.Size())
 }
 
 // execUnparsed leaves a configuration file that cannot be parsed to etcd. The member has data, so an
