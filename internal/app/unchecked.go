@@ -94,6 +94,7 @@ func (a *app) warnOfStartDefrag(etcd *etcdconf.Config) {
 // etcd that accepts the file starts no new cluster.
 func (a *app) execUnparsed(c *cli.Context, cause error, path string, command []string) error {
 	m := exit.Describe(cause)
+	m.Details = append(m.Details, exit.Detail("ignored", strings.Join(droppedFlags(c), ", ")))
 	m.Note = "etcd is likely to exit because of this. Otherwise it starts unchecked."
 	m.Warn(a.log)
 	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
