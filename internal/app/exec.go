@@ -76,11 +76,16 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	if broken, ok := errors.AsType[*etcdconf.SyntaxError](err); ok && hasEntry(broken.DataDir, "member") && !hasEtcdFlags(c) {
 		return a.execUnparsed(c, err, path, command)
 	}
-	if err == nil && a.startsProxy(c.Context, o, etcd, path) {
-		return a.execProxy(c, path, command)
+	if err == nil && mayStartProxy(etcd) {
+		if o.etcdVersion == "" {
+			o.etcdVersion = a.etcdVersion(c.Context, path)
+		}
+		if minor, _ := etcdconf.Minor(o.etcdVersion); minor <= 5 { // Later releases have no proxy. An unknown one is 0.
+			return a.execProxy(c, o, etcd, path, command)
+		}
 	}
 	if err == nil && startsUnchecked(c, o, etcd) {
-		return a.execUnchecked(c, o, etcd, path, command)
+		return a.execUnchecked(c, o, etcd, etcd.Unmanaged(), path, command)
 	}
 	a.openOutputs(c, o, command)
 	if err != nil {

@@ -24,24 +24,20 @@ import (
 // markInterval is how often an unchecked start looks for the file of --require-mark.
 const markInterval = 250 * time.Millisecond
 
-// startsProxy reports whether etcd will run as a v2 proxy. Only 3.4 and 3.5 have one, and a directory
-// with a member's data always starts that member.
-func (a *app) startsProxy(ctx context.Context, o *startOptions, etcd *etcdconf.Config, path string) bool {
-	if hasEntry(etcd.DataDir, "member") || (!etcd.V2Proxy() && !hasEntry(etcd.DataDir, "proxy")) {
-		return false
-	}
-	version := o.etcdVersion
-	if version == "" {
-		version = a.etcdVersion(ctx, path)
-	}
-	minor, _ := etcdconf.Minor(version)
-	return minor <= 5
+// mayStartProxy reports whether etcd 3.4 or 3.5 would run as a v2 proxy. A directory with a member's
+// data always starts that member.
+func mayStartProxy(etcd *etcdconf.Config) bool {
+	return !hasEntry(etcd.DataDir, "member") && (etcd.V2Proxy() || hasEntry(etcd.DataDir, "proxy"))
 }
 
-// execProxy replaces this process by a v2 proxy.
-func (a *app) execProxy(c *cli.Context, path string, command []string) error {
+// execProxy replaces this process by a v2 proxy. An etcd of unknown version may ignore the setting and
+// start a member, so that start is an unchecked one. No etcd starts a member in a proxy's directory.
+func (a *app) execProxy(c *cli.Context, o *startOptions, etcd *etcdconf.Config, path string, command []string) error {
 	if hasEtcdFlags(c) {
 		return usageWithHints("a v2 proxy does not get the settings of etcd that are before --", "write them after --")
+	}
+	if o.etcdVersion == "" && !hasEntry(etcd.DataDir, "proxy") {
+		return a.execUnchecked(c, o, etcd, "the proxy setting and an unknown version of etcd", path, command)
 	}
 	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
 }
@@ -58,13 +54,13 @@ func hasEtcdFlags(c *cli.Context) bool {
 	return file != "" || len(flags) > 0
 }
 
-// execUnchecked replaces this process by an etcd that cannot be managed.
-func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config, path string, command []string) error {
+// execUnchecked replaces this process by an etcd that cannot be managed. obstacle names the reason.
+func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config, obstacle, path string, command []string) error {
 	// etcd gets every value as it is. Only a setting that does not take effect is a mistake here.
 	etcd.Objections = slices.DeleteFunc(etcd.Objections, func(o etcdconf.Objection) bool { return !o.Lost })
 	missedRestore := a.missedRestore(c)
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
-	if err := a.checkEmptyUnchecked(c.Context, o, etcd, missedRestore != nil); err != nil {
+	if err := a.checkEmptyUnchecked(c.Context, o, etcd, obstacle, missedRestore != nil); err != nil {
 		a.openOutputs(c, o, command)
 		return err
 	}
@@ -72,7 +68,7 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 	a.warnOfObjections(etcd)
 	a.warnOfStartDefrag(etcd)
 	exit.Message{
-		Msg:     "etcd starts unchecked, because etcdinit cannot manage a member with " + etcd.Unmanaged(),
+		Msg:     "etcd starts unchecked, because etcdinit cannot manage a member with " + obstacle,
 		Details: []string{exit.Detail("ignored", strings.Join(droppedFlags(c), ", "))},
 		Note:    "There is no check for a lost disk or for damaged or foreign data, no replacement and no restore.",
 	}.Warn(a.log)
@@ -115,7 +111,7 @@ func droppedFlags(c *cli.Context) []string {
 
 // checkEmptyUnchecked keeps an unchecked etcd from starting on an empty disk against a setting of
 // this program, or after a mistake that may hide the data or the cluster.
-func (a *app) checkEmptyUnchecked(ctx context.Context, o *startOptions, etcd *etcdconf.Config, missedRestore bool) error {
+func (a *app) checkEmptyUnchecked(ctx context.Context, o *startOptions, etcd *etcdconf.Config, obstacle string, missedRestore bool) error {
 	if _, err := o.volume.check(); err != nil {
 		return usage(err)
 	}
@@ -141,10 +137,10 @@ func (a *app) checkEmptyUnchecked(ctx context.Context, o *startOptions, etcd *et
 	return &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonConfiguration,
 		Msg:     "etcd would start on an empty disk and ignore " + setting,
-		Details: []string{exit.Detail("data directory", etcd.DataDir), "etcdinit cannot manage a member with " + etcd.Unmanaged()},
+		Details: []string{exit.Detail("data directory", etcd.DataDir), "etcdinit cannot manage a member with " + obstacle},
 		Note:    "Nothing was changed.",
 		Hints: []string{
-			"change etcd's configuration, so that it does not use " + etcd.Unmanaged(),
+			"change etcd's configuration, so that it does not use " + obstacle,
 			"to start an empty cluster anyway, run with --restore-snapshot= and without --enable-auth",
 		},
 	}
