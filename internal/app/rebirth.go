@@ -84,7 +84,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	if err != nil {
 		return err
 	}
-	return a.printRecovery(survey, result, noEtcd == nil)
+	return a.printRecovery(node, survey, result, noEtcd == nil)
 }
 
 // findEtcd returns the absolute path of the temporary etcd, which runs in another directory.
@@ -125,11 +125,11 @@ func (a *app) printIfNeeded(survey *recovery.Survey, result *agent.Result, err e
 }
 
 // printRecovery prints the result, which is nil after a dry run, and the next commands.
-func (a *app) printRecovery(survey recovery.Survey, result *agent.Result, hasEtcd bool) error {
+func (a *app) printRecovery(node agent.Node, survey recovery.Survey, result *agent.Result, hasEtcd bool) error {
 	next := a.restartOf()
 	var nodeFlags []string
 	if result == nil {
-		next, nodeFlags = a.confirmation(&survey)
+		next, nodeFlags = a.confirmation(&survey, !node.Discovery.FromInitialCluster())
 	}
 	if a.asJSON {
 		return a.printJSON(struct {
@@ -172,8 +172,9 @@ func parseAtLeast(text string) (p seed.Past, err error) {
 
 // confirmation is the command that names the old cluster; none if there is no single cluster to
 // continue from, or if it still has its quorum. The command is for every node, so it lacks the flags
-// that describe this one. Their names are returned as nodeFlags.
-func (a *app) confirmation(r *recovery.Survey) (commands, nodeFlags []string) {
+// that describe this one. Their names are returned as nodeFlags. Beside a discovery source,
+// initial-cluster is such a flag, because it may differ from node to node.
+func (a *app) confirmation(r *recovery.Survey, hasSource bool) (commands, nodeFlags []string) {
 	if r.Newest == "" || r.CanRestart() {
 		return nil, nil
 	}
@@ -181,7 +182,7 @@ func (a *app) confirmation(r *recovery.Survey) (commands, nodeFlags []string) {
 	words := a.words()
 	for i := 0; i < len(words); i++ {
 		switch name := flagName(a.args[i]); {
-		case describesNode(name):
+		case describesNode(name), hasSource && name == "initial-cluster":
 			nodeFlags = append(nodeFlags, "--"+name)
 			if !strings.Contains(a.args[i], "=") {
 				i++ // The next word is its value.
