@@ -113,6 +113,13 @@ rewritten() {
 	healthy
 }
 
+# waits_for_location: one of the nodes reports the missing directory. The others wait for that node.
+waits_for_location() {
+	local n
+	for n in "${machines[@]}"; do ! shows "$n" log 'snapshots/ does not exist' || return 0; done
+	return 1
+}
+
 # all_disks KEY: the cluster comes back from its newest snapshot, once the location is there.
 all_disks() {
 	local id
@@ -120,7 +127,7 @@ all_disks() {
 	id=$(cluster_id "${machines[0]}")
 	mv "$dir/shared/snapshots" "$dir/shared/away"
 	lose_disks "${machines[@]}"
-	until_ok 120 "a wait for the location" on "${machines[0]}" sh -ec "$(block "$page" log) | grep -A 3 waiting | grep -F /var/backups/etcd/snapshots"
+	until_ok 120 "a wait for the location" waits_for_location
 	mv "$dir/shared/away" "$dir/shared/snapshots"
 	healthy
 	has "$1"
@@ -169,7 +176,7 @@ with_kubeadm() {
 	# The first node lists only itself.
 	id=$(member_id $first)
 	lose_disks $first
-	until_ok 120 "a readable wait" on $first sh -ec "$(block "$page" log) | grep -F -- --replace-after | grep -vF '\"msg\"'"
+	until_ok 120 "a readable wait" shows $first log --replace-after
 	sh_on $first "sed -i 's/^    env:/&\n    - {name: ETCDINIT_REPLACE_AFTER, value: 5s}/' /etc/kubernetes/patches/etcd-settings*"
 	rewritten $first sh_on $first "$(block "$page" settings)"
 	has before

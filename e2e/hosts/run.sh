@@ -49,6 +49,12 @@ sh_every() { every sh -ec "$1" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail 
 # saw TEXT: the last commands have printed it.
 saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output lacks: $1"; }; }
 
+# shows N BLOCK TEXT: the page's commands print this text on a machine, and not inside a line of JSON.
+shows() {
+	on "$1" sh -ec "$(block "$page" "$2")" >"$dir/shown" 2>&1 || true
+	grep -F -- "$3" "$dir/shown" | grep -vF '"msg"' || { cat "$dir/shown"; return 1; }
+}
+
 ctl() {
 	local n=$1
 	shift
@@ -131,8 +137,7 @@ save() {
 
 # forecast N: the page's command announces the restore.
 forecast() {
-	until_ok 120 "the forecast of machine $1" on "$1" sh -ec "$(block "$page" forecast) | grep restore"
-	saw 'with 3 members'
+	until_ok 120 "the forecast of machine $1" shows "$1" forecast 'restore from /var/backups/etcd/snapshots/ with 3 members'
 }
 
 step "build"

@@ -112,7 +112,7 @@ adopt() {
 	id=$(member_id "$n")
 	sh_on "$n" "$lose"
 	sh_on "$n" "$(block "$page" start)"
-	until_ok 60 "a readable wait" on "$n" sh -ec "$(block "$page" log) | grep -F -- --replace-after | grep -vF '\"msg\"'"
+	until_ok 60 "a readable wait" shows "$n" log --replace-after
 	sh_on "$n" 'echo ETCDINIT_REPLACE_AFTER=5s >>/etc/etcd/etcdinit.env'
 	sh_on "$n" 'systemctl stop etcd'
 	sh_on "$n" "$(block "$page" start)"
