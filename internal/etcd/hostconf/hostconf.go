@@ -110,9 +110,9 @@ func parse(path string, data []byte) (*File, error) {
 // formOf recognises a form by the content. The path decides only for a file without a typical line, so
 // that a damaged file gets the error of its own form.
 func formOf(path string, data []byte) Form {
-	data = bytes.TrimPrefix(data, []byte("\ufeff"))
+	data = plainLines(data)
 	switch {
-	case regexp.MustCompile(`(?m)(^|[{,])\s*"?kind"?\s*:\s*["']?Pod\b`).Match(data):
+	case regexp.MustCompile(`(?m)(^|[{,])\s*"?(apiVersion|kind|containers)"?\s*:`).Match(data):
 		return Manifest
 	case regexp.MustCompile(`(?m)^[ \t]*(export[ \t]+)?(ETCD[A-Z]*_\w+|DAEMON_ARGS)[ \t]*=`).Match(data):
 		return EnvFile
@@ -122,8 +122,13 @@ func formOf(path string, data []byte) Form {
 	return usualForm(path)
 }
 
+// plainLines removes a byte order mark, and makes every line end in a line feed.
+func plainLines(data []byte) []byte {
+	return bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r"), []byte("\n"))
+}
+
 func onlyComments(data []byte) bool {
-	for line := range bytes.Lines(bytes.TrimPrefix(data, []byte("\ufeff"))) {
+	for line := range bytes.Lines(plainLines(data)) {
 		line = bytes.TrimSpace(line)
 		if len(line) > 0 && line[0] != '#' && string(line) != "---" {
 			return false

@@ -53,6 +53,8 @@ func TestParse(t *testing.T) {
 			text: "ETCD_NAME=a\nETCDINIT_SIZE=3\nDAEMON_ARGS=--config-file /e\n", want: variables{"ETCD_CONFIG_FILE": "/e", "ETCDINIT_SIZE": "3"},
 		},
 		{name: "an argument that is no flag", text: "DAEMON_ARGS=--name=a SECRET\n", err: "DAEMON_ARGS: argument 2 is not a flag"},
+		{name: "carriage returns alone", text: "# etcd\rETCD_NAME=a\r", want: variables{"ETCD_NAME": "a"}},
+		{name: "another kind of object", text: "apiVersion: v1\nkind: Service\n", err: "no container"},
 		{name: "UTF-16", path: "/etc/etcd.env", text: "\xff\xfeE\x00T\x00", err: "not UTF-8"},
 		{
 			name: "the innermost mount counts",
