@@ -98,7 +98,8 @@ func (a *app) accessSettings(o *accessOptions, etcd *etcdconf.Config) (etcdclien
 	cert := given("cert", o.certFile)
 	key := given("key", o.keyFile)
 	if cert != "" || key != "" {
-		access.CertFile, access.KeyFile = cert, key
+		access.CertFile = cert
+		access.KeyFile = key
 	}
 	if (access.CertFile == "") != (access.KeyFile == "") {
 		return access, usageWithHints("only one of the client certificate and its key is set",

@@ -30,8 +30,8 @@ import (
 type IO struct {
 	Out, Err io.Writer
 	Environ  []string
-	Version  string // set by the linker; "": use the build information
-	Revision string // the same for the commit
+	Version  string // The linker sets it. If it is "", the build information is used.
+	Revision string // This is the commit. It is set like Version.
 	// ConfigDir and its parent have the files that a command reads if it is given no configuration. With "",
 	// none are read.
 	ConfigDir string
@@ -42,27 +42,31 @@ type IO struct {
 // app is one run of the program.
 type app struct {
 	IO
-	args     []string // the command line, with the program's base name
-	log      *zap.Logger
-	json     bool   // log as JSON lines
-	asJSON   bool   // print the result as JSON
-	unknown  string // a command that does not exist and for which help was requested
-	report   string // file for the JSON report, also for errors
-	dataDir  string // the data directory of this run; "" while it is unknown
-	walDir   string
-	snapshot string // the snapshot to start with
+	args     []string // The command line begins with the program's base name.
+	command  command  // This command is running.
 	registry discovery.Registry
+	log      *zap.Logger
 	progress *progress.Display
 	metrics  metrics
-	secrets  redact.Secrets // Out, Err, the log and the report are filtered by them
-	command  command        // the running command
+	secrets  redact.Secrets // They are removed from Out, Err, the log and the report.
+	json     bool           // The log consists of JSON lines.
+	asJSON   bool           // The result is printed as JSON.
+	report   string         // This file gets the result or the error as JSON.
+
+	// unknown is a command that does not exist, and for which help was requested.
+	unknown string
+
+	// The commands that are printed after an error use these places. Each is "" while it is unknown.
+	dataDir  string
+	walDir   string
+	snapshot string
 
 	warnedOfObjections bool
 
-	usesHostFiles bool              // the command was given no configuration, and has looked for the host's
-	onHost        bool              // it has found some
-	fromManifest  bool              // etcd's settings are those of a static pod
-	hostVariables map[string]string // those variables in Environ that come from there
+	usesHostFiles bool              // The command was given no configuration, and has looked for the host's.
+	onHost        bool              // The command has found a file of the host.
+	fromManifest  bool              // etcd's settings are those of a static pod.
+	hostVariables map[string]string // These variables in Environ come from the host's files.
 }
 
 // Run runs one command line to its end and returns the exit status.
@@ -118,7 +122,8 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 // findSecrets filters the output by the secrets in the command line and the environment.
 func (a *app) findSecrets() {
 	a.secrets = redact.Find(a.args, a.Environ)
-	a.Out, a.Err = redact.Writer{W: unfiltered(a.Out), Secrets: a.secrets}, redact.Writer{W: unfiltered(a.Err), Secrets: a.secrets}
+	a.Out = redact.Writer{W: unfiltered(a.Out), Secrets: a.secrets}
+	a.Err = redact.Writer{W: unfiltered(a.Err), Secrets: a.secrets}
 }
 
 func (a *app) cli() *cli.App { return a.program(a.commands()) }
@@ -163,7 +168,8 @@ ETCDINIT_* variable.`,
 			return a.prepare(c)
 		},
 		CommandNotFound: func(c *cli.Context, name string) {
-			if a.unknown = name; len(c.Command.Subcommands) > 0 && c.Command.Name != c.App.Name {
+			a.unknown = name
+			if len(c.Command.Subcommands) > 0 && c.Command.Name != c.App.Name {
 				a.unknown = c.Command.Name + " " + name
 			}
 		},

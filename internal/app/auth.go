@@ -45,7 +45,7 @@ another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refus
 }
 
 func (a *app) runAuthEnable(c *cli.Context, o *nodeOptions) error {
-	if c.Args().Present() { // not shown: it may be the password
+	if c.Args().Present() { // The error leaves out the argument, because it may be the password.
 		return usageWithHints("auth enable takes no arguments", seeHelp("auth enable"))
 	}
 	cfg, err := a.membersConfig(c, o)
@@ -88,6 +88,7 @@ func takeRootPassword(access *etcdclient.Access) (string, error) {
 		return "", usageWithHints("the password for root is missing", "set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD")
 	}
 	password := access.Password
-	access.User, access.Password = "", ""
+	access.User = ""
+	access.Password = ""
 	return password, nil
 }

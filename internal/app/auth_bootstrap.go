@@ -49,7 +49,7 @@ with --check: not done yet; 40 etcd refused.`,
 }
 
 func (a *app) runAuthBootstrap(c *cli.Context, o *authBootstrapOptions) error {
-	if c.Args().Present() { // not shown: it may be the password
+	if c.Args().Present() { // The error leaves out the argument, because it may be the password.
 		return usageWithHints("auth bootstrap takes no arguments", seeHelp("auth bootstrap"))
 	}
 	etcd, err := a.etcdConfig(c)
@@ -70,7 +70,8 @@ func (a *app) runAuthBootstrap(c *cli.Context, o *authBootstrapOptions) error {
 	}
 	result, err := auth.Bootstrap(c.Context, etcd.DataDir, auth.Options{Connect: connect, Log: a.log, OnWait: a.progress.Show},
 		func() (string, error) {
-			if access, err = a.access(c.Context, &o.access, etcd); err != nil {
+			access, err = a.access(c.Context, &o.access, etcd)
+			if err != nil {
 				return "", usage(err)
 			}
 			return takeRootPassword(&access)
@@ -82,7 +83,8 @@ func (a *app) runAuthBootstrap(c *cli.Context, o *authBootstrapOptions) error {
 	if result.Changed {
 		text = "authentication is on now"
 	}
-	if err = a.print(result, text); err == nil && o.stay {
+	err = a.print(result, text)
+	if err == nil && o.stay {
 		<-c.Done()
 	}
 	return err

@@ -33,7 +33,7 @@ func (o *nodeOptions) clusterFlags(timeout time.Duration) []cli.Flag {
 
 // membersConfig has the settings of a command for a running cluster.
 type membersConfig struct {
-	target   locate.Target // without its Access, which is that of commands
+	target   locate.Target // Its Access is not set here. It is taken from commands.
 	commands fixcmd.Commands
 	timeout  time.Duration
 }
@@ -66,7 +66,9 @@ func (a *app) membersConfig(c *cli.Context, o *nodeOptions) (membersConfig, erro
 	if describesMember(etcd) || (!given && !hasSource) {
 		cfg.target.Node = etcd
 	}
-	if hasSource && (!given || o.discovery.source != "" || (o.discovery.size != 0 && describesMember(etcd))) {
+	// With endpoints, etcd's own discovery-srv is used only on a member, and only if the size is known.
+	useSRV := !given || (o.discovery.size != 0 && describesMember(etcd))
+	if o.discovery.source != "" || (etcd.DiscoverySRV != "" && useSRV) {
 		cfg.target.Finder, err = a.clusterDiscovery(c, o, etcd)
 		if err != nil {
 			return cfg, err

@@ -8,8 +8,8 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// The scripts ask the program itself for the possible words, so they are always up to date;
-// the protocol is urfave/cli's --generate-bash-completion.
+// The scripts ask the program itself for the possible words, so they are always up to date.
+// The protocol is urfave/cli's --generate-bash-completion.
 //
 //go:embed completion
 var completions embed.FS

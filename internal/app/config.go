@@ -19,7 +19,8 @@ func (a *app) readEtcd(c *cli.Context, command []string) (*etcdconf.Config, erro
 	objections.Add(etcdconf.Fatal, err)
 	etcd, err := etcdconf.Read(file, flags, a.Environ)
 	if err != nil {
-		return nil, cmp.Or(objections.Refusal(etcdconf.Misleading), err) // such as quotes around the file's name
+		// An objection, such as quotes around the file's name, may explain the error.
+		return nil, cmp.Or(objections.Refusal(etcdconf.Misleading), err)
 	}
 	etcd.Objections = append(objections, etcd.Objections...)
 	a.dataDir = etcd.DataDir
@@ -77,7 +78,8 @@ func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdco
 	file, flags, err = etcdconf.ExecFlags(command)
 	for _, f := range etcdconf.Flags() {
 		if c.IsSet(f.Name) {
-			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)}) // a boolean reads as "true" or "false"
+			// A boolean reads as "true" or "false".
+			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)})
 		}
 	}
 	return cmp.Or(c.String("config-file"), file), flags, err

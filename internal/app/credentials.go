@@ -22,18 +22,23 @@ func (a *app) readLogin(o *accessOptions, access *etcdclient.Access) error {
 	password, passwordFrom := a.flagOrVariable("password", o.password)
 	file, fileFrom := a.flagOrVariable("password-file", o.passwordFile)
 	if name, own, found := strings.Cut(user, ":"); found && userFrom > passwordFrom {
-		user, password, passwordFrom = name, own, userFrom
+		user = name
+		password = own
+		passwordFrom = userFrom
 	}
 	switch {
 	case fileFrom > passwordFrom:
-		user, password, access.PasswordFile = cmp.Or(user, etcdclient.Root), "", file
+		user = cmp.Or(user, etcdclient.Root)
+		password = ""
+		access.PasswordFile = file
 	case fileFrom != unset && fileFrom == passwordFrom:
 		return usageWithHints("both a password and a password file are set", "remove one of the two")
 	case user != "" && passwordFrom == unset:
 		return usageWithHints(fmt.Sprintf("user %q has no password", user),
 			"set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD, or write NAME:PASSWORD")
 	}
-	access.User, access.Password = user, password
+	access.User = user
+	access.Password = password
 	return nil
 }
 
@@ -65,6 +70,6 @@ func withoutCredentials(environ []string) []string {
 	}
 	return slices.DeleteFunc(slices.Clone(environ), func(kv string) bool {
 		name, value, _ := strings.Cut(kv, "=")
-		return slices.Contains(credentials, name) || strings.HasPrefix(name, "ETCDINIT_") && redact.Setting(name, value)
+		return slices.Contains(credentials, name) || (strings.HasPrefix(name, "ETCDINIT_") && redact.Setting(name, value))
 	})
 }

@@ -73,7 +73,8 @@ no room, or the alarm stays.`,
 		hostFiles: hostFilesUnlessClusterGiven,
 		inherits:  append(clusterSettings(), "min-free"),
 		flagHints: map[string]string{
-			"cluster": "leave out --cluster; etcdinit defrag always takes all members of the cluster", // etcdctl needs it.
+			// etcdctl defrag has this flag.
+			"cluster": "leave out --cluster; etcdinit defrag always takes all members of the cluster",
 		},
 	}
 }
@@ -133,7 +134,8 @@ func (a *app) printDefrag(r *defrag.Result) error {
 	}
 	t := a.table("NAME", "BEFORE", "AFTER", "TIME", "OUTCOME")
 	for _, m := range r.Members {
-		took, outcome := "-", string(m.Outcome)
+		took := "-"
+		outcome := string(m.Outcome)
 		switch {
 		case m.Outcome == defrag.Defragmented:
 			took = fmt.Sprintf("%.1f s", m.Seconds)

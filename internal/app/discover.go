@@ -46,7 +46,7 @@ func (a *app) runDiscover(c *cli.Context, o *discoverOptions) error {
 	if err != nil {
 		return err
 	}
-	if etcd.File == "" { // discovery needs no data directory
+	if etcd.File == "" { // Discovery needs no data directory, so it needs no name either.
 		etcd.AcceptNameless()
 	}
 	if err := etcd.Objections.Refusal(etcdconf.Harmless); err != nil {
@@ -59,7 +59,7 @@ func (a *app) runDiscover(c *cli.Context, o *discoverOptions) error {
 	if node.Discovery.FromInitialCluster() && node.Etcd.InitialCluster == "" {
 		return noSource(node.Etcd)
 	}
-	node.Commands.Flags = "" // the error would recommend this same command
+	node.Commands.Flags = "" // With flags, an error would recommend running discover again.
 	if o.probe {
 		return a.probe(c.Context, node)
 	}

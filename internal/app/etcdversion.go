@@ -26,7 +26,7 @@ func (a *app) etcdVersion(ctx context.Context, path string) string {
 	defer cancel()
 	cmd := exec.CommandContext(limited, path, "--version")
 	cmd.Env = slices.Concat(withoutCredentials(a.Environ), []string{versionOnly})
-	cmd.WaitDelay = 100 * time.Millisecond // a wrapper's child may keep the output open
+	cmd.WaitDelay = 100 * time.Millisecond // A wrapper's child may keep the output open.
 	cancelAsGroup(cmd)
 	out, err := cmd.Output()
 	version := versionIn(string(out))

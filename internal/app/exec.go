@@ -73,7 +73,8 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
 	}
 	etcd, err := a.readEtcd(c, command)
-	if broken, ok := errors.AsType[*etcdconf.SyntaxError](err); ok && hasEntry(broken.DataDir, "member") && !hasEtcdFlags(c) {
+	broken, isSyntaxError := errors.AsType[*etcdconf.SyntaxError](err)
+	if isSyntaxError && hasEntry(broken.DataDir, "member") && !hasEtcdFlags(c) {
 		return a.execUnparsed(c, err, path, command)
 	}
 	if err == nil && mayStartProxy(etcd) {
@@ -91,7 +92,8 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	if err != nil {
 		return err
 	}
-	if etcd.Nameless() && etcd.File == "" && !o.discovery.hasSource(etcd) { // plain "etcd" works, too
+	// etcd also starts without any setting, under its default name.
+	if etcd.Nameless() && etcd.File == "" && !o.discovery.hasSource(etcd) {
 		etcd.AcceptNameless()
 		etcd.Name = etcdconf.DefaultName
 	}
@@ -106,10 +108,11 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 		return err
 	}
 	cfg.Handoff.Check = func(h etcdconf.Handoff) error {
-		_, _, err := cfg.Etcd.Exec(h, command, a.Environ, "/dev/null") // the name of the resolved file does not matter here
+		// The name of the resolved file does not matter for this check.
+		_, _, err := cfg.Etcd.Exec(h, command, a.Environ, "/dev/null")
 		return err
 	}
-	cfg.Report = "" // an error while writing the report does not keep etcd from starting
+	cfg.Report = "" // The agent need not check the report's file, because etcd also starts without a report.
 	r, err := agent.Init(c.Context, cfg, false)
 	if err != nil {
 		return err
@@ -168,11 +171,12 @@ func (a *app) become(ctx context.Context, cfg agent.Config, r *agent.Result, pat
 
 // replaceBy replaces this process by a program. The functions in last are called just before.
 func replaceBy(ctx context.Context, path string, argv, env []string, last ...func()) error {
-	// etcd gets the signals from now on; a signal that came earlier ends this run.
-	if os.Getpid() != 1 { // process 1 gets no signal unless it has a handler
+	// etcd gets the signals from now on. A signal that came earlier ends this run.
+	if os.Getpid() != 1 { // Process 1 gets no signal unless it has a handler.
 		signal.Reset(os.Interrupt, syscall.SIGTERM)
 	}
-	if err := sleep.For(ctx, time.Millisecond); err != nil { // the handler of a signal is another goroutine
+	// The pause lets the goroutine that handles signals cancel ctx.
+	if err := sleep.For(ctx, time.Millisecond); err != nil {
 		return err
 	}
 	for _, f := range last {

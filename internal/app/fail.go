@@ -23,16 +23,18 @@ func (a *app) fail(err error, status exit.Status) {
 	o := outcome{Message: m.Msg, Status: status, Reason: exit.ReasonOf(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
 	facts := zap.Skip()
 	if e := exit.Refusal(err); e != nil && e.Facts != nil {
-		o.Facts, facts = e.Facts, zap.Reflect("facts", e.Facts)
+		o.Facts = e.Facts
+		facts = zap.Reflect("facts", e.Facts)
 	}
-	if a.report != "" && o.Reason != exit.ReasonReport { // the report cannot describe its own failure
+	if a.report != "" && o.Reason != exit.ReasonReport { // The report cannot describe its own failure.
 		if rerr := a.saveReport(o); rerr != nil {
 			a.log.Warn("cannot write the report", zap.Error(rerr))
 		}
 	}
 	progress.NotifyFailure(a.secrets.Text(m.Msg))
 	if a.json {
-		m.Commands = nil // an error always has this field, even if it is empty
+		// The commands are logged separately, so that an error has that field even if it is empty.
+		m.Commands = nil
 		a.log.Error(m.Msg, zap.Int("status", int(status)), zap.String("reason", string(o.Reason)),
 			zap.Inline(m), zap.Strings("commands", o.Commands), facts)
 		return

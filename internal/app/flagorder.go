@@ -18,34 +18,38 @@ func flagsFirst(program *cli.App, commands []command, args []string) []string {
 	if at+1 >= len(args) || findCommand(commands, args[at]).wrapsCommand || args[len(args)-1] == "--generate-bash-completion" {
 		return args
 	}
-	command := program.Command(args[at])
-	if command == nil {
+	current := program.Command(args[at])
+	if current == nil {
 		return args
 	}
-	known := slices.Clone(command.Flags)
-	for _, sub := range command.Subcommands {
+	known := slices.Clone(current.Flags)
+	for _, sub := range current.Subcommands {
 		known = append(known, sub.Flags...)
 	}
-	names, rest := slices.Clone(args[:at+1]), args[at+1:]
+	names := slices.Clone(args[:at+1])
+	rest := args[at+1:]
 	var flags, positional []string
 	for len(rest) > 0 {
 		n := flagWords(known, rest[0])
 		switch {
 		case rest[0] == "--":
-			positional, n = append(positional, rest[1:]...), len(rest)
-		case flagName(rest[0]) == "" && len(positional) == 0 && command.Command(rest[0]) != nil:
-			names, command = append(names, rest[0]), command.Command(rest[0])
+			positional = append(positional, rest[1:]...)
+			n = len(rest)
+		case flagName(rest[0]) == "" && len(positional) == 0 && current.Command(rest[0]) != nil:
+			names = append(names, rest[0])
+			current = current.Command(rest[0])
 		case flagName(rest[0]) == "":
 			positional = append(positional, rest[0])
 		case n > len(rest):
-			return slices.Concat(names, flags, rest) // the parser reports the missing value
+			return slices.Concat(names, flags, rest) // The parser reports the missing value.
 		default:
 			flags = append(flags, rest[:n]...)
 		}
 		rest = rest[n:]
 	}
-	if len(positional) > 0 && positional[0] != "help" && command.Action == nil {
-		return slices.Concat(names, positional[:1]) // an unknown subcommand is the error, whatever its flags are
+	if len(positional) > 0 && positional[0] != "help" && current.Action == nil {
+		// The flags are left out, so that the error names the unknown subcommand.
+		return slices.Concat(names, positional[:1])
 	}
 	return slices.Concat(names, flags, []string{"--"}, positional)
 }

@@ -18,7 +18,8 @@ const (
 	groupOut  = "handoff to etcd:"
 )
 
-// flagName is the flag in a word of a command line: "size" for --size=3, "" if it is not a flag.
+// flagName returns the flag in a word of a command line, such as "size" for --size=3. It returns "" for
+// a word that is not a flag.
 func flagName(word string) string {
 	if !strings.HasPrefix(word, "-") {
 		return ""

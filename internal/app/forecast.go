@@ -42,7 +42,7 @@ func (a *app) verifyForecast(
 	if err := errors.Join(o.readQuorum(&cfg), o.readJoin(&cfg)); err != nil {
 		return nil, usage(err)
 	}
-	if missed := a.missedRestore(c); missed != nil { // a start with these settings would object, too
+	if missed := a.missedRestore(c); missed != nil { // A start with these settings would object, too.
 		etcd.Objections.Add(etcdconf.Tolerated, missed)
 		exit.Message{
 			Msg:   "the forecast lacks the restore that " + filepath.Join(a.ConfigDir, hostEnvFile) + " names",
@@ -67,10 +67,10 @@ func (a *app) verifyForecast(
 // hasMembersSettings reports whether the settings can be those with which the member runs. A command that
 // names only a directory has etcd's defaults, which fit only a single member at the default URL.
 func hasMembersSettings(o *verifyOptions, etcd *etcdconf.Config, state *seed.State) bool {
-	if o.discovery.source+etcd.DiscoverySRV+etcd.InitialCluster+etcd.File != "" || len(etcd.AdvertisePeerURLs) > 0 {
+	if o.discovery.hasSource(etcd) || etcd.InitialCluster != "" || etcd.File != "" {
 		return true
 	}
-	if len(etcd.ListenPeerURLs) > 0 {
+	if len(etcd.AdvertisePeerURLs) > 0 || len(etcd.ListenPeerURLs) > 0 {
 		return true
 	}
 	return len(state.Members) == 1 && hosturl.Share(state.Members[0].PeerURLs, etcd.EffectiveSelf().PeerURLs)

@@ -61,7 +61,7 @@ type category struct {
 	flags []cli.Flag
 }
 
-// categories sorts flags by their heading; flags without one come first.
+// categories sorts flags by their heading. Flags without one come first.
 func categories(flags []cli.Flag) []category {
 	list := []category{{name: "FLAGS:"}}
 	for _, f := range flags {
@@ -87,7 +87,7 @@ func flagTable(flags []cli.Flag) string {
 		fmt.Fprintln(w, "   "+nothing.ReplaceAllString(f.String(), ""))
 	}
 	if err := w.Flush(); err != nil {
-		return err.Error() // writing to a strings.Builder never fails
+		return err.Error() // Writing to a strings.Builder never fails.
 	}
 	return text.String()
 }

@@ -48,7 +48,10 @@ func (a *app) prepareJoin(o *accessOptions, cfg *agent.Config) func(context.Cont
 	cfg.Connect = func(endpoints []string, dial etcdclient.DialFunc) (etcdclient.Cluster, error) {
 		return access.Connect(endpoints, dial)
 	}
-	etcd, replaces, timeout, replaceAfter := cfg.Etcd, cfg.IfRunning == decision.Replace, cfg.Timeout, cfg.ReplaceAfter
+	etcd := cfg.Etcd
+	replaces := cfg.IfRunning == decision.Replace
+	timeout := cfg.Timeout
+	replaceAfter := cfg.ReplaceAfter
 	return func(ctx context.Context) error {
 		if replaces && timeout > 0 && timeout <= replaceAfter {
 			return usageWithHints(fmt.Sprintf("--timeout %s ends before --replace-after %s has passed", timeout, replaceAfter),

@@ -23,7 +23,7 @@ import (
 // same.
 func newLogger(level, format string, w io.Writer) (*zap.Logger, error) {
 	lvl, err := zapcore.ParseLevel(level)
-	if err != nil || lvl > zapcore.ErrorLevel { // above it, errors would not be logged
+	if err != nil || lvl > zapcore.ErrorLevel { // A level above error would hide errors.
 		return nil, fmt.Errorf("--log-level %q (or ETCDINIT_LOG_LEVEL) is not one of debug, info, warn, error", level)
 	}
 	cfg := logutil.DefaultZapLoggerConfig.EncoderConfig
@@ -36,7 +36,9 @@ func newLogger(level, format string, w io.Writer) (*zap.Logger, error) {
 	default:
 		return nil, fmt.Errorf("--log-format %q (or ETCDINIT_LOG_FORMAT) is not console or json", format)
 	}
-	return zap.New(zapcore.NewCore(enc, zapcore.Lock(zapcore.AddSync(w)), lvl), zap.WithCaller(format == "json")), nil
+	out := zapcore.Lock(zapcore.AddSync(w))
+	core := zapcore.NewCore(enc, out, lvl)
+	return zap.New(core, zap.WithCaller(format == "json")), nil
 }
 
 // consoleEncoder prints the details, hints and commands of a warning or a wait below its line, in the
@@ -52,7 +54,8 @@ func (e consoleEncoder) EncodeEntry(entry zapcore.Entry, fields []zapcore.Field)
 		switch given, ok := f.Interface.(exit.Message); {
 		case ok:
 			m = given
-		case f.Key == "details" && f.Type == zapcore.ArrayMarshalerType: // from a package that cannot import exit
+		case f.Key == "details" && f.Type == zapcore.ArrayMarshalerType:
+			// A package that cannot import exit logs details and hints as plain lists.
 			m.Details = stringsOf(f)
 		case f.Key == "hints" && f.Type == zapcore.ArrayMarshalerType:
 			m.Hints = stringsOf(f)
@@ -61,7 +64,8 @@ func (e consoleEncoder) EncodeEntry(entry zapcore.Entry, fields []zapcore.Field)
 		}
 	}
 	if i := slices.IndexFunc(rest, func(f zapcore.Field) bool { return f.Key == "seen" }); i >= 0 && m.Body() != "" {
-		rest = slices.Delete(rest, i, i+1) // a wait has the same message there on one line
+		// The field "seen" of a wait only repeats the message on one line.
+		rest = slices.Delete(rest, i, i+1)
 		if m.Msg != "" {
 			entry.Message += ": " + m.Msg
 		}
@@ -119,14 +123,17 @@ func (a *app) prepare(c *cli.Context) error {
 	}
 	a.progress = progress.NewDisplay(unfiltered(a.Err), a.rich() && format != "json")
 	a.progress.SetRedactor(a.secrets.Text)
-	log, err := newLogger(cmp.Or(given("log-level"), "info"), format, redact.Writer{W: a.progress, Secrets: a.secrets})
+	level := cmp.Or(given("log-level"), "info")
+	log, err := newLogger(level, format, redact.Writer{W: a.progress, Secrets: a.secrets})
 	if err != nil {
 		return usage(err)
 	}
-	a.log, a.json = log, format == "json"
+	a.log = log
+	a.json = format == "json"
 	a.progress.SetLogger(log)
 	output := c.String("output")
-	if a.asJSON = output == "json"; !a.asJSON && output != "table" && output != "" {
+	a.asJSON = output == "json"
+	if !a.asJSON && output != "table" && output != "" {
 		return usage(fmt.Errorf("-o %q is not table or json", output))
 	}
 	return nil

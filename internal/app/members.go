@@ -109,7 +109,8 @@ func (a *app) printMembers(r *health.Report) error {
 func memberCells(m health.Row) []string {
 	var db, applied, expires string
 	if m.Version != "" {
-		db, applied = fmt.Sprintf("%.1f", float64(m.DBSize)/1e6), strconv.FormatUint(m.Applied, 10)
+		applied = strconv.FormatUint(m.Applied, 10)
+		db = fmt.Sprintf("%.1f", float64(m.DBSize)/1e6)
 		if m.DBQuota > 0 {
 			db += fmt.Sprintf(" / %.1f", float64(m.DBQuota)/1e6)
 		}

@@ -20,9 +20,9 @@ import (
 // metrics is the file that node_exporter's textfile collector reads
 // (--metrics-file). It is written when a run starts and when it ends.
 type metrics struct {
-	path   string // "": no metrics
+	path   string // If it is "", no metrics are written.
 	start  time.Time
-	result *agent.Result // of a run that succeeded
+	result *agent.Result // It is nil unless the run has succeeded.
 	// certificates is nil until the configuration has been read.
 	certificates func() []etcdconf.Certificate
 }
@@ -43,7 +43,8 @@ func (a *app) writeMetrics(o *outcome) {
 	if a.metrics.path == "" {
 		return
 	}
-	if err := atomicfile.Write(a.metrics.path, a.metrics.encode(readVersions(a.Version, a.Revision), o), 0o644); err != nil {
+	data := a.metrics.encode(readVersions(a.Version, a.Revision), o)
+	if err := atomicfile.Write(a.metrics.path, data, 0o644); err != nil {
 		a.log.Warn("cannot write the metrics (--metrics-file)", zap.Error(err))
 	}
 }
@@ -82,7 +83,8 @@ func (m metrics) encode(v versions, o *outcome) []byte {
 		if r.Forecast != nil {
 			var risks []*dto.Metric
 			for _, risk := range forecast.Risks() {
-				risks = append(risks, sample(oneIf(slices.Contains(r.Forecast.Risks, risk)), "risk", string(risk)))
+				found := slices.Contains(r.Forecast.Risks, risk)
+				risks = append(risks, sample(oneIf(found), "risk", string(risk)))
 			}
 			g.add("forecast_risk", "1 if the last restart found settings that would make the loss of a disk worse.", risks...)
 		}
@@ -93,13 +95,14 @@ func (m metrics) encode(v versions, o *outcome) []byte {
 // gauges is a file in Prometheus' text format.
 type gauges struct {
 	bytes.Buffer
-	prefix string // of all names
+	prefix string // The name of every gauge begins with it.
 }
 
 // add writes a gauge, unless it has no samples.
 func (g *gauges) add(name, help string, samples ...*dto.Metric) {
 	family := &dto.MetricFamily{Name: new(g.prefix + name), Help: &help, Type: dto.MetricType_GAUGE.Enum(), Metric: samples}
-	_, _ = expfmt.MetricFamilyToText(g, family) // it fails only without samples, and then writes nothing
+	// The call fails only without samples, and then writes nothing.
+	_, _ = expfmt.MetricFamilyToText(g, family)
 }
 
 // sample is one value of a gauge. labels are pairs of a name and a value.

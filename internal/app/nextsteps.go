@@ -37,7 +37,7 @@ func (a *app) nextSteps(err error) []string {
 	}
 	if reason == exit.ReasonNoMark && a.dataDir != "" {
 		list := []string{"findmnt -T " + shell.Word(nearest(a.dataDir))}
-		if a.walDir != "" { // its volume needs the file, too
+		if a.walDir != "" { // The WAL's volume needs the marker, too.
 			list = append(list, "findmnt -T "+shell.Word(nearest(a.walDir)))
 		}
 		return list
@@ -53,7 +53,7 @@ func (a *app) nextSteps(err error) []string {
 		if dir, aerr := filepath.Abs(a.dataDir); aerr == nil && a.dataDir != "" {
 			return []string{"find /proc/[0-9]*/fd -lname " + shell.Word(dir+"*") + " 2>/dev/null"}
 		}
-	case exit.Foreign: // inspect shows whose data it is; for damaged data it would only repeat the error
+	case exit.Foreign: // inspect shows whose data it is. For damaged data, it would only repeat the error.
 		if a.dataDir != "" && !a.command.printsDataDir {
 			line := "etcdinit inspect --data-dir " + shell.Word(a.dataDir)
 			if a.walDir != "" {
@@ -61,7 +61,7 @@ func (a *app) nextSteps(err error) []string {
 			}
 			return []string{line}
 		}
-	default: // the other statuses are not about a directory
+	default: // The other statuses are not about a directory.
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func defaultHints(reason exit.Reason) []string {
 		return []string{"run etcdinit as the user that owns the data directory"}
 	case exit.ReasonInUse:
 		return []string{"stop the other etcd or etcdinit, then run again"}
-	default: // the others have hints of their own
+	default: // Errors with other reasons bring their own hints.
 		return nil
 	}
 }

@@ -163,7 +163,7 @@ func (a *app) peerOptions(o *discoveryOptions, etcd *etcdconf.Config) (peerset.O
 		peers.Source = "srv://" + etcd.DiscoverySRV
 	default:
 		members, err := etcd.EffectiveMembers()
-		if err != nil { // it is among the objections, and a member with data needs no list
+		if err != nil { // The objections already contain this error, and a member with data needs no list.
 			members = []seed.Member{etcd.EffectiveSelf()}
 		}
 		peers.Source = "initial-cluster"

@@ -63,7 +63,7 @@ func (a *app) isInput(c *cli.Context, o *startOptions, command []string, path st
 }
 
 // isSnapshot reports whether an output is the file of --restore-snapshot. That place may be on a server
-// that is down, so it is examined only if the output exists and is not text, as no output of ours is.
+// that is down. All outputs are text, so the place is examined only if the output exists and is not text.
 func isSnapshot(output, place string) bool {
 	if info, err := os.Stat(output); err == nil && info.Mode().IsRegular() && place != "" {
 		if text, err := smallfile.Read(output); err != nil || !utf8.Valid(text) {

@@ -194,7 +194,7 @@ func (a *app) runPluginsCall(c *cli.Context, o *pluginOptions) error {
 	}
 	source := &url.URL{Scheme: "exec", Opaque: name, RawQuery: query.Encode()}
 	x, callErr := execplugin.Call(c.Context, source, discovery.Env{PluginDirs: o.dirs.Value(), Size: o.size, Log: a.log})
-	if x.Path == "" { // it was never called
+	if x.Path == "" { // The plugin was never started.
 		return callErr
 	}
 	if a.asJSON {
@@ -226,7 +226,8 @@ func (a *app) runPluginsTest(c *cli.Context, o *pluginOptions) error {
 		case len(values) > 1:
 			return usage(fmt.Errorf("%s is given %d times", key, len(values)))
 		case key == "timeout":
-			if opts.Timeout, err = time.ParseDuration(values[0]); err != nil || opts.Timeout <= 0 {
+			opts.Timeout, err = time.ParseDuration(values[0])
+			if err != nil || opts.Timeout <= 0 {
 				return usage(fmt.Errorf("timeout=%s is not a duration such as 30s", values[0]))
 			}
 		default:

@@ -41,7 +41,7 @@ func unprinted(err error) error {
 	return &exit.Error{Status: exit.Write, Reason: exit.ReasonOutput, Msg: "cannot print the result", Err: err}
 }
 
-// table aligns its columns; print writes it to standard output.
+// table aligns its columns. Its method print writes it to standard output.
 type table struct{ w *tabwriter.Writer }
 
 func (a *app) table(heads ...string) table {

@@ -101,12 +101,13 @@ func ignoredDiscoveryFlags() []cli.Flag {
 
 func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 	if o.detach {
-		_, err := a.startSelf(slices.DeleteFunc(slices.Clone(a.args[1:]), func(arg string) bool { return arg == "--"+detachFlag }))
+		args := slices.DeleteFunc(slices.Clone(a.args[1:]), func(arg string) bool { return arg == "--"+detachFlag })
+		_, err := a.startSelf(args)
 		return err
 	}
-	var beside *os.Process // on Linux, it cannot come to mean another process with the same ID
-	if pid := o.beside; pid > 0 {
-		beside, _ = os.FindProcess(pid) // it never fails on Unix, and there is no exec elsewhere
+	var beside *os.Process // On Linux, this handle never refers to a later process with the same ID.
+	if o.beside > 0 {
+		beside, _ = os.FindProcess(o.beside) // FindProcess never fails on Unix, and exec runs only there.
 	}
 	etcd, err := a.etcdConfig(c)
 	if err != nil {
@@ -134,7 +135,7 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 		a.log.Info("etcd has exited, so its promotion stops; the next start resumes it")
 		return nil
 	}
-	if exit.ReasonOf(err) == exit.ReasonLearnerNotOurs && o.stay { // a sidecar must not fail
+	if exit.ReasonOf(err) == exit.ReasonLearnerNotOurs && o.stay { // A sidecar must not fail.
 		exit.Describe(err).Warn(a.log)
 		<-c.Done()
 		return nil

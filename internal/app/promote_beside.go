@@ -20,8 +20,9 @@ func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
 	if !r.Learner {
 		return
 	}
-	// A learner that was added by hand knows no voter's client URL, and its promotion is the operator's.
-	if !r.Joined && (cfg.Discovery.FromInitialCluster() || a.lookupEnv("ETCDINIT_ENDPOINTS")+a.lookupEnv("ETCDCTL_ENDPOINTS") == "") {
+	hasEndpoints := a.lookupEnv("ETCDINIT_ENDPOINTS") != "" || a.lookupEnv("ETCDCTL_ENDPOINTS") != ""
+	// A learner that was added by hand knows no voter's client URL, so the operator must promote it.
+	if !r.Joined && (cfg.Discovery.FromInitialCluster() || !hasEndpoints) {
 		a.log.Info("this learner was not added by etcdinit, and stays one until etcdctl member promote is run")
 		return
 	}
@@ -59,7 +60,9 @@ func (a *app) startSelf(args []string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	child := exec.Command(self, args...) //nolint:noctx // no context survives the exec of etcd
-	child.Env, child.Stdout, child.Stderr = a.Environ, os.Stderr, os.Stderr
+	child.Env = a.Environ
+	child.Stdout = os.Stderr
+	child.Stderr = os.Stderr
 	err = child.Start()
 	return child, err
 }

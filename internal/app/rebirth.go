@@ -53,12 +53,15 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 		run = recovery.RunIfNeeded
 	}
 	etcdPath, noEtcd := findEtcd(o.etcd)
-	if !o.dryRun && (!o.ifNeeded || o.oldCluster != "") {
-		if r.Of, err = types.IDFromString(o.oldCluster); err != nil || r.Of == 0 {
+	dryRun := o.dryRun || (o.ifNeeded && o.oldCluster == "")
+	if !dryRun {
+		r.Of, err = types.IDFromString(o.oldCluster)
+		if err != nil || r.Of == 0 {
 			return usageWithHints("rescue --rebirth needs --old-cluster ID",
 				"run it with --dry-run on all nodes first; that prints each member's data, what may be lost, and the ID")
 		}
-		if r.AtLeast, err = parseAtLeast(o.atLeast); err != nil {
+		r.AtLeast, err = parseAtLeast(o.atLeast)
+		if err != nil {
 			return usage(err)
 		}
 		if noEtcd != nil {
@@ -72,7 +75,8 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	var survey recovery.Survey
 	r.OnSurvey = func(left recovery.Survey) {
 		a.progress.Clear()
-		if survey = left; !a.asJSON {
+		survey = left
+		if !a.asJSON {
 			a.printSurvey(&left)
 		}
 	}
@@ -136,7 +140,7 @@ func (a *app) printRecovery(node agent.Node, survey recovery.Survey, result *age
 			Survey    recovery.Survey `json:"remains"`
 			Result    *agent.Result   `json:"result,omitempty"`
 			Commands  []string        `json:"commands"`
-			NodeFlags []string        `json:"nodeFlags,omitempty"` // each node must add its own values to the commands
+			NodeFlags []string        `json:"nodeFlags,omitempty"` // Each node must add its own values of these flags.
 		}{survey, result, next, nodeFlags})
 	}
 	if result != nil {
@@ -155,24 +159,23 @@ func (a *app) printRecovery(node agent.Node, survey recovery.Survey, result *age
 	return nil
 }
 
-// parseAtLeast reads TERM/ENTRY, the end of a log; "" is its beginning.
-func parseAtLeast(text string) (p seed.Past, err error) {
+// parseAtLeast reads TERM/ENTRY, the end of a log. The empty text means its beginning.
+func parseAtLeast(text string) (seed.Past, error) {
 	if text == "" {
-		return p, nil
+		return seed.Past{}, nil
 	}
-	term, index, _ := strings.Cut(text, "/")
-	if p.Term, err = strconv.ParseUint(term, 10, 64); err == nil {
-		p.Index, err = strconv.ParseUint(index, 10, 64)
+	termText, indexText, _ := strings.Cut(text, "/")
+	term, termErr := strconv.ParseUint(termText, 10, 64)
+	index, indexErr := strconv.ParseUint(indexText, 10, 64)
+	if termErr != nil || indexErr != nil {
+		return seed.Past{}, fmt.Errorf("--at-least %q is not TERM/ENTRY, such as 3/1200", text)
 	}
-	if err != nil {
-		return p, fmt.Errorf("--at-least %q is not TERM/ENTRY, such as 3/1200", text)
-	}
-	return p, nil
+	return seed.Past{Term: term, Index: index}, nil
 }
 
-// confirmation is the command that names the old cluster; none if there is no single cluster to
-// continue from, or if it still has its quorum. The command is for every node, so it lacks the flags
-// that describe this one. Their names are returned as nodeFlags. Beside a discovery source,
+// confirmation returns the command that names the old cluster. There is no command if there is no single
+// cluster to continue from, or if it still has its quorum. The command is for every node, so it lacks
+// the flags that describe this node. Their names are returned as nodeFlags. Beside a discovery source,
 // initial-cluster is such a flag, because it may differ from node to node.
 func (a *app) confirmation(r *recovery.Survey, hasSource bool) (commands, nodeFlags []string) {
 	if r.Newest == "" || r.CanRestart() {
@@ -223,7 +226,7 @@ func (a *app) printSurvey(r *recovery.Survey) {
 		t.row(m.Name, text)
 	}
 	if err := t.print(); err != nil {
-		return // the run reports a broken output when it ends
+		return // The run reports a broken output when it ends.
 	}
 	fmt.Fprintln(a.Out, r.Verdict())
 }

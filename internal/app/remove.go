@@ -92,9 +92,9 @@ func (a *app) runRemove(c *cli.Context, o *removeOptions) error {
 		return err
 	}
 	// This comes first, because the certificates and the password may not exist yet either.
-	if name := o.ifExists; name != "" && removal.NoCluster(c.Context, net.DefaultResolver, name, o.access.endpoints()) {
+	if o.ifExists != "" && removal.NoCluster(c.Context, net.DefaultResolver, o.ifExists, o.access.endpoints()) {
 		return a.print(removal.Result{DryRun: o.dryRun, Members: []removal.Target{}, Unconfirmed: true},
-			"there is no cluster yet: neither "+name+" nor a member is in DNS")
+			"there is no cluster yet: neither "+o.ifExists+" nor a member is in DNS")
 	}
 	cfg, err := a.membersConfig(c, &o.nodeOptions)
 	if err != nil {

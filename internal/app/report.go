@@ -27,7 +27,7 @@ type outcome struct {
 	Commands []string    `json:"commands,omitempty"`
 	Facts    *exit.Facts `json:"facts,omitempty"`
 	*agent.Result
-	secrets redact.Secrets // removed when it is encoded
+	secrets redact.Secrets // They are removed when the outcome is encoded.
 }
 
 func (a *app) writeReport(r *agent.Result) error {
@@ -36,7 +36,7 @@ func (a *app) writeReport(r *agent.Result) error {
 	}
 	err := a.saveReport(outcome{Message: r.Message, Result: r})
 	if err != nil {
-		a.report = "" // the report cannot describe its own failure
+		a.report = "" // The report cannot describe its own failure.
 	}
 	return err
 }
@@ -45,12 +45,13 @@ func (a *app) writeReport(r *agent.Result) error {
 // the warnings, the forecast, the facts, the details, the commands and the hints, in this order and only
 // if needed. It cuts the message last.
 func encodeReport(o outcome) []byte {
-	var short agent.Result // a copy: the caller's result stays complete
+	var short agent.Result // A copy is shortened, so that the caller's result stays complete.
 	if o.Result != nil {
 		short = *o.Result
 		o.Result = &short
 	}
-	o.Message = o.secrets.Text(o.Message) // before it is cut, which could leave a part of a secret
+	// Secrets are removed first, because cutting the message could leave a part of one.
+	o.Message = o.secrets.Text(o.Message)
 	data := encode(o)
 	for _, drop := range []func(){
 		func() { short.Spans = nil },
@@ -72,7 +73,9 @@ func encodeReport(o outcome) []byte {
 		}
 	}
 	for msg := []rune(o.Message); len(data) > reportLimit && len(msg) > 0; data = encode(o) {
-		msg = msg[:len(msg)-min(len(msg), (len(data)-reportLimit)/4+1)] // no rune is longer than 4 bytes, some are escaped
+		// A rune has at most 4 bytes unless it is escaped, so this step rarely cuts too much.
+		excess := (len(data)-reportLimit)/4 + 1
+		msg = msg[:max(len(msg)-excess, 0)]
 		o.Message = string(msg) + "…"
 	}
 	return data

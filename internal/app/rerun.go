@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -26,7 +25,7 @@ const quickReplace = 10 * time.Second
 
 // launch says how etcd is started after this run. It is zero for a command that starts no member.
 type launch struct {
-	command   []string // This is etcd's command line for exec.
+	command   []string // exec runs this command line.
 	configOut string
 	envFile   string
 }
@@ -54,7 +53,8 @@ func (a *app) addJoinCommands(c *cli.Context, o *startOptions, how launch, comma
 	commands.Replace = a.startWith(c, commands.Etcd, how, replace...)
 	switch decision.IfRunning(o.ifRunning) {
 	case decision.Replace:
-		commands.Replace.Run, commands.Replace.Undo = commands.Rerun, nil
+		commands.Replace.Run = commands.Rerun
+		commands.Replace.Undo = nil
 		commands.Join = commands.Replace
 	case decision.Join:
 		commands.Join = fixcmd.Start{Run: commands.Rerun}
@@ -78,9 +78,9 @@ func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, how launch, setti
 	return unitStart(unit, settings)
 }
 
-// rerun lists the commands that start this run and its etcd again: the systemd service, if there is
-// one; nothing, if a container restarts automatically; otherwise this command line with the settings,
-// and etcd with its handoff.
+// rerun lists the commands that start this run and its etcd again. A container needs none, because it
+// restarts automatically. A systemd service is restarted. Otherwise the commands are this command line
+// with the settings, and etcd with its handoff.
 func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, how launch, settings ...setting) []string {
 	if a.pod() || os.Getpid() == 1 {
 		return nil
@@ -91,21 +91,23 @@ func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, how launch, settings 
 	if len(a.args) == 0 {
 		return nil
 	}
-	again := strings.Join(append(a.variables(), withSettings(a.words(), c.NArg(), settings)...), " ")
+	words := withSettings(a.words(), c.NArg(), settings)
+	line := strings.Join(append(a.variables(), words...), " ")
 	switch {
 	case len(how.command) > 0:
-		return []string{again + " &"}
+		return []string{line + " &"}
 	case how.configOut != "":
-		return []string{again, "etcd --config-file " + shell.Word(how.configOut) + " &"}
+		return []string{line, "etcd --config-file " + shell.Word(how.configOut) + " &"}
 	case how.envFile != "":
 		env := how.envFile
 		if !strings.Contains(env, "/") {
-			env = "./" + env // otherwise the shell searches PATH for it
+			env = "./" + env // Otherwise the shell searches PATH for the file.
 		}
 		script := shell.Word("set -a; . " + shell.Word(env) + "; exec etcd")
-		return []string{again, strings.Join(append(a.variables(etcd.Given()...), "sh", "-c", script, "&"), " ")}
+		start := append(a.variables(etcd.Given()...), "sh", "-c", script, "&")
+		return []string{line, strings.Join(start, " ")}
 	}
-	return []string{again}
+	return []string{line}
 }
 
 // withSettings adds flags to a command line that ends in the given number of arguments. They come
@@ -124,17 +126,23 @@ func withSettings(words []string, arguments int, settings []setting) []string {
 
 // words is this command line, quoted for a shell. A variable stands in the place of each secret.
 func (a *app) words() []string {
-	words, prefix := make([]string, 0, len(a.args)), "ETCDINIT_"
+	words := make([]string, 0, len(a.args))
+	prefix := "ETCDINIT_"
 	for i, arg := range redact.Args(a.args) {
 		word := shell.Word(a.args[i])
 		if arg.Secret() {
-			word = reference(prefix + cmp.Or(envName(flagName(arg.Flag)), "ARG"+strconv.Itoa(i)))
+			name := envName(flagName(arg.Flag))
+			if name == "" {
+				name = "ARG" + strconv.Itoa(i)
+			}
+			word = reference(prefix + name)
 			if arg.Joined {
 				word = shell.Word(arg.Flag) + "=" + word
 			}
 		}
 		if a.args[i] == "--" {
-			prefix = "SECRET_" // etcd refuses a flag whose ETCD_* variable is set as well
+			// The prefix cannot be ETCD_, because etcd refuses a flag whose variable is set as well.
+			prefix = "SECRET_"
 		}
 		words = append(words, word)
 	}
@@ -151,7 +159,7 @@ func reference(variable string) string {
 // shell lacks, and a variable for each of the flags. The shell must provide etcdinit's secrets.
 // Other secrets, such as an image's ETCD_ROOT_PASSWORD, are left out.
 func (a *app) variables(flags ...etcdconf.Flag) []string {
-	set := map[string]string{} // shell words
+	set := map[string]string{} // The values are quoted for a shell.
 	add := func(name, value string) {
 		switch {
 		case !redact.Setting(name, value):
@@ -162,7 +170,9 @@ func (a *app) variables(flags ...etcdconf.Flag) []string {
 	}
 	for _, kv := range a.Environ {
 		name, value, _ := strings.Cut(kv, "=")
-		if _, fromHost := a.hostVariables[name]; !fromHost && (strings.HasPrefix(name, "ETCD_") || strings.HasPrefix(name, "ETCDINIT_")) {
+		_, fromHost := a.hostVariables[name]
+		isSetting := strings.HasPrefix(name, "ETCD_") || strings.HasPrefix(name, "ETCDINIT_")
+		if isSetting && !fromHost {
 			add(name, value)
 		}
 	}

@@ -129,21 +129,30 @@ func (a *app) runRescue(c *cli.Context, o *rescueOptions) error {
 	if o.rebirth {
 		return a.runRebirth(c, o)
 	}
+	return a.runAsMember(c, o)
+}
+
+// runAsMember runs rescue --as-member.
+func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	id, err := types.IDFromString(o.asMember)
 	if err != nil || id == 0 {
 		return usageWithHints("rescue needs --rebirth, or --as-member with a member ID", "etcdctl member list shows the IDs")
 	}
 	etcd, err := a.etcdConfig(c)
-	node := agent.Node{Etcd: etcd}
-	if err == nil && (o.discovery.hasSource(etcd) || etcd.InitialCluster != "" && len(o.access.endpoints()) == 0) {
-		node, err = a.nodeConfig(c, &o.nodeOptions)
-	}
 	if err != nil {
 		return err
 	}
-	access, err := a.access(c.Context, &o.access, etcd)
+	node := agent.Node{Etcd: etcd}
+	needsInitialCluster := etcd.InitialCluster != "" && len(o.access.endpoints()) == 0
+	if o.discovery.hasSource(etcd) || needsInitialCluster {
+		node, err = a.nodeConfig(c, &o.nodeOptions)
+		if err != nil {
+			return err
+		}
+	}
+	access, accessErr := a.access(c.Context, &o.access, etcd)
 	owner, volumeErr := o.volume.check()
-	if err = errors.Join(err, volumeErr); err != nil {
+	if err := errors.Join(accessErr, volumeErr); err != nil {
 		return usage(err)
 	}
 	if access.User != "" && access.Password != "" {
@@ -177,7 +186,7 @@ func (a *app) runRescue(c *cli.Context, o *rescueOptions) error {
 		plan, err = takeover.Run(c.Context, r, o.dryRun)
 	}
 	a.progress.Clear()
-	if c.Err() != nil && err != nil { // a signal
+	if c.Err() != nil && err != nil { // A signal has ended the run.
 		return fmt.Errorf("%w: nothing was changed", context.Cause(c.Context))
 	}
 	if err != nil {

@@ -73,13 +73,15 @@ func (a *app) restoreConfig(c *cli.Context, o *startOptions, cfg *agent.Config) 
 	if !source.IsWeb() {
 		cfg.Restore.Location = &restore.Location{Source: source, AllowEmpty: o.restore.allowEmpty}
 	}
-	if len(cfg.Commands.Rerun) > 0 && a.unit() == "" { // the settings of a unit or a container cannot be changed by a command
+	// A printed command cannot change the settings of a unit or a container.
+	if len(cfg.Commands.Rerun) > 0 && a.unit() == "" {
 		source.Command = func(place string) string {
 			return a.rerun(c, cfg.Etcd, o.launch(c.Args().Slice()), setting{"restore-snapshot", shell.Word(place)})[0]
 		}
 	}
 	if !c.IsSet("restore-bump-revision") {
-		cfg.Restore.Bump, cfg.Restore.AgreeOnBump = restore.RevisionTarget(time.Now()), true
+		cfg.Restore.Bump = restore.RevisionTarget(time.Now())
+		cfg.Restore.AgreeOnBump = true
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func (o *locationOptions) instanceRoleFlag(category string) cli.Flag {
 	}
 }
 
-// s3Options are the settings for a location.
+// s3Options returns the settings for a location in S3.
 func (a *app) s3Options(o locationOptions, timeout time.Duration) snapstore.S3Options {
 	return snapstore.S3Options{Getenv: a.lookupEnv, InstanceRole: o.instanceRole, Timeout: timeout, Log: a.log}
 }

@@ -48,8 +48,8 @@ credentials; 31 the location cannot be listed now.`,
 // fileJSON is any file in a location.
 type fileJSON struct {
 	Name string    `json:"name"`
-	Path string    `json:"path"` // for --restore-snapshot
-	Time time.Time `json:"time"` // from the name if it has one, or else the modification time
+	Path string    `json:"path"` // It is a valid value for --restore-snapshot.
+	Time time.Time `json:"time"` // It comes from the name, or else is the modification time.
 	Size int64     `json:"size"`
 }
 
@@ -111,11 +111,13 @@ func (a *app) runSnapshotList(c *cli.Context, o *listOptions) error {
 }
 
 func fileCells(f fileJSON, cluster, revision string) []string {
-	name, age := f.Name, "future"
+	name := f.Name
+	age := "future"
 	if strings.ContainsFunc(name, unicode.IsControl) {
 		name = strconv.Quote(name)
 	}
-	if d := time.Since(f.Time); d > -time.Minute { // clocks differ a little
+	// Clocks differ a little, so a minute ahead does not count as the future.
+	if d := time.Since(f.Time); d > -time.Minute {
 		age = phrase.Age(max(d, 0))
 	}
 	return []string{name, f.Time.Format(time.RFC3339), age, cluster, revision, megabytes(f.Size)}

@@ -44,7 +44,8 @@ func (a *app) writeSnapshotMetrics(path string, result *backup.Result) {
 }
 
 func encodeSnapshotMetrics(r *backup.Result) []byte {
-	g, taken := gauges{prefix: snapshotMetricPrefix}, 0.0
+	g := gauges{prefix: snapshotMetricPrefix}
+	taken := 0.0
 	if r != nil {
 		taken = seconds(r.Time)
 	}

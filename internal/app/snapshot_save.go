@@ -176,9 +176,10 @@ func parseDays(text string) (time.Duration, bool) {
 	const day = 24 * time.Hour
 	number, rest, hasDays := strings.Cut(text, "d")
 	if !hasDays {
-		number, rest = "0", text
+		number = "0"
+		rest = text
 	}
-	days, daysErr := strconv.ParseUint(number, 10, 16) // 179 years
+	days, daysErr := strconv.ParseUint(number, 10, 16) // Sixteen bits hold 179 years.
 	d, err := time.ParseDuration(cmp.Or(rest, "0"))
 	if daysErr != nil || err != nil || d < 0 || d > math.MaxInt64-time.Duration(days)*day {
 		return 0, false
@@ -196,7 +197,7 @@ func (o *saveOptions) readCompression() (snapstore.Compression, error) {
 
 // savedJSON is the result of snapshot save.
 type savedJSON struct {
-	Action string `json:"action"` // saved or skipped
+	Action string `json:"action"` // It is "saved" or "skipped".
 	snapshotJSON
 	Seconds  float64  `json:"seconds"`
 	Member   string   `json:"member,omitempty"`

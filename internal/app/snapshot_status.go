@@ -81,7 +81,8 @@ func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
 	}
 	origin := " (modification time of the file)"
 	if taken, ok := snapshot.Taken(content.Source); ok {
-		content.Modified, origin = taken, " (from the name of the file)"
+		content.Modified = taken
+		origin = " (from the name of the file)"
 	}
 	if a.asJSON {
 		return a.printJSON(content)

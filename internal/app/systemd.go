@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"errors"
+	"strings"
 	"syscall"
 
 	"github.com/etcdinit/etcdinit/internal/app/systemd"
@@ -31,10 +32,13 @@ func (a *app) restartOf() []string {
 
 // unitStart restarts a unit with other settings, without a change to its files.
 func unitStart(unit string, settings []setting) fixcmd.Start {
-	set, unset := "systemctl set-environment", "systemctl unset-environment"
+	set := []string{"systemctl", "set-environment"}
+	unset := []string{"systemctl", "unset-environment"}
 	for _, s := range settings {
-		variable := "ETCDINIT_" + envName(s.name)
-		set, unset = set+" "+variable+"="+s.value, unset+" "+variable
+		variable := variablePrefix + envName(s.name)
+		set = append(set, variable+"="+s.value)
+		unset = append(unset, variable)
 	}
-	return fixcmd.Start{Run: []string{set + " && " + systemd.RestartNoBlock(unit)}, Undo: []string{unset}}
+	run := strings.Join(set, " ") + " && " + systemd.RestartNoBlock(unit)
+	return fixcmd.Start{Run: []string{run}, Undo: []string{strings.Join(unset, " ")}}
 }

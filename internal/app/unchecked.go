@@ -102,7 +102,8 @@ func droppedFlags(c *cli.Context) []string {
 	for _, f := range new(startOptions).flags() {
 		name := f.Names()[0]
 		used := name == "require-mark" || name == "timeout" || name == "etcd-version"
-		if value := fmt.Sprint(c.Value(name)); c.IsSet(name) && !used && value != "" && value != "false" {
+		value := fmt.Sprint(c.Value(name))
+		if c.IsSet(name) && !used && value != "" && value != "false" {
 			dropped = append(dropped, "--"+name)
 		}
 	}
@@ -167,7 +168,8 @@ func (a *app) awaitMark(ctx context.Context, o *startOptions, etcd *etcdconf.Con
 			Note:    "Nothing was changed.",
 			Hints:   []string{"check that the volume is mounted", "if the right volume is mounted and new, create the file on it"},
 		}
-		a.progress.Show(progress.Wait{For: "the volume", Attempt: attempt}.Because(exit.Message{Msg: unmarked.Msg}).Within(ctx, markInterval))
+		wait := progress.Wait{For: "the volume", Attempt: attempt}.Because(exit.Message{Msg: unmarked.Msg})
+		a.progress.Show(wait.Within(ctx, markInterval))
 		if sleep.For(ctx, markInterval) == nil {
 			continue
 		}

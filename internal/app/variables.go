@@ -40,7 +40,7 @@ func knownVariables(program *cli.App) []string {
 // etcd is.
 func generatedVariable(name, value string) bool {
 	const names = `_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$|^ETCDINIT_(ARG\d+|TOOLS(_DIR)?)$`
-	return regexp.MustCompile(names).MatchString(name) || strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")
+	return regexp.MustCompile(names).MatchString(name) || (strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://"))
 }
 
 // warnOfUnknownVariables warns of each ETCDINIT_* variable that no command reads.
@@ -78,10 +78,10 @@ func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
 	for _, kv := range a.Environ {
 		name, value, _ := strings.Cut(kv, "=")
 		given, ours := strings.CutPrefix(name, prefix)
-		if value == "" || !ours && !strings.HasPrefix(name, "ETCD_") {
+		if value == "" || (!ours && !strings.HasPrefix(name, "ETCD_")) {
 			continue
 		}
-		if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
+		if isQuoted(value) {
 			const hint = "remove the quotes; docker run --env-file keeps them in the value"
 			objections.AddLost(name, usageWithHints("the value of "+name+" includes quotes", hint))
 		}
@@ -98,4 +98,13 @@ func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
 		}
 	}
 	return objections
+}
+
+// isQuoted reports whether a value begins and ends with the same quote.
+func isQuoted(value string) bool {
+	if len(value) < 2 {
+		return false
+	}
+	first := value[0]
+	return (first == '"' || first == '\'') && value[len(value)-1] == first
 }

@@ -82,8 +82,9 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 		err = diagnosis.Startable(withConfiguredSelf(o, etcd, state))
 	default:
 		var node agent.Node
-		if node, err = a.completeNode(c, &o.nodeOptions, etcd); err == nil {
-			node.Commands.Rerun = nil // it is unknown here how the service is started
+		node, err = a.completeNode(c, &o.nodeOptions, etcd)
+		if err == nil {
+			node.Commands.Rerun = nil // verify does not know how the service is started.
 			checked, err = agent.Check(c.Context, node, state)
 		}
 	}

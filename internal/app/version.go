@@ -20,7 +20,7 @@ type versions struct {
 	Platform string `json:"platform"`
 }
 
-// readVersions reads the build information; a version from the linker comes first.
+// readVersions reads the build information. A version from the linker takes precedence.
 func readVersions(linked, revision string) versions {
 	v := versions{Version: cmp.Or(linked, "(devel)"), Revision: revision, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()

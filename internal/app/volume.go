@@ -47,7 +47,8 @@ func (o *volumeOptions) check() (owner *seed.Owner, err error) {
 // without one. Without a group, it is the user's own.
 func parseOwner(s string) (*seed.Owner, error) {
 	name, group, hasGroup := strings.Cut(s, ":")
-	uid, gid := name, name
+	uid := name
+	gid := name
 	if _, err := strconv.Atoi(name); err != nil {
 		u, err := user.Lookup(name)
 		if err != nil {
