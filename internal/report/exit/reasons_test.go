@@ -134,7 +134,7 @@ func comparedLiterals(files []*ast.File) (literals []string) {
 }
 
 // findMessages calls found with the reason and the first line of each message of a package. Either may
-// be nil. It knows four forms: a literal of exit.Error or exit.Message, an assignment to the fields, a
+// be nil. It knows four forms: a literal of exit.Error or exit.Message, assignments to the fields, a
 // call of a function with a parameter named reason, and a return from a function with such a result.
 func findMessages(files []*ast.File, found func(reason, msg ast.Expr)) {
 	visit := func(root ast.Node, f func(ast.Node)) {
@@ -170,11 +170,12 @@ func findMessages(files []*ast.File, found func(reason, msg ast.Expr)) {
 						names, values = append(names, lastName(kv.Key)), append(values, kv.Value)
 					}
 				}
-			case *ast.AssignStmt:
-				for _, field := range n.Lhs {
-					names = append(names, lastName(field))
-				}
-				values = n.Rhs
+			case *ast.BlockStmt:
+				reportAssignments(n.List, found)
+			case *ast.CaseClause:
+				reportAssignments(n.Body, found)
+			case *ast.CommClause:
+				reportAssignments(n.Body, found)
 			case *ast.CallExpr:
 				if list := parameters[lastName(n.Fun)]; slices.Contains(list, "reason") {
 					names, values = list, n.Args
@@ -183,6 +184,32 @@ func findMessages(files []*ast.File, found func(reason, msg ast.Expr)) {
 			report(names, values, found)
 		})
 	}
+}
+
+// reportAssignments takes consecutive assignments as one message, until a name is assigned again.
+func reportAssignments(statements []ast.Stmt, found func(reason, msg ast.Expr)) {
+	var names []string
+	var values []ast.Expr
+	flush := func() {
+		report(names, values, found)
+		names = nil
+		values = nil
+	}
+	for _, statement := range statements {
+		a, ok := statement.(*ast.AssignStmt)
+		if !ok || len(a.Lhs) != len(a.Rhs) {
+			flush()
+			continue
+		}
+		for i, target := range a.Lhs {
+			if slices.Contains(names, lastName(target)) {
+				flush()
+			}
+			names = append(names, lastName(target))
+			values = append(values, a.Rhs[i])
+		}
+	}
+	flush()
 }
 
 // report picks the reason and the first line from named values.
