@@ -162,7 +162,9 @@ func (a *apply) inspect() error {
 	if err := a.refuse(st); err != nil {
 		return err
 	}
-	a.diskIDs, a.unused, a.noted = fd.diskIDs, st.Unused, fd.listing.removal
+	a.diskIDs = fd.diskIDs
+	a.unused = st.Unused
+	a.noted = fd.listing.removal
 	return nil
 }
 
@@ -211,7 +213,8 @@ func (a *apply) lock(path string) error {
 }
 
 func (a *apply) stageDB() (err error) {
-	if a.data, err = stage.New(a.dirs.data); err != nil {
+	a.data, err = stage.New(a.dirs.data)
+	if err != nil {
 		return err
 	}
 	if err = a.data.Mkdir(snapDir); err != nil {
@@ -243,7 +246,8 @@ func (a *apply) stageWAL() (err error) {
 	a.wal = a.data
 	if a.dirs.separate {
 		name = stagedWAL
-		if a.wal, err = stage.New(a.dirs.wal); err != nil {
+		a.wal, err = stage.New(a.dirs.wal)
+		if err != nil {
 			return err
 		}
 	}

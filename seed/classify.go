@@ -32,7 +32,8 @@ func classify(dirs layout, st *State, fd *found) error {
 			"move the wrong one aside",
 			filepath.Join(dirs.data, innerWALDir), len(l.innerSegments), dirs.wal, len(l.segments))
 	case len(l.segments) == 0 && !l.db && len(l.snaps) == 0:
-		st.Kind, st.Pending = Empty, false
+		st.Kind = Empty
+		st.Pending = false
 		return l.checkRemains(dirs, st)
 	case len(l.segments) == 0 && l.db:
 		if l.half && fd.isOwnHalfSeed(dirs, st) {
@@ -40,7 +41,8 @@ func classify(dirs layout, st *State, fd *found) error {
 			return nil
 		}
 		if bare, err := l.bareDB(db); err != nil || bare {
-			st.Kind, st.Pending = Empty, false
+			st.Kind = Empty
+			st.Pending = false
 			st.Unused = filepath.Join(dirs.data, memberDir)
 			return err
 		}
@@ -64,8 +66,9 @@ func (l *listing) bareDB(path string) (bool, error) {
 	showsUse := func(path string) bool {
 		return filepath.Base(path) != touchFile && filepath.Base(path) != "wal.tmp"
 	}
-	if l.metadata || l.pending || l.half || len(l.markers) > 0 || len(l.snaps) > 0 || slices.ContainsFunc(l.ignored,
-		showsUse) || l.memberForeign || l.linked != "" {
+	seeded := l.metadata || l.pending || l.half || len(l.markers) > 0
+	used := len(l.snaps) > 0 || slices.ContainsFunc(l.ignored, showsUse)
+	if seeded || used || l.memberForeign || l.linked != "" {
 		return false, nil
 	}
 	// The file is empty if etcd was killed before it had written the first pages.
@@ -128,18 +131,29 @@ func (l *listing) hint(dirs layout) string {
 // has changed it.
 func (fd *found) isOwnHalfSeed(dirs layout, st *State) bool {
 	l := fd.listing
-	if !dirs.separate || len(l.snaps) > 0 && !startsFromDatabase(dirs) || len(l.ignored) > 0 || l.memberForeign {
+	if !dirs.separate {
+		return false
+	}
+	if len(l.snaps) > 0 && !startsFromDatabase(dirs) {
+		return false
+	}
+	if len(l.ignored) > 0 || l.memberForeign {
 		return false
 	}
 	db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
-	if err != nil || !db.Untouched() && !db.Seeded() && !l.unusedDatabase(dirs, db) {
+	if err != nil {
+		return false
+	}
+	unchanged := db.Untouched() || db.Seeded() || l.unusedDatabase(dirs, db)
+	if !unchanged {
 		return false
 	}
 	fd.half = true
 	st.Pending = false
-	st.Leftovers = append(slices.DeleteFunc(st.Leftovers, func(path string) bool {
+	st.Leftovers = slices.DeleteFunc(st.Leftovers, func(path string) bool {
 		return path == filepath.Join(dirs.data, halfFile)
-	}), filepath.Join(dirs.data, memberDir))
+	})
+	st.Leftovers = append(st.Leftovers, filepath.Join(dirs.data, memberDir))
 	return true
 }
 

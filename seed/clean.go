@@ -72,7 +72,7 @@ func cleanFound(dirs layout) (removed []string, err error) {
 	}
 	removed = append(removed, disks...)
 	for _, path := range st.Leftovers {
-		if filepath.Base(path) == diskDir || st.Unfinished && path == member {
+		if filepath.Base(path) == diskDir || (st.Unfinished && path == member) {
 			continue
 		}
 		switch path {
@@ -172,7 +172,7 @@ func moveAside(dirs layout, member string) (aside string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if hasSegments(filepath.Join(aside, "wal")) || dirs.separate && hasSegments(dirs.wal) {
+	if hasSegments(filepath.Join(aside, "wal")) || (dirs.separate && hasSegments(dirs.wal)) {
 		return "", errors.Join(&Error{Kind: Changed, Msg: "a log has appeared in " + dirs.wal + " meanwhile: run again"},
 			stage.Rename(aside, member))
 	}

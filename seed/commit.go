@@ -43,7 +43,8 @@ func (a *apply) hold(path string) (*os.File, error) {
 // in a separate directory comes last, because etcd starts as an existing member as soon as it finds
 // a log.
 func (a *apply) moves() ([]move, error) {
-	staged, final := a.data.Path(memberDir), filepath.Join(a.dirs.data, memberDir)
+	staged := a.data.Path(memberDir)
+	final := filepath.Join(a.dirs.data, memberDir)
 	member, err := a.hold(staged)
 	if err != nil {
 		return nil, err

@@ -106,7 +106,7 @@ func (st *State) completeJoiner(fd *found) {
 		return
 	}
 	st.Fed = fd.log.Copied && fd.log.Commit == fd.db.ConsistentIndex
-	st.Pristine = fd.log.Bare && fd.db.Untouched() || st.Fed
+	st.Pristine = (fd.log.Bare && fd.db.Untouched()) || st.Fed
 	if len(st.Members) == 0 {
 		st.Members = slices.Clone(st.Record.Members)
 		st.Self = nil

@@ -26,7 +26,10 @@ func (st *State) noteDamage(err error) error {
 	if !ok {
 		return err
 	}
-	st.Kind, st.Reason, st.LogLost, st.Pristine = Broken, d.reason, d.lost, false
+	st.Kind = Broken
+	st.Reason = d.reason
+	st.LogLost = d.lost
+	st.Pristine = false
 	return nil
 }
 

@@ -61,7 +61,7 @@ func (t *diskIDDirs) sides() []*diskIDDir {
 
 // same is the complete ID that all sides have; "" if there is none.
 func (t *diskIDDirs) same() DiskID {
-	if !t.data.complete || t.separate && (!t.wal.complete || t.wal.ids[0] != t.data.ids[0]) {
+	if !t.data.complete || (t.separate && (!t.wal.complete || t.wal.ids[0] != t.data.ids[0])) {
 		return ""
 	}
 	return t.data.ids[0]
@@ -81,7 +81,8 @@ func (t *diskIDDirs) paths() (list []string) {
 
 func readDiskIDDirs(dirs layout) (t diskIDDirs, err error) {
 	t.separate = dirs.separate
-	if t.data, err = readDiskIDDir(dirs.data, dirs.separate); err != nil || !dirs.separate {
+	t.data, err = readDiskIDDir(dirs.data, dirs.separate)
+	if err != nil || !dirs.separate {
 		return t, err
 	}
 	t.wal, err = readDiskIDDir(dirs.wal, true)

@@ -44,7 +44,8 @@ func fingerprint(dirs layout) (s Sight, err error) {
 		stat func(string) (fs.FileInfo, error)
 		keep func(name string) bool
 	}
-	member, disk := filepath.Join(dirs.data, memberDir), filepath.Join(dirs.data, diskDir)
+	member := filepath.Join(dirs.data, memberDir)
+	disk := filepath.Join(dirs.data, diskDir)
 	places := []place{
 		{dirs.data, &s.data, os.Stat, all},
 		{member, &s.member, os.Lstat, all},
@@ -57,7 +58,8 @@ func fingerprint(dirs layout) (s Sight, err error) {
 	sum := sha256.New()
 	for _, p := range places {
 		var names []string
-		if *p.id, names, err = listDir(p.path, p.stat); err != nil {
+		*p.id, names, err = listDir(p.path, p.stat)
+		if err != nil {
 			return Sight{}, readError(err)
 		}
 		for _, name := range names {
@@ -116,7 +118,8 @@ func readUnchanged(dirs layout, fn func() (*State, error)) (*State, error) {
 		case (same || aerr != nil) && ferr != nil && !errors.Is(ferr, fs.ErrNotExist):
 			return st, ferr
 		}
-		before, err = after, aerr
+		before = after
+		err = aerr
 	}
 	if ferr != nil {
 		return nil, ferr

@@ -58,9 +58,16 @@ func examine(dirs layout) (st *State, fd *found, err error) {
 		return nil, nil, readError(err)
 	}
 	l := fd.listing
-	st.Ignored, st.Leftovers, st.Foreign, st.Withdrawn, st.Staged = l.ignored, l.leftovers, l.foreign, l.withdrawn, l.staged
-	st.Segments, st.DBSize, st.Modified = len(l.segments), l.dbSize, l.modified
-	st.Pending, st.Misplaced = l.pending || len(l.markers) > 0, l.misplaced
+	st.Ignored = l.ignored
+	st.Leftovers = l.leftovers
+	st.Foreign = l.foreign
+	st.Withdrawn = l.withdrawn
+	st.Staged = l.staged
+	st.Segments = len(l.segments)
+	st.DBSize = l.dbSize
+	st.Modified = l.modified
+	st.Pending = l.pending || len(l.markers) > 0
+	st.Misplaced = l.misplaced
 	fd.diskIDs, err = readDiskIDDirs(dirs)
 	if err != nil {
 		return nil, nil, readError(err)
@@ -94,10 +101,14 @@ func assess(dirs layout, st *State, fd *found) error {
 		return err
 	}
 	dropRestoredMembers(dirs, fd.listing, log, db)
-	fd.log, fd.db = log, db
+	fd.log = log
+	fd.db = db
 	st.MemberID, st.ClusterID = log.Member, log.Cluster
-	st.Removed, st.Version = db.Removed, versionOf(db)
-	st.ClusterVersion, st.StorageVersion, st.DowngradeTarget = db.ClusterVersion, db.StorageVersion, db.DowngradeTarget
+	st.Removed = db.Removed
+	st.Version = versionOf(db)
+	st.ClusterVersion = db.ClusterVersion
+	st.StorageVersion = db.StorageVersion
+	st.DowngradeTarget = db.DowngradeTarget
 	stored := db.Members
 	if len(stored) == 0 {
 		stored = log.Bootstrap // an etcd that was stopped before it had applied its first entries

@@ -58,7 +58,8 @@ func NewRescue(spec Spec, joined Joined) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.kind, p.Pending = RecordRescue, false
+	p.kind = RecordRescue
+	p.Pending = false
 	return p, nil
 }
 

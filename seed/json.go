@@ -122,6 +122,7 @@ func (s *State) UnmarshalJSON(data []byte) error {
 		Withdrawn []jsonID `json:"withdrawn"`
 	}{plain: (*plain)(s), MemberID: (*jsonID)(&s.MemberID), ClusterID: (*jsonID)(&s.ClusterID)}
 	err := json.Unmarshal(data, &text)
-	s.Removed, s.Withdrawn = convertIDs[types.ID](text.Removed), convertIDs[types.ID](text.Withdrawn)
+	s.Removed = convertIDs[types.ID](text.Removed)
+	s.Withdrawn = convertIDs[types.ID](text.Withdrawn)
 	return err
 }

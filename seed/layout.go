@@ -101,7 +101,8 @@ func (l layout) withWAL(wal, data, at string) (layout, error) {
 	member := filepath.Join(data, memberDir)
 	switch {
 	case at == filepath.Join(data, innerWALDir):
-		l.wal, l.separate = filepath.Join(l.data, innerWALDir), false
+		l.wal = filepath.Join(l.data, innerWALDir)
+		l.separate = false
 		return l, nil
 	case at == data:
 		return layout{}, invalid("wal-dir %s is the data-dir itself: leave wal-dir out, or choose another directory for the WAL", wal)
@@ -109,6 +110,7 @@ func (l layout) withWAL(wal, data, at string) (layout, error) {
 		return layout{}, invalid("wal-dir %s lies inside %s, which appears as a whole: leave wal-dir out, or choose a directory outside of it",
 			wal, filepath.Join(l.data, memberDir))
 	}
-	l.wal, l.separate = wal, true
+	l.wal = wal
+	l.separate = true
 	return l, nil
 }

@@ -69,9 +69,11 @@ func (p *Plan) Record() *Record {
 		r.Members = slices.Clone(p.Members)
 		return r
 	case RecordBirth:
-		r.DiskID, r.Roster = p.DiskID, slices.Clone(p.Roster)
+		r.DiskID = p.DiskID
+		r.Roster = slices.Clone(p.Roster)
 	}
-	r.PlanDigest, r.EnableAuth = p.Digest(), p.auth && p.Restored == nil
+	r.PlanDigest = p.Digest()
+	r.EnableAuth = p.auth && p.Restored == nil
 	return r
 }
 
@@ -125,7 +127,8 @@ func (r *Record) check() error {
 func (r *Record) self() *Member {
 	for _, m := range r.Members {
 		if m.ID == r.MemberID {
-			m.Name, m.ClientURLs = r.Name, slices.Clone(r.ClientURLs)
+			m.Name = r.Name
+			m.ClientURLs = slices.Clone(r.ClientURLs)
 			return &m
 		}
 	}

@@ -44,9 +44,14 @@ func (a *apply) chooseOwner() error {
 
 func writableBy(info fs.FileInfo, user stage.Owner) bool {
 	owner, ok := stage.OwnerOf(info)
+	if !ok || user.UID == 0 {
+		return true
+	}
 	mode := info.Mode().Perm()
-	return !ok || user.UID == 0 || owner.UID == user.UID && mode&0o200 != 0 ||
-		owner.GID == user.GID && mode&0o020 != 0 || mode&0o002 != 0
+	asOwner := owner.UID == user.UID && mode&0o200 != 0
+	asGroup := owner.GID == user.GID && mode&0o020 != 0
+	asOther := mode&0o002 != 0
+	return asOwner || asGroup || asOther
 }
 
 // ownable checks that files can be given to the owner, and that the owner can work in the

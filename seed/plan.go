@@ -111,7 +111,8 @@ func (p *Plan) marker() string { return filepath.Join(memberDir, markerName(p.Cl
 // Apply refuses a roster that does not fit the plan.
 func (p *Plan) Born(r Roster, pending bool) *Plan {
 	b := *p
-	b.kind, b.Pending = RecordBirth, pending
+	b.kind = RecordBirth
+	b.Pending = pending
 	b.Roster = slices.Clone(r)
 	b.ClusterID = types.ID(r.ClusterID(p.Digest()))
 	b.DiskID = r.Disk(p.MemberID.String())

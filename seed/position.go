@@ -24,7 +24,7 @@ type Past struct {
 // Newer is raft's own order: the last term, then the last index. The newer of two logs has
 // every committed entry of the other one.
 func (p Past) Newer(than Past) bool {
-	return p.Term > than.Term || p.Term == than.Term && p.Index > than.Index
+	return p.Term > than.Term || (p.Term == than.Term && p.Index > than.Index)
 }
 
 // String reports where the log ends.
@@ -65,8 +65,9 @@ func PastOf(st *State) (*Past, error) {
 	}
 	end := &Past{ClusterID: log.Cluster, MemberID: log.Member, Term: log.LastTerm, Index: log.Last}
 	// The log may also end in entries that a new leader had just overwritten.
-	if db.ConsistentIndex > end.Index || db.Term > end.Term && minorOf(versionOf(db)) >= 6 {
-		end.Term, end.Index = max(db.Term, end.Term), db.ConsistentIndex // etcd 3.4 stores no term
+	if db.ConsistentIndex > end.Index || (db.Term > end.Term && minorOf(versionOf(db)) >= 6) {
+		end.Term = max(db.Term, end.Term) // etcd 3.4 stores no term
+		end.Index = db.ConsistentIndex
 		return end, nil
 	}
 	st.Members = fromEtcd(log.Members)

@@ -72,7 +72,8 @@ func (a *apply) openStages() (err error) {
 	if err = a.space(); err != nil {
 		return err
 	}
-	if a.data, err = stage.New(a.dirs.data); err == nil && a.dirs.separate {
+	a.data, err = stage.New(a.dirs.data)
+	if err == nil && a.dirs.separate {
 		a.wal, err = stage.New(a.dirs.wal)
 	}
 	return err
@@ -106,7 +107,8 @@ func (a *apply) replaceDiskIDs(t *diskIDDirs) error {
 		}
 	}
 	for _, side := range t.sides() {
-		dir, name := a.stageOf(side), "new-"+string(text.DiskID)
+		dir := a.stageOf(side)
+		name := "new-" + string(text.DiskID)
 		inner := filepath.Join(name, string(text.DiskID))
 		err := dir.Mkdir(inner)
 		if err == nil {

@@ -12,7 +12,7 @@ import (
 // one that Prepare, Apply or Release would return: read-only, not permitted, no space or
 // the wrong owner (Write), or another run at work (Busy, see Locked).
 func Ready(st *State, spec Spec) error {
-	if st.Kind == Broken || st.Kind == Valid && !st.Pending {
+	if st.Kind == Broken || (st.Kind == Valid && !st.Pending) {
 		return nil
 	}
 	dirs, err := resolvedLayout(st.DataDir, st.WALDir)

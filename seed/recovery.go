@@ -47,7 +47,7 @@ func RebirthDirs(dataDir, walDir string) (data, wal string, err error) {
 // recoveryCommitted reports whether the recovered seed is committed but not swapped in yet.
 func recoveryCommitted(dirs layout) bool {
 	in := dirs.recovery()
-	return exists(filepath.Join(in.data, memberDir)) || in.separate && hasSegments(in.wal)
+	return exists(filepath.Join(in.data, memberDir)) || (in.separate && hasSegments(in.wal))
 }
 
 // classifyRecovery distinguishes a committed recovery from the remains of a finished or abandoned

@@ -41,7 +41,8 @@ func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner boo
 		return nil, err
 	}
 	a := &apply{Plan: &Plan{DataDir: dirs.data}, act: "copying the data in"}
-	snap, wal := filepath.Join("etcd", snapDir), filepath.Join("etcd", innerWALDir)
+	snap := filepath.Join("etcd", snapDir)
+	wal := filepath.Join("etcd", innerWALDir)
 	files, size, err := filesToCopy(map[string]string{filepath.Join(dirs.data, snapDir): snap, dirs.wal: wal})
 	if err != nil {
 		return nil, a.explain(err)
@@ -54,7 +55,8 @@ func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner boo
 		return nil, a.explain(err)
 	}
 	c := &Copy{position: past, target: RebirthSnapshot(dirs.data, past)}
-	if c.stage, err = stage.New(filepath.Join(dirs.data, recoveryDir)); err != nil {
+	c.stage, err = stage.New(filepath.Join(dirs.data, recoveryDir))
+	if err != nil {
 		return nil, a.explain(err)
 	}
 	c.Dir = c.stage.Path("etcd")
@@ -82,7 +84,8 @@ func NewCopy(ctx context.Context, dataDir, walDir string, past Past, learner boo
 	if err != nil {
 		return nil, err
 	}
-	if c.Applied = past.Newer(Past{Term: log.LastTerm, Index: log.Last}); c.Applied {
+	c.Applied = past.Newer(Past{Term: log.LastTerm, Index: log.Last})
+	if c.Applied {
 		return c, nil
 	}
 	return c, raftlog.CommitAll(filepath.Join(c.Dir, innerWALDir), past.MemberID, learner)

@@ -33,7 +33,9 @@ func Release(st *State) error {
 // Unrelease puts the marker back, durably and through the same checks as Release. If an etcd has
 // run on the seed, or it never needed a release, the error is of kind Foreign.
 func Unrelease(st *State) error {
-	if r := st.Record; st.Kind == Valid && (!st.Pristine || r != nil && r.Kind != RecordBirth && r.Kind != RecordJoin) {
+	r := st.Record
+	neverPending := r != nil && r.Kind != RecordBirth && r.Kind != RecordJoin
+	if st.Kind == Valid && (!st.Pristine || neverPending) {
 		return &Error{Kind: Foreign, Msg: "the data in " + st.DataDir + " are in use, or never needed a release; nothing was changed"}
 	}
 	return withMember(st, "take back the release of", func(h *stage.Handle) error {

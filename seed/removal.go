@@ -59,7 +59,8 @@ func (a *apply) noteRemoval(r Removal) (err error) {
 	if err != nil {
 		return err
 	}
-	if a.data, err = stage.New(a.dirs.data); err != nil {
+	a.data, err = stage.New(a.dirs.data)
+	if err != nil {
 		return err
 	}
 	if err = a.data.WriteFile(removalName, string(text)+"\n"); err != nil {
@@ -107,7 +108,8 @@ func (fd *found) classifyRemoval(dirs layout, st *State) (err error) {
 	case st.Kind == Valid:
 		st.Leftovers = append(st.Leftovers, filepath.Join(dirs.data, removalName))
 	default:
-		if st.Removal, err = readRemoval(dirs); err != nil {
+		st.Removal, err = readRemoval(dirs)
+		if err != nil {
 			return readError(err)
 		}
 	}

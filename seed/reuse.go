@@ -23,8 +23,15 @@ import (
 func reuse(ctx context.Context, dirs layout, s Snapshot, r io.Reader, size int64, modified time.Time) (*Staged, error) {
 	for _, dir := range stagedIn(dirs) {
 		staged, err := openStaged(dir)
-		if err != nil || !staged.satisfies(s) || modified.IsZero() || !staged.Modified.Equal(modified.UTC().Truncate(time.Second)) ||
-			size >= 0 && size != staged.Size && size != staged.Size+sha256.Size || s.SHA256 == "" && !staged.mayBe(r) {
+		if err != nil || !staged.satisfies(s) {
+			continue
+		}
+		sameTime := !modified.IsZero() && staged.Modified.Equal(modified.UTC().Truncate(time.Second))
+		sizeFits := size < 0 || size == staged.Size || size == staged.Size+sha256.Size
+		if !sameTime || !sizeFits {
+			continue
+		}
+		if s.SHA256 == "" && !staged.mayBe(r) {
 			continue
 		}
 		if staged.intact(ctx, s.Progress) {

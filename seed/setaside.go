@@ -70,7 +70,8 @@ func SetAsideDirs(st *State) []string {
 // describes. It returns nil if no such data is left, or none can be read.
 func LastSetAside(st *State) (last *State) {
 	for _, path := range SetAsideDirs(st) {
-		name, walDir := filepath.Base(path), ""
+		name := filepath.Base(path)
+		walDir := ""
 		if st.WALDir != filepath.Join(st.DataDir, innerWALDir) {
 			walDir = filepath.Join(st.WALDir, name)
 		}

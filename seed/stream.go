@@ -43,7 +43,7 @@ func ReadStream(ctx context.Context, s Snapshot, tmp string) (*Content, error) {
 	if bad, ok := errors.AsType[*snapfile.Error](err); ok {
 		return nil, invalid("%s cannot be used: %s", s.Name, bad.Msg)
 	}
-	if _, read := errors.AsType[*sourceError](err); read || err != nil && ctx.Err() != nil {
+	if _, read := errors.AsType[*sourceError](err); read || (err != nil && ctx.Err() != nil) {
 		return nil, tooLargeOr(err)
 	}
 	if err != nil {

@@ -57,7 +57,8 @@ func (s *swap) run() error {
 	}
 	// While the new file is not in its final place, a file there is an old one. The log comes
 	// last: only with a log does etcd start as an existing member.
-	member, recovered := filepath.Join(s.dirs.data, memberDir), filepath.Join(s.in.data, memberDir)
+	member := filepath.Join(s.dirs.data, memberDir)
+	recovered := filepath.Join(s.in.data, memberDir)
 	if exists(recovered) && present(member) {
 		if err := s.away(s.dirs.data, member); err != nil {
 			return err
@@ -191,7 +192,9 @@ func unchanged(dirs layout, here *Past) error {
 			return err
 		}
 	}
-	if (now == nil) != (here == nil) || now != nil && *now != *here {
+	bothEmpty := now == nil && here == nil
+	samePosition := now != nil && here != nil && *now == *here
+	if !bothEmpty && !samePosition {
 		return &Error{Kind: Foreign, Msg: "the data in " + dirs.data + " are " + now.String() + ", and were " + here.String() +
 			" when the new cluster was agreed on: an etcd has run on them since, or another volume is mounted; nothing was changed"}
 	}

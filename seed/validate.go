@@ -23,7 +23,9 @@ func buildMembers(spec Spec) ([]*membership.Member, error) {
 		return nil, invalid("no members to seed")
 	}
 	members := make([]*membership.Member, 0, len(spec.Members))
-	byName, byURL, byID := map[string]bool{}, map[string]string{}, map[types.ID]string{}
+	byName := map[string]bool{}
+	byURL := map[string]string{}
+	byID := map[types.ID]string{}
 	learners := 0
 	for _, m := range spec.Members {
 		built, err := buildMember(m, spec.Token)

@@ -55,14 +55,16 @@ func Check(st *State, o CheckOptions) (*State, error) {
 		return nil, err
 	}
 	fd := &found{db: &membersdb.Contents{}}
-	if fd.listing, err = list(dirs); err != nil {
+	fd.listing, err = list(dirs)
+	if err != nil {
 		return nil, readError(err)
 	}
 	if len(fd.listing.segments) == 0 {
 		return nil, changedSince(st, nil)
 	}
 	if fd.listing.db {
-		if fd.db, err = membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait); err != nil {
+		fd.db, err = membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
+		if err != nil {
 			return &checked, checked.noteDamage(dbError(err))
 		}
 	}

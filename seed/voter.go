@@ -49,7 +49,8 @@ func raftVoters(st *State) (known []uint64, hasFile bool, err error) {
 	for _, name := range l.snaps {
 		switch voters, err := snapfile.Voters(filepath.Join(dirs.data, snapDir, name)); {
 		case err == nil:
-			known, hasFile = append(known, voters...), true
+			known = append(known, voters...)
+			hasFile = true
 		case !errors.Is(err, snapfile.ErrCorrupt): // etcd skips a corrupt file
 			return nil, false, readError(err)
 		}

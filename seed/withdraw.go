@@ -128,7 +128,9 @@ func (w *withdrawal) run() (err error) {
 	}
 	// If the database is where it was, it was released meanwhile: its log goes back too.
 	if info, lerr := os.Lstat(member); lerr == nil && stage.IDOf(info) == h.ID() {
-		err = errors.Join(err, stage.Rename(filepath.Join(w.aside[0], filepath.Base(segment)), segment), stage.Sync(w.dirs.wal))
+		moved := filepath.Join(w.aside[0], filepath.Base(segment))
+		renameErr := stage.Rename(moved, segment)
+		err = errors.Join(err, renameErr, stage.Sync(w.dirs.wal))
 		w.aside = nil
 	}
 	return err

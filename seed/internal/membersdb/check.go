@@ -39,7 +39,8 @@ func (p *pageFile) check() (*Contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Keys, err = p.walk(); err != nil {
+	c.Keys, err = p.walk()
+	if err != nil {
 		return nil, err
 	}
 	if c.Revision <= 0 {
@@ -179,7 +180,8 @@ func (el element) checkMessage(fields ...protowire.Type) (err error) {
 		if content > left-head {
 			return io.ErrUnexpectedEOF
 		}
-		at, b = at+head+content, b[min(head+content, uint64(len(b))):]
+		at += head + content
+		b = b[min(head+content, uint64(len(b))):]
 	}
 	return nil
 }

@@ -67,7 +67,8 @@ func (q *quick) page(p *pageFile, at, n int64) ([]byte, error) {
 	if at == q.at+int64(len(q.ahead)) {
 		size = max(n, min(readAhead, p.size-at))
 	}
-	q.at, q.ahead = at, slices.Grow(q.ahead[:0], int(size))[:size]
+	q.at = at
+	q.ahead = slices.Grow(q.ahead[:0], int(size))[:size]
 	_, err := p.f.ReadAt(q.ahead, at)
 	return q.ahead[:n], err
 }
@@ -205,7 +206,8 @@ func (p *pageFile) page(id uint64) (*page, error) {
 		return nil, err
 	}
 	order := binary.NativeEndian
-	number, overflow := order.Uint64(data), uint64(order.Uint32(data[12:]))
+	number := order.Uint64(data)
+	overflow := uint64(order.Uint32(data[12:]))
 	pg := &page{
 		id: id, flags: order.Uint16(data[8:]), count: int(order.Uint16(data[10:])), size: (1 + overflow) * uint64(p.pageSize), data: data,
 		file: p,
@@ -281,18 +283,25 @@ func (pg *page) element(i int) (el element, err error) {
 	if at+pageHeader > uint64(len(pg.data)) {
 		return el, fmt.Errorf("page %d: entry %d lies outside the page", pg.id, i)
 	}
-	order, e := binary.NativeEndian, pg.data[at:]
+	order := binary.NativeEndian
+	e := pg.data[at:]
 	var pos, ksize, vsize uint64
 	if pg.flags == flagLeaf {
 		el.bucket = order.Uint32(e)&bucketFlag != 0
-		pos, ksize, vsize = uint64(order.Uint32(e[4:])), uint64(order.Uint32(e[8:])), uint64(order.Uint32(e[12:]))
+		pos = uint64(order.Uint32(e[4:]))
+		ksize = uint64(order.Uint32(e[8:]))
+		vsize = uint64(order.Uint32(e[12:]))
 	} else {
-		pos, ksize, el.child = uint64(order.Uint32(e)), uint64(order.Uint32(e[4:])), order.Uint64(e[8:])
+		pos = uint64(order.Uint32(e))
+		ksize = uint64(order.Uint32(e[4:]))
+		el.child = order.Uint64(e[8:])
 	}
 	if at+pos+ksize+vsize > pg.size {
 		return el, fmt.Errorf("page %d: entry %d points outside the page", pg.id, i)
 	}
-	el.page, el.valueAt, el.valueSize = pg, at+pos+ksize, vsize
+	el.page = pg
+	el.valueAt = at + pos + ksize
+	el.valueSize = vsize
 	el.key, err = pg.part(at+pos, ksize)
 	if err == nil && (pg.file == nil || pg.file.quick == nil) {
 		el.value, err = pg.part(at+pos+ksize, vsize)
@@ -328,10 +337,11 @@ func (t *tree) visit(pg *page, depth int) error {
 		if err != nil {
 			return err
 		}
-		if c := bytes.Compare(t.last, el.key); c > 0 || c == 0 && (t.leaf || i > 0) {
+		if c := bytes.Compare(t.last, el.key); c > 0 || (c == 0 && (t.leaf || i > 0)) {
 			return fmt.Errorf("page %d: entry %d is out of order", pg.id, i)
 		}
-		t.last, t.leaf = append(t.last[:0], el.key...), pg.flags == flagLeaf
+		t.last = append(t.last[:0], el.key...)
+		t.leaf = pg.flags == flagLeaf
 		if t.leaf {
 			err = t.fn(el)
 		} else {
@@ -375,9 +385,12 @@ func (p *pageFile) freePages() ([]uint64, error) {
 	if pg.flags != flagFreelist {
 		return nil, fmt.Errorf("freelist: page %d is of another kind (flags %#x)", pg.id, pg.flags)
 	}
-	order, body, n := binary.NativeEndian, pg.data[pageHeader:], uint64(pg.count)
+	order := binary.NativeEndian
+	body := pg.data[pageHeader:]
+	n := uint64(pg.count)
 	if n == 0xFFFF {
-		n, body = order.Uint64(body), body[8:]
+		n = order.Uint64(body)
+		body = body[8:]
 	}
 	if n > uint64(len(body)/8) {
 		return nil, fmt.Errorf("freelist: page %d: %d entries do not fit", pg.id, n)

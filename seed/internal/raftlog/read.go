@@ -321,7 +321,9 @@ func (t *track) add(rec *walpb.Record) error {
 		if t.next > 0 && e.GetIndex() > t.next {
 			return fmt.Errorf("entry %d follows entry %d", e.GetIndex(), t.next-1)
 		}
-		t.last, t.lastTerm, t.next = e.GetIndex(), e.GetTerm(), e.GetIndex()+1
+		t.last = e.GetIndex()
+		t.lastTerm = e.GetTerm()
+		t.next = e.GetIndex() + 1
 		if t.entries == 0 {
 			t.first = e.GetIndex()
 		}
@@ -411,8 +413,12 @@ func (t *track) fromDatabase() bool {
 }
 
 func (t *track) copied() bool {
-	return t.entries == 0 && !t.other && t.states == 1 && t.state.GetVote() == 0 && len(t.snapshots) == 2 && t.snapshots[0].GetIndex() == 0 &&
-		t.snapshots[1].GetIndex() == t.state.GetCommit() && t.snapshots[1].GetTerm() == t.state.GetTerm()
+	unused := t.entries == 0 && !t.other && t.states == 1 && t.state.GetVote() == 0
+	if !unused || len(t.snapshots) != 2 {
+		return false
+	}
+	first, second := t.snapshots[0], t.snapshots[1]
+	return first.GetIndex() == 0 && second.GetIndex() == t.state.GetCommit() && second.GetTerm() == t.state.GetTerm()
 }
 
 func (t *track) bare() bool {
@@ -421,7 +427,8 @@ func (t *track) bare() bool {
 
 // finish gives l the result after the last record.
 func (t *track) finish(l *Log) {
-	l.Whole, l.Snapshots = true, nil
+	l.Whole = true
+	l.Snapshots = nil
 	l.Last, l.LastTerm = t.last, t.lastTerm
 	l.FromDatabase = t.fromDatabase()
 	l.Skips = t.skips

@@ -23,7 +23,8 @@ func Replay(dir string, names []string, known []*membership.Member, removed []ty
 	if err != nil {
 		return nil, err
 	}
-	l.Members, l.Removed = known, removed
+	l.Members = known
+	l.Removed = removed
 	r.apply(l)
 	return l, nil
 }

@@ -41,14 +41,16 @@ const (
 func (n *numbers) read(b []byte) []byte {
 	*n = numbers{}
 	for len(b) > 1 && (b[0] == 1<<3 || b[0] == 2<<3 || b[0] == 3<<3) {
-		value, size := uint64(b[1]), 1
+		value := uint64(b[1])
+		size := 1
 		if value >= 0x80 {
 			value, size = binary.Uvarint(b[1:])
 		}
 		if size <= 0 {
 			break
 		}
-		n[b[0]>>3&3], b = value, b[1+size:]
+		n[b[0]>>3&3] = value
+		b = b[1+size:]
 	}
 	return b
 }
@@ -88,14 +90,16 @@ func scanSegment(path string, visit func(kind int64, data *prefix)) (full bool, 
 		return false, err
 	}
 	s := scanner{r: bufio.NewReaderSize(f, scanBuffer), table: crc32.MakeTable(crc32.Castagnoli)}
-	at, end := int64(0), info.Size()
+	at := int64(0)
+	end := info.Size()
 	for end-at >= frameSize {
 		frame, err := s.r.Peek(frameSize)
 		if err != nil {
 			return false, fmt.Errorf("%s: at offset %d: %w", path, at, err)
 		}
 		length := binary.LittleEndian.Uint64(frame)
-		size, padding := int64(length&(1<<56-1)), int64(0)
+		size := int64(length & (1<<56 - 1))
+		padding := int64(0)
 		if length>>63 == 1 {
 			padding = int64(length >> 56 & 7)
 		}
@@ -126,7 +130,8 @@ func (s *scanner) record(size, padding int64) error {
 		return err
 	}
 	var header numbers
-	data, unread := header.read(part[frameSize:]), frameSize+size-int64(len(part))
+	data := header.read(part[frameSize:])
+	unread := frameSize + size - int64(len(part))
 	if len(data) > 0 {
 		length, n := binary.Uvarint(data[1:])
 		if data[0] != dataTag || n <= 0 || length != uint64(len(data)-1-n)+uint64(unread) {

@@ -66,14 +66,17 @@ func scanTail(dir string, names []string) (*Tail, error) {
 	t := &Tail{}
 	for _, name := range names {
 		var err error
-		if t.Full, err = scanSegment(filepath.Join(dir, name), newest.add); err != nil {
+		t.Full, err = scanSegment(filepath.Join(dir, name), newest.add)
+		if err != nil {
 			return nil, err
 		}
 	}
-	t.Last, t.Commit = cmp.Or(newest.entry.fields()[entryIndex], lastBefore(names[0])), newest.state.fields()[stateCommit]
+	t.Last = cmp.Or(newest.entry.fields()[entryIndex], lastBefore(names[0]))
+	t.Commit = newest.state.fields()[stateCommit]
 	for _, s := range newest.snapshots {
 		if s.Index <= t.Commit {
-			t.Snapshots, t.Last = append(t.Snapshots, s), max(t.Last, s.Index)
+			t.Snapshots = append(t.Snapshots, s)
+			t.Last = max(t.Last, s.Index)
 		}
 	}
 	return t, nil
