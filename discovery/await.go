@@ -134,7 +134,8 @@ func (w *wait) retryIfStale(err *Error) *Error {
 		return err
 	}
 	c := *err
-	c.Kind, c.AtDeadline = Retry, err.Kind
+	c.Kind = Retry
+	c.AtDeadline = err.Kind
 	return &c
 }
 

@@ -147,7 +147,8 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 	if u.User != nil {
 		return bad("user and password are not allowed in a source")
 	}
-	env.PeerScheme, env.ClientScheme = cmp.Or(env.PeerScheme, "http"), cmp.Or(env.ClientScheme, "http")
+	env.PeerScheme = cmp.Or(env.PeerScheme, "http")
+	env.ClientScheme = cmp.Or(env.ClientScheme, "http")
 	env.ResolvConf = cmp.Or(env.ResolvConf, "/etc/resolv.conf")
 	if env.Log == nil {
 		env.Log = zap.NewNop()

@@ -86,14 +86,16 @@ func parseChoice(text string) (choice, error) {
 	}
 	for word := range strings.SplitSeq(text, ",") {
 		what, not := strings.CutPrefix(strings.TrimSpace(word), "!")
-		names, networks := &c.names, &c.networks
+		names := &c.names
+		networks := &c.networks
 		if not {
-			names, networks = &c.notNames, &c.notNetworks
+			names = &c.notNames
+			networks = &c.notNetworks
 		}
 		prefix, err := netip.ParsePrefix(what)
 		addr, addrErr := netip.ParseAddr(what)
 		switch {
-		case what == "" || strings.Contains(what, "/") && err != nil:
+		case what == "" || (strings.Contains(what, "/") && err != nil):
 			return c, &Error{Kind: Config, Msg: fmt.Sprintf("--interface: %q is neither an interface nor a network like 10.0.0.0/8", word)}
 		case err == nil:
 			*networks = append(*networks, prefix.Masked())

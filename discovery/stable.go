@@ -21,7 +21,7 @@ import (
 func CheckStable(peers []Peer) error {
 	shared := sharedLabels(peers)
 	for _, p := range peers {
-		if p.AsIs || hosturl.IsIP(p.Host) && (p.Name == "" || p.Name == p.Host) {
+		if p.AsIs || (hosturl.IsIP(p.Host) && (p.Name == "" || p.Name == p.Host)) {
 			continue
 		}
 		if why := unstable(strings.ToLower(named(p)), p, peers, shared); why != "" {
@@ -89,7 +89,11 @@ func unstable(name string, p Peer, peers []Peer, shared int) string {
 // inConsul recognises ADDRESS.addr.DATACENTER.consul, for any domain, even if the address is
 // not the one that the name resolves to.
 func inConsul(labels []string) bool {
-	return len(labels) > 3 && labels[1] == "addr" && (len(labels[0]) == 8 || len(labels[0]) == 32) && strings.Trim(labels[0], hexDigits) == ""
+	if len(labels) <= 3 || labels[1] != "addr" {
+		return false
+	}
+	address := labels[0]
+	return (len(address) == 8 || len(address) == 32) && strings.Trim(address, hexDigits) == ""
 }
 
 // isAddress recognises an address that is not the peer's own, in spellings that a human would
@@ -144,7 +148,8 @@ func spellings(a netip.Addr) []string {
 	list := []string{whole}
 	if a.Is4() {
 		for _, b := range raw {
-			plain, padded = append(plain, strconv.Itoa(int(b))), append(padded, fmt.Sprintf("%03d", b))
+			plain = append(plain, strconv.Itoa(int(b)))
+			padded = append(padded, fmt.Sprintf("%03d", b))
 		}
 		back = slices.Clone(plain)
 		list = append(list, strconv.FormatUint(uint64(binary.BigEndian.Uint32(raw)), 10), strings.Join(padded, ""))
@@ -178,7 +183,7 @@ func isRandom(label string, place int, peers []Peer) bool {
 	for i, w := range all {
 		// etcd-x7k2p, by Kubernetes
 		drawn := i > 0 && i == len(all)-1 && len(w) == 5 && changes(w) >= 2 && strings.Trim(w, "bcdfghjklmnpqrstvwxz2456789") == ""
-		if isLongID(w) || (isID(w) || drawn) && !patterned(w, place, i, peers) {
+		if isLongID(w) || ((isID(w) || drawn) && !patterned(w, place, i, peers)) {
 			return true
 		}
 	}
@@ -193,13 +198,15 @@ func words(label string) []string {
 // isID recognises words that look like IDs: long enough, with letters and digits mixed.
 func isID(word string) bool {
 	word = strings.NewReplacer("k8s", "", "k3s", "", "k0s", "").Replace(word)
-	return isLongID(word) || len(word) >= 10 && changes(word) >= 4 || len(word) >= 8 && changes(word) >= 2 && strings.Trim(word,
-		hexDigits) == ""
+	mixed := len(word) >= 10 && changes(word) >= 4
+	shortHex := len(word) >= 8 && changes(word) >= 2 && strings.Trim(word, hexDigits) == ""
+	return isLongID(word) || mixed || shortHex
 }
 
 // isLongID recognises the IDs of containers and tasks, which no human would write.
 func isLongID(word string) bool {
-	return changes(word) >= 2 && (len(word) == 25 || len(word) >= 12 && strings.Trim(word, hexDigits) == "")
+	longHex := len(word) >= 12 && strings.Trim(word, hexDigits) == ""
+	return changes(word) >= 2 && (len(word) == 25 || longHex)
 }
 
 // changes counts the changes between letters and digits in a word.
@@ -226,7 +233,8 @@ func patterned(word string, place, at int, peers []Peer) bool {
 			continue
 		}
 		other := number.ReplaceAllString(words(labels[place])[at], "#")
-		front, end := 0, 0
+		front := 0
+		end := 0
 		for front < min(len(word), len(other)) && word[front] == other[front] {
 			front++
 		}

@@ -72,7 +72,10 @@ func (r *Response) checkPeers() error {
 	if r.TTL < 0 {
 		return breach("4.4", "ttl is negative: %g", r.TTL)
 	}
-	hosts, names, addrs, urls := map[string]string{}, map[string]string{}, map[string]string{}, map[string]string{}
+	hosts := map[string]string{}
+	names := map[string]string{}
+	addrs := map[string]string{}
+	urls := map[string]string{}
 	var scheme string
 	for i, p := range r.Peers {
 		at := "peer " + strconv.Itoa(i+1) + " (" + OneLine(p.Host, 253) + ")"
@@ -159,7 +162,7 @@ func (p Peer) check(at string, scheme *string) error {
 	}
 	for _, raw := range slices.Concat(p.PeerURLs, p.ClientURLs) {
 		u, err := url.Parse(raw)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.Port() == "" ||
+		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.Port() == "" ||
 			u.Path != "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil || u.String() != raw {
 			return breach("4", "%s: the URL %q is not http://HOST:PORT or https://HOST:PORT", at, OneLine(raw, 80))
 		}

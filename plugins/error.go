@@ -43,7 +43,8 @@ func asError(err error) *Error {
 	} else if errors.Is(err, context.DeadlineExceeded) {
 		e.Code = CodeRetry
 	}
-	e.Code, e.RetryAfter = cmp.Or(e.Code, CodeInternal), max(e.RetryAfter, 0)
+	e.Code = cmp.Or(e.Code, CodeInternal)
+	e.RetryAfter = max(e.RetryAfter, 0)
 	e.Message = cmp.Or(OneLine(e.Message, MaxMessage), "an error without a message")
 	return e
 }

@@ -150,7 +150,8 @@ func walk(dec *json.Decoder, known shape, at string) error {
 	}
 	seen := map[string]bool{}
 	for dec.More() {
-		inner, path := known, at // the elements of an array have the array's shape
+		inner := known // the elements of an array have the array's shape
+		path := at
 		if tok == json.Delim('{') {
 			key, _ := dec.Token()
 			name := fmt.Sprint(key)
@@ -163,7 +164,8 @@ func walk(dec *json.Decoder, known shape, at string) error {
 					return breach("4.5", "field %s%s must be spelt %s", at, name, exact)
 				}
 			}
-			inner, path = known[name], at+name+"."
+			inner = known[name]
+			path = at + name + "."
 		}
 		if err := walk(dec, inner, path); err != nil {
 			return err

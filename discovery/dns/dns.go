@@ -65,12 +65,14 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	}
 	var err error
 	if s := source.Port(); s != "" {
-		if p.port, err = hosturl.Port(s); err != nil {
+		p.port, err = hosturl.Port(s)
+		if err != nil {
 			return nil, err
 		}
 	}
 	o, err := resolve.ReadOptions(source.RawQuery, map[string]func(string) error{"names": func(value string) error {
-		if p.names = value; value != auto && value != byReverse && value != byAddress {
+		p.names = value
+		if value != auto && value != byReverse && value != byAddress {
 			return fmt.Errorf("%q, want auto, reverse or address", value)
 		}
 		return nil
@@ -78,7 +80,8 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.options, p.dns = o, resolve.New(env, o)
+	p.options = o
+	p.dns = resolve.New(env, o)
 	return p, nil
 }
 
@@ -149,7 +152,8 @@ func (p *provider) reverse(ctx context.Context, pass *resolve.Pass, addrs []neti
 	for i, a := range addrs {
 		wg.Go(func() {
 			var name string
-			if name, errs[i] = miekg.ReverseAddr(a.String()); errs[i] == nil {
+			name, errs[i] = miekg.ReverseAddr(a.String())
+			if errs[i] == nil {
 				answers[i], errs[i] = pass.Ask(ctx, name, miekg.TypePTR)
 			}
 		})
@@ -163,7 +167,8 @@ func (p *provider) reverse(ctx context.Context, pass *resolve.Pass, addrs []neti
 			return nil, resolve.AsError(errs[i], "looking for: the name of "+a.String())
 		}
 		if answers[i].Outcome != resolve.Found {
-			unnamed, negative = append(unnamed, a.String()), answers[i]
+			unnamed = append(unnamed, a.String())
+			negative = answers[i]
 			continue
 		}
 		found[a] = answers[i]

@@ -76,7 +76,9 @@ func (p *provider) peers(ctx context.Context, answer plugins.Response) ([]discov
 	for i := range peers {
 		if q := &peers[i]; len(q.Addrs) == 0 {
 			h := hosts[hosturl.Canonical(q.Host)]
-			q.Addrs, q.Alias, q.TTL = h.Addrs, h.Alias, max(q.TTL, h.TTL)
+			q.Addrs = h.Addrs
+			q.Alias = h.Alias
+			q.TTL = max(q.TTL, h.TTL)
 		}
 	}
 	return peers, nil

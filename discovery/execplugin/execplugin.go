@@ -73,7 +73,8 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 		case len(values) > 1:
 			return nil, fmt.Errorf("%s is given %d times", key, len(values))
 		case key == "timeout":
-			if p.timeout, err = time.ParseDuration(values[0]); err != nil || p.timeout <= 0 {
+			p.timeout, err = time.ParseDuration(values[0])
+			if err != nil || p.timeout <= 0 {
 				return nil, fmt.Errorf("timeout=%s is not a duration such as 30s", values[0])
 			}
 		case plugins.Reserved(key) || key == "":
@@ -177,11 +178,14 @@ func (p *provider) exchange(ctx context.Context, req plugins.Request) (Exchange,
 		req.Timeout = time.Until(t).Round(time.Millisecond).Seconds()
 	}
 	x := Exchange{Path: path}
-	if x.Request, err = pluginexec.Encode(req); err != nil {
+	x.Request, err = pluginexec.Encode(req)
+	if err != nil {
 		return x, p.failure(discovery.Config, "could not be asked: "+err.Error())
 	}
 	res, err := p.call(ctx, pluginexec.Call{Path: path, Env: environ(p.envs), Request: x.Request, Stderr: p.stderr})
-	x.Response, x.Status, x.Took = string(res.Stdout), res.Status, res.Took
+	x.Response = string(res.Stdout)
+	x.Status = res.Status
+	x.Took = res.Took
 	if err != nil {
 		return x, p.notRun(ctx, err, res)
 	}
@@ -215,7 +219,8 @@ const maxCause = 100
 func (p *provider) failure(kind discovery.Kind, msg string) *discovery.Error {
 	e := &discovery.Error{Kind: kind, Msg: "plugin " + p.name + " " + msg}
 	if len(e.Msg) > maxCause { // a plugin's own message can be much longer
-		e.Msg, e.Details = "plugin "+p.name+" failed", []string{"plugin " + p.name + " " + msg}
+		e.Msg = "plugin " + p.name + " failed"
+		e.Details = []string{"plugin " + p.name + " " + msg}
 	}
 	return e
 }

@@ -105,7 +105,8 @@ func (p *provider) read() ([]byte, error) {
 		return nil, p.error(discovery.Config, "it is larger than %d bytes, which is too large for a peers file", maxSize)
 	}
 	if p.last == nil || !bytes.Equal(p.last, text) {
-		p.last, p.since = text, time.Now()
+		p.last = text
+		p.since = time.Now()
 	}
 	// The writer's clock may be ahead of ours: then use the time of the last change that we saw.
 	age := max(time.Since(info.ModTime()), time.Since(p.since))
@@ -230,7 +231,8 @@ func parseYAML(text []byte, doc *document) error {
 	case errors.Is(err, io.EOF): // comments only
 		return &unfinishedError{errors.New("the file has no content yet"), true}
 	case err != nil:
-		err = errors.New(strings.Join(strings.Fields(strings.TrimPrefix(err.Error(), "yaml: ")), " "))
+		msg := strings.TrimPrefix(err.Error(), "yaml: ")
+		err = errors.New(strings.Join(strings.Fields(msg), " "))
 		if !bytes.HasSuffix(text, []byte("\n")) {
 			return &unfinishedError{err, false} // the last line is incomplete
 		}

@@ -129,7 +129,8 @@ func (p *provider) statusError(resp *http.Response) error {
 		}
 	case code == http.StatusNotFound || code == http.StatusNoContent || code == http.StatusRequestTimeout ||
 		code == http.StatusTooEarly || code == http.StatusTooManyRequests || code >= 500:
-		e.Kind, e.After = discovery.Retry, httpget.RetryAfter(resp.Header)
+		e.Kind = discovery.Retry
+		e.After = httpget.RetryAfter(resp.Header)
 	}
 	return e
 }

@@ -138,7 +138,8 @@ func (p *provider) checkCount(a resolve.Answer, peers []discovery.Peer) error {
 		e.Seen = peers
 		return e
 	}
-	e.Kind, e.Stale = discovery.Unusable, a.TTL // a member may have just been replaced
+	e.Kind = discovery.Unusable
+	e.Stale = a.TTL // a member may have just been replaced
 	e.Hints = append(e.Hints, "if two clusters share the name, give each a service name suffix (discovery-srv-name)")
 	return e
 }

@@ -80,7 +80,8 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 			return nil, fmt.Errorf("the name %s is longer than 253 characters", p.owner(name))
 		}
 	}
-	p.options, p.dns = o, resolve.New(env, o)
+	p.options = o
+	p.dns = resolve.New(env, o)
 	return p, nil
 }
 
@@ -106,13 +107,15 @@ func (p *provider) labels(service, name, client string) error {
 		return label + suffix
 	}
 	tls := p.env.PeerScheme == "https"
-	p.service, p.other = ssl("etcd-server", tls), ssl("etcd-server", !tls)
+	p.service = ssl("etcd-server", tls)
+	p.other = ssl("etcd-server", !tls)
 	if service != "" && service == p.other {
 		return fmt.Errorf("service=%s is not the label for %s, which the peers use according to etcd's configuration: "+
 			"change their TLS configuration, or remove the option", service, p.env.PeerScheme)
 	}
 	if service != "" {
-		p.service, p.other = service, ""
+		p.service = service
+		p.other = ""
 	}
 	switch {
 	case client == "off", client == "" && len(p.env.ClientURLs) > 0: // this node's are known, and the others' are not needed
@@ -190,7 +193,8 @@ func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.A
 	if err != nil || other.Outcome != resolve.Found {
 		return e
 	}
-	peer, there := "http", "https"
+	peer := "http"
+	there := "https"
 	if p.env.PeerScheme == "https" {
 		peer, there = there, peer
 	}

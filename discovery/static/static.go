@@ -65,7 +65,8 @@ func parse(text string) (discovery.Peer, error) {
 		if name == "" {
 			return p, errors.New("the name before '=' is empty")
 		}
-		p.Name, urls = name, rest
+		p.Name = name
+		urls = rest
 	}
 	for raw := range strings.SplitSeq(urls, ",") {
 		u, err := hosturl.Parse(raw)

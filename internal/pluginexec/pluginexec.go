@@ -114,7 +114,8 @@ func do(parent context.Context, c Call, dir string) (Result, error) {
 	cmd.Dir = dir
 	cmd.Env = append([]string{}, c.Env...) // never nil, which would mean our own environment
 	cmd.Stdin = bytes.NewReader(c.Request)
-	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
 	cmd.WaitDelay = Grace
 	cmd.SysProcAttr = ownGroup()
 	killed := false // Wait returns only after Cancel has returned
@@ -276,7 +277,8 @@ func (l *lines) flush() {
 	if l.seen > maxStderr {
 		return
 	}
-	if l.seen += len(line) + 1; l.seen > maxStderr {
+	l.seen += len(line) + 1
+	if l.seen > maxStderr {
 		line = "(more than 1 MiB on stderr; the rest is dropped)"
 	}
 	if l.emit != nil {

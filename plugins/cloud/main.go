@@ -142,7 +142,8 @@ func newShape(params map[string]string) (shape, error) {
 	}
 	if v := params[peerNetwork]; v != "" {
 		var err error
-		if s.network, err = netip.ParsePrefix(v); err != nil {
+		s.network, err = netip.ParsePrefix(v)
+		if err != nil {
 			return s, plugins.Configf("%s=%s is not a network such as 10.0.0.0/16", peerNetwork, v)
 		}
 	}
@@ -182,12 +183,14 @@ func (s shape) peer(instance netip.AddrPort) (plugins.Peer, error) {
 	f := facts{IP: addr, Dashed: strings.NewReplacer(".", "-", ":", "-").Replace(addr), Last: addr[strings.LastIndexAny(addr, ".:")+1:]}
 	p := plugins.Peer{Host: addr, Port: cmp.Or(s.port, int(instance.Port())), Addrs: []string{addr}}
 	if s.host != nil {
-		if p.Host, err = expand(s.host, f); err != nil {
+		p.Host, err = expand(s.host, f)
+		if err != nil {
 			return p, err
 		}
 	}
 	if s.name != nil {
-		if p.Name, err = expand(s.name, f); err != nil {
+		p.Name, err = expand(s.name, f)
+		if err != nil {
 			return p, err
 		}
 	}

@@ -33,7 +33,8 @@ func main() {
 // discover returns the first matching name of each line as one peer. If a name is on several
 // lines, it has all their addresses.
 func discover(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
-	file, match := cmp.Or(req.Parameters["file"], "/etc/hosts"), cmp.Or(req.Parameters["match"], "etcd-*")
+	file := cmp.Or(req.Parameters["file"], "/etc/hosts")
+	match := cmp.Or(req.Parameters["match"], "etcd-*")
 	if _, err := path.Match(match, ""); err != nil {
 		return nil, plugins.Configf("match=%s is not a pattern like etcd-*: %v", match, err)
 	}

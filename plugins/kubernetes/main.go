@@ -107,7 +107,8 @@ func list(ctx context.Context, server, dir string, q query) ([]discoveryv1.Endpo
 			return nil, asked(err, q, server)
 		}
 		all = append(all, page.Items...)
-		if opts.Continue = page.Continue; opts.Continue == "" {
+		opts.Continue = page.Continue
+		if opts.Continue == "" {
 			return all, nil
 		}
 	}

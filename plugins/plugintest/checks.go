@@ -189,7 +189,9 @@ func (s *suite) same(ctx context.Context, what string, req plugins.Request, extr
 	if err != nil {
 		return err
 	}
-	if was, is := spell(s.peers), spell(resp.Peers); !slices.Equal(was, is) {
+	was := spell(s.peers)
+	is := spell(resp.Peers)
+	if !slices.Equal(was, is) {
 		return fmt.Errorf("%s, discover gave %s, before it gave %s", what, strings.Join(is, " "), strings.Join(was, " "))
 	}
 	return nil

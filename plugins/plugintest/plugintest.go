@@ -121,14 +121,17 @@ func Run(ctx context.Context, path string, opts Options) Report {
 		var skip skipped
 		switch {
 		case ctx.Err() != nil:
-			res.Status, res.Reason = Fail, "the tests were stopped: "+context.Cause(ctx).Error()
+			res.Status = Fail
+			res.Reason = "the tests were stopped: " + context.Cause(ctx).Error()
 		case errors.As(err, &skip):
-			res.Status, res.Reason = Skip, skip.Error()
+			res.Status = Skip
+			res.Reason = skip.Error()
 		case err != nil:
-			res.Status, res.Reason = Fail, plugins.OneLine(err.Error(), 2*plugins.MaxMessage)
+			res.Status = Fail
+			res.Reason = plugins.OneLine(err.Error(), 2*plugins.MaxMessage)
 		}
 		r.Checks = append(r.Checks, res)
-		if ctx.Err() != nil || c.name == "file" && err != nil {
+		if ctx.Err() != nil || (c.name == "file" && err != nil) {
 			break
 		}
 	}

@@ -112,7 +112,10 @@ func (p *Pass) Ask(ctx context.Context, name string, qtype uint16) (Answer, erro
 		if r.outcome == 0 { // an alias into a zone that this answer does not cover
 			continue
 		}
-		a.Outcome, a.Records, a.Additional, a.Minimum = r.outcome, r.records, msg.Extra, r.minimum
+		a.Outcome = r.outcome
+		a.Records = r.records
+		a.Additional = msg.Extra
+		a.Minimum = r.minimum
 		a.Withheld = withheld(msg, r)
 		return a, nil
 	}
@@ -185,7 +188,7 @@ func unanswered(pod bool, name string, qtype uint16, asked []netip.AddrPort, fai
 	var example netip.AddrPort // the first one that answered, else the first
 	for i, s := range asked {
 		f := failures[s]
-		if i == 0 || failures[example].rcode < 0 && f.rcode >= 0 {
+		if i == 0 || (failures[example].rcode < 0 && f.rcode >= 0) {
 			example = s
 		}
 		e.Details = append(e.Details, f.text)

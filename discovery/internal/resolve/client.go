@@ -128,8 +128,8 @@ func (c *Client) Pass() (*Pass, error) {
 	}
 	for _, a := range local {
 		if a = a.Unmap(); !a.IsLoopback() {
-			p.has4 = p.has4 || a.Is4() && p.wants(dns.TypeA)
-			p.has6 = p.has6 || a.Is6() && p.wants(dns.TypeAAAA)
+			p.has4 = p.has4 || (a.Is4() && p.wants(dns.TypeA))
+			p.has6 = p.has6 || (a.Is6() && p.wants(dns.TypeAAAA))
 		}
 	}
 	return p, nil

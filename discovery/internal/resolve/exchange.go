@@ -303,6 +303,7 @@ func answers(msg, q *dns.Msg) bool {
 	if len(msg.Question) == 0 {
 		return msg.Rcode != dns.RcodeSuccess && msg.Rcode != dns.RcodeNameError
 	}
-	a, b := msg.Question[0], q.Question[0]
+	a := msg.Question[0]
+	b := q.Question[0]
 	return len(msg.Question) == 1 && strings.EqualFold(a.Name, b.Name) && a.Qtype == b.Qtype && a.Qclass == b.Qclass
 }

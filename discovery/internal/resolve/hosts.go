@@ -88,7 +88,9 @@ func mergeHosts(names []string, hosts []Host, errs []*discovery.Error) (map[stri
 	case 0:
 		return out, nil
 	case 1:
-		all.Msg, all.Details, all.Err = failed[0].Msg, failed[0].Details, failed[0].Err
+		all.Msg = failed[0].Msg
+		all.Details = failed[0].Details
+		all.Err = failed[0].Err
 	default:
 		all.Msg = fmt.Sprintf("%d of %d host names do not resolve", len(failed), len(names))
 		for _, problem := range problems {
@@ -128,7 +130,8 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 		}
 	}
 	types := slices.DeleteFunc([]uint16{dns.TypeA, dns.TypeAAAA}, func(t uint16) bool { return !p.wants(t) })
-	answers, errs := make([]Answer, len(types)), make([]error, len(types))
+	answers := make([]Answer, len(types))
+	errs := make([]error, len(types))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var wg panics.Group
@@ -251,7 +254,7 @@ func (p *Pass) Complete(a Answer, names []string) (map[string]Host, bool) {
 	for _, h := range out {
 		has4 := slices.ContainsFunc(h.Addrs, netip.Addr.Is4)
 		has6 := slices.ContainsFunc(h.Addrs, netip.Addr.Is6)
-		if len(h.Addrs) == 0 || need4 && !has4 || need6 && !has6 {
+		if len(h.Addrs) == 0 || (need4 && !has4) || (need6 && !has6) {
 			return nil, false
 		}
 	}

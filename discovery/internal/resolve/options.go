@@ -58,7 +58,8 @@ func (o *Options) read(key string, list []string, own map[string]func(value stri
 	value := list[0]
 	switch key {
 	case "hash-names":
-		if o.HashNames = value == "allow"; !o.HashNames {
+		o.HashNames = value == "allow"
+		if !o.HashNames {
 			return fmt.Errorf("%q, want allow", value)
 		}
 	case "family":
