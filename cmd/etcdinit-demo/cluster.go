@@ -166,7 +166,8 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 	if change != nil {
 		change(&cfg)
 	}
-	if m.result, err = agent.Init(ctx, cfg, false); err != nil {
+	m.result, err = agent.Init(ctx, cfg, false)
+	if err != nil {
 		return err
 	}
 	for _, s := range m.result.Spans {
@@ -306,7 +307,8 @@ func (c *cluster) zone() string {
 
 // summary says what the agents asked.
 func summary(s *nameserver.Server) string {
-	servers, clients := 0, 0
+	servers := 0
+	clients := 0
 	for _, query := range s.Queries() {
 		switch {
 		case strings.Contains(query, " "+serverName+" "):

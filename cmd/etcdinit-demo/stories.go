@@ -46,7 +46,9 @@ func (c *cluster) settled(ctx context.Context, out io.Writer) error {
 // joining has the settings of an empty member that joins the running cluster.
 func joining(how decision.IfRunning) func(*agent.Config) {
 	return func(cfg *agent.Config) {
-		cfg.IfRunning, cfg.ReplaceAfter, cfg.Connect = how, time.Second, etcdclient.Access{}.Connect
+		cfg.IfRunning = how
+		cfg.ReplaceAfter = time.Second
+		cfg.Connect = etcdclient.Access{}.Connect
 	}
 }
 
@@ -131,7 +133,8 @@ func (c *cluster) restore(ctx context.Context, out io.Writer) error {
 		if err := os.RemoveAll(m.dir); err != nil { // these are the disks that are lost
 			return err
 		}
-		m.etcd, m.spans = nil, nil
+		m.etcd = nil
+		m.spans = nil
 	}
 	err = c.boot(ctx, func(cfg *agent.Config) {
 		cfg.Restore = &restore.Config{

@@ -75,7 +75,8 @@ func (s *scanner) at(set string) bool { return s.rest != "" && strings.IndexByte
 // next consumes one byte. It returns "" at the end.
 func (s *scanner) next() string {
 	c := s.rest[:min(len(s.rest), 1)]
-	if s.rest = s.rest[len(c):]; c == "\n" {
+	s.rest = s.rest[len(c):]
+	if c == "\n" {
 		s.line++
 	}
 	return c

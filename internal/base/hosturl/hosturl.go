@@ -124,7 +124,7 @@ func IsIP(host string) bool {
 // loopback interface.
 func Loopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
+	return host == "localhost" || (err == nil && ip.IsLoopback())
 }
 
 // Unbracketed finds an IPv6 address without its brackets in host:port, and returns the correct
@@ -143,7 +143,9 @@ func Unbracketed(hostPort string) (meant string, found bool) {
 // Shown formats a URL for a message, without its password and its parameters, which may be
 // secret.
 func Shown(u url.URL) string {
-	u.RawQuery, u.ForceQuery, u.Fragment = "", false, ""
+	u.RawQuery = ""
+	u.ForceQuery = false
+	u.Fragment = ""
 	return u.Redacted()
 }
 
@@ -198,7 +200,7 @@ func CheckHost(host string) error {
 			return fmt.Errorf("host %q has a label of %d characters, want 1 to 63", host, len(label))
 		}
 		for _, r := range []byte(label) {
-			alnum := '0' <= r && r <= '9' || 'a' <= r && r <= 'z'
+			alnum := ('0' <= r && r <= '9') || ('a' <= r && r <= 'z')
 			if !alnum && r != '-' && r != '_' {
 				return fmt.Errorf("host %q has the character %q, a host name may have letters, digits and '-'", host, r)
 			}

@@ -8,7 +8,7 @@ import (
 // Wildcard reports whether a host stands for every address of a machine: 0.0.0.0, :: or none.
 func Wildcard(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.Unmap().IsUnspecified()
+	return host == "" || (err == nil && ip.Unmap().IsUnspecified())
 }
 
 // ReplaceWildcard returns a member's client URLs, with the hosts of its peer URLs in place of a

@@ -9,7 +9,7 @@ import (
 // Word is text as one word of a command line, quoted only if necessary.
 func Word(text string) string {
 	isPlain := func(r rune) bool {
-		return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("_./:=,@%+-", r)
+		return ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') || strings.ContainsRune("_./:=,@%+-", r)
 	}
 	if text != "" && strings.TrimFunc(text, isPlain) == "" {
 		return text
@@ -30,11 +30,13 @@ func Split(line string) ([]string, error) {
 		case quote != 0 && c == quote:
 			quote = 0
 		case quote == 0 && (c == '"' || c == '\''):
-			quote, word = c, append([]byte{}, word...)
-		case quote != 0 || c != ' ' && c != '\t':
+			quote = c
+			word = append([]byte{}, word...)
+		case quote != 0 || (c != ' ' && c != '\t'):
 			word = append(word, c)
 		case word != nil:
-			words, word = append(words, string(word)), nil
+			words = append(words, string(word))
+			word = nil
 		}
 	}
 	if quote != 0 {

@@ -21,5 +21,5 @@ func For(ctx context.Context, d time.Duration) error {
 // before the context's timer fires.
 func Over(ctx context.Context) bool {
 	t, ok := ctx.Deadline()
-	return ctx.Err() != nil || ok && time.Until(t) <= 0
+	return ctx.Err() != nil || (ok && time.Until(t) <= 0)
 }

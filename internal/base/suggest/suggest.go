@@ -10,7 +10,8 @@ import (
 // none. Underscores and capitals make no difference.
 func Closest(given string, names []string) string {
 	given = strings.ToLower(strings.ReplaceAll(given, "_", "-"))
-	best, least := "", 2
+	best := ""
+	least := 2
 	if len(given) >= 10 {
 		least = 3
 	}
@@ -19,7 +20,8 @@ func Closest(given string, names []string) string {
 			continue
 		}
 		if d := distance(given, name); d < least {
-			best, least = name, d
+			best = name
+			least = d
 		}
 	}
 	return best
@@ -28,14 +30,16 @@ func Closest(given string, names []string) string {
 // Nearest returns the most similar name, however far off it is. A name that contains the given one,
 // or is contained in it, comes first.
 func Nearest(given string, names []string) string {
-	best, least := "", math.MaxInt
+	best := ""
+	least := math.MaxInt
 	for _, name := range names {
 		d := distance(given, name)
 		if d > 2 && !strings.Contains(given, name) && !strings.Contains(name, given) {
 			d += 1000
 		}
 		if d < least {
-			best, least = name, d
+			best = name
+			least = d
 		}
 	}
 	return best
@@ -43,7 +47,8 @@ func Nearest(given string, names []string) string {
 
 // distance is how many letters must be changed, added, removed, or swapped with the next one.
 func distance(a, b string) int {
-	before, row := make([]int, len(b)+1), make([]int, len(b)+1)
+	before := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
@@ -59,7 +64,8 @@ func distance(a, b string) int {
 				}
 			}
 		}
-		before, row = row, next
+		before = row
+		row = next
 	}
 	return row[len(b)]
 }

@@ -115,13 +115,15 @@ func classify(err error) (status Status, reason Reason) {
 		}
 		return Terminated, ReasonInterrupted
 	}
-	status, reason = Bug, ReasonBug
+	status = Bug
+	reason = ReasonBug
 	if e, ok := errors.AsType[*seed.Error](err); ok {
 		status, reason = ofSeed(e)
 	} else if e, ok := errors.AsType[*discovery.Error](err); ok {
 		status, reason = ofDiscovery(e.Kind)
 	} else if errors.Is(err, context.DeadlineExceeded) {
-		status, reason = Incomplete, ReasonTimeout
+		status = Incomplete
+		reason = ReasonTimeout
 	}
 	if refused := Refusal(err); refused != nil {
 		// A refusal never ends as a success: etcd would be started.

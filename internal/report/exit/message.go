@@ -161,7 +161,7 @@ func (m Message) Body() string {
 		b.WriteString("\n" + oneLine(m.Note) + "\n")
 	}
 	hints := lines(m.Hints)
-	if len(hints) > 0 || b.Len() > 0 && len(m.Commands) > 0 {
+	if len(hints) > 0 || (b.Len() > 0 && len(m.Commands) > 0) {
 		b.WriteString("\n")
 	}
 	for _, hint := range hints {

@@ -73,9 +73,12 @@ func (p *Display) Show(w Wait) {
 	}
 	w = p.printable(w)
 	p.mu.Lock()
-	p.wait, p.shownAt = w, time.Now()
+	p.wait = w
+	p.shownAt = time.Now()
 	if p.stop == nil {
-		p.began, p.logged, p.stop = p.shownAt, Wait{}, p.startTicking()
+		p.began = p.shownAt
+		p.logged = Wait{}
+		p.stop = p.startTicking()
 	}
 	p.notified = notifyWait(w)
 	p.mu.Unlock()
@@ -85,12 +88,17 @@ func (p *Display) Show(w Wait) {
 // printable returns a copy of w with sorted rows, and without secrets or line breaks.
 func (p *Display) printable(w Wait) Wait {
 	clean := func(text string) string { return strings.ReplaceAll(p.redact(text), "\n", "; ") }
-	w.For, w.Title, w.Cause, w.Rows = clean(w.For), clean(w.Title), clean(w.Cause), slices.Clone(w.Rows)
+	w.For = clean(w.For)
+	w.Title = clean(w.Title)
+	w.Cause = clean(w.Cause)
+	w.Rows = slices.Clone(w.Rows)
 	for i := range w.Rows {
-		w.Rows[i].URL, w.Rows[i].Why = clean(w.Rows[i].URL), clean(w.Rows[i].Why)
+		w.Rows[i].URL = clean(w.Rows[i].URL)
+		w.Rows[i].Why = clean(w.Rows[i].Why)
 	}
 	sortRows(w.Rows)
-	w.Why.Msg, w.Why.Note = clean(w.Why.Msg), clean(w.Why.Note)
+	w.Why.Msg = clean(w.Why.Msg)
+	w.Why.Note = clean(w.Why.Note)
 	for _, list := range []*[]string{&w.Why.Details, &w.Why.Hints, &w.Why.Commands} {
 		*list = slices.Clone(*list)
 		for i, line := range *list {
@@ -125,14 +133,18 @@ func (p *Display) startTicking() (stop func()) {
 func (p *Display) refresh() {
 	p.mu.Lock()
 	now := time.Now()
-	w, waited, due := p.wait.after(now.Sub(p.shownAt)), now.Sub(p.began).Round(time.Second), false
+	w := p.wait.after(now.Sub(p.shownAt))
+	waited := now.Sub(p.began).Round(time.Second)
+	due := false
 	switch {
 	case p.stop == nil: // Clear came first
 	case p.live:
 		p.measure()
 		p.draw(p.screen.table(w, waited, now))
 	case now.Sub(p.loggedAt) >= quietTime(p.logged, w):
-		p.logged, p.loggedAt, due = w, now, true
+		p.logged = w
+		p.loggedAt = now
+		due = true
 	}
 	p.mu.Unlock()
 	if !due {

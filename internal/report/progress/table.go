@@ -35,9 +35,11 @@ func (s screen) table(w Wait, waited time.Duration, now time.Time) []string {
 	if room := max(s.height-3, 1); s.height > 0 && len(rows) > room {
 		rows = rows[:room]
 	}
-	name, url := 0, 0
+	name := 0
+	url := 0
 	for _, r := range rows {
-		name, url = max(name, utf8.RuneCountInString(r.Name)), max(url, utf8.RuneCountInString(r.URL))
+		name = max(name, utf8.RuneCountInString(r.Name))
+		url = max(url, utf8.RuneCountInString(r.URL))
 	}
 	for _, r := range rows {
 		since := now.Sub(r.Since).Round(time.Second)
@@ -54,7 +56,9 @@ func (s screen) fit(text, suffix string) string {
 	if s.width == 0 {
 		return text + suffix
 	}
-	if runes, room := []rune(text), s.width-1-len(suffix); len(runes) > room {
+	runes := []rune(text)
+	room := s.width - 1 - len(suffix)
+	if len(runes) > room {
 		text = string(runes[:max(0, room-1)]) + "…"
 	}
 	line := []rune(text + suffix)

@@ -25,13 +25,15 @@ type Wait struct {
 
 // Because returns the wait with a cause that may have evidence, hints and commands.
 func (w Wait) Because(m exit.Message) Wait {
-	w.Why, w.Cause = m, strings.TrimPrefix(m.String(), "; ")
+	w.Why = m
+	w.Cause = strings.TrimPrefix(m.String(), "; ")
 	return w
 }
 
 // after returns the wait with its countdowns as they are after d.
 func (w Wait) after(d time.Duration) Wait {
-	w.Left, w.Next = max(w.Left-d, 0), max(w.Next-d, 0)
+	w.Left = max(w.Left-d, 0)
+	w.Next = max(w.Next-d, 0)
 	return w
 }
 

@@ -33,18 +33,23 @@ type Arg struct {
 // Args splits a command line into flags and values. It does not know which flags take a value, so
 // a word that follows a flag counts as its value. The value of a secret flag may start with a dash.
 func Args(words []string) []Arg {
-	args, flag := make([]Arg, len(words)), ""
+	args := make([]Arg, len(words))
+	flag := ""
 	for i, word := range words {
 		name, value, joined := strings.Cut(word, "=")
 		switch {
 		case !strings.HasPrefix(word, "-") || secretName(flag):
-			args[i], flag = Arg{Flag: flag, Value: word}, ""
+			args[i] = Arg{Flag: flag, Value: word}
+			flag = ""
 		case joined:
-			args[i], flag = Arg{Flag: name, Value: value, Joined: true}, ""
+			args[i] = Arg{Flag: name, Value: value, Joined: true}
+			flag = ""
 		case word == "--":
-			args[i], flag = Arg{Value: word}, ""
+			args[i] = Arg{Value: word}
+			flag = ""
 		default:
-			args[i], flag = Arg{Value: word}, word
+			args[i] = Arg{Value: word}
+			flag = word
 		}
 	}
 	return args
@@ -113,7 +118,7 @@ func secretName(name string) bool {
 	endsIn := func(suffixes ...string) bool {
 		return slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(n, s) })
 	}
-	if endsIn("initialclustertoken") || n == "etcdauthtoken" || n == "authtoken" && strings.HasPrefix(name, "-") {
+	if endsIn("initialclustertoken") || n == "etcdauthtoken" || (n == "authtoken" && strings.HasPrefix(name, "-")) {
 		return false // etcd's name for a cluster, and its choice between simple tokens and JWT
 	}
 	return n == "sig" || n == "pass" || n == "pw" ||
@@ -162,9 +167,11 @@ func userinfoSecrets(rest string) []secret {
 	if at < 0 {
 		return nil
 	}
-	before, password := "://", rest[:at]
+	before := "://"
+	password := rest[:at]
 	if user, after, ok := strings.Cut(password, ":"); ok {
-		before, password = before+user+":", after
+		before += user + ":"
+		password = after
 	}
 	list := []secret{{before: before, value: password, after: "@"}, {value: unescaped(password)}}
 	if end := strings.IndexAny(password, "/?#"); end > 0 { // net/url reports this part as an invalid port
@@ -197,7 +204,7 @@ func distinctive(value string) bool {
 	if strings.Trim(value, "0123456789.") == "" {
 		return false
 	}
-	return len(value) >= 20 || len(value) >= 8 && strings.Trim(strings.ToLower(value), "abcdefghijklmnopqrstuvwxyz-_./ ") != ""
+	return len(value) >= 20 || (len(value) >= 8 && strings.Trim(strings.ToLower(value), "abcdefghijklmnopqrstuvwxyz-_./ ") != "")
 }
 
 // Secrets removes the secrets of one run from text. The zero value knows no secrets, and only

@@ -21,7 +21,10 @@ type Backoff struct {
 }
 
 // Progress forgets the earlier failures.
-func (b *Backoff) Progress() { b.pause, b.since = 0, time.Time{} }
+func (b *Backoff) Progress() {
+	b.pause = 0
+	b.since = time.Time{}
+}
 
 // Next returns the pause after a failure. It returns false if no time is left for another attempt.
 func (b *Backoff) Next(failure error) (time.Duration, bool) {

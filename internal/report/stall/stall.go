@@ -51,7 +51,8 @@ func (d *Detector) Progress() { d.Allow(0) }
 func (d *Detector) Allow(size int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.last, d.paused = time.Now().Add(time.Duration(size/slowestRate)*time.Second), false
+	d.last = time.Now().Add(time.Duration(size/slowestRate) * time.Second)
+	d.paused = false
 }
 
 // Pause stops the clock until the next progress, while the caller does other work.

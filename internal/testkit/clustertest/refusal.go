@@ -11,7 +11,7 @@ import (
 func WantRefusal(t *testing.T, err error, status exit.Status, reason string, words ...string) {
 	t.Helper()
 	e := exit.Refusal(err)
-	if got := exit.Of(err); got != status || reason != "" && (e == nil || string(e.Reason) != reason) {
+	if got := exit.Of(err); got != status || (reason != "" && (e == nil || string(e.Reason) != reason)) {
 		t.Fatalf("status %d, want %d (%s): %v", got, status, reason, err)
 	}
 	text := err.Error()

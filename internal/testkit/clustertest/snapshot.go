@@ -16,7 +16,8 @@ import (
 // SnapshotAt returns a snapshot with one entry for each revision from 2 up to the given one.
 func SnapshotAt(t *testing.T, revision uint64) []byte {
 	t.Helper()
-	dir, empty := t.TempDir(), Snapshot(t)
+	dir := t.TempDir()
+	empty := Snapshot(t)
 	path := filepath.Join(dir, "member", "snap", "db")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, empty[:len(empty)-sha256.Size], 0o600)); err != nil {
 		t.Fatal(err)

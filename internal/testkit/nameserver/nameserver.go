@@ -59,7 +59,8 @@ func Start(zone string, faults Faults) (*Server, error) {
 	}
 	for _, d := range s.servers {
 		up := make(chan struct{})
-		d.Handler, d.NotifyStartedFunc = s, func() { close(up) }
+		d.Handler = s
+		d.NotifyStartedFunc = func() { close(up) }
 		go func() { s.ended <- d.ActivateAndServe() }()
 		<-up
 	}
@@ -152,7 +153,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	s.mu.Lock()
 	faults, rrs := s.faults, s.rrs
 	s.mu.Unlock()
-	if faults.Silent || faults.DropEDNS && q.IsEdns0() != nil {
+	if faults.Silent || (faults.DropEDNS && q.IsEdns0() != nil) {
 		return
 	}
 	m := Answer(rrs, q, faults)
@@ -173,7 +174,10 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	switch {
 	case network != "udp":
 	case faults.Truncate:
-		m.Answer, m.Ns, m.Extra, m.Truncated = nil, nil, nil, true
+		m.Answer = nil
+		m.Ns = nil
+		m.Extra = nil
+		m.Truncated = true
 	default:
 		m.Truncate(size)
 	}
@@ -253,7 +257,7 @@ func additional(m *dns.Msg, rrs []dns.RR, onlyA bool) {
 		done[srv.Target] = true
 		found, _ := lookup(rrs, srv.Target)
 		for _, a := range found {
-			if t := a.Header().Rrtype; t == dns.TypeA || t == dns.TypeTXT || t == dns.TypeAAAA && !onlyA { // Consul adds TXT records
+			if t := a.Header().Rrtype; t == dns.TypeA || t == dns.TypeTXT || (t == dns.TypeAAAA && !onlyA) { // Consul adds TXT records
 				m.Extra = append(m.Extra, a)
 			}
 		}
