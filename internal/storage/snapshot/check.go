@@ -38,7 +38,8 @@ func (s *Source) Check(ctx context.Context, o CheckOptions) (*seed.Content, erro
 		if newest.File.Name == "" {
 			return nil, s.EmptyError()
 		}
-		file.Name, file.Open = listing.Path(newest.File.Name), listing.Opener(newest.File.Name)
+		file.Name = listing.Path(newest.File.Name)
+		file.Open = listing.Opener(newest.File.Name)
 	}
 	if s.IsWeb() || s.at.IsS3() {
 		return seed.ReadStream(ctx, file, o.TempDir)

@@ -83,7 +83,7 @@ func (l *Listing) isCopy(file snapstore.Entry) bool {
 	original, listed := l.find(stem(file.Name))
 	_, ofOurs := snapstore.ParseName(original.Name)
 	soonAfter := file.Modified.Sub(original.Modified) <= copyTime
-	return listed && original.Name != file.Name && (ofOurs || namesUnknownFormat(file.Name) && soonAfter)
+	return listed && original.Name != file.Name && (ofOurs || (namesUnknownFormat(file.Name) && soonAfter))
 }
 
 // stem is a name without its last extension.
@@ -95,7 +95,7 @@ func namesUnknownFormat(name string) bool {
 
 // suggestsSnapshot judges a file by its name and size alone.
 func suggestsSnapshot(file snapstore.Entry) bool {
-	return file.Size >= minDatabase || file.Size >= headSize && (namesSnapshot(file.Name) || namesUnknownFormat(file.Name))
+	return file.Size >= minDatabase || (file.Size >= headSize && (namesSnapshot(file.Name) || namesUnknownFormat(file.Name)))
 }
 
 // mayContainSnapshot judges a file that does not begin like a database. head and content are unpacked.
@@ -117,14 +117,15 @@ func mayContainSnapshot(file snapstore.Entry, head []byte, content io.ReaderAt) 
 // tarMayContainSnapshot tells an archive with a database from one with certificates or manifests, which
 // OpenShift and many scripts write just after the snapshot.
 func tarMayContainSnapshot(content io.ReaderAt) bool {
-	archive, head := tar.NewReader(io.NewSectionReader(content, 0, math.MaxInt64)), make([]byte, headSize)
+	archive := tar.NewReader(io.NewSectionReader(content, 0, math.MaxInt64))
+	head := make([]byte, headSize)
 	for {
 		entry, err := archive.Next()
 		if err != nil {
 			return !errors.Is(err, io.EOF)
 		}
 		n, _ := io.ReadFull(archive, head)
-		if seed.BeginsLikeSnapshot(head[:n]) || path.Ext(stem(entry.Name)) == ".db" && entry.Size >= headSize {
+		if seed.BeginsLikeSnapshot(head[:n]) || (path.Ext(stem(entry.Name)) == ".db" && entry.Size >= headSize) {
 			return true
 		}
 	}

@@ -38,7 +38,7 @@ func (s *Source) IsLocation() bool {
 func (s *Source) NamesLocation() bool {
 	_, name := s.at.Split()
 	_, ours := snapstore.ParseName(name)
-	return s.client == nil && (strings.HasSuffix(s.place, "/") || s.at.IsS3() && !ours)
+	return s.client == nil && (strings.HasSuffix(s.place, "/") || (s.at.IsS3() && !ours))
 }
 
 // IsWeb reports whether the source is an http or https URL, which cannot be listed.
@@ -75,7 +75,7 @@ func (s *Source) List(ctx context.Context) (*Listing, error) {
 		if files, listErr = folder.List(ctx); listErr == nil && (len(files) > 0 || !mayBeFile) {
 			return &Listing{source: s, store: folder, files: files}, nil
 		}
-		if !mayBeFile || snapstore.IsTemporary(listErr) || listErr != nil && ctx.Err() != nil {
+		if !mayBeFile || snapstore.IsTemporary(listErr) || (listErr != nil && ctx.Err() != nil) {
 			return nil, listErr
 		}
 	}

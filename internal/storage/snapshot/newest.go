@@ -73,7 +73,7 @@ func (l *Listing) Newest(ctx context.Context, now time.Time, onData func()) (Cho
 		ranked = append(ranked, intact...)
 		slices.SortFunc(ranked, better)
 		at := slices.IndexFunc(others, func(c candidate) bool { return c.problem != nil })
-		if at == 0 || at > 0 && written(others[at].file).After(written(ranked[0].file)) {
+		if at == 0 || (at > 0 && written(others[at].file).After(written(ranked[0].file))) {
 			return choice, l.newestUnreadable(others[at], ranked)
 		}
 	}

@@ -50,7 +50,8 @@ func isTemporary(err error) bool {
 func (r *resumer) Read(p []byte) (int, error) {
 	for {
 		n, err := r.body.Read(p)
-		if r.read += int64(n); n > 0 {
+		r.read += int64(n)
+		if n > 0 {
 			r.backoff.Progress()
 		}
 		if !isTemporary(err) {

@@ -32,7 +32,7 @@ func (p *pageReader) ReadAt(b []byte, offset int64) (n int, err error) {
 	}
 	if err != nil {
 		p.close()
-		if exit.Refusal(err) != nil || !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		if exit.Refusal(err) != nil || (!errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF)) {
 			p.failure = err
 		}
 	}
@@ -41,14 +41,15 @@ func (p *pageReader) ReadAt(b []byte, offset int64) (n int, err error) {
 
 func (p *pageReader) seek(offset int64) error {
 	const near = 1 << 20 // reading this much is quicker than another request
-	if p.stream == nil || offset < p.position || p.plain && offset > p.position+near {
+	if p.stream == nil || offset < p.position || (p.plain && offset > p.position+near) {
 		if err := p.reopen(offset); err != nil {
 			return err
 		}
 	}
 	for p.position < offset {
 		n, err := io.CopyN(io.Discard, p.stream, min(offset-p.position, near))
-		if p.position += n; err != nil {
+		p.position += n
+		if err != nil {
 			return err
 		}
 		if p.ctx.Err() != nil {
@@ -72,7 +73,8 @@ func (p *pageReader) reopen(offset int64) error {
 		p.plain = err == nil && size >= 0
 	}
 	if err == nil {
-		p.stream, p.position = progress.Reader{ReadCloser: r, OnData: p.onData}, offset
+		p.stream = progress.Reader{ReadCloser: r, OnData: p.onData}
+		p.position = offset
 	}
 	return err
 }

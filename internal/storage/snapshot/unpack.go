@@ -181,14 +181,17 @@ func (u *unpacker) explain(err error) error {
 	}
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		e.Msg, e.Details = u.name+" cannot be unpacked: the "+string(u.packing)+" data was cut off", nil
+		e.Msg = u.name + " cannot be unpacked: the " + string(u.packing) + " data was cut off"
+		e.Details = nil
 	case u.packing == packedAge: // age cannot distinguish the two within a chunk
 		e.Msg = u.name + " cannot be decrypted: it is damaged or was cut off"
 	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
-		e.Msg, e.Details = u.name+" cannot be unpacked: its zstd window is larger than 32 MiB", nil
+		e.Msg = u.name + " cannot be unpacked: its zstd window is larger than 32 MiB"
+		e.Details = nil
 		e.Hints = []string{"unpack it with zstd -d --long=31, and restore the result"}
 	case errors.Is(err, errUnsupported):
-		e.Msg, e.Hints = u.name+" cannot be unpacked", []string{"extract the snapshot with unzip, and restore that file"}
+		e.Msg = u.name + " cannot be unpacked"
+		e.Hints = []string{"extract the snapshot with unzip, and restore that file"}
 	}
 	return e
 }

@@ -47,7 +47,8 @@ func (d *download) Read(p []byte) (int, error) {
 	case errors.Is(err, io.EOF) && d.complete():
 		return 0, io.EOF
 	case errors.Is(err, io.EOF) && d.size < 0:
-		d.closedAt, err = d.read, errors.New("the server sent no length and closed the connection")
+		d.closedAt = d.read
+		err = errors.New("the server sent no length and closed the connection")
 	case errors.Is(err, io.EOF):
 		err = io.ErrUnexpectedEOF
 	}
@@ -95,7 +96,8 @@ func (d *download) request(ctx context.Context, offset int64) (io.ReadCloser, er
 		_ = resp.Body.Close() // it is not read
 		return nil, err
 	}
-	d.body, d.delimited = resp.Body, httpget.Delimited(resp)
+	d.body = resp.Body
+	d.delimited = httpget.Delimited(resp)
 	return d, nil
 }
 
@@ -132,13 +134,16 @@ func (d *download) accept(resp *http.Response) error {
 	case code >= 500, code == http.StatusTooManyRequests, code == http.StatusRequestTimeout:
 		return retryAfterError{fmt.Errorf("%s: %s", d.Name, resp.Status), httpget.RetryAfter(resp.Header)}
 	case d.read == 0 && code == http.StatusOK:
-		d.size, d.etag, d.modified = resp.ContentLength, etag, modified
+		d.size = resp.ContentLength
+		d.etag = etag
+		d.modified = modified
 		return nil
 	case d.read > 0 && code == http.StatusPartialContent:
 		if got := resp.Header.Get("Content-Range"); !strings.HasPrefix(got, fmt.Sprintf("bytes %d-", d.read)) {
 			return d.interrupted("the server continues at another position than requested (" + got + ")")
 		}
-		if etag != d.etag || !modified.Equal(d.modified) || resp.ContentLength >= 0 && d.size >= 0 && d.read+resp.ContentLength != d.size {
+		otherSize := resp.ContentLength >= 0 && d.size >= 0 && d.read+resp.ContentLength != d.size
+		if etag != d.etag || !modified.Equal(d.modified) || otherSize {
 			return d.interrupted("the server has another file now")
 		}
 		return nil

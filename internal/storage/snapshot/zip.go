@@ -83,7 +83,7 @@ func nextZipFile(in *bufio.Reader) (*zipEntry, error) {
 			return nil, zip.ErrFormat
 		}
 		e, err := readZipHeader(in)
-		if err != nil || !strings.HasSuffix(e.name, "/") && !strings.HasPrefix(e.name, "__MACOSX/") {
+		if err != nil || (!strings.HasSuffix(e.name, "/") && !strings.HasPrefix(e.name, "__MACOSX/")) {
 			return e, err
 		}
 		if n, err := io.Copy(io.Discard, io.LimitReader(e, maxSkipped)); err != nil || n == maxSkipped {
@@ -150,7 +150,8 @@ func (e *zipEntry) finish() error {
 	}
 	want := e.header.CRC
 	if e.header.Flags&zipHasDescriptor != 0 {
-		descriptor, size := bytes.TrimPrefix(next, []byte(zipDescriptorSignature)), long
+		descriptor := bytes.TrimPrefix(next, []byte(zipDescriptorSignature))
+		size := long
 		if after := string(descriptor[short:][:signatureSize]); after == zipEntrySignature || after == zipDirectorySignature {
 			size = short
 		}

@@ -102,7 +102,8 @@ func (d directory) Put(ctx context.Context, name string, _ int64, write func(io.
 	}
 	defer func() {
 		if err != nil {
-			_, _ = f.Close(), os.Remove(f.Name()) // RemoveUnfinished gets what is left
+			_ = f.Close()
+			_ = os.Remove(f.Name()) // RemoveUnfinished gets what is left
 		}
 	}()
 	giveToOwnerOf(d.at.Dir, f)
@@ -154,7 +155,8 @@ type fileWriter struct {
 
 func (w *fileWriter) Write(p []byte) (int, error) {
 	n, err := w.f.Write(p)
-	if w.written += int64(n); w.written-w.started >= writebackSize {
+	w.written += int64(n)
+	if w.written-w.started >= writebackSize {
 		startWriteback(w.f, w.started, w.written-w.started)
 		w.started = w.written
 	}
@@ -203,7 +205,8 @@ func (d directory) now() time.Time {
 		return time.Now()
 	}
 	info, err := f.Stat()
-	_, _ = f.Close(), os.Remove(f.Name()) // it is empty
+	_ = f.Close()
+	_ = os.Remove(f.Name()) // it is empty
 	if err != nil {
 		return time.Now()
 	}

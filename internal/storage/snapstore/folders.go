@@ -14,7 +14,8 @@ func (d directory) Folders(context.Context) ([]Store, error) {
 	}
 	var folders []Store
 	for _, name := range names {
-		path, isDir := d.at.Join(name.Name()), name.IsDir()
+		path := d.at.Join(name.Name())
+		isDir := name.IsDir()
 		if name.Type()&fs.ModeSymlink != 0 {
 			target, err := os.Stat(path)
 			isDir = err == nil && target.IsDir()

@@ -59,7 +59,7 @@ func Guard[T any](
 		if ctx.Err() != nil {
 			sinceEnd += guardTick
 		}
-		abandon := sinceEnd >= cleanupTime || sinceEnd > 0 && idle >= cleanupTime
+		abandon := sinceEnd >= cleanupTime || (sinceEnd > 0 && idle >= cleanupTime)
 		switch {
 		case abandon && sleep.Canceled(ctx):
 			return result, context.Cause(ctx)

@@ -36,7 +36,7 @@ func ParseLocation(text string) (Location, error) {
 		return parseS3(rest)
 	case strings.EqualFold(scheme, "file"):
 		u, err := url.Parse(text)
-		if err != nil || u.Host != "" && u.Host != "localhost" || u.Path == "" || strings.ContainsAny(rest, "?#") {
+		if err != nil || (u.Host != "" && u.Host != "localhost") || u.Path == "" || strings.ContainsAny(rest, "?#") {
 			return Location{}, errors.New("a file URL must have the form file:///path")
 		}
 		return Location{Dir: path.Clean(u.Path)}, nil
@@ -60,7 +60,7 @@ func parseS3(text string) (Location, error) {
 		return Location{}, fmt.Errorf("s3://%.70s is not a valid location: %w", name, err)
 	}
 	// Servers disagree about such keys: some store them as they are, and some as a cleaned path.
-	if prefix != "" && path.Clean("/"+prefix) != "/"+prefix || strings.ContainsFunc(prefix, func(r rune) bool { return r < ' ' }) {
+	if (prefix != "" && path.Clean("/"+prefix) != "/"+prefix) || strings.ContainsFunc(prefix, func(r rune) bool { return r < ' ' }) {
 		return Location{}, fmt.Errorf(`the prefix %q contains "//", ".", ".." or a control character`, prefix)
 	}
 	return Location{Bucket: name, Prefix: prefix}, nil

@@ -17,5 +17,6 @@ func MakeDirectory(at Location, testWrite bool) error {
 		return err
 	}
 	_, err = f.WriteString("etcdinit: a test of this directory\n")
-	return d.failure("write to", at.Dir, errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name())))
+	err = errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
+	return d.failure("write to", at.Dir, err)
 }

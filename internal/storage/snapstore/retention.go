@@ -47,16 +47,19 @@ func (p Policy) Expired(list []Snapshot, saved Name, restorable bool) []Snapshot
 	}
 	predecessors, pinned := otherClusters(list, saved)
 	var expired []Snapshot
-	count, groupTime := 1, own.Time
+	count := 1
+	groupTime := own.Time
 	for _, s := range list[at+1:] { // 4, 5
-		counts := s.ClusterID == own.ClusterID || restorable && predecessors[s.ClusterID]
+		counts := s.ClusterID == own.ClusterID || (restorable && predecessors[s.ClusterID])
 		if !counts || s.Revision > own.Revision || s.File.Size == 0 { // 6, 7, 8
 			continue
 		}
 		if groupTime.Sub(s.Time) >= p.MinAge {
-			count, groupTime = count+1, s.Time
+			count++
+			groupTime = s.Time
 		}
-		if count <= p.Keep || p.KeepFor > 0 && now.Sub(s.Time) <= p.KeepFor || pinned[s.File.Name] { // 9 to 12
+		young := p.KeepFor > 0 && now.Sub(s.Time) <= p.KeepFor
+		if count <= p.Keep || young || pinned[s.File.Name] { // 9 to 12
 			continue
 		}
 		expired = append(expired, s)
@@ -77,14 +80,18 @@ func otherClusters(list []Snapshot, saved Name) (predecessors map[types.ID]bool,
 			others[s.ClusterID] = append(others[s.ClusterID], s)
 		}
 	}
-	predecessors, pinned = map[types.ID]bool{}, map[string]bool{}
+	predecessors = map[types.ID]bool{}
+	pinned = map[string]bool{}
 	for cluster, theirs := range others {
-		newest, highest := theirs[0], slices.MaxFunc(theirs, func(a, b Snapshot) int { return cmp.Compare(a.Revision, b.Revision) })
+		newest := theirs[0]
+		highest := slices.MaxFunc(theirs, func(a, b Snapshot) int { return cmp.Compare(a.Revision, b.Revision) })
 		switch {
 		case !newest.Time.Before(oldest.Time):
 			pinned[oldest.File.Name] = true
 		case outranks(saved.Revision, highest.Revision):
-			predecessors[cluster], pinned[newest.File.Name], pinned[highest.File.Name] = true, true, true
+			predecessors[cluster] = true
+			pinned[newest.File.Name] = true
+			pinned[highest.File.Name] = true
 		}
 	}
 	return predecessors, pinned
@@ -99,7 +106,7 @@ func outranks(ours, theirs int64) bool {
 		// each other within hours differ by less than firstRestore.
 		neverWritten = 1_000_000_000_000
 	)
-	return ours-theirs >= firstRestore || ours > theirs && ours > neverWritten
+	return ours-theirs >= firstRestore || (ours > theirs && ours > neverWritten)
 }
 
 // newestFirst returns a sorted copy. Every run must arrive at the same order, so that no two runs

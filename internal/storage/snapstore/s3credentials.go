@@ -39,7 +39,9 @@ const staticKeys = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 // source fails, no other is tried. minio-go's own chain would hide the error, and go on to the
 // metadata service or to anonymous requests. linkLocal is the transport without a proxy.
 func (o S3Options) keySource(p profile, region string, transport, linkLocal http.RoundTripper) (keySource, error) {
-	id, secret, token := o.env("AWS_ACCESS_KEY_ID"), o.env("AWS_SECRET_ACCESS_KEY"), o.env("AWS_SESSION_TOKEN")
+	id := o.env("AWS_ACCESS_KEY_ID")
+	secret := o.env("AWS_SECRET_ACCESS_KEY")
+	token := o.env("AWS_SESSION_TOKEN")
 	identity := o.env("AWS_WEB_IDENTITY_TOKEN_FILE")
 	container := o.env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI")
 	role := &credentials.IAM{Region: region, Client: &http.Client{Transport: linkLocal, Timeout: credentialsTime}}
@@ -52,8 +54,10 @@ func (o S3Options) keySource(p profile, region string, transport, linkLocal http
 		return keySource{}, badSettings("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set", nil)
 	case identity.isSet():
 		sts := cmp.Or(o.env("AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"), p["services.sts.endpoint_url"])
-		role.Client.Transport, role.Endpoint = transport, sts.value
-		role.EKSIdentity.TokenFile, role.EKSIdentity.RoleARN = identity.value, o.env("AWS_ROLE_ARN").value
+		role.Client.Transport = transport
+		role.Endpoint = sts.value
+		role.EKSIdentity.TokenFile = identity.value
+		role.EKSIdentity.RoleARN = o.env("AWS_ROLE_ARN").value
 		return keySource{role, "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN"}, nil
 	case p["role_arn"].isSet():
 		return keySource{}, badSettings("the AWS profile "+o.profileName()+" has a role_arn, which is not supported", nil,

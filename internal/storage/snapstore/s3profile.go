@@ -21,7 +21,8 @@ func (o S3Options) profileName() string { return cmp.Or(o.env("AWS_PROFILE").val
 
 // readProfile reads both files. minio-go reads only the credentials in them.
 func (o S3Options) readProfile() (profile, error) {
-	name, p := o.profileName(), profile{}
+	name := o.profileName()
+	p := profile{}
 	var files []*ini.File
 	for _, file := range []struct{ variable, base string }{{"AWS_CONFIG_FILE", "config"}, {"AWS_SHARED_CREDENTIALS_FILE", "credentials"}} {
 		path := o.env(file.variable).value
@@ -30,7 +31,7 @@ func (o S3Options) readProfile() (profile, error) {
 			path = filepath.Join(home.value, ".aws", file.base)
 		}
 		text, err := smallfile.Read(path)
-		if errors.Is(err, fs.ErrNotExist) || optional && errors.Is(err, fs.ErrPermission) { // as with systemd's ProtectHome=
+		if errors.Is(err, fs.ErrNotExist) || (optional && errors.Is(err, fs.ErrPermission)) { // as with systemd's ProtectHome=
 			continue
 		}
 		if err != nil {

@@ -29,7 +29,8 @@ func (b *bucket) send(ctx context.Context, r request, attempt func(*minio.Core) 
 	if err != nil {
 		return err
 	}
-	backoff, succeeded := stall.Backoff{Timeout: b.options.Timeout}, b.succeeded.Load()
+	backoff := stall.Backoff{Timeout: b.options.Timeout}
+	succeeded := b.succeeded.Load()
 	var last error
 	for n := 1; ; n++ {
 		err = attempt(client.Core)

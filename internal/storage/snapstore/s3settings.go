@@ -71,7 +71,7 @@ func (o S3Options) connectThrough(transport func(roots *x509.CertPool, proxy boo
 		return nil, badSettings("the S3 endpoint cannot be used ("+cmp.Or(c.endpoint, c.region).origin+")", err)
 	}
 	// minio-go would use dual stack by default. VPC endpoints and egress lists often lack those names.
-	c.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack.") || !c.endpoint.isSet() && o.dualStack(p))
+	c.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack.") || (!c.endpoint.isSet() && o.dualStack(p)))
 	return c, nil
 }
 
@@ -121,7 +121,7 @@ func bucketLookup(style setting, endpoint *url.URL) (minio.BucketLookupType, err
 
 func parseEndpoint(text setting) (*url.URL, error) {
 	u, err := url.Parse(text.value)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" ||
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || u.RawQuery != "" ||
 		strings.Trim(u.Path, "/") != "" {
 		return nil, badSettings("the S3 endpoint must have the form https://host[:port] ("+text.origin+")", nil,
 			"the bucket belongs in the location, and the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")

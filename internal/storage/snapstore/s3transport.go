@@ -38,7 +38,8 @@ type hostCheck struct {
 }
 
 func (c hostCheck) RoundTrip(req *http.Request) (*http.Response, error) {
-	host, region := "."+req.URL.Hostname(), c.client.region
+	host := "." + req.URL.Hostname()
+	region := c.client.region
 	isDefault := strings.HasSuffix(host, ".s3.us-east-1.amazonaws.com") || strings.HasSuffix(host, ".s3.dualstack.us-east-1.amazonaws.com")
 	if isDefault && region.isSet() && region.value != "us-east-1" {
 		return nil, badSettings("the region "+region.value+" is not a known region of Amazon S3 ("+region.origin+")", nil,

@@ -87,7 +87,8 @@ func (u *upload) Write(p []byte) (int, error) {
 			u.buffer = make([]byte, 0, u.partSize)
 		}
 		n := min(len(rest), u.partSize-len(u.buffer))
-		u.buffer, rest = append(u.buffer, rest[:n]...), rest[n:]
+		u.buffer = append(u.buffer, rest[:n]...)
+		rest = rest[n:]
 		u.size += int64(n)
 	}
 	return len(p), nil
@@ -111,7 +112,8 @@ func (u *upload) sendPart() (err error) {
 			return err
 		}
 	}
-	data, part := u.buffer, &minio.CompletePart{PartNumber: len(u.parts) + 1}
+	data := u.buffer
+	part := &minio.CompletePart{PartNumber: len(u.parts) + 1}
 	u.parts = append(u.parts, part)
 	u.sending.Go(func() {
 		options := minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true}
