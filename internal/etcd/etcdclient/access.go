@@ -129,7 +129,8 @@ func (a Access) tlsConfig(addr string) (*tls.Config, error) {
 	conf := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: a.Insecure} //nolint:gosec // see Access.Insecure
 	if a.CAFile != "" {
 		data, err := smallfile.Read(a.CAFile)
-		if conf.RootCAs = x509.NewCertPool(); err == nil && !conf.RootCAs.AppendCertsFromPEM(data) {
+		conf.RootCAs = x509.NewCertPool()
+		if err == nil && !conf.RootCAs.AppendCertsFromPEM(data) {
 			err = errors.New("it contains no certificate")
 		}
 		if err != nil {

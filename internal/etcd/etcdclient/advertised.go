@@ -95,7 +95,10 @@ func firstAnswer[T any](ctx context.Context, urls []string, ask func(context.Con
 	for _, url := range urls {
 		asking.Go(func() {
 			if value, ok := ask(ctx, url); ok {
-				first.Do(func() { answer, found = value, true })
+				first.Do(func() {
+					answer = value
+					found = true
+				})
 				cancel()
 			}
 		})

@@ -118,7 +118,8 @@ func OpenContext(ctx context.Context, endpoints []string, access Access) (*Clien
 		return nil, &Error{Unreachable, "reach the cluster", errors.New("no client URL of a member is known")}
 	}
 	endpoints = access.oneScheme(slices.Compact(slices.Sorted(slices.Values(endpoints))))
-	secure, plain := slices.ContainsFunc(endpoints, overTLS), new(sync.Map)
+	secure := slices.ContainsFunc(endpoints, overTLS)
+	plain := new(sync.Map)
 	if secure {
 		if _, err := access.tlsConfig(""); err != nil {
 			return nil, &Error{Denied, "reach the cluster", err}

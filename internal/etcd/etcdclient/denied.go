@@ -119,7 +119,8 @@ func tlsProblem(err error, s settings) exit.Message {
 }
 
 func ownCertificateProblem(e *rejectedError, s settings) exit.Message {
-	file, now := exit.Detail("certificate", e.certFile), time.Now()
+	file := exit.Detail("certificate", e.certFile)
+	now := time.Now()
 	switch {
 	case e.certFile == "":
 		return problem("the cluster requires a client certificate, but none is set", "set "+s.cert)

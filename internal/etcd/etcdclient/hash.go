@@ -56,7 +56,7 @@ func (p *Peers) Hash(ctx context.Context, m Member, revision int64) (h Hash, err
 // temporary marks a failure as one that a retry may fix, unless it is about credentials. That
 // includes a revision that was compacted meanwhile.
 func temporary(what string, err error) *Error {
-	if e, ok := errors.AsType[*Error](err); ok && e.Reason != Denied || reasonFor(err) != Denied {
+	if e, ok := errors.AsType[*Error](err); (ok && e.Reason != Denied) || reasonFor(err) != Denied {
 		return &Error{Unreachable, what, err}
 	}
 	return &Error{Denied, what, err}

@@ -14,7 +14,8 @@ import (
 
 // WithoutLogin returns the access without its password, which etcd cannot check without a quorum.
 func (a Access) WithoutLogin() Access {
-	a.User, a.Password = "", ""
+	a.User = ""
+	a.Password = ""
 	return a
 }
 

@@ -23,7 +23,8 @@ func (c *Client) metrics(ctx context.Context, endpoint string, read func(io.Read
 	page, err := c.access.metricsPage(ctx, endpoint)
 	if err != nil && len(c.access.MetricsListeners) > 0 && !errors.Is(err, syscall.ECONNREFUSED) && ctx.Err() == nil {
 		if other, found := c.metricsElsewhere(ctx, endpoint); found {
-			page, err = other, nil
+			page = other
+			err = nil
 		}
 	}
 	if err != nil {

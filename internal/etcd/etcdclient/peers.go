@@ -62,7 +62,8 @@ func (c *Client) Applied(ctx context.Context, endpoint string) (index uint64, er
 func activePeers(r io.Reader) (map[types.ID]Contact, error) {
 	const active, received = "etcd_network_active_peers{", "etcd_network_peer_received_bytes_total{"
 	line := regexp.MustCompile(`^[a-z_]+\{(?:Local="[0-9a-f]+",Remote|From)="([0-9a-f]+)"\} ([0-9.e+]+)$`)
-	peers, etcd := make(map[types.ID]Contact), false
+	peers := make(map[types.ID]Contact)
+	etcd := false
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {

@@ -168,11 +168,14 @@ func (c *Config) checkTLS() {
 		{c.PeerTLS, "peer-", c.ListenPeerURLs, "listen-peer-urls"},
 		{c.ClientTLS, "", c.ListenClientURLs, "listen-client-urls"},
 	} {
-		cert, keyFile := side.prefix+"cert-file", side.prefix+"key-file"
+		cert := side.prefix + "cert-file"
+		keyFile := side.prefix + "key-file"
 		if (side.tls.CertFile == "") != (side.tls.KeyFile == "") {
-			have, missing := cert, keyFile
+			have := cert
+			missing := keyFile
 			if side.tls.CertFile == "" {
-				have, missing = keyFile, cert
+				have = keyFile
+				missing = cert
 			}
 			severity := Fatal
 			if side.flag == "listen-client-urls" && !slices.ContainsFunc(side.listen, secure) {
@@ -244,7 +247,7 @@ func (c *Config) CheckListen(size int, self ...netip.Addr) error {
 	}
 	for _, l := range c.PeerListeners() {
 		ip, err := netip.ParseAddr(l.Host)
-		local := l.Host == "localhost" || len(self) > 0 && err == nil && ip.IsLoopback()
+		local := l.Host == "localhost" || (len(self) > 0 && err == nil && ip.IsLoopback())
 		if !local {
 			return nil
 		}
@@ -269,7 +272,7 @@ func (c *Config) CheckAdvertise(size int, peerURLs, clientURLs []string) error {
 }
 
 func (c *Config) checkAdvertise(flag string, size int, configured, discovered []string) error {
-	if len(configured) == 0 || len(discovered) > 0 && hosturl.Same(configured, discovered) {
+	if len(configured) == 0 || (len(discovered) > 0 && hosturl.Same(configured, discovered)) {
 		return nil
 	}
 	found := "discovery does not have it"
@@ -330,7 +333,8 @@ func (c *Config) CheckInitialAlone(size int) error {
 	if err != nil || len(members) == 0 {
 		return err
 	}
-	place, seen := c.place("initial-cluster"), map[string]string{}
+	place := c.place("initial-cluster")
+	seen := map[string]string{}
 	if size > 0 && size != len(members) {
 		return withHint(invalidf("%s lists %d members, but the size is %d", place, len(members), size),
 			"make them agree, or remove the size")
@@ -341,7 +345,7 @@ func (c *Config) CheckInitialAlone(size int) error {
 				return invalidf("%s: %s belongs to member %s and to member %s", place, u, other, m.Name)
 			}
 			seen[u] = m.Name
-			if secure(u) && !c.PeerTLS.Enabled() || plain(u) && c.PeerTLS.Enabled() {
+			if (secure(u) && !c.PeerTLS.Enabled()) || (plain(u) && c.PeerTLS.Enabled()) {
 				return withHint(invalidf("%s: %q has the wrong scheme: peers use %s", place, u, c.PeerTLS.Scheme()),
 					"correct the URL of member "+m.Name+", or the TLS settings")
 			}

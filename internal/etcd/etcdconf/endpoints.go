@@ -25,7 +25,7 @@ func (c *Config) OwnClientURLs() []string {
 func LocalURLs(listeners []Listener) (urls []string) {
 	for _, l := range listeners {
 		host := l.Host
-		if addr, err := netip.ParseAddr(host); host == "" || err == nil && addr.IsUnspecified() {
+		if addr, err := netip.ParseAddr(host); host == "" || (err == nil && addr.IsUnspecified()) {
 			host = "127.0.0.1"
 		}
 		if !l.Unix() {

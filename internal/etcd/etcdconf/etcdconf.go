@@ -106,7 +106,8 @@ func invalidf(format string, args ...any) *exit.Error {
 
 // withHint adds a hint and lines of evidence to a refusal.
 func withHint(e *exit.Error, hint string, details ...string) error {
-	e.Hints, e.Details = append(e.Hints, hint), append(e.Details, details...)
+	e.Hints = append(e.Hints, hint)
+	e.Details = append(e.Details, details...)
 	return e
 }
 

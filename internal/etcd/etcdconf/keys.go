@@ -99,14 +99,16 @@ func parseKeys() map[string]key {
 			k.choices = strings.Split(words[1], "|")
 		}
 		k.flagSince, k.flagUntil = minorRange(words[2])
-		if k.since, k.until = minorRange(words[3]); k.since == 0 {
+		k.since, k.until = minorRange(words[3])
+		if k.since == 0 {
 			k.path = "-"
 		}
 		if len(words) > 4 {
 			k.path = words[4]
 		}
 		if path, ok := strings.CutPrefix(k.flag, "!"); ok {
-			k.flag, k.path = "", path
+			k.flag = ""
+			k.path = path
 		}
 		all[words[0]] = k
 	}

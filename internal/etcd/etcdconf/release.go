@@ -149,10 +149,11 @@ func (k key) fileSince() (minor, patch int, late bool) {
 // checkFileFromFlags refuses a setting that would be lost when flags become a file.
 func (v *versionCheck) checkFileFromFlags() error {
 	for _, flag := range sortedKeys(v.settings) {
-		k, place := allKeys()[flag], v.place(flag)
+		k := allKeys()[flag]
+		place := v.place(flag)
 		minor, patch, late := k.fileSince()
 		switch {
-		case !late || !v.goesToFile(flag) || k.kind == boolean && !v.enabled(flag):
+		case !late || !v.goesToFile(flag) || (k.kind == boolean && !v.enabled(flag)):
 		case v.minor == 0, v.minor == minor && patch > 0 && !v.patchKnown:
 			v.warnf("%s has no effect in the file of --config-out before etcd 3.%d.%d. Set --etcd-version to check this", place, minor, patch)
 		case v.minor < minor, v.minor == minor && v.patch < patch:
@@ -168,9 +169,10 @@ func (v *versionCheck) checkOwnFile() error {
 	if v.minor > 5 {
 		return nil
 	}
+	// 3.5.14 is the first release whose file has the keys for allowed certificates.
+	tooOld := v.minor == 4 || (v.patchKnown && v.patch < 14)
 	for _, flag := range sortedKeys(v.settings) {
-		// 3.5.14 is the first release whose file has these keys.
-		if strings.Contains(flag, "-cert-allowed-") && v.settings[flag].value != "" && (v.minor == 4 || v.patchKnown && v.patch < 14) {
+		if tooOld && strings.Contains(flag, "-cert-allowed-") && v.settings[flag].value != "" {
 			v.warnf("%s is not enforced: etcd %s does not read it from a file", v.place(flag), v.version)
 		}
 	}

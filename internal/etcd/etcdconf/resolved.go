@@ -97,7 +97,8 @@ func (c *Config) document() (*document, error) {
 		}
 	}
 	for _, flag := range sortedKeys(c.settings) {
-		k, s := allKeys()[flag], c.settings[flag]
+		k := allKeys()[flag]
+		s := c.settings[flag]
 		if !c.goesToFile(flag) {
 			continue
 		}
@@ -252,7 +253,8 @@ func remove(m *yamlv3.Node, gone func(name string) bool) {
 			orphans = join(orphans, k.HeadComment, k.FootComment)
 			continue
 		}
-		k.HeadComment, orphans = join(orphans, k.HeadComment), ""
+		k.HeadComment = join(orphans, k.HeadComment)
+		orphans = ""
 		kept = append(kept, k, v)
 	}
 	m.Content = kept

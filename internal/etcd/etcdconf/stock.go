@@ -75,7 +75,7 @@ func StartsNoMember(args []string) bool {
 	all, _ := arguments(args)
 	return slices.ContainsFunc(all, func(a argument) bool {
 		on, _ := strconv.ParseBool(a.Value)
-		return a.Name == "help" || a.Name == "h" || a.Name == "version" && on
+		return a.Name == "help" || a.Name == "h" || (a.Name == "version" && on)
 	})
 }
 

@@ -119,7 +119,8 @@ type strayKey struct {
 
 // stray reports which key an unknown key was probably meant to be.
 func (d *document) stray(known map[string]key, path string) strayKey {
-	within, name := parent(path), leaf(path)
+	within := parent(path)
+	name := leaf(path)
 	const ignored = "etcd does not know this key here and ignores it"
 	if right := nearest(known, within, d.spelled[path]); right != "" {
 		return strayKey{cause: ignored, hint: "did you mean " + right + "?", meant: right}

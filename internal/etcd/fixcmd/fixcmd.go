@@ -140,7 +140,7 @@ func (s Start) WithList(configured, list string) (_ Start, ok bool) {
 // Enter makes this node a voter of its running cluster, with Join or Replace. It returns nil for
 // the zero Start.
 func (c Commands) Enter(s Start) []string {
-	if len(s.Run) == 0 || c.Exec && len(s.Undo) == 0 { // exec promotes its learner
+	if len(s.Run) == 0 || (c.Exec && len(s.Undo) == 0) { // exec promotes its learner
 		return slices.Clone(s.Run)
 	}
 	return slices.Concat(s.Run, []string{c.Promote()}, s.Undo)

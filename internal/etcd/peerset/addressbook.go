@@ -37,7 +37,10 @@ func (b *AddressBook) Update(peers []discovery.Peer) (moved bool) {
 	}
 	for host, addrs := range fresh {
 		old, known := b.addrs[host]
-		moved = moved || known && !slices.ContainsFunc(addrs, func(addr netip.Addr) bool { return slices.Contains(old, addr) })
+		overlaps := slices.ContainsFunc(addrs, func(addr netip.Addr) bool { return slices.Contains(old, addr) })
+		if known && !overlaps {
+			moved = true
+		}
 		b.addrs[host] = addrs
 	}
 	return moved
@@ -71,14 +74,16 @@ const resolveTime = 100 * time.Millisecond
 // the system's resolver, which may differ from discovery because of /etc/hosts. Other hosts, and names
 // that the system cannot resolve yet, are dialled at their discovered addresses.
 func (o *Options) DialAsEtcd(discovered []discovery.Peer, stored []string) func(context.Context, string, string) (net.Conn, error) {
-	book, resolve := &AddressBook{}, o.resolver()
+	book := &AddressBook{}
+	resolve := o.resolver()
 	book.Update(discovered)
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		host, port, err := net.SplitHostPort(addr)
 		if err != nil || !slices.ContainsFunc(stored, func(s string) bool { return strings.EqualFold(s, host) }) {
 			return book.Dial(ctx, network, addr)
 		}
-		limited, discovered := ctx, book.lookUp(host)
+		limited := ctx
+		discovered := book.lookUp(host)
 		if len(discovered) > 0 {
 			var cancel context.CancelFunc
 			limited, cancel = context.WithTimeout(ctx, resolveTime)
@@ -98,7 +103,8 @@ func (o *Options) DialAsEtcd(discovered []discovery.Peer, stored []string) func(
 func dialAddrs(ctx context.Context, network string, addrs []netip.Addr, port string) (net.Conn, error) {
 	var families [2][]string
 	for _, ip := range addrs {
-		family, ip := 0, ip.Unmap()
+		ip = ip.Unmap()
+		family := 0
 		if ip.Is6() {
 			family = 1
 		}

@@ -71,7 +71,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 // mayMatchLater reports whether this node may be found later: the answer may be stale, or this host
 // may not have all of its addresses yet.
 func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
-	if e, ok := errors.AsType[*discovery.Error](err); !ok || e.Kind != discovery.NotSelf && e.Kind != discovery.Retry {
+	if e, ok := errors.AsType[*discovery.Error](err); !ok || (e.Kind != discovery.NotSelf && e.Kind != discovery.Retry) {
 		return false
 	}
 	explicit := f.SelfIP.IsValid() || f.SelfName != ""
@@ -82,7 +82,8 @@ func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
 // is due. It returns the entry. Otherwise it returns the last mismatch, with the cause if the time is
 // over.
 func (f *Finder) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, mismatch error) (found Set, last, over error) {
-	again := time.Now().Add(discovery.BeforeDeadline(ctx, RecheckAfter(discovery.MaxTTL(peers))))
+	interval := RecheckAfter(discovery.MaxTTL(peers))
+	again := time.Now().Add(discovery.BeforeDeadline(ctx, interval))
 	for time.Now().Before(again) {
 		d := min(recheckAddresses, max(time.Until(again), time.Millisecond))
 		f.OnWait(progress.Wait{For: "this node's own record", Cause: mismatch.Error(), Why: exit.Describe(mismatch)}.Within(ctx, d))

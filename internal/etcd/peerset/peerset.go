@@ -129,7 +129,8 @@ func (f Set) Peer() discovery.Peer { return f.Peers[f.Self] }
 // Spec completes the spec of a directory with these members. This node's client URLs are those of
 // etcd's configuration, if it has any.
 func (f Set) Spec(spec seed.Spec, etcd *etcdconf.Config) seed.Spec {
-	spec.Self, spec.MaxLearners = f.Peer().Name, etcd.MaxLearners
+	spec.Self = f.Peer().Name
+	spec.MaxLearners = etcd.MaxLearners
 	for i, p := range f.Peers {
 		m := seed.Member{Name: p.Name, PeerURLs: p.PeerURLs, ClientURLs: p.ClientURLs}
 		if i == f.Self && len(etcd.AdvertiseClients) > 0 {
@@ -148,7 +149,8 @@ func (f Set) Spec(spec seed.Spec, etcd *etcdconf.Config) seed.Spec {
 // CheckPorts refuses a peer record with the port that this configuration has for clients. The
 // configuration is the same on every node, so no peer answers there.
 func (f *Finder) CheckPorts(found Set) error {
-	env, self := f.Env(), found.Peer()
+	env := f.Env()
+	self := found.Peer()
 	for i, p := range found.Peers {
 		if env.ClientPort(p.Port) && (i == found.Self || p.Host != self.Host) {
 			return &discovery.Error{

@@ -43,12 +43,14 @@ func (f *Finder) Match(peers []discovery.Peer) (Set, error) {
 		// The name in the data counts, not the one in the configuration.
 		local.NameHint = ""
 		if other, oerr := discovery.MatchSelf(peers, local); oerr == nil {
-			i, err = other, nil
+			i = other
+			err = nil
 		}
 	}
 	if f.FromInitialCluster() {
 		if named := f.configured(peers); named >= 0 {
-			i, err = named, nil
+			i = named
+			err = nil
 		} else if err != nil {
 			err = f.notListed(peers)
 		}

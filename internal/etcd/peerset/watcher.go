@@ -113,7 +113,8 @@ func (l *Watcher) Advanced(progress int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if progress > l.progress {
-		l.progress, l.asked = progress, time.Now()
+		l.progress = progress
+		l.asked = time.Now()
 	}
 }
 
@@ -124,7 +125,9 @@ func (l *Watcher) due() time.Duration {
 	if l.every == 0 {
 		return math.MaxInt64
 	}
-	return time.Until(l.asked.Add(min(l.every<<min(l.failures, 8), max(l.every, maxInterval))))
+	backoff := l.every << min(l.failures, 8)
+	limit := max(l.every, maxInterval)
+	return time.Until(l.asked.Add(min(backoff, limit)))
 }
 
 // RoundContext is a context for one round: it ends when the addresses that the round dials
