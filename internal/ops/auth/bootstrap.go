@@ -24,7 +24,8 @@ func Bootstrap(ctx context.Context, dataDir string, o Options, password func() (
 	if err != nil || !pending {
 		return result, err
 	}
-	if o.Password, err = password(); err != nil {
+	o.Password, err = password()
+	if err != nil {
 		return result, err
 	}
 	result, err = Enable(ctx, o)

@@ -31,7 +31,8 @@ const maxHashes = 16
 // Free pages are searched too, so the result may include former passwords.
 func rootHashes(db io.Reader) ([]string, error) {
 	var hashes []string
-	buffer, kept := make([]byte, 1<<16), 0
+	buffer := make([]byte, 1<<16)
+	kept := 0
 	for {
 		n, err := db.Read(buffer[kept:])
 		data := buffer[:kept+n]

@@ -86,7 +86,8 @@ func Save(ctx context.Context, o Options) (*Result, error) {
 	// A wrong location fails before the cluster is asked. Credentials that may only write are
 	// enough if there is no policy.
 	var err error
-	if r.before, err = r.list(ctx); err == nil {
+	r.before, err = r.list(ctx)
+	if err == nil {
 		r.removeUnfinished(ctx)
 	} else if !snapstore.IsDenied(err) || o.Policy != (snapstore.Policy{}) {
 		return nil, err
@@ -98,7 +99,8 @@ func Save(ctx context.Context, o Options) (*Result, error) {
 	r.warnOfPlain(result)
 	found, pruneErr := r.askAndPrune(ctx, result)
 	if r.unchecked != nil && found.restorable != No {
-		found.restorable, found.problem = No, notChecked(r.unchecked)
+		found.restorable = No
+		found.problem = notChecked(r.unchecked)
 	}
 	result.Restorable = found.restorable
 	if sleep.Canceled(ctx) && (pruneErr != nil || found.restorable == Unknown) {

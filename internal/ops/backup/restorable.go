@@ -42,7 +42,8 @@ func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result 
 	if err == nil && name.Encrypted && r.Identity != nil && !justSaved {
 		err = listing.TryOpen(ctx, choice.File)
 	}
-	if err != nil && exit.Of(err) != exit.Unusable || r.lacksKey(err) {
+	checkFailed := err != nil && exit.Of(err) != exit.Unusable
+	if checkFailed || r.lacksKey(err) {
 		return answer{restorable: Unknown, problem: err}
 	}
 	const moveAway = "move the unwanted snapshots to another location, and give each cluster its own"
@@ -100,7 +101,8 @@ func (r *run) report(a answer, result *Result) error {
 	}
 	saved := exit.Detail("snapshot", r.Store.Location().Join(result.File.Name))
 	if e := exit.Refusal(a.problem); a.restorable == No {
-		if e.Details = slices.Insert(e.Details, 0, saved); r.RequireRestorable {
+		e.Details = slices.Insert(e.Details, 0, saved)
+		if r.RequireRestorable {
 			return e
 		}
 		exit.Describe(e).Warn(r.Log)

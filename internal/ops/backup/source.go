@@ -101,8 +101,10 @@ func (r *run) choose(ctx context.Context, cluster Cluster) (chosen *source, reje
 		return cmp.Or(cmp.Compare(r.rank(a), r.rank(b)), cmp.Compare(b.status.Applied, a.status.Applied))
 	})
 	for _, s := range sources {
-		if s.err = cmp.Or(r.damaged[s.member.ID], s.err); chosen == nil && s.err == nil {
-			if s.err = s.catchUp(ctx, committed, revision); s.err == nil {
+		s.err = cmp.Or(r.damaged[s.member.ID], s.err)
+		if chosen == nil && s.err == nil {
+			s.err = s.catchUp(ctx, committed, revision)
+			if s.err == nil {
 				chosen = s
 				continue
 			}
@@ -215,7 +217,8 @@ func (s *source) ask(ctx context.Context, cluster Cluster, list etcdclient.List)
 		return err
 	}
 	s.client = client
-	if s.status, err = client.Status(ctx, s.endpoint); err != nil {
+	s.status, err = client.Status(ctx, s.endpoint)
+	if err != nil {
 		return err
 	}
 	m, listed := list.ByID(s.status.MemberID)
@@ -257,7 +260,8 @@ func (s *source) catchUp(ctx context.Context, committed uint64, revision int64) 
 	for deadline := time.Now().Add(catchUpTime); ; {
 		// etcd reads the revision before the index, so only the next status has the revision of that index.
 		applied := s.status.Applied >= committed
-		if s.status, err = s.client.Status(ctx, s.endpoint); err != nil {
+		s.status, err = s.client.Status(ctx, s.endpoint)
+		if err != nil {
 			return err
 		}
 		if s.status.MemberID != s.member.ID {

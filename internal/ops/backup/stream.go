@@ -96,7 +96,8 @@ func fill(r io.Reader, p []byte) (n int, err error) {
 // copyVerified copies a snapshot. It holds back the last bytes until they prove to be the
 // checksum of all others, so an unfinished copy is never a valid snapshot.
 func copyVerified(w io.Writer, read func([]byte) (int, error)) error {
-	hash, buffer := sha256.New(), make([]byte, chunkSize+sha256.Size)
+	hash := sha256.New()
+	buffer := make([]byte, chunkSize+sha256.Size)
 	var size int64
 	for held := 0; ; {
 		n, readErr := read(buffer[held:])

@@ -242,7 +242,8 @@ func (r *run) record(s survey) {
 		if row.Outcome == Defragmented {
 			continue
 		}
-		row.Outcome, row.SizeBefore = Skipped, row.SizeAfter
+		row.Outcome = Skipped
+		row.SizeBefore = row.SizeAfter
 		if !m.IsLearner && (m.err != nil || m.free() >= r.MinFree || len(s.spaceAlarms()) > 0) {
 			row.Outcome = NotDefragmented
 		}
@@ -327,7 +328,8 @@ func (r *run) plan(s survey) *exit.Error {
 	}
 	for _, m := range due {
 		row := r.result.member(m.ID)
-		row.Outcome, row.SizeAfter = WouldDefragment, m.status.DBSizeInUse
+		row.Outcome = WouldDefragment
+		row.SizeAfter = m.status.DBSizeInUse
 		if successor, ok := s.successor(); ok && m.leads() {
 			r.result.NewLeader = successor.name()
 		}

@@ -120,7 +120,8 @@ func (s *survey) ask(ctx context.Context) error {
 		return err
 	}
 	defer cluster.Close()
-	if s.list, err = listMembers(ctx, cluster); err != nil {
+	s.list, err = listMembers(ctx, cluster)
+	if err != nil {
 		return err
 	}
 	s.askMembers(ctx, cluster)
@@ -137,7 +138,8 @@ func (s *survey) askWithoutLogin(ctx context.Context, loginErr error) error {
 	defer cluster.Close()
 	quick, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
 	defer cancel()
-	if s.list, err = cluster.LocalList(quick); err == nil {
+	s.list, err = cluster.LocalList(quick)
+	if err == nil {
 		s.askMembers(ctx, cluster)
 		if s.noQuorum() {
 			return nil
@@ -150,7 +152,8 @@ func (s *survey) askWithoutLogin(ctx context.Context, loginErr error) error {
 
 // leaderlessEndpoints returns the endpoints that report that they have no leader, or nil if any has one.
 func leaderlessEndpoints(ctx context.Context, o Options) []string {
-	leader, errs := make([]bool, len(o.Endpoints)), make([]error, len(o.Endpoints))
+	leader := make([]bool, len(o.Endpoints))
+	errs := make([]error, len(o.Endpoints))
 	var asking sync.WaitGroup
 	for i, endpoint := range o.Endpoints {
 		asking.Go(func() { leader[i], errs[i] = o.HasLeader(ctx, endpoint) })

@@ -60,7 +60,8 @@ func (s *survey) report() *Report {
 	for i, row := range r.Members {
 		r.Warnings = append(r.Warnings, s.warnings(row)...)
 		if s.noQuorum() && len(row.Commands) > 0 { // every command needs a quorum
-			r.Members[i].Hints, r.Members[i].Commands = nil, nil
+			r.Members[i].Hints = nil
+			r.Members[i].Commands = nil
 		}
 	}
 	r.err = s.verdict(r)
@@ -248,7 +249,8 @@ func (s *survey) explainAlarm(alarm etcdclient.Alarm) Finding {
 			Commands: []string{s.Commands.FreeQuota(s.reachable())},
 		}
 	case etcdclient.Corrupt:
-		whose, find := "a member", "find the member with etcdctl endpoint hashkv --cluster, then stop it"
+		whose := "a member"
+		find := "find the member with etcdctl endpoint hashkv --cluster, then stop it"
 		if m, ok := s.list.ByID(alarm.Member); ok {
 			whose = cmp.Or(m.Name, m.ID.String())
 			find = "stop " + whose

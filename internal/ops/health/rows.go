@@ -73,14 +73,16 @@ type Row struct {
 
 // FirstExpiry returns when the first of the member's certificates expires, or zero if none is known.
 func (r Row) FirstExpiry() time.Time {
-	if r.ClientCertExpires.IsZero() || !r.PeerCertExpires.IsZero() && r.PeerCertExpires.Before(r.ClientCertExpires) {
+	if r.ClientCertExpires.IsZero() || (!r.PeerCertExpires.IsZero() && r.PeerCertExpires.Before(r.ClientCertExpires)) {
 		return r.PeerCertExpires
 	}
 	return r.ClientCertExpires
 }
 
 func (r Row) with(state State, why string, hints ...string) Row {
-	r.State, r.Why, r.Hints = state, why, hints
+	r.State = state
+	r.Why = why
+	r.Hints = hints
 	return r
 }
 
@@ -96,9 +98,11 @@ func (s *survey) rows() []Row {
 	for _, p := range s.Peers {
 		var row Row
 		if m, ok := s.list.Of(p.PeerURLs); ok {
-			row, matched[m.ID] = s.health(m, p.Name), true
+			row = s.health(m, p.Name)
+			matched[m.ID] = true
 		} else if m, ok := s.movedFrom(p); ok {
-			row, matched[m.ID] = s.moved(p, m), true
+			row = s.moved(p, m)
+			matched[m.ID] = true
 		} else {
 			row = s.missing(p)
 		}
@@ -167,7 +171,8 @@ func (s *survey) removal(m etcdclient.Member) string {
 
 // health returns the row of a member that belongs in the cluster.
 func (s *survey) health(m etcdclient.Member, name string) Row {
-	row, o := s.facts(m, name), s.seen[m.ID]
+	row := s.facts(m, name)
+	o := s.seen[m.ID]
 	switch {
 	case !m.Started() && m.IsLearner:
 		return row.with(Unstarted, "it was added as a learner, but has never started",
@@ -216,7 +221,8 @@ func (s *survey) displaced(m etcdclient.Member, row Row) Row {
 
 // unanswered completes the row of a member whose status request failed.
 func (s *survey) unanswered(m etcdclient.Member, row Row) Row {
-	o, state := s.seen[m.ID], Unreachable
+	o := s.seen[m.ID]
+	state := Unreachable
 	if m.IsLearner {
 		state = LearnerUnreachable
 	}
@@ -276,7 +282,8 @@ func (s *survey) missing(p discovery.Peer) Row {
 // undiscovered returns the row of a member that discovery does not list.
 func (s *survey) undiscovered(m etcdclient.Member, name string) Row {
 	const why, publish = "it is a member, but discovery does not list it", "if it should stay, add it to discovery"
-	row, left := s.facts(m, name), len(s.list.Voters())-1
+	row := s.facts(m, name)
+	left := len(s.list.Voters()) - 1
 	healthy := s.count(func(other etcdclient.Member, o observation) bool { return other.ID != m.ID && o.hasLeader() })
 	if !m.IsLearner && healthy < etcdclient.Quorum(left) {
 		return row.with(Unknown, why, publish, fmt.Sprintf("do not remove it now: only %d of the %d other voters are healthy", healthy, left))

@@ -102,7 +102,8 @@ func New(opts Options, id seed.Identity) *Promotion { return &Promotion{opts: op
 // Clone returns a copy with other options and without the connection.
 func (p *Promotion) Clone(opts Options) *Promotion {
 	c := *p
-	c.opts, c.conn.Cluster = opts, nil
+	c.opts = opts
+	c.conn.Cluster = nil
 	return &c
 }
 
@@ -131,7 +132,8 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 		return false, p.id, err
 	}
 	defer p.conn.Close()
-	pause, start := minPause, time.Now()
+	pause := minPause
+	start := time.Now()
 	for step := p.firstStep; ; step = p.Step {
 		compared, why := p.compared, p.why
 		done, changed, err := step(ctx)
@@ -218,7 +220,8 @@ func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
 		}
 		return false, false, p.removed()
 	case PromoteNudge:
-		p.unreachableSince, p.nudges = 0, p.nudges+1
+		p.unreachableSince = 0
+		p.nudges++
 		p.opts.Log.Info("the new member does not answer, and the cluster is idle: writing an entry to wake it",
 			zap.String("member_id", p.id.MemberID.String()))
 		return false, false, p.waitIfTemporary(ctx, p.conn.Cluster.Touch(ctx))
@@ -278,20 +281,24 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 	if err = p.connect(); err != nil {
 		return g, err
 	}
-	if p.list, err = p.conn.Cluster.List(ctx); err != nil {
+	p.list, err = p.conn.Cluster.List(ctx)
+	if err != nil {
 		return g, err
 	}
 	if p.list.ClusterID != p.id.ClusterID {
 		return g, p.anotherCluster()
 	}
-	if p.mine, g.Listed = p.list.ByID(p.id.MemberID); g.Listed {
+	p.mine, g.Listed = p.list.ByID(p.id.MemberID)
+	if g.Listed {
 		p.unlistedSince = 0
 	}
-	if g.Learner = p.mine.IsLearner; !g.Listed || !g.Learner {
+	g.Learner = p.mine.IsLearner
+	if !g.Listed || !g.Learner {
 		return g, nil
 	}
 	leader, problem := p.askVoters(ctx)
-	if g.VotersHealthy = problem.cause == ""; !g.VotersHealthy {
+	g.VotersHealthy = problem.cause == ""
+	if !g.VotersHealthy {
 		p.why = problem
 	}
 	if leader == nil {
@@ -305,8 +312,10 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 		g.Stuck = now-p.unreachableSince >= stuckTime<<min(p.nudges, maxNudges)
 		return g, nil // it is the reason to wait
 	}
-	p.unreachableSince, g.Answers = 0, true
-	g.Healthy, g.CaughtUp = len(own.Errors) == 0 && own.Term == leader.Term, own.Applied+etcdclient.MaxLag >= leader.Committed
+	p.unreachableSince = 0
+	g.Answers = true
+	g.Healthy = len(own.Errors) == 0 && own.Term == leader.Term
+	g.CaughtUp = own.Applied+etcdclient.MaxLag >= leader.Committed
 	switch {
 	case len(own.Errors) > 0:
 		p.why = p.unhealthy(p.mine, own)
@@ -315,14 +324,16 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 	case !g.CaughtUp:
 		p.why = reason{cause: fmt.Sprintf("it has applied entry %d of %d", own.Applied, leader.Committed)}
 	}
-	g.Verified, g.Differs = p.compared || p.opts.NoVerify, p.differs
+	g.Verified = p.compared || p.opts.NoVerify
+	g.Differs = p.differs
 	return g, nil
 }
 
 // askVoters returns the leader's status, or nil if it is unknown. If the voters are not healthy,
 // problem has the reason: an alarm, or too few answers.
 func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, problem reason) {
-	failure, answered := "", 0
+	failure := ""
+	answered := 0
 	voters := p.list.Voters()
 	for _, m := range voters {
 		s, err := p.conn.Cluster.StatusOf(ctx, m)
@@ -335,7 +346,8 @@ func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, p
 			return nil, p.unhealthy(m, s)
 		}
 		if s.Leader == s.MemberID {
-			leader, p.leader = &s, m
+			leader = &s
+			p.leader = m
 		}
 	}
 	switch {

@@ -34,7 +34,8 @@ func (p *Promotion) verify(ctx context.Context) error {
 	case err != nil:
 		return cannotCompare(err)
 	case own.Revision < theirs.Revision && own.Applied >= theirs.Applied:
-		p.compared, p.differs = true, true
+		p.compared = true
+		p.differs = true
 		p.difference = fmt.Sprintf("it has applied entry %d, like %s, but is at revision %d instead of %d",
 			own.Applied, phrase.Member(with.Name, with.ID), own.Revision, theirs.Revision)
 		return nil
@@ -83,7 +84,8 @@ func (p *Promotion) compareHashes(ctx context.Context, voters []etcdclient.Membe
 	mine, theirs := hashes[0], hashes[1:]
 	p.compared = true
 	p.split = slices.ContainsFunc(theirs, func(h etcdclient.Hash) bool { return h != theirs[0] })
-	if p.differs = p.split || !slices.Contains(theirs, mine); p.differs {
+	p.differs = p.split || !slices.Contains(theirs, mine)
+	if p.differs {
 		p.difference = fmt.Sprintf("at revision %d the hash of its keys is %d", mine.Revision, mine.Hash)
 		for i, m := range voters {
 			p.difference += fmt.Sprintf(", that of %s is %d", phrase.Member(m.Name, m.ID), theirs[i].Hash)
@@ -167,7 +169,9 @@ func (p *Promotion) voterToCompare(ctx context.Context) (
 			same = append(same, m)
 		}
 		if rank > best {
-			best, with, theirs = rank, m, s
+			best = rank
+			with = m
+			theirs = s
 		}
 	}
 	if best < 0 { // for a moment, no voter answers: that says nothing about the data
@@ -175,9 +179,12 @@ func (p *Promotion) voterToCompare(ctx context.Context) (
 	}
 	if best >= 2 || unseen == nil {
 		p.voterDownSince = 0
-	} else if p.voterDownSince = cmp.Or(p.voterDownSince, p.opts.Clock()); p.opts.Clock()-p.voterDownSince < voterTime {
+	} else {
 		// The unreachable voter may run the same minor. The wait is limited, because its disk may be lost.
-		return with, theirs, nil, unseen
+		p.voterDownSince = cmp.Or(p.voterDownSince, p.opts.Clock())
+		if p.opts.Clock()-p.voterDownSince < voterTime {
+			return with, theirs, nil, unseen
+		}
 	}
 	if len(same) > 2 { // two followers are enough: while a member computes its hash, it applies nothing
 		same = slices.DeleteFunc(same, func(m etcdclient.Member) bool { return m.ID == p.leader.ID })
@@ -191,17 +198,20 @@ func (p *Promotion) voterToCompare(ctx context.Context) (
 func (p *Promotion) removeDiffering(ctx context.Context) error {
 	e := &exit.Error{Status: exit.Differs, Details: append(p.identity(), exit.Detail("keys", p.difference))}
 	if p.split {
-		e.Reason, e.Msg = exit.ReasonVotersDiffer, "this member is not promoted: the keys of the voters differ from each other"
+		e.Reason = exit.ReasonVotersDiffer
+		e.Msg = "this member is not promoted: the keys of the voters differ from each other"
 		e.Note = "One of the voters has wrong data. Nothing was changed."
 		e.Hints = []string{
 			"find out whose data is right (etcdctl endpoint hashkv --cluster), and replace every member that differs, this one too",
 		}
 		return e
 	}
-	e.Reason, e.Msg = exit.ReasonDataDiffer, "this member is not promoted: its keys differ from those of the voters"
+	e.Reason = exit.ReasonDataDiffer
+	e.Msg = "this member is not promoted: its keys differ from those of the voters"
 	kept := "Its data stays in " + p.opts.Etcd.DataDir + " for analysis."
 	e.Hints = []string{rejoin}
-	if e.Err = p.conn.Cluster.Remove(ctx, p.id.MemberID); e.Err != nil {
+	e.Err = p.conn.Cluster.Remove(ctx, p.id.MemberID)
+	if e.Err != nil {
 		e.Note = "The learner may still be listed, because its removal failed. " + kept
 		e.Hints = []string{"run etcdinit promote again to remove the learner"}
 		return e

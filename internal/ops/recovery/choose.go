@@ -32,7 +32,8 @@ func (b *recovery) Name() string { return b.source.Name }
 
 // Announce lets the barrier report this disk's log position and serve its snapshot.
 func (b *recovery) Announce(cfg *barrier.Config) {
-	cfg.LogPosition, cfg.Snapshot = &b.position, b.snapshot
+	cfg.LogPosition = &b.position
+	cfg.Snapshot = b.snapshot
 }
 
 // Recovery implements restore.SnapshotSource.
@@ -85,7 +86,7 @@ func (b *recovery) collect(view *barrier.View) (awaited []barrier.PeerView) {
 			delete(b.reports, id)
 		}
 		b.answered[id] = b.answered[id] || p.Answered
-		if _, reported := b.reports[id]; !reported || b.mayLeave() && !b.answered[id] {
+		if _, reported := b.reports[id]; !reported || (b.mayLeave() && !b.answered[id]) {
 			awaited = append(awaited, *p)
 		}
 	}
@@ -184,7 +185,8 @@ func (b *recovery) chooseNewest(ctx context.Context, peers restore.Peers) error 
 			Hints: []string{"mount the missing volume", "run with --dry-run on all nodes to see what is left"},
 		}
 	}
-	b.newest, b.chosen = found, true
+	b.newest = found
+	b.chosen = true
 	if b.onChosen != nil {
 		b.onChosen()
 	}
@@ -208,8 +210,9 @@ func (b *recovery) download(ctx context.Context, peers restore.Peers, from *Surv
 			if p.Member.ID != from.ID || !Reported(p, &view, b.Of) {
 				continue
 			}
-			if now, was := p.Last.Answer.LogPosition, &from.Past; now.ClusterID != was.ClusterID || now.MemberID != was.MemberID ||
-				now.Term != was.Term || now.Index != was.Index {
+			now := p.Last.Answer.LogPosition
+			was := &from.Past
+			if now.ClusterID != was.ClusterID || now.MemberID != was.MemberID || now.Term != was.Term || now.Index != was.Index {
 				return b.forget("the chosen data is no longer on its member")
 			}
 		}

@@ -54,8 +54,12 @@ func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint6
 	if arch := os.Getenv("ETCD_UNSUPPORTED_ARCH"); arch != "" {
 		cmd.Env = append(cmd.Env, "ETCD_UNSUPPORTED_ARCH="+arch)
 	}
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = filepath.Dir(dir), &output, &output, diesWithParent()
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, stopTime
+	cmd.Dir = filepath.Dir(dir)
+	cmd.Stdout = &output
+	cmd.Stderr = &output
+	cmd.SysProcAttr = diesWithParent()
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = stopTime
 	runtime.LockOSThread() // it dies with the thread that started it
 	defer runtime.UnlockOSThread()
 	if err = cmd.Start(); err != nil {

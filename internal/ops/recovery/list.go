@@ -39,7 +39,8 @@ func staticSource(members []seed.Member) string {
 	var peers []string
 	for _, m := range members {
 		if m.Name != "" {
-			peers = append(peers, "peer="+readable.Replace(url.QueryEscape(m.Name+"="+strings.Join(m.PeerURLs, ","))))
+			escaped := url.QueryEscape(m.Name + "=" + strings.Join(m.PeerURLs, ","))
+			peers = append(peers, "peer="+readable.Replace(escaped))
 		}
 	}
 	return "static:?" + strings.Join(peers, "&")

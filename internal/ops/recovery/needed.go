@@ -60,7 +60,8 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 		defer limit.Stop()
 		r.onChosen = func() { limit.Stop() }
 	}
-	r.ifNeeded, r.Node.Timeout = true, 0
+	r.ifNeeded = true
+	r.Node.Timeout = 0
 	result, err := runOnceStopped(ctx, r, state)
 	if err != nil && errors.Is(context.Cause(ctx), late) {
 		return nil, late

@@ -190,7 +190,8 @@ func (b *recovery) resume(old *seed.State, within, wal string) (finished bool, e
 	if state.Kind != seed.Valid || !state.Pending || made == nil {
 		return true, b.Finish()
 	}
-	b.newest, b.chosen = made.Of, true
+	b.newest = made.Of
+	b.chosen = true
 	return false, b.readPast(old)
 }
 
@@ -222,11 +223,15 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 	if checked, err := seed.Check(state, seed.CheckOptions{}); err == nil && checked.NotInstalled != "" {
 		return diagnosis.Sound(checked)
 	}
-	if b.here, err = seed.PastOf(state); err != nil {
+	b.here, err = seed.PastOf(state)
+	if err != nil {
 		return err
 	}
-	b.position.ClusterID, b.position.MemberID = b.here.ClusterID.String(), b.here.MemberID.String()
-	b.position.Term, b.position.Index, b.position.Learner = b.here.Term, b.here.Index, state.Self != nil && state.Self.IsLearner
+	b.position.ClusterID = b.here.ClusterID.String()
+	b.position.MemberID = b.here.MemberID.String()
+	b.position.Term = b.here.Term
+	b.position.Index = b.here.Index
+	b.position.Learner = state.Self != nil && state.Self.IsLearner
 	b.members, b.version = state.Members, state.Version
 	if err = b.checkList(state.Members); err != nil {
 		return err

@@ -70,7 +70,8 @@ func HasNewer(view *barrier.View, of types.ID, chosen seed.Past) bool {
 // Summarize compares the members' disks. It also returns the member with the newest data, or nil
 // if the disks hold no cluster or several.
 func Summarize(all []Survivor) (r Survey, newest *Survivor) {
-	clusters, present := map[string]bool{}, map[string]bool{}
+	clusters := map[string]bool{}
+	present := map[string]bool{}
 	for i := range all {
 		s := &all[i]
 		r.Members = append(r.Members, Disk{
@@ -88,7 +89,8 @@ func Summarize(all []Survivor) (r Survey, newest *Survivor) {
 	if len(clusters) != 1 {
 		return r, nil
 	}
-	r.Newest, r.Voters = newest.Name, len(newest.Past.Voters)
+	r.Newest = newest.Name
+	r.Voters = len(newest.Past.Voters)
 	for _, id := range newest.Past.Voters { // the disk of a removed member does not count
 		if present[id] {
 			r.Found++
@@ -121,7 +123,8 @@ func (s *Survivor) votes() bool { return slices.Contains(s.Past.Voters, s.Past.M
 // newer is raft's order. If two are equal, all nodes choose the same one: a voter, if there is
 // one.
 func (s *Survivor) newer(than *Survivor) bool {
-	x, y := seed.Past{Term: s.Past.Term, Index: s.Past.Index}, seed.Past{Term: than.Past.Term, Index: than.Past.Index}
+	x := seed.Past{Term: s.Past.Term, Index: s.Past.Index}
+	y := seed.Past{Term: than.Past.Term, Index: than.Past.Index}
 	if x != y {
 		return x.Newer(y)
 	}

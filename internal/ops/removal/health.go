@@ -128,7 +128,10 @@ func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) 
 			soundLeft++
 		}
 	}
-	if whose == "" || !slices.ContainsFunc(leaving, sound) || !downTo && soundLeft >= etcdclient.Quorum(len(staying)) {
+	if whose == "" || !slices.ContainsFunc(leaving, sound) {
+		return nil
+	}
+	if !downTo && soundLeft >= etcdclient.Quorum(len(staying)) {
 		return nil
 	}
 	return &exit.Error{

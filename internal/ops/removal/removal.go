@@ -296,7 +296,9 @@ func (r *removal) failed(err error) *exit.Error {
 		e.Msg = "etcd allows no removal until the remaining voters have been connected for five seconds"
 		e.Hints = []string{"run etcdinit members to see whether a voter keeps restarting"}
 	case etcdclient.Other:
-		e.Status, e.Reason, e.Msg = exit.Unusable, exit.ReasonRemovalRefused, "etcd refused the request"
+		e.Status = exit.Unusable
+		e.Reason = exit.ReasonRemovalRefused
+		e.Msg = "etcd refused the request"
 	default:
 		e.Msg = "cannot ask the cluster"
 		e.Hints = []string{"run etcdinit members to check the endpoints and the quorum"}

@@ -121,7 +121,7 @@ func resembles(arg string, m etcdclient.Member, name string) bool {
 		return true
 	}
 	for _, u := range m.PeerURLs {
-		if host := hosturl.Host(u); arg == u || arg == host || !hosturl.IsIP(host) && strings.HasPrefix(host, arg+".") {
+		if host := hosturl.Host(u); arg == u || arg == host || (!hosturl.IsIP(host) && strings.HasPrefix(host, arg+".")) {
 			return true
 		}
 	}
@@ -146,7 +146,8 @@ func spelling(name string) string {
 func memberDetails(list etcdclient.List, peers []discovery.Peer) []string {
 	var details []string
 	for _, m := range list.Members {
-		details = append(details, exit.Detail(cmp.Or(nameOf(m, peers), "(never started)"), m.ID.String()+" "+strings.Join(m.PeerURLs, ",")))
+		name := cmp.Or(nameOf(m, peers), "(never started)")
+		details = append(details, exit.Detail(name, m.ID.String()+" "+strings.Join(m.PeerURLs, ",")))
 	}
 	slices.Sort(details)
 	return details

@@ -69,20 +69,22 @@ func hasFirstPod(list etcdclient.List, peers []discovery.Peer) bool {
 // podOrdinals returns the ordinals by first peer URL, if all hosts are SET-ORDINAL.SERVICE.NAMESPACE.svc.
 func podOrdinals(list etcdclient.List) (map[string]int, bool) {
 	pod := regexp.MustCompile(`^([^.]+)-(\d{1,9})(\.[^.]+\.[^.]+\.svc)(?:\.|$)`)
-	ordinals, set := make(map[string]int), ""
+	ordinals := make(map[string]int)
+	set := ""
 	for _, m := range list.Members {
 		if len(m.PeerURLs) == 0 {
 			return nil, false
 		}
 		match := pod.FindStringSubmatch(hosturl.Host(m.PeerURLs[0]))
-		if len(match) == 0 || set != "" && set != match[1]+match[3] {
+		if len(match) == 0 || (set != "" && set != match[1]+match[3]) {
 			return nil, false
 		}
 		ordinal, err := strconv.Atoi(match[2])
 		if err != nil {
 			return nil, false
 		}
-		ordinals[m.PeerURLs[0]], set = ordinal, match[1]+match[3]
+		ordinals[m.PeerURLs[0]] = ordinal
+		set = match[1] + match[3]
 	}
 	return ordinals, true
 }
@@ -97,7 +99,8 @@ func compareNames(x, y string) int {
 		if strings.Trim(p+q, "0123456789") != "" {
 			return cmp.Compare(p, q)
 		}
-		p, q = strings.TrimLeft(p, "0"), strings.TrimLeft(q, "0")
+		p = strings.TrimLeft(p, "0")
+		q = strings.TrimLeft(q, "0")
 		return cmp.Or(len(p)-len(q), cmp.Compare(p, q))
 	})
 }

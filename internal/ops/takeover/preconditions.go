@@ -34,9 +34,11 @@ type Preconditions struct {
 
 // Conditions are the rows of the table, in their order. All must hold.
 func (s Preconditions) Conditions() []Condition {
-	quorumSeen, quorumCause := "it has one", "the cluster has a quorum, so remove the member instead"
+	quorumSeen := "it has one"
+	quorumCause := "the cluster has a quorum, so remove the member instead"
 	if s.QuorumErr != nil {
-		quorumSeen, quorumCause = "cannot ask: "+s.QuorumErr.Error(), "cannot ask whether the cluster has a quorum"
+		quorumSeen = "cannot ask: " + s.QuorumErr.Error()
+		quorumCause = "cannot ask whether the cluster has a quorum"
 	}
 	return []Condition{
 		{"the data directory here is empty", yes(s.Empty, "it is", "it has data"), s.Empty, "the data directory is not empty"},

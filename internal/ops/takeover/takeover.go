@@ -126,7 +126,12 @@ func (cfg *Options) noSurvivor(failure error) error {
 // Ask asks each survivor, and chooses the one that has applied most.
 func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclient.List, source string, err error) {
 	var most uint64
-	pre.SameID, pre.Listed, pre.Voter, pre.Never, pre.Peers, pre.Unseen = true, true, true, true, true, true
+	pre.SameID = true
+	pre.Listed = true
+	pre.Voter = true
+	pre.Never = true
+	pre.Peers = true
+	pre.Unseen = true
 	answered := make(map[types.ID]bool)
 	var last error
 	for _, endpoint := range cfg.Endpoints {
@@ -152,7 +157,9 @@ func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclien
 		pre.Voter = pre.Voter && listed && !m.IsLearner
 		pre.Never = pre.Never && listed && !m.Started()
 		if source == "" || s.Applied > most {
-			most, source, list = s.Applied, endpoint, l
+			most = s.Applied
+			source = endpoint
+			list = l
 		}
 	}
 	if pre.Answer == 0 {
