@@ -81,7 +81,8 @@ func cleanFound(dirs layout) (removed []string, err error) {
 				continue
 			}
 			err = removeHalf(dirs)
-		case filepath.Join(dirs.data, removalName): // of a Valid directory only
+		case filepath.Join(dirs.data, removalName):
+			// The removal note is a leftover only in a Valid directory.
 			err = removeDurably(path)
 		case filepath.Join(dirs.data, recoveryDir), filepath.Join(dirs.wal, recoveryDir):
 			err = discard(filepath.Dir(path), path)

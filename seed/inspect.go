@@ -111,7 +111,8 @@ func assess(dirs layout, st *State, fd *found) error {
 	st.DowngradeTarget = db.DowngradeTarget
 	stored := db.Members
 	if len(stored) == 0 {
-		stored = log.Bootstrap // an etcd that was stopped before it had applied its first entries
+		// etcd was stopped before it applied its first entries, so only the log lists the members.
+		stored = log.Bootstrap
 	}
 	st.Members = fromEtcd(stored)
 	for i := range st.Members {

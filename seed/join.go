@@ -82,7 +82,8 @@ func (p *Plan) Replace(ctx context.Context, log *zap.Logger) (err error) {
 	}
 	a := &apply{Plan: p, log: log, act: "seeding", over: true}
 	defer func() {
-		a.done = true // the directory was there
+		// The directory existed before this call, so it must not be removed after a failure.
+		a.done = true
 		err = errors.Join(err, a.end())
 	}()
 	if err = a.prepare(); err != nil {

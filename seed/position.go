@@ -52,7 +52,8 @@ func PastOf(st *State) (*Past, error) {
 		known = append(known, toEtcd(&st.Members[i]))
 	}
 	db, err := membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
-	if err != nil { // the whole log counts
+	if err != nil {
+		// Without a readable database, the whole log is replayed.
 		db = &membersdb.Contents{}
 	}
 	log, err := raftlog.Replay(dirs.wal, l.segments, known, slices.Clone(st.Removed), db.ConsistentIndex)

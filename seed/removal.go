@@ -86,7 +86,8 @@ func readRemoval(dirs layout) (*Removal, error) {
 	}
 	r := &Removal{}
 	if json.Unmarshal(text, r) != nil {
-		return nil, nil // it is a hint only
+		// The note is only a hint, so an invalid one is ignored.
+		return nil, nil
 	}
 	return r, nil
 }

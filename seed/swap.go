@@ -80,7 +80,8 @@ func (s *swap) run() error {
 			return err
 		}
 	}
-	for _, dir := range slices.Backward(s.dirs.all()) { // the one in the data-dir shows that there is another
+	// Remove the data-dir's recovery directory last, because it shows that the wal-dir may have one too.
+	for _, dir := range slices.Backward(s.dirs.all()) {
 		if err := discard(dir, filepath.Join(dir, recoveryDir)); err != nil {
 			return err
 		}

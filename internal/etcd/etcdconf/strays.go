@@ -135,7 +135,8 @@ func (d *document) stray(known map[string]key, path string) strayKey {
 		return strayKey{cause: "it is only a flag of etcd, and with a configuration file etcd ignores flags"}
 	}
 	if strings.HasSuffix(within, "-transport-security") {
-		return strayKey{cause: ignored} // TLS requirements must not get lost
+		// An unknown key in a TLS section may be a requirement that etcd would not enforce.
+		return strayKey{cause: ignored}
 	}
 	if within == "" && !strings.HasPrefix(name, "x-") && bytes.HasPrefix(d.raw[path], []byte("{")) {
 		return d.buried(known, path)

@@ -29,9 +29,10 @@ type answer struct {
 	warnings   []exit.Message
 }
 
-// askRestore asks the restore's chooser what it would do with the listing.
+// askRestore checks which snapshot a restore would choose from the listing.
 func (r *run) askRestore(ctx context.Context, listing *snapshot.Listing, result *Result) answer {
-	// The chooser forgives a wrong clock only while the name is in the future. A restore may come later.
+	// A restore tolerates a snapshot dated in the future only until that date. Evaluate it as of that
+	// date, because the real restore may be later.
 	now := time.Now()
 	if ours := listing.Ours(); len(ours) > 0 && ours[len(ours)-1].Time.After(now) {
 		now = ours[len(ours)-1].Time

@@ -159,7 +159,8 @@ func latest(ctx context.Context, sources []*source) (committed uint64, revision 
 		if s.err == nil {
 			committed = max(committed, s.status.Committed)
 		}
-		if s.err == nil || errors.Is(s.err, errNoLeader) { // what such a member has applied was committed
+		if s.err == nil || errors.Is(s.err, errNoLeader) {
+			// A member without a leader counts too, because it has applied only committed entries.
 			revision = max(revision, s.status.Revision)
 		}
 	}

@@ -310,7 +310,8 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 		p.why = reason{cause: "its etcd does not answer", detail: err.Error(), hint: "start etcd on this node, or read its log"}
 		p.unreachableSince = cmp.Or(p.unreachableSince, now)
 		g.Stuck = now-p.unreachableSince >= stuckTime<<min(p.nudges, maxNudges)
-		return g, nil // it is the reason to wait
+		// An unreachable learner is a reason to wait, not a failure.
+		return g, nil
 	}
 	p.unreachableSince = 0
 	g.Answers = true

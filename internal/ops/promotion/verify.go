@@ -70,7 +70,8 @@ func (p *Promotion) compareHashes(ctx context.Context, voters []etcdclient.Membe
 		return peerFailure(p.mine, err)
 	}
 	defer peers.Close()
-	here := p.mine // its own URL may not lead back to it: NAT without hairpin
+	// Behind NAT, this member's peer URL may be unreachable from its own host, so add its local URLs.
+	here := p.mine
 	here.PeerURLs = slices.Concat(here.PeerURLs, etcdconf.LocalURLs(p.opts.Etcd.PeerListeners()))
 	members := append([]etcdclient.Member{here}, voters...)
 	hashes, err := comparableHashes(ctx, peers, members, revision)
@@ -174,7 +175,8 @@ func (p *Promotion) voterToCompare(ctx context.Context) (
 			theirs = s
 		}
 	}
-	if best < 0 { // for a moment, no voter answers: that says nothing about the data
+	if best < 0 {
+		// No voter has answered, so nothing is known about the data yet.
 		return with, theirs, nil, cannotCompare(unseen)
 	}
 	if best >= 2 || unseen == nil {
@@ -186,7 +188,8 @@ func (p *Promotion) voterToCompare(ctx context.Context) (
 			return with, theirs, nil, unseen
 		}
 	}
-	if len(same) > 2 { // two followers are enough: while a member computes its hash, it applies nothing
+	// A member applies no entries while it computes its hash. Spare the leader if two followers remain.
+	if len(same) > 2 {
 		same = slices.DeleteFunc(same, func(m etcdclient.Member) bool { return m.ID == p.leader.ID })
 	}
 	return with, theirs, same, nil

@@ -129,7 +129,8 @@ func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost ty
 	if err != nil {
 		return "", err
 	}
-	disks := 0 // of the voters that do not run
+	// disks counts the voters that have data and are not running.
+	disks := 0
 	if state.Self != nil && !state.Self.IsLearner {
 		disks++
 	}

@@ -32,12 +32,13 @@ func (p Policy) Recent(list []Snapshot, cluster types.ID, now time.Time) (Snapsh
 }
 
 // Expired returns the snapshots to delete after saved was stored, the oldest first. list is a
-// listing from after that. restorable is set if a restore is known to work with that listing. The
-// numbers are the rows of the table in docs/design/backup.md.
+// listing from after that. restorable is set if a restore is known to work with that listing.
+// docs/design/backup.md has the rules as a table.
 func (p Policy) Expired(list []Snapshot, saved Name, restorable bool) []Snapshot {
 	list = newestFirst(list)
 	at := slices.IndexFunc(list, func(s Snapshot) bool { return s.File.Name == saved.String() })
-	if !p.Prunes() || at < 0 { // 1, 2
+	// A listing that lacks the saved snapshot is outdated, or a later run has pruned already.
+	if !p.Prunes() || at < 0 {
 		return nil
 	}
 	own := list[at]
@@ -49,17 +50,21 @@ func (p Policy) Expired(list []Snapshot, saved Name, restorable bool) []Snapshot
 	var expired []Snapshot
 	count := 1
 	groupTime := own.Time
-	for _, s := range list[at+1:] { // 4, 5
+	// Only earlier snapshots can expire. A later one is from a concurrent run or a wrong clock.
+	for _, s := range list[at+1:] {
+		// If a restore works, a predecessor's snapshots count as this cluster's own.
 		counts := s.ClusterID == own.ClusterID || (restorable && predecessors[s.ClusterID])
-		if !counts || s.Revision > own.Revision || s.File.Size == 0 { // 6, 7, 8
+		// Keep other clusters' snapshots, higher revisions and empty files, and do not count them.
+		if !counts || s.Revision > own.Revision || s.File.Size == 0 {
 			continue
 		}
+		// Snapshots that are less than MinAge apart count as one.
 		if groupTime.Sub(s.Time) >= p.MinAge {
 			count++
 			groupTime = s.Time
 		}
 		young := p.KeepFor > 0 && now.Sub(s.Time) <= p.KeepFor
-		if count <= p.Keep || young || pinned[s.File.Name] { // 9 to 12
+		if count <= p.Keep || young || pinned[s.File.Name] {
 			continue
 		}
 		expired = append(expired, s)

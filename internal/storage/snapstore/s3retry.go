@@ -41,7 +41,8 @@ func (b *bucket) send(ctx context.Context, r request, attempt func(*minio.Core) 
 			b.succeeded.Add(1)
 			return nil
 		}
-		if last != nil && sleep.Expired(ctx) { // the end of the time is no cause
+		if last != nil && sleep.Expired(ctx) {
+			// The timeout has interrupted this attempt, so report the previous attempt's error as the cause.
 			return gaveUp(last, context.Cause(ctx))
 		}
 		last = b.failure(ctx, r.action, r.place, err)
