@@ -26,6 +26,15 @@ build: ## bin/etcdinit for this machine, static and stripped
 test: ## the unit tests
 	$(GO) test ./...
 
+# The tests that rewrite a generated file if UPDATE_GENERATED=1, and their packages.
+GENERATORS := API|ChartCopies|DecideTable|Golden|PlanPrints|ReadmeFlags|Reasons|ResolvedGolden|Scripts|StockWAL
+GENERATOR_PACKAGES := . ./cmd/etcdinit ./deploy ./internal/app ./internal/etcd/etcdconf ./internal/report/exit \
+	./internal/start/decision ./internal/start/diagnosis ./seed
+
+.PHONY: generate
+generate: ## rewrite the generated files: golden files, tables in the docs, api/*.txt and the chart's copies
+	UPDATE_GENERATED=1 $(GO) test -count=1 -run '^Test($(GENERATORS))$$' $(GENERATOR_PACKAGES)
+
 .PHONY: lint
 lint: ## golangci-lint, go mod tidy, shellcheck
 	bash .ci/run lint

@@ -1,16 +1,15 @@
 package repo_test
 
 import (
-	"flag"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
-)
 
-var updateAPI = flag.Bool("update-api", false, "append new exported names to api/*.txt")
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
+)
 
 // public are the packages that others may import; all else is internal.
 var public = []string{
@@ -23,7 +22,7 @@ func apiFile(dir string) string {
 }
 
 // TestAPI keeps the promise that no exported name is removed or changed. The files in api/ only
-// grow. To record an addition, run: go test . -run TestAPI -update-api.
+// grow. To record an addition, run make generate.
 func TestAPI(t *testing.T) {
 	for _, dir := range public {
 		t.Run(dir, func(t *testing.T) {
@@ -41,8 +40,8 @@ func TestAPI(t *testing.T) {
 				return
 			}
 			lines := strings.Join(added, "\n") + "\n"
-			if !*updateAPI {
-				t.Fatalf("%s lacks these declarations. To promise them for good, run go test . -run TestAPI -update-api:\n%s", file, lines)
+			if !golden.Update() {
+				t.Fatalf("%s lacks these declarations. To promise them for good, run make generate:\n%s", file, lines)
 			}
 			if err := os.WriteFile(file, []byte(recorded+lines), 0o644); err != nil {
 				t.Fatal(err)

@@ -2,16 +2,14 @@ package deploy
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 )
-
-var update = flag.Bool("update", false, "copy the files of which the chart has a copy") //nolint:gochecknoglobals // a flag of the test
 
 // A chart can read only its own files.
 func TestChartCopies(t *testing.T) {
@@ -19,14 +17,14 @@ func TestChartCopies(t *testing.T) {
 	for _, original := range []string{"../internal/etcd/etcdconf/keys.txt", "monitoring/etcdinit.rules.yaml"} {
 		path := filepath.Join("helm/files", filepath.Base(original))
 		want, err := os.ReadFile(original)
-		if err == nil && *update {
+		if err == nil && golden.Update() {
 			err = os.WriteFile(path, want, 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s differs from %s (%v): run go test ./deploy -run TestChartCopies -update", path, original, err)
+			t.Errorf("%s differs from %s (%v): run make generate", path, original, err)
 		}
 	}
 }

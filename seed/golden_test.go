@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,12 +14,10 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
+	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 	"github.com/etcdinit/etcdinit/seed"
 )
-
-// update rewrites the golden files: `tools/build etcd-3.7`, then
-// `go test ./seed -run StockWAL -update`.
-var update = flag.Bool("update", false, "write the golden files with the etcd of .cache/tools")
 
 const firstSegment = "0000000000000000-0000000000000000.wal"
 
@@ -70,13 +67,13 @@ func TestIDs(t *testing.T) {
 // TestStockWAL compares the log with the one that a stock etcd 3.7 writes for the same
 // members, up to the last byte of its preallocated length.
 func TestStockWAL(t *testing.T) {
-	golden := filepath.Join("testdata", "etcd-3.7.wal.golden")
-	if *update {
-		if err := os.WriteFile(golden, bytes.TrimRight(stockWAL(t), "\x00"), 0o644); err != nil {
+	path := filepath.Join("testdata", "etcd-3.7.wal.golden")
+	if golden.Update() {
+		if err := os.WriteFile(path, bytes.TrimRight(stockWAL(t), "\x00"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(golden)
+	want, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,12 +95,13 @@ func TestStockWAL(t *testing.T) {
 	}
 }
 
-// stockWAL starts the etcd of .cache/tools as m1 and returns its first segment.
+// stockWAL starts the pinned etcd 3.7 as m1 and returns its first segment.
 func stockWAL(t *testing.T) []byte {
 	t.Helper()
+	etcd := tooltest.Pinned(t, "..", "etcd-3.7/etcd")
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
-	cmd := exec.CommandContext(ctx, filepath.Join("..", ".cache", "tools", "etcd-3.7", "etcd"),
+	cmd := exec.CommandContext(ctx, etcd,
 		"--name=m1", "--data-dir="+dir, "--initial-cluster-token=tok",
 		"--initial-cluster=m1=http://127.0.0.1:23801,m2=http://127.0.0.1:23802,m3=http://127.0.0.1:23803",
 		"--listen-peer-urls=http://127.0.0.1:23801", "--initial-advertise-peer-urls=http://127.0.0.1:23801",

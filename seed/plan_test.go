@@ -2,13 +2,13 @@ package seed_test
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -172,18 +172,18 @@ func TestPlanPrints(t *testing.T) {
 	spec := trio("/var/lib/etcd", "m1")
 	spec.Members[2].IsLearner = true
 	p := mustPlan(t, spec).Born(rosterOf(t, spec, "00112233445566778899aabbccddeeff", "b"), true)
-	golden(t, "plan.golden", p.String())
+	wantGolden(t, "plan.golden", p.String())
 	record, err := json.MarshalIndent(p.Record(), "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}
-	golden(t, "etcdinit-seed.json.golden", string(record)+"\n")
+	wantGolden(t, "etcdinit-seed.json.golden", string(record)+"\n")
 }
 
-func golden(t *testing.T, name, got string) {
+func wantGolden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
-	if f := flag.Lookup("update"); f != nil && f.Value.String() == "true" {
+	if golden.Update() {
 		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}

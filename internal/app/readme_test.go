@@ -9,10 +9,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 )
 
 const (
-	flagsBegin = "<!-- flags: UPDATE_README=1 go test ./internal/app -run TestReadmeFlags -->\n"
+	flagsBegin = "<!-- flags: written by make generate -->\n"
 	flagsEnd   = "<!-- end of flags -->"
 )
 
@@ -35,8 +37,8 @@ func TestReadmeFlags(t *testing.T) {
 	if string(got) == want {
 		return
 	}
-	if os.Getenv("UPDATE_README") == "" {
-		t.Errorf("docs/flags.md does not list the flags as they are; update it with UPDATE_README=1\ngot:\n%s\nwant:\n%s", got, want)
+	if !golden.Update() {
+		t.Errorf("docs/flags.md does not list the flags as they are; run make generate\ngot:\n%s\nwant:\n%s", got, want)
 		return
 	}
 	updated := bytes.Join([][]byte{before, []byte(flagsBegin), []byte(want), []byte(flagsEnd), after}, nil)

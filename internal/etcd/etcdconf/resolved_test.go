@@ -2,15 +2,14 @@ package etcdconf
 
 import (
 	"bytes"
-	"flag"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
-)
 
-var update = flag.Bool("update", false, "rewrite the golden files")
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
+)
 
 // Each archive has a static file and its Resolved form.
 func TestResolvedGolden(t *testing.T) {
@@ -41,7 +40,7 @@ func TestResolvedGolden(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if *update {
+			if golden.Update() {
 				part["want.yaml"].Data = got
 				write(t, path, string(txtar.Format(a)))
 			}

@@ -1,7 +1,6 @@
 package exit_test
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -16,9 +15,9 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
-)
 
-var update = flag.Bool("update", false, "rewrite testdata/reasons.golden")
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
+)
 
 // variable stands for a part of a first line that is known only at run time.
 const variable = "…"
@@ -65,13 +64,13 @@ func TestReasons(t *testing.T) {
 	slices.Sort(lines)
 	got := strings.Join(slices.Compact(lines), "")
 	const path = "testdata/reasons.golden"
-	if *update {
+	if golden.Update() {
 		if err = os.WriteFile(path, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if want, err := os.ReadFile(path); err != nil || string(want) != got {
-		t.Errorf("the reasons differ from %s (%v): run go test ./internal/report/exit -update, and review the difference", path, err)
+		t.Errorf("the reasons differ from %s (%v): run make generate, and review the difference", path, err)
 	}
 }
 

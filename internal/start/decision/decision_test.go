@@ -1,7 +1,6 @@
 package decision
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -13,12 +12,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/verdict"
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 )
 
 // simulation is the variable that turns the long tests on.
 const simulation = "ETCDINIT_SIMULATION"
-
-var updateTable = flag.Bool("update-table", false, "rewrite the decision table in docs/design")
 
 func abc() barrier.Plan {
 	return barrier.Plan{
@@ -671,7 +669,7 @@ func TestDecideAbout(t *testing.T) {
 
 const (
 	tableFile  = "../../../docs/design/decisions.md"
-	tableBegin = "<!-- decision table: go test ./internal/start/decision -run TestDecideTable -update-table -->\n"
+	tableBegin = "<!-- decision table: written by make generate -->\n"
 	tableEnd   = "<!-- end of decision table -->\n"
 )
 
@@ -720,8 +718,8 @@ func TestDecideTable(t *testing.T) {
 	if documented == markdown() {
 		return
 	}
-	if !*updateTable {
-		t.Fatalf("the decision table in %s is not the one that decides; run with -update-table\n%s", tableFile, markdown())
+	if !golden.Update() {
+		t.Fatalf("the decision table in %s is not the one that decides; run make generate\n%s", tableFile, markdown())
 	}
 	if err := os.WriteFile(tableFile, []byte(before+tableBegin+markdown()+tableEnd+after), 0o644); err != nil {
 		t.Fatal(err)

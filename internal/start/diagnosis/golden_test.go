@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"net/netip"
 	"os"
@@ -22,10 +21,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/join"
 	"github.com/etcdinit/etcdinit/internal/start/verdict"
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 	"github.com/etcdinit/etcdinit/seed"
 )
-
-var update = flag.Bool("update", false, "rewrite testdata/messages.golden")
 
 type probes = map[string]barrier.ProbeResult
 
@@ -58,13 +56,13 @@ func TestGolden(t *testing.T) {
 		render(s.name, s.refusal(newFacts(t, "a", "a", "b", "c")))
 	}
 	const path = "testdata/messages.golden"
-	if *update {
+	if golden.Update() {
 		if err := os.WriteFile(path, []byte(all.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if want, err := os.ReadFile(path); err != nil || string(want) != all.String() {
-		t.Errorf("the messages differ from %s (%v): run go test ./internal/start/diagnosis -update, and review the difference", path, err)
+		t.Errorf("the messages differ from %s (%v): run make generate, and review the difference", path, err)
 	}
 }
 
