@@ -136,7 +136,8 @@ func (at Cluster) findFromNode(ctx context.Context, n node) (Cluster, error) {
 			return at.findFromList(ctx, n, own)
 		}
 	}
-	others := slices.DeleteFunc(n.clientURLsOf(at.ownMembers(ctx, n, own.voters(cluster), cluster)), func(url string) bool {
+	members := at.ownMembers(ctx, n, own.voters(cluster), cluster)
+	others := slices.DeleteFunc(n.clientURLsOf(members), func(url string) bool {
 		return slices.Contains(at.Endpoints, url)
 	})
 	all := slices.Concat(own, identify(ctx, at.Access, others, func(got answers) bool {
