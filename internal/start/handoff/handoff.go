@@ -53,6 +53,9 @@ func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 		if len(b.Etcd.AdvertisePeerURLs) > 0 {
 			h.AdvertisePeerURLs = b.Etcd.AdvertisePeerURLs
 		}
+		if len(b.Etcd.AdvertiseClients) == 0 && b.unreachable(h.AdvertiseClientURLs) && len(b.Etcd.DefaultClientURLs()) > 0 {
+			h.AdvertiseClientURLs = b.Etcd.DefaultClientURLs()
+		}
 	}
 	if b.Etcd.DefaultDataDir { // it follows from the configured name, which may be replaced
 		h.DataDir = b.Etcd.DataDir
@@ -174,6 +177,12 @@ func (b *Builder) advertised(host string, stored []string) []string {
 		return stored
 	}
 	return now
+}
+
+// unreachable reports whether client URLs name another host than loopback, although etcd listens only there.
+func (b *Builder) unreachable(urls []string) bool {
+	listeners := b.Etcd.PublicListeners()
+	return len(listeners) > 0 && hosturl.Loopback(listeners[0].Host) && !hosturl.Loopback(hosturl.FirstHost(urls))
 }
 
 // fits reports whether the stored client URLs match what etcd listens on now: the scheme, and,

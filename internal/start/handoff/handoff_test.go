@@ -114,3 +114,34 @@ func TestAdvertisedClients(t *testing.T) {
 		}
 	}
 }
+
+// Without a discovery source, a member that listens only on loopback advertises what stock etcd does,
+// and not an address at which nothing listens.
+func TestAdvertisedClientsOnLoopback(t *testing.T) {
+	t.Parallel()
+	const (
+		public    = "http://192.0.2.7:2379"
+		local     = "http://localhost:2379"
+		otherPort = "http://127.0.0.1:4001"
+	)
+	for _, tt := range []struct {
+		name           string
+		listen, stored []string
+		want           string
+	}{
+		{name: "the client URLs were removed", stored: []string{public}, want: local},
+		{name: "first start", want: local},
+		{name: "a loopback listener", listen: []string{"http://127.0.0.1:2379"}, stored: []string{public}, want: local},
+		{name: "a public listener", listen: []string{"http://127.0.0.1:2379", public}, stored: []string{public}, want: public},
+		{name: "stored on loopback", listen: []string{otherPort}, stored: []string{otherPort}, want: otherPort},
+	} {
+		self := seed.Member{Name: "a", PeerURLs: []string{"http://192.0.2.7:2380"}, ClientURLs: tt.stored}
+		b := &Builder{
+			Etcd:      &etcdconf.Config{File: "etcd.yaml", ListenClientURLs: tt.listen},
+			Discovery: peerset.Options{Source: "initial-cluster", List: []seed.Member{self}},
+		}
+		if got := b.For(&self).AdvertiseClientURLs; !slices.Equal(got, []string{tt.want}) {
+			t.Errorf("%s: got %v, want %s", tt.name, got, tt.want)
+		}
+	}
+}
