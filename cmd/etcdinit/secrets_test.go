@@ -33,7 +33,8 @@ func TestNoSecretInOutput(t *testing.T) {
 		"--restore-snapshot http://HOST/s?SECRET", "--config-file=secret.yaml",
 		"ETCDINIT_PASSWORD_FILE=two-lines",
 	}
-	const node = " --data-dir=data --discovery=static:?peer=a=http://127.0.0.1:1 --self-ip=127.0.0.1 --timeout=20ms"
+	const node = " --data-dir=data --discovery=static:?peer=a=http://127.0.0.1:1 --self-ip=127.0.0.1 --timeout=20ms" +
+		" --listen-client-urls=http://127.0.0.1:1"
 	const files = " --report=report.json --metrics-file=m.prom --env-file=env --bootstrap-quorum=none --dry-run"
 	commands := []string{
 		"init" + node + files + " FLAGS", "exec" + node + " --report=report.json --require-mark=none FLAGS -- true --discovery-password SECRET",
