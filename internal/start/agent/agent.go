@@ -126,7 +126,8 @@ func (l *lastWait) last() (what, why string) {
 func newAgent(cfg Config) *agent {
 	last := &lastWait{}
 	cfg.OnWait = last.before(cfg.OnWait)
-	cfg.Commands.Etcd, cfg.Commands.Exec = cfg.Etcd, cfg.Handoff.Exec()
+	cfg.Commands.Etcd = cfg.Etcd
+	cfg.Commands.Exec = cfg.Handoff.Exec()
 	if cfg.dir == nil {
 		cfg.dir = thisDisk()
 	}
@@ -339,7 +340,7 @@ func (a *agent) input(expired bool) decision.Input {
 	in.Cluster = a.own.Basis
 	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
 	in.AddedForASecond = a.addedSince > 0 && a.began-a.addedSince >= time.Second
-	in.OwnChange = a.changing || a.state != nil && a.state.Removal != nil
+	in.OwnChange = a.changing || (a.state != nil && a.state.Removal != nil)
 	in.Running.Invited = a.cluster.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
 		in.Running.Invited = true // a run that was killed had taken the learner over

@@ -76,7 +76,10 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	if err != nil {
 		return settings(exit.ReasonListenPeerURLs, "cannot answer the peers on this member's listen-peer-urls", err)
 	}
-	a.barrier, a.callers, a.blocked, a.caStamp = b, b.Callers, nil, stamp
+	a.barrier = b
+	a.callers = b.Callers
+	a.blocked = nil
+	a.caStamp = stamp
 	if a.barrierOpened.IsZero() {
 		a.barrierOpened = time.Now()
 	}
@@ -103,7 +106,8 @@ func (a *agent) reloadCA() (again bool, err error) {
 		return false, nil // the file is being replaced
 	}
 	a.Log.Info("the peer trusted CA has changed: it is read again", zap.String("path", a.Etcd.PeerTLS.TrustedCAFile))
-	a.asked, a.view = false, barrier.View{}
+	a.asked = false
+	a.view = barrier.View{}
 	err = a.barrier.Close()
 	a.barrier = nil
 	return true, err
@@ -180,10 +184,14 @@ func (a *agent) barrierConfig() barrier.Config {
 	}
 	switch a.disk {
 	case decision.DiskPrepared:
-		cfg.State, cfg.Disk = barrier.Prepared, a.state.DiskID
+		cfg.State = barrier.Prepared
+		cfg.Disk = a.state.DiskID
 	case decision.DiskPending:
-		cfg.State, cfg.Disk, cfg.Roster = barrier.Committed, a.state.Record.DiskID, a.state.Record.Roster
-		cfg.Plan.Digest, cfg.Plan.Content = a.state.Record.PlanDigest, describeContent(&seed.Plan{Restored: a.state.Record.Restored})
+		cfg.State = barrier.Committed
+		cfg.Disk = a.state.Record.DiskID
+		cfg.Roster = a.state.Record.Roster
+		cfg.Plan.Digest = a.state.Record.PlanDigest
+		cfg.Plan.Content = describeContent(&seed.Plan{Restored: a.state.Record.Restored})
 		cfg.Restore = restore.Committed(a.state.Record.Restored)
 	case decision.DiskJoining:
 		cfg.Joining = true
@@ -191,7 +199,8 @@ func (a *agent) barrierConfig() barrier.Config {
 			cfg.Callers = a.callers(a.state.MemberID.String(), a.state.ClusterID.String())
 		}
 	case decision.DiskNoMetadata, decision.DiskUsed, decision.DiskOurs:
-		cfg.State, cfg.ClusterID = barrier.Committed, a.state.ClusterID.String()
+		cfg.State = barrier.Committed
+		cfg.ClusterID = a.state.ClusterID.String()
 	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage,
 		decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
 	}

@@ -55,7 +55,8 @@ func (a *agent) commit(ctx context.Context) error {
 	}
 	a.Log.Info("committed: all members propose the same disks, waiting for the others to commit",
 		zap.String("cluster_id", a.state.ClusterID.String()), zap.String("dir", a.state.DataDir))
-	a.restart.Discovered, a.pause = decision.DiscoveredSelf, 0
+	a.restart.Discovered = decision.DiscoveredSelf
+	a.pause = 0
 	a.barrier.Committed(roster)
 	return nil
 }

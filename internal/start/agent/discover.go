@@ -104,7 +104,8 @@ func (a *agent) find(ctx context.Context) error {
 	if a.disk.Empty() {
 		return a.findPlan(ctx)
 	}
-	a.plan, a.stored = a.planOf(a.state), true
+	a.plan = a.planOf(a.state)
+	a.stored = true
 	return a.orInterrupted(ctx, a.askDiscovery(ctx))
 }
 
@@ -127,7 +128,9 @@ func (a *agent) findPlan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.found, a.plan, a.stored = &found, plan, false
+	a.found = &found
+	a.plan = plan
+	a.stored = false
 	a.adviseOn(found, plan)
 	a.checkOwnCert()
 	return nil
@@ -199,7 +202,8 @@ func (a *agent) takeLookup() error {
 		if a.disk != decision.DiskPending || !hosturl.Same(found.Peer().PeerURLs, a.plan.Self.PeerURLs) { // the handoff uses its client URLs
 			return nil
 		}
-		if a.found = found; rebind {
+		a.found = found
+		if rebind {
 			return a.reset()
 		}
 		return nil
@@ -214,11 +218,14 @@ func (a *agent) takeLookup() error {
 		return nil
 	}
 	last := a.plan
-	a.found, a.plan = found, plan
+	a.found = found
+	a.plan = plan
 	if plan.Digest() != last.Digest() || plan.MemberID != last.MemberID {
 		a.Log.Info("the answer of discovery has changed: planning again",
 			zap.Int("members", len(plan.Members)), zap.String("member_id", plan.MemberID.String()))
-		a.asked, a.view, a.pause = false, barrier.View{}, 0
+		a.asked = false
+		a.view = barrier.View{}
+		a.pause = 0
 	}
 	switch {
 	case rebind, plan.MemberID != last.MemberID: // the peers must not confuse this member with the other one

@@ -20,7 +20,8 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 	err := a.dir.apply(plan, ctx, a.Log)
 	switch {
 	case err == nil:
-		a.plan, a.seeded = plan, true
+		a.plan = plan
+		a.seeded = true
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
 		if sleep.Expired(ctx) {
 			return a.tooLate(ctx, decision.StepCommit)

@@ -103,7 +103,10 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if a.disk != decision.DiskJoining || a.state.MemberID != joined.Self.ID {
 		return nil // another run was faster; the loop decides again, and removes what is not used
 	}
-	a.plan, a.stored, a.restart.Discovered, a.pause = a.planOf(a.state), true, decision.DiscoveredSelf, 0
+	a.plan = a.planOf(a.state)
+	a.stored = true
+	a.restart.Discovered = decision.DiscoveredSelf
+	a.pause = 0
 	return nil
 }
 
@@ -199,7 +202,8 @@ func (a *agent) setAside() error {
 		a.Log.Warn("moved the seed aside: its learner never ran, and the cluster no longer lists it",
 			zap.Stringer("member_id", id), zap.Strings("to", aside))
 	}
-	a.cluster.Listening, a.cluster.Invited = 0, false // the learner that was added by hand for this node is gone
+	a.cluster.Listening = 0
+	a.cluster.Invited = false // a learner that was added by hand for this node is gone now
 	return a.reinspectAndReset()
 }
 

@@ -18,7 +18,8 @@ import (
 func (a *agent) followData(s *seed.State) {
 	if s.Self == nil && !slices.Contains(s.Removed, s.MemberID) { // it has joined by itself, and has not caught up
 		self := a.Etcd.EffectiveSelf()
-		self.ID, s.Self = s.MemberID, &self
+		self.ID = s.MemberID
+		s.Self = &self
 	}
 	listed := func(m seed.Member) bool { return s.Self != nil && hosturl.Share(m.PeerURLs, s.Self.PeerURLs) }
 	s.PackageDefault = s.PackageDefault && !slices.ContainsFunc(a.Discovery.List, listed)
@@ -99,12 +100,15 @@ func seedMembers(listed []barrier.Member) (members []seed.Member) {
 // members, so it gets the cluster's own.
 func addedResult(r *Result, view *barrier.View, self *seed.Member) (initialCluster string) {
 	answer, _ := decision.NeverStarted(view)
-	r.ClusterID, r.Name, r.Members = answer.ClusterID, self.Name, seedMembers(answer.Members)
+	r.ClusterID = answer.ClusterID
+	r.Name = self.Name
+	r.Members = seedMembers(answer.Members)
 	var entries []string
 	for _, m := range r.Members {
 		name := m.ID.String() // etcd compares only the URLs, and names may repeat
 		if hosturl.Share(m.PeerURLs, self.PeerURLs) {
-			name, r.MemberID = self.Name, m.ID.String()
+			name = self.Name
+			r.MemberID = m.ID.String()
 		}
 		for _, u := range m.PeerURLs {
 			entries = append(entries, name+"="+u)

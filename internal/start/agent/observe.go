@@ -54,7 +54,8 @@ func (a *agent) observe(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return nil // a round that the timeout has cut off is incomplete
 	}
-	a.view, a.asked = view, view.Fresh
+	a.view = view
+	a.asked = view.Fresh
 	a.warnOfCertificates()
 	a.scheduleLookup()
 	if a.Restore != nil && a.disk.Empty() && a.asked && a.restore.FollowPeers(&a.view, a.barrier) {
@@ -73,12 +74,14 @@ func (a *agent) checkSeeding(ctx context.Context) error {
 	if a.CheckSeeding == nil || (!needed && a.seedingErr != nil && a.peersVerdict().Rejoin == decision.RejoinNever) {
 		return nil
 	}
-	limited, cancel := ctx, func() {}
+	limited := ctx
+	cancel := func() {}
 	if !needed {
 		limited, cancel = context.WithTimeout(ctx, seedingCheckTime)
 	}
 	defer cancel()
-	switch a.seedingErr = a.CheckSeeding(limited); {
+	a.seedingErr = a.CheckSeeding(limited)
+	switch {
 	case a.seedingErr == nil:
 		a.CheckSeeding = nil
 	case sleep.Canceled(ctx):
@@ -163,7 +166,9 @@ func (a *agent) inspectDisk() error {
 // peers until the barrier is opened again.
 func (a *agent) reset() error {
 	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
-	a.asked, a.view, a.proof = false, barrier.View{}, barrier.Proof{}
+	a.asked = false
+	a.view = barrier.View{}
+	a.proof = barrier.Proof{}
 	a.restart.Discovered = decision.DiscoveredUnasked
 	a.restart.WithoutDNS = false
 	a.cluster.Reset()
@@ -221,7 +226,8 @@ func (a *agent) reinspect() error {
 		return err
 	}
 	a.setState(state)
-	a.asked, a.cluster.Running.Asked = false, false
+	a.asked = false
+	a.cluster.Running.Asked = false
 	return nil
 }
 
@@ -271,7 +277,9 @@ func (a *agent) diskOf(s *seed.State) decision.Disk {
 // does not store its token, but has the cluster ID that etcd computes from it.
 func (a *agent) madeForToken(s *seed.State) bool {
 	spec := a.dirSpec()
-	spec.Members, spec.Self, spec.MaxLearners = s.Members, s.Self.Name, a.Etcd.MaxLearners
+	spec.Members = s.Members
+	spec.Self = s.Self.Name
+	spec.MaxLearners = a.Etcd.MaxLearners
 	plan, err := seed.New(spec)
 	return err == nil && plan.ClusterID == s.ClusterID
 }
@@ -291,7 +299,7 @@ func (c *Config) planOf(s *seed.State) *seed.Plan {
 
 // removeLeftovers removes or finishes what a killed run of etcdinit left behind.
 func (a *agent) removeLeftovers() error {
-	if a.dry || a.Restore != nil && a.Restore.ReadOnly {
+	if a.dry || (a.Restore != nil && a.Restore.ReadOnly) {
 		return nil
 	}
 	removed, err := seed.Clean(a.Etcd.DataDir, a.Etcd.WALDir)

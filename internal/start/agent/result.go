@@ -74,10 +74,13 @@ func (a *agent) result() (*Result, error) {
 	if a.dryAction == WouldWait {
 		r.Message = "would wait: " + a.dryWait
 	}
-	self, initialCluster := a.state.Self, ""
+	self := a.state.Self
+	initialCluster := ""
 	if a.rule == decision.RuleAdded {
-		self, initialCluster = &a.plan.Self, addedResult(r, &a.view, &a.plan.Self)
-		r.Action, r.Plan = cmp.Or(a.dryAction, LeftEmpty), nil
+		self = &a.plan.Self
+		initialCluster = addedResult(r, &a.view, &a.plan.Self)
+		r.Action = cmp.Or(a.dryAction, LeftEmpty)
+		r.Plan = nil
 	}
 	if !a.dry {
 		a.reportRestored()
@@ -108,7 +111,8 @@ func (a *agent) result() (*Result, error) {
 		}
 		if a.rule == decision.RuleAdded && a.computesSameIDs(r) && !a.expectsCluster(a.state) {
 			// Stock members have computed their cluster from the same list. It cannot be joined before it has a leader.
-			r.Handoff.InitialCluster, r.Handoff.Bootstraps = a.Etcd.InitialCluster, true
+			r.Handoff.InitialCluster = a.Etcd.InitialCluster
+			r.Handoff.Bootstraps = true
 		}
 		if err := a.writeHandoff(r); err != nil {
 			return r, err
@@ -135,7 +139,10 @@ func (a *agent) outcome() *Result {
 			r.Message = string(r.Action) + " " + r.DataDir
 			return r
 		}
-		r.Plan, r.MemberID, r.Name, r.Members = a.plan, a.plan.MemberID.String(), a.plan.Self.Name, a.plan.Members
+		r.Plan = a.plan
+		r.MemberID = a.plan.MemberID.String()
+		r.Name = a.plan.Self.Name
+		r.Members = a.plan.Members
 		if a.Quorum == QuorumNone {
 			r.ClusterID = a.plan.ClusterID.String()
 		}
@@ -145,8 +152,12 @@ func (a *agent) outcome() *Result {
 	if s.Record != nil {
 		r.DiskID, r.Restored = s.Record.DiskID, s.Record.Restored
 	}
-	r.ClusterID, r.MemberID, r.Name, r.Members = s.ClusterID.String(), s.MemberID.String(), s.Self.Name, s.Members
-	r.Learner, r.Joined = s.Self.IsLearner, a.isJoiner()
+	r.ClusterID = s.ClusterID.String()
+	r.MemberID = s.MemberID.String()
+	r.Name = s.Self.Name
+	r.Members = s.Members
+	r.Learner = s.Self.IsLearner
+	r.Joined = a.isJoiner()
 	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
 	if a.dryAction == WouldSeed && a.peersVerdict().Rejoin == decision.RejoinNow {
 		r.Message = "would move the data of " + phrase.Member(s.Self.Name, s.MemberID) + " aside and join again"

@@ -38,7 +38,8 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 	if a.disk == decision.DiskRecovering { // the pending seed is next to the data
 		etcd := *a.Etcd
 		var err error
-		if etcd.DataDir, etcd.WALDir, err = seed.RebirthDirs(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
+		etcd.DataDir, etcd.WALDir, err = seed.RebirthDirs(a.Etcd.DataDir, a.Etcd.WALDir)
+		if err != nil {
 			return nil, err
 		}
 		a.Etcd = &etcd
@@ -60,7 +61,8 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 	}
 	for {
 		a.began = a.clock()
-		a.view, a.asked = a.barrier.Round(ctx), true
+		a.view = a.barrier.Round(ctx)
+		a.asked = true
 		if ctx.Err() != nil {
 			return nil, a.unproven(ctx)
 		}

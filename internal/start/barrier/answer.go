@@ -40,7 +40,8 @@ func (b *Barrier) answer(c announcement, known bool) (reply *Answer, sent func()
 		return nil, nil
 	}
 	if known = known && slices.ContainsFunc(b.machine.peers, func(k peerState) bool { return k.member.ID == c.id }); known {
-		b.announced[c.id], b.lastRequest[c.id] = c, b.clock()
+		b.announced[c.id] = c
+		b.lastRequest[c.id] = b.clock()
 		if _, firstRequest := b.firstRequest[c.id]; !firstRequest {
 			b.firstRequest[c.id] = b.clock()
 		}

@@ -101,7 +101,8 @@ func New(cfg Config) (*Barrier, error) {
 		began := time.Now()
 		b.clock = func() time.Duration { return time.Since(began) }
 	}
-	b.prober.clock, b.prober.onLateHandshake = b.clock, func() { signal(b.wake) }
+	b.prober.clock = b.clock
+	b.prober.onLateHandshake = func() { signal(b.wake) }
 	start := cfg.Start
 	if start.Nonce == "" {
 		start.Nonce = rand.Text()
@@ -131,13 +132,15 @@ func Open(ctx context.Context, cfg Config) (*Barrier, error) {
 // Round asks every peer and returns the new view.
 func (b *Barrier) Round(ctx context.Context) View {
 	b.mu.Lock()
-	plan, c := b.machine.Plan, b.announcement()
+	plan := b.machine.Plan
+	c := b.announcement()
 	clear(b.announced) // the round's answers replace them
 	select {
 	case <-b.wake: // this round covers a pending wake-up
 	default:
 	}
-	b.began, b.probing = b.clock(), true
+	b.began = b.clock()
+	b.probing = true
 	var own *ProbeResult
 	counts := selfProbeInterval
 	if b.prober.missedSelf {
@@ -153,11 +156,12 @@ func (b *Barrier) Round(ctx context.Context) View {
 	r := b.prober.round(ctx, plan, c, own)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.probing, r.Took = false, b.clock()-b.began
+	b.probing = false
+	r.Took = b.clock() - b.began
 	if plan.Digest == b.machine.Plan.Digest {
 		b.machine = b.machine.Observe(r, b.clock())
 	}
-	if p := b.machine.proposal(); b.suspended || p != nil && key(p) != c.key && b.wakeLimit.Allow() {
+	if p := b.machine.proposal(); b.suspended || (p != nil && key(p) != c.key && b.wakeLimit.Allow()) {
 		signal(b.wake) // the peers learn of a new proposal only by the next round
 	}
 	b.wakeIfUseful()

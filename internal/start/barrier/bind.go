@@ -20,7 +20,7 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 	switch {
 	case u.Scheme == "https" && !m.CanListen():
 		return nil, fmt.Errorf("listen-peer-urls: %s without a peer certificate (peer-transport-security)", raw)
-	case !ok || u.Scheme != "http" && u.Scheme != "https":
+	case !ok || (u.Scheme != "http" && u.Scheme != "https"):
 		return nil, fmt.Errorf("listen-peer-urls: %s: only http and https are supported", raw)
 	}
 	l, err := listen(ctx, "tcp", u.Addr())
@@ -70,7 +70,7 @@ func (e *ListenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAV
 
 // identifyListener finds out which kind of process listens at an address that could not be bound.
 func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) ProbeResult {
-	if ip := net.ParseIP(u.Host); u.Host == "" || ip != nil && ip.IsUnspecified() {
+	if ip := net.ParseIP(u.Host); u.Host == "" || (ip != nil && ip.IsUnspecified()) {
 		u.Host = "localhost"
 	}
 	open := m.WithoutChecks()                 // its certificate does not matter: this is only for a message

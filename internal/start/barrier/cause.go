@@ -57,7 +57,9 @@ func (e *exchangeError) Unwrap() error { return e.error }
 
 // fail records the error that kept a probe from getting an answer.
 func (s *ProbeResult) fail(err error) {
-	s.Kind, s.Cause, s.Detail = NoAnswer, CauseOther, sanitize(err.Error())
+	s.Kind = NoAnswer
+	s.Cause = CauseOther
+	s.Detail = sanitize(err.Error())
 	var (
 		cert      *peertls.CertError
 		dns       *net.DNSError
@@ -69,25 +71,31 @@ func (s *ProbeResult) fail(err error) {
 	)
 	switch {
 	case errors.As(err, &cert):
-		s.Trust, s.Cause, s.Certs = BadCert, causeOf(cert.Findings), cert.Findings.Messages()
+		s.Trust = BadCert
+		s.Cause = causeOf(cert.Findings)
+		s.Certs = cert.Findings.Messages()
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		s.Cause = CauseTimeout
 	case errors.As(err, &dns):
-		s.Cause, s.Detail = CauseDNS, dns.Error()
+		s.Cause = CauseDNS
+		s.Detail = dns.Error()
 	case errors.Is(err, syscall.ECONNREFUSED):
-		s.Cause, s.Detail = CauseConnectionRefused, syscall.ECONNREFUSED.Error()
+		s.Cause = CauseConnectionRefused
+		s.Detail = syscall.ECONNREFUSED.Error()
 	case errors.As(err, &errno):
 		s.Detail = errno.Error()
 		if errno == syscall.ECONNRESET || errno == syscall.EPIPE {
 			s.Cause = CauseConnectionCut
 		}
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.ErrClosedPipe):
-		s.Cause, s.Detail = CauseConnectionCut, "it closed the connection"
+		s.Cause = CauseConnectionCut
+		s.Detail = "it closed the connection"
 	case errors.As(err, &op) && op.Op == "remote error":
 		s.Trust, s.Cause = classifyAlert(op.Err)
 		s.Detail = "it broke off TLS: " + sanitize(strings.TrimPrefix(op.Err.Error(), "tls: "))
 	case errors.As(err, &record) && record.Conn != nil: // Conn is set if the first record is not TLS
-		s.Trust, s.Detail = NoCommonTLS, "it speaks plain HTTP, this node expects TLS"
+		s.Trust = NoCommonTLS
+		s.Detail = "it speaks plain HTTP, this node expects TLS"
 	case errors.As(err, &handshake):
 		s.Trust = NoCommonTLS
 	case errors.As(err, &exchange) && op == nil:

@@ -141,7 +141,8 @@ func (c *client) begin(u hosturl.URL, header http.Header, maxAge time.Duration) 
 		return s
 	}
 	c.mu.Lock()
-	s.conn, s.generation = c.idle[u], c.generation
+	s.conn = c.idle[u]
+	s.generation = c.generation
 	delete(c.idle, u)
 	c.mu.Unlock()
 	if s.conn != nil && !s.conn.handshaking() && c.clock()-s.conn.opened > maxAge {
@@ -158,7 +159,8 @@ func (s *session) keep() {
 		if c.idle == nil {
 			c.idle = make(map[hosturl.URL]*connection)
 		}
-		c.idle[s.url], s.conn = s.conn, nil
+		c.idle[s.url] = s.conn
+		s.conn = nil
 	}
 	c.mu.Unlock()
 	s.close()
@@ -189,7 +191,8 @@ func (s *session) get(ctx context.Context, path string) (*response, error) {
 		}
 	}
 	var err error
-	if s.conn, err = s.client.connect(ctx, s.url); err != nil {
+	s.conn, err = s.client.connect(ctx, s.url)
+	if err != nil {
 		return nil, err
 	}
 	return s.send(ctx, path)

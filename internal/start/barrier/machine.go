@@ -72,7 +72,10 @@ func NewMachine(s Start) Machine {
 // Replan sets another plan. Everything known about the peers belonged to the old one and is
 // dropped.
 func (m Machine) Replan(plan Plan) Machine {
-	m.Plan, m.fresh, m.self, m.proposed = plan, false, ProbeResult{}, nil
+	m.Plan = plan
+	m.fresh = false
+	m.self = ProbeResult{}
+	m.proposed = nil
 	m.peers = nil
 	for _, p := range plan.Others() {
 		m.peers = append(m.peers, peerState{member: p, last: ProbeResult{Peer: p.ID}})
@@ -82,7 +85,9 @@ func (m Machine) Replan(plan Plan) Machine {
 
 // Prepare records that the disk has an ID now.
 func (m Machine) Prepare(disk roster.DiskID) Machine {
-	m.State, m.Disk, m.fresh = Prepared, disk, false
+	m.State = Prepared
+	m.Disk = disk
+	m.fresh = false
 	if p := m.proposal(); p != nil {
 		m.proposed = rosterOf(p) // peers get it from now on, and may commit to it
 	}
@@ -91,7 +96,9 @@ func (m Machine) Prepare(disk roster.DiskID) Machine {
 
 // Commit records that the disk is committed to a roster now.
 func (m Machine) Commit(r roster.Roster) Machine {
-	m.State, m.Roster, m.fresh = Committed, r, false
+	m.State = Committed
+	m.Roster = r
+	m.fresh = false
 	m.ClusterID = text(r.ClusterID(m.Plan.Digest))
 	m.peers = slices.Clone(m.peers)
 	for i := range m.peers {
@@ -102,14 +109,16 @@ func (m Machine) Commit(r roster.Roster) Machine {
 
 // Release records that etcd may start on the disk now.
 func (m Machine) Release() Machine {
-	m.State, m.fresh = Released, false
+	m.State = Released
+	m.fresh = false
 	return m
 }
 
 // Observe adds a complete round of probes. now is the time since boot, including the time that
 // the machine slept, when the round ended.
 func (m Machine) Observe(r Round, now time.Duration) Machine {
-	m.fresh, m.self = true, r.Self
+	m.fresh = true
+	m.self = r.Self
 	m.peers = slices.Clone(m.peers)
 	for i := range m.peers {
 		for j := range r.Peers {
@@ -132,7 +141,8 @@ func (m Machine) observe(k *peerState, s *ProbeResult, now, took time.Duration) 
 		list = listKey(s.Members)
 	}
 	if list != k.list {
-		k.list, k.since = list, now
+		k.list = list
+		k.since = now
 	}
 	k.stable = list != "" && (now-took-k.since >= stableListTime || m.allStarted(s.Members))
 }
@@ -155,7 +165,7 @@ func (m Machine) allStarted(list []Member) bool {
 	for _, p := range m.Plan.Members {
 		i := slices.IndexFunc(list, func(l Member) bool { return l.ID == p.ID })
 		inRoster := m.Roster == nil || m.Roster.Disk(p.ID) != ""
-		if i < 0 || inRoster && p.ID != m.Plan.Self && !list[i].Started {
+		if i < 0 || (inRoster && p.ID != m.Plan.Self && !list[i].Started) {
 			return false
 		}
 	}
@@ -221,7 +231,8 @@ func (m Machine) etcd(s *ProbeResult) PeerStatus {
 	if !m.committed() || s.ClusterID != m.ClusterID {
 		return OtherCluster
 	}
-	published, listed := false, false
+	published := false
+	listed := false
 	for _, l := range s.Members {
 		if l.ID != m.Plan.Self {
 			published = published || l.Started

@@ -110,7 +110,8 @@ func (p *prober) ask(ctx context.Context, id, raw string, c announcement, maxAge
 	s := ProbeResult{Peer: id, URL: raw}
 	u, ok := hosturl.Split(raw)
 	if !ok {
-		s.Cause, s.Detail = CauseOther, raw+" is not of the form http://host:port"
+		s.Cause = CauseOther
+		s.Detail = raw + " is not of the form http://host:port"
 		return s
 	}
 	header := http.Header{planHeader: {c.digest}}
@@ -138,15 +139,20 @@ func (s *ProbeResult) identify(ctx context.Context, session *session) {
 		s.Trust = RefusesMine
 		s.Cause, s.Detail = parseRefusal(resp.body)
 	case resp.status == http.StatusOK && resp.bodyErr != nil:
-		s.Kind, s.Detail = Garbage, "answer broken off: "+sanitize(resp.bodyErr.Error())
+		s.Kind = Garbage
+		s.Detail = "answer broken off: " + sanitize(resp.bodyErr.Error())
 	case resp.status == http.StatusOK:
-		if s.Answer, err = parseAnswer(resp.body); err != nil {
-			s.Kind, s.Detail = Garbage, err.Error()
+		s.Answer, err = parseAnswer(resp.body)
+		if err != nil {
+			s.Kind = Garbage
+			s.Detail = err.Error()
 			return
 		}
-		s.Kind, s.key = Agent, key(s.Answer.Proposal)
+		s.Kind = Agent
+		s.key = key(s.Answer.Proposal)
 	case resp.status >= http.StatusInternalServerError || resp.status == http.StatusTooManyRequests:
-		s.Cause, s.Detail = CauseOther, "it is busy: HTTP "+strconv.Itoa(resp.status)
+		s.Cause = CauseOther
+		s.Detail = "it is busy: HTTP " + strconv.Itoa(resp.status)
 		s.Busy = resp.header.Get(busyHeader) != ""
 	default:
 		s.identifyEtcd(ctx, session)
@@ -180,7 +186,8 @@ func (s *ProbeResult) identifyEtcd(ctx context.Context, session *session) {
 		s.Detail = "no list of members at /members"
 		return
 	}
-	s.Kind, s.ClusterID = Etcd, id
+	s.Kind = Etcd
+	s.ClusterID = id
 	for _, m := range list {
 		s.Members = append(s.Members, Member{
 			ID: text(m.ID), Name: sanitize(m.Name), PeerURLs: sanitizeAll(m.PeerURLs), ClientURLs: sanitizeAll(m.ClientURLs),

@@ -36,7 +36,8 @@ type Proof struct {
 func (p *Proof) AddRound(v *View, now time.Duration) {
 	p.last = now
 	runs := make(map[string]string)
-	p.runs, p.Missing = runs, ""
+	p.runs = runs
+	p.Missing = ""
 	for i := range v.Peers {
 		peer := &v.Peers[i]
 		if v.Roster.Disk(peer.Member.ID) == "" {
@@ -69,9 +70,13 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 	}
 	switch {
 	case p.Missing != "":
-		p.first, p.since, p.proven = nil, now, false
+		p.first = nil
+		p.since = now
+		p.proven = false
 	case p.first == nil || !maps.Equal(p.first, runs):
-		p.first, p.since, p.proven = runs, now, false
+		p.first = runs
+		p.since = now
+		p.proven = false
 	case now-p.since >= ProofTime:
 		p.proven = true
 	}
@@ -90,7 +95,7 @@ func plansAnew(p *PeerView) bool {
 func DiskReplaced(v *View) bool {
 	return slices.ContainsFunc(v.Peers, func(p PeerView) bool {
 		want := v.Roster.Disk(p.Member.ID)
-		return want != "" && (p.Status.Agrees() && p.Last.Answer.Disk != want || plansAnew(&p))
+		return want != "" && ((p.Status.Agrees() && p.Last.Answer.Disk != want) || plansAnew(&p))
 	})
 }
 
@@ -106,7 +111,7 @@ func (p *Proof) StillAdvises(v *View, now time.Duration) bool {
 		if back || peer.Status == IsReleased || peer.Status.Etcd() {
 			return false
 		}
-		silent = silent || peer.Status == Unreachable && !peer.LeftOut
+		silent = silent || (peer.Status == Unreachable && !peer.LeftOut)
 	}
 	return silent && (p.Holds() || p.TooFew) && now-p.last < adviceTime
 }

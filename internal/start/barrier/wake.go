@@ -15,16 +15,17 @@ func (b *Barrier) wakeIfUseful() {
 		return
 	}
 	mine := level(b.machine.State, key(b.machine.proposal()))
-	wake, all := false, true
+	wake := false
+	all := true
 	for i := range b.machine.peers {
 		k := &b.machine.peers[i]
 		last := &k.last.Answer
 		seen := k.last.Kind == Agent
 		c, announced := b.announced[k.member.ID]
-		all = all && (b.peerLevel(k) >= mine || announced && level(c.state, c.key) >= mine)
+		all = all && (b.peerLevel(k) >= mine || (announced && level(c.state, c.key) >= mine))
 		if announced && (!seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key) {
 			wake = true
-			if c.state == Released || c.state == Prepared && b.machine.State == Waiting {
+			if c.state == Released || (c.state == Prepared && b.machine.State == Waiting) {
 				all = true
 				break
 			}

@@ -136,7 +136,8 @@ func donors(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.Lis
 		for _, endpoint := range m.ClientURLs {
 			// localhost or a load balancer may lead to another member
 			if s, err := cluster.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
-				found, need = append(found, Donor{m.ID, endpoint, s}), max(need, s.Committed)
+				found = append(found, Donor{m.ID, endpoint, s})
+				need = max(need, s.Committed)
 				break
 			}
 		}

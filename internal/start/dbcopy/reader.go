@@ -125,8 +125,10 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 	ctx, transfer := stall.Watch(ctx, cmp.Or(r.stall, StallTime)) // if the member is gone, its client retries forever
 	defer transfer.Stop()
 	transfer.Pause()
-	pace, began := progress.NewPace(), time.Now()
-	rate, measured := 0.0, r.slow
+	pace := progress.NewPace()
+	began := time.Now()
+	rate := 0.0
+	measured := r.slow
 	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
 		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
@@ -143,7 +145,8 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 		Progress: func(read, _ int64) {
 			if !measured && read >= smallDB && time.Since(began) >= rateTime {
 				asked := time.Now()
-				rate, measured = r.writeRate(ctx, status, began), true
+				rate = r.writeRate(ctx, status, began)
+				measured = true
 				began = began.Add(time.Since(asked)) // the stream stood still, which says nothing about its speed
 			}
 			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail {

@@ -89,7 +89,8 @@ func OwnCluster(e *Evidence) Ownership {
 		}
 		return Ownership{Basis: basis, ClusterID: clusters[0], Answers: theirs}
 	}
-	byList, byCall := keep(listed, listsMe), keep(indirect, listsMe)
+	byList := keep(listed, listsMe)
+	byCall := keep(indirect, listsMe)
 	if len(byList)+len(byCall) == 0 && !slices.Contains(clusterIDs(answers), e.Known) {
 		if caller, found := e.unidentifiedCaller(); found {
 			return caller
@@ -156,7 +157,8 @@ func (e *Evidence) listsMyName(a barrier.EtcdAnswer) bool {
 // empty disk do not count, so that several nodes can be added at once.
 func (e *Evidence) hasMajority(cluster string) bool {
 	theirs := keep(etcdAnswers(e.Listed), func(a barrier.EtcdAnswer) bool { return a.ClusterID == cluster })
-	entries, members := 0, 0
+	entries := 0
+	members := 0
 	for i := range e.Listed {
 		p := &e.Listed[i]
 		if state := p.Last.Answer.State; p.Last.Kind == barrier.Agent && (state == barrier.Waiting || state == barrier.Prepared) {

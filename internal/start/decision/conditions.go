@@ -43,7 +43,7 @@ func askNobody(in *Input) bool { return in.Policy.AskNobody }
 // taken reports whether another process answers at this member's own URL as this member.
 func taken(in *Input) bool {
 	self := in.View.Self
-	return self == barrier.Duplicate || self.Etcd() && self != barrier.OtherCluster
+	return self == barrier.Duplicate || (self.Etcd() && self != barrier.OtherCluster)
 }
 
 // duplicate reports whether another run that is committed to the same roster answers at this member's

@@ -160,7 +160,8 @@ func (rows Table) Decide(in *Input) Outcome {
 		case r.Step == StepRefuse || r.Step == StepRevoke || r.Step == StepGiveUp:
 			out.Status = r.Status
 		case r.Step == StepWait && in.Expired:
-			out.Step, out.Status = StepRefuse, r.Status
+			out.Step = StepRefuse
+			out.Status = r.Status
 		}
 		for j := range in.View.Peers {
 			p := &in.View.Peers[j]

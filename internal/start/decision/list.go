@@ -57,11 +57,13 @@ func NeverStarted(v *barrier.View) (answer barrier.EtcdAnswer, ok bool) {
 		if !listed || !runs(&v.Peers[i], nil) {
 			continue
 		}
-		if me.Started || ok && (me.ID != id || this.ClusterID != answer.ClusterID) {
+		if me.Started || (ok && (me.ID != id || this.ClusterID != answer.ClusterID)) {
 			return answer, false
 		}
 		if !ok || len(this.Members) > len(answer.Members) {
-			answer, id, ok = this, me.ID, true
+			answer = this
+			id = me.ID
+			ok = true
 		}
 	}
 	return answer, ok
@@ -105,7 +107,8 @@ func othersPublished(v *barrier.View) bool {
 func quorumNeedsMe(in *Input) bool {
 	answer, ok := NeverStarted(&in.View)
 	me, _ := answer.MemberAt(in.View.Plan.Me().PeerURLs)
-	voters, started := 0, 0
+	voters := 0
+	started := 0
 	for _, m := range answer.Members {
 		if !m.Learner {
 			voters++

@@ -38,7 +38,8 @@ const (
 
 // restartRows act on the result of package verdict.
 func restartRows() []Row {
-	data, anyData := on(DiskUsed, DiskOurs), on(DiskUsed, DiskOurs, DiskRemoved)
+	data := on(DiskUsed, DiskOurs)
+	anyData := on(DiskUsed, DiskOurs, DiskRemoved)
 	found := func(v verdict.Verdict) cond { return func(in *Input) bool { return in.Restart.Verdict == v } }
 	rejoin := func(r Rejoin) cond { return func(in *Input) bool { return in.Restart.Rejoin == r } }
 	cached := func(in *Input) bool { return in.Cached && !in.Expired }

@@ -66,8 +66,10 @@ func (f *Facts) memberName(m etcdclient.Member) string {
 
 // joinCause explains why this node cannot join now.
 func (f *Facts) joinCause() exit.Message {
-	c, me := &f.Join.Cause, f.short()
-	member, mine := f.memberName(c.Member), f.Join.Mine.ID.String()
+	c := &f.Join.Cause
+	me := f.short()
+	member := f.memberName(c.Member)
+	mine := f.Join.Mine.ID.String()
 	switch c.Kind {
 	case join.None:
 	case join.RequestFailed:
@@ -164,23 +166,29 @@ func (f *Facts) voterAlarm() exit.Message {
 
 // versionMismatch explains why the etcd here must not join.
 func (f *Facts) versionMismatch() exit.Message {
-	c, here := &f.Join.Cause, "etcd "+f.EtcdVersion
+	c := &f.Join.Cause
+	here := "etcd " + f.EtcdVersion
 	m := exit.Message{Details: []string{exit.Detail(f.memberName(c.Member), "etcd "+c.Version)}}
 	switch c.Kind {
 	case join.NeedsVersion:
-		m.Msg, m.Hints = "the version of this node's etcd is unknown, and the cluster runs etcd 3.4", []string{"set --etcd-version"}
+		m.Msg = "the version of this node's etcd is unknown, and the cluster runs etcd 3.4"
+		m.Hints = []string{"set --etcd-version"}
 		m.Note = "Joining with etcd 3.6 or later would permanently crash this cluster."
 	case join.LastOfMinor:
-		m.Msg, m.Hints = here+" is older than the etcd of every other voter", []string{"install the minor version that the other voters run"}
+		m.Msg = here + " is older than the etcd of every other voter"
+		m.Hints = []string{"install the minor version that the other voters run"}
 		m.Note = "Without the lost member the cluster has the newer version, so this node could not join."
 	case join.V2Keys:
-		m.Msg, m.Details = here+" cannot join a cluster that has keys of the v2 API", []string{exit.Detail("served by", f.memberName(c.Member))}
+		m.Msg = here + " cannot join a cluster that has keys of the v2 API"
+		m.Details = []string{exit.Detail("served by", f.memberName(c.Member))}
 		m.Hints = []string{"install etcd 3.5 here", "before an upgrade, move the clients to the v3 API and delete the v2 keys"}
 	case join.EtcdTooNew:
-		m.Msg, m.Hints = here+" is more than one minor version ahead of the cluster", []string{"install the cluster's minor version"}
+		m.Msg = here + " is more than one minor version ahead of the cluster"
+		m.Hints = []string{"install the cluster's minor version"}
 		m.Note = "A cluster is upgraded by one minor version at a time."
 	default: // join.EtcdTooOld
-		m.Msg, m.Hints = here+" is too old for a cluster of version "+c.Version, []string{"install that minor version or the next one"}
+		m.Msg = here + " is too old for a cluster of version " + c.Version
+		m.Hints = []string{"install that minor version or the next one"}
 		m.Details = []string{exit.Detail("reported by", f.memberName(c.Member))}
 	}
 	return m

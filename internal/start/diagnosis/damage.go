@@ -28,7 +28,8 @@ func (f *Facts) damaged() *exit.Error {
 	}
 	switch db := filepath.Join(s.DataDir, "member", "snap", "db"); {
 	case s.Misplaced:
-		e.Reason, e.Msg = exit.ReasonMisplaced, "data-dir or wal-dir does not lead to this member's files"
+		e.Reason = exit.ReasonMisplaced
+		e.Msg = "data-dir or wal-dir does not lead to this member's files"
 		e.Hints = []string{"check that the volume is mounted, and that data-dir and wal-dir are the right paths"}
 		if s.LogLost && f.onlyMember() {
 			e.Hints = append(e.Hints, "if that volume is lost, move the rest aside and start with --restore-snapshot")
@@ -36,7 +37,8 @@ func (f *Facts) damaged() *exit.Error {
 			e.Hints = append(e.Hints, "if that volume is lost, move the rest aside and start with --if-running=replace")
 		}
 	case s.NotInstalled != "":
-		e.Reason, e.Msg = exit.ReasonSnapshotNotInstalled, "a power cut has undone the installation of a snapshot from the leader"
+		e.Reason = exit.ReasonSnapshotNotInstalled
+		e.Msg = "a power cut has undone the installation of a snapshot from the leader"
 		e.Note = "etcd would start and silently lack keys. " + unchanged
 		e.Hints = []string{"finish the installation, and start again:"}
 		e.Commands = []string{"mv " + shell.Word(s.NotInstalled) + " " + shell.Word(db)}
@@ -45,7 +47,8 @@ func (f *Facts) damaged() *exit.Error {
 		e.Commands = []string{"mv " + shell.Word(db) + " " + shell.Word(db+".damaged")}
 	case s.ForeignOnly:
 		e.Msg = "the member directory in " + s.DataDir + " contains only files that are not etcd's"
-		e.Hints, e.Commands = []string{"move it aside:"}, fixcmd.MoveAside(s, "", "not-etcd")
+		e.Hints = []string{"move it aside:"}
+		e.Commands = fixcmd.MoveAside(s, "", "not-etcd")
 	case s.Layout:
 		e.Hints = []string{"the data itself may be intact: correct data-dir or wal-dir, or move the file that is named above, and start again"}
 	case s.Pending:
@@ -78,7 +81,8 @@ func (f *Facts) adviseNewData(e *exit.Error) {
 		}
 		e.Hints = append(e.Hints, "this is the only member, so run this and then start with --restore-snapshot FILE:")
 	case len(start) > 0:
-		e.Hints, e.Commands = append(e.Hints, noQuorum, othersRun+", replace this member:"), append(e.Commands, start...)
+		e.Hints = append(e.Hints, noQuorum, othersRun+", replace this member:")
+		e.Commands = append(e.Commands, start...)
 	default:
 		e.Hints = append(e.Hints, noQuorum, othersRun+", run this and then "+f.startWith("replace")+":")
 	}
@@ -86,7 +90,7 @@ func (f *Facts) adviseNewData(e *exit.Error) {
 
 // onlyMember reports whether this is known to be a cluster of one. Damaged data may list no members.
 func (f *Facts) onlyMember() bool {
-	return len(f.State.Members) == 1 || len(f.State.Members) == 0 && f.Size == 1
+	return len(f.State.Members) == 1 || (len(f.State.Members) == 0 && f.Size == 1)
 }
 
 // DatabaseAhead is the warning for a start from a database that has applied more than its log contains.

@@ -73,7 +73,7 @@ func (node *Identity) String() string {
 	}
 	var list []string
 	for _, addr := range addrs {
-		if len(addrs) == 1 || !addr.IsLinkLocalUnicast() && !addr.IsLoopback() {
+		if len(addrs) == 1 || (!addr.IsLinkLocalUnicast() && !addr.IsLoopback()) {
 			list = append(list, addr.String())
 		}
 	}

@@ -112,9 +112,11 @@ func (f *Facts) OnDisk(state *seed.State) string {
 // distribution's package starts when it is installed. It may have keys that somebody needs.
 func (f *Facts) packageDefault(size int) *exit.Error {
 	s := f.State
-	origin, commands := "the etcd package, or an etcd with default settings", []string{"systemctl stop etcd"}
+	origin := "the etcd package, or an etcd with default settings"
+	commands := []string{"systemctl stop etcd"}
 	if s.Record != nil {
-		origin, commands = "etcdinit", nil
+		origin = "etcdinit"
+		commands = nil
 	}
 	return &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonPackageDefault,
@@ -183,10 +185,13 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 	update := func(ctl string) []string { return []string{fixcmd.Update(ctl, s.MemberID.String(), c.Wanted.PeerURLs)} }
 	switch {
 	case same && s.Pending && s.Pristine: // with another name it may be another node's volume
-		e.Reason, e.Note = exit.ReasonForeignSeed, neverReleased
-		e.Hints, e.Commands = []string{"if the discovered URL is right, move the seed aside:"}, f.aside("not-released")
+		e.Reason = exit.ReasonForeignSeed
+		e.Note = neverReleased
+		e.Hints = []string{"if the discovered URL is right, move the seed aside:"}
+		e.Commands = f.aside("not-released")
 	case AddressOf(c.StoredSelf.PeerURLs, record):
-		e.Reason, e.Msg = exit.ReasonAddressStored, "the data in "+s.DataDir+" has this node's address, but discovery has its name"
+		e.Reason = exit.ReasonAddressStored
+		e.Msg = "the data in " + s.DataDir + " has this node's address, but discovery has its name"
 		e.Hints = []string{"start etcd here as it was started before, run this command, and then start it with etcdinit again:"}
 		e.Commands = update(f.Commands.Etcdctl(f.Etcd.ClientURLsOn(hosturl.Host(c.StoredSelf.PeerURLs[0]))))
 	case same && len(running) > 0:
@@ -212,7 +217,8 @@ func (f *Facts) WrongScheme() string {
 	if f.Disk != decision.DiskOurs || f.State.Self == nil || len(f.State.Members) < 2 {
 		return ""
 	}
-	stored, scheme := f.State.Self.PeerURLs, f.Etcd.PeerTLS.Scheme()
+	stored := f.State.Self.PeerURLs
+	scheme := f.Etcd.PeerTLS.Scheme()
 	if len(stored) == 0 || slices.ContainsFunc(stored, func(u string) bool { return strings.HasPrefix(u, scheme+"://") }) {
 		return ""
 	}
@@ -229,7 +235,8 @@ func SchemeRefusal(evidence string, running []barrier.PeerView) *exit.Error {
 		Hints: []string{"undo that change of the configuration, and follow etcd's documentation to switch between http and https"},
 	}
 	if len(running) == 0 {
-		e.Status, e.Note = exit.Disagree, "No other member answers, so it is unknown whether the cluster has a new URL. "+unchanged
+		e.Status = exit.Disagree
+		e.Note = "No other member answers, so it is unknown whether the cluster has a new URL. " + unchanged
 	}
 	return e
 }
@@ -256,7 +263,8 @@ func AddressOf(stored []string, record discovery.Peer) bool {
 
 // copiedRefusal is the refusal for the data of a member that runs on another host.
 func (f *Facts) copiedRefusal() *exit.Error {
-	s, last := f.State, &f.View.SelfLast
+	s := f.State
+	last := &f.View.SelfLast
 	who := "another run of etcdinit with this member's ID"
 	if last.Kind == barrier.Etcd {
 		who = "an etcd of its cluster " + last.ClusterID

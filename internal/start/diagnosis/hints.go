@@ -20,7 +20,8 @@ func (f *Facts) podHint(peers []barrier.PeerView) string {
 		return ""
 	}
 	own := ordinal(f.Plan.Self.Name)
-	later, cut := len(peers) > 0 && own >= 0, false
+	later := len(peers) > 0 && own >= 0
+	cut := false
 	for i := range peers {
 		p := &peers[i]
 		later = later && unreachable(p) && ordinal(p.Member.Name) > own

@@ -73,7 +73,8 @@ func (f *Facts) stockBootstrap(out decision.Outcome) exit.Message {
 
 // joinMessage explains a wait for a running cluster, or a refusal that needs no membership change.
 func (f *Facts) joinMessage(out decision.Outcome) (reason exit.Reason, m exit.Message) {
-	c, me := &f.Join, f.short()
+	c := &f.Join
+	me := f.short()
 	switch out.Rule {
 	case decision.RuleDuplicate:
 		return exit.ReasonTwoAgents, exit.Message{
@@ -177,13 +178,14 @@ func (f *Facts) entryRefusal(out decision.Outcome) *exit.Error {
 		f.adviseJoin(e, "to add this node", out.Peers)
 		return e
 	case decision.RuleNewVoter:
-		e.Reason, e.Msg = exit.ReasonVoterAdded, me+" was added as a voter, but etcdinit joins only as a learner"
+		e.Reason = exit.ReasonVoterAdded
+		e.Msg = me + " was added as a voter, but etcdinit joins only as a learner"
 		e.Note = "A voter counts for the quorum before it has any data."
 		f.adviseJoin(e, "to add it as a learner instead", out.Peers, f.removal(out.Peers, f.Join.Mine.ID.String()))
 		return e
 	case decision.RuleFew:
-		e.Reason, e.Msg = exit.ReasonTooFewMembers,
-			fmt.Sprintf("%s is not replaced, because its cluster has fewer than %d voters", me, join.MinVoters)
+		e.Reason = exit.ReasonTooFewMembers
+		e.Msg = fmt.Sprintf("%s is not replaced, because its cluster has fewer than %d voters", me, join.MinVoters)
 	default: // the disk of a voter or of a learner is lost
 		e.Msg = me + " has an empty data directory, but its cluster is running"
 		e.Note = "Starting empty under the old member ID could lose writes."

@@ -220,7 +220,9 @@ func (f *Facts) finding(p *barrier.PeerView) Finding {
 	case barrier.WrongMember:
 		return f.wrongMember("the peer URL of %s leads to another member", last)
 	case barrier.OtherPlan:
-		if theirs, ours := last.Answer.Content, f.View.Plan.Content; theirs != ours {
+		theirs := last.Answer.Content
+		ours := f.View.Plan.Content
+		if theirs != ours {
 			return Finding{
 				rank: mistake, cause: "the snapshot to restore differs on %s",
 				hint:    "give every node the same --restore-snapshot, check that all see the same files, and wait until each has read it",
@@ -260,11 +262,13 @@ func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 	firewall := "check that no firewall blocks port " + port(p.Member.PeerURLs[0])
 	switch {
 	case p.OneWay || p.Contacted:
-		found.rank, found.cause = blocked, "connections work only from %s to this node, not back"
+		found.rank = blocked
+		found.cause = "connections work only from %s to this node, not back"
 		found.problem += ", but it connects to this node"
 		found.hint = firewall + " on that host, and that its address has not changed"
 	case p.Last.Cause == barrier.CauseTimeout:
-		found.rank, found.cause = blocked, "connections to %s time out"
+		found.rank = blocked
+		found.cause = "connections to %s time out"
 		found.hint = firewall + ", and that the hosts are up"
 	case p.Last.Cause == barrier.CauseDNS:
 		found.hint = "check that the peers' host names resolve on this node"
@@ -347,7 +351,8 @@ func (f *Facts) preparedFinding(p *barrier.PeerView) Finding {
 
 // committedFinding says why a peer that has committed does not help this node.
 func (f *Facts) committedFinding(p *barrier.PeerView) Finding {
-	answer, me := &p.Last.Answer, f.Plan.Self.Name
+	answer := &p.Last.Answer
+	me := f.Plan.Self.Name
 	found := Finding{rank: mistake, cause: "the bootstrap was committed with other disks on %s"}
 	switch theirs := answer.Roster.Disk(f.Plan.MemberID.String()); {
 	case f.Disk == decision.DiskPending:

@@ -24,7 +24,8 @@ func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
 func (f *Facts) pendingRefusal(out decision.Outcome) *exit.Error {
 	e := f.disagreement(out)
 	if f.Disk == decision.DiskNoMetadata {
-		e.Reason, e.Commands = exit.ReasonFirstEditionSeed, f.aside("first-edition")
+		e.Reason = exit.ReasonFirstEditionSeed
+		e.Commands = f.aside("first-edition")
 		e.Hints = []string{"an earlier version of etcdinit made this seed: if none of its members was started, move it aside on every node:"}
 		return e
 	}

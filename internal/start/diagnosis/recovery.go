@@ -46,7 +46,8 @@ func (f *Facts) recoveryFinding(p *barrier.PeerView) (Finding, bool) {
 // EtcdRuns is the refusal of a recovery while an etcd runs.
 func (f *Facts) EtcdRuns(out decision.Outcome) *exit.Error {
 	peers := f.runningPeers(out)
-	b, last := f.Recovery, &peers[0].Last
+	b := f.Recovery
+	last := &peers[0].Last
 	e := &exit.Error{
 		Reason: exit.ReasonEtcdRuns, Msg: "cannot recover the cluster while an etcd is running",
 		Details: []string{exit.Detail("cluster", last.ClusterID), exit.Detail("running at", at(peers))}, Note: unchanged,

@@ -111,7 +111,8 @@ func (f *Facts) bootstrappedWithout(out decision.Outcome) *exit.Error {
 	}
 	lead := "to add this node once the cluster is running"
 	if disk != "" {
-		e.Msg, e.Hints = "the cluster was bootstrapped with another disk for "+f.short(), []string{mountHint}
+		e.Msg = "the cluster was bootstrapped with another disk for " + f.short()
+		e.Hints = []string{mountHint}
 		lead = "if that disk is lost and no other node has taken its place"
 	}
 	f.adviseJoin(e, lead, out.Peers, f.ownRemoval(out.Peers)...)

@@ -172,7 +172,9 @@ func (f *Facts) withoutQuorum(members []barrier.Member) (down, lost bool) {
 	if f.partial(members) {
 		return false, false
 	}
-	voters, runs, kept := 0, 0, 0
+	voters := 0
+	runs := 0
+	kept := 0
 	for _, m := range members {
 		if m.Learner {
 			continue
@@ -182,7 +184,8 @@ func (f *Facts) withoutQuorum(members []barrier.Member) (down, lost bool) {
 		switch {
 		case hosturl.Same(m.PeerURLs, f.Plan.Self.PeerURLs):
 		case i < 0 || f.View.Peers[i].Status.Etcd():
-			runs, kept = runs+1, kept+1
+			runs++
+			kept++
 		case f.View.Peers[i].Status != barrier.IsWaiting && f.View.Peers[i].Status != barrier.IsPrepared:
 			kept++
 		}

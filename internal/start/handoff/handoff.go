@@ -80,7 +80,7 @@ func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 // Verify refuses a member as which etcd could not be started. It writes nothing.
 func (b *Builder) Verify(self *seed.Member) error {
 	h := b.For(self)
-	if b.ConfigOut != "" || b.Exec() && b.Etcd.File != "" {
+	if b.ConfigOut != "" || (b.Exec() && b.Etcd.File != "") {
 		if _, err := b.Etcd.Resolved(h); err != nil {
 			return err
 		}

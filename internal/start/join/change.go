@@ -49,9 +49,12 @@ func (t *Tracker) RemoveOwn(ctx context.Context, rule decision.Rule) (removed bo
 	t.node.Log.Warn("removed a member from the running cluster", zap.String("rule", string(rule)), zap.Stringer("member_id", t.Mine.ID),
 		zap.String("name", t.Mine.Name), zap.Stringer("was", t.Running.Mine), zap.Strings("peer_urls", t.Mine.PeerURLs))
 	if t.Running.Mine == decision.OldVoter {
-		t.Replaced, t.RemovedAt = t.Mine.ID, t.node.Clock()
+		t.Replaced = t.Mine.ID
+		t.RemovedAt = t.node.Clock()
 	}
-	t.Running.Mine, t.Lost, t.LostSince = decision.Absent, 0, 0
+	t.Running.Mine = decision.Absent
+	t.Lost = 0
+	t.LostSince = 0
 	return true, nil
 }
 
@@ -72,7 +75,8 @@ func (t *Tracker) AddLearner(ctx context.Context, n Node) (*seed.Joined, error) 
 		return nil, nil
 	}
 	n.Log.Info("added to the running cluster as a learner", ids...)
-	t.List, t.Listening = list, 0
+	t.List = list
+	t.Listening = 0
 	return &seed.Joined{ClusterID: list.ClusterID, Members: list.Members, Self: seed.Member{
 		ID: m.ID, Name: n.Plan.Self.Name, PeerURLs: m.PeerURLs, ClientURLs: n.Plan.Self.ClientURLs, IsLearner: true,
 	}}, nil
@@ -100,7 +104,8 @@ func (t *Tracker) RemoveDeadLearner(ctx context.Context, n Node) error {
 		return t.noteRefusal(ctx, err)
 	}
 	dead := t.DeadLearner
-	t.Running.Asked, t.DeadSince = false, 0
+	t.Running.Asked = false
+	t.DeadSince = 0
 	if t.conn.Cluster.Agreed(ctx, dead) < etcdclient.Quorum(len(t.List.Voters())) {
 		return nil
 	}
@@ -119,7 +124,9 @@ func (t *Tracker) noteRefusal(ctx context.Context, err error) error {
 	if sleep.Canceled(ctx) {
 		return err
 	}
-	t.Refused, t.refusedAt, t.Running.Asked = err, t.node.Clock(), false
+	t.Refused = err
+	t.refusedAt = t.node.Clock()
+	t.Running.Asked = false
 	switch etcdclient.ReasonOf(err) {
 	case etcdclient.Unreachable:
 		t.unanswered++

@@ -35,7 +35,8 @@ func (t *Tracker) checkPermission(ctx context.Context) error {
 		return nil
 	}
 	err := t.conn.Cluster.MayChange(ctx)
-	if t.permitted = err == nil; etcdclient.ReasonOf(err) == etcdclient.Denied {
+	t.permitted = err == nil
+	if etcdclient.ReasonOf(err) == etcdclient.Denied {
 		return err
 	}
 	return nil
@@ -71,14 +72,16 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 	n := &t.node
 	joins := n.IfRunning != decision.Refuse || t.Running.Mine == decision.NewLearner
 	var cause Cause
-	switch t.VersionUnknown = joins && n.EtcdVersion == ""; {
+	t.VersionUnknown = joins && n.EtcdVersion == ""
+	switch {
 	case t.VersionUnknown:
 		cause = t.needsVersion(ctx)
 	case n.EtcdVersion != "":
 		cause = t.wrongVersion(ctx)
 	}
 	if cause.Exists() {
-		t.Running.WrongVersion, t.Cause = true, cause
+		t.Running.WrongVersion = true
+		t.Cause = cause
 	}
 }
 
@@ -108,7 +111,8 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 			return Cause{Kind: EtcdTooOld, Member: m, Version: s.StorageVersion}
 		}
 		if oldest.Version == "" || etcdconf.Older(s.Version, oldest.Version) {
-			member, oldest = m, s
+			member = m
+			oldest = s
 		}
 	}
 	here, known := etcdconf.Minor(t.node.EtcdVersion)

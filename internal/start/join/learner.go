@@ -16,7 +16,8 @@ import (
 
 // checkJoining checks the learner whose seed is on this disk.
 func (t *Tracker) checkJoining(ctx context.Context) {
-	if t.Running.Ours = !t.node.State.Pending; t.Running.Ours && t.Running.Mine == decision.OldLearner {
+	t.Running.Ours = !t.node.State.Pending
+	if t.Running.Ours && t.Running.Mine == decision.OldLearner {
 		_, err := t.statusOf(ctx, t.Mine)
 		t.Running.Answers = err == nil
 	}
@@ -29,25 +30,31 @@ func (t *Tracker) checkJoining(ctx context.Context) {
 // checkListed notes whether the cluster lists this disk's learner. A list can be old, so the
 // learner must be missing for a while before that counts.
 func (t *Tracker) checkListed() {
-	if t.Running.OnDisk = t.Mine.ID == t.node.State.MemberID; t.Running.OnDisk {
+	t.Running.OnDisk = t.Mine.ID == t.node.State.MemberID
+	if t.Running.OnDisk {
 		t.Gone = 0
 		return
 	}
 	now := t.node.Clock()
-	if t.Gone = cmp.Or(t.Gone, now); now-t.Gone < goneTime {
-		t.Running.Retryable, t.Cause = true, Cause{Kind: NotListed}
+	t.Gone = cmp.Or(t.Gone, now)
+	if now-t.Gone < goneTime {
+		t.Running.Retryable = true
+		t.Cause = Cause{Kind: NotListed}
 	}
 }
 
 // proveURL counts the voters that have connected to this process for the new member ID. A quorum
 // of them proves that the peer URL points here.
 func (t *Tracker) proveURL(ctx context.Context) {
-	n, now := &t.node, t.node.Clock()
+	n := &t.node
+	now := t.node.Clock()
 	if t.Listening == 0 || now-t.began-t.waited > maxPollAge { // the process may have slept in this poll
 		t.Listening = now
 	}
-	t.Callers, t.Connected = n.Callers(n.State.MemberID.String(), n.State.ClusterID.String()), 0
-	voters, localhost := t.List.Voters(), false
+	t.Callers = n.Callers(n.State.MemberID.String(), n.State.ClusterID.String())
+	t.Connected = 0
+	voters := t.List.Voters()
+	localhost := false
 	for _, v := range voters {
 		for _, c := range t.Callers {
 			if c.From == v.ID.String() && now-c.At < recentContact {
@@ -57,7 +64,8 @@ func (t *Tracker) proveURL(ctx context.Context) {
 		}
 	}
 	t.Running.Localhost = localhost && !onlyLoopback(n.Plan.Self.PeerURLs[:1]) // or it is a cluster on one host
-	if t.Running.Proved = t.Connected >= etcdclient.Quorum(len(voters)) && t.leaderConnects(ctx); t.Running.Proved {
+	t.Running.Proved = t.Connected >= etcdclient.Quorum(len(voters)) && t.leaderConnects(ctx)
+	if t.Running.Proved {
 		t.Listening = now
 	}
 	t.Running.Late = now-t.Listening >= ContactTime
@@ -93,7 +101,8 @@ func (t *Tracker) logIsShort(ctx context.Context) bool {
 func (t *Tracker) learnerElsewhere(ctx context.Context) Cause {
 	now := t.node.Clock()
 	if t.learner != t.Mine.ID {
-		t.learner, t.learnerSince = t.Mine.ID, now
+		t.learner = t.Mine.ID
+		t.learnerSince = now
 	}
 	if voter, found := t.connectedVoter(ctx, t.Mine.ID); found {
 		return Cause{Kind: LearnerConnected, Member: voter}
@@ -119,7 +128,7 @@ func (t *Tracker) learnersGone() bool {
 // Any other one is for the operator to remove.
 func (t *Tracker) findDeadLearner(ctx context.Context) {
 	blocked := etcdclient.ReasonOf(t.Refused) == etcdclient.LearnerLimit ||
-		t.Running.Mine == decision.OldVoter && t.node.IfRunning == decision.Replace
+		(t.Running.Mine == decision.OldVoter && t.node.IfRunning == decision.Replace)
 	var dead *etcdclient.Member
 	for i := range t.List.Members {
 		if m := &t.List.Members[i]; m.IsLearner && m.ID != t.Mine.ID && t.answersNowhere(ctx, m) {
@@ -129,9 +138,11 @@ func (t *Tracker) findDeadLearner(ctx context.Context) {
 	now := t.node.Clock()
 	switch {
 	case dead == nil:
-		t.DeadLearner, t.DeadSince = etcdclient.Member{}, 0
+		t.DeadLearner = etcdclient.Member{}
+		t.DeadSince = 0
 	case dead.ID != t.DeadLearner.ID || t.DeadSince == 0:
-		t.DeadLearner, t.DeadSince = *dead, now
+		t.DeadLearner = *dead
+		t.DeadSince = now
 	}
 	// ContactTime covers the moment between the end of its agent and the start of its etcd.
 	t.Running.Dead = blocked && dead != nil && now-t.DeadSince >= max(t.node.ReplaceAfter, ContactTime) && !t.mayBeConnected(ctx, dead.ID)

@@ -24,9 +24,15 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 	if n.Clock()-t.began-t.waited > ContactTime { // the process may have slept, so no member could connect
 		t.Listening = 0
 	}
-	t.Running, t.Cause, t.LostSince = decision.Running{Asked: true, Several: severalClusters(&n.View)}, Cause{}, 0
-	t.began, t.waited, t.unreachable = n.Clock(), 0, make(map[types.ID]error)
-	t.ageLimit, t.nextAgeLimit, t.OthersLost = t.nextAgeLimit, 0, nil
+	t.Running = decision.Running{Asked: true, Several: severalClusters(&n.View)}
+	t.Cause = Cause{}
+	t.LostSince = 0
+	t.began = n.Clock()
+	t.waited = 0
+	t.unreachable = make(map[types.ID]error)
+	t.ageLimit = t.nextAgeLimit
+	t.nextAgeLimit = 0
+	t.OthersLost = nil
 	defer func() { t.ended = n.Clock() }()
 	err := t.connect()
 	if err == nil {
@@ -36,12 +42,16 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 	case err != nil && sleep.Canceled(ctx):
 		return err
 	case err != nil && sleep.Expired(ctx) && last.Cause.Exists(): // the last answer still holds
-		t.Running, t.Cause, t.OthersLost, t.Running.Asked = last.Running, last.Cause, last.OthersLost, true
+		t.Running = last.Running
+		t.Cause = last.Cause
+		t.OthersLost = last.OthersLost
+		t.Running.Asked = true
 		return nil
 	case err != nil:
 		return t.noteFailure(err)
 	}
-	if t.Cause = t.otherCluster(); t.Cause.Exists() {
+	t.Cause = t.otherCluster()
+	if t.Cause.Exists() {
 		t.Running.Several = true
 		return nil
 	}
@@ -151,13 +161,15 @@ func (t *Tracker) checkEntry(ctx context.Context, lostSince time.Duration) {
 		t.Running.Answers = err == nil
 		// Its name may lead to another machine only from this node.
 		if cause := t.learnerElsewhere(ctx); cause.Exists() && !t.Running.Answers && t.node.IfRunning != decision.Refuse {
-			t.Running.Retryable, t.Cause = true, cause
+			t.Running.Retryable = true
+			t.Cause = cause
 		}
 	case decision.NewLearner:
 		// It is removed even if no member can be added now. The voter that is down may have lost
 		// its disk, and is replaced only when there is no learner.
 		if cause := t.learnerElsewhere(ctx); cause.Exists() {
-			t.Running.Retryable, t.Cause = true, cause
+			t.Running.Retryable = true
+			t.Cause = cause
 		}
 	case decision.Absent, decision.NewVoter:
 	}
@@ -171,7 +183,8 @@ func (t *Tracker) noteFailure(err error) error {
 		return err
 	}
 	if e.Reason != t.blocked || t.blockedSince == 0 {
-		t.blocked, t.blockedSince = e.Reason, t.node.Clock()
+		t.blocked = e.Reason
+		t.blockedSince = t.node.Clock()
 	}
 	switch {
 	case e.Reason == etcdclient.Denied:

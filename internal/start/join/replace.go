@@ -68,7 +68,8 @@ func (t *Tracker) remaining() []etcdclient.Member {
 //	is unreachable, lags, has an alarm, is a learner | stops
 func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 	if t.Lost != t.Mine.ID {
-		t.Lost, since = t.Mine.ID, 0
+		t.Lost = t.Mine.ID
+		since = 0
 	}
 	before := t.LostWith
 	t.LostWith = nil
@@ -78,10 +79,12 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 			since = 0
 		}
 	}
-	if t.Cause = t.othersUnhealthy(ctx); t.Cause.Exists() {
+	t.Cause = t.othersUnhealthy(ctx)
+	if t.Cause.Exists() {
 		return
 	}
-	if t.Cause = t.mayStillRun(ctx); t.Cause.Exists() {
+	t.Cause = t.mayStillRun(ctx)
+	if t.Cause.Exists() {
 		return
 	}
 	now := t.node.Clock()
@@ -89,12 +92,14 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 		t.firstTraffic = nil
 	}
 	if since == 0 || now-since >= t.node.ReplaceAfter { // at the first poll, and again before the removal
-		if t.Cause = t.stillSends(ctx); t.Cause.Exists() {
+		t.Cause = t.stillSends(ctx)
+		if t.Cause.Exists() {
 			return
 		}
 	}
 	t.LostSince = cmp.Or(since, now)
-	t.Running.Healthy, t.Running.GraceElapsed = true, now-t.LostSince >= t.node.ReplaceAfter
+	t.Running.Healthy = true
+	t.Running.GraceElapsed = now-t.LostSince >= t.node.ReplaceAfter
 	t.Cause = Cause{Kind: GracePeriod, Since: time.Now().Add(t.LostSince - now)}
 }
 
@@ -160,12 +165,14 @@ func (t *Tracker) mayStillRun(ctx context.Context) Cause {
 // another host. The voters connect to that member's name, which points to an agent now. But they count
 // the bytes that they receive, and that count must not have grown since the first poll.
 func (t *Tracker) stillSends(ctx context.Context) Cause {
-	traffic, quiet := make(map[link]etcdclient.Contact), make(map[link]bool)
+	traffic := make(map[link]etcdclient.Contact)
+	quiet := make(map[link]bool)
 	lost := append([]etcdclient.Member{t.Mine}, t.OthersLost...)
 	for _, sender := range lost {
 		for voter, contact := range t.contacts(ctx, sender.ID) {
 			l := link{voter, sender.ID}
-			traffic[l], quiet[l] = contact, t.isQuiet(l, contact.Received)
+			traffic[l] = contact
+			quiet[l] = t.isQuiet(l, contact.Received)
 		}
 	}
 	for _, voter := range t.remaining() {

@@ -144,8 +144,14 @@ func (t *Tracker) Close() { t.conn.Close() }
 
 // Reset forgets what the cluster has reported, because that was about another directory or plan.
 func (t *Tracker) Reset() {
-	t.Running, t.Cause, t.Connected, t.Callers = decision.Running{}, Cause{}, 0, nil
-	t.Lost, t.LostSince, t.Listening, t.Gone = 0, 0, 0, 0
+	t.Running = decision.Running{}
+	t.Cause = Cause{}
+	t.Connected = 0
+	t.Callers = nil
+	t.Lost = 0
+	t.LostSince = 0
+	t.Listening = 0
+	t.Gone = 0
 }
 
 // Expire discards the last poll if it is too old to act on, and reports whether it did. The process
@@ -155,11 +161,13 @@ func (t *Tracker) Reset() {
 // A slow cluster looks the same, but at every poll. So the poll that directly follows a discarded
 // one may be twice as old. That is safe because the voters are asked once more before a removal.
 func (t *Tracker) Expire(now time.Duration) bool {
-	age, limit := max(now-t.ended, t.ended-t.began-t.waited), max(t.ageLimit, maxPollAge)
+	age := max(now-t.ended, t.ended-t.began-t.waited)
+	limit := max(t.ageLimit, maxPollAge)
 	if age <= limit {
 		return false
 	}
-	t.Running.Asked, t.nextAgeLimit = false, min(2*limit, maxSlowPollAge)
+	t.Running.Asked = false
+	t.nextAgeLimit = min(2*limit, maxSlowPollAge)
 	t.node.Log.Warn("the cluster is slow or this process was paused: polling again before changing its members",
 		zap.Duration("took", age.Round(time.Millisecond)), zap.Duration("next_limit", t.nextAgeLimit))
 	return true

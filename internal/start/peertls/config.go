@@ -75,7 +75,9 @@ func (t Config) Load() (*Checker, error) {
 		if certErr != nil {
 			return nil, certErr
 		}
-		m.server, m.client, m.requireClientCert = cert, cert, false
+		m.server = cert
+		m.client = cert
+		m.requireClientCert = false
 		m.listen = &tls.Config{
 			Certificates: []tls.Certificate{*cert},
 			MinVersion:   max(info.MinVersion, tls.VersionTLS12), MaxVersion: info.MaxVersion, CipherSuites: info.CipherSuites,
@@ -90,12 +92,14 @@ func (t Config) Load() (*Checker, error) {
 		if err = m.readFiles(); err != nil {
 			return nil, err
 		}
-		if m.listen, err = info.ServerConfig(); err != nil {
+		m.listen, err = info.ServerConfig()
+		if err != nil {
 			return nil, fmt.Errorf("peer TLS: %w", err)
 		}
 		m.listen.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.serverPair() }
 	}
-	if m.dial, err = info.ClientConfig(); err != nil {
+	m.dial, err = info.ClientConfig()
+	if err != nil {
 		return nil, fmt.Errorf("peer TLS: %w", err)
 	}
 	if t.CertFile != "" {
@@ -117,10 +121,12 @@ func (t Config) checkSizes() error {
 
 // readFiles reads the certificates and the CA. Unlike etcd's library, it names the file in an error.
 func (m *Checker) readFiles() (err error) {
-	if m.server, err = m.tls.serverPair(); err != nil {
+	m.server, err = m.tls.serverPair()
+	if err != nil {
 		return err
 	}
-	if m.client, err = m.tls.clientPair(); err != nil {
+	m.client, err = m.tls.clientPair()
+	if err != nil {
 		return err
 	}
 	if m.tls.CAFile != "" {
@@ -175,13 +181,16 @@ func (t Config) info() (transport.TLSInfo, error) {
 		info.AllowedCNs = append(info.AllowedCNs, t.AllowedCN) // etcd 3.4 and 3.5 read the whole text as one name
 	}
 	var err error
-	if info.CipherSuites, err = tlsutil.GetCipherSuites(t.CipherSuites); err != nil {
+	info.CipherSuites, err = tlsutil.GetCipherSuites(t.CipherSuites)
+	if err != nil {
 		return info, fmt.Errorf("cipher-suites: %w", err)
 	}
-	if info.MinVersion, err = tlsutil.GetTLSVersion(t.MinVersion); err != nil {
+	info.MinVersion, err = tlsutil.GetTLSVersion(t.MinVersion)
+	if err != nil {
 		return info, fmt.Errorf("tls-min-version: %w", err)
 	}
-	if info.MaxVersion, err = tlsutil.GetTLSVersion(t.MaxVersion); err != nil {
+	info.MaxVersion, err = tlsutil.GetTLSVersion(t.MaxVersion)
+	if err != nil {
 		return info, fmt.Errorf("tls-max-version: %w", err)
 	}
 	return info, nil
@@ -210,7 +219,8 @@ func readCA(path string) (*x509.CertPool, error) {
 // refused client can be sent the reason. The server must call CheckClient before it answers.
 func (m *Checker) ServerConfig() *tls.Config {
 	c := m.listen.Clone()
-	c.NextProtos, c.VerifyPeerCertificate = []string{"http/1.1"}, nil
+	c.NextProtos = []string{"http/1.1"}
+	c.VerifyPeerCertificate = nil
 	if m.requireClientCert {
 		c.ClientAuth = tls.RequireAnyClientCert
 	}
@@ -225,7 +235,8 @@ func (m *Checker) ServerConfig() *tls.Config {
 func (m *Checker) ClientConfig(host string) *tls.Config {
 	c := m.dial.Clone()
 	allowed, roots := c.VerifyPeerCertificate, c.RootCAs
-	c.ServerName, c.VerifyPeerCertificate = host, nil
+	c.ServerName = host
+	c.VerifyPeerCertificate = nil
 	c.InsecureSkipVerify = true // VerifyConnection does it, and gives the reasons
 	if m.unchecked {
 		return c

@@ -76,8 +76,10 @@ func ExploreRepeatably[W any, M Move, P branching[W, M]](start P, limit int, sam
 }
 
 func (s *searcher[W, M, P]) explore(start P) Result[M] {
-	s.seed, s.seen = maphash.MakeSeed(), make(map[uint64]struct{})
-	s.Classes, s.Whole = make(map[string]int), true
+	s.seed = maphash.MakeSeed()
+	s.seen = make(map[uint64]struct{})
+	s.Classes = make(map[string]int)
+	s.Whole = true
 	s.visit(start, start.Hash(s.seed), 0)
 	s.States = len(s.seen)
 	if s.Err == nil {
@@ -95,7 +97,8 @@ func (s *searcher[W, M, P]) visit(w P, hash uint64, depth int) bool {
 	}
 	if s.sample > 0 && hash%s.sample == 0 {
 		s.Calm++
-		if s.Err = w.CalmAll(s.Classes); s.Err != nil {
+		s.Err = w.CalmAll(s.Classes)
+		if s.Err != nil {
 			return false
 		}
 	}
@@ -209,7 +212,8 @@ func Shorten[W any, M Move, P branching[W, M]](start P, trace []M) []M {
 				continue
 			}
 			if less := slices.Delete(slices.Clone(trace), k, k+1); fails(less) {
-				trace, again = less, true
+				trace = less
+				again = true
 			}
 		}
 	}

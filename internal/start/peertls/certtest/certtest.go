@@ -36,7 +36,9 @@ type CA struct {
 // NewCA creates a CA. With hosts, its own certificate also serves them as a self-signed one.
 func NewCA(t T, name string, hosts ...string) *CA {
 	return (&CA{t: t}).sign(hosts, func(c *x509.Certificate) {
-		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid = name, true, true
+		c.Subject.CommonName = name
+		c.IsCA = true
+		c.BasicConstraintsValid = true
 		c.KeyUsage |= x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	})
 }
@@ -95,7 +97,8 @@ func (ca *CA) Issue(hosts []string, change func(*x509.Certificate)) (cert, key s
 
 // ClientConfig is for a client that trusts this CA, and has a certificate from it.
 func (ca *CA) ClientConfig() *tls.Config {
-	leaf, roots := ca.sign([]string{"client"}, nil), x509.NewCertPool()
+	leaf := ca.sign([]string{"client"}, nil)
+	roots := x509.NewCertPool()
 	roots.AddCert(ca.cert)
 	pair := tls.Certificate{Certificate: [][]byte{leaf.cert.Raw}, PrivateKey: leaf.key}
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{pair}}
@@ -143,8 +146,12 @@ func Loopback() Leaf {
 // Issue writes a certificate with serial number 2, and returns a configuration that uses it.
 func (a *Authority) Issue(name string, l Leaf) peertls.Config {
 	cert, key := a.ca.Issue(l.Names, func(c *x509.Certificate) {
-		c.SerialNumber, c.Subject.CommonName, c.IPAddresses, c.ExtKeyUsage = big.NewInt(2), name, l.IPs, l.Usage
-		c.NotBefore, c.NotAfter = time.Now().Add(l.Before), time.Now().Add(l.After)
+		c.SerialNumber = big.NewInt(2)
+		c.Subject.CommonName = name
+		c.IPAddresses = l.IPs
+		c.ExtKeyUsage = l.Usage
+		c.NotBefore = time.Now().Add(l.Before)
+		c.NotAfter = time.Now().Add(l.After)
 	})
 	return peertls.Config{CertFile: a.write(name+".pem", cert), KeyFile: a.write(name+"-key.pem", key), CAFile: a.Path, ClientCertAuth: true}
 }
