@@ -198,7 +198,8 @@ func (a *agent) loop(ctx context.Context) error {
 		if err := a.observe(ctx); err != nil {
 			return err
 		}
-		done, err := a.step(ctx, decision.Decide(a.input(sleep.Expired(ctx))))
+		out := decision.Decide(a.input(sleep.Expired(ctx)))
+		done, err := a.step(ctx, out)
 		switch {
 		case seed.Locked(err):
 			if err := a.waitForLock(ctx, err); err != nil {

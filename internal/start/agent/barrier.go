@@ -98,7 +98,9 @@ func (a *agent) readCAStamp() string {
 // reloadCA closes the barrier if a certificate was refused and the CA file has changed, so that the
 // barrier is opened with the new CA. Certificates and keys are read for each connection anyway.
 func (a *agent) reloadCA() (again bool, err error) {
-	refused := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Trust != barrier.Trusted || p.Refused != "" })
+	refused := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool {
+		return p.Last.Trust != barrier.Trusted || p.Refused != ""
+	})
 	if !refused || a.released || a.readCAStamp() == a.caStamp {
 		return false, nil
 	}
@@ -187,12 +189,13 @@ func (a *agent) barrierConfig() barrier.Config {
 		cfg.State = barrier.Prepared
 		cfg.Disk = a.state.DiskID
 	case decision.DiskPending:
+		record := a.state.Record
 		cfg.State = barrier.Committed
-		cfg.Disk = a.state.Record.DiskID
-		cfg.Roster = a.state.Record.Roster
-		cfg.Plan.Digest = a.state.Record.PlanDigest
-		cfg.Plan.Content = describeContent(&seed.Plan{Restored: a.state.Record.Restored})
-		cfg.Restore = restore.Committed(a.state.Record.Restored)
+		cfg.Disk = record.DiskID
+		cfg.Roster = record.Roster
+		cfg.Plan.Digest = record.PlanDigest
+		cfg.Plan.Content = describeContent(&seed.Plan{Restored: record.Restored})
+		cfg.Restore = restore.Committed(record.Restored)
 	case decision.DiskJoining:
 		cfg.Joining = true
 		if a.callers != nil { // the members connect to a new learner at once, and retry every 100 ms
@@ -210,7 +213,8 @@ func (a *agent) barrierConfig() barrier.Config {
 		}
 	}
 	if a.Handoff.ListenSelf && len(a.plan.Self.PeerURLs) > 0 {
-		if addr := a.handoff().ListenAddr(hosturl.FirstHost(a.plan.Self.PeerURLs)); addr.IsValid() {
+		host := hosturl.FirstHost(a.plan.Self.PeerURLs)
+		if addr := a.handoff().ListenAddr(host); addr.IsValid() {
 			cfg.Listen = etcdconf.ListenSelf(cfg.Listen, addr)
 		}
 	}

@@ -139,7 +139,8 @@ func (a *agent) findPlan(ctx context.Context) error {
 // finder asks discovery for this node. The watcher's goroutine uses it, too.
 func (a *agent) finder() *peerset.Finder {
 	state := a.examined.Load()
-	return &peerset.Finder{Options: a.Discovery, Etcd: a.Etcd, HasData: state != nil && state.Kind != seed.Empty, Log: a.Log, OnWait: a.OnWait}
+	hasData := state != nil && state.Kind != seed.Empty
+	return &peerset.Finder{Options: a.Discovery, Etcd: a.Etcd, HasData: hasData, Log: a.Log, OnWait: a.OnWait}
 }
 
 // scheduleLookup sets how often the watcher repeats the lookup.
@@ -199,7 +200,8 @@ func (a *agent) takeLookup() error {
 	}
 	rebind := a.Handoff.ListenSelf && a.barrier != nil && a.found != nil && found.Addr != a.found.Addr
 	if !a.disk.Empty() {
-		if a.disk != decision.DiskPending || !hosturl.Same(found.Peer().PeerURLs, a.plan.Self.PeerURLs) { // the handoff uses its client URLs
+		// The handoff takes the client URLs from this answer, so it must be about the seed's own member.
+		if a.disk != decision.DiskPending || !hosturl.Same(found.Peer().PeerURLs, a.plan.Self.PeerURLs) {
 			return nil
 		}
 		a.found = found

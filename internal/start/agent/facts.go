@@ -55,13 +55,15 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	if out.Rule == decision.RuleUnlistedCaller {
 		return f.UnlistedCaller(a.caller)
 	}
-	f.Restoring = f.Restoring && a.disk.Empty() && !a.restore.UsesLocation() // a directory that was named without a slash
-	switch {                                                                 // the advice differs in a cluster of one
-	case out.Rule != decision.RuleDamaged:
-	case a.Discovery.FromInitialCluster():
-		f.Size = 0 // the list may be stale
-	case f.Size == 0:
-		f.Size = len(a.finder().AnySize(ctx, barrier.MaxMembers))
+	// Only UsesLocation recognises a directory that was named without a final slash.
+	f.Restoring = f.Restoring && a.disk.Empty() && !a.restore.UsesLocation()
+	if out.Rule == decision.RuleDamaged { // the advice differs in a cluster of one
+		switch {
+		case a.Discovery.FromInitialCluster():
+			f.Size = 0 // the list may be stale
+		case f.Size == 0:
+			f.Size = len(a.finder().AnySize(ctx, barrier.MaxMembers))
+		}
 	}
 	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
 		f.DeadUnknown = a.cluster.DeadUnknown(ctx)

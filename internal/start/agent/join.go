@@ -137,10 +137,11 @@ func (a *agent) noteRemoval() (bool, error) {
 	c := &a.cluster
 	running := c.Running
 	err := a.holdingAnswers(func() error {
-		err := a.dir.note(a.spec(*a.found), seed.Removal{
+		removal := seed.Removal{
 			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs,
 			Invited: running.Mine == decision.NewLearner, Others: othersThan(c.List.Members, c.Mine.ID),
-		}, a.Log)
+		}
+		err := a.dir.note(a.spec(*a.found), removal, a.Log)
 		if err != nil && !changedMeanwhile(err) {
 			return err
 		}
@@ -159,14 +160,18 @@ func (a *agent) noteRemoval() (bool, error) {
 // unfinishedRemoval returns the note of an earlier run that removed the member with this node's URLs
 // and was killed before it added this node. It returns nil if there was no such run.
 func (a *agent) unfinishedRemoval() *seed.Removal {
-	if a.state == nil || a.state.Removal == nil || a.plan == nil || !hosturl.Same(a.state.Removal.PeerURLs, a.plan.Self.PeerURLs) {
+	if a.state == nil || a.state.Removal == nil || a.plan == nil {
 		return nil
 	}
 	r := a.state.Removal
+	if !hosturl.Same(r.PeerURLs, a.plan.Self.PeerURLs) {
+		return nil
+	}
 	for i := range a.view.Peers {
 		p := &a.view.Peers[i]
 		listed := slices.ContainsFunc(p.Last.Members, func(l barrier.Member) bool { return l.ID == r.MemberID.String() })
-		if p.Status.Etcd() && !p.Counted && (listed || p.Last.ClusterID != r.ClusterID.String()) {
+		otherCluster := p.Last.ClusterID != r.ClusterID.String()
+		if p.Status.Etcd() && !p.Counted && (listed || otherCluster) {
 			return nil
 		}
 	}

@@ -55,7 +55,8 @@ func Probe(ctx context.Context, n Node) (*peerset.Set, *barrier.View, error) {
 	if err != nil {
 		return found, nil, err
 	}
-	plan, err := seed.New(found.Spec(seed.Spec{DataDir: n.Etcd.DataDir, WALDir: n.Etcd.WALDir, Token: n.Etcd.Token()}, n.Etcd))
+	dir := seed.Spec{DataDir: n.Etcd.DataDir, WALDir: n.Etcd.WALDir, Token: n.Etcd.Token()}
+	plan, err := seed.New(found.Spec(dir, n.Etcd))
 	if err != nil {
 		return found, nil, err
 	}

@@ -71,7 +71,11 @@ const seedingCheckTime = 500 * time.Millisecond
 // problem with them is a warning.
 func (a *agent) checkSeeding(ctx context.Context) error {
 	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
-	if a.CheckSeeding == nil || (!needed && a.seedingErr != nil && a.peersVerdict().Rejoin == decision.RejoinNever) {
+	if a.CheckSeeding == nil {
+		return nil
+	}
+	alreadyWarned := !needed && a.seedingErr != nil
+	if alreadyWarned && a.peersVerdict().Rejoin == decision.RejoinNever {
 		return nil
 	}
 	limited := ctx
@@ -323,8 +327,8 @@ func (a *agent) reportState(s *seed.State) {
 	if len(s.Ignored) > 0 {
 		a.Log.Info("leftovers beside the data are ignored", zap.Strings("paths", s.Ignored))
 	}
-	if foreign := slices.DeleteFunc(slices.Clone(s.Foreign),
-		func(p string) bool { return strings.HasSuffix(p, "lost+found") }); len(foreign) > 0 {
+	foreign := slices.DeleteFunc(slices.Clone(s.Foreign), func(p string) bool { return strings.HasSuffix(p, "lost+found") })
+	if len(foreign) > 0 {
 		a.Log.Info("files that are not etcd's are left alone", zap.Strings("paths", foreign))
 	}
 	if s.Kind == seed.Empty {

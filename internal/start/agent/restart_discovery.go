@@ -198,7 +198,8 @@ func (a *agent) cachePause(ctx context.Context) time.Duration {
 	if left <= 0 || a.dry {
 		return 0
 	}
-	pause := min(peerset.RecheckAfter(discovery.MaxTTL(a.restart.Seen)), max(left, peerset.MinRecheck))
+	ttl := discovery.MaxTTL(a.restart.Seen)
+	pause := min(peerset.RecheckAfter(ttl), max(left, peerset.MinRecheck))
 	if deadline, limited := ctx.Deadline(); limited { // a last lookup that is cut off would hide what is known now
 		pause = min(pause, time.Until(deadline)-peerset.QuickTime)
 	}

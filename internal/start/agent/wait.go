@@ -58,13 +58,16 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 // wait reports what is missing. It then pauses until a peer or discovery reports a change, or for a
 // time that grows with each call.
 func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
-	if out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty && (a.Restore == nil || !restore.PeersDiffer(&a.view)) {
+	membersMissing := out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty
+	restoresDiffer := a.Restore != nil && restore.PeersDiffer(&a.view)
+	if membersMissing && !restoresDiffer {
 		a.pause = min(max(4*a.pause, minPause), longPause)
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)
 	}
 	a.pause = a.cluster.MaxPause(a.pause, a.clock())
-	if slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.Unstarted && !p.StableList }) {
+	needsSecondList := func(p barrier.PeerView) bool { return p.Status == barrier.Unstarted && !p.StableList }
+	if slices.ContainsFunc(a.view.Peers, needsSecondList) {
 		a.pause = min(a.pause, stableListPause)
 	}
 	d := a.pause + rand.N(a.pause/2+1)

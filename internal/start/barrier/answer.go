@@ -19,10 +19,15 @@ func (b *Barrier) refuse(c announcement, known bool, r refusal) {
 	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", r.reason))
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if known && slices.ContainsFunc(b.machine.peers, func(k peerState) bool { return k.member.ID == c.id }) {
+	if known && b.isPeer(c.id) {
 		r.at = b.clock()
 		b.refused[c.id] = r
 	}
+}
+
+// isPeer reports whether another member of the plan has the ID. The caller holds b.mu.
+func (b *Barrier) isPeer(id string) bool {
+	return slices.ContainsFunc(b.machine.peers, func(k peerState) bool { return k.member.ID == id })
 }
 
 // answer tells a peer the state of this agent, and remembers the request.
@@ -39,16 +44,18 @@ func (b *Barrier) answer(c announcement, known bool) (reply *Answer, sent func()
 		signal(b.wake)
 		return nil, nil
 	}
-	if known = known && slices.ContainsFunc(b.machine.peers, func(k peerState) bool { return k.member.ID == c.id }); known {
+	known = known && b.isPeer(c.id)
+	if known {
 		b.announced[c.id] = c
 		b.lastRequest[c.id] = b.clock()
-		if _, firstRequest := b.firstRequest[c.id]; !firstRequest {
+		if _, seen := b.firstRequest[c.id]; !seen {
 			b.firstRequest[c.id] = b.clock()
 		}
 		delete(b.refused, c.id)
 		b.wakeIfUseful()
 	}
-	a, committed := b.machine.Answer(), b.machine.committed()
+	a := b.machine.Answer()
+	committed := b.machine.committed()
 	return &a, func() { // called after the answer was sent, without the locks
 		if !known {
 			return

@@ -142,11 +142,11 @@ func (b *Barrier) Round(ctx context.Context) View {
 	b.began = b.clock()
 	b.probing = true
 	var own *ProbeResult
-	counts := selfProbeInterval
+	interval := selfProbeInterval
 	if b.prober.missedSelf {
-		counts = selfRetryInterval
+		interval = selfRetryInterval
 	}
-	if !b.machine.ProbesSelf() && b.began-b.probedSelf < counts {
+	if !b.machine.ProbesSelf() && b.began-b.probedSelf < interval {
 		last := b.machine.self
 		own = &last
 	} else {
@@ -161,7 +161,9 @@ func (b *Barrier) Round(ctx context.Context) View {
 	if plan.Digest == b.machine.Plan.Digest {
 		b.machine = b.machine.Observe(r, b.clock())
 	}
-	if p := b.machine.proposal(); b.suspended || (p != nil && key(p) != c.key && b.wakeLimit.Allow()) {
+	proposal := b.machine.proposal()
+	newProposal := proposal != nil && key(proposal) != c.key
+	if b.suspended || (newProposal && b.wakeLimit.Allow()) {
 		signal(b.wake) // the peers learn of a new proposal only by the next round
 	}
 	b.wakeIfUseful()
@@ -186,15 +188,19 @@ func (b *Barrier) View() View {
 func (b *Barrier) view() View {
 	v := b.machine.View()
 	for i := range v.Peers {
-		at, lastRequest := b.lastRequest[v.Peers[i].Member.ID]
-		v.Peers[i].Contacted = lastRequest && b.clock()-at < contactWindow
-		v.Peers[i].Answered = b.answered[v.Peers[i].Member.ID]
-		if r, ok := b.refused[v.Peers[i].Member.ID]; ok && b.clock()-r.at < contactWindow {
-			v.Peers[i].Refused, v.Peers[i].RefusedCause = r.reason, r.cause
-			v.Peers[i].Contacted = true
+		p := &v.Peers[i]
+		id := p.Member.ID
+		last, requested := b.lastRequest[id]
+		p.Contacted = requested && b.clock()-last < contactWindow
+		p.Answered = b.answered[id]
+		if r, ok := b.refused[id]; ok && b.clock()-r.at < contactWindow {
+			p.Refused = r.reason
+			p.RefusedCause = r.cause
+			p.Contacted = true
 		}
-		first, firstRequest := b.firstRequest[v.Peers[i].Member.ID]
-		v.Peers[i].OneWay = v.Peers[i].Status == Unreachable && lastRequest && b.clock()-at < oneWayWindow && firstRequest && first < b.began
+		first, unanswered := b.firstRequest[id]
+		probedSince := unanswered && first < b.began
+		p.OneWay = p.Status == Unreachable && requested && b.clock()-last < oneWayWindow && probedSince
 	}
 	return v
 }

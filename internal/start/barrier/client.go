@@ -186,7 +186,8 @@ type response struct {
 func (s *session) get(ctx context.Context, path string) (*response, error) {
 	if s.conn != nil {
 		resp, err := s.send(ctx, path)
-		if _, refused := errors.AsType[*handshakeError](err); err == nil || refused || ctx.Err() != nil {
+		_, refused := errors.AsType[*handshakeError](err)
+		if err == nil || refused || ctx.Err() != nil {
 			return resp, err
 		}
 	}

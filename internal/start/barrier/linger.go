@@ -38,8 +38,15 @@ func (b *Barrier) allInformed() (informed, unreachable bool) {
 	defer b.mu.Unlock()
 	informed = true
 	for _, p := range b.machine.View().Peers {
-		informed = informed && (b.informed[p.Member.ID] || (p.Status != IsWaiting && p.Status != IsPrepared && p.Status != IsCommitted))
-		unreachable = unreachable || (p.Status == Unreachable && !p.LeftOut && !b.informed[p.Member.ID])
+		if b.informed[p.Member.ID] {
+			continue
+		}
+		if p.Status == IsWaiting || p.Status == IsPrepared || p.Status == IsCommitted {
+			informed = false
+		}
+		if p.Status == Unreachable && !p.LeftOut {
+			unreachable = true
+		}
 	}
 	return informed, unreachable
 }

@@ -144,7 +144,8 @@ func (m Machine) observe(k *peerState, s *ProbeResult, now, took time.Duration) 
 		k.list = list
 		k.since = now
 	}
-	k.stable = list != "" && (now-took-k.since >= stableListTime || m.allStarted(s.Members))
+	seenTwice := now-took-k.since >= stableListTime
+	k.stable = list != "" && (seenTwice || m.allStarted(s.Members))
 }
 
 // committed reports whether this disk is committed to a roster.
@@ -164,8 +165,11 @@ func (m Machine) provesCommitted(s *ProbeResult) bool {
 func (m Machine) allStarted(list []Member) bool {
 	for _, p := range m.Plan.Members {
 		i := slices.IndexFunc(list, func(l Member) bool { return l.ID == p.ID })
+		if i < 0 {
+			return false
+		}
 		inRoster := m.Roster == nil || m.Roster.Disk(p.ID) != ""
-		if i < 0 || (inRoster && p.ID != m.Plan.Self && !list[i].Started) {
+		if inRoster && p.ID != m.Plan.Self && !list[i].Started {
 			return false
 		}
 	}
@@ -273,7 +277,8 @@ func (m Machine) own() PeerStatus {
 // runs, which may be this very member.
 func (m Machine) ProbesSelf() bool {
 	known := m.own() == ThisRun || m.self.Cause == CauseNotAwaited
-	return !known || m.State == Released || slices.ContainsFunc(m.peers, func(k peerState) bool { return k.last.Kind == Etcd })
+	etcdRuns := slices.ContainsFunc(m.peers, func(k peerState) bool { return k.last.Kind == Etcd })
+	return !known || m.State == Released || etcdRuns
 }
 
 // proposal is the roster that this agent would commit to. For each member that is not left out, it has

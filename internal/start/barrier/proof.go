@@ -44,14 +44,14 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 			continue
 		}
 		answer := &peer.Last.Answer
-		standing := peer.Status
+		status := peer.Status
 		if plansAnew(peer) {
-			standing = IsWaiting
+			status = IsWaiting
 		}
-		switch standing {
+		switch status {
 		case IsWaiting, IsPrepared, IsCommitted:
-			unbound := answer.State == Prepared && answer.Disk == v.Roster.Disk(peer.Member.ID)
-			if unbound || answer.Roster.Equal(v.Roster) || slices.Contains(answer.Withdrawn, v.ClusterID) {
+			uncommitted := answer.State == Prepared && answer.Disk == v.Roster.Disk(peer.Member.ID)
+			if uncommitted || answer.Roster.Equal(v.Roster) || slices.Contains(answer.Withdrawn, v.ClusterID) {
 				runs[peer.Member.ID] = answer.Nonce
 			} // or it is on another disk: the disk of the roster is lost, or on another host
 		case Unreachable, Unknown, WrongMember, OtherPlan, IsReleased, OtherCluster,
@@ -62,7 +62,8 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 	// The disks that may have been released without this node's knowledge must be fewer than a
 	// quorum of the members, Q: of R disks in the roster, R-Q+1 pending ones, this one included,
 	// leave Q-1.
-	need := max(len(v.Roster)-(len(v.Plan.Members)/2+1)+1, 1)
+	quorum := len(v.Plan.Members)/2 + 1
+	need := max(len(v.Roster)-quorum+1, 1)
 	pending := len(runs) + 1
 	p.TooFew = p.Missing == "" && pending < need
 	if p.TooFew {
@@ -95,7 +96,8 @@ func plansAnew(p *PeerView) bool {
 func DiskReplaced(v *View) bool {
 	return slices.ContainsFunc(v.Peers, func(p PeerView) bool {
 		want := v.Roster.Disk(p.Member.ID)
-		return want != "" && ((p.Status.Agrees() && p.Last.Answer.Disk != want) || plansAnew(&p))
+		otherDisk := p.Status.Agrees() && p.Last.Answer.Disk != want
+		return want != "" && (otherDisk || plansAnew(&p))
 	})
 }
 
@@ -103,7 +105,7 @@ func DiskReplaced(v *View) bool {
 // only just stopped answering, none is known to be released, and no disk of the roster has come back.
 // That is safe, because Withdraw makes its own proof.
 func (p *Proof) StillAdvises(v *View, now time.Duration) bool {
-	silent := false
+	unreachable := false
 	for i := range v.Peers {
 		peer := &v.Peers[i]
 		disk := v.Roster.Disk(peer.Member.ID)
@@ -111,9 +113,9 @@ func (p *Proof) StillAdvises(v *View, now time.Duration) bool {
 		if back || peer.Status == IsReleased || peer.Status.Etcd() {
 			return false
 		}
-		silent = silent || (peer.Status == Unreachable && !peer.LeftOut)
+		unreachable = unreachable || (peer.Status == Unreachable && !peer.LeftOut)
 	}
-	return silent && (p.Holds() || p.TooFew) && now-p.last < adviceTime
+	return unreachable && (p.Holds() || p.TooFew) && now-p.last < adviceTime
 }
 
 // Progress describes how far the proof has come. Simulations compare states by it.

@@ -117,7 +117,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, raftPath) && len(s.checkClient(r)) == 0 {
 		s.raft(r.Header)
 	}
-	if (r.URL.Path != Path && !content) || r.URL.RawQuery != "" || r.Method != http.MethodGet {
+	served := r.URL.Path == Path || content
+	if !served || r.URL.RawQuery != "" || r.Method != http.MethodGet {
 		http.NotFound(w, r)
 		return
 	}

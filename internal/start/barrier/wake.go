@@ -22,8 +22,10 @@ func (b *Barrier) wakeIfUseful() {
 		last := &k.last.Answer
 		seen := k.last.Kind == Agent
 		c, announced := b.announced[k.member.ID]
-		all = all && (b.peerLevel(k) >= mine || (announced && level(c.state, c.key) >= mine))
-		if announced && (!seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key) {
+		announcedAsFar := announced && level(c.state, c.key) >= mine
+		all = all && (b.peerLevel(k) >= mine || announcedAsFar)
+		changed := !seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key
+		if announced && changed {
 			wake = true
 			if c.state == Released || (c.state == Prepared && b.machine.State == Waiting) {
 				all = true

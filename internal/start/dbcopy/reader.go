@@ -137,7 +137,8 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 			if err != nil {
 				return nil, 0, time.Time{}, err
 			}
-			if body = transfer.Reader(body); r.onData != nil {
+			body = transfer.Reader(body)
+			if r.onData != nil {
 				body = progress.Reader{ReadCloser: body, OnData: r.onData}
 			}
 			return body, -1, time.Time{}, nil

@@ -73,7 +73,8 @@ type Ownership struct {
 // changed. The first case that applies decides, in the order of the table in docs/design/join.md.
 func OwnCluster(e *Evidence) Ownership {
 	listed := etcdAnswers(e.Listed)
-	indirect := slices.Concat(etcdAnswers(e.Learned), e.Answers)
+	learned := etcdAnswers(e.Learned)
+	indirect := slices.Concat(learned, e.Answers)
 	answers := slices.Concat(listed, indirect)
 	listsMe := func(a barrier.EtcdAnswer) bool {
 		_, ok := a.MemberAt(e.Self.PeerURLs)
@@ -91,11 +92,12 @@ func OwnCluster(e *Evidence) Ownership {
 	}
 	byList := keep(listed, listsMe)
 	byCall := keep(indirect, listsMe)
-	if len(byList)+len(byCall) == 0 && !slices.Contains(clusterIDs(answers), e.Known) {
+	knownAnswers := slices.Contains(clusterIDs(answers), e.Known)
+	if len(byList) == 0 && len(byCall) == 0 && !knownAnswers {
 		if caller, found := e.unidentifiedCaller(); found {
 			return caller
 		}
-		if len(listed)+len(etcdAnswers(e.Learned)) == 0 {
+		if len(listed) == 0 && len(learned) == 0 {
 			return Ownership{}
 		}
 	}
@@ -161,13 +163,16 @@ func (e *Evidence) hasMajority(cluster string) bool {
 	members := 0
 	for i := range e.Listed {
 		p := &e.Listed[i]
-		if state := p.Last.Answer.State; p.Last.Kind == barrier.Agent && (state == barrier.Waiting || state == barrier.Prepared) {
+		state := p.Last.Answer.State
+		emptyDisk := p.Last.Kind == barrier.Agent && (state == barrier.Waiting || state == barrier.Prepared)
+		if emptyDisk {
 			continue
 		}
 		entries++
 		isEntry := func(m barrier.Member) bool { return hosturl.Share(m.PeerURLs, p.Member.PeerURLs) }
-		isMember := slices.ContainsFunc(theirs, func(a barrier.EtcdAnswer) bool { return slices.ContainsFunc(a.Members, isEntry) })
-		if isMember && (!runs(p, nil) || p.Last.ClusterID == cluster) {
+		listsEntry := func(a barrier.EtcdAnswer) bool { return slices.ContainsFunc(a.Members, isEntry) }
+		runsOtherCluster := runs(p, nil) && p.Last.ClusterID != cluster
+		if slices.ContainsFunc(theirs, listsEntry) && !runsOtherCluster {
 			members++
 		}
 	}

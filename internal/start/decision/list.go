@@ -57,7 +57,8 @@ func NeverStarted(v *barrier.View) (answer barrier.EtcdAnswer, ok bool) {
 		if !listed || !runs(&v.Peers[i], nil) {
 			continue
 		}
-		if me.Started || (ok && (me.ID != id || this.ClusterID != answer.ClusterID)) {
+		contradictsEarlier := ok && (me.ID != id || this.ClusterID != answer.ClusterID)
+		if me.Started || contradictsEarlier {
 			return answer, false
 		}
 		if !ok || len(this.Members) > len(answer.Members) {
@@ -117,5 +118,6 @@ func quorumNeedsMe(in *Input) bool {
 			started++
 		}
 	}
-	return ok && !me.Learner && me.Name == "" && started > 0 && started <= voters/2
+	addedAsVoter := ok && !me.Learner && me.Name == ""
+	return addedAsVoter && started > 0 && started <= voters/2
 }

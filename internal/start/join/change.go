@@ -90,7 +90,10 @@ func (t *Tracker) addLearner(ctx context.Context) (etcdclient.Member, etcdclient
 		change, cancel := etcdclient.ChangeContext(ctx, t.unanswered)
 		m, list, err := t.conn.Cluster.AddLearner(change, t.node.Plan.Self.PeerURLs)
 		cancel()
-		if etcdclient.ReasonOf(err) != etcdclient.URLTaken || try == retries || sleep.For(ctx, pause) != nil {
+		if etcdclient.ReasonOf(err) != etcdclient.URLTaken || try == retries {
+			return m, list, err
+		}
+		if sleep.For(ctx, pause) != nil {
 			return m, list, err
 		}
 	}

@@ -116,7 +116,8 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 		}
 	}
 	here, known := etcdconf.Minor(t.node.EtcdVersion)
-	switch there, ok := etcdconf.Minor(oldest.Version); {
+	there, ok := etcdconf.Minor(oldest.Version)
+	switch {
 	case !known || !ok:
 	case here < there && t.Running.Mine == decision.OldVoter:
 		// The lost member may be the last one that keeps the cluster at this minor. etcd upgrades

@@ -64,7 +64,8 @@ func (t *Tracker) proveURL(ctx context.Context) {
 		}
 	}
 	t.Running.Localhost = localhost && !onlyLoopback(n.Plan.Self.PeerURLs[:1]) // or it is a cluster on one host
-	t.Running.Proved = t.Connected >= etcdclient.Quorum(len(voters)) && t.leaderConnects(ctx)
+	quorumConnects := t.Connected >= etcdclient.Quorum(len(voters))
+	t.Running.Proved = quorumConnects && t.leaderConnects(ctx)
 	if t.Running.Proved {
 		t.Listening = now
 	}
@@ -107,7 +108,8 @@ func (t *Tracker) learnerElsewhere(ctx context.Context) Cause {
 	if voter, found := t.connectedVoter(ctx, t.Mine.ID); found {
 		return Cause{Kind: LearnerConnected, Member: voter}
 	}
-	if calledBy(t.node.Callers(t.Mine.ID.String(), t.List.ClusterID.String()), "", now) || now-t.learnerSince >= ContactTime {
+	callers := t.node.Callers(t.Mine.ID.String(), t.List.ClusterID.String())
+	if calledBy(callers, "", now) || now-t.learnerSince >= ContactTime {
 		return Cause{}
 	}
 	return Cause{Kind: LearnerNotCalled}
@@ -116,8 +118,8 @@ func (t *Tracker) learnerElsewhere(ctx context.Context) Cause {
 // learnersGone reports whether the learners that blocked this node are gone, and then forgets the
 // refusal.
 func (t *Tracker) learnersGone() bool {
-	if etcdclient.ReasonOf(t.Refused) != etcdclient.LearnerLimit ||
-		slices.ContainsFunc(t.List.Members, func(m etcdclient.Member) bool { return m.IsLearner && m.ID != t.Mine.ID }) {
+	isOtherLearner := func(m etcdclient.Member) bool { return m.IsLearner && m.ID != t.Mine.ID }
+	if etcdclient.ReasonOf(t.Refused) != etcdclient.LearnerLimit || slices.ContainsFunc(t.List.Members, isOtherLearner) {
 		return false
 	}
 	t.Refused = nil
@@ -127,8 +129,8 @@ func (t *Tracker) learnersGone() bool {
 // findDeadLearner looks for a dead learner that blocks this node. Discovery must list that learner.
 // Any other one is for the operator to remove.
 func (t *Tracker) findDeadLearner(ctx context.Context) {
-	blocked := etcdclient.ReasonOf(t.Refused) == etcdclient.LearnerLimit ||
-		(t.Running.Mine == decision.OldVoter && t.node.IfRunning == decision.Replace)
+	replacesVoter := t.Running.Mine == decision.OldVoter && t.node.IfRunning == decision.Replace
+	blocked := etcdclient.ReasonOf(t.Refused) == etcdclient.LearnerLimit || replacesVoter
 	var dead *etcdclient.Member
 	for i := range t.List.Members {
 		if m := &t.List.Members[i]; m.IsLearner && m.ID != t.Mine.ID && t.answersNowhere(ctx, m) {
@@ -145,7 +147,8 @@ func (t *Tracker) findDeadLearner(ctx context.Context) {
 		t.DeadSince = now
 	}
 	// ContactTime covers the moment between the end of its agent and the start of its etcd.
-	t.Running.Dead = blocked && dead != nil && now-t.DeadSince >= max(t.node.ReplaceAfter, ContactTime) && !t.mayBeConnected(ctx, dead.ID)
+	graceElapsed := now-t.DeadSince >= max(t.node.ReplaceAfter, ContactTime)
+	t.Running.Dead = blocked && dead != nil && graceElapsed && !t.mayBeConnected(ctx, dead.ID)
 }
 
 // answersNowhere reports whether a discovered member is unreachable at its client and peer URLs. A

@@ -20,7 +20,8 @@ import (
 // Status. A failure that may pass is part of that result, and only a final one is returned.
 func (t *Tracker) Poll(ctx context.Context, n Node) error {
 	t.node = n
-	last, lostSince := t.Status, t.LostSince
+	last := t.Status
+	lostSince := t.LostSince
 	if n.Clock()-t.began-t.waited > ContactTime { // the process may have slept, so no member could connect
 		t.Listening = 0
 	}
@@ -142,7 +143,8 @@ func (t *Tracker) otherCluster() Cause {
 		return Cause{Kind: OtherCluster, ClusterID: n.State.ClusterID.String()}
 	}
 	for i := range n.View.Peers {
-		if p := &n.View.Peers[i]; p.Last.Kind == barrier.Etcd && !p.Counted && p.Last.ClusterID != t.List.ClusterID.String() {
+		p := &n.View.Peers[i]
+		if p.Last.Kind == barrier.Etcd && !p.Counted && p.Last.ClusterID != t.List.ClusterID.String() {
 			return Cause{Kind: OtherCluster, ClusterID: p.Last.ClusterID, URL: p.Last.URL}
 		}
 	}
@@ -160,7 +162,8 @@ func (t *Tracker) checkEntry(ctx context.Context, lostSince time.Duration) {
 		_, err := t.statusOf(ctx, t.Mine)
 		t.Running.Answers = err == nil
 		// Its name may lead to another machine only from this node.
-		if cause := t.learnerElsewhere(ctx); cause.Exists() && !t.Running.Answers && t.node.IfRunning != decision.Refuse {
+		cause := t.learnerElsewhere(ctx)
+		if cause.Exists() && !t.Running.Answers && t.node.IfRunning != decision.Refuse {
 			t.Running.Retryable = true
 			t.Cause = cause
 		}

@@ -180,10 +180,11 @@ func (t *Tracker) stillSends(ctx context.Context) Cause {
 			l := link{voter.ID, sender.ID}
 			now, known := traffic[l]
 			first, again := t.firstTraffic[l]
+			grew := again && now.Received != 0 && now.Received != first.Received // a restart resets the count
 			switch {
 			case !known:
 				return Cause{Kind: NoMetrics, Member: voter}
-			case now.Connected && !quiet[l], again && now.Received != 0 && now.Received != first.Received: // a restart resets the count
+			case now.Connected && !quiet[l], grew:
 				return Cause{Kind: StillSends, Member: voter, Sender: sender}
 			}
 		}

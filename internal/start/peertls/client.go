@@ -106,7 +106,9 @@ func (s *sourceChecker) check(ctx context.Context, leaf *x509.Certificate, remot
 // belongs to the address, by PTR (also under a wildcard) or because it resolves to it. etcd
 // looks them up one after the other, without a time limit; this does it all at the same time.
 func (s *sourceChecker) lookUp(ctx context.Context, leaf *x509.Certificate, host string) string {
-	if (len(leaf.IPAddresses) == 0 && len(leaf.DNSNames) == 0) || (len(leaf.IPAddresses) > 0 && leaf.VerifyHostname(host) == nil) {
+	nameless := len(leaf.IPAddresses) == 0 && len(leaf.DNSNames) == 0
+	hasAddress := len(leaf.IPAddresses) > 0 && leaf.VerifyHostname(host) == nil
+	if nameless || hasAddress {
 		return ""
 	}
 	refused := fmt.Sprintf("the certificate of %s is for %s%s%s", leaf.Subject.String(), names(leaf), ComesFrom, host)

@@ -94,14 +94,17 @@ func (r Result) Cluster() string {
 // Decide applies the table.
 func Decide(d Disk, peers []Peer) Result {
 	ours := filter(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
-	if w := filter(ours, func(p Peer) bool { return p.Own && p.Answer.IsMember }); len(w) > 0 {
-		return Result{Verdict: Duplicate, Witnesses: w}
+	duplicates := filter(ours, func(p Peer) bool { return p.Own && p.Answer.IsMember })
+	if len(duplicates) > 0 {
+		return Result{Verdict: Duplicate, Witnesses: duplicates}
 	}
-	if w := filter(ours, func(p Peer) bool { return p.Answer.Removed }); len(w) > 0 && !d.listedByQuorum(peers) {
-		return Result{Verdict: Removed, Witnesses: w, Proof: d.proof(peers), Quorum: isQuorum(w)}
+	reportRemoved := filter(ours, func(p Peer) bool { return p.Answer.Removed })
+	if len(reportRemoved) > 0 && !d.listedByQuorum(peers) {
+		return Result{Verdict: Removed, Witnesses: reportRemoved, Proof: d.proof(peers), Quorum: isQuorum(reportRemoved)}
 	}
-	if w := filter(ours, func(p Peer) bool { return d.entryAt(p).Started }); len(w) > 0 && d.Pristine {
-		return Result{Verdict: RolledBack, Witnesses: w}
+	reportStarted := filter(ours, func(p Peer) bool { return d.entryAt(p).Started })
+	if len(reportStarted) > 0 && d.Pristine {
+		return Result{Verdict: RolledBack, Witnesses: reportStarted}
 	}
 	var result Result
 	rivals := d.rivals(peers)
@@ -121,7 +124,8 @@ func Decide(d Disk, peers []Peer) Result {
 
 // Settled reports whether etcd may start whatever the pending peers answer.
 func Settled(d Disk, peers []Peer) bool {
-	if d.Pristine || d.Removed || len(d.ReplacedBy) > 0 || slices.ContainsFunc(peers, func(p Peer) bool { return p.Own && p.Pending }) {
+	ownPending := slices.ContainsFunc(peers, func(p Peer) bool { return p.Own && p.Pending })
+	if d.Pristine || d.Removed || len(d.ReplacedBy) > 0 || ownPending {
 		return false
 	}
 	ours := count(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
@@ -132,27 +136,31 @@ func Settled(d Disk, peers []Peer) bool {
 // replacedBy applies rows 4 to 6 to the members of one other cluster. ours is the number of peers
 // that answer for this disk's cluster.
 func (d Disk) replacedBy(rivals []Peer, ours int, peers []Peer) bool {
-	majority := func(in func(Peer) bool) bool { return count(rivals, in) > count(peers, in)/2 }
-	isVoter := func(p Peer) bool { return p.Voter }
+	cluster := rivals[0].Answer.ClusterID
+	voters := count(peers, func(p Peer) bool { return p.Voter })
 	serving := count(peers, func(p Peer) bool { return p.Voter && !p.Own && p.Answer.ClusterID == d.Cluster })
-	switch cluster := rivals[0].Answer.ClusterID; {
-	case cluster == d.Predecessor, d.JustRestored, serving > count(peers, isVoter)/2:
+	switch {
+	case cluster == d.Predecessor, d.JustRestored, serving > voters/2:
 		return false
 	case slices.Contains(d.ReplacedBy, cluster):
 		return true
 	}
-	return len(rivals) > ours+1 && (majority(func(p Peer) bool { return p.Stored }) || majority(func(p Peer) bool { return p.Discovered }))
+	majority := func(in func(Peer) bool) bool { return count(rivals, in) > count(peers, in)/2 }
+	mostStored := majority(func(p Peer) bool { return p.Stored })
+	mostDiscovered := majority(func(p Peer) bool { return p.Discovered })
+	return len(rivals) > ours+1 && (mostStored || mostDiscovered)
 }
 
 // proof weighs the reports of a removal. It counts against the stored voters, because a witness may
 // list nobody but itself.
 func (d Disk) proof(peers []Peer) Proof {
 	voters := filter(peers, func(p Peer) bool { return p.Voter })
-	reports := count(voters, func(p Peer) bool { return !p.Own && p.Answer.Removed })
+	others := filter(voters, func(p Peer) bool { return !p.Own })
+	reports := count(others, func(p Peer) bool { return p.Answer.Removed })
 	switch {
 	case d.Removed, reports > len(voters)/2:
 		return Proven
-	case reports == count(voters, func(p Peer) bool { return !p.Own }):
+	case reports == len(others):
 		return Unprovable
 	}
 	return Unconfirmed
