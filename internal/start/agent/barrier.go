@@ -128,8 +128,8 @@ func (a *agent) inspectAfterPause(ctx context.Context) error {
 	return a.reinspectAndReset()
 }
 
-// waitForListenAddress waits while a listen address is in use or missing. If an etcd uses it,
-// that is an error.
+// waitForListenAddress waits while a listen address is in use or missing. It fails at once if an etcd
+// uses the address.
 func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenError) error {
 	if taken.By.Kind == barrier.Etcd {
 		return &exit.Error{

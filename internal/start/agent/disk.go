@@ -43,7 +43,7 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 // observes and decides again.
 func changedMeanwhile(err error) bool { return exit.IsSeed(err, seed.Changed) }
 
-// checkWritable checks that every output of the run can be written. It does so before DNS and the
+// checkWritable checks that every output of the run can be written. It runs before discovery and the
 // peers are asked, and again before each write, because a file that cannot be written must not
 // fail a run for which other members wait.
 func (a *agent) checkWritable(step decision.Step) error {

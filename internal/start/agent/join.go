@@ -81,7 +81,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err
 		}
-		if out.Rule == decision.RuleReplace && len(a.cluster.OthersLost) > 0 { // they remove themselves first
+		if out.Rule == decision.RuleReplace && len(a.cluster.OthersLost) > 0 { // a learner would block their removal
 			a.cluster.Running.Asked = false
 			return nil
 		}
@@ -194,7 +194,7 @@ func (a *agent) setAside() error {
 		return nil
 	}
 	id := a.state.MemberID
-	if !a.state.Pending { // released, and never started
+	if !a.state.Pending { // the seed was released, but etcd has never run on it
 		if err := a.dir.unrelease(a.state); err != nil && !changedMeanwhile(err) {
 			return err
 		}

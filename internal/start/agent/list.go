@@ -13,8 +13,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// followData corrects etcd's own member list, and the state of a directory, by what each knows of the
-// other.
+// followData reconciles a directory with etcd's configuration. It fills in this member from the
+// configuration if the data lacks it, and does not treat a listed member as a package's default cluster.
+// If this node may join, it adds the stored members to the list. It also remembers the data's cluster.
 func (a *agent) followData(s *seed.State) {
 	if s.Self == nil && !slices.Contains(s.Removed, s.MemberID) { // it has joined by itself, and has not caught up
 		self := a.Etcd.EffectiveSelf()
@@ -26,7 +27,8 @@ func (a *agent) followData(s *seed.State) {
 	if a.joins() { // a removed member must know whom to ask
 		a.Discovery.List = a.Discovery.List.With(othersThan(s.Members, s.MemberID))
 	}
-	if !s.Pending || (s.Record != nil && s.Record.Kind == seed.RecordJoin) { // the cluster of another pending seed has never run
+	// The cluster of a pending seed has never run, unless the seed was made to join it.
+	if !s.Pending || (s.Record != nil && s.Record.Kind == seed.RecordJoin) {
 		a.own.onDisk = s.ClusterID.String()
 	}
 }

@@ -100,7 +100,8 @@ func (a *agent) checkSeeding(ctx context.Context) error {
 	return nil
 }
 
-// maxCuts is how often a round that was cut off is repeated: addresses may change at each lookup.
+// maxCuts limits how often a round is repeated because a peer's address has changed during it. Some
+// sources return other addresses at each lookup.
 const maxCuts = 2
 
 // round asks the peers, and asks again if the addresses that it dials turn out to be old.
@@ -261,7 +262,7 @@ func (a *agent) diskOf(s *seed.State) decision.Disk {
 		return decision.DiskPackage
 	case !s.Pending && a.released:
 		return decision.DiskReleased
-	case s.Pristine && s.Record != nil && s.Record.Kind == seed.RecordJoin: // also released, and never started
+	case s.Pristine && s.Record != nil && s.Record.Kind == seed.RecordJoin: // the seed may be pending or released
 		return decision.DiskJoining
 	case !s.Pending:
 		return decision.DiskOurs

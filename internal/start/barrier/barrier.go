@@ -219,7 +219,7 @@ func (b *Barrier) SetRestore(r Restore) {
 	b.machine.Restore = r
 }
 
-// Replan sets another plan; only before the disk is committed.
+// Replan sets another plan. It must not be called after the disk is committed.
 func (b *Barrier) Replan(p Plan) {
 	b.step(func(m Machine) Machine { return m.Replan(p) })
 }
@@ -271,7 +271,7 @@ func (b *Barrier) Transport(host string) *http.Transport {
 	return &http.Transport{DialContext: b.prober.dial, DisableKeepAlives: true, DisableCompression: true, TLSClientConfig: config}
 }
 
-// Redial makes the next round dial every member: one of them has moved.
+// Redial makes the next round dial every member again. Call it when an address has changed.
 func (b *Barrier) Redial() {
 	b.prober.reset()
 	b.mu.Lock()
@@ -286,7 +286,7 @@ func (b *Barrier) Close() error {
 		return nil
 	}
 	b.mu.Lock()
-	b.suspended = true // peers get no answer until Act has made the next step
+	b.suspended = true // a request that is still in progress gets no answer
 	b.mu.Unlock()
 	err := b.server.close()
 	if errors.Is(err, net.ErrClosed) {

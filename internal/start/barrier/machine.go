@@ -176,7 +176,7 @@ func (m Machine) allStarted(list []Member) bool {
 	return true
 }
 
-// listKey is a list of members as text; never empty.
+// listKey returns a text by which member lists are compared. It is not empty even for an empty list.
 func listKey(list []Member) string {
 	var b strings.Builder
 	b.WriteString("list")
@@ -218,8 +218,8 @@ func (m Machine) agent(asked string, a *Answer) PeerStatus {
 	return Unknown
 }
 
-// otherID reports whether the agent belongs to the right member but with another ID: with
-// another token, all IDs are different.
+// otherID reports whether the agent that answered has the peer URLs of the member that was asked, but
+// another plan. Its ID may then differ, because another token changes all member IDs.
 func (m Machine) otherID(asked string, a *Answer) bool {
 	if a.Digest == m.Plan.Digest {
 		return false
@@ -304,8 +304,8 @@ func (m Machine) proposal() []ProposalEntry {
 	return p
 }
 
-// reached returns the disk and the run at a member's URL; "" if there is none to
-// propose.
+// reached returns the disk and the run that answered at a member's URL. The disk is "" if there is none
+// to propose.
 func (m Machine) reached(id string) (disk roster.DiskID, nonce string) {
 	for i := range m.peers {
 		k := &m.peers[i]
@@ -342,8 +342,9 @@ func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
 	return ""
 }
 
-// agreed is rule 1 of the protocol for one peer: it is prepared and proposes the same roster as this
-// agent, or it is committed to that roster.
+// agreed reports whether a peer accepts this agent's proposal p, whose roster is r. A prepared peer must
+// propose the same disks and runs, and a committed peer must be committed to r. An etcd must have the
+// cluster ID of r.
 func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
 	switch m.status(&k.last) {
 	case IsPrepared:

@@ -20,8 +20,8 @@ type prober struct {
 	missedSelf bool // the last round ended before this member's own URL had answered
 }
 
-// round asks every other member at the same time, and this member's own URL if last is nil.
-// Otherwise, last is what answered there before.
+// round probes all other members at the same time. If last is nil, it also probes this member's own
+// URL. Otherwise it reuses last as the result for that URL, unless an etcd answers for another member.
 func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *ProbeResult) Round {
 	ctx, cancel := context.WithTimeout(ctx, plan.RoundTime())
 	defer cancel()

@@ -50,18 +50,19 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 		}
 		switch status {
 		case IsWaiting, IsPrepared, IsCommitted:
+			// A member that answers from another disk does not count. The disk of the roster is then
+			// lost, or on another host.
 			uncommitted := answer.State == Prepared && answer.Disk == v.Roster.Disk(peer.Member.ID)
 			if uncommitted || answer.Roster.Equal(v.Roster) || slices.Contains(answer.Withdrawn, v.ClusterID) {
 				runs[peer.Member.ID] = answer.Nonce
-			} // or it is on another disk: the disk of the roster is lost, or on another host
+			}
 		case Unreachable, Unknown, WrongMember, OtherPlan, IsReleased, OtherCluster,
 			Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
 			p.Missing = peer.Member.Name + " is " + peer.Status.String()
 		}
 	}
-	// The disks that may have been released without this node's knowledge must be fewer than a
-	// quorum of the members, Q: of R disks in the roster, R-Q+1 pending ones, this one included,
-	// leave Q-1.
+	// Any disk of the roster that is not known to be pending may have been released. Enough disks,
+	// including this one, must be pending that the others are fewer than a quorum of the members.
 	quorum := len(v.Plan.Members)/2 + 1
 	need := max(len(v.Roster)-quorum+1, 1)
 	pending := len(runs) + 1
@@ -86,7 +87,7 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 // Holds reports whether the proof is complete.
 func (p *Proof) Holds() bool { return p.proven && p.Missing == "" }
 
-// plansAnew reports that a peer has another plan, and its disk is not committed.
+// plansAnew reports whether a peer has another plan, and its disk is not committed.
 func plansAnew(p *PeerView) bool {
 	return p.Status == OtherPlan && (p.Last.Answer.State == Waiting || p.Last.Answer.State == Prepared)
 }

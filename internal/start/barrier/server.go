@@ -156,7 +156,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// acceptedKey is the key of a *bool in a connection's context: its caller was accepted.
+// acceptedKey is the key of a *bool in a connection's context, which is set once the client is accepted.
 type acceptedKey struct{}
 
 // checkClient reports why etcd would refuse a client. Like etcd, it checks a connection only once.

@@ -86,7 +86,7 @@ type PeerView struct {
 	Status    PeerStatus // in the last round
 	Last      ProbeResult
 	LeftOut   bool // this agent's --without names it
-	Agreed    bool // its answer in the last round is what rule 1 requires
+	Agreed    bool // in the last round, it proposed or was committed to this agent's roster
 	Committed bool // its disk is known to be committed to this agent's roster; later answers do not change that
 	OneWay    bool // it has sent a request to this agent, but did not answer a later probe
 	Answered  bool // it has sent a request and got an answer

@@ -38,8 +38,8 @@ func (b *Barrier) wakeIfUseful() {
 	}
 }
 
-// level orders how far an agent is: waiting, prepared, with a complete proposal, committed,
-// released.
+// level ranks an agent's progress. The order is waiting, prepared, prepared with a complete proposal,
+// committed and released.
 func level(s State, key string) int {
 	switch s {
 	case Waiting:
@@ -57,8 +57,8 @@ func level(s State, key string) int {
 	return 0
 }
 
-// peerLevel is the level of a peer, as far as known; a peer that is not awaited has the highest
-// level.
+// peerLevel returns the last known level of a peer. A peer that this agent does not wait for has the
+// highest level.
 func (b *Barrier) peerLevel(k *peerState) int {
 	switch {
 	case k.last.Kind == Etcd, k.committed, slices.Contains(b.machine.Without, k.member.Name):

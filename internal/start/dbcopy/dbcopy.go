@@ -85,7 +85,8 @@ func (o *Options) replaceSeed(ctx context.Context, cluster etcdclient.Cluster, d
 		if !exit.IsSeed(err, seed.Changed) {
 			return err
 		}
-		err = errors.New(err.Error()) // it is the database that is old; this directory has not changed
+		// The database is old, but this directory has not changed. The caller must not see seed.Changed.
+		err = errors.New(err.Error())
 		o.OnWait(progress.Wait{For: "a donor whose database lists this member", Cause: err.Error()})
 		if cause := sleep.For(ctx, retryPause); cause != nil {
 			return cause
@@ -129,8 +130,8 @@ func othersMayDoBetter(ctx context.Context, err error) bool {
 	return !ok || e.Kind == seed.Invalid
 }
 
-// donors asks each voter at each of its client URLs. need is the last entry that any of them
-// knows as committed: a database that has it also has this member.
+// donors returns the voters that answer at one of their client URLs. need is the highest commit index
+// that they report. A database that has applied that entry lists this member.
 func donors(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.List) (found []Donor, need uint64) {
 	for _, m := range list.Voters() {
 		for _, endpoint := range m.ClientURLs {

@@ -28,17 +28,24 @@ func predictEntries(rate float64, size, read int64, took time.Duration) float64 
 
 // reader reads the database of one member.
 type reader struct {
-	link   etcdclient.Cluster
-	beside etcdclient.Cluster // for requests during the stream: a failed one on link would end it; nil if slow
+	link etcdclient.Cluster
+	// beside is a second connection for requests during the stream, because a failed request on link
+	// would end the stream. It is nil if slow is set.
+	beside etcdclient.Cluster
 	donor  Donor
 	spec   seed.Spec
 	log    *zap.Logger
 	onWait func(progress.Wait)
-	onData func()        // is called whenever data arrives; may be nil
-	over   bool          // beside the pending seed of a joining member
-	slow   bool          // it may take as long as it needs: nothing else is written meanwhile
-	need   uint64        // the entry that the database must have applied
-	stall  time.Duration // 0: StallTime
+	// onData, if set, is called whenever data arrives.
+	onData func()
+	// over is set if the copy is staged beside the pending seed of a joining member.
+	over bool
+	// slow allows the copy to take any time, because the cluster accepts no writes meanwhile.
+	slow bool
+	// need is the index of the last entry that the donor must have applied before the copy.
+	need uint64
+	// stall is how long the donor may send nothing. Zero means StallTime.
+	stall time.Duration
 }
 
 // status asks the member and checks that it is still the same one: behind a load balancer
@@ -110,7 +117,7 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 }
 
 // writeRate is how many entries per second the member has applied since it had the given status. It is 0
-// if the member does not say, because read checks the number of entries again at the end.
+// if the request fails. That is safe, because read checks the number of entries again at the end.
 func (r *reader) writeRate(ctx context.Context, before etcdclient.Status, since time.Time) float64 {
 	now, err := r.beside.Status(ctx, r.donor.Endpoint)
 	if err != nil || now.MemberID != before.MemberID {
@@ -148,7 +155,7 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 				asked := time.Now()
 				rate = r.writeRate(ctx, status, began)
 				measured = true
-				began = began.Add(time.Since(asked)) // the stream stood still, which says nothing about its speed
+				began = began.Add(time.Since(asked)) // the stream was paused for the request, so that time does not count
 			}
 			if n := predictEntries(rate, status.DBSize, read, time.Since(began)); n > maxTail {
 				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would arrive while %d MB are copied (%.0f a second), and the leader keeps 5000",

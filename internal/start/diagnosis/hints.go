@@ -90,7 +90,7 @@ func port(url string) string {
 	return strconv.FormatUint(uint64(u.Port), 10)
 }
 
-// ordinal is only for a hint: no decision depends on a name.
+// ordinal returns the number at the end of a pod's name, or -1. Only hints use it, never a decision.
 func ordinal(name string) int {
 	i := strings.LastIndexByte(name, '-')
 	n, err := strconv.ParseUint(name[i+1:], 10, 31)

@@ -165,9 +165,8 @@ func (f *Facts) adviseOnStrangeCluster(e *exit.Error, peers []barrier.PeerView, 
 
 func memberURLs(m barrier.Member) string { return m.Name + "=" + strings.Join(m.PeerURLs, ",") }
 
-// withoutQuorum reports whether most voters of a running cluster are known not to run: this node is one
-// of them, and the others are in the records, and no etcd answers there; lost: their agents say that
-// their disks are empty, too.
+// withoutQuorum reports whether at most half of a running cluster's voters can be running (down), and
+// whether at most half can have data (lost). A voter that discovery does not list counts as running.
 func (f *Facts) withoutQuorum(members []barrier.Member) (down, lost bool) {
 	if f.partial(members) {
 		return false, false
@@ -200,7 +199,7 @@ func (f *Facts) partial(members []barrier.Member) bool {
 		!slices.ContainsFunc(members, func(m barrier.Member) bool { return m.Started || !f.planned(m.PeerURLs) })
 }
 
-// strange reports whether a running cluster has no member of the records.
+// strange reports whether a running cluster has none of the discovered members.
 func (f *Facts) strange(members []barrier.Member) bool {
 	return len(members) > 0 && !slices.ContainsFunc(members, func(l barrier.Member) bool { return f.planned(l.PeerURLs) })
 }

@@ -63,7 +63,8 @@ func (t *Tracker) proveURL(ctx context.Context) {
 			}
 		}
 	}
-	t.Running.Localhost = localhost && !onlyLoopback(n.Plan.Self.PeerURLs[:1]) // or it is a cluster on one host
+	// Loopback URLs are right if this node has one too, because the cluster is then on one host.
+	t.Running.Localhost = localhost && !onlyLoopback(n.Plan.Self.PeerURLs[:1])
 	quorumConnects := t.Connected >= etcdclient.Quorum(len(voters))
 	t.Running.Proved = quorumConnects && t.leaderConnects(ctx)
 	if t.Running.Proved {
@@ -146,7 +147,8 @@ func (t *Tracker) findDeadLearner(ctx context.Context) {
 		t.DeadLearner = *dead
 		t.DeadSince = now
 	}
-	// ContactTime covers the moment between the end of its agent and the start of its etcd.
+	// A live learner is also unreachable between the exit of its agent and the start of its etcd.
+	// ContactTime covers that gap.
 	graceElapsed := now-t.DeadSince >= max(t.node.ReplaceAfter, ContactTime)
 	t.Running.Dead = blocked && dead != nil && graceElapsed && !t.mayBeConnected(ctx, dead.ID)
 }

@@ -161,15 +161,15 @@ func (t *Tracker) checkEntry(ctx context.Context, lostSince time.Duration) {
 	case decision.OldLearner:
 		_, err := t.statusOf(ctx, t.Mine)
 		t.Running.Answers = err == nil
-		// Its name may lead to another machine only from this node.
+		// The learner may be running although this node cannot reach it, for example with stale DNS here.
 		cause := t.learnerElsewhere(ctx)
 		if cause.Exists() && !t.Running.Answers && t.node.IfRunning != decision.Refuse {
 			t.Running.Retryable = true
 			t.Cause = cause
 		}
 	case decision.NewLearner:
-		// It is removed even if no member can be added now. The voter that is down may have lost
-		// its disk, and is replaced only when there is no learner.
+		// The learner is removed even if a voter is down, so that no member can be added now. That
+		// voter may have lost its disk, and is replaced only when there is no learner.
 		if cause := t.learnerElsewhere(ctx); cause.Exists() {
 			t.Running.Retryable = true
 			t.Cause = cause

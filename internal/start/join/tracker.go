@@ -126,14 +126,18 @@ type Tracker struct {
 	permitted  bool          // the cluster has accepted the credentials for a membership change
 	unanswered int           // membership changes that got no answer
 
-	began, ended time.Duration      // of the last poll, since boot
-	waited       time.Duration      // how much of the poll was spent on unreachable members
-	unreachable  map[types.ID]error // those members
+	began, ended time.Duration      // when the last poll began and ended, since boot
+	waited       time.Duration      // how much of that poll was spent on unreachable members
+	unreachable  map[types.ID]error // the error of each member that was unreachable in that poll
 
-	ageLimit, nextAgeLimit time.Duration // of the last poll and of the next one; see Expire
+	// ageLimit is the raised age limit of the last poll, and nextAgeLimit that of the next one. Zero
+	// means maxPollAge. See Expire.
+	ageLimit, nextAgeLimit time.Duration
 
-	firstTraffic map[link]etcdclient.Contact // with the lost members, at LostSince
-	received     map[link]receipt
+	// firstTraffic is each voter's traffic with the lost members when the grace period began.
+	firstTraffic map[link]etcdclient.Contact
+	// received is each voter's latest byte count from the lost members, and when it was first seen.
+	received map[link]receipt
 }
 
 // Cluster is the open connection. It is nil before the first poll, and after a failed one.

@@ -19,9 +19,9 @@ const maxSources = 1024
 // refuse, so the phrase belongs to the peer protocol and must not change.
 const ComesFrom = ", and the call comes from "
 
-// CheckClient is what etcd would report about a client, as a message: nothing if etcd would accept it.
-// etcd checks the chain and the allowed names during the handshake, then the address that the
-// call comes from, then the revocation list.
+// CheckClient returns the reasons for which etcd would refuse a client, or none if etcd would accept it.
+// etcd checks the chain and the allowed names during the handshake, then the client's source
+// address, then the revocation list.
 func (m *Checker) CheckClient(ctx context.Context, state *tls.ConnectionState, remote string) Findings {
 	if state == nil || !m.requireClientCert {
 		return nil
@@ -102,9 +102,9 @@ func (s *sourceChecker) check(ctx context.Context, leaf *x509.Certificate, remot
 }
 
 // lookUp checks a client's certificate like etcd's listener. A certificate without names passes.
-// One with addresses may have the client's address. One with DNS names needs a name that
-// belongs to the address, by PTR (also under a wildcard) or because it resolves to it. etcd
-// looks them up one after the other, without a time limit; this does it all at the same time.
+// So does one that has the client's IP address. Otherwise one of its DNS names must resolve to that
+// address, or match its PTR record (also by a wildcard). etcd makes these lookups one after the other
+// and without a time limit. This function makes them at the same time.
 func (s *sourceChecker) lookUp(ctx context.Context, leaf *x509.Certificate, host string) string {
 	nameless := len(leaf.IPAddresses) == 0 && len(leaf.DNSNames) == 0
 	hasAddress := len(leaf.IPAddresses) > 0 && leaf.VerifyHostname(host) == nil

@@ -237,7 +237,7 @@ func (m *Checker) ClientConfig(host string) *tls.Config {
 	allowed, roots := c.VerifyPeerCertificate, c.RootCAs
 	c.ServerName = host
 	c.VerifyPeerCertificate = nil
-	c.InsecureSkipVerify = true // VerifyConnection does it, and gives the reasons
+	c.InsecureSkipVerify = true // VerifyConnection verifies the certificate instead, and reports all reasons
 	if m.unchecked {
 		return c
 	}

@@ -18,8 +18,8 @@ import (
 // ErrTooLarge comes from a move for which the model has no room. The search skips that move.
 var ErrTooLarge = errors.New("the model has no room for this move")
 
-// World is a world that can be searched, with moves M. An error of apply is a broken
-// invariant.
+// World is a simulated state that can be searched with moves of type M. An error from Apply is a
+// broken invariant.
 type World[M Move] interface {
 	played[M]
 	Hash(seed maphash.Seed) uint64
