@@ -152,7 +152,8 @@ func (a *agent) replan() error {
 	if err != nil {
 		return err
 	}
-	a.plan, a.asked = plan, false
+	a.plan = plan
+	a.asked = false
 	if a.barrier != nil {
 		a.barrier.Replan(barrierPlan(plan))
 	}
@@ -206,7 +207,8 @@ func (a *agent) extended(ctx context.Context, cancel context.CancelFunc) (contex
 		return ctx, cancel
 	}
 	cancel()
-	at, a.reading = at.Add(a.reading), 0
+	at = at.Add(a.reading)
+	a.reading = 0
 	return context.WithDeadlineCause(a.unlimited, at, sleep.TimeoutError{After: a.Timeout})
 }
 
@@ -227,7 +229,8 @@ func (a *agent) reportRestored() {
 
 // restoredMessage describes the snapshot that a new cluster starts with.
 func restoredMessage(c *seed.Content) exit.Message {
-	revision, taken := strconv.FormatInt(c.Revision, 10), ""
+	revision := strconv.FormatInt(c.Revision, 10)
+	taken := ""
 	if c.Bump > 0 {
 		revision += fmt.Sprintf(" (+%d)", c.Bump)
 	}
@@ -239,7 +242,8 @@ func restoredMessage(c *seed.Content) exit.Message {
 		Details: []string{exit.Detail("revision", revision), exit.Detail("taken", taken), exit.Detail("SHA-256", c.FileSum())},
 	}
 	if c.Rebirth != nil {
-		m.Msg, m.Details = "the new cluster starts with recovered data", []string{exit.Detail("source", c.Source), m.Details[0]}
+		m.Msg = "the new cluster starts with recovered data"
+		m.Details = []string{exit.Detail("source", c.Source), m.Details[0]}
 	}
 	return m
 }

@@ -25,9 +25,9 @@ import (
 // State is what one run knows about its restore. Without a Config, it restores nothing.
 type State struct {
 	config *Config
-	staged *seed.Staged // the snapshot, read and checked; nil: not yet
+	staged *seed.Staged // the snapshot once it was read and checked, or nil
 	chosen locationChoice
-	bump   uint64  // as far as it is agreed
+	bump   uint64  // the revision bump, which may still change to follow a peer
 	heard  answers // what the peers have chosen
 }
 
@@ -56,7 +56,7 @@ type Node struct {
 // Result says how an attempt has ended. At most one of the first five fields is set.
 type Result struct {
 	Staged     *seed.Staged       // a snapshot was read and checked
-	Awaited    []barrier.PeerView // their answers are needed for the choice
+	Awaited    []barrier.PeerView // the peers whose answers are needed for the choice
 	Wait       progress.Wait      // the location has failed, and may work later
 	Stopped    error              // the cause of a context that was canceled during the read
 	DirChanged bool               // the data directory has changed during the read
@@ -169,8 +169,10 @@ func (a *attempt) useStaged(staged *seed.Staged, took time.Duration) error {
 	if taken, ok := snapshot.Taken(staged.Source); ok { // a copy of the file has a later time
 		staged.Modified = taken
 	}
-	a.staged, a.chosen.obstacle = staged, nil
-	a.Staged, a.Read = staged, took
+	a.staged = staged
+	a.chosen.obstacle = nil
+	a.Staged = staged
+	a.Read = took
 	a.updateBump(a.view, a.Barrier)
 	return nil
 }
@@ -231,7 +233,8 @@ func (a *attempt) checkSnapshotVersion(s *seed.Staged) error {
 	minor, known := etcdconf.Minor(a.Facts.EtcdVersion)
 	have, ok := etcdconf.Minor(s.Version)
 	details := []string{exit.Detail("snapshot", s.Source)}
-	origin, fitting := fmt.Sprintf("the snapshot comes from etcd 3.%d", have), fmt.Sprintf("etcd 3.%d or 3.%d", have, have+1)
+	origin := fmt.Sprintf("the snapshot comes from etcd 3.%d", have)
+	fitting := fmt.Sprintf("etcd 3.%d or 3.%d", have, have+1)
 	refuse := func(cause, hint string) error {
 		return &exit.Error{
 			Status: exit.Config, Reason: exit.ReasonSnapshotVersion, Msg: origin + ", and etcd " + a.Facts.EtcdVersion + " " + cause,

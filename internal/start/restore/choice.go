@@ -12,7 +12,8 @@ import (
 )
 
 // The members of a restore must use the same snapshot and the same bump. Both are part of the plan's
-// digest, so members that differ never commit. This file only makes them converge, by the first table
+// digest, so members that differ never commit. This file only makes them converge. A member follows a
+// committed peer, or else the restoring member with the lowest ID. The full rules are in the first table
 // under "Restores" in docs/design/protocol.md.
 
 const (
@@ -94,7 +95,8 @@ func (heard answers) followed(view *barrier.View) (barrier.Restore, bool) {
 // bump returns the default bump of a member with the given target, for a snapshot with that revision.
 func (heard answers) bump(view *barrier.View, target, revision uint64) uint64 {
 	list, _ := heard.restoring(view)
-	if !slices.ContainsFunc(list, isCommitted) && slices.ContainsFunc(list, func(a barrier.Answer) bool { return a.Restore.Bump == 0 }) {
+	announcesNoBump := func(a barrier.Answer) bool { return a.Restore.Bump == 0 }
+	if !slices.ContainsFunc(list, isCommitted) && slices.ContainsFunc(list, announcesNoBump) {
 		return MinBump
 	}
 	if choice, ok := heard.followed(view); ok {
@@ -119,7 +121,8 @@ func (s *State) updateBump(view *barrier.View, b *barrier.Barrier) bool {
 		revision = uint64(s.staged.Revision)
 	}
 	old := s.bump
-	if s.bump = s.heard.bump(view, s.config.Bump, revision); s.bump != old && b != nil {
+	s.bump = s.heard.bump(view, s.config.Bump, revision)
+	if s.bump != old && b != nil {
 		b.SetRestore(s.Announced())
 	}
 	return s.bump != old

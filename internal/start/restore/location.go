@@ -16,8 +16,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// A member that restores from a location follows the second table under "Restores" in
-// docs/design/protocol.md. "Empty" is never taken from a peer.
+// A member that restores from a location reads the snapshot that the peer it follows has chosen, or
+// else the newest one. It never concludes from a peer's answer that the location is empty. The full
+// rules are in the second table under "Restores" in docs/design/protocol.md.
 
 // relistInterval is how often a member checks that its choice still exists, while peers disagree.
 const relistInterval = 5 * time.Second
@@ -65,7 +66,8 @@ func (s *State) choiceInDoubt(view *barrier.View) bool {
 	return PeersDiffer(view) && time.Since(c.listed) > relistInterval
 }
 
-// PeersDiffer reports whether a peer has another plan. It does not wake this agent when it changes it.
+// PeersDiffer reports whether a peer has another plan. Such a peer does not wake this agent when its
+// plan changes.
 func PeersDiffer(view *barrier.View) bool {
 	return slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool { return p.Status == barrier.OtherPlan && !p.LeftOut })
 }
@@ -75,7 +77,7 @@ func PeersDiffer(view *barrier.View) bool {
 func (s *State) unheard(view *barrier.View) []barrier.PeerView {
 	return slices.DeleteFunc(slices.Clone(view.Peers), func(p barrier.PeerView) bool {
 		_, heard := s.heard[p.Member.ID]
-		return p.LeftOut || heard && p.Answered
+		return p.LeftOut || (heard && p.Answered)
 	})
 }
 
@@ -94,7 +96,7 @@ func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot)
 		a.chosen.listed = time.Now()
 		return nil
 	}
-	ready := a.chosen.empty || a.staged != nil && a.staged.There()
+	ready := a.chosen.empty || (a.staged != nil && a.staged.There())
 	listing, err := a.listLocation(ctx)
 	switch {
 	case ready && (err != nil || listing.Has(a.chosen.name)):
@@ -156,7 +158,8 @@ func (a *attempt) followSnapshot(ctx context.Context, name string, template seed
 
 // stageListed reads the chosen file. If that is gone, the next attempt lists the location again.
 func (a *attempt) stageListed(ctx context.Context, listing *snapshot.Listing, s seed.Snapshot) error {
-	s.Name, s.Open = listing.Path(a.chosen.name), listing.Opener(a.chosen.name)
+	s.Name = listing.Path(a.chosen.name)
+	s.Open = listing.Opener(a.chosen.name)
 	a.chosen.obstacle = nil
 	err := a.stageSnapshot(ctx, Choice{Snapshot: s})
 	if snapstore.IsChanged(err) {
@@ -210,10 +213,12 @@ func (a *attempt) startEmpty() error {
 	return a.setChoice(locationChoice{empty: true})
 }
 
-// setChoice announces a choice. If it is another one, no member agrees to the old one any more.
+// setChoice records a choice. If it differs from the last one, it is announced and the plan is made
+// again, so that no member agrees to the old choice any more.
 func (a *attempt) setChoice(c locationChoice) error {
 	old := a.chosen
-	a.chosen, a.chosen.listed = c, old.listed
+	a.chosen = c
+	a.chosen.listed = old.listed
 	if c.name == old.name && c.empty == old.empty {
 		return nil
 	}
@@ -223,7 +228,8 @@ func (a *attempt) setChoice(c locationChoice) error {
 	if a.Barrier != nil {
 		a.Barrier.SetRestore(a.Announced())
 	}
-	a.staged, a.Chose = nil, true
+	a.staged = nil
+	a.Chose = true
 	return a.Replan()
 }
 
