@@ -27,8 +27,8 @@ func TestOneThingPerStatement(t *testing.T) {
 		if path.Ext(name) != ".go" || isTest {
 			continue
 		}
-		// TODO: remove this exclusion when internal/app and internal/start follow the rules.
-		if strings.HasPrefix(name, "internal/app/") || strings.HasPrefix(name, "internal/start/") {
+		// TODO: remove this exclusion when internal/app follows the rules.
+		if strings.HasPrefix(name, "internal/app/") {
 			continue
 		}
 		checked++
