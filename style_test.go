@@ -27,10 +27,6 @@ func TestOneThingPerStatement(t *testing.T) {
 		if path.Ext(name) != ".go" || isTest {
 			continue
 		}
-		// TODO: remove this exclusion when internal/app follows the rules.
-		if strings.HasPrefix(name, "internal/app/") {
-			continue
-		}
 		checked++
 		denseStatements(t, name, read(t, name), func(at token.Position, rule string) {
 			t.Errorf("%s: %s", at, rule)
