@@ -44,35 +44,68 @@ func BenchmarkReplace(b *testing.B) {
 }
 
 // BenchmarkJoin adds a fourth voter to a cluster with a large database while a client writes
-// through a follower. etcdinit copies a follower's database; with stock flags the leader sends its own.
+// through a follower. etcdinit copies a follower's database. With --feed=off and with stock flags,
+// the leader sends its own.
 func BenchmarkJoin(b *testing.B) {
 	bin := build(b)
-	megabytes, rate := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes), setting(b, "ETCDINIT_BENCH_WRITES", 100)
-	b.Run(fmt.Sprintf("MB=%d/writes=%d", megabytes, rate), func(b *testing.B) {
-		c := newCluster(b, 4, defaults())
-		snapshot := writeSnapshot(b, bin.current, c.hosts[0], megabytes)
-		c.boot(bin.current, "--restore-snapshot", snapshot, "--restore-bump-revision", "0", "--etcd-version", c.version+".0")
-		c.publish(4)
-		joiner := c.hosts[3]
-		measure := func(join func()) sample {
-			c.awaitReconfigurable()
-			began := time.Now()
-			result := c.underLoad(rate, join)
-			c.Healthy(c.members...)
-			result["healthy-ns"] = float64(time.Since(began)) // etcd promotes a learner that is still opening its database
-			c.hosts[0].RemoveMember(c.memberID(joiner))
-			c.wipe(joiner)
-			return result
-		}
-		bin.compare(b, func(etcdinit string) sample {
-			var steps sample
-			result := measure(func() { steps = c.join(etcdinit, joiner, "--if-running", "join") })
-			maps.Copy(result, steps)
-			return result
-		}, variant{"stock", func() sample {
-			return measure(func() { c.joinStock(joiner) })
-		}})
-	})
+	rate := setting(b, "ETCDINIT_BENCH_WRITES", 100)
+	for _, link := range []struct {
+		speed     string // as tc takes it, or unlimited
+		megabytes int
+	}{
+		{unlimited, defaultMegabytes}, // The cores that all hosts share are the bottleneck.
+		{"200mbit", 400},              // The link is the bottleneck, as between real hosts.
+	} {
+		megabytes := setting(b, "ETCDINIT_BENCH_MB", link.megabytes)
+		b.Run(fmt.Sprintf("link=%s/MB=%d/writes=%d", link.speed, megabytes, rate), func(b *testing.B) {
+			c := newCluster(b, 4, defaults())
+			if link.speed != unlimited {
+				c.limitLinks(link.speed)
+			}
+			snapshot := writeSnapshot(b, bin.current, c.hosts[0], megabytes)
+			c.boot(bin.current, "--restore-snapshot", snapshot, "--restore-bump-revision", "0", "--etcd-version", c.version+".0")
+			c.publish(4)
+			c.compareJoins(bin, rate)
+		})
+	}
+}
+
+// unlimited is the speed of a link that is not throttled.
+const unlimited = "unlimited"
+
+// limitLinks limits the rate at which each host sends.
+func (c *cluster) limitLinks(speed string) {
+	c.b.Helper()
+	for _, h := range c.hosts {
+		h.MustRun(c.Tool("tc"), "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", speed, "burst", "256kb", "latency", "50ms")
+	}
+}
+
+// compareJoins adds the fourth host in each way, at the given number of writes per second.
+func (c *cluster) compareJoins(bin binaries, rate int) {
+	c.b.Helper()
+	joiner := c.hosts[3]
+	measure := func(join func()) sample {
+		c.awaitReconfigurable()
+		began := time.Now()
+		result := c.underLoad(rate, join)
+		c.Healthy(c.members...)
+		result["healthy-ns"] = float64(time.Since(began)) // etcd promotes a learner that is still opening its database
+		c.hosts[0].RemoveMember(c.memberID(joiner))
+		c.wipe(joiner)
+		return result
+	}
+	measureSteps := func(etcdinit string, flags ...string) sample {
+		var steps sample
+		result := measure(func() { steps = c.join(etcdinit, joiner, append(flags, "--if-running", "join")...) })
+		maps.Copy(result, steps)
+		return result
+	}
+	bin.compare(c.b,
+		func(etcdinit string) sample { return measureSteps(etcdinit) },
+		variant{"feed-off", func() sample { return measureSteps(bin.current, "--feed=off") }},
+		variant{"stock", func() sample { return measure(func() { c.joinStock(joiner) }) }},
+	)
 }
 
 // underLoad measures job while a client writes through a follower at a fixed rate per second. The
