@@ -27,7 +27,7 @@ import (
 const defaultMegabytes = 1250
 
 // BenchmarkRestore measures the restore of one member from a large snapshot, against etcdutl and
-// against the least that any restore does.
+// against a reference copy of the file, with its hash and a sync in one thread.
 func BenchmarkRestore(b *testing.B) {
 	bin := build(b)
 	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
@@ -48,7 +48,7 @@ func BenchmarkRestore(b *testing.B) {
 					args = append(args, "--bump-revision", bump, "--mark-compacted")
 				}
 				return measure(etcdutl, args...)
-			}}, variant{"floor", func() sample {
+			}}, variant{"copy", func() sample {
 				defer h.Wipe("copy.db")
 				h.MustRun("sync")
 				began := time.Now()
