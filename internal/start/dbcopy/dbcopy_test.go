@@ -215,6 +215,39 @@ func TestReaderOverflow(t *testing.T) {
 	}
 }
 
+// TestReaderGivesUpEarly checks how much of a slow copy is read before it is given up in a busy cluster.
+func TestReaderGivesUpEarly(t *testing.T) {
+	t.Parallel()
+	const mb = 1 << 20
+	for name, tt := range map[string]struct {
+		size, beforePause int64
+		givenUp           bool
+	}{
+		"a twentieth was read":   {size: 200 * mb, beforePause: 10 * mb, givenUp: true},
+		"the stream starts late": {size: 2000 * mb, beforePause: 0},
+		"the database is small":  {size: 40 * mb, beforePause: 10 * mb},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			before := etcdclient.Status{MemberID: 1, Term: 1, DBSize: tt.size}
+			later := before
+			later.Applied = 1_000_000
+			stream := &clustertest.Endless{}
+			link := &scripted{statuses: []etcdclient.Status{before}, image: func() io.Reader {
+				return io.MultiReader(io.LimitReader(stream, tt.beforePause), pause(rateTime), io.LimitReader(stream, 8*mb))
+			}}
+			r := reader{
+				link: link, beside: &scripted{statuses: []etcdclient.Status{later}}, donor: Donor{ID: 1, Endpoint: "http://a:2379"},
+				spec: seed.Spec{DataDir: t.TempDir()}, log: zap.NewNop(),
+			}
+			_, err := r.read(t.Context())
+			if _, givenUp := errors.AsType[NoDonorError](err); givenUp != tt.givenUp {
+				t.Errorf("given up: %t, want %t: %v after %d bytes", givenUp, tt.givenUp, err, stream.Offset)
+			}
+		})
+	}
+}
+
 // frozenMember sends a first piece, then nothing until its context ends.
 type frozenMember struct {
 	scripted

@@ -135,7 +135,10 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 	pace := progress.NewPace()
 	began := time.Now()
 	rate := 0.0
-	measured := r.slow
+	measured := r.slow || status.DBSize < smallDB
+	// The first bytes do not show the speed, because a stream may start late. But if the copy is given
+	// up, the time for this sample is lost, so it is a small part of the database.
+	sample := min(smallDB, status.DBSize/20)
 	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
 		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
@@ -151,7 +154,7 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 			return body, -1, time.Time{}, nil
 		},
 		Progress: func(read, _ int64) {
-			if !measured && read >= smallDB && time.Since(began) >= rateTime {
+			if !measured && read >= sample && time.Since(began) >= rateTime {
 				asked := time.Now()
 				rate = r.writeRate(ctx, status, began)
 				measured = true
