@@ -222,7 +222,7 @@ func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
 	case PromoteNudge:
 		p.unreachableSince = 0
 		p.nudges++
-		p.opts.Log.Info("the new member does not answer, and the cluster is idle: writing an entry to wake it",
+		p.opts.Log.Info("the new member does not answer yet: writing an entry to wake it",
 			zap.String("member_id", p.id.MemberID.String()))
 		return false, false, p.waitIfTemporary(ctx, p.conn.Cluster.Touch(ctx))
 	case PromoteVerify:
