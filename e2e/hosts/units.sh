@@ -56,7 +56,7 @@ with_debian() {
 		{ variables "$n" /etc/etcd/tls; echo 'DAEMON_ARGS="--initial-cluster-token site-1"'; } >>"$dir/$n/tree/etc/default/etcd"
 	done
 	sh_every 'systemctl start etcd'
-	adopt /etc/default/etcd
+	adopt /etc/default/etcd 100s # longer than the unit's limit for a start
 }
 
 with_kubespray() {
@@ -94,9 +94,9 @@ with_autobase() {
 	adopt /etc/etcd/etcd.conf
 }
 
-# adopt FILE: the whole page, on hosts whose settings are in this file.
+# adopt FILE [REPLACE-AFTER]: the whole page, on hosts whose settings are in this file.
 adopt() {
-	local n id lose='systemctl stop etcd; find /var/lib/etcd -mindepth 1 -delete'
+	local n id lose='systemctl stop etcd; rm -rf /var/lib/etcd; mkdir /var/lib/etcd'
 	before_the_prefix "$1"
 	for n in "${machines[@]}"; do
 		id=$(member_id "$n")
@@ -113,11 +113,12 @@ adopt() {
 	sh_on "$n" "$lose"
 	sh_on "$n" "$(block "$page" start)"
 	until_ok 60 "a readable wait" shows "$n" log --replace-after
-	sh_on "$n" 'echo ETCDINIT_REPLACE_AFTER=5s >>/etc/etcd/etcdinit.env'
+	sh_on "$n" "echo ETCDINIT_REPLACE_AFTER=${2-5s} >>/etc/etcd/etcdinit.env"
 	sh_on "$n" 'systemctl stop etcd'
 	sh_on "$n" "$(block "$page" start)"
 	healthy
 	has before
+	[ "$(on "$n" systemctl show etcd -P NRestarts)" = 0 ] || fail "systemd has ended the wait for the replacement"
 	[ "$(member_id "$n")" != "$id" ] || fail "the member is back under its old ID"
 	step "$page: a lost disk is replaced"
 
