@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -124,6 +125,25 @@ func TestReaderBreaks(t *testing.T) {
 	}
 	if st, err := seed.Inspect(dir, ""); err != nil || st.Kind != seed.Empty || len(st.Staged)+len(st.Leftovers) > 0 {
 		t.Errorf("left behind: %+v, %v", st, err)
+	}
+}
+
+// TestReaderReportsCause checks that the error of a copy that has begun names what went wrong.
+func TestReaderReportsCause(t *testing.T) {
+	t.Parallel()
+	data := clustertest.Snapshot(t)
+	damaged := bytes.Clone(data)
+	damaged[len(damaged)-1] ^= 1
+	for want, stream := range map[string]io.Reader{
+		"connection reset":   io.MultiReader(bytes.NewReader(data[:len(data)/2]), iotest.ErrReader(errors.New("connection reset"))),
+		"cannot be restored": bytes.NewReader(damaged),
+	} {
+		link := &scripted{statuses: []etcdclient.Status{{MemberID: 1}}, image: func() io.Reader { return stream }}
+		r := reader{link: link, donor: Donor{ID: 1, Endpoint: "http://a:2379"}, spec: seed.Spec{DataDir: t.TempDir()}, log: zap.NewNop()}
+		_, err := r.read(t.Context())
+		if err == nil || !strings.Contains(err.Error(), want) || !othersMayDoBetter(t.Context(), err) {
+			t.Errorf("got %v, want %q and a retry with another donor", err, want)
+		}
 	}
 }
 

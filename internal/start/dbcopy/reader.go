@@ -3,6 +3,7 @@ package dbcopy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -129,7 +130,7 @@ func (r *reader) writeRate(ctx context.Context, before etcdclient.Status, since 
 func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Staged, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	ctx, transfer := stall.Watch(ctx, cmp.Or(r.stall, StallTime)) // if the member is gone, its client retries forever
+	watched, transfer := stall.Watch(ctx, cmp.Or(r.stall, StallTime)) // if the member is gone, its client retries forever
 	defer transfer.Stop()
 	transfer.Pause()
 	pace := progress.NewPace()
@@ -139,7 +140,7 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 	// The first bytes do not show the speed, because a stream may start late. But if the copy is given
 	// up, the time for this sample is lost, so it is a small part of the database.
 	sample := min(smallDB, status.DBSize/20)
-	staged, err := seed.Stage(ctx, r.spec, seed.Snapshot{
+	staged, err := seed.Stage(watched, r.spec, seed.Snapshot{
 		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 			transfer.Progress()
@@ -156,7 +157,7 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 		Progress: func(read, _ int64) {
 			if !measured && read >= sample && time.Since(began) >= rateTime {
 				asked := time.Now()
-				rate = r.writeRate(ctx, status, began)
+				rate = r.writeRate(watched, status, began)
 				measured = true
 				began = began.Add(time.Since(asked)) // the stream was paused for the request, so that time does not count
 			}
@@ -169,8 +170,10 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 			}
 		},
 	}, r.log)
-	if err != nil && ctx.Err() != nil && !exit.IsSeed(err, seed.Write) { // the error of the broken read does not matter
-		err = context.Cause(ctx)
+	// Closing the stream also ends the watched context, so its end alone does not explain a failure.
+	_, stalled := errors.AsType[*stall.Error](context.Cause(watched))
+	if err != nil && (stalled || ctx.Err() != nil) && !exit.IsSeed(err, seed.Write) {
+		err = context.Cause(watched)
 	}
 	return staged, err
 }
