@@ -63,10 +63,10 @@ type app struct {
 
 	warnedOfObjections bool
 
-	usesHostFiles bool              // The command was given no configuration, and has looked for the host's.
-	onHost        bool              // The command has found a file of the host.
-	fromManifest  bool              // etcd's settings are those of a static pod.
-	hostVariables map[string]string // These variables in Environ come from the host's files.
+	onHost            bool              // the configuration comes from the host's files
+	fromManifest      bool              // etcd's settings are those of a static pod.
+	knowsHostLocation bool              // the command may use the host's location for snapshots
+	hostVariables     map[string]string // These variables in Environ come from the host's files.
 }
 
 // Run runs one command line to its end and returns the exit status.

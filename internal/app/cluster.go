@@ -119,22 +119,23 @@ func (a *app) clientConfig(c *cli.Context, optional bool) (*etcdconf.Config, err
 	return etcd, nil
 }
 
-// clusterDiscovery returns the finder for a discovery source. It is nil if a member's SRV records cannot
-// be used, because the cluster is then found through that member.
+// clusterDiscovery returns the finder for a discovery source. It is nil if the source needs a size that
+// is not set, and the cluster can be found through a member or the endpoints instead.
 func (a *app) clusterDiscovery(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config) (*peerset.Finder, error) {
 	node, err := a.readNode(c, o, etcd, launch{})
 	if err != nil {
 		return nil, err
 	}
-	switch err := checkSize(node); {
-	case err == nil:
-		return &peerset.Finder{Options: node.Discovery, Etcd: etcd, Log: a.log, OnWait: a.progress.Show}, nil
-	case describesMember(etcd) || len(o.access.endpoints()) > 0:
+	finder := &peerset.Finder{Options: node.Discovery, Etcd: etcd, Log: a.log, OnWait: a.progress.Show}
+	hasOtherWay := describesMember(etcd) || len(o.access.endpoints()) > 0
+	if hasOtherWay && finder.LacksSize() {
 		a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
 		return nil, nil
-	default:
+	}
+	if err := checkSize(node); err != nil {
 		return nil, &exit.Error{Status: exit.Config, Err: err, Hints: []string{"to skip discovery, set --endpoints"}}
 	}
+	return finder, nil
 }
 
 // discoverCluster asks discovery once. It leaves half of the timeout for the cluster.

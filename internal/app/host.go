@@ -44,17 +44,11 @@ func (a *app) readHost(c *cli.Context) error {
 	if err := checkConfigFileForm(c); err != nil {
 		return err
 	}
+	if path := c.String(hostConfigName); path != "" {
+		return a.useChosenFile(c, path, inService)
+	}
 	if c.String("config-file") != "" || a.lookupEnv(configFileVariable) != "" {
 		return nil
-	}
-	// The chosen file may describe a second etcd, to which etcdinit.env does not apply.
-	if path := c.String(hostConfigName); path != "" {
-		file, err := readChosenFile(c, path)
-		if err != nil {
-			return err
-		}
-		a.log.Info("using etcd's settings", zap.String("file", path))
-		return a.adoptHostEtcd(c, file)
 	}
 	if a.hasEtcdSettings(c) {
 		return nil
@@ -92,7 +86,7 @@ func (a *app) readHostFiles(c *cli.Context) error {
 	var read []string
 	var etcd *hostconf.File
 	path := filepath.Join(a.ConfigDir, hostEnvFile)
-	shared, exists := a.readSharedSettings(c, path)
+	shared, sharedErr := a.readSharedSettings(c, path)
 	if hasFlag(c, hostConfigName) {
 		var err error
 		etcd, err = a.findHostEtcd(c, shared)
@@ -103,7 +97,7 @@ func (a *app) readHostFiles(c *cli.Context) error {
 	if etcd != nil {
 		read = append(read, etcd.Path)
 	}
-	if exists {
+	if sharedErr == nil {
 		read = append(read, path)
 	}
 	if etcd != nil && etcd.Form == hostconf.Manifest {
@@ -115,7 +109,8 @@ func (a *app) readHostFiles(c *cli.Context) error {
 	if err := a.adopt(c, a.applicable(c, shared), path); err != nil {
 		return err
 	}
-	a.usesHostFiles = true
+	// A file that cannot be read may name another location, and a key to encrypt for.
+	a.knowsHostLocation = sharedErr == nil || errors.Is(sharedErr, fs.ErrNotExist)
 	a.onHost = len(read) > 0
 	if a.onHost {
 		a.log.Info("no configuration was given, so this host's is used", zap.Strings("files", read))
@@ -127,22 +122,22 @@ func (a *app) readHostFiles(c *cli.Context) error {
 }
 
 // readSharedSettings returns the variables of etcdinit.env. A file that cannot be read is a warning.
-func (a *app) readSharedSettings(c *cli.Context, path string) (variables map[string]string, read bool) {
+func (a *app) readSharedSettings(c *cli.Context, path string) (map[string]string, error) {
 	file, err := readEnvFile(c, path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false
+		return nil, err
 	}
 	if err != nil {
 		exit.Message{
 			Msg: "cannot read " + path + ", so its settings are not used", Details: []string{exit.Detail("error", err.Error())},
 			Hints: []string{"run this command as root, or give the settings as flags"},
 		}.Warn(a.log)
-		return nil, false
+		return nil, err
 	}
 	if len(file.Warnings) > 0 {
 		exit.Message{Msg: "check the syntax of " + path, Details: file.Warnings}.Warn(a.log)
 	}
-	return file.Variables, true
+	return file.Variables, nil
 }
 
 func readEnvFile(c *cli.Context, path string) (envfile.File, error) {
@@ -234,7 +229,7 @@ func (a *app) locationArgument(c *cli.Context) string {
 	if c.NArg() == 1 {
 		return c.Args().First()
 	}
-	if c.NArg() > 1 || !a.usesHostFiles {
+	if c.NArg() > 1 || !a.knowsHostLocation {
 		return ""
 	}
 	if a.onHost {

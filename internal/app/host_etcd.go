@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -10,11 +11,13 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/hostconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
 const (
@@ -72,6 +75,66 @@ func (a *app) findHostEtcd(c *cli.Context, shared map[string]string) (*hostconf.
 func hasSettings(c *cli.Context, path string) bool {
 	file, err := hostconf.Find(c.Context, path)
 	return file != nil || err != nil
+}
+
+// useChosenFile configures the command by the file that the caller has chosen. That file may describe
+// a second etcd, so etcdinit.env does not apply.
+func (a *app) useChosenFile(c *cli.Context, path string, inService bool) error {
+	file, err := readChosenFile(c, path)
+	if err != nil {
+		return err
+	}
+	if setting := a.contradiction(c, file); setting != "" {
+		return usageWithHints(setting+" contradicts "+path+", so it is unclear which etcd is meant",
+			"remove that setting, or do without --"+hostConfigName+" and "+hostConfigVariable)
+	}
+	if a.command.writesLocation && !inService {
+		if err := a.checkOwnLocation(c, path); err != nil {
+			return err
+		}
+	}
+	a.log.Info("using etcd's settings", zap.String("file", path))
+	return a.adoptHostEtcd(c, file)
+}
+
+// contradiction names a setting of the caller that describes another etcd than the file does, or is "".
+// A shell may still have the variables of the host's first etcd.
+func (a *app) contradiction(c *cli.Context, file *hostconf.File) string {
+	if path := c.String("config-file"); path != "" && path != file.Variables[configFileVariable] {
+		return "--config-file"
+	}
+	for _, name := range etcdVariables() {
+		if value := a.lookupEnv(name); value != "" && value != file.Variables[name] {
+			return name
+		}
+	}
+	return ""
+}
+
+// checkOwnLocation refuses to save a second etcd into the location of the host's first one. After two
+// clusters have saved there in turn, no restore can choose a snapshot.
+func (a *app) checkOwnLocation(c *cli.Context, chosen string) error {
+	shared, _ := readEnvFile(c, filepath.Join(a.ConfigDir, hostEnvFile)) // without it, the defaults apply
+	at, _ := snapstore.ParseLocation(c.Args().First())                   // the command reports the error
+	if !sameLocation(at, cmp.Or(shared.Variables[locationVariable], packagedLocation)) {
+		return nil
+	}
+	first, _ := a.findHostEtcd(c, shared.Variables) // a host with several files has no first etcd
+	if first == nil || sameFile(first.Path, chosen) {
+		return nil
+	}
+	return usageWithHints(c.Args().First()+" is the location of the etcd in "+first.Path,
+		"give the etcd in "+chosen+" a location of its own",
+		"if both files describe the same etcd, do without --"+hostConfigName+" and "+hostConfigVariable)
+}
+
+// etcdVariables lists the variables of etcd that this program reads.
+func etcdVariables() []string {
+	names := []string{configFileVariable}
+	for _, f := range etcdconf.Flags() {
+		names = append(names, etcdconf.Flag{Name: f.Name}.Variable())
+	}
+	return names
 }
 
 func readChosenFile(c *cli.Context, path string) (*hostconf.File, error) {
@@ -142,10 +205,7 @@ func (a *app) adoptHostEtcd(c *cli.Context, file *hostconf.File) error {
 // settingsOf returns the variables in the file that can matter to the command. Endpoints are left
 // out, because the command begins at the etcd that the file describes.
 func settingsOf(c *cli.Context, file *hostconf.File) map[string]string {
-	used := []string{configFileVariable}
-	for _, f := range etcdconf.Flags() {
-		used = append(used, etcdconf.Flag{Name: f.Name}.Variable())
-	}
+	used := etcdVariables()
 	variables := maps.Clone(file.Variables)
 	for _, f := range c.Command.Flags {
 		if values := file.PrefixValues(f.Names()[0]); len(values) > 0 {

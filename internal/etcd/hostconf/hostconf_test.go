@@ -61,11 +61,11 @@ func TestParse(t *testing.T) {
 			text: podWith("command: [etcd, --data-dir=/data, --cert-file, /data/tls/a.crt, --key-file=/database/a.key]"),
 			want: variables{"ETCD_DATA_DIR": "/srv/etcd", "ETCD_CERT_FILE": "/etc/pki/etcd/a.crt", "ETCD_KEY_FILE": "/database/a.key"},
 
-			warning: "/database/a.key is not on a hostPath volume",
+			warning: "ETCD_KEY_FILE is not on a hostPath volume",
 		},
 		{
 			name: "a volume that is not the host's", text: podWith("args: [--wal-dir=/data/wal]"),
-			want: variables{"ETCD_WAL_DIR": "/data/wal"}, warning: "/data/wal is not on a hostPath volume",
+			want: variables{"ETCD_WAL_DIR": "/data/wal"}, warning: "ETCD_WAL_DIR is not on a hostPath volume",
 		},
 		{
 			name: "the prefix", want: variables{"ETCD_NAME": "b"}, prefix: []Flag{{"size", "1"}, {"restore-snapshot", "/srv/etcd/saved/"}},
@@ -76,6 +76,7 @@ func TestParse(t *testing.T) {
 			text: podWith("command: [etcd, '--name=$(N)-$(IP)-$$(N)']", "env: [{name: N, value: a}, {name: IP, valueFrom: {}}]"),
 		},
 		{name: "a plain command in a shell", text: podWith("command: [/bin/sh, -c, exec etcd --name a]"), want: variables{"ETCD_NAME": "a"}},
+		{name: "a secret is no path", text: podWith("args: [--discovery-password=/x]"), want: variables{"ETCD_DISCOVERY_PASSWORD": "/x"}},
 		{name: "a script", text: podWith("command: [/bin/sh, -c, etcd --name $HOSTNAME]"), err: "shell script"},
 		{name: "another program", text: podWith("command: [kube-apiserver, --name=a]"), err: `runs "kube-apiserver"`},
 		{name: "a wrong type", text: podWith("command: SECRET"), err: "not a valid Pod"},

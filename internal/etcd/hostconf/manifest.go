@@ -141,8 +141,8 @@ func (f *File) useHostPaths(p *pod, c container) {
 		onHost, ok := p.hostPath(c, value)
 		if ok {
 			f.Variables[name] = onHost
-		} else if isEtcdVariable(name) && path.IsAbs(value) && !strings.HasPrefix(value, "/dev/") {
-			f.Warnings = append(f.Warnings, value+" is not on a hostPath volume, so the host's file of that name is used")
+		} else if isEtcdVariable(name) && path.IsAbs(value) && (strings.HasSuffix(name, "_FILE") || strings.HasSuffix(name, "_DIR")) {
+			f.Warnings = append(f.Warnings, "the path in "+name+" is not on a hostPath volume, so the host's is used")
 		}
 	}
 	for i, flag := range f.PrefixFlags {

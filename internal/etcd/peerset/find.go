@@ -119,6 +119,19 @@ func AtDeadline(err error) error {
 	return &c
 }
 
+// LacksSize reports whether the source is valid, but cannot be asked without a size.
+func (f *Finder) LacksSize() bool {
+	if f.Size != 0 {
+		return false
+	}
+	provider, err := f.Registry.Open(f.Source, f.Env())
+	if err != nil {
+		return false
+	}
+	sized, ok := provider.(discovery.Sized)
+	return !ok || !sized.Sized()
+}
+
 // awaitPeers asks until the set is complete; short is called after each incomplete answer.
 func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, short func()) ([]discovery.Peer, error) {
 	if f.FromInitialCluster() {
