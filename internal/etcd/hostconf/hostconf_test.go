@@ -38,7 +38,7 @@ func TestParse(t *testing.T) {
 		warning, err     string
 	}{
 		{name: "etcd's own file", path: "/e", text: "name: a\n", want: variables{"ETCD_CONFIG_FILE": "/e"}},
-		{name: "etcd's own file as JSON", path: "/etc/etcd/etcd.conf", text: `{"name":"a"}`, want: variables{"ETCD_CONFIG_FILE": "/etc/etcd/etcd.conf"}},
+		{name: "the same as JSON", path: "/etc/etcd.env", text: `{"name":"a"}`, want: variables{"ETCD_CONFIG_FILE": "/etc/etcd.env"}},
 		{name: "quoted variables", text: "# x: y\r\nETCD_NAME=\"a\"\r\n", want: variables{"ETCD_NAME": "a"}},
 		{
 			name: "Debian's defaults", path: "/etc/default/etcd", text: "ETCD_DEBUG=true\n",
@@ -69,7 +69,7 @@ func TestParse(t *testing.T) {
 		},
 		{
 			name: "the prefix", want: variables{"ETCD_NAME": "b"}, prefix: []Flag{{"size", "1"}, {"restore-snapshot", "/srv/etcd/saved/"}},
-			text: podWith("command: [/usr/bin/etcdinit, exec, --size, '1', --restore-snapshot=/data/saved/, --, etcd]", "args: [--name=a, --name=b]"),
+			text: podWith("command: [etcdinit, exec, --size, '1', --restore-snapshot=/data/saved/, --, etcd]", "args: [--name=a, --name=b]"),
 		},
 		{
 			name: "the pod's variables", want: variables{"N": "a", "ETCD_NAME": "a-$(IP)-$(N)"},
@@ -131,7 +131,8 @@ func TestFind(t *testing.T) {
 		{"no file", nil, ""},
 		{"a file in place of a directory", map[string]string{"etcd": "x"}, ""},
 		{"Debian's file as it is shipped", map[string]string{debianFile: comments}, ""},
-		{"beside files without settings", map[string]string{debianFile: "DAEMON_ARGS=\n", kubesprayFile: "ETCDCTL_API=3\n", autobaseFile: settings}, autobaseFile},
+		{"beside empty arguments", map[string]string{debianFile: "DAEMON_ARGS=\n", autobaseFile: settings}, autobaseFile},
+		{"beside etcdctl's settings", map[string]string{kubesprayFile: "ETCDCTL_API=3\n", autobaseFile: settings}, autobaseFile},
 		{"two files", map[string]string{debianFile: settings, kubesprayFile: settings}, "several"},
 		{"an unreadable file", map[string]string{debianFile: comments, kubesprayFile: "/"}, "error"},
 		{"beside an unreadable file", map[string]string{debianFile: settings, kubeadmFile: "/"}, "several"},
