@@ -18,8 +18,8 @@ import (
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
-// The safety checks of an operator history fail only on an answer, never on the lack of one, so a busy
-// machine cannot cause a finding.
+// The safety checks of an operator history fail only on a wrong answer, never on a late one. What must
+// happen has awaitLimit to do so.
 
 func (s *site) fail(format string, args ...any) {
 	s.note("FOUND: "+format, args...)
@@ -45,15 +45,17 @@ func (s *site) check() {
 func (s *site) awaitServing(machines ...*machine) {
 	for _, m := range machines {
 		s.await(m.Name+" serves", func() bool {
-			s.mustRun(m)
+			s.mustRun(machines...)
 			return s.serves(m)
 		})
 	}
 }
 
-func (s *site) mustRun(m *machine) {
-	if m.proc == nil {
-		s.fail("%s must serve, but has stopped with status %d (%s)", m.Name, m.refusal.Status, m.refusal.Reason)
+func (s *site) mustRun(machines ...*machine) {
+	for _, m := range machines {
+		if m.proc == nil {
+			s.fail("%s must serve, but has stopped with status %d (%s)", m.Name, m.refusal.Status, m.refusal.Reason)
+		}
 	}
 }
 

@@ -85,6 +85,9 @@ func (s *site) checkLostDisk(m *machine, f *forecast) {
 	if f != nil && f.DiskLost != want {
 		s.fail("the forecast for the disk of %s is %+v, want %+v", m.Name, f.DiskLost, want)
 	}
+	if m.replace && s.listLeadsToSecond(m, nil) {
+		s.seen["list leads elsewhere"]++
+	}
 	if m.proc != nil {
 		s.seen["replaced"]++
 		if !m.replace {

@@ -497,6 +497,7 @@ func (s *site) note(format string, args ...any) {
 
 // print shows the steps, and after a failure the end of each machine's last logs.
 func (s *site) print(seed uint64, always bool) {
+	s.t.Logf("seed %d: %v", seed, s.seen)
 	if always || s.t.Failed() {
 		s.t.Logf("ETCDINIT_TORTURE_HISTORIES=%d-%[1]d repeats these steps:\n%s", seed, strings.Join(s.steps, "\n"))
 	}
