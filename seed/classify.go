@@ -57,6 +57,13 @@ func classify(dirs layout, st *State, fd *found) error {
 	return nil
 }
 
+// cutOffAtCreation reports whether a database of this size is what a kill leaves of bbolt's first write.
+// That write has four pages, and the kernel may end it before any of them.
+func cutOffAtCreation(size int64) bool {
+	const page = 4096
+	return size < 4*page && size%page == 0
+}
+
 // bareDB recognizes the database of an etcd that was started too early, with
 // initial-cluster-state: existing: it makes an empty database, asks for the cluster, and ends.
 // The same database stays if etcd was killed, or had no space, before its log was in place.
@@ -71,8 +78,7 @@ func (l *listing) bareDB(path string) (bool, error) {
 	if seeded || used || l.memberForeign || l.linked != "" {
 		return false, nil
 	}
-	// The file is empty if etcd was killed before it had written the first pages.
-	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && cutOffAtCreation(info.Size()) {
 		return true, nil
 	}
 	bare, err := membersdb.Bare(path, lockWait)

@@ -27,6 +27,12 @@ func Prepare(spec Spec, log *zap.Logger) error {
 	})
 }
 
+// MoveUnusedAside renames State.Unused in the Empty directory of spec, for an etcd that starts there
+// without a seed. etcd cannot open a database whose creation was cut off. The errors are those of Prepare.
+func MoveUnusedAside(spec Spec, log *zap.Logger) error {
+	return inEmpty(spec, "clearing", log, func(*apply) error { return nil }) // Preparing the directory includes the rename.
+}
+
 // inEmpty does something in an empty directory under its lock, before there is a seed.
 func inEmpty(spec Spec, act string, log *zap.Logger, do func(*apply) error) (err error) {
 	if !stage.Supported {

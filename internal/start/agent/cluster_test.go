@@ -183,6 +183,22 @@ func TestNewNodeWithAList(t *testing.T) {
 	b.wantPolled(t, "m2", "m3", "m4")
 }
 
+// TestAddedAfterACutOffStart: etcd was killed while it created its database, and cannot open that file.
+func TestAddedAfterACutOffStart(t *testing.T) {
+	t.Parallel()
+	b := newBare(t, 1, 2)
+	b.runs(t, "a", append(b.started(2), listed{id: "91", urls: []string{b.url(1)}}), 2)
+	dir := b.spec().DataDir
+	must(t, os.MkdirAll(filepath.Join(dir, "member", "snap"), 0o700))
+	must(t, os.WriteFile(filepath.Join(dir, "member", "snap", "db"), make([]byte, 3*4096), 0o600))
+	if res := b.start(t).ok(); res.Action != LeftEmpty {
+		t.Errorf("the action is %s", res.Action)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "etcdinit-unused-member-1", "snap", "db")); err != nil {
+		t.Errorf("the database was not moved aside: %v", err)
+	}
+}
+
 // TestAddedBesideAnOldMember: an etcd outside the list has no say while a listed one has added the node.
 func TestAddedBesideAnOldMember(t *testing.T) {
 	t.Parallel()

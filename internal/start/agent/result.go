@@ -102,6 +102,11 @@ func (a *agent) result() (*Result, error) {
 				a.warn("the staged copy of the snapshot stays: " + err.Error())
 			}
 		}
+		if a.rule == decision.RuleAdded && a.state.Unused != "" {
+			if err := seed.MoveUnusedAside(a.spec(*a.found), a.Log); err != nil {
+				return r, err
+			}
+		}
 		r.Handoff = a.handoff().For(self)
 		r.Handoff.InitialCluster = initialCluster
 		r.Handoff.Restart = r.Action == Kept
