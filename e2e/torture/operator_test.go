@@ -112,7 +112,7 @@ func TestTortureHistories(t *testing.T) {
 	running.Wait()
 	t.Logf("torture: %d operator histories, %d with findings; the others had %s", len(list), failed, strings.TrimPrefix(fmt.Sprint(seen), "map"))
 	if len(list) >= 100 && failed == 0 {
-		for _, what := range []string{"takeover", "replaced", "refused", "moved aside", "restored", "not restored"} {
+		for _, what := range []string{"takeover", "list leads elsewhere", "replaced", "refused", "moved aside", "restored", "not restored"} {
 			if seen[what] == 0 {
 				t.Errorf("the run shows too little: no history had %q", what)
 			}
@@ -147,14 +147,17 @@ type task struct {
 }
 
 func (s *site) tasks() []task {
+	// A stale list matters most if it leads to the second cluster, so the weights favour that state.
+	listed := slices.ContainsFunc(s.members, func(m *machine) bool { return len(except(m.list, s.retired...)) < len(m.list) })
 	return []task{
 		{"add", 2 * (maxMembers - len(s.members)), true, s.add},
 		{"remove", 2 * (len(s.members) - 1), len(s.members) > 2, s.remove},
 		{"switch off", 2, len(s.expendable()) > 0, func() { s.commitAndKill(pick(s, s.expendable())) }},
 		{"crash", 2, true, s.crash},
-		{"lost disk", 4 + 3*len(s.second.machines), len(s.expendable()) > 0, s.loseDisk},
+		{"lost disk", 5 + 15*len(s.misled()), len(s.expendable()) > 0, s.loseDisk},
 		{"retired machine", 6, len(s.retired) > 0, s.bootRetired},
-		{"takeover", 6, len(s.retired) > 0, s.takeOver},
+		{"takeover", 3, len(s.retired) > 0, s.takeOver},
+		{"takeover", 9, listed, s.takeOver},
 		{"commands", 2 + len(s.second.machines), true, s.dailyCommands},
 		{"snapshot", 2, s.restore, s.save},
 		{"disaster", 2, s.saved != nil, s.disaster},
@@ -266,7 +269,7 @@ func (s *site) joinByHand(m *machine) {
 
 // remove retires a member, which may be running or off.
 func (s *site) remove() {
-	m := pick(s, slices.Concat(s.members[:2], s.members)) // The oldest members are in most lists.
+	m := pick(s, slices.Concat(slices.Repeat(s.members[:1], 4), s.members)) // The oldest member is in most lists.
 	byCommand := s.chance(3)
 	if s.chance(2) && slices.Contains(s.expendable(), m) {
 		s.kill(m)
@@ -301,14 +304,7 @@ func (s *site) crash() {
 
 // loseDisk empties one member's disk, sometimes in a power failure after which it boots first.
 func (s *site) loseDisk() {
-	var choices []*machine
-	for _, m := range s.expendable() { // A stale list matters most if it leads to the second cluster.
-		choices = append(choices, m)
-		if s.listLeadsToSecond(m, nil) {
-			choices = append(choices, m, m, m)
-		}
-	}
-	m := pick(s, choices)
+	m := pick(s, slices.Concat(s.expendable(), slices.Repeat(s.misled(), 6)))
 	others := except(s.members, m)
 	s.commitAndKill(m)
 	if s.chance(4) {
@@ -482,6 +478,11 @@ func (s *site) expendable() []*machine {
 		return s.members
 	}
 	return s.down()
+}
+
+// misled returns the expendable members whose list leads to the second cluster.
+func (s *site) misled() []*machine {
+	return slices.DeleteFunc(slices.Clone(s.expendable()), func(m *machine) bool { return !s.listLeadsToSecond(m, nil) })
 }
 
 // bootMembers starts the members that are off, in a random order.
