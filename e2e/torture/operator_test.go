@@ -258,7 +258,9 @@ func (s *site) joinByHand(m *machine) {
 	s.removeByHand(others, m)
 	learner := len(others) == 1 || s.chance(2)
 	id := s.addByHand(others, m, learner)
-	if !s.chance(4) {
+	// Most operators start with the list that etcdctl has printed. A list that leads to the second cluster
+	// is documented to end with status 42.
+	if !s.chance(4) || s.listLeadsToSecond(m, nil) {
 		m.firstStart = &etcdList{slices.Clone(s.members), "existing"}
 	}
 	s.boot(m, longTimeout)
