@@ -115,11 +115,15 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 		what = "join the running cluster"
 	case decision.StepWait, decision.StepRelease, decision.StepRevoke, decision.StepKeep, decision.StepRefuse:
 	}
-	return &exit.Error{
+	e := &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonTimeout, Msg: "--timeout left no time to " + what,
 		Details: []string{exit.Detail("gave up", context.Cause(ctx).Error())}, Note: a.facts().Note(),
 		Hints: []string{"run again, with a longer --timeout if this repeats"},
 	}
+	if a.rule == decision.RuleRejoin { // The timeout alone stops no member with data, but its removal does.
+		e.Reason = exit.ReasonRejoinPending
+	}
+	return e
 }
 
 // interrupted is the error after a signal. It describes what the directory contains now.

@@ -332,6 +332,16 @@ func TestRestartOfARemovedMember(t *testing.T) {
 		n := removed(t)
 		n.start(t, join, limit(time.Second), func(c *Config) { c.ReplaceAfter = time.Hour }).refused(exit.Disagree, "rejoin-pending")
 	})
+	t.Run("the timeout passes just before the data is moved aside", func(t *testing.T) {
+		t.Parallel()
+		a := &agent{Config: removed(t).config(t), rule: decision.RuleRejoin}
+		a.state = &seed.State{}
+		ctx, cancel := context.WithTimeout(t.Context(), 0)
+		defer cancel()
+		if err := a.tooLate(ctx, decision.StepSetAside); exit.ReasonOf(err) != exit.ReasonRejoinPending {
+			t.Errorf("the reason is %s: %v", exit.ReasonOf(err), err)
+		}
+	})
 	t.Run("without a quorum", func(t *testing.T) {
 		t.Parallel()
 		n := used(t)
