@@ -58,6 +58,7 @@ type machine struct {
 	answered   bool          // etcd has answered in the current run
 
 	memberID      uint64 // under which etcd has last answered from this disk
+	joining       bool   // it was added by hand, and is booting
 	leaving       bool   // its removal is under way, so it is not restarted
 	mayStartAlone bool   // the documented exception applies: a list of one, the state new, and nobody else runs
 	alone         bool   // it has started such a separate cluster
@@ -173,7 +174,8 @@ func (s *site) boot(m *machine, timeout time.Duration) {
 		s.note("%s runs until %s", m.Name, moment)
 		s.kill(m)
 		// One member keeps running, because an empty node with a list of one may otherwise start alone.
-		if otherCrashes && other.proc != nil && len(s.up()) > 1 {
+		// Stock etcd joins under the ID that any one peer lists, and a peer that replays its log has old IDs.
+		if otherCrashes && !m.joining && other.proc != nil && len(s.up()) > 1 {
 			s.kill(other)
 			s.start(other, other.timeout)
 		}

@@ -110,7 +110,8 @@ func TestTortureHistories(t *testing.T) {
 		})
 	}
 	running.Wait()
-	t.Logf("torture: %d operator histories, %d with findings; the others had %s", len(list), failed, strings.TrimPrefix(fmt.Sprint(seen), "map"))
+	t.Logf("torture: %d operator histories, %d with findings; the others had %s",
+		len(list), failed, strings.TrimPrefix(fmt.Sprint(seen), "map"))
 	if len(list) >= 100 && failed == 0 {
 		for _, what := range []string{"takeover", "list leads elsewhere", "replaced", "refused", "moved aside", "restored", "not restored"} {
 			if seen[what] == 0 {
@@ -122,7 +123,8 @@ func TestTortureHistories(t *testing.T) {
 
 func newSite(t *testing.T, seed uint64) *site {
 	t.Helper()
-	s := &site{Lab: lab.New(t), t: t, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), seen: map[string]int{}, location: t.TempDir() + "/"}
+	s := &site{Lab: lab.New(t), t: t, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), seen: map[string]int{}}
+	s.location = t.TempDir() + "/"
 	s.OmitLogs = true
 	s.version = pick(s, lab.Versions())
 	s.style = pick(s, []listStyle{neverUpdated, asJoined, onlySelf})
@@ -255,6 +257,7 @@ func (s *site) joinByHand(m *machine) {
 	others := except(s.members, m)
 	s.kill(m)
 	s.wipe(m)
+	s.awaitServing(others...)
 	s.removeByHand(others, m)
 	learner := len(others) == 1 || s.chance(2)
 	id := s.addByHand(others, m, learner)
@@ -263,7 +266,9 @@ func (s *site) joinByHand(m *machine) {
 	if !s.chance(4) || s.listLeadsToSecond(m, nil) {
 		m.firstStart = &etcdList{slices.Clone(s.members), "existing"}
 	}
+	m.joining = true
 	s.boot(m, longTimeout)
+	m.joining = false
 	if learner {
 		s.promoteByHand(others, m, id)
 	}
