@@ -128,13 +128,17 @@ func (h *Host) get(client *http.Client, path string) (string, error) {
 	return string(body), err
 }
 
-// lastEtcd is the server that was started last on the host, or nil if none was started.
+// lastEtcd is the server that was started last on the host, or nil if none was started. It is also nil
+// after a start behind the prefix, which a test may expect to exit.
 func (l *Lab) lastEtcd(h *Host) *Proc {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range slices.Backward(l.procs) {
 		if p.host == h && strings.HasPrefix(p.line, "etcd ") {
 			return p
+		}
+		if p.host == h && strings.HasPrefix(p.line, "etcdinit exec ") {
+			return nil
 		}
 	}
 	return nil
