@@ -213,6 +213,12 @@ func (cfg *Options) askOne(ctx context.Context, endpoint string, pre *Preconditi
 // member's own machine may start meanwhile. So everything is checked again afterwards.
 func (cfg *Options) take(ctx context.Context, spec seed.Spec, plan *seed.Plan, source string) (*seed.Plan, error) {
 	staged, err := dbcopy.FromSurvivor(ctx, source, dbcopy.Options{Spec: spec, Connect: cfg.Connect, Log: cfg.Log, OnWait: cfg.OnWait})
+	if exit.IsSeed(err, seed.Invalid) {
+		return nil, &exit.Error{
+			Status: exit.Disagree, Reason: exit.ReasonNoSurvivor, Msg: "the surviving member has sent no usable database", Err: err,
+			Hints: []string{"run this command again", "if that fails too, check the member with etcdinit verify --deep while it is stopped"},
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

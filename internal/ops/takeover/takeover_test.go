@@ -70,12 +70,14 @@ func namelessOf(t *testing.T, dir string) []byte {
 // starts. Its member must not get a second disk.
 func TestRescueLateStart(t *testing.T) {
 	t.Parallel()
+	const damaged = "no usable database"
 	for _, tt := range []struct {
 		name string
 		late func(s *lastMember, published []byte)
 		why  string // "": the place is taken
 	}{
 		{"it stays off", func(*lastMember, []byte) {}, ""},
+		{"the stream is damaged", func(s *lastMember, _ []byte) { s.data[len(s.data)-1]++ }, damaged},
 		{"it leads", func(s *lastMember, _ []byte) { s.leader = s.as }, "the cluster has no quorum"},
 		{
 			"it was connected, and is gone again", func(s *lastMember, _ []byte) { s.peers = map[types.ID]etcdclient.Contact{s.as: {}} },
@@ -122,7 +124,11 @@ func TestRescueLateStart(t *testing.T) {
 				}
 				return
 			}
-			if exit.Of(err) != exit.Unsafe || exit.ReasonOf(err) != "no-rescue" || !strings.Contains(err.Error(), tt.why) {
+			status, reason := exit.Unsafe, exit.ReasonNoRescue
+			if tt.why == damaged {
+				status, reason = exit.Disagree, exit.ReasonNoSurvivor
+			}
+			if exit.Of(err) != status || exit.ReasonOf(err) != reason || !strings.Contains(err.Error(), tt.why) {
 				t.Errorf("got %v, want %q", err, tt.why)
 			}
 			if state.Kind != seed.Empty || len(state.Staged)+len(state.Leftovers) > 0 {
