@@ -16,7 +16,7 @@ type Settings struct {
 	Existing bool         // initial-cluster-state is "existing"
 	Size     int          // the value of --size, or 0 if it is not set
 	// Rejoining means that the disk has traces of an interrupted join. The node may have been
-	// removed from a cluster that still runs, so it restores only as one of a snapshot's several members.
+	// removed from a cluster that still runs, so it takes no part in a restore.
 	Rejoining bool
 }
 
@@ -49,17 +49,16 @@ func (s Settings) Members(snapshot []seed.Member) Members {
 	self := indexOf(recorded, s.Self)
 	several := len(s.List) > 1
 	listed := Members{Origin: ListMembers, List: s.List, Self: s.Self.Name}
-	hasPeers := len(recorded) > 1 && self >= 0
 	switch {
-	case s.Rejoining && !hasPeers:
+	case s.Rejoining:
 		return Members{Origin: Nobody}
-	case s.Size == len(s.List) && (several || !s.Rejoining):
+	case s.Size == len(s.List):
 		return listed
 	case several && !s.Existing:
 		return listed
 	case several && (self < 0 || Includes(s.List, recorded)):
 		return listed
-	case hasPeers:
+	case len(recorded) > 1 && self >= 0:
 		return Members{Origin: SnapshotMembers, List: recorded, Self: recorded[self].Name}
 	case !s.Existing:
 		return Members{Origin: OnlyThisNode, List: s.List, Self: s.Self.Name}

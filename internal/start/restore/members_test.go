@@ -57,23 +57,16 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-func TestRejoiningNodeNeverRestoresAlone(t *testing.T) {
-	for _, size := range []int{0, 1} {
-		s := Settings{List: named("a"), Self: named("a")[0], Size: size, Rejoining: true}
-		if got := s.Members(named("xyz")); got.Origin != Nobody {
-			t.Errorf("size %d: %+v", size, got)
-		}
-		if got := s.Members(named("abc")); got.Origin != SnapshotMembers {
-			t.Errorf("size %d: %+v", size, got)
-		}
-	}
-}
-
-func TestRemovedMembersRestoreNoSecondCluster(t *testing.T) {
-	for _, size := range []int{0, 2} {
-		s := Settings{List: named("ab"), Self: named("a")[0], Existing: true, Size: size, Rejoining: true}
-		if got := s.Members(named("xyz")); got.Origin != Nobody {
-			t.Errorf("size %d: %+v", size, got)
+// A snapshot from before the removal still has the node, although its cluster runs without it.
+func TestRejoiningNodeTakesNoPartInARestore(t *testing.T) {
+	for _, list := range []string{"a", "ab", "abc"} {
+		for _, snapshot := range []string{"xyz", "abc"} {
+			for _, size := range []int{0, len(list)} {
+				s := Settings{List: named(list), Self: named("a")[0], Existing: list != "a", Size: size, Rejoining: true}
+				if got := s.Members(named(snapshot)); got.Origin != Nobody {
+					t.Errorf("list %s, snapshot %s, size %d: %+v", list, snapshot, size, got)
+				}
+			}
 		}
 	}
 }
