@@ -92,8 +92,7 @@ func assess(dirs layout, st *State, fd *found) error {
 	}
 	var db *membersdb.Contents
 	if fd.listing.db {
-		db, err = membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
-		err = explainDB(dirs, st, fd.listing, log, dbError(err))
+		db, err = readDatabase(dirs, st, fd.listing, log)
 	} else {
 		db, err = rebuildFromLog(dirs, st, fd.listing, log)
 	}
@@ -133,6 +132,24 @@ func assess(dirs layout, st *State, fd *found) error {
 		err = checkMetadata(dirs, st, fd)
 	}
 	return err
+}
+
+// readDatabase returns the content of the database next to a readable log. An etcd that was killed in
+// its first start may have left a database without buckets, which it fills from the log like a new one.
+func readDatabase(dirs layout, st *State, l *listing, log *raftlog.Log) (*membersdb.Contents, error) {
+	path := filepath.Join(dirs.data, dbFile)
+	db, err := membersdb.Read(path, lockWait)
+	if err == nil {
+		return db, nil
+	}
+	if _, damaged := errors.AsType[*damage](dbError(err)); damaged {
+		if bare, bareErr := membersdb.Bare(path, lockWait); bareErr == nil && bare {
+			if rebuilt, logErr := rebuildFromLog(dirs, st, l, log); logErr == nil {
+				return rebuilt, nil
+			}
+		}
+	}
+	return nil, explainDB(dirs, st, l, log, dbError(err))
 }
 
 // rebuildFromLog is the content of a missing database: if the log reaches back to the first entry,

@@ -98,6 +98,20 @@ func TestInspect(t *testing.T) {
 				t.Errorf("%+v", st)
 			}
 		}},
+		{name: "a database without buckets beside a whole log", kind: seed.Valid, make: func(t *testing.T, data, wal string) {
+			t.Helper()
+			seeded(t, data, wal)
+			remove(t, data+"/member/snap/db")
+			bareDB(t, data)
+		}, check: func(t *testing.T, st *seed.State, _, _ string) {
+			t.Helper()
+			if !st.LogAlone || st.Self == nil || len(st.Members) != 3 {
+				t.Errorf("%+v", st)
+			}
+			if err := seed.CheckLog(st); err != nil {
+				t.Error(err)
+			}
+		}},
 		{
 			name: "a damaged database beside a whole log", kind: seed.Broken,
 			reason: []string{"member/snap/db", "is complete from its first entry to "}, make: func(t *testing.T, data, wal string) {

@@ -77,7 +77,7 @@ type State struct {
 	Layout bool `json:"-"`
 	// ForeignOnly means that the member directory has only files that are not etcd's (Broken only).
 	ForeignOnly bool `json:"foreignOnly,omitempty"`
-	// LogAlone means that there is no database, but a complete log from which etcd makes a new one.
+	// LogAlone means that the database is missing or unwritten, and etcd rebuilds it from a complete log.
 	LogAlone bool `json:"logAlone,omitempty"`
 	// Unused is a member directory that an etcd has made and never used (Empty only). It is
 	// moved aside before the directory is written to.

@@ -62,7 +62,7 @@ func Check(st *State, o CheckOptions) (*State, error) {
 	if len(fd.listing.segments) == 0 {
 		return nil, changedSince(st, nil)
 	}
-	if fd.listing.db {
+	if fd.listing.db && !st.LogAlone {
 		fd.db, err = membersdb.Read(filepath.Join(dirs.data, dbFile), lockWait)
 		if err != nil {
 			return &checked, checked.noteDamage(dbError(err))
