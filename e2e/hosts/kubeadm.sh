@@ -113,13 +113,6 @@ rewritten() {
 	healthy
 }
 
-# waits_for_location: one of the nodes reports the missing directory. The others wait for that node.
-waits_for_location() {
-	local n
-	for n in "${machines[@]}"; do ! shows "$n" log 'snapshots/ does not exist' || return 0; done
-	return 1
-}
-
 # all_disks KEY: the cluster comes back from its newest snapshot, once the location is there.
 all_disks() {
 	local id
@@ -127,7 +120,7 @@ all_disks() {
 	id=$(cluster_id "${machines[0]}")
 	mv "$dir/shared/snapshots" "$dir/shared/away"
 	lose_disks "${machines[@]}"
-	until_ok 120 "a wait for the location" waits_for_location
+	until_ok 120 "a wait for the location" on_any log 'snapshots/ does not exist'
 	mv "$dir/shared/away" "$dir/shared/snapshots"
 	healthy
 	has "$1"
@@ -150,6 +143,45 @@ lost_quorum() {
 	sh_every "$(block "$page" resume)"
 	healthy
 	has unsaved
+}
+
+# halt: the first step of going back, and the wait for etcd's end.
+halt() {
+	local n
+	sh_every "$(block "$page" halt)"
+	for n in "${machines[@]}"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
+}
+
+# go_back_from_s3: the page's test of the restore, with a mark, S3 and encryption. It first lacks the key, and is undone.
+go_back_from_s3() {
+	local n id setting
+	s3_with_encryption
+	for setting in ETCDINIT_REQUIRE_MARK AWS_SHARED_CREDENTIALS_FILE ETCDINIT_AGE_IDENTITY_FILE; do
+		setting=$(grep -oE -- "- \{name: $setting, [^}]*\}" "$page")
+		sh_every "sed -i 's|^    env:|&\n    $setting|' /etc/kubernetes/patches/etcd-settings*"
+	done
+	sh_every "touch /var/lib/etcd/.etcd-volume
+sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|/var/backups/etcd/snapshots/|\"$bucket\"|' /etc/kubernetes/patches/etcd-settings*"
+	for n in "${machines[@]}"; do rewritten "$n" sh_on "$n" "$(block "$page" settings)"; done
+	put after-the-snapshot
+	id=$(cluster_id "$n")
+
+	halt
+	sh_every 'mv /etc/etcd/backup-key.txt /srv/'
+	sh_every "$(block "$page" aside)"
+	until_ok 120 "the missing key" on_any log backup-key.txt
+	halt
+	sh_every 'mv -T /var/lib/etcd-before-restore-* /var/lib/etcd/member; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
+	healthy
+	has after-the-snapshot
+	[ "$(cluster_id "$n")" = "$id" ] || fail "the old cluster is not back"
+
+	halt
+	sh_every 'mv /srv/backup-key.txt /etc/etcd/'
+	sh_every "$(block "$page" aside)"
+	healthy
+	has only-in-s3
+	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
 }
 
 with_kubeadm() {
@@ -194,4 +226,6 @@ with_kubeadm() {
 	step "$page: kubeadm has applied the patch, and the cluster is restored with lists of one"
 	lost_quorum
 	step "$page: recovered from one disk, with the etcd of the image"
+	go_back_from_s3
+	step "$page: restored from an encrypted snapshot in S3, after a failed attempt was undone"
 }

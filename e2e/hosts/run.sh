@@ -5,8 +5,8 @@
 #   ETCDINIT_HOSTS_ONLY     only these kinds, of: debian kubespray autobase kubeadm
 #   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/root.tar)
 #
-# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, containerd, runc, apt-get for Debian's etcd,
-# and the tools etcd-3.5, etcd-3.6, kubeadm and nfpm (tools/build).
+# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, apt-get for Debian's
+# etcd, and the tools etcd-3.5, etcd-3.6, kubeadm, nfpm and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "e2e/hosts: needs root" >&2; exit 20; }
@@ -39,6 +39,7 @@ ran=$dir/ran
 
 page=  # the page of the current kind
 tls=() # etcdctl's flags for its certificates
+bucket='' endpoint='' # its location in S3, and the server
 
 # sh_on N COMMANDS: run commands on a machine. Their output is in $dir/last, and is shown if they fail.
 sh_on() { on "$1" sh -ec "$2" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "machine $1: this fails: $2"; }; }
@@ -53,6 +54,13 @@ saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output 
 shows() {
 	on "$1" sh -ec "$(block "$page" "$2")" >"$dir/shown" 2>&1 || true
 	grep -F -- "$3" "$dir/shown" | grep -vF '"msg"' || { cat "$dir/shown"; return 1; }
+}
+
+# on_any BLOCK TEXT: the same on at least one machine. In a restore, one node reports the problem, and the others wait for it.
+on_any() {
+	local n
+	for n in "${machines[@]}"; do ! shows "$n" "$@" || return 0; done
+	return 1
 }
 
 ctl() {
@@ -138,6 +146,32 @@ save() {
 # forecast N: the page's command announces the restore.
 forecast() {
 	until_ok 120 "the forecast of machine $1" shows "$1" forecast 'restore from /var/backups/etcd/snapshots/ with 3 members'
+}
+
+# s3_with_encryption: start an S3 server, and let all machines save encrypted snapshots to it, as backup.md says.
+s3_with_encryption() {
+	local n id=hosts secret=secret-of-the-hosts
+	bucket=s3://backups/$kind endpoint=http://192.0.2.53:8333
+	if [ ${#servers[@]} = 0 ]; then
+		ip netns exec "$lab-53" env AWS_ACCESS_KEY_ID=$id AWS_SECRET_ACCESS_KEY=$secret \
+			tools/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
+		servers+=($!)
+		until_ok 90 "the bucket" ip netns exec "$lab-53" curl -fsS --noproxy '*' -X PUT --aws-sigv4 aws:amz:us-east-1:s3 \
+			-u $id:$secret $endpoint/backups
+	fi
+	for n in "${machines[@]}"; do
+		cp "$(command -v age-keygen)" "$dir/$n/tree/usr/bin/"
+		sed -n '/^\[default\]$/,/^aws_secret/p' docs/backup.md | sed "s/KEY-ID/$id/; s/SECRET/$secret/" >"$dir/$n/tree/etc/etcd/aws-credentials"
+	done
+	sh_on "${machines[0]}" "$(block docs/backup.md key)"
+	for n in "${machines[@]:1}"; do cp "$dir/${machines[0]}/tree/srv/etcdinit/backup-key.txt" "$dir/$n/tree/srv/etcdinit/"; done
+	sh_every "printf '%s\n' SNAPSHOT_LOCATION=$bucket AWS_ENDPOINT_URL=$endpoint AWS_SHARED_CREDENTIALS_FILE=/etc/etcd/aws-credentials \
+		>>/etc/etcd/etcdinit.env; cd /etc/etcd; chown root:etcd etcdinit.env aws-credentials; chmod 640 etcdinit.env aws-credentials"
+	sh_every "$(block docs/backup.md encrypt)"
+	save only-in-s3
+	sh_on "${machines[0]}" 'etcdinit snapshot status'
+	saw "$bucket/"
+	saw .age
 }
 
 step "build"

@@ -57,6 +57,45 @@ with_debian() {
 	done
 	sh_every 'systemctl start etcd'
 	adopt /etc/default/etcd 100s # longer than the unit's limit for a start
+	outdated_list
+	go_back
+}
+
+# outdated_list: the page's command shows the warning and its fix, until the list is corrected.
+outdated_list() {
+	local n=${machines[0]} fix='set initial-cluster to'
+	sh_on "$n" "sed -i.current '/^ETCD_INITIAL_CLUSTER=/s/192.0.2.13/192.0.2.99/' /etc/default/etcd; systemctl restart etcd"
+	until_ok 30 "the warning of the outdated list" shows "$n" forecast "$fix"
+	sh_on "$n" 'mv /etc/default/etcd.current /etc/default/etcd; systemctl restart etcd'
+	healthy
+	forecast "$n"
+	! shows "$n" forecast "$fix" >/dev/null || fail "the page shows the warning of an earlier start"
+	step "$page: an outdated list is reported"
+}
+
+# go_back: backup.md's test of the restore, from S3 with encryption. It first lacks the key, and is undone.
+go_back() {
+	local id n=${machines[0]}
+	s3_with_encryption
+	put unsaved
+	id=$(cluster_id "$n")
+	sh_every "echo ETCDINIT_RESTORE_SNAPSHOT=$bucket >>/etc/etcd/etcdinit.env; systemctl stop etcdinit-snapshot.timer etcd"
+	sh_every "$(block docs/backup.md aside)"
+	sh_every 'mv /etc/etcd/backup-key.txt /srv/; systemctl start --no-block etcd'
+	until_ok 60 "the missing key" on_any log backup-key.txt
+	sh_every 'systemctl stop etcd; cd /var/lib/etcd; [ ! -e default ] || mv default unused; mv before-restore-* default'
+	sh_every 'mv /srv/backup-key.txt /etc/etcd/; systemctl start etcd'
+	healthy
+	has unsaved
+	[ "$(cluster_id "$n")" = "$id" ] || fail "the old cluster is not back"
+
+	sh_every 'systemctl stop etcd'
+	sh_every "$(block docs/backup.md aside)"
+	sh_every 'systemctl start etcd'
+	healthy
+	has only-in-s3
+	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
+	step "$page: restored from an encrypted snapshot in S3, after a failed attempt was undone"
 }
 
 with_kubespray() {
