@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -97,7 +98,7 @@ func TestJoinerGivenUp(t *testing.T) {
 		t.Fatalf("%v, %v", aside, err)
 	}
 	st := mustInspect(t, spec)
-	if st.Kind != seed.Empty || len(st.Withdrawn) != 0 {
+	if st.Kind != seed.Empty || len(st.Withdrawn) != 0 || !slices.Equal(seed.NotJoinedDirs(st), aside) {
 		t.Errorf("%+v", st)
 	}
 	mustJoin(t, spec)

@@ -60,9 +60,14 @@ func SetAside(st *State) (aside []string, err error) {
 }
 
 // SetAsideDirs lists the subdirectories that SetAside has made in the data-dir that st describes.
-func SetAsideDirs(st *State) []string {
+func SetAsideDirs(st *State) []string { return subdirs(st, removedPrefix) }
+
+// NotJoinedDirs lists the subdirectories of the data-dir to which Withdraw has moved the seed of a join.
+func NotJoinedDirs(st *State) []string { return subdirs(st, leftPrefix) }
+
+func subdirs(st *State, prefix string) []string {
 	return slices.DeleteFunc(slices.Clone(st.Foreign), func(path string) bool {
-		return !strings.HasPrefix(filepath.Base(path), removedPrefix) || filepath.Dir(path) != st.DataDir
+		return !strings.HasPrefix(filepath.Base(path), prefix) || filepath.Dir(path) != st.DataDir
 	})
 }
 

@@ -370,6 +370,31 @@ func TestRemovedMembersDoNotBootstrap(t *testing.T) {
 	wantUnseeded(t, nodes...)
 }
 
+// TestListOfOneAfterAWithdrawal: only the seed of a join shows that a cluster may run without this node.
+func TestListOfOneAfterAWithdrawal(t *testing.T) {
+	t.Parallel()
+	t.Run("of a join", func(t *testing.T) {
+		t.Parallel()
+		b := newBare(t, 1)
+		must(t, os.MkdirAll(filepath.Join(b.data, "etcdinit-not-joined-a"), 0o700))
+		b.start(t, ifRunning(decision.Replace)).sees("has begun to join a cluster", "etcdinit-not-joined-a")
+		wantUnseeded(t, b.node)
+	})
+	t.Run("of a bootstrap or restore", func(t *testing.T) {
+		t.Parallel()
+		b := newBare(t, 1)
+		member := filepath.Join(b.data, "etcdinit-withdrawn-a", "member")
+		must(t, os.MkdirAll(member, 0o700))
+		must(t, os.WriteFile(filepath.Join(member, "etcdinit-pending-a"), nil, 0o600))
+		if withdrawn := b.state(t).Withdrawn; len(withdrawn) != 1 {
+			t.Fatalf("withdrawn from %v", withdrawn)
+		}
+		if res := b.start(t).ok(); res.Action != Seeded {
+			t.Errorf("the action is %s", res.Action)
+		}
+	})
+}
+
 // TestInterruptedJoinFindsItsCluster: nobody lists or connects to a removed member with a list of one. It
 // finds its cluster by what the interrupted run has left on the disk.
 func TestInterruptedJoinFindsItsCluster(t *testing.T) {

@@ -78,15 +78,10 @@ func joinTrace(s *seed.State) string {
 	if s == nil {
 		return ""
 	}
-	switch aside := seed.SetAsideDirs(s); {
-	case s.Removal != nil:
+	if s.Removal != nil {
 		return filepath.Join(s.DataDir, ".etcdinit-removal.json")
-	case len(aside) > 0:
-		return strings.Join(aside, ", ")
-	case len(s.Withdrawn) > 0:
-		return filepath.Join(s.DataDir, "etcdinit-withdrawn-*")
 	}
-	return ""
+	return strings.Join(slices.Concat(seed.SetAsideDirs(s), seed.NotJoinedDirs(s)), ", ")
 }
 
 func seedMembers(listed []barrier.Member) (members []seed.Member) {
