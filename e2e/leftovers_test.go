@@ -64,12 +64,21 @@ func TestLeftovers(t *testing.T) {
 				t.Fatal(err)
 			}
 			r = h.WantStatus(0, etcdinit, c.initArgs()...)
-			wantAll(t, "the log", output(r), "already initialised as m1", "a complete log and no database")
+			wantAll(t, "the log", output(r), "already initialised as m1", "is missing or empty: etcd rebuilds")
 			p = c.start(version)[0]
 			if got := h.Get("key"); got != "value" {
 				t.Errorf("the key is %q", got)
 			}
 			c.named()
+			p.Stop()
+
+			// A database of 0 bytes.
+			h.Write("data/member/snap/db", "")
+			h.WantStatus(0, etcdinit, c.initArgs()...)
+			p = c.start(version)[0]
+			if got := h.Get("key"); got != "value" {
+				t.Errorf("the key is %q", got)
+			}
 			p.Stop()
 
 			// A damaged database next to a complete log: with the printed command, etcd makes

@@ -41,7 +41,7 @@ func checkLog(dirs layout, st *State, l *listing, db *membersdb.Contents, etcdVe
 		return lost("the log in %s has the commit index %d, but ends at %d", dirs.wal, tail.Commit, tail.Last)
 	case st.LogAlone && minorOf(etcdVersion) >= 7 && slices.ContainsFunc(tail.Snapshots, func(s raftlog.Snapshot) bool { return s.Index > 0 }):
 		// No .snap file shows this snapshot, but from 3.7 on the record in the log is enough for etcd.
-		return lost("%s is missing, and etcd %s needs it because the log in %s has a snapshot", path, etcdVersion, dirs.wal)
+		return lost("%s is missing or empty, and etcd %s needs it because the log in %s has a snapshot", path, etcdVersion, dirs.wal)
 	case start.Index > db.ConsistentIndex && slices.Contains(l.received, start.Database()):
 		return nil // etcd installs that file when it starts
 	case start.Index > db.ConsistentIndex:

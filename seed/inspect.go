@@ -3,6 +3,7 @@ package seed
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -134,22 +135,29 @@ func assess(dirs layout, st *State, fd *found) error {
 	return err
 }
 
-// readDatabase returns the content of the database next to a readable log. An etcd that was killed in
-// its first start may have left a database without buckets, which it fills from the log like a new one.
+// readDatabase returns the content of the database next to a readable log. etcd treats an empty
+// database like a missing one.
 func readDatabase(dirs layout, st *State, l *listing, log *raftlog.Log) (*membersdb.Contents, error) {
 	path := filepath.Join(dirs.data, dbFile)
 	db, err := membersdb.Read(path, lockWait)
 	if err == nil {
 		return db, nil
 	}
-	if _, damaged := errors.AsType[*damage](dbError(err)); damaged {
-		if bare, bareErr := membersdb.Bare(path, lockWait); bareErr == nil && bare {
-			if rebuilt, logErr := rebuildFromLog(dirs, st, l, log); logErr == nil {
-				return rebuilt, nil
-			}
+	if _, damaged := errors.AsType[*damage](dbError(err)); damaged && emptyDB(path) {
+		if rebuilt, logErr := rebuildFromLog(dirs, st, l, log); logErr == nil {
+			return rebuilt, nil
 		}
 	}
 	return nil, explainDB(dirs, st, l, log, dbError(err))
+}
+
+// emptyDB reports whether etcd has created the database, and was killed before its first commit.
+func emptyDB(path string) bool {
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+		return true
+	}
+	bare, err := membersdb.Bare(path, lockWait)
+	return err == nil && bare
 }
 
 // rebuildFromLog is the content of a missing database: if the log reaches back to the first entry,

@@ -320,7 +320,7 @@ func TestInspect(t *testing.T) {
 			},
 		},
 		{
-			name: "empty database file", kind: seed.Broken, reason: []string{"member/snap/db: file is empty"},
+			name: "empty database file beside a whole log", kind: seed.Valid,
 			make: func(t *testing.T, data, wal string) {
 				t.Helper()
 				seeded(t, data, wal)

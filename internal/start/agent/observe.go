@@ -340,7 +340,7 @@ func (a *agent) reportState(s *seed.State) {
 		}
 	}
 	if s.LogAlone {
-		a.warn(s.DataDir + " has a complete log and no database: it is kept, and etcd makes a new database from the log")
+		a.warn("the database in " + s.DataDir + " is missing or empty: etcd rebuilds it from the log")
 	}
 	if s.Unused != "" {
 		a.warn(s.Unused +
