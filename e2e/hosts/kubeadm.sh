@@ -171,7 +171,7 @@ sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|
 	sh_every "$(block "$page" aside)"
 	until_ok 120 "the missing key" on_any log backup-key.txt
 	halt
-	sh_every 'mv -T /var/lib/etcd-before-restore-* /var/lib/etcd/member; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
+	sh_every 'mv -T /var/lib/etcd-before-restore-*/member /var/lib/etcd/member; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
 	healthy
 	has after-the-snapshot
 	[ "$(cluster_id "$n")" = "$id" ] || fail "the old cluster is not back"
