@@ -503,9 +503,15 @@ func (c *cluster) as(h *lab.Host, version, command string) *lab.Proc {
 	return nil
 }
 
-// path adds the directories of etcd and etcdinit to a shell's PATH.
+// path adds the directories of etcd and etcdinit to a shell's PATH. Only the server of the
+// pre-release is built, so it gets the clients of the newest release.
 func (c *cluster) path(version string) string {
-	return "PATH=" + filepath.Dir(c.Tool("etcd-"+version+"/etcd")) + ":" + filepath.Dir(etcdinit) + ":$PATH; "
+	dirs := []string{filepath.Dir(c.Tool("etcd-" + version + "/etcd"))}
+	if version == lab.Prerelease {
+		dirs = append(dirs, filepath.Dir(c.Tool("etcd-3.7/etcdctl")))
+	}
+	dirs = append(dirs, filepath.Dir(etcdinit))
+	return "PATH=" + strings.Join(dirs, ":") + ":$PATH; "
 }
 
 // TestBarrierViews: DNS gives the hosts different answers, then the same.
