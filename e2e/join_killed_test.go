@@ -58,8 +58,8 @@ type admissions struct {
 	end    func()
 }
 
-// watchList reads a host's member list fifty times a second until the end: no URL may be
-// listed twice, and a new member must be a learner.
+// watchList reads a host's member list until the end: no URL may be listed twice, and a new member
+// must be a learner. A small member may be a learner for less than 50 ms.
 func (c *cluster) watchList(h *lab.Host) *admissions {
 	c.t.Helper()
 	first, err := c.peerList(c.t.Context(), h)
@@ -79,7 +79,7 @@ func (c *cluster) watchList(h *lab.Host) *admissions {
 			if now, err := c.peerList(ctx, h); err == nil {
 				w.take(known, now)
 			}
-			time.Sleep(20 * time.Millisecond)
+			time.Sleep(5 * time.Millisecond)
 		}
 	}()
 	c.t.Cleanup(w.end)
