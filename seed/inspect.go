@@ -151,7 +151,7 @@ func readDatabase(dirs layout, st *State, l *listing, log *raftlog.Log) (*member
 	return nil, explainDB(dirs, st, l, log, dbError(err))
 }
 
-// emptyDB reports whether etcd has created the database, and was killed before its first commit.
+// emptyDB reports whether the database has 0 bytes, or only what etcd writes before its first commit.
 func emptyDB(path string) bool {
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
 		return true

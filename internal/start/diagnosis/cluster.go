@@ -122,7 +122,7 @@ func (f *Facts) interruptedJoin() exit.Message {
 	}
 	return exit.Message{
 		Msg:     "this node has begun to join a cluster, and initial-cluster leads to no running member",
-		Details: []string{f.directory(), exit.Detail("left by the join", f.JoinTrace)},
+		Details: []string{exit.Detail("left by the join", f.JoinTrace)},
 		Note:    secondCluster,
 		Hints: []string{
 			"to finish the join, start the other members, and " + complete,
