@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
@@ -73,6 +74,7 @@ const (
 	unknownDisk
 	votersLeftOut
 	crashingRelease
+	uncountedStreams
 )
 
 // run is the state of one run.
@@ -321,7 +323,9 @@ func (r *run) plan(s survey) *exit.Error {
 		if refusal := r.checkDisk(s, due[0]); refusal != nil {
 			return refusal
 		}
-		r.warnOfCrash(due[0])
+	}
+	for _, m := range due {
+		r.warnOfRelease(m)
 	}
 	if r.Compact {
 		r.result.Compacted = s.leader().status.Revision
@@ -337,14 +341,28 @@ func (r *run) plan(s survey) *exit.Error {
 	return nil
 }
 
-// warnOfCrash warns if a member's release of etcd does not survive a failed defragmentation.
-func (r *run) warnOfCrash(m member) {
+// warnOfRelease warns of the faults in a member's release of etcd that concern a defragmentation.
+func (r *run) warnOfRelease(m member) {
 	if crashesOnFailure(m.status.Version) && r.firstTime(crashingRelease) {
 		exit.Message{
 			Msg:   m.name() + " runs etcd " + m.status.Version + ", which crashes if its disk fills up during a defragmentation",
 			Hints: []string{"upgrade to etcd 3.4.35, 3.5.17 or later"},
 		}.Warn(r.Log)
 	}
+	if missesStreams(m.status.Version) && r.firstTime(uncountedStreams) {
+		exit.Message{
+			Msg: m.name() + " runs etcd " + m.status.Version + ", whose metrics can miss a snapshot that it is sending",
+			Note: "With several client listeners, this release counts the requests of only one. " +
+				"A member that is defragmented during a snapshot answers nothing until the snapshot ends.",
+			Hints: []string{"do not run backups and defrag at the same time", "upgrade to etcd 3.6.6 or later"},
+		}.Warn(r.Log)
+	}
+}
+
+// missesStreams reports whether this release of etcd exports the gRPC counters of only one client listener.
+func missesStreams(version string) bool {
+	v, err := semver.NewVersion(version)
+	return err == nil && v.Major == 3 && v.Minor == 6 && v.Patch < 6
 }
 
 // compact discards the history. Each voter is asked, because the request waits only for the member
@@ -362,7 +380,7 @@ func (r *run) compact(ctx context.Context, s survey) *exit.Error {
 }
 
 func (r *run) defragment(ctx context.Context, m member) *exit.Error {
-	r.warnOfCrash(m)
+	r.warnOfRelease(m)
 	began := time.Now()
 	if err := r.conn.Cluster.Defragment(ctx, m.Member); err != nil {
 		refusal := r.failed(err)

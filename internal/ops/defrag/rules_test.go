@@ -99,6 +99,22 @@ func TestWarnsOfACrashingRelease(t *testing.T) {
 	}
 }
 
+func TestWarnsOfAReleaseThatMissesSnapshotStreams(t *testing.T) {
+	t.Parallel()
+	for version, times := range map[string]int{"3.5.5": 0, "3.6.0": 1, "3.6.5": 1, "3.6.6": 0, "3.6.16": 0, "3.7.0": 0, "unknown": 0} {
+		for _, dryRun := range []bool{false, true} {
+			c := newModel(3)
+			c.members[0].version = version
+			c.members[2].version = version
+			options := c.options()
+			options.DryRun = dryRun
+			_, err := Run(t.Context(), options)
+			must(t, err)
+			c.wantLogged(t, "can miss a snapshot", times)
+		}
+	}
+}
+
 func TestWaitsForASnapshotStream(t *testing.T) {
 	t.Parallel()
 	c := newModel(3)
