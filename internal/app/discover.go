@@ -24,7 +24,8 @@ func (a *app) discoverCommand() command {
 		name:  "discover",
 		usage: "print the members, and which of them this node is",
 		description: `Discovers the members as init does, and prints them. Reads no data directory and
-writes nothing. It waits for this node to appear only if --timeout is set.
+writes nothing. It waits for this node to appear only if --timeout is set. Without a
+source or a configuration, it reads this host's, as members does.
 
    etcdinit discover --discovery-srv example.org --size 3
    etcdinit discover --discovery 'static:?peer=a=http://192.0.2.10:2380' --self-ip 192.0.2.10 -o json`,
@@ -38,6 +39,8 @@ writes nothing. It waits for this node to appear only if --timeout is set.
 		run: func(c *cli.Context) error { return a.runDiscover(c, &o) },
 
 		mainFlags: []string{"config-file", "size", "discovery", "timeout", "self-ip", "data-dir", "probe", "output"},
+		hostFiles: hostFilesUnlessClusterGiven,
+		inherits:  discoverySettings(),
 	}
 }
 
