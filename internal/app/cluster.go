@@ -58,13 +58,21 @@ func (a *app) membersConfig(c *cli.Context, o *nodeOptions) (membersConfig, erro
 	if err != nil {
 		return cfg, err
 	}
-	cfg.target = locate.Target{Endpoints: o.access.endpoints(), Inherited: inherited, Log: a.log}
+	cfg.target = locate.Target{Endpoints: o.access.endpoints(), Log: a.log}
+	if inherited {
+		cfg.target.InheritedFrom = "ETCDCTL_ENDPOINTS"
+	}
 	cfg.commands = fixcmd.Commands{Etcd: etcd, Pod: a.pod()}
 	// Without any setting, etcd's defaults describe this node. A discovery source or endpoints alone
 	// may name a cluster that the etcd on this host does not belong to.
 	hasSource := o.discovery.hasSource(etcd)
-	if describesMember(etcd) || (!given && !hasSource) {
+	fromSRV := !given && !hasSource && a.lookupEnv(etcdctlSRV) != ""
+	if describesMember(etcd) || (!given && !hasSource && !fromSRV) {
 		cfg.target.Node = etcd
+	}
+	cfg.target.PreferTLS, err = a.readEtcdctl(&o.access, fromSRV || (!given && repeatsEtcdsSRV(a.lookupEnv, etcd)))
+	if err != nil {
+		return cfg, err
 	}
 	// With endpoints, etcd's own discovery-srv is used only on a member, and only if the size is known.
 	useSRV := !given || (o.discovery.size != 0 && describesMember(etcd))
@@ -78,7 +86,10 @@ func (a *app) membersConfig(c *cli.Context, o *nodeOptions) (membersConfig, erro
 	if err != nil {
 		return cfg, usage(err)
 	}
-	return cfg, nil
+	if fromSRV {
+		err = a.useEtcdctlSRV(c.Context, &cfg, &o.discovery, etcd)
+	}
+	return cfg, err
 }
 
 // describesMember reports whether a configuration is about an etcd on this host.

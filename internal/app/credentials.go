@@ -65,7 +65,7 @@ func readPassword(ctx context.Context, path string) (string, error) {
 // They would stay readable in /proc and in core dumps for as long as etcd runs.
 func withoutCredentials(environ []string) []string {
 	credentials := []string{
-		"ETCDINIT_USER", "ETCDINIT_PASSWORD", "ETCDINIT_PASSWORD_FILE", "ETCDCTL_USER", "ETCDCTL_PASSWORD",
+		"ETCDINIT_USER", "ETCDINIT_PASSWORD", "ETCDINIT_PASSWORD_FILE", "ETCDCTL_USER", "ETCDCTL_PASSWORD", etcdctlToken,
 		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "ETCDINIT_AGE_IDENTITY_FILE",
 	}
 	return slices.DeleteFunc(slices.Clone(environ), func(kv string) bool {

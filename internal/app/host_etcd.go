@@ -217,7 +217,7 @@ func settingsOf(c *cli.Context, file *hostconf.File) map[string]string {
 			return !slices.Contains(used, name)
 		}
 		isOurs := strings.HasPrefix(name, variablePrefix) || strings.HasPrefix(name, "ETCDCTL_")
-		return !isOurs || strings.HasSuffix(name, "_ENDPOINTS")
+		return !isOurs || strings.HasSuffix(name, "_ENDPOINTS") || name == etcdctlSRV
 	})
 	return variables
 }

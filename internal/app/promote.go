@@ -117,12 +117,16 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 	if err != nil {
 		return usage(err)
 	}
+	preferTLS, err := a.readEtcdctl(&o.access, false)
+	if err != nil {
+		return err
+	}
 	ctx, stop := promotion.WhileRunning(c.Context, beside)
 	cfg := promotion.Options{
 		Etcd: etcd, Endpoints: o.access.endpoints(), NoVerify: o.noVerify,
 		Wait: o.wait || o.stay, Timeout: o.timeout,
 		Log: a.log, OnWait: a.progress.Show,
-		Connect: locate.Target{Endpoints: o.access.endpoints(), Node: etcd, Access: access}.ConnectToStored(ctx),
+		Connect: locate.Target{Endpoints: o.access.endpoints(), PreferTLS: preferTLS, Node: etcd, Access: access}.ConnectToStored(ctx),
 		Peers: func() (promotion.Hasher, error) {
 			return etcdclient.NewPeers(etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners()))
 		},

@@ -158,6 +158,11 @@ func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	if access.User != "" && access.Password != "" {
 		return takeover.PasswordRefusal()
 	}
+	preferTLS, err := a.readEtcdctl(&o.access, false)
+	if err != nil {
+		return err
+	}
+	endpoints := preferTLS.Complete(c.Context, access, o.access.endpoints())
 	if etcd.EnableV2() {
 		exit.Message{
 			Msg:   "v2 keys will be lost on this member",
@@ -167,7 +172,7 @@ func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	}
 	r := takeover.Options{
 		Spec: seed.Spec{DataDir: etcd.DataDir, WALDir: etcd.WALDir, Token: etcd.Token(), Owner: owner},
-		As:   id, Endpoints: o.access.endpoints(), Connect: access.Connect, Log: a.log, OnWait: a.progress.Show,
+		As:   id, Endpoints: endpoints, Connect: access.Connect, Log: a.log, OnWait: a.progress.Show,
 	}
 	var checked []takeover.Condition
 	r.OnCondition = func(cond takeover.Condition) {

@@ -21,7 +21,7 @@ func (t Target) Discover(ctx context.Context) Cluster {
 		}
 	}
 	book := &peerset.AddressBook{}
-	book.Update(at.Peers)
+	book.Update(slices.Concat(t.Hosts, at.Peers))
 	at.Access.Dial = book.Dial
 	if len(t.Endpoints) == 0 && len(at.Peers) > 0 {
 		at.Endpoints = t.Finder.Endpoints(at.Peers)

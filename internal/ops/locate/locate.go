@@ -24,13 +24,15 @@ import (
 // Target is what a command has been told about its cluster.
 type Target struct {
 	Endpoints []string
-	// Inherited means that Endpoints come from ETCDCTL_ENDPOINTS. A shell may still have that variable
-	// from work on another cluster.
-	Inherited bool
-	Finder    *peerset.Finder  // nil without a discovery source
-	Node      *etcdconf.Config // nil if no member's configuration is given
-	Access    etcdclient.Access
-	Log       *zap.Logger
+	// InheritedFrom is etcdctl's variable from which Endpoints come, or "". A shell may still have that
+	// variable from work on another cluster.
+	InheritedFrom string
+	Hosts         []discovery.Peer // addresses of the endpoints' hosts that the system's resolver may lack
+	PreferTLS     *PreferTLS       // nil if an endpoint without a scheme means plain text
+	Finder        *peerset.Finder  // nil without a discovery source
+	Node          *etcdconf.Config // nil if no member's configuration is given
+	Access        etcdclient.Access
+	Log           *zap.Logger
 }
 
 // Cluster is where the running cluster is asked.
@@ -66,9 +68,10 @@ func (at Cluster) Find(ctx context.Context) (Cluster, error) {
 	default:
 		return at.findFromNode(ctx, node)
 	}
+	at.Endpoints = at.target.PreferTLS.Complete(ctx, at.Access, at.Endpoints)
 	// This node's own etcd is not waited for, unless it must tell which cluster is this node's.
 	required := union(at.Endpoints)
-	checked := at.target.Inherited && (node.etcd != nil || at.target.Finder != nil)
+	checked := at.target.InheritedFrom != "" && (node.etcd != nil || at.target.Finder != nil)
 	if checked && node.stored.ClusterID == 0 {
 		required = union(required, node.endpoints())
 	}
@@ -150,13 +153,14 @@ func (at Cluster) limitedTo(cluster types.ID, candidates, all answers) Cluster {
 	return at
 }
 
-// checkInherited checks that the cluster of ETCDCTL_ENDPOINTS is the configured one. own is this node's
+// checkInherited checks that the cluster of etcdctl's variable is the configured one. own is this node's
 // cluster, which is another one, or 0 if it is unknown.
 func (at Cluster) checkInherited(ctx context.Context, node node, own types.ID) error {
 	details := []string{
 		exit.Detail("endpoints", strings.Join(at.Endpoints, ", ")), exit.Detail("their cluster", at.Access.Scope.ClusterID.String()),
 	}
-	hints := []string{"unset ETCDCTL_ENDPOINTS", "to use the cluster at these endpoints, set --endpoints"}
+	variable := at.target.InheritedFrom
+	hints := []string{"unset " + variable, "to use the cluster at these endpoints, set --endpoints"}
 	expected := node.peerURLs()
 	for _, p := range at.Peers {
 		expected = slices.Concat(expected, p.PeerURLs)
@@ -172,11 +176,11 @@ func (at Cluster) checkInherited(ctx context.Context, node node, own types.ID) e
 			return nil
 		}
 	default:
-		exit.Message{Msg: "cannot check that ETCDCTL_ENDPOINTS names the configured cluster", Details: details, Hints: hints}.Warn(at.target.Log)
+		exit.Message{Msg: "cannot check that " + variable + " names the configured cluster", Details: details, Hints: hints}.Warn(at.target.Log)
 		return nil
 	}
 	return &exit.Error{
-		Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: "ETCDCTL_ENDPOINTS names another cluster than the configuration does",
+		Status: exit.Unusable, Reason: exit.ReasonWrongCluster, Msg: variable + " names another cluster than the configuration does",
 		Details: details, Note: nothingChanged, Hints: hints,
 	}
 }

@@ -2,6 +2,7 @@ package locate
 
 import (
 	"context"
+	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 )
@@ -17,8 +18,15 @@ func (t Target) ConnectToStored(ctx context.Context) etcdclient.Connect {
 		cluster := n.stored.ClusterID
 		access := t.Access
 		access.Dial = dial
-		all := identify(ctx, access, candidates, func(got answers) bool { return len(got.voters(cluster)) > 0 })
-		given := all.at(t.Endpoints)
+		urls := t.PreferTLS.Complete(ctx, access, candidates)
+		var givenURLs []string
+		for i, candidate := range candidates {
+			if slices.Contains(t.Endpoints, candidate) {
+				givenURLs = append(givenURLs, urls[i])
+			}
+		}
+		all := identify(ctx, access, urls, func(got answers) bool { return len(got.voters(cluster)) > 0 })
+		given := all.at(givenURLs)
 		switch clusters := given.clusters(); {
 		case len(clusters) > 1:
 			return nil, severalClusters(given)
