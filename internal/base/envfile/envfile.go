@@ -3,6 +3,7 @@
 package envfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -40,7 +41,10 @@ func Parse(data []byte) (File, error) {
 	for s.skip(blanks + lineEnds); s.rest != ""; s.skip(blanks + lineEnds) {
 		line := s.line
 		if s.at("#;") {
-			s.until(lineEnds)
+			if s.comment() {
+				f.Warnings = append(f.Warnings, fmt.Sprintf(
+					"line %d is a comment that ends with a backslash, so systemd before 254 ignores the next line too", line))
+			}
 			continue
 		}
 		key := strings.TrimRight(s.until("="+lineEnds), blanks)
@@ -50,6 +54,10 @@ func Parse(data []byte) (File, error) {
 		}
 		s.next()
 		value, closed := s.value()
+		if s.crlfContinuation != 0 {
+			f.Warnings = append(f.Warnings, fmt.Sprintf(
+				"line %d has a backslash before CRLF, which systemd may not read as a continuation; use LF", s.crlfContinuation))
+		}
 		switch {
 		case !utf8.ValidString(key) || !utf8.ValidString(value):
 			return f, fmt.Errorf("line %d is not UTF-8 text", line)
@@ -68,6 +76,8 @@ func Parse(data []byte) (File, error) {
 type scanner struct {
 	rest string
 	line int
+	// crlfContinuation is the first line of the last value that was continued across CRLF, or 0.
+	crlfContinuation int
 }
 
 func (s *scanner) at(set string) bool { return s.rest != "" && strings.IndexByte(set, s.rest[0]) >= 0 }
@@ -97,8 +107,24 @@ func (s *scanner) until(set string) string {
 	return start[:len(start)-len(s.rest)]
 }
 
+// comment consumes a comment. It reports whether systemd before 254 takes the next line for a part of
+// the comment, and whether that line would have had an effect.
+func (s *scanner) comment() (hidesNextLine bool) {
+	text := s.until(lineEnds)
+	backslashes := len(text) - len(strings.TrimRight(text, `\`))
+	if backslashes%2 == 0 {
+		return false
+	}
+	// The backslash escapes one byte, so the LF of a CRLF still ends the comment.
+	next := *s
+	next.next()
+	next.skip(blanks)
+	return next.rest != "" && !next.at("#;"+lineEnds)
+}
+
 // value reads any number of quoted parts, and then the unquoted rest of the line.
 func (s *scanner) value() (value string, closed bool) {
+	s.crlfContinuation = 0
 	var b strings.Builder
 	for s.skip(blanks); s.at(`'"`); s.skip(blanks) {
 		if s.next() == "'" {
@@ -139,6 +165,7 @@ func (s *scanner) doubleQuoted(b *strings.Builder) {
 // continues consumes the line break after a backslash, if there is one.
 func (s *scanner) continues() bool {
 	if strings.HasPrefix(s.rest, "\r\n") {
+		s.crlfContinuation = cmp.Or(s.crlfContinuation, s.line)
 		s.next()
 	}
 	if !s.at(lineEnds) {

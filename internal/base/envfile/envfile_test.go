@@ -22,7 +22,13 @@ func TestParse(t *testing.T) {
 		{text: "# caf\xe9\nA=1", want: vars{"A": "1"}},
 		{text: "A=1 # one\nB=a=b\nC=$A\nD=it's", want: vars{"A": "1 # one", "B": "a=b", "C": "$A", "D": "it's"}},
 		{text: `A=a\ \\\n\ `, want: vars{"A": `a \n `}},
-		{text: "A=a \\\n b\nB=c\\\r\nd\r\n", want: vars{"A": "a  b", "B": "cd"}},
+		{text: "A=a \\\n b\n", want: vars{"A": "a  b"}},
+		{text: "A=1\r\nB=c\\\r\nd\\\r\ne\r\n", want: vars{"A": "1", "B": "cde"}, warning: "line 2 has a backslash before CRLF"},
+		{text: "A=\"a\\\r\nb\"\r\nB=1\r\n", want: vars{"A": "ab", "B": "1"}, warning: "line 1 has a backslash before CRLF"},
+		{text: "A='a\\\r\nb'\r\nB=c\\\\\r\n", want: vars{"A": "a\\\r\nb", "B": `c\`}},
+		{text: "A=1\n# B=2 \\\n  C=3", want: vars{"A": "1", "C": "3"}, warning: "line 2 is a comment that ends with a backslash"},
+		{text: "# a \\\n; b \\\\\\\nA=1", want: vars{"A": "1"}, warning: "line 2 is a comment that ends with a backslash"},
+		{text: "# a \\\n# b \\\n\nA=1\n# c \\\\\nB=2\n# d \\\r\nC=3\n# e \\", want: vars{"A": "1", "B": "2", "C": "3"}},
 		{text: "A=' a\\\n\"b' ", want: vars{"A": " a\\\n\"b"}},
 		{text: `A="\"\\\$\n'"` + "\nB=\"a\\\nb\nc\"", want: vars{"A": `"\$\n'`, "B": "ab\nc"}},
 		{text: `A="a" 'b' c "d"`, want: vars{"A": `abc "d"`}},
@@ -34,7 +40,7 @@ func TestParse(t *testing.T) {
 	} {
 		f, err := Parse([]byte(tt.text))
 		warnings := strings.Join(f.Warnings, "\n")
-		if err != nil || !maps.Equal(f.Variables, tt.want) || (warnings == "") != (tt.warning == "") || !strings.Contains(warnings, tt.warning) {
+		if err != nil || !maps.Equal(f.Variables, tt.want) || len(f.Warnings) != min(len(tt.warning), 1) || !strings.Contains(warnings, tt.warning) {
 			t.Errorf("%q: got %q, warnings %q, error %v", tt.text, f.Variables, warnings, err)
 		}
 	}
