@@ -15,11 +15,13 @@ description: |
 homepage: https://github.com/etcdinit/etcdinit
 license: Apache-2.0
 umask: 0o022
-recommends: [etcd-server] # Debian's name; any etcd works
+# Any etcd works. apt and dnf would install a recommended one beside the host's own, and the purge of
+# Debian's package deletes /var/lib/etcd.
+suggests: [etcd-server]
 changelog: ${STAGE}/changelog.yaml
 overrides:
   rpm:
-    recommends: [etcd]
+    suggests: [etcd]
 contents:
 - {src: "${STAGE}/etcdinit", dst: /usr/bin/etcdinit, expand: true, file_info: {mode: 0755}}
 - {src: deploy/systemd/oneshot/etcdinit.service, dst: /usr/lib/systemd/system/etcdinit.service, file_info: {mode: 0644}}
