@@ -27,7 +27,8 @@ const (
 
 // Display shows the current wait. On a terminal it draws a table whose counters tick every second.
 // Elsewhere it logs the wait at once, on every change, and every 30 seconds. A wait lasts from Show
-// until Clear, and Clear must be called to stop the goroutine that keeps it current.
+// until Clear, and Clear must be called to stop the goroutine that keeps it current. Hints and
+// commands are left out of a wait's first seconds.
 //
 // Show, Write and Clear may be called from any goroutine.
 type Display struct {
@@ -44,7 +45,8 @@ type Display struct {
 	wait     Wait      // the current one
 	began    time.Time // the first Show since Clear
 	shownAt  time.Time // the latest Show
-	logged   Wait      // the last one in the log
+	advice   adviceTimes
+	logged   Wait // the last one in the log
 	loggedAt time.Time
 	notified bool   // systemd's status line shows a wait
 	stop     func() // ends the ticking goroutine and waits for it; nil if there is no wait
@@ -53,7 +55,7 @@ type Display struct {
 // NewDisplay returns a display that writes to out. If live is set, out is a terminal that
 // understands escape sequences.
 func NewDisplay(out io.Writer, live bool) *Display {
-	return &Display{out: out, live: live, log: zap.NewNop(), redact: func(text string) string { return text }}
+	return &Display{out: out, live: live, advice: make(adviceTimes), log: zap.NewNop(), redact: func(text string) string { return text }}
 }
 
 // SetLogger sets the logger for waits, before the first Show. It may itself write to the display.
@@ -78,6 +80,7 @@ func (p *Display) Show(w Wait) {
 	if p.stop == nil {
 		p.began = p.shownAt
 		p.logged = Wait{}
+		p.advice = make(adviceTimes)
 		p.stop = p.startTicking()
 	}
 	p.notified = notifyWait(w)
@@ -133,7 +136,7 @@ func (p *Display) startTicking() (stop func()) {
 func (p *Display) refresh() {
 	p.mu.Lock()
 	now := time.Now()
-	w := p.wait.after(now.Sub(p.shownAt))
+	w := p.advice.due(p.wait.after(now.Sub(p.shownAt)), now)
 	waited := now.Sub(p.began).Round(time.Second)
 	due := false
 	switch {
