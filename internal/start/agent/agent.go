@@ -126,6 +126,7 @@ func (l *lastWait) last() (what, why string) {
 func newAgent(cfg Config) *agent {
 	last := &lastWait{}
 	cfg.OnWait = last.before(cfg.OnWait)
+	cfg.Log = warningsOnce(cfg.Log)
 	cfg.Commands.Etcd = cfg.Etcd
 	cfg.Commands.Exec = cfg.Handoff.Exec()
 	if cfg.dir == nil {
