@@ -403,7 +403,7 @@ func (c *Client) reach(ctx context.Context, m Member) (string, Status, error) {
 		}
 		if err == nil {
 			c.drop(endpoint) // behind a load balancer, the next connection may lead to it
-			err = &Error{Other, "ask " + m.Name, fmt.Errorf("member %s answers at %s, not %s", s.MemberID, endpoint, m.ID)}
+			err = &Error{Other, "ask " + m.Name, &WrongMemberError{Endpoint: endpoint, Got: s.MemberID, Want: m.ID}}
 		}
 		// Messages name the advertised URLs. Refused credentials matter wherever they were refused.
 		if slices.Contains(m.ClientURLs, endpoint) || (ReasonOf(err) == Denied && c.access.Scope.Endpoints[endpoint] == m.ID) {

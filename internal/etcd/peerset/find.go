@@ -54,7 +54,8 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 			return last, AtDeadline(err)
 		}
 		if mismatch == nil {
-			f.Log.Info("this node is not among the peers yet: watching its addresses and discovery", zap.String("seen", err.Error()))
+			seen := exit.Describe(err).WithoutAdvice() // The wait adds the hints if it lasts.
+			f.Log.Info("this node is not among the peers yet: watching its addresses and discovery", zap.String("seen", seen.String()))
 		}
 		found, mismatch, err = f.watchOwnAddresses(ctx, peers, err)
 		switch {

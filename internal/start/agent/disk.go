@@ -70,15 +70,19 @@ func (a *agent) checkWritable(step decision.Step) error {
 		reason     exit.Reason
 		inPlace    bool
 	}{
-		{"--env-file", a.Handoff.EnvFile, exit.ReasonOutput, false},
-		{"--config-out", a.Handoff.ConfigOut, exit.ReasonOutput, false},
+		{"--env-file", a.Handoff.EnvFile, exit.ReasonHandoff, false},
+		{"--config-out", a.Handoff.ConfigOut, exit.ReasonHandoff, false},
 		{"--report", a.Report, exit.ReasonReport, true},
 	} {
 		if out.path == "" || (out.reason == exit.ReasonReport && a.restarts()) { // the caller warns of the report
 			continue
 		}
 		if err := fsaccess.File(out.path, out.inPlace); err != nil {
-			return &exit.Error{Status: exit.Write, Reason: out.reason, Msg: fmt.Sprintf("%s %s cannot be written", out.flag, out.path), Err: err}
+			e := &exit.Error{Status: exit.Write, Reason: out.reason, Msg: fmt.Sprintf("%s %s cannot be written", out.flag, out.path), Err: err}
+			if out.reason == exit.ReasonHandoff {
+				e.Hints = a.facts().HandoffHints(out.path, err)
+			}
+			return e
 		}
 	}
 	spec := a.dirSpec()

@@ -22,7 +22,7 @@ func TestWritableAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := l.node(t, "m2").start(t, limit(labTime))
-	r.refused(exit.Write, "output", "--env-file "+out, "nothing is committed", "The next run continues")
+	r.refused(exit.Write, "handoff", "--env-file "+out, "nothing is committed", "The next run continues")
 	if s := n.state(t); s.Kind != seed.Empty {
 		t.Errorf("the directory is %s", s.Kind)
 	}

@@ -171,8 +171,8 @@ func TestAside(t *testing.T) {
 func TestHandoffFaults(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 1).node(t, "m1")
-	n.start(t, func(c *Config) { c.Handoff.EnvFile = t.TempDir() }).refused(exit.Write, "output", "--env-file", "is a directory")
-	n.start(t, func(c *Config) { c.Handoff.ConfigOut = filepath.Join(os.DevNull, "x") }).refused(exit.Write, "output", "--config-out")
+	n.start(t, func(c *Config) { c.Handoff.EnvFile = t.TempDir() }).refused(exit.Write, "handoff", "--env-file", "is a directory")
+	n.start(t, func(c *Config) { c.Handoff.ConfigOut = filepath.Join(os.DevNull, "x") }).refused(exit.Write, "handoff", "--config-out")
 	if _, err := os.Stat("/dev/full"); err == nil {
 		n.start(t, func(c *Config) { c.Handoff.EnvFile = "/dev/full" }).refused(exit.Write, "handoff", "--env-file",
 			"the seed in "+n.data+" is committed")

@@ -85,9 +85,10 @@ func (f *Facts) joinCause() exit.Message {
 	case join.HasLearner:
 		return f.blockingLearners()
 	case join.VoterUnreachable:
+		seen := evidence{Facts: f}
 		return exit.Message{
 			Msg: "cannot ask " + member + " for its status", Details: []string{exit.Detail("error", c.Err.Error())},
-			Hints: []string{"start " + member + ", with --if-running=replace if its disk is lost too"},
+			Hints: seen.hints(unreachableVoter),
 		}
 	case join.VoterAlarm:
 		return f.voterAlarm()
@@ -238,7 +239,11 @@ func (f *Facts) failedRequest(err error) exit.Message {
 
 // blockingLearners explains that another learner must be promoted or removed first.
 func (f *Facts) blockingLearners() exit.Message {
-	m := hinted("another learner must become a voter first")
+	seen := evidence{Facts: f}
+	m := hinted("another learner must become a voter first", seen.hints(blockingLearner)...)
+	if !learnerIsDead(&seen) {
+		m.Note = "A learner that etcdinit init has added needs etcdinit promote on its node."
+	}
 	for _, learner := range slices.DeleteFunc(slices.Clone(f.Join.List.Members), func(m etcdclient.Member) bool { return !m.IsLearner }) {
 		text := phrase.Member(cmp.Or(learner.Name, f.plannedName(learner.PeerURLs)), learner.ID)
 		switch learner.ID {
@@ -246,7 +251,6 @@ func (f *Facts) blockingLearners() exit.Message {
 			continue
 		case f.Join.DeadLearner.ID:
 			text += ", unreachable"
-			m.Hints = []string{"if the machine of that learner will not come back, run:"}
 			m.Commands = []string{f.Commands.Remove(f.Join.Endpoints, learner.ID.String())}
 		}
 		m.Details = append(m.Details, exit.Detail("learner", text))

@@ -28,6 +28,8 @@ type Facts struct {
 	EtcdVersion  string // "" if unknown
 	Source       string // of discovery
 	Size         int
+	Hostname     string // "" if unknown
+	SelfName     string // --self-name
 	Without      []string
 	RequireMark  string
 	ReplaceAfter time.Duration

@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -85,83 +84,6 @@ func (f *Facts) seesAs(start barrier.Start, peers map[string]barrier.ProbeResult
 
 func (f *Facts) sees(peers map[string]barrier.ProbeResult) {
 	f.seesAs(barrier.Start{State: barrier.Waiting, Without: f.Without}, peers)
-}
-
-// TestHints: a wait with a usual cause has a hint, in the progress line and in the refusal,
-// and no other wait has.
-func TestHints(t *testing.T) {
-	const (
-		ordered = "podManagementPolicy: Parallel"
-		sidecar = "exclude the peer port from the mesh"
-	)
-	silent := func(detail string) barrier.ProbeResult { return barrier.ProbeResult{Detail: detail} }
-	refused := silent(syscall.ECONNREFUSED.Error())
-	reset := barrier.ProbeResult{Detail: syscall.ECONNRESET.Error(), Cause: barrier.CauseConnectionCut}
-	closed := barrier.ProbeResult{Detail: "it closed the connection", Cause: barrier.CauseConnectionCut}
-	waiting := barrier.ProbeResult{Kind: barrier.Agent, Answer: barrier.Answer{State: barrier.Waiting}}
-	pods := []string{"etcd-0", "etcd-1", "etcd-2"}
-	tests := []struct {
-		name  string
-		self  string
-		names []string
-		peers map[string]barrier.ProbeResult
-		want  string // "": no hint
-	}{
-		{"the first pod, and no other", "etcd-0", pods, map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused}, ordered},
-		{"the second pod, the first waits", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": waiting, "etcd-2": refused}, ordered},
-		{
-			"by number, not by letter", "etcd-9",
-			[]string{"etcd-8", "etcd-9", "etcd-10"},
-			map[string]barrier.ProbeResult{"etcd-8": waiting, "etcd-10": refused},
-			ordered,
-		},
-		{"pods before this one are silent", "etcd-2", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-1": refused}, ""},
-		{"pods on both sides are silent", "etcd-1", pods, map[string]barrier.ProbeResult{"etcd-0": refused, "etcd-2": refused}, ""},
-		{
-			"a later pod answers, and not with this plan", "etcd-0", pods,
-			map[string]barrier.ProbeResult{"etcd-1": {Kind: barrier.Garbage, Detail: "HTTP 404"}, "etcd-2": refused},
-			"",
-		},
-		{
-			"a later pod has a bad certificate", "etcd-0", pods,
-			map[string]barrier.ProbeResult{"etcd-1": {Trust: barrier.BadCert, Detail: "it is for etcd-9"}, "etcd-2": refused},
-			"",
-		},
-		{"names without numbers", "a", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"b": refused, "c": refused}, ""},
-		{
-			"this name has no number", "etcd-x",
-			[]string{"etcd-x", "etcd-1", "etcd-2"},
-			map[string]barrier.ProbeResult{"etcd-1": refused, "etcd-2": refused},
-			"",
-		},
-		{"a name that ends in a dash", "etcd-", []string{"etcd-", "etcd-1"}, map[string]barrier.ProbeResult{"etcd-1": refused}, ""},
-		{"connections are closed", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": refused, "c": closed}, sidecar},
-		{"connections are reset", "b", []string{"a", "b", "c"}, map[string]barrier.ProbeResult{"a": reset, "c": refused}, sidecar},
-		{"all of them, in pods", "etcd-2", pods, map[string]barrier.ProbeResult{"etcd-0": reset, "etcd-1": reset}, sidecar},
-	}
-	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			f := newFacts(t, tt.self, tt.names...)
-			f.sees(tt.peers)
-			if text := f.podHint(decision.Decide(f.input(false)).Peers); text != "" {
-				t.Errorf("a hint about pods outside of a pod: %s", text)
-			}
-			f.Pod = true
-			out := decision.Decide(f.input(false))
-			if out.Step != decision.StepWait {
-				t.Fatalf("decided %q, not a wait", out.Rule)
-			}
-			err := f.Refusal(decision.Decide(f.input(true)))
-			clustertest.WantRefusal(t, err, exit.Disagree, "peers-disagree")
-			for where, text := range map[string]string{"the progress line": f.Why(out), "the refusal": err.Error()} {
-				for _, hint := range []string{ordered, sidecar} {
-					if got, want := strings.Contains(text, hint), hint == tt.want; got != want {
-						t.Errorf("%s: hint %.30q... is there: %t, want %t, in %s", where, hint, got, want, text)
-					}
-				}
-			}
-		})
-	}
 }
 
 // TestRefusalNamesNodeAndSource: the refusal after a wait has this node, its directory and the source.

@@ -48,17 +48,14 @@ func (f *Facts) DiscoveryFailed(err error, node Identity) error {
 	return refusal
 }
 
-// ownRecord warns if this node's own record is, or may be, among the missing ones. A service
-// that publishes it only when etcd is healthy would wait forever.
+// ownRecord reports that this node's own record is known to be missing. A service that publishes it only
+// when etcd is healthy would wait forever. Peers whose addresses were not looked up yet may include this node.
 func ownRecord(e *discovery.Error, node Identity) string {
-	const why = " (it must exist before etcd starts, not only when etcd is healthy)"
-	switch {
-	case e.Kind != discovery.Retry || len(e.Seen) == 0 || !node.Missing:
+	unresolved := slices.ContainsFunc(e.Seen, func(p discovery.Peer) bool { return len(p.Addrs) == 0 })
+	if e.Kind != discovery.Retry || len(e.Seen) == 0 || !node.Missing || (unresolved && node.Local.Name == "") {
 		return ""
-	case slices.ContainsFunc(e.Seen, func(p discovery.Peer) bool { return len(p.Addrs) == 0 }): // not looked up yet
-		return "may be missing" + why
 	}
-	return "missing" + why
+	return "missing (it must exist before etcd starts, not only when etcd is healthy)"
 }
 
 // String returns the name and the addresses by which the node is found, as far as they are known.

@@ -170,13 +170,13 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 	if s.PackageDefault {
 		return f.packageDefault(len(plan.Members))
 	}
+	seen := evidence{Facts: f, peers: running, stored: c.StoredSelf, wanted: c.Wanted}
+	dataOf := exit.Detail("data of", memberAt(c.StoredSelf.Name, s.MemberID, c.StoredSelf.PeerURLs))
+	discovered := memberAt(c.Wanted.Name, plan.MemberID, c.Wanted.PeerURLs)
+	cluster := exit.Detail("cluster", s.ClusterID.String())
 	e := &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonForeignData, Msg: s.DataDir + " belongs to another member", Note: unchanged,
-		Details: []string{
-			exit.Detail("data of", memberAt(c.StoredSelf.Name, s.MemberID, c.StoredSelf.PeerURLs)),
-			exit.Detail("this node", memberAt(c.Wanted.Name, plan.MemberID, c.Wanted.PeerURLs)),
-			exit.Detail("cluster", s.ClusterID.String()),
-		},
+		Details: []string{dataOf, exit.Detail("this node", discovered), cluster},
 	}
 	same := c.StoredSelf.Name == c.Wanted.Name
 	if same {
@@ -198,14 +198,12 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 		e.Hints = []string{"if the URL has changed, update it in the running cluster and start again:"}
 		e.Commands = update(f.etcdctl(running))
 	case same:
-		e.Hints = []string{
-			"if the URL has changed, put the old record back, start the cluster, and change the URL there first: " + update("etcdctl")[0],
-			"if the " + f.volume() + " is left from an earlier cluster, use a fresh one",
-		}
+		e.Hints = seen.hints(otherPeerURL)
 	default:
-		e.Hints = []string{"attach the " + f.volume() + " of " + c.Wanted.Name + ", or give this node the address of " + c.StoredSelf.Name}
-		if len(running) > 0 { // not a numbered command: with swapped volumes it would do harm
-			e.Hints = append(e.Hints, "only if "+c.StoredSelf.Name+" was renamed, update its URL: "+update(f.etcdctl(running))[0])
+		e.Hints = seen.hints(otherMembersData)
+		if hostOwnsData(&seen) && foundByAddress(&seen) {
+			e.Msg = "discovery gives this node's address to another member, probably from stale DNS records"
+			e.Details = []string{exit.Detail("host name", f.Hostname), dataOf, exit.Detail("discovered as", discovered), cluster}
 		}
 	}
 	return e

@@ -1,105 +1,193 @@
 package diagnosis
 
 import (
+	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
-	"github.com/etcdinit/etcdinit/internal/base/hosturl"
-	"github.com/etcdinit/etcdinit/internal/start/barrier"
-	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 )
 
 // maxHints is the number of hints in one message.
 const maxHints = 3
 
-// podHint explains waits that have a usual cause in Kubernetes, but only if the symptom was seen.
-func (f *Facts) podHint(peers []barrier.PeerView) string {
-	if !f.Pod {
-		return ""
-	}
-	own := ordinal(f.Plan.Self.Name)
-	later := len(peers) > 0 && own >= 0
-	cut := false
-	for i := range peers {
-		p := &peers[i]
-		later = later && unreachable(p) && ordinal(p.Member.Name) > own
-		cut = cut || p.Last.Cause == barrier.CauseConnectionCut
-	}
-	switch {
-	case later:
-		return "set podManagementPolicy: Parallel in the StatefulSet, because OrderedReady starts later pods only when this one is ready"
-	case cut:
-		return "a service mesh's sidecar does not run during init containers: exclude the peer port from the mesh, or run init as a sidecar"
-	}
-	return ""
+// topic is a problem that has several possible causes.
+type topic int
+
+const (
+	awaitedPeers      topic = iota // a bootstrap waits for other members
+	leavingOut                     // it could go on without some of them
+	unreachableVoter               // a replacement cannot ask a voter
+	blockingLearner                // another learner is in the way
+	otherMembersData               // the data has another name than this node
+	otherPeerURL                   // the data has this node's name, and another URL
+	allPeerURLs                    // the URLs of all members have changed
+	unwritableHandoff              // --config-out or --env-file cannot be written
+)
+
+// hintRow gives its hints for a topic if the evidence shows seen, and does not show unless.
+type hintRow struct {
+	about  topic
+	seen   condition
+	unless condition
+	hints  func(*evidence) []string
 }
 
-// offerWithout adds the way to bootstrap without unreachable members, if the hints have room for it. It
-// warns of members with data, because leaving those out would start a second, empty cluster.
-func (f *Facts) offerWithout(hints []string, out decision.Outcome) []string {
-	minority := (len(f.Plan.Members) - 1) / 2
-	missing := slices.DeleteFunc(slices.Clone(out.Peers), func(p barrier.PeerView) bool { return !unreachable(&p) || p.Contacted })
-	if out.Rule != decision.RuleWait || f.Recovery != nil || len(missing) == 0 || len(f.Without) >= minority || len(hints) >= maxHints {
+// hintTable has the hints of each topic, the likeliest cause first. The hints for an incomplete answer of
+// discovery are not here, because the public discovery packages give them.
+func hintTable() []hintRow {
+	return []hintRow{
+		{awaitedPeers, always, never, findingHints(mistake)},
+		{awaitedPeers, ownPodUnpublished, never, fixed(
+			"set publishNotReadyAddresses: true in the headless Service, because a pod that is not ready has no DNS name without it")},
+		{awaitedPeers, meshIntercepts, never, fixed(
+			"a service mesh's sidecar does not run during init containers: exclude the peer port from the mesh, or run init as a sidecar")},
+		{awaitedPeers, onlyLaterPodsMissing, podExists, fixed(
+			"set podManagementPolicy: Parallel in the StatefulSet, because OrderedReady starts later pods only when this one is ready")},
+		{awaitedPeers, always, never, findingHints(blocked)},
+		{awaitedPeers, always, ownPodCutOff, findingHints(absent)},
+		{awaitedPeers, always, ownPodUnpublished, findingHints(waits)},
+
+		{leavingOut, minorityMayBeLeftOut, anyOf(ownPodCutOff, podExists, onlyLaterPodsMissing), withoutHint},
+
+		{unreachableVoter, otherMemberAnswers, never, recordsOfMembersHint},
+		{unreachableVoter, always, otherMemberAnswers, startVoterHint},
+
+		{blockingLearner, learnerRuns, never, promoteHint},
+		{blockingLearner, learnerIsDead, never, fixed("if the machine of the unreachable learner will not come back, run:")},
+
+		{otherMembersData, hostOwnsData, foundByName, staleAddressHints},
+		{otherMembersData, hostOwnsData, foundByAddress, wrongNameHint},
+		{otherMembersData, always, hostOwnsData, attachVolumeHint},
+		{otherMembersData, clusterRuns, hostOwnsData, renamedHint},
+
+		{otherPeerURL, always, never, oldRecordHint},
+		{otherPeerURL, always, storedShortName, freshVolumeHint},
+
+		{allPeerURLs, always, never, updateInTurnHint},
+		{allPeerURLs, always, storedShortName, freshVolumeHint},
+		{allPeerURLs, always, never, fixed("if the old URLs are gone, run this on every node, and then the command that it prints:")},
+
+		{unwritableHandoff, inPod, pathIsWrong, emptyDirHint},
+		{unwritableHandoff, belowRun, anyOf(inPod, pathIsWrong), runtimeDirectoryHint},
+		{unwritableHandoff, always, anyOf(inPod, pathIsWrong), createDirectoryHint},
+	}
+}
+
+// hints returns the hints of the table that fit the evidence.
+func (e *evidence) hints(about topic) []string {
+	var hints []string
+	for _, row := range hintTable() {
+		if row.about != about || !row.seen(e) || row.unless(e) {
+			continue
+		}
+		for _, hint := range row.hints(e) {
+			if !slices.Contains(hints, hint) {
+				hints = append(hints, hint)
+			}
+		}
+	}
+	return hints[:min(len(hints), maxHints)]
+}
+
+// HandoffHints returns the hints for a file of --config-out or --env-file that cannot be written.
+func (f *Facts) HandoffHints(path string, err error) []string {
+	e := evidence{Facts: f, path: filepath.Clean(path), err: err}
+	return e.hints(unwritableHandoff)
+}
+
+func fixed(hint string) func(*evidence) []string {
+	return func(*evidence) []string { return []string{hint} }
+}
+
+// findingHints returns the hints that the findings of one rank bring with them.
+func findingHints(r rank) func(*evidence) []string {
+	return func(e *evidence) (hints []string) {
+		for i := range e.groups {
+			if g := &e.groups[i]; g.rank == r && g.hint != "" {
+				hints = append(hints, g.hint)
+			}
+		}
 		return hints
 	}
-	flags := slices.Clone(f.Without)
+}
+
+// withoutHint warns of members with data, because leaving those out would start a second, empty cluster.
+func withoutHint(e *evidence) []string {
+	missing := e.missing()
+	flags := slices.Clone(e.Without)
 	for i := range missing {
 		flags = append(flags, missing[i].Member.Name)
 	}
+	if len(flags) > e.minority() {
+		return []string{"to leave out a minority that has no data, start all other members with --without NAME"}
+	}
 	slices.Sort(flags)
-	hint := "to leave out a minority that has no data, start all other members with --without NAME"
-	if len(flags) <= minority {
-		hint = "only if there is no data on " + names(missing) + ", start all other members with --without " + strings.Join(flags, " --without ")
-	}
-	return append(slices.Clone(hints), hint)
-}
-
-// inboundBlocked reports that other nodes answer, but none connects to this one. It returns the zero
-// Finding if that is not so.
-func (f *Facts) inboundBlocked() Finding {
-	if f.BarrierAge < inboundTime || f.Dry || f.Disk == decision.DiskNoMetadata || f.reached() {
-		return Finding{}
-	}
-	var answering []barrier.PeerView
-	for i := range f.View.Peers {
-		p := &f.View.Peers[i]
-		switch {
-		case p.LeftOut:
-		case p.Contacted || p.Status.Etcd():
-			return Finding{}
-		case p.Status.Agrees() || p.Status == barrier.OtherPlan:
-			answering = append(answering, *p)
-		}
-	}
-	if len(answering) == 0 || len(f.Plan.Self.PeerURLs) == 0 {
-		return Finding{}
-	}
-	url := f.Plan.Self.PeerURLs[0]
-	return Finding{
-		rank: blocked, cause: "no peer can connect to this node",
-		problem: "no peer has connected, although this node reaches " + names(answering),
-		hint:    "check that no firewall on this host drops port " + port(url) + ", and that " + url + " leads here from the other nodes",
+	return []string{
+		"only if there is no data on " + names(missing) + ", start all other members with --without " + strings.Join(flags, " --without "),
 	}
 }
 
-// port is the port of a peer URL of the plan, which was checked before.
-func port(url string) string {
-	u, _ := hosturl.Split(url)
-	return strconv.FormatUint(uint64(u.Port), 10)
-}
-
-// ordinal returns the number at the end of a pod's name, or -1. Only hints use it, never a decision.
-func ordinal(name string) int {
-	i := strings.LastIndexByte(name, '-')
-	n, err := strconv.ParseUint(name[i+1:], 10, 31)
-	if i < 0 || err != nil {
-		return -1
+func recordsOfMembersHint(e *evidence) []string {
+	return []string{
+		"check the address record of " + e.memberName(e.Join.Cause.Member) + ": each name must keep leading to the machine that has its data",
+		"if a load balancer is in between, set advertise-client-urls on each member to its own host",
 	}
-	return int(n)
 }
 
-// inboundTime is how long no peer has to connect before that is reported. Each agent asks every other
-// one at least once in a few seconds.
-const inboundTime = 5 * time.Second
+func startVoterHint(e *evidence) []string {
+	return []string{"start " + e.memberName(e.Join.Cause.Member) + ", with --if-running=replace if its disk is lost too"}
+}
+
+func promoteHint(e *evidence) []string {
+	return []string{"if the learner is not promoted soon, run this on its node: " + e.Commands.Promote()}
+}
+
+func staleAddressHints(e *evidence) []string {
+	return []string{
+		"if this node's address has just changed, wait until DNS is updated",
+		"otherwise correct the addresses of " + e.stored.Name + " and " + e.wanted.Name + " in DNS or the discovery source",
+	}
+}
+
+func wrongNameHint(e *evidence) []string {
+	return []string{"this host is named like " + e.stored.Name + ", so correct etcd's name or --self-name"}
+}
+
+func attachVolumeHint(e *evidence) []string {
+	return []string{"attach the " + e.volume() + " of " + e.wanted.Name + ", or give this node the address of " + e.stored.Name}
+}
+
+// renamedHint has no numbered command, because the command would do harm with swapped volumes.
+func renamedHint(e *evidence) []string {
+	return []string{"only if " + e.stored.Name + " was renamed, update its URL: " + e.update(e.etcdctl(e.peers))}
+}
+
+func oldRecordHint(e *evidence) []string {
+	return []string{"if the URL has changed, put the old record back, start the cluster, and change the URL there first: " + e.update("etcdctl")}
+}
+
+func updateInTurnHint(e *evidence) []string {
+	return []string{"if the old URLs still work, start the cluster with them, and change one member at a time: " + e.update("etcdctl")}
+}
+
+func freshVolumeHint(e *evidence) []string {
+	return []string{"if the " + e.volume() + " is left from an earlier cluster, use a fresh one"}
+}
+
+// update is the command that gives the stored member the discovered peer URLs.
+func (e *evidence) update(etcdctl string) string {
+	return fixcmd.Update(etcdctl, e.State.MemberID.String(), e.wanted.PeerURLs)
+}
+
+func emptyDirHint(e *evidence) []string {
+	return []string{"mount an emptyDir volume at " + filepath.Dir(e.path) + ", in this container and in etcd's"}
+}
+
+func runtimeDirectoryHint(e *evidence) []string {
+	return []string{"under systemd, add RuntimeDirectory=" + e.runtimeDirectory() + " to the unit"}
+}
+
+func createDirectoryHint(e *evidence) []string {
+	return []string{"make sure that " + filepath.Dir(e.path) + " exists, and that this user can write to it"}
+}

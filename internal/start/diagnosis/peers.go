@@ -67,20 +67,25 @@ func (f *Facts) explain(out decision.Outcome) exit.Message {
 		return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(names(a.peers), names(b.peers)))
 	})
 	m := exit.Message{Msg: fmt.Sprintf("not all %d members are ready to start", len(f.Plan.Members))}
-	if hint := f.podHint(out.Peers); hint != "" {
-		m.Hints = []string{hint}
-	}
 	for i := range groups {
 		g := &groups[i]
 		if i == 0 && g.cause != "" {
 			m.Msg = cmp.Or(f.differentSums(groups), g.headline())
 		}
 		m.Details = append(m.Details, g.detail())
-		if g.hint != "" && len(m.Hints) < maxHints && !slices.Contains(m.Hints, g.hint) {
-			m.Hints = append(m.Hints, g.hint)
-		}
 	}
+	seen := evidence{Facts: f, peers: out.Peers, groups: groups}
+	m.Hints = seen.hints(awaitedPeers)
 	return m
+}
+
+// offerWithout adds the way to bootstrap without unreachable members, if the hints have room for it.
+func (f *Facts) offerWithout(hints []string, out decision.Outcome) []string {
+	if out.Rule != decision.RuleWait || len(hints) >= maxHints {
+		return hints
+	}
+	seen := evidence{Facts: f, peers: out.Peers}
+	return slices.Concat(hints, seen.hints(leavingOut))
 }
 
 // differentSums is a first line with the checksums of this node's snapshot and of up to three others. It
@@ -260,6 +265,9 @@ func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 		found.problem += ": " + p.Last.Detail
 	}
 	firewall := "check that no firewall blocks port " + port(p.Member.PeerURLs[0])
+	if f.Pod {
+		firewall = "check that no NetworkPolicy or firewall blocks port " + port(p.Member.PeerURLs[0])
+	}
 	switch {
 	case p.OneWay || p.Contacted:
 		found.rank = blocked
@@ -274,6 +282,8 @@ func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 		found.hint = "check that the peers' host names resolve on this node"
 	case p.Last.Cause == barrier.CauseConnectionRefused && f.Recovery != nil:
 		found.hint = "run the same command on every node"
+	case p.Last.Cause == barrier.CauseConnectionRefused && f.Pod:
+		found.hint = "a new cluster needs all members, so check with kubectl describe pod why etcdinit does not run in the unreachable pods"
 	case p.Last.Cause == barrier.CauseConnectionRefused:
 		found.hint = "start etcdinit on every member, because a new cluster needs all of them"
 	default:

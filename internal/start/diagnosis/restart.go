@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
-	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/verdict"
@@ -133,6 +132,7 @@ func (f *Facts) UnlistedCaller(caller barrier.EtcdAnswer) *exit.Error {
 
 // AllMoved is the refusal for a member whose whole cluster has new peer URLs and does not run.
 func (f *Facts) AllMoved(c seed.Comparison) *exit.Error {
+	seen := evidence{Facts: f, stored: c.StoredSelf, wanted: c.Wanted}
 	return &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonForeignData,
 		Msg: "the peer URLs of all members have changed, so etcd would not find its peers",
@@ -142,13 +142,8 @@ func (f *Facts) AllMoved(c seed.Comparison) *exit.Error {
 			exit.Detail("stored URL", strings.Join(c.StoredSelf.PeerURLs, ",")),
 			exit.Detail("discovered URL", strings.Join(c.Wanted.PeerURLs, ",")),
 		},
-		Note: "Nothing was changed.",
-		Hints: []string{
-			"if the " + f.volume() + " is left from an earlier cluster, use a fresh one",
-			"if the old URLs still work, start the cluster with them, and change one member at a time: " +
-				fixcmd.Update("etcdctl", f.State.MemberID.String(), c.Wanted.PeerURLs),
-			"if the old URLs are gone, run this on every node, and then the command that it prints:",
-		},
+		Note:     "Nothing was changed.",
+		Hints:    seen.hints(allPeerURLs),
 		Commands: []string{f.Commands.Etcdinit("rescue --rebirth --dry-run")},
 	}
 }

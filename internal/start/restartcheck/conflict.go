@@ -68,8 +68,10 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 	}
 	if f.Conflict.UntilTimeout {
 		exit.Refusal(f.Mismatch).Status = exit.Disagree
-		// Without a --timeout, no error would ever show the fix.
-		f.Warnings = []exit.Message{exit.Describe(f.Mismatch)}
+		// Without a --timeout, no error would ever show the fix. The wait shows it if the conflict lasts.
+		m := exit.Describe(f.Mismatch)
+		f.Warnings = []exit.Message{m.WithoutAdvice()}
+		f.Conflict.Wait = f.Conflict.Wait.Because(exit.Message{Msg: cause, Hints: m.Hints, Commands: m.Commands})
 	}
 	return f
 }

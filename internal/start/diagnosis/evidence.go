@@ -1,0 +1,172 @@
+package diagnosis
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// evidence is what the conditions of the hint table read. A topic sets only the fields that it needs.
+type evidence struct {
+	*Facts
+	peers  []barrier.PeerView // the awaited peers or, for a directory with data, the running ones
+	groups []group            // the findings of a wait, the likeliest first
+
+	stored, wanted seed.Member // this member according to its data, and according to discovery
+
+	path string // a file that cannot be written
+	err  error  // why it cannot
+}
+
+// condition is a column of the hint table.
+type condition func(*evidence) bool
+
+func always(*evidence) bool { return true }
+
+func never(*evidence) bool { return false }
+
+func anyOf(conditions ...condition) condition {
+	return func(e *evidence) bool {
+		return slices.ContainsFunc(conditions, func(holds condition) bool { return holds(e) })
+	}
+}
+
+func inPod(e *evidence) bool { return e.Pod }
+
+// ownPodUnpublished reports that this pod's own name does not resolve.
+func ownPodUnpublished(e *evidence) bool {
+	return e.Pod && e.View.SelfLast.Cause == barrier.CauseDNS && !e.hasContact()
+}
+
+// ownListenerRefuses reports that this pod listens, but can connect neither to itself nor to a peer.
+func ownListenerRefuses(e *evidence) bool {
+	listens := e.BarrierAge > 0 && !e.Dry
+	return e.Pod && listens && e.View.SelfLast.Cause == barrier.CauseConnectionRefused && !e.hasContact()
+}
+
+// ownPodCutOff reports that this pod cannot even reach itself, so a missing answer shows nothing about a peer.
+func ownPodCutOff(e *evidence) bool { return ownPodUnpublished(e) || ownListenerRefuses(e) }
+
+// meshIntercepts reports the symptoms of connections that are redirected to a sidecar.
+func meshIntercepts(e *evidence) bool {
+	cut := slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool { return p.Last.Cause == barrier.CauseConnectionCut })
+	return (e.Pod && cut) || ownListenerRefuses(e)
+}
+
+// hasContact reports that a peer has answered this node, or has connected to it.
+func (e *evidence) hasContact() bool {
+	return slices.ContainsFunc(e.View.Peers, func(p barrier.PeerView) bool { return !unreachable(&p) || p.Contacted })
+}
+
+// onlyLaterPodsMissing reports that exactly the pods that a StatefulSet starts after this one are unreachable.
+func onlyLaterPodsMissing(e *evidence) bool {
+	own := ordinal(e.Plan.Self.Name)
+	if !e.Pod || own < 0 || len(e.peers) == 0 {
+		return false
+	}
+	earlierAwaited := slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool { return ordinal(p.Member.Name) <= own })
+	laterAnswers := slices.ContainsFunc(e.View.Peers, func(p barrier.PeerView) bool { return ordinal(p.Member.Name) > own && !unreachable(&p) })
+	return !earlierAwaited && !laterAnswers
+}
+
+// podExists reports that an unreachable pod has an address, so Kubernetes has created it.
+func podExists(e *evidence) bool {
+	return e.Pod && slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool {
+		return unreachable(&p) && (p.Contacted || p.Last.Cause != barrier.CauseDNS)
+	})
+}
+
+// ordinal returns the number at the end of a pod's name, or -1. Only hints use it, never a decision.
+func ordinal(name string) int {
+	i := strings.LastIndexByte(name, '-')
+	n, err := strconv.ParseUint(name[i+1:], 10, 31)
+	if i < 0 || err != nil {
+		return -1
+	}
+	return int(n)
+}
+
+// minorityMayBeLeftOut reports that some peers show no sign of life, and that --without can take more names.
+func minorityMayBeLeftOut(e *evidence) bool {
+	return e.Recovery == nil && len(e.missing()) > 0 && len(e.Without) < e.minority()
+}
+
+// missing returns the awaited peers that neither answer nor connect.
+func (e *evidence) missing() []barrier.PeerView {
+	return slices.DeleteFunc(slices.Clone(e.peers), func(p barrier.PeerView) bool { return !unreachable(&p) || p.Contacted })
+}
+
+func (e *evidence) minority() int { return (len(e.Plan.Members) - 1) / 2 }
+
+// otherMemberAnswers reports that a voter's client URL leads to another member.
+func otherMemberAnswers(e *evidence) bool {
+	_, ok := errors.AsType[*etcdclient.WrongMemberError](e.Join.Cause.Err)
+	return ok
+}
+
+// learnerRuns reports that another node's learner has started, and is not known to be unreachable.
+func learnerRuns(e *evidence) bool {
+	return slices.ContainsFunc(e.Join.List.Members, func(m etcdclient.Member) bool {
+		return m.IsLearner && m.Started() && m.ID != e.Join.Mine.ID && m.ID != e.Join.DeadLearner.ID
+	})
+}
+
+func learnerIsDead(e *evidence) bool {
+	dead, listed := e.Join.List.ByID(e.Join.DeadLearner.ID)
+	return listed && dead.IsLearner && dead.ID != e.Join.Mine.ID
+}
+
+// hostOwnsData reports that this host is named like the stored member, and not like the discovered one.
+func hostOwnsData(e *evidence) bool { return e.namedLike(e.stored) && !e.namedLike(e.wanted) }
+
+func (e *evidence) namedLike(m seed.Member) bool {
+	host := hosturl.Canonical(e.Hostname)
+	same := func(name string) bool {
+		name = hosturl.Canonical(name)
+		return host == name || shortFormOf(host, name) || shortFormOf(name, host)
+	}
+	return host != "" && (same(m.Name) || same(hosturl.FirstHost(m.PeerURLs)))
+}
+
+// foundByName reports that a setting names this node's member, so its address does not matter.
+func foundByName(e *evidence) bool { return e.SelfName != "" || e.FromInitialCluster }
+
+func foundByAddress(e *evidence) bool { return !foundByName(e) }
+
+func clusterRuns(e *evidence) bool { return len(e.peers) > 0 }
+
+// storedShortName reports that the stored and the discovered host differ only by a search domain.
+func storedShortName(e *evidence) bool {
+	stored := hosturl.FirstHost(e.stored.PeerURLs)
+	wanted := hosturl.FirstHost(e.wanted.PeerURLs)
+	return shortFormOf(stored, wanted) || shortFormOf(wanted, stored)
+}
+
+func shortFormOf(short, full string) bool { return short != "" && strings.HasPrefix(full, short+".") }
+
+// pathIsWrong reports that a writable directory would not help, for example because the file is a directory.
+func pathIsWrong(e *evidence) bool {
+	return !errors.Is(e.err, fs.ErrPermission) && !errors.Is(e.err, syscall.EROFS) && !errors.Is(e.err, fs.ErrNotExist)
+}
+
+func belowRun(e *evidence) bool { return e.runtimeDirectory() != "" }
+
+// runtimeDirectory returns the file's directory relative to /run, or "" if it is not below /run.
+func (e *evidence) runtimeDirectory() string {
+	dir := filepath.ToSlash(filepath.Dir(e.path))
+	for _, run := range []string{"/run/", "/var/run/"} {
+		if name, ok := strings.CutPrefix(dir, run); ok {
+			return name
+		}
+	}
+	return ""
+}
