@@ -118,7 +118,7 @@ func TestCompare(t *testing.T) {
 		{name: "a new URL that the cluster has", found: moved, listedAt: "new", want: want{discovered: self}},
 		{
 			name: "a new URL that the cluster lacks", found: moved, listedAt: "m1",
-			want: want{other, exit.Disagree, "foreign-data", "member update"}, lasts: ttl,
+			want: want{other, exit.Disagree, "foreign-data", "differs from the discovered one"}, lasts: ttl,
 		},
 		{
 			name: "new URLs for all", found: peers("m1=a", "m2=b", "m3=c"),
@@ -161,6 +161,10 @@ func TestCompare(t *testing.T) {
 			}
 			f := Compare(n, l, Running(n, view), tt.omitted)
 			tt.want.check(t, f)
+			advice := exit.Describe(f.Mismatch).Advice()
+			if f.Conflict.UntilTimeout && (advice == "" || f.Conflict.Wait.Why.Advice() != advice || f.Warnings[0].Advice() != "") {
+				t.Errorf("the advice %q belongs to the wait %q, and not to the warning %q", advice, f.Conflict.Wait.Cause, f.Warnings)
+			}
 			if f.Conflict.Lasts != tt.lasts {
 				t.Errorf("the conflict lasts %s", f.Conflict.Lasts)
 			}
