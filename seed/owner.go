@@ -25,7 +25,11 @@ func (a *apply) chooseOwner() error {
 	if err != nil {
 		return err
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	unwanted := fs.FileMode(0o077)
+	if stage.Shared(info) {
+		unwanted = 0o007
+	}
+	if info.Mode().Perm()&unwanted != 0 {
 		a.log.Warn("data directory can be entered by others than its owner; etcd recommends 0700",
 			zap.String("dir", a.dirs.data), zap.String("seen", modeAndOwner(info)))
 	}

@@ -16,6 +16,9 @@ import (
 func (a *app) fail(err error, status exit.Status) {
 	m := exit.Describe(err)
 	m.Commands = a.nextSteps(err)
+	if a.pod() {
+		m.Hints = withinLimit(podPermissionHints(err, a.dataDir), m.Hints)
+	}
 	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
 		m.Hints = defaultHints(exit.ReasonOf(err))
 	}
@@ -48,6 +51,13 @@ func (a *app) fail(err error, status exit.Status) {
 	if status >= exit.Incomplete && status <= exit.Differs {
 		fmt.Fprintf(a.Err, "see: status %d, reason %s, in the manual's troubleshooting.md\n", status, o.Reason)
 	}
+}
+
+// withinLimit puts hints in front of an error's own. Of those in front, only the first may exceed the
+// limit of three hints.
+func withinLimit(front, own []string) []string {
+	room := max(3-len(own), 1)
+	return slices.Concat(front[:min(len(front), room)], own)
 }
 
 // noCommand is the error for an unknown command, such as "restore" or "snapshot restore".

@@ -12,3 +12,6 @@ func trusted(fs.FileInfo, fs.FileInfo) bool { return true }
 
 // ClosedTo cannot be checked on this system.
 func ClosedTo(string, int) error { return nil }
+
+// OwnerOf is not known here.
+func OwnerOf(string) (uid int, known bool) { return 0, false }

@@ -57,3 +57,12 @@ func trusted(link, dir fs.FileInfo) bool {
 	d, also := dir.Sys().(*syscall.Stat_t)
 	return ok && also && (int(l.Uid) == os.Geteuid() || l.Uid == d.Uid)
 }
+
+// OwnerOf returns the user that owns the file at path.
+func OwnerOf(path string) (uid int, known bool) {
+	var st unix.Stat_t
+	if err := unix.Stat(path, &st); err != nil {
+		return 0, false
+	}
+	return int(st.Uid), true
+}

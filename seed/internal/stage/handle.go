@@ -68,10 +68,7 @@ func (h *Handle) WriteFile(name, content string) error {
 	}
 	_, err = f.WriteString(content)
 	if err == nil {
-		err = f.Chmod(fileMode)
-	}
-	if err == nil {
-		err = h.giveAway(f)
+		err = h.adopt(f)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -79,16 +76,16 @@ func (h *Handle) WriteFile(name, content string) error {
 	return errors.Join(err, f.Close())
 }
 
-// giveAway gives a file to the directory's owner. Only root can do that.
-func (h *Handle) giveAway(f *os.File) error {
+// adopt sets the mode of a new file, and gives it to the directory's owner if this process is root.
+func (h *Handle) adopt(f *os.File) error {
 	info, err := h.root.Stat(".")
-	if err != nil || os.Geteuid() != 0 {
+	if err != nil {
 		return err
 	}
-	if owner, ok := OwnerOf(info); ok {
-		return f.Chown(owner.UID, owner.GID)
+	if owner, ok := OwnerOf(info); ok && os.Geteuid() == 0 {
+		return adjust(f, accessIn(info), &owner)
 	}
-	return nil
+	return adjust(f, accessIn(info), nil)
 }
 
 // Sync makes the directory's entries durable.

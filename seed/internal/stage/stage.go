@@ -34,11 +34,17 @@ type Owner struct{ UID, GID int }
 type Dir struct {
 	path string
 	open *Handle
+	// access applies to what Finish completes. Everything else, such as a staged snapshot, stays private.
+	access access
 }
 
 // New makes a staging directory in parent. Its marker is durable before anything else is written
 // there, so that a later run recognizes it.
 func New(parent string) (*Dir, error) {
+	inParent, err := accessAt(parent)
+	if err != nil {
+		return nil, err
+	}
 	var random [8]byte
 	_, _ = rand.Read(random[:])
 	path := filepath.Join(parent, Prefix+hex.EncodeToString(random[:]))
@@ -49,7 +55,7 @@ func New(parent string) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{path, h}
+	d := &Dir{path, h, inParent}
 	err = d.WriteFile(Mark, "etcdinit: this directory is being built; a later run removes it\n")
 	if err == nil {
 		err = Sync(d.path)
@@ -113,12 +119,12 @@ func (d *Dir) Finish(name string, owner *Owner) (err error) {
 	if _, err := all.add(d.open.root.Open(".")); err != nil {
 		return err
 	}
-	take := func(path string, mode fs.FileMode) error {
+	take := func(path string) error {
 		f, err := all.add(d.open.root.Open(path))
 		if err != nil {
 			return err
 		}
-		return d.adjust(f, path, mode, owner)
+		return d.adjust(f, path, owner)
 	}
 	var dirs []string
 	err = fs.WalkDir(d.open.root.FS(), filepath.ToSlash(name), func(path string, entry fs.DirEntry, err error) error {
@@ -129,13 +135,13 @@ func (d *Dir) Finish(name string, owner *Owner) (err error) {
 			dirs = append(dirs, path)
 			return nil
 		}
-		return take(path, fileMode)
+		return take(path)
 	})
 	if err != nil {
 		return err
 	}
 	for _, dir := range slices.Backward(dirs) { // this process may be unable to enter one that it has given away
-		if err = take(dir, dirMode); err != nil {
+		if err = take(dir); err != nil {
 			return err
 		}
 	}
@@ -152,7 +158,7 @@ func (d *Dir) checkInPlace() error {
 
 // adjust sets mode and owner of f, which was opened as name in the staging directory. A link in it,
 // of either kind, does not come from this run.
-func (d *Dir) adjust(f *os.File, name string, mode fs.FileMode, owner *Owner) error {
+func (d *Dir) adjust(f *os.File, name string, owner *Owner) error {
 	named, err := d.open.root.Lstat(name)
 	if err != nil {
 		return err
@@ -164,28 +170,32 @@ func (d *Dir) adjust(f *os.File, name string, mode fs.FileMode, owner *Owner) er
 	if !os.SameFile(named, info) || links(info) > 1 {
 		return fmt.Errorf("%s is a link that this run has not made", d.Path(name))
 	}
-	return adjust(f, mode, owner)
+	return adjust(f, d.access, owner)
 }
 
-// finishFile sets mode and owner of one file or directory, and syncs it.
-func finishFile(path string, mode fs.FileMode, owner *Owner) (err error) {
+// finishDir sets mode and owner of one directory, and syncs it.
+func finishDir(path string, owner *Owner) (err error) {
+	inParent, err := accessAt(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := adjust(f, mode, owner); err != nil {
+	if err := adjust(f, inParent, owner); err != nil {
 		return err
 	}
 	return f.Sync()
 }
 
-func adjust(f *os.File, mode fs.FileMode, owner *Owner) error {
+func adjust(f *os.File, inParent access, owner *Owner) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	if info.Mode().Perm() != mode {
+	if mode := inParent.mode(info, owner); info.Mode().Perm() != mode.Perm() {
 		if err := f.Chmod(mode); err != nil {
 			return err
 		}
@@ -288,7 +298,7 @@ func MakeDir(path string, owner *Owner) error {
 	if err := mkdir(path); err != nil {
 		return err
 	}
-	return finishFile(path, dirMode, owner)
+	return finishDir(path, owner)
 }
 
 // MkdirAll makes path and its missing parents, each durable in its own parent, and returns
@@ -325,7 +335,7 @@ func MkdirAll(path string, owner func(existing fs.FileInfo) *Owner) (made []stri
 		err := mkdir(dir)
 		if err == nil {
 			made = append(made, dir)
-			err = finishFile(dir, dirMode, owner(existing))
+			err = finishDir(dir, owner(existing))
 		} else if errors.Is(err, fs.ErrExist) {
 			err = nil // another process was faster; the lock decides
 		}

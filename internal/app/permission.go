@@ -1,0 +1,42 @@
+package app
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// deniedPath returns the existing file or directory whose permissions have caused err, or "".
+func deniedPath(err error, dataDir string) string {
+	// A plugin is part of the image, so no setting of the pod makes it executable.
+	if !errors.Is(err, fs.ErrPermission) || exit.Of(err) == exit.Plugin {
+		return ""
+	}
+	if in, ok := errors.AsType[*fs.PathError](err); ok && in.Path != "" {
+		return nearest(in.Path)
+	}
+	if exit.ReasonOf(err) == exit.ReasonPermission && dataDir != "" {
+		return nearest(dataDir)
+	}
+	return ""
+}
+
+// podPermissionHints names the settings of a pod that give this process the access that err lacks.
+func podPermissionHints(err error, dataDir string) []string {
+	path := deniedPath(err, dataDir)
+	if path == "" {
+		return nil
+	}
+	owner, known := fsaccess.OwnerOf(path)
+	if known && owner != 0 && owner != os.Geteuid() {
+		return []string{fmt.Sprintf("run this container as the owner of %s: set runAsUser: %d in its securityContext", path, owner)}
+	}
+	return []string{
+		fmt.Sprintf("if %s is in a volume, set fsGroup: %d in the pod's securityContext", path, os.Getegid()),
+		fmt.Sprintf("if the volume ignores fsGroup, as hostPath and NFS do, give it to user %d", os.Geteuid()),
+	}
+}
