@@ -30,6 +30,10 @@ type command struct {
 	// flagHints has a hint for each flag that users expect, but that the command lacks.
 	flagHints map[string]string
 
+	// takesEtcdArguments means that the command accepts a copy of etcd's whole command line. The help
+	// lists only the flags that the command reads.
+	takesEtcdArguments bool
+
 	// hostFiles says when the command reads etcd's configuration and the variables of this host.
 	hostFiles hostFilesRule
 	// hostSnapshotSettings gives the command the host's keys and S3 settings for its location, even if
@@ -156,6 +160,11 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 	}
 	built.Before = func(c *cli.Context) error {
 		a.command = cmd
+		if cmd.takesEtcdArguments {
+			if err := acceptEtcdLogLevel(c); err != nil {
+				return err
+			}
+		}
 		return a.prepare(c)
 	}
 	built.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
@@ -171,6 +180,9 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 		return cmd.run(c)
 	}
 	a.addHelp(built, cmd)
+	if cmd.takesEtcdArguments {
+		built.Flags = append(built.Flags, otherEtcdFlags(built.Flags)...)
+	}
 	return built
 }
 

@@ -82,5 +82,6 @@ func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdco
 			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)})
 		}
 	}
+	flags = append(flags, givenOtherFlags(c)...)
 	return cmp.Or(c.String("config-file"), file), flags, err
 }

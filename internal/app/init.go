@@ -21,7 +21,9 @@ to start as that member. If the directory already holds this member's data, init
 keeps it and does not depend on DNS. It never deletes data.
 
    # the same on every node; etcd.yaml contains discovery-srv: example.org
-   etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --config-out /run/etcd/etcd.yaml
+   etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --log-format=console \
+     --config-out /run/etcd/etcd.yaml
+   etcd --config-file /run/etcd/etcd.yaml
 
    # only print what it would do
    etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --dry-run
@@ -30,6 +32,9 @@ keeps it and does not depend on DNS. It never deletes data.
    etcdinit init --discovery-srv example.org --size 3 --env-file /run/etcdinit/env \
      --data-dir /var/lib/etcd \
      --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379
+
+init accepts every flag of etcd, so you can copy etcd's arguments. --config-out
+passes them on, except those that init has too: its log flags and --discovery.
 
 To join a running cluster, init connects to its client ports. It uses
 $ETCDINIT_CACERT, $ETCDINIT_CERT, $ETCDINIT_KEY and $ETCDINIT_USER (name:password),
@@ -64,8 +69,9 @@ Exit statuses (retry after 30 to 34; the others need an operator):
 		mainFlags: []string{
 			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run",
 		},
-		heading:  headingDaily,
-		logsJSON: true,
+		heading:            headingDaily,
+		logsJSON:           true,
+		takesEtcdArguments: true,
 	}
 }
 

@@ -104,7 +104,7 @@ func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, how launch, settings 
 			env = "./" + env // Otherwise the shell searches PATH for the file.
 		}
 		script := shell.Word("set -a; . " + shell.Word(env) + "; exec etcd")
-		start := append(a.variables(etcd.Given()...), "sh", "-c", script, "&")
+		start := append(a.variables(etcd.GivenAsFlags()...), "sh", "-c", script, "&")
 		return []string{line, strings.Join(start, " ")}
 	}
 	return []string{line}

@@ -81,6 +81,9 @@ func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][
 		if k.kind == boolean && f.Value == "" {
 			f.Value = "true"
 		}
+		if earlier := given[f.Name]; f.Name == featureGates && len(earlier) > 0 {
+			f.Value = strings.Trim(earlier[0].value+","+f.Value, ",")
+		}
 		given[f.Name] = []setting{{f.Value, "flag --" + f.Name}} // the last one counts
 	}
 	for name := range known {

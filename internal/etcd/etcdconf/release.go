@@ -130,11 +130,7 @@ func (v *versionCheck) canJudge(flag string) bool {
 // isFlagWithoutKey reports whether etcd accepts a flag that is not in the table. Most of these are
 // obsolete, and etcd ignores them. It also ignores --config, but that may be meant as --config-file.
 func isFlagWithoutKey(flag string) bool {
-	return slices.Contains([]string{
-		"config-file", "version", "help", "h",
-		"cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "force", "max-result-buffer", "max-retry-attempts",
-		"peer-heartbeat-interval", "peer-election-timeout", "retry-interval", "snapshot", "v", "vv",
-	}, flag)
+	return slices.Contains(append(ObsoleteFlags(), "config-file", "version", "help", "h", "force", "snapshot"), flag)
 }
 
 // fileSince returns the first release that reads a key from a file as Resolved writes it, if an

@@ -1,0 +1,85 @@
+package app
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+)
+
+// otherFlag collects the values of a flag of etcd that is not among etcdFlags. etcdconf checks them,
+// as it checks the flag's variable.
+type otherFlag struct {
+	values   []string
+	boolean  bool
+	obsolete bool
+}
+
+func (f *otherFlag) Set(value string) error {
+	f.values = append(f.values, value)
+	return nil
+}
+
+func (f *otherFlag) String() string { return strings.Join(f.values, ",") }
+
+// IsBoolFlag tells the flag package that the next word is not this flag's value.
+func (f *otherFlag) IsBoolFlag() bool { return f.boolean }
+
+// otherEtcdFlags returns hidden flags for the rest of etcd's command line. A name that is in own keeps
+// its meaning.
+func otherEtcdFlags(own []cli.Flag) []cli.Flag {
+	taken := make(map[string]bool, len(own))
+	for _, f := range own {
+		taken[f.Names()[0]] = true
+	}
+	var flags []cli.Flag
+	add := func(name string, value *otherFlag) {
+		if !taken[name] {
+			flags = append(flags, &cli.GenericFlag{Name: name, Value: value, Hidden: true})
+		}
+	}
+	for _, f := range etcdconf.OtherFlags() {
+		add(f.Name, &otherFlag{boolean: f.Bool})
+	}
+	for _, name := range etcdconf.ObsoleteFlags() {
+		add(name, &otherFlag{boolean: true, obsolete: true})
+	}
+	return flags
+}
+
+// asOtherFlag returns nil unless f comes from otherEtcdFlags.
+func asOtherFlag(f cli.Flag) *otherFlag {
+	generic, ok := f.(*cli.GenericFlag)
+	if !ok {
+		return nil
+	}
+	other, _ := generic.Value.(*otherFlag)
+	return other
+}
+
+// givenOtherFlags returns each use of a flag from otherEtcdFlags, except those that etcd ignores.
+func givenOtherFlags(c *cli.Context) []etcdconf.Flag {
+	var given []etcdconf.Flag
+	for _, f := range c.Command.Flags {
+		other := asOtherFlag(f)
+		if other == nil || other.obsolete {
+			continue
+		}
+		for _, value := range other.values {
+			given = append(given, etcdconf.Flag{Name: f.Names()[0], Value: value})
+		}
+	}
+	return given
+}
+
+// acceptEtcdLogLevel turns etcd's levels above error into error, because errors are always logged.
+func acceptEtcdLogLevel(c *cli.Context) error {
+	level, _ := zapcore.ParseLevel(c.String("log-level")) // prepare reports a level that does not exist.
+	if !slices.Contains([]zapcore.Level{zapcore.DPanicLevel, zapcore.PanicLevel, zapcore.FatalLevel}, level) {
+		return nil
+	}
+	return c.Set("log-level", "error")
+}

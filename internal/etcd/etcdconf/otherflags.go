@@ -1,0 +1,38 @@
+package etcdconf
+
+import "strings"
+
+// featureGates is the only flag whose repetitions add up. Of any other flag, etcd takes the last.
+const featureGates = "feature-gates"
+
+// OtherFlags lists the flags of every supported etcd that Flags leaves out. They have no Usage.
+func OtherFlags() []FlagInfo {
+	var flags []FlagInfo
+	for _, name := range sortedKeys(allKeys()) {
+		if k := allKeys()[name]; k.flagSince > 0 && k.value == nil {
+			flags = append(flags, FlagInfo{Name: name, Bool: k.kind == boolean})
+		}
+	}
+	return flags
+}
+
+// ObsoleteFlags lists the flags of etcd 0.4 that etcd still accepts and ignores. Each may have a value
+// after "=". The list leaves out --config, --force and --snapshot, which read as if they had an effect.
+func ObsoleteFlags() []string {
+	return []string{
+		"cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "max-result-buffer", "max-retry-attempts",
+		"peer-heartbeat-interval", "peer-election-timeout", "retry-interval", "v", "vv",
+	}
+}
+
+// GivenAsFlags returns every setting that came as a flag, in the order of their names. With a
+// configuration file, there are none.
+func (c *Config) GivenAsFlags() []Flag {
+	var flags []Flag
+	for _, name := range sortedKeys(c.settings) {
+		if s := c.settings[name]; s.value != "" && c.File == "" && strings.HasPrefix(s.place, "flag ") {
+			flags = append(flags, Flag{name, s.value})
+		}
+	}
+	return flags
+}
