@@ -41,6 +41,9 @@ type Peer struct {
 	// AsIs allows a name that is made from an address or a random ID, because the operator
 	// wrote it or allowed it.
 	AsIs bool `json:"-"`
+	// SearchDomain is the domain of the search list below which the peer was found. It is "" if
+	// the source's name was used as written.
+	SearchDomain string `json:"-"`
 }
 
 // Provider finds the peers of one cluster.
@@ -82,6 +85,10 @@ type Env struct {
 	Pod             bool             // this process runs in a pod; for hints, and for shorter first waits
 	LocalAddrs      []netip.Addr     // this node's addresses; empty: all addresses of this host
 	Log             *zap.Logger
+
+	// NoMember is set if this process does not belong to a member. Records below a search domain
+	// then count even if they have none of LocalAddrs.
+	NoMember bool
 }
 
 // Kubernetes reports whether advice about Services and pods makes sense for a host

@@ -30,7 +30,13 @@ type provider struct {
 	options resolve.Options
 	env     discovery.Env
 	dns     *resolve.Client
+
+	absolute     bool   // the domain was written with a final dot
+	searchDomain string // the search domain that completes domain; "" for the name as written
 }
+
+// maxName is the length of the longest name in DNS.
+const maxName = 253
 
 // clientTime limits the question for client records, which are optional.
 const clientTime = time.Second
@@ -42,12 +48,12 @@ const clientTime = time.Second
 // It asks for _etcd-server-ssl._tcp.DOMAIN if peers use TLS, else for
 // _etcd-server._tcp.DOMAIN. name, or etcd's discovery-srv-name, is appended to the label;
 // service replaces the complete label. server may be repeated, and overrides --dns-server and
-// resolv.conf.
+// the servers of resolv.conf. A DOMAIN without a final dot may be completed with the search list.
 func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if source.Opaque != "" || strings.Trim(source.Path, "/") != "" || source.Port() != "" {
 		return nil, errors.New("want srv://DOMAIN, such as srv://example.org, followed only by options")
 	}
-	p := &provider{domain: hosturl.Canonical(source.Host), env: env}
+	p := &provider{domain: hosturl.Canonical(source.Host), absolute: strings.HasSuffix(source.Host, "."), env: env}
 	if err := hosturl.CheckHost(p.domain); err != nil {
 		return nil, fmt.Errorf("%w; want a domain, such as srv://example.org", err)
 	}
@@ -76,7 +82,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 		return nil, err
 	}
 	for _, name := range []string{p.service, p.other, p.client} {
-		if len(p.owner(name)) > 253 {
+		if len(p.owner(name)) > maxName {
 			return nil, fmt.Errorf("the name %s is longer than 253 characters", p.owner(name))
 		}
 	}
@@ -142,21 +148,34 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	if err != nil {
 		return nil, resolve.AsError(err, "looking for: "+p.owner(p.service))
 	}
-	a, err := pass.Ask(ctx, p.owner(p.service), dns.TypeSRV)
-	if err != nil {
-		return nil, docker(pass, resolve.AsError(err))
+	written, searched := p.lookUp(ctx, pass)
+	switch {
+	case written.found():
+		a := written.answer
+		return p.read(ctx, pass, a, func() targets { return resolveTargets(ctx, pass, a, hostNames(a)) })
+	case searched.match != nil:
+		return searched.match.peers(ctx, pass)
 	}
-	if a.Outcome != resolve.Found {
-		return nil, docker(pass, p.negative(ctx, pass, a))
+	if e := searched.otherScheme(ctx, pass); e != nil {
+		return nil, e
 	}
+	if written.err != nil {
+		return nil, docker(pass, searched.explain(resolve.AsError(written.err)))
+	}
+	return nil, docker(pass, searched.explain(p.negative(ctx, pass, written.answer)))
+}
+
+// read turns records into peers. resolved is called only if the records are complete.
+func (p *provider) read(ctx context.Context, pass *resolve.Pass, a resolve.Answer, resolved func() targets) ([]discovery.Peer, error) {
 	peers, err := p.peers(a)
 	if err != nil {
 		return nil, err
 	}
+	addresses := func() error { return p.addresses(a, resolved(), peers) }
 	if p.client == "" {
-		err = p.addresses(ctx, pass, a, peers)
+		err = addresses()
 	} else {
-		err = p.addressesAndClients(ctx, pass, a, peers)
+		err = p.addressesAndClients(ctx, pass, addresses, peers)
 	}
 	if err != nil {
 		return nil, err
@@ -193,6 +212,11 @@ func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.A
 	if err != nil || other.Outcome != resolve.Found {
 		return e
 	}
+	return p.wrongScheme(a, other)
+}
+
+// wrongScheme is the error for records under the label of the other scheme, and none under the right one.
+func (p *provider) wrongScheme(a, other resolve.Answer) *discovery.Error {
 	peer := "http"
 	there := "https"
 	if p.env.PeerScheme == "https" {
@@ -202,29 +226,20 @@ func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.A
 		Kind: discovery.Config, Stale: a.Minimum,
 		Msg: fmt.Sprintf("etcd's peer scheme is '%s', but the SRV records are for '%s'", peer, there),
 		Details: []string{
-			fmt.Sprintf("'%s' has no records (%s)", p.owner(p.service), a.Summary()),
-			fmt.Sprintf("'%s' has %d", p.owner(p.other), len(other.Records)),
+			fmt.Sprintf("'%s' has no records (%s)", a.Name, a.Summary()),
+			fmt.Sprintf("'%s' has %d", other.Name, len(other.Records)),
 		},
 		Hints: []string{"change etcd's peer TLS configuration, or the records"},
 	}
 }
 
-// addresses adds the peers' addresses: from the additional section if that is complete, else
-// by asking.
-func (p *provider) addresses(ctx context.Context, pass *resolve.Pass, a resolve.Answer, peers []discovery.Peer) error {
-	names := make([]string, len(peers))
-	for i := range peers {
-		names[i] = peers[i].Host
-	}
-	hosts, ok := pass.Complete(a, names)
-	if !ok {
-		var err error
-		if hosts, err = pass.Hosts(ctx, names); err != nil {
-			return resolve.AsError(err, "targets of: "+a.Name)
-		}
+// addresses adds the peers' addresses.
+func (p *provider) addresses(a resolve.Answer, t targets, peers []discovery.Peer) error {
+	if t.err != nil {
+		return t.err
 	}
 	for i := range peers {
-		h := hosts[peers[i].Host]
+		h := t.hosts[peers[i].Host]
 		peers[i].Addrs, peers[i].Alias = h.Addrs, h.Alias
 		peers[i].TTL = max(peers[i].TTL, h.TTL)
 	}
@@ -233,9 +248,9 @@ func (p *provider) addresses(ctx context.Context, pass *resolve.Pass, a resolve.
 
 // addressesAndClients asks for the client records while it looks up the addresses. Client records
 // are optional, so a failure to get them is only a warning.
-func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, a resolve.Answer, peers []discovery.Peer) error {
+func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, addresses func() error, peers []discovery.Peer) error {
 	resolved := make(chan panics.Result[error], 1)
-	go func() { resolved <- panics.Try(func() error { return p.addresses(ctx, pass, a, peers) }) }()
+	go func() { resolved <- panics.Try(addresses) }()
 	soon, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
 	clients, clientErr := pass.Ask(soon, p.owner(p.client), dns.TypeSRV)

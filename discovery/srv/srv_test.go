@@ -76,7 +76,6 @@ func script(t *testing.T, a *txtar.Archive) {
 	if strings.Contains(source, "SERVER") {
 		source = strings.ReplaceAll(source, "SERVER", server.Addr().String())
 		env.DNSServers = nil
-		env.ResolvConf = "/nonexistent"
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	if sections["error"] != "" || strings.Contains(sections["env"], "short") {
@@ -153,7 +152,7 @@ func checkError(t *testing.T, err error, want string) {
 func environment(t *testing.T, text string) (env discovery.Env, f dnstest.Faults) {
 	t.Helper()
 	// The address decides which families are needed; see the local line.
-	env = discovery.Env{Size: 3, Pod: true, LocalAddrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}}
+	env = discovery.Env{Size: 3, Pod: true, ResolvConf: "/nonexistent", LocalAddrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}}
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
 		args := words[1:]

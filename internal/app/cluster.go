@@ -137,6 +137,7 @@ func (a *app) clusterDiscovery(c *cli.Context, o *nodeOptions, etcd *etcdconf.Co
 	if err != nil {
 		return nil, err
 	}
+	node.Discovery.NoMember = !describesMember(etcd)
 	finder := &peerset.Finder{Options: node.Discovery, Etcd: etcd, Log: a.log, OnWait: a.progress.Show}
 	hasOtherWay := describesMember(etcd) || len(o.access.endpoints()) > 0
 	if hasOtherWay && finder.LacksSize() {

@@ -63,10 +63,12 @@ func (a *app) runDiscover(c *cli.Context, o *discoverOptions) error {
 		return noSource(node.Etcd)
 	}
 	node.Commands.Flags = "" // With flags, an error would recommend running discover again.
+	waitsForSelf := c.IsSet("timeout") && node.Timeout > 0
+	node.Discovery.NoMember = etcd.Nameless() && etcd.File == "" && len(etcd.ListenPeerURLs) == 0 && !waitsForSelf
 	if o.probe {
 		return a.probe(c.Context, node)
 	}
-	found, selfErr := agent.Discover(c.Context, node, c.IsSet("timeout") && node.Timeout > 0)
+	found, selfErr := agent.Discover(c.Context, node, waitsForSelf)
 	a.progress.Clear()
 	if found == nil {
 		return selfErr

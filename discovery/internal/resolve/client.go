@@ -1,6 +1,6 @@
 // Package resolve asks DNS servers on behalf of the providers.
 //
-// net.Resolver hides too much for a peer set. Here names are absolute (no search list), every
+// net.Resolver hides too much for a peer set. Here every name is asked as it is given, every
 // answer says which server gave it, NXDOMAIN, NODATA, SERVFAIL and a missing answer are
 // different results, a truncated answer is never used, and a negative answer's TTL is known.
 // /etc/hosts is not read: it differs from host to host, and often has 127.0.1.1 for the host's
@@ -107,8 +107,9 @@ type Pass struct {
 	// has4 and has6: this host has a global address of the family, so a peer's address of that
 	// family may be its own.
 	has4, has6  bool
-	tcp         bool     // UDP is not used
-	unreachable sync.Map // servers that are asked last, because each costs a timeout
+	addrs       []netip.Addr // this node's addresses
+	tcp         bool         // UDP is not used
+	unreachable sync.Map     // servers that are asked last, because each costs a timeout
 }
 
 // Pass reads resolv.conf again, because it may have been empty at boot.
@@ -126,6 +127,7 @@ func (c *Client) Pass() (*Pass, error) {
 			return nil, err
 		}
 	}
+	p.addrs = local
 	for _, a := range local {
 		if a = a.Unmap(); !a.IsLoopback() {
 			p.has4 = p.has4 || (a.Is4() && p.wants(dns.TypeA))
@@ -264,6 +266,9 @@ func (p *Pass) timeoutFor(ctx context.Context, s netip.AddrPort, others int) tim
 func (p *Pass) wants(qtype uint16) bool {
 	return p.family == 0 || (p.family == 4) == (qtype == dns.TypeA)
 }
+
+// Local returns this node's addresses.
+func (p *Pass) Local() []netip.Addr { return slices.Clone(p.addrs) }
 
 // Servers are the servers to ask.
 func (p *Pass) Servers() []netip.AddrPort { return slices.Clone(p.servers) }

@@ -41,6 +41,9 @@ type Options struct {
 	NoBarrier bool
 	// Pod is set in a Kubernetes container. Only hints and the first pauses depend on it.
 	Pod bool
+	// NoMember is set for a command that has no settings of a member. It takes the records of the first
+	// search domain that has any, unless SelfIP, SelfName or Interface describes a member after all.
+	NoMember bool
 
 	LocalAddrs func(iface string) ([]netip.Addr, error) // nil means discovery.LocalAddrs
 	Hostname   func() (string, error)                   // nil means os.Hostname

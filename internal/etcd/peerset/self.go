@@ -113,6 +113,7 @@ func (f *Finder) Env() discovery.Env {
 		PluginDirs:    f.PluginDirs,
 		Pod:           f.Pod,
 		Log:           f.Log,
+		NoMember:      f.NoMember && !f.SelfIP.IsValid() && f.SelfName == "" && f.Interface == "",
 	}
 	switch {
 	case f.SelfIP.IsValid():

@@ -56,7 +56,7 @@ func OpenSource(finder *peerset.Finder) (source discovery.Provider, err error) {
 func LookUp(ctx context.Context, n Node, finder *peerset.Finder, source discovery.Provider) Lookup {
 	var l Lookup
 	bug := panics.Catch(func() error {
-		l = n.lookUp(ctx, finder, source)
+		l = n.withoutForeignSearch(n.lookUp(ctx, finder, source))
 		return nil
 	})
 	if bug != nil {
