@@ -86,3 +86,30 @@ func TestRestoredNodeByNode(t *testing.T) {
 		t.Errorf("the key is %q", got)
 	}
 }
+
+// TestRestoredAloneBesideItsCluster: etcdutl restores one of three discovered nodes as the only member. It
+// is refused while the other two serve, and starts once they are stopped.
+func TestRestoredAloneBesideItsCluster(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 3, family: "4"})
+	c.Script(c.dns, c.zone.Answer)
+	c.init()
+	procs := c.start("3.6")
+	m3 := c.hosts[2]
+	m3.Put("key", "saved")
+	m3.Etcdctl("snapshot", "save", "snapshot.db")
+	procs[2].Kill()
+	m3.Wipe("data")
+	m3.MustRun(c.Tool("etcd-3.6/etcdutl"), "snapshot", "restore", "snapshot.db", "--data-dir", "data", "--name", m3.Name,
+		"--initial-cluster", m3.Name+"="+c.URL(m3, 2380), "--initial-advertise-peer-urls", c.URL(m3, 2380))
+	wantEnd(t, m3.Run(etcdinit, c.initArgs()...), 43, "cluster-replaced")
+
+	procs[0].Kill()
+	procs[1].Kill()
+	m3.MustRun(etcdinit, c.initArgs()...)
+	m3.Etcd("3.6", "--config-file", "run.yaml")
+	c.Healthy(m3)
+	if got := m3.Get("key"); got != "saved" {
+		t.Errorf("the key is %q", got)
+	}
+}

@@ -187,7 +187,21 @@ func scenarios() map[string]func(*world) error {
 		},
 		"restored by hand on this node": func(w *world) error {
 			w.nodes[0] = w.member("new", 0, []int{0})
+			w.nodes[0].disk.JustRestored = w.IntN(2) == 0
 			return want(w.restart(0), Replaced)
+		},
+		"restored as one voter after the others were stopped": func(w *world) error {
+			w.stopAll()
+			w.nodes[0] = w.member("new", 0, []int{0})
+			w.nodes[0].disk.JustRestored = true
+			w.nodes[0].disk.ReplacedBy = []string{"old"}
+			return want(w.restart(0), Start)
+		},
+		"restored as one voter, with a stale initial-cluster": func(w *world) error {
+			w.fromList = true
+			w.nodes[0] = w.member("new", 0, []int{0})
+			w.nodes[0].disk.JustRestored = true
+			return want(w.restart(0), Contested)
 		},
 		"restored node by node": func(w *world) error {
 			for _, i := range w.Perm(len(w.all)) {

@@ -8,7 +8,8 @@
 //	2  a peer reports it as removed, and no quorum still lists it        Removed
 //	3  the seed has never run, but the member is listed as started       RolledBack
 //	4  another cluster answers, but this one was recovered from it, or
-//	   was just restored, or its other members answer as a quorum        Contested
+//	   was just restored (but not as one voter among several discovered
+//	   members), or its other members answer as a quorum                 Contested
 //	5  another cluster answers, which an earlier refusal has noted       Replaced
 //	6  another cluster answers for a majority                            Replaced
 //	7  the data records the removal of its own member                    Removed
@@ -139,8 +140,10 @@ func (d Disk) replacedBy(rivals []Peer, ours int, peers []Peer) bool {
 	cluster := rivals[0].Answer.ClusterID
 	voters := count(peers, func(p Peer) bool { return p.Voter })
 	serving := count(peers, func(p Peer) bool { return p.Voter && !p.Own && p.Answer.ClusterID == d.Cluster })
+	// A single voter needs no other restored node to take writes.
+	servesAlone := voters == 1 && count(peers, func(p Peer) bool { return p.FromSource }) > 1
 	switch {
-	case cluster == d.Predecessor, d.JustRestored, serving > voters/2:
+	case cluster == d.Predecessor, d.JustRestored && !servesAlone, serving > voters/2:
 		return false
 	case slices.Contains(d.ReplacedBy, cluster):
 		return true
