@@ -135,7 +135,7 @@ func (a *app) flagOrVariable(name, value string) (string, origin) {
 	ours := a.lookupEnv("ETCDINIT_" + envName(name))
 	theirs := a.lookupEnv("ETCDCTL_" + envName(name))
 	switch {
-	case value != "" && value != ours:
+	case value != "" && (value != ours || a.onCommandLine(name)):
 		return value, fromFlag
 	case ours != "":
 		return ours, fromVariable

@@ -54,6 +54,10 @@ func TestAccess(t *testing.T) {
 		{name: "a password's flag first", args: "--user own:b", environ: "ETCDINIT_PASSWORD_FILE=none", want: login{user: "own", password: "b"}},
 		{name: "a file before etcdctl", environ: "ETCDINIT_PASSWORD_FILE=windows ETCDCTL_PASSWORD=c", want: login{user: "root", password: "pä"}},
 		{name: "a file and a password", environ: "ETCDINIT_PASSWORD_FILE=plain ETCDINIT_PASSWORD=c", err: "both a password and"},
+		{
+			name: "a flag that repeats its variable", args: "--password-file windows",
+			environ: "ETCDINIT_PASSWORD_FILE=windows ETCDINIT_PASSWORD=c", want: login{user: "root", password: "pä"},
+		},
 		{name: "a missing file", environ: "ETCDINIT_PASSWORD_FILE=none", err: "cannot read the password file"},
 		{name: "an empty file", args: "--password-file empty", err: "is empty"},
 		{name: "two lines", args: "--password-file two", err: "more than one line"},
@@ -66,7 +70,7 @@ func TestAccess(t *testing.T) {
 				continue // it has only the variables
 			}
 			t.Run(command+" "+tt.name, func(t *testing.T) {
-				a := &app{IO: IO{Environ: strings.Fields(tt.environ)}}
+				a := &app{IO: IO{Environ: strings.Fields(tt.environ)}, args: strings.Fields(tt.args)}
 				for _, kv := range a.Environ {
 					name, value, _ := strings.Cut(kv, "=")
 					t.Setenv(name, value)
