@@ -23,19 +23,16 @@ func TestAdoption(t *testing.T) {
 			c := newCluster(t, shape{size: 4, family: "4"})
 			all := c.hosts
 			c.resize(all[:3])
-			c.zone.TTL = 1 // each refusal waits that long
+			c.zone.TTL = 1
 			c.CoreDNS(c.dns, c.zone)
 			procs := c.byAddress(version)
 			c.hosts[0].Put("before", "adoption")
 			for i, h := range c.hosts {
 				procs[i].Stop()
-				refused := h.WantStatus(43, etcdinit, c.initArgs("--report", "report.json")...)
-				wantAll(t, "the refusal", output(refused), "address-stored", "start etcd here as it was started before")
-				procs[i] = c.stockByAddress(h, version)
+				update := printedUpdate(t, h.WantStatus(0, etcdinit, c.initArgs()...))
+				procs[i] = h.Etcd(version, "--config-file", "run.yaml")
 				c.Healthy(c.hosts...)
-				for _, command := range c.commandsOf(h) {
-					c.as(h, version, command)
-				}
+				c.as(h, version, update)
 				procs[i].Stop()
 				adopted := h.WantStatus(0, etcdinit, c.initArgs()...)
 				wantAll(t, "the adoption", output(adopted), "already initialised as stock-"+h.Name)

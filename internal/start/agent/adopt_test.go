@@ -82,8 +82,8 @@ func TestAdopted(t *testing.T) {
 	}
 }
 
-// TestAddressStored: data with this node's address are refused if the records have a name for
-// it, with the command that corrects the URL.
+// TestAddressStored: data with this node's address and another name is refused while most records lead to
+// other machines, with the command that corrects the URL. Otherwise the records are only new names.
 func TestAddressStored(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
@@ -92,6 +92,10 @@ func TestAddressStored(t *testing.T) {
 		m.PeerURLs = []string{"http://" + l.addr(l.ip(i+1))}
 		m.ClientURLs = []string{"http://" + l.ip(i+1) + ":2379"}
 	})
+	wantWarning(t, n.start(t).ok(), "new name for this machine", "--peer-urls="+l.peerURL("m1"))
+
+	l.dns("m2", l.ip(8))
+	l.dns("m3", l.ip(9))
 	_, err := n.start(t).end()
 	clustertest.WantRefusal(t, err, exit.Foreign, "address-stored", "data of: infra1")
 	want := "ETCDCTL_ENDPOINTS=http://" + n.ip + ":2379 etcdctl member update " + n.state(t).MemberID.String() + " --peer-urls=" +

@@ -103,7 +103,13 @@ func (a *agent) compare(ctx context.Context, n restartcheck.Node, lookup restart
 	if !a.restart.missingUntil.IsZero() {
 		omitted = n.Mismatch
 	}
-	return restartcheck.Compare(n, lookup, running, omitted)
+	finding := restartcheck.Compare(n, lookup, running, omitted)
+	if finding.Discovered == decision.DiscoveredOther {
+		if renamed, ok := restartcheck.Renamed(a.unlimited, n, lookup, a.finder().HostAddrs); ok {
+			return renamed
+		}
+	}
+	return finding
 }
 
 // compareList compares initial-cluster with the data.

@@ -1,0 +1,93 @@
+package restartcheck
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Resolver returns the addresses of a host, or none if they are unknown.
+type Resolver func(ctx context.Context, host string) []netip.Addr
+
+// Renamed reports whether an answer that conflicts with the data only has new names for the same
+// machines. It then returns the Finding that replaces the conflict. It resolves the stored hosts, so it
+// is not for an answer that agrees with the data.
+func Renamed(ctx context.Context, n Node, l Lookup, resolve Resolver) (_ Finding, renamed bool) {
+	if n.Disk != decision.DiskOurs || n.State.PackageDefault || n.Facts.WrongScheme() != "" {
+		return Finding{}, false
+	}
+	hosts := resolveStored(ctx, n.State.Members, resolve)
+	if !slices.Equal(hosts.nodesOf(*n.State.Self, l.Found.Peers), []int{l.Found.Self}) {
+		return Finding{}, false
+	}
+	reached := make(map[int]bool)
+	for _, m := range n.State.Members {
+		nodes := hosts.nodesOf(m, l.Found.Peers)
+		atThisNode := m.Name == l.Found.Peer().Name || slices.Contains(nodes, l.Found.Self)
+		if m.ID != n.State.MemberID && atThisNode {
+			return Finding{}, false
+		}
+		if len(nodes) == 1 { // a name with the addresses of several nodes identifies none
+			reached[nodes[0]] = true
+		}
+	}
+	if len(reached) <= len(l.Found.Peers)/2 {
+		return Finding{}, false
+	}
+	return isSelf(l.Found, n.Facts.Renamed(l.Plan.Self.PeerURLs)), true
+}
+
+// hostAddrs are the addresses of the stored hosts.
+type hostAddrs map[string][]netip.Addr
+
+// resolveStored resolves the hosts of the members in parallel.
+func resolveStored(ctx context.Context, members []seed.Member, resolve Resolver) hostAddrs {
+	ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
+	defer cancel()
+	hosts := make(hostAddrs)
+	var mu sync.Mutex
+	var lookups sync.WaitGroup
+	for _, m := range members {
+		for _, u := range m.PeerURLs {
+			lookups.Go(func() {
+				_ = panics.Catch(func() error { // a failure leaves the host without an address
+					addrs := resolve(ctx, hosturl.Host(u))
+					mu.Lock()
+					defer mu.Unlock()
+					hosts[hosturl.Host(u)] = addrs
+					return nil
+				})
+			})
+		}
+	}
+	lookups.Wait()
+	return hosts
+}
+
+// nodesOf returns the indexes of the discovered peers to which a stored member's URLs lead.
+func (h hostAddrs) nodesOf(m seed.Member, peers []discovery.Peer) (nodes []int) {
+	for i, p := range peers {
+		if hosturl.Share(m.PeerURLs, p.PeerURLs) || slices.ContainsFunc(m.PeerURLs, func(u string) bool { return h.leadsTo(u, p) }) {
+			nodes = append(nodes, i)
+		}
+	}
+	return nodes
+}
+
+// leadsTo reports whether a stored URL has the scheme, the port and an address of a discovered peer.
+func (h hostAddrs) leadsTo(stored string, p discovery.Peer) bool {
+	u, ok := hosturl.Split(stored)
+	sameListener := slices.ContainsFunc(p.PeerURLs, func(raw string) bool {
+		discovered, _ := hosturl.Split(raw)
+		return discovered.Scheme == u.Scheme && discovered.Port == u.Port
+	})
+	return ok && sameListener && slices.ContainsFunc(h[u.Host], func(addr netip.Addr) bool { return slices.Contains(p.Addrs, addr) })
+}
