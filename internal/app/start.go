@@ -36,6 +36,7 @@ type startOptions struct {
 	metricsFile  string
 	report       string
 	dryRun       bool // Only init has this flag.
+	wrong        wrongValues
 }
 
 // flags returns the flags that fill o, except those of etcd.
@@ -43,7 +44,13 @@ func (o *startOptions) flags() []cli.Flag {
 	return slices.Concat(o.discovery.flags(defaultTimeout), o.seedFlags())
 }
 
+// seedFlags are the flags that decide what happens to a data directory.
 func (o *startOptions) seedFlags() []cli.Flag {
+	o.wrong = make(wrongValues)
+	return slices.Concat(o.wrong.lenient(o.emptyDiskFlags()), o.outputFlags())
+}
+
+func (o *startOptions) emptyDiskFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
 			Name: "bootstrap-quorum", Value: agent.QuorumAll, EnvVars: []string{"ETCDINIT_BOOTSTRAP_QUORUM"}, Category: groupSafe,
@@ -114,6 +121,11 @@ func (o *startOptions) seedFlags() []cli.Flag {
 		},
 		o.restore.location.identityFlag(groupBack),
 		o.restore.location.instanceRoleFlag(groupBack),
+	}
+}
+
+func (o *startOptions) outputFlags() []cli.Flag {
+	return []cli.Flag{
 		o.volume.ownerFlag(),
 		&cli.StringFlag{
 			Name: "env-file", EnvVars: []string{"ETCDINIT_ENV_FILE"}, Category: groupOut, Destination: &o.envFile,
@@ -155,8 +167,8 @@ func (o *startOptions) etcdVersionFlag() cli.Flag {
 	}
 }
 
-// initConfig reads the settings of init and exec. command is etcd's command line, or nil for init.
-// A member with data needs neither those of a join nor those of a restore, so the agent decides what
+// initConfig reads the settings of init, exec and verify. command is etcd's command line, or nil. A
+// member with data needs none of those for a bootstrap, a join or a restore, so the agent decides what
 // a problem with them means. It also decides about the objections to etcd's configuration.
 func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config, command []string) (agent.Config, error) {
 	missedRestore := a.missedRestore(c)
@@ -168,31 +180,38 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	if o.envFile != "" && o.configOut == "" {
 		etcd.Objections.Add(etcdconf.Misleading, etcd.CheckEnvFile())
 	}
-	owner, volumeErr := o.volume.check()
+	owner, ownerErr := o.volume.readOwner()
+	mark, markErr := o.volume.readMark()
 	restartCheck, restartErr := o.readRestartCheck()
 	cfg := agent.Config{
 		Node:          node,
 		Report:        a.report,
 		EtcdVersion:   o.etcdVersion,
 		Owner:         owner,
-		RequireMark:   o.volume.mark,
+		RequireMark:   mark,
 		EnableAuth:    o.enableAuth,
 		RestartCheck:  restartCheck,
 		MissedRestore: missedRestore,
 		Handoff:       handoff.Options{EnvFile: o.envFile, ConfigOut: o.configOut, ListenSelf: o.listenSelf, Owner: owner},
 	}
-	quorumErr := o.readQuorum(&cfg)
-	joinErr := o.readJoin(&cfg)
-	if err := errors.Join(nodeErr, volumeErr, restartErr, quorumErr, joinErr, o.outputsApart(etcd.File)); err != nil {
+	if err := errors.Join(nodeErr, ownerErr, restartErr, o.outputsApart(etcd.File)); err != nil {
 		return cfg, usage(err)
 	}
+	quorumErr := o.readQuorum(&cfg)
+	joinErr := o.readJoin(&cfg)
+	valueErr := errors.Join(o.wrong.err(), markErr, quorumErr, joinErr)
 	checkJoin := a.prepareJoin(&o.access, &cfg)
 	restoreErr := a.restoreConfig(c, o, &cfg)
 	var sizeErr error
 	if !cfg.SizeAwaitsSnapshot() {
 		sizeErr = checkSize(cfg.Node)
 	}
-	cfg.CheckSeeding = func(ctx context.Context) error { return cmp.Or(sizeErr, checkJoin(ctx), restoreErr) }
+	cfg.CheckSeeding = func(ctx context.Context) error {
+		if valueErr != nil {
+			return usage(valueErr)
+		}
+		return cmp.Or(sizeErr, checkJoin(ctx), restoreErr)
+	}
 	return cfg, nil
 }
 

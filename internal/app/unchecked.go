@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -113,8 +114,13 @@ func droppedFlags(c *cli.Context) []string {
 // checkEmptyUnchecked keeps an unchecked etcd from starting on an empty disk against a setting of
 // this program, or after a mistake that may hide the data or the cluster.
 func (a *app) checkEmptyUnchecked(ctx context.Context, o *startOptions, etcd *etcdconf.Config, obstacle string, missedRestore bool) error {
-	if _, err := o.volume.check(); err != nil {
-		return usage(err)
+	_, volumeErr := o.volume.check()
+	if err := errors.Join(o.wrong.err(), volumeErr); err != nil {
+		if isEmpty(etcd) {
+			return usage(err)
+		}
+		exit.Describe(err).Warn(a.log)
+		return nil
 	}
 	if err := a.awaitMark(ctx, o, etcd); err != nil {
 		return err

@@ -28,19 +28,31 @@ func (o *volumeOptions) ownerFlag() cli.Flag {
 	}
 }
 
-// check checks both flags and returns the owner, which is nil without --owner.
-func (o *volumeOptions) check() (owner *seed.Owner, err error) {
+// readOwner returns the owner, which is nil without --owner.
+func (o *volumeOptions) readOwner() (owner *seed.Owner, err error) {
 	if o.owner != "" {
 		owner, err = parseOwner(o.owner)
-		if err != nil {
-			err = fmt.Errorf("--owner %q: %w", o.owner, err)
-		}
 	}
-	isPath := o.mark == "." || o.mark == ".." || filepath.Base(o.mark) != o.mark
-	if o.mark != "" && isPath {
-		err = errors.Join(err, fmt.Errorf("--require-mark %q must be the name of a file, without a path", o.mark))
+	if err != nil {
+		err = fmt.Errorf("--owner %q: %w", o.owner, err)
 	}
 	return owner, err
+}
+
+// readMark returns the name of the volume marker, which is "" without --require-mark.
+func (o *volumeOptions) readMark() (string, error) {
+	isPath := o.mark == "." || o.mark == ".." || filepath.Base(o.mark) != o.mark
+	if o.mark != "" && isPath {
+		return "", fmt.Errorf("--require-mark %q must be the name of a file, without a path", o.mark)
+	}
+	return o.mark, nil
+}
+
+// check checks both flags, and returns the owner.
+func (o *volumeOptions) check() (*seed.Owner, error) {
+	owner, ownerErr := o.readOwner()
+	_, markErr := o.readMark()
+	return owner, errors.Join(ownerErr, markErr)
 }
 
 // parseOwner reads USER[:GROUP]. Numbers need no user database, so they work in an image
