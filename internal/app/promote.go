@@ -74,7 +74,7 @@ from the cluster (its disk is unchanged).`,
 		run: func(c *cli.Context) error { return a.runPromote(c, &o) },
 
 		mainFlags: []string{
-			"config-file", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "size", "discovery", "timeout",
+			"config-file", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "timeout",
 		},
 		hostFiles: hostFilesUnlessConfigured,
 		inherits:  slices.Concat(tlsSettings(), loginSettings(), []string{"endpoints"}),
