@@ -62,6 +62,8 @@ type app struct {
 	snapshot string
 
 	warnedOfObjections bool
+	// misspelt are the misspelt variables that nothing has reported yet.
+	misspelt []unknownVariable
 
 	onHost            bool              // the configuration comes from the host's files
 	fromManifest      bool              // etcd's settings are those of a static pod.
@@ -111,6 +113,9 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 		err = a.noCommand(a.unknown)
 	}
 	a.progress.Clear()
+	for _, v := range a.misspelt {
+		v.warning().Warn(a.log)
+	}
 	status = exit.Of(err)
 	a.endMetrics(status, exit.ReasonOf(err))
 	if err != nil {

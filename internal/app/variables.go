@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -43,60 +44,91 @@ func generatedVariable(name, value string) bool {
 	return regexp.MustCompile(names).MatchString(name) || (strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://"))
 }
 
-// warnOfUnknownVariables warns of each ETCDINIT_* variable that no command reads.
-func (a *app) warnOfUnknownVariables(c *cli.Context) {
+// unknownVariable is an ETCDINIT_* variable that no command reads.
+type unknownVariable struct {
+	name string
+	// meant is the unset variable of this command or of etcd that name is a misspelling of, or "".
+	meant string
+	hint  string
+}
+
+func (v unknownVariable) warning() exit.Message {
+	return exit.Message{Msg: "unknown variable " + v.name + " is ignored", Hints: []string{v.hint}}
+}
+
+// unknownVariables returns the variables of this program in environ that no command reads.
+func unknownVariables(c *cli.Context, environ []string) (unknown []unknownVariable) {
 	known := knownVariables(c.App)
-	for _, kv := range a.Environ {
+	for _, kv := range environ {
 		name, value, _ := strings.Cut(kv, "=")
 		given, ours := strings.CutPrefix(name, variablePrefix)
 		if !ours || value == "" || slices.Contains(known, given) || generatedVariable(name, value) {
 			continue
 		}
-		hint := "the nearest name is " + variablePrefix + suggest.Nearest(given, known)
+		v := unknownVariable{name: name, meant: meantVariable(c, given, environ)}
+		v.hint = "the nearest name is " + cmp.Or(v.meant, variablePrefix+suggest.Nearest(given, known))
 		if flag := settingName(given); hasFlag(c, flag) {
-			hint = "give the flag --" + flag + " instead"
+			v.hint = "give the flag --" + flag + " instead"
 		}
-		exit.Message{Msg: "unknown variable " + name + " is ignored", Hints: []string{hint}}.Warn(a.log)
+		unknown = append(unknown, v)
 	}
+	return unknown
 }
 
-// checkVariables objects to a variable whose value includes quotes, and to an unknown variable of
-// this program that is one letter off a known one.
-func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
-	const prefix = variablePrefix
+// meantVariable returns etcd's variable with the given name, or the command's variable that is one letter
+// off. It returns "" if there is none, or if that variable is set, too. given has no prefix.
+func meantVariable(c *cli.Context, given string, environ []string) string {
+	isSet := func(name string) bool {
+		return slices.ContainsFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, name+"=") && kv != name+"=" })
+	}
+	theirs := "ETCD_" + given
+	ofEtcd := theirs == "ETCD_CONFIG_FILE"
+	for _, f := range etcdconf.Flags() {
+		ofEtcd = ofEtcd || etcdconf.Flag{Name: f.Name}.Variable() == theirs
+	}
+	if ofEtcd && !isSet(theirs) {
+		return theirs
+	}
 	var names []string
 	for _, f := range c.Command.Flags {
 		for _, v := range variablesOf(f) {
-			names = append(names, settingName(strings.TrimPrefix(v, prefix)))
+			names = append(names, settingName(strings.TrimPrefix(v, variablePrefix)))
 		}
 	}
-	ofAnyCommand := knownVariables(c.App)
-	ofEtcd := []string{"ETCD_CONFIG_FILE"}
-	for _, f := range etcdconf.Flags() {
-		ofEtcd = append(ofEtcd, etcdconf.Flag{Name: f.Name}.Variable())
+	ours := variablePrefix + envName(suggest.Closest(given, names))
+	if ours == variablePrefix || ours == variablePrefix+given || isSet(ours) {
+		return ""
 	}
+	return ours
+}
+
+// warnOfUnknownVariables warns of the variables that no command reads. A misspelt one may be refused, so its
+// warning is held back. It is given at the end of a run that has not called checkVariables.
+func (a *app) warnOfUnknownVariables(c *cli.Context) {
+	for _, v := range unknownVariables(c, a.Environ) {
+		if v.meant == "" {
+			v.warning().Warn(a.log)
+		} else {
+			a.misspelt = append(a.misspelt, v)
+		}
+	}
+}
+
+// checkVariables objects to a variable whose value includes quotes, and to a misspelt one.
+func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
 	for _, kv := range a.Environ {
 		name, value, _ := strings.Cut(kv, "=")
-		given, ours := strings.CutPrefix(name, prefix)
-		if value == "" || (!ours && !strings.HasPrefix(name, "ETCD_")) {
-			continue
-		}
-		if isQuoted(value) {
+		if isQuoted(value) && (strings.HasPrefix(name, variablePrefix) || strings.HasPrefix(name, "ETCD_")) {
 			const hint = "remove the quotes; docker run --env-file keeps them in the value"
 			objections.AddLost(name, usageWithHints("the value of "+name+" includes quotes", hint))
 		}
-		if !ours || slices.Contains(ofAnyCommand, given) || generatedVariable(name, value) {
-			continue
-		}
-		if theirs := "ETCD_" + given; slices.Contains(ofEtcd, theirs) && a.lookupEnv(theirs) == "" {
-			objections.AddLost(name, usageWithHints("no such variable: "+name, "did you mean "+theirs+"?"))
-			continue
-		}
-		right := prefix + envName(suggest.Closest(given, names))
-		if right != prefix && right != name && a.lookupEnv(right) == "" {
-			objections.AddLost(name, usageWithHints("no such variable: "+name, "did you mean "+right+"?"))
+	}
+	for _, v := range unknownVariables(c, a.Environ) {
+		if v.meant != "" {
+			objections.AddLost(v.name, usageWithHints("no such variable: "+v.name, "did you mean "+v.meant+"?"))
 		}
 	}
+	a.misspelt = nil
 	return objections
 }
 
