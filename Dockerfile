@@ -25,7 +25,7 @@ FROM scratch
 ARG VERSION=unknown
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="etcdinit" \
-      org.opencontainers.image.description="Gives an etcd member its place in a cluster before etcd starts" \
+      org.opencontainers.image.description="Boots an etcd cluster from DNS SRV records with one static configuration, as an init container" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.url="https://github.com/etcdinit/etcdinit" \
       org.opencontainers.image.source="https://github.com/etcdinit/etcdinit" \

@@ -24,10 +24,10 @@ func TestReadme(t *testing.T) {
 	quickStart(newMachines(t, 3))
 }
 
-// TestReadmePrefix runs the quick start for those who already run etcd.
+// TestReadmePrefix runs the steps for those who already run etcd.
 func TestReadmePrefix(t *testing.T) {
 	t.Parallel()
-	m, readme := newMachines(t, 3), pagetest.Read(t, "../README.md")
+	m, readme := newMachines(t, 3), pagetest.Read(t, "../docs/hosts/README.md")
 	m.Each(m.hosts, func(h *lab.Host) {
 		var config strings.Builder
 		for pair := range slices.Chunk(m.StockArgs(h, m.hosts, "/var/lib/etcd/default", "new"), 2) {
@@ -45,6 +45,7 @@ func TestReadmePrefix(t *testing.T) {
 		m.wantGreeting(h)
 	}
 	m.sh(m.hosts[0], "etcdinit snapshot status /var/backups/etcd/snapshots/")
+	readme.WantAllRun()
 }
 
 // TestInstall installs etcdinit in each way that README.md gives for hosts, and runs the quick start
@@ -92,7 +93,7 @@ func quickStart(m *machines) {
 	m.await(readme.Block("check"))
 	m.sh(m.hosts[0], "etcdctl put greeting hello")
 	m.wantGreeting(m.hosts[2])
-	readme.WantAllRun("stages", "docs/install-kubernetes.md", "prefix", "daily") // other tests run these
+	readme.WantAllRun("stages") // .ci/stages runs this block.
 }
 
 // TestHelpExamples runs every example of the help texts, word for word, on three machines at

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: etcd
-description: A cluster of stock etcd members, prepared by etcdinit
+description: Boots a stock etcd cluster from DNS SRV records, with etcdinit as its init container
 type: application
 version: 1.3.0
 appVersion: 3.6.16

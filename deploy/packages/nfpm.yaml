@@ -8,10 +8,11 @@ section: admin
 priority: optional
 maintainer: The etcdinit authors <etcdinit@example.org>
 description: |
-  bootstrap, back up and restore a stock etcd cluster
-  etcdinit runs in front of etcd. It replaces lost disks, saves snapshots, and
-  restores the cluster after all disks are lost. It also starts a new cluster
-  from DNS, with the same configuration on every machine.
+  boot a stock etcd cluster from DNS SRV records
+  etcdinit runs before etcd, for example in ExecStartPre=. It finds this machine
+  in the SRV records and seeds its data directory, so that all machines boot at
+  once from one static configuration. It also replaces lost disks, saves
+  snapshots, and restores the cluster after all disks are lost.
 homepage: https://github.com/etcdinit/etcdinit
 license: Apache-2.0
 umask: 0o022
