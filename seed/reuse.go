@@ -50,6 +50,7 @@ func (s *Staged) intact(ctx context.Context, progress func(read, size int64)) bo
 	db, err := membersdb.Read(path, lockWait)
 	if err == nil {
 		s.Alarms = db.Alarms // the description may lack them
+		s.Removed = len(db.Removed)
 	}
 	return err == nil
 }

@@ -36,8 +36,10 @@ type Staged struct {
 	Content
 	// Index and Term are those of the last entry that the database has applied.
 	Index, Term uint64
-	dir         string
-	contents    *membersdb.Contents // nil if an earlier run has staged it
+	// Removed is how many members the database records as removed.
+	Removed  int
+	dir      string
+	contents *membersdb.Contents // nil if an earlier run has staged it
 }
 
 // Stage reads a snapshot into a staging directory in the data directory of spec, in one pass:
@@ -163,7 +165,7 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, file packed, s Snaps
 	}
 	staged := &Staged{
 		Content: contentOf(s.Name, modified, sum, contents), dir: dir.Path(""), Index: contents.ConsistentIndex, Term: contents.Term,
-		contents: contents,
+		Removed: len(contents.Removed), contents: contents,
 	}
 	text, err := json.MarshalIndent(staged.Content, "", "  ")
 	if err != nil {

@@ -138,7 +138,7 @@ func newAgent(cfg Config) *agent {
 	return &agent{
 		Config: cfg, unlimited: context.Background(), waiting: last,
 		warned: make(map[string]bool), since: make(map[string]progress.Row), restore: restore.New(cfg.Restore),
-		members: restoreMembers{readsFirst: cfg.readsSnapshotFirst()}, configuredList: cfg.Discovery.List,
+		members: cfg.restoreMembers(), configuredList: cfg.Discovery.List,
 	}
 }
 

@@ -95,7 +95,7 @@ func (a *agent) evidence() *decision.Evidence {
 	}
 	// The plan may have members of a snapshot in place of the configured ones. Their addresses are as
 	// old as that snapshot, so they count no more than those that a running cluster has added.
-	e.Learned = slices.Clone(a.view.Peers)
+	e.Learned = slices.Concat(a.view.Peers, a.members.omitted.listingMe)
 	for _, entry := range a.otherEntries() {
 		i := slices.IndexFunc(e.Learned, func(p barrier.PeerView) bool { return hosturl.Share(p.Member.PeerURLs, entry.PeerURLs) })
 		if i < 0 {

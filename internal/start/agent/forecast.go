@@ -41,7 +41,8 @@ func (c *Config) Forecast(state *seed.State, found *peerset.Set, seedingErr erro
 		return nil
 	}
 	n := forecast.Node{
-		Stored: storedMembers(state), Self: *state.Self, Removed: len(state.Removed), RequireMark: c.RequireMark,
+		Stored: storedMembers(state), Self: *state.Self, RequireMark: c.RequireMark,
+		Snapshot: restore.Recorded{Members: state.Members, Removed: len(state.Removed), Version: state.ClusterVersion},
 		Policy: decision.Policy{
 			AskNobody: c.Quorum == QuorumNone, Without: c.Without, Existing: c.Etcd.InitialClusterState == "existing",
 			IfRunning: c.IfRunning, FromInitialCluster: c.Discovery.FromInitialCluster(),
@@ -54,6 +55,7 @@ func (c *Config) Forecast(state *seed.State, found *peerset.Set, seedingErr erro
 	n.RefusesEmpty = c.Etcd.Objections.Refusal(etcdconf.Tolerated) != nil
 	if c.Restore != nil {
 		n.Restore = c.Restore.Source.Name()
+		n.NamedFile = c.Restore.Location == nil || c.Restore.Location.Source.SuggestsFile() // a restart does not touch the location
 		n.AllowEmpty = c.Restore.Location != nil && c.Restore.Location.AllowEmpty
 	}
 	switch {

@@ -46,6 +46,7 @@ func (a *agent) observe(ctx context.Context) error {
 	}
 	if a.choosesCluster() { // before the round, whose answers must be recent when they are acted on
 		a.askCallers(ctx, a.barrier)
+		a.members.omitted.ask(ctx, a.barrier, a.plan)
 	}
 	view := a.round(ctx)
 	switch {

@@ -50,9 +50,9 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 		if err := a.propose(got.Staged, got.Read); err != nil {
 			return err
 		}
-		return a.chooseMembers(got.Staged.Members)
+		return a.chooseMembers(restore.Recorded{Members: got.Staged.Members, Removed: got.Staged.Removed, Version: got.Staged.Version})
 	case err == nil && got.Chose && a.restore.StartsEmpty():
-		return a.chooseMembers(nil)
+		return a.chooseMembers(restore.Recorded{})
 	case len(got.Awaited) > 0:
 		out.Peers = got.Awaited
 		return a.wait(ctx, out)
@@ -74,7 +74,7 @@ func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
 	watched, stop := a.untilClusterAppears(ctx)
 	got, err := a.restore.Attempt(watched, restore.Node{
 		Peers: a.peers(), Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
-		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.members.readsFirst && a.expectsCluster(a.state),
+		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.members.readsFirst() && a.expectsCluster(a.state),
 		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
 			return a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is resumed after StallTime
 		},
@@ -105,9 +105,13 @@ func (a *agent) reinspectAfterFailedRead() error {
 }
 
 // outwaits reports whether the node waits in spite of a failed attempt. A node that expects a running
-// cluster does, because that cluster may return and needs no snapshot.
+// cluster does, because that cluster may return and needs no snapshot. So does a node with a peer that
+// may still have data.
 func (a *agent) outwaits(failure error) bool {
-	return a.members.readsFirst && a.expectsCluster(a.state) && !seed.Locked(failure)
+	if !a.members.readsFirst() || seed.Locked(failure) {
+		return false
+	}
+	return a.expectsCluster(a.state) || (a.members.configured.DescribesNewCluster() && !a.restore.AllEmpty(&a.view))
 }
 
 // pauseRestore reports a wait between two attempts, and pauses until a peer reports a change.

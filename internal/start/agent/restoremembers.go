@@ -19,28 +19,50 @@ import (
 // restoreMembers is the state of a restore without a discovery source, in which the snapshot takes part
 // in choosing the members.
 type restoreMembers struct {
-	// readsFirst means that the snapshot must be read before any cluster is proposed.
-	readsFirst bool
+	// configured are the settings at the start of the run. They are nil with a discovery source, and
+	// without a restore.
+	configured *restore.Settings
+	location   *restore.Location
 	// settings are those of the first choice. They are nil until then.
-	settings *restore.Settings
-	chosen   restore.Members
-	snapshot []seed.Member // the members of the snapshot that was read last
-	unasked  []seed.Member // the entries of the list that are not among the chosen members
+	settings  *restore.Settings
+	chosen    restore.Members
+	snapshot  []seed.Member // the members of the snapshot that was read last
+	unstarted []seed.Member // those of them that had never started
+	omitted   omittedEntries
 
 	obstacle error         // why the last attempt has failed although the node must keep waiting, or nil
 	retryAt  time.Time     // when the next attempt may follow that failure
 	backoff  time.Duration // the shortest pause after it, which doubles with each failure
 }
 
-// readsSnapshotFirst reports whether an empty node must read the snapshot to know its members.
-func (c *Config) readsSnapshotFirst() bool {
-	return c.Discovery.FromInitialCluster() && c.Restore != nil && !c.recovers() && c.listSettings().ReadsFirst()
+// restoreMembers returns the state at the start of a run.
+func (c *Config) restoreMembers() restoreMembers {
+	if !c.Discovery.FromInitialCluster() || c.Restore == nil || c.recovers() {
+		return restoreMembers{}
+	}
+	s := c.listSettings()
+	s.NamedFile = true // until readsFirst has found a location
+	return restoreMembers{configured: &s, location: c.Restore.Location}
+}
+
+// readsFirst reports whether an empty node must read the snapshot to know its members. It may look at
+// a local path, which can take a second, so a member with data does not call it.
+func (m *restoreMembers) readsFirst() bool {
+	s := m.configured
+	if s == nil {
+		return false
+	}
+	if !s.ReadsFirst() && s.Size != len(s.List) {
+		s.NamedFile = !m.location.Listed()
+	}
+	return s.ReadsFirst()
 }
 
 // SizeAwaitsSnapshot reports whether --size exceeds etcd's list, and can be checked only when a
 // snapshot has named the members.
 func (c *Config) SizeAwaitsSnapshot() bool {
-	return c.readsSnapshotFirst() && c.Discovery.Size > len(c.Discovery.List)
+	m := c.restoreMembers()
+	return c.Discovery.Size > len(c.Discovery.List) && m.readsFirst()
 }
 
 // listSettings returns the settings that the configuration alone determines.
@@ -54,7 +76,7 @@ func (c *Config) listSettings() restore.Settings {
 
 // snapshotFirst reports whether the members of a new cluster still depend on an unread snapshot.
 func (a *agent) snapshotFirst() bool {
-	return a.members.readsFirst && a.disk.Empty() && a.restore.Unread(&a.view)
+	return a.disk.Empty() && a.members.readsFirst() && a.restore.Unread(&a.view)
 }
 
 // snapshotBeforeCluster reports whether the snapshot is read although etcds answer, none of which lists
@@ -68,7 +90,9 @@ func (a *agent) snapshotBeforeCluster() bool {
 		return false
 	}
 	if a.own.Basis == decision.Unrelated {
-		return a.own.ClusterID == ""
+		// The list of a new cluster ends with a refusal here, which a failing location must not delay.
+		refuses := a.members.obstacle != nil && !a.joins() && a.members.configured.DescribesNewCluster()
+		return a.own.ClusterID == "" && !refuses
 	}
 	untried := a.members.settings == nil && a.members.obstacle == nil && !a.dry
 	othersEmpty := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Kind == barrier.Agent })
@@ -88,16 +112,17 @@ func (a *agent) mustNotBootstrap() bool {
 	return a.expectsCluster(a.state)
 }
 
-// chooseMembers applies the table of members to a snapshot that was just read. snapshot is nil if the
-// location is empty and the cluster may start without one.
-func (a *agent) chooseMembers(snapshot []seed.Member) error {
+// chooseMembers applies the table of members to a snapshot that was just read. snapshot is the zero
+// value if the location is empty and the cluster may start without one.
+func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	m := &a.members
-	if !m.readsFirst {
+	if !m.readsFirst() {
 		return nil
 	}
 	if m.settings == nil {
 		s := a.listSettings()
 		s.Self = seed.Member{Name: a.found.Peer().Name, PeerURLs: a.found.Peer().PeerURLs}
+		s.NamedFile = a.restore.NamedFile()
 		s.Rejoining = a.joinInterrupted(a.state)
 		m.settings = &s
 	}
@@ -108,10 +133,11 @@ func (a *agent) chooseMembers(snapshot []seed.Member) error {
 		return nil
 	}
 	if chosen.Origin != restore.Nobody && !m.settings.Fit(chosen) {
-		return diagnosis.RestoreSizeDiffers(m.settings.Size, chosen.List, snapshot)
+		return diagnosis.RestoreSizeDiffers(m.settings.Size, chosen.List, snapshot.Started())
 	}
 	m.chosen = chosen
-	m.snapshot = restore.Distinct(snapshot)
+	m.snapshot = restore.Distinct(snapshot.Members)
+	m.unstarted = restore.Omitted(m.snapshot, snapshot.Started())
 	switch {
 	case chosen.Origin == restore.Nobody:
 		return nil
@@ -120,11 +146,12 @@ func (a *agent) chooseMembers(snapshot []seed.Member) error {
 	case chosen.Origin == restore.SnapshotMembers:
 		a.Log.Info("the members of the restored cluster are those of the snapshot", zap.String("members", diagnosis.MemberList(chosen.List)))
 	}
-	m.unasked = slices.DeleteFunc(slices.Clone(m.settings.List), func(entry seed.Member) bool {
-		return restore.Includes(chosen.List, []seed.Member{entry})
-	})
-	if len(m.unasked) > 0 {
-		a.warnOf(diagnosis.RestoreIgnoresEntries(m.unasked))
+	if left := restore.Omitted(m.unstarted, chosen.List); len(left) > 0 {
+		a.Log.Info("the restored cluster omits members that had never started", zap.String("members", diagnosis.MemberList(left)))
+	}
+	m.omitted = omittedEntries{entries: restore.Omitted(m.settings.List, chosen.List)}
+	if len(m.omitted.entries) > 0 {
+		a.warnOf(diagnosis.RestoreIgnoresEntries(m.omitted.entries))
 	}
 	return a.useMembers(chosen)
 }
@@ -231,7 +258,7 @@ func (m *restoreMembers) postpone(obstacle error, took time.Duration) {
 // dropStaged removes the copy of a snapshot once a cluster runs, because a join may need the space.
 // It reports whether the directory has changed.
 func (a *agent) dropStaged() (changed bool, err error) {
-	if !a.members.readsFirst || !a.disk.Empty() || len(a.state.Staged) == 0 {
+	if !a.disk.Empty() || len(a.state.Staged) == 0 || !a.members.readsFirst() {
 		return false, nil
 	}
 	return true, a.holdingAnswers(func() error {
@@ -247,8 +274,9 @@ func (m *restoreMembers) facts() diagnosis.RestoreMembers {
 	return diagnosis.RestoreMembers{
 		Chosen:       m.settings != nil,
 		Rejoining:    m.settings != nil && m.settings.Rejoining,
-		Unasked:      m.unasked,
+		Unasked:      m.omitted.entries,
 		FromSnapshot: m.chosen.Origin == restore.SnapshotMembers,
 		Snapshot:     m.snapshot,
+		Unstarted:    m.unstarted,
 	}
 }

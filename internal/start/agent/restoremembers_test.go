@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -10,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	bolt "go.etcd.io/bbolt"
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -51,6 +54,17 @@ func givenSize(n int) func(*Config) {
 // backupOf returns a location with one snapshot of a cluster with these members.
 func backupOf(t *testing.T, nodes ...*node) string {
 	t.Helper()
+	return backupAfter(t, func(*bolt.Tx) error { return nil }, nodes...)
+}
+
+// oneRemoval records a removed member in a database.
+func oneRemoval(tx *bolt.Tx) error {
+	return tx.Bucket([]byte("members_removed")).Put([]byte("dead"), []byte("removed"))
+}
+
+// backupAfter is backupOf with a change of the database.
+func backupAfter(t *testing.T, change func(*bolt.Tx) error, nodes ...*node) string {
+	t.Helper()
 	spec := seed.Spec{DataDir: t.TempDir(), Token: "old", Self: nodes[0].name}
 	for _, n := range nodes {
 		spec.Members = append(spec.Members, seed.Member{Name: n.name, PeerURLs: []string{n.ipURL()}})
@@ -58,6 +72,9 @@ func backupOf(t *testing.T, nodes ...*node) string {
 	plan, err := seed.New(spec)
 	must(t, err)
 	must(t, plan.Apply(t.Context(), zap.NewNop()))
+	db, err := bolt.Open(filepath.Join(spec.DataDir, "member", "snap", "db"), 0o600, &bolt.Options{NoSync: true, NoFreelistSync: true})
+	must(t, err)
+	must(t, errors.Join(db.Update(change), db.Close()))
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, savedName(1)), clustertest.SnapshotOf(t, spec.DataDir), 0o600))
 	return dir
@@ -96,6 +113,111 @@ func TestRestoreWithEtcdsLists(t *testing.T) {
 			allOK(t, runs)
 			wantRestoredMembers(t, 3, nodes...)
 		})
+	}
+}
+
+// TestRestoreAfterAReplacement has lists that still name the retired m4. The first node is restarted
+// after it has read the snapshot, so that it uses its staged copy.
+func TestRestoreAfterAReplacement(t *testing.T) {
+	t.Parallel()
+	for _, state := range []string{"new", "existing"} {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			all := newLab(t, 4).nodes(t)
+			dir := backupAfter(t, oneRemoval, all[:3]...)
+			start := func(n *node) *running { return n.start(t, n.withList(t, state, all...), from(t, dir)) }
+			first := start(all[0])
+			first.sees("the snapshot's members", "--size 4")
+			first.stop(os.ErrClosed)
+			<-first.done
+			allOK(t, []*running{start(all[0]), start(all[1]), start(all[2])})
+			wantRestoredMembers(t, 3, all[:3]...)
+		})
+	}
+}
+
+// TestRestoreOfAGrownCluster has the two original members of a cluster of three.
+func TestRestoreOfAGrownCluster(t *testing.T) {
+	t.Parallel()
+	start := func(t *testing.T, file string, change ...func(*Config)) (original []*node, runs []*running) {
+		t.Helper()
+		t.Parallel()
+		all := newLab(t, 3).nodes(t)
+		place := filepath.Join(backupOf(t, all...), file)
+		for _, n := range all[:2] {
+			runs = append(runs, n.start(t, append([]func(*Config){n.withList(t, "new", all[:2]...), from(t, place)}, change...)...))
+		}
+		return all[:2], runs
+	}
+	t.Run("location", func(t *testing.T) {
+		nodes, runs := start(t, "")
+		for _, r := range runs {
+			r.sees("the snapshot's members", "m3", "--size 2")
+		}
+		wantUnseeded(t, nodes...)
+	})
+	for name, tt := range map[string]struct {
+		file   string
+		change []func(*Config)
+	}{
+		"--size":                  {"", []func(*Config){givenSize(2)}},
+		"named file":              {savedName(1), nil},
+		"named file, allow empty": {savedName(1), []func(*Config){allowEmpty}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodes, runs := start(t, tt.file, tt.change...)
+			allOK(t, runs)
+			wantRestoredMembers(t, 2, nodes...)
+		})
+	}
+}
+
+func TestRestoreOmitsMembersThatNeverStarted(t *testing.T) {
+	t.Parallel()
+	all := newLab(t, 3).nodes(t)
+	failedJoin := func(tx *bolt.Tx) error {
+		return tx.Bucket([]byte("members")).Put([]byte("63"), fmt.Appendf(nil, `{"id":99,"peerURLs":[%q],"isLearner":true}`, all[2].ipURL()))
+	}
+	alone := all[0].start(t, all[0].withList(t, "new", all[0]), from(t, backupAfter(t, failedJoin, all[0])))
+	alone.sees("--size 1", "never started")
+	alone.stop(os.ErrClosed)
+	<-alone.done
+	wantUnseeded(t, all[0])
+
+	dir := backupAfter(t, failedJoin, all[:2]...)
+	var runs []*running
+	for _, n := range all[:2] {
+		runs = append(runs, n.start(t, n.withList(t, "new", n), from(t, dir)))
+	}
+	allOK(t, runs)
+	wantRestoredMembers(t, 2, all[:2]...)
+}
+
+// TestOmittedEntryStopsARestore has an etcd that starts late at a listed URL outside the snapshot, and
+// cannot connect to this node.
+func TestOmittedEntryStopsARestore(t *testing.T) {
+	t.Parallel()
+	all := newLab(t, 3).nodes(t)
+	n := all[0]
+	r := n.start(t, n.withList(t, "new", all...), from(t, backupAfter(t, oneRemoval, all[:2]...)))
+	r.sees("the snapshot's members")
+	b := bare{n}
+	b.runs(t, "a", b.started(1, 2, 3), 3)
+	r.refused(exit.Unsafe, "cluster-runs")
+	wantUnseeded(t, n)
+}
+
+// TestNewListOutwaitsItsLocation has one lost disk while the other members are down. Only when all of them
+// have answered as empty is the empty location a reason to stop.
+func TestNewListOutwaitsItsLocation(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 2).nodes(t)
+	dir := t.TempDir()
+	start := func(n *node) *running { return n.start(t, n.withList(t, "new", nodes...), from(t, dir)) }
+	first := start(nodes[0])
+	first.sees("a running cluster or a usable snapshot")
+	for _, r := range []*running{first, start(nodes[1])} {
+		r.refused(exit.Unusable, string(exit.ReasonSnapshotLocationEmpty))
 	}
 }
 
@@ -171,7 +293,7 @@ func TestRestoreNamesDifferentMembers(t *testing.T) {
 	t.Parallel()
 	nodes := newLab(t, 3).nodes(t)
 	dir := backupOf(t, nodes...)
-	stale := nodes[0].start(t, nodes[0].withList(t, "new", nodes[:2]...), from(t, dir))
+	stale := nodes[0].start(t, nodes[0].withList(t, "new", nodes[:2]...), from(t, dir), givenSize(2))
 	nodes[1].start(t, nodes[1].withList(t, "new", nodes[1]), from(t, dir)).sees("plans another cluster: -m3")
 	stale.sees("plans another cluster: +m3", "complete initial-cluster")
 	wantUnseeded(t, nodes...)

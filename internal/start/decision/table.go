@@ -177,7 +177,8 @@ func emptyRows() []Row {
 			all(empty, ownEtcd), StepRefuse, exit.Unsafe, runs),
 	}, clusterRows(), addedRows(), runningRows(), []Row{
 		rowOf(RuleSnapshotFirst,
-			"empty; a snapshot must be restored and was not read yet; no discovery source, and a list of one or the state `existing`",
+			"empty; a snapshot must be restored and was not read yet; no discovery source; a list of one, the state `existing`, "+
+				"or a location without a `--size` that agrees with the list",
 			"no etcd", "it is read, and [the members are chosen](restore.md#who-the-members-are); `existing` then ends if there are any",
 			all(empty, snapshotFirst), StepStage, 0),
 		rowOf(RuleExisting, "empty", "no etcd, and `initial-cluster-state: existing` without `--if-running`", "a new cluster is never started",

@@ -17,6 +17,7 @@ type RestoreMembers struct {
 	FromSnapshot bool          // the members are those of the snapshot
 	Unasked      []seed.Member // the entries of etcd's list that the restored cluster does not have
 	Snapshot     []seed.Member // the members of that snapshot
+	Unstarted    []seed.Member // those of them that had never started
 }
 
 // MemberList describes members as initial-cluster lists them.
@@ -52,7 +53,10 @@ func RestoreIgnoresEntries(unasked []seed.Member) exit.Message {
 		Msg:     "the restore does not wait for entries of initial-cluster that the snapshot lacks",
 		Details: []string{exit.Detail("not asked", MemberList(unasked))},
 		Note:    "If they were added after the snapshot, their disks may have newer data.",
-		Hints:   []string{"if one of them has data, recover from that disk with etcdinit rescue --rebirth instead"},
+		Hints: []string{
+			"if one of them has data, recover from that disk with etcdinit rescue --rebirth instead",
+			"if they are retired, delete them from initial-cluster, because the next restore may wait for them",
+		},
 	}
 }
 
@@ -67,7 +71,7 @@ func RestoreSizeDiffers(size int, members, snapshot []seed.Member) *exit.Error {
 	}
 }
 
-// restoreNeedsList explains why a node with a list of one and the state "existing" does not restore.
+// restoreNeedsList explains why a node with a list of one does not restore.
 func (f *Facts) restoreNeedsList() exit.Message {
 	if f.RestoreMembers.Rejoining {
 		return f.interruptedJoin()
@@ -78,6 +82,7 @@ func (f *Facts) restoreNeedsList() exit.Message {
 			exit.Detail("initial-cluster", "lists only this node"),
 			exit.Detail("initial-cluster-state", f.Etcd.InitialClusterState),
 			exit.Detail("snapshot", MemberList(f.RestoreMembers.Snapshot)),
+			exit.Detail("never started", MemberList(f.RestoreMembers.Unstarted)),
 		},
 		Hints: []string{
 			"if other members still have their data, start them",
@@ -122,9 +127,9 @@ func (f *Facts) withRestoreHint(m exit.Message) exit.Message {
 	if unasked := f.RestoreMembers.Unasked; len(unasked) > 0 {
 		m.Details = append(m.Details, exit.Detail("not asked", MemberList(unasked)+" (not in the snapshot, and may have newer data)"))
 	}
-	hint := "to restore this node alone, set --size 1 with an initial-cluster that lists only this node"
-	if f.listsOnlyItself() {
-		hint = "to restore this node alone, set --size 1"
+	hint := "to restore this node alone, set --size 1"
+	if listed, _ := f.Etcd.EffectiveMembers(); len(listed) > 1 { // the plan was made from them, so they can be parsed
+		hint = fmt.Sprintf("to restore with the members of initial-cluster instead, set --size %d on each of them", len(listed))
 	}
 	m.Hints = append(slices.Clone(m.Hints[:min(len(m.Hints), maxHints-1)]), hint)
 	return m

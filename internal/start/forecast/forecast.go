@@ -8,14 +8,16 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // Node is a member with data, and the settings with which it is started.
 type Node struct {
-	Stored  []seed.Member // the members in the data
-	Self    seed.Member   // this node among them
-	Removed int           // how many members the data records as removed
+	Stored []seed.Member // the members in the data
+	Self   seed.Member   // this node among them
+	// Snapshot is what a snapshot of the data would record about them.
+	Snapshot restore.Recorded
 
 	// Configured are the members of etcd's list, or those of the discovery source.
 	Configured []seed.Member
@@ -25,6 +27,7 @@ type Node struct {
 
 	Policy      decision.Policy
 	Restore     string // the name of the snapshot or its location, or "" if no restore is configured
+	NamedFile   bool   // Restore names one snapshot
 	AllowEmpty  bool   // an empty location starts an empty cluster
 	RequireMark string
 	// Refused is the status with which an empty disk would reject these settings, or 0.

@@ -21,15 +21,22 @@ func named(letters string) (members []seed.Member) {
 func TestForecast(t *testing.T) {
 	type changes []func(*Node)
 	var (
-		restores   = func(n *Node) { n.Restore = "/b/" }
-		allowEmpty = func(n *Node) { n.AllowEmpty = true }
-		existing   = func(n *Node) { n.Policy.Existing = true }
-		replaces   = func(n *Node) { n.Policy.IfRunning = decision.Replace }
-		source     = func(n *Node) { n.Policy.FromInitialCluster = false }
-		mistake    = func(n *Node) { n.RefusesEmpty = true }
-		noBarrier  = func(n *Node) { n.Policy.AskNobody = true }
-		size       = func(size int) func(*Node) { return func(n *Node) { n.Size = size } }
-		noPeerURL  = func(n *Node) {
+		restores      = func(n *Node) { n.Restore = "/b/" }
+		allowEmpty    = func(n *Node) { n.AllowEmpty = true }
+		existing      = func(n *Node) { n.Policy.Existing = true }
+		replaces      = func(n *Node) { n.Policy.IfRunning = decision.Replace }
+		source        = func(n *Node) { n.Policy.FromInitialCluster = false }
+		mistake       = func(n *Node) { n.RefusesEmpty = true }
+		noBarrier     = func(n *Node) { n.Policy.AskNobody = true }
+		size          = func(size int) func(*Node) { return func(n *Node) { n.Size = size } }
+		removed       = func(count int) func(*Node) { return func(n *Node) { n.Snapshot.Removed = count } }
+		namedFile     = func(n *Node) { n.NamedFile = true }
+		lastUnstarted = func(n *Node) {
+			last := len(n.Stored) - 1
+			n.Stored[last].IsLearner = true
+			n.Snapshot.Members[last].Name = ""
+		}
+		noPeerURL = func(n *Node) {
 			n.Entry.PeerURLs = []string{"http://localhost:2380"}
 			n.Configured = []seed.Member{n.Entry}
 			n.NoPeerURL = true
@@ -68,25 +75,34 @@ func TestForecast(t *testing.T) {
 		"longer list, existing": {
 			"abc", "abcx", changes{restores, existing}, stop, "restore from /b/ with 4 members", RestoreMembersDiffer, "set initial-cluster",
 		},
-		"two members":                {"ab", "ab", changes{replaces}, wait, "start an empty cluster with 2 members", "", ""},
-		"one member":                 {"a", "a", changes{restores}, restored1, restored1, "", ""},
-		"one member, existing":       {"a", "a", changes{restores, existing}, wait, wait, RestoreMembersDiffer, "--size 1"},
-		"clusters of one":            {"a", "abc", nil, wait, empty3, UnjoinedMembers, "--if-running=join"},
-		"shrunk to one":              {"a", "abc", changes{func(n *Node) { n.Removed = 2 }}, wait, empty3, "", ""},
-		"tolerated mistake":          {"abc", "a", changes{replaces, mistake}, replace, "stop (20)", "", ""},
-		"tolerated mistake, restore": {"abc", "abc", changes{restores, mistake}, stop, restored3, "", ""},
-		"no barrier":                 {"abc", "abc", changes{noBarrier}, unchecked, unchecked, "", ""},
-		"wrong settings":             {"abc", "abc", changes{func(n *Node) { n.Refused = exit.Config }}, "stop (20)", "stop (20)", "", ""},
-		"source":                     {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
-		"source, existing":           {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
-		"source of one":              {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},
-		"source of one, joins":       {"abc", "a", changes{source, replaces}, stop, empty1, StartsAlone, "discovery source"},
+		"replaced member":              {"abc", "abx", changes{restores, removed(1)}, stop, restored3, "", ""},
+		"replaced member, longer list": {"abc", "abcx", changes{restores, existing, removed(1)}, stop, restored3, "", ""},
+		"replaced member, named file":  {"abc", "abx", changes{restores, removed(1), namedFile}, stop, restored3, RestoreMembersDiffer, "c=http"},
+		"grown":                        {"abcde", "abc", changes{restores}, stop, "restore from /b/ with 5 members", "", ""},
+		"grown, size 3":                {"abcde", "abc", changes{restores, size(3)}, stop, restored3, RestoreMembersDiffer, "--size 5"},
+		"failed join":                  {"abcd", "abc", changes{restores, existing, lastUnstarted}, stop, restored3, "", ""},
+		"failed join, one member":      {"ab", "a", changes{restores, lastUnstarted}, stop, wait, RestoreMembersDiffer, "--size 1"},
+		"failed join, size 1":          {"ab", "a", changes{restores, lastUnstarted, size(1)}, stop, restored1, "", ""},
+		"two members":                  {"ab", "ab", changes{replaces}, wait, "start an empty cluster with 2 members", "", ""},
+		"one member":                   {"a", "a", changes{restores}, restored1, restored1, "", ""},
+		"one member, existing":         {"a", "a", changes{restores, existing}, wait, wait, RestoreMembersDiffer, "--size 1"},
+		"clusters of one":              {"a", "abc", nil, wait, empty3, UnjoinedMembers, "--if-running=join"},
+		"shrunk to one":                {"a", "abc", changes{removed(2)}, wait, empty3, "", ""},
+		"tolerated mistake":            {"abc", "a", changes{replaces, mistake}, replace, "stop (20)", "", ""},
+		"tolerated mistake, restore":   {"abc", "abc", changes{restores, mistake}, stop, restored3, "", ""},
+		"no barrier":                   {"abc", "abc", changes{noBarrier}, unchecked, unchecked, "", ""},
+		"wrong settings":               {"abc", "abc", changes{func(n *Node) { n.Refused = exit.Config }}, "stop (20)", "stop (20)", "", ""},
+		"source":                       {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
+		"source, existing":             {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
+		"source of one":                {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},
+		"source of one, joins":         {"abc", "a", changes{source, replaces}, stop, empty1, StartsAlone, "discovery source"},
 		"source lacks a member": {
 			"abcd", "abc", changes{source, replaces, restores}, "stop (40)", restored3, RestoreMembersDiffer, "discovery source",
 		},
 	} {
 		n := Node{Stored: named(tt.stored), Configured: named(tt.configured), Self: named("a")[0], Entry: named("a")[0]}
 		n.Policy.FromInitialCluster = true
+		n.Snapshot.Members = named(tt.stored)
 		for _, change := range tt.changes {
 			change(&n)
 		}

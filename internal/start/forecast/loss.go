@@ -51,16 +51,16 @@ func (n *Node) lose(what loss) ending {
 		s.running = without(n.Stored, n.Self)
 		s.findCluster()
 	}
-	snapshot := n.Stored
+	snapshot := n.Snapshot
 	if what == allDisksAndBackup {
-		snapshot = nil
+		snapshot = restore.Recorded{}
 	}
 	nobody := false
 	for {
 		s.observe()
 		out := decision.Decide(s.in)
 		if out.Step != decision.StepStage {
-			return ending{Outcome: s.outcome(out, snapshot != nil), members: s.members, nobody: nobody}
+			return ending{Outcome: s.outcome(out, what != allDisksAndBackup), members: s.members, nobody: nobody}
 		}
 		if s.in.SnapshotFirst {
 			chosen := n.restoreSettings().Members(snapshot)
@@ -76,16 +76,16 @@ func (n *Node) lose(what loss) ending {
 }
 
 func (n *Node) restoreSettings() restore.Settings {
-	return restore.Settings{List: n.Configured, Self: n.Entry, Existing: n.Policy.Existing, Size: n.Size}
+	return restore.Settings{List: n.Configured, Self: n.Entry, Existing: n.Policy.Existing, Size: n.Size, NamedFile: n.NamedFile}
 }
 
 func (s *start) useMembers(chosen restore.Members) {
+	s.in.Policy.Existing = chosen.Origin == restore.Nobody
 	if chosen.Origin == restore.Nobody {
 		return
 	}
 	s.members = chosen.List
 	s.self.Name = chosen.Self
-	s.in.Policy.Existing = false
 }
 
 // findCluster imagines that the running members answer at their URLs and connect to this node.

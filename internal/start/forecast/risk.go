@@ -30,8 +30,9 @@ func Risks() []Risk { return []Risk{StartsAlone, UnjoinedMembers, RestoreMembers
 
 // risk returns the first risk that applies, or "". all is the ending after the loss of all disks.
 func (n *Node) risk(all ending) (Risk, exit.Message) {
-	several := len(n.Stored) > 1
-	sameMembers := restore.Includes(all.members, n.Stored) && restore.Includes(n.Stored, all.members)
+	started := n.Snapshot.Started()
+	several := len(started) > 1
+	sameMembers := restore.Includes(all.members, started) && restore.Includes(n.Stored, all.members)
 	switch {
 	case several && all.Members == 1:
 		return StartsAlone, n.startsAlone()
@@ -41,7 +42,7 @@ func (n *Node) risk(all ending) (Risk, exit.Message) {
 		m.Hints = append([]string{"remove --restore-allow-empty, which only the first start needs"}, m.Hints[0])
 		return StartsAlone, m
 	// The data keeps only the IDs of removed members, so each of them may be one of the listed ones.
-	case !several && n.Policy.FromInitialCluster && len(n.Configured)-1 > n.Removed:
+	case len(n.Stored) == 1 && n.Policy.FromInitialCluster && len(n.Configured)-1 > n.Snapshot.Removed:
 		return UnjoinedMembers, n.unjoinedMembers()
 	case n.Restore != "" && (all.nobody || !sameMembers):
 		return RestoreMembersDiffer, n.restoreMembersDiffer(all)
@@ -90,7 +91,7 @@ func (n *Node) restoreMembersDiffer(all ending) exit.Message {
 	}
 	if all.nobody {
 		m.Msg = "a restore would not start, because neither initial-cluster nor the snapshot gives it members"
-		if len(n.Stored) == 1 {
+		if len(n.Snapshot.Started()) == 1 {
 			m.Hints = []string{"set --size 1"}
 		}
 	}
@@ -107,12 +108,13 @@ func (n *Node) compared() []string {
 }
 
 func (n *Node) listStoredHint() string {
+	started := n.Snapshot.Started()
 	hint := "list the stored members in the discovery source"
 	if n.Policy.FromInitialCluster {
-		hint = "set initial-cluster to " + diagnosis.MemberList(n.Stored)
+		hint = "set initial-cluster to " + diagnosis.MemberList(started)
 	}
-	if n.Size != 0 && n.Size != len(n.Stored) {
-		hint += fmt.Sprintf(", and set --size %d", len(n.Stored))
+	if n.Size != 0 && n.Size != len(started) {
+		hint += fmt.Sprintf(", and set --size %d", len(started))
 	}
 	return hint
 }

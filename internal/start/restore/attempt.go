@@ -29,6 +29,7 @@ type State struct {
 	chosen locationChoice
 	bump   uint64  // the revision bump, which may still change to follow a peer
 	heard  answers // what the peers have chosen
+	single bool    // a listing has shown that the location is one file
 }
 
 // New returns the state at the start of a run. config may be nil.

@@ -44,11 +44,17 @@ type locationChoice struct {
 	obstacle error // why the last attempt had to wait for the location, or nil
 }
 
+// Listed reports whether the snapshot is found by a listing. It may look at a local path.
+func (l *Location) Listed() bool { return l != nil && (l.AllowEmpty || l.Source.IsLocation()) }
+
 // UsesLocation reports whether the snapshot is chosen from a location. It may look at a local path.
-func (s *State) UsesLocation() bool {
-	l := s.config.Location
-	return l != nil && (l.AllowEmpty || s.chosen.name != "" || l.Source.IsLocation())
-}
+func (s *State) UsesLocation() bool { return s.chosen.name != "" || s.config.Location.Listed() }
+
+// NamedFile reports whether the operator has named one snapshot. That may show only in a listing.
+func (s *State) NamedFile() bool { return s.single || !s.UsesLocation() }
+
+// AllEmpty reports whether every peer has answered with an empty disk, and knows that this one is empty.
+func (s *State) AllEmpty(view *barrier.View) bool { return len(s.unheard(view)) == 0 }
 
 // choiceInDoubt reports whether the choice in a location must be checked again.
 func (s *State) choiceInDoubt(view *barrier.View) bool {
@@ -174,7 +180,11 @@ func (a *attempt) listLocation(ctx context.Context) (*snapshot.Listing, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer func() { a.chosen.listed = time.Now() }()
-	return a.config.Location.Source.List(ctx)
+	listing, err := a.config.Location.Source.List(ctx)
+	if err == nil {
+		a.single = listing.Single()
+	}
+	return listing, err
 }
 
 // newestIn chooses a snapshot. Comparing packed files can take long, and does not count for --timeout.

@@ -15,6 +15,8 @@ type Settings struct {
 	Self     seed.Member  // this node's entry in the list
 	Existing bool         // initial-cluster-state is "existing"
 	Size     int          // the value of --size, or 0 if it is not set
+	// NamedFile means that the operator has named one snapshot, and not a location.
+	NamedFile bool
 	// Rejoining means that the disk has traces of an interrupted join. The node may have been
 	// removed from a cluster that still runs, so it takes no part in a restore.
 	Rejoining bool
@@ -38,29 +40,36 @@ type Members struct {
 	Self   string // the name of this node's entry
 }
 
-// ReadsFirst reports whether the snapshot must be read before the node may propose a cluster. Only a
-// list of several members with the state "new" describes a new cluster by itself.
-func (s Settings) ReadsFirst() bool { return s.Existing || len(s.List) == 1 }
+// DescribesNewCluster reports whether etcd's list has several members and the state "new".
+func (s Settings) DescribesNewCluster() bool { return len(s.List) > 1 && !s.Existing }
 
-// Members returns the members of a cluster that is restored from a snapshot with the given members.
-// The cases are the rows of "Who the members are" in docs/design/restore.md.
-func (s Settings) Members(snapshot []seed.Member) Members {
-	recorded := Distinct(snapshot)
-	self := indexOf(recorded, s.Self)
+// ReadsFirst reports whether the snapshot must be read before the node may propose a cluster. The list
+// of a new cluster may be years old, too. It needs no snapshot only if --size or a named file confirms it.
+func (s Settings) ReadsFirst() bool {
+	return !s.DescribesNewCluster() || (s.Size != len(s.List) && !s.NamedFile)
+}
+
+// Members returns the members of a cluster that is restored from a snapshot. The cases are the rows of
+// "Who the members are" in docs/design/restore.md.
+func (s Settings) Members(snapshot Recorded) Members {
+	started := snapshot.Started()
+	self := indexOf(started, s.Self)
 	several := len(s.List) > 1
 	listed := Members{Origin: ListMembers, List: s.List, Self: s.Self.Name}
+	all := Distinct(snapshot.Members)
+	hadPeers := len(all) > 1 && indexOf(all, s.Self) >= 0
 	switch {
 	case s.Rejoining:
 		return Members{Origin: Nobody}
-	case s.Size == len(s.List):
+	case s.Size == len(s.List), s.DescribesNewCluster() && s.NamedFile:
 		return listed
-	case several && !s.Existing:
+	case several && !snapshot.explains(s.List) && (!s.Existing || Includes(s.List, started)):
 		return listed
-	case several && (self < 0 || Includes(s.List, recorded)):
+	case len(started) > 1 && self >= 0:
+		return Members{Origin: SnapshotMembers, List: started, Self: started[self].Name}
+	case several:
 		return listed
-	case len(recorded) > 1 && self >= 0:
-		return Members{Origin: SnapshotMembers, List: recorded, Self: recorded[self].Name}
-	case !s.Existing:
+	case !s.Existing && !hadPeers:
 		return Members{Origin: OnlyThisNode, List: s.List, Self: s.Self.Name}
 	}
 	return Members{Origin: Nobody}
@@ -70,7 +79,7 @@ func (s Settings) Members(snapshot []seed.Member) Members {
 func (s Settings) Fit(m Members) bool { return s.Size == 0 || s.Size == len(m.List) }
 
 // Distinct turns the members in a database into a list of voters with distinct names and peer URLs.
-// A member that has never started is named by its ID. A database that etcdctl 3.4 has restored may
+// A member without a name is named by its ID. A database that etcdctl 3.4 has restored may
 // contain the same peer URL twice.
 func Distinct(stored []seed.Member) peerset.List {
 	var members []seed.Member
@@ -86,6 +95,11 @@ func Distinct(stored []seed.Member) peerset.List {
 // Includes reports whether a list has an entry for each of the members. Only peer URLs are compared.
 func Includes(list, members []seed.Member) bool {
 	return !slices.ContainsFunc(members, func(m seed.Member) bool { return indexOf(list, m) < 0 })
+}
+
+// Omitted returns the entries of a list that are not among the members. Only peer URLs are compared.
+func Omitted(list, members []seed.Member) []seed.Member {
+	return slices.DeleteFunc(slices.Clone(list), func(entry seed.Member) bool { return indexOf(members, entry) >= 0 })
 }
 
 func indexOf(list []seed.Member, m seed.Member) int {

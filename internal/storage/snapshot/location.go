@@ -41,6 +41,12 @@ func (s *Source) NamesLocation() bool {
 	return s.client == nil && (strings.HasSuffix(s.place, "/") || (s.at.IsS3() && !ours))
 }
 
+// SuggestsFile reports whether the text alone suggests one snapshot. Only a listing can confirm that.
+func (s *Source) SuggestsFile() bool {
+	_, name := s.at.Split()
+	return s.client != nil || (!strings.HasSuffix(s.place, "/") && namesSnapshot(name))
+}
+
 // IsWeb reports whether the source is an http or https URL, which cannot be listed.
 func (s *Source) IsWeb() bool { return s.client != nil }
 
@@ -105,6 +111,9 @@ func (l *Listing) TryOpen(ctx context.Context, file snapstore.Entry) error {
 	defer pages.close()
 	return pages.reopen(0)
 }
+
+// Single reports whether the source has turned out to name one file.
+func (l *Listing) Single() bool { return l.single }
 
 // Ours returns the snapshots that `snapshot save` wrote, the oldest first.
 func (l *Listing) Ours() []snapstore.Snapshot { return snapstore.Snapshots(l.files) }
