@@ -70,6 +70,9 @@ func Parse(raw string) (URL, error) {
 	if meant, bare := Unbracketed(rest); bare {
 		return URL{}, fmt.Errorf("IPv6 address must be in brackets: %s", meant)
 	}
+	if meant, found := BracketedIPv4(rest); found {
+		return URL{}, fmt.Errorf("an IPv4 address is in brackets; remove the brackets: %s://%s", scheme, meant)
+	}
 	host, digits, err := net.SplitHostPort(rest)
 	if err != nil {
 		return URL{}, fmt.Errorf("no port, want %s://host:port", scheme)
@@ -138,6 +141,17 @@ func Unbracketed(hostPort string) (meant string, found bool) {
 		return "[" + ip.String() + "]" + hostPort[at:], true
 	}
 	return "[" + strings.TrimSuffix(hostPort, ":") + "]:PORT", true
+}
+
+// BracketedIPv4 finds an IPv4 address in brackets in host:port, and returns the correct form. Templates
+// write that to serve both families.
+func BracketedIPv4(hostPort string) (meant string, found bool) {
+	inner, opened := strings.CutPrefix(hostPort, "[")
+	host, port, closed := strings.Cut(inner, "]")
+	if ip, err := netip.ParseAddr(host); !opened || !closed || err != nil || !ip.Is4() {
+		return "", false
+	}
+	return host + port, true
 }
 
 // Shown formats a URL for a message, without its password and its parameters, which may be

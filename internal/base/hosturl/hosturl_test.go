@@ -29,7 +29,7 @@ func TestParse(t *testing.T) {
 		{in: "http://2001:db8::10:2380", err: "IPv6 address must be in brackets: [2001:db8::10]:2380"},
 		{in: "http://[2001:db8::10]", err: "no port"},
 		{in: "http://[a.example.org]:2380", err: "not an IPv6 address"},
-		{in: "http://[192.0.2.10]:2380", err: "not an IPv6 address"},
+		{in: "http://[192.0.2.10]:2380", err: "remove the brackets: http://192.0.2.10:2380"},
 		{in: "http://[fe80::1%25eth0]:2380", err: "zone"},
 		{in: "http://:2380", err: "host is empty"},
 		{in: "http://a..org:2380", err: "0 characters"},

@@ -141,6 +141,9 @@ func parseURL(raw string) (string, error) {
 	if meant, bare := hosturl.Unbracketed(hostPort); bare && !socket {
 		return bad("an IPv6 address must be in brackets: %s://%s", scheme, meant)
 	}
+	if meant, found := hosturl.BracketedIPv4(hostPort); found && !socket {
+		return "", withHint(invalidf("%q: an IPv4 address is in brackets", raw), "remove the brackets: "+scheme+"://"+meant)
+	}
 	u, err := url.Parse(raw)
 	if err != nil {
 		return bad("not a URL: %v", hosturl.Cause(err))

@@ -100,6 +100,9 @@ func (e *expansion) add(n *yamlv3.Node, depth, pathLen int) error {
 			if key.Alias != nil {
 				key = key.Alias
 			}
+			if problem := keyProblem(key); problem != "" {
+				return &contentError{n.Content[i-1].Line, problem}
+			}
 			keyLen = len(key.Value)
 		}
 		if err := e.add(inner, depth+1, pathLen+keyLen); err != nil {
@@ -107,6 +110,21 @@ func (e *expansion) add(n *yamlv3.Node, depth, pathLen int) error {
 		}
 	}
 	return nil
+}
+
+// keyProblem returns why etcd's parser refuses a key, or "". The parser's own message names Go types.
+func keyProblem(key *yamlv3.Node) string {
+	switch {
+	case key.Kind == yamlv3.MappingNode:
+		return "a mapping is used as a key; if {{ }} is part of a template, it was not rendered"
+	case key.Kind != yamlv3.ScalarNode:
+		return "a sequence is used as a key"
+	case key.ShortTag() == "!!null":
+		return "a key is empty or null"
+	case key.ShortTag() == "!!int" && key.Decode(new(int64)) != nil:
+		return "a key is a number that is too large"
+	}
+	return ""
 }
 
 // yamlError reports an error of parseYAML with its line, and names an invisible character that

@@ -1,0 +1,34 @@
+package etcdconf
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// TestKeyThatIsNoText: the YAML library would describe these keys by their Go types.
+func TestKeyThatIsNoText(t *testing.T) {
+	for _, line := range []string{"name: {{ inventory_hostname }}", "[a]: b", "~: b", "18446744073709551615: b"} {
+		_, file, err := load(t, "data-dir: /d\n"+line+"\n", nil)
+		if err == nil || !strings.Contains(err.Error(), file+":2: ") || !strings.Contains(err.Error(), "key") ||
+			strings.Contains(err.Error(), "interface") || strings.Contains(err.Error(), "type") {
+			t.Errorf("%s: got %v", line, err)
+		}
+	}
+}
+
+func TestIPv4InBrackets(t *testing.T) {
+	for flag, value := range map[string]string{
+		"listen-client-urls": "http://127.0.0.1:2379,http://[192.0.2.1]:2379",
+		"initial-cluster":    "a=http://[192.0.2.1]:2379",
+	} {
+		c, _, err := load(t, "", []Flag{{"data-dir", "/d"}, {flag, value}})
+		if err == nil {
+			err = c.Objections.Refusal(Harmless)
+		}
+		if err == nil || !strings.Contains(strings.Join(exit.Describe(err).Hints, "\n"), "remove the brackets: http://192.0.2.1:2379") {
+			t.Errorf("%s: got %v", flag, err)
+		}
+	}
+}
