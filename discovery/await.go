@@ -271,8 +271,7 @@ func (w *wait) shown(err *Error) error {
 func (w *wait) hints(err *Error) []string {
 	hints := slices.Clone(err.Hints)
 	if n := len(err.Seen); w.Env.Pod && n > 0 && n < w.Size {
-		hints = append(hints, "on Kubernetes, a StatefulSet needs podManagementPolicy: Parallel, "+
-			"otherwise pod 0 waits for pods that start only after it")
+		hints = withOrderedReady(hints, err.Seen, thisPod(w.Env))
 	}
 	return hints[:min(len(hints), maxHints)]
 }

@@ -110,7 +110,7 @@ func TestAwaitDeadline(t *testing.T) {
 		{"no pod", answer{peers: zone3(1)}, discovery.Retry, []string{"found 1 peer, but --size is 3"}},
 		{
 			"seen by the source",
-			answer{err: &discovery.Error{Kind: discovery.Retry, Msg: "short", Seen: zone3(2)}},
+			answer{err: &discovery.Error{Kind: discovery.Retry, Msg: "short", Seen: zone3(1)}},
 			discovery.Retry,
 			[]string{"Parallel"},
 		},
@@ -132,7 +132,7 @@ func TestAwaitDeadline(t *testing.T) {
 				start := time.Now()
 				peers, err := discovery.Await(ctx, p, discovery.AwaitOptions{
 					Size: 3,
-					Env:  discovery.Env{Pod: tt.name != "no pod"},
+					Env:  discovery.Env{Pod: tt.name != "no pod", LocalAddrs: zone3(1)[0].Addrs},
 					OnProgress: func(p discovery.Progress) {
 						if strings.Contains(p.Err.Error(), "hint") {
 							t.Errorf("a hint before the deadline: %v", p.Err)
@@ -304,7 +304,8 @@ func TestAwaitHints(t *testing.T) {
 				{err: &discovery.Error{Kind: discovery.Retry, Msg: "NXDOMAIN", Hints: []string{"publishNotReadyAddresses"}, Seen: zone3(1)}},
 			},
 		}
-		_, err := discovery.Await(ctx, p, discovery.AwaitOptions{Size: 3, Env: discovery.Env{Pod: true}, OnProgress: func(p discovery.Progress) {
+		pod := discovery.Env{Pod: true, LocalAddrs: zone3(1)[0].Addrs}
+		_, err := discovery.Await(ctx, p, discovery.AwaitOptions{Size: 3, Env: pod, OnProgress: func(p discovery.Progress) {
 			waited, text := time.Since(start), p.Err.Error()
 			hinted := strings.Contains(text, "publishNotReadyAddresses") && strings.Contains(text, "Parallel")
 			if hinted != (waited >= 30*time.Second) {

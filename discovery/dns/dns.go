@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	miekg "github.com/miekg/dns"
@@ -41,6 +42,8 @@ type provider struct {
 	options resolve.Options
 	env     discovery.Env
 	dns     *resolve.Client
+
+	warnOfAddresses sync.Once
 }
 
 // New is the discovery.Factory of
@@ -110,8 +113,9 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 		e := &discovery.Error{
 			Kind:    discovery.Retry,
 			Msg:     p.host + ": " + count.Message(len(addrs), n, "address", "addresses"),
-			Details: []string{"addresses: " + join(addrs)}, Hints: count.Hints(len(addrs), n),
-			Seen: p.byAddress(addrs, 0),
+			Details: []string{"addresses: " + join(addrs)},
+			Hints:   append(resolve.ConsulHints(p.host), count.DNSHints(len(addrs), n, p.env.Pod)...),
+			Seen:    p.byAddress(addrs, 0),
 		}
 		if len(addrs) == 1 && p.env.Kubernetes(p.host) {
 			e.Hints = slices.Insert(e.Hints, 0,
@@ -291,9 +295,11 @@ func (p *provider) unnamed(addrs []netip.Addr, ttl time.Duration) ([]discovery.P
 	if err != nil {
 		return nil, err
 	}
-	p.env.Log.Warn("the members are named by their addresses, because DNS has no names for them: "+
-		"a member whose address changes then counts as another member; publish PTR records, or add names=address",
-		zap.String("host", p.host), zap.String("addresses", join(addrs)))
+	p.warnOfAddresses.Do(func() {
+		p.env.Log.Warn("the members are named by their addresses, because DNS has no names for them: "+
+			"a member whose address changes then counts as another member; publish PTR records, or add names=address",
+			zap.String("host", p.host), zap.String("addresses", join(addrs)))
+	})
 	return peers, nil
 }
 

@@ -132,10 +132,11 @@ func (p *provider) checkCount(a resolve.Answer, peers []discovery.Peer) error {
 	e := &discovery.Error{
 		Kind: discovery.Retry, Msg: count.Message(len(peers), n, "SRV record", "SRV records"),
 		Details: []string{"records: " + strings.Join(seen, ", "), resolve.Query(a.Name, a.Type, a.Server)},
-		Hints:   count.Hints(len(peers), n),
+		Hints:   count.DNSHints(len(peers), n, p.env.Pod),
 	}
 	if len(peers) < n {
 		e.Seen = peers
+		e.Hints = append(resolve.ConsulHints(a.Name), e.Hints...)
 		return e
 	}
 	e.Kind = discovery.Unusable

@@ -29,3 +29,22 @@ func Hints(got, size int) []string {
 	}
 	return []string{resize, "otherwise remove the extra members from the discovery source"}
 }
+
+// DNSHints is Hints for records in DNS, which a platform may publish for the members that it runs. pod
+// reports that this process runs in a Kubernetes pod.
+func DNSHints(got, size int, pod bool) []string {
+	hints := Hints(got, size)
+	if got == 0 || got >= size {
+		return hints
+	}
+	resize := hints[0]
+	if !pod {
+		return []string{"add the missing records, which must exist before etcd starts and not only when it is healthy", resize}
+	}
+	replicas := fmt.Sprintf("check that the StatefulSet has %d replicas, that every pod is scheduled, "+
+		"and that the Service has publishNotReadyAddresses: true", size)
+	if got == 1 { // The first pod of any StatefulSet sees this, and --size 1 would start it alone.
+		return []string{replicas}
+	}
+	return []string{replicas, resize}
+}

@@ -72,6 +72,7 @@ func (a Answer) Negative() *discovery.Error {
 	e := &discovery.Error{
 		Kind: discovery.Retry, Msg: fmt.Sprintf("no %s records for %s", qtype, a.Name),
 		Details: []string{"answer: " + a.Summary(), Query(a.Name, a.Type, a.Server)},
+		Hints:   ConsulHints(a.Name),
 	}
 	if a.Alias != "" {
 		e.AtDeadline = discovery.Unusable
@@ -184,7 +185,7 @@ rounds:
 // unanswered lists the result of each server, and the likely reasons.
 func unanswered(pod bool, name string, qtype uint16, asked []netip.AddrPort, failures map[netip.AddrPort]*failure) error {
 	e := &discovery.Error{Kind: discovery.Retry}
-	var servfail, dead bool
+	var dead bool
 	var example netip.AddrPort // the first one that answered, else the first
 	for i, s := range asked {
 		f := failures[s]
@@ -192,15 +193,13 @@ func unanswered(pod bool, name string, qtype uint16, asked []netip.AddrPort, fai
 			example = s
 		}
 		e.Details = append(e.Details, f.text)
-		servfail = servfail || f.rcode == dns.RcodeServerFailure
+		if len(e.Hints) == 0 {
+			e.Hints = resolvedHints(name, s, f.rcode)
+		}
 		dead = dead || f.refused || f.timedOut
 	}
 	e.Msg = fmt.Sprintf("cannot ask DNS for the %s records of %s", dns.TypeToString[qtype], name)
 	e.Details = append(e.Details, Query(name, qtype, example))
-	if domain := domainOf(name); servfail && !strings.Contains(domain, ".") {
-		e.Hints = append(e.Hints, fmt.Sprintf("%q is a single-label domain, which systemd-resolved does not resolve by default; "+
-			"ask the real server with --dns-server", domain))
-	}
 	if dead && pod {
 		e.Hints = append(e.Hints, "if a service mesh captures DNS, its sidecar may not run yet when an init container does")
 	}
