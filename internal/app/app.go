@@ -141,17 +141,24 @@ func (a *app) program(commands []command) *cli.App {
 	}
 	return &cli.App{
 		Name:      "etcdinit",
-		Usage:     "bootstrap, check, heal, back up and restore an etcd cluster",
+		Usage:     "boot an etcd cluster from DNS SRV records with one static configuration",
 		UsageText: "etcdinit COMMAND [flags]",
-		Description: `etcdinit runs in front of etcd. It checks or prepares this node's data directory,
-and then becomes etcd. The members come from etcd's initial-cluster or from DNS.
+		Description: `etcdinit runs before stock etcd. It finds the members in SRV records, finds this
+node by its IP address, and seeds the data directory, so that all nodes can boot
+at once. Use it as an init container, in ExecStartPre=, or with a discovery plugin.
 
-   # on every node, in front of etcd's own command line
-   etcdinit exec -- etcd --config-file /etc/etcd/etcd.yaml
+   # the same on every node; etcd.yaml contains discovery-srv: example.org
+   etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --config-out /run/etcd/etcd.yaml
+   etcd --config-file /run/etcd/etcd.yaml
+
+It also checks, heals, backs up and restores a cluster, with or without DNS.
 
    # without flags, these read /etc/etcd/etcd.yaml and /etc/etcd/etcdinit.env
    etcdinit members
    etcdinit snapshot save /var/backups/etcd/snapshots
+
+   # exec does what init does, and then becomes etcd
+   etcdinit exec -- etcd --config-file /etc/etcd/etcd.yaml
 
 Flags and ETCD_* variables of etcd mean the same here. Most other flags have an
 ETCDINIT_* variable.`,
