@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/seed"
@@ -62,9 +63,9 @@ func (c *Config) expectsCluster(s *seed.State) bool {
 	return c.Etcd.InitialClusterState == "existing" || c.joinInterrupted(s)
 }
 
-// joinInterrupted reports whether the disk of a node without a discovery source has traces of a join. In
-// a list of several, the barrier stops a node beside its running cluster. It does not stop removed
-// members that list only each other, so their data counts in any list.
+// joinInterrupted reports whether the disk of a node without a discovery source has traces of an unfinished
+// join. In a list of several, the barrier stops a node beside its running cluster. It does not stop removed
+// members that list only each other, so beside their data the traces count in any list.
 func (c *Config) joinInterrupted(s *seed.State) bool {
 	if !c.Discovery.FromInitialCluster() || c.recovers() || joinTrace(s) == "" {
 		return false
@@ -81,7 +82,19 @@ func joinTrace(s *seed.State) string {
 	if s.Removal != nil {
 		return filepath.Join(s.DataDir, ".etcdinit-removal.json")
 	}
-	return strings.Join(slices.Concat(seed.SetAsideDirs(s), seed.NotJoinedDirs(s)), ", ")
+	return strings.Join(seed.UnfinishedJoinDirs(s), ", ")
+}
+
+// noteJoinCompleted ends the traces of earlier joins, because this node starts as a member. A failure
+// never stops that member.
+func (a *agent) noteJoinCompleted() {
+	if err := seed.NoteJoinCompleted(a.state); err != nil {
+		a.warnOf(exit.Message{
+			Msg: "an earlier join cannot be marked as completed", Details: []string{err.Error()},
+			Note:  "If this member's data is moved aside, that join counts as unfinished and blocks a restore.",
+			Hints: []string{"move " + joinTrace(a.state) + " out of the data directory"},
+		})
+	}
 }
 
 func seedMembers(listed []barrier.Member) (members []seed.Member) {

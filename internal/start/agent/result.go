@@ -122,6 +122,7 @@ func (a *agent) result() (*Result, error) {
 		if err := a.writeHandoff(r); err != nil {
 			return r, err
 		}
+		a.noteJoinCompleted()
 	}
 	r.Forecast = a.reportForecast()
 	r.Warnings = a.warnings

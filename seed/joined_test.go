@@ -1,0 +1,42 @@
+package seed_test
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// TestNoteJoinCompleted: the note ends only the joins before it, and the data that was moved aside still opens.
+func TestNoteJoinCompleted(t *testing.T) {
+	spec := trio(filepath.Join(t.TempDir(), "data"), "m2")
+	note := func(want []string) {
+		t.Helper()
+		if err := seed.NoteJoinCompleted(mustInspect(t, spec)); err != nil {
+			t.Fatal(err)
+		}
+		if got := seed.UnfinishedJoinDirs(mustInspect(t, spec)); !slices.Equal(got, want) {
+			t.Fatalf("unfinished joins %q, want %q", got, want)
+		}
+	}
+	var aside []string
+	for range 2 {
+		mustBear(t, spec)
+		note(aside) // the seed is pending
+		if err := seed.Release(mustInspect(t, spec)); err != nil {
+			t.Fatal(err)
+		}
+		note(nil)
+		var err error
+		if aside, err = seed.SetAside(mustInspect(t, spec)); err != nil {
+			t.Fatal(err)
+		}
+		note(aside) // the directory is empty
+	}
+	st := mustInspect(t, spec)
+	dirs := seed.SetAsideDirs(st)
+	if len(dirs) != 2 || mustInspect(t, seed.Spec{DataDir: dirs[0]}).Kind != seed.Valid {
+		t.Errorf("the data that was moved aside: %q", dirs)
+	}
+}
