@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -50,14 +51,14 @@ func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
 			return nil, err
 		}
 	}
-	discovered := !a.Discovery.FromInitialCluster() // otherwise there is nothing to compare etcd's configuration with
-	if err := a.Etcd.CheckAdvertise(len(found.Peers), self.PeerURLs, self.ClientURLs); err != nil && discovered {
+	if err := a.finder().CheckAdvertise(a.unlimited, found); err != nil {
 		return nil, err
 	}
 	plan, err := seed.New(a.spec(found))
 	if err != nil {
 		return nil, err
 	}
+	discovered := !a.Discovery.FromInitialCluster() // otherwise there is nothing to compare etcd's configuration with
 	if err := a.Etcd.CheckInitialCluster(plan.Members); err != nil && discovered {
 		return nil, err
 	}
@@ -85,6 +86,15 @@ func (a *agent) adviseOn(f peerset.Set, plan *seed.Plan) {
 				"with --bootstrap-quorum=none, two clusters with the same peer URLs and token accept each other's members",
 			},
 			Hints: []string{"set a new token for each new cluster"},
+		})
+	}
+	if urls := a.Etcd.AdvertisePeerURLs; len(urls) > 0 && !a.Discovery.FromInitialCluster() && !hosturl.Same(urls, plan.Self.PeerURLs) {
+		a.warnOf(exit.Message{
+			Msg: "initial-advertise-peer-urls has another spelling of this member's URL: the discovered URL is used",
+			Details: []string{
+				exit.Detail("configured", strings.Join(urls, ",")),
+				exit.Detail("discovered", strings.Join(plan.Self.PeerURLs, ",")),
+			},
 		})
 	}
 	if name := a.Etcd.Name; name != "" && name != plan.Self.Name {

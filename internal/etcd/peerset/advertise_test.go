@@ -1,0 +1,57 @@
+package peerset
+
+import (
+	"context"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+)
+
+func TestCheckAdvertise(t *testing.T) {
+	t.Parallel()
+	addrs := func(list string) (all []netip.Addr) {
+		for s := range strings.FieldsSeq(list) {
+			all = append(all, netip.MustParseAddr(s))
+		}
+		return all
+	}
+	peer := func(host, list string) discovery.Peer {
+		return discovery.Peer{Host: host, Port: 2380, Addrs: addrs(list), PeerURLs: []string{"http://" + host + ":2380"}}
+	}
+	found := Set{Peers: []discovery.Peer{peer("m1.lab.example.org", "192.0.2.1 2001:db8::1"), peer("m2.lab.example.org", "192.0.2.2")}}
+	system := map[string]string{"alias": "::ffff:192.0.2.1", "m2": "192.0.2.2", "all": "192.0.2.1 192.0.2.2"}
+	for _, tt := range []struct {
+		urls    string
+		ok      bool
+		lookups int
+	}{
+		{"", true, 0},
+		{"http://m1.lab.example.org:2380", true, 0},
+		{"http://192.0.2.1:2380", true, 0},
+		{"http://192.0.2.1:2380 http://[2001:DB8::1]:2380", true, 0},
+		{"http://M1:2380", true, 0},
+		{"http://m1.lab:2380", true, 0},
+		{"http://alias:2380", true, 1},
+		{"http://192.0.2.1:2381", false, 0},
+		{"https://192.0.2.1:2380", false, 0},
+		{"http://192.0.2.2:2380", false, 0},
+		{"http://127.0.0.1:2380", false, 0},
+		{"http://192.0.2.1:2380 http://192.0.2.9:2380", false, 0},
+		{"http://m2:2380", false, 1},
+		{"http://all:2380", false, 1},
+		{"http://m:2380", false, 1},
+	} {
+		lookups := 0
+		f := Finder{Etcd: &etcdconf.Config{AdvertisePeerURLs: strings.Fields(tt.urls)}}
+		f.Resolve = func(_ context.Context, _, host string) ([]netip.Addr, error) {
+			lookups++
+			return addrs(system[host]), nil
+		}
+		if err := f.CheckAdvertise(t.Context(), found); (err == nil) != tt.ok || lookups != tt.lookups {
+			t.Errorf("%q: got %v after %d lookups, want accepted: %t after %d", tt.urls, err, lookups, tt.ok, tt.lookups)
+		}
+	}
+}
