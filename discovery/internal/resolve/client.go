@@ -137,21 +137,6 @@ func (c *Client) Pass() (*Pass, error) {
 	return p, nil
 }
 
-// bypassStub returns a Pass that asks the servers behind systemd-resolved. For this host's own
-// name, its stub returns all local addresses instead of the records, even bridge and link-local ones.
-// The result is nil for any other name, if no stub is in use, or if no other server is known.
-func (p *Pass) bypassStub(name string) *Pass {
-	isStub := func(s netip.AddrPort) bool { return slices.Contains(p.stubs, s) }
-	if name != p.own || !slices.ContainsFunc(p.servers, isStub) {
-		return nil
-	}
-	upstream := &Pass{Client: p.Client, has4: p.has4, has6: p.has6}
-	if upstream.read(p.upstream) != nil || slices.ContainsFunc(upstream.servers, isStub) {
-		return nil
-	}
-	return upstream
-}
-
 func (p *Pass) read(path string) error {
 	none := func(err error) error {
 		return &discovery.Error{

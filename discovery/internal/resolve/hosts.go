@@ -104,13 +104,10 @@ func mergeHosts(names []string, hosts []Host, errs []*discovery.Error) (map[stri
 	return nil, all
 }
 
-// bypassTime is how long to wait for the servers behind systemd-resolved: they may answer only to it.
-const bypassTime = 400 * time.Millisecond
-
 // localhost always has the loopback addresses, and servers are not asked for it (RFC 6761, section 6.3).
 const localhost = "localhost"
 
-// host asks for both families at once.
+// host returns the addresses of one name.
 func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 	var h Host
 	if ip, err := netip.ParseAddr(name); err == nil {
@@ -121,14 +118,12 @@ func (p *Pass) host(ctx context.Context, name string) (Host, *discovery.Error) {
 		h.Addrs = []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
 		return h, nil
 	}
-	if upstream := p.bypassStub(name); upstream != nil {
-		soon, cancel := context.WithTimeout(ctx, bypassTime)
-		found, err := upstream.host(soon, name)
-		cancel()
-		if err == nil {
-			return found, nil
-		}
-	}
+	return p.hostDespiteStub(ctx, name)
+}
+
+// askHost asks for both families at once.
+func (p *Pass) askHost(ctx context.Context, name string) (Host, *discovery.Error) {
+	var h Host
 	types := slices.DeleteFunc([]uint16{dns.TypeA, dns.TypeAAAA}, func(t uint16) bool { return !p.wants(t) })
 	answers := make([]Answer, len(types))
 	errs := make([]error, len(types))
@@ -254,7 +249,7 @@ func (p *Pass) Complete(a Answer, names []string) (map[string]Host, bool) {
 	for _, h := range out {
 		has4 := slices.ContainsFunc(h.Addrs, netip.Addr.Is4)
 		has6 := slices.ContainsFunc(h.Addrs, netip.Addr.Is6)
-		if len(h.Addrs) == 0 || (need4 && !has4) || (need6 && !has6) {
+		if len(h.Addrs) == 0 || (need4 && !has4) || (need6 && !has6) || p.mayBeFromHostsFile(h) {
 			return nil, false
 		}
 	}
