@@ -73,17 +73,44 @@ func unstable(name string, p Peer, peers []Peer, shared int) string {
 	if name == p.Host {
 		own -= shared
 	}
+	pod := isStatefulPod(labels[0], p.Host)
 	for i, l := range labels[:own] {
 		switch {
 		case i == 0 && (isHash(l) || inConsul(labels)):
 			return "a hash of its address (" + l + ")"
 		case isAddress(l):
 			return "an address (" + l + ")"
+		case pod, i == 0 && isSeries(peers): // an ID in such a name is that of the whole set
 		case isRandom(l, i, peers):
 			return "a random ID (" + l + ")"
 		}
 	}
 	return ""
+}
+
+// withoutOrdinal returns NAME of a label NAME-ORDINAL, and "" for any other label. An ordinal has at
+// most four digits, because the random suffix of a Deployment's pod has five characters.
+func withoutOrdinal(label string) string {
+	at := strings.LastIndex(label, "-")
+	n, err := strconv.Atoi(label[at+1:])
+	if at < 0 || err != nil || n > 9999 || strconv.Itoa(n) != label[at+1:] {
+		return ""
+	}
+	return label[:at]
+}
+
+// isStatefulPod recognises the pod NAME-ORDINAL at the host POD.SERVICE.NAMESPACE.svc, in any cluster
+// domain. The pod keeps that name, even if its release is named after a hash.
+func isStatefulPod(name, host string) bool {
+	labels := strings.Split(host, ".")
+	return withoutOrdinal(name) != "" && len(labels) > 3 && slices.Contains(labels[3:], "svc")
+}
+
+// isSeries reports whether there are several peers, and all are named NAME-ORDINAL with one NAME.
+func isSeries(peers []Peer) bool {
+	stem := func(p Peer) string { return withoutOrdinal(firstLabel(strings.ToLower(named(p)))) }
+	first := stem(peers[0])
+	return len(peers) > 1 && first != "" && !slices.ContainsFunc(peers, func(p Peer) bool { return stem(p) != first })
 }
 
 // inConsul recognises ADDRESS.addr.DATACENTER.consul, for any domain, even if the address is
