@@ -130,38 +130,6 @@ func cause(err error) error {
 	return err
 }
 
-// document is the complete file.
-type document struct {
-	Peers []entry `json:"peers" yaml:"peers"`
-}
-
-// entry is one peer: a host with a port, or peer URLs.
-type entry struct {
-	Name       string   `json:"name"       yaml:"name"`
-	Host       string   `json:"host"       yaml:"host"`
-	Port       uint16   `json:"port"       yaml:"port"`
-	PeerURLs   []string `json:"peerURLs"   yaml:"peerURLs"`
-	ClientURLs []string `json:"clientURLs" yaml:"clientURLs"`
-
-	line int
-}
-
-// UnmarshalYAML keeps the line for messages.
-func (e *entry) UnmarshalYAML(n *yaml.Node) error {
-	type plain entry
-	if n.Kind == yaml.MappingNode {
-		for i := 0; i < len(n.Content); i += 2 {
-			switch k := n.Content[i]; k.Value {
-			case "name", "host", "port", "peerURLs", "clientURLs":
-			default:
-				return fmt.Errorf("line %d: unknown key %q in a peer; known are name, host, port, peerURLs, clientURLs", k.Line, k.Value)
-			}
-		}
-	}
-	e.line = n.Line
-	return n.Decode((*plain)(e))
-}
-
 // unfinishedError is the error of a file that ends too early: its writer may still be writing.
 type unfinishedError struct {
 	err   error
@@ -225,7 +193,6 @@ func parse(text []byte) ([]discovery.Peer, error) {
 
 func parseYAML(text []byte, doc *document) error {
 	d := yaml.NewDecoder(bytes.NewReader(text))
-	d.KnownFields(true)
 	err := d.Decode(doc)
 	switch {
 	case errors.Is(err, io.EOF): // comments only
@@ -263,13 +230,21 @@ func parseJSON(text []byte, doc *document) error {
 		at = syntax.Offset
 	} else if kind, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		at = kind.Offset
+		err = jsonTypeError(kind)
 	}
 	line := 1 + bytes.Count(text[:min(at, int64(len(text)))], []byte("\n"))
 	return fmt.Errorf("line %d: %s", line, strings.TrimPrefix(err.Error(), "json: "))
 }
 
 func (e entry) peer() (discovery.Peer, error) {
-	p := discovery.Peer{Name: e.Name, Host: hosturl.Canonical(e.Host), Port: e.Port}
+	p := discovery.Peer{Name: e.Name, Host: hosturl.Canonical(e.Host)}
+	if e.Port != "" && e.Port != "0" {
+		var err error
+		if p.Port, err = hosturl.Port(string(e.Port)); err != nil {
+			return p, err
+		}
+	}
+	hasPort := p.Port != 0
 	for _, raw := range e.PeerURLs {
 		u, err := hosturl.Parse(raw)
 		if err != nil {
@@ -288,15 +263,17 @@ func (e entry) peer() (discovery.Peer, error) {
 		p.ClientURLs = append(p.ClientURLs, u.String())
 	}
 	switch {
-	case len(e.PeerURLs) > 0 && (e.Host != "" || e.Port != 0):
+	case len(e.PeerURLs) > 0 && (e.Host != "" || hasPort):
 		return p, errors.New("host and port, or peerURLs: give one of the two")
 	case len(e.PeerURLs) > 0:
 		return p, nil
 	case e.Host == "":
 		return p, errors.New("no host, and no peerURLs")
+	case hosturl.IsIP(strings.Trim(e.Host, "[]")) && !hosturl.IsIP(e.Host):
+		return p, fmt.Errorf("host %q: remove the brackets", e.Host)
 	case strings.ContainsAny(e.Host, "[/"):
 		return p, fmt.Errorf("host %q: want only a host name or an address; a URL belongs in peerURLs", e.Host)
-	case e.Port == 0:
+	case !hasPort:
 		return p, errors.New("no port, want 1 to 65535 (etcd's is 2380)")
 	}
 	return p, hosturl.CheckHost(p.Host)

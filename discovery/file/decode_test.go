@@ -1,0 +1,55 @@
+package file
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestPortSpellings(t *testing.T) {
+	for _, text := range []string{
+		"peers: [{host: a, port: 2380}]", `peers: [{host: a, port: "2380"}]`, "peers: [{host: a, port: '2380'}]",
+		"peers: [{host: a, port: 0x94c}]", "peers: [{host: a, port: &p '2380'}, {host: b, port: *p}]",
+		`{"peers": [{"host": "a", "port": 2380}]}`, `{"peers": [{"host": "a", "port": "2380"}]}`,
+		`{"peers": [{"peerURLs": ["http://a:2380"], "port": 0}]}`, `{"peers": [{"peerURLs": ["http://a:2380"], "port": null}]}`,
+	} {
+		if peers, _, err := Parse([]byte(text + "\n")); err != nil || peers[len(peers)-1].Port != 2380 {
+			t.Errorf("%s: got %v, %v", text, peers, err)
+		}
+	}
+}
+
+// TestMessagesNameNoGoType: a wrong value is described in the terms of the file.
+func TestMessagesNameNoGoType(t *testing.T) {
+	goType := regexp.MustCompile(`unmarshal|uint16|\[\]|file\.|struct|interface|!!|Go `)
+	for text, want := range map[string]string{
+		"- a":                                       "line 1: want the key 'peers' with a list, not a list",
+		"a text":                                    "want the key 'peers' with a list, not a single value",
+		"members: []":                               `unknown key "members"; known are peers`,
+		"peers: a":                                  "peers: want a list of peers",
+		"peers:\n  host: a":                         "line 2: peers: want a list of peers, not a mapping",
+		"peers: [a:2380]":                           "peers: want a peer with host and port",
+		"peers: [{host: [a], port: 1}]":             "host: want a host name or an address, not a list",
+		"peers: [{host: a, port: {{ port }}}]":      "port: want a number from 1 to 65535, not a mapping",
+		"peers: [{host: a, port: many}]":            `port "many" is not a number from 1 to 65535`,
+		"peers: [{host: a, port: '65536'}]":         `port "65536" is not a number`,
+		"peers: [{host: a, port: 23.8}]":            `port "23.8" is not a number`,
+		"peers: [{host: a, port: -1}]":              `port "-1" is not a number`,
+		"peers: [{peerURLs: 'http://a:1'}]":         "peerURLs: want a list of URLs, not a single value",
+		"peers: [{peerURLs: [[a]]}]":                "peerURLs: want a URL, not a list",
+		"peers: [{&k host: a, *k : b}]":             `key "host" occurs twice`,
+		"peers: [{host: '[192.0.2.1]', port: 1}]":   "remove the brackets",
+		`{"peers": {}}`:                             "peers: want a list of peers, not a JSON object",
+		`{"peers": ["a"]}`:                          "peers: want a peer with host and port, or with peerURLs, not a JSON string",
+		`{"peers": [{"name": 1}]}`:                  "name: want a text, not a JSON number",
+		`{"peers": [{"peerURLs": "a"}]}`:            "peerURLs: want a list of URLs, not a JSON string",
+		`{"peers": [{"clientURLs": [1]}]}`:          "clientURLs: want a URL, not a JSON number",
+		`{"peers": [{"host": "a", "port": true}]}`:  `peer 1: port "true" is not a number`,
+		`{"peers": [{"host": "a", "port": 70000}]}`: `port "70000" is not a number`,
+	} {
+		_, _, err := Parse([]byte(text + "\n"))
+		if err == nil || !strings.Contains(err.Error(), want) || goType.MatchString(err.Error()) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
