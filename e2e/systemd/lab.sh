@@ -88,13 +88,14 @@ boot() {
 }
 
 # on N COMMAND...: run a command inside a machine, in the folder with the project's packages.
+# It may take $command_limit seconds.
 on() {
 	local machine=$1 init
 	shift
 	ran "${!#}"
 	init=$(pgrep -P "${booted[$machine]}" | head -n 1) || return 75
 	[ -n "$init" ] || return 75
-	timeout 150 nsenter -t "$init" -m -u -i -n -p -C -r -w env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 TERM=dumb SYSTEMD_PAGER=cat SYSTEMD_COLORS=0 sh -c 'cd /srv/etcdinit 2>/dev/null; exec "$@"' sh "$@"
+	timeout "${command_limit:-150}" nsenter -t "$init" -m -u -i -n -p -C -r -w env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 TERM=dumb SYSTEMD_PAGER=cat SYSTEMD_COLORS=0 sh -c 'cd /srv/etcdinit 2>/dev/null; exec "$@"' sh "$@"
 }
 
 # every COMMAND...: the same on all machines, at once.
