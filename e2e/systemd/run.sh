@@ -47,6 +47,8 @@ ran=$dir/ran
 . e2e/systemd/production.sh
 # shellcheck source=e2e/systemd/own-unit.sh
 . e2e/systemd/own-unit.sh
+# shellcheck source=e2e/systemd/removal.sh
+. e2e/systemd/removal.sh
 
 # The manual's block that checks the cluster, and how etcdctl reaches a machine's own etcd.
 health=health etcdctl=(etcdctl --endpoints=http://localhost:2379)
@@ -512,7 +514,7 @@ build $manual clone
 ! wanted forms packages || build $packages release
 (cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
-lab_net 11 12 13 14 15 21 22 23 24 25 26 41 42 43
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
@@ -532,6 +534,8 @@ if wanted retries; then retries; fi
 if wanted packages; then
 	purge
 	with_rpm
+	removal_warnings 33
+	unwanted_etcd_server 27
 fi
 [ $exposed = 0 ] || fail "an exposure differs from the README's"
 [ -z "${ETCDINIT_SYSTEMD_ONLY-}" ] || exit 0
