@@ -168,6 +168,7 @@ ETCDINIT_* variable.`,
 		ErrWriter:            a.Err,
 		ExitErrHandler:       func(*cli.Context, error) {},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
+			a.obeyLogFormat()
 			if flag, ok := unknownFlag(err); ok {
 				return usageWithHints("flag --"+flag+" is not allowed before the command", "flags come after the command: etcdinit COMMAND --"+flag)
 			}

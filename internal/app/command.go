@@ -168,6 +168,7 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 		return a.prepare(c)
 	}
 	built.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
+		a.obeyLogFormat()
 		return usageWithHints(err.Error(), suggestFlag(err, built, cmd.flagHints), suggestUnit(err, built), seeHelp(fullName))
 	}
 	if cmd.run == nil {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/client/pkg/v3/logutil"
@@ -121,22 +122,48 @@ func (a *app) prepare(c *cli.Context) error {
 			format = "json"
 		}
 	}
-	a.progress = progress.NewDisplay(unfiltered(a.Err), a.rich() && format != "json")
-	a.progress.SetRedactor(a.secrets.Text)
-	level := cmp.Or(given("log-level"), "info")
-	log, err := newLogger(level, format, redact.Writer{W: a.progress, Secrets: a.secrets})
-	if err != nil {
+	if err := a.openLog(cmp.Or(given("log-level"), "info"), format); err != nil {
 		return usage(err)
 	}
-	a.log = log
-	a.json = format == "json"
-	a.progress.SetLogger(log)
 	output := c.String("output")
 	a.asJSON = output == "json"
 	if !a.asJSON && output != "table" && output != "" {
 		return usage(fmt.Errorf("-o %q is not table or json", output))
 	}
 	return nil
+}
+
+// openLog makes the logger and the display of waits. After an error, both stay as they were.
+func (a *app) openLog(level, format string) error {
+	display := progress.NewDisplay(unfiltered(a.Err), a.rich() && format != "json")
+	display.SetRedactor(a.secrets.Text)
+	log, err := newLogger(level, format, redact.Writer{W: display, Secrets: a.secrets})
+	if err != nil {
+		return err
+	}
+	display.SetLogger(log)
+	a.progress = display
+	a.log = log
+	a.json = format == "json"
+	return nil
+}
+
+// obeyLogFormat applies the --log-format of a command line that the parser has rejected. The parser
+// stops at the first mistake, and returns none of the flags.
+func (a *app) obeyLogFormat() {
+	for i, word := range a.args {
+		if word == "--" {
+			return
+		}
+		if flagName(word) != "log-format" {
+			continue
+		}
+		_, format, joined := strings.Cut(word, "=")
+		if !joined && i+1 < len(a.args) {
+			format = a.args[i+1]
+		}
+		_ = a.openLog("info", format) // The first mistake is reported, even if the format is a second one.
+	}
 }
 
 func isTerminal(w io.Writer) bool {
