@@ -10,6 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -180,11 +181,11 @@ func (a *agent) probeOwn(ctx context.Context) error {
 // name or address.
 func (a *agent) awaitDiscovery(ctx context.Context) error {
 	a.restart.missingUntil = a.cachedUntil()
-	cause := "this member already answers at its own URL, from another machine"
+	wait := progress.Wait{For: "stale records to expire", Cause: "this member already answers at its own URL, from another machine"}
 	if a.restart.Mismatch != nil {
-		cause = a.restart.Mismatch.Error()
+		wait = wait.Because(exit.Describe(a.restart.Mismatch))
 	}
-	err := a.pauseRestart(ctx, a.restart.cachePause, progress.Wait{For: "stale records to expire", Cause: cause})
+	err := a.pauseRestart(ctx, a.restart.cachePause, wait)
 	if a.restart.Discovered == decision.DiscoveredUnasked {
 		a.asked = false
 	}
