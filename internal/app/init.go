@@ -102,6 +102,9 @@ func (a *app) runInit(c *cli.Context, o *startOptions) error {
 			Details: []string{exit.Detail("result", r.Message)}, Note: "Everything else is done. The next run continues from there.",
 		}
 	}
+	if !o.dryRun {
+		logRemainingSteps(a.log, &cfg, r)
+	}
 	text := r.Message
 	if r.Plan != nil && o.dryRun {
 		text = planText(r) + text
