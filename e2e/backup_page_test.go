@@ -62,6 +62,7 @@ func TestBackupPage(t *testing.T) {
 	m.Each(m.hosts, m.stop)
 	everywhere(block("aside"))
 	everywhere(block("restore"))
+	m.Setenv("ETCDINIT_REPLACE_AFTER", "0s") // this machine may have just booted
 	start()
 	m.wantGreeting(m.hosts[1])
 

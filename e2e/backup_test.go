@@ -72,7 +72,7 @@ func TestBackupAndRestore(t *testing.T) {
 				p.Kill()
 				c.hosts[i].Wipe("data", "run.yaml")
 			}
-			c.init("--restore-snapshot", inS3)
+			c.init("--restore-snapshot", inS3, noBootWait)
 			c.start(version)
 			if got := c.hosts[2].Etcdctl("get", "", "--prefix"); got != data {
 				t.Errorf("the restored keys differ: %d bytes, want %d", len(got), len(data))
@@ -125,7 +125,7 @@ func TestBackupEncrypted(t *testing.T) {
 				p.Kill()
 				c.hosts[i].Wipe("data", "run.yaml")
 			}
-			restore := []string{"--restore-snapshot", location, "--restore-allow-empty", "--age-identity-file"}
+			restore := []string{"--restore-snapshot", location, noBootWait, "--restore-allow-empty", "--age-identity-file"}
 			for _, key := range []string{"", "missing.txt", "wrong.txt"} {
 				c.Each(c.hosts, func(h *lab.Host) {
 					res := h.Run(etcdinit, c.initArgs(append(restore, key)...)...)

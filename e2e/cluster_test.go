@@ -46,6 +46,9 @@ func (c *cluster) resize(hosts []*lab.Host) { c.hosts, c.zone = hosts, c.Zone(ho
 // initArgs are the arguments of init on every host.
 func (c *cluster) initArgs(more ...string) []string { return c.InitArgs(c.hosts, "1m", more...) }
 
+// noBootWait lets a restore from a location begin on a machine that has just booted.
+const noBootWait = "--replace-after=0s"
+
 // init runs etcdinit init on all hosts at once; it must succeed on each.
 func (c *cluster) init(more ...string) {
 	c.t.Helper()

@@ -43,7 +43,7 @@ func TestPrefixRestoresOneCluster(t *testing.T) {
 			location := t.TempDir() + "/"
 			first.MustRun("env", slices.Concat(u.variables(first), []string{etcdinit, "snapshot", "save", location})...)
 
-			prefix := []string{etcdinit, "exec", "--restore-snapshot", location, "--"}
+			prefix := []string{etcdinit, "exec", "--restore-snapshot", location, noBootWait, "--"}
 			for i, h := range c.hosts {
 				u.procs[h].Kill()
 				if tt.listOfOne {

@@ -245,7 +245,7 @@ func TestPrefixRestoresOnLoopback(t *testing.T) {
 	etcd.Stop()
 	h.Wipe("default.etcd")
 
-	restored := h.Start(etcdinit, "exec", "--restore-snapshot", "backups/", "--", c.Tool("etcd-3.7"))
+	restored := h.Start(etcdinit, "exec", "--restore-snapshot", "backups/", noBootWait, "--", c.Tool("etcd-3.7"))
 	restored.WaitLog(ready, time.Minute)
 	wantAll(t, "the restored key", etcdctl("get", "greeting"), "hello")
 	wantAll(t, "the log", restored.Log(), "backups/")

@@ -386,7 +386,7 @@ func TestEncryptedSnapshotOpens(t *testing.T) {
 	if err := os.CopyFS(filepath.Join(f.root, "backups"), os.DirFS("testdata/compat/encrypted")); err != nil {
 		t.Fatal(err)
 	}
-	restore := f.flags('a') + " --restore-snapshot backups --restore-allow-empty"
+	restore := f.flags('a') + " --restore-snapshot backups --restore-allow-empty --replace-after=0s" // no wait after a boot
 	if run := f.run(t, nil, "init "+restore); run.status != 40 || run.failure()["reason"] != "snapshot-key" {
 		t.Errorf("without the key: status %d\n%s", run.status, run.stderr)
 	}

@@ -113,7 +113,8 @@ func BenchmarkFromS3(b *testing.B) {
 			return inTurn(b, h, commands...)
 		}
 		bin.compare(b, func(etcdinit string) sample {
-			return measure(append([]string{etcdinit}, initAlone(h, "--etcd-version", "3.7.0", "--restore-snapshot", inS3)...))
+			args := initAlone(h, "--etcd-version", "3.7.0", "--restore-snapshot", inS3, "--replace-after=0s") // no wait after a boot
+			return measure(append([]string{etcdinit}, args...))
 		}, variant{"etcdutl", func() sample {
 			return measure(append([]string{"curl"}, s3.Curl(key, "--output", "snapshot.db")...), []string{
 				l.Tool("etcd-3.7/etcdutl"), "snapshot", "restore", "snapshot.db", "--data-dir", "data",

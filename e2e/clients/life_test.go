@@ -185,6 +185,6 @@ func (l *life) addUser() {
 func (l *life) restore() {
 	for _, h := range l.members() {
 		must(l.t, os.CopyFS(h.Path("backups"), os.DirFS(l.operator.Path("backups"))))
-		l.start(h, "--restore-snapshot=backups")
+		l.start(h, "--restore-snapshot=backups", "--replace-after=0s") // this machine may have just booted
 	}
 }

@@ -12,6 +12,8 @@ cd "$(dirname "$0")/../.."
 root=$PWD
 export ETCDINIT_TOOLS_DIR=${ETCDINIT_TOOLS_DIR:-$root/.cache/tools}
 [ "$(id -u)" = 0 ] || { echo "e2e/kubernetes: needs root" >&2; exit 20; }
+# A restore waits for five minutes after the boot. A time namespace makes a fresh host look older.
+[ "$(cut -d. -f1 /proc/uptime)" -ge 300 ] || exec unshare --time --boottime 300 bash e2e/kubernetes/run.sh "$@"
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/etcdinit-k8s-XXXXXX")
 cluster=$root/e2e/kubernetes/cluster
 tests=
