@@ -74,6 +74,9 @@ func (a *agent) followCluster(ctx context.Context) error {
 	} else if a.addedSince == 0 {
 		a.addedSince = a.clock()
 	}
+	if a.lookupDue() { // its result may put the restore first, whose list must not have this cluster's members
+		return nil
+	}
 	return a.extendList()
 }
 

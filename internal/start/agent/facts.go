@@ -37,6 +37,7 @@ func (a *agent) facts() *diagnosis.Facts {
 	}
 	if a.Restore != nil {
 		f.RestoreMembers = a.members.facts()
+		f.Snapshot = a.restore.Seen()
 		f.Recovery = a.Restore.Source.Recovery()
 		f.Restoring = f.Recovery == nil && !a.Restore.Location.Standing()
 	}

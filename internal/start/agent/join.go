@@ -24,8 +24,8 @@ func (a *agent) joinNode() join.Node {
 		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Exec(),
 		EtcdVersion: a.EtcdVersion,
 		Plan:        a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.copyTried && !a.state.Fed,
-		FromInitialCluster: a.Discovery.FromInitialCluster(),
-		Connect:            a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
+		FromInitialCluster: a.Discovery.FromInitialCluster(), MinRevision: a.minRevision(),
+		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
 	}
 }
 
@@ -40,6 +40,10 @@ func (a *agent) poll(ctx context.Context) error {
 	defer a.span("consult")()
 	if a.Connect == nil {
 		return settings(exit.ReasonIfRunning, "this command does not change a running cluster", nil)
+	}
+	if a.lookupDue() { // the loop then observes again
+		a.lookUpRevision()
+		return nil
 	}
 	if err := a.cluster.Poll(ctx, a.joinNode()); err != nil {
 		return a.clusterError(ctx, err)

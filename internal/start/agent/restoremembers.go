@@ -96,7 +96,9 @@ func (a *agent) snapshotBeforeCluster() bool {
 	}
 	untried := a.members.settings == nil && a.members.obstacle == nil && !a.dry
 	othersEmpty := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Kind == barrier.Agent })
-	return a.own.Basis == decision.ByMajority && untried && (othersEmpty || !a.joins())
+	// With the list of a new cluster, a join waits only for a location that is known to have a snapshot.
+	worthReading := !a.members.configured.DescribesNewCluster() || a.restore.Seen().Revision > 0
+	return a.own.Basis == decision.ByMajority && untried && (!a.joins() || (othersEmpty && worthReading))
 }
 
 // mustNotBootstrap reports whether an empty disk may only become part of a running cluster. A snapshot

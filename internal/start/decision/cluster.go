@@ -156,19 +156,22 @@ func (e *Evidence) listsMyName(a barrier.EtcdAnswer) bool {
 }
 
 // hasMajority reports whether a cluster has more than half of the list's other entries. Entries with an
-// empty disk do not count, so that several nodes can be added at once.
+// empty disk are left out, so that several nodes can be added at once. If the list lacks members of the
+// cluster, they must be counted too: they may be a new cluster that has taken over one of its hosts.
 func (e *Evidence) hasMajority(cluster string) bool {
-	theirs := keep(etcdAnswers(e.Listed), func(a barrier.EtcdAnswer) bool { return a.ClusterID == cluster })
-	entries := 0
-	members := 0
-	for i := range e.Listed {
-		p := &e.Listed[i]
+	notEmpty := keep(e.Listed, func(p barrier.PeerView) bool {
 		state := p.Last.Answer.State
-		emptyDisk := p.Last.Kind == barrier.Agent && (state == barrier.Waiting || state == barrier.Prepared)
-		if emptyDisk {
-			continue
-		}
-		entries++
+		return p.Last.Kind != barrier.Agent || (state != barrier.Waiting && state != barrier.Prepared)
+	})
+	return e.hasMostOf(notEmpty, cluster) && (e.namesAllMembers(cluster) || e.hasMostOf(e.Listed, cluster))
+}
+
+// hasMostOf reports whether more than half of the entries are members of a cluster.
+func (e *Evidence) hasMostOf(entries []barrier.PeerView, cluster string) bool {
+	theirs := keep(etcdAnswers(e.Listed), func(a barrier.EtcdAnswer) bool { return a.ClusterID == cluster })
+	members := 0
+	for i := range entries {
+		p := &entries[i]
 		isEntry := func(m barrier.Member) bool { return hosturl.Share(m.PeerURLs, p.Member.PeerURLs) }
 		listsEntry := func(a barrier.EtcdAnswer) bool { return slices.ContainsFunc(a.Members, isEntry) }
 		runsOtherCluster := runs(p, nil) && p.Last.ClusterID != cluster
@@ -176,7 +179,18 @@ func (e *Evidence) hasMajority(cluster string) bool {
 			members++
 		}
 	}
-	return 2*members > entries
+	return 2*members > len(entries)
+}
+
+// namesAllMembers reports whether the list has an entry for each member that an etcd of the cluster lists.
+func (e *Evidence) namesAllMembers(cluster string) bool {
+	unnamed := func(m barrier.Member) bool {
+		isEntry := func(p barrier.PeerView) bool { return hosturl.Share(p.Member.PeerURLs, m.PeerURLs) }
+		return !slices.ContainsFunc(e.Listed, isEntry) && !hosturl.Share(e.Self.PeerURLs, m.PeerURLs)
+	}
+	return !slices.ContainsFunc(etcdAnswers(slices.Concat(e.Listed, e.Learned)), func(a barrier.EtcdAnswer) bool {
+		return a.ClusterID == cluster && slices.ContainsFunc(a.Members, unnamed)
+	})
 }
 
 // etcdAnswers are the answers of the peers that run, apart from those of a bootstrap with this node.

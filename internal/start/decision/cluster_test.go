@@ -93,7 +93,16 @@ func TestOwnCluster(t *testing.T) {
 		},
 		{"unlisted, most entries", Evidence{Listed: peers{down("m2"), at("m3", hasTwo), down("m4")}}, ByMajority, "B"},
 		{"unlisted, half of the entries", Evidence{Listed: peers{down("m2"), at("m3", hasOne)}}, Unrelated, ""},
-		{"unlisted, and the rest is empty", Evidence{Listed: peers{empty("m2"), at("m3", hasOne)}}, ByMajority, "B"},
+		{"unlisted, and the rest is empty", Evidence{Listed: peers{empty("m2"), at("m3", etcdOf("B", "m3"))}}, ByMajority, "B"},
+		{"the same, and the list lacks members", Evidence{Listed: peers{empty("m2"), at("m3", hasOne)}}, Unrelated, ""},
+		{"the same, and the list lacks a learner", Evidence{Listed: peers{empty("m2"), at("m3", etcdOf("B", "m3", "@m6"))}}, Unrelated, ""},
+		{
+			"the list lacks members, and has most entries without the empty one",
+			Evidence{Listed: peers{down("m2"), at("m3", hasTwo), empty("m4")}},
+			ByMajority, "B",
+		},
+		{"empty members make no majority", Evidence{Listed: peers{empty("m2"), at("m3", hasTwo), down("m4")}}, Unrelated, ""},
+		{"the list lacks members, and a listed one is empty", Evidence{Listed: peers{empty("m2"), at("m3", hasTwo)}}, ByMajority, "B"},
 		{
 			"an entry at which another cluster answers",
 			Evidence{Listed: peers{at("m2", etcdOf("C", "m2")), at("m3", hasTwo)}},

@@ -55,6 +55,9 @@ type Running struct {
 	CanCopy        bool  // a member that is not the leader can give the database, and this was not tried yet
 	Proved         bool  // a quorum of the members has connected to this process at this node's URL
 	Late           bool  // the time for the proof is over
+	// BehindSnapshot is set if only etcd's list leads to the cluster, and its revision is below that of
+	// a snapshot in this node's location.
+	BehindSnapshot bool
 	// Localhost is set if the members have localhost as their peer URL, so that a joining etcd would
 	// never reach them.
 	Localhost bool
@@ -88,6 +91,7 @@ const (
 	RuleDuplicate      Rule = "another run has my URL"
 	RulePoll           Rule = "a cluster runs, not asked"
 	RuleDenied         Rule = "a cluster runs, access denied"
+	RuleBehindSnapshot Rule = "a cluster runs behind my snapshot"
 	RuleDead           Rule = "a dead learner in the way"
 	RuleRetryable      Rule = "a cluster runs, not now"
 	RuleSeveral        Rule = "several clusters run"
@@ -153,6 +157,10 @@ func runningRows() []Row {
 			cluster(func(r *Running) bool { return r.Several }), StepWait, exit.Unsafe),
 		seen(RuleDenied, "the cluster requires a user or a certificate", "refused as a setting",
 			cluster(func(r *Running) bool { return r.Denied }), StepRefuse, exit.Config),
+		seen(RuleBehindSnapshot,
+			"no discovery source; the cluster has most of my list, does not list me, and its revision is below that of my location's snapshot",
+			"wait: [it has probably started empty](join.md#which-cluster-is-this-nodes)",
+			cluster(func(r *Running) bool { return r.BehindSnapshot }), StepWait, exit.Unsafe),
 		seen(RuleDead,
 			"a discovered learner keeps this node out, and has not answered at its client and peer URLs for "+
 				"`--replace-after` (at least 10 s)",

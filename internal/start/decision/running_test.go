@@ -16,6 +16,8 @@ func runnings() []Running {
 		{Invited: true},
 		{Asked: true, Invited: true},
 		{Asked: true, Invited: true, Mine: OldLearner},
+		{Asked: true, BehindSnapshot: true},
+		{Asked: true, BehindSnapshot: true, Dead: true},
 		{Asked: true, Dead: true},
 		{Asked: true, Dead: true, Retryable: true},
 		{Asked: true, Dead: true, Mine: OldVoter},
@@ -76,6 +78,9 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 	}
 	if r.Denied {
 		return StepRefuse, 20, RuleDenied
+	}
+	if r.BehindSnapshot {
+		return e.wait(42, RuleBehindSnapshot)
 	}
 	if r.Dead && join {
 		return StepRemoveLearner, 0, RuleDead

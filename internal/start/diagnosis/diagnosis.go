@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/join"
+	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -51,6 +52,7 @@ type Facts struct {
 	Restoring   bool        // the run was given one snapshot, so the operator probably wants to go back to it
 
 	RestoreMembers RestoreMembers
+	Snapshot       snapshot.Highest // the highest revision that the run has seen in its location
 
 	Discovered bool       // discovery has returned a complete answer
 	Addr       netip.Addr // the address by which this node was recognised in it

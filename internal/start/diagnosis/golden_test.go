@@ -120,6 +120,9 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 		if rule == decision.RuleUnrelatedWait {
 			f.Own.ClusterID, f.JoinTrace = "c9c9c9c9c9c9c9c9", "/data/.etcdinit-removal.json"
 		}
+	case decision.RuleBehindSnapshot:
+		f.Join.Cause = join.Cause{Kind: join.BehindSnapshot, Status: etcdclient.Status{Revision: 1}}
+		f.Snapshot.Path, f.Snapshot.Revision = "/backups/etcd.db", 5001
 	case decision.RuleSeveral:
 		f.Join.Cause = join.Cause{Kind: join.OtherCluster, ClusterID: "77", URL: "http://c.example.org:2380"}
 	case decision.RuleWrongVersion:

@@ -135,6 +135,8 @@ func (f *Facts) joinMessage(out decision.Outcome) (reason exit.Reason, m exit.Me
 			Msg: `initial-cluster-state is "existing", but no member of the cluster answers`, Details: f.explain(out).Details,
 			Hints: []string{"start the other members", "to bootstrap a new cluster, remove initial-cluster-state"},
 		}
+	case decision.RuleBehindSnapshot:
+		return exit.ReasonClusterRuns, f.behindSnapshot(out)
 	case decision.RuleStockBootstrap:
 		return exit.ReasonStockBootstrap, f.stockBootstrap(out)
 	case decision.RuleAddedWait:
@@ -289,7 +291,7 @@ func (f *Facts) joinWhy(out decision.Outcome) exit.Message {
 		}
 	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral, decision.RuleStaleDiscovery, decision.RuleJoinWait,
 		decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleOthersFirst, decision.RuleAddedWait,
-		decision.RuleAmbiguous, decision.RuleUnansweredCaller, decision.RuleUnrelatedWait:
+		decision.RuleAmbiguous, decision.RuleUnansweredCaller, decision.RuleUnrelatedWait, decision.RuleBehindSnapshot:
 		_, m := f.joinMessage(out)
 		return m
 	case decision.RuleToJoin:
@@ -321,6 +323,8 @@ func (f *Facts) joinAwaited(out decision.Outcome) string {
 		return "a running cluster"
 	case decision.RuleAmbiguous, decision.RuleUnansweredCaller, decision.RuleUnrelatedWait:
 		return "this node's own cluster"
+	case decision.RuleBehindSnapshot:
+		return "a cluster with the snapshot's data"
 	case decision.RuleStaleDiscovery:
 		return "discovery to list all members"
 	default: // the others do not wait for a running cluster

@@ -64,6 +64,9 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 	if err := t.checkPermission(ctx); err != nil {
 		return t.noteFailure(err)
 	}
+	if !t.checkRevision(ctx) {
+		return nil
+	}
 	t.findOthersLost(ctx)
 	t.checkEntry(ctx, lostSince)
 	t.findDeadLearner(ctx)

@@ -56,6 +56,8 @@ type Node struct {
 	State *seed.State
 	// FromInitialCluster is set if there is no discovery source.
 	FromInitialCluster bool
+	// MinRevision is the revision below which the cluster is not changed, or 0.
+	MinRevision int64
 	// WantsCopy is set until the agent has tried to copy a member's database.
 	WantsCopy bool
 

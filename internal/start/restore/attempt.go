@@ -30,6 +30,9 @@ type State struct {
 	bump   uint64  // the revision bump, which may still change to follow a peer
 	heard  answers // what the peers have chosen
 	single bool    // a listing has shown that the location is one file
+
+	seen     snapshot.Highest // see Seen
+	lookedUp time.Time        // when LookUp has last returned
 }
 
 // New returns the state at the start of a run. config may be nil.
@@ -171,6 +174,9 @@ func (a *attempt) useStaged(staged *seed.Staged, took time.Duration) error {
 		staged.Modified = taken
 	}
 	a.staged = staged
+	if !a.NamedFile() {
+		a.seen = a.seen.Max(snapshot.Highest{Path: staged.Source, Revision: staged.Revision})
+	}
 	a.chosen.obstacle = nil
 	a.Staged = staged
 	a.Read = took

@@ -183,6 +183,7 @@ func (a *attempt) listLocation(ctx context.Context) (*snapshot.Listing, error) {
 	listing, err := a.config.Location.Source.List(ctx)
 	if err == nil {
 		a.single = listing.Single()
+		a.seen = a.seen.Max(listing.HighestByName())
 	}
 	return listing, err
 }
@@ -200,6 +201,7 @@ func (a *attempt) newestIn(ctx context.Context, listing *snapshot.Listing) (snap
 	})
 	if err == nil {
 		a.Compared += pace.Elapsed()
+		a.seen = a.seen.Max(snapshot.Highest{Path: listing.Path(newest.File.Name), Revision: newest.Revision})
 		for _, w := range newest.Warnings() {
 			a.Warn(w)
 		}

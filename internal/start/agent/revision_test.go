@@ -1,0 +1,149 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+)
+
+var errAdded = errors.New("the test ends with the addition")
+
+// loneMember is a cluster of host 2 alone.
+type loneMember struct {
+	*clustertest.Fake
+	revision atomic.Int64
+}
+
+func (c *loneMember) StatusOf(context.Context, etcdclient.Member) (etcdclient.Status, error) {
+	return etcdclient.Status{MemberID: 2, Leader: 2, Version: "3.7.3", Revision: c.revision.Load()}, nil
+}
+
+func (*loneMember) AddLearner(context.Context, []string) (etcdclient.Member, etcdclient.List, error) {
+	return etcdclient.Member{}, etcdclient.List{}, errAdded
+}
+
+// joins is the option with which a node would join the cluster.
+func (c *loneMember) joins(cfg *Config) {
+	cfg.IfRunning = decision.Join
+	cfg.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return c, nil }
+}
+
+// loneMember returns the client port of that cluster.
+func (b bare) loneMember(revision int64) *loneMember {
+	c := &loneMember{Fake: clustertest.New()}
+	c.Listed.Members = []etcdclient.Member{{ID: 2, Name: "m2", PeerURLs: []string{b.url(2)}, ClientURLs: []string{clientURL("m2")}}}
+	c.revision.Store(revision)
+	return c
+}
+
+// besideLoneMember also runs its peer port.
+func (b bare) besideLoneMember(t *testing.T, revision int64) *loneMember {
+	t.Helper()
+	b.runs(t, "c0ffee", b.started(2), 2)
+	return b.loneMember(revision)
+}
+
+func wantAdded(t *testing.T, r *running) {
+	t.Helper()
+	if _, err := r.end(); !errors.Is(err, errAdded) {
+		t.Errorf("the node was not added: %v", err)
+	}
+}
+
+func TestNoJoinBehindTheSnapshot(t *testing.T) {
+	t.Parallel()
+	write := func(t *testing.T, dir, name string, content []byte) string {
+		t.Helper()
+		must(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
+		return dir
+	}
+	for name, location := range map[string]func(*testing.T) string{
+		"by name": func(t *testing.T) string { t.Helper(); return write(t, t.TempDir(), savedName(9), nil) },
+		"another tool": func(t *testing.T) string {
+			t.Helper()
+			return write(t, folderWith(t, 3), "a.db", clustertest.SnapshotAt(t, 9))
+		},
+		"ambiguous": func(t *testing.T) string {
+			t.Helper()
+			ofEmptyCluster := snapstore.Name{Time: time.Now(), ClusterID: 0xc0ffee, Revision: 2}
+			return write(t, folderWith(t, 9), ofEmptyCluster.String(), nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBare(t, 1, 2)
+			cluster := b.besideLoneMember(t, 8)
+			r := b.start(t, cluster.joins, from(t, location(t)))
+			r.sees("cluster c0ffee has probably started empty", "to restore, stop etcd on m2", "without --restore-snapshot")
+			cluster.revision.Store(9)
+			wantAdded(t, r)
+		})
+	}
+}
+
+// TestSeenRevisionOutlastsItsLocation has a node that reads its snapshot before the other one starts empty.
+func TestSeenRevisionOutlastsItsLocation(t *testing.T) {
+	t.Parallel()
+	b := newBare(t, 1, 2)
+	dir := folderWith(t, 9)
+	r := b.start(t, b.loneMember(1).joins, from(t, dir), limit(8*time.Second))
+	r.sees("m2")
+	until(t, "the snapshot is not staged", func() bool { return len(b.state(t).Staged) > 0 })
+	must(t, os.RemoveAll(dir))
+	b.runs(t, "c0ffee", b.started(2), 2)
+	r.refused(exit.Unsafe, string(exit.ReasonClusterRuns), savedName(9))
+}
+
+func TestJoinWithoutARevision(t *testing.T) {
+	t.Parallel()
+	for name, place := range map[string]func(*testing.T) string{
+		"empty":      (*testing.T).TempDir,
+		"missing":    func(t *testing.T) string { t.Helper(); return t.TempDir() + "/missing/" },
+		"named file": func(t *testing.T) string { t.Helper(); return filepath.Join(folderWith(t, 9), savedName(9)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBare(t, 1, 2)
+			cluster := b.besideLoneMember(t, 1)
+			wantAdded(t, b.start(t, cluster.joins, from(t, place(t)), allowEmpty))
+		})
+	}
+	t.Run("no answer for longer than --timeout", func(t *testing.T) {
+		t.Parallel()
+		s3 := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+		t.Cleanup(s3.Close)
+		env := map[string]string{"AWS_ENDPOINT_URL": s3.URL, "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key", "AWS_REGION": "r"}
+		b := newBare(t, 1, 2)
+		cluster := b.besideLoneMember(t, 1)
+		wantAdded(t, b.start(t, cluster.joins, from(t, "s3://bucket/etcd/"), limit(restore.LookupTime-time.Second), func(c *Config) {
+			c.Restore.Location.Source.S3 = snapstore.S3Options{Getenv: func(name string) string { return env[name] }, Attempts: 1}
+		}))
+	})
+}
+
+// TestListedNodeIgnoresTheRevision has a cluster that lists the node, so its list plays no part.
+func TestListedNodeIgnoresTheRevision(t *testing.T) {
+	t.Parallel()
+	b := newBare(t, 1, 2)
+	b.runs(t, "c0ffee", b.started(1, 2), 2)
+	c := b.loneMember(1)
+	c.Listed.Members = append(c.Listed.Members, etcdclient.Member{ID: 1, Name: "m1", PeerURLs: []string{b.url(1)}})
+	_, err := b.start(t, c.joins, from(t, folderWith(t, 9))).end()
+	if exit.ReasonOf(err) != exit.ReasonClusterRuns || !strings.Contains(err.Error(), "has an empty data directory") {
+		t.Errorf("got %v", err)
+	}
+}
