@@ -68,6 +68,9 @@ type agent struct {
 	caller  barrier.EtcdAnswer // an etcd that discovery lacks and that lists this node; the zero value if there is none
 	own     ownCluster
 
+	// watched is the finder of the watcher's goroutine. It is a copy, because the loop changes the list.
+	watched atomic.Pointer[peerset.Finder]
+
 	watcher       *peerset.Watcher // repeats discovery while the agent waits
 	barrier       *barrier.Barrier // nil while peers get no answer
 	callers       func(member, cluster string) []barrier.Caller
@@ -199,6 +202,7 @@ func (a *agent) loop(ctx context.Context) error {
 		if err := a.observe(ctx); err != nil {
 			return err
 		}
+		a.watched.Store(a.finder())
 		out := decision.Decide(a.input(sleep.Expired(ctx)))
 		done, err := a.step(ctx, out)
 		switch {

@@ -40,12 +40,13 @@ func (a *agent) openBarrier(ctx context.Context) error {
 		a.checkOwnCert()
 	}
 	if a.watcher == nil {
+		a.watched.Store(a.finder())
 		look := func(context.Context) (peerset.Set, error) { return peerset.Set{}, errors.New("no discovery source") }
 		if provider, err := a.finder().Open(); err == nil {
 			look = func(ctx context.Context) (peerset.Set, error) {
 				ctx, cancel := context.WithTimeout(ctx, watchBudget)
 				defer cancel()
-				return a.finder().Now(ctx, provider, false)
+				return a.watched.Load().Now(ctx, provider, false)
 			}
 		}
 		a.watcher = peerset.NewWatcher(context.WithoutCancel(ctx), a.Log, look) // it outlives --timeout, which may be extended
