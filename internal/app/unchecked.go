@@ -40,6 +40,9 @@ func (a *app) execProxy(c *cli.Context, o *startOptions, etcd *etcdconf.Config, 
 	if o.etcdVersion == "" && !hasEntry(etcd.DataDir, "proxy") {
 		return a.execUnchecked(c, o, etcd, "the proxy setting and an unknown version of etcd", path, command)
 	}
+	if err := checkListenSelf(o, etcd, "the proxy setting"); err != nil {
+		return err
+	}
 	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
 }
 
@@ -61,7 +64,11 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 	etcd.Objections = slices.DeleteFunc(etcd.Objections, func(o etcdconf.Objection) bool { return !o.Lost })
 	missedRestore := a.missedRestore(c)
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
-	if err := a.checkEmptyUnchecked(c.Context, o, etcd, obstacle, missedRestore != nil); err != nil {
+	err := checkListenSelf(o, etcd, obstacle)
+	if err == nil {
+		err = a.checkEmptyUnchecked(c.Context, o, etcd, obstacle, missedRestore != nil)
+	}
+	if err != nil {
 		a.openOutputs(c, o, command)
 		return err
 	}
@@ -74,6 +81,15 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 		Note:    "There is no check for a lost disk or for damaged or foreign data, no replacement and no restore.",
 	}.Warn(a.log)
 	return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
+}
+
+// checkListenSelf refuses a start without a handoff if etcd would listen on all addresses in spite of
+// --listen-self.
+func checkListenSelf(o *startOptions, etcd *etcdconf.Config, obstacle string) error {
+	if !o.listenSelf || len(etcd.WildcardURLs()) == 0 {
+		return nil
+	}
+	return etcd.ListenSelfIgnored("etcdinit cannot manage an etcd with "+obstacle, "")
 }
 
 // warnOfStartDefrag warns if etcd would defragment at its start without the room for that.
@@ -90,6 +106,9 @@ func (a *app) warnOfStartDefrag(etcd *etcdconf.Config) {
 // execUnparsed leaves a configuration file that cannot be parsed to etcd. The member has data, so an
 // etcd that accepts the file starts no new cluster.
 func (a *app) execUnparsed(c *cli.Context, cause error, path string, command []string) error {
+	if c.Bool("listen-self") {
+		return new(etcdconf.Config).ListenSelfIgnored(cause.Error(), "correct etcd's configuration file")
+	}
 	m := exit.Describe(cause)
 	m.Details = append(m.Details, exit.Detail("ignored", strings.Join(droppedFlags(c), ", ")))
 	m.Note = "etcd is likely to exit because of this. Otherwise it starts unchecked."

@@ -80,8 +80,8 @@ type Handoff struct {
 	Bootstraps bool
 	// Restart means that the member has data, so no setting of etcd makes the handoff fail.
 	Restart bool
-	// ListenPeerURLs and ListenClientURLs are set by --listen-self only.
-	ListenPeerURLs, ListenClientURLs []string
+	// The listen URLs are set by --listen-self only.
+	ListenPeerURLs, ListenClientURLs, ListenClientHTTPURLs []string
 	// Overrides replace other settings of etcd for this start.
 	Overrides []Flag
 }

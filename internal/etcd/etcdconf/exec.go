@@ -142,7 +142,7 @@ func (h Handoff) replaces(flag string) bool {
 	return slices.Contains([]string{
 		"config-file", "name", "initial-cluster-state", "initial-cluster",
 		"discovery-srv", "discovery-srv-name", "discovery-fallback", "discovery-proxy",
-		"listen-peer-urls", "listen-client-urls", // the handoff has these only with --listen-self
+		"listen-peer-urls", "listen-client-urls", "listen-client-http-urls", // the handoff has these only with --listen-self
 	}, flag)
 }
 
@@ -241,6 +241,7 @@ func (h Handoff) flags() []Flag {
 		{"advertise-client-urls", strings.Join(h.AdvertiseClientURLs, ",")},
 		{"listen-peer-urls", strings.Join(h.ListenPeerURLs, ",")},
 		{"listen-client-urls", strings.Join(h.ListenClientURLs, ",")},
+		{"listen-client-http-urls", strings.Join(h.ListenClientHTTPURLs, ",")},
 		{"data-dir", h.DataDir},
 		{"initial-cluster", h.InitialCluster},
 		{"initial-cluster-state", state},

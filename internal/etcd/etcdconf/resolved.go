@@ -16,11 +16,11 @@ import (
 // from the flags and variables.
 //
 // A merge key or an alias can make a file impossible to change. At a restart, the result is then the
-// file as it is, because etcd needs no handoff to open its data.
+// file as it is, because etcd needs no handoff to open its data. Only --listen-self is still applied.
 func (c *Config) Resolved(h Handoff) ([]byte, error) {
 	out, err := c.resolve(h)
 	if err != nil && h.Restart && c.File != "" && !c.enabled("force-new-cluster") {
-		return c.doc, nil
+		return c.onlyNarrowed(h)
 	}
 	return out, err
 }

@@ -42,7 +42,7 @@ func ListenSelf(listen []string, addr netip.Addr) []string {
 	var narrowed []string
 	for _, raw := range listen {
 		l, ok := listener(raw)
-		if ip, err := netip.ParseAddr(l.Host); ok && err == nil && ip.IsUnspecified() && addr.IsValid() {
+		if ok && !l.Unix() && hosturl.Wildcard(l.Host) && addr.IsValid() {
 			raw = l.URL(addr.String())
 		}
 		if !slices.Contains(narrowed, raw) {

@@ -76,6 +76,7 @@ const (
 	ReasonListenAddressAbsent         Reason = "listen-address-absent"
 	ReasonListenAddressTaken          Reason = "listen-address-taken"
 	ReasonListenPeerURLs              Reason = "listen-peer-urls"
+	ReasonListenSelfIgnored           Reason = "listen-self-ignored"
 	ReasonMembersDiffer               Reason = "members-differ"
 	ReasonMembersOnLocalhost          Reason = "members-on-localhost"
 	ReasonMembersWithoutRecords       Reason = "members-without-records"

@@ -190,6 +190,9 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	if err := a.enforceRefusals(ctx, func() error { return a.loop(ctx) }); err != nil {
 		return nil, err
 	}
+	if err := a.requireListenAddr(); err != nil {
+		return nil, err
+	}
 	return a.result()
 }
 
@@ -250,6 +253,9 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	}
 	if err := a.checkObjectionsBefore(out); err != nil {
 		return true, err
+	}
+	if paused, err := a.awaitListenAddr(ctx, out.Step); paused {
+		return false, err
 	}
 	if out.Step.Writes() { // the run has made progress
 		a.lastSeen = nil

@@ -213,12 +213,7 @@ func (a *agent) barrierConfig() barrier.Config {
 			cfg.Listen = append(cfg.Listen, l.String())
 		}
 	}
-	if a.Handoff.ListenSelf && len(a.plan.Self.PeerURLs) > 0 {
-		host := hosturl.FirstHost(a.plan.Self.PeerURLs)
-		if addr := a.handoff().ListenAddr(host); addr.IsValid() {
-			cfg.Listen = etcdconf.ListenSelf(cfg.Listen, addr)
-		}
-	}
+	cfg.Listen = etcdconf.ListenSelf(cfg.Listen, a.Handoff.ListenAddr)
 	return cfg
 }
 

@@ -24,6 +24,8 @@ type Options struct {
 	EnvFile    string // a file for systemd's EnvironmentFile=; "" for none
 	ConfigOut  string // a file for etcd's complete configuration; "" for none
 	ListenSelf bool   // etcd listens on this member's address instead of a wildcard
+	// ListenAddr is that address. AddrSearch finds it, and it is invalid until then.
+	ListenAddr netip.Addr
 	// Owner is etcd's user, or nil. It gets ConfigOut, which may be readable by its owner only. It does
 	// not get EnvFile, whose variables also reach commands that systemd runs as root.
 	Owner *seed.Owner
@@ -60,20 +62,9 @@ func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 	if b.Etcd.DefaultDataDir { // it follows from the configured name, which may be replaced
 		h.DataDir = b.Etcd.DataDir
 	}
-	if !b.ListenSelf {
-		return h
+	if b.ListenSelf {
+		b.Etcd.Narrow(&h, b.ListenAddr)
 	}
-	addr := b.ListenAddr(host)
-	if !addr.IsValid() {
-		b.Warn(exit.Message{
-			Msg:   "--listen-self: this member's address is not known or not local",
-			Note:  "The listen URLs stay as they are.",
-			Hints: []string{"if discovery is unavailable, set --self-ip", "behind NAT, remove --listen-self"},
-		})
-		return h
-	}
-	h.ListenPeerURLs = etcdconf.ListenSelf(b.Etcd.ListenPeerURLs, addr)
-	h.ListenClientURLs = etcdconf.ListenSelf(b.Etcd.ListenClientURLs, addr)
 	return h
 }
 
@@ -93,6 +84,9 @@ func (b *Builder) Verify(self *seed.Member) error {
 
 // Write writes the settings to the files that the options name.
 func (b *Builder) Write(h etcdconf.Handoff) error {
+	if err := b.checkDelivery(h); err != nil {
+		return err
+	}
 	if b.EnvFile != "" {
 		kept := h
 		if b.Exec() { // this run's etcd does not read the file, and a later one must not get the overrides
@@ -137,26 +131,6 @@ func (b *Builder) configMode() os.FileMode {
 		return info.Mode().Perm()
 	}
 	return 0o644
-}
-
-// ListenAddr returns the address for --listen-self: the one that matched, or the one that
-// was set, or the IP in the peer URL. It is not valid if this host does not have that address,
-// as behind NAT.
-func (b *Builder) ListenAddr(host string) netip.Addr {
-	addr := b.Discovery.SelfIP
-	if b.Found != nil && b.Found.Addr.IsValid() {
-		addr = b.Found.Addr
-	}
-	if !addr.IsValid() {
-		var err error
-		if addr, err = netip.ParseAddr(host); err != nil {
-			return netip.Addr{}
-		}
-	}
-	if local, err := b.Discovery.Addrs(""); err == nil && !addr.IsLoopback() && !slices.Contains(local, addr) {
-		return netip.Addr{}
-	}
-	return addr
 }
 
 // advertised are the client URLs for etcd's start. They are not part of the member's identity.

@@ -9,14 +9,12 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
-	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // TestHandoff: the settings for etcd, from the content of the directory.
 func TestHandoff(t *testing.T) {
-	var warnings []string
-	b := &Builder{Etcd: &etcdconf.Config{}, Warn: func(w exit.Message) { warnings = []string{w.Msg} }}
+	b := &Builder{Etcd: &etcdconf.Config{}}
 	self := &seed.Member{Name: "a", PeerURLs: []string{"http://192.0.2.7:2380"}}
 	b.Etcd.ListenPeerURLs, b.Etcd.ListenClientURLs = []string{"http://0.0.0.0:2380"}, []string{"http://0.0.0.0:2379"}
 	h := b.For(self)
@@ -28,31 +26,9 @@ func TestHandoff(t *testing.T) {
 		t.Errorf("as configured: %+v", h)
 	}
 	b.ListenSelf = true
-	b.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) {
-		return []netip.Addr{netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("192.0.2.8"), netip.MustParseAddr("192.0.2.9")}, nil
-	}
-	for _, tt := range []struct {
-		name string
-		set  func()
-		want string
-	}{
-		{"the URL's own", func() {}, "192.0.2.7"},
-		{"as given", func() { b.Discovery.SelfIP = netip.MustParseAddr("192.0.2.8") }, "192.0.2.8"},
-		{"as found", func() { b.Found = &peerset.Set{Addr: netip.MustParseAddr("192.0.2.9")} }, "192.0.2.9"},
-	} {
-		tt.set()
-		if h := b.For(self); !slices.Equal(h.ListenPeerURLs, []string{"http://" + tt.want + ":2380"}) || len(warnings) > 0 {
-			t.Errorf("%s: %+v, %q", tt.name, h, warnings)
-		}
-	}
-	b.Found, b.Discovery.SelfIP = nil, netip.MustParseAddr("203.0.113.1") // NAT
-	if h := b.For(self); h.ListenPeerURLs != nil || len(warnings) != 1 {
-		t.Errorf("not this host's: %+v, %q", h, warnings)
-	}
-	b.Found, b.Discovery.SelfIP, self.PeerURLs = nil, netip.Addr{}, []string{"http://a.example.org:2380"}
-	if h := b.For(self); h.ListenPeerURLs != nil || len(warnings) != 1 || !strings.Contains(warnings[0],
-		"--listen-self: this member's address is not known") {
-		t.Errorf("not known: %+v, %q", h, warnings)
+	b.ListenAddr = netip.MustParseAddr("192.0.2.8")
+	if h := b.For(self); !slices.Equal(h.ListenPeerURLs, []string{"http://192.0.2.8:2380"}) {
+		t.Errorf("with --listen-self: %+v", h)
 	}
 }
 

@@ -62,9 +62,11 @@ func refusals() map[exit.Reason][]exit.Status {
 		exit.ReasonWriteFailed:      {exit.Write},
 
 		// etcdinit cannot do what its own flags ask for, or was told to stop.
-		exit.ReasonUsage:       {exit.Config},
-		exit.ReasonOutput:      {exit.Write},
-		exit.ReasonHandoff:     {exit.Write},
-		exit.ReasonInterrupted: {exit.Interrupted, exit.Terminated},
+		exit.ReasonListenAddressAbsent: {exit.Disagree},
+		exit.ReasonListenSelfIgnored:   {exit.Config},
+		exit.ReasonUsage:               {exit.Config},
+		exit.ReasonOutput:              {exit.Write},
+		exit.ReasonHandoff:             {exit.Write},
+		exit.ReasonInterrupted:         {exit.Interrupted, exit.Terminated},
 	}
 }

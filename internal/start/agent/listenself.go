@@ -1,0 +1,76 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
+)
+
+// listenSelfPause is the time between two searches for the address of --listen-self.
+const listenSelfPause = time.Second
+
+// findListenAddr sets the address for --listen-self, if a listen URL needs one.
+func (a *agent) findListenAddr() (err error) {
+	if !a.Handoff.ListenSelf || len(a.Etcd.WildcardURLs()) == 0 {
+		return nil
+	}
+	search := handoff.AddrSearch{Finder: a.finder(), Found: a.found, Last: a.Handoff.ListenAddr}
+	switch {
+	case a.state.Self != nil:
+		search.PeerURLs = a.state.Self.PeerURLs
+	case a.plan != nil:
+		search.PeerURLs = a.plan.Self.PeerURLs
+	}
+	if !a.disk.Empty() {
+		search.Seen = a.restart.Seen
+	}
+	a.Handoff.ListenAddr, err = search.Find(a.unlimited) // --timeout alone does not stop a restart
+	return err
+}
+
+// awaitListenAddr pauses before a step that leads to a listener, if --listen-self lacks its address. The
+// step must then be decided again. Discovery and the peers are asked anew, because a host without its
+// address may not have reached them.
+func (a *agent) awaitListenAddr(ctx context.Context, step decision.Step) (paused bool, err error) {
+	if step != decision.StepOpenBarrier && step != decision.StepKeep {
+		return false, nil
+	}
+	absent := a.findListenAddr()
+	if absent == nil {
+		return false, nil
+	}
+	wait := progress.Wait{For: "this member's address"}.Because(exit.Describe(absent))
+	if err := a.pauseRestart(ctx, listenSelfPause, wait); err != nil {
+		return true, a.interrupted(err)
+	}
+	if sleep.Expired(ctx) {
+		return true, absent
+	}
+	if a.barrier == nil {
+		a.asked = false
+		if a.disk.Empty() {
+			a.plan = nil
+		}
+	}
+	return true, nil
+}
+
+// requireListenAddr is the last check before the handoff. A restart whose check has failed gets there
+// without awaitListenAddr. A dry run reports that a start would wait.
+func (a *agent) requireListenAddr() error {
+	if a.Handoff.ListenAddr.IsValid() || a.dryAction == WouldWait {
+		return nil
+	}
+	err := a.findListenAddr()
+	if err != nil && a.dry {
+		a.dryAction = WouldWait
+		a.dryWait = exit.Describe(err).String()
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,182 @@
+package handoff
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// AddrSearch finds the address for --listen-self. docs/design/restart.md has the order of its sources.
+type AddrSearch struct {
+	Finder   *peerset.Finder
+	PeerURLs []string         // the member's own
+	Found    *peerset.Set     // the last complete answer of discovery, or nil
+	Seen     []discovery.Peer // the peers of the last answer, even an incomplete one
+	Last     netip.Addr       // the result of this run's last search, if it had one
+}
+
+// Find returns the member's address. The error means that it is unknown, or that this host lacks it now.
+func (s AddrSearch) Find(ctx context.Context) (netip.Addr, error) {
+	candidates, interfaces := s.candidates(ctx)
+	local, err := s.Finder.Addrs(interfaces)
+	unlisted := err != nil && interfaces == "" // etcd exits if the host lacks the address
+	for _, addr := range candidates {
+		if unlisted || addr.IsLoopback() || slices.Contains(local, addr) {
+			return addr, nil
+		}
+	}
+	return netip.Addr{}, s.absent(candidates, local)
+}
+
+// candidates returns the addresses of the first source that has any, and the interfaces that must have
+// one of them. A later source never stands in for an address that is late, because it may name one on
+// another network.
+func (s AddrSearch) candidates(ctx context.Context) (addrs []netip.Addr, interfaces string) {
+	f := s.Finder
+	var matched netip.Addr
+	if s.Found != nil {
+		matched = s.Found.Addr
+	}
+	if addr := cmp.Or(matched, f.SelfIP); addr.IsValid() && !addr.IsUnspecified() {
+		return []netip.Addr{addr}, ""
+	}
+	if addrs := literals(s.PeerURLs); len(addrs) > 0 {
+		return addrs, ""
+	}
+	if addrs := s.discovered(); len(addrs) > 0 {
+		return addrs, f.Interface
+	}
+	if addrs := s.configured(); len(addrs) > 0 {
+		return addrs, f.Interface
+	}
+	if s.Last.IsValid() {
+		return []netip.Addr{s.Last}, ""
+	}
+	if addrs := s.resolved(ctx); len(addrs) > 0 {
+		return addrs, f.Interface
+	}
+	return s.ofInterface(), f.Interface
+}
+
+// literals returns the hosts of URLs that are addresses of one machine.
+func literals(urls []string) (addrs []netip.Addr) {
+	for _, u := range urls {
+		if addr, err := netip.ParseAddr(hosturl.Host(u)); err == nil && !hosturl.Wildcard(addr.String()) {
+			addrs = append(addrs, addr.Unmap())
+		}
+	}
+	return addrs
+}
+
+// discovered returns the addresses that a discovery source has for the member's peer URLs.
+func (s AddrSearch) discovered() []netip.Addr {
+	if s.Finder.FromInitialCluster() {
+		return nil
+	}
+	peers := s.Seen
+	if len(peers) == 0 && s.Found != nil {
+		peers = s.Found.Peers
+	}
+	for _, p := range peers {
+		if hosturl.Share(p.PeerURLs, s.PeerURLs) {
+			return slices.DeleteFunc(slices.Clone(p.Addrs), netip.Addr.IsUnspecified)
+		}
+	}
+	return nil
+}
+
+// configured returns the address at which etcd's configuration has the peers connect, if there is only one.
+func (s AddrSearch) configured() []netip.Addr {
+	etcd := s.Finder.Etcd
+	for _, urls := range [][]string{etcd.AdvertisePeerURLs, etcd.ListenPeerURLs} {
+		if addrs := literals(urls); len(urls) == 1 && len(addrs) == 1 && !addrs[0].IsLoopback() {
+			return addrs
+		}
+	}
+	return nil
+}
+
+// resolved returns the addresses of the first of the member's hosts that has any.
+func (s AddrSearch) resolved(ctx context.Context) []netip.Addr {
+	ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
+	defer cancel()
+	for _, u := range s.PeerURLs {
+		if addrs := slices.DeleteFunc(s.Finder.HostAddrs(ctx, hosturl.Host(u)), netip.Addr.IsUnspecified); len(addrs) > 0 {
+			slices.SortStableFunc(addrs, netip.Addr.Compare) // the choice must not depend on the order of an answer
+			return addrs
+		}
+	}
+	return nil
+}
+
+// ofInterface returns the address of --interface, if that names one interface or network with one address
+// of the wildcard's family. In a wider choice, the only address may be another network's.
+func (s AddrSearch) ofInterface() []netip.Addr {
+	f := s.Finder
+	if f.Interface == "" || strings.ContainsAny(f.Interface, ",!*") {
+		return nil
+	}
+	addrs, _ := f.Addrs(f.Interface) // an interface that is missing has no address
+	wildcard, _ := netip.ParseAddr(hosturl.FirstHost(f.Etcd.WildcardURLs()))
+	addrs = slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool { return addr.Is4() != wildcard.Is4() })
+	if len(addrs) != 1 {
+		return nil
+	}
+	return addrs
+}
+
+// absent is the error of a search that has found none of its candidates on this host.
+func (s AddrSearch) absent(candidates, local []netip.Addr) *exit.Error {
+	e := &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonListenAddressAbsent,
+		Msg: "--listen-self needs this member's address, which this host does not have",
+		Details: []string{
+			exit.Detail("peer URL", strings.Join(s.PeerURLs, ",")),
+			exit.Detail("member's address", phrase.List(candidates, ", ", netip.Addr.String)),
+			exit.Detail("local addresses", phrase.List(local, ", ", netip.Addr.String)),
+			exit.Detail("listen URLs", strings.Join(s.Finder.Etcd.WildcardURLs(), ",")),
+		},
+		Note:  "etcd does not start, because it would listen on all addresses.",
+		Hints: []string{"bring the address up, or correct its DNS record", "behind NAT, remove --listen-self"},
+	}
+	if len(candidates) == 0 {
+		e.Msg = "--listen-self needs this member's address, but the host of its peer URL does not resolve"
+		e.Hints[0] = "repair DNS, add the name to /etc/hosts, or set --self-ip"
+	}
+	return e
+}
+
+// checkDelivery reports the settings of a handoff that etcd will not get. It refuses if etcd would then
+// listen on all addresses in spite of --listen-self.
+func (b *Builder) checkDelivery(h etcdconf.Handoff) error {
+	if b.ConfigOut != "" || b.Exec() {
+		if err := b.Etcd.Unchangeable(h); err != nil && h.Restart {
+			m := exit.Describe(err)
+			m.Note = "etcd keeps the file's name, advertised URLs and initial-cluster settings. " +
+				"Nothing then keeps it from starting a new cluster if it is started without its data."
+			b.Warn(m)
+		}
+		return nil
+	}
+	switch {
+	case !b.ListenSelf || len(b.Etcd.WildcardURLs()) == 0:
+	case b.EnvFile == "":
+		b.Warn(exit.Message{
+			Msg:   "--listen-self has no effect on etcd without --env-file or --config-out",
+			Hints: []string{"set one of them, and start etcd with that file"},
+		})
+	case b.Etcd.File != "":
+		return b.Etcd.ListenSelfIgnored("etcd ignores --env-file, because it has a configuration file",
+			"use --config-out instead, and start etcd with that file")
+	}
+	return nil
+}
