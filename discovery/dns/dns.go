@@ -83,6 +83,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.Source = *source
 	p.options = o
 	p.dns = resolve.New(env, o)
 	return p, nil

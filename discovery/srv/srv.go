@@ -86,6 +86,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 			return nil, fmt.Errorf("the name %s is longer than 253 characters", p.owner(name))
 		}
 	}
+	o.Source = *source
 	p.options = o
 	p.dns = resolve.New(env, o)
 	return p, nil

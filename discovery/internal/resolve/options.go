@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/shell"
 )
 
 // Options are those of every source that asks DNS for its members.
@@ -18,6 +19,8 @@ type Options struct {
 	Servers   []netip.AddrPort // server=IP[:PORT], may be repeated
 	Family    int              // family=4|6: ask only for addresses of that family; 0: both
 	HashNames bool             // hash-names=allow: allow names that change with the address
+
+	Source url.URL // the whole source, for hints
 }
 
 // CheckStable refuses names that change with the address. With hash-names=allow, it marks the
@@ -28,7 +31,9 @@ func (o *Options) CheckStable(peers []discovery.Peer, details ...string) error {
 	}
 	if err := discovery.CheckStable(peers); err != nil {
 		e := AsError(err, details...)
-		e.Hints = append(e.Hints, "the option hash-names=allow accepts such names")
+		allowing := o.Source
+		allowing.RawQuery = strings.TrimPrefix(allowing.RawQuery+"&hash-names=allow", "&")
+		e.Hints = append(e.Hints, "to accept such names, set --discovery "+shell.Word(allowing.String()))
 		return e
 	}
 	return nil
