@@ -160,10 +160,16 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	if e := searched.otherScheme(ctx, pass); e != nil {
 		return nil, e
 	}
+	var failed *discovery.Error
 	if written.err != nil {
-		return nil, docker(pass, searched.explain(resolve.AsError(written.err)))
+		failed = resolve.AsError(written.err)
+	} else {
+		failed = p.negative(ctx, pass, written.answer)
 	}
-	return nil, docker(pass, searched.explain(p.negative(ctx, pass, written.answer)))
+	if failed.Kind == discovery.Retry {
+		failed.Hints = slices.Concat(failed.Hints, p.emptyHints(ctx, pass, written, searched.empty))
+	}
+	return nil, docker(pass, searched.explain(failed))
 }
 
 // read turns records into peers. resolved is called only if the records are complete.
@@ -199,13 +205,6 @@ func docker(pass *resolve.Pass, e *discovery.Error) error {
 // some, the two configurations contradict each other.
 func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.Answer) *discovery.Error {
 	e := a.Negative()
-	if a.Outcome == resolve.NXDomain && a.Alias == "" {
-		e.Hints = append(e.Hints, fmt.Sprintf("check that %q is the right domain; a typo is the likeliest cause", p.domain))
-	}
-	if p.env.Pod {
-		e.Hints = append(e.Hints, "on Kubernetes, a headless service needs publishNotReadyAddresses: "+
-			"true, otherwise its records appear only when the pods are ready, and its port must be named "+p.service)
-	}
 	if p.other == "" {
 		return e
 	}

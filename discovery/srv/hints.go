@@ -1,0 +1,69 @@
+package srv
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
+)
+
+const publishHint = "set publishNotReadyAddresses: true in the headless Service, because a pod that is not ready has no records without it"
+
+// emptyHints explain that neither the name as written nor the searched domains have SRV records.
+//
+//	seen                                    | hints
+//	----------------------------------------|--------------------------------------------
+//	in a pod, the Service has addresses     | the port's name
+//	in a pod, its name exists without them  | the port's name, publishNotReadyAddresses
+//	in a pod, otherwise                     | publishNotReadyAddresses, the domain, the port's name
+//	elsewhere                               | the domain
+func (p *provider) emptyHints(ctx context.Context, pass *resolve.Pass, written reply, searched []*provider) []string {
+	if written.err != nil && len(searched) == 0 { // No answer has shown that records are missing.
+		return nil
+	}
+	var domain []string
+	if written.err != nil || (written.nxdomain() && written.answer.Alias == "") {
+		domain = []string{p.domainHint()}
+	}
+	if !p.env.Pod {
+		return domain
+	}
+	switch serviceOutcome(ctx, pass, append([]*provider{p}, searched...)) {
+	case resolve.Found:
+		return []string{p.portHint()}
+	case resolve.NoData:
+		return []string{p.portHint(), publishHint}
+	default:
+		return slices.Concat([]string{publishHint}, domain, []string{p.portHint()})
+	}
+}
+
+func (p *provider) domainHint() string {
+	if p.absolute && (strings.HasSuffix(p.domain, ".svc") || !strings.Contains(p.domain, ".")) {
+		return fmt.Sprintf("the final dot of %q turns the search list off: remove the dot, or write the full domain", p.domain+".")
+	}
+	return fmt.Sprintf("check that %q is the right domain", p.domain)
+}
+
+func (p *provider) portHint() string {
+	return fmt.Sprintf("name the Service's peer port %s, or give the port's name with --discovery=srv://%s?service=NAME", p.service, p.domain)
+}
+
+// serviceOutcome asks for the addresses of each domain that may be a Service's full name, until one exists.
+func serviceOutcome(ctx context.Context, pass *resolve.Pass, candidates []*provider) resolve.Outcome {
+	ctx, cancel := context.WithTimeout(ctx, clientTime)
+	defer cancel()
+	for _, c := range candidates {
+		if labels := strings.Split(c.domain, "."); len(labels) < 4 || labels[2] != "svc" {
+			continue
+		}
+		if a, err := pass.Ask(ctx, c.domain, dns.TypeA); err == nil && a.Outcome != resolve.NXDomain {
+			return a.Outcome
+		}
+	}
+	return resolve.NXDomain
+}
