@@ -68,3 +68,78 @@ func TestPrefixRestoresOneCluster(t *testing.T) {
 		})
 	}
 }
+
+// grownUnits starts stock etcd on the first hosts as kubeadm does. Each lists those before it.
+func grownUnits(t *testing.T, hosts, members int) *stockUnits {
+	t.Helper()
+	style := unitStyle{version: "3.6", shape: shape{size: hosts, family: "4"}, oneByOne: true}
+	c := newCluster(t, style.shape)
+	c.ByAddress = true
+	u := &stockUnits{c, style, map[*lab.Host]map[string]string{}, map[*lab.Host]*lab.Proc{}}
+	u.install(c.hosts[0], c.hosts[:1], "new")
+	u.start(c.hosts[0])
+	c.Healthy(c.hosts[0])
+	for i := 2; i <= members; i++ {
+		u.add(c.hosts[:i])
+	}
+	return u
+}
+
+// saveAndLose writes a key, saves a snapshot, and empties the disks. It returns the prefix that restores.
+func (u *stockUnits) saveAndLose(hosts ...*lab.Host) (prefix []string) {
+	u.t.Helper()
+	hosts[0].Put("before", "the loss")
+	location := u.t.TempDir() + "/"
+	hosts[0].MustRun("env", slices.Concat(u.variables(hosts[0]), []string{etcdinit, "snapshot", "save", location})...)
+	for _, h := range hosts {
+		u.procs[h].Kill()
+		h.Wipe("data")
+	}
+	return []string{etcdinit, "exec", "--if-running=replace", "--replace-after=1s", "--restore-snapshot", location, "--"}
+}
+
+func (u *stockUnits) wantRestored(hosts ...*lab.Host) {
+	u.t.Helper()
+	u.Healthy(hosts...)
+	for _, h := range hosts {
+		if members, value := len(list(u.t, h)), h.Get("before"); members != len(hosts) || value != "the loss" {
+			u.t.Errorf("%s has %d members, and the key is %q", h.Name, members, value)
+		}
+	}
+}
+
+// TestPrefixRestoresAfterAReplacement adds a machine before it removes the old one, so the new machine's
+// list names both. A later join fails, and leaves a learner that never starts.
+func TestPrefixRestoresAfterAReplacement(t *testing.T) {
+	t.Parallel()
+	u := grownUnits(t, 4, 3)
+	first, retired, added, failed := u.hosts[0], u.hosts[1], u.hosts[2], u.hosts[3]
+	u.change(first, "remove", u.idOf(first, retired))
+	u.procs[retired].Kill()
+	u.change(first, "add", failed.Name, "--learner", "--peer-urls", u.URL(failed, 2380))
+
+	prefix := u.saveAndLose(first, added)
+	u.start(first, prefix...)
+	u.start(added, prefix...)
+	u.wantRestored(first, added)
+}
+
+// TestPrefixJoinsNoEmptyFirstNode starts the first node without etcdinit after the loss of all disks. The
+// second must wait, and restore by itself once the hint was followed.
+func TestPrefixJoinsNoEmptyFirstNode(t *testing.T) {
+	t.Parallel()
+	u := grownUnits(t, 2, 2)
+	first, second := u.hosts[0], u.hosts[1]
+	prefix := u.saveAndLose(first, second)
+	u.start(second, prefix...).WaitLog("the snapshot was read", time.Minute)
+	u.start(first)
+	u.procs[second].WaitLog("has probably started empty", time.Minute)
+	if members := list(t, first); len(members) != 1 {
+		t.Fatalf("the empty cluster has the members %v", members)
+	}
+
+	u.procs[first].Stop()
+	first.Wipe("data")
+	u.start(first, prefix...)
+	u.wantRestored(first, second)
+}
