@@ -193,7 +193,7 @@ func (c *Config) Exec(h Handoff, args, environ []string, resolved string) (argv,
 	case c.File == "":
 		resolved = ""
 	}
-	argv, err = ExecArgs(h, args, resolved)
+	argv, err = ExecArgs(h, c.withoutOwnPeerURLs(args), resolved)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -202,6 +202,26 @@ func (c *Config) Exec(h Handoff, args, environ []string, resolved string) (argv,
 		return argv, without(env, "ETCD_CONFIG_FILE"), nil
 	}
 	return argv, c.passFlags(h, argv, env), nil
+}
+
+// withoutOwnPeerURLs removes initial-advertise-peer-urls from etcd's command line if it is this
+// configuration's value. That value was compared with discovery, and may be another spelling of the
+// handoff's URL.
+func (c *Config) withoutOwnPeerURLs(args []string) []string {
+	all, _ := arguments(args)
+	all = slices.DeleteFunc(all, func(a argument) bool { return a.Name != "initial-advertise-peer-urls" })
+	if len(all) == 0 {
+		return args
+	}
+	last := all[len(all)-1] // the one that etcd takes
+	if same, _ := sameSetting(last.Flag, strings.Join(c.AdvertisePeerURLs, ",")); !same {
+		return args
+	}
+	args = slices.Clone(args)
+	for _, a := range slices.Backward(all) {
+		args = slices.Delete(args, a.first, a.last)
+	}
+	return args
 }
 
 // passFlags passes on, as variables, what only our own command line has, and removes a
