@@ -30,13 +30,20 @@ type entry struct {
 // port is a port as the file has it. Templates often put the number in quotes.
 type port string
 
+func portOf(number float64) port { return port(strconv.FormatFloat(number, 'f', -1, 64)) }
+
 // UnmarshalJSON accepts any value, so that the check of the entry can name the peer.
 func (p *port) UnmarshalJSON(data []byte) error {
 	var text string
-	if json.Unmarshal(data, &text) != nil {
-		text = string(data)
+	var number float64
+	switch {
+	case json.Unmarshal(data, &text) == nil:
+		*p = port(text)
+	case json.Unmarshal(data, &number) == nil:
+		*p = portOf(number)
+	default:
+		*p = port(data)
 	}
-	*p = port(text)
 	return nil
 }
 
@@ -45,7 +52,7 @@ func (p *port) UnmarshalYAML(n *yaml.Node) error {
 	*p = port(n.Value)
 	var number float64
 	if n.Decode(&number) == nil {
-		*p = port(strconv.FormatFloat(number, 'f', -1, 64))
+		*p = portOf(number)
 	}
 	return nil
 }
@@ -162,4 +169,29 @@ func jsonTypeError(e *json.UnmarshalTypeError) error {
 		s = *s.item
 	}
 	return fmt.Errorf("%swant %s, not a JSON %s", place, s.want, e.Value)
+}
+
+// likelyCause names the first line with a common cause of YAML errors, which the parser's message does
+// not show. The result is "" or the end of a message.
+func likelyCause(text string) string {
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimLeft(line, " ")
+		var cause string
+		switch {
+		case strings.HasPrefix(strings.TrimSpace(line), "#"):
+			continue
+		case strings.HasPrefix(line, "\t"):
+			cause = "is indented with a tab"
+		case strings.HasPrefix(line, "```"):
+			cause = "is a Markdown fence"
+		case strings.HasPrefix(line, "//"):
+			cause = "is a // comment"
+		case strings.ContainsAny(line, "\u00a0\u202f"):
+			cause = "contains a no-break space"
+		default:
+			continue
+		}
+		return fmt.Sprintf(" (line %d %s)", i+1, cause)
+	}
+	return ""
 }

@@ -11,6 +11,7 @@ func TestPortSpellings(t *testing.T) {
 		"peers: [{host: a, port: 2380}]", `peers: [{host: a, port: "2380"}]`, "peers: [{host: a, port: '2380'}]",
 		"peers: [{host: a, port: 0x94c}]", "peers: [{host: a, port: &p '2380'}, {host: b, port: *p}]",
 		`{"peers": [{"host": "a", "port": 2380}]}`, `{"peers": [{"host": "a", "port": "2380"}]}`,
+		`{"peers": [{"host": "a", "port": 2380.0}]}`,
 		`{"peers": [{"peerURLs": ["http://a:2380"], "port": 0}]}`, `{"peers": [{"peerURLs": ["http://a:2380"], "port": null}]}`,
 	} {
 		if peers, _, err := Parse([]byte(text + "\n")); err != nil || peers[len(peers)-1].Port != 2380 {
@@ -39,6 +40,9 @@ func TestMessagesNameNoGoType(t *testing.T) {
 		"peers: [{peerURLs: [[a]]}]":                "peerURLs: want a URL, not a list",
 		"peers: [{&k host: a, *k : b}]":             `key "host" occurs twice`,
 		"peers: [{host: '[192.0.2.1]', port: 1}]":   "remove the brackets",
+		"peers:\n\t- host: a":                       "line 2 is indented with a tab",
+		"peers:\n- host:\u00a0a\n  port: 1":         "line 2 contains a no-break space",
+		"```yaml\npeers: []\n```":                   "line 1 is a Markdown fence",
 		`{"peers": {}}`:                             "peers: want a list of peers, not a JSON object",
 		`{"peers": ["a"]}`:                          "peers: want a peer with host and port, or with peerURLs, not a JSON string",
 		`{"peers": [{"name": 1}]}`:                  "name: want a text, not a JSON number",

@@ -199,7 +199,7 @@ func parseYAML(text []byte, doc *document) error {
 		return &unfinishedError{errors.New("the file has no content yet"), true}
 	case err != nil:
 		msg := strings.TrimPrefix(err.Error(), "yaml: ")
-		err = errors.New(strings.Join(strings.Fields(msg), " "))
+		err = errors.New(strings.Join(strings.Fields(msg), " ") + likelyCause(string(text)))
 		if !bytes.HasSuffix(text, []byte("\n")) {
 			return &unfinishedError{err, false} // the last line is incomplete
 		}
@@ -239,10 +239,11 @@ func parseJSON(text []byte, doc *document) error {
 func (e entry) peer() (discovery.Peer, error) {
 	p := discovery.Peer{Name: e.Name, Host: hosturl.Canonical(e.Host)}
 	if e.Port != "" && e.Port != "0" {
-		var err error
-		if p.Port, err = hosturl.Port(string(e.Port)); err != nil {
+		number, err := hosturl.Port(string(e.Port))
+		if err != nil {
 			return p, err
 		}
+		p.Port = number
 	}
 	hasPort := p.Port != 0
 	for _, raw := range e.PeerURLs {
