@@ -201,7 +201,8 @@ func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery
 	for _, c := range s.empty {
 		if c.other != "" {
 			swapped := *c
-			swapped.service, swapped.other = c.other, c.service
+			swapped.service = c.other
+			swapped.other = c.service
 			candidates = append(candidates, &swapped)
 		}
 	}
