@@ -79,8 +79,10 @@ func TestSearchList(t *testing.T) {
 		err                string
 		never              string // a part of a name that must not be asked
 	}{
-		"as written":          {source: "etcd", conf: podConf, zone: cluster("etcd", 20, 21) + own, domain: "etcd", never: ".test"},
-		"in order":            {source: "etcd", conf: podConf, zone: cluster("etcd.a.test", 10, 12) + own, domain: "etcd.a.test", never: "b.test"},
+		"as written": {source: "etcd", conf: podConf, zone: cluster("etcd", 20, 21) + own, domain: "etcd", never: ".test"},
+		"in order": {
+			source: "etcd", conf: podConf, zone: cluster("etcd.a.test", 10, 12) + own, domain: "etcd.a.test", never: "b.test",
+		},
 		"NXDOMAIN, many dots": {source: "etcd", conf: hostConf, zone: own, domain: "etcd.b.test"},
 		"keyword domain":      {source: "etcd", conf: "domain B.test.\n", zone: own, domain: "etcd.b.test"},
 		"final dot":           {source: "etcd.", conf: podConf, zone: own, err: "NXDOMAIN", never: ".test"},
@@ -91,10 +93,14 @@ func TestSearchList(t *testing.T) {
 		"a domain hangs":      {source: "etcd", conf: podConf, zone: own, faults: dropping("etcd.a.test"), domain: "etcd.b.test"},
 		"another cluster":     {source: "etcd", conf: podConf, zone: foreign + own, domain: "etcd.b.test"},
 		"a larger cluster":    {source: "etcd", conf: podConf, zone: cluster("etcd.a.test", 20, 21, 22) + own, domain: "etcd.b.test"},
-		"only another":        {source: "etcd", conf: podConf, zone: foreign, err: "address is not in the SRV records of _etcd-server._tcp.etcd.a.test"},
-		"own is incomplete":   {source: "etcd", conf: podConf, zone: cluster("etcd.a.test", 10) + own, err: "found 1 SRV record", never: "b.test"},
-		"nowhere":             {source: "etcd", conf: podConf, err: "searched: _etcd-server._tcp.etcd.b.test (NXDOMAIN"},
-		"no member":           {source: "etcd", conf: podConf, zone: foreign + own, noMember: true, domain: "etcd.a.test"},
+		"only another": {
+			source: "etcd", conf: podConf, zone: foreign, err: "address is not in the SRV records of _etcd-server._tcp.etcd.a.test",
+		},
+		"own is incomplete": {
+			source: "etcd", conf: podConf, zone: cluster("etcd.a.test", 10) + own, err: "found 1 SRV record", never: "b.test",
+		},
+		"nowhere":   {source: "etcd", conf: podConf, err: "searched: _etcd-server._tcp.etcd.b.test (NXDOMAIN"},
+		"no member": {source: "etcd", conf: podConf, zone: foreign + own, noMember: true, domain: "etcd.a.test"},
 		"no member, a domain fails": {
 			source: "etcd", conf: podConf, zone: own, faults: failing("etcd.a.test"), noMember: true, err: "SERVFAIL", never: "b.test",
 		},
