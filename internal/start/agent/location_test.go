@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -68,7 +69,7 @@ func via(server *s3test.Server) func(*Config) {
 	}
 }
 
-// byID returns the nodes of a new lab. The first is the one whose choice the others follow.
+// byID returns the nodes of a new lab. The first is the one whose bump the others follow.
 func byID(t *testing.T, members int) []*node {
 	t.Helper()
 	l := newLab(t, members)
@@ -148,26 +149,47 @@ func TestFixedBump(t *testing.T) {
 	wantUnseeded(t, nodes...)
 }
 
-// TestNewSnapshotAppears gives each node its own view, as if it had listed at another moment.
-func TestNewSnapshotAppears(t *testing.T) {
+// TestOldCopyOfTheLocation gives one node an old copy, which later gets the newer snapshot, too.
+func TestOldCopyOfTheLocation(t *testing.T) {
 	t.Parallel()
-	nodes, early, late := byID(t, 3), folderWith(t, 5), folderWith(t, 5, 7)
-	allOK(t, append(startAll(t, nodes[1:], from(t, late)), nodes[0].start(t, from(t, early))))
-	wantRestored(t, 5, nodes...)
+	for stale := range 3 {
+		t.Run(strconv.Itoa(stale), func(t *testing.T) {
+			t.Parallel()
+			nodes, old, current := byID(t, 3), folderWith(t, 5), folderWith(t, 5, 7)
+			behind := nodes[stale].start(t, from(t, old))
+			others := startAll(t, slices.Delete(slices.Clone(nodes), stale, stale+1), from(t, current))
+			behind.sees("another member restores a snapshot that is not in", savedName(7))
+			wantUnseeded(t, nodes...)
+			saveIn(t, old, 7)
+			allOK(t, append(others, behind))
+			wantRestored(t, 7, nodes...)
+		})
+	}
+}
+
+// TestAmbiguousChoices: one node sees only the snapshot of a cluster that has started empty.
+func TestAmbiguousChoices(t *testing.T) {
+	t.Parallel()
+	nodes, good, emptied := byID(t, 2), folderWith(t, 7), folderWith(t, 2)
+	later := snapstore.Name{Time: time.Date(2026, time.April, 1, 0, 0, 0, 0, time.UTC), ClusterID: 2, Revision: 2}
+	must(t, os.Rename(filepath.Join(emptied, savedName(2)), filepath.Join(emptied, later.String())))
+	for _, r := range []*running{nodes[0].start(t, from(t, emptied)), nodes[1].start(t, from(t, good))} {
+		r.sees("restores the snapshot with SHA-256")
+	}
+	wantUnseeded(t, nodes...)
 }
 
 // TestChosenSnapshotPruned: the chosen snapshot is deleted before all members have read it.
 func TestChosenSnapshotPruned(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	nodes, early, late := byID(t, 2), folderWith(t, 5), folderWith(t, 7)
+	nodes, early, late := byID(t, 2), folderWith(t, 5), folderWith(t, 5, 7)
 	list := []*running{nodes[0].start(t, from(t, early)), nodes[1].start(t, from(t, late))}
-	list[1].sees("another member restores a snapshot that is not in", savedName(5))
-	list[0].sees("a snapshot that it cannot get from its location")
-	saveIn(t, early, 7)
-	must(t, os.Remove(filepath.Join(early, savedName(5))))
+	list[0].sees("another member restores a snapshot that is not in", savedName(7))
+	list[1].sees("a snapshot that it cannot get from its location")
+	must(t, os.Remove(filepath.Join(late, savedName(7))))
 	allOK(t, list)
-	wantRestored(t, 7, nodes...)
+	wantRestored(t, 5, nodes...)
 }
 
 // TestRestartAfterCommit: one member has committed, and all restart. The snapshot is gone by then, a
@@ -215,12 +237,12 @@ func TestEmptyLocation(t *testing.T) {
 // TestOneSeesNothing: the volume with the snapshots is mounted late on one node.
 func TestOneSeesNothing(t *testing.T) {
 	t.Parallel()
-	for blind, sees := range []string{"restores the snapshot with SHA-256", "a snapshot that is not in"} {
-		t.Run(sees, func(t *testing.T) {
+	for blind := range 2 {
+		t.Run(strconv.Itoa(blind), func(t *testing.T) {
 			t.Parallel()
 			nodes, full, unmounted := byID(t, 2), folderWith(t, 5), folderWith(t)
 			list := []*running{nodes[blind].start(t, from(t, unmounted), allowEmpty), nodes[1-blind].start(t, from(t, full), allowEmpty)}
-			list[0].sees(sees)
+			list[0].sees("a snapshot that is not in")
 			wantUnseeded(t, nodes...)
 			slow(t)
 			data, err := os.ReadFile(filepath.Join(full, savedName(5)))

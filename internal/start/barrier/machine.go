@@ -389,8 +389,9 @@ func (m Machine) Answer() Answer {
 		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn,
 		Members: m.Plan.Members, Content: sanitize(m.Plan.Content), LogPosition: m.LogPosition, Restore: m.Restore,
 	}
-	if badText(a.Restore.Snapshot) { // a file may have any name, and peers would drop the whole answer
+	if badText(a.Restore.Snapshot) || badText(a.Restore.Own) { // a file may have any name, and peers would drop the whole answer
 		a.Restore.Snapshot = ""
+		a.Restore.Own = ""
 	}
 	if m.committed() {
 		a.ClusterID, a.Roster = m.ClusterID, m.Roster

@@ -60,8 +60,13 @@ type Answer struct {
 // Restore has the parts of a restore that the configuration leaves open. No rule of the barrier
 // uses it: members agree by the digest.
 type Restore struct {
-	// Snapshot is the name of a file in the sender's location; "" if it has chosen none.
+	// Snapshot is the name of the file in the sender's location that it restores; "" if there is none yet.
 	Snapshot string `json:"snapshot,omitempty"`
+	// Own is the file that the sender has chosen itself. Snapshot differs while it follows a peer. An
+	// agent that sends a Snapshot without Own follows the member with the lowest ID, or is committed.
+	Own string `json:"own,omitempty"`
+	// Revision is that of Own, or 0 if it is unknown.
+	Revision int64 `json:"revision,omitempty"`
 	// Bump is the default bump that the sender uses; 0 if its bump is fixed.
 	Bump uint64 `json:"bump,omitempty"`
 }
@@ -170,7 +175,7 @@ func (a Answer) check() error {
 			return errors.New("answer with a withdrawn cluster that has no ID")
 		}
 	}
-	texts := append([]string{a.Digest, a.Nonce, a.Content, a.Restore.Snapshot}, a.Without...)
+	texts := append([]string{a.Digest, a.Nonce, a.Content, a.Restore.Snapshot, a.Restore.Own}, a.Without...)
 	for _, m := range a.Members {
 		if !validID(m.ID) || len(m.PeerURLs) > MaxMembers {
 			return errors.New("answer with a member that has no ID")

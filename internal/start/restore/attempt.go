@@ -26,6 +26,7 @@ import (
 type State struct {
 	config *Config
 	staged *seed.Staged // the snapshot once it was read and checked, or nil
+	own    ownChoice
 	chosen locationChoice
 	bump   uint64  // the revision bump, which may still change to follow a peer
 	heard  answers // what the peers have chosen
@@ -181,6 +182,7 @@ func (a *attempt) useStaged(staged *seed.Staged, took time.Duration) error {
 	a.Staged = staged
 	a.Read = took
 	a.updateBump(a.view, a.Barrier)
+	a.announce(a.Barrier)
 	return nil
 }
 

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // The members of a restore must use the same snapshot and the same bump. Both are part of the plan's
 // digest, so members that differ never commit. This file only makes them converge. A member follows a
-// committed peer, or else the restoring member with the lowest ID. The full rules are in the first table
-// under "Restores" in docs/design/protocol.md.
+// committed peer. Without one, it takes the best of all members' snapshots, and the bump of the member
+// with the lowest ID. The full rules are under "Restores" in docs/design/protocol.md.
 
 const (
 	// MinBump is the smallest default bump of a revision that no restore has raised yet.
@@ -80,27 +81,58 @@ func (heard answers) restoring(view *barrier.View) (list []barrier.Answer, lower
 
 func isCommitted(a barrier.Answer) bool { return len(a.Roster) > 0 }
 
-// followed returns the choice that this member follows, or false if it makes its own.
-func (heard answers) followed(view *barrier.View) (barrier.Restore, bool) {
-	list, lower := heard.restoring(view)
+// committed returns the choice of a peer that has committed to it.
+func (heard answers) committed(view *barrier.View) (barrier.Restore, bool) {
+	list, _ := heard.restoring(view)
 	if at := slices.IndexFunc(list, isCommitted); at >= 0 {
 		return list[at].Restore, true
-	}
-	if lower > 0 {
-		return list[0].Restore, true
 	}
 	return barrier.Restore{}, false
 }
 
+// offers are the snapshots that the peers have chosen themselves. A name that a peer only follows is left
+// out, because the members would otherwise keep each other on a snapshot that was deleted.
+func (heard answers) offers(view *barrier.View) (offers []snapshot.Offer) {
+	list, lower := heard.restoring(view)
+	for i := range list {
+		lowest := i == 0 && lower > 0
+		switch r := list[i].Restore; {
+		case r.Own != "":
+			offers = append(offers, snapshot.Offer{Name: r.Own, Revision: r.Revision})
+		case r.Snapshot != "" && lowest: // an earlier release, which follows only a lower ID
+			offers = append(offers, snapshot.Offer{Name: r.Snapshot})
+		}
+	}
+	return offers
+}
+
+// followed returns the peer's snapshot that a member with the given choice restores instead, or "".
+// If the choices are ambiguous, each member keeps its own, so that none commits.
+func (heard answers) followed(view *barrier.View, own snapshot.Offer) string {
+	if peer, ok := heard.committed(view); ok {
+		return peer.Snapshot
+	}
+	offers := heard.offers(view)
+	if own.Name != "" {
+		offers = append(offers, own)
+	}
+	if name, ok := snapshot.Prefer(offers, time.Now()); ok && name != own.Name {
+		return name
+	}
+	return ""
+}
+
 // bump returns the default bump of a member with the given target, for a snapshot with that revision.
 func (heard answers) bump(view *barrier.View, target, revision uint64) uint64 {
-	list, _ := heard.restoring(view)
+	list, lower := heard.restoring(view)
 	announcesNoBump := func(a barrier.Answer) bool { return a.Restore.Bump == 0 }
-	if !slices.ContainsFunc(list, isCommitted) && slices.ContainsFunc(list, announcesNoBump) {
+	switch peer, committed := heard.committed(view); {
+	case committed:
+		return max(cmp.Or(peer.Bump, MinBump), leastBump(revision))
+	case slices.ContainsFunc(list, announcesNoBump):
 		return MinBump
-	}
-	if choice, ok := heard.followed(view); ok {
-		return max(cmp.Or(choice.Bump, MinBump), leastBump(revision))
+	case lower > 0:
+		return max(list[0].Restore.Bump, leastBump(revision))
 	}
 	return DefaultBump(target, revision)
 }
@@ -122,10 +154,17 @@ func (s *State) updateBump(view *barrier.View, b *barrier.Barrier) bool {
 	}
 	old := s.bump
 	s.bump = s.heard.bump(view, s.config.Bump, revision)
-	if s.bump != old && b != nil {
-		b.SetRestore(s.Announced())
+	if s.bump != old {
+		s.announce(b)
 	}
 	return s.bump != old
+}
+
+// announce puts Announced into this member's answers. b is nil if it gives none.
+func (s *State) announce(b *barrier.Barrier) {
+	if b != nil {
+		b.SetRestore(s.Announced())
+	}
 }
 
 // Announced is what this member tells its peers about the restore.
@@ -133,7 +172,13 @@ func (s *State) Announced() (choice barrier.Restore) {
 	if s.config != nil && s.config.AgreeOnBump {
 		choice.Bump = s.bump
 	}
-	choice.Snapshot = s.chosen.name
+	// Without Own, peers take Snapshot for this member's own choice. A name that it only follows is
+	// therefore announced only once it was read, because the member may then commit to it.
+	if s.own.Name != "" || s.staged != nil {
+		choice.Snapshot = s.chosen.name
+		choice.Own = s.own.Name
+		choice.Revision = s.own.Revision
+	}
 	return choice
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -28,7 +29,7 @@ func TestDefaultBump(t *testing.T) {
 	}
 }
 
-func TestFollowsPeersChoice(t *testing.T) {
+func TestFollowsPeersBump(t *testing.T) {
 	t.Parallel()
 	const offer = MinBump + 2
 	chose := func(name string, bump uint64) barrier.Answer {
@@ -40,25 +41,80 @@ func TestFollowsPeersChoice(t *testing.T) {
 		name    string
 		heard   answers
 		leftOut bool // member a
-		want    string
 		bump    uint64
 	}{
-		{"alone", answers{}, false, "", offer},
-		{"a higher ID", answers{"c": chose("c", MinBump+3)}, false, "", offer},
-		{"a lower ID", answers{"a": chose("a", MinBump+1), "c": chose("c", MinBump+3)}, false, "a", MinBump + 1},
-		{"left out", answers{"a": chose("a", MinBump+1)}, true, "", offer},
-		{"no restore", answers{"a": {}}, false, "", offer},
-		{"committed", answers{"a": chose("a", 0), "c": committed}, false, "c", MinBump + 3},
-		{"an earlier release", answers{"a": chose("a", MinBump+1), "c": chose("", 0)}, false, "a", MinBump},
-		{"never below the minimum", answers{"a": chose("a", 1)}, false, "a", MinBump},
+		{"alone", answers{}, false, offer},
+		{"a higher ID", answers{"c": chose("c", MinBump+3)}, false, offer},
+		{"a lower ID", answers{"a": chose("a", MinBump+1), "c": chose("c", MinBump+3)}, false, MinBump + 1},
+		{"left out", answers{"a": chose("a", MinBump+1)}, true, offer},
+		{"no restore", answers{"a": {}}, false, offer},
+		{"committed", answers{"a": chose("a", 0), "c": committed}, false, MinBump + 3},
+		{"an earlier release", answers{"a": chose("a", MinBump+1), "c": chose("", 0)}, false, MinBump},
+		{"never below the minimum", answers{"a": chose("a", 1)}, false, MinBump},
 	} {
-		members := []barrier.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}
-		view := &barrier.View{
-			Plan:  barrier.Plan{Self: "b", Members: members},
-			Peers: []barrier.PeerView{{Member: members[0], LeftOut: tt.leftOut}, {Member: members[2]}},
+		if got := tt.heard.bump(viewOfB(tt.leftOut), offer+1, 1); got != tt.bump {
+			t.Errorf("%s: bump %d, want %d", tt.name, got, tt.bump)
 		}
-		if got, _ := tt.heard.followed(view); got.Snapshot != tt.want || tt.heard.bump(view, offer+1, 1) != tt.bump {
-			t.Errorf("%s: follows %q with bump %d", tt.name, got.Snapshot, tt.heard.bump(view, offer+1, 1))
+	}
+}
+
+// viewOfB is what the second of the members a, b and c sees.
+func viewOfB(withoutA bool) *barrier.View {
+	members := []barrier.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}
+	return &barrier.View{
+		Plan:  barrier.Plan{Self: "b", Members: members},
+		Peers: []barrier.PeerView{{Member: members[0], LeftOut: withoutA}, {Member: members[2]}},
+	}
+}
+
+func TestFollowsTheBestSnapshot(t *testing.T) {
+	t.Parallel()
+	const (
+		older   = "etcd-20260301T010000.000Z-a1-r5.db"
+		own     = "etcd-20260301T020000.000Z-a1-r6.db"
+		newer   = "etcd-20260301T030000.000Z-a1-r7.db"
+		emptied = "etcd-20260301T040000.000Z-b2-r1.db"
+	)
+	announces := func(restores, chosen string) barrier.Answer {
+		return barrier.Answer{Restore: barrier.Restore{Snapshot: restores, Own: chosen}}
+	}
+	committed := announces(older, "")
+	committed.Roster = seed.Roster{{}}
+	for name, tt := range map[string]struct {
+		heard    answers
+		withoutA bool
+		want     string
+	}{
+		"alone":                       {answers{}, false, ""},
+		"older, at a lower ID":        {answers{"a": announces(older, older)}, false, ""},
+		"newer, at a higher ID":       {answers{"a": announces(older, older), "c": announces(newer, newer)}, false, newer},
+		"left out":                    {answers{"a": announces(newer, newer)}, true, ""},
+		"only followed":               {answers{"a": announces(newer, older)}, false, ""},
+		"ambiguous":                   {answers{"a": announces(newer, newer), "c": announces(emptied, emptied)}, false, ""},
+		"committed":                   {answers{"a": announces(newer, newer), "c": committed}, false, older},
+		"an earlier release is newer": {answers{"a": announces(newer, "")}, false, newer},
+		"an earlier release is older": {answers{"a": announces(older, "")}, false, ""},
+		"an earlier release follows":  {answers{"c": announces(newer, "")}, false, ""},
+	} {
+		if got := tt.heard.followed(viewOfB(tt.withoutA), snapshot.Offer{Name: own}); got != tt.want {
+			t.Errorf("%s: follows %q, want %q", name, got, tt.want)
 		}
+	}
+}
+
+// TestAnnouncesWhatItRestores: an earlier release follows the field Snapshot, and knows no other.
+func TestAnnouncesWhatItRestores(t *testing.T) {
+	t.Parallel()
+	s := State{own: ownChoice{Offer: snapshot.Offer{Name: "a.db", Revision: 5}}, chosen: locationChoice{name: "b.db", followed: true}}
+	if got, want := s.Announced(), (barrier.Restore{Snapshot: "b.db", Own: "a.db", Revision: 5}); got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	s.own = ownChoice{} // it has followed a committed peer
+	if got := s.Announced(); got.Snapshot != "" {
+		t.Errorf("it offers %s, which it does not have", got.Snapshot)
+	}
+	s.staged = &seed.Staged{}
+	if got := s.Announced(); got.Snapshot != "b.db" {
+		t.Errorf("it may commit to b.db, and announces %q", got.Snapshot)
 	}
 }

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,8 +17,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// A member that restores from a location reads the snapshot that the peer it follows has chosen, or
-// else the newest one. It never concludes from a peer's answer that the location is empty. The full
+// A member that restores from a location chooses the newest snapshot that it sees, and reads the best of
+// all members' choices. It never concludes from a peer's answer that the location is empty. The full
 // rules are in the second table under "Restores" in docs/design/protocol.md.
 
 // relistInterval is how often a member checks that its choice still exists, while peers disagree.
@@ -35,7 +36,14 @@ type Location struct {
 // configuration, and does not show that the operator wants to discard the data that is left.
 func (l *Location) Standing() bool { return l != nil && (l.AllowEmpty || l.Source.NamesLocation()) }
 
-// locationChoice is what this member has chosen in a location.
+// ownChoice is the newest snapshot in this member's view of the location.
+type ownChoice struct {
+	snapshot.Offer        // its Name is "" if the location is empty
+	before         string // the snapshot to use if that one is damaged
+	made           bool
+}
+
+// locationChoice is what this member restores from a location.
 type locationChoice struct {
 	name     string // "" if there is no choice, or the location is empty
 	empty    bool   // the cluster starts without a snapshot
@@ -62,11 +70,10 @@ func (s *State) choiceInDoubt(view *barrier.View) bool {
 	if c.name == "" && !c.empty {
 		return false
 	}
-	peer, follows := s.heard.followed(view)
-	switch {
-	case peer.Snapshot != "":
+	if peer, _ := s.heard.committed(view); peer.Snapshot != "" {
 		return peer.Snapshot != c.name
-	case c.followed && !follows: // the seed that had this snapshot was withdrawn
+	}
+	if !s.own.made || cmp.Or(s.heard.followed(view, s.own.Offer), s.own.Name) != c.name {
 		return true
 	}
 	return PeersDiffer(view) && time.Since(c.listed) > relistInterval
@@ -90,11 +97,14 @@ func (s *State) unheard(view *barrier.View) []barrier.PeerView {
 // stageFromLocation makes one attempt to choose and read a snapshot. It never waits for long, so that
 // the loop notices a running cluster. template has the checks that the snapshot must pass.
 func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot) error {
-	peer, follows := a.heard.followed(a.view)
-	if peer.Snapshot != "" {
-		return a.followSnapshot(ctx, peer.Snapshot, template)
+	if peer, _ := a.heard.committed(a.view); peer.Snapshot != "" {
+		if err := a.follow(peer.Snapshot); err != nil {
+			return err
+		}
+		listing, err := a.listLocation(ctx)
+		return a.stageFollowed(ctx, listing, err, template)
 	}
-	if a.chosen.followed && !follows {
+	if a.chosen.followed && (!a.own.made || a.heard.followed(a.view, a.own.Offer) != a.chosen.name) {
 		return a.setChoice(locationChoice{})
 	}
 	if unheard := a.unheard(a.view); len(unheard) > 0 && !a.MembersUnknown {
@@ -102,40 +112,65 @@ func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot)
 		a.chosen.listed = time.Now()
 		return nil
 	}
-	ready := a.chosen.empty || (a.staged != nil && a.staged.There())
 	listing, err := a.listLocation(ctx)
+	if err == nil {
+		err = a.chooseOwn(ctx, listing)
+		if exit.Of(err) == exit.Unusable {
+			return withNote(err)
+		}
+	}
+	followed := a.heard.followed(a.view, a.own.Offer)
 	switch {
-	case ready && (err != nil || listing.Has(a.chosen.name)):
+	case a.ready() && cmp.Or(followed, a.own.Name) == a.chosen.name:
+		a.chosen.followed = followed != ""
 		return nil
 	case err != nil:
 		return a.awaitLocation(ctx, err)
-	}
-	newest, err := a.newestIn(ctx, listing)
-	switch {
-	case exit.Of(err) == exit.Unusable:
-		return withNote(err)
-	case err != nil:
-		return a.awaitLocation(ctx, err)
-	case newest.File.Name == "":
+	case followed != "":
+		if err = a.follow(followed); err != nil {
+			return err
+		}
+		return a.stageFollowed(ctx, listing, nil, template)
+	case a.own.Name == "":
 		return a.startEmpty()
 	}
-	if err = a.setChoice(locationChoice{name: newest.File.Name}); err != nil {
+	if err = a.setChoice(locationChoice{name: a.own.Name}); err != nil {
 		return err
 	}
 	err = a.stageListed(ctx, listing, template)
 	if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
-		listing.AdviseBefore(e, newest.Before)
+		listing.AdviseBefore(e, a.own.before)
 	}
 	return err
 }
 
-// followSnapshot reads the snapshot that a peer has chosen.
-func (a *attempt) followSnapshot(ctx context.Context, name string, template seed.Snapshot) error {
-	if err := a.setChoice(locationChoice{name: name, followed: true, obstacle: a.chosen.obstacle}); err != nil {
+// ready reports whether this member needs nothing more from the location for its present choice.
+func (s *State) ready() bool { return s.chosen.empty || (s.staged != nil && s.staged.There()) }
+
+// chooseOwn makes and announces this member's own choice. Once that snapshot was read or outranked, the
+// choice stays as long as its file does, so that the members converge while new snapshots appear.
+func (a *attempt) chooseOwn(ctx context.Context, listing *snapshot.Listing) error {
+	if listing.Has(a.own.Name) && (a.ready() || a.chosen.followed) {
+		return nil
+	}
+	newest, err := a.newestIn(ctx, listing)
+	if err != nil {
 		return err
 	}
+	a.own = ownChoice{Offer: snapshot.Offer{Name: newest.File.Name, Revision: newest.Revision}, before: newest.Before, made: true}
+	a.announce(a.Barrier)
+	return nil
+}
+
+// follow takes over the snapshot that a peer has chosen.
+func (a *attempt) follow(name string) error {
+	return a.setChoice(locationChoice{name: name, followed: true, obstacle: a.chosen.obstacle})
+}
+
+// stageFollowed reads the snapshot that a peer has chosen. err is why there is no listing, or nil.
+func (a *attempt) stageFollowed(ctx context.Context, listing *snapshot.Listing, err error, template seed.Snapshot) error {
+	name := a.chosen.name
 	source := a.config.Location.Source
-	listing, err := a.listLocation(ctx)
 	if err == nil && listing.Has(name) {
 		err = a.stageListed(ctx, listing, template)
 		if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
@@ -152,7 +187,7 @@ func (a *attempt) followSnapshot(ctx context.Context, name string, template seed
 	if err == nil {
 		err = &exit.Error{
 			Status: exit.Disagree, Reason: exit.ReasonSnapshotNotShared, Msg: "another member restores a snapshot that is not in " + source.Name,
-			Details: []string{exit.Detail("snapshot", name)},
+			Details: []string{exit.Detail("snapshot", name), exit.Detail("newest here", a.own.Name)},
 			Hints: []string{
 				"all nodes must see the same location: check the mount, or the bucket and the endpoint",
 				"if the snapshot was deleted after a member committed to it, put it back or run etcdinit withdraw there",
@@ -237,10 +272,8 @@ func (a *attempt) setChoice(c locationChoice) error {
 	if c.name != "" {
 		a.Log.Info("chose a snapshot", zap.String("snapshot", c.name), zap.Bool("chosen_by_peer", c.followed))
 	}
-	if a.Barrier != nil {
-		a.Barrier.SetRestore(a.Announced())
-	}
 	a.staged = nil
+	a.announce(a.Barrier)
 	a.Chose = true
 	return a.Replan()
 }

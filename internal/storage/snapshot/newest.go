@@ -86,6 +86,25 @@ func (l *Listing) Newest(ctx context.Context, now time.Time, onData func()) (Cho
 
 // rankOurs orders our snapshots from the one to restore downwards, or refuses to choose.
 func (l *Listing) rankOurs(ours []snapstore.Snapshot, now time.Time) ([]candidate, error) {
+	ranked, doubt := rankNames(ours, now)
+	switch {
+	case doubt == nil:
+		return ranked, nil
+	case doubt.inTurn:
+		refusal := unusable(exit.ReasonSnapshotAmbiguous, "two clusters have saved in turn to "+l.source.Name)
+		return nil, l.offerBoth(refusal, doubt.older, doubt.newest)
+	}
+	return nil, l.outranked(doubt.older, doubt.newest)
+}
+
+// ambiguity is a pair of snapshots between which the names cannot decide.
+type ambiguity struct {
+	older, newest candidate
+	inTurn        bool // two clusters have saved in turn; otherwise older has the higher revision
+}
+
+// rankNames orders our snapshots from the one to restore downwards, unless they are ambiguous.
+func rankNames(ours []snapstore.Snapshot, now time.Time) ([]candidate, *ambiguity) {
 	if len(ours) == 0 {
 		return nil, nil
 	}
@@ -101,12 +120,11 @@ func (l *Listing) rankOurs(ours []snapstore.Snapshot, now time.Time) ([]candidat
 	ranked := slices.Concat(slices.SortedFunc(slices.Values(same), better), slices.SortedFunc(slices.Values(other), better))
 	switch best := ranked[0]; {
 	case len(other) > 0 && ranked[len(same)].revision > best.revision:
-		return nil, l.outranked(ranked[len(same)], best)
+		return nil, &ambiguity{older: ranked[len(same)], newest: best}
 	case len(other) > 0 && !written(other[len(other)-1].file).Before(written(same[0].file)):
-		refusal := unusable(exit.ReasonSnapshotAmbiguous, "two clusters have saved in turn to "+l.source.Name)
-		return nil, l.offerBoth(refusal, other[len(other)-1], best)
+		return nil, &ambiguity{older: other[len(other)-1], newest: best, inTurn: true}
 	case newest.Time.Sub(written(best.file)) >= clockError && !newest.Time.After(now):
-		return nil, l.outranked(best, same[len(same)-1])
+		return nil, &ambiguity{older: best, newest: same[len(same)-1]}
 	}
 	return ranked, nil
 }
