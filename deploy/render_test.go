@@ -710,6 +710,9 @@ func TestChartNotes(t *testing.T) {
 	if text := notes("etcdinit.replaceAfter=1m"); !strings.Contains(text, "WARNING: etcdinit.replaceAfter has no effect") {
 		t.Error(text)
 	}
+	if text := notes("etcdinit.replaceAfter=1m,backup.restore=true,backup.existingClaim=b"); strings.Contains(text, "has no effect") {
+		t.Error(text)
+	}
 	if text := notes("etcdinit.image.tag=v1.0.0"); !strings.Contains(text, "Set etcdinit.image.tag="+imageTag(t)) {
 		t.Error(text)
 	}

@@ -59,7 +59,8 @@ etcdinit:
   # With join and replace, a sidecar makes the new member a voter when it has all data; it needs
   # Kubernetes 1.29. With exec, no sidecar is needed.
   ifRunning: ""
-  # With replace: how long a volume must be seen as lost.
+  # With replace: how long a volume must be seen as lost. With backup.restore: how long a node must
+  # have been up before a restore begins, at most 5m.
   replaceAfter: ""
   # Of etcd in image, such as 3.6: a member whose etcd cannot read the cluster's data does not join.
   # By default it comes from image.tag. Set it if the tag is no version, or with image.digest.

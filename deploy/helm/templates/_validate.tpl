@@ -188,8 +188,8 @@
 etcdinit.image.tag is {{ $init.tag }}, which is older than this chart. --reuse-values keeps the tag of an earlier chart. Set etcdinit.image.tag=v{{ .Chart.Version }}.
 {{- end }}
 {{- end }}
-{{- if and .Values.etcdinit.replaceAfter (not $joins) }}
-etcdinit.replaceAfter has no effect unless etcdinit.ifRunning is join or replace.
+{{- if and .Values.etcdinit.replaceAfter (not (or $joins .Values.backup.restore .Values.etcdinit.restoreSnapshot)) }}
+etcdinit.replaceAfter has no effect without a restore, unless etcdinit.ifRunning is join or replace.
 {{- end }}
 {{- if and (or .Values.networkPolicy.clients .Values.networkPolicy.metrics) (not .Values.networkPolicy.enabled) }}
 networkPolicy.clients and networkPolicy.metrics have no effect without networkPolicy.enabled. Every pod can connect.

@@ -40,6 +40,7 @@ const (
 	ReasonConfiguration               Reason = "configuration"
 	ReasonDamaged                     Reason = "damaged"
 	ReasonDataDiffer                  Reason = "data-differ"
+	ReasonDataInSubdirectory          Reason = "data-in-subdirectory"
 	ReasonDataUnreadable              Reason = "data-unreadable"
 	ReasonDefragDelayed               Reason = "defrag-delayed"
 	ReasonDefragFailed                Reason = "defrag-failed"

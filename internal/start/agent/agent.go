@@ -59,12 +59,13 @@ type agent struct {
 	copyTried bool            // this run has tried to copy a database, or needs no copy
 	staging   atomic.Bool     // the snapshot is being read
 	unlimited context.Context // the run's context without --timeout, for downloads that make progress
-	reading   time.Duration   // the time that downloads took and --timeout was not yet extended by
+	reading   time.Duration   // the time that downloads and bootWait took, and --timeout was not yet extended by
 	withheld  atomic.Bool     // a peer was denied an answer, so the barrier must be opened again
 
 	restart restartState
 	restore restore.State
 	members restoreMembers
+	boot    bootWait
 	caller  barrier.EtcdAnswer // an etcd that discovery lacks and that lists this node; the zero value if there is none
 	own     ownCluster
 
@@ -206,7 +207,9 @@ func (a *agent) loop(ctx context.Context) error {
 			return err
 		}
 		a.watched.Store(a.finder())
+		a.followBoot()
 		out := decision.Decide(a.input(sleep.Expired(ctx)))
+		a.reading += a.boot.timeoutChange(out, time.Now())
 		done, err := a.step(ctx, out)
 		switch {
 		case seed.Locked(err):
@@ -274,6 +277,9 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepWait:
 		if out.Rule == decision.RuleRejoinWait {
 			return false, a.orInterrupted(ctx, a.awaitRejoin(ctx))
+		}
+		if awaitsVolume(out) {
+			return false, a.awaitVolume(out)
 		}
 		return false, a.wait(ctx, out)
 	case decision.StepStage:
@@ -349,6 +355,8 @@ func (a *agent) input(expired bool) decision.Input {
 		in.Restart = a.peersVerdict()
 	}
 	in.SnapshotFirst = a.snapshotFirst()
+	in.JustBooted = a.boot.holds
+	in.OtherData = len(a.dataBesideRestore()) > 0
 	in.Cluster = a.own.Basis
 	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
 	in.AddedForASecond = a.addedSince > 0 && a.began-a.addedSince >= time.Second

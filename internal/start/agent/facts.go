@@ -35,10 +35,14 @@ func (a *agent) facts() *diagnosis.Facts {
 			f.Drift = a.state.Compare(plan)
 		}
 	}
+	if a.boot.holds {
+		f.BootWait = a.bootWaitTime()
+	}
 	if a.Restore != nil {
 		f.RestoreMembers = a.members.facts()
 		f.Snapshot = a.restore.Seen()
 		f.Recovery = a.Restore.Source.Recovery()
+		f.OtherData = a.dataBesideRestore()
 		f.Restoring = f.Recovery == nil && !a.Restore.Location.Standing()
 	}
 	return f

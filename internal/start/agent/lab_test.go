@@ -26,6 +26,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/boottime"
 	"github.com/etcdinit/etcdinit/internal/base/roster"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
@@ -319,6 +320,7 @@ func (n *node) config(t *testing.T, change ...func(*Config)) Config {
 		Commands: fixcmd.Commands{Join: fixcmd.Start{Run: []string{"etcdinit init --if-running=join"}}},
 		Log:      zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel)),
 	}}
+	cfg.clock = func() time.Duration { return boottime.Now() + maxBootWait } // no test depends on this machine's uptime
 	for _, c := range change {
 		c(&cfg)
 	}

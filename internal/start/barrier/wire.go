@@ -69,6 +69,13 @@ type Restore struct {
 	Revision int64 `json:"revision,omitempty"`
 	// Bump is the default bump that the sender uses; 0 if its bump is fixed.
 	Bump uint64 `json:"bump,omitempty"`
+	// AwaitsVolume is set while the sender's machine has just booted, and its data volume may still come.
+	AwaitsVolume bool `json:"awaitsVolume,omitempty"`
+}
+
+// AwaitsVolume reports whether a peer with this agent's plan waits for its data volume.
+func (p *PeerView) AwaitsVolume() bool {
+	return p.Status.Agrees() && !p.LeftOut && p.Last.Answer.Restore.AwaitsVolume
 }
 
 // MaxBump limits a bump, so that etcd's revisions do not overflow.

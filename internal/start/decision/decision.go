@@ -63,6 +63,10 @@ type Input struct {
 	// SnapshotFirst is set if there is no discovery source, and the members of a new cluster depend on
 	// a snapshot that was not read yet.
 	SnapshotFirst bool
+	// JustBooted is set if the snapshot may come from a location, and the data volume may still be mounted.
+	JustBooted bool
+	// OtherData is set if a snapshot is to be restored, and a subdirectory has the data of an etcd.
+	OtherData bool
 	// Cluster is the result of OwnCluster. It is NoCluster with a discovery source.
 	Cluster Basis
 	// UnlistedCaller is set if an etcd that discovery lacks lists this node's URL.

@@ -170,6 +170,7 @@ type expectation struct {
 	// the rest counts peers
 	counted, uncounted, mineReleased, myDiskReleased, waitsForMe int
 	notBound, notAgreed, notThere                                int
+	justBooted                                                   int
 	added                                                        int // etcds that list me as a learner which has not started
 	listStarted, listUnstarted                                   int // etcds that list me so
 	stock                                                        int // etcds of a stock bootstrap; only those have a cluster ID here
@@ -219,6 +220,7 @@ func (e *expectation) peer(p *barrier.PeerView) {
 	count(&e.notAgreed, !p.LeftOut && !p.Agreed)
 	agent := p.Status == barrier.IsWaiting || p.Status == barrier.IsPrepared || p.Status == barrier.IsCommitted
 	count(&e.notThere, !p.LeftOut && !agent)
+	count(&e.justBooted, !p.LeftOut && agent && p.Last.Answer.Restore.AwaitsVolume)
 }
 
 func (e *expectation) wait(status exit.Status, rule Rule) (Step, exit.Status, Rule) {
@@ -317,6 +319,7 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		twice[s.Disk]++
 		most = max(most, twice[s.Disk])
 	}
+	alone := in.Members == 1 && !in.SnapshotFirst && !in.Policy.Existing
 	switch {
 	case in.Unmarked:
 		return e.wait(42, RuleUnmarked)
@@ -326,9 +329,13 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return StepRefuse, 42, RuleUnlistedCaller
 	case in.Policy.AskNobody && !in.Policy.Existing:
 		return StepSeedAlone, 0, RuleNone
-	case in.Members == 1 && !in.SnapshotFirst && !in.Policy.Existing && in.Restoring:
+	case alone && in.OtherData && !in.JustBooted:
+		return StepRefuse, 42, RuleOtherDataAlone
+	case alone && in.Restoring:
 		return StepStage, 0, RuleStageAlone
-	case in.Members == 1 && !in.SnapshotFirst && !in.Policy.Existing:
+	case alone && in.JustBooted:
+		return e.wait(34, RuleJustBootedAlone)
+	case alone:
 		return StepSeedAlone, 0, RuleAlone
 	case wrong && !in.SnapshotFirst:
 		return StepRefuse, 20, RuleWithout
@@ -373,8 +380,12 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		return StepRefuse, 42, RuleBootstrappedWithout
 	case hasID && most > 1:
 		return StepRefuse, 20, RuleShared
+	case in.OtherData:
+		return e.wait(42, RuleOtherData)
 	case in.Restoring:
 		return StepStage, 0, RuleStage
+	case in.JustBooted, e.justBooted > 0:
+		return e.wait(34, RuleJustBooted)
 	case hasID && len(v.Roster) > 0 && e.all && e.notAgreed == 0:
 		return StepCommit, 0, RuleAllAgree
 	case !hasID && e.all && e.notThere == 0:
@@ -450,6 +461,8 @@ func (p *product) at(n int) *Input {
 	in.Restart, in.UnlistedCaller = check, k%29 == 0
 	in.AddedForASecond, in.OwnChange = k%5 == 0, k%11 < 3
 	in.SnapshotFirst = k%13 < 2
+	in.JustBooted = k%19 < 3
+	in.OtherData = k%23 < 3
 	if k%17 < 4 {
 		in.Cluster = Basis(k / 17 % int(OtherPeerURL+1))
 	}
@@ -459,6 +472,7 @@ func (p *product) at(n int) *Input {
 	for i := range p.two {
 		p.two[i] = p.peers[digit(len(p.peers))]
 		p.two[i].Member = p.plan.Members[i+1]
+		p.two[i].Last.Answer.Restore.AwaitsVolume = k%31 == i
 	}
 	o := p.owns[digit(len(p.owns))]
 	in.Policy = p.policies[digit(len(p.policies))].Policy

@@ -40,7 +40,9 @@ const (
 	RulePlan                Rule = "plan not known"
 	RuleUnlistedCaller      Rule = "a cluster outside the plan runs"
 	RuleNone                Rule = "nobody asked"
+	RuleOtherDataAlone      Rule = "one member, data in a subdirectory"
 	RuleStageAlone          Rule = "one member, snapshot not read"
+	RuleJustBootedAlone     Rule = "one member, just booted"
 	RuleAlone               Rule = "one member"
 	RuleWithout             Rule = "--without has a wrong name or too many"
 	RuleAsk                 Rule = "peers not asked"
@@ -53,7 +55,9 @@ const (
 	RuleCopied              Rule = "a copy of my disk was bound"
 	RuleBootstrappedWithout Rule = "born without this disk"
 	RuleShared              Rule = "one disk, two members"
+	RuleOtherData           Rule = "data in a subdirectory"
 	RuleStage               Rule = "snapshot not read"
+	RuleJustBooted          Rule = "just booted"
 	RuleAllAgree            Rule = "all propose one roster"
 	RuleAllThere            Rule = "all are there"
 	RuleWait                Rule = "some are missing"
@@ -150,6 +154,9 @@ func emptyRows() []Row {
 	snapshotFirst := func(in *Input) bool { return in.SnapshotFirst }
 	single := func(in *Input) bool { return in.Members == 1 && !in.SnapshotFirst }
 	existing := func(in *Input) bool { return in.Policy.Existing }
+	otherData := func(in *Input) bool { return in.OtherData }
+	justBooted := func(in *Input) bool { return in.JustBooted }
+	awaitsVolume := func(p *barrier.PeerView, _ *Input) bool { return p.AwaitsVolume() }
 	joins := func(in *Input) bool {
 		return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace || in.Policy.FromInitialCluster
 	}
@@ -163,9 +170,15 @@ func emptyRows() []Row {
 			all(empty, func(in *Input) bool { return in.UnlistedCaller }), StepRefuse, exit.Unsafe),
 		rowOf(RuleNone, "empty", "not asked: `--bootstrap-quorum=none`", "seeded with the cluster ID that etcd computes",
 			all(empty, askNobody, not(existing)), StepSeedAlone, 0),
+		rowOf(RuleOtherDataAlone, "empty; a snapshot must be restored; a subdirectory has etcd data; no late volume is expected",
+			"N = 1: there are no other members", "that data may be newer: nothing is restored",
+			all(empty, single, not(existing), otherData, not(justBooted)), StepRefuse, exit.Unsafe),
 		rowOf(RuleStageAlone, "empty; a snapshot must be restored and was not read yet", "N = 1: there are no other members",
 			"it is read and stored beside the data",
 			all(empty, single, restoring, not(existing)), StepStage, 0),
+		rowOf(RuleJustBootedAlone, "empty; the snapshot is from a location, and [the machine has just booted](restore.md#when-a-restore-may-begin)",
+			"N = 1: there are no other members", "wait, which does not count for `--timeout`: the volume may be mounted later",
+			all(empty, single, not(existing), justBooted), StepWait, exit.Disagree),
 		rowOf(RuleAlone, "empty", "N = 1: there are no other members", "seeded as a new cluster of one member",
 			all(empty, single, not(existing)), StepSeedAlone, 0),
 		rowOf(RuleWithout, "empty", "`--without` names more than a minority, this member, or a member that is not in the plan",
@@ -195,9 +208,16 @@ func emptyRows() []Row {
 			all(empty, anyPeer(is(barrier.IsReleased))), StepRefuse, exit.Unsafe, is(barrier.IsReleased)),
 		rowOf(RuleShared, "empty, with a disk ID", "two members have one disk ID", "the members share a directory, or one disk is a copy",
 			all(on(DiskPrepared), shared), StepRefuse, exit.Config),
+		rowOf(RuleOtherData, "empty; a snapshot must be restored; a subdirectory has etcd data", "no etcd runs, no peer is released",
+			"wait: that data may be newer, so nothing is restored",
+			all(empty, otherData), StepWait, exit.Unsafe),
 		rowOf(RuleStage, "empty; a snapshot must be restored and was not read yet", "anything else: no etcd runs, no peer is released",
 			"it is read and stored beside the data; the members agree only after that",
 			all(empty, restoring), StepStage, 0),
+		rowOf(RuleJustBooted, "empty; the snapshot is from a location",
+			"this machine or a peer's [has just booted](restore.md#when-a-restore-may-begin)",
+			"wait, which does not count for `--timeout`: the volume may be mounted later",
+			all(empty, either(justBooted, anyPeer(awaitsVolume))), StepWait, exit.Disagree),
 		rowOf(RuleAllAgree, "empty, with a disk ID",
 			"each other member of my proposal is prepared and proposes the same disks and the same runs, or is committed to it",
 			"seeded and committed to it, pending",

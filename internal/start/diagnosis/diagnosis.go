@@ -52,6 +52,8 @@ type Facts struct {
 	Restoring   bool        // the run was given one snapshot, so the operator probably wants to go back to it
 
 	RestoreMembers RestoreMembers
+	BootWait       time.Duration    // how long after its boot this node waits with its restore; 0 if it does not
+	OtherData      []string         // the subdirectories whose data stops a restore
 	Snapshot       snapshot.Highest // the highest revision that the run has seen in its location
 
 	Discovered bool       // discovery has returned a complete answer

@@ -123,6 +123,13 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 	case decision.RuleBehindSnapshot:
 		f.Join.Cause = join.Cause{Kind: join.BehindSnapshot, Status: etcdclient.Status{Revision: 1}}
 		f.Snapshot.Path, f.Snapshot.Revision = "/backups/etcd.db", 5001
+	case decision.RuleJustBootedAlone:
+		f.BootWait = 5 * time.Minute
+	case decision.RuleJustBooted:
+		f.peer("b").Status = barrier.IsWaiting
+		f.peer("b").Last.Answer.Restore.AwaitsVolume = true
+	case decision.RuleOtherData, decision.RuleOtherDataAlone:
+		f.OtherData = []string{"/data/default"}
 	case decision.RuleSeveral:
 		f.Join.Cause = join.Cause{Kind: join.OtherCluster, ClusterID: "77", URL: "http://c.example.org:2380"}
 	case decision.RuleWrongVersion:

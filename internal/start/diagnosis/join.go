@@ -289,6 +289,10 @@ func (f *Facts) joinWhy(out decision.Outcome) exit.Message {
 		return exit.Message{
 			Msg: f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?",
 		}
+	case decision.RuleJustBooted, decision.RuleJustBootedAlone:
+		return f.justBooted()
+	case decision.RuleOtherData:
+		return exit.Describe(f.dataBesideRestore())
 	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral, decision.RuleStaleDiscovery, decision.RuleJoinWait,
 		decision.RuleTooManyLost, decision.RuleUnhealthy, decision.RuleGracePeriod, decision.RuleOthersFirst, decision.RuleAddedWait,
 		decision.RuleAmbiguous, decision.RuleUnansweredCaller, decision.RuleUnrelatedWait, decision.RuleBehindSnapshot:
@@ -309,6 +313,10 @@ func (f *Facts) joinAwaited(out decision.Outcome) string {
 	switch out.Rule {
 	case decision.RuleUnmarked:
 		return "the volume"
+	case decision.RuleJustBooted, decision.RuleJustBootedAlone:
+		return "a volume that may be mounted late"
+	case decision.RuleOtherData:
+		return "a running cluster, or the data in a subdirectory to be moved"
 	case decision.RuleDuplicate:
 		return "another run of this member to exit"
 	case decision.RuleRetryable, decision.RuleJoinRetryable, decision.RuleSeveral, decision.RuleAddedWait:

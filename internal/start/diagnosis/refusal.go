@@ -44,6 +44,10 @@ func (f *Facts) refuse(out decision.Outcome) *exit.Error {
 		return f.runningRefusal(out)
 	case decision.RuleUnmarked:
 		return f.unmarked()
+	case decision.RuleJustBooted, decision.RuleJustBootedAlone:
+		return f.justBootedTimeout()
+	case decision.RuleOtherData, decision.RuleOtherDataAlone:
+		return f.dataBesideRestore()
 	case decision.RuleCopied, decision.RuleEarly:
 		return f.diskIDTaken(out)
 	case decision.RuleBootstrappedWithout:

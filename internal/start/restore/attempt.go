@@ -34,6 +34,8 @@ type State struct {
 
 	seen     snapshot.Highest // see Seen
 	lookedUp time.Time        // when LookUp has last returned
+
+	awaitsVolume bool // see AwaitVolume
 }
 
 // New returns the state at the start of a run. config may be nil.

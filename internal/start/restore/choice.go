@@ -172,6 +172,7 @@ func (s *State) Announced() (choice barrier.Restore) {
 	if s.config != nil && s.config.AgreeOnBump {
 		choice.Bump = s.bump
 	}
+	choice.AwaitsVolume = s.awaitsVolume && s.chosen.name != ""
 	// Without Own, peers take Snapshot for this member's own choice. A name that it only follows is
 	// therefore announced only once it was read, because the member may then commit to it.
 	if s.own.Name != "" || s.staged != nil {

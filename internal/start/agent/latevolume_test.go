@@ -1,0 +1,145 @@
+package agent
+
+import (
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// uptime is the clock of a machine that has just booted. A test can let time pass on it.
+type uptime struct {
+	began   time.Time
+	skipped atomic.Int64
+}
+
+func justBooted() *uptime { return &uptime{began: time.Now()} }
+
+func (u *uptime) pass(d time.Duration) { u.skipped.Add(int64(d)) }
+
+// use gives a node this clock, and a --replace-after above the limit of the wait.
+func (u *uptime) use(c *Config) {
+	c.clock = func() time.Duration { return time.Second + time.Since(u.began) + time.Duration(u.skipped.Load()) }
+	c.ReplaceAfter = time.Hour
+}
+
+func wantUnprepared(t *testing.T, nodes ...*node) {
+	t.Helper()
+	wantUnseeded(t, nodes...)
+	for _, n := range nodes {
+		if n.state(t).DiskID != "" {
+			t.Errorf("%s has prepared its disk", n.name)
+		}
+	}
+}
+
+// TestVolumesComeLate: each volume is mounted over a directory into which the snapshot was read.
+func TestVolumesComeLate(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{3, 1} {
+		nodes := newLab(t, size).nodes(t)
+		allOK(t, startListed(t, nodes))
+		cluster := nodes[0].state(t).ClusterID
+		for _, n := range nodes {
+			must(t, os.Rename(n.data, n.data+".volume"))
+		}
+		runs := startListed(t, nodes, from(t, backupOf(t, nodes...)), justBooted().use)
+		for _, r := range runs {
+			r.sees("this machine has just booted", "5m0s after the boot", "--replace-after", "--require-mark")
+		}
+		wantUnprepared(t, nodes...)
+		for _, n := range nodes {
+			n.lose(t)
+			must(t, os.Rename(n.data+".volume", n.data))
+		}
+		for _, r := range runs {
+			if res := r.ok(); res.Action != Kept || res.ClusterID != cluster.String() {
+				t.Errorf("%s: %s", r.n.name, res.Message)
+			}
+		}
+	}
+}
+
+// TestBootWaitOutlastsTheTimeout: only the first machine has just booted, and no node gives up.
+func TestBootWaitOutlastsTheTimeout(t *testing.T) {
+	t.Parallel()
+	const timeout = 6 * time.Second
+	for name, size := range map[string]int{"three": 3, "one": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes, dir, clock := byID(t, size), folderWith(t, 5), justBooted()
+			first := nodes[0].start(t, from(t, dir), limit(timeout), clock.use)
+			others := startAll(t, nodes[1:], from(t, dir), limit(timeout))
+			first.sees("this machine has just booted")
+			for _, r := range others {
+				r.sees("another machine has just booted", nodes[0].name)
+			}
+			time.Sleep(timeout)
+			wantUnprepared(t, nodes...)
+			clock.pass(maxBootWait)
+			allOK(t, append(others, first))
+			wantRestored(t, 5, nodes...)
+		})
+	}
+}
+
+func TestOnlyTheBootWaitExtendsTheTimeout(t *testing.T) {
+	t.Parallel()
+	waits := decision.Outcome{Step: decision.StepWait, Rule: decision.RuleJustBooted}
+	other := decision.Outcome{Step: decision.StepWait, Rule: decision.RuleWait}
+	var w bootWait
+	var extension time.Duration
+	now := time.Now()
+	for _, out := range []decision.Outcome{other, waits, waits, other, other, waits, other, other} {
+		extension += w.timeoutChange(out, now)
+		now = now.Add(time.Second)
+	}
+	if extension != 3*time.Second {
+		t.Errorf("three seconds of the wait extend the timeout by %v", extension)
+	}
+}
+
+func TestNoBootWait(t *testing.T) {
+	t.Parallel()
+	dir := folderWith(t, 5)
+	file := filepath.Join(dir, savedName(5))
+	marked := func(c *Config) {
+		must(t, os.MkdirAll(c.Etcd.DataDir, 0o700))
+		must(t, os.WriteFile(filepath.Join(c.Etcd.DataDir, ".volume"), nil, 0o600))
+		c.RequireMark = ".volume"
+	}
+	for name, changes := range map[string][]func(*Config){
+		"a mark":                        {from(t, dir), marked},
+		"a named file":                  {from(t, file)},
+		"a named file, empty permitted": {from(t, file), allowEmpty},
+		"an empty location":             {from(t, folderWith(t)), allowEmpty},
+		"--replace-after has passed":    {from(t, dir), func(c *Config) { c.ReplaceAfter = time.Second }},
+		"no restore":                    nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for _, size := range []int{2, 1} {
+				nodes := byID(t, size)
+				allOK(t, startAll(t, nodes, append([]func(*Config){justBooted().use}, changes...)...))
+				wantBootstrapped(t, nodes...)
+			}
+		})
+	}
+}
+
+// TestClusterReturnsInTheBootWait: another member gets its volume, and this node's disk is really lost.
+func TestClusterReturnsInTheBootWait(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	nodes := l.nodes(t)
+	runs := startAll(t, nodes, from(t, folderWith(t, 5)), allowEmpty, justBooted().use)
+	runs[0].sees("this machine has just booted")
+	runs[1].stop(os.ErrClosed)
+	<-runs[1].done
+	l.serve(t, l.ip(2), fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t, "m1", "m2") }))
+	runs[0].refused(exit.Unsafe, "cluster-runs")
+}

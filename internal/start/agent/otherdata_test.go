@@ -1,0 +1,74 @@
+package agent
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// putData makes a subdirectory the data directory of a cluster of one.
+func (n *node) putData(t *testing.T, name, peerURL string) string {
+	t.Helper()
+	dir := filepath.Join(n.data, name)
+	plan, err := seed.New(seed.Spec{
+		DataDir: dir, Token: "old", Self: "default", Members: []seed.Member{{Name: "default", PeerURLs: []string{peerURL}}},
+	})
+	must(t, err)
+	must(t, os.MkdirAll(n.data, 0o700))
+	must(t, plan.Apply(t.Context(), zap.NewNop()))
+	return dir
+}
+
+func TestOtherData(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	const public = "http://192.0.2.1:2380"
+	n.putData(t, "etcdinit-removed-1", public)
+	n.putData(t, "member.old", public)
+	must(t, os.MkdirAll(filepath.Join(n.data, "backups", "member"), 0o700))
+	damaged := n.putData(t, "damaged", etcdconf.DefaultPeerURL)
+	must(t, os.RemoveAll(filepath.Join(damaged, "member", "wal")))
+	packaged := n.putData(t, "default", etcdconf.DefaultPeerURL)
+	used := n.putData(t, "members", public)
+	for members, want := range map[int][]string{1: {damaged, packaged, used}, 3: {damaged, used}} {
+		if got := otherData(n.state(t), members); !slices.Equal(got, want) {
+			t.Errorf("%d members: %q, want %q", members, got, want)
+		}
+	}
+}
+
+func TestOneMemberDoesNotRestoreBesideData(t *testing.T) {
+	t.Parallel()
+	n, dir := byID(t, 1)[0], folderWith(t, 5)
+	other := n.putData(t, "default", etcdconf.DefaultPeerURL)
+	n.startAs(t, true, from(t, dir)).refused(exit.Unsafe, "data-in-subdirectory", other)
+	n.start(t, from(t, dir), allowEmpty).refused(exit.Unsafe, "data-in-subdirectory", other)
+	n.start(t, from(t, filepath.Join(dir, savedName(5))), justBooted().use).refused(exit.Unsafe, "data-in-subdirectory", other)
+	clock := justBooted()
+	r := n.start(t, from(t, dir), clock.use)
+	r.sees("has just booted") // the volume would cover that directory
+	clock.pass(maxBootWait)
+	r.refused(exit.Unsafe, "data-in-subdirectory", other)
+	wantUnprepared(t, n)
+	n.start(t, from(t, folderWith(t)), allowEmpty).ok() // an empty location is no restore
+}
+
+func TestRestoreWaitsBesideData(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 3).nodes(t)
+	nodes[0].putData(t, "default", etcdconf.DefaultPeerURL)
+	other := nodes[1].putData(t, "default", nodes[1].ipURL())
+	runs := startListed(t, nodes, from(t, backupOf(t, nodes...)))
+	runs[1].sees("a subdirectory contains the data of an etcd", other)
+	wantUnseeded(t, nodes...)
+	must(t, os.Rename(other, filepath.Join(t.TempDir(), "default")))
+	allOK(t, runs)
+	wantRestoredMembers(t, 3, nodes...)
+}
