@@ -1,9 +1,10 @@
 # kubeadm.sh: three control plane nodes for run.sh. The real kubeadm writes the certificates and the
-# manifests, and each machine runs its static pod under a real kubelet, without an API server. To be sourced.
+# manifests, and each machine runs its static pod under a real kubelet, without an API server. procedures.sh
+# shares the images and the preparation of a node. To be sourced.
 # shellcheck shell=bash
 # shellcheck disable=SC2154,SC2034 # run.sh and lab.sh share their variables
 
-etcd_image=localhost/etcd:3.6
+kubernetes_version='' pause_image='' # build_images sets them
 
 name_of() { echo "cp-$(($1 - 40))"; }
 peer_of() { echo "$(name_of "$1")=https://192.0.2.$1:2380"; }
@@ -20,42 +21,63 @@ kubeadm_on() {
 		---
 		apiVersion: kubeadm.k8s.io/v1beta4
 		kind: ClusterConfiguration
-		kubernetesVersion: $("$tools/kubeadm/kubeadm" version -o short)
-		etcd: {local: {imageRepository: localhost, imageTag: "${etcd_image#*:}", extraArgs: [${3-}]}}
+		kubernetesVersion: $kubernetes_version
+		imageRepository: localhost
+		etcd: {local: {extraArgs: [${3-}]}}
 	END
 	sh_on "$1" "kubeadm init phase $2 --config /srv/kubeadm.yaml"
 }
 
-# start_kubelet N: containerd and a kubelet, which end with the machine. They are no units, because a
-# service of the machine may not create containers.
-start_kubelet() {
-	local setting tree=$dir/$1/tree
-	install -m 0755 "$tools"/kubeadm/{kubeadm,kubelet,kubectl} "$(command -v containerd)" "$(command -v containerd-shim-runc-v2)" \
-		"$(command -v ctr)" "$(command -v runc)" "$tree/usr/bin/"
-	cp "$dir"/images/*.tar "$tree/srv/"
-	cat >"$tree/srv/containerd.toml" <<-END
-		version = 2
-		[plugins."io.containerd.grpc.v1.cri"]
-		  sandbox_image = "localhost/pause:1"
-		  restrict_oom_score_adj = true
-	END
-	cat >"$tree/srv/kubelet.yaml" <<-END
+# build_images: the images of the pods, under the names that kubeadm asks for.
+build_images() {
+	# conda-forge's programs need no library, but the dynamic loader.
+	local image name program loader=/lib64/ld-linux-x86-64.so.2
+	[ ! -d "$dir/images" ] || return 0
+	mkdir "$dir/images"
+	CGO_ENABLED=0 go build -trimpath -o "$dir/images/" ./e2e/kubernetes/archive ./e2e/kubernetes/pause
+	kubernetes_version=$("$tools/kubeadm/kubeadm" version -o short)
+	for image in $("$tools/kubeadm/kubeadm" config images list --kubernetes-version "$kubernetes_version" --image-repository localhost); do
+		name=$(basename "${image%:*}")
+		case $name in
+		kube-proxy | coredns) continue ;;
+		pause) program=$dir/images/pause pause_image=$image ;;
+		etcd) program=$tools/etcd-3.6/etcd ;;
+		*) program=$tools/kubeadm/$name ;;
+		esac
+		"$dir/images/archive" "$image" "$dir/images/$name.tar" "/usr/local/bin/$name" "$program=/usr/local/bin/$name" "$loader=$loader"
+	done
+}
+
+# kubelet_settings: what a kubelet needs to run on one of these machines.
+kubelet_settings() {
+	cat <<-END
 		apiVersion: kubelet.config.k8s.io/v1beta1
 		kind: KubeletConfiguration
 		staticPodPath: /etc/kubernetes/manifests
 		fileCheckFrequency: 2s
-		enableServer: false
-		authentication: {webhook: {enabled: false}}
-		authorization: {mode: AlwaysAllow}
 		failCgroupV1: false
+		cgroupDriver: cgroupfs
 		cgroupsPerQOS: false
-		cgroupRoot: /$lab-$1
-		enforceNodeAllocatable: []
+		enforceNodeAllocatable: [none]
 		failSwapOn: false
 		localStorageCapacityIsolation: false
 		evictionHard: {memory.available: 100Mi}
 		imageGCHighThresholdPercent: 100
 		makeIPTablesUtilChains: false
+	END
+}
+
+# prepare_node N IMAGE...: Kubernetes' programs, and a containerd with these images, which ends with the
+# machine. It is no unit, because a service of the machine may not create containers.
+prepare_node() {
+	local setting image tree=$dir/$1/tree
+	install -m 0755 "$tools"/kubeadm/{kubeadm,kubelet,kubectl} "$(command -v containerd)" "$(command -v containerd-shim-runc-v2)" \
+		"$(command -v ctr)" "$(command -v runc)" "$tree/usr/bin/"
+	cat >"$tree/srv/containerd.toml" <<-END
+		version = 2
+		[plugins."io.containerd.grpc.v1.cri"]
+		  sandbox_image = "$pause_image"
+		  restrict_oom_score_adj = true
 	END
 	# The kubelet would change these settings for the whole test host, so it gets files with its values.
 	for setting in kernel/panic=10 kernel/panic_on_oops=1 vm/overcommit_memory=1; do
@@ -67,8 +89,17 @@ start_kubelet() {
 	sh_on "$1" 'mkdir -p /var/lib/containerd /etc/kubernetes/manifests; mount -t tmpfs tmpfs /var/lib/containerd; ln -s /dev/null /dev/kmsg
 setsid -f containerd -c /srv/containerd.toml >/srv/containerd.log 2>&1'
 	until_ok 30 containerd on "$1" ctr version
-	sh_on "$1" "ctr -n k8s.io images import /srv/pause.tar; ctr -n k8s.io images import /srv/etcd.tar
-setsid -f kubelet --config /srv/kubelet.yaml --hostname-override $(name_of "$1") >/srv/kubelet.log 2>&1"
+	for image in pause "${@:2}"; do sh_on "$1" 'ctr -n k8s.io images import -' <"$dir/images/$image.tar"; done
+}
+
+# start_kubelet N: a kubelet that needs no API server.
+start_kubelet() {
+	prepare_node "$1" etcd
+	{
+		kubelet_settings
+		printf '%s\n' 'enableServer: false' 'authentication: {webhook: {enabled: false}}' 'authorization: {mode: AlwaysAllow}' "cgroupRoot: /$lab-$1"
+	} >"$dir/$1/tree/srv/kubelet.yaml"
+	sh_on "$1" "setsid -f kubelet --config /srv/kubelet.yaml --hostname-override $(name_of "$1") >/srv/kubelet.log 2>&1"
 }
 
 # control_plane: one node after kubeadm init, and two that have joined as learners.
@@ -186,10 +217,7 @@ sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|
 
 with_kubeadm() {
 	local n id first=41
-	mkdir "$dir/images"
-	CGO_ENABLED=0 go build -trimpath -o "$dir/images/" ./e2e/kubernetes/archive ./e2e/kubernetes/pause
-	"$dir/images/archive" localhost/pause:1 "$dir/images/pause.tar" /pause "$dir/images/pause=/pause"
-	"$dir/images/archive" $etcd_image "$dir/images/etcd.tar" /usr/local/bin/etcd "$tools/etcd-3.6/etcd=/usr/local/bin/etcd"
+	build_images
 	start_machines 41 42 43
 	for n in "${machines[@]}"; do start_kubelet "$n"; done
 	control_plane
@@ -214,6 +242,12 @@ with_kubeadm() {
 	has before
 	[ "$(member_id $first)" != "$id" ] || fail "the member is back under its old ID"
 	step "$page: a lost disk is replaced"
+	id=$(member_id $first)
+	rewritten $first sh_on $first "$(block "$page" failed-upgrade)"
+	has before
+	[ "$(member_id $first)" != "$id" ] || fail "the member is back under its old ID"
+	sh_on $first 'test -s /var/lib/etcd-before-replacement-*/member/snap/db'
+	step "$page: a member is replaced after a failed upgrade, and its old data is kept"
 	all_disks joined
 	step "$page: restored with the lists of the joins"
 

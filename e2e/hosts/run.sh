@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # run.sh: the pages in docs/hosts, word for word, with the built package. Each kind of host gets three
-# booted Debian machines whose etcd, with TLS, runs before etcdinit is installed.
+# booted Debian machines whose etcd, with TLS, runs before etcdinit is installed. The kind
+# "procedures" runs kubeadm's own join, upgrade and reset on two more machines.
 #
-#   ETCDINIT_HOSTS_ONLY     only these kinds, of: debian kubespray autobase kubeadm
+#   ETCDINIT_HOSTS_ONLY     only these kinds, of: debian kubespray autobase kubeadm procedures
 #   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/root.tar)
 #
 # Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, apt-get for Debian's
@@ -36,6 +37,8 @@ ran=$dir/ran
 . e2e/hosts/units.sh
 # shellcheck source=e2e/hosts/kubeadm.sh
 . e2e/hosts/kubeadm.sh
+# shellcheck source=e2e/hosts/procedures.sh
+. e2e/hosts/procedures.sh
 
 page=  # the page of the current kind
 tls=() # etcdctl's flags for its certificates
@@ -183,12 +186,12 @@ tools/packages "$dir/packages" >"$dir/packages.log" 2>&1 || { cat "$dir/packages
 for name in troubleshooting.md operations.md backup.md hosts/kubeadm.md examples/exec/etcd.service; do
 	dpkg-deb -c "$dir"/packages/*.deb | grep -F "/usr/share/doc/etcdinit/$name" >/dev/null || fail "the package lacks $name"
 done
-lab_net 11 12 13 21 22 23 31 32 33 41 42 43
+lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45
 
-for kind in ${ETCDINIT_HOSTS_ONLY:-debian kubespray autobase kubeadm}; do
+for kind in ${ETCDINIT_HOSTS_ONLY:-debian kubespray autobase kubeadm procedures}; do
 	page=docs/hosts/$kind.md
 	: >"$ran"
 	"with_$kind"
 	stop_machines
-	complete "$page"
+	[ "$kind" = procedures ] || complete "$page"
 done

@@ -56,7 +56,7 @@ with_debian() {
 		{ variables "$n" /etc/etcd/tls; echo 'DAEMON_ARGS="--initial-cluster-token site-1"'; } >>"$dir/$n/tree/etc/default/etcd"
 	done
 	sh_every 'systemctl start etcd'
-	adopt /etc/default/etcd 100s # longer than the unit's limit for a start
+	adopt /etc/default/etcd 100s # longer than systemd's default limit for a start
 	outdated_list
 	go_back
 }
@@ -114,6 +114,7 @@ with_kubespray() {
 	# kubespray ends each run with the state existing.
 	sh_every 'systemctl start etcd; sed -i s/STATE=new/STATE=existing/ /etc/etcd.env'
 	adopt /etc/etcd.env
+	start_over /etc/etcd.env
 }
 
 with_autobase() {
@@ -131,6 +132,20 @@ with_autobase() {
 	done
 	sh_every 'systemctl start etcd'
 	adopt /etc/etcd/etcd.conf
+	start_over /etc/etcd/etcd.conf
+}
+
+# start_over FILE: after the page's commands, a playbook that deletes the data gets an empty cluster.
+start_over() {
+	sh_every "$(block "$page" detach)"
+	has restored
+	! on "${machines[0]}" systemctl is-active etcdinit-snapshot.timer etcdinit-defrag.timer >/dev/null || fail "a timer still runs"
+	sh_every 'systemctl stop etcd; find /var/lib/etcd -mindepth 1 -delete'
+	sh_every "sed -i s/STATE=existing/STATE=new/ $1; systemctl start etcd"
+	healthy
+	put fresh
+	[ "$(ctl "${machines[0]}" get --prefix --keys-only '')" = fresh ] || fail "the new cluster has the old one's keys"
+	step "$page: a new cluster on the same machines is empty"
 }
 
 # adopt FILE [REPLACE-AFTER]: the whole page, on hosts whose settings are in this file.
