@@ -81,7 +81,9 @@ boot() {
 			mkdir -p "$tree/$lab-$1"
 			echo "$BASHPID" >"$tree/$lab-$1/cgroup.procs"
 		done
-		exec setsid systemd-nspawn --quiet --register=no --keep-unit --machine="$lab-$1" -D "$dir/$1/tree" --network-namespace-path="/run/netns/$lab-$1" \
+		# A restore waits for five minutes after the boot, so the machine's uptime is that much longer than this host's.
+		exec setsid unshare --time --boottime 300 \
+			systemd-nspawn --quiet --register=no --keep-unit --machine="$lab-$1" -D "$dir/$1/tree" --network-namespace-path="/run/netns/$lab-$1" \
 			--resolv-conf=off --timezone=off --link-journal=no --console=passive --bind="$dir/shared:/var/backups/etcd" -b
 	) >>"$dir/$1/console" 2>&1 </dev/null &
 	booted[$1]=$!
