@@ -71,7 +71,7 @@ func (f *Facts) joinCause() exit.Message {
 	member := f.memberName(c.Member)
 	mine := f.Join.Mine.ID.String()
 	switch c.Kind {
-	case join.None, join.BehindSnapshot: // the latter has a rule and a message of its own
+	case join.None:
 	case join.RequestFailed:
 		return f.failedRequest(c.Err)
 	case join.OtherCluster:

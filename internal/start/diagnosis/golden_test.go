@@ -121,7 +121,7 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 			f.Own.ClusterID, f.JoinTrace = "c9c9c9c9c9c9c9c9", "/data/.etcdinit-removal.json"
 		}
 	case decision.RuleBehindSnapshot:
-		f.Join.Cause = join.Cause{Kind: join.BehindSnapshot, Status: etcdclient.Status{Revision: 1}}
+		f.Join.Revision = 1
 		f.Snapshot.Path, f.Snapshot.Revision = "/backups/etcd.db", 5001
 	case decision.RuleJustBootedAlone:
 		f.BootWait = 5 * time.Minute

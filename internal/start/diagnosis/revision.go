@@ -15,7 +15,7 @@ func (f *Facts) behindSnapshot(out decision.Outcome) exit.Message {
 		Msg: "cluster " + id + " has probably started empty: its revision is below the snapshot's",
 		Details: []string{
 			exit.Detail("running on", names(out.Peers)+inParentheses(at(out.Peers))),
-			exit.Detail("cluster's revision", strconv.FormatInt(f.Join.Cause.Status.Revision, 10)),
+			exit.Detail("cluster's revision", strconv.FormatInt(f.Join.Revision, 10)),
 			exit.Detail("snapshot", f.Snapshot.Path),
 			exit.Detail("snapshot's revision", strconv.FormatInt(f.Snapshot.Revision, 10)),
 		},

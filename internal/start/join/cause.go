@@ -32,8 +32,6 @@ const (
 	// answers at the peer URL in URL. If URL is empty, this disk was added to ClusterID.
 	OtherCluster
 	NotListed // the list lacks this disk's learner, but may be old
-	// BehindSnapshot means that Status has the cluster's highest revision, which is below Node.MinRevision.
-	BehindSnapshot
 
 	LearnerConnected // the voter Member is connected to the learner with this node's URLs
 	LearnerNotCalled // no member has connected to this node for that learner

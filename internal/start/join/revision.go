@@ -32,7 +32,7 @@ func (t *Tracker) checkRevision(ctx context.Context) bool {
 		t.Cause = Cause{Kind: RequestFailed, Err: err}
 	case highest.Revision < t.node.MinRevision:
 		t.Running.BehindSnapshot = true
-		t.Cause = Cause{Kind: BehindSnapshot, Status: highest}
+		t.Revision = highest.Revision
 	default:
 		return true
 	}

@@ -29,14 +29,15 @@ func TestMinRevision(t *testing.T) {
 	for name, tt := range map[string]struct {
 		least  int64
 		change func(*testNode, *clustertest.Fake)
-		want   Kind
+		behind bool
+		cause  Kind
 	}{
-		"reached, and one member lags": {revision, lags, None},
-		"not reached":                  {revision + 1, lags, BehindSnapshot},
-		"no status":                    {revision, down, RequestFailed},
-		"no status, and no minimum":    {0, down, None},
-		"reached behind a proxy":       {revision, proxy, None},
-		"not reached behind a proxy":   {revision + 1, proxy, BehindSnapshot},
+		"reached, and one member lags": {revision, lags, false, None},
+		"not reached":                  {revision + 1, lags, true, None},
+		"no status":                    {revision, down, false, RequestFailed},
+		"no status, and no minimum":    {0, down, false, None},
+		"reached behind a proxy":       {revision, proxy, false, None},
+		"not reached behind a proxy":   {revision + 1, proxy, true, None},
 	} {
 		a, f := lostVoter(t)
 		f.Listed.Members = f.Listed.Members[:2]
@@ -44,14 +45,14 @@ func TestMinRevision(t *testing.T) {
 		a.in.MinRevision = tt.least
 		tt.change(a, f)
 		got := a.poll(t)
-		if got.Mine != decision.Absent || a.Cause.Kind != tt.want {
+		if got.Mine != decision.Absent || a.Cause.Kind != tt.cause {
 			t.Errorf("%s: %+v, %+v", name, got, a.Cause)
 		}
-		if got.BehindSnapshot != (tt.want == BehindSnapshot) || got.Retryable != (tt.want == RequestFailed) {
+		if got.BehindSnapshot != tt.behind || got.Retryable != (tt.cause == RequestFailed) {
 			t.Errorf("%s: %+v", name, got)
 		}
-		if got.BehindSnapshot && a.Cause.Status.Revision != revision {
-			t.Errorf("%s: the cause has the revision %d", name, a.Cause.Status.Revision)
+		if got.BehindSnapshot && a.Revision != revision {
+			t.Errorf("%s: the revision is %d", name, a.Revision)
 		}
 	}
 }

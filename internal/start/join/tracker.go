@@ -78,6 +78,7 @@ type Status struct {
 	Endpoints []string          // at which the cluster was asked
 	Mine      etcdclient.Member // the entry with this node's URLs
 	DBSize    int64             // of the cluster's database, in bytes; 0 if unknown
+	Revision  int64             // the cluster's highest revision; set only with Running.BehindSnapshot
 	// OthersLost are the other voters at whose peer URLs an agent with an empty disk answers.
 	OthersLost []etcdclient.Member
 	// DeadLearner is a learner that is unreachable at all of its URLs. Its ID is 0 if there is none.
