@@ -44,7 +44,7 @@ func Check(peers []Peer, size int) error {
 			Kind: Retry,
 			Msg:  count.Message(len(peers), size, "peer", "peers"), Details: []string{"peers: " + hosts(peers)},
 			Hints: count.Hints(len(peers), size),
-			Seen:  peers,
+			Seen:  peers, Negative: len(peers) == 0,
 		}
 	}
 	if err := checkAddrs(peers); err != nil {

@@ -213,6 +213,9 @@ type Error struct {
 	Stale time.Duration
 	// AtDeadline is the kind of a Retry that lasts until the deadline; 0: Retry.
 	AtDeadline Kind
+	// Negative is set for a Retry if the source has answered that it has no such name or no peers. It
+	// is not set if the source could not be reached.
+	Negative bool
 	// Seen are the peers that a Retry has found so far. They are only for
 	// progress messages, never an answer.
 	Seen []Peer

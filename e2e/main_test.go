@@ -14,7 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
-// etcdinit is the command under test, built once.
-var etcdinit string
+// etcdinit is the command under test. It is built once, unless ETCDINIT_E2E_BINARY names another one.
+var etcdinit = os.Getenv("ETCDINIT_E2E_BINARY")
 
 func TestMain(m *testing.M) { os.Exit(lab.Main(m, &etcdinit)) }

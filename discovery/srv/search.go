@@ -184,7 +184,7 @@ func (s *search) explain(written *discovery.Error) *discovery.Error {
 	case len(s.foreign) > 0:
 		// It has no Seen, because those peers may be another cluster's.
 		return &discovery.Error{
-			Kind: discovery.Retry, Msg: "this node's address is not in the SRV records of " + s.foreign[0],
+			Kind: discovery.Retry, Negative: true, Msg: "this node's address is not in the SRV records of " + s.foreign[0],
 			Details: s.details,
 			Hints: []string{
 				"records below a search domain count only with this node's address: add this node's record, or write the full domain",

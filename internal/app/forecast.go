@@ -14,36 +14,36 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // forecastFlags are the flags of init that decide what an empty disk does.
 func (o *verifyOptions) forecastFlags() []cli.Flag {
-	names := []string{"bootstrap-quorum", "if-running", "require-mark", "restore-snapshot", "restore-allow-empty"}
-	return slices.DeleteFunc(o.seedFlags(), func(f cli.Flag) bool { return !slices.Contains(names, f.Names()[0]) })
+	unused := []string{"restart-check", "etcd-version", "without"}
+	o.wrong = make(wrongValues)
+	flags := o.wrong.lenient(o.emptyDiskFlags())
+	return slices.DeleteFunc(flags, func(f cli.Flag) bool { return slices.Contains(unused, f.Names()[0]) })
 }
 
 // verifyForecast returns the forecast that a restart with these settings would log, and gives its
-// warnings. found is the answer of the discovery source, or nil. The result is nil if the command was
-// not given enough of etcd's settings.
+// warnings. The result is nil if the command was not given enough of etcd's settings.
 func (a *app) verifyForecast(
-	c *cli.Context, o *verifyOptions, etcd *etcdconf.Config, state *seed.State, found *peerset.Set,
+	c *cli.Context, o *verifyOptions, etcd *etcdconf.Config, state *seed.State, answer peerset.Answer,
 ) (*forecast.Forecast, error) {
 	if state.Kind != seed.Valid || state.Pending || !hasMembersSettings(o, etcd, state) {
 		return nil, nil //nolint:nilnil // a directory can be verified without a forecast
 	}
-	node, err := a.readNode(c, &o.nodeOptions, etcd, launch{})
+	start := o.startOptions
+	start.etcdVersion = cmp.Or(start.etcdVersion, state.ClusterVersion) // exec would ask etcd
+	if a.onHost && !c.IsSet("timeout") {                                // The shipped units set it to 0, and the host's files do not show that.
+		start.discovery.timeout = 0
+	}
+	cfg, err := a.initConfig(c, &start, etcd, nil)
 	if err != nil {
 		return nil, err
 	}
-	cfg := agent.Config{Node: node, RequireMark: o.volume.mark}
-	if err := errors.Join(o.readQuorum(&cfg), o.readJoin(&cfg)); err != nil {
-		return nil, usage(err)
-	}
-	if missed := a.missedRestore(c); missed != nil { // A start with these settings would object, too.
-		etcd.Objections.Add(etcdconf.Tolerated, missed)
+	if cfg.MissedRestore != nil {
 		exit.Message{
 			Msg:   "the forecast lacks the restore that " + filepath.Join(a.ConfigDir, hostEnvFile) + " names",
 			Hints: []string{"if etcd's unit loads that file, set --restore-snapshot here, or run verify without etcd's settings"},
@@ -51,11 +51,17 @@ func (a *app) verifyForecast(
 	} else if a.hostVariables[restoreVariable] != "" && !a.fromManifest {
 		a.log.Info("the forecast assumes that etcd's unit loads " + filepath.Join(a.ConfigDir, hostEnvFile))
 	}
-	seedingErr := a.restoreConfig(c, &o.startOptions, &cfg)
-	if cfg.Discovery.FromInitialCluster() && !cfg.SizeAwaitsSnapshot() {
-		seedingErr = cmp.Or(seedingErr, checkSize(cfg.Node))
+	var seedingErr error
+	finder := peerset.Finder{Options: cfg.Discovery, Etcd: etcd, Log: a.log}
+	if a.onHost && finder.LacksSize() { // Only the unit may have it.
+		answer = peerset.Answer{Err: errors.New("this host's files do not have the unit's --size, so give it to verify")}
+	} else {
+		seedingErr = cfg.CheckSeeding(c.Context)
 	}
-	f := cfg.Forecast(state, found, seedingErr)
+	if seedingErr != nil {
+		exit.Describe(seedingErr).Warn(a.log)
+	}
+	f := cfg.Forecast(c.Context, state, answer, seedingErr)
 	if f != nil {
 		for _, w := range f.Warnings {
 			w.Warn(a.log)

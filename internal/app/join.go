@@ -41,7 +41,7 @@ func (o *startOptions) readJoin(cfg *agent.Config) error {
 	return errors.Join(errs...)
 }
 
-// prepareJoin sets cfg.Connect, and returns the check that must pass before that is used. The check
+// prepareJoin sets cfg.Connect and cfg.Denial, and returns the check that must pass before their use. The check
 // reads the password, which may be delivered after the run has started.
 func (a *app) prepareJoin(o *accessOptions, cfg *agent.Config) func(context.Context) error {
 	var access *etcdclient.Access
@@ -49,6 +49,7 @@ func (a *app) prepareJoin(o *accessOptions, cfg *agent.Config) func(context.Cont
 		return access.Connect(endpoints, dial)
 	}
 	etcd := cfg.Etcd
+	cfg.Denial = func() string { return access.Denial(etcd) }
 	replaces := cfg.IfRunning == decision.Replace
 	timeout := cfg.Timeout
 	replaceAfter := cfg.ReplaceAfter

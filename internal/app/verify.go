@@ -48,7 +48,8 @@ would do if its disk, or all disks, were lost.
 		heading:   headingDisaster,
 		hostFiles: hostFilesUnlessConfigured,
 		inherits: slices.Concat(discoverySettings(), tlsSettings(), loginSettings(), []string{
-			"bootstrap-quorum", "if-running", "require-mark", "restore-snapshot", "restore-allow-empty", "etcd-version",
+			"bootstrap-quorum", "if-running", "replace-after", "timeout", "feed", "require-mark", "enable-auth", "etcd-version",
+			"restore-snapshot", "restore-allow-empty", "restore-bump-revision", "restore-sha256", "restore-skip-hash-check",
 		}),
 	}
 }
@@ -92,7 +93,7 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 		return err
 	}
 	a.progress.Clear()
-	outlook, err := a.verifyForecast(c, o, etcd, withConfiguredSelf(o, etcd, state), checked.Found)
+	outlook, err := a.verifyForecast(c, o, etcd, withConfiguredSelf(o, etcd, state), checked.Answer)
 	if err != nil {
 		return err
 	}

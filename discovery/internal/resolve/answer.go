@@ -70,7 +70,7 @@ func (a Answer) Summary() string {
 func (a Answer) Negative() *discovery.Error {
 	qtype := dns.TypeToString[a.Type]
 	e := &discovery.Error{
-		Kind: discovery.Retry, Msg: fmt.Sprintf("no %s records for %s", qtype, a.Name),
+		Kind: discovery.Retry, Negative: true, Msg: fmt.Sprintf("no %s records for %s", qtype, a.Name),
 		Details: []string{"answer: " + a.Summary(), Query(a.Name, a.Type, a.Server)},
 		Hints:   ConsulHints(a.Name),
 	}

@@ -158,26 +158,15 @@ func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, sh
 	})
 }
 
-// Quick asks once, for at most QuickTime. With retry, it keeps asking while the answer is partial and
-// lacks this node, because a Kubernetes pod starts about a second before its DNS record appears. If
-// the set is complete without this node, it returns the set with Self -1, and the error.
+// Quick is Ask followed by Identify.
 func (f *Finder) Quick(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
-	ctx, cancel := context.WithTimeout(ctx, QuickTime)
-	defer cancel()
-	return f.Now(ctx, provider, retry)
+	return f.Identify(f.Ask(ctx, provider, retry))
 }
 
-// Now asks once, without a time limit of its own. See Quick.
+// Now is Quick without a time limit of its own.
 func (f *Finder) Now(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
 	peers, err := f.PeersNow(ctx, provider, retry)
-	if err != nil {
-		return Set{Peers: peers, Self: -1}, err
-	}
-	found, err := f.Match(peers)
-	if err != nil {
-		return Set{Peers: peers, Self: -1}, err
-	}
-	return found, nil
+	return f.Identify(Answer{Peers: peers, Err: err})
 }
 
 // PeersNow is the answer of Now: the whole set, or a part of it with the error.

@@ -14,7 +14,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
-	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -32,34 +31,10 @@ const (
 	recheckSoon = 250 * time.Millisecond
 )
 
-// planFor is the plan for this member's directory. It refuses settings with which etcd would
-// not start.
+// planFor is the plan for this member's directory, with the snapshot if that was read.
 func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
-	if n := len(found.Peers); n > barrier.MaxMembers && a.Quorum != QuorumNone { // no peer would accept its answers
-		return nil, &exit.Error{
-			Status: exit.Config, Reason: exit.ReasonTooManyMembers,
-			Msg:   fmt.Sprintf("%s has %d members, and etcdinit starts at most %d", diagnosis.SourceName(a.Discovery.Source), n, barrier.MaxMembers),
-			Hints: []string{"etcd works best with 3, 5 or 7 members"},
-		}
-	}
-	self := found.Peer()
-	if err := a.finder().CheckPorts(found); err != nil {
-		return nil, err
-	}
-	if !hosturl.Loopback(self.Host) {
-		if err := a.Etcd.CheckListen(len(found.Peers), self.Addrs...); err != nil {
-			return nil, err
-		}
-	}
-	if err := a.finder().CheckAdvertise(a.unlimited, found); err != nil {
-		return nil, err
-	}
-	plan, err := seed.New(a.spec(found))
+	plan, err := a.preflight(a.unlimited, a.finder(), &found)
 	if err != nil {
-		return nil, err
-	}
-	discovered := !a.Discovery.FromInitialCluster() // otherwise there is nothing to compare etcd's configuration with
-	if err := a.Etcd.CheckInitialCluster(plan.Members); err != nil && discovered {
 		return nil, err
 	}
 	plan, err = a.restore.WithContent(plan, &a.view, a.disk.Empty())

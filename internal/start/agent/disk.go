@@ -48,21 +48,8 @@ func changedMeanwhile(err error) bool { return exit.IsSeed(err, seed.Changed) }
 // fail a run for which other members wait.
 func (a *agent) checkWritable(step decision.Step) error {
 	if a.disk.Empty() {
-		user := -1
-		if a.Owner != nil {
-			user = a.Owner.UID
-		}
-		// Without a source, etcd compares its list with its peer URLs itself, and resolves the names for that.
-		if err := a.Etcd.CheckInitialAlone(a.Discovery.Size); err != nil && !a.Discovery.FromInitialCluster() {
+		if err := a.checkSettings(); err != nil {
 			return err
-		}
-		if err := a.Etcd.CheckFiles(user); err != nil {
-			return err
-		}
-		if a.plan != nil {
-			if err := a.handoff().Verify(&a.plan.Self); err != nil {
-				return err
-			}
 		}
 	}
 	for _, out := range []struct {

@@ -2,15 +2,18 @@ package agent
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"slices"
-	"strconv"
 
+	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
+	"github.com/etcdinit/etcdinit/internal/start/join"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -22,7 +25,11 @@ func (a *agent) reportForecast() *forecast.Forecast {
 	}
 	cfg := a.Config
 	cfg.Discovery.List = a.configuredList
-	f := cfg.Forecast(a.state, a.found, a.seedingErr)
+	answer := a.restart.answer
+	if cfg.Discovery.FromInitialCluster() { // the stored members that a restart adds come last
+		answer.Peers = answer.Peers[:min(len(answer.Peers), len(cfg.Discovery.List))]
+	}
+	f := cfg.Forecast(a.unlimited, a.state, answer, a.seedingErr)
 	if f == nil {
 		return nil
 	}
@@ -33,10 +40,10 @@ func (a *agent) reportForecast() *forecast.Forecast {
 	return f
 }
 
-// Forecast returns what this node would do after a loss of disks. found is the answer of the discovery
-// source, or nil. seedingErr is why an empty disk would reject the settings, or nil. The result is nil
-// for data that does not list its own member, as that of a member that has not caught up.
-func (c *Config) Forecast(state *seed.State, found *peerset.Set, seedingErr error) *forecast.Forecast {
+// Forecast returns what this node would do after a loss of disks. answer is discovery's last answer, and
+// seedingErr the result of CheckSeeding. It sends no request to a peer or to the discovery source. The
+// result is nil for data that does not list its own member, as that of a member that has not caught up.
+func (c *Config) Forecast(ctx context.Context, state *seed.State, answer peerset.Answer, seedingErr error) *forecast.Forecast {
 	if !slices.ContainsFunc(state.Members, func(m seed.Member) bool { return m.ID == state.MemberID }) || state.Self == nil {
 		return nil
 	}
@@ -49,26 +56,88 @@ func (c *Config) Forecast(state *seed.State, found *peerset.Set, seedingErr erro
 		},
 		Size: c.listSettings().Size,
 	}
-	if err := cmp.Or(c.Etcd.Objections.Refusal(etcdconf.Misleading), seedingErr); err != nil {
-		n.Refused = exit.Of(err)
-	}
 	n.RefusesEmpty = c.Etcd.Objections.Refusal(etcdconf.Tolerated) != nil
 	if c.Restore != nil {
 		n.Restore = c.Restore.Source.Name()
 		n.NamedFile = c.Restore.Location == nil || c.Restore.Location.Source.SuggestsFile() // a restart does not touch the location
 		n.AllowEmpty = c.Restore.Location != nil && c.Restore.Location.AllowEmpty
 	}
-	switch {
-	case c.Discovery.FromInitialCluster():
-		c.findInList(&n)
-	case found != nil && found.Self >= 0:
-		n.Configured = found.Spec(seed.Spec{}, c.Etcd).Members
-		n.Entry = n.Configured[found.Self]
-	default:
-		n.Configured = assumedMembers(&n, cmp.Or(c.Discovery.Size, len(n.Stored)))
-		n.Entry = n.Configured[0]
+	c.rehearse(ctx, &n, answer, seedingErr)
+	if n.Early.Action == "" && c.joins() {
+		c.rehearseJoin(&n, state)
 	}
 	return forecast.For(n)
+}
+
+// rehearse runs the start of an empty node up to its plan, and records the result in n.
+func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.Answer, seedingErr error) {
+	end := func(action forecast.Action, err error) {
+		n.Early = forecast.Outcome{Action: action}
+		if action != forecast.Unknown {
+			n.Early.Status = exit.Of(err)
+		}
+		n.Cause = exit.Describe(err).Msg
+	}
+	finder := &peerset.Finder{Options: c.Discovery, Etcd: c.Etcd, Log: c.Log}
+	if c.Discovery.FromInitialCluster() && !answer.Asked() {
+		answer = finder.Ask(ctx, nil, false)
+	}
+	ctx, cancel := context.WithDeadline(ctx, answer.Deadline)
+	defer cancel()
+	var found *peerset.Set
+	var waits bool
+	var discoveryErr error
+	if !answer.Unanswered() {
+		var set peerset.Set
+		set, waits, discoveryErr = finder.Predict(answer)
+		if discoveryErr == nil {
+			found = &set
+		}
+		// An incomplete answer is normal while pods restart together, so it is not compared with the data.
+		if answer.Err == nil || !waits {
+			n.Configured = membersOf(set.Peers)
+		}
+	}
+	if found != nil {
+		n.Entry = n.Configured[found.Self]
+		n.NoPeerURL = c.Discovery.FromInitialCluster() && c.lacksPeerURL(n.Entry.PeerURLs)
+	}
+	err := seedingErr
+	if err == nil {
+		_, err = c.preflight(ctx, finder, found)
+	}
+	switch {
+	case err != nil:
+		end(forecast.Stop, err)
+	case answer.Unanswered():
+		end(forecast.Unknown, cmp.Or(answer.Err, errors.New("discovery was not asked")))
+	case waits:
+		end(forecast.Wait, discoveryErr)
+	case discoveryErr != nil:
+		end(forecast.Stop, discoveryErr)
+	}
+}
+
+// rehearseJoin records what the running cluster would object to.
+func (c *Config) rehearseJoin(n *forecast.Node, state *seed.State) {
+	if c.EtcdVersion == "" && join.RequiresVersion(state.ClusterVersion) {
+		n.NeedsVersion = true
+		n.Cause = "joining a cluster of etcd 3.4 requires --etcd-version"
+	}
+	if c.Denial == nil || len(n.Stored) == 1 {
+		return
+	}
+	if denial := c.Denial(); denial != "" {
+		n.Denied = true
+		n.Cause = denial
+	}
+}
+
+func membersOf(peers []discovery.Peer) (members []seed.Member) {
+	for _, p := range peers {
+		members = append(members, seed.Member{Name: p.Name, PeerURLs: p.PeerURLs})
+	}
+	return members
 }
 
 // storedMembers are the members in the data as a restore would take them, but with their roles.
@@ -80,33 +149,4 @@ func storedMembers(state *seed.State) []seed.Member {
 		})
 	}
 	return members
-}
-
-// findInList identifies this node in etcd's list as an empty node would. An empty node's last resort is
-// its addresses, for which the stored peer URLs stand here.
-func (c *Config) findInList(n *forecast.Node) {
-	n.Configured = c.Discovery.List
-	name := cmp.Or(c.Discovery.SelfName, c.Etcd.EffectiveSelf().Name)
-	for _, matches := range []func(seed.Member) bool{
-		func(m seed.Member) bool { return m.Name == name },
-		func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, c.Etcd.AdvertisePeerURLs) },
-		func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, n.Self.PeerURLs) },
-	} {
-		if i := slices.IndexFunc(n.Configured, matches); i >= 0 {
-			n.Entry = n.Configured[i]
-			n.NoPeerURL = c.lacksPeerURL(n.Entry.PeerURLs)
-			return
-		}
-	}
-	n.Refused = exit.Config
-}
-
-// assumedMembers stands in for a discovery source that has not answered. It returns this node, then the
-// other stored members, and then unknown ones, up to the size.
-func assumedMembers(n *forecast.Node, size int) []seed.Member {
-	members := peerset.List{}.With([]seed.Member{n.Self}).With(n.Stored)
-	for i := len(members); i < size; i++ {
-		members = append(members, seed.Member{Name: "unknown-" + strconv.Itoa(i)})
-	}
-	return members[:size]
 }

@@ -20,11 +20,6 @@ func (a *agent) checkObjections() error {
 		}
 	default:
 	}
-	if a.disk.Empty() {
-		if err := CheckIgnoredDataDir(a.Etcd); err != nil {
-			return err
-		}
-	}
 	for _, objection := range a.Etcd.Objections {
 		a.warnOf(objection.Warning())
 	}

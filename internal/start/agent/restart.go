@@ -19,6 +19,8 @@ import (
 // the steps that fill it.
 type restartState struct {
 	restartcheck.Evidence
+	// answer is discovery's last answer, for the forecast.
+	answer peerset.Answer
 	// roundTime limits a round of the peers. With 0, they are not asked.
 	roundTime time.Duration
 	round     peerRound
@@ -108,7 +110,7 @@ func (a *agent) setDataAside() error {
 // Checked is the result of Check.
 type Checked struct {
 	Warnings []string
-	Found    *peerset.Set // the answer of discovery, or nil if there was none with this node
+	Answer   peerset.Answer // of discovery
 }
 
 // Check compares a valid directory with discovery, as a restart does, and with the running
@@ -125,13 +127,13 @@ func Check(ctx context.Context, node Node, state *seed.State) (Checked, error) {
 	for {
 		out := decision.Decide(a.input(sleep.Expired(ctx)))
 		if out.Step == decision.StepOpenBarrier {
-			return Checked{a.warnings, a.found}, nil
+			return Checked{a.warnings, a.restart.answer}, nil
 		}
 		if out.Rule == decision.RuleRejoinWait { // a start would wait
-			return Checked{a.warnings, a.found}, a.refusal(ctx, out)
+			return Checked{a.warnings, a.restart.answer}, a.refusal(ctx, out)
 		}
 		if done, err := a.act(ctx, out); done || err != nil {
-			return Checked{a.warnings, a.found}, err
+			return Checked{a.warnings, a.restart.answer}, err
 		}
 	}
 }

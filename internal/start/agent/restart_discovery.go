@@ -30,6 +30,7 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 
 	source, err := restartcheck.OpenSource(a.finder())
 	if err != nil && a.hasMember() { // a plugin may be missing
+		a.restart.answer = peerset.Answer{Err: err}
 		a.accept(restartcheck.WithoutAnswer(n, restartcheck.Lookup{Err: err}))
 		return nil
 	}
@@ -88,6 +89,7 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 func (a *agent) lookUp(ctx context.Context, n restartcheck.Node, source discovery.Provider) restartcheck.Lookup {
 	defer a.span("discover")()
 	lookup := restartcheck.LookUp(ctx, n, a.finder(), source)
+	a.restart.answer = lookup.Answer
 	if len(lookup.Seen) > 0 {
 		a.restart.Seen = lookup.Seen
 	}
@@ -115,7 +117,8 @@ func (a *agent) compare(ctx context.Context, n restartcheck.Node, lookup restart
 
 // compareList compares initial-cluster with the data.
 func (a *agent) compareList(ctx context.Context, n restartcheck.Node) restartcheck.Finding {
-	found, err := a.finder().Quick(ctx, nil, false)
+	a.restart.answer = a.finder().Ask(ctx, nil, false)
+	found, err := a.finder().Identify(a.restart.answer)
 	if err != nil {
 		return restartcheck.Finding{Discovered: decision.DiscoveredNothing}
 	}

@@ -1,6 +1,10 @@
-// Package forecast tells the operator of a healthy member what that node would do after the loss of its
-// disk, or of all disks. It runs the decision table and the table of restored members on the imagined
-// loss, so it does no I/O and cannot disagree with them.
+// Package forecast reports what a healthy member's node would do after the loss of its disk, or of all
+// disks. It does no I/O.
+//
+// Package agent runs an empty node's own checks first, and passes their result in Node. This package
+// covers the rest of the start. It runs the decision table and the table of restored members, but builds
+// their input from the stored members. Keep that in step with agent.input. TestForecastDifferential
+// compares both with real starts.
 package forecast
 
 import (
@@ -30,8 +34,15 @@ type Node struct {
 	NamedFile   bool   // Restore names one snapshot
 	AllowEmpty  bool   // an empty location starts an empty cluster
 	RequireMark string
-	// Refused is the status with which an empty disk would reject these settings, or 0.
-	Refused exit.Status
+	// Early is how an empty disk would end before it asks any peer. It is zero if all checks pass. Configured
+	// is then empty unless the members are known.
+	Early Outcome
+	// Denied means that the running cluster would reject this node's credentials.
+	Denied bool
+	// NeedsVersion means that joining the running cluster requires an --etcd-version that is not set.
+	NeedsVersion bool
+	// Cause explains Early, Denied or NeedsVersion.
+	Cause string
 	// RefusesEmpty means that the configuration has a mistake with which no empty cluster is started.
 	RefusesEmpty bool
 }
@@ -43,7 +54,10 @@ type Forecast struct {
 	DiskLost Outcome `json:"diskLost"`
 	// AllDisksLost assumes that the newest snapshot has the stored members, and that all nodes agree.
 	AllDisksLost Outcome `json:"allDisksLost"`
-	Risks        []Risk  `json:"risks,omitempty"`
+	// Cause is the setting or the answer of discovery that would stop an empty node, or the reason why the
+	// outcome is unknown.
+	Cause string `json:"cause,omitempty"`
+	Risks []Risk `json:"risks,omitempty"`
 	// Warnings explain the risks, with their fixes.
 	Warnings []exit.Message `json:"-"`
 }
@@ -67,6 +81,7 @@ const (
 	Restore   Action = "restore"   // it starts a new cluster with the snapshot's data
 	Bootstrap Action = "bootstrap" // it starts a new cluster without data
 	Unchecked Action = "unchecked" // it starts empty under its computed ID, and asks no other member
+	Unknown   Action = "unknown"   // discovery has not answered
 )
 
 // For returns the forecast for a node.
@@ -77,6 +92,12 @@ func For(n Node) *Forecast {
 	f.Message = "if this disk is lost: " + n.describe(one.Outcome) + "; if all disks are lost: " + n.describe(all.Outcome)
 	if n.RequireMark != "" {
 		f.Message += "; an empty volume first needs the file " + n.RequireMark
+	}
+	if n.Early.Action != "" || one.Outcome == (Outcome{Action: Stop, Status: exit.Config}) {
+		f.Cause = n.Cause
+	}
+	if f.Cause != "" {
+		f.Message += "; cause: " + f.Cause
 	}
 	if risk, warning := n.risk(all); risk != "" {
 		f.Risks = []Risk{risk}
@@ -101,6 +122,8 @@ func (n *Node) describe(o Outcome) string {
 		return "start an empty cluster with " + countMembers(o.Members)
 	case Unchecked:
 		return "start empty without asking the other members"
+	case Unknown:
+		return "not known"
 	}
 	return string(o.Action)
 }

@@ -91,7 +91,7 @@ func TestForecast(t *testing.T) {
 		"tolerated mistake":            {"abc", "a", changes{replaces, mistake}, replace, "stop (20)", "", ""},
 		"tolerated mistake, restore":   {"abc", "abc", changes{restores, mistake}, stop, restored3, "", ""},
 		"no barrier":                   {"abc", "abc", changes{noBarrier}, unchecked, unchecked, "", ""},
-		"wrong settings":               {"abc", "abc", changes{func(n *Node) { n.Refused = exit.Config }}, "stop (20)", "stop (20)", "", ""},
+		"wrong settings":               {"abc", "abc", changes{func(n *Node) { n.Early = Outcome{Action: Stop, Status: exit.Config} }}, "stop (20)", "stop (20)", "", ""},
 		"source":                       {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
 		"source, existing":             {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
 		"source of one":                {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},

@@ -3,7 +3,7 @@ package forecast
 import (
 	"slices"
 
-	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -41,8 +41,8 @@ type start struct {
 
 // lose follows the decision table from an empty disk to the end of the run.
 func (n *Node) lose(what loss) ending {
-	if n.Refused != 0 {
-		return ending{Outcome: Outcome{Action: Stop, Status: n.Refused}, members: n.Configured}
+	if n.Early.Action != "" {
+		return ending{Outcome: n.Early, members: n.Configured}
 	}
 	s := &start{Node: n, what: what, members: n.Configured, self: n.Entry}
 	s.in = decision.Input{Disk: decision.DiskEmpty, Policy: n.Policy, Restoring: n.Restore != ""}
@@ -154,22 +154,17 @@ func (s *start) observe() {
 
 // polled is what the running cluster would report on its client port.
 func (s *start) polled() decision.Running {
-	r := decision.Running{Asked: true, Healthy: true, GraceElapsed: true, UnknownMembers: !restore.Includes(s.members, s.Stored)}
+	var list etcdclient.List
 	for _, m := range s.Stored {
-		if !m.IsLearner {
-			r.Voters++
-		}
+		list.Members = append(list.Members, etcdclient.Member{Name: m.Name, PeerURLs: m.PeerURLs, IsLearner: m.IsLearner})
 	}
+	r := decision.Running{Asked: true, Healthy: true, GraceElapsed: true, WrongVersion: s.NeedsVersion}
+	_, r.Mine = join.OwnEntry(list, s.Entry)
+	r.UnknownMembers = len(join.Unknown(list, &seed.Plan{Members: s.members})) > 0
+	r.Voters = len(list.Voters())
 	r.Few = r.Voters < join.MinVoters
 	r.Retryable = r.Few && !s.Self.IsLearner // the remaining voter of two has no quorum
-	switch {
-	case !hosturl.Share(s.Entry.PeerURLs, s.Self.PeerURLs):
-		r.Mine = decision.Absent
-	case s.Self.IsLearner:
-		r.Mine = decision.OldLearner
-	default:
-		r.Mine = decision.OldVoter
-	}
+	r.Denied = s.Denied
 	return r
 }
 

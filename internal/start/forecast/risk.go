@@ -34,6 +34,7 @@ func (n *Node) risk(all ending) (Risk, exit.Message) {
 	several := len(started) > 1
 	sameMembers := restore.Includes(all.members, started) && restore.Includes(n.Stored, all.members)
 	switch {
+	case len(n.Configured) == 0: // nothing can be compared with the stored members
 	case several && all.Members == 1:
 		return StartsAlone, n.startsAlone()
 	case several && n.AllowEmpty && n.lose(allDisksAndBackup).Members == 1:

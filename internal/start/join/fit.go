@@ -85,14 +85,17 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 	}
 }
 
-// needsVersion looks for a member of etcd 3.4. etcd 3.6 writes an entry on which every etcd 3.4
-// crashes, at each start.
+// RequiresVersion reports whether only an etcd of known version may join a member of this version. etcd
+// 3.6 writes an entry on which every etcd 3.4 crashes, at each start.
+func RequiresVersion(member string) bool { return etcdconf.Older(member, "3.5.0") }
+
+// needsVersion looks for a member for which RequiresVersion holds.
 func (t *Tracker) needsVersion(ctx context.Context) Cause {
 	for m, s := range t.answering(ctx) {
 		if etcdconf.NewerThanKnown(s.Version) {
 			t.UntestedVersion = s.Version
 		}
-		if etcdconf.Older(s.Version, "3.5.0") {
+		if RequiresVersion(s.Version) {
 			return Cause{Kind: NeedsVersion, Member: m, Version: s.Version}
 		}
 	}

@@ -103,21 +103,10 @@ func (t *Tracker) readList() {
 // ownEntry is the entry with this node's URLs. For a disk that is joining, it is the entry with
 // the ID on that disk.
 func (t *Tracker) ownEntry() (etcdclient.Member, decision.Entry) {
-	m, listed := t.List.Of(t.node.Plan.Self.PeerURLs)
 	if t.node.Disk == decision.DiskJoining {
-		m, listed = t.List.ByID(t.node.State.MemberID)
+		return entryOf(t.List.ByID(t.node.State.MemberID))
 	}
-	switch {
-	case !listed:
-		return m, decision.Absent
-	case m.IsLearner && m.Started():
-		return m, decision.OldLearner
-	case m.IsLearner:
-		return m, decision.NewLearner
-	case m.Started():
-		return m, decision.OldVoter
-	}
-	return m, decision.NewVoter
+	return OwnEntry(t.List, t.node.Plan.Self)
 }
 
 // Unknown returns the listed members whose peer URLs are not in the plan.

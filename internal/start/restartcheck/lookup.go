@@ -15,6 +15,9 @@ import (
 
 // Lookup is one answer of discovery.
 type Lookup struct {
+	// Answer is what an empty disk would have got. The other fields interpret it for the data.
+	Answer peerset.Answer
+
 	Found peerset.Set
 	// Err is why the answer is incomplete or lacks this node. It may be a panic.
 	Err error
@@ -56,7 +59,10 @@ func OpenSource(finder *peerset.Finder) (source discovery.Provider, err error) {
 func LookUp(ctx context.Context, n Node, finder *peerset.Finder, source discovery.Provider) Lookup {
 	var l Lookup
 	bug := panics.Catch(func() error {
-		l = n.withoutForeignSearch(n.lookUp(ctx, finder, source))
+		l = n.lookUp(ctx, finder, source)
+		answer := l.Answer
+		l = n.withoutForeignSearch(l)
+		l.Answer = answer
 		return nil
 	})
 	if bug != nil {
@@ -68,13 +74,17 @@ func LookUp(ctx context.Context, n Node, finder *peerset.Finder, source discover
 func (n Node) lookUp(ctx context.Context, finder *peerset.Finder, source discovery.Provider) Lookup {
 	// Other members may be waiting for a pending seed, so its lookup is not retried.
 	retry := n.Disk == decision.DiskOurs || n.Disk == decision.DiskRemoved
-	found, err := finder.Quick(ctx, source, retry)
-	l := Lookup{Found: found, Err: err, Seen: found.Peers}
+	answer := finder.Ask(ctx, source, retry)
+	found, err := finder.Identify(answer)
+	l := Lookup{Answer: answer, Found: found, Err: err, Seen: found.Peers}
 
 	// Discovery rejects an answer with more peers than --size, although such an answer shows which member
 	// this node is. It is fetched again without the limit, and counts if it contradicts the data.
 	if errorKind(err) == discovery.Unusable && n.Disk == decision.DiskOurs && n.Mode != decision.CheckOff {
 		l.Seen = finder.AnySize(ctx, barrier.MaxMembers)
+		if answer.Err != nil {
+			l.Answer.Peers = l.Seen
+		}
 		if finder.Size > 0 && len(l.Seen) > finder.Size {
 			if self, err := finder.Match(l.Seen); err == nil && !n.isStored(self.Peer()) {
 				l.Found = self

@@ -1,0 +1,74 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// preflight makes the checks that precede the seeding of an empty disk, and returns the plan. It writes
+// nothing. The start of an empty node and the forecast of a restart both call it, so a new check
+// belongs here. If found is nil, only the settings are checked, and there is no plan.
+func (c *Config) preflight(ctx context.Context, finder *peerset.Finder, found *peerset.Set) (*seed.Plan, error) {
+	if err := c.checkSettings(); err != nil || found == nil {
+		return nil, err
+	}
+	if n := len(found.Peers); n > barrier.MaxMembers && c.Quorum != QuorumNone { // no peer would accept its answers
+		return nil, &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonTooManyMembers,
+			Msg:   fmt.Sprintf("%s has %d members, and etcdinit starts at most %d", diagnosis.SourceName(c.Discovery.Source), n, barrier.MaxMembers),
+			Hints: []string{"etcd works best with 3, 5 or 7 members"},
+		}
+	}
+	if err := finder.CheckPorts(*found); err != nil {
+		return nil, err
+	}
+	if self := found.Peer(); !hosturl.Loopback(self.Host) {
+		if err := c.Etcd.CheckListen(len(found.Peers), self.Addrs...); err != nil {
+			return nil, err
+		}
+	}
+	if err := finder.CheckAdvertise(ctx, *found); err != nil {
+		return nil, err
+	}
+	plan, err := seed.New(c.spec(*found))
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Etcd.CheckInitialCluster(plan.Members); err != nil && !c.Discovery.FromInitialCluster() {
+		return nil, err
+	}
+	// The real handoff gives the warnings.
+	trial := handoff.Builder{Options: c.Handoff, Etcd: c.Etcd, Discovery: finder.Options, Found: found, Warn: func(exit.Message) {}}
+	if err := trial.Verify(&plan.Self); err != nil {
+		return nil, err
+	}
+	return plan, nil
+}
+
+// checkSettings is the part of preflight that does not depend on the members.
+func (c *Config) checkSettings() error {
+	if err := c.Etcd.Objections.Refusal(etcdconf.Misleading); err != nil {
+		return err
+	}
+	if err := CheckIgnoredDataDir(c.Etcd); err != nil {
+		return err
+	}
+	// Without a source, etcd compares its list with its peer URLs itself, and resolves the names for that.
+	if err := c.Etcd.CheckInitialAlone(c.Discovery.Size); err != nil && !c.Discovery.FromInitialCluster() {
+		return err
+	}
+	user := -1
+	if c.Owner != nil {
+		user = c.Owner.UID
+	}
+	return c.Etcd.CheckFiles(user)
+}
