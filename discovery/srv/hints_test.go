@@ -20,6 +20,7 @@ func TestHints(t *testing.T) {
 		pod, host = true, false
 
 		service = "kv.ns.svc.cluster.local"
+		peers   = "_etcd-server._tcp."
 		publish = "set publishNotReadyAddresses"
 		domain  = "is the right domain"
 		port    = "?service=NAME"
@@ -34,7 +35,8 @@ func TestHints(t *testing.T) {
 	otherPort := records("_peer._tcp."+service, "kv-0."+service)
 	published := otherPort + service + ". 30 A 192.0.2.10\n"
 	resolvConf := filepath.Join(t.TempDir(), "resolv.conf")
-	if err := os.WriteFile(resolvConf, []byte("search ns.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"), 0o644); err != nil {
+	const search = "search ns.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"
+	if err := os.WriteFile(resolvConf, []byte(search), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
@@ -50,11 +52,11 @@ func TestHints(t *testing.T) {
 		{"the same with a name that ends in svc", pod, "kv.ns.svc", published, []string{port}},
 		{"the Service has no IPv4 address", pod, service, otherPort, []string{port, publish}},
 		{"a final dot after a short name", pod, "kv.ns.svc.", published, []string{publish, "final dot", port}},
-		{"OrderedReady", pod, service, records("_etcd-server._tcp."+service, "kv-0."+service), []string{"Parallel", "3 replicas"}},
-		{"a pod is pending", pod, service, records("_etcd-server._tcp."+service, "kv-0."+service, "kv-2."+service), []string{"scheduled", "--size to 2"}},
-		{"a record is missing", host, "example.org", records("_etcd-server._tcp.example.org", "a.example.org"), []string{"add the missing", "--size"}},
+		{"OrderedReady", pod, service, records(peers+service, "kv-0."+service), []string{"Parallel", "3 replicas"}},
+		{"a pod is pending", pod, service, records(peers+service, "kv-0."+service, "kv-2."+service), []string{"scheduled", "--size to 2"}},
+		{"a record is missing", host, "example.org", records(peers+"example.org", "a.example.org"), []string{"add the missing", "--size"}},
 		{"Consul hides all instances", host, "service.consul", "", []string{health, domain}},
-		{"Consul hides some", host, "service.consul", records("_etcd-server._tcp.service.consul", "a.node.consul"), []string{health, "add", "--size"}},
+		{"Consul hides some", host, "service.consul", records(peers+"service.consul", "a.node.consul"), []string{health, "add", "--size"}},
 	} {
 		env := discovery.Env{
 			Size: 3, Pod: tt.pod, ResolvConf: resolvConf, LocalAddrs: []netip.Addr{netip.MustParseAddr("192.0.2.10")},

@@ -74,7 +74,9 @@ func onlyLaterPodsMissing(e *evidence) bool {
 		return false
 	}
 	earlierAwaited := slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool { return ordinal(p.Member.Name) <= own })
-	laterAnswers := slices.ContainsFunc(e.View.Peers, func(p barrier.PeerView) bool { return ordinal(p.Member.Name) > own && !unreachable(&p) })
+	laterAnswers := slices.ContainsFunc(e.View.Peers, func(p barrier.PeerView) bool {
+		return ordinal(p.Member.Name) > own && !unreachable(&p)
+	})
 	return !earlierAwaited && !laterAnswers
 }
 

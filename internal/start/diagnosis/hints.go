@@ -164,7 +164,9 @@ func renamedHint(e *evidence) []string {
 }
 
 func oldRecordHint(e *evidence) []string {
-	return []string{"if the URL has changed, put the old record back, start the cluster, and change the URL there first: " + e.update("etcdctl")}
+	return []string{
+		"if the URL has changed, put the old record back, start the cluster, and change the URL there first: " + e.update("etcdctl"),
+	}
 }
 
 func updateInTurnHint(e *evidence) []string {

@@ -125,7 +125,7 @@ func TestHintTable(t *testing.T) {
 		{"a learner waits for its promotion", pod, "e-9", learner(false), []string{"etcdinit promote --wait --data-dir /data"}},
 		{"a learner is unreachable", pod, "e-9", learner(true), []string{"will not come back"}},
 
-		{"pods have swapped addresses", pod, "e-9", foreign("e-10", "e-10.example.org", "e-10", "", running), []string{"DNS is updated", "correct"}},
+		{"swapped addresses", pod, "e-9", foreign("e-10", "e-10.example.org", "e-10", "", running), []string{"DNS is updated", "correct"}},
 		{"a full host name", host, "e-9", foreign("b", "db2.example.org", "DB2.example.org", ""), []string{"DNS is updated", "correct"}},
 		{"a wrong --self-name", host, "e-9", foreign("e-10", "e-10.example.org", "e-10", "e-9"), []string{"--self-name"}},
 		{"another pod's volume", pod, "e-9", foreign("e-10", "e-10.example.org", "e-9", "", running), []string{"attach the volume", "renamed"}},
