@@ -28,8 +28,8 @@ test: ## the unit tests
 
 # The tests that rewrite a generated file if UPDATE_GENERATED=1, and their packages.
 GENERATORS := API|ChartCopies|DecideTable|Golden|PlanPrints|ReadmeFlags|Reasons|ResolvedGolden|Scripts|StockWAL
-GENERATOR_PACKAGES := . ./cmd/etcdinit ./deploy ./internal/app ./internal/etcd/etcdconf ./internal/report/exit \
-	./internal/start/decision ./internal/start/diagnosis ./seed
+GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/etcd/etcdconf ./internal/report/exit \
+	./internal/repotest ./internal/start/decision ./internal/start/diagnosis ./seed
 
 .PHONY: generate
 generate: ## rewrite the generated files: golden files, tables in the docs, api/*.txt and the chart's copies

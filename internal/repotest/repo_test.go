@@ -1,6 +1,4 @@
-// Package repo_test holds what must be true of the project as a whole: its files, its modules
-// and what its documents say of them.
-package repo_test
+package repotest
 
 import (
 	"go/parser"
