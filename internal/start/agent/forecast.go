@@ -59,6 +59,7 @@ func (c *Config) Forecast(ctx context.Context, state *seed.State, answer peerset
 	n.RefusesEmpty = c.Etcd.Objections.Refusal(etcdconf.Tolerated) != nil
 	if c.Restore != nil {
 		n.Restore = c.Restore.Source.Name()
+		n.OtherData = otherData(state, len(n.Stored))
 		n.NamedFile = c.Restore.Location == nil || c.Restore.Location.Source.SuggestsFile() // a restart does not touch the location
 		n.AllowEmpty = c.Restore.Location != nil && c.Restore.Location.AllowEmpty
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"go.uber.org/zap"
@@ -58,6 +59,17 @@ func TestOneMemberDoesNotRestoreBesideData(t *testing.T) {
 	r.refused(exit.Unsafe, "data-in-subdirectory", other)
 	wantUnprepared(t, n)
 	n.start(t, from(t, folderWith(t)), allowEmpty).ok() // an empty location is no restore
+}
+
+func TestForecastNamesOtherData(t *testing.T) {
+	t.Parallel()
+	n := byID(t, 1)[0]
+	n.start(t).ok()
+	other := n.putData(t, "default", etcdconf.DefaultPeerURL)
+	want := "no restore begins beside the etcd data in " + other
+	if got := n.start(t, from(t, folderWith(t, 5))).ok().Forecast.Message; !strings.HasSuffix(got, want) {
+		t.Errorf("%q does not end in %q", got, want)
+	}
 }
 
 func TestRestoreWaitsBesideData(t *testing.T) {

@@ -9,6 +9,7 @@ package forecast
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -34,6 +35,9 @@ type Node struct {
 	NamedFile   bool   // Restore names one snapshot
 	AllowEmpty  bool   // an empty location starts an empty cluster
 	RequireMark string
+	// OtherData are the subdirectories that stop a restore for as long as they exist. A loss of the disk takes
+	// them along, but moving the member aside does not.
+	OtherData []string
 	// Early is how an empty disk would end before it asks any peer. It is zero if all checks pass. Configured
 	// is then empty unless the members are known.
 	Early Outcome
@@ -92,6 +96,9 @@ func For(n Node) *Forecast {
 	f.Message = "if this disk is lost: " + n.describe(one.Outcome) + "; if all disks are lost: " + n.describe(all.Outcome)
 	if n.RequireMark != "" {
 		f.Message += "; an empty volume first needs the file " + n.RequireMark
+	}
+	if all.Action == Restore && len(n.OtherData) > 0 {
+		f.Message += "; no restore begins beside the etcd data in " + strings.Join(n.OtherData, ", ")
 	}
 	if n.Early.Action != "" || one.Outcome == (Outcome{Action: Stop, Status: exit.Config}) {
 		f.Cause = n.Cause
