@@ -71,7 +71,8 @@ func (o *startOptions) emptyDiskFlags() []cli.Flag {
 		&cli.DurationFlag{
 			Name: "replace-after", Value: 5 * time.Minute, EnvVars: []string{"ETCDINIT_REPLACE_AFTER"}, Category: groupSafe,
 			Usage: "wait for `DURATION` before a member is removed: the one that lost this disk (--if-running=replace), or an unreachable " +
-				"learner that blocks this node (join and replace)",
+				"learner that blocks this node (join and replace); without --require-mark, a restore from a location also waits that long " +
+				"after the machine's boot, but at most 5m",
 			Destination: &o.replaceAfter,
 		},
 		&cli.StringFlag{

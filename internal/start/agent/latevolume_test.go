@@ -143,3 +143,14 @@ func TestClusterReturnsInTheBootWait(t *testing.T) {
 	l.serve(t, l.ip(2), fakeEtcd("c0ffee", func() []listed { return nodes[0].list(t, "m1", "m2") }))
 	runs[0].refused(exit.Unsafe, "cluster-runs")
 }
+
+// TestSingleMemberListensInTheBootWait: the snapshot is from the time when this node was the only member.
+func TestSingleMemberListensInTheBootWait(t *testing.T) {
+	t.Parallel()
+	b := newBare(t, 1)
+	r := b.start(t, from(t, backupOf(t, b.node)), justBooted().use)
+	r.sees("this machine has just booted")
+	b.runs(t, "a", b.started(1, 4), 4)
+	b.connects(t, b.url(4))
+	r.refused(exit.Unsafe, "cluster-runs", "running on: m4")
+}

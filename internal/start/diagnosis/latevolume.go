@@ -13,12 +13,12 @@ func (f *Facts) justBooted() exit.Message {
 	others := slices.DeleteFunc(slices.Clone(f.View.Peers), func(p barrier.PeerView) bool { return !p.AwaitsVolume() })
 	m := exit.Message{
 		Msg:     "another machine has just booted, and its data volume may still be mounted",
-		Details: []string{f.directory(), exit.Detail("just booted", names(others))},
+		Details: []string{exit.Detail("just booted", names(others))},
 		Note:    "The restore begins after --replace-after, or at once where --require-mark finds its file.",
 	}
 	if f.BootWait > 0 {
 		m.Msg = "this machine has just booted, and its data volume may still be mounted"
-		m.Details = []string{f.directory(), exit.Detail("the restore begins", f.BootWait.String()+" after the boot")}
+		m.Details = []string{exit.Detail("the restore begins", f.BootWait.String()+" after the boot")}
 		m.Note = "--replace-after sets this time, up to 5m. With --require-mark, a marked volume does not wait."
 	}
 	return m
