@@ -4,6 +4,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -45,18 +47,21 @@ func TestWarningForm(t *testing.T) {
 func TestWaitForm(t *testing.T) {
 	why := exit.Message{Msg: "no leader", Details: []string{exit.Detail("etcd-1", "down")}, Hints: []string{"start it"}}
 	for format, want := range map[string]string{
-		"console": "waiting: the cluster: no leader\t{\"next\": \"0s\"}\n\n  etcd-1  down\n\nhint: start it\n\n",
-		"json":    `"msg":"waiting: the cluster","seen":"no leader; etcd-1: down; hint: start it","next":"0s"}` + "\n",
+		"console": "waiting: the cluster: no leader\t{\"next\": \"0s\", \"waited\": \"5s\"}\n\n  etcd-1  down\n\nhint: start it\n\n",
+		"json":    `"msg":"waiting: the cluster","seen":"no leader; etcd-1: down; hint: start it","next":"0s","waited":"5s"}` + "\n",
 	} {
 		var out strings.Builder
 		log, err := newLogger("info", format, &out)
 		if err != nil {
 			t.Fatal(err)
 		}
-		display := progress.NewDisplay(io.Discard, false)
-		display.SetLogger(log)
-		display.Show(progress.Wait{For: "the cluster"}.Because(why))
-		display.Clear()
+		synctest.Test(t, func(*testing.T) {
+			display := progress.NewDisplay(io.Discard, false)
+			display.SetLogger(log)
+			display.Show(progress.Wait{For: "the cluster"}.Because(why))
+			time.Sleep(10 * time.Second) // The hint appears only after a while.
+			display.Clear()
+		})
 		if !strings.HasSuffix(out.String(), want) {
 			t.Errorf("%s: got %q, want the suffix %q", format, out.String(), want)
 		}
