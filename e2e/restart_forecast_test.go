@@ -297,7 +297,7 @@ func isIncomplete(choice string) bool {
 func (c *forecastCluster) finishJoin(fc *forecastCase) prediction {
 	c.t.Helper()
 	etcd := c.node.Etcd(c.version, "--config-file", "run.yaml")
-	if r := c.run(fc, time.Minute, "promote"); r.Status != 0 {
+	if r := c.run(fc, time.Minute, "promote", "--wait"); r.Status != 0 {
 		c.t.Fatalf("promote exits with %d:\n%s", r.Status, r.Stderr)
 	}
 	c.node.Clearenv()

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -105,6 +106,16 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 			Status: exit.Damaged, Reason: exit.ReasonEmpty, Msg: "nothing to verify: " + state.DataDir + " has no member's data",
 			Hints: []string{"check that the volume is mounted", "for a new member, run etcdinit init before etcd is started"},
 		}
+	}
+	return o.checkValues()
+}
+
+// checkValues reports the wrong values that a restart only warns of.
+func (o *verifyOptions) checkValues() error {
+	var unused agent.Config
+	_, markErr := o.volume.readMark()
+	if err := errors.Join(o.wrong.err(), markErr, o.readQuorum(&unused), o.readJoin(&unused)); err != nil {
+		return usage(err)
 	}
 	return nil
 }

@@ -78,6 +78,23 @@ type Running struct {
 	GraceElapsed bool
 }
 
+// LeadsToChange reports whether an empty node is going to change the member list, now or after a wait.
+func (r *Running) LeadsToChange(policy IfRunning) bool {
+	if r.UnknownMembers || r.Several || r.Denied || r.WrongVersion || r.Full {
+		return false
+	}
+	switch r.Mine {
+	case OldVoter:
+		return policy == Replace && !r.Few
+	case OldLearner:
+		return policy != Refuse && !r.Answers
+	case NewVoter:
+		return false
+	case Absent, NewLearner:
+	}
+	return true
+}
+
 // tooManyLost reports whether several disks are lost, and the remaining voters are fewer than a
 // quorum or fewer than three. Otherwise they have every acknowledged write, and the removal of a
 // lost voter can only lower the quorum.

@@ -12,20 +12,7 @@ import (
 // WillJoin reports whether this node is going to change the member list, now or after a wait. If
 // not, it is refused for a reason that matters more than its credentials or its disk.
 func (t *Tracker) WillJoin() bool {
-	r := &t.Running
-	if t.node.Disk == decision.DiskJoining || r.UnknownMembers || r.Several || r.Denied || r.WrongVersion || r.Full {
-		return false
-	}
-	switch r.Mine {
-	case decision.OldVoter:
-		return t.node.IfRunning == decision.Replace && !r.Few
-	case decision.OldLearner:
-		return t.node.IfRunning != decision.Refuse && !r.Answers
-	case decision.NewVoter:
-		return false
-	case decision.Absent, decision.NewLearner:
-	}
-	return true
+	return t.node.Disk != decision.DiskJoining && t.Running.LeadsToChange(t.node.IfRunning)
 }
 
 // checkPermission returns an error if the cluster will deny this node's credentials a change of
