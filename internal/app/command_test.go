@@ -154,6 +154,9 @@ func TestEveryFlagFillsAField(t *testing.T) {
 		filledBy := make(map[uintptr]string)
 		for _, f := range cmd.flags {
 			flag := f.Names()[0]
+			if lenient, ok := f.(*lenientFlag); ok {
+				f = lenient.documentedFlag
+			}
 			declaration := reflect.ValueOf(f).Elem()
 			field := declaration.FieldByName("Destination").Pointer()
 			switch {
