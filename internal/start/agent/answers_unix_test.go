@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
-	"github.com/etcdinit/etcdinit/internal/base/boottime"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/seed"
@@ -39,7 +38,7 @@ func (n *node) meeting(t *testing.T) *agent {
 			t.Error(err)
 		}
 	})
-	a.began = boottime.Now()
+	a.began = a.clock()
 	return a
 }
 

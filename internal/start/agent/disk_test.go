@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
-	"github.com/etcdinit/etcdinit/internal/base/boottime"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -384,14 +383,14 @@ func TestNoStepFromOldRound(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	a.began = boottime.Now() - 3*time.Second // the process has slept since
+	a.began = a.clock() - 3*time.Second // the process has slept since
 	if err := a.release(decision.Outcome{}); err != nil {
 		t.Fatal(err)
 	}
 	if !nodes[0].state(t).Pending {
 		t.Error("released on an old round")
 	}
-	a.began = boottime.Now()
+	a.began = a.clock()
 	if err := a.release(decision.Outcome{}); err != nil {
 		t.Fatal(err)
 	}

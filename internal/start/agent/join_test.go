@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/etcdinit/etcdinit/discovery"
-	"github.com/etcdinit/etcdinit/internal/base/boottime"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -42,7 +41,7 @@ func polling(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
 	url = freeURL(t)
 	var err error
 	a.barrier, err = barrier.Open(t.Context(), barrier.Config{
-		Start: barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}, Listen: []string{url}, Clock: boottime.Now, Log: a.Log,
+		Start: barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}, Listen: []string{url}, Clock: a.clock, Log: a.Log,
 	})
 	if err != nil {
 		t.Fatal(err)
