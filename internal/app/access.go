@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 // skipVerify is etcdctl's flag that accepts any server certificate.
@@ -92,8 +93,7 @@ func (a *app) accessSettings(o *accessOptions, etcd *etcdconf.Config) (etcdclien
 		value, _ := a.flagOrVariable(name, flag)
 		return value
 	}
-	access := etcdclient.AccessOf(etcd.ClientTLS, etcd.ClientListeners())
-	access.MetricsListeners = etcd.MetricsListeners()
+	access := setup.ClientAccess(etcd)
 	access.CAFile = cmp.Or(given("cacert", o.caFile), access.CAFile)
 	cert := given("cert", o.certFile)
 	key := given("key", o.keyFile)

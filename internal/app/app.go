@@ -13,13 +13,6 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/discovery"
-	"github.com/etcdinit/etcdinit/discovery/dns"
-	"github.com/etcdinit/etcdinit/discovery/execplugin"
-	"github.com/etcdinit/etcdinit/discovery/file"
-	"github.com/etcdinit/etcdinit/discovery/http"
-	"github.com/etcdinit/etcdinit/discovery/srv"
-	"github.com/etcdinit/etcdinit/discovery/static"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -44,7 +37,6 @@ type app struct {
 	IO
 	args     []string // The command line begins with the program's base name.
 	command  command  // This command is running.
-	registry discovery.Registry
 	log      *zap.Logger
 	progress *progress.Display
 	metrics  metrics
@@ -77,15 +69,6 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 		IO:   world,
 		args: slices.Clone(args),
 		log:  zap.NewNop(),
-		registry: discovery.Registry{
-			"srv":    srv.New,
-			"dns":    dns.New,
-			"static": static.New,
-			"file":   file.New,
-			"http":   http.New,
-			"https":  http.New,
-			"exec":   execplugin.New,
-		},
 	}
 	if len(args) > 0 {
 		a.args[0] = filepath.Base(args[0])

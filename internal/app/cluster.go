@@ -20,6 +20,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/report/retry"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 // findPause is the pause between two searches for a cluster that does not answer.
@@ -144,7 +145,7 @@ func (a *app) clusterDiscovery(c *cli.Context, o *nodeOptions, etcd *etcdconf.Co
 		a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
 		return nil, nil
 	}
-	if err := checkSize(node); err != nil {
+	if err := setup.CheckSize(node); err != nil {
 		return nil, &exit.Error{Status: exit.Config, Err: err, Hints: []string{"to skip discovery, set --endpoints"}}
 	}
 	return finder, nil

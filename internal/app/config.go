@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 // readEtcd reads etcd's configuration as etcd would. command is the etcd command line that will be run,
@@ -44,11 +45,7 @@ func (a *app) etcdConfig(c *cli.Context) (*etcdconf.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	least := etcdconf.Misleading
-	if hasEntry(etcd.DataDir, "member") {
-		least = etcdconf.Fatal
-	}
-	if err := etcd.Objections.Refusal(least); err != nil {
+	if err := setup.CheckMemberConfig(etcd); err != nil {
 		return nil, err
 	}
 	a.warnOfObjections(etcd)

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 type discoverOptions struct {
@@ -60,7 +61,7 @@ func (a *app) runDiscover(c *cli.Context, o *discoverOptions) error {
 		return err
 	}
 	if node.Discovery.FromInitialCluster() && node.Etcd.InitialCluster == "" {
-		return noSource(node.Etcd)
+		return setup.NoSource(node.Etcd)
 	}
 	node.Commands.Flags = "" // With flags, an error would recommend running discover again.
 	waitsForSelf := c.IsSet("timeout") && node.Timeout > 0

@@ -7,9 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/start/agent"
 )
 
 const (
@@ -51,13 +49,4 @@ func versionIn(text string) string {
 		return ""
 	}
 	return m[1]
-}
-
-// checkLaunch refuses a configuration with which this etcd would not start, before any wait and
-// before the cluster is changed. command is etcd's command line, or nil if this run does not start it.
-func (a *app) checkLaunch(cfg *agent.Config, command []string) error {
-	launch := etcdconf.Launch{Command: command, Environ: a.Environ, ConfigOut: cfg.Handoff.ConfigOut != ""}
-	warnings, err := cfg.Etcd.CheckVersion(cfg.EtcdVersion, launch)
-	cfg.Etcd.Warnings = append(cfg.Etcd.Warnings, warnings...)
-	return err
 }

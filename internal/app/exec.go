@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 func (a *app) execCommand() command {
@@ -104,7 +105,7 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	if cfg.EtcdVersion == "" {
 		cfg.EtcdVersion = a.etcdVersion(c.Context, path)
 	}
-	if err := a.checkLaunch(&cfg, command); err != nil {
+	if err := setup.CheckLaunch(&cfg, command, a.Environ); err != nil {
 		return err
 	}
 	cfg.Handoff.Check = func(h etcdconf.Handoff) error {

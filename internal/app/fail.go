@@ -20,7 +20,7 @@ func (a *app) fail(err error, status exit.Status) {
 		m.Hints = withinLimit(podPermissionHints(err, a.dataDir), m.Hints)
 	}
 	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
-		m.Hints = defaultHints(exit.ReasonOf(err))
+		m.Hints = exit.DefaultHints(exit.ReasonOf(err))
 	}
 	m.Hints = append(a.unitHints(err), m.Hints...)
 	o := outcome{Message: m.Msg, Status: status, Reason: exit.ReasonOf(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}

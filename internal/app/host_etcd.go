@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/hostconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -120,7 +121,7 @@ func (a *app) checkOwnLocation(c *cli.Context, chosen string) error {
 		return nil
 	}
 	first, _ := a.findHostEtcd(c, shared.Variables) // a host with several files has no first etcd
-	if first == nil || sameFile(first.Path, chosen) {
+	if first == nil || setup.SameFile(first.Path, chosen) {
 		return nil
 	}
 	return usageWithHints(c.Args().First()+" is the location of the etcd in "+first.Path,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 func (a *app) initCommand() command {
@@ -85,7 +86,7 @@ func (a *app) runInit(c *cli.Context, o *startOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := a.checkLaunch(&cfg, nil); err != nil {
+	if err := setup.CheckLaunch(&cfg, nil, nil); err != nil {
 		return err
 	}
 	r, err := agent.Init(c.Context, cfg, o.dryRun)

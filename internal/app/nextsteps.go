@@ -66,20 +66,6 @@ func (a *app) nextSteps(err error) []string {
 	return nil
 }
 
-// defaultHints returns the hints for an error that brings none, such as those of package seed.
-func defaultHints(reason exit.Reason) []string {
-	switch reason {
-	case exit.ReasonNoSpace:
-		return []string{"free space or enlarge the volume, then run again"}
-	case exit.ReasonPermission:
-		return []string{"run etcdinit as the user that owns the data directory"}
-	case exit.ReasonInUse:
-		return []string{"stop the other etcd or etcdinit, then run again"}
-	default: // Errors with other reasons bring their own hints.
-		return nil
-	}
-}
-
 // lookAtLocation lists the commands that show why a snapshot cannot be saved.
 func lookAtLocation(err error) []string {
 	if exit.Of(err) == exit.Write || errors.Is(err, fs.ErrPermission) {

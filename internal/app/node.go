@@ -1,10 +1,8 @@
 package app
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -14,7 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
-	"github.com/etcdinit/etcdinit/seed"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 // nodeOptions are the flags with which a command finds the other members and connects to them. The
@@ -102,32 +100,9 @@ func (a *app) completeNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config
 	node, err := a.readNode(c, o, etcd, launch{})
 	// On a host, the size may be only in a unit. The size of a running cluster is its own.
 	if err == nil && !a.onHost && !node.Discovery.FromInitialCluster() {
-		err = checkSize(node)
+		err = setup.CheckSize(node)
 	}
 	return node, err
-}
-
-// checkSize refuses a --size with which the members of a new cluster are not known.
-func checkSize(node agent.Node) error {
-	switch o := node.Discovery; {
-	case o.Size == 0 && strings.HasPrefix(o.Source, "srv:"):
-		return usageWithHints("--size N is missing: SRV records do not show whether an answer is complete",
-			"set --size or ETCDINIT_SIZE to the number of members")
-	case !o.FromInitialCluster() || o.Size == len(o.List):
-		return nil
-	case node.Etcd.InitialCluster != "":
-		return node.Etcd.CheckInitialAlone(o.Size)
-	default:
-		return noSource(node.Etcd)
-	}
-}
-
-func noSource(etcd *etcdconf.Config) error {
-	if etcd.File != "" {
-		return usageWithHints("no discovery source: "+etcd.File+" has no discovery-srv and no initial-cluster",
-			"add discovery-srv: DOMAIN to that file, or set --discovery URL")
-	}
-	return usageWithHints("no discovery source", "set --discovery-srv DOMAIN, --discovery URL, or etcd's initial-cluster")
 }
 
 // readNode adds the settings of discovery to etcd's configuration. It reads no password.
@@ -139,9 +114,7 @@ func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, ho
 	node.Commands.Access, _ = a.accessSettings(&o.access, etcd)
 	var err error
 	node.Discovery, err = a.peerOptions(&o.discovery, etcd)
-	if node.Timeout < 0 {
-		err = errors.Join(err, fmt.Errorf("--timeout %s is negative; 0 means no limit", node.Timeout))
-	}
+	err = errors.Join(err, setup.CheckTimeout(node.Timeout))
 	if err != nil {
 		return node, usage(err)
 	}
@@ -152,27 +125,10 @@ func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, ho
 // names its flag.
 func (a *app) peerOptions(o *discoveryOptions, etcd *etcdconf.Config) (peerset.Options, error) {
 	peers := peerset.Options{
-		Registry: a.registry, Source: o.source, Size: o.size, ResolvConf: o.resolvConf,
+		Registry: setup.Sources(), Source: o.source, Size: o.size, ResolvConf: o.resolvConf,
 		PluginDirs: o.pluginDirs.Value(), SelfName: o.selfName, Interface: o.interfaces, Pod: a.pod(),
 	}
-	peers.SizeGiven = peers.Size > 0
-	var errs []error
-	switch {
-	case peers.Source != "":
-	case etcd.DiscoverySRV != "":
-		peers.Source = "srv://" + etcd.DiscoverySRV
-	default:
-		members, err := etcd.EffectiveMembers()
-		if err != nil { // The objections already contain this error, and a member with data needs no list.
-			members = []seed.Member{etcd.EffectiveSelf()}
-		}
-		peers.Source = "initial-cluster"
-		peers.List = members
-		peers.Size = cmp.Or(peers.Size, len(members))
-	}
-	if peers.Size < 0 {
-		errs = append(errs, fmt.Errorf("--size %d: a cluster has at least one member", peers.Size))
-	}
+	errs := []error{setup.SetSource(&peers, etcd)}
 	for _, s := range withoutEmpty(o.dnsServers.Value()) {
 		server, err := hosturl.Address(s, 53)
 		if err != nil {

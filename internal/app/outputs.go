@@ -1,9 +1,7 @@
 package app
 
 import (
-	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -11,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 // openOutputs chooses the report and the metrics file before anything can fail, so that they record
@@ -35,13 +34,12 @@ func (o *startOptions) outputsApart(configFile string) error {
 	outputs := []place{{"--config-out", o.configOut}, {"--env-file", o.envFile}, {"--report", o.report}, {"--metrics-file", o.metricsFile}}
 	for _, here := range outputs {
 		for _, p := range places {
-			same := sameFile
+			same := setup.SameFile
 			if p.flag == "--restore-snapshot" {
 				same = isSnapshot
 			}
 			if same(here.path, p.path) {
-				return usageWithHints(fmt.Sprintf("%s %s is the file of %s and would overwrite it", here.flag, here.path, p.flag),
-					"choose another file for "+here.flag)
+				return setup.Overwrites(here.flag, here.path, p.flag)
 			}
 		}
 		places = append(places, here)
@@ -58,7 +56,7 @@ func (a *app) isInput(c *cli.Context, o *startOptions, command []string, path st
 		if _, value, ok := strings.Cut(word, "="); ok && strings.HasPrefix(word, "-") {
 			word = value
 		}
-		return sameFile(path, word)
+		return setup.SameFile(path, word)
 	})
 }
 
@@ -67,27 +65,8 @@ func (a *app) isInput(c *cli.Context, o *startOptions, command []string, path st
 func isSnapshot(output, place string) bool {
 	if info, err := os.Stat(output); err == nil && info.Mode().IsRegular() && place != "" {
 		if text, err := smallfile.Read(output); err != nil || !utf8.Valid(text) {
-			return sameFile(output, place)
+			return setup.SameFile(output, place)
 		}
 	}
-	return samePath(output, place)
-}
-
-func sameFile(a, b string) bool {
-	if a == "" || b == "" {
-		return false
-	}
-	x, errX := os.Stat(a)
-	y, errY := os.Stat(b)
-	if errX != nil || errY != nil {
-		return samePath(a, b)
-	}
-	return os.SameFile(x, y) && x.Mode().IsRegular()
-}
-
-// samePath compares two paths without any access to their files.
-func samePath(a, b string) bool {
-	x, errX := filepath.Abs(a)
-	y, errY := filepath.Abs(b)
-	return a != "" && b != "" && errX == nil && errY == nil && x == y
+	return setup.SamePath(output, place)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/ops/promotion"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -127,9 +126,7 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 		Wait: o.wait || o.stay, Timeout: o.timeout,
 		Log: a.log, OnWait: a.progress.Show,
 		Connect: locate.Target{Endpoints: o.access.endpoints(), PreferTLS: preferTLS, Node: etcd, Access: access}.ConnectToStored(ctx),
-		Peers: func() (promotion.Hasher, error) {
-			return etcdclient.NewPeers(etcdclient.AccessOf(etcd.PeerTLS, etcd.PeerListeners()))
-		},
+		Peers:   promotion.PeersOf(etcd),
 	}
 	began := time.Now()
 	changed, id, err := promotion.Run(ctx, cfg)

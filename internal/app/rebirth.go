@@ -21,6 +21,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -29,7 +30,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := checkSize(node); err != nil {
+	if err := setup.CheckSize(node); err != nil {
 		return err
 	}
 	r := recovery.Options{Node: node, Bump: o.bumpRevision, RequireMark: o.volume.mark}

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/handoff"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 // startOptions are the flags that init and exec share. verify has some of them.
@@ -69,7 +70,7 @@ func (o *startOptions) emptyDiskFlags() []cli.Flag {
 			Destination: &o.ifRunning,
 		},
 		&cli.DurationFlag{
-			Name: "replace-after", Value: 5 * time.Minute, EnvVars: []string{"ETCDINIT_REPLACE_AFTER"}, Category: groupSafe,
+			Name: "replace-after", Value: setup.DefaultReplaceAfter, EnvVars: []string{"ETCDINIT_REPLACE_AFTER"}, Category: groupSafe,
 			Usage: "wait for `DURATION` before a member is removed: the one that lost this disk (--if-running=replace), or an unreachable " +
 				"learner that blocks this node (join and replace); without --require-mark, a restore from a location also waits that long " +
 				"after the machine's boot, but at most 5m",
@@ -205,7 +206,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	restoreErr := a.restoreConfig(c, o, &cfg)
 	var sizeErr error
 	if !cfg.SizeAwaitsSnapshot() {
-		sizeErr = checkSize(cfg.Node)
+		sizeErr = setup.CheckSize(cfg.Node)
 	}
 	cfg.CheckSeeding = func(ctx context.Context) error {
 		if valueErr != nil {
