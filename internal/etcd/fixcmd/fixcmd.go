@@ -29,6 +29,8 @@ type Commands struct {
 	Exec bool
 	// Pod is set in a Kubernetes container.
 	Pod bool
+	// Library is set in a call of the Go package, whose host may lack the command etcdinit.
+	Library bool
 }
 
 // Etcdinit is a command of this program with the run's flags.
@@ -61,7 +63,7 @@ func (c Commands) Etcdctl(endpoints []string) string {
 // Remove removes the member with the given ID through the given client URLs. A pod has no shell, so
 // its command is for the etcdctl in the container of a running member.
 func (c Commands) Remove(endpoints []string, id string) string {
-	if c.Pod {
+	if c.Pod || c.Library {
 		return c.Etcdctl(endpoints) + " member remove " + id
 	}
 	return c.atEndpoints("members remove", endpoints) + " " + id

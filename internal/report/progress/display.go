@@ -36,6 +36,8 @@ type Display struct {
 	live   bool
 	log    *zap.Logger
 	redact func(string) string
+	// logOnly keeps the waits from systemd.
+	logOnly bool
 
 	// mu guards the fields below and writes to out. It is never held while logging, because the
 	// logger calls Write.
@@ -56,6 +58,15 @@ type Display struct {
 // understands escape sequences.
 func NewDisplay(out io.Writer, live bool) *Display {
 	return &Display{out: out, live: live, advice: make(adviceTimes), log: zap.NewNop(), redact: func(text string) string { return text }}
+}
+
+// NewLog returns a display that only logs. It is for a library, which must leave systemd's status line
+// to its program.
+func NewLog(log *zap.Logger) *Display {
+	p := NewDisplay(io.Discard, false)
+	p.log = log
+	p.logOnly = true
+	return p
 }
 
 // SetLogger sets the logger for waits, before the first Show. It may itself write to the display.
@@ -83,7 +94,7 @@ func (p *Display) Show(w Wait) {
 		p.advice = make(adviceTimes)
 		p.stop = p.startTicking()
 	}
-	p.notified = notifyWait(w)
+	p.notified = !p.logOnly && notifyWait(w)
 	p.mu.Unlock()
 	p.refresh()
 }

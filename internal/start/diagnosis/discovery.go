@@ -42,7 +42,8 @@ func (f *Facts) DiscoveryFailed(err error, node Identity) error {
 		refusal.Note = f.Note()
 	}
 	refusal.Details = details
-	if e.Kind != discovery.Config && !f.Pod && f.Commands.Flags != "" { // in a pod there is no shell
+	// A pod has no shell, and the command cannot ask the provider of a Go program.
+	if e.Kind != discovery.Config && !f.Pod && !f.Commands.Library && f.Commands.Flags != "" {
 		refusal.Commands = []string{"etcdinit discover" + f.Commands.Flags}
 	}
 	return refusal

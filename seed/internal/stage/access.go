@@ -19,8 +19,11 @@ type access struct {
 func accessIn(info fs.FileInfo) access {
 	const sharedBits = fs.ModeSetgid | 0o070
 	owner, known := OwnerOf(info)
+	if !known || info.Mode()&sharedBits != sharedBits {
+		return access{gid: owner.GID}
+	}
 	inPod := os.Getenv("KUBERNETES_SERVICE_HOST") != ""
-	return access{shared: inPod && known && info.Mode()&sharedBits == sharedBits, gid: owner.GID}
+	return access{shared: inPod, gid: owner.GID}
 }
 
 // accessAt is accessIn for the directory at path.
