@@ -22,16 +22,26 @@ import (
 // happen has awaitLimit to do so.
 
 func (s *site) fail(format string, args ...any) {
+	s.failLater(format, args...)
+	s.t.FailNow()
+}
+
+// failLater records a finding, and lets the history go on to show its consequences.
+func (s *site) failLater(format string, args ...any) {
 	s.note("FOUND: "+format, args...)
-	s.t.Fatalf(format, args...)
+	s.t.Errorf(format, args...)
 }
 
 // check runs after each task. All members that are switched on must serve every acknowledged write and
-// list exactly the members, and the second cluster must be as it was.
+// list exactly the members, besides a learner that has never started, and the second cluster must be as it was.
 func (s *site) check() {
 	up := s.up()
 	s.awaitServing(up...)
 	s.changeMembers("member list", up, func(_ context.Context, _ pb.ClusterClient, members []*pb.Member) error {
+		if s.learner != nil {
+			learner := s.learner.in(members)
+			members = slices.DeleteFunc(members, func(member *pb.Member) bool { return member == learner })
+		}
 		missing := slices.ContainsFunc(s.members, func(m *machine) bool { return m.in(members) == nil })
 		if missing || len(members) != len(s.members) {
 			s.fail("the members are not %s: %v", names(s.members), members)

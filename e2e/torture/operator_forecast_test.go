@@ -5,9 +5,12 @@ package torture
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 
+	"go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )
@@ -45,7 +48,7 @@ func (s *site) commitAndKill(members ...*machine) {
 // forecast asks etcdinit what would happen to a member that is off and still has its data.
 func (s *site) forecast(m *machine) *forecast {
 	s.writeConfig(m)
-	r := m.Run("env", append(s.settings(m), etcdinit, "verify", "--config-file=etcd.yaml", "--output=json")...)
+	r := m.Run("unshare", m.withClock(append(s.settings(m), etcdinit, "verify", "--config-file=etcd.yaml", "--output=json")...)...)
 	var result struct{ Forecast *forecast }
 	if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil || r.Status != 0 {
 		s.fail("%s is a member with its data, but verify ends with %d:\n%s%s", m.Name, r.Status, r.Stdout, r.Stderr)
@@ -105,26 +108,64 @@ func (s *site) checkLostDisk(m *machine, f *forecast) {
 	}
 }
 
-// restoresMembers reports whether a node arrives at the current members, if a snapshot has them. Its
-// forecast must promise that restore, or else warn.
-func (s *site) restoresMembers(m *machine, f *forecast) bool {
-	listDecides := len(m.list) > 1 && (m.state == "new" || len(except(s.members, m.list...)) == 0)
-	restores := !listDecides || sameMachines(m.list, s.members)
-	if f == nil {
-		return restores
-	}
-	want := prediction{Action: "restore", Members: len(s.members)}
-	if listDecides {
-		want.Members = len(m.list)
-	}
-	if f.AllDisksLost != want || f.warns("restore-members-differ") == restores {
-		s.fail("the forecast of %s for all disks is %+v with the risks %v, want %+v and a warning: %t",
-			m.Name, f.AllDisksLost, f.Risks, want, !restores)
-	}
-	return restores
+// membership is what a snapshot or a member's database records. It lacks a learner that has never started.
+type membership struct {
+	members []*machine
+	removed int
 }
 
-func sameMachines(a, b []*machine) bool { return len(a) == len(b) && len(except(a, b...)) == 0 }
+// removedIn counts the removed members in a database. etcdinit may have removed some that the history does not know.
+func (s *site) removedIn(path string) (count int) {
+	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: awaitLimit})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	err = db.View(func(tx *bbolt.Tx) error {
+		count = tx.Bucket([]byte("members_removed")).Stats().KeyN
+		return nil
+	})
+	if err := errors.Join(err, db.Close()); err != nil {
+		s.t.Fatal(err)
+	}
+	return count
+}
+
+// restoredMembers is the table "Who the members are" in docs/design/restore.md, for a snapshot of several
+// members that has this node.
+func (m *machine) restoredMembers(snapshot membership) []*machine {
+	describesNewCluster := len(except(m.list, snapshot.members...)) > snapshot.removed
+	if describesNewCluster && (m.state == "new" || includes(m.list, snapshot.members)) {
+		return m.list
+	}
+	return snapshot.members
+}
+
+// mustRestore reports whether a node must arrive at the current members after the loss of all disks.
+func (s *site) mustRestore(m *machine) bool {
+	if m.replace && s.listLeadsToSecond(m, s.members) { // It may wait, but must not join that cluster.
+		return false
+	}
+	return sameMachines(s.members, s.saved.members) && sameMachines(s.members, m.restoredMembers(s.saved.membership))
+}
+
+// checkRestoreForecast checks that a node's forecast promises a restore of the current members, or else warns.
+func (s *site) checkRestoreForecast(m *machine, f *forecast) {
+	if f == nil {
+		return
+	}
+	members := m.restoredMembers(membership{s.members, s.removedIn(filepath.Join(m.dataDir, "member", "snap", "db"))})
+	want := prediction{Action: "restore", Members: len(members)}
+	differ := !sameMachines(members, s.members)
+	if differ {
+		s.seen["list decides"]++
+	}
+	if f.AllDisksLost != want || f.warns("restore-members-differ") != differ {
+		s.failLater("the forecast of %s for all disks is %+v with the risks %v, want %+v and a warning: %t",
+			m.Name, f.AllDisksLost, f.Risks, want, differ)
+	}
+}
+
+func sameMachines(a, b []*machine) bool { return len(a) == len(b) && includes(b, a) }
 
 // checkRestored checks that whoever serves after a disaster has exactly the last snapshot's keys. The
 // disaster has destroyed the later writes, up to the number lostUpTo.

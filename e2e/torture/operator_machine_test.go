@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/base/boottime"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
@@ -27,6 +29,12 @@ const (
 	// up too, so the result of such a run never counts as a failure to start.
 	shortTimeout = 3 * time.Second
 	longTimeout  = 30 * time.Second
+	noTimeout    = time.Duration(0) // as in the shipped units
+	// quickReplace is the --replace-after of nodes with replace, and defaultReplace that of the others.
+	quickReplace   = 500 * time.Millisecond
+	defaultReplace = 5 * time.Minute
+	// longUptime is the uptime of each machine, unless a task sets another.
+	longUptime = 24 * time.Hour
 	// awaitLimit is how long anything that must happen may take.
 	awaitLimit   = 2 * time.Minute
 	pollInterval = 100 * time.Millisecond
@@ -43,10 +51,14 @@ type etcdList struct {
 type machine struct {
 	*lab.Host
 	etcdList
-	firstStart *etcdList // replaces the list and the state until etcd has answered
-	replace    bool
-	stock      bool   // etcd starts without the prefix
-	dataDir    string // where the test sees it
+	firstStart  *etcdList // replaces the list and the state until etcd has answered
+	replace     bool
+	stock       bool   // etcd starts without the prefix
+	bare        bool   // the prefix has no settings
+	defaultWait bool   // --replace-after has its default, even with replace
+	dataDir     string // where the test sees it
+	unmounted   bool   // an empty file system covers the disk
+	clockOffset int64  // the seconds that its processes see added to this computer's uptime
 
 	proc       *lab.Proc // nil if the machine is off, or has been refused
 	runs       []*lab.Proc
@@ -87,7 +99,46 @@ func (s *site) newMachine() *machine {
 	m.dataDir = filepath.Join(m.Ramfs("disk"), "data")
 	s.machines = append(s.machines, m)
 	s.t.Cleanup(m.disconnect)
+	s.setUptime(m, longUptime)
+	if len(s.machines) == 1 {
+		s.requireClocks(m)
+	}
 	return m
+}
+
+// setUptime sets the uptime that the machine has now, or up to a second more, for the runs that begin later.
+func (s *site) setUptime(m *machine, uptime time.Duration) {
+	// An offset is relative to the computer's own clock, also if the test runs in a time namespace.
+	var own int64
+	offsets, _ := os.ReadFile("/proc/self/timens_offsets") // requireClocks skips the test without this file.
+	if _, line, found := strings.Cut(string(offsets), "boottime"); found {
+		if _, err := fmt.Sscan(line, &own); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	m.clockOffset = own + int64(uptime/time.Second) - int64(boottime.Now()/time.Second)
+}
+
+// withClock returns the arguments of unshare that run a command, which may begin with variables, at the machine's uptime.
+func (m *machine) withClock(command ...string) []string {
+	return slices.Concat([]string{"--time", fmt.Sprint("--boottime=", m.clockOffset), "env"}, command)
+}
+
+// requireClocks skips the test if the kernel gives a time namespace only to the children of a program.
+func (s *site) requireClocks(m *machine) {
+	r := m.Run("unshare", m.withClock("cat", "/proc/uptime")...)
+	var seconds float64
+	if _, err := fmt.Sscan(r.Stdout, &seconds); err != nil || math.Abs(seconds-longUptime.Seconds()) > awaitLimit.Seconds() {
+		lab.Skip(s.t, "unshare --time does not set the uptime: %s%s", r.Stdout, r.Stderr)
+	}
+}
+
+// bootWait is the uptime before which the machine restores no snapshot, because its volume may still come.
+func (m *machine) bootWait() time.Duration {
+	if m.replace && !m.defaultWait {
+		return quickReplace
+	}
+	return defaultReplace
 }
 
 func (m *machine) disconnect() {
@@ -126,8 +177,11 @@ log-level: error
 
 // settings are the variables of the prefix.
 func (s *site) settings(m *machine) (variables []string) {
+	if m.bare {
+		return nil
+	}
 	if m.replace {
-		variables = append(variables, "ETCDINIT_IF_RUNNING=replace", "ETCDINIT_REPLACE_AFTER=500ms")
+		variables = append(variables, "ETCDINIT_IF_RUNNING=replace", "ETCDINIT_REPLACE_AFTER="+m.bootWait().String())
 	}
 	if s.saved != nil {
 		variables = append(variables, "ETCDINIT_RESTORE_SNAPSHOT="+s.location)
@@ -142,10 +196,10 @@ func (s *site) start(m *machine, timeout time.Duration) {
 	how := "stock etcd"
 	if !m.stock {
 		args = slices.Concat(s.settings(m), []string{etcdinit, "exec", "--timeout=" + timeout.String(), "--"}, args)
-		how = fmt.Sprintf("timeout %v, replace: %t, restore: %t", timeout, m.replace, s.saved != nil)
+		how = fmt.Sprintf("timeout %v, replace: %t, restore: %t", timeout, m.replace && !m.bare, s.saved != nil && !m.bare)
 	}
 	s.note("%s starts: list %s, state %s, %s", m.Name, names(l.list), l.state, how)
-	m.proc = m.Start("env", args...)
+	m.proc = m.Start("unshare", m.withClock(args...)...)
 	m.runs = append(m.runs, m.proc)
 	m.timeout = timeout
 	m.runTimeout = timeout
@@ -264,6 +318,7 @@ func (s *site) poll() {
 		}
 	}
 	for _, m := range except(s.machines, s.second.machines...) {
+		s.checkUnmounted(m)
 		s.checkIdentity(m)
 	}
 	s.checkSecondCluster()

@@ -20,7 +20,7 @@ import (
 const (
 	defaultHistories  = "100"
 	parallelHistories = 10
-	tasksPerHistory   = 10
+	tasksPerHistory   = 8
 	maxMembers        = 5
 )
 
@@ -58,6 +58,7 @@ type site struct {
 	founders []*machine
 	members  []*machine
 	retired  []*machine // removed from the cluster and switched off, with their disks
+	learner  *machine   // was added and has never started, or nil; a node with replace may have removed it
 	second   secondCluster
 
 	clusterID uint64   // zero until a new or restored cluster has answered
@@ -65,13 +66,6 @@ type site struct {
 	acked     []string // the keys that the cluster must have
 	saved     *savedSnapshot
 	over      bool // a disaster has ended in a stop
-}
-
-// savedSnapshot is what the last snapshot must contain.
-type savedSnapshot struct {
-	members []*machine
-	keys    []string
-	writes  int // no key has a higher number
 }
 
 // TestTortureHistories plays seeded operator histories. operator_check_test.go has the checks.
@@ -113,7 +107,10 @@ func TestTortureHistories(t *testing.T) {
 	t.Logf("torture: %d operator histories, %d with findings; the others had %s",
 		len(list), failed, strings.TrimPrefix(fmt.Sprint(seen), "map"))
 	if len(list) >= 100 && failed == 0 {
-		for _, what := range []string{"takeover", "list leads elsewhere", "replaced", "refused", "moved aside", "restored", "not restored"} {
+		for _, what := range []string{
+			"takeover", "list leads elsewhere", "replaced", "refused", "moved aside", "restored", "not restored",
+			"late mounts", "new machine first", "old machine first", "failed join", "without settings",
+		} {
 			if seen[what] == 0 {
 				t.Errorf("the run shows too little: no history had %q", what)
 			}
@@ -126,6 +123,7 @@ func newSite(t *testing.T, seed uint64) *site {
 	s := &site{Lab: lab.New(t), t: t, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), seen: map[string]int{}}
 	s.location = t.TempDir() + "/"
 	s.OmitLogs = true
+	s.Require("unshare", "umount")
 	s.version = pick(s, lab.Versions())
 	s.style = pick(s, []listStyle{neverUpdated, asJoined, onlySelf})
 	s.state = pick(s, []string{"new", "new", "existing", ""})
@@ -154,6 +152,10 @@ func (s *site) tasks() []task {
 	return []task{
 		{"add", 2 * (maxMembers - len(s.members)), true, s.add},
 		{"remove", 2 * (len(s.members) - 1), len(s.members) > 2, s.remove},
+		{"new machine first", 2, len(s.members) < maxMembers, func() { s.replaceMachine(true) }},
+		{"old machine first", 1, len(s.members) > 2, func() { s.replaceMachine(false) }},
+		{"failed join", 2, s.learner == nil, s.failJoin},
+		{"late mounts", 4, s.restore, s.lateMounts},
 		{"switch off", 2, len(s.expendable()) > 0, func() { s.commitAndKill(pick(s, s.expendable())) }},
 		{"crash", 2, true, s.crash},
 		{"lost disk", 5 + 15*len(s.misled()), len(s.expendable()) > 0, s.loseDisk},
@@ -193,6 +195,10 @@ func (s *site) perform(t task) {
 	t.do()
 	if !s.over {
 		s.check()
+	}
+	for _, m := range s.machines {
+		m.defaultWait = false
+		s.setUptime(m, longUptime)
 	}
 }
 
@@ -259,6 +265,10 @@ func (s *site) joinByHand(m *machine) {
 	s.wipe(m)
 	s.awaitServing(others...)
 	s.removeByHand(others, m)
+	if s.learner != nil { // etcd allows one learner, and the list of a new member must be complete.
+		s.removeByHand(others, s.learner)
+		s.learner = nil
+	}
 	learner := len(others) == 1 || s.chance(2)
 	id := s.addByHand(others, m, learner)
 	// Most operators start with the list that etcdctl has printed. A list that leads to the second cluster
@@ -274,9 +284,34 @@ func (s *site) joinByHand(m *machine) {
 	}
 }
 
-// remove retires a member, which may be running or off.
+// failJoin adds a learner whose machine never starts.
+func (s *site) failJoin() {
+	s.bootMembers()
+	s.check()
+	s.learner = s.newMachine()
+	s.addByHand(s.members, s.learner, true)
+}
+
+// replaceMachine adds a machine and retires another one, in either order.
+func (s *site) replaceMachine(addFirst bool) {
+	old := pick(s, s.members)
+	if addFirst {
+		s.add()
+		s.check()
+		s.retire(old)
+		return
+	}
+	s.retire(old)
+	s.check()
+	s.add()
+}
+
 func (s *site) remove() {
-	m := pick(s, slices.Concat(slices.Repeat(s.members[:1], 4), s.members)) // The oldest member is in most lists.
+	s.retire(pick(s, slices.Concat(slices.Repeat(s.members[:1], 4), s.members))) // The oldest member is in most lists.
+}
+
+// retire removes a member, which may be running or off.
+func (s *site) retire(m *machine) {
 	byCommand := s.chance(3)
 	if s.chance(2) && slices.Contains(s.expendable(), m) {
 		s.kill(m)
@@ -316,12 +351,13 @@ func (s *site) loseDisk() {
 	s.commitAndKill(m)
 	if s.chance(4) {
 		s.kill(others...)
-		s.keepOutOfSecondCluster(m, nil)
+		s.keepOutOfSecondCluster(m)
 	}
 	forecast := s.forecast(m)
 	s.wipe(m)
 	m.mayStartAlone = len(s.up()) == 0 && s.startsAlone(m)
 	if len(s.down()) == 1 {
+		s.setUptime(m, 0) // The wait for late volumes must not delay a node whose cluster runs.
 		s.boot(m, longTimeout)
 	} else {
 		s.boot(m, shortTimeout)
@@ -348,15 +384,21 @@ func (s *site) loseDisk() {
 }
 
 // keepOutOfSecondCluster turns replace off where it is documented to add an empty node to the second
-// cluster: no running member lists the node, and that cluster has most of its list.
-func (s *site) keepOutOfSecondCluster(m *machine, empty []*machine) {
-	if m.replace && s.listLeadsToSecond(m, empty) {
+// cluster: no running member lists the node, that cluster has most of its list, and no snapshot has a
+// higher revision.
+func (s *site) keepOutOfSecondCluster(m *machine) {
+	if m.replace && s.saved == nil && s.listLeadsToSecond(m, nil) {
 		s.note("%s: replace is turned off, because most of its list belongs to the second cluster", m.Name)
 		m.replace = false
 	}
 }
 
+// listLeadsToSecond reports whether the second cluster has most of the other entries in a node's list. Empty
+// machines are left out of the count only if the list names all of that cluster.
 func (s *site) listLeadsToSecond(m *machine, empty []*machine) bool {
+	if !includes(m.list, s.second.machines) {
+		empty = nil
+	}
 	entries := except(except(m.list, m), empty...)
 	return 2*len(except(entries, s.second.machines...)) < len(entries)
 }
@@ -426,52 +468,6 @@ func (s *site) dailyCommands() {
 	}
 }
 
-func (s *site) save() {
-	s.mustCommand(pick(s, s.up()), "snapshot", "save", s.location)
-	s.saved = &savedSnapshot{slices.Clone(s.members), slices.Clone(s.acked), s.writes}
-}
-
-// disaster loses all disks, and boots the members in a random order.
-func (s *site) disaster() {
-	s.bootMembers() // A forecast rests on the stored members, so each disk must be up to date.
-	s.check()
-	s.commitAndKill(s.members...)
-	// A stop is acceptable only after a change of the members, or if a forecast has warned of it.
-	promised := sameMachines(s.members, s.saved.members)
-	for _, m := range s.members {
-		s.keepOutOfSecondCluster(m, s.members)
-		if !s.restoresMembers(m, s.forecast(m)) {
-			promised = false
-		}
-		s.wipe(m)
-		m.mayStartAlone = s.startsAlone(m)
-	}
-	s.retired = nil
-	s.clusterID = 0
-	s.acked = slices.Clone(s.saved.keys)
-	timeout := shortTimeout
-	if promised {
-		timeout = longTimeout
-	}
-	lostUpTo := s.writes
-	for _, m := range shuffled(s, s.members) {
-		s.boot(m, timeout)
-		s.watch(pick(s, []time.Duration{0, 0, 200 * time.Millisecond, 1500 * time.Millisecond}), func() bool { return false })
-	}
-	if promised {
-		s.awaitServing(s.members...)
-	}
-	for _, m := range s.members {
-		m.ends = 0
-	}
-	for _, m := range s.members {
-		s.await(m.Name+" serves or stops", func() bool { return m.proc == nil || m.ends > 1 || m.alone || s.serves(m) })
-	}
-	s.checkRestored(lostUpTo)
-	// Without the promise, the result may depend on timing, so the history cannot continue.
-	s.over = !promised
-}
-
 // up returns the members that are switched on, and down returns the others.
 func (s *site) up() []*machine { return except(s.members, s.down()...) }
 
@@ -531,6 +527,8 @@ func shuffled(s *site, list []*machine) []*machine {
 func except(list []*machine, some ...*machine) []*machine {
 	return slices.DeleteFunc(slices.Clone(list), func(m *machine) bool { return slices.Contains(some, m) })
 }
+
+func includes(list, some []*machine) bool { return len(except(some, list...)) == 0 }
 
 func names(list []*machine) string {
 	return phrase.List(list, ",", func(m *machine) string { return m.Name })
