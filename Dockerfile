@@ -1,7 +1,7 @@
 # The image has only one static binary, and the CAs of public web servers (for a snapshot at an https URL):
 # no shell, no /tmp.
 #
-#   docker build -t etcdinit --build-arg VERSION=v1.3.0 .
+#   docker build -t etcdinit --build-arg REVISION="$(tools/revision)" .
 #
 # BUILDER is any image with a shell, Debian's CA file, and the Go version that go.mod names, or a newer one.
 # GOPROXY, GOFLAGS and GONOSUMDB are passed to the Go command: with GOPROXY=file:///modules and
@@ -11,7 +11,7 @@ FROM ${BUILDER} AS build
 ARG GOPROXY
 ARG GOFLAGS
 ARG GONOSUMDB
-ARG VERSION=unknown
+ARG VERSION=v1.4.0
 ARG REVISION=unknown
 ENV CGO_ENABLED=0 GOWORK=off
 WORKDIR /src
@@ -22,7 +22,7 @@ COPY . .
 RUN tools/compile -buildvcs=false -o /out/etcdinit ./cmd/etcdinit
 
 FROM scratch
-ARG VERSION=unknown
+ARG VERSION=v1.4.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="etcdinit" \
       org.opencontainers.image.description="Boots an etcd cluster from DNS SRV records with one static configuration, as an init container" \

@@ -2,8 +2,8 @@
 SHELL := /bin/bash
 GO ?= go
 DOCKER ?= docker
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-REVISION ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
+VERSION ?= $(shell tools/version)
+REVISION ?= $(shell tools/revision)
 IMAGE ?= etcdinit:$(VERSION)
 BUILDER ?= golang:1.26
 FUZZTIME ?= 10s

@@ -20,11 +20,11 @@ removal_warnings() {
 	local n=$1 tree=$dir/$1/tree
 	machine "$n"
 	mount -t proc proc "$tree/proc"
-	cp "$dir"/clone/*.deb "$tree/srv/old.deb"
+	cp "$dir"/older/*.deb "$tree/srv/old.deb"
 	cp "$dir"/release/*.deb "$tree/srv/new.deb"
 	chroot "$tree" dpkg -i /srv/old.deb >/dev/null 2>&1 || fail "the .deb does not install"
 	removal_warns "$n" upgrade_deb remove_deb
-	rpm --root "$tree" --nodeps -U "$dir"/clone/*.rpm >/dev/null 2>&1 || fail "the .rpm does not install"
+	rpm --root "$tree" --nodeps -U "$dir"/older/*.rpm >/dev/null 2>&1 || fail "the .rpm does not install"
 	removal_warns "$n" upgrade_rpm remove_rpm
 	step "a removal of the .deb or the .rpm names a drop-in that needs it, and an upgrade does not"
 }

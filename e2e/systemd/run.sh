@@ -22,7 +22,7 @@ finish() {
 	lab_down || true
 	if [ "$1" = 0 ]; then rm -rf "$dir"; else
 		for n in "${!booted[@]}"; do rm -rf "${dir:?}/$n"/{tree,work}; done
-		rm -rf "${dir:?}"/{base,source,clone,release}
+		rm -rf "${dir:?}"/{base,source,older,release}
 		echo "e2e/systemd: the logs and what the machines wrote are in $dir" >&2
 	fi
 	exit "$1"
@@ -37,8 +37,8 @@ manual=docs/install-systemd.md
 packages=deploy/packages/README.md
 operations=docs/operations.md
 backup=docs/backup.md
-# The release to which the machines upgrade from a build without a version.
-release=$(sed -n 's/^make packages VERSION=v//p' $packages)
+# The release to which the machines upgrade from a test build.
+release=$(tools/version | tr -d v)
 settings=/etc/etcd/etcdinit.env
 ran=$dir/ran
 # shellcheck source=e2e/readme.sh
@@ -79,7 +79,7 @@ start_machines() {
 	for n in "${machines[@]}"; do
 		machine "$n"
 		mkdir -p "$dir/$n/tree/srv/etcdinit/dist/packages"
-		cp "$dir"/clone/*.deb "$dir/$n/tree/srv/etcdinit/dist/packages/"
+		cp "$dir"/older/*.deb "$dir/$n/tree/srv/etcdinit/dist/packages/"
 		boot "$n"
 	done
 	for n in "${machines[@]}"; do until_ok 60 "the boot of machine $n" on "$n" systemctl is-system-running; done
@@ -458,7 +458,7 @@ purge() {
 
 # with_rpm: the .rpm, into roots of their own. A bare one has no /proc, like that of an image in the making.
 with_rpm() {
-	cp -r "$dir/clone" "$dir/source/dist/packages"
+	cp -r "$dir/older" "$dir/source/dist/packages"
 	machine 32
 	into=32
 	here "$(block $manual rpm)" 2>"$dir/rpm" && ! grep -q 'scriptlet failed' "$dir/rpm" || { cat "$dir/rpm" >&2; fail "the .rpm does not install into a bare root"; }
@@ -488,7 +488,7 @@ tar -C "$dir/base" -xpf "${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}"
 mkdir "$dir/source"
 cp -r Makefile LICENSE CHANGELOG.md go.mod go.sum cmd discovery internal plugins seed deploy docs "$dir/source/"
 mkdir "$dir/source/tools"
-cp -r tools/build tools/compile tools/packages tools/genman tools/nfpm "$dir/source/tools/"
+cp -r tools/build tools/compile tools/packages tools/revision tools/version tools/genman tools/nfpm "$dir/source/tools/"
 here() {
 	ran "$1"
 	(
@@ -510,8 +510,8 @@ wanted() {
 	for part in "$@"; do [[ " ${ETCDINIT_SYSTEMD_ONLY:-$part} " != *" $part "* ]] || return 0; done
 	return 1
 }
-build $manual clone
-! wanted forms packages || build $packages release
+build $packages older
+! wanted forms packages || build $manual release
 (cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
 lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43

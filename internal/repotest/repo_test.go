@@ -402,14 +402,14 @@ func treeVersion(t *testing.T) string {
 	return strings.TrimPrefix(directive(read(t, "deploy/helm/Chart.yaml"), "version:"), "version: ")
 }
 
-// Pages, manifests, the chart and the release stage name the same release.
+// Pages, manifests, the chart and the program name the same release.
 func TestOneVersion(t *testing.T) {
 	installed := regexp.MustCompile(`(?:etcdinit(?:/releases/download/|:|@|-)v|etcdinit_|etcdinit\n +newTag: v|    tag: v|` +
-		`\bVERSION=v|- name: etcd\n +version: )(\d+\.\d+\.\d+)`)
+		`\bVERSION=v|var version = "v|- name: etcd\n +version: )(\d+\.\d+\.\d+)`)
 	want := treeVersion(t)
 	found := map[string]bool{}
 	for _, name := range files(t) {
-		if !shipped(name) && name != ".ci/stages" {
+		if !shipped(name) && !slices.Contains([]string{".ci/stages", "cmd/etcdinit/main.go", "plugins/README.md"}, name) {
 			continue
 		}
 		for _, match := range installed.FindAllStringSubmatch(read(t, name), -1) {
@@ -419,7 +419,7 @@ func TestOneVersion(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{"deploy/helm/values.yaml", "deploy/kubernetes/base/kustomization.yaml", ".ci/stages"} {
+	for _, name := range []string{"deploy/helm/values.yaml", "deploy/kubernetes/base/kustomization.yaml", "cmd/etcdinit/main.go", "Dockerfile"} {
 		if !found[name] {
 			t.Errorf("found no version in %s", name)
 		}
