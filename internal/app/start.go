@@ -202,6 +202,9 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	quorumErr := o.readQuorum(&cfg)
 	joinErr := o.readJoin(&cfg)
 	valueErr := errors.Join(o.wrong.err(), markErr, quorumErr, joinErr)
+	if err := checkSwallowedFlag(c.Command.Flags, a.args); err != nil && valueErr != nil {
+		return cfg, err
+	}
 	checkJoin := a.prepareJoin(&o.access, &cfg)
 	restoreErr := a.restoreConfig(c, o, &cfg)
 	var sizeErr error

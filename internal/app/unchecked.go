@@ -65,6 +65,9 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 	missedRestore := a.missedRestore(c)
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
 	err := checkListenSelf(o, etcd, obstacle)
+	if _, markErr := o.volume.readMark(); err == nil && cmp.Or(o.wrong.err(), markErr) != nil {
+		err = checkSwallowedFlag(c.Command.Flags, a.args)
+	}
 	if err == nil {
 		err = a.checkEmptyUnchecked(c.Context, o, etcd, obstacle, missedRestore != nil)
 	}
