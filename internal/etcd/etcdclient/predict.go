@@ -77,7 +77,7 @@ func (a Access) predictHandshake(server etcdconf.TLS) error {
 	if err != nil {
 		return err
 	}
-	if !a.Insecure && conf.RootCAs != nil {
+	if !a.Insecure { // without RootCAs, the system's roots count
 		theirs, err := Access{CertFile: server.CertFile, KeyFile: server.KeyFile}.keyPair()
 		if err == nil {
 			if err := verifyChain(theirs, conf.RootCAs, x509.ExtKeyUsageServerAuth); err != nil {
