@@ -14,8 +14,8 @@ type Answer struct {
 	// Peers are complete only if Err is nil.
 	Peers []discovery.Peer
 	Err   error
-	// Deadline is the end of the lookup's QuickTime. Further lookups for this answer share it.
-	Deadline time.Time
+	// TimeLeft is the rest of the lookup's QuickTime. Further lookups for this answer share it.
+	TimeLeft time.Duration
 }
 
 // Asked reports whether discovery was asked, or has failed before that.
@@ -38,7 +38,7 @@ func (f *Finder) Ask(ctx context.Context, provider discovery.Provider, retry boo
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	peers, err := f.PeersNow(ctx, provider, retry)
-	return Answer{Peers: peers, Err: err, Deadline: deadline}
+	return Answer{Peers: peers, Err: err, TimeLeft: time.Until(deadline)}
 }
 
 // Identify finds this node in an answer. With an error, it returns the answer's peers with Self -1.

@@ -83,7 +83,7 @@ func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.
 	if c.Discovery.FromInitialCluster() && !answer.Asked() {
 		answer = finder.Ask(ctx, nil, false)
 	}
-	ctx, cancel := context.WithDeadline(ctx, answer.Deadline)
+	ctx, cancel := context.WithTimeout(ctx, answer.TimeLeft)
 	defer cancel()
 	var found *peerset.Set
 	var waits bool

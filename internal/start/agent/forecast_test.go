@@ -1,0 +1,52 @@
+package agent
+
+import (
+	"context"
+	"net/netip"
+	"net/url"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery/static"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/forecast"
+)
+
+// TestForecastResolvesAliasAfterSlowPeers: the time that unreachable peers take is not discovery's.
+func TestForecastResolvesAliasAfterSlowPeers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		etcd, err := etcdconf.Load("", nil, []string{
+			"ETCD_DATA_DIR=" + t.TempDir(), "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", "ETCD_INITIAL_ADVERTISE_PEER_URLS=http://alias:2380",
+		})
+		must(t, err)
+		own := []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+		options := peerset.Options{
+			Size:       1,
+			LocalAddrs: func(string) ([]netip.Addr, error) { return own, nil },
+			Resolve: func(ctx context.Context, _, _ string) ([]netip.Addr, error) {
+				if err := ctx.Err(); err != nil {
+					return nil, err
+				}
+				return own, nil
+			},
+		}
+		finder := &peerset.Finder{Options: options, Etcd: etcd, Log: zap.NewNop()}
+		source, err := static.New(&url.URL{RawQuery: "peer=a=http://192.0.2.1:2380"}, finder.Env())
+		must(t, err)
+		answer := finder.Ask(t.Context(), source, false)
+		time.Sleep(barrier.RoundTime)
+
+		cfg := Config{Node: Node{Etcd: etcd, Discovery: options, Log: zap.NewNop()}}
+		var n forecast.Node
+		cfg.rehearse(t.Context(), &n, answer, nil)
+		if n.Early.Action != "" {
+			t.Errorf("the forecast is %+v: %s", n.Early, n.Cause)
+		}
+	})
+}
