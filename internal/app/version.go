@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 
@@ -20,20 +21,18 @@ type versions struct {
 	Platform string `json:"platform"`
 }
 
-// readVersions reads the build information. A version from the linker takes precedence.
-func readVersions(linked, revision string) versions {
-	v := versions{Version: cmp.Or(linked, "(devel)"), Revision: revision, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+// readVersions takes from the build information what the arguments leave empty.
+func readVersions(version, revision string) versions {
+	v := versions{Version: cmp.Or(version, "(devel)"), Revision: revision, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v
 	}
-	if linked == "" && info.Main.Version != "" {
+	if version == "" && info.Main.Version != "" {
 		v.Version = info.Main.Version
 	}
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && v.Revision == "" {
-			v.Revision = s.Value
-		}
+	if revision == "" {
+		v.Revision = builtRevision(info)
 	}
 	for _, dep := range info.Deps {
 		if dep.Path == serverModule {
@@ -41,6 +40,27 @@ func readVersions(linked, revision string) versions {
 		}
 	}
 	return v
+}
+
+// builtRevision returns the commit that the Go command has recorded, or "" if there is none.
+func builtRevision(info *debug.BuildInfo) string {
+	var commit, suffix string
+	for _, s := range info.Settings {
+		switch {
+		case s.Key == "vcs.revision":
+			commit = s.Value
+		case s.Key == "vcs.modified" && s.Value == "true":
+			suffix = "-dirty"
+		}
+	}
+	if commit != "" {
+		return commit + suffix
+	}
+	// After "go install …@main", only the module's pseudo-version has the commit.
+	if m := regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`).FindStringSubmatch(info.Main.Version); m != nil {
+		return m[1]
+	}
+	return ""
 }
 
 func (a *app) versionCommand() command {
