@@ -40,6 +40,7 @@ func (a *agent) facts() *diagnosis.Facts {
 	}
 	if a.Restore != nil {
 		f.RestoreMembers = a.members.facts()
+		f.RestoreMembers.Rejoining = a.joinInterrupted(a.state)
 		f.Snapshot = a.restore.Seen()
 		f.Recovery = a.Restore.Source.Recovery()
 		f.OtherData = a.dataBesideRestore()

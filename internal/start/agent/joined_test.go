@@ -64,3 +64,26 @@ func TestJoinFailsAfterItsStart(t *testing.T) {
 	startListed(t, nodes, ifRunning(decision.Replace))[0].sees("has begun to join a cluster", "etcdinit-not-joined-a")
 	wantUnseeded(t, nodes...)
 }
+
+// TestRestoreContinuesWithoutTheTraces follows the hint of the wait, and does not restart the node.
+func TestRestoreContinuesWithoutTheTraces(t *testing.T) {
+	t.Parallel()
+	for _, state := range []string{"new", "existing"} {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			nodes := newLab(t, 2).nodes(t)
+			trace := filepath.Join(nodes[0].data, "etcdinit-removed-1")
+			must(t, os.MkdirAll(trace, 0o700))
+			dir := backupOf(t, nodes...)
+			var runs []*running
+			for _, n := range nodes {
+				runs = append(runs, n.start(t, n.withList(t, state, nodes...), from(t, dir)))
+			}
+			runs[0].sees("has begun to join a cluster", trace)
+			wantUnseeded(t, nodes...)
+			must(t, os.Remove(trace))
+			allOK(t, runs)
+			wantRestoredMembers(t, 2, nodes...)
+		})
+	}
+}

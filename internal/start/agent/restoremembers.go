@@ -74,9 +74,10 @@ func (c *Config) listSettings() restore.Settings {
 	return s
 }
 
-// snapshotFirst reports whether the members of a new cluster still depend on an unread snapshot.
+// snapshotFirst reports whether the members of a new cluster still depend on an unread snapshot. After an
+// interrupted join they do not: the node may have been removed from a cluster that still runs.
 func (a *agent) snapshotFirst() bool {
-	return a.disk.Empty() && a.members.readsFirst() && a.restore.Unread(&a.view)
+	return a.disk.Empty() && a.members.readsFirst() && a.restore.Unread(&a.view) && !a.joinInterrupted(a.state)
 }
 
 // snapshotBeforeCluster reports whether the snapshot is read although etcds answer, none of which lists
@@ -109,7 +110,7 @@ func (a *agent) mustNotBootstrap() bool {
 		return true
 	}
 	if a.members.settings != nil {
-		return a.members.chosen.Origin == restore.Nobody
+		return a.members.chosen.Origin == restore.Nobody || a.joinInterrupted(a.state)
 	}
 	return a.expectsCluster(a.state)
 }
@@ -125,7 +126,6 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 		s := a.listSettings()
 		s.Self = seed.Member{Name: a.found.Peer().Name, PeerURLs: a.found.Peer().PeerURLs}
 		s.NamedFile = a.restore.NamedFile()
-		s.Rejoining = a.joinInterrupted(a.state)
 		m.settings = &s
 	}
 	chosen := m.settings.Members(snapshot)
@@ -275,7 +275,6 @@ func (a *agent) dropStaged() (changed bool, err error) {
 func (m *restoreMembers) facts() diagnosis.RestoreMembers {
 	return diagnosis.RestoreMembers{
 		Chosen:       m.settings != nil,
-		Rejoining:    m.settings != nil && m.settings.Rejoining,
 		Unasked:      m.omitted.entries,
 		FromSnapshot: m.chosen.Origin == restore.SnapshotMembers,
 		Snapshot:     m.snapshot,

@@ -109,8 +109,11 @@ func (f *Facts) otherPeerURL() exit.Message {
 	}
 }
 
-// interruptedAlone reports whether only the trace of a join keeps this node from a bootstrap.
+// interruptedAlone reports whether only the trace of a join keeps this node from a bootstrap or a restore.
 func (f *Facts) interruptedAlone() bool {
+	if f.RestoreMembers.Rejoining {
+		return true
+	}
 	return f.JoinTrace != "" && f.FromInitialCluster && f.Etcd.InitialClusterState != "existing"
 }
 

@@ -73,9 +73,6 @@ func RestoreSizeDiffers(size int, members, snapshot []seed.Member) *exit.Error {
 
 // restoreNeedsList explains why a node with a list of one does not restore.
 func (f *Facts) restoreNeedsList() exit.Message {
-	if f.RestoreMembers.Rejoining {
-		return f.interruptedJoin()
-	}
 	return exit.Message{
 		Msg: "no cluster answers, and a restore needs a complete initial-cluster or --size 1",
 		Details: []string{

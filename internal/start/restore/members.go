@@ -17,9 +17,6 @@ type Settings struct {
 	Size     int          // the value of --size, or 0 if it is not set
 	// NamedFile means that the operator has named one snapshot, and not a location.
 	NamedFile bool
-	// Rejoining means that the disk has traces of an interrupted join. The node may have been
-	// removed from a cluster that still runs, so it takes no part in a restore.
-	Rejoining bool
 }
 
 // Origin is where the members of a restored cluster come from.
@@ -50,7 +47,7 @@ func (s Settings) ReadsFirst() bool {
 }
 
 // Members returns the members of a cluster that is restored from a snapshot. The cases are the rows of
-// "Who the members are" in docs/design/restore.md.
+// "Who the members are" in docs/design/restore.md, from the second on. The first needs no snapshot.
 func (s Settings) Members(snapshot Recorded) Members {
 	started := snapshot.Started()
 	self := indexOf(started, s.Self)
@@ -59,8 +56,6 @@ func (s Settings) Members(snapshot Recorded) Members {
 	all := Distinct(snapshot.Members)
 	hadPeers := len(all) > 1 && indexOf(all, s.Self) >= 0
 	switch {
-	case s.Rejoining:
-		return Members{Origin: Nobody}
 	case s.Size == len(s.List), s.DescribesNewCluster() && s.NamedFile:
 		return listed
 	case several && !snapshot.explains(s.List) && (!s.Existing || Includes(s.List, started)):

@@ -112,20 +112,6 @@ func TestStartsThatEtcd35DoesNotRecord(t *testing.T) {
 	}
 }
 
-// A snapshot from before the removal still has the node, although its cluster runs without it.
-func TestRejoiningNodeTakesNoPartInARestore(t *testing.T) {
-	for _, list := range []string{"a", "ab", "abc"} {
-		for _, snapshot := range []string{"xyz", "abc"} {
-			for _, size := range []int{0, len(list)} {
-				s := Settings{List: named(list), Self: named("a")[0], Existing: list != "a", Size: size, Rejoining: true}
-				if got := s.Members(Recorded{Members: named(snapshot)}); got.Origin != Nobody {
-					t.Errorf("list %s, snapshot %s, size %d: %+v", list, snapshot, size, got)
-				}
-			}
-		}
-	}
-}
-
 func TestMembersOfAnUntidySnapshot(t *testing.T) {
 	snapshot := []seed.Member{
 		{ID: 1, Name: "a", PeerURLs: []string{"http://b.example.org:2380"}}, // another member has this node's name
