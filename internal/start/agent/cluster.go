@@ -11,6 +11,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/join"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -141,7 +142,9 @@ func (a *agent) lastSetAside() *seed.State {
 func (a *agent) extendList() error {
 	list := a.Discovery.List
 	for i := range a.own.Answers {
-		list = list.With(seedMembers(a.own.Answers[i].Members))
+		members := seedMembers(a.own.Answers[i].Members)
+		list = list.With(members)
+		a.members.traced = restore.Omitted(a.members.traced, members)
 	}
 	added := len(list) - len(a.Discovery.List)
 	if added == 0 || len(list) > barrier.MaxMembers {

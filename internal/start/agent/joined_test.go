@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"go.uber.org/zap"
+
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -86,4 +88,58 @@ func TestRestoreContinuesWithoutTheTraces(t *testing.T) {
 			wantRestoredMembers(t, 2, nodes...)
 		})
 	}
+}
+
+// rejoined gives a node the data that it had set aside as one of these members, before a join that has completed.
+func (n *node) rejoined(t *testing.T, members ...*node) {
+	t.Helper()
+	spec := seed.Spec{DataDir: n.data, Token: "old", Self: n.name}
+	for _, m := range members {
+		spec.Members = append(spec.Members, seed.Member{Name: m.name, PeerURLs: []string{m.ipURL()}})
+	}
+	plan, err := seed.New(spec)
+	must(t, err)
+	must(t, plan.Apply(t.Context(), zap.NewNop()))
+	_, err = seed.SetAside(n.state(t))
+	must(t, err)
+	must(t, plan.Apply(t.Context(), zap.NewNop()))
+	must(t, seed.NoteJoinCompleted(n.state(t)))
+	moveMembersAside(t, []*node{n})
+}
+
+// TestSetAsideDataNamesNoMembersOfARestore has lists of one. The old data of m1 still names the retired m3.
+func TestSetAsideDataNamesNoMembersOfARestore(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		members int
+		file    string
+		change  []func(*Config)
+	}{
+		"location":   {2, "", nil},
+		"named file": {2, savedName(1), nil},
+		"--size 1":   {1, "", []func(*Config){givenSize(1)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := newLab(t, 3).nodes(t)
+			all[0].rejoined(t, all...)
+			nodes := all[:tt.members]
+			place := filepath.Join(backupOf(t, nodes...), tt.file)
+			var runs []*running
+			for _, n := range nodes {
+				change := []func(*Config){n.withList(t, "new", n), from(t, place), ifRunning(decision.Replace)}
+				runs = append(runs, n.start(t, append(change, tt.change...)...))
+			}
+			allOK(t, runs)
+			wantRestoredMembers(t, tt.members, nodes...)
+		})
+	}
+	t.Run("alone without --size", func(t *testing.T) {
+		t.Parallel()
+		all := newLab(t, 3).nodes(t)
+		n := all[0]
+		n.rejoined(t, all...)
+		n.start(t, n.withList(t, "new", n), from(t, backupOf(t, n)), ifRunning(decision.Replace)).sees("--size 1")
+		wantUnseeded(t, n)
+	})
 }

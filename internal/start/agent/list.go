@@ -46,9 +46,10 @@ func (a *agent) followTraces() {
 		if slices.ContainsFunc(list, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, note.PeerURLs) }) {
 			a.Discovery.List = list.With(note.Others)
 		}
-	} else if len(list) == 1 && a.joins() {
+	} else if len(list) == 1 && a.joins() && a.members.settings == nil {
 		if old := a.lastSetAside(); old != nil {
 			a.Discovery.List = list.With(othersThan(old.Members, old.MemberID))
+			a.members.traced = a.Discovery.List[1:]
 		}
 	}
 }

@@ -29,6 +29,9 @@ type restoreMembers struct {
 	snapshot  []seed.Member // the members of the snapshot that was read last
 	unstarted []seed.Member // those of them that had never started
 	omitted   omittedEntries
+	// traced are the entries that only data which was moved aside has added to the list. They help to
+	// find a running cluster, but may be years old and are no members of a restore.
+	traced []seed.Member
 
 	obstacle error         // why the last attempt has failed although the node must keep waiting, or nil
 	retryAt  time.Time     // when the next attempt may follow that failure
@@ -124,14 +127,20 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	}
 	if m.settings == nil {
 		s := a.listSettings()
+		s.List = restore.Omitted(s.List, m.traced)
 		s.Self = seed.Member{Name: a.found.Peer().Name, PeerURLs: a.found.Peer().PeerURLs}
 		s.NamedFile = a.restore.NamedFile()
 		m.settings = &s
 	}
 	chosen := m.settings.Members(snapshot)
 	// A peer may have chosen an older snapshot, or a running cluster may have extended the list. A
-	// node that has learned of other members in either way never starts alone.
-	if len(chosen.List) <= 1 && len(a.Discovery.List) > 1 {
+	// node that has learned of other members in either way never starts alone. If only its old data
+	// names them, it needs --size 1.
+	known := a.Discovery.List
+	if m.settings.Size == 1 {
+		known = restore.Omitted(known, m.traced)
+	}
+	if len(chosen.List) <= 1 && len(known) > 1 {
 		return nil
 	}
 	if chosen.Origin != restore.Nobody && !m.settings.Fit(chosen) {
