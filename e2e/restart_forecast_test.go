@@ -44,6 +44,28 @@ func TestForecastDifferential(t *testing.T) {
 	}
 }
 
+// TestForecastWithClientsOnLoopback: an empty node cannot reach the client port of any other member.
+func TestForecastWithClientsOnLoopback(t *testing.T) {
+	t.Parallel()
+	c := &forecastCluster{cluster: newCluster(t, shape{size: 3, family: "4"}), version: "3.6"}
+	c.node = c.hosts[2]
+	c.Script(c.dns, c.zone.Answer)
+	fc := &forecastCase{env: map[string]string{"ETCDINIT_IF_RUNNING": "replace", "ETCDINIT_REPLACE_AFTER": "1s"}}
+	var etcd *lab.Proc
+	for _, h := range c.hosts {
+		etcd = h.Etcd(c.version, append(c.StockArgs(h, c.hosts, "data", "new"), "--advertise-client-urls=http://127.0.0.1:2379")...)
+	}
+	c.Healthy(c.hosts...)
+	c.node.Put("after", "all members have published")
+	etcd.Stop()
+	restart := c.run(fc, time.Minute, "init", "--size=3")
+	wantAll(t, "the restart", restart.Stderr, "if this disk is lost: wait, then stop (34)", "cause: no other voter advertises")
+	c.node.Wipe("data")
+	if start := c.run(fc, 3*time.Second, "init", "--size=3"); start.Status != 34 {
+		t.Errorf("the empty node exits with %d, want 34:\n%s", start.Status, start.Stderr)
+	}
+}
+
 // forecastCluster is a running cluster whose third member is off. That node has its data in "saved".
 type forecastCluster struct {
 	*cluster

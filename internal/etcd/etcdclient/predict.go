@@ -18,16 +18,23 @@ import (
 // each further step doubles that.
 const maxBcryptCost = 12
 
-// Denial returns why the other members would deny this access a membership change, or "". It sends no
-// request. The members are assumed to have this node's configuration, and the users in its database.
-// What cannot be read counts as accepted.
-func (a Access) Denial(etcd *etcdconf.Config) string {
+// Denial is why a cluster would reject an Access. The zero value means that it would not.
+type Denial struct {
+	Cause string
+	// OnlyChanges means that the members can be listed, but not changed.
+	OnlyChanges bool
+}
+
+// Denial predicts the other members' answer to a membership change. It sends no request. The members
+// are assumed to have this node's configuration, and the users in its database. What cannot be read
+// counts as accepted.
+func (a Access) Denial(etcd *etcdconf.Config) Denial {
 	user := a.User
 	listeners := etcd.PublicListeners()
 	plain := slices.ContainsFunc(listeners, func(l etcdconf.Listener) bool { return l.Scheme != "https" })
 	if len(listeners) > 0 && !plain {
 		if err := a.predictHandshake(etcd.ClientTLS); err != nil {
-			return tlsProblem(err, settings{}).Msg
+			return Denial{Cause: tlsProblem(err, settings{}).Msg}
 		}
 	}
 	hasTLS := slices.ContainsFunc(listeners, func(l etcdconf.Listener) bool { return l.Scheme == "https" })
@@ -38,12 +45,13 @@ func (a Access) Denial(etcd *etcdconf.Config) string {
 	}
 	account, err := seed.ReadAccount(etcd.DataDir, user)
 	if err != nil {
-		return ""
+		return Denial{}
 	}
 	if err := a.predictLogin(user, account); err != nil {
-		return userProblem(err).Msg
+		identified := errors.Is(err, rpctypes.ErrUserNotFound) || errors.Is(err, rpctypes.ErrPermissionDenied)
+		return Denial{Cause: userProblem(err).Msg, OnlyChanges: identified}
 	}
-	return ""
+	return Denial{}
 }
 
 // predictLogin returns the error with which etcd would answer this user's membership change.

@@ -32,7 +32,7 @@ func TestDenialWithoutCA(t *testing.T) {
 		if err := access.probe(t.Context(), member); (err != nil) != tt.denied {
 			t.Errorf("%s: a real connection ends with %v", tt.name, err)
 		}
-		if denial := access.Denial(etcd); strings.Contains(denial, "does not trust") != tt.denied {
+		if denial := access.Denial(etcd).Cause; strings.Contains(denial, "does not trust") != tt.denied {
 			t.Errorf("%s: the predicted denial is %q", tt.name, denial)
 		}
 	}

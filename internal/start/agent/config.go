@@ -59,8 +59,8 @@ type Config struct {
 	ReplaceAfter time.Duration // how long a lost disk must be seen before its member is replaced
 	NoCopy       bool          // the leader sends a joining member all data
 	Connect      etcdclient.Connect
-	// Denial, if set, returns why the cluster would deny the credentials of Connect, or "".
-	Denial func() string
+	// Denial, if set, predicts whether the cluster would deny the credentials of Connect.
+	Denial func() etcdclient.Denial
 
 	Handoff handoff.Options
 	Report  string // where the caller will write its report; it is only checked here

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -64,8 +65,8 @@ func (c *Config) Forecast(ctx context.Context, state *seed.State, answer peerset
 		n.AllowEmpty = c.Restore.Location != nil && c.Restore.Location.AllowEmpty
 	}
 	c.rehearse(ctx, &n, answer, seedingErr)
-	if n.Early.Action == "" && c.joins() {
-		c.rehearseJoin(&n, state)
+	if n.Early.Action == "" && c.joins() && len(n.Stored) > 1 {
+		n.Obstacle, n.Cause = c.joinObstacle(state)
 	}
 	return forecast.For(n)
 }
@@ -119,19 +120,32 @@ func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.
 	}
 }
 
-// rehearseJoin records what the running cluster would object to.
-func (c *Config) rehearseJoin(n *forecast.Node, state *seed.State) {
-	if c.EtcdVersion == "" && join.RequiresVersion(state.ClusterVersion) {
-		n.NeedsVersion = true
-		n.Cause = "joining a cluster of etcd 3.4 requires --etcd-version"
+// joinObstacle returns what would keep an empty node from joining the other stored members, and its cause.
+func (c *Config) joinObstacle(state *seed.State) (forecast.Obstacle, string) {
+	reachable := func(m seed.Member) bool { return m.ID != state.MemberID && !m.IsLearner && !servesOnlyLoopback(m) }
+	if !slices.ContainsFunc(state.Members, reachable) {
+		return forecast.Unreachable, "no other voter advertises a client URL that this node can reach"
 	}
-	if c.Denial == nil || len(n.Stored) == 1 {
-		return
+	var denial etcdclient.Denial
+	if c.Denial != nil {
+		denial = c.Denial()
 	}
-	if denial := c.Denial(); denial != "" {
-		n.Denied = true
-		n.Cause = denial
+	switch {
+	case denial.Cause != "" && !denial.OnlyChanges:
+		return forecast.LoginDenied, denial.Cause
+	case c.EtcdVersion == "" && join.RequiresVersion(state.ClusterVersion):
+		return forecast.NeedsVersion, "joining a cluster of etcd 3.4 requires --etcd-version"
+	case denial.Cause != "":
+		return forecast.ChangeDenied, denial.Cause
 	}
+	return forecast.NoObstacle, ""
+}
+
+// servesOnlyLoopback reports whether a member on another machine advertises no client URL but loopback.
+func servesOnlyLoopback(m seed.Member) bool {
+	public := func(url string) bool { return !hosturl.Loopback(hosturl.Host(url)) }
+	clientURLs := hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs)
+	return len(clientURLs) > 0 && !slices.ContainsFunc(clientURLs, public) && slices.ContainsFunc(m.PeerURLs, public)
 }
 
 func membersOf(peers []discovery.Peer) (members []seed.Member) {

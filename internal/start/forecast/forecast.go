@@ -41,15 +41,25 @@ type Node struct {
 	// Early is how an empty disk would end before it asks any peer. It is zero if all checks pass. Configured
 	// is then empty unless the members are known.
 	Early Outcome
-	// Denied means that the running cluster would reject this node's credentials.
-	Denied bool
-	// NeedsVersion means that joining the running cluster requires an --etcd-version that is not set.
-	NeedsVersion bool
-	// Cause explains Early, Denied or NeedsVersion.
+	// Obstacle is what would keep an empty node from joining the running cluster.
+	Obstacle Obstacle
+	// Cause explains Early or Obstacle.
 	Cause string
 	// RefusesEmpty means that the configuration has a mistake with which no empty cluster is started.
 	RefusesEmpty bool
 }
+
+// Obstacle is a problem that an empty node would meet at the running cluster's client ports.
+type Obstacle int
+
+// The obstacles.
+const (
+	NoObstacle   Obstacle = iota
+	Unreachable           // no voter's client port can be reached
+	LoginDenied           // the certificate or the password is rejected
+	ChangeDenied          // the user may not change the members
+	NeedsVersion          // --etcd-version is required, and not set
+)
 
 // Forecast is what a node would do after a loss. Its JSON form is part of the report.
 type Forecast struct {
@@ -100,7 +110,9 @@ func For(n Node) *Forecast {
 	if all.Action == Restore && len(n.OtherData) > 0 {
 		f.Message += "; no restore begins beside the etcd data in " + strings.Join(n.OtherData, ", ")
 	}
-	if n.Early.Action != "" || one.Outcome == (Outcome{Action: Stop, Status: exit.Config}) {
+	unobstructed := n
+	unobstructed.Obstacle = NoObstacle
+	if n.Early.Action != "" || unobstructed.lose(thisDisk).Outcome != one.Outcome {
 		f.Cause = n.Cause
 	}
 	if f.Cause != "" {

@@ -158,13 +158,23 @@ func (s *start) polled() decision.Running {
 	for _, m := range s.Stored {
 		list.Members = append(list.Members, etcdclient.Member{Name: m.Name, PeerURLs: m.PeerURLs, IsLearner: m.IsLearner})
 	}
-	r := decision.Running{Asked: true, Healthy: true, GraceElapsed: true, WrongVersion: s.NeedsVersion}
+	r := decision.Running{Asked: true, Healthy: true, GraceElapsed: true}
 	_, r.Mine = join.OwnEntry(list, s.Entry)
 	r.UnknownMembers = len(join.Unknown(list, &seed.Plan{Members: s.members})) > 0
 	r.Voters = len(list.Voters())
 	r.Few = r.Voters < join.MinVoters
 	r.Retryable = r.Few && !s.Self.IsLearner // the remaining voter of two has no quorum
-	r.Denied = s.Denied
+	switch s.Obstacle {
+	case Unreachable:
+		r.Retryable = true
+	case LoginDenied:
+		r.Denied = true
+	case ChangeDenied:
+		r.Denied = r.LeadsToChange(s.Policy.IfRunning)
+	case NeedsVersion:
+		r.WrongVersion = true
+	case NoObstacle:
+	}
 	return r
 }
 
