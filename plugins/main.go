@@ -24,7 +24,8 @@ func Main(discover func(context.Context, Request) ([]Peer, error)) {
 }
 
 // Main is like the function Main, for a plugin with a name, a version and parameters.
-// Name defaults to the name of the executable, and Version to the version of the build.
+// Name defaults to the name of the executable, and Version to the version of the build. A request
+// that lacks a Required parameter gets an error of code config, and discover is not called.
 func (i Info) Main(discover func(context.Context, Request) ([]Peer, error)) {
 	i.Name = cmp.Or(i.Name, filepath.Base(os.Args[0]))
 	if i.Version == "" {
@@ -82,6 +83,11 @@ func respond(ctx context.Context, in io.Reader, info Info, discover func(context
 		}
 	case req.Verb != VerbDiscover:
 		return Response{Error: asError(fmt.Errorf("unknown verb %q, there are info and discover", req.Verb))}
+	}
+	for _, p := range info.Parameters {
+		if _, given := req.Parameters[p.Name]; p.Required && !given {
+			return Response{Error: asError(Configf("parameter %s is missing", p.Name))}
+		}
 	}
 	if req.Timeout > 0 {
 		var cancel context.CancelFunc

@@ -210,6 +210,21 @@ func TestServe(t *testing.T) {
 			t.Error(out.String())
 		}
 	})
+	t.Run("required parameters", func(t *testing.T) {
+		strict := Info{Parameters: []Parameter{{Name: "port"}, {Name: "zone", Required: true}, {Name: "tag", Required: true}}}
+		for request, want := range map[string]string{
+			`"verb":"discover"`:                                    `"code":"config","message":"parameter zone is missing"`,
+			`"verb":"discover","parameters":{"zone":"a"}`:          `"code":"config","message":"parameter tag is missing"`,
+			`"verb":"discover","parameters":{"zone":"a","tag":""}`: `"peers":[]`,
+			`"verb":"info"`:                                        `"required":true`,
+		} {
+			var out strings.Builder
+			serve(t.Context(), strings.NewReader(`{"version":1,`+request+`}`), &out, strict, peers(nil, nil))
+			if !strings.Contains(out.String(), want) {
+				t.Errorf("%s: got %s, want %s", request, out.String(), want)
+			}
+		}
+	})
 	t.Run("the context ends before the plugin is killed", func(t *testing.T) {
 		serve(t.Context(), strings.NewReader(`{"version":1,"verb":"discover","timeout":0.2}`), &strings.Builder{}, info,
 			func(ctx context.Context, _ Request) ([]Peer, error) {
