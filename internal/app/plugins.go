@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,9 +94,11 @@ func (a *app) pluginsTestCommand() command {
 		usage:     "test a plugin against the contract",
 		argsUsage: "NAME [key=value]...",
 		description: `Give parameters that work on this machine. With --size, the plugin must find that
-many members. The exit status is 33 if a check fails.
+many members. A NAME with a slash is a file, which need not be installed. The exit
+status is 33 if a check fails.
 
-   etcdinit plugins test --size 3 hosts file=/etc/hosts match=etcd-*`,
+   etcdinit plugins test --size 3 hosts file=/etc/hosts match=etcd-*
+   etcdinit plugins test ./cmdb zone=eu`,
 		flags: []cli.Flag{pluginDirFlag(&o.dirs), o.sizeFlag(), outputFlag()},
 		run:   func(c *cli.Context) error { return a.runPluginsTest(c, &o) },
 
@@ -234,7 +237,7 @@ func (a *app) runPluginsTest(c *cli.Context, o *pluginOptions) error {
 			opts.Parameters[key] = values[0]
 		}
 	}
-	path, err := execplugin.Find(o.dirs.Value(), name)
+	path, err := o.findToTest(name)
 	if err != nil {
 		return err
 	}
@@ -259,6 +262,15 @@ func (a *app) runPluginsTest(c *cli.Context, o *pluginOptions) error {
 		Msg:     fmt.Sprintf("plugin %s fails %d of %d checks", name, len(failed), len(report.Checks)),
 		Details: []string{"failed: " + strings.Join(failed, ", ")},
 	}
+}
+
+// findToTest returns the path of the plugin to test. A name with a slash is the file itself. The rules
+// for a plugin's name and owner apply to that file too, because it could not be installed otherwise.
+func (o *pluginOptions) findToTest(name string) (string, error) {
+	if dir, file := filepath.Split(name); dir != "" {
+		return execplugin.Find([]string{dir}, file)
+	}
+	return execplugin.Find(o.dirs.Value(), name)
 }
 
 func (a *app) printTests(r plugintest.Report) error {
