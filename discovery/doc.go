@@ -1,5 +1,9 @@
 // Package discovery finds the peers of an etcd cluster, and which of them this host is.
 //
+// To boot a cluster from a source of your own, implement Provider and pass it to
+// [github.com/etcdinit/etcdinit.Init]. That call also makes the members agree, without which a member
+// that has lost its disk can lose the cluster's writes.
+//
 // A source is a URL: srv://example.org, file:///etc/etcdinit/peers.yaml. A
 // Registry turns it into a Provider, Await asks the provider until the answer
 // is complete, and MatchSelf finds this host in the answer.

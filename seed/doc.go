@@ -2,6 +2,9 @@
 // ones. docs/design/files.md specifies the files, each step that changes them, and
 // what a crash leaves after each.
 //
+// To boot a cluster from a Go program, call [github.com/etcdinit/etcdinit.Init]. This package alone is
+// not safe for that, see "A lost disk" below.
+//
 // A stock etcd that finds a write-ahead log starts as an existing member. So this package
 // writes what a stock etcd of a new static cluster has on its disk before its first vote:
 //
@@ -25,7 +28,8 @@
 // its old ID, but without its log and its votes, and the cluster can lose acknowledged writes.
 // Package seed cannot see this, because it only knows one directory.
 //
-// The command etcdinit asks all members first, so use it if you can. A program that does this
-// itself gives each empty disk an ID with Prepare, lets all members agree on one Roster of these
-// IDs, applies Plan.Born of this roster, and calls Release when all members have done so.
+// [github.com/etcdinit/etcdinit.Init] asks all members first, and is what a program should call. A
+// program that runs its own protocol instead gives each empty disk an ID with Prepare, lets all members
+// agree on one Roster of these IDs, applies Plan.Born of this roster, and calls Release when all
+// members have done so.
 package seed

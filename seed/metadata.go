@@ -12,13 +12,27 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/regular"
 )
 
-// DiskID identifies an empty directory before a cluster starts with it.
+// DiskID identifies an empty directory before a cluster starts with it. It is a string of 32
+// lower-case hexadecimal digits, and its method Valid() bool checks that form.
 type DiskID = roster.DiskID
 
-// Seat is a roster entry: one member with its disk ID.
+// Seat is a roster entry: one member with its disk ID. It is a struct with these fields:
+//
+//	Member string // the member's ID, as Plan.MemberID.String() returns it
+//	Disk   DiskID // what Prepare has returned on that member
 type Seat = roster.Seat
 
-// Roster is the set of disks with which one cluster starts.
+// Roster is the set of disks with which one cluster starts. It is a []Seat in ascending numerical
+// order of the members' IDs, and has these methods:
+//
+//	// Disk returns the disk of a member, or "" if the roster lacks that member.
+//	Disk(member string) DiskID
+//	// Equal reports whether both rosters name the same disks.
+//	Equal(other Roster) bool
+//	// Shared returns two members that have the same disk ID, such as copies of one directory.
+//	Shared() (a, b string, found bool)
+//	// ClusterID derives the cluster's ID from the disks and from Plan.Digest.
+//	ClusterID(planDigest string) uint64
 type Roster = roster.Roster
 
 // The kinds of seeds.

@@ -109,7 +109,7 @@ func parsePackage(module fs.FS, dir string) (sourcePackage, error) {
 		return pkg, err
 	}
 	modulePath := strings.Fields(string(mod))[1]
-	names, err := fs.Glob(module, dir+"/*.go")
+	names, err := fs.Glob(module, path.Join(dir, "*.go"))
 	if err != nil {
 		return pkg, err
 	}

@@ -3,6 +3,7 @@ package repotest
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,11 +14,14 @@ import (
 
 // public are the packages that others may import; all else is internal.
 var public = []string{
-	"discovery", "discovery/dns", "discovery/execplugin", "discovery/file", "discovery/http", "discovery/srv", "discovery/static",
+	".", "discovery", "discovery/dns", "discovery/execplugin", "discovery/file", "discovery/http", "discovery/srv", "discovery/static",
 	"plugins", "plugins/plugintest", "plugins/run", "seed",
 }
 
 func apiFile(dir string) string {
+	if dir == "." {
+		return "api/etcdinit.txt"
+	}
 	return "api/" + strings.ReplaceAll(dir, "/", "-") + ".txt"
 }
 
@@ -169,6 +173,22 @@ func Unreachable()
 			t.Errorf("got %v, want an error about old.Secret", err)
 		}
 	})
+}
+
+// go doc shows only the comment of an alias, so that comment must list the fields and the methods.
+func TestAliasesAreDocumented(t *testing.T) {
+	source := read(t, "seed/metadata.go")
+	fieldOrMethod := regexp.MustCompile(`(?m)^(?:func \(|type )(DiskID|Seat|Roster)(?:\) | struct\{ )(\w+)`)
+	parts := fieldOrMethod.FindAllStringSubmatch(read(t, apiFile("seed")), -1)
+	if len(parts) == 0 {
+		t.Fatal("found no field and no method")
+	}
+	for _, part := range parts {
+		comment := regexp.MustCompile(`(?m)^(//.*\n)+type ` + part[1] + ` = `).FindString(source)
+		if !regexp.MustCompile(`\s` + part[2] + `[ (]`).MatchString(comment) {
+			t.Errorf("the comment of seed.%s does not show %s", part[1], part[2])
+		}
+	}
 }
 
 // The code in the package comments of the library is taken from examples that run.

@@ -1,0 +1,72 @@
+package etcdinit
+
+import (
+	"errors"
+	"strconv"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/report/redact"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
+)
+
+// call is one call of Init or Promote.
+type call struct {
+	*Config
+	wording wording
+	log     *zap.Logger
+	waits   *progress.Display // Its goroutine runs until Clear.
+}
+
+func newCall(cfg *Config) *call {
+	c := &call{Config: cfg, log: zap.NewNop()}
+	c.wording = newWording(redact.Find([]string{"--discovery=" + c.Source}, nil), c.flags())
+	if c.Logger != nil {
+		c.log = c.Logger.WithOptions(zap.WrapCore(c.wording.wrap))
+	}
+	c.waits = progress.NewLog(c.log)
+	return c
+}
+
+// readEtcd checks the settings that every call uses, and reads etcd's configuration.
+func (c *call) readEtcd() (*etcdconf.Config, error) {
+	if c.ConfigFile == "" {
+		return nil, usage(errors.New("no configuration of etcd: Config.ConfigFile is empty"))
+	}
+	if err := setup.CheckTimeout(c.Timeout); err != nil {
+		return nil, usage(err)
+	}
+	return etcdconf.Read(c.ConfigFile, nil, nil)
+}
+
+// commands returns what messages need to print commands. No command can repeat the call itself.
+func (c *call) commands(access etcdclient.Access) fixcmd.Commands {
+	return fixcmd.Commands{Access: access, Flags: c.flags(), Library: true}
+}
+
+// flags returns the flags with which the command etcdinit works on this member, each after a space. A
+// variable stands for a source that has secrets or that the command cannot ask.
+func (c *call) flags() string {
+	flags := " --config-file " + shell.Word(c.ConfigFile)
+	if c.Size > 0 {
+		flags += " --size=" + strconv.Itoa(c.Size)
+	}
+	switch {
+	case c.Provider != nil || redact.Setting("discovery", c.Source):
+		flags += ` --discovery="${ETCDINIT_DISCOVERY:?set it to a source URL that lists the same members}"`
+	case c.Source != "":
+		flags += " --discovery=" + shell.Word(c.Source)
+	}
+	if c.SelfName != "" {
+		flags += " --self-name=" + shell.Word(c.SelfName)
+	}
+	if c.SelfIP.IsValid() {
+		flags += " --self-ip=" + shell.Word(c.SelfIP.String())
+	}
+	return flags
+}

@@ -1,0 +1,192 @@
+package etcdinit_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.uber.org/goleak"
+
+	"github.com/etcdinit/etcdinit"
+)
+
+// member is an embedded etcd of a test. Its server is nil while it is stopped.
+type member struct {
+	cfg    etcdinit.Config
+	server *embed.Etcd
+	result *etcdinit.Result
+}
+
+func newMembers(t *testing.T, names ...string) []*member {
+	t.Helper()
+	configs, err := loopbackCluster(t.TempDir(), names...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var members []*member
+	for _, cfg := range configs {
+		m := &member{cfg: cfg}
+		t.Cleanup(m.stop)
+		members = append(members, m)
+	}
+	return members
+}
+
+func (m *member) dataDir() string { return strings.TrimSuffix(m.cfg.ConfigFile, ".yaml") }
+
+func (m *member) stop() {
+	if m.server != nil {
+		m.server.Close()
+		m.server = nil
+	}
+}
+
+// limited returns a context that ends a test which hangs.
+func limited(t *testing.T) context.Context {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// startAll starts the members at once, and expects the same action of each.
+func startAll(t *testing.T, want etcdinit.Action, members ...*member) {
+	t.Helper()
+	ctx := limited(t)
+	errs := make([]error, len(members))
+	var starting sync.WaitGroup
+	for i, m := range members {
+		starting.Go(func() { m.server, m.result, errs[i] = start(ctx, m.cfg) })
+	}
+	starting.Wait()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range members {
+		r, etcd := m.result, m.server.Server
+		sameIDs := r.MemberID == etcd.MemberID().String() && r.ClusterID == etcd.Cluster().ID().String()
+		if r.Action != want || r.Name != m.cfg.SelfName || !sameIDs {
+			t.Fatalf("got %+v, want %s for member %s of cluster %s", r, want, etcd.MemberID(), etcd.Cluster().ID())
+		}
+	}
+}
+
+// retry repeats a request, which fails while the members elect a leader.
+func retry(t *testing.T, request func(context.Context) error) {
+	t.Helper()
+	ctx := limited(t)
+	for err := request(ctx); err != nil; err = request(ctx) {
+		if ctx.Err() != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// wantError returns the *Error in err, which must have the status and contain the texts.
+func wantError(t *testing.T, err error, status int, texts ...string) *etcdinit.Error {
+	t.Helper()
+	e, ok := errors.AsType[*etcdinit.Error](err)
+	if !ok || e.Status != status || e.Reason == "" {
+		t.Fatalf("want status %d, got %#v: %[2]v", status, err)
+	}
+	for _, text := range texts {
+		if !strings.Contains(err.Error(), text) {
+			t.Errorf("no %q in: %v", text, err)
+		}
+	}
+	return e
+}
+
+// wantNoLeak fails a test that leaves a goroutine behind.
+func wantNoLeak(t *testing.T, except ...goleak.Option) {
+	t.Helper()
+	except = append(except, goleak.IgnoreCurrent())
+	t.Cleanup(func() { goleak.VerifyNone(t, except...) })
+}
+
+// Only a and b have a write when b loses its disk. If b came back under its old ID, b and c would elect
+// a leader without that write.
+func TestLostDiskLosesNoWrite(t *testing.T) {
+	// A stopped etcd leaves the HTTP connections of its version monitor open.
+	wantNoLeak(t, goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"), goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"),
+		goleak.IgnoreAnyFunction("net/http.(*conn).serve"), goleak.IgnoreAnyFunction("net/http.(*connReader).backgroundRead"))
+	members := newMembers(t, "a", "b", "c")
+	a, b, c := members[0], members[1], members[2]
+	key := []byte("acknowledged")
+	startAll(t, etcdinit.Seeded, a, b, c)
+	c.stop()
+	retry(t, func(ctx context.Context) error {
+		_, err := a.server.Server.Put(ctx, &etcdserverpb.PutRequest{Key: key, Value: key})
+		return err
+	})
+	a.stop()
+	b.stop()
+	lostID := b.result.MemberID
+	if err := os.RemoveAll(b.dataDir()); err != nil {
+		t.Fatal(err)
+	}
+
+	impatient := b.cfg
+	impatient.Timeout = time.Second
+	_, err := etcdinit.Init(limited(t), impatient)
+	wantError(t, err, 34)
+
+	// c runs, but has no quorum.
+	result, err := etcdinit.Init(limited(t), c.cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.server = startAlone(t, result)
+	_, err = etcdinit.Init(limited(t), b.cfg)
+	wantError(t, err, 42)
+
+	startAll(t, etcdinit.Kept, a)
+	_, err = etcdinit.Init(limited(t), b.cfg)
+	if e := wantError(t, err, 42, "hint: ", "Config.IfRunning"); e.Reason != "cluster-runs" || strings.Contains(e.Error(), "--if-running") {
+		t.Errorf("reason %s: %v", e.Reason, e)
+	}
+
+	b.cfg.IfRunning = etcdinit.Replace
+	b.cfg.ReplaceAfter = time.Second
+	startAll(t, etcdinit.Seeded, b)
+	if !b.result.Learner || b.result.MemberID == lostID {
+		t.Errorf("got %+v, want a learner with another ID than %s", b.result, lostID)
+	}
+	for _, m := range members {
+		retry(t, func(ctx context.Context) error {
+			got, err := m.server.Server.Range(ctx, &etcdserverpb.RangeRequest{Key: key})
+			if err == nil && got.Count != 1 {
+				t.Errorf("%s has lost the write", m.cfg.SelfName)
+			}
+			return err
+		})
+	}
+	if b.server.Server.IsLearner() {
+		t.Error("b was not promoted")
+	}
+	if promoted, err := etcdinit.Promote(limited(t), b.cfg); promoted || err != nil {
+		t.Errorf("Promote of a voter = %v, %v", promoted, err)
+	}
+}
+
+// startAlone starts an etcd without waiting for its quorum.
+func startAlone(t *testing.T, result *etcdinit.Result) *embed.Etcd {
+	t.Helper()
+	cfg, err := embed.ConfigFromFile(result.ConfigOut)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.LogLevel = "fatal"
+	server, err := embed.StartEtcd(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return server
+}

@@ -1,0 +1,78 @@
+package etcdinit
+
+import (
+	"net/netip"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/discovery"
+)
+
+// Config has the settings of one member. Only ConfigFile and ConfigOut are always required.
+type Config struct {
+	// ConfigFile is the path of etcd's configuration in YAML, as for etcd --config-file. It must set
+	// data-dir. The TLS settings in it also apply to the connections to the other members.
+	ConfigFile string
+
+	// ConfigOut is the path to which Init writes etcd's complete configuration: that of ConfigFile, with
+	// this member's name and URLs. Its directory must exist. Init replaces the file at each call.
+	ConfigOut string
+
+	// Size is the number of members that discovery lists. Init waits for that many. It may be 0 if the
+	// source is a complete list, such as initial-cluster, static: or a [discovery.Sized].
+	Size int
+
+	// Provider lists the members. It is called repeatedly, also from several goroutines at once, and
+	// must return when its context ends. Set at most one of Provider and Source. Without both,
+	// discovery-srv in ConfigFile names the members, or else initial-cluster.
+	Provider discovery.Provider
+
+	// Source is the URL of a built-in discovery source, as for the flag --discovery:
+	//
+	//	srv://example.org
+	//	dns://etcd.example.org:2380
+	//	static:?peer=a=http://192.0.2.10:2380&peer=b=http://192.0.2.11:2380
+	//	file:///etc/etcdinit/peers.yaml
+	//	https://example.org/peers.yaml
+	//	exec:NAME?key=value
+	Source string
+
+	// SelfName is this node's name among the members. By default, this node is the member that has one
+	// of the host's addresses and the port of listen-peer-urls.
+	SelfName string
+
+	// SelfIP is this node's address among the members, if no interface of the host has it, as behind NAT.
+	SelfIP netip.Addr
+
+	// IfRunning is what Init does if the data directory is empty but the cluster is already running.
+	// The default is Refuse.
+	IfRunning IfRunning
+
+	// ReplaceAfter is how long Init waits before it removes a member: the one that has lost this disk,
+	// or an unreachable learner that keeps this node from joining. The wait protects a volume that is
+	// mounted late. 0 means five minutes. With Replace, it must be shorter than Timeout.
+	ReplaceAfter time.Duration
+
+	// Timeout limits each call. 0 means that only the context does. A member with data starts even if
+	// discovery and the other members do not answer in time.
+	Timeout time.Duration
+
+	// Logger receives the steps, the warnings, and what a call is waiting for. If it is nil, nothing
+	// is logged.
+	Logger *zap.Logger
+}
+
+// IfRunning is what a node with an empty data directory does if its cluster is already running.
+type IfRunning string
+
+// The values of [Config.IfRunning]. After Join and Replace, the member is a learner until [Promote].
+const (
+	// Refuse returns an error with status 42, unless an operator has already added this node as a learner.
+	Refuse IfRunning = "refuse"
+	// Join adds this node to the cluster. It refuses a node whose member has lost its disk.
+	Join IfRunning = "join"
+	// Replace is like Join, but first removes the member that has lost this disk. The cluster must
+	// have at least three members and its quorum.
+	Replace IfRunning = "replace"
+)

@@ -1,0 +1,73 @@
+// Package etcdinit prepares the data directory of an etcd member, so that all members of a cluster
+// can start at once from one static configuration. It is for programs that embed etcd or start it
+// themselves, and for those with a discovery source of their own.
+//
+// [Init] does what the command "etcdinit init" does. It finds the members, finds this node among
+// them, agrees with the others, and seeds the data directory. Call it on every node before every
+// start of etcd, because it also keeps a member that has lost its disk from losing the cluster's
+// writes. Then start etcd with the file that Init has written, and call [Promote]:
+//
+//	cfg := etcdinit.Config{
+//		ConfigFile: "/etc/etcd/etcd.yaml",
+//		ConfigOut:  "/run/etcd/etcd.yaml",
+//		Size:       3,
+//		Provider:   provider, // or Source: "srv://example.org"
+//	}
+//	result, err := etcdinit.Init(ctx, cfg)
+//	etcdConfig, err := embed.ConfigFromFile(result.ConfigOut)
+//	server, err := embed.StartEtcd(etcdConfig)
+//	<-server.Server.ReadyNotify()
+//	_, err = etcdinit.Promote(ctx, cfg)
+//
+// Check each error. embed is go.etcd.io/etcd/server/v3/embed. A stock etcd of 3.4 to 3.7 takes the same
+// file with --config-file. ConfigFile can be the same on every node, and needs no name and no advertised
+// URL:
+//
+//	data-dir: /var/lib/etcd
+//	listen-peer-urls: http://0.0.0.0:2380
+//	listen-client-urls: http://0.0.0.0:2379
+//	initial-cluster-token: etcd.example.org
+//
+// # A source of your own
+//
+// A [discovery.Provider] has one method, which returns all members or an error. Init retries after an
+// error. Each member needs a host, a peer port and a name. A host that is not an IP address also needs
+// its Addrs:
+//
+//	func (inventory) Discover(context.Context) ([]discovery.Peer, error) {
+//		return []discovery.Peer{
+//			{Name: "a", Host: "192.0.2.10", Port: 2380},
+//			{Name: "b", Host: "192.0.2.11", Port: 2380},
+//			{Name: "c", Host: "192.0.2.12", Port: 2380},
+//		}, nil
+//	}
+//
+// # Several members in one process
+//
+// Calls for different members may run at the same time. Each member needs its own ConfigFile with its
+// own data directory and listen URLs, its own ConfigOut, and a SelfName. Start each member in its own
+// goroutine, because Init and etcd both wait for the others. The package's example does this.
+//
+// # Effects on the process
+//
+// Init and Promote handle no signal, never exit, and print only to [Config.Logger]. Before they return,
+// they close their listeners and connections and stop their goroutines. A lookup by the system's
+// resolver cannot be interrupted, and may end later. While Init creates a file in the data directory,
+// it sets the process's umask to 077.
+//
+// They take no setting from the environment, so ETCD_*, ETCDCTL_* and ETCDINIT_* have no effect. They
+// read ConfigFile, the directories and certificates that it names, and these facts about the host:
+//
+//   - its name, addresses and default route, and the time since its boot
+//   - the system's resolver for host names, and the system's CAs for TLS without a trusted-ca-file
+//   - /etc/resolv.conf, or systemd-resolved's list of servers, for a source that asks DNS
+//   - the plugin directories, TMPDIR and the variables that the source names, for a plugin
+//   - KUBERNETES_SERVICE_HOST, only in a directory that is setgid and writable for its group: in a pod,
+//     new files keep the access of that fsGroup
+//
+// # What needs the command
+//
+// Backups, restores, recoveries and a login with a password are left to the command etcdinit. It works
+// on the same data directories, and a cluster may have members of both kinds. An error says so if its
+// fix needs the command.
+package etcdinit

@@ -1,0 +1,79 @@
+package etcdinit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// Error is the error of [Init] and [Promote]. Use [errors.As] to get it. Decide by Status and Reason,
+// and never by the text.
+type Error struct {
+	// Status is the exit status that the command would have. After 30 to 34, a later call may succeed.
+	// The statuses 20 and 40 to 45 need an operator.
+	//
+	//	  1  a bug in etcdinit
+	//	 20  Config or etcd's configuration is wrong
+	//	 30  discovery is incomplete
+	//	 31  a write failed
+	//	 32  the data directory is in use
+	//	 33  a plugin failed
+	//	 34  peers are unreachable or disagree, or the learner is not ready
+	//	 40  discovery's answer is unusable
+	//	 41  this node is not among the members, or matches several
+	//	 42  unsafe, for example because the cluster is already running
+	//	 43  the data belongs to another member or cluster
+	//	 44  the data is damaged
+	//	 45  the learner's data differs from the cluster's
+	//	130  the context was canceled
+	Status int
+
+	// Reason is a short name of the cause that never changes, such as "cluster-runs". The file
+	// docs/troubleshooting.md in this module explains each reason.
+	Reason string
+
+	text   string
+	causes []error
+}
+
+// Error returns the cause, the evidence, the hints and any commands on one line.
+func (e *Error) Error() string {
+	if e.text == "" {
+		return fmt.Sprintf("etcdinit: status %d, reason %s", e.Status, e.Reason)
+	}
+	return "etcdinit: " + e.text
+}
+
+// Unwrap returns the underlying errors, such as the last error of [Config.Provider], and the error of
+// a context that has ended.
+func (e *Error) Unwrap() []error { return e.causes }
+
+// failure turns an internal error into an *Error.
+func (c *call) failure(ctx context.Context, err error) error {
+	status := exit.Of(err)
+	reason := exit.ReasonOf(err)
+	if sleep.Canceled(ctx) && errors.Is(err, context.Cause(ctx)) {
+		status = exit.Interrupted
+		reason = exit.ReasonInterrupted
+	}
+	m := exit.Describe(err)
+	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
+		m.Hints = exit.DefaultHints(reason)
+	}
+	e := &Error{Status: int(status), Reason: string(reason), text: c.wording.message(m).String(), causes: []error{err}}
+	if ctx.Err() != nil {
+		e.causes = append(e.causes, ctx.Err())
+	}
+	return e
+}
+
+// usage is the error for a wrong Config. It is nil if err is.
+func usage(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Err: err}
+}

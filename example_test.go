@@ -1,0 +1,146 @@
+package etcdinit_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit"
+	"github.com/etcdinit/etcdinit/discovery"
+)
+
+// inventory is a discovery source: the members that the program already knows.
+type inventory []discovery.Peer
+
+func (i inventory) Discover(context.Context) ([]discovery.Peer, error) { return i, nil }
+
+// start runs one member. A program calls it at each of its starts, on every node.
+func start(ctx context.Context, cfg etcdinit.Config) (*embed.Etcd, *etcdinit.Result, error) {
+	result, err := etcdinit.Init(ctx, cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	etcdConfig, err := embed.ConfigFromFile(result.ConfigOut)
+	if err != nil {
+		return nil, nil, err
+	}
+	etcdConfig.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
+	server, err := embed.StartEtcd(etcdConfig)
+	if err != nil {
+		return nil, nil, err
+	}
+	select {
+	case <-server.Server.ReadyNotify():
+		_, err = etcdinit.Promote(ctx, cfg)
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		server.Server.HardStop() // Close alone would wait for an etcd that is not ready.
+		server.Close()
+		return nil, nil, err
+	}
+	return server, result, nil
+}
+
+// loopbackCluster returns the settings of members that share this host, and therefore each need their own
+// directory and ports. On separate hosts, all would have the same ConfigFile and no SelfName.
+func loopbackCluster(dir string, names ...string) ([]etcdinit.Config, error) {
+	ports, err := freePorts(2 * len(names))
+	if err != nil {
+		return nil, err
+	}
+	var members inventory
+	for i, name := range names {
+		members = append(members, discovery.Peer{Name: name, Host: "127.0.0.1", Port: ports[2*i]})
+	}
+	var configs []etcdinit.Config
+	for i, m := range members {
+		cfg := etcdinit.Config{
+			ConfigFile: filepath.Join(dir, m.Name+".yaml"),
+			ConfigOut:  filepath.Join(dir, m.Name+".complete.yaml"),
+			Size:       len(members),
+			Provider:   members,
+			SelfName:   m.Name,
+		}
+		text := fmt.Sprintf("data-dir: %s\nlisten-peer-urls: http://127.0.0.1:%d\nlisten-client-urls: http://127.0.0.1:%d\n",
+			filepath.Join(dir, m.Name), ports[2*i], ports[2*i+1])
+		if err := os.WriteFile(cfg.ConfigFile, []byte(text), 0o600); err != nil {
+			return nil, err
+		}
+		configs = append(configs, cfg)
+	}
+	return configs, nil
+}
+
+func freePorts(n int) ([]uint16, error) {
+	var ports []uint16
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close() //nolint:gocritic // Each port stays taken until all are chosen.
+		ports = append(ports, uint16(l.Addr().(*net.TCPAddr).Port))
+	}
+	return ports, nil
+}
+
+// Three embedded etcds boot at once from the program's own discovery source.
+func Example() {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	dir, err := os.MkdirTemp("", "etcd-")
+	if err != nil {
+		panic(err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	configs, err := loopbackCluster(dir, "a", "b", "c")
+	if err != nil {
+		panic(err)
+	}
+
+	servers := make([]*embed.Etcd, len(configs))
+	results := make([]*etcdinit.Result, len(configs))
+	errs := make([]error, len(configs))
+	var starting sync.WaitGroup
+	for i, cfg := range configs {
+		starting.Go(func() { servers[i], results[i], errs[i] = start(ctx, cfg) })
+	}
+	starting.Wait()
+	if err := errors.Join(errs...); err != nil {
+		panic(err)
+	}
+
+	for i, server := range servers {
+		fmt.Println(results[i].Name, results[i].Action, "in a cluster of", len(server.Server.Cluster().Members()))
+	}
+	for _, server := range servers {
+		server.Close()
+	}
+	// Output:
+	// a seeded in a cluster of 3
+	// b seeded in a cluster of 3
+	// c seeded in a cluster of 3
+}
+
+func ExampleError() {
+	_, err := etcdinit.Init(context.Background(), etcdinit.Config{})
+	var failure *etcdinit.Error
+	if errors.As(err, &failure) {
+		retry := failure.Status >= 30 && failure.Status <= 34
+		fmt.Println(failure.Status, failure.Reason, retry)
+		fmt.Println(err)
+	}
+	// Output:
+	// 20 usage false
+	// etcdinit: no configuration of etcd: Config.ConfigFile is empty
+}

@@ -1,0 +1,133 @@
+package etcdinit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
+)
+
+// Result is what [Init] has done.
+type Result struct {
+	// Action is what became of the data directory.
+	Action Action
+	// ConfigOut is the path of etcd's complete configuration, for embed.ConfigFromFile or
+	// etcd --config-file. It equals [Config.ConfigOut].
+	ConfigOut string
+	// Name is the member's name.
+	Name string
+	// ClusterID and MemberID are hexadecimal, as etcdctl prints them.
+	ClusterID, MemberID string
+	// Learner reports that the member does not vote yet. Call [Promote] when etcd has started.
+	Learner bool
+}
+
+// Action is what [Init] has done with a data directory. Start etcd after any action.
+type Action string
+
+// The values of [Result.Action]. Later versions may add more.
+const (
+	// Seeded means that an empty directory now holds a member of a new or a running cluster.
+	Seeded Action = "seeded"
+	// Kept means that the directory already held this member's data.
+	Kept Action = "kept"
+	// LeftEmpty means that an operator has added this member, and etcd joins the cluster by itself.
+	LeftEmpty Action = "left empty"
+)
+
+// Init prepares this node's data directory and writes etcd's configuration to cfg.ConfigOut. This
+// member's etcd must not be running.
+//
+//   - If all members have an empty directory, Init waits until each of them runs Init too. It answers them
+//     on etcd's peer port, which is free again when it returns.
+//   - If the directory has this member's data, Init checks it and keeps it.
+//   - If the directory is empty but the cluster is running, cfg.IfRunning decides.
+//   - If the directory is empty and other members have data but are down, Init waits. It never lets an
+//     empty disk start as a member that has run before.
+//
+// Init never deletes a member's data, and may be interrupted and called again at any time. Do not start
+// etcd after an error. The error is always an [*Error].
+func Init(ctx context.Context, cfg Config) (*Result, error) {
+	c := newCall(&cfg)
+	defer c.waits.Clear()
+	settings, err := c.agentConfig()
+	if err != nil {
+		return nil, c.failure(ctx, err)
+	}
+	r, err := agent.Init(ctx, settings, false)
+	if err != nil {
+		return nil, c.failure(ctx, err)
+	}
+	return &Result{
+		Action: Action(r.Action), ConfigOut: r.ConfigOut,
+		Name: r.Name, ClusterID: r.ClusterID, MemberID: r.MemberID, Learner: r.Learner,
+	}, nil
+}
+
+// agentConfig returns the settings of the command init. As there, a mistake in those that only an empty
+// directory needs does not stop a member with data.
+func (c *call) agentConfig() (agent.Config, error) {
+	etcd, err := c.readEtcd()
+	if err != nil {
+		return agent.Config{}, err
+	}
+	peers := c.peerOptions()
+	sourceErr := setup.SetSource(&peers, etcd)
+	if err := errors.Join(c.checkOutput(), c.checkOneSource(), sourceErr); err != nil {
+		return agent.Config{}, usage(err)
+	}
+	access := setup.ClientAccess(etcd)
+	cfg := agent.Config{
+		Node: agent.Node{
+			Etcd: etcd, Discovery: peers, Timeout: c.Timeout, Commands: c.commands(access), Log: c.log, OnWait: c.waits.Show,
+		},
+		RestartCheck: decision.CheckAll,
+		Quorum:       agent.QuorumAll,
+		Handoff:      handoff.Options{ConfigOut: c.ConfigOut},
+	}
+	setup.SetAccess(&cfg, &access)
+	joinErr := setup.SetIfRunning(&cfg, string(c.IfRunning), cmp.Or(c.ReplaceAfter, setup.DefaultReplaceAfter))
+	seedingErr := cmp.Or(usage(joinErr), setup.CheckSize(cfg.Node), setup.CheckReplaceTime(&cfg))
+	cfg.CheckSeeding = func(context.Context) error { return seedingErr }
+	err = setup.CheckLaunch(&cfg, nil, nil)
+	return cfg, err
+}
+
+func (c *call) checkOutput() error {
+	switch {
+	case c.ConfigOut == "":
+		return errors.New("no file for etcd's complete configuration: Config.ConfigOut is empty")
+	case setup.SameFile(c.ConfigOut, c.ConfigFile):
+		return setup.Overwrites("Config.ConfigOut", c.ConfigOut, "Config.ConfigFile")
+	}
+	return nil
+}
+
+func (c *call) checkOneSource() error {
+	if c.Provider != nil && c.Source != "" {
+		return errors.New("both Config.Provider and Config.Source are set")
+	}
+	return nil
+}
+
+// providerScheme is the scheme under which Config.Provider is registered. Messages show it as the source.
+const providerScheme = "provider"
+
+// peerOptions returns where the peers are listed, and how this node is recognised.
+func (c *call) peerOptions() peerset.Options {
+	peers := peerset.Options{Registry: setup.Sources(), Source: c.Source, Size: c.Size, SelfName: c.SelfName, SelfIP: c.SelfIP.Unmap()}
+	if c.Provider != nil {
+		peers.Source = providerScheme + ":"
+		peers.Registry = discovery.Registry{
+			providerScheme: func(*url.URL, discovery.Env) (discovery.Provider, error) { return c.Provider, nil },
+		}
+	}
+	return peers
+}
