@@ -105,7 +105,7 @@ derive() {
 	name=$(basename "$2")
 	mkdir -p "$context"
 	cp "$2" "$context/$name"
-	sed -n '/^```dockerfile$/,/^```$/{//!p}' plugins/README.md | sed "s#^FROM etcdinit\$#FROM $image#; s#hosts#$name#g" >"$context/Dockerfile"
+	sed -n '/^```dockerfile$/,/^```$/{//!p}' plugins/README.md | sed "s#hosts#$name#g; s#^FROM .*#FROM $image#" >"$context/Dockerfile"
 	docker build --network none -t "$1" "$context" >"$work/build.log" 2>&1 || { cat "$work/build.log" >&2; fail "the image $1 does not build"; }
 	image=$1 run plugins >"$work/plugins" || fail "plugins exits with $?"
 	grep -Eq "^$name +[0-9.]+ +/opt/etcdinit/plugins/$name " "$work/plugins" || fail "the image $1 does not list its plugin: $(cat "$work/plugins")"

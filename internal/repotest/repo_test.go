@@ -393,7 +393,7 @@ func shipped(name string) bool {
 		return false
 	}
 	return strings.HasPrefix(name, "deploy/") || strings.HasPrefix(name, "docs/") ||
-		slices.Contains([]string{"README.md", "SECURITY.md", "Dockerfile"}, name)
+		slices.Contains([]string{"README.md", "SECURITY.md", "Dockerfile", "plugins/README.md"}, name)
 }
 
 // treeVersion returns the version in Chart.yaml, which the program, the image and the packages share.

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/etcdinit/etcdinit/discovery/execplugin"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// pod has the fields of the page's pod. The test fails on any other field, because it would not obey it.
+type pod struct {
+	APIVersion, Kind string
+	Metadata         struct{ Name, Namespace string }
+	Spec             struct {
+		HostNetwork bool
+		HostAliases []struct {
+			IP        string
+			Hostnames []string
+		}
+		SecurityContext            struct{ RunAsUser int }
+		InitContainers, Containers []container
+		Volumes                    []struct {
+			Name               string
+			EmptyDir, HostPath map[string]string
+		}
+	}
+}
+
+type container struct {
+	Name, Image   string
+	Command, Args []string
+	VolumeMounts  []struct {
+		Name, MountPath string
+		ReadOnly        bool
+	}
+}
+
+// onNode returns where a path of the container is on a node whose volumes are directories in node.
+func (c container) onNode(t *testing.T, node, file string) string {
+	t.Helper()
+	for _, m := range c.VolumeMounts {
+		if below, ok := strings.CutPrefix(file+"/", m.MountPath+"/"); ok {
+			return filepath.Join(node, m.Name, below)
+		}
+	}
+	t.Fatalf("%s is on no volume of the container %s", file, c.Name)
+	return ""
+}
+
+// TestPluginsReadmePod builds the plugin as plugins/README.md says, and runs the init containers of its
+// pod on three nodes. A node is a loopback address, and a directory for the volumes.
+func TestPluginsReadmePod(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("it needs several loopback addresses")
+	}
+	page := pagetest.Read(t, "../../plugins/README.md")
+	var p pod
+	if err := yaml.UnmarshalStrict([]byte(page.All("yaml pod")[0].Text), &p); err != nil {
+		t.Fatal(err)
+	}
+	copier, initer, etcd := p.Spec.InitContainers[0], p.Spec.InitContainers[1], p.Spec.Containers[0]
+	if !strings.Contains(pagetest.Read(t, "../../README.md").Text, "make image IMAGE="+initer.Image+"`") {
+		t.Errorf("the README does not build the image %s", initer.Image)
+	}
+	pluginDir := execplugin.DefaultDirs()[0]
+	if got, want := page.All("dockerfile")[0].Text, "FROM "+initer.Image+"\nCOPY hosts "+pluginDir+"/hosts"; got != want {
+		t.Errorf("the Dockerfile is\n%s\nwant\n%s", got, want)
+	}
+
+	dir := t.TempDir()
+	build := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(page.All("sh image")[0].Text, "bin/image", dir, 1))
+	build.Dir = "../.."
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	var hosts strings.Builder
+	for i, alias := range p.Spec.HostAliases {
+		fmt.Fprintf(&hosts, "127.0.0.%d %s\n", i+1, strings.Join(alias.Hostnames, " "))
+	}
+	hostsFile := filepath.Join(dir, "etc-hosts")
+	if err := os.WriteFile(hostsFile, []byte(hosts.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	peerPort := l.Addr().(*net.TCPAddr).Port
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	var nodes []string
+	var inits []*exec.Cmd
+	dataDir := ""
+	for i := range p.Spec.HostAliases {
+		node, addr := t.TempDir(), fmt.Sprint("127.0.0.", i+1)
+		for _, v := range p.Spec.Volumes {
+			if err := os.Mkdir(filepath.Join(node, v.Name), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cp := copier.Command
+		if out, err := exec.Command(cp[0], filepath.Join(dir, cp[1]), copier.onNode(t, node, cp[2])).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		args := slices.Concat(initer.Args, []string{"--self-ip=" + addr, "--timeout=1m", "--plugin-dir=" + pluginDir})
+		for j, arg := range args {
+			switch flag, value, _ := strings.Cut(arg, "="); {
+			case path.IsAbs(value):
+				args[j] = flag + "=" + initer.onNode(t, node, value)
+				if flag == "--data-dir" {
+					dataDir = value
+				}
+			case flag == "--discovery":
+				args[j] += "&file=" + hostsFile
+			default:
+				args[j] = strings.Replace(arg, "0.0.0.0:2380", fmt.Sprint(addr, ":", peerPort), 1)
+			}
+		}
+		nodes = append(nodes, node)
+		inits = append(inits, exec.CommandContext(t.Context(), "etcdinit", args...))
+	}
+	var running sync.WaitGroup
+	for _, cmd := range inits {
+		running.Go(func() {
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%v: %v\n%s", cmd.Args, err, out)
+			}
+		})
+	}
+	running.Wait()
+
+	// etcd's container sees its configuration and its data.
+	for _, node := range nodes {
+		state, err := seed.Inspect(etcd.onNode(t, node, dataDir), "")
+		if err != nil || state.Kind != seed.Valid || state.Pending || len(state.Members) != len(nodes) {
+			t.Fatalf("got %+v, %v", state, err)
+		}
+		config, err := os.ReadFile(etcd.onNode(t, node, strings.TrimPrefix(etcd.Command[1], "--config-file=")))
+		if err != nil || !strings.Contains(string(config), "name: "+state.Self.Name+"\n") {
+			t.Errorf("%v in etcd's configuration:\n%s", err, config)
+		}
+	}
+}
