@@ -48,6 +48,7 @@ contents:
 - {src: docs/troubleshooting.md, dst: /usr/share/doc/etcdinit/troubleshooting.md, file_info: {mode: 0644}}
 - {src: docs/operations.md, dst: /usr/share/doc/etcdinit/operations.md, file_info: {mode: 0644}}
 - {src: docs/backup.md, dst: /usr/share/doc/etcdinit/backup.md, file_info: {mode: 0644}}
+- {src: docs/backup-reference.md, dst: /usr/share/doc/etcdinit/backup-reference.md, file_info: {mode: 0644}}
 - {src: docs/flags.md, dst: /usr/share/doc/etcdinit/flags.md, file_info: {mode: 0644}}
 - {src: docs/hosts, dst: /usr/share/doc/etcdinit/hosts, type: tree}
 # What the manual installs is outside /usr/share/doc, which minimized systems leave out.

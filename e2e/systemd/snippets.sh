@@ -35,7 +35,7 @@ for file in $(sed -n 's/^ *src: \(.*\)/\1/p' "$work/play.yaml"); do [ -f "$file"
 
 snippet cloud-init, >"$work/user-data"
 cloud-init schema --config-file "$work/user-data" >"$work/log" 2>&1 || { cat "$work/log" >&2; fail "cloud-init does not take the user data"; }
-python3 -c 'import sys, yaml; print(yaml.safe_load(open(sys.argv[1]))["write_files"][0]["content"], end="")' "$work/user-data" |
-	diff - <(grep -v '^#' deploy/systemd/config-file/etcd.yaml) || fail "the user data hold another etcd.yaml than deploy/systemd/config-file"
+examples=$(grep -o '/usr/share/etcdinit/examples/[a-z./-]*' "$work/user-data") || fail "the user data copy no example"
+for file in $examples; do [ -f "deploy/systemd/${file#*/examples/}" ] || fail "the user data copy $file, which is not there"; done
 echo "ci: cloud-init $(cloud-init --version 2>&1 | grep -oE '[0-9.]+' | head -n 1) takes the user data"
 echo "ci: Ansible $(ansible-playbook --version | sed -n '1s/.*core \([0-9.]*\).*/\1/p') takes the playbook and has $(wc -w <<<"$modules") of its modules"
