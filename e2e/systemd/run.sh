@@ -239,10 +239,10 @@ rebirth() {
 	healthy "$1"
 }
 
-# advised STATUS: the command that the README's table has for a status.
-advised() { sed -n "s/^| $1 .*\`\([^\`]*\)\` *|\$/\1/p; s/^| $1 .*\`\([^\`]*\)\`, or.*/\1/p" $readme | grep . || fail "$readme has no command for $1"; }
+# advised STATUS: the command that the troubleshooting page has for a status under systemd.
+advised() { sed -n "/^## Under systemd/,/^## /s/^| $1, .*\`\([^\`]*\)\` *|\$/\1/p" docs/troubleshooting.md | grep . || fail "docs/troubleshooting.md has no command for $1"; }
 
-# two_rows: a missing directory and a process that holds it, by the commands of the README's table.
+# two_rows: a missing directory and a process that holds it, by the commands of that table.
 two_rows() {
 	local n=${machines[1]}
 	on "$n" sh -c 'systemctl stop etcd; mv /var/lib/etcd /var/lib/etcd.away'
@@ -250,10 +250,10 @@ two_rows() {
 	on "$n" systemctl status etcd >"$dir/last" || true
 	grep -q 'status=226/' "$dir/last" || { cat "$dir/last" >&2; fail "a missing directory is not 226"; }
 	on "$n" sh -ec "$(advised 226)"
-	[ "$(on "$n" stat -c %U:%G:%a /var/lib/etcd)" = etcd:etcd:700 ] || fail "the README's command makes another directory"
+	[ "$(on "$n" stat -c %U:%G:%a /var/lib/etcd)" = etcd:etcd:700 ] || fail "the page's command makes another directory"
 	on "$n" sh -ec 'rmdir /var/lib/etcd; mv /var/lib/etcd.away /var/lib/etcd; systemctl reset-failed etcd; systemctl start etcd'
-	on "$n" sh -ec "$(advised 32)" >"$dir/last" || { cat "$dir/last" >&2; fail "the README's command for 32 fails"; }
-	grep -q '/usr/bin/etcd' "$dir/last" || { cat "$dir/last" >&2; fail "the README's command for 32 does not show the etcd that runs"; }
+	on "$n" sh -ec "$(advised 32)" >"$dir/last" || { cat "$dir/last" >&2; fail "the page's command for 32 fails"; }
+	grep -q '/usr/bin/etcd' "$dir/last" || { cat "$dir/last" >&2; fail "the page's command for 32 does not show the etcd that runs"; }
 }
 
 # retried UNIT STATUS...: those of the statuses after which systemd starts the unit again.
