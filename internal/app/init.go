@@ -45,7 +45,7 @@ password can also come from the file in $ETCDINIT_PASSWORD_FILE.
 With etcd's initial corruption check, the first boot of three members takes about
 14 s longer than with stock etcd. exec has no such delay.
 
-Exit statuses (retry after 30 to 34; the others need an operator):
+Exit statuses (retry after 30 to 34; for the others, fix the cause first):
    0   done
    20  wrong flags or configuration
    30  discovery is incomplete

@@ -46,7 +46,7 @@ func (a *app) pluginsCommand() command {
 		name:  "plugins",
 		usage: "list, call and test discovery plugins",
 		description: `A plugin is an executable that prints the members. The source exec:NAME?key=value
-calls it. Give flags before the plugin's name.
+calls it.
 
    etcdinit plugins list
    etcdinit plugins call hosts file=/etc/hosts
