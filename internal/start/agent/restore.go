@@ -71,12 +71,20 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 // attempt calls restore.State.Attempt. If an etcd appears meanwhile, a failure does not count, and the
 // loop decides again.
 func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
-	watched, stop := a.untilClusterAppears(ctx)
+	limited := ctx
+	stallTime := min(a.Timeout, 2*dbcopy.StallTime) // a broken download is resumed after StallTime
+	if a.readDelaysJoin() {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeoutCause(ctx, restore.LookupTime, errReadDelaysJoin)
+		defer cancel()
+		stallTime = restore.LookupTime
+	}
+	watched, stop := a.untilClusterAppears(limited)
 	got, err := a.restore.Attempt(watched, restore.Node{
 		Peers: a.peers(), Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
 		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.members.readsFirst() && a.expectsCluster(a.state),
 		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
-			return a.whileProgressing(ctx, min(a.Timeout, 2*dbcopy.StallTime)) // a broken download is resumed after StallTime
+			return a.whileProgressing(ctx, stallTime)
 		},
 	})
 	appeared := stop()

@@ -1,11 +1,14 @@
 package agent
 
 import (
+	"context"
+	"fmt"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 )
 
 // A cluster that has most of etcd's list, and does not list this node, may have started empty after the
@@ -37,4 +40,13 @@ func (a *agent) minRevision() int64 {
 		return 0
 	}
 	return a.restore.Seen().Revision
+}
+
+// errReadDelaysJoin ends a read of the snapshot that makes no progress. See readDelaysJoin.
+var errReadDelaysJoin = fmt.Errorf("no answer for %v: %w", restore.LookupTime, context.DeadlineExceeded)
+
+// readDelaysJoin reports whether a node with the list of a new cluster reads its snapshot beside an etcd
+// that it may yet join. An unresponsive location must not prevent that join.
+func (a *agent) readDelaysJoin() bool {
+	return a.joins() && a.snapshotFirst() && a.members.configured.DescribesNewCluster() && countEtcds(&a.view) > 0
 }

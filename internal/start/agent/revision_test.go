@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -146,4 +147,25 @@ func TestListedNodeIgnoresTheRevision(t *testing.T) {
 	if exit.ReasonOf(err) != exit.ReasonClusterRuns || !strings.Contains(err.Error(), "has an empty data directory") {
 		t.Errorf("got %v", err)
 	}
+}
+
+// TestJoinBesideAnEmptyEntryOutlastsADownload has a location that lists a snapshot and never sends it.
+func TestJoinBesideAnEmptyEntryOutlastsADownload(t *testing.T) {
+	t.Parallel()
+	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !r.URL.Query().Has("list-type") {
+			<-r.Context().Done()
+			return
+		}
+		_, _ = fmt.Fprintf(w, "<ListBucketResult><Contents><Key>etcd/%s</Key><Size>20512</Size></Contents></ListBucketResult>", savedName(9))
+	}))
+	t.Cleanup(s3.Close)
+	env := map[string]string{"AWS_ENDPOINT_URL": s3.URL, "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key", "AWS_REGION": "r"}
+	all := newLab(t, 4).nodes(t)
+	n, empty := all[0], all[2]
+	cluster := bare{n}.besideLoneMember(t, 9)
+	empty.start(t, empty.withList(t, "new", all[2:]...), limit(time.Hour)).sees("m4")
+	wantAdded(t, n.start(t, n.withList(t, "new", all[:3]...), cluster.joins, from(t, "s3://bucket/etcd/"), limit(time.Hour), func(c *Config) {
+		c.Restore.Location.Source.S3 = snapstore.S3Options{Getenv: func(name string) string { return env[name] }}
+	}))
 }
