@@ -20,7 +20,8 @@ global:
   storageClass: ""
 
 # Distinguishes this cluster from others, also from an earlier one with the same names.
-# Default: the members' domain, which has release and namespace.
+# Default: the members' domain, which has release and namespace. Set a new one when you recreate a
+# deleted cluster.
 initialClusterToken: ""
 
 # More keys of etcd's own configuration, but not names, member lists and listen URLs.
@@ -59,15 +60,15 @@ etcdinit:
   # With join and replace, a sidecar makes the new member a voter when it has all data; it needs
   # Kubernetes 1.29. With exec, no sidecar is needed.
   ifRunning: ""
-  # With replace: how long a volume must be seen as lost. With backup.restore: how long a node must
-  # have been up before a restore begins, at most 5m.
+  # With replace: how long all other members must be healthy before the lost one is replaced. With
+  # backup.restore: how long a node must have been up before a restore begins, at most 5m. Default: 5m.
   replaceAfter: ""
   # Of etcd in image, such as 3.6: a member whose etcd cannot read the cluster's data does not join.
   # By default it comes from image.tag. Set it if the tag is no version, or with image.digest.
   etcdVersion: ""
   # A snapshot with which a new cluster starts: an http(s) URL, or a path on one of extraVolumes.
   restoreSnapshot: ""
-  # More variables for etcdinit, such as {name: ETCDINIT_LOG_LEVEL, value: debug}.
+  # More variables for etcdinit, also in the Jobs, such as {name: ETCDINIT_LOG_LEVEL, value: debug}.
   env: []
   resources:
     requests: {cpu: 10m, memory: 32Mi}
@@ -144,7 +145,8 @@ backup:
     existingSecretKey: ""
 
 defrag:
-  # A CronJob defragments the members one at a time, if all are healthy.
+  # A CronJob defragments the members one at a time, if all are healthy. A run that is more than an
+  # hour late is skipped. The Job cannot check that the volumes have room for a copy of the database.
   enabled: false
   schedule: "40 3 * * *"
   timeZone: ""
@@ -240,6 +242,7 @@ podSecurityContext:
   seccompProfile: {type: RuntimeDefault}
 
 # A member is restarted after this many failed probes of 15 seconds. It fails them while it defragments.
+# Raise this if one member needs more than two minutes for that.
 livenessFailureThreshold: 8
 terminationGracePeriodSeconds: 30
 priorityClassName: ""
@@ -251,7 +254,8 @@ topologySpreadConstraints: []
 affinity: {}
 podAnnotations: {}
 podLabels: {}
-# More volumes of the pods, and their mount points in all containers.
+# More volumes of the pods, and their mount points in all containers. The Jobs get the Secrets,
+# ConfigMaps and projected volumes among them.
 extraVolumes: []
 extraVolumeMounts: []
 # More variables for etcd's container, such as GOMEMLIMIT. etcd's own settings belong in config.
@@ -269,7 +273,7 @@ networkPolicy:
   # Who may connect to the client port and to the metrics port: lists of NetworkPolicyPeer; empty: everybody.
   clients: []
   metrics: []
-  # More egress rules for the members.
+  # More egress rules for the members, which otherwise reach only each other and DNS.
   extraEgress: []
 
 podMonitor:
@@ -279,6 +283,7 @@ podMonitor:
   interval: 30s
 
 prometheusRule:
-  # For the Prometheus operator: etcdinit's alerts for this release. They need kube-state-metrics.
+  # For the Prometheus operator: etcdinit's alerts for this release. They need kube-state-metrics,
+  # and EtcdinitLearnerStuck needs podMonitor.
   enabled: false
   labels: {}
