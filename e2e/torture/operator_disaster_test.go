@@ -93,7 +93,6 @@ func (s *site) lateMounts() {
 func (s *site) hideVolume(m *machine) {
 	s.note("%s has no volume yet", m.Name)
 	m.Ramfs("disk")
-	m.unmounted = true
 	m.memberID = 0
 	if s.chance(2) {
 		if err := os.Mkdir(m.dataDir, 0o700); err != nil {
@@ -104,16 +103,11 @@ func (s *site) hideVolume(m *machine) {
 
 // mountVolume uncovers the disk. As after a real mount, open files stay on the other file system.
 func (s *site) mountVolume(m *machine) {
-	m.MustRun("umount", "--lazy", filepath.Join(s.Home, "disk"))
-	m.unmounted = false
-	s.note("%s gets its volume", m.Name)
-}
-
-// checkUnmounted checks that nothing begins in place of a volume that may still come.
-func (s *site) checkUnmounted(m *machine) {
-	if m.unmounted && exists(filepath.Join(m.dataDir, "member")) {
-		s.fail("%s has begun without its volume, although no disk is lost: %s", m.Name, m.files())
+	if exists(filepath.Join(m.dataDir, "member")) {
+		s.fail("%s has prepared a member without its volume, although no disk is lost: %s", m.Name, m.files())
 	}
+	m.MustRun("umount", "--lazy", filepath.Join(s.Home, "disk"))
+	s.note("%s gets its volume", m.Name)
 }
 
 // disaster loses all disks, and boots the members in a random order.
@@ -140,7 +134,8 @@ func (s *site) disaster() {
 		timeout = longTimeout
 	}
 	lostUpTo := s.writes
-	if promised && s.chance(2) {
+	mayJoinByList := s.replace && s.style != onlySelf // Few histories have this, so nearly all of them try it.
+	if promised && (s.chance(3) || (mayJoinByList && !s.chance(6))) {
 		s.returnWithoutSettings()
 	}
 	for _, m := range shuffled(s, s.down()) {

@@ -57,7 +57,6 @@ type machine struct {
 	bare        bool   // the prefix has no settings
 	defaultWait bool   // --replace-after has its default, even with replace
 	dataDir     string // where the test sees it
-	unmounted   bool   // an empty file system covers the disk
 	clockOffset int64  // the seconds that its processes see added to this computer's uptime
 
 	proc       *lab.Proc // nil if the machine is off, or has been refused
@@ -318,7 +317,6 @@ func (s *site) poll() {
 		}
 	}
 	for _, m := range except(s.machines, s.second.machines...) {
-		s.checkUnmounted(m)
 		s.checkIdentity(m)
 	}
 	s.checkSecondCluster()
