@@ -356,9 +356,9 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 func TestReadmeCommandsAreRun(t *testing.T) {
 	stages, systemd := read(t, ".ci/stages"), read(t, "e2e/systemd/run.sh")+read(t, "e2e/systemd/production.sh")
 	for page, runner := range map[string]string{
-		"README.md":               "e2e/readme_test.go",
-		"docs/hosts/README.md":    "e2e/readme_test.go",
-		"docs/operations.md":      "e2e/operations_test.go",
+		"README.md":               "e2e/manual_readme_test.go",
+		"docs/hosts/README.md":    "e2e/manual_readme_test.go",
+		"docs/operations.md":      "e2e/manual_operations_test.go",
 		"docs/install-compose.md": "e2e/compose/run.sh",
 	} {
 		blocks := pagetest.Read(t, page).All("sh")
