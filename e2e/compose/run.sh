@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # run.sh: the compose file of deploy/compose with a real Docker engine: three members and CoreDNS,
-# by docker-compose 1.29 and by Docker Compose 2 (tools/compose).
+# by docker-compose 1.29 and by Docker Compose 2 (tools/pinned/compose).
 #
 # The commands are those of docs/install-compose.md and deploy/compose/README.md, word for word and all
 # of them. The engine runs in its own network namespace and folder; both are removed at the end. No

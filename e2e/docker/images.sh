@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 sum=$({
 	go version
-	git ls-files -z -co --exclude-standard -- cmd discovery internal plugins seed go.mod go.sum Dockerfile .dockerignore Makefile e2e/docker e2e/kubernetes/archive tools/etcd-3.6 \
+	git ls-files -z -co --exclude-standard -- cmd discovery internal plugins seed go.mod go.sum Dockerfile .dockerignore Makefile e2e/docker e2e/kubernetes/archive tools/pinned/etcd-3.6 \
 		docs/install-kubernetes.md deploy/compose/Dockerfile deploy/kubernetes/README.md deploy/kubernetes/base/kustomization.yaml deploy/kubernetes/components/exec |
 		while IFS= read -r -d '' file; do [ ! -f "$file" ] || sha256sum "$file"; done
 } | sha256sum | cut -c1-16)
@@ -23,7 +23,7 @@ if [ ! -e "$kept/etcdinit.tar" ]; then
 	both=$(sed -n 's|^ *newName: ||p' deploy/kubernetes/components/exec/kustomization.yaml):${etcd##*:}
 	tool=${ETCDINIT_TOOLS_DIR:-$PWD/.cache/tools}/etcd-3.6
 	built=$("$tool/etcd" --version | sed -n 's/etcd Version: //p')
-	[ "${etcd##*:}" = "v$built" ] || { echo "e2e/docker: the manifests name $etcd, but tools/etcd-3.6 is $built" >&2; exit 1; }
+	[ "${etcd##*:}" = "v$built" ] || { echo "e2e/docker: the manifests name $etcd, but tools/pinned/etcd-3.6 is $built" >&2; exit 1; }
 	CGO_ENABLED=0 go build -trimpath -o "$new/archive" ./e2e/kubernetes/archive
 	"$new/archive" "$etcd" "$new/etcd.tar" /usr/local/bin/etcd \
 		"$tool/etcd=/usr/local/bin/etcd" "$tool/etcdctl=/usr/local/bin/etcdctl" "$tool/etcdutl=/usr/local/bin/etcdutl"

@@ -157,7 +157,7 @@ s3_with_encryption() {
 	bucket=s3://backups/$kind endpoint=http://192.0.2.53:8333
 	if [ ${#servers[@]} = 0 ]; then
 		ip netns exec "$lab-53" env AWS_ACCESS_KEY_ID=$id AWS_SECRET_ACCESS_KEY=$secret \
-			tools/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
+			tools/pinned/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
 		servers+=($!)
 		until_ok 90 "the bucket" ip netns exec "$lab-53" curl -fsS --noproxy '*' -X PUT --aws-sigv4 aws:amz:us-east-1:s3 \
 			-u $id:$secret $endpoint/backups

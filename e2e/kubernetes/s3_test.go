@@ -34,7 +34,7 @@ func startS3(t *testing.T) *minio.Client {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.CommandContext(t.Context(), "../../tools/seaweedfs/serve", t.TempDir(), nodeAddress, s3Port)
+	cmd := exec.CommandContext(t.Context(), "../../tools/pinned/seaweedfs/serve", t.TempDir(), nodeAddress, s3Port)
 	cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+s3Key, "AWS_SECRET_ACCESS_KEY="+s3Secret)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {

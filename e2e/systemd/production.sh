@@ -232,7 +232,7 @@ systemctl daemon-reload; systemctl restart etcdinit-snapshot.timer'
 # drill_s3: the same units save to S3 and restore from there, with the variables in their shared file.
 drill_s3() {
 	local keys=(AWS_ACCESS_KEY_ID=drill AWS_SECRET_ACCESS_KEY=secret-of-the-drill) endpoint=http://192.0.2.53:8333 before
-	ip netns exec "$lab-53" env "${keys[@]}" tools/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
+	ip netns exec "$lab-53" env "${keys[@]}" tools/pinned/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
 	servers+=($!)
 	until_ok 90 "the bucket" ip netns exec "$lab-53" curl -fsS --noproxy '*' -X PUT --aws-sigv4 aws:amz:us-east-1:s3 \
 		-u "${keys[0]#*=}:${keys[1]#*=}" $endpoint/backups

@@ -487,8 +487,9 @@ tar -C "$dir/base" -xpf "${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}"
 # and installs into the root of the machine $into.
 mkdir "$dir/source"
 cp -r Makefile LICENSE CHANGELOG.md go.mod go.sum cmd discovery internal plugins seed deploy docs "$dir/source/"
-mkdir "$dir/source/tools"
-cp -r tools/build tools/compile tools/packages tools/revision tools/version tools/genman tools/nfpm "$dir/source/tools/"
+mkdir -p "$dir/source/tools/pinned"
+cp -r tools/build tools/compile tools/packages tools/revision tools/version tools/genman "$dir/source/tools/"
+cp -r tools/pinned/nfpm "$dir/source/tools/pinned/"
 here() {
 	ran "$1"
 	(

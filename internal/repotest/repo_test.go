@@ -69,7 +69,7 @@ func TestModulesCanBeRunFromAfar(t *testing.T) {
 			mod = strings.Replace(mod, "\nreplace github.com/etcdinit/etcdinit => ../..\n", "\n", 1)
 		}
 		if line := directive(mod, "replace", "tool", "toolchain", "exclude"); line != "" {
-			t.Errorf("%s has the line %q: tools are pinned in tools/NAME/go.mod", name, line)
+			t.Errorf("%s has the line %q: tools are pinned in tools/pinned/NAME/go.mod", name, line)
 		}
 	}
 }
@@ -116,20 +116,20 @@ func directive(mod string, words ...string) string {
 // tools returns the folders of the pinned tools.
 func tools(t *testing.T) []string {
 	t.Helper()
-	entries, err := os.ReadDir("tools")
+	entries, err := os.ReadDir("tools/pinned")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var dirs []string
 	for _, entry := range entries {
-		if entry.IsDir() && entry.Name() != "genman" { // it is part of the main module
-			dirs = append(dirs, "tools/"+entry.Name())
+		if entry.IsDir() {
+			dirs = append(dirs, "tools/pinned/"+entry.Name())
 		}
 	}
 	return dirs
 }
 
-// Every folder of tools/ is a tool that is pinned: a module with its checksums, and a tool or
+// Every folder of tools/pinned is a tool that is pinned: a module with its checksums, and a tool or
 // a main package that it builds, or a script "build".
 func TestToolsArePinned(t *testing.T) {
 	for _, dir := range tools(t) {
@@ -458,7 +458,7 @@ func TestReleaseRefusesAnotherVersion(t *testing.T) {
 func TestExamplesUseTestedEtcd(t *testing.T) {
 	tested := map[string]bool{}
 	for _, name := range files(t) {
-		if strings.HasPrefix(name, "tools/etcd-") && path.Base(name) == "go.mod" {
+		if strings.HasPrefix(name, "tools/pinned/etcd-") && path.Base(name) == "go.mod" {
 			for _, match := range regexp.MustCompile(`go\.etcd\.io/etcd/server/v3 v(\S+)`).FindAllStringSubmatch(read(t, name), -1) {
 				tested[match[1]] = true
 			}

@@ -35,7 +35,7 @@ func (l *Lab) SeaweedFS(h *Host) *S3 {
 	l.Setenv("AWS_ACCESS_KEY_ID", s3KeyID)
 	l.Setenv("AWS_SECRET_ACCESS_KEY", s3Secret)
 	h.Setenv("ETCDINIT_TOOLS_DIR", l.tools.dir)
-	serve := filepath.Join(l.tools.root, "tools", "seaweedfs", "serve")
+	serve := filepath.Join(l.tools.root, "tools", "pinned", "seaweedfs", "serve")
 	h.Start(serve, "s3", h.Addr4().String(), strconv.Itoa(s3Port))
 	// SeaweedFS creates a bucket some seconds before it can store an object. It then accepts the first
 	// upload at once, but delays the next one until 15 seconds after its start.

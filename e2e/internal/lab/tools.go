@@ -21,7 +21,7 @@ func Versions() []string { return []string{"3.4", "3.5", "3.6", "3.7"} }
 // Prerelease is the next minor of etcd. Only the stage matrix builds it.
 const Prerelease = "3.8"
 
-// tools finds programs: those in tools/NAME where tools/build puts them, all others in PATH.
+// tools finds programs: the pinned ones where tools/build puts them, all others in PATH.
 type tools struct {
 	root string // of the module
 	dir  string
