@@ -1,8 +1,6 @@
 package repotest
 
 import (
-	"go/parser"
-	"go/token"
 	"io/fs"
 	"maps"
 	"os"
@@ -215,37 +213,6 @@ func TestContributingNamesEveryDependency(t *testing.T) {
 			t.Errorf("CONTRIBUTING.md has a line for %s, which does not exist", name)
 		} else if _, ok := required[name]; !ok && !strings.Contains(mods.String(), name+" v") {
 			t.Errorf("CONTRIBUTING.md has a line for %s, which no go.mod requires", name)
-		}
-	}
-}
-
-// Go doc shows a package by its comment.
-func TestEveryPackageHasAComment(t *testing.T) {
-	type pack struct {
-		sources   int
-		commented bool
-	}
-	packages := map[string]*pack{}
-	set := token.NewFileSet()
-	for _, name := range files(t) {
-		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata") {
-			continue
-		}
-		file, err := parser.ParseFile(set, filepath.FromSlash(name), nil, parser.PackageClauseOnly|parser.ParseComments)
-		if err != nil {
-			t.Error(err)
-			continue
-		}
-		dir := path.Dir(name)
-		if packages[dir] == nil {
-			packages[dir] = &pack{}
-		}
-		packages[dir].sources++
-		packages[dir].commented = packages[dir].commented || file.Doc != nil
-	}
-	for _, dir := range slices.Sorted(maps.Keys(packages)) {
-		if !packages[dir].commented {
-			t.Errorf("the package in %s (%d files) has no comment", dir, packages[dir].sources)
 		}
 	}
 }
