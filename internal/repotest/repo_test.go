@@ -178,10 +178,9 @@ func TestDirect(t *testing.T) {
 }
 
 // A new dependency needs a line that says what it replaces.
-func TestContributingNamesEveryDependency(t *testing.T) {
-	_, section, _ := strings.Cut(read(t, "CONTRIBUTING.md"), "\n## Dependencies\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\| (.+) \\| (.+) \\|$").FindAllStringSubmatch(section, -1)
+func TestEveryDependencyIsListed(t *testing.T) {
+	const page = "docs/design/dependencies.md"
+	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\| (.+) \\| (.+) \\|$").FindAllStringSubmatch(read(t, page), -1)
 	named := map[string]bool{}
 	for _, row := range rows {
 		named[row[1]] = true
@@ -199,20 +198,20 @@ func TestContributingNamesEveryDependency(t *testing.T) {
 	}
 	for _, module := range slices.Sorted(maps.Keys(required)) {
 		if required[module] && !named[module] {
-			t.Errorf("%s is required by a go.mod and CONTRIBUTING.md has no line for it", module)
+			t.Errorf("%s is required by a go.mod and %s has no line for it", module, page)
 		}
 	}
 	for _, tool := range tools(t) {
 		if !named[tool] {
-			t.Errorf("%s exists and CONTRIBUTING.md has no line for it", tool)
+			t.Errorf("%s exists and %s has no line for it", tool, page)
 		}
 		delete(named, tool)
 	}
 	for name := range named {
 		if strings.HasPrefix(name, "tools/") {
-			t.Errorf("CONTRIBUTING.md has a line for %s, which does not exist", name)
+			t.Errorf("%s has a line for %s, which does not exist", page, name)
 		} else if _, ok := required[name]; !ok && !strings.Contains(mods.String(), name+" v") {
-			t.Errorf("CONTRIBUTING.md has a line for %s, which no go.mod requires", name)
+			t.Errorf("%s has a line for %s, which no go.mod requires", page, name)
 		}
 	}
 }
