@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -104,7 +103,7 @@ func describesMember(etcd *etcdconf.Config) bool {
 func (a *app) clientConfig(c *cli.Context, optional bool) (*etcdconf.Config, error) {
 	// A misspelt variable of this program may be the endpoints or the key for encryption.
 	for _, objection := range a.checkVariables(c) {
-		if strings.Contains(exit.Describe(objection.Err).Msg, variablePrefix) {
+		if objection.LosesOwnSetting() {
 			return nil, objection.Err
 		}
 	}

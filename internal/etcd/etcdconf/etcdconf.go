@@ -112,7 +112,20 @@ func withHint(e *exit.Error, hint string, details ...string) error {
 }
 
 // setting is one value and where it comes from.
-type setting struct{ value, place string }
+type setting struct {
+	value  string
+	origin origin
+	place  string // the origin and the key, for messages
+}
+
+// origin is the way in which a setting was given.
+type origin int
+
+const (
+	originFile origin = iota
+	originFlag
+	originVariable
+)
 
 // place reports where the key's value comes from, with the key: "etcd.yaml:7: name", "flag
 // --name", "variable ETCD_NAME".

@@ -169,7 +169,7 @@ func contradiction(f Flag, value string) error {
 		return withHint(invalidf("%s%s cannot be used with etcdinit", where, f.Name), "remove it", fmt.Sprintf("the value is %q", f.Value),
 			"with this flag, an etcd that does not find its seeded directory would start its own cluster")
 	case f.Name == "force-new-cluster":
-		return refused(f.Name, setting{f.Value, where + f.Name})
+		return refused(f.Name, setting{f.Value, originFlag, where + f.Name})
 	default:
 		return withHint(invalidf("%s%s does not match this member", where, f.Name), "remove it, etcdinit sets it",
 			fmt.Sprintf("the flag is %q", f.Value), fmt.Sprintf("this member is %q", value))
@@ -235,7 +235,7 @@ func (c *Config) passFlags(h Handoff, argv, env []string) []string {
 	}
 	for _, flag := range sortedKeys(c.settings) {
 		_, done := settled[flag]
-		if s := c.settings[flag]; !done && strings.HasPrefix(s.place, "flag ") {
+		if s := c.settings[flag]; !done && s.origin == originFlag {
 			env = append(without(env, variable(flag)), variable(flag)+"="+s.value)
 		}
 	}

@@ -84,11 +84,11 @@ func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][
 		if earlier := given[f.Name]; f.Name == featureGates && len(earlier) > 0 {
 			f.Value = strings.Trim(earlier[0].value+","+f.Value, ",")
 		}
-		given[f.Name] = []setting{{f.Value, "flag --" + f.Name}} // the last one counts
+		given[f.Name] = []setting{{f.Value, originFlag, "flag --" + f.Name}} // the last one counts
 	}
 	for name := range known {
 		if v := env[variable(name)]; v != "" {
-			given[name] = append(given[name], setting{v, "variable " + variable(name)})
+			given[name] = append(given[name], setting{v, originVariable, "variable " + variable(name)})
 		}
 	}
 	return given
@@ -173,18 +173,18 @@ func (c *Config) fromFile() error {
 		if value == "" && !d.has(k.yamlPath()) {
 			continue
 		}
-		c.settings[k.flag] = setting{value, d.place(k.yamlPath())}
+		c.settings[k.flag] = setting{value, originFile, d.place(k.yamlPath())}
 		if k.value != nil {
 			_ = k.read(c, value) // checkKeys has objected to a wrong value
 		}
 	}
 	for path, k := range fileKeys() {
 		if raw, given := d.raw[path]; given && !empty(raw) && k.flag != "" && k.value == nil { // perhaps by a merge, <<: *x
-			c.settings[k.flag] = setting{textOf(raw), d.place(path)}
+			c.settings[k.flag] = setting{textOf(raw), originFile, d.place(path)}
 		}
 	}
 	if raw, given := d.raw["proxy"]; given { // etcd's main program reads this key, not its package embed
-		c.settings["proxy"] = setting{textOf(raw), d.place("proxy")}
+		c.settings["proxy"] = setting{textOf(raw), originFile, d.place("proxy")}
 	}
 	return nil
 }
@@ -197,10 +197,10 @@ func (c *Config) checkIgnored(given map[string][]setting) {
 			if err == nil {
 				continue
 			}
-			switch g.place { // Debian's unit always sets these two
-			case "variable ETCD_NAME":
+			switch { // Debian's unit always sets these two
+			case g.origin == originVariable && k.flag == "name":
 				c.Objections.add(Objection{Severity: Harmless, Err: err, Lost: true})
-			case "variable ETCD_DATA_DIR":
+			case g.origin == originVariable && k.flag == "data-dir":
 				c.Objections.add(Objection{Severity: Harmless, Err: err, Lost: true})
 				c.IgnoredDataDir = g.value
 			default:

@@ -42,6 +42,11 @@ func (o Objection) Warning() exit.Message {
 	return m
 }
 
+// LosesOwnSetting reports whether the lost setting is one of etcdinit, and not of etcd.
+func (o Objection) LosesOwnSetting() bool { return isOwnSetting(o.setting) }
+
+func isOwnSetting(flag string) bool { return strings.HasPrefix(flag, "etcdinit-") }
+
 // Objections are the mistakes in a configuration, in the order in which they were found.
 type Objections []Objection
 
@@ -82,7 +87,7 @@ func severityIfLost(flag string) Severity {
 	case "data-dir", "wal-dir", "initial-cluster", "initial-cluster-state", "discovery-srv", "discovery-srv-name", "config-file":
 		return Misleading
 	}
-	if strings.HasPrefix(flag, "etcdinit-") {
+	if isOwnSetting(flag) {
 		return Misleading
 	}
 	return Tolerated

@@ -1,7 +1,5 @@
 package etcdconf
 
-import "strings"
-
 // featureGates is the only flag whose repetitions add up. Of any other flag, etcd takes the last.
 const featureGates = "feature-gates"
 
@@ -30,7 +28,7 @@ func ObsoleteFlags() []string {
 func (c *Config) GivenAsFlags() []Flag {
 	var flags []Flag
 	for _, name := range sortedKeys(c.settings) {
-		if s := c.settings[name]; s.value != "" && c.File == "" && strings.HasPrefix(s.place, "flag ") {
+		if s := c.settings[name]; s.value != "" && c.File == "" && s.origin == originFlag {
 			flags = append(flags, Flag{name, s.value})
 		}
 	}
