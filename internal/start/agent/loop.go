@@ -1,0 +1,261 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// Init prepares this node's data directory and writes the handoff. With dry, it decides but writes
+// nothing.
+func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
+	cfg.dry = dry
+	a := newAgent(cfg)
+	a.warnOfConfig()
+	if a.RestartCheck != decision.CheckOff {
+		a.warnOfAll(restartcheck.Expiry(a.Etcd))
+	}
+	a.unlimited = ctx
+	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
+		a.restart.roundTime = restartcheck.RoundTime
+	}
+	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	defer func() {
+		err = a.close(err)
+		err = explainDiscovery(err, a.finder(), a.facts())
+		err = a.explainFailedWrite(err)
+		err = a.facts().Attach(err, a.rule)
+	}()
+	for err = a.inspectFirst(); err != nil; err = a.inspectFirst() {
+		if err = a.waitForLock(ctx, err); err != nil {
+			return nil, err
+		}
+	}
+	if err := a.enforceRefusals(ctx, func() error { return a.loop(ctx) }); err != nil {
+		return nil, err
+	}
+	if err := a.requireListenAddr(); err != nil {
+		return nil, err
+	}
+	return a.result()
+}
+
+// loop observes, decides and acts, until a step ends the run.
+func (a *agent) loop(ctx context.Context) error {
+	cancel := func() {}
+	defer func() { cancel() }() //nolint:gocritic // extended may replace it
+	for {
+		ctx, cancel = a.extended(ctx, cancel) //nolint:fatcontext // Each context derives from a.unlimited, so they do not nest.
+		if err := a.observe(ctx); err != nil {
+			return err
+		}
+		a.watched.Store(a.finder())
+		a.followBoot()
+		out := decision.Decide(a.input(sleep.Expired(ctx)))
+		a.reading += a.boot.timeoutChange(out, time.Now())
+		done, err := a.step(ctx, out)
+		switch {
+		case seed.Locked(err):
+			if err := a.waitForLock(ctx, err); err != nil {
+				return err
+			}
+		case err != nil, done:
+			return err
+		default:
+			a.locked = time.Time{}
+		}
+	}
+}
+
+// step performs a decision. Before the first step and before each write, it checks that all output
+// files can be written.
+func (a *agent) step(ctx context.Context, out decision.Outcome) (done bool, err error) {
+	a.rule = out.Rule
+	if out.Step != decision.StepRefuse && (!a.checked || out.Step.Writes()) {
+		if err := a.checkWritable(out.Step); err != nil {
+			return false, err
+		}
+		a.checked = true
+	}
+	return a.act(ctx, out)
+}
+
+// act does one step. It reports whether the run is done.
+func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err error) {
+	if a.dry {
+		return a.dryAct(ctx, out)
+	}
+	if sleep.Expired(ctx) && !a.outlastsTimeout(out.Step) {
+		return true, a.tooLate(ctx, out.Step)
+	}
+	if out.Step != decision.StepWait && out.Step != decision.StepAskPeers {
+		a.waiting.forget()
+	}
+	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.Writes() {
+		a.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && a.joins())
+	}
+	if startsCluster(out.Step) && a.heardUnlisted(ctx) {
+		return false, nil
+	}
+	if err := a.checkObjectionsBefore(out); err != nil {
+		return true, err
+	}
+	if paused, err := a.awaitListenAddr(ctx, out.Step); paused {
+		return false, err
+	}
+	if out.Step.Writes() { // the run has made progress
+		a.lastSeen = nil
+	}
+	switch out.Step {
+	case decision.StepFind:
+		return false, a.find(ctx)
+	case decision.StepOpenBarrier:
+		return false, a.openBarrier(ctx)
+	case decision.StepProbe:
+		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
+	case decision.StepAskPeers:
+		return false, a.orInterrupted(ctx, a.askPeers(ctx))
+	case decision.StepAwaitDiscovery:
+		return false, a.orInterrupted(ctx, a.awaitDiscovery(ctx))
+	case decision.StepWait:
+		if out.Rule == decision.RuleRejoinWait {
+			return false, a.orInterrupted(ctx, a.awaitRejoin(ctx))
+		}
+		if awaitsVolume(out) {
+			return false, a.awaitVolume(out)
+		}
+		return false, a.wait(ctx, out)
+	case decision.StepStage:
+		return false, a.stage(ctx, out)
+	case decision.StepPrepare:
+		return false, a.holdingAnswers(a.prepare)
+	case decision.StepCommit:
+		return false, a.holdingAnswers(func() error { return a.commit(ctx) })
+	case decision.StepSeedAlone:
+		return false, a.seedAlone(ctx, out)
+	case decision.StepRelease:
+		return false, a.holdingAnswers(func() error { return a.release(out) })
+	case decision.StepPoll:
+		if changed, err := a.dropStaged(); changed {
+			return false, err
+		}
+		return false, a.poll(ctx)
+	case decision.StepAddLearner:
+		return false, a.addLearner(ctx, out)
+	case decision.StepCopy:
+		return false, a.copyDatabase(ctx)
+	case decision.StepRemoveLearner:
+		return false, a.removeDeadLearner(ctx)
+	case decision.StepSetAside:
+		if a.disk != decision.DiskJoining {
+			return false, a.setDataAside()
+		}
+		return false, a.setAside()
+	case decision.StepGiveUp:
+		return a.giveUp(ctx, out)
+	case decision.StepRevoke:
+		return true, a.holdingAnswers(func() error { return a.revoke(out) })
+	case decision.StepKeep:
+		return a.keep(ctx)
+	case decision.StepRefuse:
+		if sleep.Canceled(ctx) {
+			return true, a.stopped(ctx)
+		}
+		return true, a.refusal(ctx, out)
+	}
+	return true, fmt.Errorf("no act for the step %q", out.Step)
+}
+
+// outlastsTimeout reports whether a step is performed after --timeout. That limit alone never stops a
+// restart: its lookups then get no answer, and its waits end at once.
+func (a *agent) outlastsTimeout(step decision.Step) bool {
+	ends := step == decision.StepRefuse || step == decision.StepKeep || step == decision.StepRevoke
+	return ends || step == decision.StepAskPeers || (a.restarts() && step != decision.StepSetAside)
+}
+
+// holdingAnswers runs a step that changes the directory. Peers that ask meanwhile get the
+// state after the step.
+func (a *agent) holdingAnswers(step func() error) error {
+	if a.barrier == nil {
+		return step()
+	}
+	return a.barrier.Act(step)
+}
+
+// input collects what the decision table needs to know.
+func (a *agent) input(expired bool) decision.Input {
+	in := decision.Input{
+		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.cachePause > 0,
+		Asked: a.asked, View: a.view, Running: a.cluster.Running,
+		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
+		Policy: decision.Policy{
+			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.mustNotBootstrap(), IfRunning: a.IfRunning,
+			FromInitialCluster: a.Discovery.FromInitialCluster(),
+			CustomBootstrap:    a.Restore != nil || a.MissedRestore != nil || a.EnableAuth,
+		},
+	}
+	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {
+		in.Restart = a.peersVerdict()
+	}
+	in.SnapshotFirst = a.snapshotFirst()
+	in.JustBooted = a.boot.holds
+	in.OtherData = len(a.dataBesideRestore()) > 0
+	in.Cluster = a.own.Basis
+	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
+	in.AddedForASecond = a.addedSince > 0 && a.began-a.addedSince >= time.Second
+	in.OwnChange = a.changing || (a.state != nil && a.state.Removal != nil)
+	in.Running.Invited = a.cluster.Invited
+	if r := a.unfinishedRemoval(); r != nil && r.Invited {
+		in.Running.Invited = true // a run that was killed had taken the learner over
+	}
+	if a.plan != nil {
+		in.Members = len(a.plan.Members)
+		if !a.asked {
+			in.View.Plan = barrierPlan(a.plan)
+		}
+	}
+	return in
+}
+
+// dryAct replaces act in a dry run. It performs the steps that write nothing, and reports the others.
+func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, err error) {
+	if err := a.checkObjectionsBefore(out); err != nil {
+		return true, err
+	}
+	switch out.Step {
+	case decision.StepFind:
+		return false, a.find(ctx)
+	case decision.StepOpenBarrier:
+		return false, a.openBarrier(ctx)
+	case decision.StepProbe:
+		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
+	case decision.StepAskPeers:
+		return false, a.orInterrupted(ctx, a.askPeers(ctx))
+	case decision.StepWait, decision.StepAwaitDiscovery:
+		a.dryAction = WouldWait
+		a.dryWait = a.restart.round.obstacle
+		if out.Rule != decision.RuleRejoinWait {
+			a.dryWait = a.facts().Why(out)
+		}
+	case decision.StepPoll:
+		return false, a.poll(ctx)
+	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner,
+		decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
+		a.dryAction = WouldSeed
+		if out.Rule == decision.RuleSnapshotFirst && a.listSettings().Size != len(a.Discovery.List) {
+			a.warn("a dry run does not read the snapshot, which may name other members than initial-cluster does")
+		}
+	case decision.StepRelease, decision.StepKeep:
+		a.dryAction = WouldKeep
+	case decision.StepRevoke, decision.StepRefuse, decision.StepGiveUp:
+		return true, a.refusal(ctx, out)
+	}
+	return true, nil
+}
