@@ -85,7 +85,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err
 		}
-		if out.Rule == decision.RuleReplace && len(a.cluster.OthersLost) > 0 { // a learner would block their removal
+		if out.Rule == decision.RuleReplaceLostVoter && len(a.cluster.OthersLost) > 0 { // a learner would block their removal
 			a.cluster.Running.Asked = false
 			return nil
 		}

@@ -113,7 +113,7 @@ func TestRemoveAgain(t *testing.T) {
 	a.onDisk(t)
 	a.mustPoll(t)
 	if removed, err := a.removeOwnEntry(t.Context(),
-		decision.Outcome{Rule: decision.RuleReplace}); removed || err != nil || len(f.Removed) > 0 {
+		decision.Outcome{Rule: decision.RuleReplaceLostVoter}); removed || err != nil || len(f.Removed) > 0 {
 		t.Errorf("removed %v by lists that do not agree: %v", f.Removed, err)
 	}
 	if a.cluster.Running.Asked {
@@ -122,7 +122,7 @@ func TestRemoveAgain(t *testing.T) {
 	f.Agreeing = 2
 	a.mustPoll(t)
 	if removed, err := a.removeOwnEntry(t.Context(),
-		decision.Outcome{Rule: decision.RuleReplace}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
+		decision.Outcome{Rule: decision.RuleReplaceLostVoter}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
 		t.Errorf("removed %t, %v: %v", removed, f.Removed, err)
 	}
 	if a.cluster.Replaced != clustertest.LearnerID {

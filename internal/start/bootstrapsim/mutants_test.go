@@ -80,7 +80,7 @@ func mutants() []mutant {
 			p.Counted = p.Counted || p.Status == barrier.OtherCluster
 		})},
 		{"1: one disk ID twice", "one disk ID twice", without(decision.RuleShared)},
-		{"1: a copy of my disk was bound", "a copy of a prepared disk", without(decision.RuleCopied)},
+		{"1: a copy of my disk was bound", "a copy of a prepared disk", without(decision.RuleDiskIDTaken)},
 		{"1: released with my disk, beside an etcd", "etcd started early", without(decision.RuleEarly)},
 		{"1: born without this disk", "--without is the same", without(decision.RuleBootstrappedWithout)},
 		{"1: all are there before the disk has its ID", "a late third", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
@@ -131,7 +131,7 @@ func mutants() []mutant {
 		{"3: a released peer releases", "a peer is released", without(decision.RuleReleased)},
 		{"3: an etcd that waits for me releases", "my cluster waits for me", without(decision.RuleUnstarted)},
 		{"3: one list is not enough", "the boot window", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) { p.StableList = true })},
-		{"3: another etcd ran as me", "the boot window", without(decision.RuleReplaced)},
+		{"3: another etcd ran as me", "the boot window", without(decision.RuleRanOnCopy)},
 		{"3: removed meanwhile", "removed meanwhile", without(decision.RuleRemoved)},
 		{"3: another cluster does not release", "another birth runs", rules{sight: func(_ *world, h *simHost, s *sight) {
 			if s.Kind == barrier.Etcd && h.machine.State == barrier.Committed {

@@ -352,7 +352,7 @@ func releasedLate(s *script) {
 	s.do(move{mHold, 0, 0}, move{mTake, 0, 0}, move{mRestore, 3, 0})
 	s.leads(0, 3, 0, 1, 2, 3).boot(3).rounds(3, 3, 1, 2).procs(simtest.EtcdUp, 3, 1, 2).tick(4)
 	s.do(move{mCampaign, 1, 0}, move{mGrant, 3, 1}, move{mAck, 3, 1}, move{mPublish, 3, 1})
-	s.do(move{mAct, 0, 0}).stages(sBound, 0).round(0).stages(sBound, 0).procs(simtest.Refused, 0).by(0, decision.RuleReplaced)
+	s.do(move{mAct, 0, 0}).stages(sBound, 0).round(0).stages(sBound, 0).procs(simtest.Refused, 0).by(0, decision.RuleRanOnCopy)
 }
 
 // contradicted: the check after the release shows that a copy of the disk has run: the mark is
@@ -364,7 +364,7 @@ func contradicted(s *script) {
 	s.leads(0, 3, 0, 1, 2, 3).boot(3).rounds(3, 3, 1, 2).procs(simtest.EtcdUp, 3, 1, 2).tick(1)
 	s.do(move{mCampaign, 1, 0}, move{mGrant, 3, 1}, move{mAck, 3, 1}, move{mPublish, 3, 1}, move{mThaw, 0, 0}).stages(sFree, 0)
 	s.round(0).procs(simtest.Refused, 0).stages(sBound, 0).by(0, decision.RuleContradicted)
-	s.boot(0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleReplaced)
+	s.boot(0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleRanOnCopy)
 }
 
 // twin: at my own URL, another run is committed to my roster: a copy of my disk.
@@ -385,7 +385,7 @@ func copyPrepared(s *script) {
 	s.rounds(4, 0, 1, 2, 3).stages(sPrepared, 0, 1, 2, 3)
 	s.leads(0, 0, 2).rounds(3, 1, 2, 0)
 	s.stages(sFree, 0).procs(simtest.AgentUp, 3).leads(0, 0, 3).leads(1, 1, 3)
-	s.round(3).procs(simtest.Refused, 3).by(3, decision.RuleCopied)
+	s.round(3).procs(simtest.Refused, 3).by(3, decision.RuleDiskIDTaken)
 }
 
 // shared: one directory for two members, or a copy of one: 20.
@@ -603,7 +603,7 @@ func bootWindow(s *script) {
 	s.do(move{mTake, 0, 0}, move{mRestore, 3, 0}).leads(0, 3, 1, 2, 3).boot(3).rounds(3, 3, 1, 2).procs(simtest.EtcdUp, 1, 2, 3).tick(1)
 	s.do(move{mCampaign, 1, 0}, move{mGrant, 3, 1}, move{mAck, 3, 1}, move{mPublish, 3, 1})
 	s.do(move{mCrash, 0, 0}, move{mCrash, 1, 0}, move{mCrash, 2, 0}).boot(1, 0).leads(2, -1, 0)
-	s.round(0).stages(sBound, 0).do(move{mSettle, 1, 0}).round(0).procs(simtest.Refused, 0).by(0, decision.RuleReplaced)
+	s.round(0).stages(sBound, 0).do(move{mSettle, 1, 0}).round(0).procs(simtest.Refused, 0).by(0, decision.RuleRanOnCopy)
 }
 
 // unstarted: an etcd of my cluster waits for me: in two equal lists a second apart, or in one

@@ -285,7 +285,7 @@ func (e *expectation) pending() (Step, exit.Status, Rule) {
 	case in.Policy.AskNobody && second:
 		return StepRefuse, 20, RulePendingNone
 	case in.Policy.AskNobody:
-		return StepRelease, 0, RuleFirstNone
+		return StepRelease, 0, RuleNoRosterNone
 	case in.Discovered == DiscoveredUnasked:
 		return StepFind, 0, RuleDiscover
 	case in.Discovered == DiscoveredOther:
@@ -293,7 +293,7 @@ func (e *expectation) pending() (Step, exit.Status, Rule) {
 	case !in.Asked:
 		return StepOpenBarrier, 0, RulePendingAsk
 	case e.seen[barrier.Started]:
-		return StepRefuse, 42, RuleReplaced
+		return StepRefuse, 42, RuleRanOnCopy
 	case e.seen[barrier.Removed]:
 		return StepRefuse, 42, RuleRemoved
 	case second && e.all && e.notBound == 0:
@@ -375,7 +375,7 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 	case hasID && e.myDiskReleased > 0 && e.counted > 0:
 		return e.wait(42, RuleEarly)
 	case hasID && e.myDiskReleased > 0:
-		return StepRefuse, 42, RuleCopied
+		return StepRefuse, 42, RuleDiskIDTaken
 	case e.seen[barrier.IsReleased]:
 		return StepRefuse, 42, RuleBootstrappedWithout
 	case hasID && most > 1:

@@ -105,31 +105,31 @@ func (r *Running) tooManyLost() bool {
 
 // The rows about a running cluster.
 const (
-	RuleDuplicate      Rule = "another run has my URL"
-	RulePoll           Rule = "a cluster runs, not asked"
-	RuleDenied         Rule = "a cluster runs, access denied"
-	RuleBehindSnapshot Rule = "a cluster runs behind my snapshot"
-	RuleDead           Rule = "a dead learner in the way"
-	RuleRetryable      Rule = "a cluster runs, not now"
-	RuleSeveral        Rule = "several clusters run"
-	RuleWrongVersion   Rule = "the etcd here does not fit"
-	RuleNewVoter       Rule = "a voter was added for me"
-	RuleStaleDiscovery Rule = "members that no record has yet"
-	RuleUnknownMembers Rule = "members that no record has"
-	RuleLost           Rule = "my disk is lost"
-	RuleFew            Rule = "too few voters to replace one"
-	RuleTooManyLost    Rule = "lost, too few others have their disks"
-	RuleOthersFirst    Rule = "removed, another lost voter is listed"
-	RuleUnhealthy      Rule = "lost, the others are not steady"
-	RuleGracePeriod    Rule = "lost, seen for too short a time"
-	RuleQuota          Rule = "the quota here is too small"
-	RuleReplace        Rule = "lost, replaced"
-	RuleLearnerRuns    Rule = "my learner runs elsewhere"
-	RuleLearnerLost    Rule = "my learner's disk is lost"
-	RuleLearnerRefuse  Rule = "my learner's disk is lost, refused"
-	RuleTaken          Rule = "a learner was added for me"
-	RuleUnlisted       Rule = "not listed"
-	RuleAddLearner     Rule = "not listed, joins"
+	RuleDuplicate        Rule = "another run has my URL"
+	RulePoll             Rule = "a cluster runs, not asked"
+	RuleDenied           Rule = "a cluster runs, access denied"
+	RuleBehindSnapshot   Rule = "a cluster runs behind my snapshot"
+	RuleDead             Rule = "a dead learner in the way"
+	RuleRetryable        Rule = "a cluster runs, not now"
+	RuleSeveral          Rule = "several clusters run"
+	RuleWrongVersion     Rule = "the etcd here does not fit"
+	RuleNewVoter         Rule = "a voter was added for me"
+	RuleStaleDiscovery   Rule = "members that no record has yet"
+	RuleUnknownMembers   Rule = "members that no record has"
+	RuleLost             Rule = "my disk is lost"
+	RuleFew              Rule = "too few voters to replace one"
+	RuleTooManyLost      Rule = "lost, too few others have their disks"
+	RuleOthersFirst      Rule = "removed, another lost voter is listed"
+	RuleUnhealthy        Rule = "lost, the others are not steady"
+	RuleGracePeriod      Rule = "lost, seen for too short a time"
+	RuleQuota            Rule = "the quota here is too small"
+	RuleReplaceLostVoter Rule = "lost, replaced"
+	RuleLearnerRuns      Rule = "my learner runs elsewhere"
+	RuleLearnerLost      Rule = "my learner's disk is lost"
+	RuleLearnerRefuse    Rule = "my learner's disk is lost, refused"
+	RuleTaken            Rule = "a learner was added for me"
+	RuleUnlisted         Rule = "not listed"
+	RuleAddLearner       Rule = "not listed, joins"
 
 	RuleJoinOpenBarrier Rule = "joining, peers get no answer yet"
 	RuleJoinPoll        Rule = "joining, the cluster not asked"
@@ -138,7 +138,7 @@ const (
 	RuleJoinBegan       Rule = "joining, its etcd has started"
 	RuleJoinStarted     Rule = "joining, another etcd ran as me"
 	RuleJoinGone        Rule = "joining, no longer listed"
-	RuleCopy            Rule = "joining, reached, database not copied"
+	RuleCopyDatabase    Rule = "joining, reached, database not copied"
 	RuleProved          Rule = "joining, reached"
 	RuleLocalhost       Rule = "joining, members on localhost"
 	RuleUnreached       Rule = "joining, not reached"
@@ -219,7 +219,7 @@ func runningRows() []Row {
 			"my URL belongs to a voter that has started, all others are healthy or lost; for less than `--replace-after`",
 			"nothing is removed: wait",
 			all(mine(OldVoter), not(cluster(func(r *Running) bool { return r.GraceElapsed }))), StepWait, exit.Disagree),
-		seen(RuleReplace,
+		seen(RuleReplaceLostVoter,
 			"my URL belongs to a voter that has started, all others are healthy or lost; at two checks that were `--replace-after` "+
 				"apart",
 			"the old member is removed, a learner added and seeded",
@@ -267,7 +267,7 @@ func joiningRows() []Row {
 			cluster(func(r *Running) bool { return r.Mine != NewLearner }), StepRefuse, exit.Unsafe),
 		seen(RuleLocalhost, "members that connect here have localhost as their own peer URL", "the learner is removed, the seed moved aside",
 			cluster(func(r *Running) bool { return r.Localhost }), StepGiveUp, exit.Unusable),
-		seen(RuleCopy,
+		seen(RuleCopyDatabase,
 			"a quorum of them connects here for this ID, and one of them can give its database",
 			"the seed is replaced by one with that database",
 			cluster(func(r *Running) bool { return r.Proved && r.CanCopy }), StepCopy, 0),

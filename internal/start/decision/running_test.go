@@ -114,7 +114,7 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		case !r.GraceElapsed:
 			return e.wait(34, RuleGracePeriod)
 		}
-		return e.admit(RuleReplace)
+		return e.admit(RuleReplaceLostVoter)
 	case OldLearner:
 		switch {
 		case r.Answers:
@@ -168,7 +168,7 @@ func (e *expectation) joining() (Step, exit.Status, Rule) {
 	case r.Localhost:
 		return StepGiveUp, 40, RuleLocalhost
 	case r.Proved && r.CanCopy:
-		return StepCopy, 0, RuleCopy
+		return StepCopy, 0, RuleCopyDatabase
 	case r.Proved:
 		return StepRelease, 0, RuleProved
 	case r.Late:

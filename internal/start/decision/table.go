@@ -19,7 +19,7 @@ const (
 	RulePackage             Rule = "cluster started by a package"
 	RuleOtherToken          Rule = "pending for another token"
 	RulePendingNone         Rule = "pending, no peer asked"
-	RuleFirstNone           Rule = "first edition, no peer asked"
+	RuleNoRosterNone        Rule = "first edition, no peer asked"
 	RuleDiscover            Rule = "records not asked"
 	RuleForeignDisk         Rule = "another member's data"
 	RuleNobodyProbe         Rule = "not in the records, own URL not asked"
@@ -29,7 +29,7 @@ const (
 	RuleContradicted        Rule = "released, contradicted"
 	RuleHandOver            Rule = "released"
 	RulePendingAsk          Rule = "pending, peers not asked"
-	RuleReplaced            Rule = "another etcd ran as me"
+	RuleRanOnCopy           Rule = "another etcd ran as me"
 	RuleRemoved             Rule = "removed meanwhile"
 	RuleAllCommitted        Rule = "all disks are bound"
 	RuleReleased            Rule = "a peer is released"
@@ -52,7 +52,7 @@ const (
 	RuleExisting            Rule = "existing, no cluster runs"
 	RuleToJoin              Rule = "existing, no cluster runs yet"
 	RuleEarly               Rule = "released with my disk, beside an etcd"
-	RuleCopied              Rule = "a copy of my disk was bound"
+	RuleDiskIDTaken         Rule = "a copy of my disk was bound"
 	RuleBootstrappedWithout Rule = "born without this disk"
 	RuleShared              Rule = "one disk, two members"
 	RuleOtherData           Rule = "data in a subdirectory"
@@ -85,7 +85,7 @@ func dataRows() []Row {
 			on(DiskOtherToken), StepRefuse, exit.Foreign),
 		rowOf(RulePendingNone, "pending, committed to a roster", "not asked: `--bootstrap-quorum=none`", "refused as a setting",
 			all(on(DiskPending), askNobody), StepRefuse, exit.Config),
-		rowOf(RuleFirstNone, "pending, without a roster", "not asked: `--bootstrap-quorum=none`", "released",
+		rowOf(RuleNoRosterNone, "pending, without a roster", "not asked: `--bootstrap-quorum=none`", "released",
 			all(on(DiskNoMetadata), askNobody), StepRelease, 0),
 		rowOf(RuleDiscover, "pending, or data", "not asked; discovery not asked either", "discovery is asked, for 1.5 seconds at most",
 			all(on(DiskPending, DiskNoMetadata, DiskJoining, DiskUsed, DiskOurs), discovered(DiscoveredUnasked)), StepFind, 0),
@@ -129,7 +129,7 @@ func pendingRows() []Row {
 	return []Row{
 		rowOf(RulePendingAsk, "pending", "not asked yet", "they are asked",
 			all(pending, not(asked)), StepOpenBarrier, 0),
-		rowOf(RuleReplaced, "pending", "an etcd of my cluster lists **me** as started", "a copy of this disk has run; this one must not",
+		rowOf(RuleRanOnCopy, "pending", "an etcd of my cluster lists **me** as started", "a copy of this disk has run; this one must not",
 			all(pending, anyPeer(is(barrier.Started))), StepRefuse, exit.Unsafe, is(barrier.Started)),
 		rowOf(RuleRemoved, "pending", "an etcd of my cluster does not list me, and lists members that have published",
 			"it was removed meanwhile; it joins again by `member add`",
@@ -203,7 +203,7 @@ func emptyRows() []Row {
 		rowOf(RuleEarly, "empty, with a disk ID", "one peer is released under a roster with **my** disk, and an etcd of that roster runs",
 			"wait: that etcd may have been started on a pending seed",
 			all(on(DiskPrepared), anyPeer(releasedWith), anyPeer(ofMyRoster)), StepWait, exit.Unsafe, releasedWith),
-		rowOf(RuleCopied, "empty, with a disk ID", "one peer is released under a roster with **my** disk", "a copy of this disk is committed",
+		rowOf(RuleDiskIDTaken, "empty, with a disk ID", "one peer is released under a roster with **my** disk", "a copy of this disk is committed",
 			all(on(DiskPrepared), anyPeer(releasedWith)), StepRefuse, exit.Unsafe, releasedWith),
 		rowOf(RuleBootstrappedWithout, "empty", "one peer is released under a roster without my disk", "the cluster started without this disk",
 			all(empty, anyPeer(is(barrier.IsReleased))), StepRefuse, exit.Unsafe, is(barrier.IsReleased)),

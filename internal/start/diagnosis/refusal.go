@@ -48,13 +48,13 @@ func (f *Facts) refuse(out decision.Outcome) *exit.Error {
 		return f.justBootedTimeout()
 	case decision.RuleOtherData, decision.RuleOtherDataAlone:
 		return f.dataBesideRestore()
-	case decision.RuleCopied, decision.RuleEarly:
+	case decision.RuleDiskIDTaken, decision.RuleEarly:
 		return f.diskIDTaken(out)
 	case decision.RuleBootstrappedWithout:
 		return f.bootstrappedWithout(out)
 	case decision.RuleShared:
 		return f.sharedDisk()
-	case decision.RuleReplaced:
+	case decision.RuleRanOnCopy:
 		return f.ranElsewhere(out)
 	case decision.RuleRemoved:
 		return f.removedBeforeStart(out)

@@ -111,7 +111,7 @@ func TestRemovalBesideLostVoter(t *testing.T) {
 	if slices.Contains(c.Endpoints, "http://e:2379") {
 		t.Errorf("the lost voter is asked: %v", c.Endpoints)
 	}
-	_, err := c.RemoveOwn(t.Context(), decision.RuleReplace)
+	_, err := c.RemoveOwn(t.Context(), decision.RuleReplaceLostVoter)
 	if err != nil || !slices.Equal(c.fake.Removed, []types.ID{clustertest.LearnerID}) {
 		t.Fatalf("removed %v: %v", c.fake.Removed, err)
 	}
