@@ -55,19 +55,54 @@ func TestGolden(t *testing.T) {
 	for _, s := range slices.Concat(barrierSituations(), runningSituations(), diskSituations()) {
 		render(s.name, s.refusal(newFacts(t, "a", "a", "b", "c")))
 	}
-	const path = "testdata/messages.golden"
+	compareGolden(t, "testdata/messages.golden", all.String())
+}
+
+// TestGoldenWaits renders the wait of every rule that waits, and of the facts that change its wording.
+func TestGoldenWaits(t *testing.T) {
+	var all strings.Builder
+	render := func(name string, rule decision.Rule, change func(*Facts)) {
+		f, _ := factsOfRule(t, rule)
+		change(f)
+		out := decision.Outcome{Step: decision.StepWait, Rule: rule, Peers: f.View.Peers[:1]}
+		w := f.Wait(out)
+		if w.For == "" || w.Cause == "" {
+			t.Errorf("%s: waits for %q because of %q", name, w.For, w.Cause)
+		}
+		fmt.Fprintf(&all, "=== %s\nfor: %s\ntitle: %q\ncause: %s\ndry run: %s\n", name, w.For, w.Title, w.Cause, f.Why(out))
+		for _, r := range w.Rows {
+			fmt.Fprintf(&all, "row: %s, %s, %s, %s\n", r.Name, r.URL, r.State, r.Why)
+		}
+		fmt.Fprintf(&all, "%s\n", w.Why.Text())
+	}
+	for _, r := range decision.NewTable() {
+		if r.Step == decision.StepWait && r.Rule != decision.RuleRejoinWait {
+			render("rule: "+string(r.Rule), r.Rule, func(*Facts) {})
+		}
+	}
+	render("an interrupted join", decision.RuleToJoin, func(f *Facts) { f.JoinTrace, f.FromInitialCluster = "/data/removed", true })
+	render("a restore with a list of one", decision.RuleToJoin, func(f *Facts) { f.RestoreMembers.Chosen = true })
+	render("a cluster that reports no cause", decision.RuleUnhealthy, func(f *Facts) { f.Join.Cause = join.Cause{} })
+	render("most disks of a bootstrap are lost", decision.RulePendingWait, func(f *Facts) {
+		f.Disk, f.Proof.TooFew = decision.DiskPending, true
+	})
+	compareGolden(t, "testdata/waits.golden", all.String())
+}
+
+func compareGolden(t *testing.T, path, got string) {
+	t.Helper()
 	if golden.Update() {
-		if err := os.WriteFile(path, []byte(all.String()), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want, err := os.ReadFile(path); err != nil || string(want) != all.String() {
+	if want, err := os.ReadFile(path); err != nil || string(want) != got {
 		t.Errorf("the messages differ from %s (%v): run make generate, and review the difference", path, err)
 	}
 }
 
-// refusalOfRule has plausible facts for any rule that ends a run.
-func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.Error {
+// factsOfRule has plausible facts for any rule that waits or ends a run.
+func factsOfRule(t *testing.T, rule decision.Rule) (*Facts, verdict.Result) {
 	t.Helper()
 	f := newFacts(t, "a", "a", "b", "c")
 	f.Size, f.Without, f.RequireMark, f.UnmarkedDir = 3, []string{"x"}, ".mounted", "/data"
@@ -93,18 +128,6 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 		{Name: "b", URLs: f.peer("b").Member.PeerURLs, Answer: barrier.EtcdAnswer{ProbeResult: f.peer("b").Last}},
 	}}
 	switch rule {
-	case decision.RuleCopyRuns: // the check before a restart has a function for each of its rules
-		return f.RunsElsewhere(result)
-	case decision.RuleRejoinWait:
-		return f.RejoinPending(result, "--replace-after has not passed", true)
-	case decision.RuleRemovedWhileDown:
-		return f.RemovedByPeers(result)
-	case decision.RuleRolledBack:
-		return f.RolledBack(result)
-	case decision.RuleClusterReplaced:
-		return f.ClusterReplaced(result)
-	case decision.RuleUnlistedCaller:
-		return f.UnlistedCaller(result.Witnesses[0].Answer)
 	case decision.RuleOtherPeerURL, decision.RuleUnansweredCaller:
 		f.Own.Caller = barrier.Caller{From: "b1", To: "a1", Cluster: "c9c9c9c9c9c9c9c9", PeerURLs: f.peer("b").Member.PeerURLs}
 		if rule == decision.RuleOtherPeerURL {
@@ -157,6 +180,27 @@ func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.E
 	case decision.RuleDuplicate:
 		f.View.Self = barrier.Duplicate
 	default: // the facts above are enough
+	}
+	return f, result
+}
+
+func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.Error {
+	t.Helper()
+	f, result := factsOfRule(t, rule)
+	switch rule {
+	case decision.RuleCopyRuns: // the check before a restart has a function for each of its rules
+		return f.RunsElsewhere(result)
+	case decision.RuleRejoinWait:
+		return f.RejoinPending(result, "--replace-after has not passed", true)
+	case decision.RuleRemovedWhileDown:
+		return f.RemovedByPeers(result)
+	case decision.RuleRolledBack:
+		return f.RolledBack(result)
+	case decision.RuleClusterReplaced:
+		return f.ClusterReplaced(result)
+	case decision.RuleUnlistedCaller:
+		return f.UnlistedCaller(result.Witnesses[0].Answer)
+	default:
 	}
 	e := f.Refusal(decision.Outcome{Step: decision.StepRefuse, Rule: rule, Status: status, Peers: f.View.Peers[:1]})
 	if e.Status != status {
