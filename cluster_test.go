@@ -136,7 +136,7 @@ func TestLostDiskLosesNoWrite(t *testing.T) {
 	impatient := b.cfg
 	impatient.Timeout = time.Second
 	_, err := etcdinit.Init(limited(t), impatient)
-	wantError(t, err, 34)
+	_ = wantError(t, err, 34)
 
 	// c runs, but has no quorum.
 	result, err := etcdinit.Init(limited(t), c.cfg)
@@ -145,7 +145,7 @@ func TestLostDiskLosesNoWrite(t *testing.T) {
 	}
 	c.server = startAlone(t, result)
 	_, err = etcdinit.Init(limited(t), b.cfg)
-	wantError(t, err, 42)
+	_ = wantError(t, err, 42)
 
 	startAll(t, etcdinit.Kept, a)
 	_, err = etcdinit.Init(limited(t), b.cfg)

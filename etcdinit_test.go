@@ -68,7 +68,7 @@ func TestBootstrapLeavesNothingBehind(t *testing.T) {
 	// No etcd runs, so a promotion cannot end.
 	members[0].cfg.Timeout = 300 * time.Millisecond
 	_, err := etcdinit.Promote(ctx, members[0].cfg)
-	wantError(t, err, 34)
+	_ = wantError(t, err, 34)
 }
 
 func TestCancel(t *testing.T) {

@@ -275,7 +275,8 @@ func (c *forecastCluster) compare(seed uint64) string {
 	}
 	verify := c.run(fc, short, "verify", "--output=json")
 	var logged, verified forecastReport
-	if json.Unmarshal([]byte(restart.Stdout), &logged) != nil || json.Unmarshal([]byte(verify.Stdout), &verified) != nil || logged != verified {
+	if json.Unmarshal([]byte(restart.Stdout), &logged) != nil ||
+		json.Unmarshal([]byte(verify.Stdout), &verified) != nil || logged != verified {
 		c.t.Errorf("%s: the restart forecasts %+v, and verify %+v\n%s", name, logged, verified, verify.Stderr)
 	}
 	want := logged.Forecast.DiskLost
@@ -306,7 +307,8 @@ func (c *forecastCluster) compare(seed uint64) string {
 		got = c.finishJoin(fc)
 	}
 	if got != want {
-		c.t.Errorf("%s: the forecast is %+v, and the empty node does %+v\nrestart:\n%s\nstart:\n%s", name, want, got, restart.Stderr, start.Stderr)
+		c.t.Errorf("%s: the forecast is %+v, and the empty node does %+v\nrestart:\n%s\nstart:\n%s",
+			name, want, got, restart.Stderr, start.Stderr)
 	}
 	return want.Action
 }

@@ -385,7 +385,8 @@ func TestOneVersion(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{"deploy/helm/values.yaml", "deploy/kubernetes/base/kustomization.yaml", "cmd/etcdinit/main.go", "Dockerfile"} {
+	required := []string{"deploy/helm/values.yaml", "deploy/kubernetes/base/kustomization.yaml", "cmd/etcdinit/main.go", "Dockerfile"}
+	for _, name := range required {
 		if !found[name] {
 			t.Errorf("found no version in %s", name)
 		}

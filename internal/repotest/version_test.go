@@ -26,7 +26,7 @@ func TestCloneBuildsTreeVersion(t *testing.T) {
 		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(name, []byte(text), 0o700); err != nil { //nolint:gosec // these are programs
+		if err := os.WriteFile(name, []byte(text), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -44,7 +44,7 @@ func TestCloneBuildsTreeVersion(t *testing.T) {
 	for name := range strings.FieldsSeq(buildFiles) {
 		write(filepath.Join(clone, name), read(t, name))
 	}
-	write(filepath.Join(clone, "tools/build"), "#!/bin/sh\n")
+	write(filepath.Join(clone, "tools", "build"), "#!/bin/sh\n")
 	for _, name := range []string{"go", "docker", "nfpm/nfpm"} {
 		write(filepath.Join(tools, name), "#!/bin/sh\necho \"${0##*/} VERSION=$VERSION $*\" >&2\n")
 	}
