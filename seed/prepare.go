@@ -93,8 +93,8 @@ func (a *apply) stageOf(side *diskIDDir) *stage.Dir {
 	return a.data
 }
 
-// replaceDiskIDs makes a new ID on all sides. It counts, and is durable, only when identify has
-// found it on all of them.
+// replaceDiskIDs makes a new ID on all sides. It counts, and is durable, only when ensureDiskID
+// has found it on all of them.
 func (a *apply) replaceDiskIDs(t *diskIDDirs) error {
 	text := diskText{Version: 1, DiskID: roster.NewDiskID()}
 	if a.dirs.separate {

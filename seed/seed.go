@@ -15,8 +15,8 @@ type Member struct {
 	IsLearner  bool     `json:"isLearner,omitempty"`
 }
 
-// Started reports whether an etcd has run as this member: it has published its name and
-// client URLs.
+// Started reports whether the member has a name or client URLs. An original member has a name
+// before it first runs.
 func (m Member) Started() bool { return m.Name != "" || len(m.ClientURLs) > 0 }
 
 // Owner is the user and group that own what is written.

@@ -23,7 +23,7 @@ type Watcher struct {
 	cut      context.CancelFunc // ends the round that dials old addresses
 	every    time.Duration      // between two lookups; 0: none is needed
 	asked    time.Time          // the last lookup, or the last progress
-	progress int                // the highest so far, see progressOf
+	progress int                // the highest value that Advanced has received
 	failures int
 }
 

@@ -41,12 +41,12 @@ type agent struct {
 	// lastSeen has, by member ID, why the run waited for a peer when that last answered.
 	lastSeen map[string]diagnosis.Finding
 
-	state    *seed.State                // the directory when it was last examined
-	examined atomic.Pointer[seed.State] // a copy of state for the goroutines that answer peers
-	verified *seed.State                // the last state that checkDisk has seen
-	disk     decision.Disk              // the kind of directory that state describes
-	released bool                       // this run has removed the pending marker
-	seeded   bool                       // this run has written the seed
+	state        *seed.State                // the directory when it was last examined
+	examined     atomic.Pointer[seed.State] // a copy of state for the goroutines that answer peers
+	checkedState *seed.State                // the last state that checkDisk has seen
+	disk         decision.Disk              // the kind of directory that state describes
+	released     bool                       // this run has removed the pending marker
+	seeded       bool                       // this run has written the seed
 
 	// configuredList is etcd's list before the data, a running cluster or a snapshot has changed it.
 	configuredList peerset.List
@@ -60,12 +60,12 @@ type agent struct {
 	reading   time.Duration   // the time that downloads and bootWait took, and --timeout was not yet extended by
 	withheld  atomic.Bool     // a peer was denied an answer, so the barrier must be opened again
 
-	restart restartState
-	restore restore.State
-	members restoreMembers
-	boot    bootWait
-	caller  barrier.EtcdAnswer // an etcd that discovery lacks and that lists this node; the zero value if there is none
-	own     ownCluster
+	restart     restartState
+	restore     restore.State
+	restoreList restoreMembers
+	boot        bootWait
+	caller      barrier.EtcdAnswer // an etcd that discovery lacks and that lists this node; the zero value if there is none
+	own         ownCluster
 
 	// watched is the finder of the watcher's goroutine. It is a copy, because the loop changes the list.
 	watched atomic.Pointer[peerset.Finder]
@@ -81,15 +81,15 @@ type agent struct {
 	asked         bool          // view is from a round that began after the last step
 	began         time.Duration // when that round began, since boot
 	pause         time.Duration // the length of the last pause between rounds
-	cluster       join.Tracker  // what a running cluster has reported
+	tracker       join.Tracker  // what a running cluster has reported
 	changing      bool          // this run has begun to change that cluster's members
 	graceRuns     bool          // the last wait was for --replace-after, and nothing was changed since
 	addedSince    time.Duration // since when it lists this node as never started, or 0
 	proof         barrier.Proof // for the message about a roster that cannot be completed
 	locked        time.Time     // when this run first found the directory locked by another etcdinit
 	// blocked is the error of the last attempt to listen for peers, or nil if that succeeded.
-	blocked *barrier.ListenError
-	checked bool // all output files were found writable
+	blocked         *barrier.ListenError
+	outputsWritable bool // all output files were found writable
 	// seedingErr is the last result of CheckSeeding, which is nil once it has passed.
 	seedingErr error
 }
@@ -140,7 +140,7 @@ func newAgent(cfg Config) *agent {
 	return &agent{
 		Config: cfg, unlimited: context.Background(), waiting: last,
 		warned: make(map[string]bool), since: make(map[string]progress.Row), restore: restore.New(cfg.Restore),
-		members: cfg.restoreMembers(), configuredList: cfg.Discovery.List,
+		restoreList: cfg.restoreMembers(), configuredList: cfg.Discovery.List,
 	}
 }
 
@@ -165,7 +165,7 @@ func (a *agent) close(err error) error {
 	if a.watcher != nil {
 		a.watcher.Stop()
 	}
-	a.cluster.Close()
+	a.tracker.Close()
 	if a.barrier == nil {
 		return err
 	}

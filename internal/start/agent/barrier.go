@@ -62,7 +62,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 			return barrier.New(cfg)
 		}
 	} else if a.disk != decision.DiskEmpty {
-		err := seed.Confirm(a.state) // the state must be durable before any peer is told of it
+		err := seed.Confirm(a.state) // the state must be durable before it is reported to any peer
 		if changedMeanwhile(err) {
 			return a.inspectAfterPause(ctx)
 		}

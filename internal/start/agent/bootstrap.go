@@ -19,7 +19,7 @@ const (
 	lingerTime = time.Second
 )
 
-// prepare gives the disk its ID. The ID is durable before any peer is told of it.
+// prepare gives the disk its ID. The ID is durable before it is reported to any peer.
 func (a *agent) prepare() error {
 	if !a.mayAct() {
 		return nil
@@ -83,7 +83,7 @@ func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	return nil
 }
 
-// release removes the pending marker. The removal is durable before any peer is told of it.
+// release removes the pending marker. The removal is durable before it is reported to any peer.
 func (a *agent) release(out decision.Outcome) error {
 	if !a.mayAct() {
 		return nil

@@ -218,7 +218,7 @@ func (a *agent) takeLookup() error {
 	case rebind, plan.MemberID != last.MemberID: // the peers must not confuse this member with the other one
 		return a.reset()
 	case plan.Digest() != last.Digest():
-		a.cluster.Reset()
+		a.tracker.Reset()
 		if a.barrier != nil {
 			a.barrier.Replan(barrierPlan(plan))
 		}

@@ -23,7 +23,7 @@ func (a *agent) facts() *diagnosis.Facts {
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
 		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,
 		View: a.view, LastSeen: a.lastSeen, Proof: a.proof,
-		Join: a.cluster.Status, Removal: a.unfinishedRemoval(),
+		Join: a.tracker.Status, Removal: a.unfinishedRemoval(),
 		HasRestore: a.Restore != nil, EnableAuth: a.EnableAuth,
 		BarrierAge: a.barrierAge(), Own: a.own.Ownership, JoinTrace: joinTrace(a.state), SetAside: a.lastSetAside(),
 	}
@@ -39,7 +39,7 @@ func (a *agent) facts() *diagnosis.Facts {
 		f.BootWait = a.bootWaitTime()
 	}
 	if a.Restore != nil {
-		f.RestoreMembers = a.members.facts()
+		f.RestoreMembers = a.restoreList.facts()
 		f.RestoreMembers.Rejoining = a.joinInterrupted(a.state)
 		f.Snapshot = a.restore.Seen()
 		f.Recovery = a.Restore.Source.Recovery()
@@ -73,7 +73,7 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 		}
 	}
 	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
-		f.DeadUnknown = a.cluster.DeadUnknown(ctx)
+		f.DeadUnknown = a.tracker.DeadUnknown(ctx)
 	}
 	e := f.Refusal(out)
 	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == decision.RuleOtherRuns) {
@@ -92,8 +92,8 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	if step == decision.StepOpenBarrier && a.blocked != nil {
 		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
 	}
-	if step == decision.StepStage && a.members.obstacle != nil {
-		return a.facts().NoClusterNoSnapshot(a.members.obstacle, context.Cause(ctx))
+	if step == decision.StepStage && a.restoreList.obstacle != nil {
+		return a.facts().NoClusterNoSnapshot(a.restoreList.obstacle, context.Cause(ctx))
 	}
 	if step == decision.StepStage && a.restore.UsesLocation() {
 		if awaited, err := a.restore.LocationTimeout(ctx, &a.view); err != nil {

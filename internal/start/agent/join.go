@@ -45,21 +45,21 @@ func (a *agent) poll(ctx context.Context) error {
 		a.lookUpRevision()
 		return nil
 	}
-	if err := a.cluster.Poll(ctx, a.joinNode()); err != nil {
+	if err := a.tracker.Poll(ctx, a.joinNode()); err != nil {
 		return a.clusterError(ctx, err)
 	}
-	if a.cluster.DBSize > 0 && a.cluster.WillJoin() { // a disk that is too small is reported before any wait
+	if a.tracker.DBSize > 0 && a.tracker.WillJoin() { // a disk that is too small is reported before any wait
 		spec := a.dirSpec()
-		spec.Room = a.cluster.DBSize
+		spec.Room = a.tracker.DBSize
 		if err := seed.Ready(a.state, spec); err != nil {
 			return err
 		}
 	}
-	if a.cluster.ShortLog && !a.copyTried {
+	if a.tracker.ShortLog && !a.copyTried {
 		a.copyTried = true
 		a.Log.Info("no database copy: the leader sends its short log")
 	}
-	for _, w := range diagnosis.JoinWarnings(&a.cluster.Status, a.Etcd) {
+	for _, w := range diagnosis.JoinWarnings(&a.tracker.Status, a.Etcd) {
 		a.warnOf(w)
 	}
 	return nil
@@ -81,16 +81,16 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 		return nil
 	}
 	a.changing = true
-	if a.cluster.Running.Mine != decision.Absent {
+	if a.tracker.Running.Mine != decision.Absent {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err
 		}
-		if out.Rule == decision.RuleReplaceLostVoter && len(a.cluster.OthersLost) > 0 { // a learner would block their removal
-			a.cluster.Running.Asked = false
+		if out.Rule == decision.RuleReplaceLostVoter && len(a.tracker.OthersLost) > 0 { // a learner would block their removal
+			a.tracker.Running.Asked = false
 			return nil
 		}
 	}
-	joined, err := a.cluster.AddLearner(ctx, a.joinNode())
+	joined, err := a.tracker.AddLearner(ctx, a.joinNode())
 	if joined == nil {
 		return a.clusterError(ctx, err)
 	}
@@ -116,7 +116,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 
 // pollExpired reports whether the cluster must be polled again before its members are changed.
 func (a *agent) pollExpired(ctx context.Context) bool {
-	expired := a.cluster.Expire(a.clock())
+	expired := a.tracker.Expire(a.clock())
 	if expired {
 		a.reportWait(ctx, 0, progress.Wait{For: "the running cluster", Cause: "its last answers took too long to act on"})
 	}
@@ -125,20 +125,20 @@ func (a *agent) pollExpired(ctx context.Context) bool {
 
 // removeOwnEntry removes the entry with this node's URLs, after a note of that is on the disk.
 func (a *agent) removeOwnEntry(ctx context.Context, out decision.Outcome) (bool, error) {
-	if confirmed, err := a.cluster.ConfirmOwn(ctx, a.joinNode()); !confirmed {
+	if confirmed, err := a.tracker.ConfirmOwn(ctx, a.joinNode()); !confirmed {
 		return false, a.clusterError(ctx, err)
 	}
 	if noted, err := a.noteRemoval(); err != nil || !noted {
 		return false, err
 	}
-	removed, err := a.cluster.RemoveOwn(ctx, out.Rule)
+	removed, err := a.tracker.RemoveOwn(ctx, out.Rule)
 	return removed, a.clusterError(ctx, err)
 }
 
 // noteRemoval records durably which member is about to be removed. If this run is killed before it has
 // added this node, the next run can then explain and finish the replacement.
 func (a *agent) noteRemoval() (bool, error) {
-	c := &a.cluster
+	c := &a.tracker
 	running := c.Running
 	err := a.holdingAnswers(func() error {
 		removal := seed.Removal{
@@ -185,15 +185,15 @@ func (a *agent) unfinishedRemoval() *seed.Removal {
 // removeDeadLearner removes a dead learner that blocks this node.
 func (a *agent) removeDeadLearner(ctx context.Context) error {
 	if !a.mayAct() || a.pollExpired(ctx) {
-		a.cluster.Running.Asked = false
+		a.tracker.Running.Asked = false
 		return nil
 	}
-	return a.clusterError(ctx, a.cluster.RemoveDeadLearner(ctx, a.joinNode()))
+	return a.clusterError(ctx, a.tracker.RemoveDeadLearner(ctx, a.joinNode()))
 }
 
-// setAside moves a learner's seed aside if the cluster does not list that learner: it was
-// removed before it ever ran.
-func (a *agent) setAside() error {
+// setSeedAside moves a learner's seed aside if the cluster does not list that learner. The learner was
+// then removed before it ever ran.
+func (a *agent) setSeedAside() error {
 	if !a.mayAct() {
 		return nil
 	}
@@ -211,8 +211,8 @@ func (a *agent) setAside() error {
 		a.Log.Warn("moved the seed aside: its learner never ran, and the cluster no longer lists it",
 			zap.Stringer("member_id", id), zap.Strings("to", aside))
 	}
-	a.cluster.Listening = 0
-	a.cluster.Invited = false // a learner that was added by hand for this node is gone now
+	a.tracker.Listening = 0
+	a.tracker.Invited = false // a learner that was added by hand for this node is gone now
 	return a.reinspectAndReset()
 }
 
@@ -223,13 +223,13 @@ func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, er
 		return false, nil
 	}
 	e := a.facts().Refusal(out)
-	if err := a.cluster.Cluster().Remove(ctx, a.state.MemberID); err != nil {
+	if err := a.tracker.Cluster().Remove(ctx, a.state.MemberID); err != nil {
 		e.Note = "The learner could not be removed, so its seed stays. The next run continues from there."
 		return true, errors.Join(e, err)
 	}
 	a.Log.Warn("removed the learner from the running cluster", zap.String("member_id", a.state.MemberID.String()))
 	e.Note = "The learner was removed again."
-	if old := a.cluster.Replaced; old != 0 {
+	if old := a.tracker.Replaced; old != 0 {
 		e.Note += " The lost member " + old.String() + " had already been removed, so the cluster has one voter less."
 	}
 	if !a.state.Pending {

@@ -58,7 +58,7 @@ func (a *agent) copyFromDonor(ctx context.Context, moved func()) (dbcopy.Donor, 
 		return dbcopy.Donor{}, dbcopy.NoDonorError("with a separate wal-dir, a seed cannot be replaced in one step")
 	}
 	spec := a.dirSpec()
-	return dbcopy.ForJoin(ctx, a.cluster.Cluster(), a.cluster.List, dbcopy.Options{
+	return dbcopy.ForJoin(ctx, a.tracker.Cluster(), a.tracker.List, dbcopy.Options{
 		Spec: spec, EtcdVersion: a.EtcdVersion, EnableV2: a.Etcd.EnableV2(),
 		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Log: a.Log, OnData: moved,
 		OnWait: func(w progress.Wait) { a.reportWait(ctx, progress.Interval, w) },

@@ -110,7 +110,7 @@ func TestFeedThrowsAway(t *testing.T) {
 			a.watcher = &peerset.Watcher{}
 			must(t, a.inspectDisk())
 			a.plan, a.callers = a.planOf(a.state), func(string, string) []barrier.Caller { return nil }
-			must(t, a.cluster.Poll(t.Context(), a.joinNode()))
+			must(t, a.tracker.Poll(t.Context(), a.joinNode()))
 			if g.slow {
 				a.Timeout = time.Second
 			}

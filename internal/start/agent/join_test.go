@@ -116,7 +116,7 @@ func TestRemoveAgain(t *testing.T) {
 		decision.Outcome{Rule: decision.RuleReplaceLostVoter}); removed || err != nil || len(f.Removed) > 0 {
 		t.Errorf("removed %v by lists that do not agree: %v", f.Removed, err)
 	}
-	if a.cluster.Running.Asked {
+	if a.tracker.Running.Asked {
 		t.Error("the cluster is not asked again")
 	}
 	f.Agreeing = 2
@@ -125,7 +125,7 @@ func TestRemoveAgain(t *testing.T) {
 		decision.Outcome{Rule: decision.RuleReplaceLostVoter}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
 		t.Errorf("removed %t, %v: %v", removed, f.Removed, err)
 	}
-	if a.cluster.Replaced != clustertest.LearnerID {
+	if a.tracker.Replaced != clustertest.LearnerID {
 		t.Error("what was removed is forgotten")
 	}
 	if st, err := seed.Inspect(a.Etcd.DataDir,
@@ -142,7 +142,7 @@ func TestSetAsideIsLoggedOnlyIfTheSeedWasMoved(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
 		a.Log, a.state.Pending = zap.New(core), true
 		a.dir.withdraw = func(*seed.State, *zap.Logger) ([]string, error) { return nil, failure }
-		if err := a.setAside(); err != nil || (logs.FilterMessageSnippet("moved the seed aside").Len() == 1) != (failure == nil) {
+		if err := a.setSeedAside(); err != nil || (logs.FilterMessageSnippet("moved the seed aside").Len() == 1) != (failure == nil) {
 			t.Errorf("the move returned %v: %v, %v", failure, logs.All(), err)
 		}
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// followData reconciles a directory with etcd's configuration. It fills in this member from the
-// configuration if the data lacks it, and does not treat a listed member as a package's default cluster.
+// reconcileWithData completes a directory's state from etcd's configuration. It fills in this member if
+// the data lacks it, and does not treat a listed member as a package's default cluster.
 // If this node may join, it adds the stored members to the list. It also remembers the data's cluster.
-func (a *agent) followData(s *seed.State) {
+func (a *agent) reconcileWithData(s *seed.State) {
 	if s.Self == nil && !slices.Contains(s.Removed, s.MemberID) { // it has joined by itself, and has not caught up
 		self := a.Etcd.EffectiveSelf()
 		self.ID = s.MemberID
@@ -34,10 +34,10 @@ func (a *agent) followData(s *seed.State) {
 	}
 }
 
-// followTraces extends etcd's own member list by the members that an interrupted join has left on the
-// empty disk. No etcd connects to a removed member, so a stale list could not find the cluster again.
+// addMembersOfInterruptedJoin extends the list by the members that such a join has left on the empty
+// disk. No etcd connects to a removed member, so a stale list could not find the cluster again.
 // Data that was moved aside may be years old, and therefore does not overrule a list with other members.
-func (a *agent) followTraces() {
+func (a *agent) addMembersOfInterruptedJoin() {
 	if !a.Discovery.FromInitialCluster() || !a.disk.Empty() || a.plan != nil || a.recovers() {
 		return
 	}
@@ -46,10 +46,10 @@ func (a *agent) followTraces() {
 		if slices.ContainsFunc(list, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, note.PeerURLs) }) {
 			a.Discovery.List = list.With(note.Others)
 		}
-	} else if len(list) == 1 && a.joins() && a.members.settings == nil {
+	} else if len(list) == 1 && a.joins() && a.restoreList.settings == nil {
 		if old := a.lastSetAside(); old != nil {
 			a.Discovery.List = list.With(othersThan(old.Members, old.MemberID))
-			a.members.traced = a.Discovery.List[1:]
+			a.restoreList.traced = a.Discovery.List[1:]
 		}
 	}
 }

@@ -30,14 +30,14 @@ type ownCluster struct {
 }
 
 // choosesCluster reports whether this node must find out by itself which running cluster is its own.
-// A discovery source settles that, and so does data on the disk.
+// A discovery source determines that, and so does data on the disk.
 func (a *agent) choosesCluster() bool {
 	return a.Discovery.FromInitialCluster() && a.disk.Empty() && a.plan != nil && !a.recovers()
 }
 
-// followCluster runs after each round. It finds this node's cluster, hides the etcds of all others from
+// chooseOwnCluster runs after each round. It finds this node's cluster, hides the etcds of all others from
 // the view, and extends the list by the cluster's members.
-func (a *agent) followCluster(ctx context.Context) error {
+func (a *agent) chooseOwnCluster(ctx context.Context) error {
 	if a.Discovery.FromInitialCluster() && a.disk == decision.DiskJoining {
 		id := a.state.ClusterID.String()
 		if slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Status.Etcd() && p.Last.ClusterID == id }) {
@@ -64,8 +64,8 @@ func (a *agent) followCluster(ctx context.Context) error {
 		return nil
 	}
 	if own.polled != own.ClusterID {
-		a.cluster.Close()
-		a.cluster = join.Tracker{}
+		a.tracker.Close()
+		a.tracker = join.Tracker{}
 		a.addedSince = 0
 		own.polled = own.ClusterID
 	}
@@ -99,7 +99,7 @@ func (a *agent) evidence() *decision.Evidence {
 	}
 	// The plan may have members of a snapshot in place of the configured ones. Their addresses are as
 	// old as that snapshot, so they count no more than those that a running cluster has added.
-	e.Learned = slices.Concat(a.view.Peers, a.members.omitted.listingMe)
+	e.Learned = slices.Concat(a.view.Peers, a.restoreList.omitted.listingMe)
 	for _, entry := range a.otherEntries() {
 		i := slices.IndexFunc(e.Learned, func(p barrier.PeerView) bool { return hosturl.Share(p.Member.PeerURLs, entry.PeerURLs) })
 		if i < 0 {
@@ -144,7 +144,7 @@ func (a *agent) extendList() error {
 	for i := range a.own.Answers {
 		members := seedMembers(a.own.Answers[i].Members)
 		list = list.With(members)
-		a.members.traced = restore.Omitted(a.members.traced, members)
+		a.restoreList.traced = restore.Omitted(a.restoreList.traced, members)
 	}
 	added := len(list) - len(a.Discovery.List)
 	if added == 0 || len(list) > barrier.MaxMembers {

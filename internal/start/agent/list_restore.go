@@ -80,7 +80,7 @@ func (c *Config) listSettings() restore.Settings {
 // snapshotFirst reports whether the members of a new cluster still depend on an unread snapshot. After an
 // interrupted join they do not: the node may have been removed from a cluster that still runs.
 func (a *agent) snapshotFirst() bool {
-	return a.disk.Empty() && a.members.readsFirst() && a.restore.Unread(&a.view) && !a.joinInterrupted(a.state)
+	return a.disk.Empty() && a.restoreList.readsFirst() && a.restore.Unread(&a.view) && !a.joinInterrupted(a.state)
 }
 
 // snapshotBeforeCluster reports whether the snapshot is read although etcds answer, none of which lists
@@ -95,13 +95,13 @@ func (a *agent) snapshotBeforeCluster() bool {
 	}
 	if a.own.Basis == decision.Unrelated {
 		// The list of a new cluster ends with a refusal here, which a failing location must not delay.
-		refuses := a.members.obstacle != nil && !a.joins() && a.members.configured.DescribesNewCluster()
+		refuses := a.restoreList.obstacle != nil && !a.joins() && a.restoreList.configured.DescribesNewCluster()
 		return a.own.ClusterID == "" && !refuses
 	}
-	untried := a.members.settings == nil && a.members.obstacle == nil && !a.dry
+	untried := a.restoreList.settings == nil && a.restoreList.obstacle == nil && !a.dry
 	othersEmpty := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Kind == barrier.Agent })
 	// With the list of a new cluster, a join waits only for a location that is known to have a snapshot.
-	worthReading := !a.members.configured.DescribesNewCluster() || a.restore.Seen().Revision > 0
+	worthReading := !a.restoreList.configured.DescribesNewCluster() || a.restore.Seen().Revision > 0
 	return a.own.Basis == decision.ByMajority && untried && (!a.joins() || (othersEmpty && worthReading))
 }
 
@@ -112,8 +112,8 @@ func (a *agent) mustNotBootstrap() bool {
 	if len(a.Discovery.List) == 1 && a.own.Basis != decision.NoCluster {
 		return true
 	}
-	if a.members.settings != nil {
-		return a.members.chosen.Origin == restore.Nobody || a.joinInterrupted(a.state)
+	if a.restoreList.settings != nil {
+		return a.restoreList.chosen.Origin == restore.Nobody || a.joinInterrupted(a.state)
 	}
 	return a.expectsCluster(a.state)
 }
@@ -121,7 +121,7 @@ func (a *agent) mustNotBootstrap() bool {
 // chooseMembers applies the table of members to a snapshot that was just read. snapshot is the zero
 // value if the location is empty and the cluster may start without one.
 func (a *agent) chooseMembers(snapshot restore.Recorded) error {
-	m := &a.members
+	m := &a.restoreList
 	if !m.readsFirst() {
 		return nil
 	}
@@ -200,10 +200,10 @@ func (a *agent) listenedFirst(ctx context.Context) bool {
 		left = min(left, deadline.Sub(a.barrierOpened)/4-time.Since(a.barrierOpened))
 	}
 	if left > 0 {
-		a.awaitNews(ctx, left)
+		a.awaitChange(ctx, left)
 		return false
 	}
-	return !a.heardUnlisted(ctx)
+	return !a.unlistedEtcdConnected(ctx)
 }
 
 // errClusterAppeared ends an attempt to read the snapshot.
@@ -269,7 +269,7 @@ func (m *restoreMembers) postpone(obstacle error, took time.Duration) {
 // dropStaged removes the copy of a snapshot once a cluster runs, because a join may need the space.
 // It reports whether the directory has changed.
 func (a *agent) dropStaged() (changed bool, err error) {
-	if !a.disk.Empty() || len(a.state.Staged) == 0 || !a.members.readsFirst() {
+	if !a.disk.Empty() || len(a.state.Staged) == 0 || !a.restoreList.readsFirst() {
 		return false, nil
 	}
 	return true, a.holdingAnswers(func() error {

@@ -48,5 +48,5 @@ var errReadDelaysJoin = fmt.Errorf("no answer for %v: %w", restore.LookupTime, c
 // readDelaysJoin reports whether a node with the list of a new cluster reads its snapshot beside an etcd
 // that it may yet join. An unresponsive location must not prevent that join.
 func (a *agent) readDelaysJoin() bool {
-	return a.joins() && a.snapshotFirst() && a.members.configured.DescribesNewCluster() && countEtcds(&a.view) > 0
+	return a.joins() && a.snapshotFirst() && a.restoreList.configured.DescribesNewCluster() && countEtcds(&a.view) > 0
 }

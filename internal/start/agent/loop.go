@@ -78,11 +78,11 @@ func (a *agent) loop(ctx context.Context) error {
 // files can be written.
 func (a *agent) step(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	a.rule = out.Rule
-	if out.Step != decision.StepRefuse && (!a.checked || out.Step.Writes()) {
+	if out.Step != decision.StepRefuse && (!a.outputsWritable || out.Step.Writes()) {
 		if err := a.checkWritable(out.Step); err != nil {
 			return false, err
 		}
-		a.checked = true
+		a.outputsWritable = true
 	}
 	return a.act(ctx, out)
 }
@@ -101,7 +101,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.Writes() {
 		a.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && a.joins())
 	}
-	if startsCluster(out.Step) && a.heardUnlisted(ctx) {
+	if startsCluster(out.Step) && a.unlistedEtcdConnected(ctx) {
 		return false, nil
 	}
 	if err := a.checkObjectionsBefore(out); err != nil {
@@ -157,7 +157,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		if a.disk != decision.DiskJoining {
 			return false, a.setDataAside()
 		}
-		return false, a.setAside()
+		return false, a.setSeedAside()
 	case decision.StepGiveUp:
 		return a.giveUp(ctx, out)
 	case decision.StepRevoke:
@@ -193,7 +193,7 @@ func (a *agent) holdingAnswers(step func() error) error {
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
 		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.cachePause > 0,
-		Asked: a.asked, View: a.view, Running: a.cluster.Running,
+		Asked: a.asked, View: a.view, Running: a.tracker.Running,
 		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
 			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.mustNotBootstrap(), IfRunning: a.IfRunning,
@@ -211,7 +211,7 @@ func (a *agent) input(expired bool) decision.Input {
 	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
 	in.AddedForASecond = a.addedSince > 0 && a.began-a.addedSince >= time.Second
 	in.OwnChange = a.changing || (a.state != nil && a.state.Removal != nil)
-	in.Running.Invited = a.cluster.Invited
+	in.Running.Invited = a.tracker.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
 		in.Running.Invited = true // a run that was killed had taken the learner over
 	}

@@ -90,6 +90,7 @@ func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 func (n *Node) Ask(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
 	return n.probe(ctx, "", barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
 }
+
 // Announce answers on this node's peer port with a fixed state, until the barrier is closed. It asks nobody.
 func (n *Node) Announce(ctx context.Context, state barrier.Start) (*barrier.Barrier, error) {
 	cfg := barrier.Config{Start: state, TLS: n.peerTLS(""), Log: n.Log}

@@ -19,8 +19,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// observe reads everything that may have changed: the directory, discovery and the peers. It writes
-// nothing.
+// observe refreshes the directory, discovery and the peers. It may wait a second for callers, extend
+// the member list and close the barrier. It never writes to the disk.
 func (a *agent) observe(ctx context.Context) error {
 	if err := a.inspectDisk(); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (a *agent) observe(ctx context.Context) error {
 	}
 	if a.choosesCluster() { // before the round, whose answers must be recent when they are acted on
 		a.askCallers(ctx, a.barrier)
-		a.members.omitted.ask(ctx, a.barrier, a.plan)
+		a.restoreList.omitted.ask(ctx, a.barrier, a.plan)
 	}
 	view := a.round(ctx)
 	switch {
@@ -62,7 +62,7 @@ func (a *agent) observe(ctx context.Context) error {
 	if a.Restore != nil && a.disk.Empty() && a.asked && a.restore.FollowPeers(&a.view, a.barrier) {
 		return a.replan()
 	}
-	return a.followCluster(ctx)
+	return a.chooseOwnCluster(ctx)
 }
 
 // seedingCheckTime is how long a member with data waits for files that it does not need.
@@ -177,7 +177,7 @@ func (a *agent) reset() error {
 	a.proof = barrier.Proof{}
 	a.restart.Discovered = decision.DiscoveredUnasked
 	a.restart.WithoutDNS = false
-	a.cluster.Reset()
+	a.tracker.Reset()
 	a.began = 0
 	if a.stored || !a.disk.Empty() {
 		a.plan = nil
@@ -217,11 +217,11 @@ func (a *agent) answerHolds() bool {
 // setState records a state of the directory. Later checks for changes compare with it.
 func (a *agent) setState(state *seed.State) {
 	if a.Discovery.FromInitialCluster() && state.Kind == seed.Valid {
-		a.followData(state)
+		a.reconcileWithData(state)
 	}
 	a.state = state
 	a.disk = a.diskOf(state)
-	a.followTraces()
+	a.addMembersOfInterruptedJoin()
 	a.examined.Store(state)
 }
 
@@ -233,7 +233,7 @@ func (a *agent) reinspect() error {
 	}
 	a.setState(state)
 	a.asked = false
-	a.cluster.Running.Asked = false
+	a.tracker.Running.Asked = false
 	return nil
 }
 
@@ -373,7 +373,7 @@ func (a *agent) roundIsOld() bool {
 }
 
 // mayAct reports whether a step may be made now: the directory has not changed since the
-// decision, and the round is not too old. If not, the loop looks again.
+// decision, and the round is not too old. If not, the loop observes again.
 func (a *agent) mayAct() bool { return !a.roundIsOld() && a.unchanged() }
 
 // unmarkedDir is the data directory, or a separate wal-dir, if its volume lacks the file that

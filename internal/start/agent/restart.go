@@ -67,7 +67,7 @@ func (a *agent) orInterrupted(ctx context.Context, err error) error {
 // checkDisk runs the checks of a restart that need no peer. Damage changes the state of the directory,
 // so that the decision table refuses it. An etcd that does not fit the data is an error.
 func (a *agent) checkDisk() error {
-	if !a.hasMember() || a.RestartCheck == decision.CheckOff || a.verified == a.state {
+	if !a.hasMember() || a.RestartCheck == decision.CheckOff || a.checkedState == a.state {
 		return nil
 	}
 	defer a.span("check")()
@@ -76,7 +76,7 @@ func (a *agent) checkDisk() error {
 		return err
 	}
 	a.setState(state)
-	a.verified = state
+	a.checkedState = state
 	if state.Kind != seed.Valid {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (a *agent) setDataAside() error {
 		}
 		a.warnOf(m)
 	}
-	a.checked = false
+	a.outputsWritable = false
 	return a.reinspectAndReset()
 }
 

@@ -11,7 +11,7 @@ import (
 
 // restarts reports whether this run restarts a member whose data has passed the check of the disk.
 func (a *agent) restarts() bool {
-	checked := a.verified == a.state || a.RestartCheck == decision.CheckOff
+	checked := a.checkedState == a.state || a.RestartCheck == decision.CheckOff
 	return a.hasMember() && checked && !a.seeded && !a.recovers()
 }
 

@@ -25,8 +25,8 @@ import (
 
 // stage makes one attempt to choose and read the snapshot, and does what its result calls for.
 func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
-	if left := time.Until(a.members.retryAt); left > 0 {
-		return a.pauseRestore(ctx, min(left, maxPause), diagnosis.AwaitSnapshot(a.members.obstacle))
+	if left := time.Until(a.restoreList.retryAt); left > 0 {
+		return a.pauseRestore(ctx, min(left, maxPause), diagnosis.AwaitSnapshot(a.restoreList.obstacle))
 	}
 	if a.choosesCluster() && !a.listenedFirst(ctx) {
 		return nil
@@ -39,12 +39,12 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 		a.pause = 0
 	}
 	if failure := cmp.Or(err, got.Obstacle); failure != nil && a.outwaits(failure) {
-		if a.members.obstacle == nil || !sleep.Expired(ctx) { // the end of the time is no cause
-			a.members.postpone(failure, time.Since(began))
+		if a.restoreList.obstacle == nil || !sleep.Expired(ctx) { // the end of the time is no cause
+			a.restoreList.postpone(failure, time.Since(began))
 		}
 		return a.reinspectAfterFailedRead()
 	}
-	a.members.obstacle = nil
+	a.restoreList.obstacle = nil
 	switch {
 	case got.Staged != nil:
 		if err := a.propose(got.Staged, got.Read); err != nil {
@@ -82,7 +82,7 @@ func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
 	watched, stop := a.untilClusterAppears(limited)
 	got, err := a.restore.Attempt(watched, restore.Node{
 		Peers: a.peers(), Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
-		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.members.readsFirst() && a.expectsCluster(a.state),
+		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.restoreList.readsFirst() && a.expectsCluster(a.state),
 		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
 			return a.whileProgressing(ctx, stallTime)
 		},
@@ -116,16 +116,16 @@ func (a *agent) reinspectAfterFailedRead() error {
 // cluster does, because that cluster may return and needs no snapshot. So does a node with a peer that
 // may still have data.
 func (a *agent) outwaits(failure error) bool {
-	if !a.members.readsFirst() || seed.Locked(failure) {
+	if !a.restoreList.readsFirst() || seed.Locked(failure) {
 		return false
 	}
-	return a.expectsCluster(a.state) || (a.members.configured.DescribesNewCluster() && !a.restore.AllEmpty(&a.view))
+	return a.expectsCluster(a.state) || (a.restoreList.configured.DescribesNewCluster() && !a.restore.AllEmpty(&a.view))
 }
 
 // pauseRestore reports a wait between two attempts, and pauses until a peer reports a change.
 func (a *agent) pauseRestore(ctx context.Context, d time.Duration, w progress.Wait) error {
 	a.reportWait(ctx, d, w)
-	a.awaitNews(ctx, d)
+	a.awaitChange(ctx, d)
 	if sleep.Canceled(ctx) {
 		return a.interrupted(context.Cause(ctx))
 	}

@@ -15,7 +15,7 @@ import (
 const (
 	// maxBootWait limits that wait, because --replace-after may be hours.
 	maxBootWait = 5 * time.Minute
-	// bootPause is the pause between two looks at the directory.
+	// bootPause is the pause between two checks of the directory.
 	bootPause = time.Second
 	// bootCredit is how far the deadline is moved ahead of the wait. It outlasts a pause and a round.
 	bootCredit = 30 * time.Second
@@ -71,10 +71,10 @@ func (a *agent) awaitVolume(out decision.Outcome) error {
 	a.reportWait(ctx, bootPause, a.facts().Wait(out))
 	a.forgetLoss(out)
 	next := time.Now().Add(bootPause)
-	if out.Rule == decision.RuleJustBootedAlone && a.heardUnlisted(ctx) { // a single member has no barrier that listens
+	if out.Rule == decision.RuleJustBootedAlone && a.unlistedEtcdConnected(ctx) { // a single member has no barrier that listens
 		return nil
 	}
-	a.awaitNews(ctx, time.Until(next))
+	a.awaitChange(ctx, time.Until(next))
 	if sleep.Canceled(ctx) {
 		return a.interrupted(context.Cause(ctx))
 	}

@@ -298,7 +298,7 @@ func (w *live) stop(i int8, now simtest.Proc) {
 func (w *live) wake(i int8) *agent {
 	a := new(agent)
 	reflect.ValueOf(a).Elem().Set(reflect.ValueOf(w.hosts[i].run).Elem())
-	a.cluster.Close()
+	a.tracker.Close()
 	a.Connect = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
 		return w.link(i, endpoints), nil
 	}
@@ -425,7 +425,7 @@ func (w *live) round(i int8) (err error) {
 			continue
 		case decision.StepWait:
 			a.forgetLoss(out)
-			a.cluster.Running.Asked = false
+			a.tracker.Running.Asked = false
 			h.run = a
 			return nil
 		case decision.StepKeep:
@@ -441,7 +441,7 @@ func (w *live) round(i int8) (err error) {
 			return nil
 		case decision.StepCopy:
 			w.feed(i)
-			a.copyTried, a.cluster.Running.Asked = true, false
+			a.copyTried, a.tracker.Running.Asked = true, false
 			continue
 		case decision.StepPoll, decision.StepAddLearner, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp,
 			decision.StepRelease, decision.StepRefuse:

@@ -39,7 +39,7 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 		a.locked = time.Now()
 	}
 	limit := lockTime
-	if !a.checked {
+	if !a.outputsWritable {
 		limit = firstLockTime
 	}
 	if time.Since(a.locked) > limit {
@@ -65,7 +65,7 @@ func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
 	} else {
 		a.pause = min(max(2*a.pause, minPause), maxPause)
 	}
-	a.pause = a.cluster.MaxPause(a.pause, a.clock())
+	a.pause = a.tracker.MaxPause(a.pause, a.clock())
 	needsSecondList := func(p barrier.PeerView) bool { return p.Status == barrier.Unstarted && !p.StableList }
 	if slices.ContainsFunc(a.view.Peers, needsSecondList) {
 		a.pause = min(a.pause, stableListPause)
@@ -77,12 +77,12 @@ func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
 	a.stampRows(w.Rows)
 	a.reportWait(ctx, d, w)
 	a.forgetLoss(out)
-	a.awaitNews(ctx, d)
+	a.awaitChange(ctx, d)
 	if sleep.Canceled(ctx) {
 		return a.stopped(ctx)
 	}
 	if !sleep.Expired(ctx) { // at the end, the last reported cause is the reason
-		a.cluster.Running.Asked = false
+		a.tracker.Running.Asked = false
 	}
 	return nil
 }
@@ -98,17 +98,17 @@ func (a *agent) stampRows(rows []progress.Row) {
 	}
 }
 
-// awaitNews waits for d, or until a peer or discovery reports a change.
-func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
-	var news, moved <-chan struct{}
+// awaitChange waits for d, or until a peer or discovery reports a change.
+func (a *agent) awaitChange(ctx context.Context, d time.Duration) {
+	var wakeups, moved <-chan struct{}
 	if a.barrier != nil {
-		news = a.barrier.Wakeups()
+		wakeups = a.barrier.Wakeups()
 	}
 	if a.watcher != nil {
 		moved = a.watcher.Moved
 	}
 	select {
-	case <-news:
+	case <-wakeups:
 		a.pause = 0
 	case <-moved:
 		a.pause = 0
@@ -124,7 +124,7 @@ func (a *agent) awaitNews(ctx context.Context, d time.Duration) {
 // of the disk must be confirmed by every check in that time.
 func (a *agent) forgetLoss(out decision.Outcome) {
 	if out.Rule != decision.RuleGracePeriod {
-		a.cluster.LostSince = 0
+		a.tracker.LostSince = 0
 	}
 }
 

@@ -11,10 +11,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 )
 
-// Discovered is what discovery says about a directory that has data.
+// Discovered is what discovery reports about a directory that has data.
 type Discovered int
 
-// What discovery has said.
+// What discovery has reported.
 const (
 	DiscoveredUnasked Discovered = iota // it was not asked yet
 	DiscoveredNothing                   // no complete answer; a restart does not need one
@@ -82,7 +82,7 @@ type Step int
 
 // The steps.
 const (
-	StepWait           Step = iota // waits a moment and looks again
+	StepWait           Step = iota // waits a moment, and observes again
 	StepFind                       // asks discovery
 	StepOpenBarrier                // starts to answer the peers, and to ask them
 	StepProbe                      // asks which process answers at this member's own URL

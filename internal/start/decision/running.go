@@ -36,7 +36,7 @@ func (e Entry) String() string {
 	}[e]
 }
 
-// Running is what a running cluster says on its client port.
+// Running is what a running cluster reports on its client port.
 type Running struct {
 	Asked          bool  // it was asked since the last step
 	Denied         bool  // it requires a user or a certificate that this node does not have
