@@ -10,6 +10,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,8 +49,10 @@ type agent struct {
 	released     bool                       // this run has removed the pending marker
 	seeded       bool                       // this run has written the seed
 
-	// configuredList is etcd's list before the data, a running cluster or a snapshot has changed it.
-	configuredList peerset.List
+	list          memberList
+	listenAddr    netip.Addr // for --listen-self; invalid until it is found
+	listens       bool       // the run opens the peer port, and waits for discovery to correct itself
+	seedingPassed bool
 
 	found     *peerset.Set    // discovery's last complete answer with this node in it, or nil
 	plan      *seed.Plan      // the seed that an empty directory would get, or that a pending one has
@@ -137,10 +140,16 @@ func newAgent(cfg Config) *agent {
 	if cfg.clock == nil {
 		cfg.clock = boottime.Now
 	}
+	return agentWith(cfg, last)
+}
+
+// agentWith returns the state at the start of a run with complete settings.
+func agentWith(cfg Config, last *lastWait) *agent {
 	return &agent{
 		Config: cfg, unlimited: context.Background(), waiting: last,
 		warned: make(map[string]bool), since: make(map[string]progress.Row), restore: restore.New(cfg.Restore),
-		restoreList: cfg.restoreMembers(), configuredList: cfg.Discovery.List,
+		restoreList: cfg.restoreMembers(), list: memberList{entries: cfg.Discovery.List, self: cfg.Discovery.SelfName},
+		listens: !cfg.dry,
 	}
 }
 

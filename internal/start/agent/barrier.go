@@ -30,8 +30,8 @@ const (
 	retryBind = time.Second
 )
 
-// openBarrier starts to answer the peers, and makes each round ask them. A dry run only asks. So does
-// a run with a seed that has no roster, because the protocol cannot describe such a seed.
+// openBarrier starts to answer the peers, and makes each round ask them. A run that does not listen
+// only asks. So does a run with a seed that has no roster, because the protocol cannot describe that seed.
 func (a *agent) openBarrier(ctx context.Context) error {
 	if a.barrier != nil {
 		return nil
@@ -57,7 +57,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	stamp := a.readCAStamp()
 	cfg := a.barrierConfig()
 	open := barrier.Open
-	if a.dry || a.disk == decision.DiskNoMetadata {
+	if !a.listens || a.disk == decision.DiskNoMetadata {
 		open = func(_ context.Context, cfg barrier.Config) (*barrier.Barrier, error) {
 			return barrier.New(cfg)
 		}
@@ -213,7 +213,7 @@ func (a *agent) barrierConfig() barrier.Config {
 			cfg.Listen = append(cfg.Listen, l.String())
 		}
 	}
-	cfg.Listen = etcdconf.ListenSelf(cfg.Listen, a.Handoff.ListenAddr)
+	cfg.Listen = etcdconf.ListenSelf(cfg.Listen, a.listenAddr)
 	return cfg
 }
 

@@ -28,7 +28,8 @@ func (a *agent) updateProof() {
 // acknowledged under its roster. It deletes nothing: it returns the paths that the seed was
 // moved to. The next run gives the disk another ID.
 func Withdraw(ctx context.Context, node Node) ([]string, error) {
-	a := newAgent(Config{Node: node, dry: true}) // it answers no peer
+	a := newAgent(Config{Node: node})
+	a.listens = false
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	defer func() { _ = a.close(nil) }() // only a goroutine was started
@@ -36,16 +37,11 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 		return nil, err
 	}
 	if a.disk == decision.DiskRecovering { // the pending seed is next to the data
-		etcd := *a.Etcd
-		var err error
-		etcd.DataDir, etcd.WALDir, err = seed.RebirthDirs(a.Etcd.DataDir, a.Etcd.WALDir)
+		beside, err := a.forRecoverySeed()
 		if err != nil {
 			return nil, err
 		}
-		a.Etcd = &etcd
-		if err = a.reinspect(); err != nil {
-			return nil, err
-		}
+		a = beside
 	}
 	if a.disk != decision.DiskPending {
 		return nil, &exit.Error{
@@ -82,6 +78,23 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 			return nil, a.unproven(ctx)
 		}
 	}
+}
+
+// forRecoverySeed returns a new run for the directories in which a recovery keeps its seed. Printed
+// commands still name the configured ones.
+func (a *agent) forRecoverySeed() (*agent, error) {
+	dataDir, walDir, err := seed.RebirthDirs(a.Etcd.DataDir, a.Etcd.WALDir)
+	if err != nil {
+		return nil, err
+	}
+	etcd := *a.Etcd
+	etcd.DataDir = dataDir
+	etcd.WALDir = walDir
+	cfg := a.Config
+	cfg.Etcd = &etcd
+	beside := agentWith(cfg, a.waiting)
+	beside.listens = a.listens
+	return beside, beside.reinspect()
 }
 
 // unproven is the refusal of a withdrawal.

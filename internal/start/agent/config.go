@@ -31,7 +31,7 @@ type Node struct {
 	OnWait func(progress.Wait)
 }
 
-// Config has the settings of Init.
+// Config has the settings of Init. A run never changes them.
 type Config struct {
 	Node
 	Owner       *seed.Owner
@@ -65,7 +65,7 @@ type Config struct {
 	Handoff handoff.Options
 	Report  string // where the caller will write its report; it is only checked here
 
-	dry   bool                 // nothing is written, and no peer is answered
+	dry   bool                 // nothing is written
 	clock func() time.Duration // since boot; nil means boottime.Now
 	dir   *dataDisk            // nil means this host's
 	dial  barrier.DialFunc     // nil means where discovery found the peers

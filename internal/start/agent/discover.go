@@ -33,7 +33,7 @@ const (
 
 // planFor is the plan for this member's directory, with the snapshot if that was read.
 func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
-	plan, err := a.preflight(a.unlimited, a.finder(), &found)
+	plan, err := a.preflight(a.unlimited, a.finder(), &found, a.listenAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -121,11 +121,15 @@ func (a *agent) findPlan(ctx context.Context) error {
 	return nil
 }
 
-// finder asks discovery for this node. The watcher's goroutine uses it, too.
+// finder asks discovery for this node. It has a copy of the settings, with the current member list, so
+// the watcher's goroutine can use it.
 func (a *agent) finder() *peerset.Finder {
 	state := a.examined.Load()
 	hasData := state != nil && state.Kind != seed.Empty
-	return &peerset.Finder{Options: a.Discovery, Etcd: a.Etcd, HasData: hasData, Log: a.Log, OnWait: a.OnWait}
+	options := a.Discovery
+	options.List = a.list.entries
+	options.SelfName = a.list.self
+	return &peerset.Finder{Options: options, Etcd: a.Etcd, HasData: hasData, Log: a.Log, OnWait: a.OnWait}
 }
 
 // scheduleLookup sets how often the watcher repeats the lookup.

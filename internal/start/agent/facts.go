@@ -17,8 +17,8 @@ import (
 func (a *agent) facts() *diagnosis.Facts {
 	f := &diagnosis.Facts{
 		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, FromInitialCluster: a.Discovery.FromInitialCluster(),
-		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: a.dry, Commands: a.Commands,
-		Hostname: a.Discovery.OwnHostname(), SelfName: a.Discovery.SelfName,
+		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: !a.listens, Commands: a.Commands,
+		Hostname: a.Discovery.OwnHostname(), SelfName: a.list.self,
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
 		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,

@@ -8,11 +8,51 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
+
+// memberList is etcd's initial-cluster as this run has corrected it. Data on the disk and a running
+// cluster extend it, and a snapshot replaces it. With a discovery source it has no entries.
+type memberList struct {
+	entries peerset.List // never modified in place, because the watcher's finder shares it
+	self    string       // the name of this node's entry; "" if etcd's configuration identifies the entry
+}
+
+// extend adds the members whose peer URLs the list lacks, and reports whether there were any.
+func (l *memberList) extend(members []seed.Member) (changed bool) {
+	before := len(l.entries)
+	l.entries = l.entries.With(members)
+	return len(l.entries) > before
+}
+
+// replace sets the members of a restore, and reports whether the plan must be made again. That is always
+// so for a single member, which must close its barrier because it writes its seed without one.
+func (l *memberList) replace(m restore.Members) (changed bool) {
+	if len(m.List) > 1 && slices.EqualFunc(m.List, l.entries, sameEntry) {
+		return false
+	}
+	*l = memberList{entries: m.List, self: m.Self}
+	return true
+}
+
+func sameEntry(a, b seed.Member) bool {
+	return a.Name == b.Name && slices.Equal(a.PeerURLs, b.PeerURLs)
+}
+
+// listChanged stops the lookups in the old list, and forgets the plan that was made from it.
+func (a *agent) listChanged() error {
+	if a.watcher != nil {
+		a.watcher.Stop()
+		a.watcher = nil
+	}
+	a.plan = nil
+	return a.reset()
+}
 
 // reconcileWithData completes a directory's state from etcd's configuration. It fills in this member if
 // the data lacks it, and does not treat a listed member as a package's default cluster.
@@ -24,9 +64,9 @@ func (a *agent) reconcileWithData(s *seed.State) {
 		s.Self = &self
 	}
 	listed := func(m seed.Member) bool { return s.Self != nil && hosturl.Share(m.PeerURLs, s.Self.PeerURLs) }
-	s.PackageDefault = s.PackageDefault && !slices.ContainsFunc(a.Discovery.List, listed)
+	s.PackageDefault = s.PackageDefault && !slices.ContainsFunc(a.list.entries, listed)
 	if a.joins() { // a removed member must know whom to ask
-		a.Discovery.List = a.Discovery.List.With(othersThan(s.Members, s.MemberID))
+		a.list.extend(othersThan(s.Members, s.MemberID))
 	}
 	// The cluster of a pending seed has never run, unless the seed was made to join it.
 	if !s.Pending || (s.Record != nil && s.Record.Kind == seed.RecordJoin) {
@@ -41,15 +81,15 @@ func (a *agent) addMembersOfInterruptedJoin() {
 	if !a.Discovery.FromInitialCluster() || !a.disk.Empty() || a.plan != nil || a.recovers() {
 		return
 	}
-	list := a.Discovery.List
+	list := a.list.entries
 	if note := a.state.Removal; note != nil {
 		if slices.ContainsFunc(list, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, note.PeerURLs) }) {
-			a.Discovery.List = list.With(note.Others)
+			a.list.extend(note.Others)
 		}
 	} else if len(list) == 1 && a.joins() && a.restoreList.settings == nil {
 		if old := a.lastSetAside(); old != nil {
-			a.Discovery.List = list.With(othersThan(old.Members, old.MemberID))
-			a.restoreList.traced = a.Discovery.List[1:]
+			a.list.extend(othersThan(old.Members, old.MemberID))
+			a.restoreList.traced = a.list.entries[1:]
 		}
 	}
 }

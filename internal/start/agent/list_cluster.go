@@ -140,22 +140,17 @@ func (a *agent) lastSetAside() *seed.State {
 // extendList adds the members of this node's cluster to etcd's own list, which is rarely updated after
 // the bootstrap. The plan is then made again.
 func (a *agent) extendList() error {
-	list := a.Discovery.List
+	list := a.list // a copy, because too long a list is discarded
 	for i := range a.own.Answers {
 		members := seedMembers(a.own.Answers[i].Members)
-		list = list.With(members)
+		list.extend(members)
 		a.restoreList.traced = restore.Omitted(a.restoreList.traced, members)
 	}
-	added := len(list) - len(a.Discovery.List)
-	if added == 0 || len(list) > barrier.MaxMembers {
+	added := len(list.entries) - len(a.list.entries)
+	if added == 0 || len(list.entries) > barrier.MaxMembers {
 		return nil
 	}
 	a.Log.Info("the running cluster has members that initial-cluster lacks", zap.Int("members", added))
-	if a.watcher != nil {
-		a.watcher.Stop()
-	}
-	a.Discovery.List = list
-	a.watcher = nil
-	a.plan = nil
-	return a.reset()
+	a.list = list
+	return a.listChanged()
 }

@@ -109,7 +109,7 @@ func (a *agent) snapshotBeforeCluster() bool {
 // whose members are known lifts the state "existing". A list of one would start without asking anyone,
 // so it must not once an etcd has connected.
 func (a *agent) mustNotBootstrap() bool {
-	if len(a.Discovery.List) == 1 && a.own.Basis != decision.NoCluster {
+	if len(a.list.entries) == 1 && a.own.Basis != decision.NoCluster {
 		return true
 	}
 	if a.restoreList.settings != nil {
@@ -127,7 +127,7 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	}
 	if m.settings == nil {
 		s := a.listSettings()
-		s.List = restore.Omitted(s.List, m.traced)
+		s.List = restore.Omitted(a.list.entries, m.traced)
 		s.Self = seed.Member{Name: a.found.Peer().Name, PeerURLs: a.found.Peer().PeerURLs}
 		s.NamedFile = a.restore.NamedFile()
 		m.settings = &s
@@ -136,7 +136,7 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	// A peer may have chosen an older snapshot, or a running cluster may have extended the list. A
 	// node that has learned of other members in either way never starts alone. If only its old data
 	// names them, it needs --size 1.
-	known := a.Discovery.List
+	known := a.list.entries
 	if m.settings.Size == 1 {
 		known = restore.Omitted(known, m.traced)
 	}
@@ -164,28 +164,11 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	if len(m.omitted.entries) > 0 {
 		a.warnOf(diagnosis.RestoreIgnoresEntries(m.omitted.entries))
 	}
-	return a.useMembers(chosen)
-}
-
-// useMembers makes the next plan from the given members. A single member closes its barrier, because
-// it writes its seed without one.
-func (a *agent) useMembers(m restore.Members) error {
-	if len(m.List) > 1 && slices.EqualFunc(m.List, a.Discovery.List, sameEntry) {
+	if !a.list.replace(chosen) {
 		return nil
 	}
-	if a.watcher != nil {
-		a.watcher.Stop()
-		a.watcher = nil
-	}
-	a.Discovery.List = m.List
-	a.Discovery.SelfName = m.Self
-	a.plan = nil
 	a.barrierOpened = time.Time{} // the next barrier must listen for a running cluster again
-	return a.reset()
-}
-
-func sameEntry(a, b seed.Member) bool {
-	return a.Name == b.Name && slices.Equal(a.PeerURLs, b.PeerURLs)
+	return a.listChanged()
 }
 
 // listenedFirst gives a running cluster time to connect before the snapshot is touched. It returns

@@ -19,7 +19,7 @@ func (a *agent) findListenAddr() (err error) {
 	if !a.Handoff.ListenSelf || len(a.Etcd.WildcardURLs()) == 0 {
 		return nil
 	}
-	search := handoff.AddrSearch{Finder: a.finder(), Found: a.found, Last: a.Handoff.ListenAddr}
+	search := handoff.AddrSearch{Finder: a.finder(), Found: a.found, Last: a.listenAddr}
 	switch {
 	case a.state.Self != nil:
 		search.PeerURLs = a.state.Self.PeerURLs
@@ -29,7 +29,7 @@ func (a *agent) findListenAddr() (err error) {
 	if !a.disk.Empty() {
 		search.Seen = a.restart.Seen
 	}
-	a.Handoff.ListenAddr, err = search.Find(a.unlimited) // --timeout alone does not stop a restart
+	a.listenAddr, err = search.Find(a.unlimited) // --timeout alone does not stop a restart
 	return err
 }
 
@@ -63,7 +63,7 @@ func (a *agent) awaitListenAddr(ctx context.Context, step decision.Step) (paused
 // requireListenAddr is the last check before the handoff. A restart whose check has failed gets there
 // without awaitListenAddr. A dry run reports that a start would wait.
 func (a *agent) requireListenAddr() error {
-	if a.Handoff.ListenAddr.IsValid() || a.dryAction == WouldWait {
+	if a.listenAddr.IsValid() || a.dryAction == WouldWait {
 		return nil
 	}
 	err := a.findListenAddr()

@@ -249,7 +249,7 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner,
 		decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
 		a.dryAction = WouldSeed
-		if out.Rule == decision.RuleSnapshotFirst && a.listSettings().Size != len(a.Discovery.List) {
+		if out.Rule == decision.RuleSnapshotFirst && a.listSettings().Size != len(a.list.entries) {
 			a.warn("a dry run does not read the snapshot, which may name other members than initial-cluster does")
 		}
 	case decision.StepRelease, decision.StepKeep:

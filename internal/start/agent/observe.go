@@ -72,7 +72,7 @@ const seedingCheckTime = 500 * time.Millisecond
 // problem with them is a warning.
 func (a *agent) checkSeeding(ctx context.Context) error {
 	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
-	if a.CheckSeeding == nil {
+	if a.CheckSeeding == nil || a.seedingPassed {
 		return nil
 	}
 	alreadyWarned := !needed && a.seedingErr != nil
@@ -88,7 +88,7 @@ func (a *agent) checkSeeding(ctx context.Context) error {
 	a.seedingErr = a.CheckSeeding(limited)
 	switch {
 	case a.seedingErr == nil:
-		a.CheckSeeding = nil
+		a.seedingPassed = true
 	case sleep.Canceled(ctx):
 		return a.interrupted(context.Cause(ctx))
 	case needed:

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"net/netip"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -17,7 +18,7 @@ import (
 // preflight makes the checks that precede the seeding of an empty disk, and returns the plan. It writes
 // nothing. The start of an empty node and the forecast of a restart both call it, so a new check
 // belongs here. If found is nil, only the settings are checked, and there is no plan.
-func (c *Config) preflight(ctx context.Context, finder *peerset.Finder, found *peerset.Set) (*seed.Plan, error) {
+func (c *Config) preflight(ctx context.Context, finder *peerset.Finder, found *peerset.Set, listenAddr netip.Addr) (*seed.Plan, error) {
 	if err := c.checkSettings(); err != nil || found == nil {
 		return nil, err
 	}
@@ -47,7 +48,9 @@ func (c *Config) preflight(ctx context.Context, finder *peerset.Finder, found *p
 		return nil, err
 	}
 	// The real handoff gives the warnings.
-	trial := handoff.Builder{Options: c.Handoff, Etcd: c.Etcd, Discovery: finder.Options, Found: found, Warn: func(exit.Message) {}}
+	trial := handoff.Builder{
+		Options: c.Handoff, Etcd: c.Etcd, Discovery: finder.Options, Found: found, ListenAddr: listenAddr, Warn: func(exit.Message) {},
+	}
 	if err := trial.Verify(&plan.Self); err != nil {
 		return nil, err
 	}

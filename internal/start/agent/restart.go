@@ -36,8 +36,8 @@ func (a *agent) hasMember() bool { return a.disk == decision.DiskOurs || a.disk 
 // restartNode collects what package restartcheck needs to know.
 func (a *agent) restartNode() restartcheck.Node {
 	return restartcheck.Node{
-		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Mode: a.RestartCheck, Dry: a.dry,
-		FromInitialCluster: a.Discovery.FromInitialCluster(), SelfName: a.Discovery.SelfName,
+		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Mode: a.RestartCheck, Dry: !a.listens,
+		FromInitialCluster: a.Discovery.FromInitialCluster(), SelfName: a.list.self,
 		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Joins: a.joins(), SeedingErr: a.seedingErr,
 		State: a.state, Disk: a.disk, Dir: a.dirSpec(),
 		Evidence: a.restart.Evidence, Found: a.found, Facts: a.facts(), Log: a.Log,

@@ -67,7 +67,7 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 		if err != nil {
 			return err
 		}
-		if !a.dry && !a.unchanged() { // the right volume may have been mounted
+		if a.listens && !a.unchanged() { // the right volume may have been mounted
 			return nil
 		}
 
@@ -77,7 +77,7 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 		}
 		if lookup.Conclusive() {
 			finding = a.compare(ctx, n, lookup)
-		} else if a.dry {
+		} else if !a.listens {
 			break
 		}
 	}

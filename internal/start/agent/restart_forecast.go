@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/etcdinit/etcdinit/discovery"
@@ -24,13 +25,11 @@ func (a *agent) reportForecast() *forecast.Forecast {
 	if a.seeded || a.rule != decision.RuleKeep || a.recovers() {
 		return nil
 	}
-	cfg := a.Config
-	cfg.Discovery.List = a.configuredList
 	answer := a.restart.answer
-	if cfg.Discovery.FromInitialCluster() { // the stored members that a restart adds come last
-		answer.Peers = answer.Peers[:min(len(answer.Peers), len(cfg.Discovery.List))]
+	if a.Discovery.FromInitialCluster() { // the stored members that a restart adds come last
+		answer.Peers = answer.Peers[:min(len(answer.Peers), len(a.Discovery.List))]
 	}
-	f := cfg.Forecast(a.unlimited, a.state, answer, a.seedingErr)
+	f := a.forecast(a.unlimited, a.state, answer, a.seedingErr, a.listenAddr)
 	if f == nil {
 		return nil
 	}
@@ -45,6 +44,13 @@ func (a *agent) reportForecast() *forecast.Forecast {
 // seedingErr the result of CheckSeeding. It sends no request to a peer or to the discovery source. The
 // result is nil for data that does not list its own member, as that of a member that has not caught up.
 func (c *Config) Forecast(ctx context.Context, state *seed.State, answer peerset.Answer, seedingErr error) *forecast.Forecast {
+	return c.forecast(ctx, state, answer, seedingErr, netip.Addr{})
+}
+
+// forecast is Forecast for a run that may have found the address of --listen-self.
+func (c *Config) forecast(
+	ctx context.Context, state *seed.State, answer peerset.Answer, seedingErr error, listenAddr netip.Addr,
+) *forecast.Forecast {
 	if !slices.ContainsFunc(state.Members, func(m seed.Member) bool { return m.ID == state.MemberID }) || state.Self == nil {
 		return nil
 	}
@@ -64,7 +70,7 @@ func (c *Config) Forecast(ctx context.Context, state *seed.State, answer peerset
 		n.NamedFile = c.Restore.Location == nil || c.Restore.Location.Source.SuggestsFile() // a restart does not touch the location
 		n.AllowEmpty = c.Restore.Location != nil && c.Restore.Location.AllowEmpty
 	}
-	c.rehearse(ctx, &n, answer, seedingErr)
+	c.rehearse(ctx, &n, answer, seedingErr, listenAddr)
 	if n.Early.Action == "" && c.joins() && len(n.Stored) > 1 {
 		n.Obstacle, n.Cause = c.joinObstacle(state)
 	}
@@ -72,7 +78,7 @@ func (c *Config) Forecast(ctx context.Context, state *seed.State, answer peerset
 }
 
 // rehearse runs the start of an empty node up to its plan, and records the result in n.
-func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.Answer, seedingErr error) {
+func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.Answer, seedingErr error, listenAddr netip.Addr) {
 	end := func(action forecast.Action, err error) {
 		n.Early = forecast.Outcome{Action: action}
 		if action != forecast.Unknown {
@@ -106,7 +112,7 @@ func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.
 	}
 	err := seedingErr
 	if err == nil {
-		_, err = c.preflight(ctx, finder, found)
+		_, err = c.preflight(ctx, finder, found, listenAddr)
 	}
 	switch {
 	case err != nil:

@@ -196,5 +196,7 @@ func (a *agent) writeHandoff(r *Result) error {
 }
 
 func (a *agent) handoff() *handoff.Builder {
-	return &handoff.Builder{Options: a.Handoff, Etcd: a.Etcd, Discovery: a.Discovery, Found: a.found, Warn: a.warnOf}
+	return &handoff.Builder{
+		Options: a.Handoff, Etcd: a.Etcd, Discovery: a.finder().Options, Found: a.found, ListenAddr: a.listenAddr, Warn: a.warnOf,
+	}
 }

@@ -24,8 +24,6 @@ type Options struct {
 	EnvFile    string // a file for systemd's EnvironmentFile=; "" for none
 	ConfigOut  string // a file for etcd's complete configuration; "" for none
 	ListenSelf bool   // etcd listens on this member's address instead of a wildcard
-	// ListenAddr is that address. AddrSearch finds it, and it is invalid until then.
-	ListenAddr netip.Addr
 	// Owner is etcd's user, or nil. It gets ConfigOut, which may be readable by its owner only. It does
 	// not get EnvFile, whose variables also reach commands that systemd runs as root.
 	Owner *seed.Owner
@@ -43,7 +41,9 @@ type Builder struct {
 	Etcd      *etcdconf.Config
 	Discovery peerset.Options
 	Found     *peerset.Set // the last answer of discovery; nil if there is none
-	Warn      func(exit.Message)
+	// ListenAddr is the address for ListenSelf. AddrSearch finds it, and it is invalid until then.
+	ListenAddr netip.Addr
+	Warn       func(exit.Message)
 }
 
 // For returns the settings with which etcd starts as the given member.
