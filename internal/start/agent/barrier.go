@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"net/netip"
 	"os"
 	"slices"
 	"strconv"
@@ -29,6 +30,35 @@ const (
 	// retryBind is the time between two tries to bind a listen address that is in use or missing.
 	retryBind = time.Second
 )
+
+// peerPort is what a run remembers about its peer port, also while the barrier is closed.
+type peerPort struct {
+	listenAddr netip.Addr // for --listen-self; invalid until it is found
+	opened     time.Time  // when the first barrier was opened
+	caStamp    string     // identifies the peer CA file that the barrier has read
+	// blocked is the error of the last attempt to listen for peers, or nil if that succeeded.
+	blocked *barrier.ListenError
+}
+
+// markOpen records that a barrier was opened with the given CA file.
+func (p *peerPort) markOpen(caStamp string) {
+	p.blocked = nil
+	p.caStamp = caStamp
+	if p.opened.IsZero() {
+		p.opened = time.Now()
+	}
+}
+
+// restartAge makes the next barrier count as the first.
+func (p *peerPort) restartAge() { p.opened = time.Time{} }
+
+// age is how long this run has answered its peers, or 0 if it has not.
+func (p *peerPort) age() time.Duration {
+	if p.opened.IsZero() {
+		return 0
+	}
+	return time.Since(p.opened)
+}
 
 // openBarrier starts to answer the peers, and makes each round ask them. A run that does not listen
 // only asks. So does a run with a seed that has no roster, because the protocol cannot describe that seed.
@@ -78,12 +108,8 @@ func (a *agent) openBarrier(ctx context.Context) error {
 		return settings(exit.ReasonListenPeerURLs, "cannot answer the peers on this member's listen-peer-urls", err)
 	}
 	a.barrier = b
-	a.callers = b.Callers
-	a.blocked = nil
-	a.caStamp = stamp
-	if a.barrierOpened.IsZero() {
-		a.barrierOpened = time.Now()
-	}
+	a.join.callers = b.Callers
+	a.port.markOpen(stamp)
 	return nil
 }
 
@@ -102,18 +128,25 @@ func (a *agent) reloadCA() (again bool, err error) {
 	refused := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool {
 		return p.Last.Trust != barrier.Trusted || p.Refused != ""
 	})
-	if !refused || a.released || a.readCAStamp() == a.caStamp {
+	if !refused || a.released || a.readCAStamp() == a.port.caStamp {
 		return false, nil
 	}
 	if _, err := barrier.New(a.barrierConfig()); err != nil {
 		return false, nil // the file is being replaced
 	}
 	a.Log.Info("the peer trusted CA has changed: it is read again", zap.String("path", a.Etcd.PeerTLS.TrustedCAFile))
-	a.asked = false
-	a.view = barrier.View{}
-	err = a.barrier.Close()
+	a.discardRound()
+	return true, a.closeBarrier()
+}
+
+// closeBarrier stops answering the peers until the barrier is opened again.
+func (a *agent) closeBarrier() error {
+	if a.barrier == nil {
+		return nil
+	}
+	err := a.barrier.Close()
 	a.barrier = nil
-	return true, err
+	return err
 }
 
 // inspectAfterPause examines a directory again while another process changes it. What that
@@ -140,7 +173,7 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenE
 			Hints:   []string{"stop that etcd, or set data-dir to the directory that it uses"},
 		}
 	}
-	a.blocked = taken
+	a.port.blocked = taken
 	cause := a.sleep(ctx, retryBind, progress.Wait{For: "the peer listen address", Cause: taken.Error()})
 	switch {
 	case cause == nil:
@@ -155,10 +188,10 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenE
 func (a *agent) noListenAddress(cause error) error {
 	e := &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonListenAddressTaken, Msg: "the peer listen address is in use",
-		Details: []string{a.blocked.Error(), cause.Error(), a.facts().Committed()},
+		Details: []string{a.port.blocked.Error(), cause.Error(), a.facts().Committed()},
 		Hints:   []string{"stop the program that uses the address, or correct listen-peer-urls"},
 	}
-	if a.blocked.Absent() {
+	if a.port.blocked.Absent() {
 		e.Reason = exit.ReasonListenAddressAbsent
 		e.Msg = "this host does not have the peer listen address"
 		e.Hints = []string{"bring the address up, or correct listen-peer-urls"}
@@ -199,8 +232,8 @@ func (a *agent) barrierConfig() barrier.Config {
 		cfg.Restore = restore.Committed(record.Restored)
 	case decision.DiskJoining:
 		cfg.Joining = true
-		if a.callers != nil { // the members connect to a new learner at once, and retry every 100 ms
-			cfg.Callers = a.callers(a.state.MemberID.String(), a.state.ClusterID.String())
+		if a.join.callers != nil { // the members connect to a new learner at once, and retry every 100 ms
+			cfg.Callers = a.join.callers(a.state.MemberID.String(), a.state.ClusterID.String())
 		}
 	case decision.DiskNoMetadata, decision.DiskUsed, decision.DiskOurs:
 		cfg.State = barrier.Committed
@@ -213,7 +246,7 @@ func (a *agent) barrierConfig() barrier.Config {
 			cfg.Listen = append(cfg.Listen, l.String())
 		}
 	}
-	cfg.Listen = etcdconf.ListenSelf(cfg.Listen, a.listenAddr)
+	cfg.Listen = etcdconf.ListenSelf(cfg.Listen, a.port.listenAddr)
 	return cfg
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/roster"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -18,6 +19,28 @@ const (
 	// lingerTime is the longest time for which a released agent keeps answering its peers.
 	lingerTime = time.Second
 )
+
+// bootstrapState is what stands in the way of a new cluster.
+type bootstrapState struct {
+	// caller is an etcd that discovery lacks and that lists this node. It is the zero value if there is none.
+	caller barrier.EtcdAnswer
+	// proof shows that a pending roster cannot be completed, so that its seed may be withdrawn.
+	proof barrier.Proof
+}
+
+// updateProof adds a round of a pending seed to the proof.
+func (b *bootstrapState) updateProof(view *barrier.View, now time.Duration) {
+	switch {
+	case b.proof.StillAdvises(view, now):
+	case barrier.DiskReplaced(view):
+		b.proof.AddRound(view, now)
+	default:
+		b.forgetProof()
+	}
+}
+
+// forgetProof makes the proof begin again with the next round.
+func (b *bootstrapState) forgetProof() { b.proof = barrier.Proof{} }
 
 // prepare gives the disk its ID. The ID is durable before it is reported to any peer.
 func (a *agent) prepare() error {
@@ -37,7 +60,7 @@ func (a *agent) prepare() error {
 	}
 	a.Log.Info("all members are there: the disk has its ID", zap.String("disk_id", string(a.state.DiskID)), zap.String("dir", a.state.DataDir))
 	a.barrier.Prepared(a.state.DiskID)
-	a.pause = 0
+	a.waits.progressed()
 	return nil
 }
 
@@ -55,8 +78,8 @@ func (a *agent) commit(ctx context.Context) error {
 	}
 	a.Log.Info("committed: all members propose the same disks, waiting for the others to commit",
 		zap.String("cluster_id", a.state.ClusterID.String()), zap.String("dir", a.state.DataDir))
-	a.restart.Discovered = decision.DiscoveredSelf
-	a.pause = 0
+	a.restart.seededHere()
+	a.waits.progressed()
 	a.barrier.Committed(roster)
 	return nil
 }
@@ -79,7 +102,7 @@ func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	if a.disk != decision.DiskOurs || a.state.ClusterID != plan.ClusterID {
 		return a.reset() // another process changed the directory
 	}
-	a.restart.Discovered = decision.DiscoveredSelf
+	a.restart.seededHere()
 	return nil
 }
 

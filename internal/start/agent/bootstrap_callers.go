@@ -53,19 +53,19 @@ func (a *agent) unlistedEtcdConnected(ctx context.Context) bool {
 		wait = listenAloneTime
 		a.own.listened = true
 	case mayBeStale:
-		wait = listenTime - a.barrierAge()
+		wait = listenTime - a.port.age()
 	}
 	if !listen(ctx, wait) {
 		return false
 	}
-	a.askCallers(ctx, b)
+	a.own.askCallers(ctx, b, a.plan)
 	if a.choosesCluster() {
 		a.own.Ownership = decision.OwnCluster(a.evidence())
 		return a.own.Basis != decision.NoCluster
 	}
 	for _, answer := range a.own.answers {
 		if _, listed := answer.MemberAt(a.plan.Self.PeerURLs); listed {
-			a.caller = answer
+			a.bootstrap.caller = answer
 			return true
 		}
 	}
@@ -88,35 +88,27 @@ func listen(ctx context.Context, wait time.Duration) bool {
 	return wait <= 0 || sleep.For(ctx, wait) == nil
 }
 
-// barrierAge is how long this run has answered its peers, or 0 if it has not.
-func (a *agent) barrierAge() time.Duration {
-	if a.barrierOpened.IsZero() {
-		return 0
-	}
-	return time.Since(a.barrierOpened)
-}
-
 // askCallers asks each etcd outside the plan that has connected during this run for its members. The
 // members of the plan are asked by the barrier.
-func (a *agent) askCallers(ctx context.Context, b *barrier.Barrier) {
+func (o *ownCluster) askCallers(ctx context.Context, b *barrier.Barrier, plan *seed.Plan) {
 	for _, c := range b.AllCallers() {
 		same := func(known barrier.Caller) bool {
 			return known.From == c.From && known.To == c.To && known.Cluster == c.Cluster
 		}
-		a.own.callers = append(slices.DeleteFunc(a.own.callers, same), c)
+		o.callers = append(slices.DeleteFunc(o.callers, same), c)
 	}
-	callers := outsidePlan(a.own.callers, a.plan)
+	callers := outsidePlan(o.callers, plan)
 	ctx, cancel := context.WithTimeout(ctx, barrier.RoundTime/2)
 	defer cancel()
 	answers := make([]barrier.EtcdAnswer, len(callers))
 	var wg sync.WaitGroup
 	for i, c := range callers {
-		if !hosturl.Share(c.PeerURLs, a.plan.Self.PeerURLs) { // two members that both advertise localhost
+		if !hosturl.Share(c.PeerURLs, plan.Self.PeerURLs) { // two members that both advertise localhost
 			wg.Go(func() { answers[i] = b.AskEtcd(ctx, c.PeerURLs, barrier.Question{}) })
 		}
 	}
 	wg.Wait()
-	a.own.answers = slices.DeleteFunc(answers, func(answer barrier.EtcdAnswer) bool { return answer.Kind != barrier.Etcd })
+	o.answers = slices.DeleteFunc(answers, func(answer barrier.EtcdAnswer) bool { return answer.Kind != barrier.Etcd })
 }
 
 // outsidePlan returns the callers that are none of the plan's other members.

@@ -12,18 +12,6 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// updateProof adds the last round to the proof of a withdrawal, as long as the seed is pending.
-func (a *agent) updateProof() {
-	if a.disk != decision.DiskPending || a.proof.StillAdvises(&a.view, a.clock()) {
-		return
-	}
-	if !barrier.DiskReplaced(&a.view) {
-		a.proof = barrier.Proof{}
-		return
-	}
-	a.proof.AddRound(&a.view, a.clock())
-}
-
 // Withdraw takes back this member's seed if it is pending and no write can have been
 // acknowledged under its roster. It deletes nothing: it returns the paths that the seed was
 // moved to. The next run gives the disk another ID.
@@ -68,12 +56,12 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 				Note: "The seed is not withdrawn.", Hints: []string{"run this command again"},
 			}
 		}
-		a.proof.AddRound(&a.view, a.clock())
-		if a.proof.Holds() && a.mayAct() {
+		a.bootstrap.proof.AddRound(&a.view, a.clock())
+		if a.bootstrap.proof.Holds() && a.mayAct() {
 			return a.dir.withdraw(a.state, a.Log)
 		}
 		a.scheduleLookup()
-		wait := progress.Wait{For: "the proof that no write was acknowledged", Cause: a.proof.Missing}
+		wait := progress.Wait{For: "the proof that no write was acknowledged", Cause: a.bootstrap.proof.Missing}
 		if a.sleep(ctx, barrier.ProofTime/4, wait) != nil {
 			return nil, a.unproven(ctx)
 		}
@@ -92,7 +80,7 @@ func (a *agent) forRecoverySeed() (*agent, error) {
 	etcd.WALDir = walDir
 	cfg := a.Config
 	cfg.Etcd = &etcd
-	beside := agentWith(cfg, a.waiting)
+	beside := agentWith(cfg, a.waits.reported)
 	beside.listens = a.listens
 	return beside, beside.reinspect()
 }
@@ -111,7 +99,7 @@ func (a *agent) unproven(ctx context.Context) error {
 	return &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonNotProven,
 		Msg:     "cannot prove that cluster " + a.state.ClusterID.String() + " has never acknowledged a write",
-		Details: []string{exit.Detail("missing", a.proof.Missing), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error()},
+		Details: []string{exit.Detail("missing", a.bootstrap.proof.Missing), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error()},
 		Note:    "The seed in " + a.Etcd.DataDir + " is not withdrawn.",
 		Hints:   []string{"each of " + strings.Join(a.facts().Others(), ", ") + " must run its init while you withdraw"},
 	}

@@ -33,7 +33,7 @@ const (
 
 // planFor is the plan for this member's directory, with the snapshot if that was read.
 func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
-	plan, err := a.preflight(a.unlimited, a.finder(), &found, a.listenAddr)
+	plan, err := a.preflight(a.limit.unlimited, a.finder(), &found, a.port.listenAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -150,12 +150,12 @@ func (a *agent) lookupInterval() time.Duration {
 	for i := range a.view.Peers {
 		p := &a.view.Peers[i]
 		switch {
-		case p.OneWay && time.Since(a.barrierOpened) > recheckInterval: // at first it may still be starting
+		case p.OneWay && time.Since(a.port.opened) > recheckInterval: // at first it may still be starting
 			return recheckSoon
 		case p.Agreed, p.Committed, p.LeftOut:
 		case a.disk == decision.DiskEmpty && p.Status.Agrees() && p.Status != barrier.IsReleased:
 			present++
-		case p.Status != barrier.Unreachable, p.Contacted, time.Since(a.barrierOpened) < recheckSeldom:
+		case p.Status != barrier.Unreachable, p.Contacted, time.Since(a.port.opened) < recheckSeldom:
 			every = recheckInterval
 		case every == 0:
 			every = recheckUnreachable
@@ -214,15 +214,14 @@ func (a *agent) takeLookup() error {
 	if plan.Digest() != last.Digest() || plan.MemberID != last.MemberID {
 		a.Log.Info("the answer of discovery has changed: planning again",
 			zap.Int("members", len(plan.Members)), zap.String("member_id", plan.MemberID.String()))
-		a.asked = false
-		a.view = barrier.View{}
-		a.pause = 0
+		a.discardRound()
+		a.waits.progressed()
 	}
 	switch {
 	case rebind, plan.MemberID != last.MemberID: // the peers must not confuse this member with the other one
 		return a.reset()
 	case plan.Digest() != last.Digest():
-		a.tracker.Reset()
+		a.join.tracker.Reset()
 		if a.barrier != nil {
 			a.barrier.Replan(barrierPlan(plan))
 		}

@@ -74,7 +74,7 @@ func (a *agent) checkWritable(step decision.Step) error {
 	}
 	spec := a.dirSpec()
 	if step == decision.StepAddLearner {
-		spec.Room = a.tracker.DBSize
+		spec.Room = a.join.tracker.DBSize
 	}
 	return seed.Ready(a.state, spec)
 }

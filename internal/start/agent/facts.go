@@ -22,10 +22,10 @@ func (a *agent) facts() *diagnosis.Facts {
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
 		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,
-		View: a.view, LastSeen: a.lastSeen, Proof: a.proof,
-		Join: a.tracker.Status, Removal: a.unfinishedRemoval(),
+		View: a.view, LastSeen: a.waits.lastSeen, Proof: a.bootstrap.proof,
+		Join: a.join.tracker.Status, Removal: a.unfinishedRemoval(),
 		HasRestore: a.Restore != nil, EnableAuth: a.EnableAuth,
-		BarrierAge: a.barrierAge(), Own: a.own.Ownership, JoinTrace: joinTrace(a.state), SetAside: a.lastSetAside(),
+		BarrierAge: a.port.age(), Own: a.own.Ownership, JoinTrace: joinTrace(a.state), SetAside: a.lastSetAside(),
 	}
 	if a.found != nil {
 		f.Addr = a.found.Addr
@@ -35,7 +35,7 @@ func (a *agent) facts() *diagnosis.Facts {
 			f.Drift = a.state.Compare(plan)
 		}
 	}
-	if a.boot.holds {
+	if a.restore.boot.holds {
 		f.BootWait = a.bootWaitTime()
 	}
 	if a.Restore != nil {
@@ -60,7 +60,7 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	}
 	f := a.facts()
 	if out.Rule == decision.RuleUnlistedCaller {
-		return f.UnlistedCaller(a.caller)
+		return f.UnlistedCaller(a.bootstrap.caller)
 	}
 	// Only UsesLocation recognises a directory that was named without a final slash.
 	f.Restoring = f.Restoring && a.disk.Empty() && !a.restore.UsesLocation()
@@ -73,7 +73,7 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 		}
 	}
 	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
-		f.DeadUnknown = a.tracker.DeadUnknown(ctx)
+		f.DeadUnknown = a.join.tracker.DeadUnknown(ctx)
 	}
 	e := f.Refusal(out)
 	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == decision.RuleOtherRuns) {
@@ -89,7 +89,7 @@ func (a *agent) stopped(ctx context.Context) error {
 
 // tooLate is the error of a run whose time ran out before a step.
 func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
-	if step == decision.StepOpenBarrier && a.blocked != nil {
+	if step == decision.StepOpenBarrier && a.port.blocked != nil {
 		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
 	}
 	if step == decision.StepStage && a.restoreList.obstacle != nil {
@@ -135,15 +135,15 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 
 // interrupted is the error after a signal. It describes what the directory contains now.
 func (a *agent) interrupted(cause error) error {
-	what, _ := a.waiting.last()
+	what, _ := a.waits.reported.last()
 	return a.interruptedIn(cause, what)
 }
 
 // interruptedIn is interrupted for a signal during a wait. what names the awaited thing, or is "".
 func (a *agent) interruptedIn(cause error, what string) error {
-	_, why := a.waiting.last()
+	_, why := a.waits.reported.last()
 	e := interruption(cause, what, why, a.facts())
-	if a.graceRuns {
+	if a.waits.graceRuns {
 		e.Hints = []string{
 			"--replace-after " + a.ReplaceAfter.String() + " starts again with each process: if a startup probe or a start timeout " +
 				"has sent this signal, raise its limit or shorten --replace-after",

@@ -18,14 +18,42 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
+// joinState is what a run knows about a running cluster that it may join.
+type joinState struct {
+	tracker   join.Tracker
+	clusterID string // the cluster that the tracker follows; set only without a discovery source
+	// callers lists the members that have connected to the last barrier. It outlives that barrier.
+	callers   func(member, cluster string) []barrier.Caller
+	changing  bool // this run has begun to change the cluster's members
+	copyTried bool // this run has tried to copy a database, or needs no copy
+}
+
+// follow directs the tracker at a cluster, and reports whether it had followed another one or none.
+func (j *joinState) follow(clusterID string) (changed bool) {
+	if j.clusterID == clusterID {
+		return false
+	}
+	j.tracker.Forget()
+	j.clusterID = clusterID
+	return true
+}
+
+// forgetLoss restarts the time of --replace-after, unless that is what the agent waits for. The loss
+// of the disk must be confirmed by every check in that time.
+func (j *joinState) forgetLoss(out decision.Outcome) {
+	if out.Rule != decision.RuleGracePeriod {
+		j.tracker.RestartGracePeriod()
+	}
+}
+
 // joinNode is what the tracker needs to know about this node now.
 func (a *agent) joinNode() join.Node {
 	return join.Node{
 		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Etcd: a.Etcd, ConfigComplete: a.Handoff.Exec(),
 		EtcdVersion: a.EtcdVersion,
-		Plan:        a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.copyTried && !a.state.Fed,
+		Plan:        a.plan, View: a.view, Disk: a.disk, State: a.state, WantsCopy: !a.join.copyTried && !a.state.Fed,
 		FromInitialCluster: a.Discovery.FromInitialCluster(), MinRevision: a.minRevision(),
-		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.callers, Clock: a.clock, Log: a.Log,
+		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Callers: a.join.callers, Clock: a.clock, Log: a.Log,
 	}
 }
 
@@ -45,21 +73,21 @@ func (a *agent) poll(ctx context.Context) error {
 		a.lookUpRevision()
 		return nil
 	}
-	if err := a.tracker.Poll(ctx, a.joinNode()); err != nil {
+	if err := a.join.tracker.Poll(ctx, a.joinNode()); err != nil {
 		return a.clusterError(ctx, err)
 	}
-	if a.tracker.DBSize > 0 && a.tracker.WillJoin() { // a disk that is too small is reported before any wait
+	if a.join.tracker.DBSize > 0 && a.join.tracker.WillJoin() { // a disk that is too small is reported before any wait
 		spec := a.dirSpec()
-		spec.Room = a.tracker.DBSize
+		spec.Room = a.join.tracker.DBSize
 		if err := seed.Ready(a.state, spec); err != nil {
 			return err
 		}
 	}
-	if a.tracker.ShortLog && !a.copyTried {
-		a.copyTried = true
+	if a.join.tracker.ShortLog && !a.join.copyTried {
+		a.join.copyTried = true
 		a.Log.Info("no database copy: the leader sends its short log")
 	}
-	for _, w := range diagnosis.JoinWarnings(&a.tracker.Status, a.Etcd) {
+	for _, w := range diagnosis.JoinWarnings(&a.join.tracker.Status, a.Etcd) {
 		a.warnOf(w)
 	}
 	return nil
@@ -80,17 +108,17 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if !a.mayAct() || a.pollExpired(ctx) {
 		return nil
 	}
-	a.changing = true
-	if a.tracker.Running.Mine != decision.Absent {
+	a.join.changing = true
+	if a.join.tracker.Running.Mine != decision.Absent {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err
 		}
-		if out.Rule == decision.RuleReplaceLostVoter && len(a.tracker.OthersLost) > 0 { // a learner would block their removal
-			a.tracker.Running.Asked = false
+		if out.Rule == decision.RuleReplaceLostVoter && len(a.join.tracker.OthersLost) > 0 { // a learner would block their removal
+			a.join.tracker.MarkStale()
 			return nil
 		}
 	}
-	joined, err := a.tracker.AddLearner(ctx, a.joinNode())
+	joined, err := a.join.tracker.AddLearner(ctx, a.joinNode())
 	if joined == nil {
 		return a.clusterError(ctx, err)
 	}
@@ -109,14 +137,14 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	}
 	a.plan = a.planOf(a.state)
 	a.stored = true
-	a.restart.Discovered = decision.DiscoveredSelf
-	a.pause = 0
+	a.restart.seededHere()
+	a.waits.progressed()
 	return nil
 }
 
 // pollExpired reports whether the cluster must be polled again before its members are changed.
 func (a *agent) pollExpired(ctx context.Context) bool {
-	expired := a.tracker.Expire(a.clock())
+	expired := a.join.tracker.Expire(a.clock())
 	if expired {
 		a.reportWait(ctx, 0, progress.Wait{For: "the running cluster", Cause: "its last answers took too long to act on"})
 	}
@@ -125,31 +153,30 @@ func (a *agent) pollExpired(ctx context.Context) bool {
 
 // removeOwnEntry removes the entry with this node's URLs, after a note of that is on the disk.
 func (a *agent) removeOwnEntry(ctx context.Context, out decision.Outcome) (bool, error) {
-	if confirmed, err := a.tracker.ConfirmOwn(ctx, a.joinNode()); !confirmed {
+	if confirmed, err := a.join.tracker.ConfirmOwn(ctx, a.joinNode()); !confirmed {
 		return false, a.clusterError(ctx, err)
 	}
 	if noted, err := a.noteRemoval(); err != nil || !noted {
 		return false, err
 	}
-	removed, err := a.tracker.RemoveOwn(ctx, out.Rule)
+	removed, err := a.join.tracker.RemoveOwn(ctx, out.Rule)
 	return removed, a.clusterError(ctx, err)
 }
 
 // noteRemoval records durably which member is about to be removed. If this run is killed before it has
 // added this node, the next run can then explain and finish the replacement.
 func (a *agent) noteRemoval() (bool, error) {
-	c := &a.tracker
-	running := c.Running
+	c := &a.join.tracker
 	err := a.holdingAnswers(func() error {
 		removal := seed.Removal{
 			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs,
-			Invited: running.Mine == decision.NewLearner, Others: othersThan(c.List.Members, c.Mine.ID),
+			Invited: c.Running.Mine == decision.NewLearner, Others: othersThan(c.List.Members, c.Mine.ID),
 		}
 		err := a.dir.note(a.spec(*a.found), removal, a.Log)
 		if err != nil && !changedMeanwhile(err) {
 			return err
 		}
-		return a.reinspect()
+		return a.readBack() // the removal that follows rests on the last poll
 	})
 	if err != nil {
 		return false, err
@@ -157,7 +184,6 @@ func (a *agent) noteRemoval() (bool, error) {
 	if !a.disk.Empty() || a.state.Removal == nil || a.state.Removal.MemberID != c.Mine.ID {
 		return false, a.reset() // another process changed the directory
 	}
-	c.Running = running
 	return true, nil
 }
 
@@ -185,10 +211,10 @@ func (a *agent) unfinishedRemoval() *seed.Removal {
 // removeDeadLearner removes a dead learner that blocks this node.
 func (a *agent) removeDeadLearner(ctx context.Context) error {
 	if !a.mayAct() || a.pollExpired(ctx) {
-		a.tracker.Running.Asked = false
+		a.join.tracker.MarkStale()
 		return nil
 	}
-	return a.clusterError(ctx, a.tracker.RemoveDeadLearner(ctx, a.joinNode()))
+	return a.clusterError(ctx, a.join.tracker.RemoveDeadLearner(ctx, a.joinNode()))
 }
 
 // setSeedAside moves a learner's seed aside if the cluster does not list that learner. The learner was
@@ -211,8 +237,7 @@ func (a *agent) setSeedAside() error {
 		a.Log.Warn("moved the seed aside: its learner never ran, and the cluster no longer lists it",
 			zap.Stringer("member_id", id), zap.Strings("to", aside))
 	}
-	a.tracker.Listening = 0
-	a.tracker.Invited = false // a learner that was added by hand for this node is gone now
+	a.join.tracker.SeedSetAside()
 	return a.reinspectAndReset()
 }
 
@@ -223,13 +248,13 @@ func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, er
 		return false, nil
 	}
 	e := a.facts().Refusal(out)
-	if err := a.tracker.Cluster().Remove(ctx, a.state.MemberID); err != nil {
+	if err := a.join.tracker.Cluster().Remove(ctx, a.state.MemberID); err != nil {
 		e.Note = "The learner could not be removed, so its seed stays. The next run continues from there."
 		return true, errors.Join(e, err)
 	}
 	a.Log.Warn("removed the learner from the running cluster", zap.String("member_id", a.state.MemberID.String()))
 	e.Note = "The learner was removed again."
-	if old := a.tracker.Replaced; old != 0 {
+	if old := a.join.tracker.Replaced; old != 0 {
 		e.Note += " The lost member " + old.String() + " had already been removed, so the cluster has one voter less."
 	}
 	if !a.state.Pending {

@@ -22,13 +22,13 @@ func (a *agent) copyDatabase(ctx context.Context) error {
 		return nil
 	}
 	defer a.span("feed")()
-	a.copyTried = true
+	a.join.copyTried = true
 	began := time.Now()
 	// The reader notices a stall itself. The extra time is for the last sync.
-	reading, moved, end := a.whileProgressing(ctx, 2*dbcopy.StallTime)
+	reading, moved, end := a.limit.whileProgressing(ctx, 2*dbcopy.StallTime)
 	defer end()
 	donor, err := a.copyFromDonor(reading, moved)
-	a.reading = time.Since(began)
+	a.limit.credit = time.Since(began)
 	a.OnWait(progress.Wait{})
 	if _, uerr := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); uerr != nil {
 		a.Log.Debug("cannot delete the staged database", zap.Error(uerr))
@@ -58,7 +58,7 @@ func (a *agent) copyFromDonor(ctx context.Context, moved func()) (dbcopy.Donor, 
 		return dbcopy.Donor{}, dbcopy.NoDonorError("with a separate wal-dir, a seed cannot be replaced in one step")
 	}
 	spec := a.dirSpec()
-	return dbcopy.ForJoin(ctx, a.tracker.Cluster(), a.tracker.List, dbcopy.Options{
+	return dbcopy.ForJoin(ctx, a.join.tracker.Cluster(), a.join.tracker.List, dbcopy.Options{
 		Spec: spec, EtcdVersion: a.EtcdVersion, EnableV2: a.Etcd.EnableV2(),
 		Connect: a.Connect, Dial: a.watcher.Addrs.Dial, Log: a.Log, OnData: moved,
 		OnWait: func(w progress.Wait) { a.reportWait(ctx, progress.Interval, w) },

@@ -109,14 +109,14 @@ func TestFeedThrowsAway(t *testing.T) {
 			}))
 			a.watcher = &peerset.Watcher{}
 			must(t, a.inspectDisk())
-			a.plan, a.callers = a.planOf(a.state), func(string, string) []barrier.Caller { return nil }
-			must(t, a.tracker.Poll(t.Context(), a.joinNode()))
+			a.plan, a.join.callers = a.planOf(a.state), func(string, string) []barrier.Caller { return nil }
+			must(t, a.join.tracker.Poll(t.Context(), a.joinNode()))
 			if g.slow {
 				a.Timeout = time.Second
 			}
 			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 			must(t, a.copyDatabase(ctx))
-			ctx, cancel = a.extended(ctx, cancel)
+			ctx, cancel = a.limit.extended(ctx, cancel, a.Timeout)
 			defer cancel()
 			must(t, ctx.Err())
 			var names []string

@@ -51,7 +51,7 @@ func polling(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
 			t.Error(err)
 		}
 	})
-	a.watcher, a.callers = &peerset.Watcher{}, a.barrier.Callers
+	a.watcher, a.join.callers = &peerset.Watcher{}, a.barrier.Callers
 	a.IfRunning = decision.Replace
 	a.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
 	return a, f, url
@@ -116,7 +116,7 @@ func TestRemoveAgain(t *testing.T) {
 		decision.Outcome{Rule: decision.RuleReplaceLostVoter}); removed || err != nil || len(f.Removed) > 0 {
 		t.Errorf("removed %v by lists that do not agree: %v", f.Removed, err)
 	}
-	if a.tracker.Running.Asked {
+	if a.join.tracker.Running.Asked {
 		t.Error("the cluster is not asked again")
 	}
 	f.Agreeing = 2
@@ -125,7 +125,7 @@ func TestRemoveAgain(t *testing.T) {
 		decision.Outcome{Rule: decision.RuleReplaceLostVoter}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
 		t.Errorf("removed %t, %v: %v", removed, f.Removed, err)
 	}
-	if a.tracker.Replaced != clustertest.LearnerID {
+	if a.join.tracker.Replaced != clustertest.LearnerID {
 		t.Error("what was removed is forgotten")
 	}
 	if st, err := seed.Inspect(a.Etcd.DataDir,

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
-	"github.com/etcdinit/etcdinit/internal/start/join"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -19,14 +19,32 @@ import (
 type ownCluster struct {
 	decision.Ownership
 	onDisk   string // the cluster of the data that this run has found in the directory
-	polled   string // the cluster that the tracker's observations are about
 	listened bool   // the members of a running cluster have had time to connect
+	// addedSince is since when the cluster lists this node as never started. It is a time since boot, or 0.
+	addedSince time.Duration
 
 	callers []barrier.Caller     // every etcd that has connected during this run
 	answers []barrier.EtcdAnswer // the last answers of those outside the plan
 
 	setAside    *seed.State // the data of a removed member in the directory, or nil
 	setAsideFor *seed.State // the state of the directory in which setAside was looked up
+}
+
+// noteAdded records whether the cluster lists this node as a member that has never started.
+func (o *ownCluster) noteAdded(view *barrier.View, clock func() time.Duration) {
+	if _, added := decision.NeverStarted(view); !added {
+		o.forgetAdded()
+	} else if o.addedSince == 0 {
+		o.addedSince = clock()
+	}
+}
+
+// forgetAdded restarts the time for which this node has been listed as never started.
+func (o *ownCluster) forgetAdded() { o.addedSince = 0 }
+
+// addedForASecond reports whether this node had been listed so for a second at the given time since boot.
+func (o *ownCluster) addedForASecond(at time.Duration) bool {
+	return o.addedSince > 0 && at-o.addedSince >= time.Second
 }
 
 // choosesCluster reports whether this node must find out by itself which running cluster is its own.
@@ -50,8 +68,8 @@ func (a *agent) chooseOwnCluster(ctx context.Context) error {
 	own := &a.own
 	own.Ownership = decision.OwnCluster(a.evidence())
 	if own.Basis.NeedsListening() && !own.listened && !a.dry {
-		own.listened = listen(ctx, listenAloneTime-a.barrierAge())
-		a.asked = false // the next round also asks those who have connected meanwhile
+		own.listened = listen(ctx, listenAloneTime-a.port.age())
+		a.markRoundStale() // the next round also asks those who have connected meanwhile
 		return nil
 	}
 	if a.snapshotBeforeCluster() {
@@ -60,21 +78,14 @@ func (a *agent) chooseOwnCluster(ctx context.Context) error {
 		a.view.HideOtherClusters("")
 	}
 	if !own.Basis.Found() {
-		a.addedSince = 0
+		own.forgetAdded()
 		return nil
 	}
-	if own.polled != own.ClusterID {
-		a.tracker.Close()
-		a.tracker = join.Tracker{}
-		a.addedSince = 0
-		own.polled = own.ClusterID
+	if a.join.follow(own.ClusterID) {
+		own.forgetAdded()
 	}
 	a.view.HideOtherClusters(own.ClusterID)
-	if _, added := decision.NeverStarted(&a.view); !added {
-		a.addedSince = 0
-	} else if a.addedSince == 0 {
-		a.addedSince = a.clock()
-	}
+	own.noteAdded(&a.view, a.clock)
 	if a.lookupDue() { // its result may put the restore first, whose list must not have this cluster's members
 		return nil
 	}

@@ -167,7 +167,7 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	if !a.list.replace(chosen) {
 		return nil
 	}
-	a.barrierOpened = time.Time{} // the next barrier must listen for a running cluster again
+	a.port.restartAge() // the next barrier must listen for a running cluster again
 	return a.listChanged()
 }
 
@@ -178,9 +178,9 @@ func (a *agent) listenedFirst(ctx context.Context) bool {
 	if len(a.plan.Members) == 1 {
 		listen = listenAloneTime
 	}
-	left := listen - time.Since(a.barrierOpened)
+	left := listen - time.Since(a.port.opened)
 	if deadline, limited := ctx.Deadline(); limited { // the restore itself needs time, too
-		left = min(left, deadline.Sub(a.barrierOpened)/4-time.Since(a.barrierOpened))
+		left = min(left, deadline.Sub(a.port.opened)/4-time.Since(a.port.opened))
 	}
 	if left > 0 {
 		a.awaitChange(ctx, left)

@@ -27,9 +27,9 @@ func (a *agent) lookupDue() bool { return a.comparesRevision() && a.restore.Look
 // so that an unresponsive location prevents no join.
 func (a *agent) lookUpRevision() {
 	began := time.Now()
-	err := a.restore.LookUp(a.unlimited)
-	a.reading += time.Since(began)
-	if err != nil && a.restore.Seen().Revision == 0 && !sleep.Canceled(a.unlimited) {
+	err := a.restore.LookUp(a.limit.unlimited)
+	a.limit.credit += time.Since(began)
+	if err != nil && a.restore.Seen().Revision == 0 && !sleep.Canceled(a.limit.unlimited) {
 		a.warnOf(diagnosis.RevisionUnknown(a.Restore.Source.Name(), err))
 	}
 }

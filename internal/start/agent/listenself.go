@@ -19,7 +19,7 @@ func (a *agent) findListenAddr() (err error) {
 	if !a.Handoff.ListenSelf || len(a.Etcd.WildcardURLs()) == 0 {
 		return nil
 	}
-	search := handoff.AddrSearch{Finder: a.finder(), Found: a.found, Last: a.listenAddr}
+	search := handoff.AddrSearch{Finder: a.finder(), Found: a.found, Last: a.port.listenAddr}
 	switch {
 	case a.state.Self != nil:
 		search.PeerURLs = a.state.Self.PeerURLs
@@ -29,7 +29,7 @@ func (a *agent) findListenAddr() (err error) {
 	if !a.disk.Empty() {
 		search.Seen = a.restart.Seen
 	}
-	a.listenAddr, err = search.Find(a.unlimited) // --timeout alone does not stop a restart
+	a.port.listenAddr, err = search.Find(a.limit.unlimited) // --timeout alone does not stop a restart
 	return err
 }
 
@@ -52,7 +52,7 @@ func (a *agent) awaitListenAddr(ctx context.Context, step decision.Step) (paused
 		return true, absent
 	}
 	if a.barrier == nil {
-		a.asked = false
+		a.markRoundStale()
 		if a.disk.Empty() {
 			a.plan = nil
 		}
@@ -63,13 +63,13 @@ func (a *agent) awaitListenAddr(ctx context.Context, step decision.Step) (paused
 // requireListenAddr is the last check before the handoff. A restart whose check has failed gets there
 // without awaitListenAddr. A dry run reports that a start would wait.
 func (a *agent) requireListenAddr() error {
-	if a.listenAddr.IsValid() || a.dryAction == WouldWait {
+	if a.port.listenAddr.IsValid() || a.dryRun.action == WouldWait {
 		return nil
 	}
 	err := a.findListenAddr()
 	if err != nil && a.dry {
-		a.dryAction = WouldWait
-		a.dryWait = exit.Describe(err).String()
+		a.dryRun.action = WouldWait
+		a.dryRun.wait = exit.Describe(err).String()
 		return nil
 	}
 	return err

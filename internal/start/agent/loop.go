@@ -21,7 +21,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	if a.RestartCheck != decision.CheckOff {
 		a.warnOfAll(restartcheck.Expiry(a.Etcd))
 	}
-	a.unlimited = ctx
+	a.limit.unlimited = ctx
 	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
 		a.restart.roundTime = restartcheck.RoundTime
 	}
@@ -52,14 +52,14 @@ func (a *agent) loop(ctx context.Context) error {
 	cancel := func() {}
 	defer func() { cancel() }() //nolint:gocritic // extended may replace it
 	for {
-		ctx, cancel = a.extended(ctx, cancel) //nolint:fatcontext // Each context derives from a.unlimited, so they do not nest.
+		ctx, cancel = a.limit.extended(ctx, cancel, a.Timeout) //nolint:fatcontext // All derive from the unlimited one, and do not nest.
 		if err := a.observe(ctx); err != nil {
 			return err
 		}
 		a.watched.Store(a.finder())
 		a.followBoot()
 		out := decision.Decide(a.input(sleep.Expired(ctx)))
-		a.reading += a.boot.timeoutChange(out, time.Now())
+		a.limit.credit += a.restore.boot.timeoutChange(out, time.Now())
 		done, err := a.step(ctx, out)
 		switch {
 		case seed.Locked(err):
@@ -69,7 +69,7 @@ func (a *agent) loop(ctx context.Context) error {
 		case err != nil, done:
 			return err
 		default:
-			a.locked = time.Time{}
+			a.waits.unlocked()
 		}
 	}
 }
@@ -96,10 +96,10 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		return true, a.tooLate(ctx, out.Step)
 	}
 	if out.Step != decision.StepWait && out.Step != decision.StepAskPeers {
-		a.waiting.forget()
+		a.waits.reported.forget()
 	}
 	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.Writes() {
-		a.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && a.joins())
+		a.waits.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && a.joins())
 	}
 	if startsCluster(out.Step) && a.unlistedEtcdConnected(ctx) {
 		return false, nil
@@ -111,7 +111,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		return false, err
 	}
 	if out.Step.Writes() { // the run has made progress
-		a.lastSeen = nil
+		a.waits.lastSeen = nil
 	}
 	switch out.Step {
 	case decision.StepFind:
@@ -193,7 +193,7 @@ func (a *agent) holdingAnswers(step func() error) error {
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
 		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.cachePause > 0,
-		Asked: a.asked, View: a.view, Running: a.tracker.Running,
+		Asked: a.asked, View: a.view, Running: a.join.tracker.Running,
 		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
 			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.mustNotBootstrap(), IfRunning: a.IfRunning,
@@ -202,16 +202,16 @@ func (a *agent) input(expired bool) decision.Input {
 		},
 	}
 	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {
-		in.Restart = a.peersVerdict()
+		in.Restart = a.restart.peersVerdict(a.state)
 	}
 	in.SnapshotFirst = a.snapshotFirst()
-	in.JustBooted = a.boot.holds
+	in.JustBooted = a.restore.boot.holds
 	in.OtherData = len(a.dataBesideRestore()) > 0
 	in.Cluster = a.own.Basis
-	in.UnlistedCaller = a.caller.Kind == barrier.Etcd
-	in.AddedForASecond = a.addedSince > 0 && a.began-a.addedSince >= time.Second
-	in.OwnChange = a.changing || (a.state != nil && a.state.Removal != nil)
-	in.Running.Invited = a.tracker.Invited
+	in.UnlistedCaller = a.bootstrap.caller.Kind == barrier.Etcd
+	in.AddedForASecond = a.own.addedForASecond(a.began)
+	in.OwnChange = a.join.changing || (a.state != nil && a.state.Removal != nil)
+	in.Running.Invited = a.join.tracker.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
 		in.Running.Invited = true // a run that was killed had taken the learner over
 	}
@@ -222,40 +222,4 @@ func (a *agent) input(expired bool) decision.Input {
 		}
 	}
 	return in
-}
-
-// dryAct replaces act in a dry run. It performs the steps that write nothing, and reports the others.
-func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, err error) {
-	if err := a.checkObjectionsBefore(out); err != nil {
-		return true, err
-	}
-	switch out.Step {
-	case decision.StepFind:
-		return false, a.find(ctx)
-	case decision.StepOpenBarrier:
-		return false, a.openBarrier(ctx)
-	case decision.StepProbe:
-		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
-	case decision.StepAskPeers:
-		return false, a.orInterrupted(ctx, a.askPeers(ctx))
-	case decision.StepWait, decision.StepAwaitDiscovery:
-		a.dryAction = WouldWait
-		a.dryWait = a.restart.round.obstacle
-		if out.Rule != decision.RuleRejoinWait {
-			a.dryWait = a.facts().Why(out)
-		}
-	case decision.StepPoll:
-		return false, a.poll(ctx)
-	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner,
-		decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
-		a.dryAction = WouldSeed
-		if out.Rule == decision.RuleSnapshotFirst && a.listSettings().Size != len(a.list.entries) {
-			a.warn("a dry run does not read the snapshot, which may name other members than initial-cluster does")
-		}
-	case decision.StepRelease, decision.StepKeep:
-		a.dryAction = WouldKeep
-	case decision.StepRevoke, decision.StepRefuse, decision.StepGiveUp:
-		return true, a.refusal(ctx, out)
-	}
-	return true, nil
 }

@@ -80,7 +80,7 @@ func TestRows(t *testing.T) {
 	look := func(peers map[string]barrier.ProbeResult) map[string]progress.Row {
 		a.sees(peers)
 		list := a.facts().Wait(decision.Decide(a.input(false))).Rows
-		a.stampRows(list)
+		a.waits.stampRows(list)
 		rows := map[string]progress.Row{}
 		for _, r := range list {
 			rows[r.Name] = r

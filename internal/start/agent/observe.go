@@ -45,7 +45,7 @@ func (a *agent) observe(ctx context.Context) error {
 		return err
 	}
 	if a.choosesCluster() { // before the round, whose answers must be recent when they are acted on
-		a.askCallers(ctx, a.barrier)
+		a.own.askCallers(ctx, a.barrier, a.plan)
 		a.restoreList.omitted.ask(ctx, a.barrier, a.plan)
 	}
 	view := a.round(ctx)
@@ -68,15 +68,21 @@ func (a *agent) observe(ctx context.Context) error {
 // seedingCheckTime is how long a member with data waits for files that it does not need.
 const seedingCheckTime = 500 * time.Millisecond
 
+// seedingCheck is the last result of Config.CheckSeeding.
+type seedingCheck struct {
+	passed bool // the check is not repeated then
+	err    error
+}
+
 // checkSeeding checks the settings of a bootstrap, a restore and a join. For a member with data, a
 // problem with them is a warning.
 func (a *agent) checkSeeding(ctx context.Context) error {
 	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
-	if a.CheckSeeding == nil || a.seedingPassed {
+	if a.CheckSeeding == nil || a.seeding.passed {
 		return nil
 	}
-	alreadyWarned := !needed && a.seedingErr != nil
-	if alreadyWarned && a.peersVerdict().Rejoin == decision.RejoinNever {
+	alreadyWarned := !needed && a.seeding.err != nil
+	if alreadyWarned && a.restart.peersVerdict(a.state).Rejoin == decision.RejoinNever {
 		return nil
 	}
 	limited := ctx
@@ -85,21 +91,40 @@ func (a *agent) checkSeeding(ctx context.Context) error {
 		limited, cancel = context.WithTimeout(ctx, seedingCheckTime)
 	}
 	defer cancel()
-	a.seedingErr = a.CheckSeeding(limited)
+	a.seeding.err = a.CheckSeeding(limited)
 	switch {
-	case a.seedingErr == nil:
-		a.seedingPassed = true
+	case a.seeding.err == nil:
+		a.seeding.passed = true
 	case sleep.Canceled(ctx):
 		return a.interrupted(context.Cause(ctx))
 	case needed:
-		return a.seedingErr
+		return a.seeding.err
 	default:
-		m := exit.Describe(a.seedingErr)
+		m := exit.Describe(a.seeding.err)
 		m.Note = "A member with data starts without this, but a join or a restore would fail."
 		a.warnOf(m)
 	}
 	return nil
 }
+
+// lastRound is the result of the last time that the peers were asked.
+type lastRound struct {
+	view  barrier.View
+	asked bool          // view is from a round that began after the last step
+	began time.Duration // when that round began, since boot
+}
+
+// markRoundStale makes the next decision wait for a new round. Messages may still quote the old one.
+func (r *lastRound) markRoundStale() { r.asked = false }
+
+// discardRound forgets the answers, because they were given for another plan or another CA.
+func (r *lastRound) discardRound() {
+	r.markRoundStale()
+	r.view = barrier.View{}
+}
+
+// resetRound returns to the state before the first round.
+func (r *lastRound) resetRound() { *r = lastRound{} }
 
 // maxCuts limits how often a round is repeated because a peer's address has changed during it. Some
 // sources return other addresses at each lookup.
@@ -172,22 +197,14 @@ func (a *agent) inspectDisk() error {
 // peers until the barrier is opened again.
 func (a *agent) reset() error {
 	a.seeded = a.seeded && a.plan != nil && a.state.ClusterID == a.plan.ClusterID
-	a.asked = false
-	a.view = barrier.View{}
-	a.proof = barrier.Proof{}
-	a.restart.Discovered = decision.DiscoveredUnasked
-	a.restart.WithoutDNS = false
-	a.tracker.Reset()
-	a.began = 0
+	a.resetRound()
+	a.bootstrap.forgetProof()
+	a.restart.forgetDiscovery()
+	a.join.tracker.Reset()
 	if a.stored || !a.disk.Empty() {
 		a.plan = nil
 	}
-	if a.barrier == nil {
-		return nil
-	}
-	err := a.barrier.Close()
-	a.barrier = nil
-	return err
+	return a.closeBarrier()
 }
 
 // unchanged reports whether the directory is the same as at the last examination. It costs a
@@ -203,7 +220,7 @@ func (a *agent) answerHolds() bool {
 	if a.unchanged() {
 		return true
 	}
-	if last := a.examined.Load(); last != nil && a.staging.Load() {
+	if last := a.examined.Load(); last != nil && a.restore.staging.Load() {
 		now, err := a.dir.inspect(last.DataDir, last.WALDir)
 		if err == nil && now.Kind == last.Kind && now.ClusterID == last.ClusterID && now.MemberID == last.MemberID {
 			a.examined.Store(now)
@@ -225,15 +242,24 @@ func (a *agent) setState(state *seed.State) {
 	a.examined.Store(state)
 }
 
-// reinspect reads the directory again after this agent has changed it.
+// reinspect reads the directory again after this agent has changed it. The peers and a running cluster
+// must then be asked again.
 func (a *agent) reinspect() error {
+	if err := a.readBack(); err != nil {
+		return err
+	}
+	a.join.tracker.MarkStale()
+	return nil
+}
+
+// readBack is reinspect, except that the last poll of a running cluster stays valid.
+func (a *agent) readBack() error {
 	state, err := a.dir.inspect(a.Etcd.DataDir, a.Etcd.WALDir)
 	if err != nil {
 		return err
 	}
 	a.setState(state)
-	a.asked = false
-	a.tracker.Running.Asked = false
+	a.markRoundStale()
 	return nil
 }
 

@@ -19,6 +19,8 @@ import (
 // the steps that fill it.
 type restartState struct {
 	restartcheck.Evidence
+	// checkedState is the last state of the directory that checkDisk has seen.
+	checkedState *seed.State
 	// answer is discovery's last answer, for the forecast.
 	answer peerset.Answer
 	// roundTime limits a round of the peers. With 0, they are not asked.
@@ -30,6 +32,21 @@ type restartState struct {
 	cachePause time.Duration
 }
 
+// seededHere records that this run has written the data for this node, so discovery need not confirm it.
+func (r *restartState) seededHere() { r.Discovered = decision.DiscoveredSelf }
+
+// forgetDiscovery makes discovery due again, because its answer was compared with other data.
+func (r *restartState) forgetDiscovery() {
+	r.Discovered = decision.DiscoveredUnasked
+	r.WithoutDNS = false
+}
+
+// askAgain makes discovery and the peers due again after a pause.
+func (r *restartState) askAgain() {
+	r.Discovered = decision.DiscoveredUnasked
+	r.round.stale = true
+}
+
 // hasMember reports whether the directory has a member that needs no bootstrap or join to start.
 func (a *agent) hasMember() bool { return a.disk == decision.DiskOurs || a.disk == decision.DiskUsed }
 
@@ -38,7 +55,7 @@ func (a *agent) restartNode() restartcheck.Node {
 	return restartcheck.Node{
 		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Mode: a.RestartCheck, Dry: !a.listens,
 		FromInitialCluster: a.Discovery.FromInitialCluster(), SelfName: a.list.self,
-		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Joins: a.joins(), SeedingErr: a.seedingErr,
+		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Joins: a.joins(), SeedingErr: a.seeding.err,
 		State: a.state, Disk: a.disk, Dir: a.dirSpec(),
 		Evidence: a.restart.Evidence, Found: a.found, Facts: a.facts(), Log: a.Log,
 	}
@@ -48,8 +65,7 @@ func (a *agent) restartNode() restartcheck.Node {
 func (a *agent) pauseRestart(ctx context.Context, d time.Duration, w progress.Wait) error {
 	switch {
 	case a.sleep(ctx, d, w) == nil:
-		a.restart.Discovered = decision.DiscoveredUnasked
-		a.restart.round.stale = true
+		a.restart.askAgain()
 	case !sleep.Expired(ctx):
 		return context.Cause(ctx)
 	}
@@ -67,7 +83,7 @@ func (a *agent) orInterrupted(ctx context.Context, err error) error {
 // checkDisk runs the checks of a restart that need no peer. Damage changes the state of the directory,
 // so that the decision table refuses it. An etcd that does not fit the data is an error.
 func (a *agent) checkDisk() error {
-	if !a.hasMember() || a.RestartCheck == decision.CheckOff || a.checkedState == a.state {
+	if !a.hasMember() || a.RestartCheck == decision.CheckOff || a.restart.checkedState == a.state {
 		return nil
 	}
 	defer a.span("check")()
@@ -76,7 +92,7 @@ func (a *agent) checkDisk() error {
 		return err
 	}
 	a.setState(state)
-	a.checkedState = state
+	a.restart.checkedState = state
 	if state.Kind != seed.Valid {
 		return nil
 	}
@@ -95,7 +111,7 @@ func (a *agent) setDataAside() error {
 	}
 	if err == nil {
 		m := exit.Message{Msg: "member " + member.String() + " was removed, so its data was moved aside and this node joins again"}
-		if a.peersVerdict().Verdict == verdict.RolledBack {
+		if a.restart.peersVerdict(a.state).Verdict == verdict.RolledBack {
 			m.Msg = "the volume was rolled back, so its seed was moved aside and the disk counts as lost"
 		}
 		for _, path := range aside {
@@ -117,7 +133,7 @@ type Checked struct {
 // members, and writes nothing. A seed that is not released is no error.
 func Check(ctx context.Context, node Node, state *seed.State) (Checked, error) {
 	a := newAgent(Config{Node: node, dry: true})
-	a.unlimited = ctx
+	a.limit.unlimited = ctx
 	a.restart.roundTime = barrier.RoundTime
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()

@@ -108,7 +108,7 @@ func (a *agent) compare(ctx context.Context, n restartcheck.Node, lookup restart
 	}
 	finding := restartcheck.Compare(n, lookup, running, omitted)
 	if finding.Discovered == decision.DiscoveredOther {
-		if renamed, ok := restartcheck.Renamed(a.unlimited, n, lookup, a.finder().HostAddrs); ok {
+		if renamed, ok := restartcheck.Renamed(a.limit.unlimited, n, lookup, a.finder().HostAddrs); ok {
 			return renamed
 		}
 	}
@@ -183,28 +183,28 @@ func (a *agent) probeOwn(ctx context.Context) error {
 // awaitDiscovery waits while caches may still have old records, in which another member has this node's
 // name or address.
 func (a *agent) awaitDiscovery(ctx context.Context) error {
-	a.restart.missingUntil = a.cachedUntil()
+	a.restart.missingUntil = a.restart.cachedUntil()
 	wait := progress.Wait{For: "stale records to expire", Cause: "this member already answers at its own URL, from another machine"}
 	if a.restart.Mismatch != nil {
 		wait = wait.Because(exit.Describe(a.restart.Mismatch))
 	}
 	err := a.pauseRestart(ctx, a.restart.cachePause, wait)
 	if a.restart.Discovered == decision.DiscoveredUnasked {
-		a.asked = false
+		a.markRoundStale()
 	}
 	return err
 }
 
 // cachedUntil is when the first answer without this node expires. Later answers of a cache have a
 // shorter TTL.
-func (a *agent) cachedUntil() time.Time {
-	return cmp.Or(a.restart.missingUntil, time.Now().Add(discovery.MaxTTL(a.restart.Seen)))
+func (r *restartState) cachedUntil() time.Time {
+	return cmp.Or(r.missingUntil, time.Now().Add(discovery.MaxTTL(r.Seen)))
 }
 
 // cachePause is how long to wait before an answer without this node is fetched again. It is 0 if the
 // answer is final, or if there is no time for that.
 func (a *agent) cachePause(ctx context.Context) time.Duration {
-	left := time.Until(a.cachedUntil())
+	left := time.Until(a.restart.cachedUntil())
 	if left <= 0 || a.dry {
 		return 0
 	}

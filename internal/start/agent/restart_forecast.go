@@ -29,7 +29,7 @@ func (a *agent) reportForecast() *forecast.Forecast {
 	if a.Discovery.FromInitialCluster() { // the stored members that a restart adds come last
 		answer.Peers = answer.Peers[:min(len(answer.Peers), len(a.Discovery.List))]
 	}
-	f := a.forecast(a.unlimited, a.state, answer, a.seedingErr, a.listenAddr)
+	f := a.forecast(a.limit.unlimited, a.state, answer, a.seeding.err, a.port.listenAddr)
 	if f == nil {
 		return nil
 	}

@@ -28,13 +28,13 @@ type peerRound struct {
 	obstacle     string // why the node does not join again now, although --if-running allows it
 }
 
-// peersVerdict is the result of the last round about the present directory, for the decision table.
-func (a *agent) peersVerdict() decision.Restart {
-	round := &a.restart.round
+// peersVerdict is the result of the last round about a state of the directory, for the decision table.
+func (r *restartState) peersVerdict(state *seed.State) decision.Restart {
+	round := &r.round
 	switch {
-	case a.restart.roundTime == 0:
+	case r.roundTime == 0:
 		return decision.Restart{}
-	case round.of != a.state, round.stale:
+	case round.of != state, round.stale:
 		return decision.Restart{Due: true}
 	}
 	return decision.Restart{Verdict: round.result.Verdict, Rejoin: round.rejoin}
@@ -53,7 +53,7 @@ func (a *agent) askPeers(ctx context.Context) error {
 	n := a.restartNode()
 	prober := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}
 	start := time.Now()
-	round, err := restartcheck.AskPeers(a.unlimited, n, a.finder(), prober, a.restart.roundTime)
+	round, err := restartcheck.AskPeers(a.limit.unlimited, n, a.finder(), prober, a.restart.roundTime)
 	if err != nil {
 		return err
 	}

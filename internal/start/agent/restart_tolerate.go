@@ -11,7 +11,7 @@ import (
 
 // restarts reports whether this run restarts a member whose data has passed the check of the disk.
 func (a *agent) restarts() bool {
-	checked := a.checkedState == a.state || a.RestartCheck == decision.CheckOff
+	checked := a.restart.checkedState == a.state || a.RestartCheck == decision.CheckOff
 	return a.hasMember() && checked && !a.seeded && !a.recovers()
 }
 
@@ -53,7 +53,7 @@ func (a *agent) enforceRefusals(ctx context.Context, loop func() error) error {
 		}
 	}
 	if a.dry {
-		a.dryAction = WouldKeep
+		a.dryRun.action = WouldKeep
 	}
 	return nil
 }

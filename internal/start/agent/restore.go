@@ -3,9 +3,9 @@ package agent
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,7 +14,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
-	"github.com/etcdinit/etcdinit/internal/report/stall"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/dbcopy"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -22,6 +21,13 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
+
+// restoreState is what a run knows about the snapshot that a new cluster starts with.
+type restoreState struct {
+	restore.State
+	boot    bootWait
+	staging atomic.Bool // the snapshot is being read; the goroutines that answer peers check this
+}
 
 // stage makes one attempt to choose and read the snapshot, and does what its result calls for.
 func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
@@ -31,12 +37,12 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 	if a.choosesCluster() && !a.listenedFirst(ctx) {
 		return nil
 	}
-	defer a.staging.Store(false) // only after the directory was inspected again
+	defer a.restore.staging.Store(false) // only after the directory was inspected again
 	began := time.Now()
 	got, err := a.attempt(ctx)
-	a.reading += got.Compared + got.Read
+	a.limit.credit += got.Compared + got.Read
 	if got.Chose {
-		a.pause = 0
+		a.waits.progressed()
 	}
 	if failure := cmp.Or(err, got.Obstacle); failure != nil && a.outwaits(failure) {
 		if a.restoreList.obstacle == nil || !sleep.Expired(ctx) { // the end of the time is no cause
@@ -57,9 +63,9 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 		out.Peers = got.Awaited
 		return a.wait(ctx, out)
 	case got.Wait.For != "":
-		a.staging.Store(false)
-		a.pause = min(max(2*a.pause, maxPause/8), maxPause)
-		return a.pauseRestore(ctx, a.pause, got.Wait)
+		a.restore.staging.Store(false)
+		a.waits.pause = min(max(2*a.waits.pause, maxPause/8), maxPause)
+		return a.pauseRestore(ctx, a.waits.pause, got.Wait)
 	case got.Stopped != nil:
 		return a.interrupted(got.Stopped)
 	case got.DirChanged:
@@ -84,12 +90,12 @@ func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
 		Peers: a.peers(), Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
 		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.restoreList.readsFirst() && a.expectsCluster(a.state),
 		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
-			return a.whileProgressing(ctx, stallTime)
+			return a.limit.whileProgressing(ctx, stallTime)
 		},
 	})
 	appeared := stop()
 	if appeared {
-		a.askCallers(ctx, a.barrier) // the barrier may be closed before the next round
+		a.own.askCallers(ctx, a.barrier, a.plan) // the barrier may be closed before the next round
 	}
 	if appeared && got.Staged == nil && !a.restore.StartsEmpty() {
 		return restore.Result{Chose: got.Chose, Compared: got.Compared}, a.reinspectAfterFailedRead()
@@ -135,7 +141,7 @@ func (a *agent) pauseRestore(ctx context.Context, d time.Duration, w progress.Wa
 // stageSnapshot writes the snapshot to a staging directory beside the data. Peers get answers meanwhile.
 func (a *agent) stageSnapshot(ctx context.Context, s seed.Snapshot) (*seed.Staged, error) {
 	defer a.span("snapshot")()
-	a.staging.Store(true)
+	a.restore.staging.Store(true)
 	return seed.Stage(ctx, a.dirSpec(), s, a.Log)
 }
 
@@ -154,7 +160,7 @@ func (a *agent) propose(staged *seed.Staged, took time.Duration) (err error) {
 		zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256), zap.String("file_sha256", staged.File),
 		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version),
 		zap.Duration("took", took.Round(time.Millisecond)))
-	a.pause = 0
+	a.waits.progressed()
 	return nil
 }
 
@@ -165,7 +171,7 @@ func (a *agent) replan() error {
 		return err
 	}
 	a.plan = plan
-	a.asked = false
+	a.markRoundStale()
 	if a.barrier != nil {
 		a.barrier.Replan(barrierPlan(plan))
 	}
@@ -194,34 +200,6 @@ func describeContent(plan *seed.Plan) string {
 		text += " and " + strconv.FormatUint(r.Bump, 10) + " more revisions"
 	}
 	return text
-}
-
-// whileProgressing returns a context for reading a snapshot or a member's database. When ctx ends
-// because of --timeout, the read continues as long as data arrives. Otherwise a slow download would
-// start again in each run and never finish. The caller calls moved whenever data arrives, and limit is
-// the longest time allowed between two such calls.
-func (a *agent) whileProgressing(ctx context.Context, limit time.Duration) (reading context.Context, moved, end func()) {
-	reading, cancel := context.WithCancelCause(a.unlimited)
-	var transfer stall.Detector
-	stop := context.AfterFunc(ctx, func() {
-		if !errors.Is(context.Cause(ctx), errClusterAppeared) {
-			transfer.Wait(reading, limit)
-		}
-		cancel(context.Cause(ctx))
-	})
-	return reading, transfer.Progress, func() { stop(); cancel(nil) }
-}
-
-// extended moves the run's deadline by the time that it spent reading a snapshot or a member's database.
-func (a *agent) extended(ctx context.Context, cancel context.CancelFunc) (context.Context, context.CancelFunc) {
-	at, limited := ctx.Deadline()
-	if a.reading == 0 || !limited {
-		return ctx, cancel
-	}
-	cancel()
-	at = at.Add(a.reading)
-	a.reading = 0
-	return context.WithDeadlineCause(a.unlimited, at, sleep.TimeoutError{After: a.Timeout})
 }
 
 // reportRestored reports, once, that the cluster started with a snapshot's content: if the

@@ -39,10 +39,10 @@ func (c *Config) bootWaitTime() time.Duration {
 // followBoot decides whether this node must still wait, and reports a change to the peers.
 func (a *agent) followBoot() {
 	holds := a.disk.Empty() && a.clock() < a.bootWaitTime() && a.restore.MayUseLocation(&a.view)
-	if holds == a.boot.holds {
+	if holds == a.restore.boot.holds {
 		return
 	}
-	a.boot.holds = holds
+	a.restore.boot.holds = holds
 	a.restore.AwaitVolume(holds, a.barrier)
 }
 
@@ -67,9 +67,9 @@ func awaitsVolume(out decision.Outcome) bool {
 
 // awaitVolume reports the wait, and pauses once.
 func (a *agent) awaitVolume(out decision.Outcome) error {
-	ctx := a.unlimited
+	ctx := a.limit.unlimited
 	a.reportWait(ctx, bootPause, a.facts().Wait(out))
-	a.forgetLoss(out)
+	a.join.forgetLoss(out)
 	next := time.Now().Add(bootPause)
 	if out.Rule == decision.RuleJustBootedAlone && a.unlistedEtcdConnected(ctx) { // a single member has no barrier that listens
 		return nil

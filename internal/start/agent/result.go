@@ -67,19 +67,19 @@ type Span struct {
 
 // result ends a run that was not refused. It writes the handoff, except in a dry run.
 func (a *agent) result() (*Result, error) {
-	if !a.barrierOpened.IsZero() {
-		a.endSpan("rendezvous", a.barrierOpened)
+	if !a.port.opened.IsZero() {
+		a.endSpan("rendezvous", a.port.opened)
 	}
 	r := a.outcome()
-	if a.dryAction == WouldWait {
-		r.Message = "would wait: " + a.dryWait
+	if a.dryRun.action == WouldWait {
+		r.Message = "would wait: " + a.dryRun.wait
 	}
 	self := a.state.Self
 	initialCluster := ""
 	if a.rule == decision.RuleAdded {
 		self = &a.plan.Self
 		initialCluster = addedResult(r, &a.view, &a.plan.Self)
-		r.Action = cmp.Or(a.dryAction, LeftEmpty)
+		r.Action = cmp.Or(a.dryRun.action, LeftEmpty)
 		r.Plan = nil
 	}
 	if !a.dry {
@@ -135,8 +135,8 @@ func (a *agent) outcome() *Result {
 	s := a.state
 	r := &Result{Action: Kept, DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, DiskID: s.DiskID}
 	switch {
-	case a.dryAction != "":
-		r.Action = a.dryAction
+	case a.dryRun.action != "":
+		r.Action = a.dryRun.action
 	case a.seeded:
 		r.Action = Seeded
 	}
@@ -165,7 +165,7 @@ func (a *agent) outcome() *Result {
 	r.Learner = s.Self.IsLearner
 	r.Joined = a.isJoiner()
 	r.Message = string(r.Action) + " " + r.Name + " (ID " + r.MemberID + ") of cluster " + r.ClusterID + " in " + r.DataDir
-	if a.dryAction == WouldSeed && a.peersVerdict().Rejoin == decision.RejoinNow {
+	if a.dryRun.action == WouldSeed && a.restart.peersVerdict(a.state).Rejoin == decision.RejoinNow {
 		r.Message = "would move the data of " + phrase.Member(s.Self.Name, s.MemberID) + " aside and join again"
 	} else if !a.seeded {
 		r.Message = "already initialised as " + phrase.Member(s.Self.Name, s.MemberID) + " of cluster " + r.ClusterID
@@ -197,6 +197,6 @@ func (a *agent) writeHandoff(r *Result) error {
 
 func (a *agent) handoff() *handoff.Builder {
 	return &handoff.Builder{
-		Options: a.Handoff, Etcd: a.Etcd, Discovery: a.finder().Options, Found: a.found, ListenAddr: a.listenAddr, Warn: a.warnOf,
+		Options: a.Handoff, Etcd: a.Etcd, Discovery: a.finder().Options, Found: a.found, ListenAddr: a.port.listenAddr, Warn: a.warnOf,
 	}
 }

@@ -376,7 +376,7 @@ func (w *live) hashHost(out []byte, i int8) []byte {
 		return out
 	}
 	a := h.run
-	c := &a.tracker
+	c := &a.join.tracker
 	out = append(out, 'a', simtest.Bit(a.state == w.disks[h.at].state), byte(a.disk), byte(a.restart.Discovered), simtest.Bit(a.stored),
 		simtest.Bit(a.released), byte(c.Lost), w.age(c.LostSince), byte(c.DeadLearner.ID), w.age(c.DeadSince),
 		w.age(c.Listening), w.age(c.Gone), simtest.Bit(c.Invited), byte(c.Replaced), simtest.Bit(c.Refused != nil),
@@ -398,7 +398,7 @@ func (w *live) dump() string {
 		d := &w.disks[h.at]
 		why := ""
 		if h.run != nil {
-			why = fmt.Sprintf("%+v", h.run.tracker.Cause)
+			why = fmt.Sprintf("%+v", h.run.join.tracker.Cause)
 		}
 		fmt.Fprintf(&b, "host %d (member %d, %s): %v by %q, volume %d of %d, data of %d, %d of %d entries, pending %t, slow %t, names %v; %s\n",
 			i, h.member, w.policies[i], h.proc, h.last, h.at, h.real, d.id, d.have, w.size, d.state.Pending, h.slow, w.route[i][:w.slots], why)

@@ -279,7 +279,7 @@ func (w *live) boot(i int8) error {
 		cfg.ReplaceAfter = 0
 	}
 	a := newAgent(cfg)
-	a.watcher, a.copyTried = &peerset.Watcher{}, !w.feeds
+	a.watcher, a.join.copyTried = &peerset.Watcher{}, !w.feeds
 	if d := &w.disks[h.at]; w.rules.noNote && d.state.Removal != nil {
 		d.state = emptyState()
 	}
@@ -298,11 +298,11 @@ func (w *live) stop(i int8, now simtest.Proc) {
 func (w *live) wake(i int8) *agent {
 	a := new(agent)
 	reflect.ValueOf(a).Elem().Set(reflect.ValueOf(w.hosts[i].run).Elem())
-	a.tracker.Close()
+	a.join.tracker.Close()
 	a.Connect = func(endpoints []string, _ etcdclient.DialFunc) (etcdclient.Cluster, error) {
 		return w.link(i, endpoints), nil
 	}
-	a.callers = func(member, _ string) []barrier.Caller { return w.callersOf(i, member) }
+	a.join.callers = func(member, _ string) []barrier.Caller { return w.callersOf(i, member) }
 	disk := func() *liveDisk { return &w.disks[w.hosts[i].at] }
 	a.clock = w.clock
 	a.dir = &dataDisk{
@@ -424,8 +424,8 @@ func (w *live) round(i int8) (err error) {
 			a.view, a.asked, a.began = w.see(i, a), true, w.clock()
 			continue
 		case decision.StepWait:
-			a.forgetLoss(out)
-			a.tracker.Running.Asked = false
+			a.join.forgetLoss(out)
+			a.join.tracker.MarkStale()
 			h.run = a
 			return nil
 		case decision.StepKeep:
@@ -441,7 +441,8 @@ func (w *live) round(i int8) (err error) {
 			return nil
 		case decision.StepCopy:
 			w.feed(i)
-			a.copyTried, a.tracker.Running.Asked = true, false
+			a.join.copyTried = true
+			a.join.tracker.MarkStale()
 			continue
 		case decision.StepPoll, decision.StepAddLearner, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp,
 			decision.StepRelease, decision.StepRefuse:

@@ -4,12 +4,14 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -29,20 +31,79 @@ const (
 	firstLockTime = 800 * time.Millisecond
 )
 
+// waitState is what a run remembers from one wait to the next.
+type waitState struct {
+	reported *lastWait
+	pause    time.Duration           // the length of the last pause between rounds
+	since    map[string]progress.Row // by name: the last state of each peer, and when it entered it
+	// lastSeen has, by member ID, why the run waited for a peer when that last answered.
+	lastSeen  map[string]diagnosis.Finding
+	graceRuns bool      // the last wait was for --replace-after, and nothing was changed since
+	locked    time.Time // when this run first found the directory locked by another etcdinit
+}
+
+// progressed makes the next pause the shortest one.
+func (w *waitState) progressed() { w.pause = 0 }
+
+// unlocked records that a step has not met another etcdinit's lock.
+func (w *waitState) unlocked() { w.locked = time.Time{} }
+
+// stampRows sets since when each peer has been in its state.
+func (w *waitState) stampRows(rows []progress.Row) {
+	for i := range rows {
+		row := &rows[i]
+		if was, ok := w.since[row.Name]; !ok || was.State != row.State {
+			w.since[row.Name] = progress.Row{State: row.State, Since: time.Now()}
+		}
+		row.Since = w.since[row.Name].Since
+	}
+}
+
+// lastWait is the wait that was reported last. It is empty after a step.
+type lastWait struct {
+	sync.Mutex
+	wait progress.Wait
+}
+
+// before returns a function that records each wait and then passes it to onWait, which may be nil.
+func (l *lastWait) before(onWait func(progress.Wait)) func(progress.Wait) {
+	return func(w progress.Wait) {
+		l.Lock()
+		defer l.Unlock()
+		l.wait = w
+		if onWait != nil {
+			onWait(w)
+		}
+	}
+}
+
+func (l *lastWait) forget() {
+	l.Lock()
+	defer l.Unlock()
+	l.wait = progress.Wait{}
+}
+
+// last returns what the agent waited for, and why.
+func (l *lastWait) last() (what, why string) {
+	l.Lock()
+	defer l.Unlock()
+	return l.wait.For, l.wait.Cause
+}
+
 // waitForLock pauses if err means that another etcdinit has locked the data directory, so that the
 // loop can try again. It returns any other error.
 func (a *agent) waitForLock(ctx context.Context, err error) error {
 	if !seed.Locked(err) {
 		return err
 	}
-	if a.locked.IsZero() {
-		a.locked = time.Now()
+	if a.waits.locked.IsZero() {
+		a.waits.locked = time.Now()
 	}
 	limit := lockTime
 	if !a.outputsWritable {
 		limit = firstLockTime
 	}
-	if time.Since(a.locked) > limit {
+	if time.Since(a.waits.locked) > limit {
 		return err
 	}
 	cause := a.sleep(ctx, minPause, progress.Wait{For: "the data directory", Cause: err.Error()})
@@ -61,41 +122,32 @@ func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
 	membersMissing := out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty
 	restoresDiffer := a.Restore != nil && restore.PeersDiffer(&a.view)
 	if membersMissing && !restoresDiffer {
-		a.pause = min(max(4*a.pause, minPause), longPause)
+		a.waits.pause = min(max(4*a.waits.pause, minPause), longPause)
 	} else {
-		a.pause = min(max(2*a.pause, minPause), maxPause)
+		a.waits.pause = min(max(2*a.waits.pause, minPause), maxPause)
 	}
-	a.pause = a.tracker.MaxPause(a.pause, a.clock())
+	a.waits.pause = a.join.tracker.MaxPause(a.waits.pause, a.clock())
 	needsSecondList := func(p barrier.PeerView) bool { return p.Status == barrier.Unstarted && !p.StableList }
 	if slices.ContainsFunc(a.view.Peers, needsSecondList) {
-		a.pause = min(a.pause, stableListPause)
+		a.waits.pause = min(a.waits.pause, stableListPause)
 	}
-	d := a.pause + rand.N(a.pause/2+1)
-	a.updateProof()
-	a.lastSeen = a.facts().Awaited(out)
+	d := a.waits.pause + rand.N(a.waits.pause/2+1)
+	if a.disk == decision.DiskPending {
+		a.bootstrap.updateProof(&a.view, a.clock())
+	}
+	a.waits.lastSeen = a.facts().Awaited(out)
 	w := a.facts().Wait(out)
-	a.stampRows(w.Rows)
+	a.waits.stampRows(w.Rows)
 	a.reportWait(ctx, d, w)
-	a.forgetLoss(out)
+	a.join.forgetLoss(out)
 	a.awaitChange(ctx, d)
 	if sleep.Canceled(ctx) {
 		return a.stopped(ctx)
 	}
 	if !sleep.Expired(ctx) { // at the end, the last reported cause is the reason
-		a.tracker.Running.Asked = false
+		a.join.tracker.MarkStale()
 	}
 	return nil
-}
-
-// stampRows sets since when each peer has been in its state.
-func (a *agent) stampRows(rows []progress.Row) {
-	for i := range rows {
-		row := &rows[i]
-		if was, ok := a.since[row.Name]; !ok || was.State != row.State {
-			a.since[row.Name] = progress.Row{State: row.State, Since: time.Now()}
-		}
-		row.Since = a.since[row.Name].Since
-	}
 }
 
 // awaitChange waits for d, or until a peer or discovery reports a change.
@@ -109,22 +161,14 @@ func (a *agent) awaitChange(ctx context.Context, d time.Duration) {
 	}
 	select {
 	case <-wakeups:
-		a.pause = 0
+		a.waits.progressed()
 	case <-moved:
-		a.pause = 0
+		a.waits.progressed()
 		if a.barrier != nil {
 			a.barrier.Redial()
 		}
 	case <-time.After(d):
 	case <-ctx.Done():
-	}
-}
-
-// forgetLoss restarts the time of --replace-after, unless that is what the agent waits for. The loss
-// of the disk must be confirmed by every check in that time.
-func (a *agent) forgetLoss(out decision.Outcome) {
-	if out.Rule != decision.RuleGracePeriod {
-		a.tracker.LostSince = 0
 	}
 }
 

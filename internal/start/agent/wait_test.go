@@ -336,19 +336,19 @@ func TestPauseEnds(t *testing.T) {
 	a := newTestAgent(t, "a", "a", "b")
 	var told progress.Wait
 	a.OnWait = func(w progress.Wait) { told = w }
-	a.watcher, a.pause = &peerset.Watcher{Moved: make(chan struct{}, 1)}, maxPause
+	a.watcher, a.waits.pause = &peerset.Watcher{Moved: make(chan struct{}, 1)}, maxPause
 	a.watcher.Moved <- struct{}{}
-	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || a.pause != 0 || told.Next < maxPause {
-		t.Errorf("%v, and the next pause grows from %v", err, a.pause)
+	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || a.waits.pause != 0 || told.Next < maxPause {
+		t.Errorf("%v, and the next pause grows from %v", err, a.waits.pause)
 	}
 	for disk, most := range map[decision.Disk]time.Duration{decision.DiskEmpty: longPause, decision.DiskPrepared: maxPause} {
-		a.disk, a.pause = disk, longPause
+		a.disk, a.waits.pause = disk, longPause
 		a.watcher.Moved <- struct{}{}
 		if err := a.wait(t.Context(), decision.Outcome{Rule: decision.RuleWait}); err != nil || told.Next < most || told.Next > 2*most {
 			t.Errorf("%v, %s: a pause of %v, want at least %v", err, disk, told.Next, most)
 		}
 	}
-	a.pause = maxPause
+	a.waits.pause = maxPause
 	a.view.Peers = []barrier.PeerView{{Status: barrier.Unstarted}}
 	a.watcher.Moved <- struct{}{}
 	if err := a.wait(t.Context(), decision.Outcome{}); err != nil || told.Next > 2*stableListPause {
@@ -360,7 +360,7 @@ func TestPauseEnds(t *testing.T) {
 func TestOldRound(t *testing.T) {
 	t.Parallel()
 	for members, limit := range map[int]time.Duration{3: 3 * time.Second, 17: 5 * time.Second, 64: 9 * time.Second} {
-		a := &agent{began: time.Hour}
+		a := &agent{lastRound: lastRound{began: time.Hour}}
 		a.view.Plan.Members = make([]barrier.Member, members)
 		for age, want := range map[time.Duration]bool{limit: false, limit + 1: true} {
 			a.clock = func() time.Duration { return a.began + age }

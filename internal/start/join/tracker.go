@@ -191,3 +191,21 @@ func (t *Tracker) MaxPause(pause, now time.Duration) time.Duration {
 	}
 	return pause
 }
+
+// Forget closes the connection and forgets everything, because another cluster is followed from now on.
+func (t *Tracker) Forget() {
+	t.Close()
+	*t = Tracker{}
+}
+
+// MarkStale makes the next decision poll again, because time has passed or something was changed.
+func (t *Tracker) MarkStale() { t.Running.Asked = false }
+
+// RestartGracePeriod makes --replace-after count from the next check that confirms the loss.
+func (t *Tracker) RestartGracePeriod() { t.LostSince = 0 }
+
+// SeedSetAside records that this disk's learner is gone. So is one that was added by hand for this node.
+func (t *Tracker) SeedSetAside() {
+	t.Listening = 0
+	t.Invited = false
+}

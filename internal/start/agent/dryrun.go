@@ -1,0 +1,49 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// dryResult is what a dry run has found that a start would do.
+type dryResult struct {
+	action Action
+	wait   string // what it would wait for
+}
+
+// dryAct replaces act in a dry run. It performs the steps that write nothing, and reports the others.
+func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, err error) {
+	if err := a.checkObjectionsBefore(out); err != nil {
+		return true, err
+	}
+	switch out.Step {
+	case decision.StepFind:
+		return false, a.find(ctx)
+	case decision.StepOpenBarrier:
+		return false, a.openBarrier(ctx)
+	case decision.StepProbe:
+		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
+	case decision.StepAskPeers:
+		return false, a.orInterrupted(ctx, a.askPeers(ctx))
+	case decision.StepWait, decision.StepAwaitDiscovery:
+		a.dryRun.action = WouldWait
+		a.dryRun.wait = a.restart.round.obstacle
+		if out.Rule != decision.RuleRejoinWait {
+			a.dryRun.wait = a.facts().Why(out)
+		}
+	case decision.StepPoll:
+		return false, a.poll(ctx)
+	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner,
+		decision.StepSetAside, decision.StepRemoveLearner, decision.StepCopy:
+		a.dryRun.action = WouldSeed
+		if out.Rule == decision.RuleSnapshotFirst && a.listSettings().Size != len(a.list.entries) {
+			a.warn("a dry run does not read the snapshot, which may name other members than initial-cluster does")
+		}
+	case decision.StepRelease, decision.StepKeep:
+		a.dryRun.action = WouldKeep
+	case decision.StepRevoke, decision.StepRefuse, decision.StepGiveUp:
+		return true, a.refusal(ctx, out)
+	}
+	return true, nil
+}
