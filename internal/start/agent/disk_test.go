@@ -158,7 +158,7 @@ func TestChangesBetweenSteps(t *testing.T) {
 	if out := step(); out.Step != decision.StepFind {
 		t.Fatalf("step %s", out.Step)
 	}
-	if _, err := a.act(t.Context(), step()); err != nil {
+	if _, err := a.perform(t.Context(), step()); err != nil {
 		t.Fatal(err)
 	}
 	out := step()
@@ -170,7 +170,7 @@ func TestChangesBetweenSteps(t *testing.T) {
 	n.commit(t, labRoster(t, []*node{n}, nil))
 	n.release(t)
 	want := n.state(t).ClusterID
-	if _, err := a.act(t.Context(), out); err != nil {
+	if _, err := a.perform(t.Context(), out); err != nil {
 		t.Fatal(err)
 	}
 	if n.state(t).ClusterID != want || a.seeded {
@@ -198,7 +198,7 @@ func TestReleasedThenOther(t *testing.T) {
 	other.commit(t, labRoster(t, []*node{other}, map[string]seed.DiskID{"m2": someDisk("b")}))
 	other.release(t)
 	n.mount(t, other.data)
-	if done, err := a.act(t.Context(), decision.Outcome{Step: decision.StepKeep}); done || err != nil {
+	if done, err := a.perform(t.Context(), decision.Outcome{Step: decision.StepKeep}); done || err != nil {
 		t.Errorf("handed over without a check: %v", err)
 	}
 	if err := a.observe(t.Context()); err != nil {
@@ -231,7 +231,7 @@ func TestVanishedWithoutDNS(t *testing.T) {
 			t.Fatalf("step %s, want %s", out.Step, want)
 		}
 		if want != decision.StepWait {
-			if _, err := a.act(t.Context(), out); err != nil {
+			if _, err := a.perform(t.Context(), out); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -63,6 +63,20 @@ func (a *agent) isJoiner() bool {
 	return a.state != nil && a.state.Record != nil && a.state.Record.Kind == seed.RecordJoin
 }
 
+// unstageOrPoll polls the running cluster. If a snapshot was read to learn the members, its copy is
+// removed instead, because the join may need the space. The loop then decides again.
+func (a *agent) unstageOrPoll(ctx context.Context) error {
+	if !a.disk.Empty() || len(a.state.Staged) == 0 || !a.restoreList.readsFirst() {
+		return a.poll(ctx)
+	}
+	return a.holdingAnswers(func() error {
+		if _, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
+			return err
+		}
+		return a.reinspect()
+	})
+}
+
 // poll asks the running cluster about this node.
 func (a *agent) poll(ctx context.Context) error {
 	defer a.span("consult")()
@@ -215,6 +229,14 @@ func (a *agent) removeDeadLearner(ctx context.Context) error {
 		return nil
 	}
 	return a.clusterError(ctx, a.join.tracker.RemoveDeadLearner(ctx, a.joinNode()))
+}
+
+// setAside moves a seed or data aside that can never run, so that this node can join again.
+func (a *agent) setAside() error {
+	if a.disk == decision.DiskJoining {
+		return a.setSeedAside()
+	}
+	return a.setDataAside()
 }
 
 // setSeedAside moves a learner's seed aside if the cluster does not list that learner. The learner was

@@ -228,7 +228,7 @@ func TestSignalInGracePeriod(t *testing.T) {
 		a.ReplaceAfter = 5 * time.Minute
 		ctx, stop := context.WithCancel(t.Context())
 		stop()
-		_, inWait := a.act(ctx, decision.Outcome{Step: decision.StepWait, Rule: rule})
+		_, inWait := a.perform(ctx, decision.Outcome{Step: decision.StepWait, Rule: rule})
 		a.mustPoll(t)
 		for _, err := range []error{inWait, a.stopped(ctx)} {
 			hints := strings.Join(exit.Describe(err).Hints, "")

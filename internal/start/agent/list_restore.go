@@ -249,20 +249,6 @@ func (m *restoreMembers) postpone(obstacle error, took time.Duration) {
 	m.retryAt = time.Now().Add(min(max(4*took, m.backoff), maxRetryPause))
 }
 
-// dropStaged removes the copy of a snapshot once a cluster runs, because a join may need the space.
-// It reports whether the directory has changed.
-func (a *agent) dropStaged() (changed bool, err error) {
-	if !a.disk.Empty() || len(a.state.Staged) == 0 || !a.restoreList.readsFirst() {
-		return false, nil
-	}
-	return true, a.holdingAnswers(func() error {
-		if _, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); err != nil {
-			return err
-		}
-		return a.reinspect()
-	})
-}
-
 // facts describes the choice of members for a message.
 func (m *restoreMembers) facts() diagnosis.RestoreMembers {
 	return diagnosis.RestoreMembers{

@@ -84,56 +84,51 @@ func (a *agent) step(ctx context.Context, out decision.Outcome) (done bool, err 
 		}
 		a.outputsWritable = true
 	}
-	return a.act(ctx, out)
+	return a.perform(ctx, out)
 }
 
-// act does one step. It reports whether the run is done.
-func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err error) {
+// perform calls act, unless the run is dry, the time is up or the step must wait. It reports whether the
+// run is done.
+func (a *agent) perform(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	if a.dry {
 		return a.dryAct(ctx, out)
 	}
 	if sleep.Expired(ctx) && !a.outlastsTimeout(out.Step) {
 		return true, a.tooLate(ctx, out.Step)
 	}
-	if out.Step != decision.StepWait && out.Step != decision.StepAskPeers {
-		a.waits.reported.forget()
+	a.waits.noteStep(out, a.joins()) // mayPerform may report a new wait
+	if ok, err := a.mayPerform(ctx, out); !ok {
+		return err != nil, err
 	}
-	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.Writes() {
-		a.waits.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && a.joins())
+	if out.Step.Writes() {
+		a.waits.forgetPeers()
 	}
+	return a.act(ctx, out)
+}
+
+// mayPerform makes the checks that directly precede a step. If it returns false without an error, the
+// loop observes and decides again.
+func (a *agent) mayPerform(ctx context.Context, out decision.Outcome) (bool, error) {
 	if startsCluster(out.Step) && a.unlistedEtcdConnected(ctx) {
 		return false, nil
 	}
 	if err := a.checkObjectionsBefore(out); err != nil {
-		return true, err
-	}
-	if paused, err := a.awaitListenAddr(ctx, out.Step); paused {
 		return false, err
 	}
-	if out.Step.Writes() { // the run has made progress
-		a.waits.lastSeen = nil
-	}
+	paused, err := a.awaitListenAddr(ctx, out.Step)
+	return !paused, err
+}
+
+// act does one step. It reports whether the run is done.
+func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	switch out.Step {
+	// A bootstrap. The other paths share find, openBarrier, await and release.
 	case decision.StepFind:
 		return false, a.find(ctx)
 	case decision.StepOpenBarrier:
 		return false, a.openBarrier(ctx)
-	case decision.StepProbe:
-		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
-	case decision.StepAskPeers:
-		return false, a.orInterrupted(ctx, a.askPeers(ctx))
-	case decision.StepAwaitDiscovery:
-		return false, a.orInterrupted(ctx, a.awaitDiscovery(ctx))
 	case decision.StepWait:
-		if out.Rule == decision.RuleRejoinWait {
-			return false, a.orInterrupted(ctx, a.awaitRejoin(ctx))
-		}
-		if awaitsVolume(out) {
-			return false, a.awaitVolume(out)
-		}
-		return false, a.wait(ctx, out)
-	case decision.StepStage:
-		return false, a.stage(ctx, out)
+		return false, a.await(ctx, out)
 	case decision.StepPrepare:
 		return false, a.holdingAnswers(a.prepare)
 	case decision.StepCommit:
@@ -142,11 +137,22 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 		return false, a.seedAlone(ctx, out)
 	case decision.StepRelease:
 		return false, a.holdingAnswers(func() error { return a.release(out) })
+
+	// A restart.
+	case decision.StepProbe:
+		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
+	case decision.StepAwaitDiscovery:
+		return false, a.orInterrupted(ctx, a.awaitDiscovery(ctx))
+	case decision.StepAskPeers:
+		return false, a.orInterrupted(ctx, a.askPeers(ctx))
+
+	// A restore.
+	case decision.StepStage:
+		return false, a.stage(ctx, out)
+
+	// A join.
 	case decision.StepPoll:
-		if changed, err := a.dropStaged(); changed {
-			return false, err
-		}
-		return false, a.poll(ctx)
+		return false, a.unstageOrPoll(ctx)
 	case decision.StepAddLearner:
 		return false, a.addLearner(ctx, out)
 	case decision.StepCopy:
@@ -154,23 +160,27 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepRemoveLearner:
 		return false, a.removeDeadLearner(ctx)
 	case decision.StepSetAside:
-		if a.disk != decision.DiskJoining {
-			return false, a.setDataAside()
-		}
-		return false, a.setSeedAside()
+		return false, a.setAside()
+
+	// The endings.
+	case decision.StepKeep:
+		return a.keep(ctx)
 	case decision.StepGiveUp:
 		return a.giveUp(ctx, out)
 	case decision.StepRevoke:
 		return true, a.holdingAnswers(func() error { return a.revoke(out) })
-	case decision.StepKeep:
-		return a.keep(ctx)
 	case decision.StepRefuse:
-		if sleep.Canceled(ctx) {
-			return true, a.stopped(ctx)
-		}
-		return true, a.refusal(ctx, out)
+		return true, a.refuse(ctx, out)
 	}
 	return true, fmt.Errorf("no act for the step %q", out.Step)
+}
+
+// refuse ends the run with the rule's message, unless a signal has ended it first.
+func (a *agent) refuse(ctx context.Context, out decision.Outcome) error {
+	if sleep.Canceled(ctx) {
+		return a.stopped(ctx)
+	}
+	return a.refusal(ctx, out)
 }
 
 // outlastsTimeout reports whether a step is performed after --timeout. That limit alone never stops a

@@ -190,7 +190,7 @@ func TestHandoffFaults(t *testing.T) {
 // TestMessagesWithoutMoreFacts: the messages if the agent does not know more.
 func TestMessagesWithoutMoreFacts(t *testing.T) {
 	a := newTestAgent(t, "a", "a", "b")
-	if _, err := a.act(t.Context(), decision.Outcome{Step: decision.Step(99)}); err == nil {
+	if _, err := a.perform(t.Context(), decision.Outcome{Step: decision.Step(99)}); err == nil {
 		t.Error("an unknown step passes")
 	}
 	for d := decision.DiskEmpty; d <= decision.DiskDamaged; d++ {

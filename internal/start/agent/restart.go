@@ -148,7 +148,7 @@ func Check(ctx context.Context, node Node, state *seed.State) (Checked, error) {
 		if out.Rule == decision.RuleRejoinWait { // a start would wait
 			return Checked{a.warnings, a.restart.answer}, a.refusal(ctx, out)
 		}
-		if done, err := a.act(ctx, out); done || err != nil {
+		if done, err := a.perform(ctx, out); done || err != nil {
 			return Checked{a.warnings, a.restart.answer}, err
 		}
 	}

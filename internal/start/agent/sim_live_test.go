@@ -447,7 +447,7 @@ func (w *live) round(i int8) (err error) {
 		case decision.StepPoll, decision.StepAddLearner, decision.StepRemoveLearner, decision.StepSetAside, decision.StepGiveUp,
 			decision.StepRelease, decision.StepRefuse:
 		}
-		done, err := a.act(w.ctx, out)
+		done, err := a.perform(w.ctx, out)
 		e := exit.Refusal(err)
 		switch {
 		case e != nil && e.Reason != "bug":

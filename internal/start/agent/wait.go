@@ -45,6 +45,19 @@ type waitState struct {
 // progressed makes the next pause the shortest one.
 func (w *waitState) progressed() { w.pause = 0 }
 
+// noteStep records that a step is about to begin. joins is set if this node may join a running cluster.
+func (w *waitState) noteStep(out decision.Outcome, joins bool) {
+	if out.Step != decision.StepWait && out.Step != decision.StepAskPeers {
+		w.reported.forget()
+	}
+	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.Writes() {
+		w.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && joins)
+	}
+}
+
+// forgetPeers forgets why the run has waited for each peer, because a write ends those waits.
+func (w *waitState) forgetPeers() { w.lastSeen = nil }
+
 // unlocked records that a step has not met another etcdinit's lock.
 func (w *waitState) unlocked() { w.locked = time.Time{} }
 
@@ -114,6 +127,17 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 		return err
 	}
 	return a.interrupted(cause)
+}
+
+// await pauses once, in the way that suits the rule.
+func (a *agent) await(ctx context.Context, out decision.Outcome) error {
+	switch {
+	case out.Rule == decision.RuleRejoinWait:
+		return a.orInterrupted(ctx, a.awaitRejoin(ctx))
+	case awaitsVolume(out):
+		return a.awaitVolume(out)
+	}
+	return a.wait(ctx, out)
 }
 
 // wait reports what is missing. It then pauses until a peer or discovery reports a change, or for a

@@ -102,7 +102,7 @@ func TestTooLate(t *testing.T) {
 		decision.StepPrepare: "write the seed", decision.StepCommit: "write the seed", decision.StepSeedAlone: "write the seed",
 		decision.StepRelease: "release",
 	} {
-		done, err := a.act(ctx, decision.Outcome{Step: step})
+		done, err := a.perform(ctx, decision.Outcome{Step: step})
 		if !done {
 			t.Errorf("%s: it goes on", step)
 		}
