@@ -35,15 +35,15 @@ type IO struct {
 // app is one run of the program.
 type app struct {
 	IO
-	args     []string // The command line begins with the program's base name.
-	command  command  // This command is running.
-	log      *zap.Logger
-	progress *progress.Display
-	metrics  metrics
-	secrets  redact.Secrets // They are removed from Out, Err, the log and the report.
-	json     bool           // The log consists of JSON lines.
-	asJSON   bool           // The result is printed as JSON.
-	report   string         // This file gets the result or the error as JSON.
+	args       []string // The command line begins with the program's base name.
+	command    command  // This command is running.
+	log        *zap.Logger
+	progress   *progress.Display
+	metrics    metrics
+	secrets    redact.Secrets // They are removed from Out, Err, the log and the report.
+	jsonLog    bool           // The log consists of JSON lines.
+	jsonOutput bool           // The result is printed as JSON.
+	report     string         // This file gets the result or the error as JSON.
 
 	// unknown is a command that does not exist, and for which help was requested.
 	unknown string
@@ -161,7 +161,7 @@ ETCDINIT_* variable.`,
 		Before: func(c *cli.Context) error {
 			// An error in the command's flags already needs the command's log format.
 			a.command = findCommand(commands, c.Args().First())
-			return a.prepare(c)
+			return a.prepareOutput(c)
 		},
 		CommandNotFound: func(c *cli.Context, name string) {
 			a.unknown = name

@@ -31,24 +31,24 @@ func (o *nodeOptions) clusterFlags(timeout time.Duration) []cli.Flag {
 	return slices.Concat(etcdFlags(), o.discovery.flags(timeout), o.access.flags(endpoints), []cli.Flag{outputFlag()})
 }
 
-// membersConfig has the settings of a command for a running cluster.
-type membersConfig struct {
+// clusterConfig has the settings of a command for a running cluster.
+type clusterConfig struct {
 	target   locate.Target // Its Access is not set here. It is taken from commands.
 	commands fixcmd.Commands
 	timeout  time.Duration
 }
 
 // briefly is how long a command that does not wait for the cluster still lets it answer.
-func (cfg membersConfig) briefly() time.Duration {
+func (cfg clusterConfig) briefly() time.Duration {
 	if cfg.timeout == 0 {
 		return etcdclient.CallTime
 	}
 	return min(etcdclient.CallTime, cfg.timeout/2)
 }
 
-// membersConfig reads the settings of a command that needs a client connection and nothing else.
-func (a *app) membersConfig(c *cli.Context, o *nodeOptions) (membersConfig, error) {
-	cfg := membersConfig{timeout: o.discovery.timeout}
+// clusterConfig reads the settings of a command that needs a client connection and nothing else.
+func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, error) {
+	cfg := clusterConfig{timeout: o.discovery.timeout}
 	if cfg.timeout < 0 {
 		return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 means no limit", cfg.timeout))
 	}
@@ -151,7 +151,7 @@ func (a *app) clusterDiscovery(c *cli.Context, o *nodeOptions, etcd *etcdconf.Co
 }
 
 // discoverCluster asks discovery once. It leaves half of the timeout for the cluster.
-func (a *app) discoverCluster(ctx context.Context, cfg membersConfig) locate.Cluster {
+func (a *app) discoverCluster(ctx context.Context, cfg clusterConfig) locate.Cluster {
 	ctx, cancel := sleep.WithTimeout(ctx, cfg.timeout/2)
 	defer cancel()
 	defer a.showIfSlow(ctx, "discovery")()
@@ -161,7 +161,7 @@ func (a *app) discoverCluster(ctx context.Context, cfg membersConfig) locate.Clu
 
 // clusterSearch returns a function that asks discovery. On a member, only a wrong setting of discovery
 // is an error. Another failure is a warning there, which is logged once.
-func (a *app) clusterSearch(cfg membersConfig) func(context.Context) (locate.Cluster, error) {
+func (a *app) clusterSearch(cfg clusterConfig) func(context.Context) (locate.Cluster, error) {
 	warned := false
 	return func(ctx context.Context) (locate.Cluster, error) {
 		at := a.discoverCluster(ctx, cfg)
@@ -186,7 +186,7 @@ func (a *app) clusterSearch(cfg membersConfig) func(context.Context) (locate.Clu
 
 // clusterFinder returns a function that looks for the cluster once, for a command that repeats its
 // rounds itself. It may go on after an error for which isRequestError is true.
-func (a *app) clusterFinder(cfg membersConfig) func(context.Context) (locate.Cluster, error) {
+func (a *app) clusterFinder(cfg clusterConfig) func(context.Context) (locate.Cluster, error) {
 	search := a.clusterSearch(cfg)
 	return func(ctx context.Context) (locate.Cluster, error) {
 		at, err := search(ctx)
@@ -199,7 +199,7 @@ func (a *app) clusterFinder(cfg membersConfig) func(context.Context) (locate.Clu
 
 // findCluster waits for the cluster until ctx ends, or only briefly for a dry run. delayed is the
 // command's reason for a cluster that does not answer.
-func (a *app) findCluster(ctx context.Context, cfg membersConfig, dryRun bool, delayed exit.Reason) (locate.Cluster, error) {
+func (a *app) findCluster(ctx context.Context, cfg clusterConfig, dryRun bool, delayed exit.Reason) (locate.Cluster, error) {
 	at, err := a.clusterSearch(cfg)(ctx)
 	if err != nil {
 		return at, err

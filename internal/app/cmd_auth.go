@@ -48,7 +48,7 @@ func (a *app) runAuthEnable(c *cli.Context, o *nodeOptions) error {
 	if c.Args().Present() { // The error leaves out the argument, because it may be the password.
 		return usageWithHints("auth enable takes no arguments", seeHelp("auth enable"))
 	}
-	cfg, err := a.membersConfig(c, o)
+	cfg, err := a.clusterConfig(c, o)
 	if err != nil {
 		return err
 	}

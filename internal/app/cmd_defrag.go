@@ -91,7 +91,7 @@ func (a *app) runDefrag(c *cli.Context, o *defragOptions) error {
 	if !ok {
 		return usage(fmt.Errorf("--min-free %q is not a size such as 0, 100MiB or 1.5GB", o.minFree))
 	}
-	cfg, err := a.membersConfig(c, &o.nodeOptions)
+	cfg, err := a.clusterConfig(c, &o.nodeOptions)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (a *app) compactsByHand(o *defragOptions) bool {
 }
 
 func (a *app) printDefrag(r *defrag.Result) error {
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(r)
 	}
 	t := a.table("NAME", "BEFORE", "AFTER", "TIME", "OUTCOME")

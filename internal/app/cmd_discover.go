@@ -74,7 +74,7 @@ func (a *app) runDiscover(c *cli.Context, o *discoverOptions) error {
 	if found == nil {
 		return selfErr
 	}
-	if a.asJSON {
+	if a.jsonOutput {
 		return cmp.Or(a.printJSON(found), selfErr)
 	}
 	t := a.table("SELF", "NAME", "ADDRESSES", "PEER URLS", "CLIENT URLS")
@@ -116,7 +116,7 @@ func (a *app) probe(ctx context.Context, node agent.Node) error {
 	if len(peers) == 0 {
 		return a.print(peers, "there is no other member to ask")
 	}
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(peers)
 	}
 	t := a.table("NAME", "MEMBER ID", "STATE", "PEER URL", "SEEN")

@@ -65,7 +65,7 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 	missedRestore := a.missedRestore(c)
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
 	err := checkListenSelf(o, etcd, obstacle)
-	if _, markErr := o.volume.readMark(); err == nil && cmp.Or(o.wrong.err(), markErr) != nil {
+	if _, markerErr := o.volume.readMarker(); err == nil && cmp.Or(o.wrong.err(), markerErr) != nil {
 		err = checkSwallowedFlag(c.Command.Flags, a.args)
 	}
 	if err == nil {
@@ -177,7 +177,7 @@ func (a *app) checkEmptyUnchecked(ctx context.Context, o *startOptions, etcd *et
 
 // awaitMark waits while the data directory is empty and its volume lacks the file of --require-mark.
 func (a *app) awaitMark(ctx context.Context, o *startOptions, etcd *etcdconf.Config) error {
-	mark := o.volume.mark
+	mark := o.volume.marker
 	if mark == "" {
 		return nil
 	}

@@ -55,7 +55,7 @@ func (a *app) runInspect(c *cli.Context) error {
 
 // printState prints a State for a human or a machine. outlook may be nil.
 func (a *app) printState(s *seed.State, outlook *forecast.Forecast) error {
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(verified{s, outlook})
 	}
 	t := a.table()

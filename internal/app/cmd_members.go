@@ -47,7 +47,7 @@ or discovery or the cluster cannot be asked; 40 the endpoints lead to a wrong cl
 }
 
 func (a *app) runMembers(c *cli.Context, o *nodeOptions) error {
-	cfg, err := a.membersConfig(c, o)
+	cfg, err := a.clusterConfig(c, o)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (a *app) runMembers(c *cli.Context, o *nodeOptions) error {
 }
 
 func (a *app) printMembers(r *health.Report) error {
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(r)
 	}
 	if r.ClusterID != "" {

@@ -96,7 +96,7 @@ func (a *app) runRemove(c *cli.Context, o *removeOptions) error {
 		return a.print(removal.Result{DryRun: o.dryRun, Members: []removal.Target{}, Unconfirmed: true},
 			"there is no cluster yet: neither "+o.ifExists+" nor a member is in DNS")
 	}
-	cfg, err := a.membersConfig(c, &o.nodeOptions)
+	cfg, err := a.clusterConfig(c, &o.nodeOptions)
 	if err != nil {
 		return err
 	}

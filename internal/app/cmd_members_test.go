@@ -49,7 +49,7 @@ func TestMembersWaitsForDiscovery(t *testing.T) {
 				Registry: discovery.Registry{"slow": func(*url.URL, discovery.Env) (discovery.Provider, error) { return slowSource{}, nil }},
 			}}
 			target := locate.Target{Finder: finder, Endpoints: []string{"unix://none:1"}}
-			at := a.discoverCluster(t.Context(), membersConfig{target: target, timeout: timeout})
+			at := a.discoverCluster(t.Context(), clusterConfig{target: target, timeout: timeout})
 			if (at.DiscoveryErr == nil) != answers || !strings.Contains(logged.String(), "waiting: discovery") {
 				t.Errorf("--timeout=%s: error %v, log %q", timeout, at.DiscoveryErr, logged.String())
 			}

@@ -136,7 +136,7 @@ func (a *app) runPlugins(c *cli.Context, o *pluginOptions) error {
 		}
 		list = append(list, l)
 	}
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(list)
 	}
 	if len(list) == 0 {
@@ -200,7 +200,7 @@ func (a *app) runPluginsCall(c *cli.Context, o *pluginOptions) error {
 	if x.Path == "" { // The plugin was never started.
 		return callErr
 	}
-	if a.asJSON {
+	if a.jsonOutput {
 		return cmp.Or(a.printJSON(x), callErr)
 	}
 	t := a.table()
@@ -274,7 +274,7 @@ func (o *pluginOptions) findToTest(name string) (string, error) {
 }
 
 func (a *app) printTests(r plugintest.Report) error {
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(r)
 	}
 	t := a.table("CHECK", "RULE", "RESULT", "SEEN")

@@ -97,7 +97,7 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 				Destination: &o.bumpRevision,
 			},
 			&cli.StringFlag{
-				Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Destination: &o.volume.mark,
+				Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Destination: &o.volume.marker,
 				Usage: "with --rebirth: refuse unless the volume of data-dir, and that of wal-dir, has a `FILE` of this name, in the " +
 					"directory or above it, so that an unmounted volume is not taken for a lost disk",
 			},
@@ -177,7 +177,7 @@ func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	var checked []takeover.Condition
 	r.OnCondition = func(cond takeover.Condition) {
 		checked = append(checked, cond)
-		if !a.asJSON {
+		if !a.jsonOutput {
 			mark := "ok"
 			if !cond.OK {
 				mark = "NO"
@@ -198,7 +198,7 @@ func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 		return err
 	}
 	next := takeover.NextCommands(&r, plan, fixcmd.Commands{Etcd: etcd, Access: access, Rerun: a.restartOf()})
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(struct {
 			DryRun     bool                 `json:"dryRun"`
 			MemberID   string               `json:"memberID"`

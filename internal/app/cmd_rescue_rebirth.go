@@ -33,7 +33,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	if err := setup.CheckSize(node); err != nil {
 		return err
 	}
-	r := recovery.Options{Node: node, Bump: o.bumpRevision, RequireMark: o.volume.mark}
+	r := recovery.Options{Node: node, Bump: o.bumpRevision, RequireMark: o.volume.marker}
 	if r.Bump > barrier.MaxBump {
 		return usage(fmt.Errorf("--bump-revision %d: etcd's revisions end at %d", r.Bump, int64(math.MaxInt64)))
 	}
@@ -77,7 +77,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	r.OnSurvey = func(left recovery.Survey) {
 		a.progress.Clear()
 		survey = left
-		if !a.asJSON {
+		if !a.jsonOutput {
 			a.printSurvey(&left)
 		}
 	}
@@ -136,7 +136,7 @@ func (a *app) printRecovery(node agent.Node, survey recovery.Survey, result *age
 	if result == nil {
 		next, nodeFlags = a.confirmation(&survey, !node.Discovery.FromInitialCluster())
 	}
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(struct {
 			Survey    recovery.Survey `json:"remains"`
 			Result    *agent.Result   `json:"result,omitempty"`

@@ -97,7 +97,7 @@ func (a *app) runSnapshotList(c *cli.Context, o *listOptions) error {
 		}
 		listing.OtherFiles = append(listing.OtherFiles, fileJSON{Name: f.Name, Path: at.Join(f.Name), Time: f.Modified.UTC(), Size: f.Size})
 	}
-	if a.asJSON || len(files) == 0 {
+	if a.jsonOutput || len(files) == 0 {
 		return a.print(listing, "no snapshots in "+at.String())
 	}
 	t := a.table("NAME", "TIME", "AGE", "CLUSTER", "REVISION", "SIZE")

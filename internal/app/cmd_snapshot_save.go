@@ -126,7 +126,7 @@ func (a *app) saveSnapshot(c *cli.Context, o *saveOptions) (*backup.Result, erro
 	if err = errors.Join(policyErr, compressionErr); err != nil {
 		return nil, usage(err)
 	}
-	cfg, err := a.membersConfig(c, &o.nodeOptions)
+	cfg, err := a.clusterConfig(c, &o.nodeOptions)
 	if err != nil {
 		return nil, err
 	}

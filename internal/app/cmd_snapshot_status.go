@@ -84,7 +84,7 @@ func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
 		content.Modified = taken
 		origin = " (from the name of the file)"
 	}
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(content)
 	}
 	t := a.table()

@@ -113,8 +113,8 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 // checkValues reports the wrong values that a restart only warns of.
 func (o *verifyOptions) checkValues() error {
 	var unused agent.Config
-	_, markErr := o.volume.readMark()
-	if err := errors.Join(o.wrong.err(), markErr, o.readQuorum(&unused), o.readJoin(&unused)); err != nil {
+	_, markerErr := o.volume.readMarker()
+	if err := errors.Join(o.wrong.err(), markerErr, o.readQuorum(&unused), o.readJoin(&unused)); err != nil {
 		return usage(err)
 	}
 	return nil

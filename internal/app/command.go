@@ -165,7 +165,7 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 				return err
 			}
 		}
-		return a.prepare(c)
+		return a.prepareOutput(c)
 	}
 	built.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
 		a.obeyLogFormat()

@@ -80,7 +80,7 @@ func repeatsEtcdsSRV(env environment, etcd *etcdconf.Config) bool {
 
 // useEtcdctlSRV gives the target the endpoints of ETCDCTL_DISCOVERY_SRV. If the lookup fails on a member,
 // it warns and leaves the target with that member's etcd.
-func (a *app) useEtcdctlSRV(ctx context.Context, cfg *membersConfig, o *discoveryOptions, etcd *etcdconf.Config) error {
+func (a *app) useEtcdctlSRV(ctx context.Context, cfg *clusterConfig, o *discoveryOptions, etcd *etcdconf.Config) error {
 	anyScheme, err := etcdctlBool(a.lookupEnv, etcdctlInsecureDiscovery)
 	if err != nil {
 		return err

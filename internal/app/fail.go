@@ -35,7 +35,7 @@ func (a *app) fail(err error, status exit.Status) {
 		}
 	}
 	progress.NotifyFailure(a.secrets.Text(m.Msg))
-	if a.json {
+	if a.jsonLog {
 		// The commands are logged separately, so that an error has that field even if it is empty.
 		m.Commands = nil
 		a.log.Error(m.Msg, zap.Int("status", int(status)), zap.String("reason", string(o.Reason)),

@@ -77,7 +77,7 @@ func givenOtherFlags(c *cli.Context) []etcdconf.Flag {
 
 // acceptEtcdLogLevel turns etcd's levels above error into error, because errors are always logged.
 func acceptEtcdLogLevel(c *cli.Context) error {
-	level, _ := zapcore.ParseLevel(c.String("log-level")) // prepare reports a level that does not exist.
+	level, _ := zapcore.ParseLevel(c.String("log-level")) // prepareOutput reports a level that does not exist.
 	if !slices.Contains([]zapcore.Level{zapcore.DPanicLevel, zapcore.PanicLevel, zapcore.FatalLevel}, level) {
 		return nil
 	}

@@ -205,7 +205,7 @@ func (a *app) adopt(c *cli.Context, variables map[string]string, path string) er
 		}
 	}
 	a.findSecrets()
-	if err := a.prepare(c); err != nil { // the log gets the new secrets
+	if err := a.prepareOutput(c); err != nil { // the log gets the new secrets
 		return err
 	}
 	for _, f := range c.Command.Flags {

@@ -105,8 +105,8 @@ func logFlags(level, format string) []cli.Flag {
 	}
 }
 
-// prepare makes the logger, and reads -o, before any command runs.
-func (a *app) prepare(c *cli.Context) error {
+// prepareOutput makes the logger, and reads -o, before any command runs.
+func (a *app) prepareOutput(c *cli.Context) error {
 	given := func(name string) string {
 		for _, at := range c.Lineage() {
 			if value := at.String(name); value != "" {
@@ -126,8 +126,8 @@ func (a *app) prepare(c *cli.Context) error {
 		return usage(err)
 	}
 	output := c.String("output")
-	a.asJSON = output == "json"
-	if !a.asJSON && output != "table" && output != "" {
+	a.jsonOutput = output == "json"
+	if !a.jsonOutput && output != "table" && output != "" {
 		return usage(fmt.Errorf("-o %q is not table or json", output))
 	}
 	return nil
@@ -144,7 +144,7 @@ func (a *app) openLog(level, format string) error {
 	display.SetLogger(log)
 	a.progress = display
 	a.log = log
-	a.json = format == "json"
+	a.jsonLog = format == "json"
 	return nil
 }
 

@@ -33,7 +33,7 @@ func (a *app) nextSteps(err error) []string {
 		return nil
 	}
 	if a.command.writesLocation {
-		return lookAtLocation(err)
+		return commandsForLocation(err)
 	}
 	if reason == exit.ReasonNoMark && a.dataDir != "" {
 		list := []string{"findmnt -T " + shell.Word(nearest(a.dataDir))}
@@ -44,10 +44,10 @@ func (a *app) nextSteps(err error) []string {
 	}
 	switch exit.Of(err) {
 	case exit.Write:
-		return lookAtPath(err, a.dataDir)
+		return commandsForPath(err, a.dataDir)
 	case exit.Config:
 		if errors.Is(err, fs.ErrPermission) {
-			return lookAtPath(err, "")
+			return commandsForPath(err, "")
 		}
 	case exit.Busy:
 		if dir, aerr := filepath.Abs(a.dataDir); aerr == nil && a.dataDir != "" {
@@ -66,17 +66,17 @@ func (a *app) nextSteps(err error) []string {
 	return nil
 }
 
-// lookAtLocation lists the commands that show why a snapshot cannot be saved.
-func lookAtLocation(err error) []string {
+// commandsForLocation lists the commands that show why a snapshot cannot be saved.
+func commandsForLocation(err error) []string {
 	if exit.Of(err) == exit.Write || errors.Is(err, fs.ErrPermission) {
-		return lookAtPath(err, "")
+		return commandsForPath(err, "")
 	}
 	return nil
 }
 
-// lookAtPath lists the commands that show why a path cannot be written: the path in the error,
+// commandsForPath lists the commands that show why a path cannot be written: the path in the error,
 // or else the data directory.
-func lookAtPath(err error, dataDir string) []string {
+func commandsForPath(err error, dataDir string) []string {
 	path := dataDir
 	if in, ok := errors.AsType[*fs.PathError](err); ok && in.Path != "" {
 		path = in.Path

@@ -26,7 +26,7 @@ func (a *app) printJSON(v any) error {
 
 // print prints a result: as JSON, if that was requested, or as text.
 func (a *app) print(v any, text string) error {
-	if a.asJSON {
+	if a.jsonOutput {
 		return a.printJSON(v)
 	}
 	_, err := fmt.Fprintln(a.Out, text)

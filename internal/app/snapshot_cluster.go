@@ -9,7 +9,7 @@ import (
 
 // saveLocator finds the cluster for each attempt of a save. If the cluster does not answer, that is
 // the error of the connection, so that the save waits and reports it like any other failed request.
-func (a *app) saveLocator(cfg membersConfig) func(context.Context) (backup.Cluster, error) {
+func (a *app) saveLocator(cfg clusterConfig) func(context.Context) (backup.Cluster, error) {
 	find := a.clusterFinder(cfg)
 	return func(ctx context.Context) (backup.Cluster, error) {
 		at, err := find(ctx)

@@ -85,7 +85,7 @@ func (o *startOptions) emptyDiskFlags() []cli.Flag {
 			Name: "require-mark", EnvVars: []string{"ETCDINIT_REQUIRE_MARK"}, Category: groupSafe,
 			Usage: "write nothing unless the volumes of data-dir and wal-dir contain a `FILE` of this name, in the directory or above it " +
 				"(but not in /), so that an unmounted volume is not taken for a lost disk",
-			Destination: &o.volume.mark,
+			Destination: &o.volume.marker,
 		},
 		&cli.BoolFlag{
 			Name: "enable-auth", EnvVars: []string{"ETCDINIT_ENABLE_AUTH"}, Category: groupSafe, Destination: &o.enableAuth,
@@ -183,14 +183,14 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 		etcd.Objections.Add(etcdconf.Misleading, etcd.CheckEnvFile())
 	}
 	owner, ownerErr := o.volume.readOwner()
-	mark, markErr := o.volume.readMark()
+	marker, markerErr := o.volume.readMarker()
 	restartCheck, restartErr := o.readRestartCheck()
 	cfg := agent.Config{
 		Node:          node,
 		Report:        a.report,
 		EtcdVersion:   o.etcdVersion,
 		Owner:         owner,
-		RequireMark:   mark,
+		RequireMark:   marker,
 		EnableAuth:    o.enableAuth,
 		RestartCheck:  restartCheck,
 		MissedRestore: missedRestore,
@@ -201,7 +201,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	}
 	quorumErr := o.readQuorum(&cfg)
 	joinErr := o.readJoin(&cfg)
-	valueErr := errors.Join(o.wrong.err(), markErr, quorumErr, joinErr)
+	valueErr := errors.Join(o.wrong.err(), markerErr, quorumErr, joinErr)
 	if err := checkSwallowedFlag(c.Command.Flags, a.args); err != nil && valueErr != nil {
 		return cfg, err
 	}

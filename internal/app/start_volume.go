@@ -16,8 +16,8 @@ import (
 
 // volumeOptions are --owner and --require-mark.
 type volumeOptions struct {
-	owner string
-	mark  string
+	owner  string
+	marker string
 }
 
 func (o *volumeOptions) ownerFlag() cli.Flag {
@@ -39,20 +39,20 @@ func (o *volumeOptions) readOwner() (owner *seed.Owner, err error) {
 	return owner, err
 }
 
-// readMark returns the name of the volume marker, which is "" without --require-mark.
-func (o *volumeOptions) readMark() (string, error) {
-	isPath := o.mark == "." || o.mark == ".." || filepath.Base(o.mark) != o.mark
-	if o.mark != "" && isPath {
-		return "", fmt.Errorf("--require-mark %q must be the name of a file, without a path", o.mark)
+// readMarker returns the name of the volume marker, which is "" without --require-mark.
+func (o *volumeOptions) readMarker() (string, error) {
+	isPath := o.marker == "." || o.marker == ".." || filepath.Base(o.marker) != o.marker
+	if o.marker != "" && isPath {
+		return "", fmt.Errorf("--require-mark %q must be the name of a file, without a path", o.marker)
 	}
-	return o.mark, nil
+	return o.marker, nil
 }
 
 // check checks both flags, and returns the owner.
 func (o *volumeOptions) check() (*seed.Owner, error) {
 	owner, ownerErr := o.readOwner()
-	_, markErr := o.readMark()
-	return owner, errors.Join(ownerErr, markErr)
+	_, markerErr := o.readMarker()
+	return owner, errors.Join(ownerErr, markerErr)
 }
 
 // parseOwner reads USER[:GROUP]. Numbers need no user database, so they work in an image

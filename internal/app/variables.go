@@ -47,9 +47,9 @@ func generatedVariable(name, value string) bool {
 // unknownVariable is an ETCDINIT_* variable that no command reads.
 type unknownVariable struct {
 	name string
-	// meant is the unset variable of this command or of etcd that name is a misspelling of, or "".
-	meant string
-	hint  string
+	// suggestion is the unset variable of this command or of etcd that name is a misspelling of, or "".
+	suggestion string
+	hint       string
 }
 
 func (v unknownVariable) warning() exit.Message {
@@ -65,8 +65,8 @@ func unknownVariables(c *cli.Context, environ []string) (unknown []unknownVariab
 		if !ours || value == "" || slices.Contains(known, given) || generatedVariable(name, value) {
 			continue
 		}
-		v := unknownVariable{name: name, meant: meantVariable(c, given, environ)}
-		v.hint = "the nearest name is " + cmp.Or(v.meant, variablePrefix+suggest.Nearest(given, known))
+		v := unknownVariable{name: name, suggestion: suggestedVariable(c, given, environ)}
+		v.hint = "the nearest name is " + cmp.Or(v.suggestion, variablePrefix+suggest.Nearest(given, known))
 		if flag := settingName(given); hasFlag(c, flag) {
 			v.hint = "give the flag --" + flag + " instead"
 		}
@@ -75,9 +75,9 @@ func unknownVariables(c *cli.Context, environ []string) (unknown []unknownVariab
 	return unknown
 }
 
-// meantVariable returns etcd's variable with the given name, or the command's variable that is one letter
+// suggestedVariable returns etcd's variable with the given name, or the command's variable that is one letter
 // off. It returns "" if there is none, or if that variable is set, too. given has no prefix.
-func meantVariable(c *cli.Context, given string, environ []string) string {
+func suggestedVariable(c *cli.Context, given string, environ []string) string {
 	isSet := func(name string) bool {
 		return slices.ContainsFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, name+"=") && kv != name+"=" })
 	}
@@ -106,7 +106,7 @@ func meantVariable(c *cli.Context, given string, environ []string) string {
 // warning is held back. It is given at the end of a run that has not called checkVariables.
 func (a *app) warnOfUnknownVariables(c *cli.Context) {
 	for _, v := range unknownVariables(c, a.Environ) {
-		if v.meant == "" {
+		if v.suggestion == "" {
 			v.warning().Warn(a.log)
 		} else {
 			a.misspelt = append(a.misspelt, v)
@@ -124,8 +124,8 @@ func (a *app) checkVariables(c *cli.Context) (objections etcdconf.Objections) {
 		}
 	}
 	for _, v := range unknownVariables(c, a.Environ) {
-		if v.meant != "" {
-			objections.AddLost(v.name, usageWithHints("no such variable: "+v.name, "did you mean "+v.meant+"?"))
+		if v.suggestion != "" {
+			objections.AddLost(v.name, usageWithHints("no such variable: "+v.name, "did you mean "+v.suggestion+"?"))
 		}
 	}
 	a.misspelt = nil
