@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/app/outputs"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -39,11 +40,11 @@ type app struct {
 	command    command  // This command is running.
 	log        *zap.Logger
 	progress   *progress.Display
-	metrics    metrics
+	metrics    outputs.Metrics
+	report     outputs.Report
 	secrets    redact.Secrets // They are removed from Out, Err, the log and the report.
 	jsonLog    bool           // The log consists of JSON lines.
 	jsonOutput bool           // The result is printed as JSON.
-	report     string         // This file gets the result or the error as JSON.
 
 	// unknown is a command that does not exist, and for which help was requested.
 	unknown string
@@ -100,7 +101,7 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 		v.warning().Warn(a.log)
 	}
 	status = exit.Of(err)
-	a.endMetrics(status, exit.ReasonOf(err))
+	a.metrics.End(status, exit.ReasonOf(err))
 	if err != nil {
 		a.fail(err, status)
 	}

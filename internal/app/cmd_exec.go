@@ -120,19 +120,15 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	}
 	a.progress.Clear()
 	a.log.Info(r.Message, zap.String("member_id", r.MemberID), zap.String("cluster_id", r.ClusterID), zap.String("dir", r.DataDir))
-	// A report in a container's termination log would hide the reason if etcd exits later,
-	// because Kubernetes would not look at its last lines.
-	if a.report == terminationLog {
-		a.report = ""
-	}
-	if err := a.writeReport(r); err != nil {
+	a.report.LeaveTerminationLogToEtcd()
+	if err := a.report.WriteResult(r); err != nil {
 		a.log.Warn("etcd starts without a report", zap.Error(err))
 	}
 	if c.Err() != nil {
 		return context.Cause(c.Context)
 	}
-	a.metrics.result = r
-	a.endMetrics(exit.Done, "")
+	a.metrics.Result = r
+	a.metrics.End(exit.Done, "")
 	return a.become(c.Context, cfg, r, path, command)
 }
 

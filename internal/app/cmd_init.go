@@ -94,8 +94,8 @@ func (a *app) runInit(c *cli.Context, o *startOptions) error {
 		return err
 	}
 	a.progress.Clear()
-	a.metrics.result = r
-	if unreported := a.writeReport(r); unreported != nil && r.Action == agent.Kept {
+	a.metrics.Result = r
+	if unreported := a.report.WriteResult(r); unreported != nil && r.Action == agent.Kept {
 		a.log.Warn("etcd can start without the report", zap.Error(unreported))
 	} else if unreported != nil {
 		return &exit.Error{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/outputs"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/ops/backup"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
@@ -111,7 +112,7 @@ func (a *app) runSnapshotSave(c *cli.Context, o *saveOptions) error {
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(saveMemory))
 	}
 	result, err := a.saveSnapshot(c, o)
-	a.writeSnapshotMetrics(o.metricsFile, result)
+	outputs.WriteSnapshotMetrics(o.metricsFile, result, a.log)
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/app/outputs"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 )
@@ -23,14 +24,16 @@ func (a *app) fail(err error, status exit.Status) {
 		m.Hints = exit.DefaultHints(exit.ReasonOf(err))
 	}
 	m.Hints = append(a.unitHints(err), m.Hints...)
-	o := outcome{Message: m.Msg, Status: status, Reason: exit.ReasonOf(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands}
+	o := outputs.Outcome{
+		Message: m.Msg, Status: status, Reason: exit.ReasonOf(err), Details: m.Evidence(), Hints: m.Hints, Commands: m.Commands,
+	}
 	facts := zap.Skip()
 	if e := exit.Refusal(err); e != nil && e.Facts != nil {
 		o.Facts = e.Facts
 		facts = zap.Reflect("facts", e.Facts)
 	}
-	if a.report != "" && o.Reason != exit.ReasonReport { // The report cannot describe its own failure.
-		if rerr := a.saveReport(o); rerr != nil {
+	if o.Reason != exit.ReasonReport { // The report cannot describe its own failure.
+		if rerr := a.report.Write(o); rerr != nil {
 			a.log.Warn("cannot write the report", zap.Error(rerr))
 		}
 	}

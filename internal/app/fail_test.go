@@ -10,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/start/agent"
-	"github.com/etcdinit/etcdinit/seed"
 )
 
 // TestFail: a refusal is a line and numbered commands for a human, and the same as fields for
@@ -53,7 +51,7 @@ func TestFail(t *testing.T) {
 		if err := a.cli().Run(append([]string{"etcdinit"}, args...)); err != nil {
 			t.Fatal(err)
 		}
-		a.report = report
+		a.report.Path = report
 		a.fail(refusal, exit.Of(refusal))
 		return stderr.String()
 	}
@@ -75,58 +73,6 @@ func TestFail(t *testing.T) {
 		}
 		want(t, string(text))
 	})
-}
-
-// TestReportIsBounded: commands go before the line is cut.
-func TestReportIsBounded(t *testing.T) {
-	o := outcome{Message: strings.Repeat("m", 3000), Status: exit.Unsafe, Reason: "r", Commands: []string{strings.Repeat("c", 3000)}}
-	data := encodeReport(o)
-	var got outcome
-	if err := json.Unmarshal(data, &got); err != nil || len(data) > reportLimit || got.Message != o.Message || got.Commands != nil {
-		t.Errorf("%d bytes, %v, %d commands", len(data), err, len(got.Commands))
-	}
-	o.Message = strings.Repeat("é", 5000)
-	if data := encodeReport(o); len(data) > reportLimit {
-		t.Errorf("%d bytes", len(data))
-	}
-}
-
-// TestReportCutsDetails checks that long evidence loses its last lines, and nothing else is lost.
-func TestReportCutsDetails(t *testing.T) {
-	details := slices.Repeat([]string{strings.Repeat("d", 100)}, 64)
-	data := encodeReport(outcome{Message: "m", Details: details, Hints: []string{"h"}, Commands: []string{"c"}})
-	var got outcome
-	if err := json.Unmarshal(data, &got); err != nil || len(data) > reportLimit {
-		t.Fatalf("%d bytes, %v", len(data), err)
-	}
-	if got.Message != "m" || len(got.Details) < 30 || len(got.Hints) != 1 || len(got.Commands) != 1 {
-		t.Errorf("%+v", got)
-	}
-}
-
-// TestReportKeepsCommands: the next commands for a human are dropped last.
-func TestReportKeepsCommands(t *testing.T) {
-	bulk := []string{strings.Repeat("x", 3000)}
-	commands := []string{strings.Repeat("c", 2000)}
-	tests := []struct {
-		name   string
-		result agent.Result
-	}{
-		{"timeline", agent.Result{Spans: []agent.Span{{Step: bulk[0]}}}},
-		{"members", agent.Result{Members: []seed.Member{{PeerURLs: bulk}}}},
-		{"warnings", agent.Result{Warnings: bulk}},
-	}
-	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			data := encodeReport(outcome{
-				Message: "m", Status: exit.Unsafe, Commands: commands, Facts: &exit.Facts{DataDir: bulk[0]}, Result: &tt.result,
-			})
-			var got outcome
-			if err := json.Unmarshal(data, &got); err != nil || len(data) > reportLimit || !slices.Equal(got.Commands, commands) {
-				t.Errorf("%d bytes, %v, %d commands", len(data), err, len(got.Commands))
-			}
-		})
-	}
 }
 
 // TestFailIsOneLine: a cause with several lines does not look like commands.

@@ -178,7 +178,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	how := o.launch(command)
 	node, nodeErr := a.readNode(c, &o.nodeOptions, etcd, how)
 	a.addJoinCommands(c, o, how, &node.Commands)
-	a.metrics.certificates = etcd.Certificates
+	a.metrics.Certificates = etcd.Certificates
 	if o.envFile != "" && o.configOut == "" {
 		etcd.Objections.Add(etcdconf.Misleading, etcd.CheckEnvFile())
 	}
@@ -187,7 +187,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	restartCheck, restartErr := o.readRestartCheck()
 	cfg := agent.Config{
 		Node:          node,
-		Report:        a.report,
+		Report:        a.report.Path,
 		EtcdVersion:   o.etcdVersion,
 		Owner:         owner,
 		RequireMark:   marker,

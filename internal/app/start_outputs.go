@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/outputs"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
@@ -16,13 +17,12 @@ import (
 // a refusal, too. It leaves out one that would overwrite an input.
 func (a *app) openOutputs(c *cli.Context, o *startOptions, command []string) {
 	if path := o.report; !a.isInput(c, o, command, path) {
-		a.report = path
+		a.report = outputs.Report{Path: path, Secrets: a.secrets}
 	}
 	if path := o.metricsFile; !o.dryRun && !a.isInput(c, o, command, path) {
-		a.startMetrics(path)
-		if path != "" && !strings.HasSuffix(path, ".prom") {
-			a.log.Warn("--metrics-file " + path + ": node_exporter reads only files whose names end in .prom")
-		}
+		v := readVersions(a.Version, a.Revision)
+		a.metrics = outputs.Metrics{Path: path, Version: v.Version, EtcdVersion: v.Etcd, Log: a.log}
+		a.metrics.Start()
 	}
 }
 
@@ -31,8 +31,8 @@ func (a *app) openOutputs(c *cli.Context, o *startOptions, command []string) {
 func (o *startOptions) outputsApart(configFile string) error {
 	type place struct{ flag, path string }
 	places := []place{{"--config-file", configFile}, {"--restore-snapshot", o.restore.snapshot}}
-	outputs := []place{{"--config-out", o.configOut}, {"--env-file", o.envFile}, {"--report", o.report}, {"--metrics-file", o.metricsFile}}
-	for _, here := range outputs {
+	written := []place{{"--config-out", o.configOut}, {"--env-file", o.envFile}, {"--report", o.report}, {"--metrics-file", o.metricsFile}}
+	for _, here := range written {
 		for _, p := range places {
 			same := setup.SameFile
 			if p.flag == "--restore-snapshot" {

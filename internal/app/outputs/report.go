@@ -1,4 +1,6 @@
-package app
+// Package outputs writes the files that tell machines how a run ended: the JSON report of --report,
+// and the Prometheus metrics of --metrics-file.
+package outputs
 
 import (
 	"bytes"
@@ -17,8 +19,8 @@ const (
 	reportLimit    = 4096
 )
 
-// outcome is the report: the agent's result and the exit status.
-type outcome struct {
+// Outcome is the content of the report: the agent's result and the exit status.
+type Outcome struct {
 	Message  string      `json:"message"`
 	Status   exit.Status `json:"status"`
 	Reason   exit.Reason `json:"reason,omitempty"`
@@ -30,21 +32,46 @@ type outcome struct {
 	secrets redact.Secrets // They are removed when the outcome is encoded.
 }
 
-func (a *app) writeReport(r *agent.Result) error {
-	if a.report == "" {
-		return nil
-	}
-	err := a.saveReport(outcome{Message: r.Message, Result: r})
+// Report is the file of --report. The zero value writes nothing.
+type Report struct {
+	Path    string
+	Secrets redact.Secrets // They are removed from the file.
+}
+
+// WriteResult reports a success. After an error, the report writes nothing more, because it cannot
+// describe its own failure.
+func (r *Report) WriteResult(result *agent.Result) error {
+	err := r.Write(Outcome{Message: result.Message, Result: result})
 	if err != nil {
-		a.report = "" // The report cannot describe its own failure.
+		r.Path = ""
 	}
 	return err
+}
+
+// Write replaces the content of the file.
+func (r *Report) Write(o Outcome) error {
+	if r.Path == "" {
+		return nil
+	}
+	o.secrets = r.Secrets
+	if err := atomicfile.Overwrite(r.Path, encodeReport(o)); err != nil {
+		return &exit.Error{Status: exit.Write, Reason: exit.ReasonReport, Msg: "cannot write the report (--report)", Err: err}
+	}
+	return nil
+}
+
+// LeaveTerminationLogToEtcd turns the report off if it is a container's termination log. A report
+// there would hide the reason if etcd exits later, because Kubernetes would not read its last lines.
+func (r *Report) LeaveTerminationLogToEtcd() {
+	if r.Path == terminationLog {
+		r.Path = ""
+	}
 }
 
 // encodeReport fits the report into reportLimit bytes. It drops the timeline, the member list,
 // the warnings, the forecast, the facts, the details, the commands and the hints, in this order and only
 // if needed. It cuts the message last.
-func encodeReport(o outcome) []byte {
+func encodeReport(o Outcome) []byte {
 	var short agent.Result // A copy is shortened, so that the caller's result stays complete.
 	if o.Result != nil {
 		short = *o.Result
@@ -81,7 +108,7 @@ func encodeReport(o outcome) []byte {
 	return data
 }
 
-func encode(o outcome) []byte {
+func encode(o Outcome) []byte {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
 	enc.SetEscapeHTML(false)
@@ -89,13 +116,4 @@ func encode(o outcome) []byte {
 		return []byte(`{"message":"the report could not be encoded"}`)
 	}
 	return []byte(o.secrets.Text(buf.String()))
-}
-
-// saveReport writes the file of --report.
-func (a *app) saveReport(o outcome) error {
-	o.secrets = a.secrets
-	if err := atomicfile.Overwrite(a.report, encodeReport(o)); err != nil {
-		return &exit.Error{Status: exit.Write, Reason: exit.ReasonReport, Msg: "cannot write the report (--report)", Err: err}
-	}
-	return nil
 }

@@ -1,13 +1,11 @@
-package app
+package outputs
 
 import (
 	"bytes"
 	"os"
-	"strings"
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/base/atomicfile"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/ops/backup"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -15,32 +13,28 @@ import (
 
 const snapshotMetricPrefix = "etcdinit_snapshot_"
 
-// writeSnapshotMetrics writes the --metrics-file of snapshot save. result is nil if the run failed.
+// WriteSnapshotMetrics writes the --metrics-file of snapshot save. result is nil if the run failed.
 // The last success then stays in the file. If there was none, its time is 0, so that an alert on
 // its age also fires for a backup that has never worked.
-func (a *app) writeSnapshotMetrics(path string, result *backup.Result) {
+func WriteSnapshotMetrics(path string, result *backup.Result, log *zap.Logger) {
 	if path == "" {
 		return
 	}
-	if !strings.HasSuffix(path, ".prom") {
-		a.log.Warn("--metrics-file " + path + ": node_exporter reads only files whose names end in .prom")
-	}
+	warnOfSuffix(path, log)
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
 		// init and exec have the same variable, and may share a file of variables with this command.
 		if old, err := smallfile.Read(path); err != nil || !bytes.Contains(old, []byte(snapshotMetricPrefix)) {
 			exit.Message{
 				Msg:   "--metrics-file " + path + " has other content, so it was not overwritten",
 				Hints: []string{"give snapshot save a metrics file of its own"},
-			}.Warn(a.log)
+			}.Warn(log)
 			return
 		}
 		if result == nil {
 			return
 		}
 	}
-	if err := atomicfile.Write(path, encodeSnapshotMetrics(result), 0o644); err != nil {
-		a.log.Warn("cannot write the metrics (--metrics-file)", zap.Error(err))
-	}
+	writeMetrics(path, encodeSnapshotMetrics(result), log)
 }
 
 func encodeSnapshotMetrics(r *backup.Result) []byte {

@@ -1,9 +1,10 @@
-package app
+package outputs
 
 import (
 	"bytes"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
@@ -17,42 +18,58 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
 )
 
-// metrics is the file that node_exporter's textfile collector reads
-// (--metrics-file). It is written when a run starts and when it ends.
-type metrics struct {
-	path   string // If it is "", no metrics are written.
-	start  time.Time
-	result *agent.Result // It is nil unless the run has succeeded.
-	// certificates is nil until the configuration has been read.
-	certificates func() []etcdconf.Certificate
+// Metrics is the --metrics-file of init and exec, which node_exporter's textfile collector reads. It is
+// written when a run starts and when it ends. The zero value writes nothing.
+type Metrics struct {
+	Path        string
+	Version     string // This is the version of etcdinit.
+	EtcdVersion string // This is the version of the etcd packages that write the seed.
+	Log         *zap.Logger
+
+	// Certificates is nil until the configuration has been read.
+	Certificates func() []etcdconf.Certificate
+	// Result is nil unless the run has succeeded.
+	Result *agent.Result
+
+	start time.Time
 }
 
-// startMetrics records that a run has started.
-func (a *app) startMetrics(path string) {
-	a.metrics = metrics{path: path, start: time.Now()}
-	a.writeMetrics(nil)
+// Start records that a run has started.
+func (m *Metrics) Start() {
+	m.start = time.Now()
+	m.write(nil)
+	warnOfSuffix(m.Path, m.Log)
 }
 
-// endMetrics records how the run ended.
-func (a *app) endMetrics(status exit.Status, reason exit.Reason) {
-	a.writeMetrics(&outcome{Status: status, Reason: reason, Result: a.metrics.result})
+// End records how the run ended.
+func (m *Metrics) End(status exit.Status, reason exit.Reason) {
+	m.write(&Outcome{Status: status, Reason: reason, Result: m.Result})
 }
 
-// writeMetrics never ends a run: a monitoring problem must not keep etcd from starting.
-func (a *app) writeMetrics(o *outcome) {
-	if a.metrics.path == "" {
-		return
+func (m *Metrics) write(o *Outcome) {
+	if m.Path != "" {
+		writeMetrics(m.Path, m.encode(o), m.Log)
 	}
-	data := a.metrics.encode(readVersions(a.Version, a.Revision), o)
-	if err := atomicfile.Write(a.metrics.path, data, 0o644); err != nil {
-		a.log.Warn("cannot write the metrics (--metrics-file)", zap.Error(err))
+}
+
+// writeMetrics only warns of an error, because a monitoring problem must not keep etcd from starting.
+func writeMetrics(path string, data []byte, log *zap.Logger) {
+	if err := atomicfile.Write(path, data, 0o644); err != nil {
+		log.Warn("cannot write the metrics (--metrics-file)", zap.Error(err))
+	}
+}
+
+func warnOfSuffix(path string, log *zap.Logger) {
+	if path != "" && !strings.HasSuffix(path, ".prom") {
+		log.Warn("--metrics-file " + path + ": node_exporter reads only files whose names end in .prom")
 	}
 }
 
 // encode writes Prometheus' text format. While a run is in progress, o is nil.
-func (m metrics) encode(v versions, o *outcome) []byte {
+func (m *Metrics) encode(o *Outcome) []byte {
 	g := gauges{prefix: "etcdinit_"}
-	g.add("info", "The versions of etcdinit and of the etcd packages that write the seed.", sample(1, "version", v.Version, "etcd", v.Etcd))
+	g.add("info", "The versions of etcdinit and of the etcd packages that write the seed.",
+		sample(1, "version", m.Version, "etcd", m.EtcdVersion))
 	g.add("running", "1 from the start of a run to its end.", sample(oneIf(o == nil)))
 	g.add("start_time_seconds", "When the last run started, in Unix time.", sample(seconds(m.start)))
 	if o == nil {
@@ -61,9 +78,9 @@ func (m metrics) encode(v versions, o *outcome) []byte {
 	g.add("end_time_seconds", "When the last run ended, in Unix time.", sample(seconds(time.Now())))
 	g.add("exit_status", "The exit status of the last run: 0 done, 30 to 34 retry, 20 and 40 to 45 a human must act.",
 		sample(float64(o.Status), "reason", string(o.Reason)))
-	if m.certificates != nil {
+	if m.Certificates != nil {
 		var ends []*dto.Metric
-		for _, c := range m.certificates() {
+		for _, c := range m.Certificates() {
 			ends = append(ends, sample(seconds(c.NotAfter), "file", c.File))
 		}
 		g.add("certificate_expiry_time_seconds", "When each certificate that the last run read expires, in Unix time.", ends...)
