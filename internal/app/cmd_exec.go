@@ -2,22 +2,16 @@ package app
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"os/signal"
 	"slices"
-	"syscall"
-	"time"
 
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/launch"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
@@ -57,42 +51,15 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	if len(command) == 0 {
 		return usageWithHints("exec needs the command to run", "usage: etcdinit exec [flags] -- etcd [etcd flags]")
 	}
-	path, err := exec.LookPath(command[0])
+	program, err := launch.Find(command, a.Environ, a.log)
 	if err != nil {
-		return &exit.Error{
-			Status: exit.Config, Reason: exit.ReasonUsage, Msg: "cannot run the command after --", Err: err,
-			Hints: []string{"give the path of etcd, or add its directory to PATH"},
-		}
-	}
-	if etcdconf.StartsNoMember(command) {
-		return replaceBy(c.Context, path, command, withoutCredentials(a.Environ))
-	}
-	if err := etcdconf.CheckCommand(command); err != nil {
 		return err
 	}
-	if flag := misplaced(command[1:]); flag != "" {
-		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
-	}
-	etcd, err := a.readEtcd(c, command)
-	broken, isSyntaxError := errors.AsType[*etcdconf.SyntaxError](err)
-	if isSyntaxError && hasEntry(broken.DataDir, "member") && !hasEtcdFlags(c) {
-		return a.execUnparsed(c, err, path, command)
-	}
-	if err == nil && mayStartProxy(etcd) {
-		if o.etcdVersion == "" {
-			o.etcdVersion = a.etcdVersion(c.Context, path)
-		}
-		if minor, _ := etcdconf.Minor(o.etcdVersion); minor <= 5 { // Later releases have no proxy. An unknown one is 0.
-			return a.execProxy(c, o, etcd, path, command)
-		}
-	}
-	if err == nil && startsUnchecked(c, o, etcd) {
-		return a.execUnchecked(c, o, etcd, etcd.Unmanaged(), path, command)
+	etcd, err := a.execIfUnmanaged(c, o, program)
+	if err != nil {
+		return err
 	}
 	a.openOutputs(c, o, command)
-	if err != nil {
-		return err
-	}
 	// etcd also starts without any setting, under its default name.
 	if etcd.Nameless() && etcd.File == "" && !o.discovery.hasSource(etcd) {
 		etcd.AcceptNameless()
@@ -103,7 +70,7 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 		return err
 	}
 	if cfg.EtcdVersion == "" {
-		cfg.EtcdVersion = a.etcdVersion(c.Context, path)
+		cfg.EtcdVersion = program.Version(c.Context)
 	}
 	if err := setup.CheckLaunch(&cfg, command, a.Environ); err != nil {
 		return err
@@ -129,7 +96,18 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	}
 	a.metrics.Result = r
 	a.metrics.End(exit.Done, "")
-	return a.become(c.Context, cfg, r, path, command)
+	return program.Become(c.Context, cfg, r)
+}
+
+// checkEtcdCommand refuses the mistakes in the command line after --.
+func checkEtcdCommand(command []string) error {
+	if err := etcdconf.CheckCommand(command); err != nil {
+		return err
+	}
+	if flag := misplaced(command[1:]); flag != "" {
+		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
+	}
+	return nil
 }
 
 // misplaced returns the first flag of this program among etcd's arguments, or "". It skips
@@ -143,41 +121,4 @@ func misplaced(args []string) string {
 		}
 	}
 	return ""
-}
-
-// become replaces this process by etcd. The resolved configuration needs no file: etcd gets it
-// from memory, unless --config-out names a file.
-func (a *app) become(ctx context.Context, cfg agent.Config, r *agent.Result, path string, command []string) error {
-	resolved := cfg.Handoff.ConfigOut
-	if resolved == "" && cfg.Etcd.File != "" {
-		data, err := cfg.Etcd.Resolved(r.Handoff)
-		if err != nil {
-			return err
-		}
-		if resolved, err = inMemory(data); err != nil {
-			return err
-		}
-	}
-	argv, env, err := cfg.Etcd.Exec(r.Handoff, command, withoutCredentials(a.Environ), resolved)
-	if err != nil {
-		return err
-	}
-	a.log.Info("starting "+path, zap.Strings("args", argv[1:]))
-	return replaceBy(ctx, path, argv, env, func() { a.promoteBeside(cfg, r) })
-}
-
-// replaceBy replaces this process by a program. The functions in last are called just before.
-func replaceBy(ctx context.Context, path string, argv, env []string, last ...func()) error {
-	// etcd gets the signals from now on. A signal that came earlier ends this run.
-	if os.Getpid() != 1 { // Process 1 gets no signal unless it has a handler.
-		signal.Reset(os.Interrupt, syscall.SIGTERM)
-	}
-	// The pause lets the goroutine that handles signals cancel ctx.
-	if err := sleep.For(ctx, time.Millisecond); err != nil {
-		return err
-	}
-	for _, f := range last {
-		f()
-	}
-	return fmt.Errorf("exec %s: %w", path, syscall.Exec(path, argv, env))
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/ops/promotion"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/launch"
 )
-
-const detachFlag = "detach"
 
 type promoteOptions struct {
 	access   accessOptions
@@ -61,7 +60,7 @@ from the cluster (its disk is unchanged).`,
 				Usage: "`PID` of the etcd that started this command: the two end together", Hidden: true,
 			},
 			&cli.BoolFlag{
-				Name: detachFlag, Destination: &o.detach,
+				Name: launch.DetachFlag, Destination: &o.detach,
 				Usage: "start this command again without this flag, and exit", Hidden: true,
 			},
 			&cli.DurationFlag{
@@ -100,8 +99,8 @@ func ignoredDiscoveryFlags() []cli.Flag {
 
 func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 	if o.detach {
-		args := slices.DeleteFunc(slices.Clone(a.args[1:]), func(arg string) bool { return arg == "--"+detachFlag })
-		_, err := a.startSelf(args)
+		args := slices.DeleteFunc(slices.Clone(a.args[1:]), func(arg string) bool { return arg == "--"+launch.DetachFlag })
+		_, err := launch.StartSelf(args, a.Environ)
 		return err
 	}
 	var beside *os.Process // On Linux, this handle never refers to a later process with the same ID.

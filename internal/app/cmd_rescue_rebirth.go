@@ -20,6 +20,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/launch"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 	"github.com/etcdinit/etcdinit/seed"
@@ -69,7 +70,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 			return noEtcd
 		}
 		r.EtcdPath = etcdPath
-		r.EtcdVersion = a.etcdVersion(c.Context, r.EtcdPath)
+		r.EtcdVersion = launch.Program{Path: etcdPath, Environ: a.Environ, Log: a.log}.Version(c.Context)
 	} else if noEtcd != nil {
 		exit.Describe(noEtcd).Warn(a.log)
 	}

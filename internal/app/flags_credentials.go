@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/report/redact"
 )
 
 // passwordFileLimit is the size in bytes of the largest password file.
@@ -59,17 +57,4 @@ func readPassword(ctx context.Context, path string) (string, error) {
 		return "", usageWithHints("the password file "+path+" has more than one line", hint)
 	}
 	return password, nil
-}
-
-// withoutCredentials returns the environment for etcd, which needs none of etcdinit's credentials.
-// They would stay readable in /proc and in core dumps for as long as etcd runs.
-func withoutCredentials(environ []string) []string {
-	credentials := []string{
-		"ETCDINIT_USER", "ETCDINIT_PASSWORD", "ETCDINIT_PASSWORD_FILE", "ETCDCTL_USER", "ETCDCTL_PASSWORD", etcdctlToken,
-		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "ETCDINIT_AGE_IDENTITY_FILE",
-	}
-	return slices.DeleteFunc(slices.Clone(environ), func(kv string) bool {
-		name, value, _ := strings.Cut(kv, "=")
-		return slices.Contains(credentials, name) || (strings.HasPrefix(name, "ETCDINIT_") && redact.Setting(name, value))
-	})
 }

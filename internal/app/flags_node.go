@@ -97,7 +97,7 @@ func (a *app) nodeConfig(c *cli.Context, o *nodeOptions) (agent.Node, error) {
 
 // completeNode is readNode for a command that needs a complete answer from a discovery source.
 func (a *app) completeNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config) (agent.Node, error) {
-	node, err := a.readNode(c, o, etcd, launch{})
+	node, err := a.readNode(c, o, etcd, etcdStart{})
 	// On a host, the size may be only in a unit. The size of a running cluster is its own.
 	if err == nil && !a.onHost && !node.Discovery.FromInitialCluster() {
 		err = setup.CheckSize(node)
@@ -106,7 +106,7 @@ func (a *app) completeNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config
 }
 
 // readNode adds the settings of discovery to etcd's configuration. It reads no password.
-func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, how launch) (agent.Node, error) {
+func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, how etcdStart) (agent.Node, error) {
 	node := agent.Node{
 		Etcd: etcd, Timeout: o.discovery.timeout, Log: a.log, OnWait: a.progress.Show, Commands: a.repairCommands(c, etcd, how),
 	}

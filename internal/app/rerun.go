@@ -23,25 +23,25 @@ import (
 // decided that the data is lost.
 const quickReplace = 10 * time.Second
 
-// launch says how etcd is started after this run. It is zero for a command that starts no member.
-type launch struct {
+// etcdStart says how etcd is started after this run. It is zero for a command that starts no member.
+type etcdStart struct {
 	command   []string // exec runs this command line.
 	configOut string
 	envFile   string
 }
 
-// launch returns how etcd is started. command is etcd's command line, or nil for init.
-func (o *startOptions) launch(command []string) launch {
-	return launch{command: command, configOut: o.configOut, envFile: o.envFile}
+// etcdStart returns how etcd is started. command is etcd's command line, or nil for init.
+func (o *startOptions) etcdStart(command []string) etcdStart {
+	return etcdStart{command: command, configOut: o.configOut, envFile: o.envFile}
 }
 
 // repairCommands has what the messages of this run need to print commands.
-func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, how launch) fixcmd.Commands {
+func (a *app) repairCommands(c *cli.Context, etcd *etcdconf.Config, how etcdStart) fixcmd.Commands {
 	return fixcmd.Commands{Etcd: etcd, Rerun: a.rerun(c, etcd, how), Flags: givenFlags(c, etcd), Pod: a.pod()}
 }
 
 // addJoinCommands adds the commands that repeat a start so that it joins a running cluster.
-func (a *app) addJoinCommands(c *cli.Context, o *startOptions, how launch, commands *fixcmd.Commands) {
+func (a *app) addJoinCommands(c *cli.Context, o *startOptions, how etcdStart, commands *fixcmd.Commands) {
 	if len(commands.Rerun) == 0 || o.dryRun {
 		return
 	}
@@ -67,7 +67,7 @@ type setting struct{ name, value string }
 
 // startWith is the rerun with other settings. A systemd unit gets them through the environment of
 // the service manager, unless the unit has a value of its own, which would win.
-func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, how launch, settings ...setting) fixcmd.Start {
+func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, how etcdStart, settings ...setting) fixcmd.Start {
 	unit := a.unit()
 	if unit == "" {
 		return fixcmd.Start{Run: a.rerun(c, etcd, how, settings...)}
@@ -81,7 +81,7 @@ func (a *app) startWith(c *cli.Context, etcd *etcdconf.Config, how launch, setti
 // rerun lists the commands that start this run and its etcd again. A container needs none, because it
 // restarts automatically. A systemd service is restarted. Otherwise the commands are this command line
 // with the settings, and etcd with its handoff.
-func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, how launch, settings ...setting) []string {
+func (a *app) rerun(c *cli.Context, etcd *etcdconf.Config, how etcdStart, settings ...setting) []string {
 	if a.pod() || os.Getpid() == 1 {
 		return nil
 	}

@@ -175,7 +175,7 @@ func (o *startOptions) etcdVersionFlag() cli.Flag {
 func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config, command []string) (agent.Config, error) {
 	missedRestore := a.missedRestore(c)
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
-	how := o.launch(command)
+	how := o.etcdStart(command)
 	node, nodeErr := a.readNode(c, &o.nodeOptions, etcd, how)
 	a.addJoinCommands(c, o, how, &node.Commands)
 	a.metrics.Certificates = etcd.Certificates

@@ -76,7 +76,7 @@ func (a *app) restoreConfig(c *cli.Context, o *startOptions, cfg *agent.Config) 
 	// A printed command cannot change the settings of a unit or a container.
 	if len(cfg.Commands.Rerun) > 0 && a.unit() == "" {
 		source.Command = func(place string) string {
-			return a.rerun(c, cfg.Etcd, o.launch(c.Args().Slice()), setting{"restore-snapshot", shell.Word(place)})[0]
+			return a.rerun(c, cfg.Etcd, o.etcdStart(c.Args().Slice()), setting{"restore-snapshot", shell.Word(place)})[0]
 		}
 	}
 	if !c.IsSet("restore-bump-revision") {

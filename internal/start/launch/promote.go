@@ -1,4 +1,4 @@
-package app
+package launch
 
 import (
 	"os"
@@ -13,21 +13,24 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 )
 
+// DetachFlag is the flag with which etcdinit promote starts itself again and exits.
+const DetachFlag = "detach"
+
 // promoteBeside starts a promotion that ends with this process, which is about to become etcd. If it
 // fails, the member stays a learner and no data is at risk. etcd reaps no children, so the promotion is
 // started by a child that exits at once. The init process then adopts it.
-func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
+func (p Program) promoteBeside(cfg agent.Config, r *agent.Result) {
 	if !r.Learner {
 		return
 	}
-	hasEndpoints := a.lookupEnv("ETCDINIT_ENDPOINTS") != "" || a.lookupEnv("ETCDCTL_ENDPOINTS") != ""
+	hasEndpoints := p.getenv("ETCDINIT_ENDPOINTS") != "" || p.getenv("ETCDCTL_ENDPOINTS") != ""
 	// A learner that was added by hand knows no voter's client URL, so the operator must promote it.
 	if !r.Joined && (cfg.Discovery.FromInitialCluster() || !hasEndpoints) {
-		a.log.Info("this learner was not added by etcdinit, and stays one until etcdctl member promote is run")
+		p.Log.Info("this learner was not added by etcdinit, and stays one until etcdctl member promote is run")
 		return
 	}
 	args := append(promoteArgs(cfg.Etcd), "--beside", strconv.Itoa(os.Getpid()))
-	child, err := a.startSelf(append(slices.Clip(args), "--"+detachFlag))
+	child, err := StartSelf(append(slices.Clip(args), "--"+DetachFlag), p.Environ)
 	if err == nil {
 		err = child.Wait()
 	}
@@ -35,10 +38,10 @@ func (a *app) promoteBeside(cfg agent.Config, r *agent.Result) {
 		exit.Message{
 			Msg: "cannot start the promotion, so this member stays a learner", Details: []string{exit.Detail("error", err.Error())},
 			Hints: []string{"promote it once etcd runs:"}, Commands: []string{cfg.Commands.Promote()},
-		}.Warn(a.log)
+		}.Warn(p.Log)
 		return
 	}
-	a.log.Info("promoting this learner beside etcd", zap.Strings("args", args))
+	p.Log.Info("promoting this learner beside etcd", zap.Strings("args", args))
 }
 
 // promoteArgs is the command line that promotes the member of this configuration.
@@ -53,14 +56,14 @@ func promoteArgs(etcd *etcdconf.Config) []string {
 	return args
 }
 
-// startSelf starts this program, and does not wait for it.
-func (a *app) startSelf(args []string) (*exec.Cmd, error) {
+// StartSelf starts this program, and does not wait for it.
+func StartSelf(args, environ []string) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	child := exec.Command(self, args...) //nolint:noctx // no context survives the exec of etcd
-	child.Env = a.Environ
+	child.Env = environ
 	child.Stdout = os.Stderr
 	child.Stderr = os.Stderr
 	err = child.Start()

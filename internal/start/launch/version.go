@@ -1,4 +1,4 @@
-package app
+package launch
 
 import (
 	"context"
@@ -18,26 +18,26 @@ const (
 	versionOnly = "ETCD_HEARTBEAT_INTERVAL=version-only"
 )
 
-// etcdVersion runs etcd --version. If that prints no version, it logs a warning and returns "".
-func (a *app) etcdVersion(ctx context.Context, path string) string {
+// Version runs etcd --version. If that prints no version, it logs a warning and returns "".
+func (p Program) Version(ctx context.Context) string {
 	limited, cancel := context.WithTimeout(ctx, versionTime)
 	defer cancel()
-	cmd := exec.CommandContext(limited, path, "--version")
-	cmd.Env = slices.Concat(withoutCredentials(a.Environ), []string{versionOnly})
+	cmd := exec.CommandContext(limited, p.Path, "--version")
+	cmd.Env = slices.Concat(withoutCredentials(p.Environ), []string{versionOnly})
 	cmd.WaitDelay = 100 * time.Millisecond // A wrapper's child may keep the output open.
 	cancelAsGroup(cmd)
 	out, err := cmd.Output()
 	version := versionIn(string(out))
 	if version == "" && ctx.Err() == nil {
 		warning := exit.Message{
-			Msg:   path + " does not print its version",
+			Msg:   p.Path + " does not print its version",
 			Note:  "The checks that depend on etcd's version are skipped.",
 			Hints: []string{"if it is a wrapper, let it pass --version to etcd"},
 		}
 		if err != nil {
 			warning.Details = []string{exit.Detail("error", err.Error())}
 		}
-		warning.Warn(a.log)
+		warning.Warn(p.Log)
 	}
 	return version
 }

@@ -1,0 +1,158 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/start/launch"
+)
+
+// execIfUnmanaged replaces this process by etcd if the agent has no part in this start. Otherwise it
+// returns etcd's configuration. There are four such starts:
+//
+//  1. The command starts no member, as with --version.
+//  2. The member has data, but its configuration file cannot be parsed.
+//  3. etcd runs as a v2 proxy.
+//  4. The member has a setting that the agent cannot manage.
+func (a *app) execIfUnmanaged(c *cli.Context, o *startOptions, program launch.Program) (*etcdconf.Config, error) {
+	if etcdconf.StartsNoMember(program.Command) {
+		return nil, program.Exec(c.Context)
+	}
+	if err := checkEtcdCommand(program.Command); err != nil {
+		return nil, err
+	}
+	etcd, err := a.readEtcd(c, program.Command)
+	broken, isSyntaxError := errors.AsType[*etcdconf.SyntaxError](err)
+	switch {
+	case isSyntaxError && hasEntry(broken.DataDir, "member") && !hasEtcdFlags(c):
+		return nil, execUnparsed(c, o, program, err)
+	case err != nil:
+		a.openOutputs(c, o, program.Command)
+		return nil, err
+	case mayStartProxy(etcd) && mayHaveProxy(c.Context, o, program):
+		return nil, a.execProxy(c, o, etcd, program)
+	case startsUnchecked(c, o, etcd):
+		return nil, a.execUnchecked(c, o, etcd, etcd.Unmanaged(), program)
+	}
+	return etcd, nil
+}
+
+func execUnparsed(c *cli.Context, o *startOptions, program launch.Program, cause error) error {
+	if o.listenSelf {
+		return new(etcdconf.Config).ListenSelfIgnored(cause.Error(), "correct etcd's configuration file")
+	}
+	return program.ExecUnparsed(c.Context, cause, droppedFlags(c))
+}
+
+// mayHaveProxy reports whether this release of etcd may have a v2 proxy. It keeps the version in o, so
+// that etcd need not be asked again.
+func mayHaveProxy(ctx context.Context, o *startOptions, program launch.Program) bool {
+	if o.etcdVersion == "" {
+		o.etcdVersion = program.Version(ctx)
+	}
+	minor, _ := etcdconf.Minor(o.etcdVersion) // An unknown one is 0.
+	return minor <= 5
+}
+
+// execProxy replaces this process by a v2 proxy. An etcd of unknown version may ignore the setting and
+// start a member, so that start is an unchecked one. No etcd starts a member in a proxy's directory.
+func (a *app) execProxy(c *cli.Context, o *startOptions, etcd *etcdconf.Config, program launch.Program) error {
+	if hasEtcdFlags(c) {
+		return usageWithHints("a v2 proxy does not get the settings of etcd that are before --", "write them after --")
+	}
+	if o.etcdVersion == "" && !hasEntry(etcd.DataDir, "proxy") {
+		return a.execUnchecked(c, o, etcd, "the proxy setting and an unknown version of etcd", program)
+	}
+	if err := checkListenSelf(o, etcd, "the proxy setting"); err != nil {
+		return err
+	}
+	return program.Exec(c.Context)
+}
+
+// execUnchecked replaces this process by an etcd that cannot be managed. obstacle names the reason.
+func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config, obstacle string, program launch.Program) error {
+	// etcd gets every value as it is. Only a setting that does not take effect is a mistake here.
+	etcd.Objections = slices.DeleteFunc(etcd.Objections, func(o etcdconf.Objection) bool { return !o.Lost })
+	missedRestore := a.missedRestore(c)
+	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
+	_, volumeErr := o.volume.check()
+	start := launch.Unchecked{
+		Program: program, Etcd: etcd, Obstacle: obstacle, Ignored: droppedFlags(c),
+		EmptyDiskSetting: o.emptyDiskSetting(missedRestore != nil), WrongValue: errors.Join(o.wrong.err(), volumeErr),
+		Marker: o.volume.marker, Timeout: o.discovery.timeout, OnWait: a.progress.Show,
+	}
+	err := checkListenSelf(o, etcd, obstacle)
+	if _, markerErr := o.volume.readMarker(); err == nil && cmp.Or(o.wrong.err(), markerErr) != nil {
+		err = checkSwallowedFlag(c.Command.Flags, a.args)
+	}
+	if err == nil {
+		err = start.CheckEmptyDisk(c.Context)
+	}
+	if err != nil {
+		a.openOutputs(c, o, program.Command)
+		return err
+	}
+	a.progress.Clear()
+	a.warnOfObjections(etcd)
+	return start.Exec(c.Context)
+}
+
+// emptyDiskSetting names a setting that only the agent can apply to an empty disk, or is "".
+func (o *startOptions) emptyDiskSetting(missedRestore bool) string {
+	switch {
+	case o.restore.snapshot != "":
+		return "--restore-snapshot"
+	case o.enableAuth:
+		return "--enable-auth"
+	case missedRestore:
+		return restoreVariable + " in " + hostEnvFile
+	}
+	return ""
+}
+
+// checkListenSelf refuses a start without a handoff if etcd would listen on all addresses in spite of
+// --listen-self.
+func checkListenSelf(o *startOptions, etcd *etcdconf.Config, obstacle string) error {
+	if !o.listenSelf || len(etcd.WildcardURLs()) == 0 {
+		return nil
+	}
+	return etcd.ListenSelfIgnored("etcdinit cannot manage an etcd with "+obstacle, "")
+}
+
+// mayStartProxy reports whether etcd 3.4 or 3.5 would run as a v2 proxy. A directory with a member's
+// data always starts that member.
+func mayStartProxy(etcd *etcdconf.Config) bool {
+	return !hasEntry(etcd.DataDir, "member") && (etcd.V2Proxy() || hasEntry(etcd.DataDir, "proxy"))
+}
+
+// startsUnchecked reports whether etcd gets its command line as it is, because the member cannot be
+// managed.
+func startsUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config) bool {
+	return etcd.Unmanaged() != "" && !o.discovery.hasSource(etcd) && !hasEtcdFlags(c)
+}
+
+// hasEtcdFlags reports whether settings of etcd are given before "--". etcd gets those only by a handoff.
+func hasEtcdFlags(c *cli.Context) bool {
+	file, flags, _ := etcdSettings(c, nil)
+	return file != "" || len(flags) > 0
+}
+
+// droppedFlags returns the flags of this program that are set, and that an unchecked start ignores.
+func droppedFlags(c *cli.Context) []string {
+	var dropped []string
+	for _, f := range new(startOptions).flags() {
+		name := f.Names()[0]
+		used := name == "require-mark" || name == "timeout" || name == "etcd-version"
+		value := fmt.Sprint(c.Value(name))
+		if c.IsSet(name) && !used && value != "" && value != "false" {
+			dropped = append(dropped, "--"+name)
+		}
+	}
+	return dropped
+}

@@ -1,0 +1,142 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// markerInterval is how often an unchecked start looks for the file of --require-mark.
+const markerInterval = 250 * time.Millisecond
+
+// Unchecked is the start of an etcd that gets its command line as it is, because the agent cannot
+// manage that member.
+type Unchecked struct {
+	Program  Program
+	Etcd     *etcdconf.Config
+	Obstacle string   // This names what the agent cannot manage.
+	Ignored  []string // These flags of etcdinit are set, but have no effect.
+
+	// EmptyDiskSetting names a setting that an empty disk would have to obey, or is "".
+	EmptyDiskSetting string
+	// WrongValue is the error of the flags whose values only an empty disk needs.
+	WrongValue error
+	Marker     string        // This is the file of --require-mark.
+	Timeout    time.Duration // This limits the wait for that file.
+	OnWait     func(progress.Wait)
+}
+
+// Exec warns of the checks that are skipped, and replaces this process by etcd.
+func (u Unchecked) Exec(ctx context.Context) error {
+	u.warnOfStartDefrag()
+	exit.Message{
+		Msg:     "etcd starts unchecked, because etcdinit cannot manage a member with " + u.Obstacle,
+		Details: []string{exit.Detail("ignored", strings.Join(u.Ignored, ", "))},
+		Note:    "There is no check for a lost disk or for damaged or foreign data, no replacement and no restore.",
+	}.Warn(u.Program.Log)
+	return u.Program.Exec(ctx)
+}
+
+// ExecUnparsed leaves a configuration file that cannot be parsed to etcd. The member must have data, so
+// that an etcd that accepts the file starts no new cluster. ignored is as in Unchecked.
+func (p Program) ExecUnparsed(ctx context.Context, cause error, ignored []string) error {
+	m := exit.Describe(cause)
+	m.Details = append(m.Details, exit.Detail("ignored", strings.Join(ignored, ", ")))
+	m.Note = "etcd is likely to exit because of this. Otherwise it starts unchecked."
+	m.Warn(p.Log)
+	return p.Exec(ctx)
+}
+
+// warnOfStartDefrag warns if etcd would defragment at its start without the room for that.
+func (u Unchecked) warnOfStartDefrag() {
+	db, err := os.Stat(filepath.Join(u.Etcd.DataDir, "member", "snap", "db"))
+	if err != nil {
+		return
+	}
+	// A builder without outputs cannot turn the setting off, and only warns.
+	builder := handoff.Builder{Etcd: u.Etcd, Warn: func(m exit.Message) { m.Warn(u.Program.Log) }}
+	builder.SkipDefragWithoutRoom(&etcdconf.Handoff{}, db.Size())
+}
+
+// CheckEmptyDisk keeps an unchecked etcd from starting on an empty disk against a setting of
+// this program, or after a mistake that may hide the data or the cluster.
+func (u Unchecked) CheckEmptyDisk(ctx context.Context) error {
+	etcd := u.Etcd
+	if err := u.WrongValue; err != nil {
+		if isEmpty(etcd) {
+			return usage(err)
+		}
+		exit.Describe(err).Warn(u.Program.Log)
+		return nil
+	}
+	if err := u.awaitMarker(ctx); err != nil {
+		return err
+	}
+	mistake := cmp.Or(etcd.Objections.Refusal(etcdconf.Misleading), agent.CheckIgnoredDataDir(etcd))
+	if mistake != nil && isEmpty(etcd) {
+		return mistake
+	}
+	if u.EmptyDiskSetting == "" || !isEmpty(etcd) {
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonConfiguration,
+		Msg:     "etcd would start on an empty disk and ignore " + u.EmptyDiskSetting,
+		Details: []string{exit.Detail("data directory", etcd.DataDir), "etcdinit cannot manage a member with " + u.Obstacle},
+		Note:    "Nothing was changed.",
+		Hints: []string{
+			"change etcd's configuration, so that it does not use " + u.Obstacle,
+			"to start an empty cluster anyway, run with --restore-snapshot= and without --enable-auth",
+		},
+	}
+}
+
+// awaitMarker waits while the data directory is empty and its volume lacks the file of --require-mark.
+func (u Unchecked) awaitMarker(ctx context.Context) error {
+	if u.Marker == "" {
+		return nil
+	}
+	ctx, cancel := sleep.WithTimeout(ctx, u.Timeout)
+	defer cancel()
+	dirs := []string{u.Etcd.DataDir, u.Etcd.WALDir}
+	for attempt := 1; ; attempt++ {
+		i := slices.IndexFunc(dirs, func(dir string) bool { return dir != "" && !seed.OnVolume(dir, u.Marker) })
+		if i < 0 || !isEmpty(u.Etcd) {
+			return nil
+		}
+		unmarked := &exit.Error{
+			Status: exit.Unsafe, Reason: exit.ReasonNoMark,
+			Msg:     "the volume of " + dirs[i] + " lacks the file that --require-mark names",
+			Details: []string{exit.Detail("--require-mark", u.Marker)},
+			Note:    "Nothing was changed.",
+			Hints:   []string{"check that the volume is mounted", "if the right volume is mounted and new, create the file on it"},
+		}
+		wait := progress.Wait{For: "the volume", Attempt: attempt}.Because(exit.Message{Msg: unmarked.Msg})
+		u.OnWait(wait.Within(ctx, markerInterval))
+		if sleep.For(ctx, markerInterval) == nil {
+			continue
+		}
+		if sleep.Canceled(ctx) {
+			return context.Cause(ctx)
+		}
+		return unmarked
+	}
+}
+
+// isEmpty reports whether etcd would find no data. A directory that cannot be read is left to etcd.
+func isEmpty(etcd *etcdconf.Config) bool {
+	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
+	return err == nil && state.Kind == seed.Empty
+}
