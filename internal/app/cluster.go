@@ -1,29 +1,19 @@
 package app
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/base/sleep"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
-	"github.com/etcdinit/etcdinit/internal/report/retry"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
-
-// findPause is the pause between two searches for a cluster that does not answer.
-const findPause = 250 * time.Millisecond
 
 // clusterFlags returns the flags of a command for a running cluster. timeout is the default of --timeout.
 func (o *nodeOptions) clusterFlags(timeout time.Duration) []cli.Flag {
@@ -36,21 +26,21 @@ type clusterConfig struct {
 	target   locate.Target // Its Access is not set here. It is taken from commands.
 	commands fixcmd.Commands
 	timeout  time.Duration
+	progress *progress.Display
 }
 
-// briefly is how long a command that does not wait for the cluster still lets it answer.
-func (cfg clusterConfig) briefly() time.Duration {
-	if cfg.timeout == 0 {
-		return etcdclient.CallTime
-	}
-	return min(etcdclient.CallTime, cfg.timeout/2)
+// search returns a search for the cluster, with the credentials that commands has now.
+func (cfg clusterConfig) search() *locate.Search {
+	target := cfg.target
+	target.Access = cfg.commands.Access
+	return &locate.Search{Target: target, Timeout: cfg.timeout, Progress: cfg.progress}
 }
 
 // clusterConfig reads the settings of a command that needs a client connection and nothing else.
 func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, error) {
-	cfg := clusterConfig{timeout: o.discovery.timeout}
-	if cfg.timeout < 0 {
-		return cfg, usage(fmt.Errorf("--timeout %s is negative; 0 means no limit", cfg.timeout))
+	cfg := clusterConfig{timeout: o.discovery.timeout, progress: a.progress}
+	if err := setup.CheckTimeout(cfg.timeout); err != nil {
+		return cfg, usage(err)
 	}
 	given := len(o.access.endpoints()) > 0
 	inherited := given && !a.onCommandLine("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == ""
@@ -148,112 +138,4 @@ func (a *app) clusterDiscovery(c *cli.Context, o *nodeOptions, etcd *etcdconf.Co
 		return nil, &exit.Error{Status: exit.Config, Err: err, Hints: []string{"to skip discovery, set --endpoints"}}
 	}
 	return finder, nil
-}
-
-// discoverCluster asks discovery once. It leaves half of the timeout for the cluster.
-func (a *app) discoverCluster(ctx context.Context, cfg clusterConfig) locate.Cluster {
-	ctx, cancel := sleep.WithTimeout(ctx, cfg.timeout/2)
-	defer cancel()
-	defer a.showIfSlow(ctx, "discovery")()
-	cfg.target.Access = cfg.commands.Access
-	return cfg.target.Discover(ctx)
-}
-
-// clusterSearch returns a function that asks discovery. On a member, only a wrong setting of discovery
-// is an error. Another failure is a warning there, which is logged once.
-func (a *app) clusterSearch(cfg clusterConfig) func(context.Context) (locate.Cluster, error) {
-	warned := false
-	return func(ctx context.Context) (locate.Cluster, error) {
-		at := a.discoverCluster(ctx, cfg)
-		if exit.Of(at.DiscoveryErr) == exit.Config {
-			return at, at.DiscoveryErr
-		}
-		if at.DiscoveryErr != nil && len(at.Endpoints) == 0 && cfg.target.Node == nil {
-			return at, &exit.Error{
-				Status: exit.Of(at.DiscoveryErr), Err: at.DiscoveryErr, Hints: []string{"to skip discovery, give only --endpoints"},
-			}
-		}
-		if at.DiscoveryErr != nil && len(at.Endpoints) == 0 && !warned && !sleep.Over(ctx) {
-			warned = true
-			exit.Message{
-				Msg:     "discovery failed, so only the etcd on this host is asked for the members",
-				Details: []string{exit.Detail("error", exit.Describe(at.DiscoveryErr).Msg)},
-			}.Warn(a.log)
-		}
-		return at, nil
-	}
-}
-
-// clusterFinder returns a function that looks for the cluster once, for a command that repeats its
-// rounds itself. It may go on after an error for which isRequestError is true.
-func (a *app) clusterFinder(cfg clusterConfig) func(context.Context) (locate.Cluster, error) {
-	search := a.clusterSearch(cfg)
-	return func(ctx context.Context) (locate.Cluster, error) {
-		at, err := search(ctx)
-		if err != nil {
-			return at, err
-		}
-		return at.Find(ctx)
-	}
-}
-
-// findCluster waits for the cluster until ctx ends, or only briefly for a dry run. delayed is the
-// command's reason for a cluster that does not answer.
-func (a *app) findCluster(ctx context.Context, cfg clusterConfig, dryRun bool, delayed exit.Reason) (locate.Cluster, error) {
-	at, err := a.clusterSearch(cfg)(ctx)
-	if err != nil {
-		return at, err
-	}
-	var limit time.Duration
-	if dryRun {
-		limit = cfg.briefly()
-	}
-	at, err = a.awaitCluster(ctx, at, limit)
-	switch {
-	case !isRequestError(err):
-		return at, err
-	case etcdclient.ReasonOf(err) == etcdclient.Denied:
-		return at, etcdclient.AccessDenied(at.Endpoints, err)
-	}
-	return at, &exit.Error{
-		Status: exit.Disagree, Reason: delayed, Msg: "cannot ask the cluster",
-		Details: []string{exit.Detail("error", err.Error())}, Note: "Nothing was changed.",
-		Hints: []string{
-			"run etcdinit members to check the endpoints and the quorum", "if the members serve clients at other URLs, set --endpoints",
-		},
-	}
-}
-
-// awaitCluster repeats Find while the cluster does not answer. With a limit of 0, it does so until ctx ends.
-func (a *app) awaitCluster(ctx context.Context, start locate.Cluster, limit time.Duration) (found locate.Cluster, _ error) {
-	waiting, cancel := sleep.WithTimeout(ctx, limit)
-	defer cancel()
-	loop := retry.Loop{For: "the cluster", Doing: "looking for the cluster", Pause: findPause, OnWait: a.progress.Show}
-	err := loop.Run(waiting, func() (done bool, err error) {
-		found, err = start.Find(ctx)
-		return !isRequestError(err) || etcdclient.ReasonOf(err) == etcdclient.Denied, err
-	})
-	return found, err
-}
-
-// isRequestError reports whether a cluster was not found because it does not answer or refuses the credentials.
-func isRequestError(err error) bool {
-	_, failed := errors.AsType[*etcdclient.Error](err)
-	return failed && exit.Refusal(err) == nil
-}
-
-// showIfSlow shows a wait unless end is called within a second, so that a quick answer logs nothing.
-func (a *app) showIfSlow(ctx context.Context, what string) (end func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var showing sync.WaitGroup
-	showing.Go(func() {
-		if sleep.For(ctx, time.Second) == nil {
-			a.progress.Show(progress.Wait{For: what, Cause: "no answer yet"}.Within(ctx, 0))
-		}
-	})
-	return func() {
-		cancel()
-		showing.Wait()
-		a.progress.Clear()
-	}
 }

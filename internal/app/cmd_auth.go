@@ -58,11 +58,11 @@ func (a *app) runAuthEnable(c *cli.Context, o *nodeOptions) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	find := a.clusterFinder(cfg)
+	search := cfg.search()
 	result, err := auth.Enable(ctx, auth.Options{
 		Password: password, Log: a.log, OnWait: a.progress.Show,
 		Connect: func(ctx context.Context) (auth.Cluster, []string, error) {
-			at, err := find(ctx)
+			at, err := search.Once(ctx)
 			if err != nil {
 				return nil, at.Endpoints, err
 			}

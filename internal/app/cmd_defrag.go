@@ -97,7 +97,7 @@ func (a *app) runDefrag(c *cli.Context, o *defragOptions) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at, err := a.findCluster(ctx, cfg, o.dryRun, exit.ReasonDefragDelayed)
+	at, err := cfg.search().Wait(ctx, o.dryRun, exit.ReasonDefragDelayed)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/health"
+	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -53,10 +54,10 @@ func (a *app) runMembers(c *cli.Context, o *nodeOptions) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at, findErr := a.awaitCluster(ctx, a.discoverCluster(ctx, cfg), cfg.briefly())
+	at, findErr := cfg.search().ForReport(ctx)
 	// A wrong cluster is still reported if it is the likeliest one, because the report may explain the error.
 	doubtful := exit.Refusal(findErr) != nil && at.Access.Scope.ClusterID != 0
-	if findErr != nil && !doubtful && !isRequestError(findErr) {
+	if findErr != nil && !doubtful && !locate.IsRequestError(findErr) {
 		return findErr
 	}
 	connect := func(open func() (*etcdclient.Client, error)) func() (health.Cluster, error) {
@@ -67,7 +68,7 @@ func (a *app) runMembers(c *cli.Context, o *nodeOptions) error {
 			return open()
 		}
 	}
-	endWait := a.showIfSlow(ctx, "the members at "+strings.Join(at.Endpoints, ", "))
+	endWait := a.progress.ShowIfSlow(ctx, "the members at "+strings.Join(at.Endpoints, ", "))
 	report, err := health.Compare(ctx, health.Options{
 		Peers: at.Peers, DiscoveryErr: at.DiscoveryErr, Endpoints: at.Endpoints, Commands: cfg.commands, Now: time.Now(),
 		Connect:             connect(func() (*etcdclient.Client, error) { return at.Open(ctx, at.Endpoints) }),

@@ -102,7 +102,7 @@ func (a *app) runRemove(c *cli.Context, o *removeOptions) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at, err := a.findCluster(ctx, cfg, o.dryRun, exit.ReasonRemovalDelayed)
+	at, err := cfg.search().Wait(ctx, o.dryRun, exit.ReasonRemovalDelayed)
 	if err != nil {
 		return err
 	}

@@ -83,7 +83,7 @@ func (a *app) runSnapshotList(c *cli.Context, o *listOptions) error {
 	ctx, cancel := sleep.WithTimeout(c.Context, o.timeout)
 	defer cancel()
 	at := store.Location()
-	endWait := a.showIfSlow(ctx, "the listing of "+at.String())
+	endWait := a.progress.ShowIfSlow(ctx, "the listing of "+at.String())
 	files, err := store.List(ctx)
 	endWait()
 	if err != nil {

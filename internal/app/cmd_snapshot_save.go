@@ -2,6 +2,7 @@ package app
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -15,7 +16,9 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/app/outputs"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/backup"
+	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -138,7 +141,7 @@ func (a *app) saveSnapshot(c *cli.Context, o *saveOptions) (*backup.Result, erro
 	}
 	result, err := backup.Save(c.Context, backup.Options{
 		Recipients: recipients, Identity: id,
-		Store: store, Policy: policy, Compression: compression, Locate: a.saveLocator(cfg), Timeout: cfg.timeout,
+		Store: store, Policy: policy, Compression: compression, Locate: saveLocator(cfg.search()), Timeout: cfg.timeout,
 		RequireRestorable: o.requireRestorable, Log: a.log, OnWait: a.progress.Show,
 		TempDirs: a.tempDirs(), InPod: a.pod(),
 	})
@@ -225,4 +228,22 @@ func (a *app) printSaved(at snapstore.Location, r *backup.Result) error {
 		lines = append(lines, "deleted "+at.Join(name))
 	}
 	return a.print(out, strings.Join(lines, "\n"))
+}
+
+// saveLocator finds the cluster for each attempt of a save. If the cluster does not answer, that is
+// the error of the connection, so that the save waits and reports it like any other failed request.
+func saveLocator(search *locate.Search) func(context.Context) (backup.Cluster, error) {
+	return func(ctx context.Context) (backup.Cluster, error) {
+		at, err := search.Once(ctx)
+		if err != nil && !locate.IsRequestError(err) {
+			return backup.Cluster{}, err
+		}
+		connect := func(endpoints []string) (etcdclient.Cluster, error) {
+			if err != nil {
+				return nil, err
+			}
+			return etcdclient.OpenContext(ctx, endpoints, at.Access)
+		}
+		return backup.Cluster{Endpoints: at.Endpoints, Connect: connect}, nil
+	}
 }

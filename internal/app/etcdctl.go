@@ -92,9 +92,9 @@ func (a *app) useEtcdctlSRV(ctx context.Context, cfg *clusterConfig, o *discover
 	records := locate.ClientSRV{
 		Domain: a.lookupEnv(etcdctlSRV), Suffix: a.lookupEnv(etcdctlSRVName), OnlyTLS: !anyScheme, Servers: peers.DNSServers,
 	}
-	ctx, cancel := context.WithTimeout(ctx, cfg.briefly())
+	ctx, cancel := context.WithTimeout(ctx, locate.BriefLimit(cfg.timeout))
 	defer cancel()
-	defer a.showIfSlow(ctx, "the SRV records of "+etcdctlSRV)()
+	defer a.progress.ShowIfSlow(ctx, "the SRV records of "+etcdctlSRV)()
 	endpoints, err := records.Lookup(ctx)
 	if err == nil {
 		cfg.target.Endpoints = endpoints
