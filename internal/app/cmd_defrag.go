@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/ops/defrag"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
@@ -104,7 +105,7 @@ func (a *app) runDefrag(c *cli.Context, o *defragOptions) error {
 	result, err := defrag.Run(c.Context, defrag.Options{
 		Endpoints: at.Endpoints, MinFree: minFree, Compact: o.compact, DryRun: o.dryRun, Timeout: cfg.timeout,
 		Log: a.log, OnWait: a.progress.Show,
-		LocalDisk: a.localDisk(o), QuorumIsEnough: a.compactsByHand(o),
+		LocalDisk: o.localDisk(cfg.commands.Etcd), QuorumIsEnough: a.compactsByHand(o),
 		Connect: func(endpoints []string) (defrag.Cluster, error) {
 			return etcdclient.OpenContext(c.Context, endpoints, at.Access)
 		},
@@ -116,11 +117,11 @@ func (a *app) runDefrag(c *cli.Context, o *defragOptions) error {
 }
 
 // localDisk returns the function that reads this member's disk, or nil if the disk is not to be checked.
-func (a *app) localDisk(o *defragOptions) func() (defrag.Disk, error) {
+func (o *defragOptions) localDisk(etcd *etcdconf.Config) func() (defrag.Disk, error) {
 	if o.noDiskCheck {
 		return nil
 	}
-	return func() (defrag.Disk, error) { return defrag.ReadDisk(a.dataDir, a.walDir) }
+	return func() (defrag.Disk, error) { return defrag.ReadDisk(etcd.DataDir, etcd.WALDir) }
 }
 
 // compactsByHand reports whether --compact is on the command line. Timers set its variable instead.
