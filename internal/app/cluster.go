@@ -123,7 +123,7 @@ func (a *app) clientConfig(c *cli.Context, optional bool) (*etcdconf.Config, err
 // clusterDiscovery returns the finder for a discovery source. It is nil if the source needs a size that
 // is not set, and the cluster can be found through a member or the endpoints instead.
 func (a *app) clusterDiscovery(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config) (*peerset.Finder, error) {
-	node, err := a.readNode(c, o, etcd, etcdStart{})
+	node, err := a.readNode(c, o, etcd, fixcmd.EtcdStart{})
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
@@ -115,7 +116,7 @@ func checkEtcdCommand(command []string) error {
 func misplaced(args []string) string {
 	ours := new(startOptions).flags()
 	for _, arg := range args {
-		name := flagName(arg)
+		name := flagname.In(arg)
 		if name != "discovery" && slices.ContainsFunc(ours, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) }) {
 			return name
 		}

@@ -15,7 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/ops/recovery"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
@@ -47,7 +48,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 		return usage(err)
 	}
 	r.WithDiscovery = func(source string) string {
-		words := withSettings(a.words(), c.NArg(), []setting{{"discovery", shell.Word(source)}})
+		words := a.invocation(c, fixcmd.EtcdStart{}).Words(fixcmd.Setting{Name: "discovery", Value: source})
 		return strings.Join(words, " ")
 	}
 	run := recovery.Run
@@ -184,9 +185,9 @@ func (a *app) confirmation(r *recovery.Survey, hasSource bool) (commands, nodeFl
 		return nil, nil
 	}
 	var line []string
-	words := a.words()
+	words := fixcmd.Invocation{Args: a.args}.Words()
 	for i := 0; i < len(words); i++ {
-		switch name := flagName(a.args[i]); {
+		switch name := flagname.In(a.args[i]); {
 		case describesNode(name), hasSource && name == "initial-cluster":
 			nodeFlags = append(nodeFlags, "--"+name)
 			if !strings.Contains(a.args[i], "=") {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -75,7 +76,7 @@ func TestDeclarations(t *testing.T) {
 			t.Errorf("%s: --help must show at most 10 of the command's flags", name)
 		}
 		for _, setting := range cmd.inherits {
-			if !slices.Contains(known, envName(setting)) {
+			if !slices.Contains(known, flagname.ToVariable(setting)) {
 				t.Errorf("%s inherits %s, which is not the variable of any flag", name, setting)
 			}
 		}
@@ -133,7 +134,7 @@ func TestFlagNamesInTheCode(t *testing.T) {
 	}
 	const (
 		contextMethods = `\bc\.(?:String|StringSlice|Bool|Int|Uint64|Duration|Value|IsSet|Set)\(`
-		helpers        = `\b(?:onCommandLine|flagOrVariable|given)\(|\b(?:hasFlag|accessSetting)\(c, |\bsetting\{+`
+		helpers        = `\b(?:onCommandLine|flagOrVariable|given)\(|\b(?:hasFlag|accessSetting)\(c, |\bSetting\{+Name: `
 	)
 	for path, names := range findInSources(t, `(?:`+contextMethods+`|`+helpers+`)"([^"]*)"`) {
 		for _, name := range names {

@@ -2,10 +2,10 @@ package app
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 )
 
@@ -17,24 +17,6 @@ const (
 	groupBack = "restore a snapshot (used only while all disks are empty and no etcd runs, so these may stay set):"
 	groupOut  = "handoff to etcd:"
 )
-
-// flagName returns the flag in a word of a command line, such as "size" for --size=3. It returns "" for
-// a word that is not a flag.
-func flagName(word string) string {
-	if !strings.HasPrefix(word, "-") {
-		return ""
-	}
-	name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
-	return name
-}
-
-// envName spells a flag's name as its variable does, without the prefix: SELF_IP for self-ip.
-func envName(flag string) string { return strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) }
-
-// settingName is the reverse of envName.
-func settingName(variable string) string {
-	return strings.ToLower(strings.ReplaceAll(variable, "_", "-"))
-}
 
 // etcdFlags are etcd's flags under their own names. etcdconf reads their variables, because it
 // knows which of them etcd would ignore.
@@ -67,9 +49,17 @@ func (a *app) onCommandLine(name string) bool {
 		if arg == "--" {
 			return false
 		}
-		if flagName(arg) == name {
+		if flagname.In(arg) == name {
 			return true
 		}
 	}
 	return false
+}
+
+// valuesOf returns the values of a list flag, or the one value of another flag.
+func valuesOf(c *cli.Context, f cli.Flag) []string {
+	if _, isList := f.(*cli.StringSliceFlag); isList {
+		return c.StringSlice(f.Names()[0])
+	}
+	return []string{c.String(f.Names()[0])}
 }

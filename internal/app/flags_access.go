@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
@@ -132,8 +133,8 @@ const (
 
 // flagOrVariable returns the value of a flag, or else its ETCDINIT_* or ETCDCTL_* variable.
 func (a *app) flagOrVariable(name, value string) (string, origin) {
-	ours := a.lookupEnv("ETCDINIT_" + envName(name))
-	theirs := a.lookupEnv("ETCDCTL_" + envName(name))
+	ours := a.lookupEnv("ETCDINIT_" + flagname.ToVariable(name))
+	theirs := a.lookupEnv("ETCDCTL_" + flagname.ToVariable(name))
 	switch {
 	case value != "" && (value != ours || a.onCommandLine(name)):
 		return value, fromFlag

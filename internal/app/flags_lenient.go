@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 )
 
 // wrongValues has, by the flag's name, the error of each lenient flag whose value cannot be parsed.
@@ -29,10 +31,10 @@ func (w wrongValues) err() error {
 // without the second flag, which may be --listen-self or --dry-run.
 func checkSwallowedFlag(flags []cli.Flag, args []string) error {
 	for i := 0; i+1 < len(args) && args[i] != "--"; i++ {
-		next := flagName(args[i+1])
+		next := flagname.In(args[i+1])
 		nextIsFlag := slices.ContainsFunc(flags, func(f cli.Flag) bool { return slices.Contains(f.Names(), next) })
 		if nextIsFlag && flagWords(flags, args[i]) == 2 {
-			name := flagName(args[i])
+			name := flagname.In(args[i])
 			return usageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),
 				"give --"+name+" a value, or remove it")
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
@@ -97,7 +98,7 @@ func (a *app) nodeConfig(c *cli.Context, o *nodeOptions) (agent.Node, error) {
 
 // completeNode is readNode for a command that needs a complete answer from a discovery source.
 func (a *app) completeNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config) (agent.Node, error) {
-	node, err := a.readNode(c, o, etcd, etcdStart{})
+	node, err := a.readNode(c, o, etcd, fixcmd.EtcdStart{})
 	// On a host, the size may be only in a unit. The size of a running cluster is its own.
 	if err == nil && !a.onHost && !node.Discovery.FromInitialCluster() {
 		err = setup.CheckSize(node)
@@ -106,9 +107,10 @@ func (a *app) completeNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config
 }
 
 // readNode adds the settings of discovery to etcd's configuration. It reads no password.
-func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, how etcdStart) (agent.Node, error) {
+func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, then fixcmd.EtcdStart) (agent.Node, error) {
 	node := agent.Node{
-		Etcd: etcd, Timeout: o.discovery.timeout, Log: a.log, OnWait: a.progress.Show, Commands: a.repairCommands(c, etcd, how),
+		Etcd: etcd, Timeout: o.discovery.timeout, Log: a.log, OnWait: a.progress.Show,
+		Commands: fixcmd.Commands{Etcd: etcd, Rerun: a.invocation(c, then).Rerun(), Flags: fixcmd.Flags(etcd, givenDiscovery(c)), Pod: a.pod()},
 	}
 	// These settings serve only printed commands. The code that connects reports an error in them.
 	node.Commands.Access, _ = a.accessSettings(&o.access, etcd)

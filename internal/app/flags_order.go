@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 )
 
 // flagsFirst orders a command line as COMMAND [SUBCOMMAND] FLAGS ARGUMENTS, because urfave/cli reads
@@ -12,7 +14,7 @@ import (
 // change a command line that wraps another one.
 func flagsFirst(program *cli.App, commands []command, args []string) []string {
 	at := 1
-	for at < len(args) && flagName(args[at]) != "" {
+	for at < len(args) && flagname.In(args[at]) != "" {
 		at += flagWords(program.Flags, args[at])
 	}
 	if at+1 >= len(args) || findCommand(commands, args[at]).wrapsCommand || args[len(args)-1] == "--generate-bash-completion" {
@@ -35,10 +37,10 @@ func flagsFirst(program *cli.App, commands []command, args []string) []string {
 		case rest[0] == "--":
 			positional = append(positional, rest[1:]...)
 			n = len(rest)
-		case flagName(rest[0]) == "" && len(positional) == 0 && current.Command(rest[0]) != nil:
+		case flagname.In(rest[0]) == "" && len(positional) == 0 && current.Command(rest[0]) != nil:
 			names = append(names, rest[0])
 			current = current.Command(rest[0])
-		case flagName(rest[0]) == "":
+		case flagname.In(rest[0]) == "":
 			positional = append(positional, rest[0])
 		case n > len(rest):
 			return slices.Concat(names, flags, rest) // The parser reports the missing value.
@@ -61,7 +63,7 @@ func flagWords(flags []cli.Flag, word string) int {
 			continue
 		}
 		doc, ok := f.(cli.DocGenerationFlag)
-		if ok && doc.TakesValue() && !strings.Contains(word, "=") && slices.Contains(f.Names(), flagName(word)) {
+		if ok && doc.TakesValue() && !strings.Contains(word, "=") && slices.Contains(f.Names(), flagname.In(word)) {
 			return 2
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/envfile"
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/hostconf"
@@ -154,7 +155,7 @@ func readEnvFile(c *cli.Context, path string) (envfile.File, error) {
 func (a *app) applicable(c *cli.Context, variables map[string]string) map[string]string {
 	var unused []string
 	for _, variable := range knownVariables(c.App) {
-		if name := settingName(variable); !slices.Contains(a.command.inherits, name) {
+		if name := flagname.FromVariable(variable); !slices.Contains(a.command.inherits, name) {
 			unused = append(unused, name)
 		}
 	}
@@ -173,8 +174,8 @@ func (a *app) applicable(c *cli.Context, variables map[string]string) map[string
 	}
 	used := maps.Clone(variables)
 	for _, name := range unused {
-		delete(used, "ETCDINIT_"+envName(name))
-		delete(used, "ETCDCTL_"+envName(name))
+		delete(used, "ETCDINIT_"+flagname.ToVariable(name))
+		delete(used, "ETCDCTL_"+flagname.ToVariable(name))
 	}
 	if a.lookupEnv("AWS_ACCESS_KEY_ID") != "" || a.lookupEnv("AWS_PROFILE") != "" {
 		for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE"} {

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"golang.org/x/term"
 
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/report/redact"
@@ -155,7 +156,7 @@ func (a *app) obeyLogFormat() {
 		if word == "--" {
 			return
 		}
-		if flagName(word) != "log-format" {
+		if flagname.In(word) != "log-format" {
 			continue
 		}
 		_, format, joined := strings.Cut(word, "=")

@@ -175,9 +175,9 @@ func (o *startOptions) etcdVersionFlag() cli.Flag {
 func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config, command []string) (agent.Config, error) {
 	missedRestore := a.missedRestore(c)
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
-	how := o.etcdStart(command)
-	node, nodeErr := a.readNode(c, &o.nodeOptions, etcd, how)
-	a.addJoinCommands(c, o, how, &node.Commands)
+	run := a.invocation(c, o.etcdStart(etcd, command))
+	node, nodeErr := a.readNode(c, &o.nodeOptions, etcd, run.Then)
+	o.addJoinCommands(c, run, &node.Commands)
 	a.metrics.Certificates = etcd.Certificates
 	if o.envFile != "" && o.configOut == "" {
 		etcd.Objections.Add(etcdconf.Misleading, etcd.CheckEnvFile())
@@ -206,7 +206,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 		return cfg, err
 	}
 	checkJoin := a.prepareJoin(&o.access, &cfg)
-	restoreErr := a.restoreConfig(c, o, &cfg)
+	restoreErr := a.restoreConfig(c, o, run, &cfg)
 	var sizeErr error
 	if !cfg.SizeAwaitsSnapshot() {
 		sizeErr = setup.CheckSize(cfg.Node)

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
@@ -32,7 +32,7 @@ type restoreOptions struct {
 }
 
 // restoreConfig reads the settings of a restore.
-func (a *app) restoreConfig(c *cli.Context, o *startOptions, cfg *agent.Config) error {
+func (a *app) restoreConfig(c *cli.Context, o *startOptions, run fixcmd.Invocation, cfg *agent.Config) error {
 	place := o.restore.snapshot
 	if place == "" {
 		for _, name := range []string{"restore-sha256", "restore-skip-hash-check", "restore-bump-revision", "restore-allow-empty"} {
@@ -74,9 +74,9 @@ func (a *app) restoreConfig(c *cli.Context, o *startOptions, cfg *agent.Config) 
 		cfg.Restore.Location = &restore.Location{Source: source, AllowEmpty: o.restore.allowEmpty}
 	}
 	// A printed command cannot change the settings of a unit or a container.
-	if len(cfg.Commands.Rerun) > 0 && a.unit() == "" {
+	if len(cfg.Commands.Rerun) > 0 && run.Unit == "" {
 		source.Command = func(place string) string {
-			return a.rerun(c, cfg.Etcd, o.etcdStart(c.Args().Slice()), setting{"restore-snapshot", shell.Word(place)})[0]
+			return run.Rerun(fixcmd.Setting{Name: "restore-snapshot", Value: place})[0]
 		}
 	}
 	if !c.IsSet("restore-bump-revision") {

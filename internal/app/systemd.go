@@ -3,11 +3,9 @@ package app
 import (
 	"cmp"
 	"errors"
-	"strings"
 	"syscall"
 
 	"github.com/etcdinit/etcdinit/internal/app/systemd"
-	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 )
 
 // unit is the systemd unit that this process runs in, or "".
@@ -28,17 +26,4 @@ func (a *app) restartOf() []string {
 		return []string{"systemctl restart " + unit}
 	}
 	return nil
-}
-
-// unitStart restarts a unit with other settings, without a change to its files.
-func unitStart(unit string, settings []setting) fixcmd.Start {
-	set := []string{"systemctl", "set-environment"}
-	unset := []string{"systemctl", "unset-environment"}
-	for _, s := range settings {
-		variable := variablePrefix + envName(s.name)
-		set = append(set, variable+"="+s.value)
-		unset = append(unset, variable)
-	}
-	run := strings.Join(set, " ") + " && " + systemd.RestartNoBlock(unit)
-	return fixcmd.Start{Run: []string{run}, Undo: []string{strings.Join(unset, " ")}}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/base/suggest"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -67,7 +68,7 @@ func unknownVariables(c *cli.Context, environ []string) (unknown []unknownVariab
 		}
 		v := unknownVariable{name: name, suggestion: suggestedVariable(c, given, environ)}
 		v.hint = "the nearest name is " + cmp.Or(v.suggestion, variablePrefix+suggest.Nearest(given, known))
-		if flag := settingName(given); hasFlag(c, flag) {
+		if flag := flagname.FromVariable(given); hasFlag(c, flag) {
 			v.hint = "give the flag --" + flag + " instead"
 		}
 		unknown = append(unknown, v)
@@ -92,10 +93,10 @@ func suggestedVariable(c *cli.Context, given string, environ []string) string {
 	var names []string
 	for _, f := range c.Command.Flags {
 		for _, v := range variablesOf(f) {
-			names = append(names, settingName(strings.TrimPrefix(v, variablePrefix)))
+			names = append(names, flagname.FromVariable(strings.TrimPrefix(v, variablePrefix)))
 		}
 	}
-	ours := variablePrefix + envName(suggest.Closest(given, names))
+	ours := variablePrefix + flagname.ToVariable(suggest.Closest(given, names))
 	if ours == variablePrefix || ours == variablePrefix+given || isSet(ours) {
 		return ""
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -27,10 +28,6 @@ func Current(getenv func(string) string) Service {
 	text, _ := os.ReadFile("/proc/self/cgroup") // without it, the unit is unknown
 	return Service{Unit: unitOf(string(text)), Notifies: getenv("NOTIFY_SOCKET") != ""}
 }
-
-// RestartNoBlock restarts a unit without waiting for it. A learner does not report to systemd that
-// it is ready, so with Type=notify a plain restart would block the promotion that follows it.
-func RestartNoBlock(unit string) string { return "systemctl restart --no-block " + shell.Word(unit) }
 
 // unitOf reads a service's unit from /proc/PID/cgroup, for both versions of cgroups.
 func unitOf(cgroup string) string {
@@ -70,7 +67,7 @@ func (s Service) CheckStartTimeout(ctx context.Context, replaceAfter time.Durati
 			"mkdir -p " + shell.Word(dir),
 			`printf '[Service]\nTimeoutStartSec=infinity\n' >` + shell.Word(dir+"/timeout.conf"),
 			"systemctl daemon-reload",
-			RestartNoBlock(unit),
+			fixcmd.RestartNoBlock(unit),
 		},
 	}
 }

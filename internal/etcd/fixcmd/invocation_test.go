@@ -1,4 +1,4 @@
-package app
+package fixcmd
 
 import (
 	"slices"
@@ -6,20 +6,19 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 )
 
 // TestVariables: variables that a human's shell lacks are set again, without passwords.
 func TestVariables(t *testing.T) {
-	a := &app{IO: IO{Environ: []string{"PATH=/bin", "ETCDINIT_SIZE=3", "ETCD_ROOT_PASSWORD=secret", "ETCD_DATA_DIR=/my data"}}}
-	if got := strings.Join(a.variables(), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR='/my data'" {
+	run := Invocation{Environ: []string{"PATH=/bin", "ETCDINIT_SIZE=3", "ETCD_ROOT_PASSWORD=secret", "ETCD_DATA_DIR=/my data"}}
+	if got := strings.Join(run.variables(), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR='/my data'" {
 		t.Errorf("got %s", got)
 	}
 	flags := []etcdconf.Flag{{Name: "data-dir", Value: "/flag"}, {Name: "wal-dir", Value: "/wal"}}
-	if got := strings.Join(a.variables(flags...), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR=/flag ETCD_WAL_DIR=/wal" {
+	if got := strings.Join(run.variables(flags...), " "); got != "env ETCDINIT_SIZE=3 ETCD_DATA_DIR=/flag ETCD_WAL_DIR=/wal" {
 		t.Errorf("with flags: %s", got)
 	}
-	if got := (&app{}).variables(); got != nil {
+	if got := (Invocation{}).variables(); got != nil {
 		t.Errorf("got %q", got)
 	}
 }
@@ -56,19 +55,19 @@ func TestSecretURLs(t *testing.T) {
 			"etcdinit init --restore-snapshot=" + plain + " '--discovery=exec:a?b=c'",
 		},
 	} {
-		if got := strings.Join((&app{args: tt.args}).words(), " "); got != tt.want {
+		if got := strings.Join(quote(tt.args), " "); got != tt.want {
 			t.Errorf("%s, want %s", got, tt.want)
 		}
 	}
-	a := &app{IO: IO{Environ: []string{"ETCDINIT_SIZE=3", "ETCDINIT_RESTORE_SNAPSHOT=" + signed}}}
+	run := Invocation{Environ: []string{"ETCDINIT_SIZE=3", "ETCDINIT_RESTORE_SNAPSHOT=" + signed}}
 	want := "env ETCDINIT_RESTORE_SNAPSHOT=" + reference("ETCDINIT_RESTORE_SNAPSHOT") + " ETCDINIT_SIZE=3"
-	if got := strings.Join(a.variables(), " "); got != want {
+	if got := strings.Join(run.variables(), " "); got != want {
 		t.Errorf("got %s", got)
 	}
 }
 
 func TestWithSettings(t *testing.T) {
-	join := []setting{{"if-running", "join"}}
+	join := Setting{"if-running", "join"}
 	for _, tt := range []struct {
 		line      string
 		arguments int
@@ -78,7 +77,8 @@ func TestWithSettings(t *testing.T) {
 		{"etcdinit exec --size 3 -- etcd --name a", 3, "etcdinit exec --size 3 --if-running=join -- etcd --name a"},
 		{"etcdinit exec etcd", 1, "etcdinit exec --if-running=join etcd"},
 	} {
-		if got := strings.Join(withSettings(strings.Fields(tt.line), tt.arguments, join), " "); got != tt.want {
+		run := Invocation{Args: strings.Fields(tt.line), Positional: tt.arguments}
+		if got := strings.Join(run.Words(join), " "); got != tt.want {
 			t.Errorf("got %s, want %s", got, tt.want)
 		}
 	}
@@ -86,13 +86,13 @@ func TestWithSettings(t *testing.T) {
 
 // TestUnitStart: the setting is taken away only after the promotion, when the unit has read it.
 func TestUnitStart(t *testing.T) {
-	c := fixcmd.Commands{Etcd: &etcdconf.Config{File: "/etcd.yaml"}, Exec: true}
+	c := Commands{Etcd: &etcdconf.Config{File: "/etcd.yaml"}, Exec: true}
 	want := []string{
 		"systemctl set-environment ETCDINIT_IF_RUNNING=join && systemctl restart --no-block etcd.service",
 		"etcdinit promote --wait --config-file /etcd.yaml",
 		"systemctl unset-environment ETCDINIT_IF_RUNNING",
 	}
-	if got := c.Enter(unitStart("etcd.service", []setting{{"if-running", "join"}})); !slices.Equal(got, want) {
+	if got := c.Enter(Invocation{Unit: "etcd.service"}.Start(Setting{"if-running", "join"})); !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
 }
