@@ -107,7 +107,7 @@ const (
 func (s Step) String() string {
 	return [...]string{
 		"wait", "find", "open barrier", "probe", "ask peers", "await records", "stage", "prepare", "commit", "seed alone", "release",
-		"consult", "admit", "feed", "clear", "set aside", "give up", "revoke", "keep", "refuse",
+		"poll", "add learner", "copy", "remove learner", "set aside", "give up", "revoke", "keep", "refuse",
 	}[s]
 }
 
