@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -58,7 +60,7 @@ func (a *agent) loop(ctx context.Context) error {
 		}
 		a.watched.Store(a.finder())
 		a.followBoot()
-		out := decision.Decide(a.input(sleep.Expired(ctx)))
+		out := a.decide(a.input(sleep.Expired(ctx)))
 		a.limit.credit += a.restore.boot.timeoutChange(out, time.Now())
 		done, err := a.step(ctx, out)
 		switch {
@@ -72,6 +74,13 @@ func (a *agent) loop(ctx context.Context) error {
 			a.waits.unlocked()
 		}
 	}
+}
+
+// decide returns the first row of the decision table that matches, and logs it.
+func (a *agent) decide(in decision.Input) decision.Outcome {
+	out := decision.Decide(in)
+	a.Log.Debug("decided", zap.Stringer("disk", in.Disk), zap.String("rule", string(out.Rule)), zap.Stringer("step", out.Step))
+	return out
 }
 
 // step performs a decision. Before the first step and before each write, it checks that all output

@@ -141,7 +141,7 @@ func Check(ctx context.Context, node Node, state *seed.State) (Checked, error) {
 	defer func() { _ = a.close(nil) }() // only a goroutine was started
 	a.setState(state)
 	for {
-		out := decision.Decide(a.input(sleep.Expired(ctx)))
+		out := a.decide(a.input(sleep.Expired(ctx)))
 		if out.Step == decision.StepOpenBarrier {
 			return Checked{a.warnings, a.restart.answer}, nil
 		}

@@ -45,7 +45,7 @@ func (a *agent) enforceRefusals(ctx context.Context, loop func() error) error {
 			in.Discovered = decision.DiscoveredOther
 		}
 	}
-	out := decision.Decide(in)
+	out := a.decide(in)
 	a.rule = out.Rule
 	if out.Step == decision.StepRefuse {
 		if refusal := a.refusal(ctx, out); !a.tolerates(refusal) {
