@@ -121,8 +121,8 @@ func TestRemoveAgain(t *testing.T) {
 	}
 	f.Agreeing = 2
 	a.mustPoll(t)
-	if removed, err := a.removeOwnEntry(t.Context(),
-		decision.Outcome{Rule: decision.RuleReplaceLostVoter}); !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
+	removed, err := a.removeOwnEntry(t.Context(), decision.Outcome{Rule: decision.RuleReplaceLostVoter})
+	if !removed || err != nil || len(f.Removed) != 1 || f.Removed[0] != clustertest.LearnerID {
 		t.Errorf("removed %t, %v: %v", removed, f.Removed, err)
 	}
 	if a.join.tracker.Replaced != clustertest.LearnerID {
