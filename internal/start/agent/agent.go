@@ -1,10 +1,3 @@
-// Package agent prepares a node's data directory, so that etcd starts from it as the right member.
-//
-// Init is one loop. It observes the directory, discovery and the peers, lets package decision choose
-// a step, and performs that step. The steps of a new cluster are in bootstrap.go and restore.go, those
-// for a directory with data in restart*.go, and those for a running cluster in join.go. The packages
-// restore, restartcheck and join gather the evidence for them. Every step that seeds a directory or
-// moves data is in this package.
 package agent
 
 import (

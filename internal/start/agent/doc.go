@@ -1,0 +1,122 @@
+/*
+Package agent prepares a node's data directory, so that etcd starts from it as the right member. Every
+step that seeds a directory or moves data is in this package.
+
+# The loop
+
+"etcdinit init" gets here through these functions. "etcdinit exec" has runExec in place of runInit,
+and becomes etcd afterwards.
+
+	main        cmd/etcdinit/main.go
+	Run         internal/app/app.go
+	runInit     internal/app/cmd_init.go
+	Init        internal/start/agent/loop.go
+	loop        internal/start/agent/loop.go
+
+The loop repeats four things until a step ends the run:
+
+ 1. observe refreshes the directory, discovery and the peers.
+ 2. input collects the facts in a [decision.Input].
+ 3. decide gets the first matching row of the decision table from [decision.Decide]. A row has a
+    rule, which names it, and a step.
+ 4. step and perform check that the step may run now. act then calls the step's method.
+
+No step calls the next one. A run that was killed therefore continues from what is on the disk, and
+a volume that is mounted late changes the next decision. To watch a run, use --log-level=debug: each
+decision is a line "decided" with its rule and step.
+
+# A bootstrap
+
+All nodes start at once with empty disks and the same settings. Apart from waits, each makes six
+decisions:
+
+	RulePlan          findPlan     asks discovery, finds this node and makes the plan
+	RuleAsk           openBarrier  opens the peer port; from now on, observe asks the peers
+	RuleAllThere      prepare      gives the disk its ID, because all peers have the same plan
+	RuleAllAgree      commit       writes the seed, because all propose the same roster of disk IDs
+	RuleAllCommitted  release      removes the pending marker, because all have written their seeds
+	RuleHandOver      keep         ends the loop; result then writes the handoff for etcd
+
+The seed is the data directory of a member that has not run yet. While it is pending, etcd must not
+start on it. A node may also release its seed because a peer has done so (RuleReleased). Package
+barrier has the protocol between the nodes.
+
+The first decision makes the SRV query. Await repeats it until the answer is complete. The scheme of
+--discovery selects the provider, so another source or a plugin has its own Discover.
+
+	find        internal/start/agent/discover.go
+	findPlan    internal/start/agent/discover.go
+	AwaitSelf   internal/etcd/peerset/find.go
+	awaitPeers  internal/etcd/peerset/find.go
+	Await       discovery/await.go
+	try         discovery/await.go
+	Discover    discovery/srv/srv.go
+	lookUp      discovery/srv/search.go
+	ask         discovery/srv/search.go           sends the query
+
+AwaitSelf then finds this node in the answer by its IP address:
+
+	matchNew    internal/etcd/peerset/self.go
+	Match       internal/etcd/peerset/self.go
+	MatchSelf   discovery/self.go
+	byAddr      discovery/self.go                 compares each peer's addresses with this host's
+
+findPlan passes the result through planFor and preflight to [seed.New], which computes the member IDs.
+Nothing has been written so far.
+
+The fourth decision writes the member bucket. write reaches Apply through dataDisk, which the
+simulations replace.
+
+	commit      internal/start/agent/bootstrap.go
+	write       internal/start/agent/disk.go
+	Apply       seed/apply.go
+	build       seed/apply.go                     fills a staging directory
+	stageDB     seed/apply.go
+	data        seed/content.go
+	Write       seed/internal/membersdb/write.go
+	put         seed/internal/membersdb/write.go  writes one key for each member
+
+build also writes the raft log, in stageWAL. Apply then renames the staging directory into place. Because
+etcd finds its members in the data, it needs neither discovery nor initial-cluster.
+
+# A restart
+
+The directory has a member's data. Before any decision, observe checks that data with checkDisk and
+[seed.Check]. Three decisions follow:
+
+	RuleDiscover    askDiscovery  checks that the data belongs to this node
+	RuleRestartAsk  askPeers      asks the peers whether the member was removed, copied or replaced
+	RuleKeep        keep          ends the loop; result then writes the handoff for etcd
+
+askDiscovery calls [restartcheck.Compare], or [restartcheck.CompareList] without a discovery source.
+askPeers calls [restartcheck.AskPeers], which passes the answers to [verdict.Decide]. A source or a peer
+that is unreachable does not stop a restart, and enforceRefusals lets only the listed reasons do so.
+
+# The files
+
+A file with a prefix serves one path, and declares that path's state. To follow a bootstrap, skip all
+prefixes but the first.
+
+  - bootstrap: a new cluster, and the withdrawal of its seed.
+  - restart: a directory with data.
+  - restore: a new cluster that starts with a snapshot.
+  - join: an empty disk whose cluster is running.
+  - list: no discovery source, so the members come from etcd's initial-cluster.
+
+The paths share one agent, because a restart can turn into a join within a run. Its [Config] never
+changes. What a run learns about the member list is in memberList. reset forgets what was decided for
+the previous content of the directory.
+
+# Adding a rule
+
+A rule goes into package decision, not into this one. Declare a [decision.Rule], and add its row to one
+of the groups that [decision.NewTable] lists in table.go. The first match wins, so the position matters.
+
+  - If the condition needs a new fact, add a field to [decision.Input]. Gather the fact in observe or
+    in a step, and pass it in input.
+  - If the row needs a new step, add a [decision.Step] and its cases in act, dryAct and tooLate.
+  - If the row waits or refuses, give it a message in package diagnosis.
+
+CONTRIBUTING.md lists the tests and pages that change with a rule.
+*/
+package agent
