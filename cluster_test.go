@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/goleak"
 
@@ -155,6 +156,10 @@ func TestLostDiskLosesNoWrite(t *testing.T) {
 
 	b.cfg.IfRunning = etcdinit.Replace
 	b.cfg.ReplaceAfter = time.Second
+	b.cfg.EtcdVersion = "3.5.0"
+	_, err = etcdinit.Init(limited(t), b.cfg)
+	_ = wantError(t, err, 20, "3.5")
+	b.cfg.EtcdVersion = version.Version
 	startAll(t, etcdinit.Seeded, b)
 	if !b.result.Learner || b.result.MemberID == lostID {
 		t.Errorf("got %+v, want a learner with another ID than %s", b.result, lostID)

@@ -51,8 +51,13 @@ type Config struct {
 
 	// ReplaceAfter is how long Init waits before it removes a member: the one that has lost this disk,
 	// or an unreachable learner that keeps this node from joining. The wait protects a volume that is
-	// mounted late. 0 means five minutes. With Replace, it must be shorter than Timeout.
+	// mounted late. 0 means five minutes. With Replace, Timeout must be 0 or longer than this wait.
 	ReplaceAfter time.Duration
+
+	// EtcdVersion is the version of the etcd that will run here, such as "3.7.5". For an embedded etcd, it
+	// is Version in go.etcd.io/etcd/api/v3/version. With it, Init refuses data and clusters that this
+	// etcd cannot use. Without it, a join logs a warning, and a cluster of etcd 3.4 is not joined.
+	EtcdVersion string
 
 	// Timeout limits each call. 0 means that only the context does. A member with data starts even if
 	// discovery and the other members do not answer in time.

@@ -19,9 +19,11 @@
 //	<-server.Server.ReadyNotify()
 //	_, err = etcdinit.Promote(ctx, cfg)
 //
-// Check each error. embed is go.etcd.io/etcd/server/v3/embed. A stock etcd of 3.4 to 3.7 takes the same
-// file with --config-file. ConfigFile can be the same on every node, and needs no name and no advertised
-// URL:
+// Check each error. Init can succeed while the cluster has no quorum, and etcd is not ready until it has
+// one. So also select on ctx.Done() and server.Server.StopNotify().
+//
+// embed is go.etcd.io/etcd/server/v3/embed. A stock etcd of 3.4 to 3.7 takes the same file with
+// --config-file. ConfigFile can be the same on every node, and needs no name and no advertised URL:
 //
 //	data-dir: /var/lib/etcd
 //	listen-peer-urls: http://0.0.0.0:2380
@@ -30,9 +32,9 @@
 //
 // # A source of your own
 //
-// A [discovery.Provider] has one method, which returns all members or an error. Init retries after an
-// error. Each member needs a host, a peer port and a name. A host that is not an IP address also needs
-// its Addrs:
+// A [discovery.Provider] has one method, which returns all members or an error. Init retries after any
+// error, except a [*discovery.Error] of another kind than [discovery.Retry]. Each member needs a Host and
+// a Port. It also needs a Name if Host is an IP address, and Addrs if it is not. The URLs are optional:
 //
 //	func (inventory) Discover(context.Context) ([]discovery.Peer, error) {
 //		return []discovery.Peer{
@@ -46,7 +48,7 @@
 //
 // Calls for different members may run at the same time. Each member needs its own ConfigFile with its
 // own data directory and listen URLs, its own ConfigOut, and a SelfName. Start each member in its own
-// goroutine, because Init and etcd both wait for the others. The package's example does this.
+// goroutine, because Init and etcd both wait for the others. The example in example_test.go does this.
 //
 // # Effects on the process
 //

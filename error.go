@@ -32,7 +32,12 @@ type Error struct {
 	Status int
 
 	// Reason is a short name of the cause that never changes, such as "cluster-runs". The file
-	// docs/troubleshooting.md in this module explains each reason.
+	// docs/troubleshooting.md in this module explains each reason. A program most often meets these:
+	//
+	//	usage              20  a field of Config is wrong
+	//	cluster-not-ready  34  the running cluster accepts no new member now
+	//	not-yet            34  Promote has run out of time
+	//	cluster-runs       42  the directory is empty, and IfRunning does not allow a join
 	Reason string
 
 	text   string
@@ -48,7 +53,8 @@ func (e *Error) Error() string {
 }
 
 // Unwrap returns the underlying errors, such as the last error of [Config.Provider], and the error of
-// a context that has ended.
+// the caller's context if that has ended. [Config.Timeout] is no such error: when it expires, Status is
+// that of the unfinished step.
 func (e *Error) Unwrap() []error { return e.causes }
 
 // failure turns an internal error into an *Error.

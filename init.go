@@ -48,12 +48,13 @@ const (
 //   - If all members have an empty directory, Init waits until each of them runs Init too. It answers them
 //     on etcd's peer port, which is free again when it returns.
 //   - If the directory has this member's data, Init checks it and keeps it.
-//   - If the directory is empty but the cluster is running, cfg.IfRunning decides.
+//   - If the directory is empty but the cluster is running, cfg.IfRunning decides. This also holds for
+//     a cluster without a quorum. Join and Replace then wait for the quorum, so start the other members.
 //   - If the directory is empty and other members have data but are down, Init waits. It never lets an
 //     empty disk start as a member that has run before.
 //
-// Init never deletes a member's data, and may be interrupted and called again at any time. Do not start
-// etcd after an error. The error is always an [*Error].
+// Init creates a missing data directory. It never deletes a member's data, and may be interrupted and
+// called again at any time. Do not start etcd after an error. The error is always an [*Error].
 func Init(ctx context.Context, cfg Config) (*Result, error) {
 	c := newCall(&cfg)
 	defer c.waits.Clear()
@@ -88,6 +89,7 @@ func (c *call) agentConfig() (agent.Config, error) {
 		Node: agent.Node{
 			Etcd: etcd, Discovery: peers, Timeout: c.Timeout, Commands: c.commands(access), Log: c.log, OnWait: c.waits.Show,
 		},
+		EtcdVersion:  c.EtcdVersion,
 		RestartCheck: decision.CheckAll,
 		Quorum:       agent.QuorumAll,
 		Handoff:      handoff.Options{ConfigOut: c.ConfigOut},

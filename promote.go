@@ -13,7 +13,8 @@ import (
 // have the same hash as the voters' keys.
 //
 // Promote reports whether it has promoted the member. If the member already votes, it returns false and
-// no error, so it can be called after every start. It uses only ConfigFile, Timeout and Logger of cfg.
+// no error, so it can be called after every start. It asks the cluster even then, and returns status 34
+// if it gets no answer in time. It uses only ConfigFile, Timeout and Logger of cfg.
 //
 // The error is always an [*Error]. After status 42 or 45, stop etcd: the member was removed from the
 // cluster, or cannot become a voter.

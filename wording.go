@@ -13,7 +13,7 @@ import (
 )
 
 // commandOnly is a pattern of the command's flags and variables that have no field in Config.
-const commandOnly = `ETCDINIT_[A-Z]|--(bootstrap-quorum|dns-server|endpoints|etcd-version|interface|listen-self|` +
+const commandOnly = `ETCDINIT_[A-Z]|--(bootstrap-quorum|dns-server|endpoints|interface|listen-self|` +
 	`password-file|plugin-dir|require-mark|resolv-conf|restart-check|restore-|without)`
 
 // wording adapts the command's messages to a caller of this package. It puts the fields of Config in the
@@ -37,6 +37,7 @@ func newWording(secrets redact.Secrets, flags string) wording {
 		"--discovery=", "Config.Source ",
 		"--discovery", "Config.Source",
 		"--size or ETCDINIT_SIZE", "Config.Size",
+		"--etcd-version", "Config.EtcdVersion",
 		"--size N", "Config.Size",
 		"--size", "Config.Size",
 		"--if-running=join (ETCDINIT_IF_RUNNING=join)", "Config.IfRunning = Join",

@@ -49,7 +49,7 @@ type Peer struct {
 // Provider finds the peers of one cluster.
 type Provider interface {
 	// Discover returns the complete peer set or an error, never a part of it. It asks once;
-	// Await repeats it. Errors are *Error.
+	// Await repeats it after any error, except an *Error of another kind than Retry.
 	Discover(ctx context.Context) ([]Peer, error)
 }
 
