@@ -22,10 +22,11 @@ func (a *agent) facts() *diagnosis.Facts {
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
 		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,
-		View: a.view, LastSeen: a.waits.lastSeen, Proof: a.bootstrap.proof,
+		View: a.view, LastSeen: a.waits.lastSeen, Proof: a.bootstrap.proof, Caller: a.bootstrap.caller,
 		Join: a.join.tracker.Status, Removal: a.unfinishedRemoval(),
 		HasRestore: a.Restore != nil, EnableAuth: a.EnableAuth,
 		BarrierAge: a.port.age(), Own: a.own.Ownership, JoinTrace: joinTrace(a.state), SetAside: a.lastSetAside(),
+		Restart: diagnosis.Restart{Result: a.restart.round.result, Obstacle: a.restart.round.obstacle, Joins: a.joins()},
 	}
 	if a.found != nil {
 		f.Addr = a.found.Addr
@@ -52,16 +53,13 @@ func (a *agent) facts() *diagnosis.Facts {
 // refusal is the error for a decision that ends the run. It first looks up what the printed
 // commands need.
 func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
-	if err := a.peersRefusal(out.Rule); err != nil {
-		return a.orInterrupted(ctx, err)
+	if restsOnPeers(out.Rule) {
+		return a.orInterrupted(ctx, a.refuseRestart(out))
 	}
 	if out.Rule == decision.RuleStockBootstrap && a.MissedRestore != nil {
 		return a.MissedRestore
 	}
 	f := a.facts()
-	if out.Rule == decision.RuleUnlistedCaller {
-		return f.UnlistedCaller(a.bootstrap.caller)
-	}
 	// Only UsesLocation recognises a directory that was named without a final slash.
 	f.Restoring = f.Restoring && a.disk.Empty() && !a.restore.UsesLocation()
 	if out.Rule == decision.RuleDamaged { // the advice differs in a cluster of one

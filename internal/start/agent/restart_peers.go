@@ -2,11 +2,11 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
@@ -105,21 +105,27 @@ func (a *agent) awaitRejoin(ctx context.Context) error {
 	if left := a.graceLeft(); left > 0 {
 		pause = min(pause, left)
 	}
-	wait := progress.Wait{For: "this removed member to join again", Cause: round.obstacle}
+	out := decision.Outcome{Rule: decision.RuleRejoinWait}
+	f := a.facts()
 	if round.result.Proof == verdict.Unconfirmed {
-		wait.For = "the other members to confirm or deny the removal"
-		a.warnOf(exit.Describe(a.facts().RejoinPending(round.result, round.obstacle, a.joins())))
+		a.warnOf(exit.Describe(f.Refusal(out)))
 	}
-	return a.pauseRestart(ctx, pause, wait)
+	return a.pauseRestart(ctx, pause, f.Wait(out))
 }
 
-// peersRefusal returns the error for a rule that rests on the peers' answers, or nil for any other rule.
-func (a *agent) peersRefusal(rule decision.Rule) error {
-	round := &a.restart.round
-	if rule == decision.RuleClusterReplaced && !a.dry {
-		if err := restartcheck.NoteReplaced(a.state.DataDir, round.result); err != nil {
+// restsOnPeers reports whether a rule ends a restart because of the peers' answers.
+func restsOnPeers(rule decision.Rule) bool {
+	return slices.Contains([]decision.Rule{
+		decision.RuleCopyRuns, decision.RuleRemovedWhileDown, decision.RuleRejoinWait, decision.RuleRolledBack, decision.RuleClusterReplaced,
+	}, rule)
+}
+
+// refuseRestart returns the error for such a rule. It first records a cluster that has replaced this one.
+func (a *agent) refuseRestart(out decision.Outcome) error {
+	if out.Rule == decision.RuleClusterReplaced && !a.dry {
+		if err := restartcheck.NoteReplaced(a.state.DataDir, a.restart.round.result); err != nil {
 			a.warnOf(exit.Message{Msg: "cannot record this refusal, so a retry may start the old data", Details: []string{err.Error()}})
 		}
 	}
-	return restartcheck.Refusal(a.restartNode(), rule, round.result, round.obstacle)
+	return a.facts().Refusal(out)
 }

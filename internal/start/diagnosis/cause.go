@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/join"
 	"github.com/etcdinit/etcdinit/internal/start/upgrade"
 )
@@ -65,7 +66,7 @@ func (f *Facts) memberName(m etcdclient.Member) string {
 }
 
 // joinCause explains why this node cannot join now.
-func (f *Facts) joinCause() exit.Message {
+func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 	c := &f.Join.Cause
 	me := f.short()
 	member := f.memberName(c.Member)

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
 // The messages of this file are for an empty node without a discovery source that has not found its
@@ -16,7 +17,7 @@ import (
 const secondCluster = "A bootstrap would start a second, empty cluster."
 
 // unrelated explains that the etcds at the listed addresses are not known to be this node's cluster.
-func (f *Facts) unrelated() exit.Message {
+func unrelated(f *Facts, _ decision.Outcome) exit.Message {
 	m := exit.Message{
 		Msg:     "initial-cluster leads to no cluster that is known to be this node's",
 		Details: append([]string{f.directory()}, f.clusterDetails()...),
@@ -41,7 +42,7 @@ func (f *Facts) unrelated() exit.Message {
 }
 
 // disputed explains why a cluster that has connected here is not taken for this node's.
-func (f *Facts) disputed() exit.Message {
+func disputed(f *Facts, _ decision.Outcome) exit.Message {
 	m := exit.Message{
 		Msg:     "one cluster lists this node's peer URL, but initial-cluster leads to another",
 		Details: append([]string{f.directory()}, f.clusterDetails()...),
@@ -59,7 +60,7 @@ func (f *Facts) disputed() exit.Message {
 }
 
 // ambiguous explains that several clusters could be this node's.
-func (f *Facts) ambiguous() exit.Message {
+func ambiguous(f *Facts, _ decision.Outcome) exit.Message {
 	return exit.Message{
 		Msg: "several running clusters could be this node's", Details: f.clusterDetails(),
 		Hints: []string{
@@ -70,7 +71,7 @@ func (f *Facts) ambiguous() exit.Message {
 }
 
 // unansweredCaller explains the wait for an etcd that has connected here.
-func (f *Facts) unansweredCaller() exit.Message {
+func unansweredCaller(f *Facts, _ decision.Outcome) exit.Message {
 	return exit.Message{
 		Msg:     "an etcd has connected to this node, but its cluster cannot be asked for its members",
 		Details: slices.Concat([]string{f.directory()}, f.callerDetails(), f.clusterDetails()),
@@ -83,8 +84,8 @@ func (f *Facts) unansweredCaller() exit.Message {
 	}
 }
 
-// otherPeerURL is the refusal for a node that a running cluster knows by a URL that is not configured here.
-func (f *Facts) otherPeerURL() exit.Message {
+// otherMemberAtAddress is the refusal for a node that a running cluster knows by a URL that is not configured here.
+func otherMemberAtAddress(f *Facts, _ decision.Outcome) exit.Message {
 	url := "the URL at which that cluster lists this node"
 	for i := range f.Own.Answers {
 		for _, m := range f.Own.Answers[i].Members {

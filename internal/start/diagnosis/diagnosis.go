@@ -1,16 +1,17 @@
 // Package diagnosis explains a decision to the operator. The agent collects what it knows in a
 // Facts value, and this package makes the cause, the evidence and the commands from it. It does no
 // I/O, so every message can be tested from a plain value.
+//
+// The table in rules.go leads from each rule of package decision to its wait and its refusal. The table
+// in hints.go chooses among the hints for a problem with several possible causes.
 package diagnosis
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
@@ -62,11 +63,14 @@ type Facts struct {
 	Drift seed.Comparison
 	// Mismatch is why discovery contradicts the data in the directory.
 	Mismatch error
+	// Restart is what the peers have reported about that data.
+	Restart Restart
 
 	View       barrier.View
 	BarrierAge time.Duration      // how long this node has answered its peers; 0 if it has not
 	LastSeen   map[string]Finding // by member ID: why the run waited for a peer when that last answered
 	Proof      barrier.Proof
+	Caller     barrier.EtcdAnswer // an etcd that discovery lacks, and that lists this node's URL
 
 	Own       decision.Ownership // which running cluster is this node's; only without a discovery source
 	JoinTrace string             // the path of what an unfinished join has left in the directory, or ""
@@ -80,31 +84,37 @@ type Facts struct {
 
 // Refusal explains a decision that ends the run.
 func (f *Facts) Refusal(out decision.Outcome) *exit.Error {
-	e := f.refuse(out)
-	if out.Rule != decision.RuleForeignDisk || e.Status == 0 {
-		e.Status = out.Status
+	w := wordings()[out.Rule]
+	if w.refusal == nil {
+		w.refusal = joinRefusal(exit.ReasonBug, unworded)
 	}
-	if out.Rule == decision.RuleUnknownMembers || out.Rule == decision.RuleStaleDiscovery {
-		for _, m := range f.DeadUnknown {
-			e.Commands = append(e.Commands, f.removal(out.Peers, m.ID.String()))
-		}
+	e := w.refusal(f, out)
+	if w.complete {
+		e.Status = cmp.Or(e.Status, out.Status)
+		return e
 	}
-	if e.Status == exit.Disagree && out.Rule != decision.RuleForeignDisk {
+	e.Status = out.Status
+	if e.Status == exit.Disagree {
 		e.Details = append(e.Details, f.place()...)
 	}
 	return e
 }
 
+// waitOf returns the function that words the wait of a rule. Callers that pause outside the decision
+// table, such as a withdrawal, get the peers' answers.
+func waitOf(rule decision.Rule) waitFunc {
+	if wait := wordings()[rule].wait; wait != nil {
+		return wait
+	}
+	return awaitPeers
+}
+
+// Why returns the cause of a wait on one line.
+func (f *Facts) Why(out decision.Outcome) string { return waitOf(out.Rule)(f, out).Cause }
+
 // Wait explains a decision to wait. The caller sets the times.
 func (f *Facts) Wait(out decision.Outcome) progress.Wait {
-	w := progress.Wait{For: f.joinAwaited(out), Rows: f.rows(out)}.Because(f.waitMessage(out))
-	if w.For == "" {
-		w.Title = fmt.Sprintf("%d of %d members ready", len(f.Plan.Members)-len(out.Peers), len(f.Plan.Members))
-		w.For = w.Title
-		if len(w.Rows) > 0 {
-			w.For += ", awaiting " + phrase.List(w.Rows, ", ", func(r progress.Row) string { return r.Name + " (" + r.State + ")" })
-		}
-	}
+	w := waitOf(out.Rule)(f, out)
 	if e := f.wayOut(); e != nil { // without --timeout, no refusal would ever show it
 		m := exit.Describe(e)
 		w.Cause += "; " + m.String()

@@ -182,7 +182,7 @@ func TestMessagesAboutOwnURL(t *testing.T) {
 		f.Addr = netip.MustParseAddr("192.0.2.1")
 		f.sees(nil)
 		f.View.Self, f.View.SelfLast = tt.now, tt.see
-		got := f.ownWords()
+		got := ownEvidence(f)
 		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
@@ -190,17 +190,17 @@ func TestMessagesAboutOwnURL(t *testing.T) {
 	f := newFacts(t, "a", "a", "b")
 	f.sees(nil)
 	f.View.Self, f.View.Peers[0].Committed = barrier.Unreachable, true
-	if got := f.ownWords(); got != "" {
+	if got := ownEvidence(f); got != "" {
 		t.Errorf("a peer is bound with this disk, so its URL leads here for that peer: %s", got)
 	}
 	f.View.Peers[0].Committed, f.View.Disk = false, someDisk("a")
 	f.View.Peers[0].Last.Answer.Proposal = []barrier.ProposalEntry{{Seat: seed.Seat{Disk: someDisk("a")}}}
-	if got := f.ownWords(); got != "" {
+	if got := ownEvidence(f); got != "" {
 		t.Errorf("a peer proposes this disk, so its URL leads here for that peer: %s", got)
 	}
 	f.View.Peers[0].Last.Answer.Proposal = nil
 	f.Dry, f.View.Self, f.View.SelfLast.Answer.Disk = true, barrier.Duplicate, someDisk("a")
-	if got := f.ownWords(); got != "" {
+	if got := ownEvidence(f); got != "" {
 		t.Errorf("beside a command that only looks, this node's own init is called a second one: %s", got)
 	}
 }
@@ -310,4 +310,9 @@ func TestLeftOverMembers(t *testing.T) {
 			t.Errorf("%q: %s", version, text)
 		}
 	}
+}
+
+func ownEvidence(f *Facts) string {
+	found := f.ownFinding()
+	return found.evidence()
 }

@@ -46,6 +46,14 @@ func Startable(s *seed.State) error {
 	return nil
 }
 
+func notStartable(f *Facts, _ decision.Outcome) *exit.Error { return asExit(Startable(f.State)) }
+
+func damagedDisk(f *Facts, _ decision.Outcome) *exit.Error { return f.damaged() }
+
+func packageDisk(f *Facts, _ decision.Outcome) *exit.Error { return f.packageDefault(f.Size) }
+
+func foreignDisk(f *Facts, _ decision.Outcome) *exit.Error { return asExit(f.Mismatch) }
+
 // removed is the refusal for the data of a member that was removed, without the way back.
 func removed(s *seed.State) *exit.Error {
 	return &exit.Error{
@@ -57,7 +65,7 @@ func removed(s *seed.State) *exit.Error {
 }
 
 // removedDisk is the refusal for data that records the removal of its own member.
-func (f *Facts) removedDisk() *exit.Error {
+func removedDisk(f *Facts, _ decision.Outcome) *exit.Error {
 	e := removed(f.State)
 	f.adviseJoin(e, "to add this node again", f.View.Peers, f.aside("removed")...)
 	return e
@@ -146,7 +154,7 @@ func memberAt(name string, id fmt.Stringer, peerURLs []string) string {
 const neverReleased = "The seed was never released, so no etcd has run on it."
 
 // otherToken is the refusal for a pending seed that was made for another token.
-func (f *Facts) otherToken() *exit.Error {
+func otherToken(f *Facts, _ decision.Outcome) *exit.Error {
 	s := f.State
 	stored := ""
 	if s.Record != nil {
@@ -260,7 +268,7 @@ func AddressOf(stored []string, record discovery.Peer) bool {
 }
 
 // copiedRefusal is the refusal for the data of a member that runs on another host.
-func (f *Facts) copiedRefusal() *exit.Error {
+func copiedRefusal(f *Facts, _ decision.Outcome) *exit.Error {
 	s := f.State
 	last := &f.View.SelfLast
 	who := "another run of etcdinit with this member's ID"

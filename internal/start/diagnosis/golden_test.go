@@ -62,7 +62,7 @@ func TestGolden(t *testing.T) {
 func TestGoldenWaits(t *testing.T) {
 	var all strings.Builder
 	render := func(name string, rule decision.Rule, change func(*Facts)) {
-		f, _ := factsOfRule(t, rule)
+		f := factsOfRule(t, rule)
 		change(f)
 		out := decision.Outcome{Step: decision.StepWait, Rule: rule, Peers: f.View.Peers[:1]}
 		w := f.Wait(out)
@@ -76,7 +76,7 @@ func TestGoldenWaits(t *testing.T) {
 		fmt.Fprintf(&all, "%s\n", w.Why.Text())
 	}
 	for _, r := range decision.NewTable() {
-		if r.Step == decision.StepWait && r.Rule != decision.RuleRejoinWait {
+		if r.Step == decision.StepWait {
 			render("rule: "+string(r.Rule), r.Rule, func(*Facts) {})
 		}
 	}
@@ -102,7 +102,7 @@ func compareGolden(t *testing.T, path, got string) {
 }
 
 // factsOfRule has plausible facts for any rule that waits or ends a run.
-func factsOfRule(t *testing.T, rule decision.Rule) (*Facts, verdict.Result) {
+func factsOfRule(t *testing.T, rule decision.Rule) *Facts {
 	t.Helper()
 	f := newFacts(t, "a", "a", "b", "c")
 	f.Size, f.Without, f.RequireMark, f.UnmarkedDir = 3, []string{"x"}, ".mounted", "/data"
@@ -127,6 +127,8 @@ func factsOfRule(t *testing.T, rule decision.Rule) (*Facts, verdict.Result) {
 	result := verdict.Result{Proof: verdict.Proven, Witnesses: []verdict.Peer{
 		{Name: "b", URLs: f.peer("b").Member.PeerURLs, Answer: barrier.EtcdAnswer{ProbeResult: f.peer("b").Last}},
 	}}
+	f.Restart = Restart{Result: result, Obstacle: "--replace-after has not passed", Joins: true}
+	f.Caller = result.Witnesses[0].Answer
 	switch rule {
 	case decision.RuleOtherPeerURL, decision.RuleUnansweredCaller:
 		f.Own.Caller = barrier.Caller{From: "b1", To: "a1", Cluster: "c9c9c9c9c9c9c9c9", PeerURLs: f.peer("b").Member.PeerURLs}
@@ -181,27 +183,12 @@ func factsOfRule(t *testing.T, rule decision.Rule) (*Facts, verdict.Result) {
 		f.View.Self = barrier.Duplicate
 	default: // the facts above are enough
 	}
-	return f, result
+	return f
 }
 
 func refusalOfRule(t *testing.T, rule decision.Rule, status exit.Status) *exit.Error {
 	t.Helper()
-	f, result := factsOfRule(t, rule)
-	switch rule {
-	case decision.RuleCopyRuns: // the check before a restart has a function for each of its rules
-		return f.RunsElsewhere(result)
-	case decision.RuleRejoinWait:
-		return f.RejoinPending(result, "--replace-after has not passed", true)
-	case decision.RuleRemovedWhileDown:
-		return f.RemovedByPeers(result)
-	case decision.RuleRolledBack:
-		return f.RolledBack(result)
-	case decision.RuleClusterReplaced:
-		return f.ClusterReplaced(result)
-	case decision.RuleUnlistedCaller:
-		return f.UnlistedCaller(result.Witnesses[0].Answer)
-	default:
-	}
+	f := factsOfRule(t, rule)
 	e := f.Refusal(decision.Outcome{Step: decision.StepRefuse, Rule: rule, Status: status, Peers: f.View.Peers[:1]})
 	if e.Status != status {
 		t.Errorf("%s: status %d, want %d", rule, e.Status, status)
@@ -370,7 +357,8 @@ func diskSituations() []situation {
 		{"an unconfirmed removal", func(f *Facts) error {
 			f.State.Self = &f.Plan.Self
 			b := barrier.EtcdAnswer{ProbeResult: barrier.ProbeResult{URL: "http://b:2380"}}
-			return f.RejoinPending(verdict.Result{Witnesses: []verdict.Peer{{Name: "b", Answer: b}}}, "", false)
+			f.Restart.Result.Witnesses = []verdict.Peer{{Name: "b", Answer: b}}
+			return f.Refusal(decision.Outcome{Rule: decision.RuleRejoinWait, Status: exit.Disagree})
 		}},
 		damage("a damaged log", func(f *Facts) { f.State.LogLost = true }),
 		damage("a damaged log of the only member", func(f *Facts) {

@@ -62,7 +62,7 @@ func TestHintTable(t *testing.T) {
 	voterFails := func(err error) func(*Facts) []string {
 		return func(f *Facts) []string {
 			f.Join.Cause = join.Cause{Kind: join.VoterUnreachable, Member: etcdclient.Member{Name: "e-10"}, Err: &etcdclient.Error{Err: err}}
-			return f.joinCause().Hints
+			return joinCause(f, decision.Outcome{}).Hints
 		}
 	}
 	learner := func(dead bool) func(*Facts) []string {

@@ -6,10 +6,11 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
 // justBooted explains why a restore from a location waits after the boot of a machine.
-func (f *Facts) justBooted() exit.Message {
+func justBooted(f *Facts, _ decision.Outcome) exit.Message {
 	others := slices.DeleteFunc(slices.Clone(f.View.Peers), func(p barrier.PeerView) bool { return !p.AwaitsVolume() })
 	m := exit.Message{
 		Msg:     "another machine has just booted, and its data volume may still be mounted",
@@ -25,8 +26,8 @@ func (f *Facts) justBooted() exit.Message {
 }
 
 // justBootedTimeout is the error of a run whose time had run out before that wait began.
-func (f *Facts) justBootedTimeout() *exit.Error {
-	m := f.justBooted()
+func justBootedTimeout(f *Facts, out decision.Outcome) *exit.Error {
+	m := justBooted(f, out)
 	return &exit.Error{
 		Reason: exit.ReasonTimeout, Msg: m.Msg, Details: m.Details, Note: m.Note,
 		Hints: []string{"run again, with a longer --timeout if this repeats"},
@@ -34,7 +35,7 @@ func (f *Facts) justBootedTimeout() *exit.Error {
 }
 
 // dataBesideRestore is the refusal to restore a snapshot beside data that may be newer.
-func (f *Facts) dataBesideRestore() *exit.Error {
+func dataBesideRestore(f *Facts, _ decision.Outcome) *exit.Error {
 	return &exit.Error{
 		Reason: exit.ReasonDataInSubdirectory, Msg: "the data directory is empty, but a subdirectory contains the data of an etcd",
 		Details: []string{f.directory(), exit.Detail("data in", strings.Join(f.OtherData, ", "))},

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -29,11 +30,11 @@ func TestRemovedMemberGetsTheCompleteList(t *testing.T) {
 	f.Plan = nil
 
 	f.Commands.Join = fixcmd.Start{Run: []string{"etcdinit exec -- etcd --initial-cluster=" + stale + " &"}}
-	if e := f.removedDisk(); !slices.Contains(e.Commands, "etcdinit exec -- etcd --initial-cluster="+complete+" &") {
+	if e := removedDisk(f, decision.Outcome{}); !slices.Contains(e.Commands, "etcdinit exec -- etcd --initial-cluster="+complete+" &") {
 		t.Errorf("in a shell: %q", e.Commands)
 	}
 	f.Commands.Join = fixcmd.Start{Run: []string{"systemctl restart etcd"}}
-	e := f.removedDisk()
+	e := removedDisk(f, decision.Outcome{})
 	if slices.Contains(e.Commands, "systemctl restart etcd") || !strings.Contains(strings.Join(e.Hints, " "), complete) {
 		t.Errorf("in a unit: %q, %q", e.Hints, e.Commands)
 	}

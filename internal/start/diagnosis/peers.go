@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -177,19 +178,19 @@ func (f *Facts) rows(out decision.Outcome) []progress.Row {
 	return list
 }
 
-// Why says on one line why the run must wait.
-func (f *Facts) Why(out decision.Outcome) string {
-	return progress.Wait{}.Because(f.waitMessage(out)).Cause
+// awaitPeers is the wait at the barrier.
+func awaitPeers(f *Facts, out decision.Outcome) progress.Wait {
+	w := progress.Wait{Rows: f.rows(out)}.Because(awaitedPeersMessage(f, out))
+	w.Title = fmt.Sprintf("%d of %d members ready", len(f.Plan.Members)-len(out.Peers), len(f.Plan.Members))
+	w.For = w.Title
+	if len(w.Rows) > 0 {
+		w.For += ", awaiting " + phrase.List(w.Rows, ", ", func(r progress.Row) string { return r.Name + " (" + r.State + ")" })
+	}
+	return w
 }
 
-// waitMessage has the evidence and the hints of a wait.
-func (f *Facts) waitMessage(out decision.Outcome) exit.Message {
-	if m := f.joinWhy(out); m.Msg != "" {
-		return m
-	}
-	if out.Rule == decision.RuleToJoin && f.RestoreMembers.Chosen {
-		return f.restoreNeedsList()
-	}
+// awaitedPeersMessage has the evidence about the awaited peers, and the likeliest hint.
+func awaitedPeersMessage(f *Facts, out decision.Outcome) exit.Message {
 	m := f.explain(out)
 	return f.withRestoreHint(exit.Message{Details: m.Details, Note: m.Note, Hints: f.offerWithout(m.Hints[:min(len(m.Hints), 1)], out)})
 }
@@ -446,12 +447,6 @@ func (f *Facts) duplicate(url string) Finding {
 		problem: fmt.Sprintf("two agents have the identity of %s: this one%s with %s, and one with %s that answers at %s%s",
 			f.me(), inParentheses(here), otherDisk(f.View.Disk), otherDisk(last.Answer.Disk), url, inParentheses(last.Addr)),
 	}
-}
-
-// ownWords is the evidence of ownFinding.
-func (f *Facts) ownWords() string {
-	found := f.ownFinding()
-	return found.evidence()
 }
 
 // reached reports whether any peer has connected to this node or proposes its disk: then its URL

@@ -12,7 +12,7 @@ import (
 )
 
 // disagreement is the refusal when the members have not agreed in time.
-func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
+func disagreement(f *Facts, out decision.Outcome) *exit.Error {
 	m := f.explain(out)
 	m.Hints = f.offerWithout(m.Hints, out)
 	m = f.withRestoreHint(m)
@@ -21,8 +21,8 @@ func (f *Facts) disagreement(out decision.Outcome) *exit.Error {
 
 // pendingRefusal is the error of a pending seed at the timeout: what is missing, and the way out if
 // there is one.
-func (f *Facts) pendingRefusal(out decision.Outcome) *exit.Error {
-	e := f.disagreement(out)
+func pendingRefusal(f *Facts, out decision.Outcome) *exit.Error {
+	e := disagreement(f, out)
 	if f.Disk == decision.DiskNoMetadata {
 		e.Reason = exit.ReasonFirstEditionSeed
 		e.Commands = f.aside("first-edition")
@@ -93,7 +93,7 @@ func (f *Facts) wayOut() *exit.Error {
 	return nil
 }
 
-func (f *Facts) pendingWithoutQuorum() *exit.Error {
+func pendingWithoutQuorum(f *Facts, _ decision.Outcome) *exit.Error {
 	return &exit.Error{
 		Reason: exit.ReasonPending, Msg: "--bootstrap-quorum=none needs an empty directory, but " + f.Etcd.DataDir + " holds a pending seed",
 		Details:  []string{exit.Detail("committed to", fmt.Sprintf("%d disks", len(f.State.Record.Roster)))},

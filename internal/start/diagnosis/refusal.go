@@ -14,64 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
-// refuse chooses the message for a rule.
-func (f *Facts) refuse(out decision.Outcome) *exit.Error {
-	switch out.Rule {
-	case decision.RuleDamaged:
-		return f.damaged()
-	case decision.RuleRecovering, decision.RuleUnnamed:
-		return asExit(Startable(f.State))
-	case decision.RuleRemovedDisk:
-		return f.removedDisk()
-	case decision.RulePackage:
-		return f.packageDefault(f.Size)
-	case decision.RuleOtherToken:
-		return f.otherToken()
-	case decision.RulePendingNone:
-		return f.pendingWithoutQuorum()
-	case decision.RuleForeignDisk:
-		return asExit(f.Mismatch)
-	case decision.RuleNobodyTwice:
-		return f.copiedRefusal()
-	case decision.RuleWithout:
-		return f.badWithout()
-	case decision.RuleExisting:
-		return f.noExistingCluster(out)
-	case decision.RuleRunning, decision.RuleOwnEtcd:
-		if f.Recovery != nil {
-			return f.EtcdRuns(out)
-		}
-		return f.runningRefusal(out)
-	case decision.RuleUnmarked:
-		return f.unmarked()
-	case decision.RuleJustBooted, decision.RuleJustBootedAlone:
-		return f.justBootedTimeout()
-	case decision.RuleOtherData, decision.RuleOtherDataAlone:
-		return f.dataBesideRestore()
-	case decision.RuleDiskIDTaken, decision.RuleEarly:
-		return f.diskIDTaken(out)
-	case decision.RuleBootstrappedWithout:
-		return f.bootstrappedWithout(out)
-	case decision.RuleShared:
-		return f.sharedDisk()
-	case decision.RuleRanOnCopy:
-		return f.ranElsewhere(out)
-	case decision.RuleRemoved:
-		return f.removedBeforeStart(out)
-	case decision.RuleOtherRuns:
-		return f.otherClusterRuns(out)
-	case decision.RulePendingWait:
-		return f.pendingRefusal(out)
-	case decision.RuleWait:
-		return f.disagreement(out)
-	case decision.RuleContradicted:
-		return f.contradicted(out)
-	default:
-		return f.joinRefusal(out)
-	}
-}
-
-func (f *Facts) noExistingCluster(out decision.Outcome) *exit.Error {
+func noExistingCluster(f *Facts, out decision.Outcome) *exit.Error {
 	return &exit.Error{
 		Reason: exit.ReasonInitialClusterStateExisting, Msg: `initial-cluster-state is "existing", but no running cluster answers`,
 		Details: append(f.explain(out).Details, f.directory()), Note: f.Note(),
@@ -82,7 +25,11 @@ func (f *Facts) noExistingCluster(out decision.Outcome) *exit.Error {
 	}
 }
 
-func (f *Facts) unmarked() *exit.Error {
+func awaitedMark(f *Facts, _ decision.Outcome) exit.Message {
+	return hinted(f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?")
+}
+
+func unmarked(f *Facts, _ decision.Outcome) *exit.Error {
 	return &exit.Error{
 		Reason: exit.ReasonNoMark, Msg: "the volume of " + f.UnmarkedDir + " lacks the file that --require-mark names",
 		Details: []string{exit.Detail("--require-mark", f.RequireMark), f.directory()}, Note: f.Note(),
@@ -90,7 +37,7 @@ func (f *Facts) unmarked() *exit.Error {
 	}
 }
 
-func (f *Facts) diskIDTaken(out decision.Outcome) *exit.Error {
+func diskIDTaken(f *Facts, out decision.Outcome) *exit.Error {
 	return &exit.Error{
 		Reason: exit.ReasonDiskCopied, Msg: "a copy of this disk was already seeded elsewhere",
 		Details: []string{
@@ -102,7 +49,7 @@ func (f *Facts) diskIDTaken(out decision.Outcome) *exit.Error {
 	}
 }
 
-func (f *Facts) bootstrappedWithout(out decision.Outcome) *exit.Error {
+func bootstrappedWithout(f *Facts, out decision.Outcome) *exit.Error {
 	answer := &out.Peers[0].Last.Answer
 	disk := answer.Roster.Disk(f.Plan.MemberID.String())
 	e := &exit.Error{
@@ -123,7 +70,7 @@ func (f *Facts) bootstrappedWithout(out decision.Outcome) *exit.Error {
 	return e
 }
 
-func (f *Facts) sharedDisk() *exit.Error {
+func sharedDisk(f *Facts, _ decision.Outcome) *exit.Error {
 	x, y, _ := f.View.Roster.Shared()
 	return &exit.Error{
 		Reason: exit.ReasonDiskShared, Msg: "two members have the same disk ID",
@@ -137,7 +84,7 @@ func (f *Facts) sharedDisk() *exit.Error {
 	}
 }
 
-func (f *Facts) ranElsewhere(out decision.Outcome) *exit.Error {
+func ranElsewhere(f *Facts, out decision.Outcome) *exit.Error {
 	e := &exit.Error{
 		Reason: exit.ReasonDiskCopied, Msg: f.short() + " has already run on a copy of this disk",
 		Details: []string{f.directory(), exit.Detail("member", f.me()), exit.Detail("listed as started by", at(out.Peers))},
@@ -148,7 +95,7 @@ func (f *Facts) ranElsewhere(out decision.Outcome) *exit.Error {
 	return e
 }
 
-func (f *Facts) removedBeforeStart(out decision.Outcome) *exit.Error {
+func removedBeforeStart(f *Facts, out decision.Outcome) *exit.Error {
 	e := &exit.Error{
 		Reason: exit.ReasonRemoved, Msg: f.short() + " was removed from its cluster before it first started",
 		Details: []string{
@@ -161,7 +108,7 @@ func (f *Facts) removedBeforeStart(out decision.Outcome) *exit.Error {
 	return e
 }
 
-func (f *Facts) otherClusterRuns(out decision.Outcome) *exit.Error {
+func otherClusterRuns(f *Facts, out decision.Outcome) *exit.Error {
 	p := &out.Peers[0]
 	e := &exit.Error{
 		Reason: exit.ReasonAnotherClusterRuns, Msg: "an etcd of another cluster runs at " + p.Last.URL,
@@ -179,7 +126,7 @@ func (f *Facts) otherClusterRuns(out decision.Outcome) *exit.Error {
 }
 
 // contradicted is the refusal after a release that a second check has disproved.
-func (f *Facts) contradicted(out decision.Outcome) *exit.Error {
+func contradicted(f *Facts, out decision.Outcome) *exit.Error {
 	seen := exit.Detail("listed as started by", at(out.Peers))
 	if last := &f.View.SelfLast; len(out.Peers) == 0 {
 		seen = exit.Detail("another run", "answers at this member's own URL "+last.URL+inParentheses(last.Addr))
@@ -239,7 +186,7 @@ func SourceName(source string) string {
 	return hosturl.Shown(*u)
 }
 
-func (f *Facts) badWithout() *exit.Error {
+func badWithout(f *Facts, _ decision.Outcome) *exit.Error {
 	others := f.Others()
 	e := &exit.Error{
 		Reason:  exit.ReasonWithout,

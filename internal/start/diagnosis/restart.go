@@ -7,13 +7,23 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/verdict"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// ClusterReplaced is the refusal for the data of a cluster whose place another one has taken.
-func (f *Facts) ClusterReplaced(r verdict.Result) *exit.Error {
+// Restart is the result of asking the peers before etcd opens existing data.
+type Restart struct {
+	Result   verdict.Result
+	Obstacle string // why a removed member does not join again now
+	Joins    bool   // --if-running lets it join
+}
+
+// clusterReplaced is the refusal for the data of a cluster whose place another one has taken.
+func clusterReplaced(f *Facts, _ decision.Outcome) *exit.Error {
+	r := f.Restart.Result
 	e := &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonClusterReplaced,
 		Msg:     "this data belongs to cluster " + f.State.ClusterID.String() + ", but the other members run cluster " + r.Cluster(),
@@ -37,8 +47,9 @@ func (f *Facts) Contested(r verdict.Result) exit.Message {
 	}
 }
 
-// RunsElsewhere is the refusal for the data of a member that answers from another machine.
-func (f *Facts) RunsElsewhere(r verdict.Result) *exit.Error {
+// runsElsewhere is the refusal for the data of a member that answers from another machine.
+func runsElsewhere(f *Facts, _ decision.Outcome) *exit.Error {
+	r := f.Restart.Result
 	return &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonDiskCopied,
 		Msg:     "the member in this data directory is already running on another machine",
@@ -52,8 +63,9 @@ func (f *Facts) RunsElsewhere(r verdict.Result) *exit.Error {
 	}
 }
 
-// RemovedByPeers is the refusal for the data of a member that was removed while it was down.
-func (f *Facts) RemovedByPeers(r verdict.Result) *exit.Error {
+// removedByPeers is the refusal for the data of a member that was removed while it was down.
+func removedByPeers(f *Facts, _ decision.Outcome) *exit.Error {
+	r := f.Restart.Result
 	e := &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonRemoved,
 		Msg:     "this member was removed from cluster " + f.State.ClusterID.String() + " while it was down",
@@ -69,9 +81,19 @@ func (f *Facts) RemovedByPeers(r verdict.Result) *exit.Error {
 	return e
 }
 
-// RejoinPending is the error of a member that was reported as removed, and could neither start nor join
-// again within --timeout. joins says whether --if-running lets it join.
-func (f *Facts) RejoinPending(r verdict.Result, obstacle string, joins bool) *exit.Error {
+// awaitRejoin is the wait of a member that is reported as removed.
+func awaitRejoin(f *Facts, _ decision.Outcome) progress.Wait {
+	w := progress.Wait{For: "this removed member to join again", Cause: f.Restart.Obstacle}
+	if f.Restart.Result.Proof == verdict.Unconfirmed {
+		w.For = "the other members to confirm or deny the removal"
+	}
+	return w
+}
+
+// rejoinPending is the error of a member that was reported as removed, and could neither start nor join
+// again within --timeout.
+func rejoinPending(f *Facts, _ decision.Outcome) *exit.Error {
+	r := f.Restart.Result
 	if r.Proof == verdict.Unconfirmed {
 		e := &exit.Error{
 			Status: exit.Disagree, Reason: exit.ReasonRemovalUnconfirmed,
@@ -79,7 +101,7 @@ func (f *Facts) RejoinPending(r verdict.Result, obstacle string, joins bool) *ex
 			Details: f.restartDetails(r, "reported by"), Note: unchanged,
 			Hints: []string{"if that etcd was started with --force-new-cluster by mistake, stop it: this member then starts by itself"},
 		}
-		if joins {
+		if f.Restart.Joins {
 			e.Reason = exit.ReasonRejoinPending
 		}
 		f.adviseRestartEmpty(e, "if the removal is real and the other voters are gone", "removed", r)
@@ -88,7 +110,7 @@ func (f *Facts) RejoinPending(r verdict.Result, obstacle string, joins bool) *ex
 	return &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonRejoinPending,
 		Msg:     "this member was removed from cluster " + f.State.ClusterID.String() + " and cannot join again yet",
-		Details: []string{exit.Detail("data directory", f.State.DataDir), exit.Detail("reason", obstacle)},
+		Details: []string{exit.Detail("data directory", f.State.DataDir), exit.Detail("reason", f.Restart.Obstacle)},
 		Note:    "Nothing was changed.",
 		Hints: []string{
 			"if the removal was planned, stop this node and take it out of discovery",
@@ -97,8 +119,9 @@ func (f *Facts) RejoinPending(r verdict.Result, obstacle string, joins bool) *ex
 	}
 }
 
-// RolledBack is the refusal for a seed that has never run, although its member has.
-func (f *Facts) RolledBack(r verdict.Result) *exit.Error {
+// rolledBack is the refusal for a seed that has never run, although its member has.
+func rolledBack(f *Facts, _ decision.Outcome) *exit.Error {
+	r := f.Restart.Result
 	e := &exit.Error{
 		Status: exit.Unsafe, Reason: exit.ReasonDiskRolledBack,
 		Msg:     "this volume was rolled back: etcd has never run on it, but its member has run before",
@@ -110,8 +133,9 @@ func (f *Facts) RolledBack(r verdict.Result) *exit.Error {
 	return e
 }
 
-// UnlistedCaller is the refusal for a bootstrap beside a running cluster that discovery does not show.
-func (f *Facts) UnlistedCaller(caller barrier.EtcdAnswer) *exit.Error {
+// unlistedCaller is the refusal for a bootstrap beside a running cluster that discovery does not show.
+func unlistedCaller(f *Facts, _ decision.Outcome) *exit.Error {
+	caller := &f.Caller
 	name := func(m barrier.Member) string { return cmp.Or(m.Name, m.ID) }
 	return &exit.Error{
 		Status: exit.Unsafe, Reason: exit.ReasonClusterRuns,

@@ -9,7 +9,7 @@ import (
 )
 
 // behindSnapshot explains why this node is not added to a cluster with less data than its snapshot.
-func (f *Facts) behindSnapshot(out decision.Outcome) exit.Message {
+func behindSnapshot(f *Facts, out decision.Outcome) exit.Message {
 	id := f.Join.List.ClusterID.String()
 	return exit.Message{
 		Msg: "cluster " + id + " has probably started empty: its revision is below the snapshot's",

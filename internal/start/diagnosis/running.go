@@ -25,6 +25,14 @@ func (f *Facts) runningPeers(out decision.Outcome) []barrier.PeerView {
 // mountHint comes first whenever an empty directory should have data.
 const mountHint = "if the volume is not mounted, mount it and start again"
 
+// etcdAnswers is the refusal for an empty disk that must not join the etcd that answers.
+func etcdAnswers(f *Facts, out decision.Outcome) *exit.Error {
+	if f.Recovery != nil {
+		return f.EtcdRuns(out)
+	}
+	return runningRefusal(f, out)
+}
+
 // runningRefusal is the refusal for an empty disk beside a running cluster. The first row that
 // matches gives the one remedy:
 //
@@ -35,7 +43,7 @@ const mountHint = "if the volume is not mounted, mount it and start again"
 //	no quorum                               start the other members
 //	this node is, or may be, listed         remove the member, then join
 //	otherwise                               join
-func (f *Facts) runningRefusal(out decision.Outcome) *exit.Error {
+func runningRefusal(f *Facts, out decision.Outcome) *exit.Error {
 	peers := f.runningPeers(out)
 	complete := slices.IndexFunc(peers, func(p barrier.PeerView) bool { return !f.partial(p.Last.Members) })
 	last := &peers[max(complete, 0)].Last

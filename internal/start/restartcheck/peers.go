@@ -174,25 +174,6 @@ func (n Node) isOwnAddr(finder *peerset.Finder, hostPort string) bool {
 	return err == nil && slices.Contains(local.Addrs, n.Found.Addr)
 }
 
-// Refusal returns the error for a rule that rests on the peers' answers, or nil for any other rule.
-// obstacle is from MayRejoin.
-func Refusal(n Node, rule decision.Rule, result verdict.Result, obstacle string) error {
-	switch rule {
-	case decision.RuleCopyRuns:
-		return n.Facts.RunsElsewhere(result)
-	case decision.RuleRemovedWhileDown:
-		return n.Facts.RemovedByPeers(result)
-	case decision.RuleRejoinWait:
-		return n.Facts.RejoinPending(result, obstacle, n.Joins)
-	case decision.RuleRolledBack:
-		return n.Facts.RolledBack(result)
-	case decision.RuleClusterReplaced:
-		return n.Facts.ClusterReplaced(result)
-	default:
-		return nil
-	}
-}
-
 // NoteReplaced records in the data directory which cluster has taken this node's place.
 func NoteReplaced(dataDir string, result verdict.Result) error {
 	id, err := types.IDFromString(result.Cluster())

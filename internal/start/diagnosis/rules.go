@@ -1,0 +1,171 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+)
+
+// wording is what the operator is told about a rule of the decision table.
+type wording struct {
+	// wait is set for a rule that waits.
+	wait waitFunc
+	// refusal is set for a rule that ends the run, at once or after --timeout.
+	refusal refusalFunc
+	// complete means that the refusal sets its own status, and names this node's data itself.
+	complete bool
+}
+
+type (
+	waitFunc    func(*Facts, decision.Outcome) progress.Wait
+	refusalFunc func(*Facts, decision.Outcome) *exit.Error
+	messageFunc func(*Facts, decision.Outcome) exit.Message
+)
+
+// wordings has an entry for each rule that waits or refuses. TestEveryRuleIsWorded compares it with the
+// decision table.
+func wordings() map[decision.Rule]wording {
+	const (
+		running     = "the running cluster"
+		ownCluster  = "this node's own cluster"
+		replacement = "the replacement of a lost disk to be safe"
+		lateVolume  = "a volume that may be mounted late"
+		movedData   = "a running cluster, or the data in a subdirectory to be moved"
+	)
+	return map[decision.Rule]wording{
+		// The directory has data.
+		decision.RuleRecovering:  {refusal: notStartable},
+		decision.RuleUnnamed:     {refusal: notStartable},
+		decision.RuleDamaged:     {refusal: damagedDisk},
+		decision.RulePackage:     {refusal: packageDisk},
+		decision.RuleForeignDisk: {refusal: foreignDisk, complete: true},
+		decision.RuleNobodyTwice: {refusal: copiedRefusal},
+		decision.RuleRemovedDisk: {refusal: removedDisk},
+
+		// The peers object to a restart.
+		decision.RuleCopyRuns:         {refusal: runsElsewhere, complete: true},
+		decision.RuleRejoinWait:       {wait: awaitRejoin, refusal: rejoinPending, complete: true},
+		decision.RuleRemovedWhileDown: {refusal: removedByPeers, complete: true},
+		decision.RuleRolledBack:       {refusal: rolledBack, complete: true},
+		decision.RuleClusterReplaced:  {refusal: clusterReplaced, complete: true},
+
+		// The directory is empty, and a new cluster may be bootstrapped.
+		decision.RuleWait:                {wait: awaitPeers, refusal: disagreement},
+		decision.RuleUnmarked:            {wait: await("the volume", awaitedMark), refusal: unmarked},
+		decision.RuleWithout:             {refusal: badWithout},
+		decision.RuleShared:              {refusal: sharedDisk},
+		decision.RuleEarly:               {wait: awaitPeers, refusal: diskIDTaken},
+		decision.RuleDiskIDTaken:         {refusal: diskIDTaken},
+		decision.RuleBootstrappedWithout: {refusal: bootstrappedWithout},
+		decision.RuleUnlistedCaller:      {refusal: unlistedCaller, complete: true},
+		decision.RuleExisting:            {refusal: noExistingCluster},
+		decision.RuleToJoin:              {wait: await("a running cluster", noBootstrap), refusal: joinRefusal(exit.ReasonNobodyRuns, nobodyRuns)},
+
+		// A restore is held back.
+		decision.RuleJustBooted:      {wait: await(lateVolume, justBooted), refusal: justBootedTimeout},
+		decision.RuleJustBootedAlone: {wait: await(lateVolume, justBooted), refusal: justBootedTimeout},
+		decision.RuleOtherData:       {wait: await(movedData, described(dataBesideRestore)), refusal: dataBesideRestore},
+		decision.RuleOtherDataAlone:  {refusal: dataBesideRestore},
+
+		// The seed of a bootstrap is pending, or was just released.
+		decision.RulePendingWait:  {wait: awaitPeers, refusal: pendingRefusal},
+		decision.RuleOtherRuns:    {wait: awaitPeers, refusal: otherClusterRuns},
+		decision.RuleOtherToken:   {refusal: otherToken},
+		decision.RulePendingNone:  {refusal: pendingWithoutQuorum},
+		decision.RuleRanOnCopy:    {refusal: ranElsewhere},
+		decision.RuleRemoved:      {refusal: removedBeforeStart},
+		decision.RuleContradicted: {refusal: contradicted},
+
+		// The directory is empty, and initial-cluster does not show which running cluster is this node's.
+		decision.RuleOtherPeerURL:     {refusal: joinRefusal(exit.ReasonClusterRuns, otherMemberAtAddress)},
+		decision.RuleDisputed:         {refusal: joinRefusal(exit.ReasonClusterRuns, disputed)},
+		decision.RuleUnrelated:        {refusal: joinRefusal(exit.ReasonClusterRuns, unrelated)},
+		decision.RuleUnrelatedWait:    joinWait(ownCluster, exit.ReasonClusterRuns, unrelated),
+		decision.RuleAmbiguous:        joinWait(ownCluster, exit.ReasonSeveralClusters, ambiguous),
+		decision.RuleUnansweredCaller: joinWait(ownCluster, exit.ReasonClusterRuns, unansweredCaller),
+
+		// The directory is empty, and its cluster is running.
+		decision.RuleRunning:        {refusal: etcdAnswers},
+		decision.RuleOwnEtcd:        {refusal: etcdAnswers},
+		decision.RuleDenied:         {refusal: accessDenied},
+		decision.RuleWrongVersion:   {refusal: wrongVersion},
+		decision.RuleQuota:          {refusal: joinRefusal(exit.ReasonQuota, quotaTooSmall)},
+		decision.RuleUnlisted:       {refusal: notAMember},
+		decision.RuleNewVoter:       {refusal: addedAsVoter},
+		decision.RuleVoterOwed:      {refusal: voterOwed},
+		decision.RuleStockBootstrap: {refusal: joinRefusal(exit.ReasonStockBootstrap, stockBootstrap)},
+		decision.RuleLearnerRuns:    {refusal: joinRefusal(exit.ReasonRunsElsewhere, learnerRunsElsewhere)},
+		decision.RuleUnknownMembers: {refusal: unknownMembersRefusal},
+		decision.RuleStaleDiscovery: {wait: await("discovery to list all members", unknownMembers), refusal: unknownMembersRefusal},
+		decision.RuleRetryable:      joinWait(running, exit.ReasonClusterNotReady, joinCause),
+		decision.RuleSeveral:        joinWait(running, exit.ReasonSeveralClusters, severalClusters),
+		decision.RuleAddedWait:      joinWait(running, exit.ReasonClusterNotReady, addedJustNow),
+		decision.RuleBehindSnapshot: joinWait("a cluster with the snapshot's data", exit.ReasonClusterRuns, behindSnapshot),
+		decision.RuleDuplicate: {
+			wait: await("another run of this member to exit", awaitedPeersMessage), refusal: joinRefusal(exit.ReasonTwoAgents, duplicateRun),
+		},
+
+		// A member of the running cluster has lost its disk.
+		decision.RuleLost:          {refusal: memberDiskLost},
+		decision.RuleLearnerRefuse: {refusal: memberDiskLost},
+		decision.RuleFew:           {refusal: tooFewVoters},
+		decision.RuleTooManyLost:   joinWait(replacement, exit.ReasonNotSteady, withLost(tooManyLost)),
+		decision.RuleUnhealthy:     joinWait(replacement, exit.ReasonNotSteady, withLost(joinCause)),
+		decision.RuleGracePeriod:   joinWait(replacement, exit.ReasonNotRipe, withLost(joinCause)),
+		decision.RuleOthersFirst:   joinWait("the removal of the other lost voters", exit.ReasonClusterNotReady, withLost(othersFirst)),
+
+		// This node was added as a learner, and its seed is pending.
+		decision.RuleJoinWait:      {wait: awaitConnections, refusal: joinRefusal(exit.ReasonNotReachedYet, connectedSoFar)},
+		decision.RuleJoinRetryable: joinWait(running, exit.ReasonClusterNotReady, joinCause),
+		decision.RuleJoinDenied:    {refusal: accessDenied},
+		decision.RuleJoinStarted:   {refusal: joinRefusal(exit.ReasonDiskCopied, startedFromCopy)},
+		decision.RuleLocalhost:     {refusal: joinRefusal(exit.ReasonMembersOnLocalhost, membersOnLocalhost)},
+		decision.RuleUnreached:     {refusal: joinRefusal(exit.ReasonNotReached, tooFewConnected)},
+	}
+}
+
+// await words a wait for the named thing. If why has no cause, the peers' answers explain the wait.
+func await(what string, why messageFunc) waitFunc {
+	return func(f *Facts, out decision.Outcome) progress.Wait {
+		m := why(f, out)
+		if m.Msg == "" {
+			m = awaitedPeersMessage(f, out)
+		}
+		return progress.Wait{For: what, Rows: f.rows(out)}.Because(m)
+	}
+}
+
+// joinRefusal ends a run beside a running cluster with a message, and notes what the run has changed.
+func joinRefusal(reason exit.Reason, why messageFunc) refusalFunc {
+	return func(f *Facts, out decision.Outcome) *exit.Error {
+		m := why(f, out)
+		return &exit.Error{Reason: reason, Msg: m.Msg, Details: m.Details, Note: f.joinNote(m.Note), Hints: m.Hints, Commands: m.Commands}
+	}
+}
+
+// joinWait words a wait for a running cluster, and the refusal after --timeout, with one message.
+func joinWait(what string, reason exit.Reason, why messageFunc) wording {
+	return wording{wait: await(what, why), refusal: joinRefusal(reason, why)}
+}
+
+// described uses the text of a refusal for the wait before it.
+func described(refusal refusalFunc) messageFunc {
+	return func(f *Facts, out decision.Outcome) exit.Message { return exit.Describe(refusal(f, out)) }
+}
+
+// joinNote adds to a note what this run has changed, on the disk and in the cluster.
+func (f *Facts) joinNote(note string) string {
+	changed := f.Note()
+	if old := f.Join.Replaced; old != 0 {
+		changed = "This run has removed the lost member " + old.String() + ". The next run continues from there."
+	}
+	return strings.TrimSpace(note + " " + changed)
+}
+
+// unworded is the message for a refusal that the table lacks.
+func unworded(_ *Facts, out decision.Outcome) exit.Message {
+	return hinted(fmt.Sprintf("no message for the decision %q", out.Rule))
+}
