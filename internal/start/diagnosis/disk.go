@@ -2,13 +2,10 @@ package diagnosis
 
 import (
 	"fmt"
-	"net/netip"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
@@ -172,8 +169,9 @@ func otherToken(f *Facts, _ decision.Outcome) *exit.Error {
 	}
 }
 
-// ForeignData is the refusal for another member's data.
-func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery.Peer, running []barrier.PeerView) error {
+// ForeignData is the refusal for another member's data. addressStored means that the data has this node's
+// address where discovery has its name.
+func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, addressStored bool, running []barrier.PeerView) error {
 	s := f.State
 	if s.PackageDefault {
 		return f.packageDefault(len(plan.Members))
@@ -197,7 +195,7 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 		e.Note = neverReleased
 		e.Hints = []string{"if the discovered URL is right, move the seed aside:"}
 		e.Commands = f.aside("not-released")
-	case AddressOf(c.StoredSelf.PeerURLs, record):
+	case addressStored:
 		e.Reason = exit.ReasonAddressStored
 		e.Msg = "the data in " + s.DataDir + " has this node's address, but discovery has its name"
 		e.Hints = []string{"start etcd here as it was started before, run this command, and then start it with etcdinit again:"}
@@ -217,23 +215,14 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, record discovery
 	return e
 }
 
-// WrongScheme reports that the peers cannot reach this member, because etcd now listens with TLS and
-// its URL is http, or the reverse. It returns "" if that is not so. A cluster of one has no peers.
-func (f *Facts) WrongScheme() string {
-	if f.Disk != decision.DiskOurs || f.State.Self == nil || len(f.State.Members) < 2 {
-		return ""
-	}
-	stored := f.State.Self.PeerURLs
-	scheme := f.Etcd.PeerTLS.Scheme()
-	if len(stored) == 0 || slices.ContainsFunc(stored, func(u string) bool { return strings.HasPrefix(u, scheme+"://") }) {
-		return ""
-	}
+// SchemeMismatch describes a member whose stored peer URLs have another scheme than etcd is configured for.
+func SchemeMismatch(stored *seed.Member, scheme string) string {
 	return fmt.Sprintf("the cluster reaches %s at %s, but etcd is configured for %s between peers",
-		f.State.Self.Name, strings.Join(stored, ","), scheme)
+		stored.Name, strings.Join(stored.PeerURLs, ","), scheme)
 }
 
 // SchemeRefusal is final if an etcd of the cluster has answered, and has no new URL for this member.
-// evidence is from WrongScheme.
+// evidence is from SchemeMismatch.
 func SchemeRefusal(evidence string, running []barrier.PeerView) *exit.Error {
 	e := &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonPeerScheme, Msg: "peer TLS was switched on or off, but this member's peer URL was not changed",
@@ -253,18 +242,6 @@ func (f *Facts) volume() string {
 		return "volume (PVC)"
 	}
 	return "volume"
-}
-
-// AddressOf reports whether the stored URLs have an address of this node's record, at its
-// port.
-func AddressOf(stored []string, record discovery.Peer) bool {
-	for _, u := range stored {
-		addr, err := netip.ParseAddr(hosturl.Host(u))
-		if err != nil || !slices.Contains(record.Addrs, addr.Unmap()) || !strings.HasSuffix(u, ":"+strconv.Itoa(int(record.Port))) {
-			return false
-		}
-	}
-	return len(stored) > 0
 }
 
 // copiedRefusal is the refusal for the data of a member that runs on another host.

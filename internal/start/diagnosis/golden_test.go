@@ -350,7 +350,7 @@ func diskSituations() []situation {
 	}
 	foreign := func(name string, stored seed.Member) situation {
 		return situation{name, func(f *Facts) error {
-			return f.ForeignData(seed.Comparison{StoredSelf: stored, Wanted: f.Plan.Self}, f.Plan, discovery.Peer{}, nil)
+			return f.ForeignData(seed.Comparison{StoredSelf: stored, Wanted: f.Plan.Self}, f.Plan, false, nil)
 		}}
 	}
 	return []situation{

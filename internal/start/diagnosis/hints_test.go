@@ -84,7 +84,7 @@ func TestHintTable(t *testing.T) {
 	foreign := func(name, peerHost, hostname, selfName string, running ...barrier.PeerView) func(*Facts) []string {
 		return func(f *Facts) []string {
 			f.Hostname, f.SelfName = hostname, selfName
-			return exit.Describe(f.ForeignData(dataOf(f, name, peerHost), f.Plan, discovery.Peer{}, running)).Hints
+			return exit.Describe(f.ForeignData(dataOf(f, name, peerHost), f.Plan, false, running)).Hints
 		}
 	}
 	moved := func(peerHost string) func(*Facts) []string {

@@ -3,6 +3,8 @@ package restartcheck
 import (
 	"net/netip"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
@@ -44,16 +46,17 @@ func (c Conflict) Pause(left time.Duration) (_ time.Duration, again bool) {
 // conflict is the Finding for an answer that has another member or another URL at this node.
 func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) Finding {
 	f := Finding{Discovered: decision.DiscoveredOther}
-	if words := n.Facts.WrongScheme(); words != "" {
-		f.Mismatch = diagnosis.SchemeRefusal(words, running)
-		f.Conflict.Wait = progress.Wait{For: "the running cluster", Cause: words}
+	if n.wrongScheme() {
+		cause := diagnosis.SchemeMismatch(n.State.Self, n.Etcd.PeerTLS.Scheme())
+		f.Mismatch = diagnosis.SchemeRefusal(cause, running)
+		f.Conflict.Wait = progress.Wait{For: "the running cluster", Cause: cause}
 		if len(running) == 0 { // the others may be starting, too
 			f.Conflict.Lasts = othersStart
 		}
 		return f
 	}
 
-	f.Mismatch = n.Facts.ForeignData(c, l.Plan, l.Found.Peer(), running)
+	f.Mismatch = n.Facts.ForeignData(c, l.Plan, addressOf(c.StoredSelf.PeerURLs, l.Found.Peer()), running)
 	if len(running) == 0 && n.allMoved(l.Plan) {
 		f.Mismatch = n.Facts.AllMoved(c)
 	}
@@ -81,7 +84,7 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 func (n Node) dnsMayResolve(c seed.Comparison, found peerset.Set) bool {
 	self := found.Peer()
 	switch sameName := c.Wanted.Name == c.StoredSelf.Name; {
-	case n.State.PackageDefault, diagnosis.AddressOf(c.StoredSelf.PeerURLs, self), sameName && n.State.Pending:
+	case n.State.PackageDefault, addressOf(c.StoredSelf.PeerURLs, self), sameName && n.State.Pending:
 		return false // the data is at fault
 	case !sameName && n.SelfName != "", n.FromInitialCluster:
 		return false
@@ -96,4 +99,26 @@ func (n Node) allMoved(plan *seed.Plan) bool {
 		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return hosturl.Share(stored.PeerURLs, m.PeerURLs) })
 	})
 	return !kept && n.Disk == decision.DiskOurs && len(n.State.Members) > 1 && n.State.Self.Name == plan.Self.Name
+}
+
+// wrongScheme reports whether the peers cannot reach this member, because etcd now listens with TLS and
+// its URL is http, or the reverse. A cluster of one has no peers.
+func (n Node) wrongScheme() bool {
+	if n.Disk != decision.DiskOurs || n.State.Self == nil || len(n.State.Members) < 2 {
+		return false
+	}
+	stored := n.State.Self.PeerURLs
+	prefix := n.Etcd.PeerTLS.Scheme() + "://"
+	return len(stored) > 0 && !slices.ContainsFunc(stored, func(u string) bool { return strings.HasPrefix(u, prefix) })
+}
+
+// addressOf reports whether each stored URL has an address and the port of a discovered peer.
+func addressOf(stored []string, peer discovery.Peer) bool {
+	for _, u := range stored {
+		addr, err := netip.ParseAddr(hosturl.Host(u))
+		if err != nil || !slices.Contains(peer.Addrs, addr.Unmap()) || !strings.HasSuffix(u, ":"+strconv.Itoa(int(peer.Port))) {
+			return false
+		}
+	}
+	return len(stored) > 0
 }

@@ -44,8 +44,9 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 			f.Discovered = decision.DiscoveredNobody
 			f.Mismatch = omitted
 		}
-		if words := n.Facts.WrongScheme(); words != "" {
-			f.Warnings = append(f.Warnings, exit.Message{Msg: words + " unless the cluster has a new URL for it"})
+		if n.wrongScheme() {
+			cause := diagnosis.SchemeMismatch(n.State.Self, n.Etcd.PeerTLS.Scheme())
+			f.Warnings = append(f.Warnings, exit.Message{Msg: cause + " unless the cluster has a new URL for it"})
 		}
 		return f
 	}
@@ -121,7 +122,9 @@ func CompareList(n Node, found peerset.Set) Finding {
 	if err != nil {
 		return nothing
 	}
-	return Finding{Discovered: decision.DiscoveredOther, Mismatch: n.Facts.ForeignData(n.State.Compare(plan), plan, found.Peer(), nil)}
+	c := n.State.Compare(plan)
+	mismatch := n.Facts.ForeignData(c, plan, addressOf(c.StoredSelf.PeerURLs, found.Peer()), nil)
+	return Finding{Discovered: decision.DiscoveredOther, Mismatch: mismatch}
 }
 
 // CompareToken warns if the configured token is not the one that the data was made for.
@@ -179,10 +182,10 @@ func (n Node) moved(running []barrier.PeerView, plan *seed.Plan) bool {
 // hasOldURL reports whether the data is this member's, and only its peer URL is an old one. That URL has
 // the member's address instead of its name or, in a cluster of one, the other scheme.
 func (n Node) hasOldURL(c seed.Comparison, found peerset.Set) bool {
-	if c.StoredSelf.Name != c.Wanted.Name || n.Facts.WrongScheme() != "" {
+	if c.StoredSelf.Name != c.Wanted.Name || n.wrongScheme() {
 		return false
 	}
-	if diagnosis.AddressOf(c.StoredSelf.PeerURLs, found.Peer()) {
+	if addressOf(c.StoredSelf.PeerURLs, found.Peer()) {
 		return true
 	}
 	return n.Disk == decision.DiskOurs && schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs)
