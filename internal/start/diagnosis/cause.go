@@ -62,7 +62,7 @@ func hinted(cause string, hints ...string) exit.Message {
 
 // memberName is a member's name. A member that has not started has one only in the plan.
 func (f *Facts) memberName(m etcdclient.Member) string {
-	return cmp.Or(m.Name, f.plannedName(m.PeerURLs), "member "+m.ID.String())
+	return cmp.Or(m.Name, plannedName(f.Plan, m.PeerURLs), "member "+m.ID.String())
 }
 
 // joinCause explains why this node cannot join now.
@@ -76,7 +76,7 @@ func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 	case join.RequestFailed:
 		return f.failedRequest(c.Err)
 	case join.OtherCluster:
-		return f.otherClusterAnswers()
+		return otherClusterAnswers(&f.Join)
 	case join.NotListed:
 		return hinted("the cluster does not list this node's learner " + f.State.MemberID.String())
 	case join.LearnerConnected:
@@ -130,8 +130,8 @@ func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 }
 
 // otherClusterAnswers explains client ports that belong to another cluster than expected.
-func (f *Facts) otherClusterAnswers() exit.Message {
-	c := &f.Join.Cause
+func otherClusterAnswers(status *join.Status) exit.Message {
+	c := &status.Cause
 	expected := exit.Detail("peer URL", "cluster "+c.ClusterID+" at "+c.URL)
 	if c.URL == "" {
 		expected = exit.Detail("this node was added to", "cluster "+c.ClusterID)
@@ -139,7 +139,7 @@ func (f *Facts) otherClusterAnswers() exit.Message {
 	return exit.Message{
 		Msg: "another cluster answers at the members' client URLs",
 		Details: []string{
-			exit.Detail("client URLs", "cluster "+f.Join.List.ClusterID.String()+" at "+strings.Join(f.Join.Endpoints, ", ")), expected,
+			exit.Detail("client URLs", "cluster "+status.List.ClusterID.String()+" at "+strings.Join(status.Endpoints, ", ")), expected,
 		},
 		Hints: []string{"check advertise-client-urls on the members, and any proxy in front of them"},
 	}
@@ -246,7 +246,7 @@ func (f *Facts) blockingLearners() exit.Message {
 		m.Note = "A learner that etcdinit init has added needs etcdinit promote on its node."
 	}
 	for _, learner := range slices.DeleteFunc(slices.Clone(f.Join.List.Members), func(m etcdclient.Member) bool { return !m.IsLearner }) {
-		text := phrase.Member(cmp.Or(learner.Name, f.plannedName(learner.PeerURLs)), learner.ID)
+		text := phrase.Member(cmp.Or(learner.Name, plannedName(f.Plan, learner.PeerURLs)), learner.ID)
 		switch learner.ID {
 		case f.Join.Mine.ID:
 			continue

@@ -20,7 +20,7 @@ const secondCluster = "A bootstrap would start a second, empty cluster."
 func unrelated(f *Facts, _ decision.Outcome) exit.Message {
 	m := exit.Message{
 		Msg:     "initial-cluster leads to no cluster that is known to be this node's",
-		Details: append([]string{f.directory()}, f.clusterDetails()...),
+		Details: append([]string{f.directory()}, clusterDetails(&f.Own)...),
 	}
 	if own := f.Own.ClusterID; own != "" {
 		m.Details = append(m.Details, exit.Detail("this node's cluster", own+", which does not answer"))
@@ -32,7 +32,7 @@ func unrelated(f *Facts, _ decision.Outcome) exit.Message {
 	}
 	m.Note = "An address in an old list may belong to another cluster by now."
 	m.Hints = []string{"if this node is a member of a cluster that is down, start the other members"}
-	if clusters := f.clusters(); len(clusters) == 1 {
+	if clusters := answersByCluster(&f.Own); len(clusters) == 1 {
 		m.Hints = append(m.Hints, "only if this node is meant to join cluster "+clusters[0].ClusterID+
 			", set initial-cluster to "+f.completeList(clusters[0].Members)+" and "+f.startWith("join"))
 	} else {
@@ -45,7 +45,7 @@ func unrelated(f *Facts, _ decision.Outcome) exit.Message {
 func disputed(f *Facts, _ decision.Outcome) exit.Message {
 	m := exit.Message{
 		Msg:     "one cluster lists this node's peer URL, but initial-cluster leads to another",
-		Details: append([]string{f.directory()}, f.clusterDetails()...),
+		Details: append([]string{f.directory()}, clusterDetails(&f.Own)...),
 		Note:    "This address, or one in the list, may have belonged to another cluster before.",
 		Hints: []string{
 			mountHint,
@@ -53,7 +53,7 @@ func disputed(f *Facts, _ decision.Outcome) exit.Message {
 			"if this address is left over in a cluster that is not this node's, remove that member there",
 		},
 	}
-	if clusters := f.clusters(); len(clusters) == 1 {
+	if clusters := answersByCluster(&f.Own); len(clusters) == 1 {
 		m.Msg = "a running cluster lists this node's peer URL under another name than " + f.short()
 	}
 	return m
@@ -62,7 +62,7 @@ func disputed(f *Facts, _ decision.Outcome) exit.Message {
 // ambiguous explains that several clusters could be this node's.
 func ambiguous(f *Facts, _ decision.Outcome) exit.Message {
 	return exit.Message{
-		Msg: "several running clusters could be this node's", Details: f.clusterDetails(),
+		Msg: "several running clusters could be this node's", Details: clusterDetails(&f.Own),
 		Hints: []string{
 			"if one of them has replaced the other, stop the members of the old one",
 			"otherwise, list only the present members of this node's cluster in initial-cluster",
@@ -74,7 +74,7 @@ func ambiguous(f *Facts, _ decision.Outcome) exit.Message {
 func unansweredCaller(f *Facts, _ decision.Outcome) exit.Message {
 	return exit.Message{
 		Msg:     "an etcd has connected to this node, but its cluster cannot be asked for its members",
-		Details: slices.Concat([]string{f.directory()}, f.callerDetails(), f.clusterDetails()),
+		Details: slices.Concat([]string{f.directory()}, callerDetails(&f.Own), clusterDetails(&f.Own)),
 		Note:    secondCluster,
 		Hints: []string{
 			mountHint,
@@ -100,7 +100,7 @@ func otherMemberAtAddress(f *Facts, _ decision.Outcome) exit.Message {
 	}
 	return exit.Message{
 		Msg:     "the data directory is empty, but a running cluster has a member at this node's address",
-		Details: slices.Concat([]string{f.directory()}, f.callerDetails(), f.clusterDetails()),
+		Details: slices.Concat([]string{f.directory()}, callerDetails(&f.Own), clusterDetails(&f.Own)),
 		Note:    secondCluster,
 		Hints: []string{
 			mountHint,
@@ -136,8 +136,8 @@ func (f *Facts) interruptedJoin() exit.Message {
 }
 
 // callerDetails describes the etcd that has connected here, if the result is about one.
-func (f *Facts) callerDetails() []string {
-	c := &f.Own.Caller
+func callerDetails(own *decision.Ownership) []string {
+	c := &own.Caller
 	if c.From == "" {
 		return nil
 	}
@@ -147,17 +147,17 @@ func (f *Facts) callerDetails() []string {
 	}
 }
 
-// clusters has one answer of each cluster that the result is about, the one with the most members.
-func (f *Facts) clusters() []barrier.EtcdAnswer {
-	answers := slices.Clone(f.Own.Answers)
+// answersByCluster has one answer of each cluster that the result is about, the one with the most members.
+func answersByCluster(own *decision.Ownership) []barrier.EtcdAnswer {
+	answers := slices.Clone(own.Answers)
 	slices.SortFunc(answers, func(a, b barrier.EtcdAnswer) int {
 		return cmp.Or(cmp.Compare(a.ClusterID, b.ClusterID), cmp.Compare(len(b.Members), len(a.Members)), cmp.Compare(a.URL, b.URL))
 	})
 	return slices.CompactFunc(answers, func(a, b barrier.EtcdAnswer) bool { return a.ClusterID == b.ClusterID })
 }
 
-func (f *Facts) clusterDetails() (details []string) {
-	for _, a := range f.clusters() {
+func clusterDetails(own *decision.Ownership) (details []string) {
+	for _, a := range answersByCluster(own) {
 		details = append(details,
 			exit.Detail("cluster", a.ClusterID+" at "+a.URL), exit.Detail("its members", phrase.List(a.Members, ", ", memberURLs)))
 	}

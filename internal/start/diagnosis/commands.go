@@ -8,6 +8,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // A node gets into a running cluster by one start with --if-running=join. What is printed for that
@@ -111,10 +112,10 @@ func (f *Facts) ownRemoval(peers []barrier.PeerView) []string {
 	absent := false
 	for i := range peers {
 		members := peers[i].Last.Members
-		if at := f.ownEntry(members); at >= 0 {
+		if at := ownEntry(f.Plan, members); at >= 0 {
 			return []string{f.removal(peers, members[at].ID)}
 		}
-		absent = absent || !f.partial(members)
+		absent = absent || !partialList(f.Plan, members)
 	}
 	if absent {
 		return nil
@@ -123,8 +124,8 @@ func (f *Facts) ownRemoval(peers []barrier.PeerView) []string {
 }
 
 // ownEntry is the index of the member with this node's peer URLs, or -1.
-func (f *Facts) ownEntry(members []barrier.Member) int {
-	return slices.IndexFunc(members, func(l barrier.Member) bool { return hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) })
+func ownEntry(plan *seed.Plan, members []barrier.Member) int {
+	return slices.IndexFunc(members, func(l barrier.Member) bool { return hosturl.Same(l.PeerURLs, plan.Self.PeerURLs) })
 }
 
 // addition starts this node so that it joins, and promotes it. It returns nil if no command can do

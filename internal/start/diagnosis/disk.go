@@ -127,7 +127,7 @@ func (f *Facts) packageDefault(size int) *exit.Error {
 		Status: exit.Foreign, Reason: exit.ReasonPackageDefault,
 		Msg: fmt.Sprintf("%s holds a one-member cluster on localhost, not a member of this %d-member cluster", s.DataDir, size),
 		Details: []string{
-			exit.Detail("member", f.stored()), exit.Detail("cluster", s.ClusterID.String()), exit.Detail("created by", origin),
+			exit.Detail("member", storedMember(f.State)), exit.Detail("cluster", s.ClusterID.String()), exit.Detail("created by", origin),
 		},
 		Note: unchanged,
 		Hints: []string{
@@ -138,9 +138,9 @@ func (f *Facts) packageDefault(size int) *exit.Error {
 	}
 }
 
-// stored names the member in the data directory.
-func (f *Facts) stored() string {
-	return memberAt(f.State.Self.Name, f.State.MemberID, f.State.Self.PeerURLs)
+// storedMember names the member in the data directory.
+func storedMember(s *seed.State) string {
+	return memberAt(s.Self.Name, s.MemberID, s.Self.PeerURLs)
 }
 
 func memberAt(name string, id fmt.Stringer, peerURLs []string) string {
@@ -160,7 +160,7 @@ func otherToken(f *Facts, _ decision.Outcome) *exit.Error {
 	return &exit.Error{
 		Reason: exit.ReasonAnotherToken, Msg: "the seed in " + s.DataDir + " was made with another initial-cluster-token",
 		Details: []string{
-			exit.Detail("seed", f.stored()), exit.Detail("cluster", s.ClusterID.String()),
+			exit.Detail("seed", storedMember(f.State)), exit.Detail("cluster", s.ClusterID.String()),
 			exit.Detail("stored token", stored), exit.Detail("configured token", f.Etcd.Token()),
 		},
 		Note:     neverReleased,
@@ -255,7 +255,7 @@ func copiedRefusal(f *Facts, _ decision.Outcome) *exit.Error {
 	return &exit.Error{
 		Reason: exit.ReasonDiskCopied, Msg: s.DataDir + " is a copy of a member that runs on another host",
 		Details: []string{
-			exit.Detail("data of", f.stored()), exit.Detail("its URL leads to", who+inParentheses(last.Addr)),
+			exit.Detail("data of", storedMember(f.State)), exit.Detail("its URL leads to", who+inParentheses(last.Addr)),
 			exit.Detail("discovery", exit.Describe(f.Mismatch).Msg),
 		},
 		Note:  unchanged,

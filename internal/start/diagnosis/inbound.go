@@ -16,7 +16,7 @@ const inboundTime = 5 * time.Second
 // inboundBlocked reports that other nodes answer, but none connects to this one. It returns the zero
 // Finding if that is not so.
 func (f *Facts) inboundBlocked() Finding {
-	if f.BarrierAge < inboundTime || f.Dry || f.Disk == decision.DiskNoMetadata || f.reached() {
+	if f.BarrierAge < inboundTime || f.Dry || f.Disk == decision.DiskNoMetadata || reached(&f.View) {
 		return Finding{}
 	}
 	var answering []barrier.PeerView

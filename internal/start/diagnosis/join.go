@@ -115,7 +115,7 @@ func addedJustNow(f *Facts, out decision.Outcome) exit.Message {
 func notAMember(f *Facts, out decision.Outcome) *exit.Error {
 	e := &exit.Error{
 		Reason: exit.ReasonClusterRuns, Msg: f.short() + " is not a member of the running cluster",
-		Details: append(f.entryDetails(), f.unfinishedRemoval()), Note: f.joinNote(""),
+		Details: append(f.entryDetails(), unfinishedRemoval(f.Removal)), Note: f.joinNote(""),
 	}
 	f.adviseJoin(e, "to add this node", out.Peers)
 	return e

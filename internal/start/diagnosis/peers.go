@@ -71,7 +71,7 @@ func (f *Facts) explain(out decision.Outcome) exit.Message {
 	for i := range groups {
 		g := &groups[i]
 		if i == 0 && g.cause != "" {
-			m.Msg = cmp.Or(f.differentSums(groups), g.headline())
+			m.Msg = cmp.Or(differentSums(&f.View, groups), g.headline())
 		}
 		m.Details = append(m.Details, g.detail())
 	}
@@ -91,8 +91,8 @@ func (f *Facts) offerWithout(hints []string, out decision.Outcome) []string {
 
 // differentSums is a first line with the checksums of this node's snapshot and of up to three others. It
 // is "" unless different snapshots are the first finding.
-func (f *Facts) differentSums(groups []group) string {
-	ours := shortSum(f.View.Plan.Content)
+func differentSums(view *barrier.View, groups []group) string {
+	ours := shortSum(view.Plan.Content)
 	var theirs []string
 	for i := range groups {
 		if sum := groups[i].sum; sum == "" || sum == ours || len(theirs) == 3 {
@@ -238,7 +238,7 @@ func (f *Facts) finding(p *barrier.PeerView) Finding {
 		return f.otherPlan(last.Answer.Members)
 	case barrier.IsWaiting:
 		if f.Disk == decision.DiskPending {
-			return f.lostDisk(p)
+			return lostDisk(&f.View, p)
 		}
 		return waiting("is up, but has not committed yet")
 	case barrier.IsPrepared:
@@ -295,7 +295,7 @@ func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 
 func (f *Facts) wrongMember(cause string, last *barrier.ProbeResult) Finding {
 	return Finding{
-		rank: mistake, cause: cause, problem: "its URL leads to member " + f.nameOf(last.Answer.MemberID) + inParentheses(last.Addr),
+		rank: mistake, cause: cause, problem: "its URL leads to member " + nameOf(f.Plan, last.Answer.MemberID) + inParentheses(last.Addr),
 		hint: "a peer URL must lead to one host: check its DNS record, and that no load balancer is in between",
 	}
 }
@@ -325,7 +325,7 @@ func (f *Facts) preparedFinding(p *barrier.PeerView) Finding {
 	prepared := waiting("is prepared, but has not committed yet")
 	switch {
 	case f.Disk == decision.DiskPending && f.View.Roster.Disk(p.Member.ID) != p.Last.Answer.Disk:
-		return f.lostDisk(p)
+		return lostDisk(&f.View, p)
 	case theirs == nil:
 		return waiting("does not see all members yet")
 	case f.Disk == decision.DiskPending || f.Disk == decision.DiskNoMetadata:
@@ -388,10 +388,10 @@ func (f *Facts) committedFinding(p *barrier.PeerView) Finding {
 }
 
 // lostDisk reports that a disk of this seed's roster is not where it was.
-func (f *Facts) lostDisk(p *barrier.PeerView) Finding {
+func lostDisk(view *barrier.View, p *barrier.PeerView) Finding {
 	return Finding{
 		rank: mistake, cause: "the disk of %s has changed during the bootstrap",
-		problem: fmt.Sprintf("has %s, but this seed is committed to disk %s", otherDisk(p.Last.Answer.Disk), f.View.Roster.Disk(p.Member.ID)),
+		problem: fmt.Sprintf("has %s, but this seed is committed to disk %s", otherDisk(p.Last.Answer.Disk), view.Roster.Disk(p.Member.ID)),
 		hint:    "check that the first disk is attached there, and that the member's name still leads to the same host",
 	}
 }
@@ -424,7 +424,7 @@ func (f *Facts) ownFinding() Finding {
 		return ownTLSFinding(last)
 	}
 	// A dry run and a seed without metadata do not answer at the URL.
-	if f.reached() || f.Dry || f.Disk == decision.DiskNoMetadata || last.Cause == barrier.CauseNotAwaited {
+	if reached(&f.View) || f.Dry || f.Disk == decision.DiskNoMetadata || last.Cause == barrier.CauseNotAwaited {
 		return Finding{}
 	}
 	return Finding{
@@ -451,10 +451,10 @@ func (f *Facts) duplicate(url string) Finding {
 
 // reached reports whether any peer has connected to this node or proposes its disk: then its URL
 // leads here for them.
-func (f *Facts) reached() bool {
-	return slices.ContainsFunc(f.View.Peers, func(p barrier.PeerView) bool {
-		return slices.ContainsFunc(p.Last.Answer.Proposal, func(s barrier.ProposalEntry) bool { return s.Disk == f.View.Disk && s.Disk != "" }) ||
-			p.Committed
+func reached(view *barrier.View) bool {
+	ownDisk := func(s barrier.ProposalEntry) bool { return s.Disk == view.Disk && s.Disk != "" }
+	return slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool {
+		return slices.ContainsFunc(p.Last.Answer.Proposal, ownDisk) || p.Committed
 	})
 }
 

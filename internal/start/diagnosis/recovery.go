@@ -45,7 +45,7 @@ func (f *Facts) recoveryFinding(p *barrier.PeerView) (Finding, bool) {
 
 // EtcdRuns is the refusal of a recovery while an etcd runs.
 func (f *Facts) EtcdRuns(out decision.Outcome) *exit.Error {
-	peers := f.runningPeers(out)
+	peers := runningPeers(&f.View, out)
 	b := f.Recovery
 	last := &peers[0].Last
 	e := &exit.Error{

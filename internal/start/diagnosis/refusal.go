@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 func noExistingCluster(f *Facts, out decision.Outcome) *exit.Error {
@@ -74,8 +75,10 @@ func sharedDisk(f *Facts, _ decision.Outcome) *exit.Error {
 	x, y, _ := f.View.Roster.Shared()
 	return &exit.Error{
 		Reason: exit.ReasonDiskShared, Msg: "two members have the same disk ID",
-		Details: []string{exit.Detail("members", f.nameOf(x)+", "+f.nameOf(y)), exit.Detail("disk ID", string(f.View.Roster.Disk(x)))},
-		Note:    f.Note(),
+		Details: []string{
+			exit.Detail("members", nameOf(f.Plan, x)+", "+nameOf(f.Plan, y)), exit.Detail("disk ID", string(f.View.Roster.Disk(x))),
+		},
+		Note: f.Note(),
 		Hints: []string{
 			"if they share a directory, give each member its own",
 			"if this disk is a copy of the other, move its ID aside, and it gets a new one:",
@@ -117,7 +120,7 @@ func otherClusterRuns(f *Facts, out decision.Outcome) *exit.Error {
 		},
 		Note: f.Note(),
 	}
-	if f.strange(p.Last.Members) {
+	if noneDiscovered(f.Plan, p.Last.Members) {
 		f.adviseOnStrangeCluster(e, out.Peers, p.Last.Members)
 	} else {
 		f.adviseJoin(e, "to join that cluster instead", out.Peers, append(f.aside("not-released"), f.ownRemoval(out.Peers)...)...)
@@ -218,8 +221,8 @@ func (f *Facts) Others() []string {
 }
 
 // nameOf is the name of a member of the plan.
-func (f *Facts) nameOf(id string) string {
-	for _, m := range f.Plan.Members {
+func nameOf(plan *seed.Plan, id string) string {
+	for _, m := range plan.Members {
 		if m.ID.String() == id {
 			return m.Name
 		}

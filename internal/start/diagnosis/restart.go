@@ -27,7 +27,7 @@ func clusterReplaced(f *Facts, _ decision.Outcome) *exit.Error {
 	e := &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonClusterReplaced,
 		Msg:     "this data belongs to cluster " + f.State.ClusterID.String() + ", but the other members run cluster " + r.Cluster(),
-		Details: f.restartDetails(r, "other cluster at"),
+		Details: restartDetails(f.State, r, "other cluster at"),
 		Note:    "Starting it could put two clusters behind the same names. The data was not changed.",
 		Hints: []string{
 			"if the wrong volume is mounted, mount the right one and start again",
@@ -42,7 +42,7 @@ func clusterReplaced(f *Facts, _ decision.Outcome) *exit.Error {
 func (f *Facts) Contested(r verdict.Result) exit.Message {
 	return exit.Message{
 		Msg:     "starting as a member of cluster " + f.State.ClusterID.String() + ", although some peers run cluster " + r.Cluster(),
-		Details: f.restartDetails(r, "other cluster at"),
+		Details: restartDetails(f.State, r, "other cluster at"),
 		Hints:   []string{"stop the members of the cluster that was given up, and move their data aside"},
 	}
 }
@@ -53,7 +53,7 @@ func runsElsewhere(f *Facts, _ decision.Outcome) *exit.Error {
 	return &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonDiskCopied,
 		Msg:     "the member in this data directory is already running on another machine",
-		Details: append(f.restartDetails(r, "running at"), exit.Detail("address", r.Witnesses[0].Answer.Addr)),
+		Details: append(restartDetails(f.State, r, "running at"), exit.Detail("address", r.Witnesses[0].Answer.Addr)),
 		Note:    "A second etcd with the same member ID can crash the first. Nothing was changed.",
 		Hints: []string{
 			"if the member is moving here, stop it on the other machine, and point its URL to this one",
@@ -69,7 +69,7 @@ func removedByPeers(f *Facts, _ decision.Outcome) *exit.Error {
 	e := &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonRemoved,
 		Msg:     "this member was removed from cluster " + f.State.ClusterID.String() + " while it was down",
-		Details: f.restartDetails(r, "reported by"),
+		Details: restartDetails(f.State, r, "reported by"),
 		Note:    "etcd would exit at once with this data. Nothing was changed.",
 	}
 	lead := "to add this node again"
@@ -98,7 +98,7 @@ func rejoinPending(f *Facts, _ decision.Outcome) *exit.Error {
 		e := &exit.Error{
 			Status: exit.Disagree, Reason: exit.ReasonRemovalUnconfirmed,
 			Msg:     "a minority of the voters reports this member as removed",
-			Details: f.restartDetails(r, "reported by"), Note: unchanged,
+			Details: restartDetails(f.State, r, "reported by"), Note: unchanged,
 			Hints: []string{"if that etcd was started with --force-new-cluster by mistake, stop it: this member then starts by itself"},
 		}
 		if f.Restart.Joins {
@@ -125,7 +125,7 @@ func rolledBack(f *Facts, _ decision.Outcome) *exit.Error {
 	e := &exit.Error{
 		Status: exit.Unsafe, Reason: exit.ReasonDiskRolledBack,
 		Msg:     "this volume was rolled back: etcd has never run on it, but its member has run before",
-		Details: f.restartDetails(r, "reported by"),
+		Details: restartDetails(f.State, r, "reported by"),
 		Note:    "Starting from an older copy could lose writes. Nothing was changed.",
 		Hints:   []string{"if the member's current volume still exists, mount it and start again"},
 	}
@@ -172,8 +172,7 @@ func (f *Facts) AllMoved(c seed.Comparison) *exit.Error {
 	}
 }
 
-func (f *Facts) restartDetails(r verdict.Result, witnessLabel string) []string {
-	s := f.State
+func restartDetails(s *seed.State, r verdict.Result, witnessLabel string) []string {
 	member := s.MemberID.String()
 	if s.Self != nil {
 		member = phrase.Member(s.Self.Name, s.MemberID)

@@ -11,15 +11,16 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // runningPeers are the peers at which an etcd answers, or this member itself if one answers only at its
 // own URL.
-func (f *Facts) runningPeers(out decision.Outcome) []barrier.PeerView {
+func runningPeers(view *barrier.View, out decision.Outcome) []barrier.PeerView {
 	if len(out.Peers) > 0 {
 		return out.Peers
 	}
-	return []barrier.PeerView{{Member: f.View.Plan.Me(), Status: f.View.Self, Last: f.View.SelfLast}}
+	return []barrier.PeerView{{Member: view.Plan.Me(), Status: view.Self, Last: view.SelfLast}}
 }
 
 // mountHint comes first whenever an empty directory should have data.
@@ -44,19 +45,19 @@ func etcdAnswers(f *Facts, out decision.Outcome) *exit.Error {
 //	this node is, or may be, listed         remove the member, then join
 //	otherwise                               join
 func runningRefusal(f *Facts, out decision.Outcome) *exit.Error {
-	peers := f.runningPeers(out)
-	complete := slices.IndexFunc(peers, func(p barrier.PeerView) bool { return !f.partial(p.Last.Members) })
+	peers := runningPeers(&f.View, out)
+	complete := slices.IndexFunc(peers, func(p barrier.PeerView) bool { return !partialList(f.Plan, p.Last.Members) })
 	last := &peers[max(complete, 0)].Last
 	e := &exit.Error{
 		Reason: exit.ReasonClusterRuns, Msg: f.short() + " has an empty data directory, but its cluster is running", Note: f.Note(),
 		Details: []string{f.directory(), exit.Detail("cluster", clusterOf(last, complete >= 0)), exit.Detail("running on", names(peers))},
 	}
-	listed := f.ownEntry(last.Members) >= 0
+	listed := ownEntry(f.Plan, last.Members) >= 0
 	down, lost := f.withoutQuorum(last.Members)
 	switch {
 	case out.Rule == decision.RuleOwnEtcd:
 		f.adviseOnOwnURL(e, peers)
-	case f.strange(last.Members):
+	case noneDiscovered(f.Plan, last.Members):
 		e.Msg = "the etcd that runs at the discovered addresses has other members"
 		f.adviseOnStrangeCluster(e, peers, last.Members)
 	case listed && down:
@@ -67,7 +68,7 @@ func runningRefusal(f *Facts, out decision.Outcome) *exit.Error {
 		e.Msg = "the cluster is running, and " + f.short() + " is not a member of it"
 		e.Details = append(e.Details,
 			exit.Detail("not listed", strings.Join(f.Plan.Self.PeerURLs, ",")),
-			exit.Detail("discovered", fmt.Sprintf("%d members", len(f.Plan.Members))), f.unfinishedRemoval())
+			exit.Detail("discovered", fmt.Sprintf("%d members", len(f.Plan.Members))), unfinishedRemoval(f.Removal))
 		f.adviseJoin(e, "to add this node", peers)
 	}
 	if f.Disk == decision.DiskPrepared {
@@ -96,11 +97,11 @@ func count(n int, noun string) string {
 }
 
 // unfinishedRemoval is the evidence of a replacement that an earlier run has begun, or "".
-func (f *Facts) unfinishedRemoval() string {
-	if f.Removal == nil {
+func unfinishedRemoval(removal *seed.Removal) string {
+	if removal == nil {
 		return ""
 	}
-	return exit.Detail("earlier run", "had removed "+phrase.Member(f.Removal.Name, f.Removal.MemberID)+
+	return exit.Detail("earlier run", "had removed "+phrase.Member(removal.Name, removal.MemberID)+
 		" and was killed before it added this node, so the cluster has one member less")
 }
 
@@ -176,7 +177,7 @@ func memberURLs(m barrier.Member) string { return m.Name + "=" + strings.Join(m.
 // withoutQuorum reports whether at most half of a running cluster's voters can be running (down), and
 // whether at most half can have data (lost). A voter that discovery does not list counts as running.
 func (f *Facts) withoutQuorum(members []barrier.Member) (down, lost bool) {
-	if f.partial(members) {
+	if partialList(f.Plan, members) {
 		return false, false
 	}
 	voters := 0
@@ -200,24 +201,24 @@ func (f *Facts) withoutQuorum(members []barrier.Member) (down, lost bool) {
 	return runs <= voters/2, kept <= voters/2
 }
 
-// partial reports that a member list may be only the beginning of one. After a restart, etcd 3.4 and
+// partialList reports that a member list may be only the beginning of one. After a restart, etcd 3.4 and
 // 3.5 add the members again one by one, and their client URLs after that.
-func (f *Facts) partial(members []barrier.Member) bool {
-	return len(members) < len(f.Plan.Members) &&
-		!slices.ContainsFunc(members, func(m barrier.Member) bool { return m.Started || !f.planned(m.PeerURLs) })
+func partialList(plan *seed.Plan, members []barrier.Member) bool {
+	return len(members) < len(plan.Members) &&
+		!slices.ContainsFunc(members, func(m barrier.Member) bool { return m.Started || !isPlanned(plan, m.PeerURLs) })
 }
 
-// strange reports whether a running cluster has none of the discovered members.
-func (f *Facts) strange(members []barrier.Member) bool {
-	return len(members) > 0 && !slices.ContainsFunc(members, func(l barrier.Member) bool { return f.planned(l.PeerURLs) })
+// noneDiscovered reports whether a running cluster has none of the discovered members.
+func noneDiscovered(plan *seed.Plan, members []barrier.Member) bool {
+	return len(members) > 0 && !slices.ContainsFunc(members, func(l barrier.Member) bool { return isPlanned(plan, l.PeerURLs) })
 }
 
-// planned reports whether a member that a running cluster lists is one of the plan's.
-func (f *Facts) planned(peerURLs []string) bool { return f.plannedName(peerURLs) != "" }
+// isPlanned reports whether a member that a running cluster lists is one of the plan's.
+func isPlanned(plan *seed.Plan, peerURLs []string) bool { return plannedName(plan, peerURLs) != "" }
 
 // plannedName is the plan's name for the member with these URLs; "" if the plan does not have it.
-func (f *Facts) plannedName(peerURLs []string) string {
-	for _, m := range f.Plan.Members {
+func plannedName(plan *seed.Plan, peerURLs []string) string {
+	for _, m := range plan.Members {
 		if hosturl.Same(m.PeerURLs, peerURLs) {
 			return cmp.Or(m.Name, phrase.Unnamed)
 		}
