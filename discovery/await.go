@@ -153,6 +153,7 @@ func (w *wait) try(ctx context.Context, p Provider) ([]Peer, *Error) {
 		return nil, &Error{Kind: Retry, Err: err}
 	}
 	c := *known
+	// A provider may have wrapped the error with fmt.Errorf. Its prefix is kept for the message only.
 	if name, ok := strings.CutSuffix(err.Error(), ": "+known.Error()); ok {
 		c = *Named(name, known)
 	}

@@ -43,7 +43,7 @@ func (f *Facts) listsOnlyItself() bool {
 	return f.FromInitialCluster && len(members) == 1
 }
 
-// startToJoin tells the operator which settings let this node join, where no command can change them.
+// startToJoin names the settings that let this node join, where no command can change them.
 func (f *Facts) startToJoin(peers []barrier.PeerView) string {
 	members := f.membersToJoin(peers)
 	if !f.listsOnlyItself() && !f.listIsStale(members) {
@@ -59,7 +59,7 @@ func (f *Facts) startToJoin(peers []barrier.PeerView) string {
 	return list + " and " + f.startWith("join")
 }
 
-// startWith tells the operator to change --if-running where no command can do that.
+// startWith is the hint to change --if-running, where no command can do that.
 func (f *Facts) startWith(policy string) string {
 	text := "start with --if-running=" + policy + " (ETCDINIT_IF_RUNNING=" + policy + ")"
 	if !f.Commands.Exec {

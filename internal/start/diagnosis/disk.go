@@ -90,7 +90,7 @@ func (f *Facts) Committed() string {
 	return "nothing was written"
 }
 
-// OnDisk says what the directory has now, so that a human knows whether anything was
+// OnDisk describes what the directory contains now, so that the operator knows whether anything was
 // written. state is nil if the directory cannot be read.
 func (f *Facts) OnDisk(state *seed.State) string {
 	dir := f.Etcd.DataDir

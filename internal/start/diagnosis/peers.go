@@ -43,7 +43,7 @@ type group struct {
 	peers []barrier.PeerView
 }
 
-// explain says why the barrier waits. The likeliest cause comes first.
+// explain reports why the barrier waits. The likeliest cause comes first.
 func (f *Facts) explain(out decision.Outcome) exit.Message {
 	var groups []group
 	for _, own := range []Finding{f.ownFinding(), f.inboundBlocked()} {
@@ -195,7 +195,7 @@ func awaitedPeersMessage(f *Facts, out decision.Outcome) exit.Message {
 	return f.withRestoreHint(exit.Message{Details: m.Details, Note: m.Note, Hints: f.offerWithout(m.Hints[:min(len(m.Hints), 1)], out)})
 }
 
-// PeerMessage says on one line what is known about a peer.
+// PeerMessage describes a peer on one line.
 func (f *Facts) PeerMessage(p *barrier.PeerView) string {
 	g := group{f.finding(p), []barrier.PeerView{*p}}
 	return strings.Join(exit.Message{Details: []string{g.detail()}}.Evidence(), "")
@@ -206,7 +206,7 @@ func unreachable(p *barrier.PeerView) bool {
 	return p.Status == barrier.Unreachable && p.Last.Trust == barrier.Trusted
 }
 
-// finding says why a peer is not ready.
+// finding reports why a peer is not ready.
 func (f *Facts) finding(p *barrier.PeerView) Finding {
 	if found, ok := f.recoveryFinding(p); ok {
 		return found
@@ -319,7 +319,7 @@ func otherWithout(problem string) Finding {
 	return Finding{rank: mistake, cause: "--without differs on %s", problem: problem, hint: "give all members the same --without"}
 }
 
-// preparedFinding says where a prepared peer does not agree: which disk it got at which member's URL.
+// preparedFinding reports where a prepared peer does not agree: which disk it got at which member's URL.
 func (f *Facts) preparedFinding(p *barrier.PeerView) Finding {
 	theirs := p.Last.Answer.Proposal
 	prepared := waiting("is prepared, but has not committed yet")
@@ -360,7 +360,7 @@ func (f *Facts) preparedFinding(p *barrier.PeerView) Finding {
 	return prepared
 }
 
-// committedFinding says why a peer that has committed does not help this node.
+// committedFinding reports why a peer that has committed does not help this node.
 func (f *Facts) committedFinding(p *barrier.PeerView) Finding {
 	answer := &p.Last.Answer
 	me := f.Plan.Self.Name
@@ -396,7 +396,7 @@ func lostDisk(view *barrier.View, p *barrier.PeerView) Finding {
 	}
 }
 
-// ownFinding says what is wrong with this member's own URL. It returns the zero Finding if the URL
+// ownFinding reports what is wrong with this member's own URL. It returns the zero Finding if the URL
 // leads here, or if a missing answer has no meaning.
 func (f *Facts) ownFinding() Finding {
 	last := &f.View.SelfLast
@@ -498,7 +498,7 @@ func (f *Facts) planDiff(theirs []barrier.Member) string {
 	return "the same members with another initial-cluster-token (here it is " + f.Etcd.Token() + ")"
 }
 
-// Seen says what was seen of a peer in addition to its state.
+// Seen describes what was seen of a peer in addition to its state.
 func Seen(p *barrier.PeerView) string {
 	last := &p.Last
 	parts := slices.Clone(last.Certs)

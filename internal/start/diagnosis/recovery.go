@@ -18,7 +18,7 @@ type Recovery struct {
 	Chosen  bool     // the members have agreed on the newest data
 }
 
-// recoveryFinding says why a peer keeps the others from choosing the newest data. It returns false if
+// recoveryFinding reports why a peer keeps the others from choosing the newest data. It returns false if
 // the peer does not.
 func (f *Facts) recoveryFinding(p *barrier.PeerView) (Finding, bool) {
 	b := f.Recovery

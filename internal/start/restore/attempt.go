@@ -60,7 +60,7 @@ type Node struct {
 	NeverEmpty bool
 }
 
-// Result says how an attempt has ended. At most one of the first five fields is set.
+// Result is how an attempt has ended. At most one of the first five fields is set.
 type Result struct {
 	Staged     *seed.Staged       // a snapshot was read and checked
 	Awaited    []barrier.PeerView // the peers whose answers are needed for the choice

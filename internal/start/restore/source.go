@@ -34,7 +34,7 @@ type Config struct {
 type SnapshotSource interface {
 	// Name names the data in messages.
 	Name() string
-	// Announce adds what the source tells the other members to the barrier's configuration.
+	// Announce adds what the source sends to the other members to the barrier's configuration.
 	Announce(*barrier.Config)
 	// Choose returns the snapshot, or the peers whose answers are still needed to choose it.
 	Choose(context.Context, Peers) (Choice, error)
