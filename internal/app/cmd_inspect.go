@@ -50,7 +50,7 @@ func (a *app) runInspect(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(a.printState(state, nil), diagnosis.Sound(state))
+	return cmp.Or(a.printState(state, nil), diagnosis.CheckIntact(state))
 }
 
 // printState prints a State for a human or a machine. outlook may be nil.

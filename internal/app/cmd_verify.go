@@ -67,7 +67,7 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 	if err != nil {
 		return err
 	}
-	if err = diagnosis.Sound(state); err != nil {
+	if err = diagnosis.CheckIntact(state); err != nil {
 		return err
 	}
 	findings, err := restartcheck.CheckEtcd(etcd, o.etcdVersion, state)
@@ -81,7 +81,7 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 	switch {
 	case state.Kind != seed.Valid:
 	case !o.discovery.hasSource(etcd):
-		err = diagnosis.Startable(withConfiguredSelf(o, etcd, state))
+		err = diagnosis.CheckStartable(withConfiguredSelf(o, etcd, state))
 	default:
 		var node agent.Node
 		node, err = a.completeNode(c, &o.nodeOptions, etcd)

@@ -197,7 +197,7 @@ func (b *recovery) resume(old *seed.State, within, wal string) (finished bool, e
 
 // readPast reads what the data directory has, for the answers to the other members.
 func (b *recovery) readPast(state *seed.State) (err error) {
-	if err = diagnosis.Sound(state); err != nil {
+	if err = diagnosis.CheckIntact(state); err != nil {
 		return err
 	}
 	if b.Of != 0 {
@@ -221,7 +221,7 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 	}
 	// Other findings do not keep a recovery from using the data, but this database lacks keys.
 	if checked, err := seed.Check(state, seed.CheckOptions{}); err == nil && checked.NotInstalled != "" {
-		return diagnosis.Sound(checked)
+		return diagnosis.CheckIntact(checked)
 	}
 	b.here, err = seed.PastOf(state)
 	if err != nil {
@@ -285,7 +285,7 @@ func (b *recovery) result(err error) (*agent.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = diagnosis.Startable(s); err != nil {
+	if err = diagnosis.CheckStartable(s); err != nil {
 		return nil, err
 	}
 	return &agent.Result{

@@ -188,7 +188,7 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenE
 func (a *agent) noListenAddress(cause error) error {
 	e := &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonListenAddressTaken, Msg: "the peer listen address is in use",
-		Details: []string{a.port.blocked.Error(), cause.Error(), a.facts().Committed()},
+		Details: []string{a.port.blocked.Error(), cause.Error(), a.facts().LeftOnDisk()},
 		Hints:   []string{"stop the program that uses the address, or correct listen-peer-urls"},
 	}
 	if a.port.blocked.Absent() {

@@ -198,11 +198,11 @@ func TestMessagesWithoutMoreFacts(t *testing.T) {
 			t.Errorf("no words for disk %d", int(d))
 		}
 	}
-	if got := a.facts().Committed(); got != "nothing was written" {
+	if got := a.facts().LeftOnDisk(); got != "nothing was written" {
 		t.Error(got)
 	}
 	a.seeded = true
-	if got := a.facts().Committed(); !strings.Contains(got, "is complete") {
+	if got := a.facts().LeftOnDisk(); !strings.Contains(got, "is complete") {
 		t.Error(got)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -10,9 +10,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// Sound returns the refusal for a directory that is not valid, or nil. It is for commands that do not
-// start etcd, and so do not know how it is started.
-func Sound(s *seed.State) error {
+// CheckIntact returns the refusal for a directory that is not valid, or nil. It is for commands that do
+// not start etcd, and so do not know how it is started.
+func CheckIntact(s *seed.State) error {
 	if s.Kind != seed.Broken {
 		return nil
 	}

@@ -251,9 +251,9 @@ func TestStartable(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			err := Startable(&tt.in)
+			err := CheckStartable(&tt.in)
 			if tt.reason == "" {
-				if err != nil || Sound(&tt.in) != nil {
+				if err != nil || CheckIntact(&tt.in) != nil {
 					t.Fatal(err)
 				}
 				return
@@ -262,13 +262,13 @@ func TestStartable(t *testing.T) {
 		})
 	}
 	torn := &seed.State{Kind: seed.Broken, Reason: "torn", LogLost: true}
-	for _, err := range []error{Startable(torn), Sound(torn)} {
+	for _, err := range []error{CheckStartable(torn), CheckIntact(torn)} {
 		clustertest.WantRefusal(t, err, exit.Damaged, "damaged", "torn", "--if-running=replace")
 	}
-	if err := Sound(&seed.State{Kind: seed.Broken, Reason: "proxy", Layout: true}); strings.Contains(err.Error(), "--if-running=replace") {
+	if err := CheckIntact(&seed.State{Kind: seed.Broken, Reason: "proxy", Layout: true}); strings.Contains(err.Error(), "--if-running=replace") {
 		t.Errorf("nothing that was voted is lost: %v", err)
 	}
-	clustertest.WantRefusal(t, Sound(&seed.State{Kind: seed.Broken, Reason: "torn", Misplaced: true}), exit.Damaged, "misplaced",
+	clustertest.WantRefusal(t, CheckIntact(&seed.State{Kind: seed.Broken, Reason: "torn", Misplaced: true}), exit.Damaged, "misplaced",
 		"check that the volume is mounted")
 }
 

@@ -15,9 +15,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// Startable returns the refusal for a directory that is valid, but from which etcd would not
+// CheckStartable returns the refusal for a directory that is valid, but from which etcd would not
 // start as a member; or nil.
-func Startable(s *seed.State) error {
+func CheckStartable(s *seed.State) error {
 	switch {
 	case s.Rebirth != "":
 		return &exit.Error{
@@ -27,7 +27,7 @@ func Startable(s *seed.State) error {
 			Hints:   []string{"run the same rescue command again, on every node"},
 		}
 	case s.Kind != seed.Valid:
-		return Sound(s)
+		return CheckIntact(s)
 	case slices.Contains(s.Removed, s.MemberID):
 		e := removed(s)
 		e.Hints = append(e.Hints, "to add this node again, move "+filepath.Join(s.DataDir, "member")+" aside and start with --if-running=join")
@@ -43,7 +43,7 @@ func Startable(s *seed.State) error {
 	return nil
 }
 
-func notStartable(f *Facts, _ decision.Outcome) *exit.Error { return asExit(Startable(f.State)) }
+func notStartable(f *Facts, _ decision.Outcome) *exit.Error { return asExit(CheckStartable(f.State)) }
 
 func damagedDisk(f *Facts, _ decision.Outcome) *exit.Error { return f.damaged() }
 
@@ -71,14 +71,14 @@ func removedDisk(f *Facts, _ decision.Outcome) *exit.Error {
 // unchanged ends the note of a refusal that has left a member's data alone.
 const unchanged = "Nothing was changed."
 
-// Note is Committed as a sentence, for the Note of an error.
+// Note is LeftOnDisk as a sentence, for the Note of an error.
 func (f *Facts) Note() string {
-	text := f.Committed()
+	text := f.LeftOnDisk()
 	return strings.ToUpper(text[:1]) + text[1:] + "."
 }
 
-// Committed says what an interrupted run leaves behind.
-func (f *Facts) Committed() string {
+// LeftOnDisk describes what an interrupted run leaves behind.
+func (f *Facts) LeftOnDisk() string {
 	switch {
 	case f.Disk == decision.DiskPending || f.Disk == decision.DiskNoMetadata || f.Disk == decision.DiskJoining:
 		return "the seed in " + f.Etcd.DataDir + " stays, not released: the next run continues from there"
