@@ -55,14 +55,14 @@ func (b *recovery) forget(why string) error {
 // Choose finds the newest data, once all members have reported theirs.
 func (b *recovery) Choose(ctx context.Context, peers restore.Peers) (restore.Choice, error) {
 	switch {
-	case b.Outdated(&peers.Facts.View):
+	case b.Outdated(&peers.View):
 		return restore.Choice{}, b.forget("the old cluster has run again, and a member now has newer data")
 	case b.chosen:
 	case sleep.Expired(ctx):
-		return restore.Choice{}, b.timedOut(ctx, peers.Facts)
+		return restore.Choice{}, b.timedOut(ctx, &peers)
 	default:
-		awaited := b.collect(&peers.Facts.View)
-		if err := b.needed(peers.Facts); err != nil {
+		awaited := b.collect(&peers.View)
+		if err := b.needed(&peers); err != nil {
 			return restore.Choice{}, err
 		}
 		if len(awaited) > 0 {
@@ -98,7 +98,7 @@ func (b *recovery) collect(view *barrier.View) (awaited []barrier.PeerView) {
 func (b *recovery) mayLeave() bool { return b.Of == 0 || b.ifNeeded }
 
 // needed ends a run of RunIfNeeded as soon as the disks that are known make a quorum.
-func (b *recovery) needed(f *diagnosis.Facts) error {
+func (b *recovery) needed(peers *restore.Peers) error {
 	if !b.ifNeeded {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (b *recovery) needed(f *diagnosis.Facts) error {
 			return nil
 		}
 	}
-	if r, newest := b.summary(f); newest != nil && r.CanRestart() {
+	if r, newest := b.summary(peers); newest != nil && r.CanRestart() {
 		b.OnSurvey(r)
 		return &SkippedError{"enough members have their data for a quorum"}
 	}
@@ -115,27 +115,27 @@ func (b *recovery) needed(f *diagnosis.Facts) error {
 }
 
 // survey passes the summary to OnSurvey.
-func (b *recovery) survey(f *diagnosis.Facts) (Survey, *Survivor) {
-	r, newest := b.summary(f)
+func (b *recovery) survey(peers *restore.Peers) (Survey, *Survivor) {
+	r, newest := b.summary(peers)
 	b.OnSurvey(r)
 	return r, newest
 }
 
 // summary compares the disks that have been reported.
-func (b *recovery) summary(f *diagnosis.Facts) (Survey, *Survivor) {
-	all := []Survivor{{Name: f.Plan.Self.Name, Past: b.position}}
+func (b *recovery) summary(peers *restore.Peers) (Survey, *Survivor) {
+	all := []Survivor{{Name: peers.Plan.Self.Name, Past: b.position}}
 	var unknown []Disk
-	for i := range f.View.Peers {
-		p := &f.View.Peers[i]
+	for i := range peers.View.Peers {
+		p := &peers.View.Peers[i]
 		if s, reported := b.reports[p.Member.ID]; reported {
 			all = append(all, s)
 		} else {
-			unknown = append(unknown, Disk{Name: p.Member.Name, Unknown: f.PeerMessage(p)})
+			unknown = append(unknown, Disk{Name: p.Member.Name, Unknown: peers.Facts.PeerMessage(p)})
 		}
 	}
 	r, newest := Summarize(all)
 	if newest != nil {
-		r.Moved = moved(all, newest.Past.Voters, b.members, f.Plan.Members)
+		r.Moved = moved(all, newest.Past.Voters, b.members, peers.Plan.Members)
 	}
 	r.Members = append(r.Members, unknown...)
 	slices.SortFunc(r.Members, func(x, y Disk) int { return strings.Compare(x.Name, y.Name) })
@@ -147,7 +147,7 @@ func (b *recovery) chooseNewest(ctx context.Context, peers restore.Peers) error 
 	if err := b.noneElsewhere(ctx, peers); err != nil {
 		return err
 	}
-	_, newest := b.survey(peers.Facts)
+	_, newest := b.survey(&peers)
 	switch {
 	case newest != nil && !newest.votes() && !newest.Past.Learner:
 		return &exit.Error{
@@ -222,8 +222,8 @@ func (b *recovery) download(ctx context.Context, peers restore.Peers, from *Surv
 }
 
 // timedOut is the error if not all members have reported their data in time.
-func (b *recovery) timedOut(ctx context.Context, f *diagnosis.Facts) error {
-	survey, _ := b.survey(f)
+func (b *recovery) timedOut(ctx context.Context, peers *restore.Peers) error {
+	survey, _ := b.survey(peers)
 	var missing []string
 	for _, m := range survey.Members {
 		if m.Unknown != "" {
@@ -240,7 +240,7 @@ func (b *recovery) timedOut(ctx context.Context, f *diagnosis.Facts) error {
 // noneElsewhere refuses if a member of the old cluster still runs that discovery no longer lists.
 // It may be part of a quorum.
 func (b *recovery) noneElsewhere(ctx context.Context, peers restore.Peers) error {
-	now := peers.Facts.Plan
+	now := peers.Plan
 	plan := barrier.Plan{Digest: "old members that discovery does not list", Self: now.MemberID.String()}
 	for _, m := range b.members {
 		if !slices.ContainsFunc(now.Members, func(n seed.Member) bool { return n.ID == m.ID || hosturl.Same(n.PeerURLs, m.PeerURLs) }) {

@@ -21,7 +21,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
-	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 	"github.com/etcdinit/etcdinit/seed"
@@ -314,7 +313,7 @@ func TestChoosesAgain(t *testing.T) {
 	reports := func(index uint64) restore.Peers {
 		var p barrier.PeerView
 		p.Status, p.Last.Kind, p.Last.Answer.LogPosition = barrier.OtherPlan, barrier.Agent, &barrier.LogPosition{Term: 2, Index: index}
-		return restore.Peers{Facts: &diagnosis.Facts{View: barrier.View{Peers: []barrier.PeerView{p}}}}
+		return restore.Peers{View: barrier.View{Peers: []barrier.PeerView{p}}}
 	}
 	if choice, err := b.Choose(t.Context(), reports(10)); err != nil || choice.Origin.Of != b.newest {
 		t.Errorf("the chosen data is the newest: %+v, %v", choice, err)

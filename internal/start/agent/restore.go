@@ -87,7 +87,7 @@ func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
 	}
 	watched, stop := a.untilClusterAppears(limited)
 	got, err := a.restore.Attempt(watched, restore.Node{
-		Peers: a.peers(), Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
+		Peers: a.peers(), Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
 		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.restoreList.readsFirst() && a.expectsCluster(a.state),
 		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
 			return a.limit.whileProgressing(ctx, stallTime)
@@ -182,7 +182,7 @@ func (a *agent) peers() restore.Peers {
 	ask := func(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
 		return a.probe(ctx, a.EtcdVersion, barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
 	}
-	return restore.Peers{Facts: a.facts(), Barrier: a.barrier, Ask: ask, Warn: a.warnOf, OnWait: a.OnWait}
+	return restore.Peers{Plan: a.plan, View: a.view, Facts: a.facts(), Barrier: a.barrier, Ask: ask, Warn: a.warnOf, OnWait: a.OnWait}
 }
 
 // describeContent names the data that a plan's members start with, for the other members; "" for

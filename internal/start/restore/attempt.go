@@ -43,11 +43,13 @@ func New(config *Config) State {
 	return State{config: config, bump: cmp.Or(config, &Config{}).Bump, heard: answers{}}
 }
 
-// Node is what an attempt needs from the agent. Its Facts have the peers' answers and etcd's configuration.
+// Node is what an attempt needs from the agent.
 type Node struct {
 	Peers
-	Dir seed.Spec
-	Log *zap.Logger
+	Etcd        *etcdconf.Config
+	EtcdVersion string // "" if unknown
+	Dir         seed.Spec
+	Log         *zap.Logger
 	// WhileProgressing returns a context that outlasts --timeout as long as moved is called.
 	WhileProgressing func(context.Context) (reading context.Context, moved, end func())
 	Stage            func(context.Context, seed.Snapshot) (*seed.Staged, error)
@@ -83,7 +85,7 @@ type attempt struct {
 
 // Attempt lets the source choose the snapshot, and reads it. It never waits for a peer or the location.
 func (s *State) Attempt(ctx context.Context, node Node) (Result, error) {
-	a := &attempt{State: s, Node: node, view: &node.Facts.View}
+	a := &attempt{State: s, Node: node, view: &node.View}
 	choice, err := s.config.Source.Choose(ctx, node.Peers)
 	switch {
 	case errors.Is(err, ErrChooseAgain):
@@ -220,7 +222,7 @@ func (a *attempt) notStaged(ctx context.Context, name string, err error, read st
 	case known && failed.Kind == seed.Invalid:
 		unusable := &exit.Error{Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: failed.Msg, Note: nothingSeeded, Err: failed.Err}
 		if failed.Err != nil { // with a detail, the underlying error gets its own line
-			unusable.Details = []string{exit.Detail("data directory", a.Facts.Etcd.DataDir)}
+			unusable.Details = []string{exit.Detail("data directory", a.Etcd.DataDir)}
 		}
 		return unusable
 	case exit.Refusal(err) != nil: // the error of the source
@@ -241,14 +243,14 @@ func (a *attempt) notStaged(ctx context.Context, name string, err error, read st
 // checkSnapshotVersion refuses a snapshot that the etcd here could not read: a newer one, or
 // one that is two minors older (etcd upgrades only from one minor to the next).
 func (a *attempt) checkSnapshotVersion(s *seed.Staged) error {
-	minor, known := etcdconf.Minor(a.Facts.EtcdVersion)
+	minor, known := etcdconf.Minor(a.EtcdVersion)
 	have, ok := etcdconf.Minor(s.Version)
 	details := []string{exit.Detail("snapshot", s.Source)}
 	origin := fmt.Sprintf("the snapshot comes from etcd 3.%d", have)
 	fitting := fmt.Sprintf("etcd 3.%d or 3.%d", have, have+1)
 	refuse := func(cause, hint string) error {
 		return &exit.Error{
-			Status: exit.Config, Reason: exit.ReasonSnapshotVersion, Msg: origin + ", and etcd " + a.Facts.EtcdVersion + " " + cause,
+			Status: exit.Config, Reason: exit.ReasonSnapshotVersion, Msg: origin + ", and etcd " + a.EtcdVersion + " " + cause,
 			Details: details, Note: nothingSeeded, Hints: []string{hint},
 		}
 	}
@@ -274,8 +276,8 @@ func (a *attempt) checkSnapshotVersion(s *seed.Staged) error {
 // warnOfReadOnly warns of a snapshot with which the new cluster would reject writes.
 func (a *attempt) warnOfReadOnly(c *seed.Content) {
 	source := exit.Detail("snapshot", c.Source)
-	disarm := []string{a.Facts.Commands.Etcdctl(a.Facts.Etcd.OwnClientURLs()) + " alarm disarm"}
-	quota, set := a.Facts.Etcd.Quota()
+	disarm := []string{a.Facts.Commands.Etcdctl(a.Etcd.OwnClientURLs()) + " alarm disarm"}
+	quota, set := a.Etcd.Quota()
 	if c.Size >= quota {
 		limit := fmt.Sprintf("%d bytes", quota)
 		if !set {

@@ -58,7 +58,9 @@ type Choice struct {
 
 // Peers is a source's access to the other members.
 type Peers struct {
-	Facts   *diagnosis.Facts // has the plan and the peers' last answers
+	Plan    *seed.Plan
+	View    barrier.View     // their last answers
+	Facts   *diagnosis.Facts // only for the wording of messages
 	Barrier *barrier.Barrier // nil in a cluster of one
 	// Ask probes the members of another plan once.
 	Ask    func(context.Context, barrier.Plan) (barrier.View, error)
