@@ -298,6 +298,18 @@ func onLocalhost(u string) bool {
 	return ok && hosturl.Loopback(l.Host)
 }
 
+// FormatInitialCluster returns the value of initial-cluster that lists the members, with sorted entries.
+func FormatInitialCluster(members []seed.Member) string {
+	var entries []string
+	for _, m := range members {
+		for _, u := range m.PeerURLs {
+			entries = append(entries, m.Name+"="+u)
+		}
+	}
+	slices.Sort(entries)
+	return strings.Join(entries, ",")
+}
+
 // InitialMembers returns the members of initial-cluster by name; none if it is absent.
 func (c *Config) InitialMembers() ([]seed.Member, error) {
 	if c.InitialCluster == "" {

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -154,19 +155,17 @@ func addedResult(r *Result, view *barrier.View, self *seed.Member) (initialClust
 	r.ClusterID = answer.ClusterID
 	r.Name = self.Name
 	r.Members = seedMembers(answer.Members)
-	var entries []string
+	var list []seed.Member
 	for _, m := range r.Members {
 		name := m.ID.String() // etcd compares only the URLs, and names may repeat
 		if hosturl.Share(m.PeerURLs, self.PeerURLs) {
 			name = self.Name
 			r.MemberID = m.ID.String()
 		}
-		for _, u := range m.PeerURLs {
-			entries = append(entries, name+"="+u)
-		}
+		list = append(list, seed.Member{Name: name, PeerURLs: m.PeerURLs})
 	}
 	r.Message = self.Name + " was added to cluster " + r.ClusterID + " and has never started: etcd joins by itself as " + r.MemberID
-	return strings.Join(entries, ",")
+	return etcdconf.FormatInitialCluster(list)
 }
 
 // computesSameIDs reports whether etcd would compute the cluster ID and the member ID of r from its

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
@@ -155,10 +156,12 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	case chosen.Origin == restore.OnlyThisNode && len(m.snapshot) > 1:
 		a.warnOf(diagnosis.RestoresAlone(m.settings.Self, m.snapshot))
 	case chosen.Origin == restore.SnapshotMembers:
-		a.Log.Info("the members of the restored cluster are those of the snapshot", zap.String("members", diagnosis.MemberList(chosen.List)))
+		a.Log.Info("the members of the restored cluster are those of the snapshot",
+			zap.String("members", etcdconf.FormatInitialCluster(chosen.List)))
 	}
 	if left := restore.Omitted(m.unstarted, chosen.List); len(left) > 0 {
-		a.Log.Info("the restored cluster omits members that had never started", zap.String("members", diagnosis.MemberList(left)))
+		a.Log.Info("the restored cluster omits members that had never started",
+			zap.String("members", etcdconf.FormatInitialCluster(left)))
 	}
 	m.omitted = omittedEntries{entries: restore.Omitted(m.settings.List, chosen.List)}
 	if len(m.omitted.entries) > 0 {

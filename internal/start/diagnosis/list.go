@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/seed"
@@ -46,24 +47,18 @@ func (f *Facts) listedSelf() seed.Member {
 // different name for each, so the ID stands in for a name that is missing or repeated.
 func (f *Facts) completeList(members []barrier.Member) string {
 	self := f.listedSelf()
-	urls := map[string][]string{self.Name: self.PeerURLs}
+	list := []seed.Member{self}
 	for _, m := range members {
 		if hosturl.Share(m.PeerURLs, self.PeerURLs) {
 			continue
 		}
-		if _, taken := urls[m.Name]; taken || m.Name == "" || strings.ContainsAny(m.Name, "=, ") {
+		taken := slices.ContainsFunc(list, func(listed seed.Member) bool { return listed.Name == m.Name })
+		if taken || m.Name == "" || strings.ContainsAny(m.Name, "=, ") {
 			m.Name = m.ID
 		}
-		urls[m.Name] = m.PeerURLs
+		list = append(list, seed.Member{Name: m.Name, PeerURLs: m.PeerURLs})
 	}
-	var entries []string
-	for name := range urls {
-		for _, u := range urls[name] {
-			entries = append(entries, name+"="+u)
-		}
-	}
-	slices.Sort(entries)
-	return strings.Join(entries, ",")
+	return etcdconf.FormatInitialCluster(list)
 }
 
 // compareList counts the other entries of initial-cluster, the other members of a cluster, and those

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/seed"
@@ -20,24 +21,13 @@ type RestoreMembers struct {
 	Unstarted    []seed.Member // those of them that had never started
 }
 
-// MemberList describes members as initial-cluster lists them.
-func MemberList(members []seed.Member) string {
-	var entries []string
-	for _, m := range members {
-		for _, u := range m.PeerURLs {
-			entries = append(entries, m.Name+"="+u)
-		}
-	}
-	slices.Sort(entries)
-	return strings.Join(entries, ",")
-}
-
 // RestoresAlone is the warning for a node that restores the snapshot of a larger cluster by itself.
 func RestoresAlone(self seed.Member, snapshot []seed.Member) exit.Message {
 	return exit.Message{
 		Msg: fmt.Sprintf("this node restores alone, because it is not among the snapshot's %d members", len(snapshot)),
 		Details: []string{
-			exit.Detail("this node", MemberList([]seed.Member{self})), exit.Detail("snapshot", MemberList(snapshot)),
+			exit.Detail("this node", etcdconf.FormatInitialCluster([]seed.Member{self})),
+			exit.Detail("snapshot", etcdconf.FormatInitialCluster(snapshot)),
 		},
 		Note: "Other nodes that restore the same snapshot start a separate cluster.",
 		Hints: []string{
@@ -51,7 +41,7 @@ func RestoresAlone(self seed.Member, snapshot []seed.Member) exit.Message {
 func RestoreIgnoresEntries(unasked []seed.Member) exit.Message {
 	return exit.Message{
 		Msg:     "the restore does not wait for entries of initial-cluster that the snapshot lacks",
-		Details: []string{exit.Detail("not asked", MemberList(unasked))},
+		Details: []string{exit.Detail("not asked", etcdconf.FormatInitialCluster(unasked))},
 		Note:    "If they were added after the snapshot, their disks may have newer data.",
 		Hints: []string{
 			"if one of them has data, recover from that disk with etcdinit rescue --rebirth instead",
@@ -64,10 +54,13 @@ func RestoreIgnoresEntries(unasked []seed.Member) exit.Message {
 func RestoreSizeDiffers(size int, members, snapshot []seed.Member) *exit.Error {
 	return &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonConfiguration,
-		Msg:     fmt.Sprintf("--size is %d, but the restored cluster would have %s", size, count(len(members), "member")),
-		Details: []string{exit.Detail("members", MemberList(members)), exit.Detail("snapshot", MemberList(snapshot))},
-		Note:    "Nothing was seeded.",
-		Hints:   []string{"correct or remove --size", "for other members, list them in initial-cluster or in a discovery source"},
+		Msg: fmt.Sprintf("--size is %d, but the restored cluster would have %s", size, count(len(members), "member")),
+		Details: []string{
+			exit.Detail("members", etcdconf.FormatInitialCluster(members)),
+			exit.Detail("snapshot", etcdconf.FormatInitialCluster(snapshot)),
+		},
+		Note:  "Nothing was seeded.",
+		Hints: []string{"correct or remove --size", "for other members, list them in initial-cluster or in a discovery source"},
 	}
 }
 
@@ -78,8 +71,8 @@ func (f *Facts) restoreNeedsList() exit.Message {
 		Details: []string{
 			exit.Detail("initial-cluster", "lists only this node"),
 			exit.Detail("initial-cluster-state", f.Etcd.InitialClusterState),
-			exit.Detail("snapshot", MemberList(f.RestoreMembers.Snapshot)),
-			exit.Detail("never started", MemberList(f.RestoreMembers.Unstarted)),
+			exit.Detail("snapshot", etcdconf.FormatInitialCluster(f.RestoreMembers.Snapshot)),
+			exit.Detail("never started", etcdconf.FormatInitialCluster(f.RestoreMembers.Unstarted)),
 		},
 		Hints: []string{
 			"if other members still have their data, start them",
@@ -122,7 +115,8 @@ func (f *Facts) withRestoreHint(m exit.Message) exit.Message {
 	slices.Sort(names)
 	m.Details = append(slices.Clone(m.Details), exit.Detail("the snapshot's members", strings.Join(names, ", ")))
 	if unasked := f.RestoreMembers.Unasked; len(unasked) > 0 {
-		m.Details = append(m.Details, exit.Detail("not asked", MemberList(unasked)+" (not in the snapshot, and may have newer data)"))
+		list := etcdconf.FormatInitialCluster(unasked)
+		m.Details = append(m.Details, exit.Detail("not asked", list+" (not in the snapshot, and may have newer data)"))
 	}
 	hint := "to restore this node alone, set --size 1"
 	if listed, _ := f.Etcd.EffectiveMembers(); len(listed) > 1 { // the plan was made from them, so they can be parsed

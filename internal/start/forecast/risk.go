@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
-	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 )
 
@@ -101,18 +101,18 @@ func (n *Node) restoreMembersDiffer(all ending) exit.Message {
 
 // compared is the evidence of a difference between the data and the configuration.
 func (n *Node) compared() []string {
-	configured := exit.Detail("initial-cluster", diagnosis.MemberList(n.Configured))
+	configured := exit.Detail("initial-cluster", etcdconf.FormatInitialCluster(n.Configured))
 	if !n.Policy.FromInitialCluster {
 		configured = exit.Detail("discovery", countMembers(len(n.Configured)))
 	}
-	return []string{exit.Detail("stored members", diagnosis.MemberList(n.Stored)), configured}
+	return []string{exit.Detail("stored members", etcdconf.FormatInitialCluster(n.Stored)), configured}
 }
 
 func (n *Node) listStoredHint() string {
 	started := n.Snapshot.Started()
 	hint := "list the stored members in the discovery source"
 	if n.Policy.FromInitialCluster {
-		hint = "set initial-cluster to " + diagnosis.MemberList(started)
+		hint = "set initial-cluster to " + etcdconf.FormatInitialCluster(started)
 	}
 	if n.Size != 0 && n.Size != len(started) {
 		hint += fmt.Sprintf(", and set --size %d", len(started))
