@@ -26,11 +26,12 @@ func TestHints(t *testing.T) {
 		port    = "?service=NAME"
 		health  = "health check"
 	)
-	records := func(owner string, hosts ...string) (zone string) {
+	records := func(owner string, hosts ...string) string {
+		var zone strings.Builder
 		for _, name := range hosts {
-			zone += owner + ". 30 SRV 0 0 2380 " + name + ".\n"
+			zone.WriteString(owner + ". 30 SRV 0 0 2380 " + name + ".\n")
 		}
-		return zone
+		return zone.String()
 	}
 	otherPort := records("_peer._tcp."+service, "kv-0."+service)
 	published := otherPort + service + ". 30 A 192.0.2.10\n"

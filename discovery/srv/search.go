@@ -213,7 +213,7 @@ func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery
 	// The records may have appeared between the two queries.
 	own, err := pass.Ask(ctx, m.provider.owner(m.provider.other), dns.TypeSRV)
 	if err != nil || own.Outcome == resolve.Found {
-		return nil
+		return nil //nolint:nilerr // a failed query does not show that the scheme is wrong
 	}
 	return m.provider.wrongScheme(own, m.answer)
 }

@@ -40,7 +40,8 @@ func TestParse(t *testing.T) {
 	} {
 		f, err := Parse([]byte(tt.text))
 		warnings := strings.Join(f.Warnings, "\n")
-		if err != nil || !maps.Equal(f.Variables, tt.want) || len(f.Warnings) != min(len(tt.warning), 1) || !strings.Contains(warnings, tt.warning) {
+		warned := len(f.Warnings) == min(len(tt.warning), 1) && strings.Contains(warnings, tt.warning)
+		if err != nil || !maps.Equal(f.Variables, tt.want) || !warned {
 			t.Errorf("%q: got %q, warnings %q, error %v", tt.text, f.Variables, warnings, err)
 		}
 	}

@@ -27,7 +27,8 @@ func noExistingCluster(f *Facts, out decision.Outcome) *exit.Error {
 }
 
 func awaitedMark(f *Facts, _ decision.Outcome) exit.Message {
-	return hinted(f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark + " on its volume (--require-mark): is the volume mounted?")
+	return hinted(f.UnmarkedDir + " is empty, and there is no file " + f.RequireMark +
+		" on its volume (--require-mark): is the volume mounted?")
 }
 
 func unmarked(f *Facts, _ decision.Outcome) *exit.Error {

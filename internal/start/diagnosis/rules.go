@@ -62,7 +62,9 @@ func wordings() map[decision.Rule]wording {
 		decision.RuleBootstrappedWithout: {refusal: bootstrappedWithout},
 		decision.RuleUnlistedCaller:      {refusal: unlistedCaller, complete: true},
 		decision.RuleExisting:            {refusal: noExistingCluster},
-		decision.RuleToJoin:              {wait: await("a running cluster", noBootstrap), refusal: joinRefusal(exit.ReasonNobodyRuns, nobodyRuns)},
+		decision.RuleToJoin: {
+			wait: await("a running cluster", noBootstrap), refusal: joinRefusal(exit.ReasonNobodyRuns, nobodyRuns),
+		},
 
 		// A restore is held back.
 		decision.RuleJustBooted:      {wait: await(lateVolume, justBooted), refusal: justBootedTimeout},

@@ -91,11 +91,13 @@ func TestForecast(t *testing.T) {
 		"tolerated mistake":            {"abc", "a", changes{replaces, mistake}, replace, "stop (20)", "", ""},
 		"tolerated mistake, restore":   {"abc", "abc", changes{restores, mistake}, stop, restored3, "", ""},
 		"no barrier":                   {"abc", "abc", changes{noBarrier}, unchecked, unchecked, "", ""},
-		"wrong settings":               {"abc", "abc", changes{func(n *Node) { n.Early = Outcome{Action: Stop, Status: exit.Config} }}, "stop (20)", "stop (20)", "", ""},
-		"source":                       {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
-		"source, existing":             {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
-		"source of one":                {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},
-		"source of one, joins":         {"abc", "a", changes{source, replaces}, stop, empty1, StartsAlone, "discovery source"},
+		"wrong settings": {
+			"abc", "abc", changes{func(n *Node) { n.Early = Outcome{Action: Stop, Status: exit.Config} }}, "stop (20)", "stop (20)", "", "",
+		},
+		"source":               {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
+		"source, existing":     {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
+		"source of one":        {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},
+		"source of one, joins": {"abc", "a", changes{source, replaces}, stop, empty1, StartsAlone, "discovery source"},
 		"source lacks a member": {
 			"abcd", "abc", changes{source, replaces, restores}, "stop (40)", restored3, RestoreMembersDiffer, "discovery source",
 		},
