@@ -124,8 +124,7 @@ func (a *agent) release(out decision.Outcome) error {
 		return err
 	}
 	if a.disk != decision.DiskReleased || a.state.ClusterID != cluster {
-		a.released = false
-		a.setState(a.state)
+		a.forgetRelease(a.state)
 		return a.reset()
 	}
 	a.Log.Info("released: etcd may start", zap.String("rule", string(out.Rule)), zap.String("dir", a.state.DataDir))

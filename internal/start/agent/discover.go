@@ -89,10 +89,18 @@ func (a *agent) find(ctx context.Context) error {
 	if a.disk.Empty() {
 		return a.findPlan(ctx)
 	}
-	a.plan = a.planOf(a.state)
-	a.stored = true
+	a.useStoredPlan()
 	return a.orInterrupted(ctx, a.askDiscovery(ctx))
 }
+
+// useStoredPlan takes the plan from the data in the directory.
+func (a *agent) useStoredPlan() {
+	a.plan = a.planOf(a.state)
+	a.stored = true
+}
+
+// forgetPlan makes an empty disk ask discovery again.
+func (a *agent) forgetPlan() { a.plan = nil }
 
 // findPlan finds the peers and makes the plan for this member's directory.
 func (a *agent) findPlan(ctx context.Context) error {

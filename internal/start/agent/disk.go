@@ -79,7 +79,10 @@ func (a *agent) checkWritable(step decision.Step) error {
 	return seed.Ready(a.state, spec)
 }
 
-// explainFailedWrite tells the operator what a failed write has left on the disk, and that nothing is
+// recheckOutputs makes checkWritable run before the next step, because an empty disk needs more checks.
+func (a *agent) recheckOutputs() { a.outputsWritable = false }
+
+// explainFailedWrite adds to an error what the failed write has left on the disk, and that nothing is
 // lost. If the cause has a short name, the long text of the seed error becomes a detail.
 func (a *agent) explainFailedWrite(err error) error {
 	if err == nil || exit.Of(err) != exit.Write || a.dry {

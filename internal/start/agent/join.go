@@ -149,8 +149,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if a.disk != decision.DiskJoining || a.state.MemberID != joined.Self.ID {
 		return nil // another run was faster; the loop decides again, and removes what is not used
 	}
-	a.plan = a.planOf(a.state)
-	a.stored = true
+	a.useStoredPlan()
 	a.restart.seededHere()
 	a.waits.progressed()
 	return nil

@@ -51,7 +51,7 @@ func (a *agent) listChanged() error {
 		a.watcher.Stop()
 		a.watcher = nil
 	}
-	a.plan = nil
+	a.forgetPlan()
 	return a.reset()
 }
 

@@ -39,6 +39,9 @@ func (o *ownCluster) noteAdded(view *barrier.View, clock func() time.Duration) {
 	}
 }
 
+// forgetCluster drops the choice of a cluster until the next round.
+func (o *ownCluster) forgetCluster() { o.Ownership = decision.Ownership{} }
+
 // forgetAdded restarts the time for which this node has been listed as never started.
 func (o *ownCluster) forgetAdded() { o.addedSince = 0 }
 
@@ -74,7 +77,7 @@ func (a *agent) chooseOwnCluster(ctx context.Context) error {
 	}
 	if a.snapshotBeforeCluster() {
 		// The snapshot may show that these addresses are not among the members of the restore.
-		own.Ownership = decision.Ownership{}
+		own.forgetCluster()
 		a.view.HideOtherClusters("")
 	}
 	if !own.Basis.Found() {

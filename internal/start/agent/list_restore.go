@@ -252,6 +252,9 @@ func (m *restoreMembers) postpone(obstacle error, took time.Duration) {
 	m.retryAt = time.Now().Add(min(max(4*took, m.backoff), maxRetryPause))
 }
 
+// forgetObstacle records an attempt that needs no such wait.
+func (m *restoreMembers) forgetObstacle() { m.obstacle = nil }
+
 // facts describes the choice of members for a message.
 func (m *restoreMembers) facts() diagnosis.RestoreMembers {
 	return diagnosis.RestoreMembers{

@@ -54,7 +54,7 @@ func (a *agent) awaitListenAddr(ctx context.Context, step decision.Step) (paused
 	if a.barrier == nil {
 		a.markRoundStale()
 		if a.disk.Empty() {
-			a.plan = nil
+			a.forgetPlan()
 		}
 	}
 	return true, nil

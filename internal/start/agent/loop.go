@@ -59,7 +59,7 @@ func (a *agent) loop(ctx context.Context) error {
 			return err
 		}
 		a.watched.Store(a.finder())
-		a.followBoot()
+		a.updateBootWait()
 		out := a.decide(a.input(sleep.Expired(ctx)))
 		a.limit.credit += a.restore.boot.timeoutChange(out, time.Now())
 		done, err := a.step(ctx, out)

@@ -182,8 +182,7 @@ func (a *agent) inspectDisk() error {
 	}
 	first := a.state == nil
 	return a.holdingAnswers(func() error { // otherwise a peer could still get the old state in an answer
-		a.released = false // the seed that this run has released is gone
-		a.setState(state)
+		a.forgetRelease(state)
 		a.reportState(state)
 		if first {
 			return nil
@@ -202,7 +201,7 @@ func (a *agent) reset() error {
 	a.restart.forgetDiscovery()
 	a.join.tracker.Reset()
 	if a.stored || !a.disk.Empty() {
-		a.plan = nil
+		a.forgetPlan()
 	}
 	return a.closeBarrier()
 }
@@ -240,6 +239,13 @@ func (a *agent) setState(state *seed.State) {
 	a.disk = a.diskOf(state)
 	a.addMembersOfInterruptedJoin()
 	a.examined.Store(state)
+}
+
+// forgetRelease is setState for a directory that another process has changed. Any seed that this run
+// has released is gone.
+func (a *agent) forgetRelease(state *seed.State) {
+	a.released = false
+	a.setState(state)
 }
 
 // reinspect reads the directory again after this agent has changed it. The peers and a running cluster

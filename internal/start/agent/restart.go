@@ -41,6 +41,9 @@ func (r *restartState) forgetDiscovery() {
 	r.WithoutDNS = false
 }
 
+// forgetMismatch drops the last conflict with discovery, because a new answer is about to be compared.
+func (r *restartState) forgetMismatch() { r.Mismatch = nil }
+
 // askAgain makes discovery and the peers due again after a pause.
 func (r *restartState) askAgain() {
 	r.Discovered = decision.DiscoveredUnasked
@@ -119,7 +122,7 @@ func (a *agent) setDataAside() error {
 		}
 		a.warnOf(m)
 	}
-	a.outputsWritable = false
+	a.recheckOutputs()
 	return a.reinspectAndReset()
 }
 

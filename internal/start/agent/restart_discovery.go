@@ -21,7 +21,7 @@ import (
 // askDiscovery finds out whether the data belongs to this node.
 func (a *agent) askDiscovery(ctx context.Context) error {
 	n := a.restartNode()
-	a.restart.Mismatch = nil
+	a.restart.forgetMismatch()
 	a.warnOfAll(restartcheck.CompareToken(n))
 	if n.FromInitialCluster && !n.State.Pending {
 		a.accept(a.compareList(ctx, n))

@@ -50,7 +50,7 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 		}
 		return a.reinspectAfterFailedRead()
 	}
-	a.restoreList.obstacle = nil
+	a.restoreList.forgetObstacle()
 	switch {
 	case got.Staged != nil:
 		if err := a.propose(got.Staged, got.Read); err != nil {

@@ -36,8 +36,8 @@ func (c *Config) bootWaitTime() time.Duration {
 	return min(c.ReplaceAfter, maxBootWait)
 }
 
-// followBoot decides whether this node must still wait, and reports a change to the peers.
-func (a *agent) followBoot() {
+// updateBootWait decides whether this node must still wait, and reports a change to the peers.
+func (a *agent) updateBootWait() {
 	holds := a.disk.Empty() && a.clock() < a.bootWaitTime() && a.restore.MayUseLocation(&a.view)
 	if holds == a.restore.boot.holds {
 		return
