@@ -82,7 +82,10 @@ func (a *agent) forRecoverySeed() (*agent, error) {
 	cfg.Etcd = &etcd
 	beside := agentWith(cfg, a.waits.reported)
 	beside.listens = a.listens
-	return beside, beside.reinspect()
+	if err := beside.reinspect(); err != nil {
+		return nil, err
+	}
+	return beside, nil
 }
 
 // unproven is the refusal of a withdrawal.
@@ -98,9 +101,11 @@ func (a *agent) unproven(ctx context.Context) error {
 	}
 	return &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonNotProven,
-		Msg:     "cannot prove that cluster " + a.state.ClusterID.String() + " has never acknowledged a write",
-		Details: []string{exit.Detail("missing", a.bootstrap.proof.Missing), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error()},
-		Note:    "The seed in " + a.Etcd.DataDir + " is not withdrawn.",
-		Hints:   []string{"each of " + strings.Join(a.facts().Others(), ", ") + " must run its init while you withdraw"},
+		Msg: "cannot prove that cluster " + a.state.ClusterID.String() + " has never acknowledged a write",
+		Details: []string{
+			exit.Detail("missing", a.bootstrap.proof.Missing), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error(),
+		},
+		Note:  "The seed in " + a.Etcd.DataDir + " is not withdrawn.",
+		Hints: []string{"each of " + strings.Join(a.facts().Others(), ", ") + " must run its init while you withdraw"},
 	}
 }

@@ -102,7 +102,7 @@ func TestDocNamesTheFunctions(t *testing.T) {
 	for _, row := range rows {
 		name, path := row[1], row[2]
 		declaration := regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + name + `\(`)
-		if !declaration.MatchString(readText(t, filepath.Join("../../..", path))) {
+		if !declaration.MatchString(readText(t, filepath.Join("..", "..", "..", path))) {
 			t.Errorf("doc.go names the function %s in %s, which does not declare it", name, path)
 		}
 	}

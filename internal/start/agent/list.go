@@ -24,12 +24,8 @@ type memberList struct {
 	self    string       // the name of this node's entry; "" if etcd's configuration identifies the entry
 }
 
-// extend adds the members whose peer URLs the list lacks, and reports whether there were any.
-func (l *memberList) extend(members []seed.Member) (changed bool) {
-	before := len(l.entries)
-	l.entries = l.entries.With(members)
-	return len(l.entries) > before
-}
+// extend adds the members whose peer URLs the list lacks.
+func (l *memberList) extend(members []seed.Member) { l.entries = l.entries.With(members) }
 
 // replace sets the members of a restore, and reports whether the plan must be made again. That is always
 // so for a single member, which must close its barrier because it writes its seed without one.

@@ -23,7 +23,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	if a.RestartCheck != decision.CheckOff {
 		a.warnOfAll(restartcheck.Expiry(a.Etcd))
 	}
-	a.limit.unlimited = ctx
+	a.limit = timeLimit{unlimited: ctx}
 	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
 		a.restart.roundTime = restartcheck.RoundTime
 	}

@@ -136,7 +136,7 @@ type Checked struct {
 // members, and writes nothing. A seed that is not released is no error.
 func Check(ctx context.Context, node Node, state *seed.State) (Checked, error) {
 	a := newAgent(Config{Node: node, dry: true})
-	a.limit.unlimited = ctx
+	a.limit = timeLimit{unlimited: ctx}
 	a.restart.roundTime = barrier.RoundTime
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
