@@ -28,10 +28,7 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 		return false, a.orInterrupted(ctx, a.askPeers(ctx))
 	case decision.StepWait, decision.StepAwaitDiscovery:
 		a.dryRun.action = WouldWait
-		a.dryRun.wait = a.restart.round.obstacle
-		if out.Rule != decision.RuleRejoinWait {
-			a.dryRun.wait = a.facts().Why(out)
-		}
+		a.dryRun.wait = a.facts().Why(out)
 	case decision.StepPoll:
 		return false, a.poll(ctx)
 	case decision.StepStage, decision.StepPrepare, decision.StepCommit, decision.StepSeedAlone, decision.StepAddLearner,
