@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/app/outputs"
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -38,6 +39,7 @@ type app struct {
 	IO
 	args       []string // The command line begins with the program's base name.
 	command    command  // This command is running.
+	settings   settings.Resolved
 	log        *zap.Logger
 	progress   *progress.Display
 	metrics    outputs.Metrics
@@ -56,12 +58,7 @@ type app struct {
 
 	warnedOfObjections bool
 	// misspelt are the misspelt variables that nothing has reported yet.
-	misspelt []unknownVariable
-
-	onHost            bool              // the configuration comes from the host's files
-	fromManifest      bool              // etcd's settings are those of a static pod.
-	knowsHostLocation bool              // the command may use the host's location for snapshots
-	hostVariables     map[string]string // These variables in Environ come from the host's files.
+	misspelt []settings.UnknownVariable
 }
 
 // Run runs one command line to its end and returns the exit status.
@@ -98,7 +95,7 @@ func Run(ctx context.Context, args []string, world IO) (status exit.Status) {
 	}
 	a.progress.Clear()
 	for _, v := range a.misspelt {
-		v.warning().Warn(a.log)
+		v.Warning().Warn(a.log)
 	}
 	status = exit.Of(err)
 	a.metrics.End(status, exit.ReasonOf(err))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
@@ -43,7 +44,7 @@ func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, erro
 		return cfg, usage(err)
 	}
 	given := len(o.access.endpoints()) > 0
-	inherited := given && !a.onCommandLine("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == ""
+	inherited := given && !a.settings.Typed("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == ""
 	etcd, err := a.clientConfig(c, given && !inherited)
 	if err != nil {
 		return cfg, err
@@ -60,7 +61,7 @@ func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, erro
 	if describesMember(etcd) || (!given && !hasSource && !fromSRV) {
 		cfg.target.Node = etcd
 	}
-	cfg.target.PreferTLS, err = a.readEtcdctl(&o.access, fromSRV || (!given && repeatsEtcdsSRV(a.lookupEnv, etcd)))
+	cfg.target.PreferTLS, err = a.readEtcdctl(fromSRV || (!given && repeatsEtcdsSRV(a.lookupEnv, etcd)))
 	if err != nil {
 		return cfg, err
 	}
@@ -72,7 +73,7 @@ func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, erro
 			return cfg, err
 		}
 	}
-	cfg.commands.Access, err = a.access(c.Context, &o.access, etcd)
+	cfg.commands.Access, err = a.access(c.Context, etcd)
 	if err != nil {
 		return cfg, usage(err)
 	}
@@ -92,7 +93,7 @@ func describesMember(etcd *etcdconf.Config) bool {
 // neither a name nor a data directory is given.
 func (a *app) clientConfig(c *cli.Context, optional bool) (*etcdconf.Config, error) {
 	// A misspelt variable of this program may be the endpoints or the key for encryption.
-	for _, objection := range a.checkVariables(c) {
+	for _, objection := range a.checkVariables() {
 		if objection.LosesOwnSetting() {
 			return nil, objection.Err
 		}
@@ -131,7 +132,7 @@ func (a *app) clusterDiscovery(c *cli.Context, o *nodeOptions, etcd *etcdconf.Co
 	finder := &peerset.Finder{Options: node.Discovery, Etcd: etcd, Log: a.log, OnWait: a.progress.Show}
 	hasOtherWay := describesMember(etcd) || len(o.access.endpoints()) > 0
 	if hasOtherWay && finder.LacksSize() {
-		a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + hostEnvFile + ", or --size")
+		a.log.Warn("the size of the cluster is unknown, so discovery is not asked; set ETCDINIT_SIZE in " + settings.EnvFile + ", or --size")
 		return nil, nil
 	}
 	if err := setup.CheckSize(node); err != nil {

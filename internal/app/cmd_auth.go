@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/auth"
@@ -39,7 +40,7 @@ another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refus
 		mainFlags: []string{
 			"config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "data-dir", "output",
 		},
-		hostFiles: hostFilesUnlessClusterGiven,
+		hostFiles: settings.UnlessClusterGiven,
 		inherits:  clusterSettings(),
 	}
 }

@@ -70,7 +70,7 @@ func (a *app) runAuthBootstrap(c *cli.Context, o *authBootstrapOptions) error {
 	}
 	result, err := auth.Bootstrap(c.Context, etcd.DataDir, auth.Options{Connect: connect, Log: a.log, OnWait: a.progress.Show},
 		func() (string, error) {
-			access, err = a.access(c.Context, &o.access, etcd)
+			access, err = a.access(c.Context, etcd)
 			if err != nil {
 				return "", usage(err)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -71,7 +72,7 @@ no room, or the alarm stays.`,
 			"min-free", "compact", "config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip",
 		},
 		heading:   headingDaily,
-		hostFiles: hostFilesUnlessClusterGiven,
+		hostFiles: settings.UnlessClusterGiven,
 		inherits:  append(clusterSettings(), "min-free"),
 		flagHints: map[string]string{
 			// etcdctl defrag has this flag.
@@ -126,7 +127,7 @@ func (o *defragOptions) localDisk(etcd *etcdconf.Config) func() (defrag.Disk, er
 
 // compactsByHand reports whether --compact is on the command line. Timers set its variable instead.
 func (a *app) compactsByHand(o *defragOptions) bool {
-	return o.compact && a.onCommandLine("compact")
+	return o.compact && a.settings.Typed("compact")
 }
 
 func (a *app) printDefrag(r *defrag.Result) error {

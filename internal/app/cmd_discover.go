@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
@@ -40,7 +41,7 @@ source or a configuration, it reads this host's, as members does.
 		run: func(c *cli.Context) error { return a.runDiscover(c, &o) },
 
 		mainFlags: []string{"config-file", "size", "discovery", "timeout", "self-ip", "data-dir", "probe", "output"},
-		hostFiles: hostFilesUnlessClusterGiven,
+		hostFiles: settings.UnlessClusterGiven,
 		inherits:  discoverySettings(),
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/launch"
 )
@@ -79,7 +80,7 @@ func (a *app) execProxy(c *cli.Context, o *startOptions, etcd *etcdconf.Config, 
 func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Config, obstacle string, program launch.Program) error {
 	// etcd gets every value as it is. Only a setting that does not take effect is a mistake here.
 	etcd.Objections = slices.DeleteFunc(etcd.Objections, func(o etcdconf.Objection) bool { return !o.Lost })
-	missedRestore := a.missedRestore(c)
+	missedRestore := a.settings.MissedRestore
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
 	_, volumeErr := o.volume.check()
 	start := launch.Unchecked{
@@ -111,7 +112,7 @@ func (o *startOptions) emptyDiskSetting(missedRestore bool) string {
 	case o.enableAuth:
 		return "--enable-auth"
 	case missedRestore:
-		return restoreVariable + " in " + hostEnvFile
+		return settings.RestoreVariable + " in " + settings.EnvFile
 	}
 	return ""
 }

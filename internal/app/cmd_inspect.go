@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
@@ -36,7 +37,7 @@ data is damaged.
 		run:   a.runInspect,
 
 		heading:       headingDisaster,
-		hostFiles:     hostFilesUnlessConfigured,
+		hostFiles:     settings.UnlessConfigured,
 		printsDataDir: true,
 	}
 }

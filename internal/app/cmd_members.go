@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/health"
@@ -42,7 +43,7 @@ or discovery or the cluster cannot be asked; 40 the endpoints lead to a wrong cl
 			"config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "data-dir", "output",
 		},
 		heading:   headingDaily,
-		hostFiles: hostFilesUnlessClusterGiven,
+		hostFiles: settings.UnlessClusterGiven,
 		inherits:  clusterSettings(),
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/ops/removal"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -62,7 +63,7 @@ credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused
 		mainFlags: []string{
 			"config-file", "down-to", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "dry-run",
 		},
-		hostFiles: hostFilesUnlessClusterGiven,
+		hostFiles: settings.UnlessClusterGiven,
 		inherits:  clusterSettings(),
 	}
 }

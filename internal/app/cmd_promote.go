@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/ops/promotion"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -74,8 +75,8 @@ from the cluster (its disk is unchanged).`,
 		mainFlags: []string{
 			"config-file", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "timeout",
 		},
-		hostFiles: hostFilesUnlessConfigured,
-		inherits:  slices.Concat(tlsSettings(), loginSettings(), []string{"endpoints"}),
+		hostFiles: settings.UnlessConfigured,
+		inherits:  slices.Concat(tlsSettings(), settings.Login(), []string{"endpoints"}),
 	}
 }
 
@@ -111,11 +112,11 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 	if err != nil {
 		return err
 	}
-	access, err := a.access(c.Context, &o.access, etcd)
+	access, err := a.access(c.Context, etcd)
 	if err != nil {
 		return usage(err)
 	}
-	preferTLS, err := a.readEtcdctl(&o.access, false)
+	preferTLS, err := a.readEtcdctl(false)
 	if err != nil {
 		return err
 	}

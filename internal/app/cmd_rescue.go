@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
@@ -114,7 +115,7 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 			"config-file", "endpoints", "password-file", "user", "size", "discovery", "as-member", "rebirth", "timeout", "self-ip",
 		},
 		heading:   headingDisaster,
-		hostFiles: hostFilesUnlessConfigured,
+		hostFiles: settings.UnlessConfigured,
 		// A rescue has no quorum, and so cannot log in. Its endpoints must lead to another node, and
 		// those in the host's file often name this one.
 		inherits: slices.Concat(discoverySettings(), tlsSettings(), []string{"old-cluster", "at-least", "require-mark", "owner"}),
@@ -150,7 +151,7 @@ func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 			return err
 		}
 	}
-	access, accessErr := a.access(c.Context, &o.access, etcd)
+	access, accessErr := a.access(c.Context, etcd)
 	owner, volumeErr := o.volume.check()
 	if err := errors.Join(accessErr, volumeErr); err != nil {
 		return usage(err)
@@ -158,7 +159,7 @@ func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	if access.User != "" && access.Password != "" {
 		return takeover.PasswordRefusal()
 	}
-	preferTLS, err := a.readEtcdctl(&o.access, false)
+	preferTLS, err := a.readEtcdctl(false)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package app
 import (
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -26,11 +27,11 @@ func (a *app) tempDirs() []string {
 
 // storeArgument returns the store that the command's only argument names.
 func (a *app) storeArgument(c *cli.Context, s3 snapstore.S3Options) (snapstore.Store, error) {
-	given := a.locationArgument(c)
+	given := a.settings.Location
 	if given == "" && c.NArg() != 1 {
 		return nil, usageWithHints(a.command.fullName+" needs exactly one location, a directory or s3://bucket/prefix",
 			"usage: etcdinit "+a.command.fullName+" [flags] LOCATION",
-			"if nothing else is given, it is "+locationVariable+" in /etc/etcd/"+hostEnvFile)
+			"if nothing else is given, it is "+settings.LocationVariable+" in /etc/etcd/"+settings.EnvFile)
 	}
 	at, err := snapstore.ParseLocation(given)
 	if err != nil {

@@ -33,7 +33,7 @@ write failed.`,
 		},
 		run: func(c *cli.Context) error { return a.runSnapshotInit(c, &o) },
 
-		hostSnapshotSettings: true,
+		hasLocation: true,
 	}
 }
 

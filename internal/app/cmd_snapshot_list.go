@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
@@ -39,9 +40,9 @@ credentials; 31 the location cannot be listed now.`,
 		},
 		run: func(c *cli.Context) error { return a.runSnapshotList(c, &o) },
 
-		hostFiles:            hostFilesUnlessArgument,
-		hostSnapshotSettings: true,
-		inherits:             []string{"s3-instance-role"},
+		hostFiles:   settings.UnlessArgument,
+		hasLocation: true,
+		inherits:    []string{"s3-instance-role"},
 	}
 }
 

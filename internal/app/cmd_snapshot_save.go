@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/app/outputs"
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/backup"
@@ -70,8 +71,8 @@ damaged database on every member, or a restore would not work (--require-restora
 		mainFlags: []string{
 			"keep", "keep-for", "min-age", "compress", "age-recipient", "config-file", "endpoints", "password-file", "user", "size",
 		},
-		hostFiles:            hostFilesUnlessClusterGiven,
-		hostSnapshotSettings: true,
+		hostFiles:   settings.UnlessClusterGiven,
+		hasLocation: true,
 		inherits: append(clusterSettings(),
 			"compress", "require-restorable", "s3-instance-role", "age-recipient", "age-recipients-file", "age-identity-file"),
 		writesLocation: true,

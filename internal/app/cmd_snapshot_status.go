@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -54,15 +55,15 @@ age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR, by default
 		},
 		run: func(c *cli.Context) error { return a.runSnapshotStatus(c, &o) },
 
-		helpArgument:         true,
-		hostFiles:            hostFilesUnlessArgument,
-		hostSnapshotSettings: true,
-		inherits:             []string{"s3-instance-role", "age-identity-file"},
+		helpArgument: true,
+		hostFiles:    settings.UnlessArgument,
+		hasLocation:  true,
+		inherits:     []string{"s3-instance-role", "age-identity-file"},
 	}
 }
 
 func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
-	path := a.locationArgument(c)
+	path := a.settings.Location
 	if path == "" && c.NArg() != 1 {
 		return usageWithHints("snapshot status needs exactly one file", "usage: etcdinit snapshot status [flags] FILE")
 	}

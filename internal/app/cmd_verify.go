@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
@@ -47,8 +48,8 @@ would do if its disk, or all disks, were lost.
 			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "data-dir", "deep", "output",
 		},
 		heading:   headingDisaster,
-		hostFiles: hostFilesUnlessConfigured,
-		inherits: slices.Concat(discoverySettings(), tlsSettings(), loginSettings(), []string{
+		hostFiles: settings.UnlessConfigured,
+		inherits: slices.Concat(discoverySettings(), tlsSettings(), settings.Login(), []string{
 			"bootstrap-quorum", "if-running", "replace-after", "timeout", "feed", "require-mark", "enable-auth", "etcd-version",
 			"restore-snapshot", "restore-allow-empty", "restore-bump-revision", "restore-sha256", "restore-skip-hash-check",
 		}),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
@@ -36,7 +37,8 @@ func (a *app) verifyForecast(
 	}
 	start := o.startOptions
 	start.etcdVersion = cmp.Or(start.etcdVersion, state.ClusterVersion) // exec would ask etcd
-	if a.onHost && !c.IsSet("timeout") {                                // The shipped units set it to 0, and the host's files do not show that.
+	// The shipped units set it to 0, and the host's files do not show that.
+	if a.settings.OnHost && !c.IsSet("timeout") {
 		start.discovery.timeout = 0
 	}
 	cfg, err := a.initConfig(c, &start, etcd, nil)
@@ -45,15 +47,15 @@ func (a *app) verifyForecast(
 	}
 	if cfg.MissedRestore != nil {
 		exit.Message{
-			Msg:   "the forecast lacks the restore that " + filepath.Join(a.ConfigDir, hostEnvFile) + " names",
+			Msg:   "the forecast lacks the restore that " + filepath.Join(a.ConfigDir, settings.EnvFile) + " names",
 			Hints: []string{"if etcd's unit loads that file, set --restore-snapshot here, or run verify without etcd's settings"},
 		}.Warn(a.log)
-	} else if a.hostVariables[restoreVariable] != "" && !a.fromManifest {
-		a.log.Info("the forecast assumes that etcd's unit loads " + filepath.Join(a.ConfigDir, hostEnvFile))
+	} else if a.settings.FileOf(settings.RestoreVariable) != "" && !a.settings.FromManifest {
+		a.log.Info("the forecast assumes that etcd's unit loads " + filepath.Join(a.ConfigDir, settings.EnvFile))
 	}
 	var seedingErr error
 	finder := peerset.Finder{Options: cfg.Discovery, Etcd: etcd, Log: a.log}
-	if a.onHost && finder.LacksSize() { // Only the unit may have it.
+	if a.settings.OnHost && finder.LacksSize() { // Only the unit may have it.
 		answer = peerset.Answer{Err: errors.New("this host's files do not have the unit's --size, so give it to verify")}
 	} else {
 		seedingErr = cfg.CheckSeeding(c.Context)

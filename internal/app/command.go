@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 )
 
 // command declares a command and its properties. Shared code reads these properties, and never
@@ -35,10 +37,10 @@ type command struct {
 	takesEtcdArguments bool
 
 	// hostFiles says when the command reads etcd's configuration and the variables of this host.
-	hostFiles hostFilesRule
-	// hostSnapshotSettings gives the command the host's keys and S3 settings for its location, even if
-	// hostFiles does not apply.
-	hostSnapshotSettings bool
+	hostFiles settings.HostFiles
+	// hasLocation means that the argument is a snapshot location. The command gets the host's keys and S3
+	// settings for that location, even if hostFiles does not apply.
+	hasLocation bool
 	// inherits names the settings that a manual run may take from the host's file, spelt like flags.
 	// A setting that deletes data, skips the run or serves only a unit does not belong here.
 	inherits []string
@@ -65,21 +67,6 @@ const (
 	headingDaily    heading = "daily"
 	headingDisaster heading = "disaster"
 	headingOther    heading = "other"
-)
-
-// hostFilesRule says when a command reads the files in IO.ConfigDir.
-type hostFilesRule int
-
-const (
-	// hostFilesNever is the rule of a command that starts a member, because a host may run two etcds.
-	hostFilesNever hostFilesRule = iota
-	// hostFilesUnlessConfigured applies if the caller gives no setting of etcd.
-	hostFilesUnlessConfigured
-	// hostFilesUnlessClusterGiven is like hostFilesUnlessConfigured, but endpoints or a discovery source
-	// are enough, too.
-	hostFilesUnlessClusterGiven
-	// hostFilesUnlessArgument applies if the command has no argument.
-	hostFilesUnlessArgument
 )
 
 // commands lists the top-level commands.
@@ -140,7 +127,7 @@ func (a *app) buildTopLevel(cmd command) *cli.Command {
 // that has status 20.
 func (a *app) build(cmd command, fullName string) *cli.Command {
 	cmd.fullName = fullName
-	if cmd.hostFiles == hostFilesUnlessConfigured || cmd.hostFiles == hostFilesUnlessClusterGiven {
+	if cmd.hostFiles.ReadsEtcd() {
 		cmd.flags = append(cmd.flags, hostConfigFlag())
 	}
 	built := &cli.Command{
@@ -185,22 +172,4 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 		built.Flags = append(built.Flags, otherEtcdFlags(built.Flags)...)
 	}
 	return built
-}
-
-// readSettings completes the settings of the command before it runs, and warns of unknown ones.
-func (a *app) readSettings(c *cli.Context) error {
-	if a.ConfigDir != "" {
-		if err := a.readHost(c); err != nil {
-			return err
-		}
-	}
-	if a.ConfigDir != "" && a.command.hostSnapshotSettings {
-		if err := a.readHostSnapshotSettings(c); err != nil {
-			return err
-		}
-	}
-	if !a.command.ignoresVariables {
-		a.warnOfUnknownVariables(c)
-	}
-	return nil
 }

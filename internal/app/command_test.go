@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
@@ -86,7 +87,7 @@ func TestDeclarations(t *testing.T) {
 // TestNewFlagIsNotInherited gives each command a flag that it does not declare as inherited.
 func TestNewFlagIsNotInherited(t *testing.T) {
 	dir := t.TempDir()
-	writeFiles(t, dir, map[string]string{hostEnvFile: "ETCDINIT_WIPE=true\nETCDCTL_WIPE=true\nETCD_NAME=a\n"})
+	writeFiles(t, dir, map[string]string{settings.EnvFile: "ETCDINIT_WIPE=true\nETCDCTL_WIPE=true\nETCD_NAME=a\n"})
 	for name, cmd := range everyCommand((&app{}).commands()) {
 		exported := make(map[string]string)
 		a := &app{IO: IO{ConfigDir: dir, Setenv: func(name, value string) error {
@@ -98,7 +99,7 @@ func TestNewFlagIsNotInherited(t *testing.T) {
 		runInstead(t, a, name, nil, func(*cli.Context) error { return nil }, flag)
 
 		want := make(map[string]string)
-		if cmd.hostFiles != hostFilesNever {
+		if cmd.hostFiles != settings.Never {
 			want["ETCD_NAME"] = "a"
 		}
 		if wipe || a.lookupEnv("ETCDINIT_WIPE") != "" || a.lookupEnv("ETCDCTL_WIPE") != "" || !maps.Equal(exported, want) {
@@ -115,7 +116,7 @@ func TestEveryVariableHasAFlag(t *testing.T) {
 	etcdctls := findInSources(t, `"ETCDCTL_(\w+)"`)["etcdctl.go"]
 	for path, names := range findInSources(t, `"(?:ETCDINIT|ETCDCTL)_(\w+)"`) {
 		for _, name := range names {
-			intended := path == "etcdctl.go" && slices.Contains(etcdctls, name)
+			intended := (path == "etcdctl.go" || path == "settings/host_etcd.go") && slices.Contains(etcdctls, name)
 			if !intended && !slices.Contains(known, name) {
 				t.Errorf("%s: no flag has the variable ETCDINIT_%s", path, name)
 			}
@@ -134,7 +135,7 @@ func TestFlagNamesInTheCode(t *testing.T) {
 	}
 	const (
 		contextMethods = `\bc\.(?:String|StringSlice|Bool|Int|Uint64|Duration|Value|IsSet|Set)\(`
-		helpers        = `\b(?:onCommandLine|flagOrVariable|given)\(|\b(?:hasFlag|accessSetting)\(c, |\bSetting\{+Name: `
+		helpers        = `\b(?:Typed|given|hasFlag)\(|\b(?:settings|given)\.Get\(|\br\.(?:value|flag)\(|\bSetting\{+Name: `
 	)
 	for path, names := range findInSources(t, `(?:`+contextMethods+`|`+helpers+`)"([^"]*)"`) {
 		for _, name := range names {
@@ -148,7 +149,7 @@ func TestFlagNamesInTheCode(t *testing.T) {
 // TestEveryFlagFillsAField checks that each flag of a command has a field of its own.
 func TestEveryFlagFillsAField(t *testing.T) {
 	readElsewhere := make(map[string]bool)
-	for _, f := range append(etcdFlags(), outputFlag()) {
+	for _, f := range slices.Concat(etcdFlags(), new(accessOptions).flags(""), []cli.Flag{outputFlag()}) {
 		readElsewhere[f.Names()[0]] = true
 	}
 	for name, cmd := range everyCommand((&app{}).commands()) {
@@ -172,12 +173,16 @@ func TestEveryFlagFillsAField(t *testing.T) {
 	}
 }
 
-// findInSources returns the first group of each match in this package's code, by file.
+// findInSources returns the first group of each match in the code of this package and of settings, by file.
 func findInSources(t *testing.T, pattern string) map[string][]string {
 	t.Helper()
-	paths, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
+	var paths []string
+	for _, glob := range []string{"*.go", "settings/*.go"} {
+		matches, err := filepath.Glob(glob)
+		if err != nil {
+			t.Fatal(err)
+		}
+		paths = append(paths, matches...)
 	}
 	expression := regexp.MustCompile(pattern)
 	found := make(map[string][]string)

@@ -15,7 +15,7 @@ import (
 // or nil. Its flags count like flags of this program. readEtcd fails only for a file that cannot be
 // read. The caller decides what the result's Objections mean.
 func (a *app) readEtcd(c *cli.Context, command []string) (*etcdconf.Config, error) {
-	objections := a.checkVariables(c)
+	objections := a.checkVariables()
 	file, flags, err := etcdSettings(c, command)
 	objections.Add(etcdconf.Fatal, err)
 	etcd, err := etcdconf.Read(file, flags, a.Environ)

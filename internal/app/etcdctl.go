@@ -58,7 +58,7 @@ func ignoredEtcdctlSettings(env environment, readsSRV bool) []exit.Message {
 
 // readEtcdctl warns of etcdctl's settings that are not obeyed, and returns how to treat an endpoint
 // without a scheme. The result is nil unless the user has asked for TLS.
-func (a *app) readEtcdctl(o *accessOptions, readsSRV bool) (*locate.PreferTLS, error) {
+func (a *app) readEtcdctl(readsSRV bool) (*locate.PreferTLS, error) {
 	for _, warning := range ignoredEtcdctlSettings(a.lookupEnv, readsSRV) {
 		warning.Warn(a.log)
 	}
@@ -66,7 +66,7 @@ func (a *app) readEtcdctl(o *accessOptions, readsSRV bool) (*locate.PreferTLS, e
 	if err != nil {
 		return nil, err
 	}
-	given, _ := a.accessSettings(o, &etcdconf.Config{}) // the caller reports an error when it reads the access
+	given, _ := a.accessSettings(&etcdconf.Config{}) // the caller reports an error when it reads the access
 	if plain && given.CAFile == "" && given.CertFile == "" && !given.Insecure {
 		return nil, nil //nolint:nilnil // nil means plain text
 	}

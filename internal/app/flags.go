@@ -5,7 +5,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 )
 
@@ -42,24 +41,18 @@ func withoutEmpty(values []string) []string {
 	return slices.DeleteFunc(slices.Clone(values), func(value string) bool { return value == "" })
 }
 
-// onCommandLine reports whether a flag was typed, and does not come from a variable that may
-// be set for all nodes.
-func (a *app) onCommandLine(name string) bool {
-	for _, arg := range a.args {
-		if arg == "--" {
-			return false
-		}
-		if flagname.In(arg) == name {
-			return true
-		}
-	}
-	return false
-}
-
 // valuesOf returns the values of a list flag, or the one value of another flag.
 func valuesOf(c *cli.Context, f cli.Flag) []string {
 	if _, isList := f.(*cli.StringSliceFlag); isList {
 		return c.StringSlice(f.Names()[0])
 	}
 	return []string{c.String(f.Names()[0])}
+}
+
+// variablesOf returns the names of a flag's variables, the one that takes precedence first.
+func variablesOf(f cli.Flag) []string {
+	if doc, ok := f.(cli.DocGenerationFlag); ok {
+		return doc.GetEnvVars()
+	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 )
@@ -15,28 +16,27 @@ import (
 const passwordFileLimit = 4 << 10
 
 // readLogin sets the user, and the password or the name of its file. A password file without a user is root's.
-func (a *app) readLogin(o *accessOptions, access *etcdclient.Access) error {
-	user, userFrom := a.flagOrVariable("user", o.user)
-	password, passwordFrom := a.flagOrVariable("password", o.password)
-	file, fileFrom := a.flagOrVariable("password-file", o.passwordFile)
-	if name, own, found := strings.Cut(user, ":"); found && userFrom > passwordFrom {
-		user = name
-		password = own
-		passwordFrom = userFrom
+func readLogin(given *settings.Resolved, access *etcdclient.Access) error {
+	user := given.Get("user")
+	password := given.Get("password")
+	file := given.Get("password-file")
+	if name, own, found := strings.Cut(user.Value, ":"); found && user.Origin > password.Origin {
+		user.Value = name
+		password = settings.Setting{Value: own, Origin: user.Origin}
 	}
 	switch {
-	case fileFrom > passwordFrom:
-		user = cmp.Or(user, etcdclient.Root)
-		password = ""
-		access.PasswordFile = file
-	case fileFrom != unset && fileFrom == passwordFrom:
+	case file.Origin > password.Origin:
+		user.Value = cmp.Or(user.Value, etcdclient.Root)
+		password.Value = ""
+		access.PasswordFile = file.Value
+	case file.Origin != settings.Default && file.Origin == password.Origin:
 		return usageWithHints("both a password and a password file are set", "remove one of the two")
-	case user != "" && passwordFrom == unset:
-		return usageWithHints(fmt.Sprintf("user %q has no password", user),
+	case user.Value != "" && password.Origin == settings.Default:
+		return usageWithHints(fmt.Sprintf("user %q has no password", user.Value),
 			"set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD, or write NAME:PASSWORD")
 	}
-	access.User = user
-	access.Password = password
+	access.User = user.Value
+	access.Password = password.Value
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/encryption"
@@ -14,11 +15,11 @@ import (
 func (o *saveOptions) recipientFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "age-recipient", EnvVars: []string{recipientVariable}, Category: groupSave, Destination: &o.recipients,
+			Name: "age-recipient", EnvVars: []string{settings.RecipientVariable}, Category: groupSave, Destination: &o.recipients,
 			Usage: "encrypt the snapshot for this public `KEY` of age; repeat the flag, or separate keys with commas",
 		},
 		&cli.StringFlag{
-			Name: "age-recipients-file", EnvVars: []string{recipientsFileVariable}, Category: groupSave,
+			Name: "age-recipients-file", EnvVars: []string{settings.RecipientsFileVariable}, Category: groupSave,
 			Usage:       "encrypt the snapshot for each public key in `FILE`",
 			Destination: &o.recipientsFile,
 		},
@@ -27,7 +28,7 @@ func (o *saveOptions) recipientFlags() []cli.Flag {
 
 func (o *locationOptions) identityFlag(category string) cli.Flag {
 	return &cli.StringFlag{
-		Name: "age-identity-file", EnvVars: []string{identityVariable}, Category: category,
+		Name: "age-identity-file", EnvVars: []string{settings.IdentityVariable}, Category: category,
 		Usage:       "decrypt snapshots with the private keys of age in `FILE`; snapshot save checks its recipients against them",
 		Destination: &o.identityFile,
 	}
@@ -37,17 +38,9 @@ func (o *locationOptions) identity() *encryption.Identity {
 	return encryption.IdentityIn(o.identityFile)
 }
 
-// hasRecipients reports whether the snapshot is to be encrypted. A flag with an empty value counts, and
-// is an error later, so that an unset shell variable cannot turn encryption off. It reads the flags by name,
-// because it also decides before the command runs whether the host's recipients apply.
-func (a *app) hasRecipients(c *cli.Context) bool {
-	given := strings.Join(c.StringSlice("age-recipient"), "") + c.String("age-recipients-file")
-	return strings.TrimSpace(given) != "" || a.onCommandLine("age-recipient") || a.onCommandLine("age-recipients-file")
-}
-
 // warnOfNoEncryption warns if a setting suggests that a plain snapshot is a mistake.
 func (a *app) warnOfNoEncryption(id *encryption.Identity) {
-	for _, variable := range []string{recipientVariable, recipientsFileVariable} {
+	for _, variable := range []string{settings.RecipientVariable, settings.RecipientsFileVariable} {
 		if slices.ContainsFunc(a.Environ, func(kv string) bool { return strings.HasPrefix(kv, variable+"=") }) {
 			exit.Message{
 				Msg:   "the snapshot is not encrypted, because " + variable + " is set but empty",
@@ -66,7 +59,7 @@ func (a *app) warnOfNoEncryption(id *encryption.Identity) {
 
 // recipients returns nil if the snapshot is not to be encrypted.
 func (a *app) recipients(c *cli.Context, o *saveOptions, id *encryption.Identity) (encryption.Recipients, error) {
-	if !a.hasRecipients(c) {
+	if !a.settings.HasRecipients() {
 		a.warnOfNoEncryption(id)
 		return nil, nil
 	}

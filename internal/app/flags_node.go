@@ -100,7 +100,7 @@ func (a *app) nodeConfig(c *cli.Context, o *nodeOptions) (agent.Node, error) {
 func (a *app) completeNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config) (agent.Node, error) {
 	node, err := a.readNode(c, o, etcd, fixcmd.EtcdStart{})
 	// On a host, the size may be only in a unit. The size of a running cluster is its own.
-	if err == nil && !a.onHost && !node.Discovery.FromInitialCluster() {
+	if err == nil && !a.settings.OnHost && !node.Discovery.FromInitialCluster() {
 		err = setup.CheckSize(node)
 	}
 	return node, err
@@ -113,7 +113,7 @@ func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, th
 		Commands: fixcmd.Commands{Etcd: etcd, Rerun: a.invocation(c, then).Rerun(), Flags: fixcmd.Flags(etcd, givenDiscovery(c)), Pod: a.pod()},
 	}
 	// These settings serve only printed commands. The code that connects reports an error in them.
-	node.Commands.Access, _ = a.accessSettings(&o.access, etcd)
+	node.Commands.Access, _ = a.accessSettings(etcd)
 	var err error
 	node.Discovery, err = a.peerOptions(&o.discovery, etcd)
 	err = errors.Join(err, setup.CheckTimeout(node.Timeout))

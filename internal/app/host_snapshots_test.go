@@ -9,6 +9,7 @@ import (
 	"filippo.io/age"
 	"go.etcd.io/etcd/server/v3/embed"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore/s3test"
 )
@@ -68,16 +69,16 @@ func TestSaveOnAHostThatEncrypts(t *testing.T) {
 // TestPackagedLocationIsTheHosts stops each save at its retention flag, so that nothing is written there.
 func TestPackagedLocationIsTheHosts(t *testing.T) {
 	unit, err := os.ReadFile("../../deploy/systemd/snapshot/etcdinit-snapshot.service")
-	if err != nil || !strings.Contains(string(unit), "\nEnvironment="+locationVariable+"="+packagedLocation+"\n") {
-		t.Errorf("the unit does not save to %s: %v", packagedLocation, err)
+	if err != nil || !strings.Contains(string(unit), "\nEnvironment="+settings.LocationVariable+"="+settings.PackagedLocation+"\n") {
+		t.Errorf("the unit does not save to %s: %v", settings.PackagedLocation, err)
 	}
-	args := []string{"snapshot", "save", packagedLocation, "--keep=0", "--endpoints=" + freeURL(t)[0].String()}
+	args := []string{"snapshot", "save", settings.PackagedLocation, "--keep=0", "--endpoints=" + freeURL(t)[0].String()}
 	dir := t.TempDir()
 	writeFiles(t, dir, map[string]string{"etcdinit.env": "ETCDINIT_AGE_RECIPIENT=" + newKey(t).Recipient().String() + "\n"})
-	runWith(t, dir, nil, exit.Config, recipientVariable, args...)
+	runWith(t, dir, nil, exit.Config, settings.RecipientVariable, args...)
 
 	unreadable := t.TempDir()
-	if err := os.Mkdir(filepath.Join(unreadable, hostEnvFile), 0o700); err != nil {
+	if err := os.Mkdir(filepath.Join(unreadable, settings.EnvFile), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	runWith(t, unreadable, nil, exit.Config, "the snapshot is not encrypted", args...)

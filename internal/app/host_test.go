@@ -1,13 +1,13 @@
 package app
 
 import (
-	"maps"
 	"slices"
 	"testing"
 
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/server/v3/embed"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -38,14 +38,17 @@ func TestApplicable(t *testing.T) {
 		{name: "the file's endpoints", command: "promote", kept: []string{"ETCDINIT_ENDPOINTS", "ETCDCTL_ENDPOINTS"}},
 		{name: "the caller's endpoints", command: "promote", args: []string{"--endpoints=a:1"}, dropped: []string{"ETCDINIT_ENDPOINTS"}},
 	} {
-		file := make(map[string]string)
+		var file string
 		for _, name := range slices.Concat(tt.kept, tt.dropped) {
-			file[name] = "value"
+			file += name + "=value\n"
 		}
-		a := &app{IO: IO{Environ: tt.environ}}
+		a := &app{IO: IO{Environ: tt.environ, ConfigDir: t.TempDir()}}
+		writeFiles(t, a.ConfigDir, map[string]string{settings.EnvFile: file})
 		var got []string
-		runInstead(t, a, tt.command, tt.args, func(c *cli.Context) error {
-			got = slices.Sorted(maps.Keys(a.applicable(c, file)))
+		runInstead(t, a, tt.command, tt.args, func(*cli.Context) error {
+			for _, v := range a.settings.FromHost {
+				got = append(got, v.Variable)
+			}
 			return nil
 		})
 		if want := slices.Sorted(slices.Values(tt.kept)); !slices.Equal(got, want) {

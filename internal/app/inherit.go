@@ -1,6 +1,10 @@
 package app
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/app/settings"
+)
 
 // The groups of settings that commands name in command.inherits. Each group lists its members, so that
 // a new flag is not inherited until it is added here.
@@ -11,9 +15,7 @@ func discoverySettings() []string {
 
 func tlsSettings() []string { return []string{"cacert", "cert", "key", skipVerify} }
 
-func loginSettings() []string { return []string{"user", "password", "password-file"} }
-
 // clusterSettings are the settings with which a command finds a running cluster and logs in.
 func clusterSettings() []string {
-	return slices.Concat(discoverySettings(), tlsSettings(), loginSettings(), []string{"endpoints"})
+	return slices.Concat(discoverySettings(), tlsSettings(), settings.Login(), []string{"endpoints"})
 }

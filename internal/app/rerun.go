@@ -3,7 +3,6 @@ package app
 import (
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -19,13 +18,9 @@ const quickReplace = 10 * time.Second
 
 // invocation describes this run for the commands that repeat it.
 func (a *app) invocation(c *cli.Context, then fixcmd.EtcdStart) fixcmd.Invocation {
-	given := slices.DeleteFunc(slices.Clone(a.Environ), func(kv string) bool {
-		name, _, _ := strings.Cut(kv, "=")
-		_, fromHost := a.hostVariables[name]
-		return fromHost
-	})
 	return fixcmd.Invocation{
-		Args: a.args, Positional: c.NArg(), Environ: given, Unit: a.unit(), Container: a.pod() || os.Getpid() == 1, Then: then,
+		Args: a.args, Positional: c.NArg(), Environ: a.settings.CallersEnviron(),
+		Unit: a.unit(), Container: a.pod() || os.Getpid() == 1, Then: then,
 	}
 }
 

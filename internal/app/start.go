@@ -173,7 +173,7 @@ func (o *startOptions) etcdVersionFlag() cli.Flag {
 // member with data needs none of those for a bootstrap, a join or a restore, so the agent decides what
 // a problem with them means. It also decides about the objections to etcd's configuration.
 func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config, command []string) (agent.Config, error) {
-	missedRestore := a.missedRestore(c)
+	missedRestore := a.settings.MissedRestore
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
 	run := a.invocation(c, o.etcdStart(etcd, command))
 	node, nodeErr := a.readNode(c, &o.nodeOptions, etcd, run.Then)
@@ -205,7 +205,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	if err := checkSwallowedFlag(c.Command.Flags, a.args); err != nil && valueErr != nil {
 		return cfg, err
 	}
-	checkJoin := a.prepareJoin(&o.access, &cfg)
+	checkJoin := a.prepareJoin(&cfg)
 	restoreErr := a.restoreConfig(c, o, run, &cfg)
 	var sizeErr error
 	if !cfg.SizeAwaitsSnapshot() {

@@ -33,7 +33,7 @@ func (o *startOptions) readJoin(cfg *agent.Config) error {
 
 // prepareJoin sets cfg.Connect and cfg.Denial, and returns the check that must pass before their use. The check
 // reads the password, which may be delivered after the run has started.
-func (a *app) prepareJoin(o *accessOptions, cfg *agent.Config) func(context.Context) error {
+func (a *app) prepareJoin(cfg *agent.Config) func(context.Context) error {
 	var access etcdclient.Access
 	setup.SetAccess(cfg, &access)
 	etcd := cfg.Etcd
@@ -46,7 +46,7 @@ func (a *app) prepareJoin(o *accessOptions, cfg *agent.Config) func(context.Cont
 			return timeErr
 		}
 		if !known {
-			read, err := a.access(ctx, o, etcd)
+			read, err := a.access(ctx, etcd)
 			if err != nil {
 				return usage(err)
 			}

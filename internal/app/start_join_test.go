@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -70,7 +71,7 @@ func TestAccess(t *testing.T) {
 				continue // it has only the variables
 			}
 			t.Run(command+" "+tt.name, func(t *testing.T) {
-				a := &app{IO: IO{Environ: strings.Fields(tt.environ)}, args: strings.Fields(tt.args)}
+				a := &app{IO: IO{Environ: strings.Fields(tt.environ)}, args: strings.Fields(tt.args), log: zap.NewNop()}
 				for _, kv := range a.Environ {
 					name, value, _ := strings.Cut(kv, "=")
 					t.Setenv(name, value)
@@ -82,8 +83,8 @@ func TestAccess(t *testing.T) {
 				if command != "init" {
 					flags = options.flags("")
 				}
-				program := &cli.App{Flags: flags, Action: func(c *cli.Context) error {
-					got, err = a.access(c.Context, &options, &etcdconf.Config{})
+				program := &cli.App{Flags: flags, Before: a.readSettings, Action: func(c *cli.Context) error {
+					got, err = a.access(c.Context, &etcdconf.Config{})
 					return nil
 				}}
 				if parsed := program.Run(append([]string{"x"}, strings.Fields(tt.args)...)); parsed != nil {

@@ -36,7 +36,7 @@ func (a *app) restoreConfig(c *cli.Context, o *startOptions, run fixcmd.Invocati
 	place := o.restore.snapshot
 	if place == "" {
 		for _, name := range []string{"restore-sha256", "restore-skip-hash-check", "restore-bump-revision", "restore-allow-empty"} {
-			if a.onCommandLine(name) {
+			if a.settings.Typed(name) {
 				return usage(fmt.Errorf("--%s is only for a restore, but there is no --restore-snapshot", name))
 			}
 		}

@@ -1,0 +1,130 @@
+package app
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/app/settings"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+)
+
+// readSettings resolves the settings of the command before it runs, and gives its flags the values from
+// the host's files.
+func (a *app) readSettings(c *cli.Context) (err error) {
+	a.settings, err = settings.Resolve(c.Context, a.settingsInput(c))
+	if err == nil && len(a.settings.FromHost) > 0 {
+		a.Environ = a.settings.Environ
+		a.findSecrets()
+		err = a.prepareOutput(c) // The log gets the new secrets.
+	}
+	a.settings.Log(a.log)
+	if err != nil {
+		return err
+	}
+	for _, v := range a.settings.FromHost {
+		if a.Setenv != nil && v.Variable != "" {
+			if err := a.Setenv(v.Variable, v.Value); err != nil {
+				return err
+			}
+		}
+		if v.Flag != "" && c.Set(v.Flag, v.Value) != nil {
+			return usageWithHints(v.File+": "+v.Variable+" is not a valid value for --"+v.Flag,
+				"correct it there; as in systemd, a comment must have a line of its own")
+		}
+	}
+	if !a.command.ignoresVariables {
+		a.warnOfUnknownVariables()
+	}
+	return nil
+}
+
+// settingsInput describes the parsed command line without the types of urfave/cli.
+func (a *app) settingsInput(c *cli.Context) settings.Input {
+	in := settings.Input{
+		Command: settings.Command{
+			Name: a.command.name, HostFiles: a.command.hostFiles, Inherits: a.command.inherits,
+			HasLocation: a.command.hasLocation, WritesLocation: a.command.writesLocation,
+		},
+		Args: a.args, Arguments: c.Args().Slice(), Environ: a.Environ, Dir: a.ConfigDir, Known: knownVariables(c.App),
+	}
+	for _, f := range c.Command.Flags {
+		name := f.Names()[0]
+		_, isList := f.(*cli.StringSliceFlag)
+		in.Flags = append(in.Flags, settings.Flag{
+			Name: name, Variables: variablesOf(f), List: isList, Given: c.IsSet(name), Values: valuesOf(c, f),
+		})
+	}
+	for _, f := range new(verifyOptions).forecastFlags() {
+		in.StartVariables = append(in.StartVariables, variablesOf(f)[0])
+	}
+	return in
+}
+
+func hostConfigFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name:    settings.HostConfigFlag,
+		Usage:   "`FILE` that configures this host's etcd: its config file, a pod manifest or an environment file (default: search)",
+		EnvVars: []string{settings.HostConfigVariable},
+	}
+}
+
+// knownVariables returns the names of the variables of all commands, without their prefix.
+func knownVariables(program *cli.App) []string {
+	flags := slices.Clone(program.Flags)
+	for _, c := range program.Commands {
+		flags = append(flags, c.Flags...)
+		for _, sub := range c.Subcommands {
+			flags = append(flags, sub.Flags...)
+		}
+	}
+	var names []string
+	for _, f := range flags {
+		for _, variable := range variablesOf(f) {
+			if name, ours := strings.CutPrefix(variable, settings.Prefix); ours {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// warnOfUnknownVariables warns of the variables that no command reads. A misspelt one may be refused, so its
+// warning is held back. It is given at the end of a run that has not called checkVariables.
+func (a *app) warnOfUnknownVariables() {
+	for _, v := range a.settings.Unknown {
+		if v.Suggestion == "" {
+			v.Warning().Warn(a.log)
+		} else {
+			a.misspelt = append(a.misspelt, v)
+		}
+	}
+}
+
+// checkVariables objects to a variable whose value includes quotes, and to a misspelt one.
+func (a *app) checkVariables() (objections etcdconf.Objections) {
+	for _, kv := range a.Environ {
+		name, value, _ := strings.Cut(kv, "=")
+		if isQuoted(value) && (strings.HasPrefix(name, settings.Prefix) || strings.HasPrefix(name, "ETCD_")) {
+			const hint = "remove the quotes; docker run --env-file keeps them in the value"
+			objections.AddLost(name, usageWithHints("the value of "+name+" includes quotes", hint))
+		}
+	}
+	for _, v := range a.settings.Unknown {
+		if v.Suggestion != "" {
+			objections.AddLost(v.Name, usageWithHints("no such variable: "+v.Name, "did you mean "+v.Suggestion+"?"))
+		}
+	}
+	a.misspelt = nil
+	return objections
+}
+
+// isQuoted reports whether a value begins and ends with the same quote.
+func isQuoted(value string) bool {
+	if len(value) < 2 {
+		return false
+	}
+	first := value[0]
+	return (first == '"' || first == '\'') && value[len(value)-1] == first
+}

@@ -1,0 +1,217 @@
+package settings
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/hostconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// HostFiles says when a command reads the host's files.
+type HostFiles int
+
+const (
+	// Never is the rule of a command that starts a member, because a host may run two etcds.
+	Never HostFiles = iota
+	// UnlessConfigured applies if the caller gives no setting of etcd.
+	UnlessConfigured
+	// UnlessClusterGiven is like UnlessConfigured, but endpoints or a discovery source are enough, too.
+	UnlessClusterGiven
+	// UnlessArgument applies if the command has no argument. It reads only etcdinit.env.
+	UnlessArgument
+)
+
+// ReadsEtcd reports whether the rule includes the file of the host's etcd. Such a command has --host-config.
+func (h HostFiles) ReadsEtcd() bool { return h == UnlessConfigured || h == UnlessClusterGiven }
+
+// Login names the settings with which a command logs in.
+func Login() []string { return []string{"user", "password", "password-file"} }
+
+// readHost gives a command the settings of this host, unless the caller has given others.
+func (r *resolver) readHost(ctx context.Context) error {
+	rule := r.in.Command.HostFiles
+	if !rule.ReadsEtcd() {
+		if rule == UnlessArgument && len(r.in.Arguments) == 0 {
+			return r.readHostFiles(ctx)
+		}
+		return nil
+	}
+	inService := r.dropDefaultConfigFile(ctx)
+	if err := checkConfigFileForm(ctx, r.value("config-file")); err != nil {
+		return err
+	}
+	if path := r.value(HostConfigFlag); path != "" {
+		return r.useChosenFile(ctx, path, inService)
+	}
+	if r.hasEtcdSettings() {
+		return nil
+	}
+	// A service's discovery source comes from etcdinit.env, so it belongs to this host's etcd.
+	hasSource := r.value("discovery") != "" && !inService
+	if rule == UnlessClusterGiven && (hasSource || r.value("endpoints") != "") {
+		return nil
+	}
+	return r.readHostFiles(ctx)
+}
+
+// dropDefaultConfigFile unsets ETCD_CONFIG_FILE if it names an etcd.yaml that has no settings, or that
+// another file was chosen over. The packaged services set that variable on every host.
+func (r *resolver) dropDefaultConfigFile(ctx context.Context) (dropped bool) {
+	if r.getenv(configFileVariable) != r.files.configPath() {
+		return false
+	}
+	if r.value(HostConfigFlag) == "" && r.files.configHasSettings(ctx) {
+		return false
+	}
+	r.adopt(map[string]string{configFileVariable: ""}, r.files.configPath())
+	return true
+}
+
+// hasEtcdSettings reports whether the caller has given a setting of etcd, or its configuration file.
+func (r *resolver) hasEtcdSettings() bool {
+	if r.value("config-file") != "" || r.getenv(configFileVariable) != "" {
+		return true
+	}
+	return slices.ContainsFunc(etcdconf.Flags(), func(f etcdconf.FlagInfo) bool {
+		return r.flag(f.Name).Given || r.getenv(etcdconf.Flag{Name: f.Name}.Variable()) != ""
+	})
+}
+
+// readHostFiles configures a command as this host's etcd and units are configured.
+func (r *resolver) readHostFiles(ctx context.Context) error {
+	var read []string
+	var etcd *hostconf.File
+	shared, sharedErr := r.readShared(ctx)
+	if r.in.Command.HostFiles.ReadsEtcd() {
+		var err error
+		etcd, err = r.files.findEtcd(ctx, shared)
+		if err != nil {
+			return err
+		}
+	}
+	if etcd != nil {
+		read = append(read, etcd.Path)
+	}
+	if sharedErr == nil {
+		read = append(read, r.files.envPath())
+	}
+	used := r.applicable(shared)
+	if etcd != nil && etcd.Form == hostconf.Manifest {
+		// A pod does not load etcdinit.env, so only the manifest tells what its start does.
+		for _, variable := range r.in.StartVariables {
+			delete(used, variable)
+		}
+	}
+	r.adopt(used, r.files.envPath())
+	// A file that cannot be read may name another location, and a key to encrypt for.
+	r.knowsLocation = sharedErr == nil || errors.Is(sharedErr, fs.ErrNotExist)
+	r.OnHost = len(read) > 0
+	if r.OnHost {
+		r.info("no configuration was given, so this host's is used", zap.Strings("files", read))
+	}
+	if etcd != nil {
+		r.adoptEtcd(etcd)
+	}
+	return nil
+}
+
+// readShared returns the variables of etcdinit.env. A file that cannot be read is a warning.
+func (r *resolver) readShared(ctx context.Context) (map[string]string, error) {
+	path := r.files.envPath()
+	file, err := r.files.readEnv(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if err != nil {
+		r.warn(exit.Message{
+			Msg: "cannot read " + path + ", so its settings are not used", Details: []string{exit.Detail("error", err.Error())},
+			Hints: []string{"run this command as root, or give the settings as flags"},
+		})
+		return nil, err
+	}
+	if len(file.Warnings) > 0 {
+		r.warn(exit.Message{Msg: "check the syntax of " + path, Details: file.Warnings})
+	}
+	return file.Variables, nil
+}
+
+// applicable returns the variables of a host's file that the command uses. Of this program's settings,
+// those are the ones that it inherits. Other variables stay: those of etcd, AWS and plugins, and
+// misspelt ones, which are reported later.
+func (r *resolver) applicable(variables map[string]string) map[string]string {
+	var unused []string
+	for _, variable := range r.in.Known {
+		if name := flagname.FromVariable(variable); !slices.Contains(r.in.Command.Inherits, name) {
+			unused = append(unused, name)
+		}
+	}
+	given := func(name string) bool { return r.Get(name).Value != "" }
+	// Credentials come from one place, so that root's password is never sent for another user.
+	for _, group := range [][]string{Login(), {"cert", "key"}, {"cacert"}} {
+		if slices.ContainsFunc(group, given) {
+			unused = append(unused, group...)
+		}
+	}
+	if r.value("endpoints") != "" {
+		unused = append(unused, "endpoints")
+	}
+	used := maps.Clone(variables)
+	for _, name := range unused {
+		delete(used, Prefix+flagname.ToVariable(name))
+		delete(used, etcdctlPrefix+flagname.ToVariable(name))
+	}
+	if r.getenv("AWS_ACCESS_KEY_ID") != "" || r.getenv("AWS_PROFILE") != "" {
+		for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE"} {
+			delete(used, name)
+		}
+	}
+	maps.DeleteFunc(used, func(name, value string) bool { return value == "" || r.getenv(name) != "" })
+	return used
+}
+
+// adopt adds a file's variables to those of this run, and gives them to the flags that were not typed.
+func (r *resolver) adopt(variables map[string]string, path string) {
+	flagOf := make(map[string]string)
+	for _, f := range r.flags {
+		i := slices.IndexFunc(f.Variables, func(name string) bool { return variables[name] != "" })
+		if i >= 0 && !r.Typed(f.Name) {
+			flagOf[f.Variables[i]] = f.Name
+		}
+	}
+	r.Environ = slices.DeleteFunc(slices.Clone(r.Environ), func(kv string) bool {
+		name, _, _ := strings.Cut(kv, "=")
+		_, replaced := variables[name]
+		return replaced
+	})
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		r.Environ = append(r.Environ, name+"="+variables[name])
+		r.record(HostValue{File: path, Variable: name, Flag: flagOf[name], Value: variables[name]})
+	}
+}
+
+// record adds a value to the result, and gives its flag the values that the parser will read from it.
+func (r *resolver) record(v HostValue) {
+	r.FromHost = append(r.FromHost, v)
+	i := slices.IndexFunc(r.flags, func(f Flag) bool { return f.Name == v.Flag })
+	if i < 0 {
+		return
+	}
+	f := &r.flags[i]
+	f.Given = true
+	f.Values = []string{v.Value}
+	if f.List {
+		f.Values = strings.Split(v.Value, ",")
+		for j, value := range f.Values {
+			f.Values[j] = strings.TrimSpace(value)
+		}
+	}
+}

@@ -1,0 +1,222 @@
+package settings
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// The files of a host, below its /etc.
+const (
+	env      = "etcd/etcdinit.env"
+	yaml     = "etcd/etcd.yaml"
+	debian   = "default/etcd"
+	manifest = "kubernetes/manifests/etcd.yaml"
+)
+
+const pod = `apiVersion: v1
+kind: Pod
+spec:
+  containers:
+  - name: etcd
+    command: [etcdinit, exec, --size=5, --, etcd, --name=pod]
+`
+
+type declaration struct {
+	Command
+	flags string
+}
+
+const clusterFlags = "config-file name host-config size discovery endpoints user password-file cert key "
+
+var clusterSettings = strings.Fields("size discovery endpoints user password password-file cert key")
+
+// commands resemble the program's commands of these names.
+var commands = map[string]declaration{
+	"init":    {Command{}, "config-file name size restore-snapshot"},
+	"members": {Command{HostFiles: UnlessClusterGiven, Inherits: clusterSettings}, clusterFlags + "compact"},
+	"verify": {
+		Command{HostFiles: UnlessConfigured, Inherits: []string{"size", "restore-snapshot"}},
+		"config-file name host-config size discovery restore-snapshot",
+	},
+	"save": {
+		Command{HostFiles: UnlessClusterGiven, Inherits: clusterSettings, HasLocation: true, WritesLocation: true},
+		clusterFlags + "age-recipient age-recipients-file age-identity-file",
+	},
+	"status": {Command{HostFiles: UnlessArgument, Inherits: []string{"age-identity-file"}, HasLocation: true}, "age-identity-file"},
+}
+
+// scene is a command line on a host. ETC in any text stands for the host's /etc.
+type scene struct {
+	line, environ string
+	files         map[string]string
+}
+
+// resolve parses the command line as the program does. Each flag has the form --name=value.
+func (s scene) resolve(t *testing.T) (_ Resolved, etc string, _ error) {
+	t.Helper()
+	etc = t.TempDir()
+	expand := strings.NewReplacer("ETC/", etc+"/").Replace
+	for name, text := range s.files {
+		path := filepath.Join(etc, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(expand(text)+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	args := strings.Fields(expand(s.line))
+	in := Input{
+		Command: commands[args[0]].Command, Args: args, Environ: strings.Fields(expand(s.environ)), Dir: filepath.Join(etc, "etcd"),
+		Arguments:      slices.DeleteFunc(slices.Clone(args[1:]), func(arg string) bool { return flagname.In(arg) != "" }),
+		StartVariables: []string{RestoreVariable},
+		Known: strings.Fields("HOST_CONFIG SIZE DISCOVERY ENDPOINTS USER PASSWORD PASSWORD_FILE CERT KEY COMPACT RESTORE_SNAPSHOT " +
+			"AGE_RECIPIENT AGE_RECIPIENTS_FILE AGE_IDENTITY_FILE"),
+	}
+	for name := range strings.FieldsSeq(commands[args[0]].flags) {
+		f := Flag{Name: name, List: name == "endpoints" || name == "age-recipient"}
+		variable := Prefix + flagname.ToVariable(name)
+		if name != "config-file" && name != "name" {
+			f.Variables = []string{variable}
+		}
+		for _, word := range slices.Concat(in.Environ, args) {
+			if key, value, _ := strings.Cut(word, "="); key == variable || key == "--"+name {
+				f.Given = true
+				f.Values = []string{value}
+			}
+		}
+		in.Flags = append(in.Flags, f)
+	}
+	r, err := Resolve(t.Context(), in)
+	return r, etc, err
+}
+
+func TestPrecedence(t *testing.T) {
+	both := map[string]string{env: "ETCDINIT_SIZE=3", manifest: pod}
+	restores := map[string]string{env: RestoreVariable + "=/s", manifest: pod}
+	login := map[string]string{env: "ETCDINIT_USER=root\nETCDINIT_PASSWORD_FILE=/root\nETCDINIT_CERT=c\nETCDINIT_KEY=k"}
+	for _, tt := range []struct {
+		name    string
+		scene   scene
+		setting string
+		want    Setting
+	}{
+		{"a flag", scene{"members --size=1", "ETCDINIT_SIZE=2", both}, "size", Setting{"1", FromFlag, ""}},
+		{"a flag that repeats its variable", scene{"members --size=2", "ETCDINIT_SIZE=2", both}, "size", Setting{"2", FromFlag, ""}},
+		{"a variable", scene{"members", "ETCDINIT_SIZE=2", both}, "size", Setting{"2", FromVariable, ""}},
+		{"etcdinit.env", scene{"members", "", both}, "size", Setting{"3", FromVariable, env}},
+		{"an empty variable", scene{"members", "ETCDINIT_SIZE=", both}, "size", Setting{"3", FromVariable, env}},
+		{"etcd's file", scene{"members", "", map[string]string{manifest: pod}}, "size", Setting{"5", FromVariable, manifest}},
+		{"nothing", scene{"members", "", nil}, "size", Setting{}},
+		{"ours before etcdctl's", scene{"members", "ETCDCTL_USER=a ETCDINIT_USER=b", nil}, "user", Setting{"b", FromVariable, ""}},
+		{"a command without the flag", scene{"init", "ETCDCTL_USER=a", nil}, "user", Setting{"a", FromEtcdctl, ""}},
+		{"not inherited", scene{"members", "", map[string]string{env: "ETCDINIT_COMPACT=true"}}, "compact", Setting{}},
+		{"the host's login", scene{"members", "", login}, "password-file", Setting{"/root", FromVariable, env}},
+		{"no password for another user", scene{"members", "ETCDCTL_USER=a", login}, "password-file", Setting{}},
+		{"a certificate beside another user", scene{"members --user=a", "", login}, "key", Setting{"k", FromVariable, env}},
+		{"no key for another certificate", scene{"members --cert=mine", "", login}, "key", Setting{}},
+		{"a pod does not load etcdinit.env", scene{"verify", "", restores}, restoreFlag, Setting{}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r, etc, err := tt.scene.resolve(t)
+			if tt.want.File != "" {
+				tt.want.File = filepath.Join(etc, tt.want.File)
+			}
+			if got := r.Get(tt.setting); err != nil || got != tt.want {
+				t.Errorf("got %+v, %v, want %+v", got, err, tt.want)
+			}
+		})
+	}
+}
+
+// TestWhatTheHostAdds compares everything that comes from the host's files, in its order.
+func TestWhatTheHostAdds(t *testing.T) {
+	const (
+		service = "ETCD_CONFIG_FILE=ETC/" + yaml
+		keys    = "SNAPSHOT_LOCATION=/host\nETCDINIT_AGE_RECIPIENT=age1\nETCDINIT_AGE_IDENTITY_FILE=/key"
+	)
+	own := map[string]string{env: "ETCDINIT_SIZE=3", yaml: "name: own", debian: "ETCD_NAME=debian", "second": "ETCD_NAME=second"}
+	other := map[string]string{env: "ETCDINIT_SIZE=3", yaml: "# nothing", debian: "ETCD_NAME=debian"}
+	encrypts := map[string]string{env: keys, yaml: "name: own", "second": "ETCD_NAME=second"}
+	bucket := map[string]string{env: "SNAPSHOT_LOCATION=s3://bucket/etcd\nAWS_ACCESS_KEY_ID=id"}
+	for _, tt := range []struct {
+		name      string
+		scene     scene
+		want, err string
+	}{
+		{name: "a start", scene: scene{"init", "", own}},
+		{name: "no settings", scene: scene{"members", "", own}, want: "ETCDINIT_SIZE --config-file"},
+		{name: "another installer", scene: scene{"members", "", other}, want: "ETCDINIT_SIZE ETCD_DATA_DIR ETCD_NAME"},
+		{name: "two installers", scene: scene{"members", "", map[string]string{debian: "ETCD_NAME=a", manifest: pod}}, err: "several files"},
+		{name: "a flag of etcd", scene: scene{"members --name=a", "", own}},
+		{name: "a variable of etcd", scene: scene{"members", "ETCD_DATA_DIR=/d", own}},
+		{name: "endpoints", scene: scene{"members --endpoints=a:1", "", own}},
+		{name: "empty endpoints", scene: scene{"members", "ETCDINIT_ENDPOINTS=", own}, want: "ETCDINIT_SIZE --config-file"},
+		{name: "a source", scene: scene{"members --discovery=srv://a", "", own}},
+		{name: "a source for a local command", scene: scene{"verify --discovery=srv://a", "", own}, want: "ETCDINIT_SIZE --config-file"},
+		{name: "a service", scene: scene{"members", service, own}},
+		{
+			name: "a service beside an empty etcd.yaml", scene: scene{"members", service + " ETCDINIT_DISCOVERY=srv://a", other},
+			want: "ETCD_CONFIG_FILE ETCDINIT_SIZE ETCD_DATA_DIR ETCD_NAME",
+		},
+		{name: "a chosen file", scene: scene{"members --host-config=ETC/second", "", own}, want: "ETCD_NAME"},
+		{name: "a contradiction", scene: scene{"members --host-config=ETC/second", "ETCD_NAME=own", own}, err: "ETCD_NAME contradicts"},
+		{name: "the wrong flag for a file", scene: scene{"members --config-file=ETC/second", "", own}, err: "is an environment file"},
+
+		{name: "the host's location", scene: scene{"save --endpoints=a:1 /host", "", encrypts}, want: RecipientVariable},
+		{name: "the packaged location", scene: scene{"save --name=a " + PackagedLocation, "", encrypts}, want: RecipientVariable},
+		{name: "a blank recipient", scene: scene{"save --name=a /host", RecipientVariable + "=", encrypts}, want: RecipientVariable},
+		{name: "the caller's recipient", scene: scene{"save --name=a --age-recipient= /host", "", encrypts}},
+		{name: "another location", scene: scene{"save --endpoints=a:1 /other", "", encrypts}},
+		{name: "the host's etcd", scene: scene{"save /other", "", encrypts}, want: "SNAPSHOT_LOCATION --config-file " + RecipientVariable},
+		{name: "a second etcd", scene: scene{"save --host-config=ETC/second /host", "", encrypts}, err: "is the location of the etcd in"},
+		{name: "the private key", scene: scene{"status /other", "", encrypts}, want: IdentityVariable},
+		{name: "the host's bucket", scene: scene{"status s3://bucket/old", "", bucket}, want: "AWS_ACCESS_KEY_ID"},
+		{name: "another bucket", scene: scene{"status s3://other/etcd", "", bucket}},
+		{name: "another server", scene: scene{"status s3://bucket/etcd", "AWS_ENDPOINT_URL=http://other", bucket}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r, _, err := tt.scene.resolve(t)
+			if (err != nil) != (tt.err != "") || (err != nil && !strings.Contains(exit.Describe(err).Msg, tt.err)) {
+				t.Fatalf("got %v, want %q", err, tt.err)
+			}
+			var added []string
+			for _, v := range r.FromHost {
+				if v.Variable == "" {
+					v.Variable = "--" + v.Flag
+				}
+				added = append(added, v.Variable)
+			}
+			if got := strings.Join(added, " "); got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestMissedRestore(t *testing.T) {
+	files := map[string]string{env: RestoreVariable + "=/snapshots"}
+	for _, tt := range []struct {
+		line, environ string
+		missed        bool
+	}{
+		{"init", "", true},
+		{"init", RestoreVariable + "=", false},
+		{"init --restore-snapshot=", "", false},
+		{"init", RestoreVariable + "=/other", false},
+		{"verify", "", false},
+		{"verify --name=a", "", true},
+		{"members --name=a", "", false},
+	} {
+		r, _, err := scene{tt.line, tt.environ, files}.resolve(t)
+		if err != nil || (r.MissedRestore != nil) != tt.missed {
+			t.Errorf("%s with %q: %v, %v", tt.line, tt.environ, r.MissedRestore, err)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package settings
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
+	"github.com/etcdinit/etcdinit/internal/base/suggest"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// generatedVariable reports whether Kubernetes sets this variable for a Service whose name begins
+// with etcdinit, a printed command uses it in place of a secret argument, or it tells the tests where
+// etcd is.
+func generatedVariable(name, value string) bool {
+	const names = `_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$|^ETCDINIT_(ARG\d+|TOOLS(_DIR)?)$`
+	return regexp.MustCompile(names).MatchString(name) || (strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://"))
+}
+
+// UnknownVariable is an ETCDINIT_* variable that no command reads.
+type UnknownVariable struct {
+	Name string
+	// Suggestion is the unset variable of this command or of etcd that Name is a misspelling of, or "".
+	Suggestion string
+	hint       string
+}
+
+// Warning reports that the variable is ignored.
+func (v UnknownVariable) Warning() exit.Message {
+	return exit.Message{Msg: "unknown variable " + v.Name + " is ignored", Hints: []string{v.hint}}
+}
+
+// unknownVariables returns the variables of this program that no command reads.
+func (r *resolver) unknownVariables() (unknown []UnknownVariable) {
+	known := r.in.Known
+	for _, kv := range r.Environ {
+		name, value, _ := strings.Cut(kv, "=")
+		given, ours := strings.CutPrefix(name, Prefix)
+		if !ours || value == "" || slices.Contains(known, given) || generatedVariable(name, value) {
+			continue
+		}
+		v := UnknownVariable{Name: name, Suggestion: r.suggestedVariable(given)}
+		v.hint = "the nearest name is " + cmp.Or(v.Suggestion, Prefix+suggest.Nearest(given, known))
+		if flag := flagname.FromVariable(given); r.hasFlag(flag) {
+			v.hint = "give the flag --" + flag + " instead"
+		}
+		unknown = append(unknown, v)
+	}
+	return unknown
+}
+
+// suggestedVariable returns etcd's variable with the given name, or the command's variable that is one letter
+// off. It returns "" if there is none, or if that variable is set, too. given has no prefix.
+func (r *resolver) suggestedVariable(given string) string {
+	isSet := func(name string) bool {
+		return slices.ContainsFunc(r.Environ, func(kv string) bool { return strings.HasPrefix(kv, name+"=") && kv != name+"=" })
+	}
+	theirs := "ETCD_" + given
+	ofEtcd := theirs == configFileVariable
+	for _, f := range etcdconf.Flags() {
+		ofEtcd = ofEtcd || etcdconf.Flag{Name: f.Name}.Variable() == theirs
+	}
+	if ofEtcd && !isSet(theirs) {
+		return theirs
+	}
+	var names []string
+	for _, f := range r.flags {
+		for _, v := range f.Variables {
+			names = append(names, flagname.FromVariable(strings.TrimPrefix(v, Prefix)))
+		}
+	}
+	ours := Prefix + flagname.ToVariable(suggest.Closest(given, names))
+	if ours == Prefix || ours == Prefix+given || isSet(ours) {
+		return ""
+	}
+	return ours
+}
