@@ -113,7 +113,7 @@ func (a *app) clientConfig(c *cli.Context, optional bool) (*etcdconf.Config, err
 		etcd.DataDir = ""
 		a.dataDir = ""
 	}
-	// An objection that would stop etcd says little here: a client is often given only a part of the settings.
+	// An objection that would stop etcd matters little here: a client is often given only a part of the settings.
 	for i := range etcd.Objections {
 		etcd.Objections[i].Severity = min(etcd.Objections[i].Severity, etcdconf.Misleading)
 	}

@@ -121,16 +121,16 @@ func TestDailyCommandsOnAHost(t *testing.T) {
 func TestMetricsOnAnotherPort(t *testing.T) {
 	members, _ := startCluster(t, 1, func(c *embed.Config) { c.ListenClientHttpUrls, c.ListenMetricsUrls = freeURL(t), freeURL(t) })
 	dir, endpoint := t.TempDir(), members[0].ListenClientUrls[0].String()
-	stranger, err := net.Listen("tcp", "127.0.0.1:0")
+	foreign, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stranger.Close()
-	go http.Serve(stranger, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	defer foreign.Close()
+	go http.Serve(foreign, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, "etcd_server_has_leader 1\netcd_server_id{server_id=\"1\"} 1\n")
 	}))
 	own := members[0].ListenMetricsUrls[0].String()
-	for metricsURL, found := range map[string]bool{own: true, "http://" + stranger.Addr().String(): false} {
+	for metricsURL, found := range map[string]bool{own: true, "http://" + foreign.Addr().String(): false} {
 		writeFiles(t, dir, map[string]string{"etcd.yaml": "data-dir: d\nlisten-metrics-urls: " + metricsURL + "\n"})
 		etcd, err := etcdconf.Load(filepath.Join(dir, "etcd.yaml"), nil, nil)
 		if err != nil {

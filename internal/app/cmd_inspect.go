@@ -64,12 +64,12 @@ func (a *app) printState(s *seed.State, outlook *forecast.Forecast) error {
 	if s.WALDir != "" {
 		t.row("wal dir", s.WALDir)
 	}
-	t.row("state", stateWords(s))
+	t.row("state", stateText(s))
 	if s.MemberID != 0 {
 		t.row("member", member(s))
 		t.row("cluster ID", s.ClusterID.String())
 		for _, m := range s.Members {
-			t.row("", memberWords(m))
+			t.row("", memberText(m))
 		}
 	}
 	if s.DiskID != "" {
@@ -80,7 +80,7 @@ func (a *app) printState(s *seed.State, outlook *forecast.Forecast) error {
 			r.MemberID, cmp.Or(r.Name, "never started"), r.ClusterID))
 	}
 	if r := s.Record; r != nil {
-		t.row("seeded as", recordWords(r))
+		t.row("seeded as", seedText(r))
 		for _, entry := range r.Roster {
 			t.row("", entry.Member+" disk "+string(entry.Disk))
 		}
@@ -112,8 +112,8 @@ func (a *app) printState(s *seed.State, outlook *forecast.Forecast) error {
 	return t.print()
 }
 
-// recordWords says how a directory was seeded.
-func recordWords(r *seed.Record) string {
+// seedText describes how a directory was seeded.
+func seedText(r *seed.Record) string {
 	switch r.Kind {
 	case seed.RecordJoin:
 		return fmt.Sprintf("%s, which joins a running cluster of %d", r.Name, len(r.Members))
@@ -133,7 +133,7 @@ func member(s *seed.State) string {
 	return name + " (ID " + s.MemberID.String() + ")"
 }
 
-func stateWords(s *seed.State) string {
+func stateText(s *seed.State) string {
 	words := string(s.Kind)
 	switch {
 	case s.Kind == seed.Empty && s.DiskID != "":
@@ -155,7 +155,7 @@ func stateWords(s *seed.State) string {
 	return words
 }
 
-func memberWords(m seed.Member) string {
+func memberText(m seed.Member) string {
 	words := m.ID.String() + " " + m.Name + " " + strings.Join(m.PeerURLs, ",")
 	if len(m.ClientURLs) > 0 {
 		words += " clients " + strings.Join(m.ClientURLs, ",")

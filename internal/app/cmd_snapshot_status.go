@@ -113,7 +113,7 @@ func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
 		if i == 0 {
 			name = "members"
 		}
-		t.row(name, memberWords(m))
+		t.row(name, memberText(m))
 	}
 	return t.print()
 }

@@ -36,7 +36,7 @@ type command struct {
 	// lists only the flags that the command reads.
 	takesEtcdArguments bool
 
-	// hostFiles says when the command reads etcd's configuration and the variables of this host.
+	// hostFiles decides when the command reads etcd's configuration and the variables of this host.
 	hostFiles settings.HostFiles
 	// hasLocation means that the argument is a snapshot location. The command gets the host's keys and S3
 	// settings for that location, even if hostFiles does not apply.

@@ -16,7 +16,7 @@ import (
 // skipVerify is etcdctl's flag that accepts any server certificate.
 const skipVerify = "insecure-skip-tls-verify"
 
-// accessOptions say how to reach a running cluster. The credentials have no fields. They are read from the
+// accessOptions specify how to reach a running cluster. The credentials have no fields. They are read from the
 // resolved settings, because a command without these flags still has their variables.
 type accessOptions struct {
 	urls cli.StringSlice

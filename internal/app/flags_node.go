@@ -23,7 +23,7 @@ type nodeOptions struct {
 	access    accessOptions
 }
 
-// discoveryOptions say where the peers are listed, and which of them this node is.
+// discoveryOptions specify where the peers are listed, and which of them this node is.
 type discoveryOptions struct {
 	size       int
 	source     string

@@ -64,7 +64,7 @@ func (r *roff) command(parent string, c *cli.Command) {
 	}
 }
 
-// flag writes what --help says about a flag; a tab separates the two halves.
+// flag writes what --help prints about a flag; a tab separates the two halves.
 func (r *roff) flag(f fmt.Stringer) {
 	names, meaning, _ := strings.Cut(f.String(), "\t")
 	if strings.HasPrefix(names, "--help") {

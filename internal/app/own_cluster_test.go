@@ -90,18 +90,18 @@ func changingCommands(t *testing.T, snapshots string) [][]string {
 func TestCommandsUseThisNodesCluster(t *testing.T) {
 	ours, source := startCluster(t, 3, func(*embed.Config) {})
 	theirs, staleSource := startCluster(t, 1, func(*embed.Config) {})
-	node, stranger, id := ours[0], theirs[0], ours[0].clusterID(t)
+	node, foreign, id := ours[0], theirs[0], ours[0].clusterID(t)
 	snapshots, empty := t.TempDir(), t.TempDir()
 	for range 2 {
-		if _, err := stranger.client(t).Put(t.Context(), "key", "value"); err != nil {
+		if _, err := foreign.client(t).Put(t.Context(), "key", "value"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	members := []string{"members", "--timeout=20s"}
-	both := "--endpoints=" + node.endpoint() + "," + stranger.endpoint()
-	inherited := []string{"ETCDCTL_ENDPOINTS=" + stranger.endpoint()}
+	both := "--endpoints=" + node.endpoint() + "," + foreign.endpoint()
+	inherited := []string{"ETCDCTL_ENDPOINTS=" + foreign.endpoint()}
 
-	runWith(t, "", nil, exit.Done, id, slices.Concat(members, node.flags(empty, stranger))...)
+	runWith(t, "", nil, exit.Done, id, slices.Concat(members, node.flags(empty, foreign))...)
 	runWith(t, "", nil, exit.Unusable, "more than one cluster", "members", both)
 	runWith(t, "", nil, exit.Unusable, "more than one cluster", slices.Concat([]string{"promote", both}, node.flags(node.Dir))...)
 	for _, command := range changingCommands(t, snapshots) {
@@ -114,32 +114,32 @@ func TestCommandsUseThisNodesCluster(t *testing.T) {
 		}
 	}
 	runWith(t, "", []string{"ETCDCTL_ENDPOINTS=" + ours[1].endpoint()}, exit.Done, id, slices.Concat(members, node.flags(empty))...)
-	runWith(t, "", []string{"ETCDINIT_ENDPOINTS=" + stranger.endpoint()}, exit.Done, stranger.clusterID(t),
+	runWith(t, "", []string{"ETCDINIT_ENDPOINTS=" + foreign.endpoint()}, exit.Done, foreign.clusterID(t),
 		slices.Concat(members, node.flags(node.Dir))...)
 
 	// A promotion also has the URLs in the seed metadata, which may have been reused since.
 	connect := locate.Target{Node: &etcdconf.Config{DataDir: node.Dir}}.ConnectToStored(t.Context())
-	if _, err := connect([]string{stranger.endpoint()}, nil); etcdclient.ReasonOf(err) != etcdclient.Unreachable {
+	if _, err := connect([]string{foreign.endpoint()}, nil); etcdclient.ReasonOf(err) != etcdclient.Unreachable {
 		t.Errorf("a stored URL of another cluster: %v", err)
 	}
 	runWith(t, "", nil, exit.Unsafe, "is not the cluster of this member",
-		slices.Concat([]string{"promote", "--endpoints=" + stranger.endpoint()}, node.flags(node.Dir))...)
+		slices.Concat([]string{"promote", "--endpoints=" + foreign.endpoint()}, node.flags(node.Dir))...)
 
 	node.stop()
 	for _, dataDir := range []string{node.Dir, empty} {
-		runWith(t, "", nil, exit.Disagree, "cluster "+id, slices.Concat(members, node.flags(dataDir, stranger, ours[1]))...)
+		runWith(t, "", nil, exit.Disagree, "cluster "+id, slices.Concat(members, node.flags(dataDir, foreign, ours[1]))...)
 	}
 	for _, command := range changingCommands(t, snapshots) {
-		runWith(t, "", nil, exit.Disagree, "--endpoints", slices.Concat(command, []string{"--timeout=500ms"}, node.flags(empty, stranger))...)
+		runWith(t, "", nil, exit.Disagree, "--endpoints", slices.Concat(command, []string{"--timeout=500ms"}, node.flags(empty, foreign))...)
 	}
 	runWith(t, "", nil, exit.Disagree, "is not known to be this node's",
 		slices.Concat([]string{"defrag", "--compact", "--timeout=2s"}, node.flags(empty),
-			[]string{"--advertise-client-urls=" + stranger.endpoint()})...)
+			[]string{"--advertise-client-urls=" + foreign.endpoint()})...)
 
 	if files, err := os.ReadDir(snapshots); err != nil || len(files) > 0 {
 		t.Errorf("saved %v, %v", files, err)
 	}
-	if _, err := stranger.client(t).Get(t.Context(), "key", clientv3.WithRev(2)); err != nil {
+	if _, err := foreign.client(t).Get(t.Context(), "key", clientv3.WithRev(2)); err != nil {
 		t.Errorf("the other cluster was changed: %v", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// HostFiles says when a command reads the host's files.
+// HostFiles decides when a command reads the host's files.
 type HostFiles int
 
 const (

@@ -24,7 +24,7 @@ type Invocation struct {
 	Then       EtcdStart
 }
 
-// EtcdStart says how etcd is started after this run. It is zero for a command that starts no member.
+// EtcdStart describes how etcd is started after this run. It is zero for a command that starts no member.
 type EtcdStart struct {
 	Exec      bool // The run becomes etcd.
 	ConfigOut string
