@@ -5,7 +5,6 @@ package fixcmd
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/base/shell"
@@ -106,56 +105,6 @@ func (c Commands) loginFlags() string {
 // Update changes a member's peer URLs in its cluster. ctl is from Etcdctl.
 func Update(ctl, id string, peerURLs []string) string {
 	return ctl + " member update " + id + " --peer-urls=" + shell.Word(strings.Join(peerURLs, ","))
-}
-
-// Start is one start of this node with another --if-running. It is the zero value if a shell cannot
-// change the settings of the run, as in a container.
-type Start struct {
-	Run []string // starts etcdinit and etcd
-	// Undo takes the setting away again. It is empty unless a supervisor keeps the setting.
-	Undo []string
-}
-
-// WithList returns the start with another value of initial-cluster. It fails, and returns the zero
-// Start, unless the commands contain the configured value. They do not if a unit or a file has it.
-func (s Start) WithList(configured, list string) (_ Start, ok bool) {
-	if configured == "" || len(s.Run) == 0 {
-		return Start{}, false
-	}
-	var pairs []string
-	for _, prefix := range []string{"--initial-cluster=", "-initial-cluster="} {
-		pairs = append(pairs, " "+shell.Word(prefix+configured)+" ", " "+shell.Word(prefix+list)+" ")
-	}
-	for _, prefix := range []string{"-initial-cluster ", " ETCD_INITIAL_CLUSTER="} {
-		pairs = append(pairs, prefix+shell.Word(configured)+" ", prefix+shell.Word(list)+" ")
-	}
-	run := make([]string, len(s.Run))
-	for i, command := range s.Run {
-		run[i] = strings.TrimSuffix(strings.NewReplacer(pairs...).Replace(command+" "), " ")
-	}
-	if run[0] == s.Run[0] {
-		return Start{}, false
-	}
-	return Start{Run: run, Undo: s.Undo}, true
-}
-
-// Enter makes this node a voter of its running cluster, with Join or Replace. It returns nil for
-// the zero Start.
-func (c Commands) Enter(s Start) []string {
-	if len(s.Run) == 0 || (c.Exec && len(s.Undo) == 0) { // exec promotes its learner
-		return slices.Clone(s.Run)
-	}
-	return slices.Concat(s.Run, []string{c.Promote()}, s.Undo)
-}
-
-// WithVersion makes Join state etcd's version, which a node needs to join a cluster of etcd 3.4. A
-// systemd unit states it already.
-func (c Commands) WithVersion() Commands {
-	if run := c.Join.Run; len(run) > 0 && !strings.HasPrefix(run[0], "systemctl ") {
-		c.Join.Run = slices.Clone(run)
-		c.Join.Run[0] = `ETCDINIT_ETCD_VERSION="$(etcd --version | sed -n 's/^etcd Version: //p')" ` + run[0]
-	}
-	return c
 }
 
 // VerifyDeep reads all of a member's data, on the node where it is run.

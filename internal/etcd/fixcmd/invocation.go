@@ -66,23 +66,6 @@ func (i Invocation) Rerun(settings ...Setting) []string {
 	return []string{line}
 }
 
-// Start is the rerun with other settings. A systemd unit gets them through the environment of the service
-// manager, so that its files stay unchanged. A value in those files would win.
-func (i Invocation) Start(settings ...Setting) Start {
-	if i.Unit == "" || len(settings) == 0 {
-		return Start{Run: i.Rerun(settings...)}
-	}
-	set := []string{"systemctl", "set-environment"}
-	unset := []string{"systemctl", "unset-environment"}
-	for _, s := range settings {
-		variable := "ETCDINIT_" + flagname.ToVariable(s.Name)
-		set = append(set, variable+"="+shell.Word(s.Value))
-		unset = append(unset, variable)
-	}
-	run := strings.Join(set, " ") + " && " + RestartNoBlock(i.Unit)
-	return Start{Run: []string{run}, Undo: []string{strings.Join(unset, " ")}}
-}
-
 // RestartNoBlock restarts a unit without waiting for it. A learner does not report to systemd that
 // it is ready, so with Type=notify a plain restart would block the promotion that follows it.
 func RestartNoBlock(unit string) string { return "systemctl restart --no-block " + shell.Word(unit) }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -161,7 +162,8 @@ func TestStaleList(t *testing.T) {
 		b := lost(t)
 		b.connects(t, b.url(4))
 		command := func(hosts ...int) string { return "etcdinit init --initial-cluster " + b.initialCluster(hosts...) }
-		_, err := b.start(t, func(c *Config) { c.Commands.Join.Run = []string{command(1, 2, 3)} }).end()
+		run := fixcmd.Invocation{Args: strings.Fields(command(1, 2, 3))}
+		_, err := b.start(t, func(c *Config) { c.Commands.Join = run.Start() }).end()
 		if e := exit.Refusal(err); e == nil || !slices.Contains(e.Commands, command(1, 4, 5)) {
 			t.Errorf("no command %q in %+v", command(1, 4, 5), e)
 		}

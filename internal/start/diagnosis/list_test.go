@@ -29,13 +29,15 @@ func TestRemovedMemberGetsTheCompleteList(t *testing.T) {
 	f.Etcd.InitialCluster = stale
 	f.Plan = nil
 
-	f.Commands.Join = fixcmd.Start{Run: []string{"etcdinit exec -- etcd --initial-cluster=" + stale + " &"}}
+	run := fixcmd.Invocation{Args: strings.Fields("etcdinit exec -- etcd --initial-cluster=" + stale), Then: fixcmd.EtcdStart{Exec: true}}
+	f.Commands.Join = run.Start()
 	if e := removedDisk(f, decision.Outcome{}); !slices.Contains(e.Commands, "etcdinit exec -- etcd --initial-cluster="+complete+" &") {
 		t.Errorf("in a shell: %q", e.Commands)
 	}
-	f.Commands.Join = fixcmd.Start{Run: []string{"systemctl restart etcd"}}
+	run.Unit = "etcd"
+	f.Commands.Join = run.Start()
 	e := removedDisk(f, decision.Outcome{})
-	if slices.Contains(e.Commands, "systemctl restart etcd") || !strings.Contains(strings.Join(e.Hints, " "), complete) {
+	if slices.Contains(e.Commands, fixcmd.RestartNoBlock("etcd")) || !strings.Contains(strings.Join(e.Hints, " "), complete) {
 		t.Errorf("in a unit: %q, %q", e.Hints, e.Commands)
 	}
 }
