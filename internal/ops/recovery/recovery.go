@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/internal/start/volume"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -118,14 +119,8 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 // checkMounted refuses a volume without the file of --require-mark. A recovery reads the old data only
 // once, so it must not wait for a mount: the newest log could be reported as missing.
 func checkMounted(r Options) error {
-	for _, dir := range []string{r.Node.Etcd.DataDir, r.Node.Etcd.WALDir} {
-		if r.RequireMark != "" && dir != "" && !seed.OnVolume(dir, r.RequireMark) {
-			return &exit.Error{
-				Status: exit.Unsafe, Reason: exit.ReasonNoMark, Msg: "the volume of " + dir + " has no file " + r.RequireMark + " (--require-mark)",
-				Note:  "Nothing was changed.",
-				Hints: []string{"mount the volume, then run the recovery again", "if the volume is new, create the file on it"},
-			}
-		}
+	if dir := volume.Unmarked(r.Node.Etcd, r.RequireMark); dir != "" {
+		return volume.Refusal(dir, r.RequireMark, "mount the volume, then run the recovery again")
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
+	"github.com/etcdinit/etcdinit/internal/start/volume"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -410,11 +411,4 @@ func (a *agent) mayAct() bool { return !a.roundIsOld() && a.unchanged() }
 
 // unmarkedDir is the data directory, or a separate wal-dir, if its volume lacks the file that
 // --require-mark names; "" if neither does.
-func (a *agent) unmarkedDir() string {
-	for _, dir := range []string{a.Etcd.DataDir, a.Etcd.WALDir} {
-		if a.RequireMark != "" && dir != "" && !seed.OnVolume(dir, a.RequireMark) {
-			return dir
-		}
-	}
-	return ""
-}
+func (a *agent) unmarkedDir() string { return volume.Unmarked(a.Etcd, a.RequireMark) }

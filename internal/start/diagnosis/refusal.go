@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/volume"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -32,11 +33,10 @@ func awaitedMark(f *Facts, _ decision.Outcome) exit.Message {
 }
 
 func unmarked(f *Facts, _ decision.Outcome) *exit.Error {
-	return &exit.Error{
-		Reason: exit.ReasonNoMark, Msg: "the volume of " + f.UnmarkedDir + " lacks the file that --require-mark names",
-		Details: []string{exit.Detail("--require-mark", f.RequireMark), f.directory()}, Note: f.Note(),
-		Hints: []string{mountHint, "if the right volume is mounted and new, create the file on it"},
-	}
+	e := volume.Refusal(f.UnmarkedDir, f.RequireMark, mountHint)
+	e.Details = append(e.Details, f.directory())
+	e.Note = f.Note()
+	return e
 }
 
 func diskIDTaken(f *Facts, out decision.Outcome) *exit.Error {

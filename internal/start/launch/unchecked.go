@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/handoff"
+	"github.com/etcdinit/etcdinit/internal/start/volume"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -110,19 +110,12 @@ func (u Unchecked) awaitMarker(ctx context.Context) error {
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, u.Timeout)
 	defer cancel()
-	dirs := []string{u.Etcd.DataDir, u.Etcd.WALDir}
 	for attempt := 1; ; attempt++ {
-		i := slices.IndexFunc(dirs, func(dir string) bool { return dir != "" && !seed.OnVolume(dir, u.Marker) })
-		if i < 0 || !isEmpty(u.Etcd) {
+		dir := volume.Unmarked(u.Etcd, u.Marker)
+		if dir == "" || !isEmpty(u.Etcd) {
 			return nil
 		}
-		unmarked := &exit.Error{
-			Status: exit.Unsafe, Reason: exit.ReasonNoMark,
-			Msg:     "the volume of " + dirs[i] + " lacks the file that --require-mark names",
-			Details: []string{exit.Detail("--require-mark", u.Marker)},
-			Note:    "Nothing was changed.",
-			Hints:   []string{"check that the volume is mounted", "if the right volume is mounted and new, create the file on it"},
-		}
+		unmarked := volume.Refusal(dir, u.Marker, "check that the volume is mounted")
 		wait := progress.Wait{For: "the volume", Attempt: attempt}.Because(exit.Message{Msg: unmarked.Msg})
 		u.OnWait(wait.Within(ctx, markerInterval))
 		if sleep.For(ctx, markerInterval) == nil {
