@@ -265,7 +265,8 @@ func TestStartable(t *testing.T) {
 	for _, err := range []error{CheckStartable(torn), CheckIntact(torn)} {
 		clustertest.WantRefusal(t, err, exit.Damaged, "damaged", "torn", "--if-running=replace")
 	}
-	if err := CheckIntact(&seed.State{Kind: seed.Broken, Reason: "proxy", Layout: true}); strings.Contains(err.Error(), "--if-running=replace") {
+	proxy := &seed.State{Kind: seed.Broken, Reason: "proxy", Layout: true}
+	if err := CheckIntact(proxy); strings.Contains(err.Error(), "--if-running=replace") {
 		t.Errorf("nothing that was voted is lost: %v", err)
 	}
 	clustertest.WantRefusal(t, CheckIntact(&seed.State{Kind: seed.Broken, Reason: "torn", Misplaced: true}), exit.Damaged, "misplaced",
