@@ -114,8 +114,8 @@ func (a *agent) openBarrier(ctx context.Context) error {
 }
 
 // readCAStamp returns a value that changes whenever the file of the peer trusted CA changes.
-func (a *agent) readCAStamp() string {
-	info, err := os.Stat(a.Etcd.PeerTLS.TrustedCAFile)
+func (n *Node) readCAStamp() string {
+	info, err := os.Stat(n.Etcd.PeerTLS.TrustedCAFile)
 	if err != nil {
 		return ""
 	}

@@ -74,9 +74,9 @@ func (a *agent) unlistedEtcdConnected(ctx context.Context) bool {
 
 // onlyLocal reports whether this node has etcd's default peer listener, to which no other host can connect,
 // and does not expect to join a cluster.
-func (a *agent) onlyLocal() bool {
+func (c *Config) onlyLocal() bool {
 	custom := func(l etcdconf.Listener) bool { return l.Host != "localhost" || l.Port != defaultPeerPort }
-	return !a.joins() && !slices.ContainsFunc(a.Etcd.PeerListeners(), custom)
+	return !c.joins() && !slices.ContainsFunc(c.Etcd.PeerListeners(), custom)
 }
 
 // listen gives running etcds time to connect, and reports whether it was not interrupted. It leaves half

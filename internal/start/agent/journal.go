@@ -1,11 +1,18 @@
 package agent
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // journal collects the warnings and the timeline of a run for its report.
@@ -45,4 +52,42 @@ func (j *journal) span(step string) func() {
 
 func (j *journal) endSpan(step string, start time.Time) {
 	j.spans = append(j.spans, Span{Step: step, Start: start, Ms: float64(time.Since(start).Microseconds()) / 1000})
+}
+
+// reportState logs what an examination has found beside the data, or amiss with it.
+func (j *journal) reportState(s *seed.State) {
+	if len(s.Ignored) > 0 {
+		j.log.Info("leftovers beside the data are ignored", zap.Strings("paths", s.Ignored))
+	}
+	foreign := slices.DeleteFunc(slices.Clone(s.Foreign), func(p string) bool { return strings.HasSuffix(p, "lost+found") })
+	if len(foreign) > 0 {
+		j.log.Info("files that are not etcd's are left alone", zap.Strings("paths", foreign))
+	}
+	if s.Kind == seed.Empty {
+		for _, other := range s.Foreign {
+			if _, err := os.Stat(filepath.Join(other, "member", "snap", "db")); err == nil {
+				j.warn(s.DataDir + " is empty, and " + other + " has the data of an etcd: check data-dir")
+			}
+		}
+	}
+	if s.LogAlone {
+		j.warn("the database in " + s.DataDir + " is missing or empty: etcd rebuilds it from the log")
+	}
+	if s.Unused != "" {
+		j.warn(s.Unused +
+			" was made by an etcd that was started too early, and was never used: it counts as empty, and is moved aside before the seed is written")
+	}
+	if s.RecordProblem != "" {
+		j.warn(s.RecordProblem)
+	}
+}
+
+// warnOfCertificates reports each finding about a peer's certificate once.
+func (j *journal) warnOfCertificates(peers []barrier.PeerView) {
+	for _, m := range diagnosis.CertificateWarnings(peers) {
+		if !j.warned[m.Msg] {
+			j.warned[m.Msg] = true
+			j.warnOf(m)
+		}
+	}
 }

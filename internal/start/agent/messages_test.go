@@ -137,9 +137,9 @@ func TestCertificates(t *testing.T) {
 	a := newTestAgent(t, "a", "a", "b", "c")
 	expired := barrier.ProbeResult{Trust: barrier.BadCert, Cause: barrier.CauseExpired, Detail: "it expired at noon"}
 	a.sees(map[string]barrier.ProbeResult{"b": expired})
-	a.warnOfCertificates()
+	a.warnOfCertificates(a.view.Peers)
 	a.sees(map[string]barrier.ProbeResult{"b": expired, "c": expired})
-	a.warnOfCertificates()
+	a.warnOfCertificates(a.view.Peers)
 	if len(a.warnings) != 1 || !strings.Contains(a.warnings[0], "it expired at noon") {
 		t.Errorf("warnings %q", a.warnings)
 	}

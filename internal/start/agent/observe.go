@@ -2,10 +2,7 @@ package agent
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,7 +11,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
-	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
 	"github.com/etcdinit/etcdinit/internal/start/volume"
 	"github.com/etcdinit/etcdinit/seed"
@@ -58,7 +54,7 @@ func (a *agent) observe(ctx context.Context) error {
 	}
 	a.view = view
 	a.asked = view.Fresh
-	a.warnOfCertificates()
+	a.warnOfCertificates(a.view.Peers)
 	a.scheduleLookup()
 	if a.Restore != nil && a.disk.Empty() && a.asked && a.restore.FollowPeers(&a.view, a.barrier) {
 		return a.replan()
@@ -314,11 +310,11 @@ func (a *agent) diskOf(s *seed.State) decision.Disk {
 
 // madeForToken reports whether a seed without metadata was made for the configured token. Such a seed
 // does not store its token, but has the cluster ID that etcd computes from it.
-func (a *agent) madeForToken(s *seed.State) bool {
-	spec := a.dirSpec()
+func (c *Config) madeForToken(s *seed.State) bool {
+	spec := c.dirSpec()
 	spec.Members = s.Members
 	spec.Self = s.Self.Name
-	spec.MaxLearners = a.Etcd.MaxLearners
+	spec.MaxLearners = c.Etcd.MaxLearners
 	plan, err := seed.New(spec)
 	return err == nil && plan.ClusterID == s.ClusterID
 }
@@ -337,62 +333,25 @@ func (c *Config) planOf(s *seed.State) *seed.Plan {
 }
 
 // removeLeftovers removes or finishes what a killed run of etcdinit left behind.
-func (a *agent) removeLeftovers() error {
-	if a.dry || (a.Restore != nil && a.Restore.ReadOnly) {
+func (c *Config) removeLeftovers() error {
+	if c.dry || (c.Restore != nil && c.Restore.ReadOnly) {
 		return nil
 	}
-	removed, err := seed.Clean(a.Etcd.DataDir, a.Etcd.WALDir)
+	removed, err := seed.Clean(c.Etcd.DataDir, c.Etcd.WALDir)
 	if err != nil {
 		return err
 	}
-	if a.Restore == nil {
-		staged, err := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir)
+	if c.Restore == nil {
+		staged, err := seed.Unstage(c.Etcd.DataDir, c.Etcd.WALDir)
 		if err != nil {
 			return err
 		}
 		removed = append(removed, staged...)
 	}
 	for _, path := range removed {
-		a.Log.Info("removed incomplete staging directory "+path+" from an earlier run", zap.String("path", path))
+		c.Log.Info("removed incomplete staging directory "+path+" from an earlier run", zap.String("path", path))
 	}
 	return nil
-}
-
-func (a *agent) reportState(s *seed.State) {
-	if len(s.Ignored) > 0 {
-		a.Log.Info("leftovers beside the data are ignored", zap.Strings("paths", s.Ignored))
-	}
-	foreign := slices.DeleteFunc(slices.Clone(s.Foreign), func(p string) bool { return strings.HasSuffix(p, "lost+found") })
-	if len(foreign) > 0 {
-		a.Log.Info("files that are not etcd's are left alone", zap.Strings("paths", foreign))
-	}
-	if s.Kind == seed.Empty {
-		for _, other := range s.Foreign {
-			if _, err := os.Stat(filepath.Join(other, "member", "snap", "db")); err == nil {
-				a.warn(s.DataDir + " is empty, and " + other + " has the data of an etcd: check data-dir")
-			}
-		}
-	}
-	if s.LogAlone {
-		a.warn("the database in " + s.DataDir + " is missing or empty: etcd rebuilds it from the log")
-	}
-	if s.Unused != "" {
-		a.warn(s.Unused +
-			" was made by an etcd that was started too early, and was never used: it counts as empty, and is moved aside before the seed is written")
-	}
-	if s.RecordProblem != "" {
-		a.warn(s.RecordProblem)
-	}
-}
-
-// warnOfCertificates reports each finding about a peer's certificate once.
-func (a *agent) warnOfCertificates() {
-	for _, m := range diagnosis.CertificateWarnings(a.view.Peers) {
-		if !a.warned[m.Msg] {
-			a.warned[m.Msg] = true
-			a.warnOf(m)
-		}
-	}
 }
 
 // actTime is how long after its time limit a round may still be acted on. A round takes all of

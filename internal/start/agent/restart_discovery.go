@@ -24,7 +24,7 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 	a.restart.forgetMismatch()
 	a.warnOfAll(restartcheck.CompareToken(n))
 	if n.FromInitialCluster && !n.State.Pending {
-		a.accept(a.compareList(ctx, n))
+		a.accept(a.restart.compareList(ctx, n, a.finder()))
 		return nil
 	}
 
@@ -116,15 +116,15 @@ func (a *agent) compare(ctx context.Context, n restartcheck.Node, lookup restart
 }
 
 // compareList compares initial-cluster with the data.
-func (a *agent) compareList(ctx context.Context, n restartcheck.Node) restartcheck.Finding {
-	a.restart.answer = a.finder().Ask(ctx, nil, false)
-	found, err := a.finder().Identify(a.restart.answer)
+func (r *restartState) compareList(ctx context.Context, n restartcheck.Node, finder *peerset.Finder) restartcheck.Finding {
+	r.answer = finder.Ask(ctx, nil, false)
+	found, err := finder.Identify(r.answer)
 	if err != nil {
 		return restartcheck.Finding{Discovered: decision.DiscoveredNothing}
 	}
 	finding := restartcheck.CompareList(n, found)
 	if finding.Found != nil {
-		a.restart.Seen = found.Peers
+		r.Seen = found.Peers
 	}
 	return finding
 }
@@ -175,7 +175,7 @@ func (a *agent) probeOwn(ctx context.Context) error {
 		return err
 	}
 	a.asked = true
-	a.restart.cachePause = a.cachePause(ctx)
+	a.restart.cachePause = a.restart.nextCachePause(ctx, a.dry)
 	a.warnOf(restartcheck.Disagreement(a.restart.Mismatch))
 	return nil
 }
@@ -201,14 +201,14 @@ func (r *restartState) cachedUntil() time.Time {
 	return cmp.Or(r.missingUntil, time.Now().Add(discovery.MaxTTL(r.Seen)))
 }
 
-// cachePause is how long to wait before an answer without this node is fetched again. It is 0 if the
-// answer is final, or if there is no time for that.
-func (a *agent) cachePause(ctx context.Context) time.Duration {
-	left := time.Until(a.restart.cachedUntil())
-	if left <= 0 || a.dry {
+// nextCachePause is how long to wait before an answer without this node is fetched again. It is 0 if
+// the answer is final, or if there is no time for that.
+func (r *restartState) nextCachePause(ctx context.Context, dry bool) time.Duration {
+	left := time.Until(r.cachedUntil())
+	if left <= 0 || dry {
 		return 0
 	}
-	ttl := discovery.MaxTTL(a.restart.Seen)
+	ttl := discovery.MaxTTL(r.Seen)
 	pause := min(peerset.RecheckAfter(ttl), max(left, peerset.MinRecheck))
 	if deadline, limited := ctx.Deadline(); limited { // a last lookup that is cut off would hide what is known now
 		pause = min(pause, time.Until(deadline)-peerset.QuickTime)

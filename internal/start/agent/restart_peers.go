@@ -67,9 +67,9 @@ func (a *agent) askPeers(ctx context.Context) error {
 	}
 	last.result = round.Result
 	last.stale = false
-	last.rejoin, last.obstacle = restartcheck.MayRejoin(n, round.Result, a.graceLeft())
+	last.rejoin, last.obstacle = restartcheck.MayRejoin(n, round.Result, last.graceLeft(a.ReplaceAfter, a.clock()))
 	if round.Verdict == verdict.Duplicate {
-		a.restart.cachePause = a.cachePause(ctx)
+		a.restart.cachePause = a.restart.nextCachePause(ctx, a.dry)
 	}
 	a.warnOfAll(round.Warnings)
 	if last.obstacle != "" && last.rejoin == decision.RejoinNever && n.Joins {
@@ -94,15 +94,15 @@ func (a *agent) findRemoved(ctx context.Context) {
 }
 
 // graceLeft is how long a removed member still waits before it joins again.
-func (a *agent) graceLeft() time.Duration {
-	return a.ReplaceAfter - (a.clock() - a.restart.round.removedSince)
+func (r *peerRound) graceLeft(replaceAfter, now time.Duration) time.Duration {
+	return replaceAfter - (now - r.removedSince)
 }
 
 // awaitRejoin waits a moment while this member is reported as removed.
 func (a *agent) awaitRejoin(ctx context.Context) error {
 	round := &a.restart.round
 	pause := rejoinPause
-	if left := a.graceLeft(); left > 0 {
+	if left := round.graceLeft(a.ReplaceAfter, a.clock()); left > 0 {
 		pause = min(pause, left)
 	}
 	out := decision.Outcome{Rule: decision.RuleRejoinWait}

@@ -197,12 +197,12 @@ func (a *agent) awaitChange(ctx context.Context, d time.Duration) {
 }
 
 // sleep waits for d, or until ctx is done: then it returns the cause.
-func (a *agent) sleep(ctx context.Context, d time.Duration, w progress.Wait) error {
-	a.reportWait(ctx, d, w)
+func (n *Node) sleep(ctx context.Context, d time.Duration, w progress.Wait) error {
+	n.reportWait(ctx, d, w)
 	return sleep.For(ctx, d)
 }
 
 // reportWait reports what the agent waits for, and for how long.
-func (a *agent) reportWait(ctx context.Context, next time.Duration, w progress.Wait) {
-	a.OnWait(w.Within(ctx, next))
+func (n *Node) reportWait(ctx context.Context, next time.Duration, w progress.Wait) {
+	n.OnWait(w.Within(ctx, next))
 }
