@@ -21,7 +21,7 @@ func TestCheckURL(t *testing.T) {
 		{"HTTP://etcd-0.example.com:2380", "is written http://etcd-0.example.com:2380"},
 		{"http://2001:db8::10:2380", "IPv6 address must be in brackets: [2001:db8::10]:2380"},
 		{"http://[fe80::1%25eth0]:2380", "zone"},
-		{"http://[192.0.2.10]:2380", "is not an IPv6 address"},
+		{"http://[192.0.2.10]:2380", "remove the brackets"},
 		{"http://etcd~0.example.com:2380", "'~'"},
 		{"http://:2380", "the host is empty"},
 		{"http://etcd-0.example.com:2380/", "a path is not allowed"},
