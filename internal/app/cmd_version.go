@@ -23,7 +23,9 @@ type versions struct {
 
 // readVersions takes from the build information what the arguments leave empty.
 func readVersions(version, revision string) versions {
-	v := versions{Version: cmp.Or(version, "(devel)"), Revision: revision, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	v := versions{
+		Version: cmp.Or(version, "(devel)"), Revision: revision, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v

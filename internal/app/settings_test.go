@@ -2,6 +2,7 @@ package app
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
@@ -38,10 +39,7 @@ func TestApplicable(t *testing.T) {
 		{name: "the file's endpoints", command: "promote", kept: []string{"ETCDINIT_ENDPOINTS", "ETCDCTL_ENDPOINTS"}},
 		{name: "the caller's endpoints", command: "promote", args: []string{"--endpoints=a:1"}, dropped: []string{"ETCDINIT_ENDPOINTS"}},
 	} {
-		var file string
-		for _, name := range slices.Concat(tt.kept, tt.dropped) {
-			file += name + "=value\n"
-		}
+		file := strings.Join(slices.Concat(tt.kept, tt.dropped), "=value\n") + "=value\n"
 		a := &app{IO: IO{Environ: tt.environ, ConfigDir: t.TempDir()}}
 		writeFiles(t, a.ConfigDir, map[string]string{settings.EnvFile: file})
 		var got []string

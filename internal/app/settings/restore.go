@@ -27,7 +27,7 @@ func (r *resolver) missedRestore(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, hostFileTime)
 	defer cancel()
 	if file, err := r.files.readEnv(ctx); err != nil || file.Variables[RestoreVariable] == "" {
-		return nil //nolint:nilerr // a start does not need the file
+		return nil // A start does not need the file.
 	}
 	path := r.files.envPath()
 	return &exit.Error{
