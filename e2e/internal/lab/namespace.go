@@ -31,8 +31,16 @@ func (n *namespace) do(f func() error) error {
 	}
 }
 
-// close ends the thread, and with it the processes that it started.
-func (n *namespace) close() { close(n.calls) }
+// close ends the thread, and with it the processes that it started. The channel stays open, because a
+// client may still dial in the background.
+func (n *namespace) close() {
+	go func() {
+		select {
+		case n.calls <- nil:
+		case <-n.ended:
+		}
+	}()
+}
 
 func (n *namespace) command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)

@@ -43,6 +43,9 @@ func (n *namespace) run(name string, binds map[string]string, started chan<- err
 	n.proc = fmt.Sprintf("/proc/%d/task/%d", os.Getpid(), unix.Gettid())
 	started <- nil
 	for call := range n.calls {
+		if call == nil {
+			return
+		}
 		call()
 	}
 }
