@@ -59,6 +59,7 @@ func TestAccess(t *testing.T) {
 			name: "a flag that repeats its variable", args: "--password-file windows",
 			environ: "ETCDINIT_PASSWORD_FILE=windows ETCDINIT_PASSWORD=c", want: login{user: "root", password: "pä"},
 		},
+		{name: "behind a value --", args: "--cacert -- --user bob:pw", environ: "ETCDINIT_PASSWORD=c", want: login{user: "bob", password: "pw"}},
 		{name: "a missing file", environ: "ETCDINIT_PASSWORD_FILE=none", err: "cannot read the password file"},
 		{name: "an empty file", args: "--password-file empty", err: "is empty"},
 		{name: "two lines", args: "--password-file two", err: "more than one line"},

@@ -155,8 +155,10 @@ func (r *Resolved) Get(name string) Setting {
 	ours := Prefix + flagname.ToVariable(name)
 	theirs := etcdctlPrefix + flagname.ToVariable(name)
 	value := r.value(name)
+	// Typed misses the flags behind a value "--". Without a variable, a given value can only be the flag's.
+	onlyFlag := r.flag(name).Given && r.getenv(ours) == "" && r.getenv(theirs) == ""
 	switch {
-	case value != "" && r.Typed(name):
+	case value != "" && (r.Typed(name) || onlyFlag):
 		return Setting{Value: value, Origin: FromFlag}
 	case r.getenv(ours) != "":
 		return Setting{Value: cmp.Or(value, r.getenv(ours)), Origin: FromVariable, File: r.FileOf(ours)}
