@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -73,8 +74,9 @@ func hasEntry(dir, name string) bool {
 // etcdSettings returns etcd's configuration file and flags, from its command line and from this one.
 func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdconf.Flag, err error) {
 	file, flags, err = etcdconf.ExecFlags(command)
+	given := c.LocalFlagNames()
 	for _, f := range etcdconf.Flags() {
-		if c.IsSet(f.Name) {
+		if slices.Contains(given, f.Name) {
 			// A boolean reads as "true" or "false".
 			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)})
 		}

@@ -49,11 +49,12 @@ func (a *app) settingsInput(c *cli.Context) settings.Input {
 		},
 		Args: a.args, Arguments: c.Args().Slice(), Environ: a.Environ, Dir: a.ConfigDir, Known: knownVariables(c.App),
 	}
+	given := c.LocalFlagNames() // c.IsSet would search all flags for each of them.
 	for _, f := range c.Command.Flags {
 		name := f.Names()[0]
 		_, isList := f.(*cli.StringSliceFlag)
 		in.Flags = append(in.Flags, settings.Flag{
-			Name: name, Variables: variablesOf(f), List: isList, Given: c.IsSet(name), Values: valuesOf(c, f),
+			Name: name, Variables: variablesOf(f), List: isList, Given: slices.Contains(given, name), Values: valuesOf(c, f),
 		})
 	}
 	for _, f := range new(verifyOptions).forecastFlags() {
