@@ -9,6 +9,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"github.com/etcdinit/etcdinit/internal/base/thread"
 )
 
 // Limit is the size in bytes of the largest file that Read accepts.
@@ -42,11 +44,11 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 func ReadWithin(ctx context.Context, path string, limit int64) ([]byte, error) {
 	var data []byte
 	done := make(chan error, 1)
-	go func() {
+	go thread.NotFirst(func() {
 		var err error
 		data, err = ReadUpTo(path, limit)
 		done <- err
-	}()
+	})
 	select {
 	case err := <-done:
 		return data, err

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package thread
+
+// NotFirst runs call. Only on Linux does it choose the thread.
+func NotFirst(call func()) { call() }
