@@ -220,3 +220,20 @@ func TestMissedRestore(t *testing.T) {
 		}
 	}
 }
+
+func TestAVariableOfEtcdctlOnTheHostYieldsToOurs(t *testing.T) {
+	const name = "insecure-skip-tls-verify"
+	ours := Prefix + flagname.ToVariable(name)
+	theirs := etcdctlPrefix + flagname.ToVariable(name)
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "etcdinit.env"), []byte(theirs+"=true\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r, err := Resolve(t.Context(), Input{
+		Command: Command{HostFiles: UnlessArgument, Inherits: []string{name}}, Dir: dir, Environ: []string{ours + "=false"},
+		Flags: []Flag{{Name: name, Variables: []string{ours, theirs}, Given: true, Values: []string{"false"}}},
+	})
+	if got := r.Get(name).Value; err != nil || got != "false" {
+		t.Errorf("got %q, %v, want the caller's false", got, err)
+	}
+}
