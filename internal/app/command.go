@@ -148,6 +148,7 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 	built.Before = func(c *cli.Context) error {
 		a.command = cmd
 		if cmd.takesEtcdArguments {
+			built.Flags = withoutUnusedOtherFlags(built.Flags, a.args)
 			if err := acceptEtcdLogLevel(c); err != nil {
 				return err
 			}

@@ -32,6 +32,9 @@ func (w wrongValues) err() error {
 func checkSwallowedFlag(flags []cli.Flag, args []string) error {
 	for i := 0; i+1 < len(args) && args[i] != "--"; i++ {
 		next := flagname.In(args[i+1])
+		if next == "" {
+			continue
+		}
 		nextIsFlag := slices.ContainsFunc(flags, func(f cli.Flag) bool { return slices.Contains(f.Names(), next) })
 		if nextIsFlag && flagWords(flags, args[i]) == 2 {
 			name := flagname.In(args[i])

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 )
 
@@ -58,6 +59,18 @@ func asOtherFlag(f cli.Flag) *otherFlag {
 	}
 	other, _ := generic.Value.(*otherFlag)
 	return other
+}
+
+// withoutUnusedOtherFlags removes the flags from otherEtcdFlags that args do not name. After parsing,
+// urfave/cli searches all flags once for each flag, which would take a third of a restart.
+func withoutUnusedOtherFlags(flags []cli.Flag, args []string) []cli.Flag {
+	named := make(map[string]bool, len(args))
+	for _, arg := range args {
+		named[flagname.In(arg)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(flags), func(f cli.Flag) bool {
+		return asOtherFlag(f) != nil && !named[f.Names()[0]]
+	})
 }
 
 // givenOtherFlags returns each use of a flag from otherEtcdFlags, except those that etcd ignores.
