@@ -35,6 +35,10 @@ func TestOwnStatefulSet(t *testing.T) {
 				t.Errorf("the log is not readable text that names the member:\n%s", log)
 			}
 			before := c.voters(t, 3, "", memberList{})
+			check := strings.Replace(manual.blocks["The init container"][1], "kubectl", "kubectl -n "+form.ns, 1)
+			if list := must(t, "%s", check); strings.Count(list, ", started,") != 3 {
+				t.Errorf("the page's check does not list three started members:\n%s", list)
+			}
 			restartOwn(t, c)
 
 			loseVolume(t, form.ns, "etcd-2")
