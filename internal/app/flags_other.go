@@ -62,7 +62,7 @@ func asOtherFlag(f cli.Flag) *otherFlag {
 }
 
 // withoutUnusedOtherFlags removes the flags from otherEtcdFlags that args do not name. After parsing,
-// urfave/cli searches all flags once for each flag, which would take a third of a restart.
+// urfave/cli searches all flags once for each flag, which would take a third of the run time.
 func withoutUnusedOtherFlags(flags []cli.Flag, args []string) []cli.Flag {
 	named := make(map[string]bool, len(args))
 	for _, arg := range args {

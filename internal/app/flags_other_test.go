@@ -32,3 +32,12 @@ func TestInitAcceptsEveryFlagOfEtcd(t *testing.T) {
 		t.Fatalf("status %d:\n%s", status, &out)
 	}
 }
+
+func TestOurVariableForAFlagOfEtcdIsToldTheFlag(t *testing.T) {
+	var out bytes.Buffer
+	args := []string{"etcdinit", "init", "--dry-run", "--data-dir", t.TempDir()}
+	Run(t.Context(), args, IO{Out: &out, Err: &out, Environ: []string{"ETCDINIT_SNAPSHOT_COUNT=100"}})
+	if !strings.Contains(out.String(), "give the flag --snapshot-count instead") {
+		t.Errorf("no hint that names the flag:\n%s", &out)
+	}
+}

@@ -46,6 +46,7 @@ func (a *app) settingsInput(c *cli.Context) settings.Input {
 		Command: settings.Command{
 			Name: a.command.name, HostFiles: a.command.hostFiles, Inherits: a.command.inherits,
 			HasLocation: a.command.hasLocation, WritesLocation: a.command.writesLocation,
+			TakesEtcdArguments: a.command.takesEtcdArguments,
 		},
 		Args: a.args, Arguments: c.Args().Slice(), Environ: a.Environ, Dir: a.ConfigDir, Known: knownVariables(c.App),
 	}

@@ -182,6 +182,7 @@ func (r *resolver) applicable(variables map[string]string) map[string]string {
 func (r *resolver) adopt(variables map[string]string, path string) {
 	flagOf := make(map[string]string)
 	for _, f := range r.flags {
+		// A variable that is already set wins over the flag's later variables.
 		i := slices.IndexFunc(f.Variables, func(name string) bool { return variables[name] != "" || r.getenv(name) != "" })
 		if i >= 0 && variables[f.Variables[i]] != "" && !r.Typed(f.Name) {
 			flagOf[f.Variables[i]] = f.Name

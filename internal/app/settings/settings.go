@@ -43,6 +43,8 @@ type Command struct {
 	// writes there.
 	HasLocation    bool
 	WritesLocation bool
+	// TakesEtcdArguments means that the command also accepts the flags of etcd that are not in Input.Flags.
+	TakesEtcdArguments bool
 }
 
 // Flag is a flag as the parser has read it from the command line and the caller's variables.

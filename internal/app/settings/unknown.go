@@ -44,12 +44,18 @@ func (r *resolver) unknownVariables() (unknown []UnknownVariable) {
 		}
 		v := UnknownVariable{Name: name, Suggestion: r.suggestedVariable(given)}
 		v.hint = "the nearest name is " + cmp.Or(v.Suggestion, Prefix+suggest.Nearest(given, known))
-		if flag := flagname.FromVariable(given); r.hasFlag(flag) {
+		if flag := flagname.FromVariable(given); r.acceptsFlag(flag) {
 			v.hint = "give the flag --" + flag + " instead"
 		}
 		unknown = append(unknown, v)
 	}
 	return unknown
+}
+
+// acceptsFlag is hasFlag, but includes etcd's flags that the command only passes on.
+func (r *resolver) acceptsFlag(name string) bool {
+	named := func(f etcdconf.FlagInfo) bool { return f.Name == name }
+	return r.hasFlag(name) || (r.in.Command.TakesEtcdArguments && slices.ContainsFunc(etcdconf.OtherFlags(), named))
 }
 
 // suggestedVariable returns etcd's variable with the given name, or the command's variable that is one letter

@@ -14,7 +14,7 @@ func NotFirst(call func()) {
 		call()
 		return
 	}
-	// While this goroutine holds the first thread, no other can run on it.
+	// While this goroutine holds the first thread, no other goroutine can run on it.
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

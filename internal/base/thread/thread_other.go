@@ -2,5 +2,5 @@
 
 package thread
 
-// NotFirst runs call. Only on Linux does it choose the thread.
+// NotFirst runs call. The thread matters only on Linux.
 func NotFirst(call func()) { call() }
