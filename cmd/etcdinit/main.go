@@ -11,9 +11,11 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/etcdinit/etcdinit/internal/app"
+	"github.com/etcdinit/etcdinit/internal/base/mainthread"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -24,7 +26,9 @@ var version = "v1.4.0"
 // revision is the commit, set in the same way where the build has no repository.
 var revision string //nolint:gochecknoglobals // the linker sets it
 
-func main() { run("/etc/etcd") }
+func init() { runtime.LockOSThread() } //nolint:gochecknoinits // only an init function surely runs on the main thread
+
+func main() { mainthread.Reserve(func() { run("/etc/etcd") }) }
 
 // run is the program on a host whose configuration is in configDir.
 func run(configDir string) {

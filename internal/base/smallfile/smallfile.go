@@ -9,8 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-
-	"github.com/etcdinit/etcdinit/internal/base/thread"
 )
 
 // Limit is the size in bytes of the largest file that Read accepts.
@@ -44,11 +42,11 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 func ReadWithin(ctx context.Context, path string, limit int64) ([]byte, error) {
 	var data []byte
 	done := make(chan error, 1)
-	go thread.NotFirst(func() {
+	go func() {
 		var err error
 		data, err = ReadUpTo(path, limit)
 		done <- err
-	})
+	}()
 	select {
 	case err := <-done:
 		return data, err

@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/mainthread"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/redact"
@@ -81,7 +82,9 @@ func replaceBy(ctx context.Context, path string, argv, env []string, last ...fun
 	for _, f := range last {
 		f()
 	}
-	return fmt.Errorf("exec %s: %w", path, syscall.Exec(path, argv, env))
+	// Only the main thread has the parent-death signal that a supervisor may have set for etcd.
+	err := mainthread.Call(func() error { return syscall.Exec(path, argv, env) })
+	return fmt.Errorf("exec %s: %w", path, err)
 }
 
 // withoutCredentials returns the environment for etcd, which needs none of etcdinit's credentials.

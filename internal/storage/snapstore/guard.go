@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
-	"github.com/etcdinit/etcdinit/internal/base/thread"
 	"github.com/etcdinit/etcdinit/internal/report/stall"
 )
 
@@ -34,7 +33,7 @@ func Guard[T any](
 	var progress stall.Detector
 	progress.Progress()
 	done := make(chan func() (T, error), 1)
-	go thread.NotFirst(func() {
+	go func() {
 		defer func() {
 			if bug := recover(); bug != nil { // the caller's goroutine reports it
 				done <- func() (T, error) { panic(bug) }
@@ -42,7 +41,7 @@ func Guard[T any](
 		}()
 		value, err := call(callCtx, &progress)
 		done <- func() (T, error) { return value, err }
-	})
+	}()
 	ticker := time.NewTicker(guardTick)
 	defer ticker.Stop()
 	var sinceEnd time.Duration
