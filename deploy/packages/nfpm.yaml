@@ -47,6 +47,7 @@ contents:
 - {src: docs/install-systemd.md, dst: /usr/share/doc/etcdinit/install-systemd.md, file_info: {mode: 0644}}
 - {src: docs/troubleshooting.md, dst: /usr/share/doc/etcdinit/troubleshooting.md, file_info: {mode: 0644}}
 - {src: docs/operations.md, dst: /usr/share/doc/etcdinit/operations.md, file_info: {mode: 0644}}
+- {src: docs/upgrading.md, dst: /usr/share/doc/etcdinit/upgrading.md, file_info: {mode: 0644}}
 - {src: docs/backup.md, dst: /usr/share/doc/etcdinit/backup.md, file_info: {mode: 0644}}
 - {src: docs/backup-reference.md, dst: /usr/share/doc/etcdinit/backup-reference.md, file_info: {mode: 0644}}
 - {src: docs/flags.md, dst: /usr/share/doc/etcdinit/flags.md, file_info: {mode: 0644}}
