@@ -38,14 +38,15 @@ func TestReadmePrefix(t *testing.T) {
 	})
 	m.await("etcdctl put greeting hello")
 	m.sh(m.hosts[0], "mkdir -p /var/backups && mount -t tmpfs backups /var/backups")
-	m.await(readme.Block("daily"))
+	m.await(readme.Block("check"))
+	m.await(readme.Block("save"))
 	for _, h := range m.hosts {
 		m.stop(h)
-		m.launch(h, readme.Block("prefix"))
+		m.launch(h, readme.Block("exec"))
 		m.wantGreeting(h)
 	}
 	m.sh(m.hosts[0], "etcdinit snapshot status /var/backups/etcd/snapshots/")
-	readme.WantAllRun()
+	readme.WantAllRun("backups", "settings", "forecast", "log", "start", "detach") // These need systemd, so e2e/hosts runs them.
 }
 
 // TestInstall installs etcdinit in each way that README.md gives for hosts, and runs the quick start

@@ -40,6 +40,7 @@ ran=$dir/ran
 # shellcheck source=e2e/hosts/procedures.sh
 . e2e/hosts/procedures.sh
 
+common=docs/hosts/README.md # the steps that the kinds share
 page=  # the page of the current kind
 tls=() # etcdctl's flags for its certificates
 bucket='' endpoint='' # its location in S3, and the server
@@ -53,9 +54,12 @@ sh_every() { every sh -ec "$1" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail 
 # saw TEXT: the last commands have printed it.
 saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output lacks: $1"; }; }
 
+# commands BLOCK: the commands of the current kind's page, or else the shared ones.
+commands() { if grep -qF "<!-- run: $1 -->" "$page"; then block "$page" "$1"; else block $common "$1"; fi; }
+
 # shows N BLOCK TEXT: the page's commands print this text on a machine, and not inside a line of JSON.
 shows() {
-	on "$1" sh -ec "$(block "$page" "$2")" >"$dir/shown" 2>&1 || true
+	on "$1" sh -ec "$(commands "$2")" >"$dir/shown" 2>&1 || true
 	grep -F -- "$3" "$dir/shown" | grep -vF '"msg"' || { cat "$dir/shown"; return 1; }
 }
 
@@ -80,7 +84,7 @@ member_id() { ctl "$1" endpoint status -w fields | awk '/"MemberID"/ { print $3 
 healthy() {
 	local n
 	for n in "${machines[@]}"; do
-		until_ok 180 "a healthy cluster" on "$n" sh -ec "$(block "$page" check)"
+		until_ok 180 "a healthy cluster" on "$n" sh -ec "$(commands check)"
 		saw '3 of 3 voters'
 	done
 }
@@ -129,7 +133,7 @@ before_the_prefix() {
 	healthy
 	saw "$1"
 	for n in "${machines[@]}"; do
-		sh_on "$n" "$(block "$page" backups)"
+		sh_on "$n" "$(commands backups)"
 		sh_on "$n" 'systemctl is-active etcdinit-snapshot.timer; systemctl is-active etcdinit-defrag.timer'
 	done
 	[ "$(find "$dir/shared/snapshots" -type f | wc -l)" = 1 ] || fail "the services did not save exactly one snapshot"

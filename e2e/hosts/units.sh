@@ -137,7 +137,7 @@ with_autobase() {
 
 # start_over FILE: after the page's commands, a playbook that deletes the data gets an empty cluster.
 start_over() {
-	sh_every "$(block "$page" detach)"
+	sh_every "$(commands detach)"
 	has restored
 	! on "${machines[0]}" systemctl is-active etcdinit-snapshot.timer etcdinit-defrag.timer >/dev/null || fail "a timer still runs"
 	sh_every 'systemctl stop etcd; find /var/lib/etcd -mindepth 1 -delete'
@@ -148,13 +148,16 @@ start_over() {
 	step "$page: a new cluster on the same machines is empty"
 }
 
-# adopt FILE [REPLACE-AFTER]: the whole page, on hosts whose settings are in this file.
+# adopt FILE [REPLACE-AFTER]: the shared steps and the kind's page, on hosts whose settings are in this file.
 adopt() {
-	local n id lose='systemctl stop etcd; rm -rf /var/lib/etcd; mkdir /var/lib/etcd'
+	local n id start lose='systemctl stop etcd; rm -rf /var/lib/etcd; mkdir /var/lib/etcd'
+	start=$(commands start)
+	[ "$kind" != kubespray ] || start=$(sed 1d <<<"$start") # its etcd runs as root
 	before_the_prefix "$1"
 	for n in "${machines[@]}"; do
 		id=$(member_id "$n")
-		sh_on "$n" "$(block "$page" prefix)"
+		sh_on "$n" "$(commands settings)"
+		sh_on "$n" "$(commands prefix)"
 		healthy
 		forecast "$n"
 		[ "$(member_id "$n")" = "$id" ] || fail "the prefix has changed the member of machine $n"
@@ -165,11 +168,11 @@ adopt() {
 	n=${machines[0]}
 	id=$(member_id "$n")
 	sh_on "$n" "$lose"
-	sh_on "$n" "$(block "$page" start)"
+	sh_on "$n" "$start"
 	until_ok 60 "a readable wait" shows "$n" log --replace-after
 	sh_on "$n" "echo ETCDINIT_REPLACE_AFTER=${2-5s} >>/etc/etcd/etcdinit.env"
 	sh_on "$n" 'systemctl stop etcd'
-	sh_on "$n" "$(block "$page" start)"
+	sh_on "$n" "$start"
 	healthy
 	has before
 	[ "$(on "$n" systemctl show etcd -P NRestarts)" = 0 ] || fail "systemd has ended the wait for the replacement"
@@ -179,7 +182,7 @@ adopt() {
 	save saved
 	id=$(cluster_id "$n")
 	sh_every "$lose"
-	for n in "${machines[@]}"; do sh_on "$n" "$(block "$page" start)"; done
+	for n in "${machines[@]}"; do sh_on "$n" "$start"; done
 	healthy
 	has saved
 	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"

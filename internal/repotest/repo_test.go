@@ -321,6 +321,7 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 // test. Any other name belongs to the page's runner, which must ask for it.
 func TestReadmeCommandsAreRun(t *testing.T) {
 	stages, systemd := read(t, ".ci/stages"), read(t, "e2e/systemd/run.sh")+read(t, "e2e/systemd/production.sh")
+	hosts := read(t, "e2e/hosts/run.sh") + read(t, "e2e/hosts/units.sh")
 	for page, runner := range map[string]string{
 		"README.md":               "e2e/manual_readme_test.go",
 		"docs/hosts/README.md":    "e2e/manual_readme_test.go",
@@ -346,6 +347,7 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 					t.Errorf("%s does not have these commands of %s:\n%s", name, page, commands)
 				}
 			case page == "docs/operations.md" && strings.Contains(systemd, " "+name+` "$operations"`):
+			case page == "docs/hosts/README.md" && regexp.MustCompile(`(\(commands|shows "\$\w+") `+name+`\b`).MatchString(hosts):
 			case !regexp.MustCompile(`(Block\("|\brun )` + regexp.QuoteMeta(name) + `\b`).MatchString(read(t, runner)):
 				t.Errorf("%s does not run the block %s of %s", runner, name, page)
 			}
