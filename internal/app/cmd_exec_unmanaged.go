@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,9 +88,6 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 		Marker: o.volume.marker, Timeout: o.discovery.timeout, OnWait: a.progress.Show,
 	}
 	err := checkListenSelf(o, etcd, obstacle)
-	if _, markerErr := o.volume.readMarker(); err == nil && cmp.Or(o.wrong.err(), markerErr) != nil {
-		err = checkSwallowedFlag(c.Command.Flags, a.args)
-	}
 	if err == nil {
 		err = start.CheckEmptyDisk(c.Context)
 	}

@@ -147,6 +147,10 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 	}
 	built.Before = func(c *cli.Context) error {
 		a.command = cmd
+		if err := checkSwallowedFlag(cmd, built.Flags, a.args); err != nil {
+			a.obeyLogFormat()
+			return err
+		}
 		if cmd.takesEtcdArguments {
 			built.Flags = withoutUnusedOtherFlags(built.Flags, a.args)
 			if err := acceptEtcdLogLevel(c); err != nil {

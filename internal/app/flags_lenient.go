@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
-
-	"github.com/etcdinit/etcdinit/internal/base/flagname"
 )
 
 // wrongValues has, by the flag's name, the error of each lenient flag whose value cannot be parsed.
@@ -24,25 +22,6 @@ func (w wrongValues) err() error {
 		errs = append(errs, w[name])
 	}
 	return errors.Join(errs...)
-}
-
-// checkSwallowedFlag refuses a flag that has taken the next flag as its value, as happens after an unset
-// variable of a shell or a unit. A restart must not tolerate that as a wrong value, because it would run
-// without the second flag, which may be --listen-self or --dry-run.
-func checkSwallowedFlag(flags []cli.Flag, args []string) error {
-	for i := 0; i+1 < len(args) && args[i] != "--"; i++ {
-		next := flagname.In(args[i+1])
-		if next == "" {
-			continue
-		}
-		nextIsFlag := slices.ContainsFunc(flags, func(f cli.Flag) bool { return slices.Contains(f.Names(), next) })
-		if nextIsFlag && flagWords(flags, args[i]) == 2 {
-			name := flagname.In(args[i])
-			return usageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),
-				"give --"+name+" a value, or remove it")
-		}
-	}
-	return nil
 }
 
 // documentedFlag is what the help needs of a flag.

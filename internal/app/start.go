@@ -202,9 +202,6 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	quorumErr := o.readQuorum(&cfg)
 	joinErr := o.readJoin(&cfg)
 	valueErr := errors.Join(o.wrong.err(), markerErr, quorumErr, joinErr)
-	if err := checkSwallowedFlag(c.Command.Flags, a.args); err != nil && valueErr != nil {
-		return cfg, err
-	}
 	checkJoin := a.prepareJoin(&cfg)
 	restoreErr := a.restoreConfig(c, o, run, &cfg)
 	var sizeErr error
