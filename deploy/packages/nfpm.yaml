@@ -43,7 +43,6 @@ contents:
 - {src: "${STAGE}/changelog.gz", dst: /usr/share/doc/etcdinit/changelog.gz, expand: true, file_info: {mode: 0644}}
 - {src: "${STAGE}/lintian", dst: /usr/share/lintian/overrides/etcdinit, expand: true, packager: deb, file_info: {mode: 0644}}
 - {src: deploy/systemd/README.md, dst: /usr/share/doc/etcdinit/README.systemd.md, file_info: {mode: 0644}}
-- {src: deploy/systemd/FORMS.md, dst: /usr/share/doc/etcdinit/FORMS.md, file_info: {mode: 0644}}
 - {src: docs/install-systemd.md, dst: /usr/share/doc/etcdinit/install-systemd.md, file_info: {mode: 0644}}
 - {src: docs/troubleshooting.md, dst: /usr/share/doc/etcdinit/troubleshooting.md, file_info: {mode: 0644}}
 - {src: docs/operations.md, dst: /usr/share/doc/etcdinit/operations.md, file_info: {mode: 0644}}

@@ -3,7 +3,7 @@
 #
 # First Debian's etcd-server, whose package starts its own cluster, then a plain unit (own-unit.sh), a current etcd with
 # each of the other forms, then the production example (production.sh). The commands are those of
-# docs/install-systemd.md, the pages in deploy/systemd and deploy/packages/README.md, word for word and
+# docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
 # all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
 #
 #   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own forms production drill addresses retries packages
@@ -31,8 +31,7 @@ trap 'finish $?' EXIT
 trap 'finish 130' INT
 trap 'finish 143' TERM
 
-readme=$dir/units.md
-cat deploy/systemd/README.md deploy/systemd/FORMS.md >"$readme"
+readme=deploy/systemd/README.md
 manual=docs/install-systemd.md
 packages=deploy/packages/README.md
 operations=docs/operations.md
