@@ -2,8 +2,8 @@
 # run.sh: the compose file of deploy/compose with a real Docker engine: three members and CoreDNS,
 # by docker-compose 1.29 and by Docker Compose 2 (tools/pinned/compose).
 #
-# The commands are those of docs/install-compose.md and deploy/compose/README.md, word for word and all
-# of them. The engine runs in its own network namespace and folder; both are removed at the end. No
+# The commands are those of deploy/compose/README.md, word for word and all of them.
+# The engine runs in its own network namespace and folder; both are removed at the end. No
 # registry is needed: the images in the files are made here.
 #
 # Needs root, dockerd, containerd, runc, docker, docker-compose, ip, iptables, go, jq, script, busybox (static).
@@ -57,8 +57,7 @@ export DOCKER_HOST=unix://$work/docker.sock DOCKER_CONFIG=$work/config DOCKER_BU
 
 # The images, with the names from the files and the README.
 CGO_ENABLED=0 go build -trimpath -o "$work/bin/" ./e2e/kubernetes/archive
-readme=$work/pages.md
-cat docs/install-compose.md deploy/compose/README.md >"$readme"
+readme=$PWD/deploy/compose/README.md
 etcd=$(sed -n 's/^ARG ETCD=//p' deploy/compose/Dockerfile) dns=$(sed -n 's/^ *image: \(coredns.*\)/\1/p' deploy/compose/docker-compose.yml)
 other=$(block "$readme" images | sed -n 's/.* ETCD=\([^ ]*\).*/\1/p')
 "$work/bin/archive" "$etcd" "$work/etcd.tar" /usr/local/bin/etcd "$tools/etcd-3.6/etcd=/usr/local/bin/etcd" "$tools/etcd-3.6/etcdctl=/usr/local/bin/etcdctl"

@@ -323,10 +323,10 @@ func TestReadmeCommandsAreRun(t *testing.T) {
 	stages, systemd := read(t, ".ci/stages"), read(t, "e2e/systemd/run.sh")+read(t, "e2e/systemd/production.sh")
 	hosts := read(t, "e2e/hosts/run.sh") + read(t, "e2e/hosts/units.sh")
 	for page, runner := range map[string]string{
-		"README.md":               "e2e/manual_readme_test.go",
-		"docs/hosts/README.md":    "e2e/manual_readme_test.go",
-		"docs/operations.md":      "e2e/manual_operations_test.go",
-		"docs/install-compose.md": "e2e/compose/run.sh",
+		"README.md":                "e2e/manual_readme_test.go",
+		"docs/hosts/README.md":     "e2e/manual_readme_test.go",
+		"docs/operations.md":       "e2e/manual_operations_test.go",
+		"deploy/compose/README.md": "e2e/compose/run.sh",
 	} {
 		blocks := pagetest.Read(t, page).All("sh")
 		if len(blocks) == 0 {
