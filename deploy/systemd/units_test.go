@@ -49,8 +49,8 @@ func TestHardenedAlike(t *testing.T) {
 	}
 }
 
-// shell runs the one shell command of a unit that writes to a file in /run/etcdinit, with an etcd that
-// prints this version, and returns what the unit can read from that file.
+// shell runs the one shell command of a unit that writes to a file in /run/etcdinit, and returns
+// what the unit can read from that file.
 func shell(t *testing.T, unit, file string, env ...string) string {
 	t.Helper()
 	all, dir := lines(t, unit), t.TempDir()
@@ -60,12 +60,8 @@ func shell(t *testing.T, unit, file string, env ...string) string {
 	if at < 0 {
 		t.Fatalf("%s writes no /run/etcdinit/%s", unit, file)
 	}
-	etcd := "#!/bin/sh\nprintf 'etcd Version: 3.6.16\\nGit SHA: 0\\n'\n"
-	if err := os.WriteFile(filepath.Join(dir, "etcd"), []byte(etcd), 0o700); err != nil { //nolint:gosec // it is a program
-		t.Fatal(err)
-	}
 	script := strings.TrimSuffix(strings.TrimPrefix(all[at], "ExecStartPre=/bin/sh -c '"), "'")
-	script = strings.NewReplacer("/run/etcdinit/", dir+"/", "/usr/bin/etcd ", dir+"/etcd ").Replace(script)
+	script = strings.ReplaceAll(script, "/run/etcdinit/", dir+"/")
 	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", script)
 	cmd.Env = append(env, "PATH="+os.Getenv("PATH"))
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -81,14 +77,10 @@ func shell(t *testing.T, unit, file string, env ...string) string {
 // etcdinit learns the version of the etcd that it starts before; exec asks etcd itself.
 func TestEtcdVersion(t *testing.T) {
 	for _, unit := range []string{"debian/etcdinit.conf", "config-file/etcdinit.conf", "oneshot/etcdinit.service"} {
-		if got, want := shell(t, unit, "version"), "ETCDINIT_ETCD_VERSION=3.6.16\n"; got != want {
-			t.Errorf("%s: etcdinit gets %q, want %q", unit, got, want)
-		}
-		all := lines(t, unit)
-		asked := slices.IndexFunc(all, func(line string) bool { return strings.Contains(line, "/usr/bin/etcd --version") })
-		runs := slices.IndexFunc(all, func(line string) bool { return strings.Contains(line, "=/usr/bin/etcdinit init") })
-		if runs < asked || !slices.Contains(all, "EnvironmentFile=-/run/etcdinit/version") {
-			t.Errorf("%s: etcdinit does not read the version", unit)
+		if !slices.ContainsFunc(lines(t, unit), func(line string) bool {
+			return strings.Contains(line, "=/usr/bin/etcdinit init --etcd-version /usr/bin/etcd ")
+		}) {
+			t.Errorf("%s: etcdinit does not ask etcd for its version", unit)
 		}
 	}
 }

@@ -82,6 +82,7 @@ func (a *app) runInit(c *cli.Context, o *startOptions) error {
 	if err != nil {
 		return err
 	}
+	o.etcdVersion = setup.ReadVersion(c.Context, o.etcdVersion, a.Environ, a.log)
 	cfg, err := a.initConfig(c, o, etcd, nil)
 	if err != nil {
 		return err

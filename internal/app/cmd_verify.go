@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -61,6 +62,7 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 	if err != nil {
 		return err
 	}
+	o.etcdVersion = setup.ReadVersion(c.Context, o.etcdVersion, a.Environ, a.log)
 	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
 	if err == nil {
 		state, err = seed.Check(state, seed.CheckOptions{EtcdVersion: o.etcdVersion, Deep: o.deep})

@@ -30,9 +30,11 @@ func (p Program) Version(ctx context.Context) string {
 	version := versionIn(string(out))
 	if version == "" && ctx.Err() == nil {
 		warning := exit.Message{
-			Msg:   p.Path + " does not print its version",
-			Note:  "The checks that depend on etcd's version are skipped.",
-			Hints: []string{"if it is a wrapper, let it pass --version to etcd"},
+			Msg:  p.Path + " does not print its version",
+			Note: "The checks that depend on etcd's version are skipped.",
+		}
+		if cmd.Process != nil { // The program was started.
+			warning.Hints = []string{"if it is a wrapper, let it pass --version to etcd"}
 		}
 		if err != nil {
 			warning.Details = []string{exit.Detail("error", err.Error())}
@@ -44,7 +46,7 @@ func (p Program) Version(ctx context.Context) string {
 
 // versionIn finds the version in the output of etcd --version.
 func versionIn(text string) string {
-	m := regexp.MustCompile(`(?m)^etcd Version: (\d+\.\d+\.\S+)`).FindStringSubmatch(text)
+	m := regexp.MustCompile(`(?m)^etcd Version: (3\.\d+\.\S+)`).FindStringSubmatch(text)
 	if m == nil {
 		return ""
 	}
