@@ -8,13 +8,18 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
-// Promote makes this node's member a voter, as "etcdinit promote --wait" does. Call it after etcd has
-// been started. It waits until the learner has caught up, the cluster is healthy, and the learner's keys
-// have the same hash as the voters' keys.
+// Promote makes this node's member a voter, as "etcdinit promote --wait" does. Call it as soon as etcd
+// has been started, because a learner in an idle cluster may become ready only through its promotion.
+// It waits until the learner has caught up, the cluster is healthy, and the learner's keys have the same
+// hash as the voters' keys.
+//
+// Unlike the command, Promote also promotes a learner that an operator has added. Do not call it for a
+// member that must stay a learner.
 //
 // Promote reports whether it has promoted the member. If the member already votes, it returns false and
-// no error, so it can be called after every start. It asks the cluster even then, and returns status 34
-// if it gets no answer in time. It uses only ConfigFile, Timeout and Logger of cfg.
+// no error, so it can be called after every start. A voter needs no login and no usable client port,
+// because its own peer port is asked too. A learner gets status 20 if the cluster demands a login.
+// The status is 34 if no answer arrives in time. Promote uses only ConfigFile, Timeout and Logger of cfg.
 //
 // The error is always an [*Error]. After status 42 or 45, stop etcd: the member was removed from the
 // cluster, or cannot become a voter.
@@ -32,6 +37,7 @@ func Promote(ctx context.Context, cfg Config) (promoted bool, err error) {
 	promoted, _, err = promotion.Run(ctx, promotion.Options{
 		Etcd: etcd, Wait: true, Timeout: c.Timeout, Log: c.log, OnWait: c.waits.Show,
 		Connect: target.ConnectToStored(ctx), Peers: promotion.PeersOf(etcd),
+		PeerList: promotion.PeerListOf(etcd), AnyLearner: true,
 	})
 	if err != nil {
 		return false, c.failure(ctx, err)

@@ -126,7 +126,7 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 		Wait: o.wait || o.stay, Timeout: o.timeout,
 		Log: a.log, OnWait: a.progress.Show,
 		Connect: locate.Target{Endpoints: o.access.endpoints(), PreferTLS: preferTLS, Node: etcd, Access: access}.ConnectToStored(ctx),
-		Peers:   promotion.PeersOf(etcd),
+		Peers:   promotion.PeersOf(etcd), PeerList: promotion.PeerListOf(etcd),
 	}
 	began := time.Now()
 	changed, id, err := promotion.Run(ctx, cfg)

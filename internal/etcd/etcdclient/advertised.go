@@ -62,7 +62,7 @@ func (a Access) PeerList(ctx context.Context, peerURL string) (List, error) {
 	}
 	resp, err := a.roundTrip(req)
 	if err != nil {
-		return List{}, &Error{Unreachable, what, err}
+		return List{}, temporary(what, err)
 	}
 	defer resp.Body.Close()
 	var members []struct {

@@ -62,6 +62,12 @@ type Options struct {
 	Log       *zap.Logger
 	OnWait    func(progress.Wait)
 
+	// PeerList is asked if no client port lists the members. With nil, only the client ports count.
+	PeerList PeerList
+	// AnyLearner lets PeerList supply the voters' client URLs. Without it, a learner that an operator has
+	// added is promoted only through Endpoints, because it may be meant to stay a learner.
+	AnyLearner bool
+
 	Clock func() time.Duration // nil: boottime.Now
 }
 
@@ -81,8 +87,13 @@ type Promotion struct {
 	leader etcdclient.Member // at the last check
 	why    reason            // why the last step did not promote
 
+	voters []etcdclient.Member // from the peer port, with AnyLearner
+	denied bool                // a client port has denied access
+	denial error               // that denial, once the peer port has listed this member as a learner
+
 	// These are times since boot, and 0 while the condition does not hold.
 	unreachableSince time.Duration // the learner does not answer
+	learnerSince     time.Duration // denial is set
 	unlistedSince    time.Duration // the member list lacks the learner
 	voterDownSince   time.Duration // a voter that may run the learner's minor does not answer
 
@@ -149,14 +160,14 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 			return false, p.id, p.notYet(nil)
 		}
 		pause = min(2*pause, promotePause)
-		if time.Since(start) < soonTime {
+		if time.Since(start) < soonTime && !p.denied { // Each login costs a voter a password hash.
 			pause = min(pause, soonPause)
 		}
 		parts := exit.Message{Msg: p.why.cause, Details: []string{p.why.detail}, Hints: []string{p.why.hint}}
 		p.opts.OnWait(progress.Wait{For: "the promotion of this member", Cause: p.why.String(), Why: parts}.Within(ctx, pause))
 		switch err := sleep.For(ctx, pause); {
 		case err != nil && sleep.Expired(ctx):
-			return false, p.id, p.notYet(err)
+			return false, p.id, cmp.Or(p.denial, p.notYet(err))
 		case err != nil:
 			return false, p.id, fmt.Errorf("%w while waiting for a promotion: %s", err, p.why.cause)
 		}
@@ -203,10 +214,14 @@ func (p *Promotion) identify(ctx context.Context) (err error) {
 
 // Step checks once and does what the result requires.
 func (p *Promotion) Step(ctx context.Context) (done, changed bool, err error) {
-	gate, err := p.fillGate(ctx)
-	if err != nil {
-		return false, false, p.waitIfTemporary(ctx, err)
+	if err := p.listMembers(ctx); err != nil {
+		done, err = p.askPeerPort(ctx, err)
+		return done, false, err
 	}
+	if p.list.ClusterID != p.id.ClusterID {
+		return false, false, p.anotherCluster()
+	}
+	gate := p.fillGate(ctx)
 	next := gate.Next()
 	p.opts.Log.Debug("promotion", zap.Any("gate", gate), zap.Stringer("why", p.why))
 	switch next {
@@ -256,7 +271,7 @@ func (p *Promotion) waitIfTemporary(ctx context.Context, err error) error {
 		return err
 	case e.Reason == etcdclient.Denied:
 		return etcdclient.AccessDenied(p.conn.Endpoints, err)
-	case e.FromLearner() && len(p.opts.Endpoints) == 0 && p.id.Record == nil && len(p.list.Members) == 0:
+	case e.FromLearner() && !p.opts.AnyLearner && len(p.opts.Endpoints) == 0 && p.id.Record == nil && len(p.list.Members) == 0:
 		return &exit.Error{
 			Status: exit.Config, Reason: exit.ReasonLearnerNotOurs, Details: p.identity(),
 			Msg:   "this learner was not added by etcdinit, so no voter's client URL is known",
@@ -276,25 +291,28 @@ func (p *Promotion) waitIfTemporary(ctx context.Context, err error) error {
 	return nil
 }
 
-// fillGate checks the conditions.
-func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
+// listMembers asks the client ports for the member list.
+func (p *Promotion) listMembers(ctx context.Context) (err error) {
 	if err = p.connect(); err != nil {
-		return g, err
+		return err
 	}
 	p.list, err = p.conn.Cluster.List(ctx)
-	if err != nil {
-		return g, err
+	if err == nil {
+		p.denied = false
+		p.denial = nil
 	}
-	if p.list.ClusterID != p.id.ClusterID {
-		return g, p.anotherCluster()
-	}
+	return err
+}
+
+// fillGate checks the conditions.
+func (p *Promotion) fillGate(ctx context.Context) (g Gate) {
 	p.mine, g.Listed = p.list.ByID(p.id.MemberID)
 	if g.Listed {
 		p.unlistedSince = 0
 	}
 	g.Learner = p.mine.IsLearner
 	if !g.Listed || !g.Learner {
-		return g, nil
+		return g
 	}
 	leader, problem := p.askVoters(ctx)
 	g.VotersHealthy = problem.cause == ""
@@ -302,7 +320,7 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 		p.why = problem
 	}
 	if leader == nil {
-		return g, nil
+		return g
 	}
 	own, err := p.ownStatus(ctx)
 	if err != nil {
@@ -311,7 +329,7 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 		p.unreachableSince = cmp.Or(p.unreachableSince, now)
 		g.Stuck = now-p.unreachableSince >= stuckTime<<min(p.nudges, maxNudges)
 		// An unreachable learner is a reason to wait, not a failure.
-		return g, nil
+		return g
 	}
 	p.unreachableSince = 0
 	g.Answers = true
@@ -327,7 +345,7 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate, err error) {
 	}
 	g.Verified = p.compared || p.opts.NoVerify
 	g.Differs = p.differs
-	return g, nil
+	return g
 }
 
 // askVoters returns the leader's status, or nil if it is unknown. If the voters are not healthy,
@@ -395,6 +413,9 @@ func (p *Promotion) connect() error {
 	}
 	if p.alone {
 		urls = nil
+	}
+	for _, m := range p.voters {
+		urls = append(urls, m.ClientURLs...)
 	}
 	if len(urls) == 0 || p.id.Record == nil || p.id.Record.Kind != seed.RecordJoin {
 		// a voter knows the others; a learner does not list them

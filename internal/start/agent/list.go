@@ -157,6 +157,7 @@ func addedResult(r *Result, view *barrier.View, self *seed.Member) (initialClust
 		if hosturl.Share(m.PeerURLs, self.PeerURLs) {
 			name = self.Name
 			r.MemberID = m.ID.String()
+			r.Learner = m.IsLearner
 		}
 		list = append(list, seed.Member{Name: name, PeerURLs: m.PeerURLs})
 	}

@@ -1,0 +1,130 @@
+package app
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+)
+
+// promoteArgs is the command line of a promotion on this member.
+func (m testMember) promoteArgs(more ...string) []string {
+	return slices.Concat([]string{"promote"}, m.flags(m.Dir), more)
+}
+
+// requireLogin turns authentication on, with the password "secret" for root.
+func (m testMember) requireLogin(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string]string{"password": "secret\n"})
+	runOn(t, "", exit.Done, slices.Concat([]string{"auth", "enable", "--password-file", filepath.Join(dir, "password")}, m.flags(m.Dir))...)
+}
+
+// addLearner adds a learner to the cluster of one voter, and starts it. It does not wait until it is ready.
+func (m testMember) addLearner(t *testing.T, change func(*embed.Config)) (testMember, *embed.Etcd) {
+	t.Helper()
+	cfg := embed.NewConfig()
+	cfg.Name, cfg.Dir, cfg.UnsafeNoFsync, cfg.BcryptCost = "learner", t.TempDir(), true, 4
+	cfg.ListenPeerUrls, cfg.ListenClientUrls = freeURL(t), freeURL(t)
+	cfg.AdvertisePeerUrls, cfg.AdvertiseClientUrls = cfg.ListenPeerUrls, cfg.ListenClientUrls
+	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
+	change(cfg)
+	peerURL := cfg.AdvertisePeerUrls[0].String()
+	cfg.ClusterState = embed.ClusterStateFlagExisting
+	cfg.InitialCluster = m.Name + "=" + m.AdvertisePeerUrls[0].String() + ",learner=" + peerURL
+	if _, err := m.client(t).MemberAddAsLearner(t.Context(), []string{peerURL}); err != nil {
+		t.Fatal(err)
+	}
+	e, err := embed.StartEtcd(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		e.Server.HardStop()
+		e.Close()
+	})
+	return testMember{Config: cfg}, e
+}
+
+func TestVoterNeedsNoClientPort(t *testing.T) {
+	t.Run("authentication", func(t *testing.T) {
+		members, _ := startCluster(t, 1, func(*embed.Config) {})
+		m := members[0]
+		m.requireLogin(t)
+		runWith(t, "", nil, exit.Done, " votes", m.promoteArgs()...)
+		runWith(t, "", nil, exit.Done, " votes", m.promoteArgs("--user=root:wrong")...)
+
+		// The peer port of another cluster is no evidence.
+		other, _ := startCluster(t, 1, func(*embed.Config) {})
+		moved := *m.Config
+		moved.ListenPeerUrls = other[0].ListenPeerUrls
+		runWith(t, "", nil, exit.Config, "no user is set", testMember{Config: &moved}.promoteArgs()...)
+	})
+	t.Run("a certificate for servers only", func(t *testing.T) {
+		leaf := certtest.Loopback()
+		leaf.Usage = leaf.Usage[:1]
+		files := certtest.NewAuthority(t, "ca").Issue("member", leaf)
+		members, _ := startCluster(t, 1, func(c *embed.Config) {
+			c.ListenClientUrls[0].Scheme = "https"
+			c.ClientTLSInfo = transport.TLSInfo{CertFile: files.CertFile, KeyFile: files.KeyFile, TrustedCAFile: files.CAFile, ClientCertAuth: true}
+		})
+		runWith(t, "", nil, exit.Done, " votes",
+			members[0].promoteArgs("--cert-file="+files.CertFile, "--key-file="+files.KeyFile, "--trusted-ca-file="+files.CAFile)...)
+	})
+	t.Run("a unix socket", func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		members, _ := startCluster(t, 1, func(c *embed.Config) { c.ListenClientUrls[0] = url.URL{Scheme: "unix", Host: "etcd:0"} })
+		runWith(t, "", nil, exit.Done, " votes", members[0].promoteArgs()...)
+	})
+}
+
+// withoutRaft puts a proxy in front of a member's peer port that lets no raft message pass.
+func withoutRaft(t *testing.T) func(*embed.Config) {
+	t.Helper()
+	return func(c *embed.Config) {
+		proxy := httputil.NewSingleHostReverseProxy(&c.ListenPeerUrls[0])
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasPrefix(r.URL.Path, "/raft") {
+				w.WriteHeader(http.StatusNotFound)
+				return
+			}
+			proxy.ServeHTTP(w, r)
+		}))
+		t.Cleanup(server.Close)
+		c.AdvertisePeerUrls = []url.URL{{Scheme: "http", Host: server.Listener.Addr().String()}}
+	}
+}
+
+func TestLearnerWithoutLogIsNoVoter(t *testing.T) {
+	members, _ := startCluster(t, 1, func(*embed.Config) {})
+	voter := *members[0].Config
+	withoutRaft(t)(&voter)
+	client := members[0].client(t)
+	list, err := client.MemberList(t.Context())
+	if err == nil {
+		_, err = client.MemberUpdate(t.Context(), list.Members[0].ID, []string{voter.AdvertisePeerUrls[0].String()})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	learner, server := testMember{Config: &voter}.addLearner(t, withoutRaft(t))
+	members[0].requireLogin(t)
+
+	own, err := etcdclient.Access{}.PeerList(t.Context(), learner.peerURL())
+	if mine, listed := own.ByID(server.Server.MemberID()); !listed || mine.IsLearner {
+		t.Fatalf("etcd no longer lists a new learner as a voter: %+v, %v", own, err)
+	}
+	runWith(t, "", nil, exit.Config, "no user is set", learner.promoteArgs("--endpoints="+members[0].endpoint())...)
+}
