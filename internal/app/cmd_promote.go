@@ -10,9 +10,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/app/settings"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/ops/promotion"
-	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/launch"
 )
 
@@ -36,7 +36,7 @@ func (a *app) promoteCommand() command {
 command makes it a voter as soon as it has all data, most voters are reachable, the
 cluster has no alarm, and its keys have the same hash as the voters' keys. It does
 nothing if the member already votes, so you can run it after every start on every
-node. It accepts and ignores the discovery flags of init.
+node. Only a learner needs a login. The discovery flags of init are ignored.
 
    etcdinit promote --wait --config-file /etc/etcd/etcd.yaml
 
@@ -50,7 +50,7 @@ from the cluster (its disk is unchanged).`,
 			},
 			&cli.BoolFlag{
 				Name: "stay", Destination: &o.stay,
-				Usage: "like --wait, then keep running until stopped (for a sidecar)",
+				Usage: "like --wait, but log errors and keep running until stopped (for a sidecar)",
 			},
 			&cli.BoolFlag{
 				Name: "no-verify", Destination: &o.noVerify,
@@ -104,6 +104,23 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 		_, err := launch.StartSelf(args, a.Environ)
 		return err
 	}
+	// The access settings are checked without etcd's, because only its own mistakes end a sidecar.
+	if _, err := a.accessSettings(&etcdconf.Config{}); err != nil {
+		return usage(err)
+	}
+	preferTLS, err := a.readEtcdctl(false)
+	if err != nil {
+		return err
+	}
+	promote := func() error { return a.promote(c, o, preferTLS) }
+	if o.stay {
+		return promotion.Stay(c.Context, a.log, promote)
+	}
+	return promote()
+}
+
+// promote reads etcd's configuration and the password, runs one promotion, and prints its result.
+func (a *app) promote(c *cli.Context, o *promoteOptions, preferTLS *locate.PreferTLS) error {
 	var beside *os.Process // On Linux, this handle never refers to a later process with the same ID.
 	if o.beside > 0 {
 		beside, _ = os.FindProcess(o.beside) // FindProcess never fails on Unix, and exec runs only there.
@@ -115,10 +132,6 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 	access, err := a.access(c.Context, etcd)
 	if err != nil {
 		return usage(err)
-	}
-	preferTLS, err := a.readEtcdctl(false)
-	if err != nil {
-		return err
 	}
 	ctx, stop := promotion.WhileRunning(c.Context, beside)
 	cfg := promotion.Options{
@@ -136,11 +149,6 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 		a.log.Info("etcd has exited, so its promotion stops; the next start resumes it")
 		return nil
 	}
-	if exit.ReasonOf(err) == exit.ReasonLearnerNotOurs && o.stay { // A sidecar must not fail.
-		exit.Describe(err).Warn(a.log)
-		<-c.Done()
-		return nil
-	}
 	if err != nil {
 		promotion.EndRemoved(beside, err, a.log)
 		return err
@@ -149,14 +157,9 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 	if changed {
 		text += fmt.Sprintf(" (promoted after %s)", time.Since(began).Round(time.Millisecond))
 	}
-	err = a.print(struct {
+	return a.print(struct {
 		MemberID  string `json:"memberID"`
 		ClusterID string `json:"clusterID"`
 		Changed   bool   `json:"changed"`
 	}{id.MemberID.String(), id.ClusterID.String(), changed}, text)
-	if err != nil || !o.stay {
-		return err
-	}
-	<-c.Done()
-	return nil
 }

@@ -1,6 +1,8 @@
 package app
 
 import (
+	"bytes"
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -8,7 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -127,4 +131,73 @@ func TestLearnerWithoutLogIsNoVoter(t *testing.T) {
 		t.Fatalf("etcd no longer lists a new learner as a voter: %+v, %v", own, err)
 	}
 	runWith(t, "", nil, exit.Config, "no user is set", learner.promoteArgs("--endpoints="+members[0].endpoint())...)
+}
+
+// sharedOutput is the output of a command that is still running.
+type sharedOutput struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (o *sharedOutput) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.Write(p)
+}
+
+func (o *sharedOutput) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.String()
+}
+
+// startSidecar runs a command until the test ends. The function that it returns waits for a text in the output.
+func startSidecar(t *testing.T, args ...string) (await func(text string)) {
+	t.Helper()
+	var out sharedOutput
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		status := Run(t.Context(), append([]string{"etcdinit"}, args...), IO{Out: &out, Err: &out})
+		if t.Context().Err() == nil {
+			t.Errorf("the sidecar has ended with %d", status)
+		}
+	}()
+	t.Cleanup(func() { <-ended })
+	return func(text string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for !strings.Contains(out.String(), text) {
+			if t.Failed() || ctx.Err() != nil {
+				t.Fatalf("no %q in:\n%s", text, &out)
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+	}
+}
+
+func TestSidecarOutlastsErrors(t *testing.T) {
+	members, _ := startCluster(t, 1, func(*embed.Config) {})
+	voter := members[0]
+	learner, server := voter.addLearner(t, func(*embed.Config) {})
+	<-server.Server.ReadyNotify()
+	// The command leaves an operator's learner alone, although its peer port names the voter.
+	runWith(t, "", nil, exit.Config, "not added by etcdinit", learner.promoteArgs("--wait", "--timeout=20s")...)
+	voter.requireLogin(t)
+
+	dir := t.TempDir()
+	await := startSidecar(t, learner.promoteArgs("--stay", "--timeout=2s", "--endpoints="+voter.endpoint(),
+		"--password-file="+filepath.Join(dir, "password"))...)
+	await("cannot read the password file")
+	writeFiles(t, dir, map[string]string{"password": "wrong\n"})
+	await(`"access"`)
+	writeFiles(t, dir, map[string]string{"password": "secret\n"})
+	await("promoted after")
+}
+
+func TestSidecarEndsOnlyForItsOwnFlags(t *testing.T) {
+	missing := "--config-file=" + filepath.Join(t.TempDir(), "etcd.yaml")
+	runWith(t, "", nil, exit.Config, "only one of the client certificate", "promote", "--stay", missing, "--cert=client.pem")
+	startSidecar(t, "promote", "--stay", missing)("etcd.yaml")
 }

@@ -1,0 +1,49 @@
+package promotion
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+func TestStay(t *testing.T) {
+	failure := func(status exit.Status) error { return &exit.Error{Status: status, Msg: "failed"} }
+	denied := failure(exit.Config)
+	for _, tt := range []struct {
+		name     string
+		results  []error // of each promotion; there must be no further one
+		warnings int
+	}{
+		{"a voter", []error{nil}, 0},
+		{"the same error is logged once", []error{denied, denied, denied, nil}, 1},
+		{"other errors", []error{failure(exit.Unusable), errors.New("unknown"), failure(exit.Disagree), nil}, 3},
+		{"removed", []error{failure(exit.Unsafe)}, 1},
+		{"its data differs", []error{errors.New("unknown"), failure(exit.Differs)}, 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+				defer cancel()
+				core, logs := observer.New(zap.WarnLevel)
+				calls := 0
+				err := Stay(ctx, zap.New(core), func() error {
+					calls++
+					return tt.results[min(calls, len(tt.results))-1]
+				})
+				if err != nil || ctx.Err() == nil {
+					t.Errorf("Stay has ended with %v, its context with %v", err, ctx.Err())
+				}
+				if calls != len(tt.results) || logs.Len() != tt.warnings {
+					t.Errorf("%d promotions and %d warnings, want %d and %d", calls, logs.Len(), len(tt.results), tt.warnings)
+				}
+			})
+		})
+	}
+}
