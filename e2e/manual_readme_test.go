@@ -91,10 +91,27 @@ func quickStart(m *machines) {
 	m.t.Helper()
 	readme := pagetest.Read(m.t, "../README.md")
 	m.Each(m.hosts, func(h *lab.Host) { m.launch(h, readme.Block("start")) })
-	m.await(readme.Block("check"))
+	members := m.await(readme.Block("check"))
+	running, _ := m.running.Load(m.hosts[0])
+	proc, ok := running.(*lab.Proc)
+	if !ok {
+		m.t.Fatal("nothing runs on the first host")
+	}
+	wantShown(m.t, readme, proc.Log(), `seeded .*`)
+	wantShown(m.t, readme, members, `cluster \w+, .*\nNAME .*`)
 	m.sh(m.hosts[0], "etcdctl put greeting hello")
 	m.wantGreeting(m.hosts[2])
 	readme.WantAllRun("stages") // .ci/stages runs this block.
+}
+
+// wantShown fails unless the page shows the output's lines that match the pattern. IDs and column widths may differ.
+func wantShown(tb testing.TB, page *pagetest.Page, output, pattern string) {
+	tb.Helper()
+	variable := regexp.MustCompile(`\b[0-9a-f]{10,16}\b| +`)
+	lines := regexp.MustCompile(`(?m)^` + pattern).FindString(output)
+	if lines == "" || !strings.Contains(variable.ReplaceAllString(page.Text, "#"), variable.ReplaceAllString(lines, "#")) {
+		tb.Errorf("%s does not show the lines %s of this output:\n%s", page.Path, pattern, output)
+	}
 }
 
 // TestHelpExamples runs every example of the help texts, word for word, on three machines at
