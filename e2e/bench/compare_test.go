@@ -2,7 +2,7 @@
 
 // Package bench compares etcdinit with stock etcd, etcdctl and etcdutl on hosts in network
 // namespaces. The benchmarks have no time targets; they fail only if a program fails.
-// docs/performance.md describes the method, the variables and the metrics.
+// docs/performance.md describes the method, and e2e/README.md the variables and the metrics.
 package bench
 
 import (
