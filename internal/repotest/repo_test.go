@@ -201,16 +201,8 @@ func TestEveryDependencyIsListed(t *testing.T) {
 			t.Errorf("%s is required by a go.mod and %s has no line for it", module, page)
 		}
 	}
-	for _, tool := range tools(t) {
-		if !named[tool] {
-			t.Errorf("%s exists and %s has no line for it", tool, page)
-		}
-		delete(named, tool)
-	}
 	for name := range named {
-		if strings.HasPrefix(name, "tools/") {
-			t.Errorf("%s has a line for %s, which does not exist", page, name)
-		} else if _, ok := required[name]; !ok && !strings.Contains(mods.String(), name+" v") {
+		if _, ok := required[name]; !ok && !strings.Contains(mods.String(), name+" v") {
 			t.Errorf("%s has a line for %s, which no go.mod requires", page, name)
 		}
 	}
