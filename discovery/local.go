@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strings"
 )
@@ -42,7 +43,7 @@ func LocalInterfaces() map[netip.Addr]string {
 func hostInterfaces() ([]hostInterface, error) {
 	all, err := net.Interfaces()
 	if err != nil {
-		return nil, &Error{Kind: Retry, Msg: "list the network interfaces", Err: err}
+		return nil, unreadable("this host's addresses", err)
 	}
 	var hosts []hostInterface
 	for _, i := range all {
@@ -50,13 +51,24 @@ func hostInterfaces() ([]hostInterface, error) {
 		if h.up {
 			addrs, err := i.Addrs()
 			if err != nil {
-				return nil, &Error{Kind: Retry, Msg: "list the addresses of interface " + i.Name, Err: err}
+				return nil, unreadable("the addresses of interface "+i.Name, err)
 			}
 			h.addrs = usable(addrs)
 		}
 		hosts = append(hosts, h)
 	}
 	return hosts, nil
+}
+
+// unreadable is the error for addresses that cannot be read. Linux returns them through a netlink socket,
+// which a sandbox may forbid. The cause names it, because a wait shows its hints only later.
+func unreadable(what string, err error) *Error {
+	e := &Error{Kind: Retry, Msg: "cannot read " + what, Err: err}
+	if runtime.GOOS == "linux" {
+		e.Msg += " through an AF_NETLINK socket"
+		e.Hints = []string{"if a systemd unit has RestrictAddressFamilies=, add AF_NETLINK to it"}
+	}
+	return e
 }
 
 // CheckLocal checks the syntax of which; see LocalAddrs.
