@@ -148,7 +148,7 @@ func (o *startOptions) outputFlags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "report", EnvVars: []string{"ETCDINIT_REPORT"}, Category: groupOut, Destination: &o.report,
-			Usage: "write the result or the error to `FILE` as JSON, at most 4096 bytes (/dev/termination-log)",
+			Usage: "write the result or the error to `FILE` as JSON, at most 3072 bytes (/dev/termination-log)",
 		},
 	}
 }

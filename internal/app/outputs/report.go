@@ -12,11 +12,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 )
 
-// terminationLog is where Kubernetes looks for the reason why a container ended, and
-// reportLimit is how many bytes of it are kept.
+// terminationLog is where Kubernetes looks for the reason why a container ended.
+// reportLimit is how many bytes of it are kept in a pod with four containers, which share 12 KiB.
 const (
 	terminationLog = "/dev/termination-log"
-	reportLimit    = 4096
+	reportLimit    = 3072
 )
 
 // Outcome is the content of the report: the agent's result and the exit status.

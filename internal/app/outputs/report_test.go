@@ -24,8 +24,8 @@ func TestEncodeReport(t *testing.T) {
 		{"small", Outcome{Message: "seeded", Result: &agent.Result{}}},
 		{"many members", Outcome{Message: "seeded", Result: &agent.Result{Members: many, Name: "etcd-0"}}},
 		{"a long message", Outcome{Message: strings.Repeat("long ", 2000), Status: 34}},
-		{"a message a little too long", Outcome{Message: strings.Repeat("x", 4090), Status: 34}},
-		{"a message a little too long, of long runes", Outcome{Message: strings.Repeat("…", 1358), Status: 34}},
+		{"a message a little too long", Outcome{Message: strings.Repeat("x", reportLimit-6), Status: 34}},
+		{"a message a little too long, of long runes", Outcome{Message: strings.Repeat("…", (reportLimit-22)/3), Status: 34}},
 		{
 			"a message of quotes",
 			Outcome{Message: strings.Repeat("\"\\\x01é", 3000), Status: 34, Result: &agent.Result{Warnings: []string{strings.Repeat("x", 5000)}}},
@@ -65,7 +65,7 @@ func TestSaveReport(t *testing.T) {
 
 // TestReportIsBounded: commands go before the line is cut.
 func TestReportIsBounded(t *testing.T) {
-	o := Outcome{Message: strings.Repeat("m", 3000), Status: exit.Unsafe, Reason: "r", Commands: []string{strings.Repeat("c", 3000)}}
+	o := Outcome{Message: strings.Repeat("m", 2000), Status: exit.Unsafe, Reason: "r", Commands: []string{strings.Repeat("c", 3000)}}
 	data := encodeReport(o)
 	var got Outcome
 	if err := json.Unmarshal(data, &got); err != nil || len(data) > reportLimit || got.Message != o.Message || got.Commands != nil {
@@ -77,6 +77,15 @@ func TestReportIsBounded(t *testing.T) {
 	}
 }
 
+// TestReportFitsAPod: the kubelet divides 12 KiB among a pod's containers, and cuts a longer message.
+func TestReportFitsAPod(t *testing.T) {
+	const share = 12 << 10 / 4
+	data := encodeReport(Outcome{Message: "m", Details: slices.Repeat([]string{"a line of evidence"}, 500)})
+	if !json.Valid(data[:min(len(data), share)]) {
+		t.Errorf("the first %d of %d bytes are not JSON", share, len(data))
+	}
+}
+
 // TestReportCutsDetails checks that long evidence loses its last lines, and nothing else is lost.
 func TestReportCutsDetails(t *testing.T) {
 	details := slices.Repeat([]string{strings.Repeat("d", 100)}, 64)
@@ -85,7 +94,7 @@ func TestReportCutsDetails(t *testing.T) {
 	if err := json.Unmarshal(data, &got); err != nil || len(data) > reportLimit {
 		t.Fatalf("%d bytes, %v", len(data), err)
 	}
-	if got.Message != "m" || len(got.Details) < 30 || len(got.Hints) != 1 || len(got.Commands) != 1 {
+	if got.Message != "m" || len(got.Details) < 25 || len(got.Hints) != 1 || len(got.Commands) != 1 {
 		t.Errorf("%+v", got)
 	}
 }
