@@ -18,6 +18,7 @@ import (
 func Withdraw(ctx context.Context, node Node) ([]string, error) {
 	a := newAgent(Config{Node: node})
 	a.listens = false
+	limit := timeLimit{unlimited: ctx}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	defer func() { _ = a.close(nil) }() // only a goroutine was started
@@ -37,6 +38,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 			Note: "Only a seed that is committed and not yet released can be withdrawn.",
 		}
 	}
+	a.limit = limit
 	if err := a.find(ctx); err != nil {
 		return nil, err
 	}

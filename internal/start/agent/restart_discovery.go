@@ -24,7 +24,7 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 	a.restart.forgetMismatch()
 	a.warnOfAll(restartcheck.CompareToken(n))
 	if n.FromInitialCluster && !n.State.Pending {
-		a.accept(a.restart.compareList(ctx, n, a.finder()))
+		a.accept(a.restart.compareList(a.limit.unlimited, n, a.finder()))
 		return nil
 	}
 
@@ -37,11 +37,11 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lookup := a.lookUp(ctx, n, source)
+	lookup := a.lookUp(n, source)
 	if sleep.Canceled(ctx) {
 		return context.Cause(ctx)
 	}
-	finding := a.compare(ctx, n, lookup)
+	finding := a.compare(n, lookup)
 	if finding.Discovered == decision.DiscoveredOther {
 		return a.awaitCorrection(ctx, n, source, finding)
 	}
@@ -71,12 +71,12 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 			return nil
 		}
 
-		lookup := a.lookUp(ctx, n, source)
+		lookup := a.lookUp(n, source)
 		if sleep.Canceled(ctx) {
 			return context.Cause(ctx)
 		}
 		if lookup.Conclusive() {
-			finding = a.compare(ctx, n, lookup)
+			finding = a.compare(n, lookup)
 		} else if !a.listens {
 			break
 		}
@@ -85,10 +85,11 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 	return nil
 }
 
-// lookUp asks the discovery source once, and remembers the peers for the round that follows.
-func (a *agent) lookUp(ctx context.Context, n restartcheck.Node, source discovery.Provider) restartcheck.Lookup {
+// lookUp asks the discovery source once, and remembers the peers for the round that follows. The
+// lookup has its own time limit. --timeout does not shorten it, because a missing answer allows the start.
+func (a *agent) lookUp(n restartcheck.Node, source discovery.Provider) restartcheck.Lookup {
 	defer a.span("discover")()
-	lookup := restartcheck.LookUp(ctx, n, a.finder(), source)
+	lookup := restartcheck.LookUp(a.limit.unlimited, n, a.finder(), source)
 	a.restart.answer = lookup.Answer
 	if len(lookup.Seen) > 0 {
 		a.restart.Seen = lookup.Seen
@@ -97,10 +98,10 @@ func (a *agent) lookUp(ctx context.Context, n restartcheck.Node, source discover
 }
 
 // compare compares an answer of the discovery source with the data, and asks the peers if that needs them.
-func (a *agent) compare(ctx context.Context, n restartcheck.Node, lookup restartcheck.Lookup) restartcheck.Finding {
+func (a *agent) compare(n restartcheck.Node, lookup restartcheck.Lookup) restartcheck.Finding {
 	var running []barrier.PeerView
 	if restartcheck.NeedsPeers(n, lookup) {
-		running = a.runningMembers(ctx, n, lookup)
+		running = a.runningMembers(n, lookup)
 	}
 	var omitted error
 	if !a.restart.missingUntil.IsZero() {
@@ -140,9 +141,9 @@ func (a *agent) accept(f restartcheck.Finding) {
 
 // runningMembers returns the running members that list this member. They are asked at the discovered
 // URLs and, if none answers there, at the stored URLs.
-func (a *agent) runningMembers(ctx context.Context, n restartcheck.Node, lookup restartcheck.Lookup) []barrier.PeerView {
+func (a *agent) runningMembers(n restartcheck.Node, lookup restartcheck.Lookup) []barrier.PeerView {
 	for _, plan := range []*seed.Plan{lookup.Plan, a.plan} {
-		view, err := a.askOrWarn(ctx, plan, lookup.Found.Peers)
+		view, err := a.askOrWarn(plan, lookup.Found.Peers)
 		if err != nil {
 			return nil
 		}
@@ -153,10 +154,10 @@ func (a *agent) runningMembers(ctx context.Context, n restartcheck.Node, lookup 
 	return nil
 }
 
-// askOrWarn is askOnce. In a restart, a failure counts as no answer.
-func (a *agent) askOrWarn(ctx context.Context, plan *seed.Plan, peers []discovery.Peer) (view barrier.View, err error) {
+// askOrWarn is askOnce. In a restart, a failure counts as no answer. --timeout does not shorten the round.
+func (a *agent) askOrWarn(plan *seed.Plan, peers []discovery.Peer) (view barrier.View, err error) {
 	err = panics.Catch(func() error {
-		view, err = a.askOnce(ctx, plan, peers)
+		view, err = a.askOnce(a.limit.unlimited, plan, peers)
 		return err
 	})
 	if a.tolerates(err) {
@@ -169,7 +170,7 @@ func (a *agent) askOrWarn(ctx context.Context, plan *seed.Plan, peers []discover
 // probeOwn asks which process answers at this member's own URL. Discovery does not list this node, so
 // its disk may be a copy.
 func (a *agent) probeOwn(ctx context.Context) error {
-	view, err := a.askOrWarn(ctx, a.plan, a.found.Peers)
+	view, err := a.askOrWarn(a.plan, a.found.Peers)
 	a.view = view
 	if err != nil {
 		return err
@@ -210,7 +211,7 @@ func (r *restartState) nextCachePause(ctx context.Context, dry bool) time.Durati
 	}
 	ttl := discovery.MaxTTL(r.Seen)
 	pause := min(peerset.RecheckAfter(ttl), max(left, peerset.MinRecheck))
-	if deadline, limited := ctx.Deadline(); limited { // a last lookup that is cut off would hide what is known now
+	if deadline, limited := ctx.Deadline(); limited { // the next lookup should end before --timeout
 		pause = min(pause, time.Until(deadline)-peerset.QuickTime)
 	}
 	return max(pause, 0)

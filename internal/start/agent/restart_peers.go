@@ -48,7 +48,7 @@ func (a *agent) askPeers(ctx context.Context) error {
 		*last = peerRound{of: a.state}
 	}
 	if a.disk == decision.DiskRemoved {
-		a.findRemoved(ctx)
+		a.findRemoved()
 	}
 	n := a.restartNode()
 	prober := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}
@@ -79,14 +79,14 @@ func (a *agent) askPeers(ctx context.Context) error {
 }
 
 // findRemoved asks discovery whether it still lists the member of a removed disk at this node.
-func (a *agent) findRemoved(ctx context.Context) {
+func (a *agent) findRemoved() {
 	a.restart.Discovered = decision.DiscoveredNothing
 	source, err := restartcheck.OpenSource(a.finder())
 	if err != nil {
 		return
 	}
 	n := a.restartNode()
-	lookup := a.lookUp(ctx, n, source)
+	lookup := a.lookUp(n, source)
 	a.restart.Discovered = restartcheck.CompareRemoved(n, lookup)
 	if a.restart.Discovered == decision.DiscoveredSelf {
 		a.found = &lookup.Found

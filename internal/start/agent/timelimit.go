@@ -9,10 +9,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/stall"
 )
 
-// timeLimit exempts downloads and the wait for a late volume from --timeout.
+// timeLimit exempts downloads, the wait for a late volume and a restart's requests from --timeout.
 type timeLimit struct {
 	unlimited context.Context // the run's context without --timeout
-	credit    time.Duration   // the time that they have taken, and by which the deadline was not moved yet
+	credit    time.Duration   // the time of downloads and of that wait by which the deadline was not moved yet
 }
 
 // whileProgressing returns a context for reading a snapshot or a member's database. When ctx ends
