@@ -279,6 +279,9 @@ func patterned(word string, place, at int, peers []Peer) bool {
 // shared labels of the host are the domain.
 func stableNameHint(p Peer, shared int) string {
 	labels := strings.Split(p.Host, ".")
+	if _, err := netip.ParseAddr(p.Host); err == nil {
+		shared = 0 // an address has no domain
+	}
 	switch {
 	case inConsul(labels):
 		return "Consul uses such a target if the service is registered with an address; " +

@@ -144,6 +144,17 @@ func TestStableGivenName(t *testing.T) {
 	}
 }
 
+func TestStableNameHintHasOnlyARealDomain(t *testing.T) {
+	for host, want := range map[string]string{
+		"127.0.0.1": "etcd-0", "2001:db8::1": "etcd-0", "::ffff:192.0.2.1": "etcd-0", "a.example.com": "etcd-0.example.com",
+	} {
+		err := discovery.CheckStable([]discovery.Peer{{Name: "i-0a1b2c3d4e5f67890", Host: host}})
+		if err == nil || !strings.HasSuffix(err.Error(), "such as "+want) {
+			t.Errorf("%s: got %v, want the name %s", host, err, want)
+		}
+	}
+}
+
 // TestNodeNames: peers with addresses for hosts may be named after their nodes, and a pool's ID
 // that all of these have is no random ID.
 func TestNodeNames(t *testing.T) {
