@@ -238,7 +238,7 @@ func (a *apply) stageDB() (err error) {
 		}
 	}
 	id := raftlog.Identity{Member: a.MemberID, Cluster: a.ClusterID}
-	return stage.Private(func() error { return a.content.data(a.data.Path(snapDir), id) })
+	return stage.WithOwnerRights(func() error { return a.content.data(a.data.Path(snapDir), id) })
 }
 
 func (a *apply) stageWAL() (err error) {
@@ -252,7 +252,7 @@ func (a *apply) stageWAL() (err error) {
 		}
 	}
 	id := raftlog.Identity{Member: a.MemberID, Cluster: a.ClusterID}
-	return stage.Private(func() error { return a.content.log(a.wal.Path(name), id) })
+	return stage.WithOwnerRights(func() error { return a.content.log(a.wal.Path(name), id) })
 }
 
 func (a *apply) finish() error {

@@ -86,12 +86,12 @@ func (d *Dir) Mkdir(name string) error {
 
 // mkdir makes one directory that its owner can use, whatever the umask is.
 func mkdir(path string) error {
-	return Private(func() error { return os.Mkdir(path, dirMode) })
+	return WithOwnerRights(func() error { return os.Mkdir(path, dirMode) })
 }
 
 // Create makes a file in the staging directory, for reading and writing.
 func (d *Dir) Create(name string) (f *os.File, err error) {
-	err = Private(func() error {
+	err = WithOwnerRights(func() error {
 		f, err = os.OpenFile(d.Path(name), os.O_RDWR|os.O_CREATE|os.O_EXCL, fileMode)
 		return err
 	})

@@ -43,5 +43,5 @@ func Free(string) (int64, bool, error) { return 0, false, nil }
 // FreeFiles is not known here.
 func FreeFiles(string) (uint64, bool, error) { return 0, false, nil }
 
-// Private runs fn.
-func Private(fn func() error) error { return fn() }
+// WithOwnerRights runs fn.
+func WithOwnerRights(fn func() error) error { return fn() }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -130,18 +129,4 @@ func FreeFiles(path string) (free uint64, known bool, err error) {
 		return 0, false, &os.PathError{Op: "statfs", Path: path, Err: err}
 	}
 	return uint64(st.Ffree), st.Files > 0, nil // the type differs by platform
-}
-
-// umaskLock guards the umask, because the process has only one.
-var umaskLock sync.Mutex //nolint:gochecknoglobals // guards a thing that is itself global
-
-// Private runs fn with a umask that leaves all rights to the owner and none to others. etcd's
-// WAL and bbolt open the files that they have just made, and with a umask of 0777 even the
-// owner could not.
-func Private(fn func() error) error {
-	umaskLock.Lock()
-	defer umaskLock.Unlock()
-	old := unix.Umask(0o077)
-	defer unix.Umask(old)
-	return fn()
 }
