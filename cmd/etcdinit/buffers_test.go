@@ -1,4 +1,4 @@
-package etcdclient
+package main
 
 import (
 	"testing"
