@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 )
 
 // Watcher repeats discovery while an agent waits. It has its own goroutine, so that a dead DNS server
@@ -20,6 +22,7 @@ type Watcher struct {
 
 	mu       sync.Mutex
 	latest   *Set               // not fetched yet
+	bug      *panics.Error      // the panic that has ended the goroutine
 	cut      context.CancelFunc // ends the round that dials old addresses
 	every    time.Duration      // between two lookups; 0: none is needed
 	asked    time.Time          // the last lookup, or the last progress
@@ -33,6 +36,7 @@ func NewWatcher(ctx context.Context, log *zap.Logger, look func(context.Context)
 	l := &Watcher{Moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}), asked: time.Now()}
 	go func() {
 		defer close(l.done)
+		defer l.keepPanic()
 		for {
 			select {
 			case <-ctx.Done():
@@ -58,6 +62,18 @@ func NewWatcher(ctx context.Context, log *zap.Logger, look func(context.Context)
 	return l
 }
 
+// keepPanic keeps a panic of the source for Fetch, and ends the loop's pause. It must be deferred.
+func (l *Watcher) keepPanic() {
+	value := recover()
+	if value == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bug = panics.Of(value)
+	l.wakeLoop()
+}
+
 // Store keeps a complete answer until the loop fetches it. If a peer has another address now,
 // even in an incomplete answer, it ends the round that still dials the old one, and the pause
 // after it.
@@ -72,9 +88,13 @@ func (l *Watcher) Store(found Set) {
 	if found.Self >= 0 {
 		l.latest = &found
 	}
-	if !l.Addrs.Update(found.Peers) {
-		return
+	if l.Addrs.Update(found.Peers) {
+		l.wakeLoop()
 	}
+}
+
+// wakeLoop ends the current round, and the pause after it. The caller holds mu.
+func (l *Watcher) wakeLoop() {
 	if l.cut != nil {
 		l.cut()
 	}
@@ -84,10 +104,14 @@ func (l *Watcher) Store(found Set) {
 	}
 }
 
-// Fetch returns the latest answer that was not fetched yet, or nil.
+// Fetch returns the latest answer that was not fetched yet, or nil. If a lookup has panicked, Fetch
+// repeats that panic in its caller, which can recover it.
 func (l *Watcher) Fetch() *Set {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.bug != nil {
+		panic(l.bug)
+	}
 	found := l.latest
 	l.latest = nil
 	return found
