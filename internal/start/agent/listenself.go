@@ -23,8 +23,10 @@ func (a *agent) findListenAddr() (err error) {
 	switch {
 	case a.state.Self != nil:
 		search.PeerURLs = a.state.Self.PeerURLs
+		search.Members = a.state.Members
 	case a.plan != nil:
 		search.PeerURLs = a.plan.Self.PeerURLs
+		search.Members = a.plan.Members
 	}
 	if !a.disk.Empty() {
 		search.Seen = a.restart.Seen

@@ -1,11 +1,11 @@
 package handoff
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
@@ -13,12 +13,14 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // AddrSearch finds the address for --listen-self. docs/design/restart.md has the order of its sources.
 type AddrSearch struct {
 	Finder   *peerset.Finder
 	PeerURLs []string         // the member's own
+	Members  []seed.Member    // the stored or planned members, including this one
 	Found    *peerset.Set     // the last complete answer of discovery, or nil
 	Seen     []discovery.Peer // the peers of the last answer, even an incomplete one
 	Last     netip.Addr       // the result of this run's last search, if it had one
@@ -42,17 +44,19 @@ func (s AddrSearch) Find(ctx context.Context) (netip.Addr, error) {
 // another network.
 func (s AddrSearch) candidates(ctx context.Context) (addrs []netip.Addr, interfaces string) {
 	f := s.Finder
-	var matched netip.Addr
-	if s.Found != nil {
-		matched = s.Found.Addr
+	usable := s.withoutAliases(ctx)
+	if s.Found != nil && s.Found.Addr.IsValid() && !s.Found.Addr.IsUnspecified() {
+		if addrs := usable([]netip.Addr{s.Found.Addr}); len(addrs) > 0 {
+			return addrs, ""
+		}
 	}
-	if addr := cmp.Or(matched, f.SelfIP); addr.IsValid() && !addr.IsUnspecified() {
-		return []netip.Addr{addr}, ""
+	if f.SelfIP.IsValid() && !f.SelfIP.IsUnspecified() {
+		return []netip.Addr{f.SelfIP}, ""
 	}
 	if addrs := literals(s.PeerURLs); len(addrs) > 0 {
 		return addrs, ""
 	}
-	if addrs := s.discovered(); len(addrs) > 0 {
+	if addrs := usable(s.discovered()); len(addrs) > 0 {
 		return addrs, f.Interface
 	}
 	if addrs := s.configured(); len(addrs) > 0 {
@@ -61,10 +65,41 @@ func (s AddrSearch) candidates(ctx context.Context) (addrs []netip.Addr, interfa
 	if s.Last.IsValid() {
 		return []netip.Addr{s.Last}, ""
 	}
-	if addrs := s.resolved(ctx); len(addrs) > 0 {
+	if addrs := usable(s.resolved(ctx)); len(addrs) > 0 {
 		return addrs, f.Interface
 	}
 	return s.ofInterface(), f.Interface
+}
+
+// withoutAliases returns a filter for the addresses of the member's name. It drops those that /etc/hosts
+// has for the host's own name, such as 127.0.1.1, because no other host reaches them. systemd-resolved
+// returns them as DNS answers while the name servers are down or slow.
+func (s AddrSearch) withoutAliases(ctx context.Context) func([]netip.Addr) []netip.Addr {
+	intended := sync.OnceValue(func() bool { return hosturl.Loopback(hosturl.FirstHost(s.PeerURLs)) || s.onOneHost(ctx) })
+	return func(addrs []netip.Addr) []netip.Addr {
+		return slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return peerset.IsHostnameAlias(addr) && !intended() })
+	}
+}
+
+// onOneHost reports whether the cluster has no other member, or another one is on loopback too.
+func (s AddrSearch) onOneHost(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
+	defer cancel()
+	for _, m := range s.Members {
+		if hosturl.Share(m.PeerURLs, s.PeerURLs) {
+			continue
+		}
+		other := s
+		other.PeerURLs = m.PeerURLs
+		addrs := other.discovered()
+		if len(addrs) == 0 {
+			addrs = other.resolved(ctx)
+		}
+		if slices.ContainsFunc(addrs, netip.Addr.IsLoopback) {
+			return true
+		}
+	}
+	return len(s.Members) <= 1
 }
 
 // literals returns the hosts of URLs that are addresses of one machine.
@@ -150,7 +185,7 @@ func (s AddrSearch) absent(candidates, local []netip.Addr) *exit.Error {
 	}
 	if len(candidates) == 0 {
 		e.Msg = "--listen-self needs this member's address, but the host of its peer URL does not resolve"
-		e.Hints[0] = "repair DNS, add the name to /etc/hosts, or set --self-ip"
+		e.Hints[0] = "repair DNS, set --self-ip, or add the name to /etc/hosts with an address that is not loopback"
 	}
 	return e
 }

@@ -36,6 +36,19 @@ func TestAddrSearch(t *testing.T) {
 	within := func(interfaces string) func(*AddrSearch) {
 		return func(s *AddrSearch) { s.Finder.Interface = interfaces }
 	}
+	// inCluster adds a second member, for which discovery has these addresses.
+	inCluster := func(others string, changes ...func(*AddrSearch)) func(*AddrSearch) {
+		return func(s *AddrSearch) {
+			for _, change := range changes {
+				change(s)
+			}
+			urls := []string{"http://b.example.org:2380"}
+			s.Members = []seed.Member{{PeerURLs: s.PeerURLs}, {PeerURLs: urls}}
+			s.Seen = append(s.Seen, discovery.Peer{PeerURLs: urls, Addrs: addrs(others)})
+		}
+	}
+	const alias = "127.0.1.1"
+	matched := func(s *AddrSearch) { s.Found = &peerset.Set{Addr: addrs(alias)[0]} }
 	for _, tt := range []struct {
 		name     string
 		change   func(*AddrSearch)
@@ -60,6 +73,16 @@ func TestAddrSearch(t *testing.T) {
 		{name: "the system's resolver", resolves: "::ffff:" + private, want: private, lookups: 1},
 		{name: "Debian's own name", resolves: "127.0.1.1 " + private, want: private, lookups: 1},
 		{name: "localhost", change: stored("http://localhost:2380"), resolves: "::1 127.0.0.1", want: "127.0.0.1", lookups: 1},
+		{name: "an alias from discovery", change: inCluster(absent, seen(alias)), lookups: 1},
+		{name: "an alias while DNS is down", change: inCluster("", seen(alias)), lookups: 2},
+		{name: "an alias that has matched", change: inCluster(absent, matched), lookups: 1},
+		{name: "other aliases", change: inCluster(absent, seen("127.0.0.1 ::1")), lookups: 1},
+		{name: "an alias and an address", change: inCluster(absent, seen(alias+" "+private)), want: private},
+		{name: "an alias and an interface", change: inCluster(absent, seen(alias), within("wg0")), want: private, lookups: 1},
+		{name: "an alias as --self-ip", change: inCluster(absent, matched, selfIP(alias)), want: alias},
+		{name: "an alias in the URL", change: inCluster(absent, matched, stored("http://"+alias+":2380")), want: alias},
+		{name: "an alias in a cluster of one", change: seen(alias), want: alias},
+		{name: "a cluster on one host", change: inCluster("127.0.1.2", seen(alias)), want: alias},
 		{name: "no answer", lookups: 1},
 		{name: "one interface", change: within("wg0"), want: private, lookups: 1},
 		{name: "an interface that is late", change: within("wg1"), resolves: public, lookups: 1},
