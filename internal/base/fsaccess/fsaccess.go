@@ -1,4 +1,4 @@
-// Package fsaccess checks whether something can be written, without writing.
+// Package fsaccess checks whether something can be written or is in use, without writing.
 package fsaccess
 
 import (

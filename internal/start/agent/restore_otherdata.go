@@ -6,24 +6,35 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// otherData returns the subdirectories of the data directory that are an etcd's data directory themselves.
-// What etcdinit or its printed commands have moved aside is left out. So is the default cluster of a
-// package, if the restored cluster has several members. With one member, it may be that very cluster.
+// otherData returns the parent and the subdirectories of the data directory that are an etcd's data
+// directory themselves. The default cluster of a package is left out if the restored cluster has several
+// members. With one member, it may be that very cluster.
 func otherData(s *seed.State, members int) []string {
-	return slices.DeleteFunc(slices.Clone(s.Foreign), func(dir string) bool {
+	var dirs []string
+	// A database in the parent that is in use, or that this user cannot read, is another etcd's.
+	if parent := filepath.Dir(s.DataDir); parent != s.DataDir && fsaccess.Idle(databaseIn(parent)) {
+		dirs = append(dirs, parent)
+	}
+	for _, dir := range s.Foreign {
 		name := filepath.Base(dir)
-		if filepath.Dir(dir) != s.DataDir || strings.HasPrefix(name, "etcdinit-") || strings.HasPrefix(name, "member.") {
-			return true
+		movedAside := strings.HasPrefix(name, "etcdinit-") || strings.HasPrefix(name, "member.")
+		if filepath.Dir(dir) == s.DataDir && !movedAside && hasDatabase(dir) {
+			dirs = append(dirs, dir)
 		}
-		if _, err := os.Stat(filepath.Join(dir, "member", "snap", "db")); err != nil {
-			return true
-		}
-		return members > 1 && hasPackageDefault(dir)
-	})
+	}
+	return slices.DeleteFunc(dirs, func(dir string) bool { return members > 1 && hasPackageDefault(dir) })
+}
+
+func databaseIn(dir string) string { return filepath.Join(dir, "member", "snap", "db") }
+
+func hasDatabase(dir string) bool {
+	_, err := os.Stat(databaseIn(dir))
+	return err == nil
 }
 
 func hasPackageDefault(dir string) bool {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/bbolt"
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -14,7 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// putData makes a subdirectory the data directory of a cluster of one.
+// putData makes a directory the data directory of a cluster of one. name is relative to the node's.
 func (n *node) putData(t *testing.T, name, peerURL string) string {
 	t.Helper()
 	dir := filepath.Join(n.data, name)
@@ -43,6 +44,65 @@ func TestOtherData(t *testing.T) {
 			t.Errorf("%d members: %q, want %q", members, got, want)
 		}
 	}
+}
+
+func TestDataInTheParent(t *testing.T) {
+	t.Parallel()
+	const public = "http://192.0.2.1:2380"
+	withoutLog := func(t *testing.T, dir string) { must(t, os.RemoveAll(filepath.Join(dir, "member", "wal"))) }
+	inUse := func(t *testing.T, dir string) {
+		open, err := bbolt.Open(databaseIn(dir), 0o600, nil)
+		must(t, err)
+		t.Cleanup(func() { must(t, open.Close()) })
+	}
+	unreadable := func(t *testing.T, dir string) {
+		if os.Geteuid() == 0 {
+			t.Skip("root reads every file")
+		}
+		must(t, os.Chmod(databaseIn(dir), 0))
+	}
+	for _, tt := range []struct {
+		name, dir, peerURL string
+		members            int
+		changes            []func(*testing.T, string)
+		stops              bool
+	}{
+		{name: "the parent", dir: "..", peerURL: public, members: 3, stops: true},
+		{name: "a separate wal-dir", dir: "..", peerURL: public, members: 3, changes: []func(*testing.T, string){withoutLog}, stops: true},
+		{name: "a package's default, alone", dir: "..", peerURL: etcdconf.DefaultPeerURL, members: 1, stops: true},
+		{name: "a package's default", dir: "..", peerURL: etcdconf.DefaultPeerURL, members: 3},
+		{name: "in use", dir: "..", peerURL: public, members: 1, changes: []func(*testing.T, string){inUse}},
+		{name: "in use, with a wal-dir", dir: "..", peerURL: public, members: 1, changes: []func(*testing.T, string){withoutLog, inUse}},
+		{name: "unreadable", dir: "..", peerURL: public, members: 1, changes: []func(*testing.T, string){unreadable}},
+		{name: "two levels up", dir: "../..", peerURL: public, members: 1},
+		{name: "a sibling", dir: "../old", peerURL: public, members: 1},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			n := &node{data: filepath.Join(t.TempDir(), "lib", "etcd", "default")}
+			dir := n.putData(t, tt.dir, tt.peerURL)
+			for _, change := range tt.changes {
+				change(t, dir)
+			}
+			state, err := seed.Inspect(n.data, "")
+			must(t, err)
+			if got := otherData(state, tt.members); slices.Equal(got, []string{dir}) != tt.stops {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}
+
+func TestOneMemberDoesNotRestoreBelowItsData(t *testing.T) {
+	t.Parallel()
+	n, dir := byID(t, 1)[0], folderWith(t, 5)
+	parent := t.TempDir()
+	n.data = filepath.Join(parent, "default")
+	n.putData(t, "..", n.ipURL())
+	n.start(t, from(t, dir)).refused(exit.Unsafe, "data-in-subdirectory", "its parent directory", "set data-dir to "+parent)
+	wantUnprepared(t, n)
+	must(t, os.Rename(filepath.Join(parent, "member"), filepath.Join(parent, "member.old")))
+	n.start(t, from(t, dir)).ok()
 }
 
 func TestOneMemberDoesNotRestoreBesideData(t *testing.T) {

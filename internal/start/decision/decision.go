@@ -65,7 +65,7 @@ type Input struct {
 	SnapshotFirst bool
 	// JustBooted is set if the snapshot may come from a location, and the data volume may still be mounted.
 	JustBooted bool
-	// OtherData is set if a snapshot is to be restored, and a subdirectory has the data of an etcd.
+	// OtherData is set if a snapshot is to be restored, and the parent or a subdirectory has the data of an etcd.
 	OtherData bool
 	// Cluster is the result of OwnCluster. It is NoCluster with a discovery source.
 	Cluster Basis

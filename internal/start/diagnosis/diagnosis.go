@@ -54,7 +54,7 @@ type Facts struct {
 
 	RestoreMembers RestoreMembers
 	BootWait       time.Duration    // how long after its boot this node waits with its restore; 0 if it does not
-	OtherData      []string         // the subdirectories whose data stops a restore
+	OtherData      []string         // the parent and the subdirectories whose data stops a restore
 	Snapshot       snapshot.Highest // the highest revision that the run has seen in its location
 
 	Discovered bool       // discovery has returned a complete answer

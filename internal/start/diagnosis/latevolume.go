@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -36,7 +37,7 @@ func justBootedTimeout(f *Facts, out decision.Outcome) *exit.Error {
 
 // dataBesideRestore is the refusal to restore a snapshot beside data that may be newer.
 func dataBesideRestore(f *Facts, _ decision.Outcome) *exit.Error {
-	return &exit.Error{
+	e := &exit.Error{
 		Reason: exit.ReasonDataInSubdirectory, Msg: "the data directory is empty, but a subdirectory contains the data of an etcd",
 		Details: []string{f.directory(), exit.Detail("data in", strings.Join(f.OtherData, ", "))},
 		Note:    "That data may be newer than the snapshot, so nothing is restored.",
@@ -45,4 +46,12 @@ func dataBesideRestore(f *Facts, _ decision.Outcome) *exit.Error {
 			"to restore the snapshot instead, move the subdirectory out of the data directory",
 		},
 	}
+	if parent := filepath.Dir(f.State.DataDir); slices.Contains(f.OtherData, parent) {
+		e.Msg = "the data directory is empty, but its parent directory contains the data of an etcd"
+		e.Hints = []string{
+			"if that is this member's data, set data-dir to " + parent,
+			"to restore the snapshot instead, rename " + filepath.Join(parent, "member") + " to member.old",
+		}
+	}
+	return e
 }

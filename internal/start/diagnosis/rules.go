@@ -33,7 +33,7 @@ func wordings() map[decision.Rule]wording {
 		ownCluster  = "this node's own cluster"
 		replacement = "the replacement of a lost disk to be safe"
 		lateVolume  = "a volume that may be mounted late"
-		movedData   = "a running cluster, or the data in a subdirectory to be moved"
+		movedData   = "a running cluster, or the data of the other directory to be moved"
 	)
 	return map[decision.Rule]wording{
 		// The directory has data.

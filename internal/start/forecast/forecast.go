@@ -35,8 +35,8 @@ type Node struct {
 	NamedFile   bool   // Restore names one snapshot
 	AllowEmpty  bool   // an empty location starts an empty cluster
 	RequireMark string
-	// OtherData are the subdirectories that stop a restore for as long as they exist. A loss of the disk takes
-	// them along, but moving the member aside does not.
+	// OtherData are the directories whose data stops a restore for as long as it exists. A loss of the disk may
+	// take it along, but moving the member aside does not.
 	OtherData []string
 	// Early is how an empty disk would end before it asks any peer. It is zero if all checks pass. Configured
 	// is then empty unless the members are known.

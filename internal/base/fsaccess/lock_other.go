@@ -1,0 +1,11 @@
+//go:build !linux && !darwin
+
+package fsaccess
+
+import "os"
+
+// Idle reports whether a file exists. Locks cannot be checked on this platform.
+func Idle(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
