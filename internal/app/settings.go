@@ -49,6 +49,7 @@ func (a *app) settingsInput(c *cli.Context) settings.Input {
 			TakesEtcdArguments: a.command.takesEtcdArguments,
 		},
 		Args: a.args, Arguments: c.Args().Slice(), Environ: a.Environ, Dir: a.ConfigDir, Known: knownVariables(c.App),
+		Log: a.log,
 	}
 	given := c.LocalFlagNames() // c.IsSet would search all flags for each of them.
 	for _, f := range c.Command.Flags {

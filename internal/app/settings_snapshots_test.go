@@ -81,7 +81,7 @@ func TestPackagedLocationIsTheHosts(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(unreadable, settings.EnvFile), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	runWith(t, unreadable, nil, exit.Config, "the snapshot is not encrypted", args...)
+	runWith(t, unreadable, nil, exit.Config, "cannot tell whether this host's encryption applies", args...)
 }
 
 func environOf(server *s3test.Server) (environ []string) {

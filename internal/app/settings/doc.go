@@ -44,4 +44,6 @@
 //	a save to the host's location      the recipients, unless the caller gives some
 //	any location in the host's bucket  the S3 settings, unless the caller names another server
 //	snapshot status                    the private key
+//
+// A save fails if it cannot tell whether its location is the host's, and that location may be encrypted.
 package settings

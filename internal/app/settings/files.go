@@ -2,6 +2,7 @@ package settings
 
 import (
 	"context"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/etcdinit/etcdinit/internal/base/envfile"
@@ -17,7 +18,8 @@ const (
 
 // files reads the files of the shipped units, each at most once.
 type files struct {
-	dir string
+	dir  string
+	stat func(path string) (fs.FileInfo, error) // It examines a snapshot location.
 
 	env    *envfile.File // It is nil until the file has been read.
 	envErr error

@@ -101,13 +101,14 @@ func (r *resolver) checkOwnLocation(ctx context.Context, chosen string) error {
 	if len(r.in.Arguments) > 0 {
 		location = r.in.Arguments[0]
 	}
-	shared, _ := r.files.readEnv(ctx)          // without it, the defaults apply
-	at, _ := snapstore.ParseLocation(location) // the command reports the error
-	if !sameLocation(at, cmp.Or(shared.Variables[LocationVariable], PackagedLocation)) {
-		return nil
-	}
+	shared, _ := r.files.readEnv(ctx)                   // without it, the defaults apply
+	at, _ := snapstore.ParseLocation(location)          // the command reports the error
 	first, _ := r.files.findEtcd(ctx, shared.Variables) // a host with several files has no first etcd
 	if first == nil || setup.SameFile(first.Path, chosen) {
+		return nil
+	}
+	// If the first location is unavailable, a save to it fails by itself.
+	if same, _ := r.linksToAny(ctx, at, cmp.Or(shared.Variables[LocationVariable], PackagedLocation)); !same {
 		return nil
 	}
 	return usage(location+" is the location of the etcd in "+first.Path,

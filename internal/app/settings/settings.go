@@ -3,6 +3,7 @@ package settings
 import (
 	"cmp"
 	"context"
+	"os"
 	"slices"
 	"strings"
 
@@ -31,6 +32,8 @@ type Input struct {
 	Known []string
 	// StartVariables are the variables that decide what a start does with an empty disk.
 	StartVariables []string
+	// Log gets only the warning that a file system does not respond. It may be nil.
+	Log *zap.Logger
 }
 
 // Command is what a command declares about its settings. The zero value takes nothing from the host.
@@ -116,10 +119,14 @@ type resolver struct {
 
 // Resolve returns the settings of a command. After an error, only Log may be called on the result.
 func Resolve(ctx context.Context, in Input) (Resolved, error) {
+	return resolveWith(ctx, in, &files{dir: in.Dir, stat: os.Stat})
+}
+
+func resolveWith(ctx context.Context, in Input, host *files) (Resolved, error) {
 	r := &resolver{
 		Resolved: Resolved{Environ: in.Environ, typed: typedFlags(in.Args), flags: slices.Clone(in.Flags)},
 		in:       in,
-		files:    &files{dir: in.Dir},
+		files:    host,
 	}
 	if in.Dir != "" {
 		if err := r.readHost(ctx); err != nil {
@@ -127,10 +134,14 @@ func Resolve(ctx context.Context, in Input) (Resolved, error) {
 		}
 	}
 	if in.Command.HasLocation {
-		r.Location = r.location()
-	}
-	if in.Dir != "" && in.Command.HasLocation {
-		r.readSnapshotSettings(ctx)
+		var err error
+		r.Location, err = r.location(ctx)
+		if err == nil && in.Dir != "" {
+			err = r.readSnapshotSettings(ctx)
+		}
+		if err != nil {
+			return Resolved{notes: r.notes}, err
+		}
 	}
 	if in.Dir != "" && r.hasFlag(restoreFlag) {
 		r.MissedRestore = r.missedRestore(ctx)

@@ -9,10 +9,14 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/stall"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -29,6 +33,12 @@ const (
 	IdentityVariable       = "ETCDINIT_AGE_IDENTITY_FILE"
 )
 
+// These texts are common to the errors of a save that might otherwise write a plain snapshot by mistake.
+const (
+	unknownEncryption = "cannot tell whether this host's encryption applies to the snapshot"
+	nothingSaved      = "No snapshot was saved, and none was deleted."
+)
+
 // HasRecipients reports whether the snapshot is to be encrypted. A flag with an empty value counts, and
 // is an error later, so that an unset shell variable cannot turn encryption off.
 func (r *Resolved) HasRecipients() bool {
@@ -37,24 +47,25 @@ func (r *Resolved) HasRecipients() bool {
 }
 
 // location returns the value of Resolved.Location.
-func (r *resolver) location() string {
+func (r *resolver) location(ctx context.Context) (string, error) {
 	switch arguments := r.in.Arguments; {
 	case len(arguments) == 1:
-		return arguments[0]
+		return arguments[0], nil
 	case len(arguments) > 1 || !r.knowsLocation:
-		return ""
+		return "", nil
 	case r.OnHost:
-		return cmp.Or(r.getenv(LocationVariable), PackagedLocation)
+		return cmp.Or(r.getenv(LocationVariable), PackagedLocation), nil
 	}
-	if _, err := os.Stat(PackagedLocation); err == nil {
-		return PackagedLocation
+	info, err := r.statLocation(ctx, PackagedLocation)
+	if info == nil {
+		return "", err
 	}
-	return ""
+	return PackagedLocation, nil
 }
 
 // readSnapshotSettings gives a snapshot command those settings of etcdinit.env that belong to its
 // location, however the cluster was named. The package comment lists them.
-func (r *resolver) readSnapshotSettings(ctx context.Context) {
+func (r *resolver) readSnapshotSettings(ctx context.Context) error {
 	path := r.files.envPath()
 	at, _ := snapstore.ParseLocation(r.Location) // the command reports the error, or takes a web URL
 	needsRecipients := r.hasFlag("age-recipient") && !r.HasRecipients()
@@ -62,13 +73,10 @@ func (r *resolver) readSnapshotSettings(ctx context.Context) {
 	if err != nil {
 		// A unit gets the file's variables from systemd, also if its user cannot read the file.
 		inUnit := r.getenv(LocationVariable) != ""
-		if needsRecipients && !errors.Is(err, fs.ErrNotExist) && !inUnit && sameLocation(at, PackagedLocation) {
-			r.warn(exit.Message{
-				Msg:     "the snapshot is not encrypted, and " + path + " cannot be read to see whether it should be",
-				Details: []string{exit.Detail("error", err.Error())}, Hints: []string{"run this command as root, or set --age-recipient"},
-			})
+		if !needsRecipients || errors.Is(err, fs.ErrNotExist) || inUnit {
+			return nil
 		}
-		return
+		return r.refusePackagedLocation(ctx, at, err)
 	}
 	used := make(map[string]string)
 	for variable, value := range r.applicable(file.Variables) {
@@ -78,17 +86,52 @@ func (r *resolver) readSnapshotSettings(ctx context.Context) {
 			used[variable] = value
 		}
 	}
-	if needsRecipients && (r.OnHost || sameLocation(at, file.Variables[LocationVariable]) || sameLocation(at, PackagedLocation)) {
-		for _, variable := range []string{RecipientVariable, RecipientsFileVariable} {
-			if value, ok := file.Variables[variable]; ok {
-				used[variable] = strings.TrimSpace(value) // an empty one leads to a warning
-			}
+	if needsRecipients {
+		recipients, err := r.hostsRecipients(ctx, at, file.Variables)
+		if err != nil {
+			return err
 		}
+		maps.Copy(used, recipients)
 	}
 	if len(used) > 0 {
 		r.adopt(used, path)
 		r.info("using this host's settings for snapshots", zap.String("file", path), zap.Strings("variables", slices.Sorted(maps.Keys(used))))
 	}
+	return nil
+}
+
+// refusePackagedLocation keeps a plain snapshot out of the packaged location while etcdinit.env cannot be read.
+func (r *resolver) refusePackagedLocation(ctx context.Context, at snapstore.Location, unreadable error) error {
+	same, err := r.linksToAny(ctx, at, PackagedLocation)
+	if !same {
+		return err
+	}
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonUsage, Msg: unknownEncryption, Note: nothingSaved,
+		Details: []string{exit.Detail("error", unreadable.Error())},
+		Hints:   []string{"run this command as a user who can read " + r.files.envPath() + ", or set --age-recipient"},
+	}
+}
+
+// hostsRecipients returns the host's variables for recipients, if they apply to a save to this location.
+func (r *resolver) hostsRecipients(ctx context.Context, at snapstore.Location, host map[string]string) (map[string]string, error) {
+	recipients := make(map[string]string)
+	for _, variable := range []string{RecipientVariable, RecipientsFileVariable} {
+		if value, ok := host[variable]; ok {
+			recipients[variable] = strings.TrimSpace(value) // an empty one leads to a warning
+		}
+	}
+	hosts := []string{host[LocationVariable], PackagedLocation}
+	applies := r.OnHost || isAny(at, hosts)
+	var err error
+	// The host's locations may be on a mount that hangs, so they are examined only if the answer matters.
+	if !applies && recipients[RecipientVariable]+recipients[RecipientsFileVariable] != "" {
+		applies, err = r.linksToAny(ctx, at, hosts...)
+	}
+	if !applies {
+		clear(recipients)
+	}
+	return recipients, err
 }
 
 // inHostsBucket reports whether a location is in the bucket that the host saves to or restores from.
@@ -104,16 +147,62 @@ func (r *resolver) inHostsBucket(at snapstore.Location, host map[string]string) 
 	})
 }
 
-// sameLocation reports whether text names this location, in any spelling and through any link.
-func sameLocation(at snapstore.Location, text string) bool {
-	other, err := snapstore.ParseLocation(text)
-	if err != nil {
-		return false
+// isAny reports whether one of the texts names this location, in any spelling.
+func isAny(at snapstore.Location, texts []string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool {
+		other, err := snapstore.ParseLocation(text)
+		return err == nil && other == at
+	})
+}
+
+// linksToAny is like isAny, but also recognises a directory behind a link or a second mount.
+func (r *resolver) linksToAny(ctx context.Context, at snapstore.Location, texts ...string) (bool, error) {
+	if isAny(at, texts) {
+		return true, nil
 	}
-	if at == other {
-		return true
+	here, err := r.statLocation(ctx, at.Dir)
+	if here == nil {
+		return false, undecided(ctx, at, err)
 	}
-	here, hereErr := os.Stat(at.Dir)
-	there, thereErr := os.Stat(other.Dir)
-	return hereErr == nil && thereErr == nil && os.SameFile(here, there)
+	for _, text := range texts {
+		other, _ := snapstore.ParseLocation(text) // an invalid one has no directory
+		there, err := r.statLocation(ctx, other.Dir)
+		if err != nil {
+			return false, undecided(ctx, at, err)
+		}
+		if there != nil && os.SameFile(here, there) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// statLocation examines a directory within --timeout. Both results are nil if this user cannot save there,
+// because the directory is missing or access is denied.
+func (r *resolver) statLocation(ctx context.Context, dir string) (fs.FileInfo, error) {
+	timeout, _ := time.ParseDuration(r.value("timeout")) // the parser reports a wrong value
+	limits := snapstore.S3Options{Timeout: timeout, Log: r.in.Log}
+	return snapstore.Guard(ctx, limits, "examine", dir, func(context.Context, *stall.Detector) (fs.FileInfo, error) {
+		info, err := r.files.stat(dir)
+		switch {
+		case err == nil:
+			return info, nil
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrPermission):
+			return nil, nil //nolint:nilnil // see above
+		}
+		return nil, &exit.Error{Status: exit.Write, Reason: exit.ReasonBackupUnavailable, Msg: "cannot examine " + dir, Err: err}
+	})
+}
+
+// undecided explains why a save ends if statLocation has failed. It returns nil for a nil cause.
+func undecided(ctx context.Context, at snapstore.Location, cause error) error {
+	if cause == nil || sleep.Canceled(ctx) {
+		return cause
+	}
+	return &exit.Error{
+		Status: exit.Write, Reason: exit.ReasonBackupUnavailable, Msg: unknownEncryption,
+		Details: []string{exit.Detail("location", at.Dir), exit.Detail("error", exit.Describe(cause).Msg)},
+		Note:    "This location may be another path to the host's. " + nothingSaved,
+		Hints:   []string{"to save now, set --age-recipient or --age-recipients-file", "if this is a network mount, check its server"},
+	}
 }
