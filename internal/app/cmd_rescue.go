@@ -163,7 +163,10 @@ func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	if err != nil {
 		return err
 	}
-	endpoints := preferTLS.Complete(c.Context, access, o.access.endpoints())
+	endpoints, err := preferTLS.Complete(c.Context, access, o.access.endpoints())
+	if err != nil {
+		return err
+	}
 	if etcd.EnableV2() {
 		exit.Message{
 			Msg:   "v2 keys will be lost on this member",

@@ -70,7 +70,14 @@ func (a *app) readEtcdctl(readsSRV bool) (*locate.PreferTLS, error) {
 	if plain && given.CAFile == "" && given.CertFile == "" && !given.Insecure {
 		return nil, nil //nolint:nilnil // nil means plain text
 	}
-	return &locate.PreferTLS{Log: a.log}, nil
+	prefer := &locate.PreferTLS{Log: a.log}
+	switch {
+	case !plain:
+		prefer.RequiredBy = etcdctlInsecureTransport + "=false"
+	case given.Password != "" || given.PasswordFile != "":
+		prefer.RequiredBy = "a password together with TLS settings"
+	}
+	return prefer, nil
 }
 
 // repeatsEtcdsSRV reports whether etcdctl's variables name the domain and suffix of etcd's own discovery.

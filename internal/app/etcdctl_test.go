@@ -2,6 +2,7 @@ package app
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,30 @@ func TestEndpointWithoutAScheme(t *testing.T) {
 	out := runWith(t, "", []string{endpoints(plain[0])}, exit.Done, "healthy",
 		"members", "--trusted-ca-file="+files.CAFile, "--cert-file="+files.CertFile, "--key-file="+files.KeyFile)
 	wantAbsent(t, out, warning)
+}
+
+func TestRequiredTLSNeverFallsBack(t *testing.T) {
+	files := certtest.NewAuthority(t, "ca").Issue("member", certtest.Loopback())
+	members, _ := startCluster(t, 1, func(*embed.Config) {})
+	m, dir := members[0], t.TempDir()
+	writeFiles(t, dir, map[string]string{"password": "of-root\n"})
+	bare := "ETCDCTL_ENDPOINTS=" + m.ListenClientUrls[0].Host
+	hint := "write the endpoint as " + m.endpoint()
+	for _, demand := range [][]string{
+		{"ETCDCTL_INSECURE_TRANSPORT=false", "ETCDINIT_PASSWORD=of-root"},
+		{"ETCDCTL_CACERT=" + files.CAFile, "ETCDCTL_USER=root:of-root"},
+		{"ETCDINIT_CERT=" + files.CertFile, "ETCDINIT_KEY=" + files.KeyFile, "ETCDINIT_PASSWORD_FILE=" + filepath.Join(dir, "password")},
+	} {
+		for _, command := range [][]string{
+			{"members"}, {"members", "remove", "other"}, {"defrag"}, {"auth", "enable"}, {"snapshot", "save", t.TempDir()},
+			{"promote", "--data-dir=" + m.Dir}, {"promote", "--wait", "--timeout=1m", "--data-dir=" + m.Dir},
+		} {
+			runWith(t, "", append(demand, bare), exit.Config, hint, command...)
+		}
+	}
+	const required = "ETCDCTL_INSECURE_TRANSPORT=false"
+	runWith(t, "", []string{required, bare}, exit.Config, hint, "members")
+	runWith(t, "", []string{required, "ETCDCTL_ENDPOINTS=" + m.endpoint()}, exit.Done, "healthy", "members")
 }
 
 func TestEtcdctlDiscoverySRV(t *testing.T) {

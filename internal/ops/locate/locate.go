@@ -57,8 +57,8 @@ func (at Cluster) Open(ctx context.Context, endpoints []string) (*etcdclient.Cli
 // Find asks each endpoint once, and returns the result of Discover limited to one cluster.
 //
 // The error is an *etcdclient.Error if the cluster does not answer or refuses the credentials, and an
-// *exit.Error if the wrong cluster or more than one answers. The result then has a Scope if there is
-// a cluster that may still be reported.
+// *exit.Error if the wrong cluster or more than one answers, or if an endpoint lacks the required TLS.
+// The result then has a Scope if there is a cluster that may still be reported.
 func (at Cluster) Find(ctx context.Context) (Cluster, error) {
 	node := newNode(at.target.Node)
 	switch {
@@ -68,7 +68,11 @@ func (at Cluster) Find(ctx context.Context) (Cluster, error) {
 	default:
 		return at.findFromNode(ctx, node)
 	}
-	at.Endpoints = at.target.PreferTLS.Complete(ctx, at.Access, at.Endpoints)
+	urls, err := at.target.PreferTLS.Complete(ctx, at.Access, at.Endpoints)
+	if err != nil {
+		return at, err
+	}
+	at.Endpoints = urls
 	// This node's own etcd is not waited for, unless it must tell which cluster is this node's.
 	required := union(at.Endpoints)
 	checked := at.target.InheritedFrom != "" && (node.etcd != nil || at.target.Finder != nil)

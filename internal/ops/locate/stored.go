@@ -18,7 +18,10 @@ func (t Target) ConnectToStored(ctx context.Context) etcdclient.Connect {
 		cluster := n.stored.ClusterID
 		access := t.Access
 		access.Dial = dial
-		urls := t.PreferTLS.Complete(ctx, access, candidates)
+		urls, err := t.PreferTLS.Complete(ctx, access, candidates)
+		if err != nil {
+			return nil, err
+		}
 		var givenURLs []string
 		for i, candidate := range candidates {
 			if slices.Contains(t.Endpoints, candidate) {
