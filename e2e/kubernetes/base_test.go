@@ -13,6 +13,7 @@ import (
 // of the manual.
 func TestBase(t *testing.T) {
 	install, readme := read(t, "docs/install-kubernetes.md"), read(t, "deploy/kubernetes/README.md")
+	operations := read(t, operationsPage)
 	forget(t, "etcd")
 	step := func(name string, f func(t *testing.T)) {
 		if !t.Run(name, f) {
@@ -35,8 +36,8 @@ func TestBase(t *testing.T) {
 				t.Errorf("member %s advertises %v and %v, want %s2380 and %s2379", m.Name, m.PeerURLs, m.ClientURLs, want, want)
 			}
 		}
-		readme.run(t, "When it refuses", 0)
-		if out := readme.run(t, "When it refuses", 1); !strings.Contains(out, "etcd-0") {
+		operations.run(t, "When it refuses", 0)
+		if out := operations.run(t, "When it refuses", 1); !strings.Contains(out, "etcd-0") {
 			t.Errorf("the log does not name the member: %s", out)
 		}
 	})
@@ -207,15 +208,15 @@ func TestBase(t *testing.T) {
 			}
 		}
 		// The first refusal becomes lastState only when the kubelet restarts the container.
-		eventually(t, time.Minute, "the README's command shows the refusal", func() error {
-			if out := readme.run(t, "When it refuses", 0); !strings.Contains(out, "etcd-2\t42\t") {
+		eventually(t, time.Minute, "the page's command shows the refusal", func() error {
+			if out := operations.run(t, "When it refuses", 0); !strings.Contains(out, "etcd-2\t42\t") {
 				return fmt.Errorf("it prints %q", out)
 			}
 			return nil
 		})
 		// The others keep serving.
 		etcdctl(t, "etcd", "etcd-0", "put meanwhile written")
-		readme.run(t, "A volume is lost", 0)
+		operations.run(t, "A volume is lost", 0)
 		allReady(t, "etcd", 3, 2*time.Minute)
 		same(t, "etcd-2")
 		if got := etcdctl(t, "etcd", "etcd-2", "get meanwhile --print-value-only --consistency=s"); got != "written" {
@@ -236,12 +237,13 @@ func TestBase(t *testing.T) {
 		readme.run(t, "What to change", 0)
 		readme.elsewhere("One container per member", 0) // e2e/docker/run.sh
 		readme.elsewhere("One container per member", 1) // TestExec
-		readme.elsewhere("Fewer members", 0)            // TestHeal
 		readme.elsewhere("The quorum is lost", 0)       // TestRecoveryKustomize
 		for n := range 2 {
-			readme.elsewhere("Backups", n)                          // TestDrillKustomize
-			readme.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown
+			readme.elsewhere("Backups", n)                              // TestDrillKustomize
+			operations.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown
 		}
+		operations.elsewhere("Fewer members", 0) // TestHeal
+		operations.complete(t)
 		must(t, "kubectl delete namespace etcd --timeout=90s")
 		reclaim(t)
 		readme.run(t, "Members with names", 0)

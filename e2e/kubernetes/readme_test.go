@@ -10,6 +10,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
+// operationsPage has the steps that all ways to deploy on Kubernetes share.
+const operationsPage = "docs/operations-kubernetes.md"
+
 // page is a README whose commands are all run word for word.
 type page struct {
 	path   string

@@ -21,10 +21,10 @@ func oneDown(t *testing.T, ns string) (*client, memberList) {
 	return c, before
 }
 
-// TestRolloutWithMemberDown shows why the README has a safe order, and then follows that order.
+// TestRolloutWithMemberDown shows why the manual has a safe order, and then follows that order.
 func TestRolloutWithMemberDown(t *testing.T) {
 	const ns = "rollout"
-	readme := read(t, "deploy/kubernetes/README.md")
+	operations := read(t, operationsPage)
 	namespace(t, ns)
 	apply := func(more string) {
 		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+"\nresources: [../base]\n"+more+"transformers: [../parameters]\n"))
@@ -40,7 +40,7 @@ func TestRolloutWithMemberDown(t *testing.T) {
 		must(t, "kubectl -n %s rollout restart statefulset/etcd", ns)
 		eventually(t, time.Minute, "a plain rollout has stopped a second member", func() error {
 			if pods(t, ns)["etcd-2"].Metadata.UID == healthy.Metadata.UID {
-				return errors.New("etcd-2 still runs, so the README's warning is out of date")
+				return errors.New("etcd-2 still runs, so the manual's warning is out of date")
 			}
 			return nil
 		})
@@ -55,9 +55,9 @@ func TestRolloutWithMemberDown(t *testing.T) {
 	}
 
 	c.during(t, "the safe order", func() {
-		readme.runIn(t, ns, "A rollout while a member is down", 0)
+		operations.runIn(t, ns, "A rollout while a member is down", 0)
 		apply("components: [../components/heal]\nconfigMapGenerator:\n- {name: etcd, behavior: merge, literals: [replace-after=5s]}\n")
-		readme.runIn(t, ns, "A rollout while a member is down", 1)
+		operations.runIn(t, ns, "A rollout while a member is down", 1)
 		rolledOut(t, ns)
 		c.voters(t, 3, "etcd-0", before)
 	}).atLeast(t, 2, 2)

@@ -278,7 +278,6 @@ func TestHelm(t *testing.T) {
 	if got := etcdctl(t, "etcd", "etcd-1", "get greeting --print-value-only"); got != "hello" {
 		t.Errorf("the key is %q, want hello", got)
 	}
-	readme.run(t, "When it refuses", 0)
 	readme.elsewhere("For production", 0) // TestProductionWithArgo
 	readme.elsewhere("For production", 1)
 	for n := range 3 {
@@ -372,7 +371,7 @@ transformers: [../parameters]
 	}
 
 	must(t, "kubectl -n heal rollout status statefulset/etcd --timeout=3m") // the first three restart for the new number
-	read(t, "deploy/kubernetes/README.md").runIn(t, ns, "Fewer members", 0)
+	read(t, operationsPage).runIn(t, ns, "Fewer members", 0)
 	must(t, "kubectl apply -k %s", overlay("heal", "../components/heal"))
 	must(t, "kubectl -n heal wait --for=delete pod/etcd-3 pod/etcd-4 --timeout=1m && kubectl -n heal delete pvc data-etcd-3 data-etcd-4")
 	must(t, "kubectl -n heal rollout status statefulset/etcd --timeout=3m")
