@@ -1,4 +1,5 @@
-# own-unit.sh: docs/add-to-unit.md, on a plain unit with peer TLS that knows nothing of etcdinit. To be sourced by run.sh.
+# own-unit.sh: docs/add-to-unit.md, on units that know nothing of etcdinit: a plain one with peer TLS, and Debian's.
+# To be sourced by run.sh.
 # shellcheck shell=bash
 # shellcheck disable=SC2154,SC2034 # run.sh sets and reads the variables
 
@@ -11,14 +12,15 @@ own_lines() {
 		fail "$own_page has no $1 block $2"
 }
 
-# own_records OFFSET: the machine N has the address N + OFFSET.
+# own_records OFFSET: the machine N has the address N + OFFSET. The records are for $own_scheme.
 own_records() {
-	local i name
+	local i name label=_etcd-server
+	[ "$own_scheme" = http ] || label+=-ssl
 	printf 'port=53\nlisten-address=192.0.2.53\nbind-interfaces\nlocal=/example.org/\n' >"$dir/dns.conf"
 	for i in "${!machines[@]}"; do
 		name=etcd-$((i + 1)).example.org
 		echo "host-record=$name,192.0.2.$((machines[i] + $1))"
-		echo "srv-host=_etcd-server-ssl._tcp.example.org,$name,2380"
+		echo "srv-host=$label._tcp.example.org,$name,2380"
 	done >>"$dir/dns.conf"
 	dns_down
 	dns_up "$dir/dns.conf"
@@ -56,29 +58,44 @@ own_files() {
 	every sh -ec 'chown etcd /etc/etcd/peer.key; systemctl enable --quiet etcd'
 }
 
+own_key() { ctl "$1" get own | grep 'of own'; }
+
 # own_healthy: the page's check passes, three members vote, and each has the key.
 own_healthy() {
 	local i
 	until_ok 90 "a healthy cluster" on "${machines[0]}" sh -ec "$(block $own_page members)"
 	for i in 0 1 2; do
-		until_ok 60 "the vote of etcd-$((i + 1))" votes "etcd-$((i + 1)), https://etcd-$((i + 1)).example.org:2380"
-		until_ok 30 "the key on machine ${machines[i]}" on "${machines[i]}" sh -c '/usr/local/bin/etcdctl get own | grep "of own"'
+		until_ok 60 "the vote of etcd-$((i + 1))" votes "etcd-$((i + 1)), $own_scheme://etcd-$((i + 1)).example.org:2380"
+		until_ok 30 "the key on machine ${machines[i]}" own_key $i
 	done
 	[ "$(ctl 0 member list | wc -l)" = 3 ] || fail "not three members"
 }
 
-# own_replace I: the machine with this index loses its disk, and returns as a new voter.
+# own_replace I [DATA-DIR]: the machine with this index loses its disk, and returns as a new voter.
 own_replace() {
 	local n=${machines[$1]} old
 	old=$(ctl 0 member list | grep "etcd-$(($1 + 1))," | cut -d , -f 1)
-	on "$n" sh -ec 'systemctl stop etcd; rm -rf /var/lib/etcd/default; systemctl reset-failed'
+	on "$n" sh -ec "systemctl stop etcd; rm -rf ${2-/var/lib/etcd/default}; systemctl reset-failed"
 	on "$n" systemctl start etcd || { on "$n" journalctl -u etcd -u etcdinit-promote -n 40 >&2; fail "the lost member does not come back"; }
 	own_healthy
 	! ctl 0 member list | grep "^$old," || fail "the member is back under its old ID"
 }
 
+# own_lost_disk_lines: all machines get the lines for a lost disk, with a short wait.
+own_lost_disk_lines() {
+	local n
+	for n in "${machines[@]}"; do { own_lines ini 3; echo Environment=ETCDINIT_REPLACE_AFTER=5s; } >>"$dir/$n/tree/$own_dropin"; done
+	set_up promote $own_page
+}
+
+own_poweroff() {
+	local n
+	every systemctl poweroff 2>/dev/null || true
+	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; unset "booted[$n]"; done
+}
+
 own_unit() {
-	local n flags etcdctl=(/usr/local/bin/etcdctl --endpoints=http://localhost:2379)
+	local n flags dynamic own_scheme=https etcdctl=(/usr/local/bin/etcdctl --endpoints=http://localhost:2379)
 	machines=(41 42 43)
 	own_records 0
 	start_machines
@@ -112,8 +129,7 @@ own_unit() {
 	on 42 sh -ec 'systemctl stop etcd; rm -rf /var/lib/etcd/default'
 	! on 42 systemctl start etcd 2>/dev/null || fail "etcd starts on an empty disk"
 	status_line etcd 42 42 'members remove' etcd-2
-	for n in "${machines[@]}"; do { own_lines ini 2; echo Environment=ETCDINIT_REPLACE_AFTER=5s; } >>"$dir/$n/tree/$own_dropin"; done
-	set_up promote $own_page
+	own_lost_disk_lines
 	own_replace 1
 	step "a plain unit: a lost disk is refused, and then replaced and promoted"
 
@@ -125,7 +141,70 @@ own_unit() {
 	on 43 ss -Hltn 'sport = 2381' | grep -q . || fail "a flag of etcd has not reached it"
 	step "a plain unit: the same with flags"
 
+	# The data directory is behind systemd's link into /var/lib/private, which the user etcd cannot follow.
+	dynamic=$'DynamicUser=yes\nUser=dynamic\nStateDirectory=dynamic'
+	on 42 sh -ec "systemctl stop etcd; chmod 0644 /etc/etcd/peer.key
+		sed -i 's|/var/lib/etcd/default|/var/lib/dynamic/default|' /etc/etcd/etcd.yaml /$own_dropin
+		echo '$dynamic' | tee -a /$own_dropin >>/etc/systemd/system/etcdinit-promote.service.d/config.conf; systemctl daemon-reload"
+	own_replace 1 /var/lib/dynamic/default
+	on 42 test -d /var/lib/private/dynamic/default/member || fail "the unit has no dynamic user"
+	step "a plain unit: the same with DynamicUser="
+
 	complete $own_page
-	every systemctl poweroff 2>/dev/null || true
-	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; unset "booted[$n]"; done
+	own_poweroff
+}
+
+# own_debian: the page's lines on the unit and the etcd of Debian's package.
+own_debian() {
+	local n own_scheme=http etcdctl=(etcdctl --endpoints=http://localhost:2379)
+	machines=(44 45 46)
+	own_records 0
+	start_machines
+	for n in "${machines[@]}"; do cp "$dir"/etcd-*.deb "$dir/$n/tree/srv/"; done
+	every sh -c 'dpkg -i /srv/etcd-server*.deb /srv/etcd-client*.deb >/srv/dpkg.log 2>&1' || { on 44 cat /srv/dpkg.log >&2; fail "Debian's package does not install"; }
+	until_ok 30 "the clusters that the package starts" every systemctl is-active etcd
+	install_package
+	for n in "${machines[@]}"; do
+		own_lines ini 2 >>"$dir/$n/tree/etc/default/etcd"
+		own_lines ini 1 | sed 's|/usr/local/bin/etcd|/usr/bin/etcd|; s|--config-file=/etc/etcd/etcd.yaml|$DAEMON_ARGS|' |
+			install -D -m 0644 /dev/stdin "$dir/$n/tree/$own_dropin"
+	done
+	! every sh -ec "$(block $own_page start)" 2>/dev/null || fail "the cluster of Debian's package was taken for ours"
+	status_line etcd 43 44 host-44
+	every sh -ec "$(printed)"
+	set_up start $own_page
+	verified etcd.service
+	[ "$(on 44 stat -c %U /run/etcdinit/etcd.yaml)" = etcd ] || fail "etcdinit has not run as the unit's user"
+	put own
+	own_healthy
+	step "Debian's unit: booted from SRV records, with etcd $(on 44 etcd --version | sed -n 's/^etcd Version: //p')"
+
+	own_lost_disk_lines
+	own_replace 1
+	step "Debian's unit: a lost disk is replaced and promoted"
+
+	# Only RequiresMountsFor= starts this mount, and etcd's user cannot write to the directory below it.
+	on 46 sh -ec 'systemctl stop etcd; rm -r /var/lib/etcd; mkdir /srv/volume; ln -s /srv/volume /var/lib/etcd
+		printf "[Mount]\nWhat=tmpfs\nType=tmpfs\nWhere=/srv/volume\nOptions=uid=$(id -u etcd),mode=0700\n" >/etc/systemd/system/srv-volume.mount
+		sed -i "s|^RequiresMountsFor=.*|RequiresMountsFor=$(realpath -m /var/lib/etcd/default)|" "/$0"; systemctl daemon-reload' $own_dropin
+	own_replace 2
+	step "Debian's unit: the same on a volume behind a symbolic link"
+
+	ctl 0 user add root:secret >/dev/null
+	ctl 0 auth enable >/dev/null 2>&1 || fail "authentication cannot be turned on"
+	etcdctl+=(--user=root:secret)
+	on 45 systemctl restart etcd || fail "a restart needs a login"
+	until_ok 30 "the promotion of a voter without a login" own_promotion_done 45
+	every sh -ec "echo secret | install -o etcd -m 0400 /dev/stdin /etc/etcd/root-password
+		echo $(grep -o 'ETCDINIT_PASSWORD_FILE=[^`]*' $own_page) >>/etc/etcd/etcdinit.env"
+	own_replace 1
+	step "Debian's unit: the same with authentication"
+	own_poweroff
+}
+
+# own_promotion_done N: the promotion has run to its end since etcd's last start, with status 0.
+own_promotion_done() {
+	on "$1" sh -ec 'show() { systemctl show "$1" -P "$2"; }
+		[ "$(show etcdinit-promote ExecMainExitTimestampMonotonic)" -gt "$(show etcd ExecMainStartTimestampMonotonic)" ]
+		[ "$(show etcdinit-promote ExecMainStatus)" = 0 ]'
 }

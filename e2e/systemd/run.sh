@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # run.sh: the units of deploy/systemd on real systemd: three booted Debian machines and a DNS server.
 #
-# First Debian's etcd-server, whose package starts its own cluster, then a plain unit (own-unit.sh), a current etcd with
+# First Debian's etcd-server, whose package starts its own cluster, then the reader's own units (own-unit.sh), a current etcd with
 # each of the other forms, then the production example (production.sh). The commands are those of
 # docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
 # all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
 #
-#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own forms production drill addresses retries packages
+#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian forms production drill addresses retries packages
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar)
 #
 # Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, curl, prometheus, promtool, and
@@ -514,10 +514,11 @@ build $packages older
 ! wanted forms packages || build $manual release
 (cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
-lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
+if wanted own-debian; then own_debian; fi
 current_machines
 if wanted forms; then
 	alone
