@@ -215,6 +215,26 @@ sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|
 	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
 }
 
+# late_volume: the pods start before the hosts mount the marked data volumes, and must then find their data.
+late_volume() {
+	local n id
+	local -A waiting
+	put before-the-late-mount
+	id=$(cluster_id "${machines[0]}")
+	halt
+	sh_every 'mv /var/lib/etcd /srv/volume; mkdir -m 0700 /var/lib/etcd; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
+	for n in "${machines[@]}"; do
+		until_ok 120 "the wait for the volume on machine $n" shows "$n" log 'lacks the file that --require-mark names'
+		waiting[$n]=$(on "$n" sh -c 'grep -lx etcdinit /proc/[0-9]*/comm')
+	done
+	sh_every 'mount --bind /srv/volume /var/lib/etcd'
+	# A new container would see the volume anyway, so the process that has waited must become etcd.
+	for n in "${machines[@]}"; do until_ok 60 "the start on the late volume of machine $n" on "$n" grep -x etcd "${waiting[$n]}"; done
+	healthy
+	has before-the-late-mount
+	[ "$(cluster_id "$n")" = "$id" ] || fail "the cluster on the late volumes has another ID"
+}
+
 with_kubeadm() {
 	local n id first=41
 	build_images
@@ -262,4 +282,6 @@ with_kubeadm() {
 	step "$page: recovered from one disk, with the etcd of the image"
 	go_back_from_s3
 	step "$page: restored from an encrypted snapshot in S3, after a failed attempt was undone"
+	late_volume
+	step "$page: the pods have started on data volumes that were mounted late"
 }

@@ -16,6 +16,8 @@ spec:
       # One hour, because kubeadm's four minutes would end each replacement before it begins.
       failureThreshold: 360
     volumeMounts:
+    # Otherwise the pod never sees a data volume that the host mounts late. The path is etcd's --data-dir.
+    - {name: etcd-data, mountPath: /var/lib/etcd, mountPropagation: HostToContainer}
     - {name: etcdinit, mountPath: /usr/bin/etcdinit, readOnly: true}
     # This is for a key, a password or S3 credentials.
     - {name: etcdinit-files, mountPath: /etc/etcd, readOnly: true}
