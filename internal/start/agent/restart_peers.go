@@ -23,9 +23,30 @@ type peerRound struct {
 	stale  bool        // the peers must be asked again
 	result verdict.Result
 
-	removedSince time.Duration // when the removal was first proven, since boot
+	proof        verdict.Result // of the last round that proved the removal, without its quorum
+	removedSince time.Duration  // when the removal was first proven, since boot
 	rejoin       decision.Rejoin
 	obstacle     string // why the node does not join again now, although --if-running allows it
+}
+
+// record stores the result of a round. A removal is final, so no later round lets etcd start after one
+// has proven it. Only the current round counts for the quorum that moving the data aside needs.
+func (r *peerRound) record(result verdict.Result, now time.Duration) {
+	proven := r.proof.Verdict == verdict.Removed
+	if !proven {
+		r.removedSince = now
+	}
+	refuses := result.Verdict == verdict.Duplicate || result.Verdict == verdict.Replaced
+	switch {
+	case result.Verdict == verdict.Removed && (proven || result.Proof == verdict.Proven):
+		result.Proof = verdict.Proven
+		r.proof = result
+		r.proof.Quorum = false
+	case proven && !refuses:
+		result = r.proof
+	}
+	r.result = result
+	r.stale = false
 }
 
 // peersVerdict is the result of the last round about a state of the directory, for the decision table.
@@ -62,12 +83,8 @@ func (a *agent) askPeers(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	if last.result.Verdict != verdict.Removed || last.result.Proof != verdict.Proven {
-		last.removedSince = a.clock()
-	}
-	last.result = round.Result
-	last.stale = false
-	last.rejoin, last.obstacle = restartcheck.MayRejoin(n, round.Result, last.graceLeft(a.ReplaceAfter, a.clock()))
+	last.record(round.Result, a.clock())
+	last.rejoin, last.obstacle = restartcheck.MayRejoin(n, last.result, last.graceLeft(a.ReplaceAfter, a.clock()))
 	if round.Verdict == verdict.Duplicate {
 		a.restart.cachePause = a.restart.nextCachePause(ctx, a.dry)
 	}
