@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
@@ -18,16 +19,17 @@ import (
 // call is one call of Init or Promote.
 type call struct {
 	*Config
-	wording wording
+	secrets redact.Secrets
 	log     *zap.Logger
 	waits   *progress.Display // Its goroutine runs until Clear.
 }
 
 func newCall(cfg *Config) *call {
 	c := &call{Config: cfg, log: zap.NewNop()}
-	c.wording = newWording(redact.Find([]string{"--discovery=" + c.Source}, nil), c.flags())
+	c.secrets = redact.Find([]string{"--discovery=" + c.Source}, nil)
 	if c.Logger != nil {
-		c.log = c.Logger.WithOptions(zap.WrapCore(c.wording.wrap))
+		wrap := func(core zapcore.Core) zapcore.Core { return redactingCore{Core: core, secrets: c.secrets} }
+		c.log = c.Logger.WithOptions(zap.WrapCore(wrap))
 	}
 	c.waits = progress.NewLog(c.log)
 	return c

@@ -150,7 +150,7 @@ func TestLostDiskLosesNoWrite(t *testing.T) {
 
 	startAll(t, etcdinit.Kept, a)
 	_, err = etcdinit.Init(limited(t), b.cfg)
-	if e := wantError(t, err, 42, "hint: ", "Config.IfRunning"); e.Reason != "cluster-runs" || strings.Contains(e.Error(), "--if-running") {
+	if e := wantError(t, err, 42, "hint: ", "--if-running"); e.Reason != "cluster-runs" {
 		t.Errorf("reason %s: %v", e.Reason, e)
 	}
 

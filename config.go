@@ -10,25 +10,28 @@ import (
 )
 
 // Config has the settings of one member. Only ConfigFile and ConfigOut are always required.
+// Messages name a setting by the flag of "etcdinit init", which stands in parentheses here.
 type Config struct {
-	// ConfigFile is the path of etcd's configuration in YAML, as for etcd --config-file. It must set
+	// ConfigFile (--config-file) is the path of etcd's configuration in YAML. It must set
 	// data-dir. The TLS settings in it also apply to the connections to the other members.
 	ConfigFile string
 
-	// ConfigOut is the path to which Init writes etcd's complete configuration: that of ConfigFile, with
-	// this member's name and URLs. Its directory must exist. Init replaces the file at each call.
+	// ConfigOut (--config-out) is the path to which Init writes etcd's complete configuration: that of
+	// ConfigFile, with this member's name and URLs. Init creates a missing directory, and replaces the
+	// file at each call.
 	ConfigOut string
 
-	// Size is the number of members that discovery lists. Init waits for that many. It may be 0 if the
-	// source is a complete list, such as initial-cluster, static: or a [discovery.Sized].
+	// Size (--size) is the number of members that discovery lists. Init waits for that many. It may be 0
+	// if the source is a complete list, such as initial-cluster, static: or a [discovery.Sized].
 	Size int
 
-	// Provider lists the members. It is called repeatedly, also from several goroutines at once, and
-	// must return when its context ends. Set at most one of Provider and Source. Without both,
+	// Provider (in place of --discovery) lists the members. It is called repeatedly, also from several
+	// goroutines at once. It must return when its context ends, and must limit its own requests, because
+	// that context may have no deadline. Set at most one of Provider and Source. Without both,
 	// discovery-srv in ConfigFile names the members, or else initial-cluster.
 	Provider discovery.Provider
 
-	// Source is the URL of a built-in discovery source, as for the flag --discovery:
+	// Source (--discovery) is the URL of a built-in discovery source:
 	//
 	//	srv://example.org
 	//	dns://etcd.example.org:2380
@@ -38,29 +41,36 @@ type Config struct {
 	//	exec:NAME?key=value
 	Source string
 
-	// SelfName is this node's name among the members. By default, this node is the member that has one
-	// of the host's addresses and the port of listen-peer-urls.
+	// SelfName (--self-name) is this node's name among the members. By default, this node is the member
+	// that has one of the host's addresses and the port of listen-peer-urls.
 	SelfName string
 
-	// SelfIP is this node's address among the members, if no interface of the host has it, as behind NAT.
+	// SelfIP (--self-ip) is this node's address among the members, if no interface of the host has it,
+	// as behind NAT.
 	SelfIP netip.Addr
 
-	// IfRunning is what Init does if the data directory is empty but the cluster is already running.
-	// The default is Refuse.
+	// IfRunning (--if-running) is what Init does if the data directory is empty but the cluster is
+	// already running. The default is Refuse.
 	IfRunning IfRunning
 
-	// ReplaceAfter is how long Init waits before it removes a member: the one that has lost this disk,
-	// or an unreachable learner that keeps this node from joining. The wait protects a volume that is
-	// mounted late. 0 means five minutes. With Replace, Timeout must be 0 or longer than this wait.
+	// ReplaceAfter (--replace-after) is how long Init waits before it removes a member: the one that has
+	// lost this disk, or an unreachable learner that keeps this node from joining. The wait protects a
+	// volume that is mounted late. 0 means five minutes. With Replace, Timeout must be 0 or longer than
+	// this wait. The context's deadline may be shorter, but no member is then removed.
 	ReplaceAfter time.Duration
 
-	// EtcdVersion is the version of the etcd that will run here, such as "3.7.5". For an embedded etcd, it
-	// is Version in go.etcd.io/etcd/api/v3/version. With it, Init refuses data and clusters that this
-	// etcd cannot use. Without it, a join logs a warning, and a cluster of etcd 3.4 is not joined.
+	// EtcdVersion (--etcd-version) is the version of the etcd that will run here, such as "3.7.5". For an
+	// embedded etcd, it is Version in go.etcd.io/etcd/api/v3/version. It may also be the absolute path of
+	// etcd's program, which Init runs with --version in this process's environment.
+	//
+	// Always set it, so that Init refuses data and clusters that this etcd cannot use. Without it, a join
+	// logs a warning, and a cluster of etcd 3.4 is not joined. A version that cannot be read causes a
+	// warning, and counts as unset.
 	EtcdVersion string
 
-	// Timeout limits each call. 0 means that only the context does. A member with data starts even if
-	// discovery and the other members do not answer in time.
+	// Timeout (--timeout) limits the waits of each call. 0 means that only the context does. It does not
+	// shorten the checks of a member with data, which starts if discovery and the other members are
+	// unreachable.
 	Timeout time.Duration
 
 	// Logger receives the steps, the warnings, and what a call is waiting for. If it is nil, nothing

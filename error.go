@@ -69,7 +69,7 @@ func (c *call) failure(ctx context.Context, err error) error {
 	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
 		m.Hints = exit.DefaultHints(reason)
 	}
-	e := &Error{Status: int(status), Reason: string(reason), text: c.wording.message(m).String(), causes: []error{err}}
+	e := &Error{Status: int(status), Reason: string(reason), text: redactMessage(c.secrets, m).String(), causes: []error{err}}
 	if ctx.Err() != nil {
 		e.causes = append(e.causes, ctx.Err())
 	}

@@ -100,7 +100,7 @@ func TestCancel(t *testing.T) {
 func TestProviderFails(t *testing.T) {
 	wantNoLeak(t)
 	a := newMembers(t, "a")[0]
-	down := errors.New("the inventory is down")
+	down := errors.New("inventory-cli --timeout 5s: the inventory is down")
 	cfg := a.cfg
 	cfg.Provider = providerFunc(func(context.Context) ([]discovery.Peer, error) { return nil, down })
 	cfg.Timeout = time.Second
@@ -157,27 +157,28 @@ func TestWrongConfig(t *testing.T) {
 	wantNoLeak(t)
 	type config = etcdinit.Config
 	for want, change := range map[string]func(*config){
-		"Config.ConfigFile is empty":               func(c *config) { c.ConfigFile = "" },
-		"read etcd's configuration file":           func(c *config) { c.ConfigFile += ".missing" },
-		"Config.ConfigOut is empty":                func(c *config) { c.ConfigOut = "" },
-		"is the file of Config.ConfigFile":         func(c *config) { c.ConfigOut = c.ConfigFile },
-		"both Config.Provider and Config.Source":   func(c *config) { c.Source = "static:" },
-		"Config.Size -1":                           func(c *config) { c.Size = -1 },
-		"set Config.Size to the number of members": func(c *config) { c.Size = 0 },
-		"Config.Size is missing":                   func(c *config) { c.Size, c.Provider, c.Source = 0, nil, "srv://example.invalid" },
-		"set Config.Provider or Config.Source":     func(c *config) { c.Provider = nil },
-		`unknown scheme "consul"`:                  func(c *config) { c.Provider, c.Source = nil, "consul://x?token=hunter2hunter2" },
-		"Config.Timeout -1s is negative":           func(c *config) { c.Timeout = -time.Second },
-		`Config.IfRunning "perhaps"`:               func(c *config) { c.IfRunning = "perhaps" },
-		"Config.ReplaceAfter -1s is negative":      func(c *config) { c.ReplaceAfter = -time.Second },
-		"ends before Config.ReplaceAfter 5m0s":     func(c *config) { c.IfRunning, c.Timeout = etcdinit.Replace, time.Minute },
+		"Config.ConfigFile is empty":             func(c *config) { c.ConfigFile = "" },
+		"read etcd's configuration file":         func(c *config) { c.ConfigFile += ".missing" },
+		"etcd--size-3.yaml":                      func(c *config) { c.ConfigFile = "etcd--size-3.yaml" },
+		"Config.ConfigOut is empty":              func(c *config) { c.ConfigOut = "" },
+		"is the file of Config.ConfigFile":       func(c *config) { c.ConfigOut = c.ConfigFile },
+		"both Config.Provider and Config.Source": func(c *config) { c.Source = "static:" },
+		"--size -1":                              func(c *config) { c.Size = -1 },
+		"set --size to the number of members":    func(c *config) { c.Size = 0 },
+		"--size N is missing":                    func(c *config) { c.Size, c.Provider, c.Source = 0, nil, "srv://example.invalid" },
+		"set --discovery URL":                    func(c *config) { c.Provider = nil },
+		`unknown scheme "consul"`:                func(c *config) { c.Provider, c.Source = nil, "consul://x?token=hunter2hunter2" },
+		"--timeout -1s is negative":              func(c *config) { c.Timeout = -time.Second },
+		`--if-running "perhaps"`:                 func(c *config) { c.IfRunning = "perhaps" },
+		"--replace-after -1s is negative":        func(c *config) { c.ReplaceAfter = -time.Second },
+		"ends before --replace-after 5m0s":       func(c *config) { c.IfRunning, c.Timeout = etcdinit.Replace, time.Minute },
 	} {
 		t.Run(want, func(t *testing.T) {
 			a := newMembers(t, "a", "b", "c")[0]
 			change(&a.cfg)
 			_, err := etcdinit.Init(limited(t), a.cfg)
-			if text := wantError(t, err, 20, want).Error(); strings.Contains(text, " --") || strings.Contains(text, "hunter2") {
-				t.Errorf("a flag or a secret in: %s", text)
+			if text := wantError(t, err, 20, want).Error(); strings.Contains(text, "hunter2") {
+				t.Errorf("a secret in: %s", text)
 			}
 			if _, err := os.Stat(filepath.Join(a.dataDir(), "member")); err == nil {
 				t.Error("the directory was seeded")
