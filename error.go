@@ -1,10 +1,13 @@
 package etcdinit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
@@ -15,7 +18,7 @@ type Error struct {
 	// Status is the exit status that the command would have. After 30 to 34, a later call may succeed.
 	// The statuses 20 and 40 to 45 need an operator.
 	//
-	//	  1  a bug in etcdinit
+	//	  1  a bug in etcdinit, or a panic in Config.Provider
 	//	 20  Config or etcd's configuration is wrong
 	//	 30  discovery is incomplete
 	//	 31  a write failed
@@ -44,7 +47,8 @@ type Error struct {
 	causes []error
 }
 
-// Error returns the cause, the evidence, the hints and any commands on one line.
+// Error returns the cause, the evidence, the hints and any commands on one line. The text names
+// settings by the command's flags. Each field of [Config] names its flag.
 func (e *Error) Error() string {
 	if e.text == "" {
 		return fmt.Sprintf("etcdinit: status %d, reason %s", e.Status, e.Reason)
@@ -59,9 +63,14 @@ func (e *Error) Unwrap() []error { return e.causes }
 
 // failure turns an internal error into an *Error.
 func (c *call) failure(ctx context.Context, err error) error {
+	if bug, ok := errors.AsType[*panics.Error](err); ok {
+		stack := strings.Split(strings.ReplaceAll(strings.TrimSpace(bug.Stack), "\t", ""), "\n")
+		err = &exit.Error{Status: exit.Bug, Reason: exit.ReasonBug, Msg: bug.Error(), Details: stack}
+	}
 	status := exit.Of(err)
 	reason := exit.ReasonOf(err)
-	if sleep.Canceled(ctx) && errors.Is(err, context.Cause(ctx)) {
+	endedByContext := errors.Is(err, context.Cause(ctx)) || errors.Is(err, context.Canceled)
+	if interruption(ctx) != nil && endedByContext {
 		status = exit.Interrupted
 		reason = exit.ReasonInterrupted
 	}
@@ -70,10 +79,22 @@ func (c *call) failure(ctx context.Context, err error) error {
 		m.Hints = exit.DefaultHints(reason)
 	}
 	e := &Error{Status: int(status), Reason: string(reason), text: redactMessage(c.secrets, m).String(), causes: []error{err}}
-	if ctx.Err() != nil {
-		e.causes = append(e.causes, ctx.Err())
+	if sleep.Over(ctx) {
+		e.causes = append(e.causes, cmp.Or(ctx.Err(), context.DeadlineExceeded))
+	}
+	if cause := context.Cause(ctx); cause != nil {
+		e.causes = append(e.causes, cause)
 	}
 	return e
+}
+
+// interruption is the error of a canceled context. It is nil while ctx lasts, and after its deadline.
+// It does not wrap the caller's cause, because the agent would mistake some causes for its own timeout.
+func interruption(ctx context.Context) error {
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		return nil
+	}
+	return &exit.Error{Status: exit.Interrupted, Reason: exit.ReasonInterrupted, Msg: context.Cause(ctx).Error()}
 }
 
 // usage is the error for a wrong Config. It is nil if err is.

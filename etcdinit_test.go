@@ -97,6 +97,54 @@ func TestCancel(t *testing.T) {
 	}
 }
 
+// The agent's tests compare a call whose context ends with the command, for many states of the disk.
+func TestCanceledBeforeTheCall(t *testing.T) {
+	a := newMembers(t, "a")[0]
+	cause := fmt.Errorf("another task has failed: %w", context.DeadlineExceeded)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(cause)
+	_, err := etcdinit.Init(ctx, a.cfg)
+	if e := wantError(t, err, 130, cause.Error()); !errors.Is(e, cause) || !errors.Is(e, context.Canceled) {
+		t.Errorf("the error does not wrap those of the context: %v", e.Unwrap())
+	}
+	if _, err := os.Stat(a.dataDir()); err == nil {
+		t.Error("the data directory was created")
+	}
+
+	startAll(t, etcdinit.Seeded, a)
+	if _, err := etcdinit.Promote(ctx, a.cfg); err == nil {
+		t.Error("Promote has succeeded")
+	}
+	a.stop()
+	_, err = etcdinit.Init(ctx, a.cfg)
+	_ = wantError(t, err, 130)
+}
+
+func TestDeadlineEndsAWait(t *testing.T) {
+	wantNoLeak(t)
+	a := newMembers(t, "a", "b", "c")[0]
+	a.cfg.IfRunning = etcdinit.Replace // A Timeout this short would be a mistake.
+	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errors.New("the start takes too long"))
+	defer cancel()
+	_, err := etcdinit.Init(ctx, a.cfg)
+	if e := wantError(t, err, 34); !errors.Is(e, context.DeadlineExceeded) {
+		t.Errorf("the error does not wrap that of the context: %v", e.Unwrap())
+	}
+}
+
+func TestUnreadableEtcdVersionIsAWarning(t *testing.T) {
+	a := newMembers(t, "a")[0]
+	a.cfg.EtcdVersion = "3,7.5"
+	for _, want := range []etcdinit.Action{etcdinit.Seeded, etcdinit.Kept} {
+		core, logs := observer.New(zap.WarnLevel)
+		a.cfg.Logger = zap.New(core)
+		result, err := etcdinit.Init(limited(t), a.cfg)
+		if err != nil || result.Action != want || !strings.Contains(fmt.Sprint(logs.All()), "3,7.5") {
+			t.Errorf("got %+v, %v, and the warnings %v", result, err, logs.All())
+		}
+	}
+}
+
 func TestProviderFails(t *testing.T) {
 	wantNoLeak(t)
 	a := newMembers(t, "a")[0]

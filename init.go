@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"os"
+	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -55,15 +58,19 @@ const (
 //
 // Init creates a missing data directory. It never deletes a member's data, and may be interrupted and
 // called again at any time. Do not start etcd after an error. The error is always an [*Error].
+//
+// If ctx is canceled before Init returns, the result is an error. The deadline of ctx acts like
+// cfg.Timeout: it ends only waits. A member with data still asks discovery and the other members, which
+// can take a few seconds longer. A database copy that is making progress also continues.
 func Init(ctx context.Context, cfg Config) (*Result, error) {
 	c := newCall(&cfg)
 	defer c.waits.Clear()
-	settings, err := c.agentConfig()
-	if err != nil {
-		return nil, c.failure(ctx, err)
-	}
-	r, err := agent.Init(ctx, settings, false)
-	if err != nil {
+	var r *agent.Result
+	err := panics.Catch(func() (err error) {
+		r, err = c.runAgent(ctx)
+		return err
+	})
+	if err := cmp.Or(err, interruption(ctx)); err != nil {
 		return nil, c.failure(ctx, err)
 	}
 	return &Result{
@@ -72,9 +79,36 @@ func Init(ctx context.Context, cfg Config) (*Result, error) {
 	}, nil
 }
 
+// runAgent runs the agent as the command does. The caller's cancellation is its signal, and the caller's
+// deadline its --timeout. A deadline in the agent's own context would also cut the checks of a restart short.
+func (c *call) runAgent(ctx context.Context) (*agent.Result, error) {
+	if err := interruption(ctx); err != nil {
+		return nil, err
+	}
+	running, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	stop := context.AfterFunc(ctx, func() {
+		if err := interruption(ctx); err != nil {
+			cancel(err)
+		}
+	})
+	defer stop()
+
+	settings, err := c.agentConfig(running)
+	if err != nil {
+		return nil, err
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		// The time is rounded up, so that the deadline has passed when the timeout has.
+		left := max(time.Until(deadline), 0).Truncate(time.Millisecond) + time.Millisecond
+		settings.Timeout = min(cmp.Or(settings.Timeout, left), left)
+	}
+	return agent.Init(running, settings, false)
+}
+
 // agentConfig returns the settings of the command init. As there, a mistake in those that only an empty
 // directory needs does not stop a member with data.
-func (c *call) agentConfig() (agent.Config, error) {
+func (c *call) agentConfig(ctx context.Context) (agent.Config, error) {
 	etcd, err := c.readEtcd()
 	if err != nil {
 		return agent.Config{}, err
@@ -89,7 +123,7 @@ func (c *call) agentConfig() (agent.Config, error) {
 		Node: agent.Node{
 			Etcd: etcd, Discovery: peers, Timeout: c.Timeout, Commands: c.commands(access), Log: c.log, OnWait: c.waits.Show,
 		},
-		EtcdVersion:  c.EtcdVersion,
+		EtcdVersion:  setup.ReadVersion(ctx, c.EtcdVersion, os.Environ(), c.log),
 		RestartCheck: decision.CheckAll,
 		Quorum:       agent.QuorumAll,
 		Handoff:      handoff.Options{ConfigOut: c.ConfigOut},
@@ -126,9 +160,10 @@ const providerScheme = "provider"
 func (c *call) peerOptions() peerset.Options {
 	peers := peerset.Options{Registry: setup.Sources(), Source: c.Source, Size: c.Size, SelfName: c.SelfName, SelfIP: c.SelfIP.Unmap()}
 	if c.Provider != nil {
+		provider := loggedProvider{provider: c.Provider, log: c.log}
 		peers.Source = providerScheme + ":"
 		peers.Registry = discovery.Registry{
-			providerScheme: func(*url.URL, discovery.Env) (discovery.Provider, error) { return c.Provider, nil },
+			providerScheme: func(*url.URL, discovery.Env) (discovery.Provider, error) { return provider, nil },
 		}
 	}
 	return peers
