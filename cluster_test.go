@@ -3,7 +3,9 @@ package etcdinit_test
 import (
 	"context"
 	"errors"
+	"net/url"
 	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -194,4 +196,40 @@ func startAlone(t *testing.T, result *etcdinit.Result) *embed.Etcd {
 		t.Fatal(err)
 	}
 	return server
+}
+
+// The example that runs the command bootstraps one member, and then joins and promotes another.
+func TestCommandExample(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs the compiler")
+	}
+	if strings.Contains(readFile(t, "example_command_test.go"), "github.com/etcdinit") {
+		t.Error("the example imports this module")
+	}
+	bin := t.TempDir()
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", bin, "./cmd/etcdinit").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	t.Setenv("PATH", bin)
+	t.Setenv("ETCDINIT_IF_RUNNING", "join")
+	t.Setenv("ETCDINIT_LOG_LEVEL", "error")
+	peers := url.Values{}
+	for i, m := range newMembers(t, "a", "b") {
+		peers.Add("peer", m.cfg.SelfName+"=http://"+m.peerAddr())
+		t.Setenv("ETCDINIT_DISCOVERY", "static:?"+peers.Encode())
+		writeFile(t, m.cfg.ConfigFile, readFile(t, m.cfg.ConfigFile)+"log-level: fatal\n")
+		var err error
+		m.server, err = startWithCommand(limited(t), m.cfg.ConfigFile, m.cfg.ConfigOut)
+		if err != nil {
+			t.Fatal(err)
+		}
+		etcd := m.server.Server
+		retry(t, func(ctx context.Context) error {
+			_, err := etcd.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("k")})
+			return err
+		})
+		if members := len(etcd.Cluster().Members()); etcd.IsLearner() || members != i+1 {
+			t.Fatalf("%s is one of %d members; learner: %t", m.cfg.SelfName, members, etcd.IsLearner())
+		}
+	}
 }

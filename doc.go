@@ -1,6 +1,8 @@
 // Package etcdinit prepares the data directory of an etcd member, so that all members of a cluster
 // can start at once from one static configuration. It is for programs that embed etcd or start it
-// themselves, and for those with a discovery source of their own.
+// themselves, and for those with a discovery source of their own. Importing it raises an embedded etcd
+// 3.5 or 3.6 to 3.7, because this module's go.mod requires that version. There is no way back once 3.7
+// has opened the data. To keep your etcd, run the command etcdinit instead, as example_command_test.go does.
 //
 // [Init] does what the command "etcdinit init" does. It finds the members, finds this node among
 // them, agrees with the others, and seeds the data directory. Call it on every node before every
@@ -8,19 +10,25 @@
 // writes. Then start etcd with the file that Init has written, and call [Promote]:
 //
 //	cfg := etcdinit.Config{
-//		ConfigFile: "/etc/etcd/etcd.yaml",
-//		ConfigOut:  "/run/etcd/etcd.yaml",
-//		Size:       3,
-//		Provider:   provider, // or Source: "srv://example.org"
+//		ConfigFile:  "/etc/etcd/etcd.yaml",
+//		ConfigOut:   "/run/etcd/etcd.yaml",
+//		Size:        3,
+//		Provider:    provider,        // or Source: "srv://example.org"
+//		EtcdVersion: version.Version, // of go.etcd.io/etcd/api/v3/version
 //	}
 //	result, err := etcdinit.Init(ctx, cfg)
 //	etcdConfig, err := embed.ConfigFromFile(result.ConfigOut)
 //	server, err := embed.StartEtcd(etcdConfig)
-//	<-server.Server.ReadyNotify()
 //	_, err = etcdinit.Promote(ctx, cfg)
+//	<-server.Server.ReadyNotify()
 //
-// Check each error. Init can succeed while the cluster has no quorum, and etcd is not ready until it has
-// one. So also select on ctx.Done() and server.Server.StopNotify().
+// Promote comes before the wait, because a learner in an idle cluster may not become ready until it is
+// promoted. For a voter, Promote changes nothing. Leave it out only for a member that must stay a learner.
+//
+// Check each error. If Promote fails, stop etcd only after status 42 or 45. After any other status, the
+// member can keep running, and you can call Promote again. Init can succeed while the cluster has no
+// quorum, and etcd is not ready until it has one. So also select on ctx.Done() and
+// server.Server.StopNotify(). The function start in example_test.go does all of this.
 //
 // embed is go.etcd.io/etcd/server/v3/embed. A stock etcd of 3.4 to 3.7 takes the same file with
 // --config-file. ConfigFile can be the same on every node, and needs no name and no advertised URL:
@@ -44,6 +52,12 @@
 //		}, nil
 //	}
 //
+// A name that looks like an address or a random ID is refused, unless the member has [discovery.Peer.AsIs].
+//
+// A provider must limit its own requests. With an empty data directory, Init waits for an answer until
+// the context or [Config.Timeout] ends, and only logs that wait. A provider's panic becomes an [*Error],
+// or a warning for a member with data.
+//
 // # Several members in one process
 //
 // Calls for different members may run at the same time. Each member needs its own ConfigFile with its
@@ -54,8 +68,10 @@
 //
 // Init and Promote handle no signal, never exit, and print only to [Config.Logger]. Before they return,
 // they close their listeners and connections and stop their goroutines. A lookup by the system's
-// resolver cannot be interrupted, and may end later. While Init creates a file in the data directory,
-// it sets the process's umask to 077.
+// resolver cannot be interrupted, and may end later.
+//
+// Init changes the umask only if that denies rights to the owner, and only while it creates a file in the
+// data directory. Without Linux's /proc, it also sets the umask for an instant in order to read it.
 //
 // They take no setting from the environment, so ETCD_*, ETCDCTL_* and ETCDINIT_* have no effect. They
 // read ConfigFile, the directories and certificates that it names, and these facts about the host:
@@ -70,6 +86,6 @@
 // # What needs the command
 //
 // Backups, restores, recoveries and a login with a password are left to the command etcdinit. It works
-// on the same data directories, and a cluster may have members of both kinds. An error says so if its
-// fix needs the command.
+// on the same data directories, and a cluster may have members of both kinds. Errors and warnings
+// name the command's flags. A flag that no field of [Config] names needs the command.
 package etcdinit

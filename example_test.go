@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
@@ -37,18 +39,40 @@ func start(ctx context.Context, cfg etcdinit.Config) (*embed.Etcd, *etcdinit.Res
 	if err != nil {
 		return nil, nil, err
 	}
-	select {
-	case <-server.Server.ReadyNotify():
-		_, err = etcdinit.Promote(ctx, cfg)
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	if err != nil {
+	if err := promoteAndWait(ctx, cfg, server); err != nil {
 		server.Server.HardStop() // Close alone would wait for an etcd that is not ready.
 		server.Close()
 		return nil, nil, err
 	}
 	return server, result, nil
+}
+
+// promoteAndWait returns when etcd is ready. After an error, etcd must be stopped.
+func promoteAndWait(ctx context.Context, cfg etcdinit.Config, server *embed.Etcd) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		select {
+		case <-server.Server.StopNotify():
+			cancel(errors.New("etcd has stopped"))
+		case <-ctx.Done():
+		}
+	}()
+
+	// A learner in an idle cluster may not become ready until it is promoted.
+	_, err := etcdinit.Promote(ctx, cfg)
+	if failure, ok := errors.AsType[*etcdinit.Error](err); ok {
+		if failure.Status == 42 || failure.Status == 45 {
+			return err
+		}
+		log.Print(err) // The member can keep running, and the next start tries again.
+	}
+	select {
+	case <-server.Server.ReadyNotify():
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // loopbackCluster returns the settings of members that share this host, and therefore each need their own
@@ -65,11 +89,12 @@ func loopbackCluster(dir string, names ...string) ([]etcdinit.Config, error) {
 	var configs []etcdinit.Config
 	for i, m := range members {
 		cfg := etcdinit.Config{
-			ConfigFile: filepath.Join(dir, m.Name+".yaml"),
-			ConfigOut:  filepath.Join(dir, m.Name+".complete.yaml"),
-			Size:       len(members),
-			Provider:   members,
-			SelfName:   m.Name,
+			ConfigFile:  filepath.Join(dir, m.Name+".yaml"),
+			ConfigOut:   filepath.Join(dir, m.Name+".complete.yaml"),
+			Size:        len(members),
+			Provider:    members,
+			SelfName:    m.Name,
+			EtcdVersion: version.Version,
 		}
 		text := fmt.Sprintf("data-dir: %s\nlisten-peer-urls: http://127.0.0.1:%d\nlisten-client-urls: http://127.0.0.1:%d\n",
 			filepath.Join(dir, m.Name), ports[2*i], ports[2*i+1])
