@@ -86,8 +86,8 @@ type Env struct {
 	LocalAddrs      []netip.Addr     // this node's addresses; empty: all addresses of this host
 	Log             *zap.Logger
 
-	// NoMember is set if this process does not belong to a member. Records below a search domain
-	// then count even if they have none of LocalAddrs.
+	// NoMember is set if this process does not belong to a member. A short SRV name is then completed
+	// as by Go's resolver, without regard to LocalAddrs.
 	NoMember bool
 }
 

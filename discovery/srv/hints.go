@@ -21,18 +21,21 @@ const publishHint = "set publishNotReadyAddresses: true in the headless Service,
 //	in a pod, its name exists without them  | the port's name, publishNotReadyAddresses
 //	in a pod, otherwise                     | publishNotReadyAddresses, the domain, the port's name
 //	elsewhere                               | the domain
-func (p *provider) emptyHints(ctx context.Context, pass *resolve.Pass, written reply, searched []*provider) []string {
-	if written.err != nil && len(searched) == 0 { // No answer has shown that records are missing.
+func (s *search) emptyHints(ctx context.Context, pass *resolve.Pass) []string {
+	written := s.written
+	p := written.provider
+	empty := slices.DeleteFunc(s.all(), func(c *candidate) bool { return !c.empty() })
+	if len(empty) == 0 || (written.err != nil && s.writtenFirst && !s.pod) { // No answer has shown that records are missing.
 		return nil
 	}
 	var domain []string
-	if written.err != nil || (written.nxdomain() && written.answer.Alias == "") {
+	if written.err != nil || (written.answer.Outcome == resolve.NXDomain && written.answer.Alias == "") {
 		domain = []string{p.domainHint()}
 	}
 	if !p.env.Pod {
 		return domain
 	}
-	switch serviceOutcome(ctx, pass, append([]*provider{p}, searched...)) {
+	switch serviceOutcome(ctx, pass, empty) {
 	case resolve.Found:
 		return []string{p.portHint()}
 	case resolve.NoData:
@@ -54,7 +57,7 @@ func (p *provider) portHint() string {
 }
 
 // serviceOutcome asks for the addresses of each domain that may be a Service's full name, until one exists.
-func serviceOutcome(ctx context.Context, pass *resolve.Pass, candidates []*provider) resolve.Outcome {
+func serviceOutcome(ctx context.Context, pass *resolve.Pass, candidates []*candidate) resolve.Outcome {
 	ctx, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
 	for _, c := range candidates {

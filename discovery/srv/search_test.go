@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	podConf  = "search a.test b.test\noptions ndots:5\n"
+	fewDots  = "search a.test b.test\noptions ndots:5\n"
+	podConf  = "search ns.svc.k8s svc.k8s k8s a.test\noptions ndots:5\n"
 	hostConf = "search a.test b.test\n"
 )
 
@@ -71,6 +72,7 @@ func TestSearchList(t *testing.T) {
 	t.Parallel()
 	own := cluster("etcd.b.test", 10, 11)
 	foreign := cluster("etcd.a.test", 20, 21)
+	namespace := cluster("etcd.ns.svc.k8s", 20, 21)
 	for name, tt := range map[string]struct {
 		source, conf, zone string
 		faults             dnstest.Faults
@@ -79,33 +81,59 @@ func TestSearchList(t *testing.T) {
 		err                string
 		never              string // a part of a name that must not be asked
 	}{
-		"as written": {source: "etcd", conf: podConf, zone: cluster("etcd", 20, 21) + own, domain: "etcd", never: ".test"},
+		"as written, many dots":  {source: "etcd", conf: hostConf, zone: cluster("etcd", 20, 21) + own, domain: "etcd", never: ".test"},
+		"as written, this node":  {source: "etcd", conf: fewDots, zone: cluster("etcd", 10, 12) + own, domain: "etcd", never: ".test"},
+		"as written, other node": {source: "etcd", conf: fewDots, zone: cluster("etcd", 20, 21) + own, domain: "etcd.b.test"},
+		"in no answer":           {source: "etcd", conf: fewDots, zone: cluster("etcd", 20, 21) + foreign, domain: "etcd"},
 		"in order": {
-			source: "etcd", conf: podConf, zone: cluster("etcd.a.test", 10, 12) + own, domain: "etcd.a.test", never: "b.test",
+			source: "etcd", conf: fewDots, zone: cluster("etcd.a.test", 10, 12) + own, domain: "etcd.a.test", never: "b.test",
 		},
 		"NXDOMAIN, many dots": {source: "etcd", conf: hostConf, zone: own, domain: "etcd.b.test"},
 		"keyword domain":      {source: "etcd", conf: "domain B.test.\n", zone: own, domain: "etcd.b.test"},
-		"final dot":           {source: "etcd.", conf: podConf, zone: own, err: "NXDOMAIN", never: ".test"},
-		"SERVFAIL, few dots":  {source: "etcd", conf: podConf, zone: own, faults: failing("etcd"), domain: "etcd.b.test"},
-		"SERVFAIL, many dots": {source: "etcd", conf: hostConf, zone: own, faults: failing("etcd"), err: "SERVFAIL", never: ".test"},
-		"no answer, few dots": {source: "etcd", conf: podConf, zone: own, faults: dropping("etcd"), domain: "etcd.b.test"},
-		"a domain fails":      {source: "etcd", conf: podConf, zone: own, faults: failing("etcd.a.test"), domain: "etcd.b.test"},
-		"a domain hangs":      {source: "etcd", conf: podConf, zone: own, faults: dropping("etcd.a.test"), domain: "etcd.b.test"},
-		"another cluster":     {source: "etcd", conf: podConf, zone: foreign + own, domain: "etcd.b.test"},
-		"a larger cluster":    {source: "etcd", conf: podConf, zone: cluster("etcd.a.test", 20, 21, 22) + own, domain: "etcd.b.test"},
+		"final dot":           {source: "etcd.", conf: fewDots, zone: own, err: "NXDOMAIN", never: ".test"},
+		"SERVFAIL, few dots":  {source: "etcd", conf: fewDots, zone: own, faults: failing("etcd"), domain: "etcd.b.test"},
+		"SERVFAIL, many dots": {source: "etcd", conf: hostConf, zone: own, faults: failing("etcd"), domain: "etcd.b.test"},
+		"no answer, few dots": {source: "etcd", conf: fewDots, zone: own, faults: dropping("etcd"), domain: "etcd.b.test"},
+		"a domain fails":      {source: "etcd", conf: fewDots, zone: own, faults: failing("etcd.a.test"), domain: "etcd.b.test"},
+		"a domain hangs":      {source: "etcd", conf: fewDots, zone: own, faults: dropping("etcd.a.test"), domain: "etcd.b.test"},
+		"another cluster":     {source: "etcd", conf: fewDots, zone: foreign + own, domain: "etcd.b.test"},
+		"a larger cluster":    {source: "etcd", conf: fewDots, zone: cluster("etcd.a.test", 20, 21, 22) + own, domain: "etcd.b.test"},
 		"only another": {
-			source: "etcd", conf: podConf, zone: foreign, err: "address is not in the SRV records of _etcd-server._tcp.etcd.a.test",
+			source: "etcd", conf: fewDots, zone: foreign, err: "address is not in the SRV records of _etcd-server._tcp.etcd.a.test",
 		},
 		"own is incomplete": {
-			source: "etcd", conf: podConf, zone: cluster("etcd.a.test", 10) + own, err: "found 1 SRV record", never: "b.test",
+			source: "etcd", conf: fewDots, zone: cluster("etcd.a.test", 10) + own, err: "found 1 SRV record", never: "b.test",
 		},
-		"nowhere":   {source: "etcd", conf: podConf, err: "searched: _etcd-server._tcp.etcd.b.test (NXDOMAIN"},
-		"no member": {source: "etcd", conf: podConf, zone: foreign + own, noMember: true, domain: "etcd.a.test"},
+		"nowhere":   {source: "etcd", conf: fewDots, err: "searched: _etcd-server._tcp.etcd.b.test (NXDOMAIN"},
+		"no member": {source: "etcd", conf: fewDots, zone: foreign + own, noMember: true, domain: "etcd.a.test"},
 		"no member, a domain fails": {
-			source: "etcd", conf: podConf, zone: own, faults: failing("etcd.a.test"), noMember: true, err: "SERVFAIL", never: "b.test",
+			source: "etcd", conf: fewDots, zone: own, faults: failing("etcd.a.test"), noMember: true, err: "SERVFAIL", never: "b.test",
+		},
+		"no member, as written after a failure": {
+			source: "etcd", conf: fewDots, zone: cluster("etcd", 20, 21), faults: dropping("etcd.a.test"), noMember: true, domain: "etcd",
+		},
+		"no member, a failure hides a domain": {
+			source: "etcd", conf: fewDots, zone: cluster("etcd", 20, 21) + own, faults: failing("etcd.a.test"), noMember: true, err: "SERVFAIL",
+		},
+		"no member, the namespace fails": {
+			source: "etcd", conf: podConf, zone: cluster("etcd", 20, 21), faults: failing("etcd.ns.svc.k8s"), noMember: true, err: "SERVFAIL",
+		},
+		"pod in no answer":          {source: "etcd", conf: podConf, zone: cluster("etcd", 30, 31) + namespace, domain: "etcd.ns.svc.k8s"},
+		"pod, with its namespace":   {source: "etcd.ns", conf: podConf, zone: namespace, domain: "etcd.ns.svc.k8s"},
+		"pod, as written":           {source: "etcd", conf: podConf, zone: cluster("etcd", 30, 31) + foreign, domain: "etcd"},
+		"pod, its node's domain":    {source: "etcd", conf: podConf, zone: foreign, err: "no SRV records"},
+		"pod, a later domain hangs": {source: "etcd", conf: podConf, zone: namespace, faults: dropping("etcd.a.test"), domain: "etcd.ns.svc.k8s"},
+		"pod, the upstream hangs": {
+			source: "etcd", conf: podConf + "options ndots:1\n", zone: namespace, faults: dropping("etcd"), domain: "etcd.ns.svc.k8s",
+		},
+		"pod, its namespace fails": {
+			source: "etcd", conf: podConf, zone: cluster("etcd", 30, 31), faults: failing("etcd.ns.svc.k8s"), err: "SERVFAIL",
+		},
+		"pod, other scheme": {
+			source: "etcd", conf: podConf, zone: strings.ReplaceAll(namespace, "-server", "-server-ssl"), err: "the SRV records are for 'https'",
 		},
 		"other scheme": {
-			source: "etcd", conf: podConf, zone: strings.ReplaceAll(own, "-server", "-server-ssl"), err: "the SRV records are for 'https'",
+			source: "etcd", conf: fewDots, zone: strings.ReplaceAll(own, "-server", "-server-ssl"), err: "the SRV records are for 'https'",
 		},
 		"a Service's full name": {source: "etcd.ns.svc.k8s", conf: "search svc.k8s a.test\noptions ndots:5\n", err: "NXDOMAIN", never: ".test"},
 	} {
@@ -123,7 +151,7 @@ func TestSearchList(t *testing.T) {
 				}
 			case err != nil:
 				t.Error(err)
-			case !strings.HasSuffix(peers[0].Host, "."+tt.domain), strings.TrimSuffix("etcd."+peers[0].SearchDomain, ".") != tt.domain:
+			case !strings.HasSuffix(peers[0].Host, "."+tt.domain), strings.TrimSuffix(tt.source+"."+peers[0].SearchDomain, ".") != tt.domain:
 				t.Errorf("got %+v, want the peers of %s", peers, tt.domain)
 			}
 			if tt.never != "" && slices.ContainsFunc(server.Queries(), func(q string) bool { return strings.Contains(q, tt.never) }) {
@@ -138,7 +166,7 @@ func TestSearchAtEachAttempt(t *testing.T) {
 	t.Parallel()
 	server := dnstest.New(t, cluster("etcd.b.test", 20), dnstest.Faults{})
 	core, logged := observer.New(zap.InfoLevel)
-	p := searching(t, "etcd", podConf, server, discovery.Env{Log: zap.New(core)})
+	p := searching(t, "etcd", fewDots, server, discovery.Env{Log: zap.New(core)})
 	_, err := p.Discover(t.Context())
 	if e, ok := errors.AsType[*discovery.Error](err); !ok || e.Kind != discovery.Retry || len(e.Seen) > 0 {
 		t.Fatalf("got %#v, want a Retry without peers", err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/logonce"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 )
 
@@ -87,6 +87,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 		}
 	}
 	o.Source = *source
+	p.env.Log = logonce.Wrap(env.Log)
 	p.options = o
 	p.dns = resolve.New(env, o)
 	return p, nil
@@ -149,36 +150,37 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	if err != nil {
 		return nil, resolve.AsError(err, "looking for: "+p.owner(p.service))
 	}
-	written, searched := p.lookUp(ctx, pass)
-	switch {
-	case written.found():
-		a := written.answer
-		return p.read(ctx, pass, a, func() targets { return resolveTargets(ctx, pass, a, hostNames(a)) })
-	case searched.match != nil:
-		return searched.match.peers(ctx, pass)
+	s := p.newSearch()
+	c := s.choose(ctx, pass)
+	if c == nil {
+		return nil, docker(pass, s.notFound(ctx, pass))
 	}
-	if e := searched.otherScheme(ctx, pass); e != nil {
-		return nil, e
+	if c.searchDomain != "" {
+		logonce.Info(p.env.Log, "found the SRV records below the search domain "+c.searchDomain+": "+c.answer.Name)
 	}
-	var failed *discovery.Error
-	if written.err != nil {
-		failed = resolve.AsError(written.err)
-	} else {
-		failed = p.negative(ctx, pass, written.answer)
+	peers, err := c.read(ctx, pass, c.reply)
+	marked := peers
+	if e, ok := errors.AsType[*discovery.Error](err); ok {
+		marked = e.Seen
 	}
-	if failed.Kind == discovery.Retry {
-		failed.Hints = slices.Concat(failed.Hints, p.emptyHints(ctx, pass, written, searched.empty))
+	for i := range marked {
+		marked[i].SearchDomain = c.searchDomain
 	}
-	return nil, docker(pass, searched.explain(failed))
+	return peers, err
 }
 
-// read turns records into peers. resolved is called only if the records are complete.
-func (p *provider) read(ctx context.Context, pass *resolve.Pass, a resolve.Answer, resolved func() targets) ([]discovery.Peer, error) {
-	peers, err := p.peers(a)
+// read turns records into peers. It asks for their addresses only if the records are complete.
+func (p *provider) read(ctx context.Context, pass *resolve.Pass, r reply) ([]discovery.Peer, error) {
+	peers, err := p.peers(r.answer)
 	if err != nil {
 		return nil, err
 	}
-	addresses := func() error { return p.addresses(a, resolved(), peers) }
+	addresses := func() error {
+		if r.targets != nil {
+			return p.addresses(r.answer, *r.targets, peers)
+		}
+		return p.addresses(r.answer, resolveTargets(ctx, pass, r.answer), peers)
+	}
 	if p.client == "" {
 		err = addresses()
 	} else {
@@ -188,49 +190,6 @@ func (p *provider) read(ctx context.Context, pass *resolve.Pass, a resolve.Answe
 		return nil, err
 	}
 	return peers, nil
-}
-
-// docker adds advice if Docker's own DNS was asked, which has no SRV records for its
-// containers.
-func docker(pass *resolve.Pass, e *discovery.Error) error {
-	own := netip.AddrFrom4([4]byte{127, 0, 0, 11})
-	if slices.ContainsFunc(pass.Servers(), func(s netip.AddrPort) bool { return s.Addr() == own }) {
-		e.Hints = slices.Insert(e.Hints, 0, "127.0.0.11 is Docker's own DNS, which has no SRV records for containers: "+
-			"give them one network alias and use dns://ALIAS:2380, or list them (static:)")
-	}
-	return e
-}
-
-// negative is the error for a label without records. If the label of the other scheme has
-// some, the two configurations contradict each other.
-func (p *provider) negative(ctx context.Context, pass *resolve.Pass, a resolve.Answer) *discovery.Error {
-	e := a.Negative()
-	if p.other == "" {
-		return e
-	}
-	other, err := pass.Ask(ctx, p.owner(p.other), dns.TypeSRV)
-	if err != nil || other.Outcome != resolve.Found {
-		return e
-	}
-	return p.wrongScheme(a, other)
-}
-
-// wrongScheme is the error for records under the label of the other scheme, and none under the right one.
-func (p *provider) wrongScheme(a, other resolve.Answer) *discovery.Error {
-	peer := "http"
-	there := "https"
-	if p.env.PeerScheme == "https" {
-		peer, there = there, peer
-	}
-	return &discovery.Error{
-		Kind: discovery.Config, Stale: a.Minimum,
-		Msg: fmt.Sprintf("etcd's peer scheme is '%s', but the SRV records are for '%s'", peer, there),
-		Details: []string{
-			fmt.Sprintf("'%s' has no records (%s)", a.Name, a.Summary()),
-			fmt.Sprintf("'%s' has %d", other.Name, len(other.Records)),
-		},
-		Hints: []string{"change etcd's peer TLS configuration, or the records"},
-	}
 }
 
 // addresses adds the peers' addresses.

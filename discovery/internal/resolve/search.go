@@ -21,26 +21,31 @@ type SearchList struct {
 // domain or cannot be read, the list has the domain of the host name, as in etcd's resolver.
 func (c *Client) SearchList() SearchList {
 	list := SearchList{Ndots: 1}
-	var listed []string
 	if text, err := smallfile.ReadUpTo(c.resolvConf, maxFile); err == nil {
 		if conf, err := dns.ClientConfigFromReader(bytes.NewReader(plainConf(text))); err == nil {
 			list.Ndots = conf.Ndots
-			listed = conf.Search
+			list.Domains = validDomains(conf.Search)
 		}
 	}
-	if _, domain, found := strings.Cut(c.own, "."); found && len(listed) == 0 {
-		listed = []string{domain}
+	if _, domain, found := strings.Cut(c.own, "."); found && len(list.Domains) == 0 {
+		list.Domains = validDomains([]string{domain})
 	}
+	return list
+}
+
+// validDomains returns each domain once, up to a comment. The root, which systemd-resolved writes for an
+// empty list, is no search domain.
+func validDomains(listed []string) (domains []string) {
 	for _, domain := range listed {
 		if strings.HasPrefix(domain, "#") || strings.HasPrefix(domain, ";") {
 			break
 		}
 		domain = hosturl.Canonical(domain)
-		if hosturl.CheckHost(domain) == nil && !slices.Contains(list.Domains, domain) {
-			list.Domains = append(list.Domains, domain)
+		if hosturl.CheckHost(domain) == nil && !slices.Contains(domains, domain) {
+			domains = append(domains, domain)
 		}
 	}
-	return list
+	return domains
 }
 
 // Short reports whether a name has fewer dots than ndots. The system's resolver tries the search

@@ -39,10 +39,10 @@ type Options struct {
 	// NoBarrier is set if a new cluster starts without asking its members. Nothing would then notice
 	// two nodes with one copied initial-advertise-peer-urls, so that URL identifies no node among several.
 	NoBarrier bool
-	// Pod is set in a Kubernetes container. Only hints and the first pauses depend on it.
+	// Pod is set in a Kubernetes container. Only hints, the first pauses and the forecast depend on it.
 	Pod bool
-	// NoMember is set for a command that has no settings of a member. It takes the records of the first
-	// search domain that has any, unless SelfIP, SelfName or Interface describes a member after all.
+	// NoMember is set for a command that has no settings of a member. It completes a short SRV name
+	// as Go's resolver does, unless SelfIP, SelfName or Interface describes a member after all.
 	NoMember bool
 
 	LocalAddrs func(iface string) ([]netip.Addr, error) // nil means discovery.LocalAddrs

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/base/boottime"
+	"github.com/etcdinit/etcdinit/internal/base/logonce"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -66,7 +67,7 @@ type agent struct {
 func newAgent(cfg Config) *agent {
 	last := &lastWait{}
 	cfg.OnWait = last.before(cfg.OnWait)
-	cfg.Log = warningsOnce(cfg.Log)
+	cfg.Log = logonce.Wrap(cfg.Log)
 	cfg.Commands.Etcd = cfg.Etcd
 	cfg.Commands.Exec = cfg.Handoff.Exec()
 	if cfg.dir == nil {

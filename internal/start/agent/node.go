@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/logonce"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
@@ -20,7 +21,7 @@ func Discover(ctx context.Context, n Node, waitForSelf bool) (*peerset.Set, erro
 	ctx, cancel := sleep.WithTimeout(ctx, n.Timeout)
 	defer cancel()
 	var waiting lastWait
-	finder := &peerset.Finder{Options: n.Discovery, Etcd: n.Etcd, Log: warningsOnce(n.Log), OnWait: waiting.before(n.OnWait)}
+	finder := &peerset.Finder{Options: n.Discovery, Etcd: n.Etcd, Log: logonce.Wrap(n.Log), OnWait: waiting.before(n.OnWait)}
 	facts := &diagnosis.Facts{Etcd: n.Etcd, Source: n.Discovery.Source, Pod: n.Discovery.Pod, Commands: n.Commands}
 	found, err := finder.Discover(ctx, waitForSelf)
 	if err != nil && waitForSelf && sleep.Canceled(ctx) {

@@ -140,18 +140,22 @@ func (a *agent) accept(f restartcheck.Finding) {
 }
 
 // runningMembers returns the running members that list this member. They are asked at the discovered
-// URLs and, if none answers there, at the stored URLs.
+// URLs and, if none answers there, at the stored URLs. The member itself is included if it answers at its
+// stored URL, because this disk is then a copy.
 func (a *agent) runningMembers(n restartcheck.Node, lookup restartcheck.Lookup) []barrier.PeerView {
-	for _, plan := range []*seed.Plan{lookup.Plan, a.plan} {
-		view, err := a.askOrWarn(plan, lookup.Found.Peers)
-		if err != nil {
-			return nil
-		}
-		if running := restartcheck.Running(n, view); len(running) > 0 {
-			return running
-		}
+	discovered, err := a.askOrWarn(lookup.Plan, lookup.Found.Peers)
+	if err != nil {
+		return nil
 	}
-	return nil
+	running := restartcheck.Running(n, discovered)
+	stored, err := a.askOrWarn(a.plan, lookup.Found.Peers)
+	if err != nil {
+		return running
+	}
+	if len(running) == 0 {
+		running = restartcheck.Running(n, stored)
+	}
+	return append(running, restartcheck.Original(n, stored)...)
 }
 
 // askOrWarn is askOnce. In a restart, a failure counts as no answer. --timeout does not shorten the round.

@@ -95,14 +95,16 @@ func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.
 	var found *peerset.Set
 	var waits bool
 	var discoveryErr error
+	late := false
 	if !answer.Unanswered() {
 		var set peerset.Set
 		set, waits, discoveryErr = finder.Predict(answer)
+		late = waits && recordMayBeLate(finder.Env(), n.Self, answer)
 		if discoveryErr == nil {
 			found = &set
 		}
 		// An incomplete answer is normal while pods restart together, so it is not compared with the data.
-		if answer.Err == nil || !waits {
+		if (answer.Err == nil && !late) || !waits {
 			n.Configured = membersOf(set.Peers)
 		}
 	}
@@ -119,11 +121,27 @@ func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.
 		end(forecast.Stop, err)
 	case answer.Unanswered():
 		end(forecast.Unknown, cmp.Or(answer.Err, errors.New("discovery was not asked")))
+	case late:
+		end(forecast.Unknown, discoveryErr)
 	case waits:
 		end(forecast.Wait, discoveryErr)
 	case discoveryErr != nil:
 		end(forecast.Stop, discoveryErr)
 	}
+}
+
+// recordMayBeLate reports whether an answer that makes an empty node wait may only lack a new pod's record.
+// A cache then omits the member, or has its previous address.
+func recordMayBeLate(env discovery.Env, self seed.Member, answer peerset.Answer) bool {
+	host := hosturl.FirstHost(self.PeerURLs)
+	if !env.Kubernetes(host) {
+		return false
+	}
+	listed := slices.ContainsFunc(answer.Peers, func(p discovery.Peer) bool { return p.Host == host })
+	if answer.Err != nil {
+		return !listed
+	}
+	return listed
 }
 
 // joinObstacle returns what would keep an empty node from joining the other stored members, and its cause.

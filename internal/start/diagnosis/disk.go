@@ -170,7 +170,7 @@ func otherToken(f *Facts, _ decision.Outcome) *exit.Error {
 }
 
 // ForeignData is the refusal for another member's data. addressStored means that the data has this node's
-// address where discovery has its name.
+// address where discovery has its name. running includes the stored member if it answers at its stored URL.
 func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, addressStored bool, running []barrier.PeerView) error {
 	s := f.State
 	if s.PackageDefault {
@@ -188,6 +188,7 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, addressStored bo
 	if same {
 		e.Msg = "the peer URL stored in " + s.DataDir + " differs from the discovered one"
 	}
+	itself := slices.IndexFunc(running, func(p barrier.PeerView) bool { return p.Member.ID == s.MemberID.String() })
 	update := func(ctl string) []string { return []string{fixcmd.Update(ctl, s.MemberID.String(), c.Wanted.PeerURLs)} }
 	switch {
 	case same && s.Pending && s.Pristine: // with another name it may be another node's volume
@@ -200,6 +201,9 @@ func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, addressStored bo
 		e.Msg = "the data in " + s.DataDir + " has this node's address, but discovery has its name"
 		e.Hints = []string{"start etcd here as it was started before, run this command, and then start it with etcdinit again:"}
 		e.Commands = update(f.Commands.Etcdctl(f.Etcd.ClientURLsOn(hosturl.Host(c.StoredSelf.PeerURLs[0]))))
+	case same && itself >= 0: // An update would point the running member at this copy.
+		e.Details = append(e.Details, exit.Detail("stored URL", "answered by this cluster"+inParentheses(running[itself].Last.Addr)))
+		e.Hints = []string{copyHint}
 	case same && len(running) > 0:
 		e.Hints = []string{"if the URL has changed, update it in the running cluster and start again:"}
 		e.Commands = update(f.etcdctl(running))
@@ -244,6 +248,8 @@ func (f *Facts) volume() string {
 	return "volume"
 }
 
+const copyHint = "two machines must not run as one member: stop one of them, or move the copy aside"
+
 // copiedRefusal is the refusal for the data of a member that runs on another host.
 func copiedRefusal(f *Facts, _ decision.Outcome) *exit.Error {
 	s := f.State
@@ -259,6 +265,6 @@ func copiedRefusal(f *Facts, _ decision.Outcome) *exit.Error {
 			exit.Detail("discovery", exit.Describe(f.Mismatch).Msg),
 		},
 		Note:  unchanged,
-		Hints: []string{"two machines must not run as one member: stop one of them, or move the copy aside"},
+		Hints: []string{copyHint},
 	}
 }

@@ -160,6 +160,13 @@ func Running(n Node, view barrier.View) (running []barrier.PeerView) {
 	return running
 }
 
+// Original returns this member, if an etcd of its cluster answers at its stored URL. view is a round of
+// the stored members.
+func Original(n Node, view barrier.View) []barrier.PeerView {
+	itself := barrier.PeerView{Member: barrier.Member{ID: n.State.MemberID.String()}, Last: view.SelfLast}
+	return Running(n, barrier.View{Peers: []barrier.PeerView{itself}})
+}
+
 // entryAt returns this member's entry in the member list of a peer.
 func (n Node) entryAt(p barrier.PeerView) (_ barrier.Member, listed bool) {
 	for _, m := range p.Last.Members {

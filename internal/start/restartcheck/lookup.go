@@ -60,9 +60,6 @@ func LookUp(ctx context.Context, n Node, finder *peerset.Finder, source discover
 	var l Lookup
 	bug := panics.Catch(func() error {
 		l = n.lookUp(ctx, finder, source)
-		answer := l.Answer
-		l = n.withoutForeignSearch(l)
-		l.Answer = answer
 		return nil
 	})
 	if bug != nil {

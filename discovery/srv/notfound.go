@@ -1,0 +1,136 @@
+package srv
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/miekg/dns"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
+)
+
+// notFound is the error for a search that has chosen no name.
+func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Error {
+	if e := s.otherScheme(ctx, pass); e != nil {
+		return e
+	}
+	written := s.written
+	details := s.details()
+	failed := slices.IndexFunc(s.searched, func(c *candidate) bool { return c.err != nil && (c.ofPod || !s.member || written.found()) })
+	foreign := slices.IndexFunc(s.searched, (*candidate).found)
+	switch {
+	case written.err != nil && s.writtenFirst:
+	case failed >= 0:
+		c := s.searched[failed]
+		e := resolve.AsError(c.err, s.details(c)...)
+		if !s.member || written.found() {
+			e.Hints = append(e.Hints, "write the full domain with a final dot, so that the search list is not needed")
+		}
+		return e
+	case foreign >= 0 && !s.pod:
+		// It has no Seen, because those peers may be another cluster's.
+		return &discovery.Error{
+			Kind: discovery.Retry, Negative: true, Msg: "this node's address is not in the SRV records of " + s.searched[foreign].answer.Name,
+			Details: details,
+			Hints: []string{
+				"records below a search domain count only with this node's address: add this node's record, or write the full domain",
+				"behind NAT, set --self-ip to this node's address in the records",
+			},
+		}
+	}
+	var e *discovery.Error
+	if written.err != nil {
+		e = resolve.AsError(written.err, details...)
+	} else {
+		e = resolve.AsError(written.answer.Negative(), details...)
+	}
+	if e.Kind == discovery.Retry {
+		e.Hints = slices.Concat(e.Hints, s.emptyHints(ctx, pass))
+	}
+	return e
+}
+
+// details lists what each search domain has returned.
+func (s *search) details(except ...*candidate) (details []string) {
+	for _, c := range s.searched {
+		var result string
+		switch {
+		case c.state != ended, slices.Contains(except, c):
+			continue
+		case c.err != nil:
+			result = resolve.AsError(c.err).Details[0]
+		case c.targets != nil:
+			result = c.targets.String()
+		default:
+			result = c.answer.Summary()
+		}
+		details = append(details, fmt.Sprintf("searched: %s (%s)", c.owner(c.service), result))
+	}
+	return details
+}
+
+// otherScheme returns the error for records that exist only for the other scheme, or nil.
+func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery.Error {
+	if s.written.other == "" {
+		return nil
+	}
+	swapped := *s
+	swapped.written = s.written.swapped()
+	swapped.searched = nil
+	for _, c := range s.searched {
+		swapped.searched = append(swapped.searched, c.swapped())
+	}
+	c := swapped.choose(ctx, pass)
+	if c == nil {
+		return nil
+	}
+	// The records may have appeared between the two queries.
+	own, err := pass.Ask(ctx, c.owner(c.other), dns.TypeSRV)
+	if err != nil || own.Outcome == resolve.Found {
+		return nil //nolint:nilerr // a failed query does not show that the scheme is wrong
+	}
+	return c.wrongScheme(own, c.answer)
+}
+
+// swapped returns the same name with the label of the other scheme. A name that has failed is not asked again.
+func (c *candidate) swapped() *candidate {
+	if c.err != nil {
+		return c
+	}
+	p := *c.provider
+	p.service = c.other
+	p.other = c.service
+	return &candidate{provider: &p, ofPod: c.ofPod}
+}
+
+// wrongScheme is the error for records under the label of the other scheme, and none under the right one.
+func (p *provider) wrongScheme(a, other resolve.Answer) *discovery.Error {
+	peer := "http"
+	there := "https"
+	if p.env.PeerScheme == "https" {
+		peer, there = there, peer
+	}
+	return &discovery.Error{
+		Kind: discovery.Config, Stale: a.Minimum,
+		Msg: fmt.Sprintf("etcd's peer scheme is '%s', but the SRV records are for '%s'", peer, there),
+		Details: []string{
+			fmt.Sprintf("'%s' has no records (%s)", a.Name, a.Summary()),
+			fmt.Sprintf("'%s' has %d", other.Name, len(other.Records)),
+		},
+		Hints: []string{"change etcd's peer TLS configuration, or the records"},
+	}
+}
+
+// docker adds advice if Docker's own DNS was asked, which has no SRV records for its
+// containers.
+func docker(pass *resolve.Pass, e *discovery.Error) error {
+	own := netip.AddrFrom4([4]byte{127, 0, 0, 11})
+	if slices.ContainsFunc(pass.Servers(), func(s netip.AddrPort) bool { return s.Addr() == own }) {
+		e.Hints = slices.Insert(e.Hints, 0, "127.0.0.11 is Docker's own DNS, which has no SRV records for containers: "+
+			"give them one network alias and use dns://ALIAS:2380, or list them (static:)")
+	}
+	return e
+}

@@ -1,0 +1,317 @@
+package agent
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/discovery/srv"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/forecast"
+	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const serviceName = "etcd.prod.svc.k8s.test"
+
+// podDNS is the DNS of a pod. The SRV records of its Service have the lab's members.
+type podDNS struct {
+	label string // of the records
+	dead  bool
+	// late is the number of answers that still lack the record of m1.
+	late atomic.Int32
+	// elsewhere is how the names outside the cluster's domain are answered.
+	elsewhere string
+}
+
+func (d *podDNS) zone(n *node) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var zone strings.Builder
+	for _, name := range n.names {
+		fmt.Fprintf(&zone, "_%s._tcp.%s. 1 SRV 0 0 %d %s.example.org.\n", d.label, serviceName, n.port, name)
+		if n.addrs[name] != "" {
+			fmt.Fprintf(&zone, "%s.example.org. 1 A %s\n", name, n.addrs[name])
+		}
+	}
+	// While the Service has no records, a pod takes those of the name as written, as stock etcd does.
+	if d.elsewhere == "another cluster" && d.label == "etcd-server" && len(n.names) > 1 {
+		for _, domain := range []string{"etcd", "etcd.prod", "etcd.corp.test", "etcd.prod.corp.test"} {
+			for i := range 3 {
+				fmt.Fprintf(&zone, "_etcd-server._tcp.%s. 1 SRV 0 0 %d x%d.test.\nx%[3]d.test. 1 A %s\n", domain, n.port, i, n.lab.ip(20+i))
+			}
+		}
+	}
+	return zone.String()
+}
+
+func (d *podDNS) rewrite(m *dns.Msg) {
+	q := m.Question[0]
+	outside := q.Qtype == dns.TypeSRV && !strings.HasSuffix(q.Name, ".k8s.test.")
+	switch {
+	case outside && d.elsewhere == "no answer":
+		m.Response = false
+	case outside && d.elsewhere == "SERVFAIL":
+		m.Rcode = dns.RcodeServerFailure
+	case q.Name == "_etcd-server._tcp."+serviceName+"." && d.late.Add(-1) >= 0:
+		m.Answer = slices.DeleteFunc(m.Answer, func(rr dns.RR) bool { return strings.HasSuffix(rr.String(), " m1.example.org.") })
+	}
+}
+
+// source starts the name server, and returns the settings of a pod with this discovery-srv.
+func (d *podDNS) source(t *testing.T, n *node, name string) func(*Config) {
+	t.Helper()
+	server, err := nameserver.Start(d.zone(n), nameserver.Faults{Silent: d.dead, Rewrite: d.rewrite})
+	must(t, err)
+	t.Cleanup(func() { must(t, server.Close()) })
+	resolvConf := filepath.Join(t.TempDir(), "resolv.conf")
+	must(t, os.WriteFile(resolvConf, []byte("search prod.svc.k8s.test svc.k8s.test k8s.test corp.test\noptions ndots:5\n"), 0o644))
+	return func(c *Config) {
+		byAddr(n.at)(c)
+		c.Discovery.Interface = "eth0" // The source then gets the node's address, and not those of this machine.
+		c.Discovery.Registry = discovery.Registry{"srv": srv.New}
+		c.Discovery.Source = "srv://" + name
+		c.Discovery.Size = 3
+		c.Discovery.Pod = true
+		c.Discovery.DNSServers = []netip.AddrPort{server.Addr()}
+		c.Discovery.ResolvConf = resolvConf
+	}
+}
+
+// storedElsewhere is m1 with the data of a cluster whose members have other addresses than the records.
+func storedElsewhere(t *testing.T) *node {
+	t.Helper()
+	n := newLab(t, 3).node(t, "m1")
+	n.stock(t, func(i int, m *seed.Member) {
+		m.Name = "m" + strconv.Itoa(i+1)
+		m.PeerURLs = []string{"http://" + n.addr(n.lab.ip(11+i))}
+	})
+	n.vote(t)
+	return n
+}
+
+// storedClusterRuns serves these members of the data's cluster at the addresses of storedElsewhere.
+func (n *node) storedClusterRuns(t *testing.T, members ...int) {
+	t.Helper()
+	state := n.state(t)
+	var list []listed
+	for _, m := range state.Members {
+		list = append(list, listed{id: m.ID.String(), name: m.Name, urls: m.PeerURLs, started: true})
+	}
+	for _, i := range members {
+		n.serve(t, n.lab.ip(10+i), fakeEtcd(state.ClusterID.String(), func() []listed { return list }))
+	}
+}
+
+var podDisks = map[string]func(*testing.T) *node{
+	"used":       used,
+	"used again": used,
+	"released":   released,
+	"empty":      func(t *testing.T) *node { t.Helper(); return newLab(t, 3).node(t, "m1") },
+	"pending":    func(t *testing.T) *node { t.Helper(); _, nodes, _ := pendingTrio(t, 1); return nodes[0] },
+	"cloned":     func(t *testing.T) *node { t.Helper(); n := storedElsewhere(t); n.storedClusterRuns(t, 2, 3); return n },
+	"restored alone": func(t *testing.T) *node {
+		t.Helper()
+		l := newLab(t, 1)
+		n := l.node(t, "m1")
+		n.stock(t, func(_ int, m *seed.Member) { m.Name = "m1" })
+		l.dns("m2", l.ip(2))
+		l.dns("m3", l.ip(3))
+		return n
+	},
+}
+
+var podPeers = map[string]func(*testing.T, *node){
+	"down":            func(*testing.T, *node) {},
+	"run":             func(t *testing.T, n *node) { t.Helper(); n.othersRun(t, n.allStarted(t, n.state(t).ClusterID.String())) },
+	"another cluster": func(t *testing.T, n *node) { t.Helper(); n.othersRun(t, n.allStarted(t, "c9")) },
+	"removed it":      func(t *testing.T, n *node) { t.Helper(); n.othersRun(t, n.withoutM1(t, http.StatusGone)) },
+}
+
+var podRecords = map[string]func(*node, *podDNS){
+	"complete":            func(*node, *podDNS) {},
+	"own is late":         func(_ *node, d *podDNS) { d.late.Store(1) },
+	"own is missing":      func(n *node, _ *podDNS) { n.forget("m1") },
+	"own has an old IP":   func(n *node, _ *podDNS) { n.dns("m1", n.lab.ip(9)) },
+	"another for own":     func(n *node, _ *podDNS) { n.forget("m1"); n.dns("m4", n.lab.ip(4)) },
+	"swapped":             func(n *node, _ *podDNS) { n.dns("m1", n.lab.ip(2)); n.dns("m2", n.ip) },
+	"one more":            func(n *node, _ *podDNS) { n.dns("m4", n.lab.ip(4)) },
+	"one is missing":      func(n *node, _ *podDNS) { n.forget("m3") },
+	"one lacks its IP":    func(n *node, _ *podDNS) { n.dns("m3", "") },
+	"none":                func(n *node, _ *podDNS) { n.names = nil },
+	"of the other scheme": func(_ *node, d *podDNS) { d.label = "etcd-server-ssl" },
+	"dead name server":    func(_ *node, d *podDNS) { d.dead = true },
+}
+
+// podCase is a generated situation of a pod.
+type podCase struct {
+	disk, peers, records, elsewhere string
+	ifRunning                       decision.IfRunning
+}
+
+func newPodCase(seed uint64) podCase {
+	r := rand.New(rand.NewPCG(seed, 0))
+	pick := func(choices ...string) string { return choices[r.IntN(len(choices))] }
+	disks := slices.Sorted(maps.Keys(podDisks))
+	return podCase{
+		disk:      disks[seed%uint64(len(disks))],
+		peers:     pick(slices.Sorted(maps.Keys(podPeers))...),
+		records:   pick(append(slices.Sorted(maps.Keys(podRecords)), "complete", "complete", "own is late")...),
+		elsewhere: pick("NXDOMAIN", "SERVFAIL", "no answer", "another cluster"),
+		ifRunning: decision.IfRunning(pick(string(decision.Refuse), string(decision.Replace))),
+	}
+}
+
+// outcome starts the pod in a lab of its own. It returns the status, the reason, the forecast and
+// what was written, without the lab's own addresses and IDs.
+func (c podCase) outcome(t *testing.T, name string) string {
+	t.Helper()
+	n := podDisks[c.disk](t)
+	podPeers[c.peers](t, n)
+	d := &podDNS{label: "etcd-server", elsewhere: c.elsewhere}
+	podRecords[c.records](n, d)
+	before := tree(t, n.data)
+	configOut := filepath.Join(filepath.Dir(n.data), "etcd.yaml")
+	res, err := n.start(t, d.source(t, n, name), limit(2500*time.Millisecond), ifRunning(c.ifRunning), func(c *Config) {
+		c.Handoff.ConfigOut = configOut
+		c.ReplaceAfter = time.Hour
+		c.Log = zap.NewNop()
+	}).end()
+
+	lines := []string{fmt.Sprintf("status %d %s, changed: %t", exit.Of(err), exit.ReasonOf(err), tree(t, n.data) != before)}
+	if err == nil && res.Forecast != nil {
+		outcomes, err := json.Marshal([]forecast.Outcome{res.Forecast.DiskLost, res.Forecast.AllDisksLost})
+		must(t, err)
+		lines = append(lines, string(outcomes))
+	}
+	must(t, filepath.WalkDir(filepath.Dir(n.data), func(path string, _ fs.DirEntry, err error) error {
+		lines = append(lines, path)
+		return err
+	}))
+	if config, err := os.ReadFile(configOut); err == nil {
+		lines = append(lines, string(config))
+	}
+	own := strings.NewReplacer(filepath.Dir(n.data), "", n.subnet, "SUBNET.", ":"+strconv.Itoa(int(n.port)), ":PORT")
+	return regexp.MustCompile(`[0-9a-f]{12,}`).ReplaceAllString(own.Replace(strings.Join(lines, "\n")), "ID")
+}
+
+// difference returns how a short name ends otherwise than the full one, or "".
+func (c podCase) difference(t *testing.T) string {
+	t.Helper()
+	names := []string{serviceName, "etcd", "etcd.prod"}
+	outcomes := make([]string, len(names))
+	var runs sync.WaitGroup
+	for i, name := range names {
+		runs.Go(func() { t.Run(name, func(t *testing.T) { outcomes[i] = c.outcome(t, name) }) })
+	}
+	runs.Wait()
+	for i, outcome := range outcomes {
+		if outcome != outcomes[0] {
+			return fmt.Sprintf("with %s:\n%s\n\nwith %s:\n%s", names[0], outcomes[0], names[i], outcome)
+		}
+	}
+	return ""
+}
+
+// TestShortNameEqualsFullName starts generated pods with each form of their Service's name.
+// ETCDINIT_SHORT_NAME_CASES is the number of cases.
+func TestShortNameEqualsFullName(t *testing.T) {
+	t.Parallel()
+	cases, err := strconv.ParseUint(os.Getenv("ETCDINIT_SHORT_NAME_CASES"), 10, 64)
+	if err != nil {
+		cases = 21
+	}
+	var all sync.WaitGroup
+	slots := make(chan struct{}, 7)
+	for seed := range cases {
+		slots <- struct{}{}
+		all.Go(func() {
+			defer func() { <-slots }()
+			t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+				c := newPodCase(seed)
+				// On a busy machine, a peer may miss its round of 350 ms. A real difference repeats.
+				if c.difference(t) == "" {
+					return
+				}
+				if difference := c.difference(t); difference != "" {
+					t.Errorf("%+v\n%s", c, difference)
+				}
+			})
+		})
+	}
+	all.Wait()
+}
+
+// TestSearchDomainIsLoggedOnce: a removed member opens its source for each round.
+func TestSearchDomainIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	n.othersRun(t, n.withoutM1(t, http.StatusGone))
+	n.recordRemoval(t)
+	core, logged := observer.New(zap.InfoLevel)
+	d := &podDNS{label: "etcd-server"}
+	n.start(t, d.source(t, n, "etcd"), ifRunning(decision.Join), limit(rejoinPause+time.Second), func(c *Config) {
+		c.ReplaceAfter = time.Hour
+		c.Log = zap.New(core)
+	}).refused(exit.Disagree, "rejoin-pending")
+	if lines := logged.FilterMessageSnippet("below the search domain").Len(); lines != 1 {
+		t.Errorf("the search domain is logged %d times", lines)
+	}
+}
+
+func TestForecastOfAPodWithALateRecord(t *testing.T) {
+	t.Parallel()
+	for records, want := range map[string]forecast.Action{
+		"own is missing": forecast.Unknown, "own has an old IP": forecast.Unknown, "none": forecast.Unknown,
+		"one is missing": forecast.Wait, "another for own": forecast.Wait,
+	} {
+		t.Run(records, func(t *testing.T) {
+			t.Parallel()
+			n := used(t)
+			d := &podDNS{label: "etcd-server"}
+			podRecords[records](n, d)
+			if f := n.start(t, d.source(t, n, "etcd")).ok().Forecast; f.DiskLost.Action != want {
+				t.Errorf("the forecast is %q, want %s", f.Message, want)
+			}
+		})
+	}
+}
+
+// TestNoUpdateCommandBesideTheOriginal: the command would point a running member at its clone.
+func TestNoUpdateCommandBesideTheOriginal(t *testing.T) {
+	t.Parallel()
+	for name, members := range map[string][]int{"the original is down": {2, 3}, "all run": {1, 2, 3}, "only the original runs": {1}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := storedElsewhere(t)
+			n.storedClusterRuns(t, members...)
+			d := &podDNS{label: "etcd-server"}
+			_, err := n.start(t, d.source(t, n, "etcd"), limit(time.Second)).end()
+			m := exit.Describe(err)
+			printed := strings.Contains(fmt.Sprint(m.Hints, m.Commands), "member update")
+			if exit.ReasonOf(err) != exit.ReasonForeignData || printed == slices.Contains(members, 1) {
+				t.Errorf("%v\nhints %q, commands %q", err, m.Hints, m.Commands)
+			}
+		})
+	}
+}
