@@ -43,8 +43,8 @@ type container struct {
 	Name, Image   string
 	Command, Args []string
 	VolumeMounts  []struct {
-		Name, MountPath string
-		ReadOnly        bool
+		Name, MountPath, MountPropagation string
+		ReadOnly                          bool
 	}
 }
 
