@@ -19,7 +19,7 @@
 //	result, err := etcdinit.Init(ctx, cfg)
 //	etcdConfig, err := embed.ConfigFromFile(result.ConfigOut)
 //	server, err := embed.StartEtcd(etcdConfig)
-//	_, err = etcdinit.Promote(ctx, cfg)
+//	promoted, err := etcdinit.Promote(ctx, cfg)
 //	<-server.Server.ReadyNotify()
 //
 // Promote comes before the wait, because a learner in an idle cluster may not become ready until it is

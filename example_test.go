@@ -60,7 +60,10 @@ func promoteAndWait(ctx context.Context, cfg etcdinit.Config, server *embed.Etcd
 	}()
 
 	// A learner in an idle cluster may not become ready until it is promoted.
-	_, err := etcdinit.Promote(ctx, cfg)
+	promoted, err := etcdinit.Promote(ctx, cfg)
+	if promoted {
+		log.Print("this member is now a voter")
+	}
 	if failure, ok := errors.AsType[*etcdinit.Error](err); ok {
 		if failure.Status == 42 || failure.Status == 45 {
 			return err
