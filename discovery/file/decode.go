@@ -3,8 +3,7 @@ package file
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -24,7 +23,16 @@ type entry struct {
 	PeerURLs   []string `json:"peerURLs"   yaml:"peerURLs"`
 	ClientURLs []string `json:"clientURLs" yaml:"clientURLs"`
 
-	line int
+	line position
+}
+
+// position is the line where a YAML value begins.
+type position int
+
+// UnmarshalYAML reads only the value's position.
+func (l *position) UnmarshalYAML(n *yaml.Node) error {
+	*l = position(n.Line)
+	return nil
 }
 
 // port is a port as the file has it. Templates often put the number in quotes.
@@ -49,6 +57,9 @@ func (p *port) UnmarshalJSON(data []byte) error {
 
 // UnmarshalYAML accepts each of YAML's spellings of a number.
 func (p *port) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind != yaml.ScalarNode {
+		return fmt.Errorf("line %d: want a number from 1 to 65535", n.Line)
+	}
 	*p = port(n.Value)
 	var number float64
 	if n.Decode(&number) == nil {
@@ -57,118 +68,45 @@ func (p *port) UnmarshalYAML(n *yaml.Node) error {
 	return nil
 }
 
-// shape is the form of a value. The decoders' own messages name Go types, so ours describe shapes.
-type shape struct {
-	want   string
-	kind   yaml.Kind
-	item   *shape  // of a list
-	fields []field // of a mapping
-}
-
-type field struct {
-	key string
-	shape
-}
-
-func documentShape() shape {
-	text := func(want string) shape { return shape{want: want, kind: yaml.ScalarNode} }
-	url := text("a URL")
-	urls := shape{want: "a list of URLs", kind: yaml.SequenceNode, item: &url}
-	peer := shape{want: "a peer with host and port, or with peerURLs", kind: yaml.MappingNode, fields: []field{
-		{"name", text("a text")},
-		{"host", text("a host name or an address")},
-		{"port", text("a number from 1 to 65535")},
-		{"peerURLs", urls},
-		{"clientURLs", urls},
-	}}
-	peers := shape{want: "a list of peers", kind: yaml.SequenceNode, item: &peer}
-	return shape{want: "the key 'peers' with a list", kind: yaml.MappingNode, fields: []field{{"peers", peers}}}
-}
-
-// check compares a YAML value with its shape. place is the start of a message: the value's key, if it has one.
-func (s shape) check(n *yaml.Node, place string) error {
-	line := n.Line
-	n = unaliased(n)
-	switch {
-	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null":
-		return nil
-	case n.Kind != s.kind:
-		found := map[yaml.Kind]string{yaml.ScalarNode: "a single value", yaml.SequenceNode: "a list", yaml.MappingNode: "a mapping"}[n.Kind]
-		return fmt.Errorf("line %d: %swant %s, not %s", line, place, s.want, found)
-	case n.Kind == yaml.MappingNode:
-		return s.checkFields(n)
-	}
-	for _, item := range n.Content {
-		if err := s.item.check(item, place); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s shape) checkFields(n *yaml.Node) error {
-	var known, seen []string
-	for _, f := range s.fields {
-		known = append(known, f.key)
-	}
-	for pair := range slices.Chunk(n.Content, 2) {
-		line := pair[0].Line
-		key := unaliased(pair[0]).Value
-		i := slices.Index(known, key)
-		if i < 0 {
-			return fmt.Errorf("line %d: unknown key %q; known are %s", line, key, strings.Join(known, ", "))
-		}
-		if slices.Contains(seen, key) {
-			return fmt.Errorf("line %d: key %q occurs twice", line, key)
-		}
-		seen = append(seen, key)
-		if err := s.fields[i].check(pair[1], key+": "); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func unaliased(n *yaml.Node) *yaml.Node {
-	if n.Alias != nil {
-		return n.Alias
-	}
-	return n
-}
-
-// UnmarshalYAML checks the shape of the whole document first.
-func (d *document) UnmarshalYAML(n *yaml.Node) error {
-	if err := documentShape().check(n, ""); err != nil {
+// UnmarshalYAML keeps the line for messages. With this signature, the decoder still refuses unknown keys.
+func (e *entry) UnmarshalYAML(decode func(any) error) error {
+	type plainEntry entry
+	if err := decode(&e.line); err != nil {
 		return err
 	}
-	type plain document
-	return n.Decode((*plain)(d))
+	return decode((*plainEntry)(e))
 }
 
-// UnmarshalYAML keeps the line for messages.
-func (e *entry) UnmarshalYAML(n *yaml.Node) error {
-	type plain entry
-	e.line = n.Line
-	return n.Decode((*plain)(e))
+// wanted describes a Go type of the document in the terms of the file.
+func wanted(goType string) string {
+	return map[string]string{
+		"file.document": "the key 'peers' with a list", "[]file.entry": "a list of peers",
+		"file.entry": peerShape, "file.plainEntry": peerShape, "[]string": "a list of URLs", "string": "a text",
+	}[goType]
 }
 
-// jsonTypeError describes a JSON value of the wrong type.
-func jsonTypeError(e *json.UnmarshalTypeError) error {
-	s := documentShape()
-	place := ""
-	for key := range strings.SplitSeq(e.Field, ".") {
-		if s.item != nil && len(s.item.fields) > 0 {
-			s = *s.item
-		}
-		if i := slices.IndexFunc(s.fields, func(f field) bool { return strings.EqualFold(f.key, key) }); i >= 0 {
-			place = s.fields[i].key + ": "
-			s = s.fields[i].shape
-		}
+const peerShape = "a peer with host and port, or with peerURLs"
+
+var (
+	wrongType = regexp.MustCompile(`(?s)^(line \d+): cannot unmarshal .* into (\S+)$`)
+	wrongKey  = regexp.MustCompile(`(?s)^(line \d+): field (.*) (not found|already set) in type (\S+)$`)
+)
+
+// withoutGoTypes rewords a message of the YAML decoder.
+func withoutGoTypes(msg string) string {
+	if m := wrongType.FindStringSubmatch(msg); m != nil {
+		return m[1] + ": want " + wanted(m[2])
 	}
-	if s.item != nil && e.Type.Kind() != reflect.Slice { // the list is right, and one of its items is not
-		s = *s.item
+	switch m := wrongKey.FindStringSubmatch(msg); {
+	case m == nil:
+		return msg
+	case m[3] == "already set":
+		return fmt.Sprintf("%s: key %q occurs twice", m[1], m[2])
+	case m[4] == "file.document":
+		return fmt.Sprintf("%s: unknown key %q; known are peers", m[1], m[2])
+	default:
+		return fmt.Sprintf("%s: unknown key %q; known are name, host, port, peerURLs, clientURLs", m[1], m[2])
 	}
-	return fmt.Errorf("%swant %s, not a JSON %s", place, s.want, e.Value)
 }
 
 // likelyCause names the first line with a common cause of YAML errors, which the parser's message does

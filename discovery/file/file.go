@@ -193,7 +193,11 @@ func parse(text []byte) ([]discovery.Peer, error) {
 
 func parseYAML(text []byte, doc *document) error {
 	d := yaml.NewDecoder(bytes.NewReader(text))
+	d.KnownFields(true)
 	err := d.Decode(doc)
+	if mismatch, ok := errors.AsType[*yaml.TypeError](err); ok {
+		err = errors.New(withoutGoTypes(mismatch.Errors[0]))
+	}
 	switch {
 	case errors.Is(err, io.EOF): // comments only
 		return &unfinishedError{errors.New("the file has no content yet"), true}
@@ -230,7 +234,7 @@ func parseJSON(text []byte, doc *document) error {
 		at = syntax.Offset
 	} else if kind, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		at = kind.Offset
-		err = jsonTypeError(kind)
+		err = fmt.Errorf("want %s, not a JSON %s", wanted(kind.Type.String()), kind.Value)
 	}
 	line := 1 + bytes.Count(text[:min(at, int64(len(text)))], []byte("\n"))
 	return fmt.Errorf("line %d: %s", line, strings.TrimPrefix(err.Error(), "json: "))
