@@ -238,7 +238,7 @@ func TestBucket(t *testing.T) {
 		}
 	}
 	for _, name := range []string{ours(1, 1, 1).name, "db-2026-03-04_00-00", "nightly.db"} {
-		if _, err := inBucket(t, server, "prod/"+name).List(t.Context()); !snapstore.IsMissing(err) {
+		if _, err := inBucket(t, server, "prod/"+name).List(t.Context()); exit.ReasonOf(err) != exit.ReasonBackupMissing {
 			t.Errorf("%s does not exist, and is not an empty location: %v", name, err)
 		}
 	}

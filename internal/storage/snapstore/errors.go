@@ -6,9 +6,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// IsMissing reports whether the directory, the bucket or the file of Stat does not exist.
-func IsMissing(err error) bool { return exit.ReasonOf(err) == exit.ReasonBackupMissing }
-
 // IsChanged reports whether a file was replaced or deleted after it was listed.
 func IsChanged(err error) bool { return exit.ReasonOf(err) == exit.ReasonBackupChanged }
 

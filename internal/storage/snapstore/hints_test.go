@@ -17,7 +17,7 @@ import (
 func TestHintsForAMissingDirectory(t *testing.T) {
 	hintsFor := func(dir string) string {
 		_, err := NewStore(Location{Dir: dir}, S3Options{}).List(t.Context())
-		if !IsMissing(err) {
+		if exit.ReasonOf(err) != exit.ReasonBackupMissing {
 			t.Fatalf("%s: %v", dir, err)
 		}
 		return strings.Join(exit.Refusal(err).Hints, "\n")

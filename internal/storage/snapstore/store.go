@@ -21,8 +21,8 @@ type Entry struct {
 }
 
 // Store reads and writes the files of one location. The errors of its methods are of type
-// *exit.Error, or the cause of a context that has ended. IsMissing, IsChanged and IsTemporary tell
-// them apart.
+// *exit.Error, or the cause of a context that has ended. Their reasons, IsChanged and IsTemporary
+// tell them apart.
 type Store interface {
 	// Location is where the files are.
 	Location() Location

@@ -110,7 +110,7 @@ func TestListHasOnlyTheFilesOfTheLocation(t *testing.T) {
 		must(t, errors.Join(s.Remove(t.Context(), "b"), s.Remove(t.Context(), "b")))
 		wantNames(t, s, "a c+ü")
 		for _, name := range []string{"b", "old"} {
-			if _, err := s.Stat(t.Context(), name); !IsMissing(err) {
+			if _, err := s.Stat(t.Context(), name); exit.ReasonOf(err) != exit.ReasonBackupMissing {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
