@@ -22,8 +22,8 @@ import (
 // written when a run starts and when it ends. The zero value writes nothing.
 type Metrics struct {
 	Path        string
-	Version     string // This is the version of etcdinit.
-	EtcdVersion string // This is the version of the etcd packages that write the seed.
+	Version     string // the version of etcdinit
+	EtcdVersion string // the version of the etcd packages that write the seed
 	Log         *zap.Logger
 
 	// Certificates is nil until the configuration has been read.

@@ -22,9 +22,9 @@ const (
 // Input is what the caller has given to a command.
 type Input struct {
 	Command   Command
-	Args      []string // This is the whole command line.
-	Arguments []string // These are the command's positional arguments.
-	Flags     []Flag   // These are all flags of the command, also those that are not given.
+	Args      []string // the whole command line
+	Arguments []string // the command's positional arguments
+	Flags     []Flag   // all flags of the command, also those that are not given
 	Environ   []string
 	// Dir and its parent have the host's files. With "", none are read.
 	Dir string

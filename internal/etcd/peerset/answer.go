@@ -37,7 +37,7 @@ func (f *Finder) Ask(ctx context.Context, provider discovery.Provider, retry boo
 	deadline := time.Now().Add(QuickTime)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	peers, err := f.PeersNow(ctx, provider, retry)
+	peers, err := f.CurrentPeers(ctx, provider, retry)
 	return Answer{Peers: peers, Err: err, TimeLeft: time.Until(deadline)}
 }
 

@@ -158,19 +158,14 @@ func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, sh
 	})
 }
 
-// Quick is Ask followed by Identify.
-func (f *Finder) Quick(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
-	return f.Identify(f.Ask(ctx, provider, retry))
-}
-
-// Now is Quick without a time limit of its own.
-func (f *Finder) Now(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
-	peers, err := f.PeersNow(ctx, provider, retry)
+// CurrentSet is CurrentPeers with this node marked.
+func (f *Finder) CurrentSet(ctx context.Context, provider discovery.Provider, retry bool) (Set, error) {
+	peers, err := f.CurrentPeers(ctx, provider, retry)
 	return f.Identify(Answer{Peers: peers, Err: err})
 }
 
-// PeersNow is the answer of Now: the whole set, or a part of it with the error.
-func (f *Finder) PeersNow(ctx context.Context, provider discovery.Provider, retry bool) ([]discovery.Peer, error) {
+// CurrentPeers is Ask without a time limit of its own. It returns the whole set, or a part of it with the error.
+func (f *Finder) CurrentPeers(ctx context.Context, provider discovery.Provider, retry bool) ([]discovery.Peer, error) {
 	if f.FromInitialCluster() {
 		return f.listedPeers(ctx), nil
 	}
@@ -202,6 +197,5 @@ func (f *Finder) AnySize(ctx context.Context, limit int) []discovery.Peer {
 	if err != nil {
 		return nil
 	}
-	found, _ := finder.Quick(ctx, provider, false) // the error says that fewer peers were found
-	return found.Peers
+	return finder.Ask(ctx, provider, false).Peers // The error only reports that fewer peers were found.
 }

@@ -25,8 +25,8 @@ func (g *growing) Discover(context.Context) ([]discovery.Peer, error) {
 	return g.whole, nil
 }
 
-// TestQuick: a restart is patient only while its own record may still appear.
-func TestQuick(t *testing.T) {
+// TestAsk: a restart is patient only while its own record may still appear.
+func TestAsk(t *testing.T) {
 	t.Parallel()
 	peer := func(name, ip string) discovery.Peer {
 		return discovery.Peer{
@@ -50,7 +50,7 @@ func TestQuick(t *testing.T) {
 			t.Parallel()
 			g := &growing{part: tt.part, whole: []discovery.Peer{me, other, third}}
 			f := Finder{Etcd: &etcdconf.Config{}, Log: zap.NewNop(), Options: Options{Size: 3, SelfIP: me.Addrs[0]}}
-			found, err := f.Quick(t.Context(), g, tt.patient)
+			found, err := f.Identify(f.Ask(t.Context(), g, tt.patient))
 			if g.asked != tt.asked || (err == nil) != (tt.asked == 3) {
 				t.Fatalf("asked %d times, want %d: %v", g.asked, tt.asked, err)
 			}

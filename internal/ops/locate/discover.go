@@ -17,7 +17,7 @@ func (t Target) Discover(ctx context.Context) Cluster {
 		var provider discovery.Provider
 		provider, at.DiscoveryErr = t.Finder.Open()
 		if at.DiscoveryErr == nil {
-			at.Peers, at.DiscoveryErr = t.Finder.PeersNow(ctx, provider, false)
+			at.Peers, at.DiscoveryErr = t.Finder.CurrentPeers(ctx, provider, false)
 		}
 	}
 	book := &peerset.AddressBook{}

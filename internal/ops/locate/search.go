@@ -18,7 +18,7 @@ const findPause = 250 * time.Millisecond
 // Search looks for the cluster of one command. It asks discovery, and then the endpoints.
 type Search struct {
 	Target   Target
-	Timeout  time.Duration // This is the command's --timeout. 0 means no limit.
+	Timeout  time.Duration // the command's --timeout; 0 means no limit
 	Progress *progress.Display
 
 	warnedOfDiscovery bool

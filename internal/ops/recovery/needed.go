@@ -179,7 +179,7 @@ func knownVoters(ctx context.Context, node agent.Node, state *seed.State) (plan 
 	if provider, err := finder.Open(); err == nil { // Run reports a failure of discovery
 		ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
 		defer cancel()
-		peers, _ := finder.PeersNow(ctx, provider, false)
+		peers, _ := finder.CurrentPeers(ctx, provider, false)
 		for i, p := range peers {
 			plan.Members = append(plan.Members, barrier.Member{ID: types.ID(i + 1).String(), Name: p.Name, PeerURLs: p.PeerURLs})
 		}

@@ -76,7 +76,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 			look = func(ctx context.Context) (peerset.Set, error) {
 				ctx, cancel := context.WithTimeout(ctx, watchBudget)
 				defer cancel()
-				return a.watched.Load().Now(ctx, provider, false)
+				return a.watched.Load().CurrentSet(ctx, provider, false)
 			}
 		}
 		a.watcher = peerset.NewWatcher(context.WithoutCancel(ctx), a.Log, look) // it outlives --timeout, which may be extended

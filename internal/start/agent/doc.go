@@ -19,7 +19,7 @@ The loop repeats four things until a step ends the run:
  2. input collects the facts in a [decision.Input].
  3. decide gets the first matching row of the decision table from [decision.Decide]. A row has a
     rule, which names it, and a step.
- 4. step and perform check that the step may run now. act then calls the step's method.
+ 4. perform checks that the step may run now. act then calls the step's method.
 
 No step calls the next one. A run that was killed therefore continues from what is on the disk, and
 a volume that is mounted late changes the next decision. To watch a run, use --log-level=debug: each
@@ -28,14 +28,20 @@ decision is a line "decided" with its rule and step.
 # A bootstrap
 
 All nodes start at once with empty disks and the same settings. Apart from waits, each makes six
-decisions:
+decisions. Each is listed with its text in the log, and its step's method:
 
-	RulePlan          findPlan     asks discovery, finds this node and makes the plan
-	RuleAsk           openBarrier  opens the peer port; from now on, observe asks the peers
-	RuleAllThere      prepare      gives the disk its ID, because all peers have the same plan
-	RuleAllAgree      commit       writes the seed, because all propose the same roster of disk IDs
-	RuleAllCommitted  release      removes the pending marker, because all have written their seeds
-	RuleHandOver      keep         ends the loop; result then writes the handoff for etcd
+	RulePlan          "plan not known"          findPlan
+	    asks discovery, finds this node and makes the plan
+	RuleAsk           "peers not asked"         openBarrier
+	    opens the peer port; from now on, observe asks the peers
+	RuleAllThere      "all are there"           prepare
+	    gives the disk its ID, because all peers have the same plan
+	RuleAllAgree      "all propose one roster"  commit
+	    writes the seed, because all propose the same roster of disk IDs
+	RuleAllCommitted  "all disks are bound"     release
+	    removes the pending marker, because all have written their seeds
+	RuleHandOver      "released"                keep
+	    ends the loop; result then writes the handoff for etcd
 
 The seed is the data directory of a member that has not run yet. While it is pending, etcd must not
 start on it. A node may also release its seed because a peer has done so (RuleReleased). Package
@@ -51,7 +57,7 @@ The first decision makes the SRV query. Await repeats it until the answer is com
 	Await       discovery/await.go
 	try         discovery/await.go
 	Discover    discovery/srv/srv.go
-	lookUp      discovery/srv/search.go
+	choose      discovery/srv/search.go           completes a short name
 	ask         discovery/srv/search.go           sends the query
 
 AwaitSelf then finds this node in the answer by its IP address:
@@ -84,9 +90,12 @@ etcd finds its members in the data, it needs neither discovery nor initial-clust
 The directory has a member's data. Before any decision, observe checks that data with checkDisk and
 [seed.Check]. Three decisions follow:
 
-	RuleDiscover    askDiscovery  checks that the data belongs to this node
-	RuleRestartAsk  askPeers      asks the peers whether the member was removed, copied or replaced
-	RuleKeep        keep          ends the loop; result then writes the handoff for etcd
+	RuleDiscover      "records not asked"       askDiscovery
+	    checks that the data belongs to this node
+	RuleRestartAsk    "data, peers not asked"   askPeers
+	    asks the peers whether the member was removed, copied or replaced
+	RuleKeep          "ours"                    keep
+	    ends the loop; result then writes the handoff for etcd
 
 askDiscovery calls [restartcheck.Compare], or [restartcheck.CompareList] without a discovery source.
 askPeers calls [restartcheck.AskPeers], which passes the answers to [verdict.Decide]. A source or a peer

@@ -34,10 +34,10 @@ func documentedRules(t *testing.T, heading string) (rules []decision.Rule) {
 	declarations := readText(t, paths...)
 	_, section, _ := strings.Cut(readText(t, "doc.go"), "\n# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n# ")
-	for _, row := range regexp.MustCompile(`(?m)^\t(Rule\w+) `).FindAllStringSubmatch(section, -1) {
+	for _, row := range regexp.MustCompile(`(?m)^\t(Rule\w+) +(".*")`).FindAllStringSubmatch(section, -1) {
 		value := regexp.MustCompile(`\t` + row[1] + ` +Rule = (".*")`).FindStringSubmatch(declarations)
-		if value == nil {
-			t.Fatalf("doc.go names %s, which package decision does not declare", row[1])
+		if value == nil || value[1] != row[2] {
+			t.Fatalf("doc.go names %s %s, which package decision does not declare", row[1], row[2])
 		}
 		rule, err := strconv.Unquote(value[1])
 		must(t, err)

@@ -142,8 +142,11 @@ var podDisks = map[string]func(*testing.T) *node{
 }
 
 var podPeers = map[string]func(*testing.T, *node){
-	"down":            func(*testing.T, *node) {},
-	"run":             func(t *testing.T, n *node) { t.Helper(); n.othersRun(t, n.allStarted(t, n.state(t).ClusterID.String())) },
+	"down": func(*testing.T, *node) {},
+	"run": func(t *testing.T, n *node) {
+		t.Helper()
+		n.othersRun(t, n.allStarted(t, n.state(t).ClusterID.String()))
+	},
 	"another cluster": func(t *testing.T, n *node) { t.Helper(); n.othersRun(t, n.allStarted(t, "c9")) },
 	"removed it":      func(t *testing.T, n *node) { t.Helper(); n.othersRun(t, n.withoutM1(t, http.StatusGone)) },
 }

@@ -68,7 +68,7 @@ func (f *Facts) memberName(m etcdclient.Member) string {
 // joinCause explains why this node cannot join now.
 func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 	c := &f.Join.Cause
-	me := f.short()
+	me := f.shortName()
 	member := f.memberName(c.Member)
 	mine := f.Join.Mine.ID.String()
 	switch c.Kind {

@@ -54,7 +54,7 @@ func disputed(f *Facts, _ decision.Outcome) exit.Message {
 		},
 	}
 	if clusters := answersByCluster(&f.Own); len(clusters) == 1 {
-		m.Msg = "a running cluster lists this node's peer URL under another name than " + f.short()
+		m.Msg = "a running cluster lists this node's peer URL under another name than " + f.shortName()
 	}
 	return m
 }

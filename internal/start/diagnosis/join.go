@@ -19,7 +19,7 @@ func voterOwed(f *Facts, out decision.Outcome) *exit.Error {
 	answer, _ := decision.NeverStarted(&f.View)
 	me, _ := answer.MemberAt(f.Plan.Self.PeerURLs)
 	return &exit.Error{
-		Reason: exit.ReasonVoterAdded, Msg: f.short() + " was added as a voter, and its cluster has no quorum until it runs",
+		Reason: exit.ReasonVoterAdded, Msg: f.shortName() + " was added as a voter, and its cluster has no quorum until it runs",
 		Details: []string{
 			f.directory(), exit.Detail("cluster", clusterOf(&answer.ProbeResult, true)), exit.Detail("member", me.ID),
 			exit.Detail("running on", names(out.Peers)),
@@ -64,7 +64,7 @@ func wrongVersion(f *Facts, out decision.Outcome) *exit.Error {
 
 func duplicateRun(f *Facts, _ decision.Outcome) exit.Message {
 	found := f.ownFinding()
-	return exit.Message{Msg: "another etcdinit runs as " + f.short() + ", so this node is not added", Details: []string{found.evidence()}}
+	return exit.Message{Msg: "another etcdinit runs as " + f.shortName() + ", so this node is not added", Details: []string{found.evidence()}}
 }
 
 func quotaTooSmall(f *Facts, _ decision.Outcome) exit.Message {
@@ -79,7 +79,7 @@ func quotaTooSmall(f *Facts, _ decision.Outcome) exit.Message {
 }
 
 func learnerRunsElsewhere(f *Facts, _ decision.Outcome) exit.Message {
-	return exit.Message{Msg: f.short() + " already runs as a learner on another host", Details: f.entryDetails(), Hints: []string{stopOther}}
+	return exit.Message{Msg: f.shortName() + " already runs as a learner on another host", Details: f.entryDetails(), Hints: []string{stopOther}}
 }
 
 // noBootstrap explains why a node that is not set to join does not bootstrap either. It is empty if the
@@ -107,14 +107,14 @@ func nobodyRuns(f *Facts, out decision.Outcome) exit.Message {
 
 func addedJustNow(f *Facts, out decision.Outcome) exit.Message {
 	return exit.Message{
-		Msg:     "the running members do not yet agree that " + f.short() + " has never started",
-		Details: []string{exit.Detail("asked", at(out.Peers))},
+		Msg:     "the running members do not yet agree that " + f.shortName() + " has never started",
+		Details: []string{exit.Detail("asked", answeredURLs(out.Peers))},
 	}
 }
 
 func notAMember(f *Facts, out decision.Outcome) *exit.Error {
 	e := &exit.Error{
-		Reason: exit.ReasonClusterRuns, Msg: f.short() + " is not a member of the running cluster",
+		Reason: exit.ReasonClusterRuns, Msg: f.shortName() + " is not a member of the running cluster",
 		Details: append(f.entryDetails(), unfinishedRemoval(f.Removal)), Note: f.joinNote(""),
 	}
 	f.adviseJoin(e, "to add this node", out.Peers)
@@ -123,7 +123,7 @@ func notAMember(f *Facts, out decision.Outcome) *exit.Error {
 
 func addedAsVoter(f *Facts, out decision.Outcome) *exit.Error {
 	e := &exit.Error{
-		Reason: exit.ReasonVoterAdded, Msg: f.short() + " was added as a voter, but etcdinit joins only as a learner",
+		Reason: exit.ReasonVoterAdded, Msg: f.shortName() + " was added as a voter, but etcdinit joins only as a learner",
 		Details: f.entryDetails(), Note: f.joinNote("A voter counts for the quorum before it has any data."),
 	}
 	f.adviseJoin(e, "to add it as a learner instead", out.Peers, f.removal(out.Peers, f.Join.Mine.ID.String()))

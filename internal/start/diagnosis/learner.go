@@ -44,7 +44,7 @@ func membersOnLocalhost(f *Facts, _ decision.Outcome) exit.Message {
 
 func startedFromCopy(f *Facts, _ decision.Outcome) exit.Message {
 	return exit.Message{
-		Msg: f.short() + " has already started from a copy of this disk", Details: f.entryDetails(),
+		Msg: f.shortName() + " has already started from a copy of this disk", Details: f.entryDetails(),
 		Note:  "etcd has never run on this disk, and two etcds must not share a member ID.",
 		Hints: []string{"find the machine that has the copy, and keep only one of the two"},
 	}

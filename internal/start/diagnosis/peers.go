@@ -443,9 +443,9 @@ func (f *Facts) duplicate(url string) Finding {
 		here = f.Addr.String()
 	}
 	return Finding{
-		rank: mistake, cause: "two nodes run as " + f.short(), hint: "stop one of the two nodes that run as " + f.Plan.Self.Name,
+		rank: mistake, cause: "two nodes run as " + f.shortName(), hint: "stop one of the two nodes that run as " + f.Plan.Self.Name,
 		problem: fmt.Sprintf("two agents have the identity of %s: this one%s with %s, and one with %s that answers at %s%s",
-			f.me(), inParentheses(here), otherDisk(f.View.Disk), otherDisk(last.Answer.Disk), url, inParentheses(last.Addr)),
+			f.nameAndID(), inParentheses(here), otherDisk(f.View.Disk), otherDisk(last.Answer.Disk), url, inParentheses(last.Addr)),
 	}
 }
 

@@ -50,7 +50,7 @@ func (f *Facts) EtcdRuns(out decision.Outcome) *exit.Error {
 	last := &peers[0].Last
 	e := &exit.Error{
 		Reason: exit.ReasonEtcdRuns, Msg: "cannot recover the cluster while an etcd is running",
-		Details: []string{exit.Detail("cluster", last.ClusterID), exit.Detail("running at", at(peers))}, Note: unchanged,
+		Details: []string{exit.Detail("cluster", last.ClusterID), exit.Detail("running at", answeredURLs(peers))}, Note: unchanged,
 		Hints: []string{"stop etcd on every node first, so that nothing is written while the members compare their data"},
 	}
 	if b.Of != 0 && last.ClusterID != b.Of.String() {

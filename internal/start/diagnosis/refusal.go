@@ -55,16 +55,16 @@ func bootstrappedWithout(f *Facts, out decision.Outcome) *exit.Error {
 	answer := &out.Peers[0].Last.Answer
 	disk := answer.Roster.Disk(f.Plan.MemberID.String())
 	e := &exit.Error{
-		Reason: exit.ReasonClusterRuns, Msg: "the cluster was bootstrapped without " + f.short() + " (--without)",
+		Reason: exit.ReasonClusterRuns, Msg: "the cluster was bootstrapped without " + f.shortName() + " (--without)",
 		Details: []string{
-			f.directory(), exit.Detail("cluster", answer.ClusterID), exit.Detail("released at", at(out.Peers)),
+			f.directory(), exit.Detail("cluster", answer.ClusterID), exit.Detail("released at", answeredURLs(out.Peers)),
 			exit.Detail("original disk", string(disk)),
 		},
 		Note: f.Note(),
 	}
 	lead := "to add this node once the cluster is running"
 	if disk != "" {
-		e.Msg = "the cluster was bootstrapped with another disk for " + f.short()
+		e.Msg = "the cluster was bootstrapped with another disk for " + f.shortName()
 		e.Hints = []string{mountHint}
 		lead = "if that disk is lost and no other node has taken its place"
 	}
@@ -90,8 +90,8 @@ func sharedDisk(f *Facts, _ decision.Outcome) *exit.Error {
 
 func ranElsewhere(f *Facts, out decision.Outcome) *exit.Error {
 	e := &exit.Error{
-		Reason: exit.ReasonDiskCopied, Msg: f.short() + " has already run on a copy of this disk",
-		Details: []string{f.directory(), exit.Detail("member", f.me()), exit.Detail("listed as started by", at(out.Peers))},
+		Reason: exit.ReasonDiskCopied, Msg: f.shortName() + " has already run on a copy of this disk",
+		Details: []string{f.directory(), exit.Detail("member", f.nameAndID()), exit.Detail("listed as started by", answeredURLs(out.Peers))},
 		Note:    neverReleased,
 		Hints:   []string{"if the other disk still exists, use that one"},
 	}
@@ -101,10 +101,10 @@ func ranElsewhere(f *Facts, out decision.Outcome) *exit.Error {
 
 func removedBeforeStart(f *Facts, out decision.Outcome) *exit.Error {
 	e := &exit.Error{
-		Reason: exit.ReasonRemoved, Msg: f.short() + " was removed from its cluster before it first started",
+		Reason: exit.ReasonRemoved, Msg: f.shortName() + " was removed from its cluster before it first started",
 		Details: []string{
-			f.directory(), exit.Detail("member", f.me()), exit.Detail("cluster", f.State.ClusterID.String()),
-			exit.Detail("not listed by", at(out.Peers)),
+			f.directory(), exit.Detail("member", f.nameAndID()), exit.Detail("cluster", f.State.ClusterID.String()),
+			exit.Detail("not listed by", answeredURLs(out.Peers)),
 		},
 		Note: neverReleased,
 	}
@@ -131,13 +131,13 @@ func otherClusterRuns(f *Facts, out decision.Outcome) *exit.Error {
 
 // contradicted is the refusal after a release that a second check has disproved.
 func contradicted(f *Facts, out decision.Outcome) *exit.Error {
-	seen := exit.Detail("listed as started by", at(out.Peers))
+	seen := exit.Detail("listed as started by", answeredURLs(out.Peers))
 	if last := &f.View.SelfLast; len(out.Peers) == 0 {
 		seen = exit.Detail("another run", "answers at this member's own URL "+last.URL+inParentheses(last.Addr))
 	}
 	return &exit.Error{
 		Reason: exit.ReasonDiskCopied, Msg: "a copy of this disk was released at the same time",
-		Details: []string{f.directory(), exit.Detail("member", f.me()), seen},
+		Details: []string{f.directory(), exit.Detail("member", f.nameAndID()), seen},
 		Note:    "The seed is marked as pending again.",
 		Hints:   []string{"stop the other process, or move this directory aside"},
 	}
@@ -165,8 +165,8 @@ func (f *Facts) directory() string { return exit.Detail("data directory", f.Etcd
 // maxNames is the length of the names in a first line. Longer ones are left to the evidence.
 const maxNames = 32
 
-// short is this member's name for a first line.
-func (f *Facts) short() string {
+// shortName is this member's name for a first line.
+func (f *Facts) shortName() string {
 	if len(f.Plan.Self.Name) > maxNames {
 		return "this member"
 	}
@@ -207,7 +207,7 @@ func badWithout(f *Facts, _ decision.Outcome) *exit.Error {
 	return e
 }
 
-func (f *Facts) me() string { return phrase.Member(f.Plan.Self.Name, f.Plan.MemberID) }
+func (f *Facts) nameAndID() string { return phrase.Member(f.Plan.Self.Name, f.Plan.MemberID) }
 
 // Others are the names of the plan's other members.
 func (f *Facts) Others() []string {
@@ -240,7 +240,7 @@ func names(peers []barrier.PeerView) string {
 	return strings.Join(list, ", ")
 }
 
-// at names the place of an answer.
-func at(peers []barrier.PeerView) string {
+// answeredURLs lists the URLs at which the peers have answered.
+func answeredURLs(peers []barrier.PeerView) string {
 	return phrase.List(peers, ", ", func(p barrier.PeerView) string { return p.Last.URL })
 }

@@ -14,7 +14,7 @@ import (
 // memberDiskLost is the refusal for a voter or a learner that --if-running does not allow to be replaced.
 func memberDiskLost(f *Facts, out decision.Outcome) *exit.Error {
 	e := &exit.Error{
-		Reason: exit.ReasonClusterRuns, Msg: f.short() + " has an empty data directory, but its cluster is running",
+		Reason: exit.ReasonClusterRuns, Msg: f.shortName() + " has an empty data directory, but its cluster is running",
 		Details: f.entryDetails(), Note: f.joinNote("Starting empty under the old member ID could lose writes."),
 		Hints: []string{mountHint},
 	}
@@ -26,7 +26,7 @@ func memberDiskLost(f *Facts, out decision.Outcome) *exit.Error {
 func tooFewVoters(f *Facts, out decision.Outcome) *exit.Error {
 	e := memberDiskLost(f, out)
 	e.Reason = exit.ReasonTooFewMembers
-	e.Msg = fmt.Sprintf("%s is not replaced, because its cluster has fewer than %d voters", f.short(), join.MinVoters)
+	e.Msg = fmt.Sprintf("%s is not replaced, because its cluster has fewer than %d voters", f.shortName(), join.MinVoters)
 	e.Note = f.joinNote("")
 	return e
 }

@@ -14,7 +14,7 @@ func behindSnapshot(f *Facts, out decision.Outcome) exit.Message {
 	return exit.Message{
 		Msg: "cluster " + id + " has probably started empty: its revision is below the snapshot's",
 		Details: []string{
-			exit.Detail("running on", names(out.Peers)+inParentheses(at(out.Peers))),
+			exit.Detail("running on", names(out.Peers)+inParentheses(answeredURLs(out.Peers))),
 			exit.Detail("cluster's revision", strconv.FormatInt(f.Join.Revision, 10)),
 			exit.Detail("snapshot", f.Snapshot.Path),
 			exit.Detail("snapshot's revision", strconv.FormatInt(f.Snapshot.Revision, 10)),

@@ -49,7 +49,7 @@ func runningRefusal(f *Facts, out decision.Outcome) *exit.Error {
 	complete := slices.IndexFunc(peers, func(p barrier.PeerView) bool { return !partialList(f.Plan, p.Last.Members) })
 	last := &peers[max(complete, 0)].Last
 	e := &exit.Error{
-		Reason: exit.ReasonClusterRuns, Msg: f.short() + " has an empty data directory, but its cluster is running", Note: f.Note(),
+		Reason: exit.ReasonClusterRuns, Msg: f.shortName() + " has an empty data directory, but its cluster is running", Note: f.Note(),
 		Details: []string{f.directory(), exit.Detail("cluster", clusterOf(last, complete >= 0)), exit.Detail("running on", names(peers))},
 	}
 	listed := ownEntry(f.Plan, last.Members) >= 0
@@ -65,7 +65,7 @@ func runningRefusal(f *Facts, out decision.Outcome) *exit.Error {
 	case listed || complete < 0:
 		f.adviseOnLostDisk(e, peers)
 	default:
-		e.Msg = "the cluster is running, and " + f.short() + " is not a member of it"
+		e.Msg = "the cluster is running, and " + f.shortName() + " is not a member of it"
 		e.Details = append(e.Details,
 			exit.Detail("not listed", strings.Join(f.Plan.Self.PeerURLs, ",")),
 			exit.Detail("discovered", fmt.Sprintf("%d members", len(f.Plan.Members))), unfinishedRemoval(f.Removal))
@@ -156,7 +156,7 @@ func (f *Facts) adviseWithoutQuorum(e *exit.Error, running []barrier.PeerView, l
 		e.Msg = "too many voters have empty data directories, so the cluster has lost its quorum"
 		e.Hints = []string{mountHint, "if the disks are lost for good" + rescue}
 	default:
-		e.Msg = f.short() + " has an empty data directory, and its cluster has no quorum"
+		e.Msg = f.shortName() + " has an empty data directory, and its cluster has no quorum"
 		e.Hints = []string{mountHint, "start " + names(missing) + " first, then this node again", "if most disks are lost for good" + rescue}
 	}
 }

@@ -27,7 +27,7 @@ import (
 type Program struct {
 	Path    string
 	Command []string // The command line begins with the program's name.
-	Environ []string // This is etcdinit's environment. etcd gets it without the credentials.
+	Environ []string // etcdinit's environment; etcd gets it without the credentials
 	Log     *zap.Logger
 }
 

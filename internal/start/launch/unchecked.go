@@ -33,7 +33,7 @@ type Unchecked struct {
 	EmptyDiskSetting string
 	// WrongValue is the error of the flags whose values only an empty disk needs.
 	WrongValue error
-	Marker     string        // This is the file of --require-mark.
+	Marker     string        // the file of --require-mark
 	Timeout    time.Duration // This limits the wait for that file.
 	OnWait     func(progress.Wait)
 }
