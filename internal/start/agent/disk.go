@@ -46,7 +46,11 @@ func changedMeanwhile(err error) bool { return exit.IsSeed(err, seed.Changed) }
 // checkWritable checks that every output of the run can be written. It runs before discovery and the
 // peers are asked, and again before each write, because a file that cannot be written must not
 // fail a run for which other members wait.
+// It does so before the first step, and before each step that writes.
 func (a *agent) checkWritable(step decision.Step) error {
+	if step == decision.StepRefuse || (a.outputsWritable && !step.Writes()) {
+		return nil
+	}
 	if a.disk.Empty() {
 		if err := a.checkSettings(); err != nil {
 			return err
@@ -76,7 +80,9 @@ func (a *agent) checkWritable(step decision.Step) error {
 	if step == decision.StepAddLearner {
 		spec.Room = a.join.tracker.DBSize
 	}
-	return seed.Ready(a.state, spec)
+	err := seed.Ready(a.state, spec)
+	a.outputsWritable = a.outputsWritable || err == nil
+	return err
 }
 
 // recheckOutputs makes checkWritable run before the next step, because an empty disk needs more checks.

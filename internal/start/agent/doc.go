@@ -19,7 +19,7 @@ The loop repeats four things until a step ends the run:
  2. input collects the facts in a [decision.Input].
  3. decide gets the first matching row of the decision table from [decision.Decide]. A row has a
     rule, which names it, and a step.
- 4. perform checks that the step may run now. act then calls the step's method.
+ 4. checkWritable and perform check that the step may run now. act then calls the step's method.
 
 No step calls the next one. A run that was killed therefore continues from what is on the disk, and
 a volume that is mounted late changes the next decision. To watch a run, use --log-level=debug: each

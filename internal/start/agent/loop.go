@@ -62,7 +62,12 @@ func (a *agent) loop(ctx context.Context) error {
 		a.updateBootWait()
 		out := a.decide(a.input(sleep.Expired(ctx)))
 		a.limit.credit += a.restore.boot.timeoutChange(out, time.Now())
-		done, err := a.perform(ctx, out)
+		a.rule = out.Rule
+		var done bool
+		err := a.checkWritable(out.Step)
+		if err == nil {
+			done, err = a.perform(ctx, out)
+		}
 		switch {
 		case seed.Locked(err):
 			if err := a.waitForLock(ctx, err); err != nil {
@@ -83,16 +88,9 @@ func (a *agent) decide(in decision.Input) decision.Outcome {
 	return out
 }
 
-// perform calls act, unless the run is dry, the time is up or the step must wait. Before the first step
-// and before each write, it checks that all output files can be written. It reports whether the run is done.
+// perform calls act, unless the run is dry, the time is up or the step must wait. It reports whether the
+// run is done.
 func (a *agent) perform(ctx context.Context, out decision.Outcome) (done bool, err error) {
-	a.rule = out.Rule
-	if out.Step != decision.StepRefuse && (!a.outputsWritable || out.Step.Writes()) {
-		if err := a.checkWritable(out.Step); err != nil {
-			return false, err
-		}
-		a.outputsWritable = true
-	}
 	if a.dry {
 		return a.dryAct(ctx, out)
 	}
