@@ -19,7 +19,9 @@ func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Er
 	}
 	written := s.written
 	details := s.details()
-	failed := slices.IndexFunc(s.searched, func(c *candidate) bool { return c.err != nil && (c.ofPod || !s.member || written.found()) })
+	failed := slices.IndexFunc(s.searched, func(c *candidate) bool {
+		return c.err != nil && !resolve.NotServed(c.err) && (c.ofPod || !s.member || written.found())
+	})
 	foreign := slices.IndexFunc(s.searched, (*candidate).found)
 	switch {
 	case written.err != nil && s.writtenFirst:

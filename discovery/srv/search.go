@@ -169,11 +169,12 @@ func (s *search) next() *candidate {
 	return nil
 }
 
-// firstWithRecords is next in the order of Go's resolver. No address confirms this choice, so it never
-// takes a search domain after one that has failed or is slow.
+// firstWithRecords returns the first name with records in the order of Go's resolver, or the name whose
+// answer it needs. No address confirms this choice, so it never takes a search domain after one that has
+// failed or is slow.
 func (s *search) firstWithRecords() *candidate {
 	written := s.written
-	// A command can wait for a slow answer. A restart cannot.
+	// A command waits for the name as written even if that is slow. A restart has no time for that.
 	takeWritten := written.pending() || written.found() || (written.state == slow && !s.member)
 	if s.writtenFirst && takeWritten {
 		return written
@@ -187,7 +188,7 @@ func (s *search) firstWithRecords() *candidate {
 			return nil
 		case c.pending():
 			return c
-		case c.empty(), c.found() && s.member && !c.ofPod:
+		case c.empty(), resolve.NotServed(c.err), c.found() && s.member && !c.ofPod:
 		case c.found() && !failed:
 			return c
 		case c.found(), c.ofPod: // The name as written must not take the place of this one.

@@ -45,6 +45,15 @@ func failing(domain string) dnstest.Faults {
 	}}
 }
 
+// servingOnly refuses the queries for all other domains.
+func servingOnly(domain string) dnstest.Faults {
+	return dnstest.Faults{Rewrite: func(m *dns.Msg) {
+		if !strings.HasSuffix(m.Question[0].Name, "."+domain+".") {
+			m.Rcode = dns.RcodeRefused
+		}
+	}}
+}
+
 // dropping gives no answer that the client would accept to the queries for one domain.
 func dropping(domain string) dnstest.Faults {
 	return dnstest.Faults{Rewrite: func(m *dns.Msg) {
@@ -117,6 +126,9 @@ func TestSearchList(t *testing.T) {
 		},
 		"no member, the namespace fails": {
 			source: "etcd", conf: podConf, zone: cluster("etcd", 20, 21), faults: failing("etcd.ns.svc.k8s"), noMember: true, err: "SERVFAIL",
+		},
+		"no member, a zone's own server": {
+			source: "etcd", conf: podConf, zone: cluster("etcd", 20, 21), faults: servingOnly("etcd"), noMember: true, domain: "etcd",
 		},
 		"pod in no answer":          {source: "etcd", conf: podConf, zone: cluster("etcd", 30, 31) + namespace, domain: "etcd.ns.svc.k8s"},
 		"pod, with its namespace":   {source: "etcd.ns", conf: podConf, zone: namespace, domain: "etcd.ns.svc.k8s"},

@@ -2,6 +2,7 @@ package resolve
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -179,7 +180,22 @@ rounds:
 	if !sleep.Over(ctx) { // a question that was cut short says nothing about the servers
 		p.slow.Store(!slices.ContainsFunc(asked, func(s netip.AddrPort) bool { return !failures[s].timedOut }))
 	}
-	return nil, netip.AddrPort{}, unanswered(p.pod, name, qtype, asked, failures)
+	err := unanswered(p.pod, name, qtype, asked, failures)
+	refused := !slices.ContainsFunc(p.servers, func(s netip.AddrPort) bool { return failures[s] == nil || failures[s].rcode != dns.RcodeRefused })
+	if refused && len(p.Client.servers) > 0 {
+		err = notServedError{err}
+	}
+	return nil, netip.AddrPort{}, err
+}
+
+type notServedError struct{ error }
+
+func (e notServedError) Unwrap() error { return e.error }
+
+// NotServed reports whether the user has named the servers, and all have refused the query. A zone's own
+// server does that for every other zone.
+func NotServed(err error) bool {
+	return errors.As(err, new(notServedError))
 }
 
 // unanswered lists the result of each server, and the likely reasons.

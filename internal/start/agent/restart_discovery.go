@@ -108,9 +108,16 @@ func (a *agent) compare(n restartcheck.Node, lookup restartcheck.Lookup) restart
 		omitted = n.Mismatch
 	}
 	finding := restartcheck.Compare(n, lookup, running, omitted)
-	if finding.Discovered == decision.DiscoveredOther {
-		if renamed, ok := restartcheck.Renamed(a.limit.unlimited, n, lookup, a.finder().HostAddrs); ok {
-			return renamed
+	if finding.Discovered != decision.DiscoveredOther {
+		return finding
+	}
+	if renamed, ok := restartcheck.Renamed(a.limit.unlimited, n, lookup, a.finder().HostAddrs); ok {
+		return renamed
+	}
+	// Only the URL differs. The advice for that depends on whether this disk is a copy of a running member.
+	if restartcheck.NeedsPeers(n, lookup) && lookup.Plan.Self.Name == n.State.Self.Name {
+		if stored, err := a.askOrWarn(a.plan, lookup.Found.Peers); err == nil {
+			return restartcheck.Compare(n, lookup, append(running, restartcheck.Original(n, stored)...), omitted)
 		}
 	}
 	return finding
@@ -140,22 +147,18 @@ func (a *agent) accept(f restartcheck.Finding) {
 }
 
 // runningMembers returns the running members that list this member. They are asked at the discovered
-// URLs and, if none answers there, at the stored URLs. The member itself is included if it answers at its
-// stored URL, because this disk is then a copy.
+// URLs and, if none answers there, at the stored URLs.
 func (a *agent) runningMembers(n restartcheck.Node, lookup restartcheck.Lookup) []barrier.PeerView {
-	discovered, err := a.askOrWarn(lookup.Plan, lookup.Found.Peers)
-	if err != nil {
-		return nil
+	for _, plan := range []*seed.Plan{lookup.Plan, a.plan} {
+		view, err := a.askOrWarn(plan, lookup.Found.Peers)
+		if err != nil {
+			return nil
+		}
+		if running := restartcheck.Running(n, view); len(running) > 0 {
+			return running
+		}
 	}
-	running := restartcheck.Running(n, discovered)
-	stored, err := a.askOrWarn(a.plan, lookup.Found.Peers)
-	if err != nil {
-		return running
-	}
-	if len(running) == 0 {
-		running = restartcheck.Running(n, stored)
-	}
-	return append(running, restartcheck.Original(n, stored)...)
+	return nil
 }
 
 // askOrWarn is askOnce. In a restart, a failure counts as no answer. --timeout does not shorten the round.
