@@ -224,7 +224,7 @@ late_volume() {
 	halt
 	sh_every 'mv /var/lib/etcd /srv/volume; mkdir -m 0700 /var/lib/etcd; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
 	for n in "${machines[@]}"; do
-		until_ok 120 "the wait for the volume on machine $n" shows "$n" log 'lacks the file that --require-mark names'
+		until_ok 120 "the wait for the volume on machine $n" shows "$n" log 'there is no file .etcd-volume'
 		waiting[$n]=$(on "$n" sh -c 'grep -lx etcdinit /proc/[0-9]*/comm')
 	done
 	sh_every 'mount --bind /srv/volume /var/lib/etcd'
