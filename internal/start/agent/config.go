@@ -70,6 +70,7 @@ type Config struct {
 	dir   *dataDisk            // nil means this host's
 	dial  barrier.DialFunc     // nil means where discovery found the peers
 	bind  barrier.BindFunc     // nil means this host's
+	round time.Duration        // of the peers at a restart; 0 means restartcheck.RoundTime
 }
 
 // Values of Config.Quorum.

@@ -46,7 +46,6 @@ func changedMeanwhile(err error) bool { return exit.IsSeed(err, seed.Changed) }
 // checkWritable checks that every output of the run can be written. It runs before discovery and the
 // peers are asked, and again before each write, because a file that cannot be written must not
 // fail a run for which other members wait.
-// It does so before the first step, and before each step that writes.
 func (a *agent) checkWritable(step decision.Step) error {
 	if step == decision.StepRefuse || (a.outputsWritable && !step.Writes()) {
 		return nil

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -25,7 +26,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	}
 	a.limit = timeLimit{unlimited: ctx}
 	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
-		a.restart.roundTime = restartcheck.RoundTime
+		a.restart.roundTime = cmp.Or(a.round, restartcheck.RoundTime)
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()

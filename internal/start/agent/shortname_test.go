@@ -199,6 +199,7 @@ func (c podCase) outcome(t *testing.T, name string) string {
 		c.Handoff.ConfigOut = configOut
 		c.ReplaceAfter = time.Hour
 		c.Log = zap.NewNop()
+		c.round = labTime
 	}).end()
 
 	lines := []string{fmt.Sprintf("status %d %s, changed: %t", exit.Of(err), exit.ReasonOf(err), tree(t, n.data) != before)}
@@ -252,7 +253,7 @@ func TestShortNameEqualsFullName(t *testing.T) {
 			defer func() { <-slots }()
 			t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 				c := newPodCase(seed)
-				// On a busy machine, a peer may miss its round of 350 ms. A real difference repeats.
+				// On a busy machine, an answer may miss discovery's time limit. A real difference repeats.
 				if c.difference(t) == "" {
 					return
 				}
