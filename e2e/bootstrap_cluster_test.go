@@ -194,3 +194,7 @@ func TestStaticPeersByAddress(t *testing.T) {
 		}
 	}
 }
+
+// awaitMemberChanges waits until a cluster that has just become healthy is old enough. etcd refuses to
+// change the members until they have been connected for five seconds.
+func awaitMemberChanges() { time.Sleep(5 * time.Second) }

@@ -92,7 +92,7 @@ func TestMembers(t *testing.T) {
 			if standing["m3"] != "not in the cluster" {
 				t.Errorf("m3 is to come: %v", standing)
 			}
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			all[2].MustRun(etcdinit, c.joinArgs("join")...)
 			if standing, _ = c.members(all[0], 34); standing["m3"] != "never started" {
 				t.Errorf("m3 was added: %v", standing)

@@ -65,7 +65,7 @@ func TestReplaceWithAuth(t *testing.T) {
 					lost.Setenv(name, value)
 				}
 			}
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			procs[2].Kill()
 			lost.Wipe("data", "run.yaml")
 			c.hasLeader(other)
@@ -180,7 +180,7 @@ func TestProxyInFront(t *testing.T) {
 			c.init()
 			procs := c.start(version)
 			c.forward(front, all[0])
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			procs[2].Kill()
 			lost := all[2]
 			lost.Wipe("data", "run.yaml")
@@ -243,7 +243,7 @@ func TestAnotherClusterInFront(t *testing.T) {
 				"--advertise-client-urls", "http://"+addr+":2379", "--initial-advertise-peer-urls", "http://"+addr+":2380", "--initial-cluster",
 				"front=http://"+addr+":2380", "--initial-cluster-token", "front")
 			c.Healthy(front)
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			procs[2].Kill()
 			lost := c.hosts[2]
 			lost.Wipe("data", "run.yaml")
@@ -277,7 +277,7 @@ func TestRecordsLag(t *testing.T) {
 			c.init()
 			procs := c.start(version)
 			lost, other := c.hosts[2], c.hosts[0]
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			other.Etcdctl("member", "add", "m9", "--learner", "--peer-urls=http://m9.example.org:2380")
 			procs[2].Kill()
 			lost.Wipe("data", "run.yaml")
@@ -320,7 +320,7 @@ func TestUnfitNodeDoesNotJoin(t *testing.T) {
 	restart("/^initial-advertise-peer-urls/d")
 	c.resize(all)
 	c.UpdateCoreDNS(c.dns, c.zone)
-	time.Sleep(5 * time.Second) // a younger cluster refuses member changes
+	awaitMemberChanges()
 	joiner := all[3]
 	r := joiner.Run(etcdinit, c.joinArgs("join", "--etcd-version", "3.6.1")...)
 	wantEnd(t, r, 20, "etcd 3.6.1 is too old for a cluster of version 3.7")
@@ -334,7 +334,7 @@ func TestUnfitNodeDoesNotJoin(t *testing.T) {
 	c.hosts = all[:3]
 	restart("''")
 	c.hosts = all
-	time.Sleep(5 * time.Second)
+	awaitMemberChanges()
 	joiner.MustRun(etcdinit, c.joinArgs("join")...)
 	c.comesIn(joiner, version)
 	c.Healthy(all...)
@@ -354,7 +354,7 @@ func TestReplaceWithOtherClock(t *testing.T) {
 	c.init()
 	procs := c.start("3.6")
 	lost := c.hosts[2]
-	time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+	awaitMemberChanges()
 	procs[2].Kill()
 	lost.Wipe("data", "run.yaml")
 	start := time.Now()

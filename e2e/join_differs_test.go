@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	bolt "go.etcd.io/bbolt"
 
@@ -68,7 +67,7 @@ func TestDataDiffer(t *testing.T) {
 			c.works()
 			c.resize(all)
 			c.UpdateCoreDNS(c.dns, c.zone)
-			time.Sleep(5 * time.Second) // a younger cluster refuses member changes
+			awaitMemberChanges()
 
 			joiner := all[3]
 			joiner.MustRun(etcdinit, c.joinArgs("join", "--feed=off")...)
@@ -155,7 +154,7 @@ func TestVotersDiffer(t *testing.T) {
 			spoil(t, c.hosts[wrong].Path("data/member/snap/db"), "right", "wrong")
 			procs[wrong] = c.hosts[wrong].Etcd(version, "--config-file", "run.yaml")
 			c.Healthy(c.hosts...)
-			time.Sleep(5 * time.Second) // etcd refuses member changes before that
+			awaitMemberChanges()
 			procs[lost].Kill()
 			h := c.hosts[lost]
 			h.Wipe("data", "run.yaml")

@@ -328,7 +328,7 @@ func TestJoinKilled(t *testing.T) {
 			c.init()
 			procs := c.start(version)
 			c.fill()
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			for _, at := range killedPlaces() {
 				if at.name == "feeding" && version == "3.4" {
 					continue // 3.4 cannot start from another member's database
@@ -409,7 +409,7 @@ func TestKilledThenRefused(t *testing.T) {
 				c.wantEntry(other, lost, "absent")
 			}
 			other.Put("before", "killed")
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			procs[2].Kill()
 			lost.Wipe("data", "run.yaml")
 			old := c.idOf(other, lost)
@@ -432,7 +432,7 @@ func TestKilledThenRefused(t *testing.T) {
 				t.Errorf("the note of the removal is still there: %v", err)
 			}
 
-			time.Sleep(5 * time.Second)
+			awaitMemberChanges()
 			lost.MustRun("/bin/sh", "-c", "kill -9 $(ss -Hltnp 'sport = :2380' | grep -o 'pid=[0-9]*' | head -1 | cut -d= -f2)")
 			lost.Wipe("data", "run.yaml")
 			other.RemoveMember(c.idOf(other, lost))
@@ -472,7 +472,7 @@ func TestLostWhileJoining(t *testing.T) {
 			all[0].Put("before", "both")
 			c.resize(all)
 			c.UpdateCoreDNS(c.dns, c.zone)
-			time.Sleep(5 * time.Second) // a younger cluster refuses member changes
+			awaitMemberChanges()
 			lost, added := all[2], all[3]
 			added.MustRun("/bin/mkdir", "data")
 			p := c.tracedJoin(added, "mkdirat", "delay_enter=5000000", "", c.joinArgs("join"))

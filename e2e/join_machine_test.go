@@ -72,7 +72,7 @@ func TestNewMachine(t *testing.T) {
 			other, gone := c.hosts[0], c.hosts[2]
 			other.Put("before", "the move")
 			old := c.idOf(other, gone)
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			if test.off {
 				procs[2].Stop()
 			}
@@ -135,7 +135,7 @@ func TestGrowByExec(t *testing.T) {
 	}
 	c.Healthy(c.hosts...)
 	all[0].Put("before", "grown")
-	time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+	awaitMemberChanges()
 	c.resize(all)
 	c.UpdateCoreDNS(c.dns, c.zone)
 	var joiners []*lab.Proc

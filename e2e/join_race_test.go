@@ -32,7 +32,7 @@ func trioWithTwinOf3(
 	c.init()
 	procs = c.start(version)
 	c.hosts[0].Put("before", "lost")
-	time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+	awaitMemberChanges()
 	procs[2].Kill()
 	c.hosts[2].Wipe("data", "run.yaml")
 	script.Answer(func(q lab.Query) *dns.Msg { return answer(c, twin, q).Answer(q) })
@@ -182,7 +182,7 @@ func TestMountErrorRolledOut(t *testing.T) {
 			})
 			procs := c.start(version)
 			c.hosts[0].Put("before", "mounted")
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			before := list(t, c.hosts[0])
 			unchanged := func() {
 				t.Helper()

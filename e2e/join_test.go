@@ -54,7 +54,7 @@ func TestReplace(t *testing.T) {
 			lost := c.hosts[2]
 			procs[2].Kill()
 			lost.Wipe("data", "run.yaml")
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			start := time.Now()
 			lost.MustRun(etcdinit, c.joinArgs("replace", "--replace-after", "0s")...)
 			lost.Etcd(version, "--config-file", "run.yaml")
@@ -97,7 +97,7 @@ func TestLateEtcdVotes(t *testing.T) {
 			lost := c.hosts[2]
 			procs[2].Kill()
 			lost.Wipe("data", "run.yaml")
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			lost.MustRun(etcdinit, c.joinArgs("replace", "--replace-after", "0s")...)
 			promotion := lost.Start(etcdinit, "promote", "--wait", "--timeout", "1m", "--config-file", "etcd.yaml")
 			promotion.WaitLog("writing an entry to wake it", 20*time.Second)
@@ -135,7 +135,7 @@ func TestNoRoomForTheDatabase(t *testing.T) {
 	lost := c.hosts[2]
 	procs[2].Kill()
 	lost.Wipe("data", "run.yaml")
-	time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+	awaitMemberChanges()
 	args := append([]string{"-m", "sh", "-c", `mkdir "$0" && mount -t tmpfs -o size=4m none "$0" && exec "$@"`, c.Home + "/data", etcdinit},
 		c.joinArgs("replace", "--replace-after", "0s")...)
 	wantEnd(t, lost.Run("unshare", args...), 31, "use a larger volume", "nothing is committed")
@@ -160,7 +160,7 @@ func TestGrow(t *testing.T) {
 			c.hosts[0].Put("before", "grown")
 			c.resize(all)
 			c.UpdateCoreDNS(c.dns, c.zone)
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			start := time.Now()
 			c.Each(all[3:], func(h *lab.Host) {
 				h.MustRun(etcdinit, c.joinArgs("join")...)
@@ -198,7 +198,7 @@ func TestLearnerAddedByHandGetsNewID(t *testing.T) {
 	if !strings.Contains(refused.Stderr, "members remove") || !strings.Contains(refused.Stderr, "--if-running=join") {
 		t.Errorf("refused without the commands: %s", refused.Stderr)
 	}
-	time.Sleep(5 * time.Second)
+	awaitMemberChanges()
 	url := "https://" + c.zone.FQDN(lost) + ":2380"
 	for _, m := range list(t, other) {
 		if m.Name == lost.Name {
@@ -241,7 +241,7 @@ func TestNotReached(t *testing.T) {
 	lost := c.hosts[2]
 	procs[2].Kill()
 	lost.Wipe("data", "run.yaml")
-	time.Sleep(5 * time.Second)
+	awaitMemberChanges()
 	lost.DropCalls(c.hosts[:2]...)
 	r := lost.WantStatus(34, etcdinit, c.joinArgs("replace", "--replace-after", "0s", "--timeout", "8s")...)
 	if !strings.Contains(r.Stderr, "has not connected to this node") {
@@ -289,7 +289,7 @@ func TestDeadLearner(t *testing.T) {
 			c.start(version)
 			c.resize(all)
 			c.UpdateCoreDNS(c.dns, c.zone)
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			all[0].Etcdctl("member", "add", "m5", "--learner", "--peer-urls", "http://m5.example.org:2380")
 			var dead uint64
 			for _, m := range list(t, all[0]) {

@@ -203,7 +203,7 @@ func TestRebirthLearner(t *testing.T) {
 			learner := c.hosts[2]
 			procs[2].Kill()
 			learner.Wipe("data", "run.yaml")
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			learner.MustRun(etcdinit, c.joinArgs("replace", "--replace-after", "0s")...)
 			procs[2] = learner.Etcd(version, "--config-file", "run.yaml")
 			c.hosts[0].Put("last", "written")

@@ -186,7 +186,7 @@ func restores(t *testing.T, s taken, version string, bump int64) {
 		t.Errorf("users: %s", out)
 	}
 	c.hosts[0].Put("after", "the restore")
-	time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+	awaitMemberChanges()
 	c.resize(all)
 	c.UpdateCoreDNS(c.dns, c.zone)
 	joiner := all[3]
@@ -218,7 +218,7 @@ func TestPlainJoinAfterRestore(t *testing.T) {
 			c.CoreDNS(c.dns, c.zone)
 			c.init("--restore-snapshot", s.path, "--restore-bump-revision", "0")
 			c.start(version)
-			time.Sleep(5 * time.Second) // etcd refuses member changes in a younger cluster
+			awaitMemberChanges()
 			c.resize(all)
 			c.UpdateCoreDNS(c.dns, c.zone)
 			joiner := all[1]
@@ -348,7 +348,7 @@ func TestRestoreAlarm(t *testing.T) {
 	if before, after := c.hosts[2].Get("before"), c.hosts[2].Get("after"); before != "the alarm" || after != "it" {
 		t.Errorf("after a restart: %q, %q", before, after)
 	}
-	time.Sleep(5 * time.Second) // a younger cluster refuses member changes
+	awaitMemberChanges()
 	procs[2].Kill()
 	c.hosts[2].Wipe("data", "run.yaml")
 	c.hosts[2].MustRun(etcdinit, c.joinArgs("replace", atOnce, "--restore-snapshot", h.Path("snap.db"))...)
