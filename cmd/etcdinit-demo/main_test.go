@@ -79,7 +79,7 @@ func TestStories(t *testing.T) {
 		t.Skip("macOS has one loopback address unless aliases are added")
 	}
 	if testing.Short() || os.Getenv("ETCDINIT_SLOW") == "" {
-		t.Skip("etcd changes no members in a cluster's first five seconds; ETCDINIT_SLOW=1 runs this, as .ci/run does")
+		t.Skip("etcd changes no members in a cluster's first five seconds; ETCDINIT_SLOW=1 runs this, as the stage slow does")
 	}
 	var out strings.Builder
 	err := run(t.Context(), []string{"--lose-disk", "--grow", "--restore", "--peer-port", freePort(t, 4), "--client-port", freePort(t, 4)},

@@ -33,6 +33,6 @@ func TestMain(m *testing.M) {
 func slow(t *testing.T) {
 	t.Helper()
 	if os.Getenv("ETCDINIT_SLOW") == "" {
-		t.Skip("it waits for long; ETCDINIT_SLOW=1 runs it, as .ci/run does")
+		t.Skip("it waits for long; ETCDINIT_SLOW=1 runs it, as the stage slow does")
 	}
 }
