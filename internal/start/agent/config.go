@@ -65,12 +65,12 @@ type Config struct {
 	Handoff handoff.Options
 	Report  string // where the caller will write its report; it is only checked here
 
-	dry   bool                 // nothing is written
-	clock func() time.Duration // since boot; nil means boottime.Now
-	dir   *dataDisk            // nil means this host's
-	dial  barrier.DialFunc     // nil means where discovery found the peers
-	bind  barrier.BindFunc     // nil means this host's
-	round time.Duration        // of the peers at a restart; 0 means restartcheck.RoundTime
+	dry       bool                 // nothing is written
+	clock     func() time.Duration // since boot; nil means boottime.Now
+	dir       *dataDisk            // nil means this host's
+	dial      barrier.DialFunc     // nil means where discovery found the peers
+	bind      barrier.BindFunc     // nil means this host's
+	roundTime time.Duration        // of the peers at a restart; 0 means restartcheck.RoundTime
 }
 
 // Values of Config.Quorum.

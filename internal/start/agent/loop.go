@@ -26,7 +26,7 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	}
 	a.limit = timeLimit{unlimited: ctx}
 	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
-		a.restart.roundTime = cmp.Or(a.round, restartcheck.RoundTime)
+		a.restart.roundTime = cmp.Or(a.roundTime, restartcheck.RoundTime)
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()

@@ -199,7 +199,7 @@ func (c podCase) outcome(t *testing.T, name string) string {
 		c.Handoff.ConfigOut = configOut
 		c.ReplaceAfter = time.Hour
 		c.Log = zap.NewNop()
-		c.round = labTime
+		c.roundTime = labTime
 	}).end()
 
 	lines := []string{fmt.Sprintf("status %d %s, changed: %t", exit.Of(err), exit.ReasonOf(err), tree(t, n.data) != before)}
