@@ -28,7 +28,7 @@ func (f *Finder) HostAddrs(ctx context.Context, host string) []netip.Addr {
 	all, _ := resolve(ctx, "ip", host) // a failure leaves no address
 	var addrs []netip.Addr
 	for _, addr := range all {
-		if hosturl.Loopback(host) || !IsHostnameAlias(addr.Unmap()) {
+		if hosturl.Loopback(host) || !isHostnameAlias(addr.Unmap()) {
 			addrs = append(addrs, addr.Unmap())
 		}
 	}
@@ -43,8 +43,8 @@ func (f *Finder) isHostname(host string) bool {
 	return err == nil && strings.EqualFold(strings.TrimSuffix(host, "."), own)
 }
 
-// IsHostnameAlias reports whether distributions write the machine's own name into /etc/hosts with addr.
-func IsHostnameAlias(addr netip.Addr) bool {
+// isHostnameAlias reports whether distributions write the machine's own name into /etc/hosts with addr.
+func isHostnameAlias(addr netip.Addr) bool {
 	return slices.Contains([]string{"127.0.0.1", "127.0.1.1", "::1"}, addr.String())
 }
 

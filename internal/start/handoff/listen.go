@@ -71,13 +71,13 @@ func (s AddrSearch) candidates(ctx context.Context) (addrs []netip.Addr, interfa
 	return s.ofInterface(), f.Interface
 }
 
-// withoutAliases returns a filter for the addresses of the member's name. It drops those that /etc/hosts
-// has for the host's own name, such as 127.0.1.1, because no other host reaches them. systemd-resolved
+// withoutAliases returns a filter for the addresses of the member's name. It drops loopback addresses,
+// such as the 127.0.1.1 of /etc/hosts, because no other host reaches them. systemd-resolved
 // returns them as DNS answers while the name servers are down or slow.
 func (s AddrSearch) withoutAliases(ctx context.Context) func([]netip.Addr) []netip.Addr {
 	intended := sync.OnceValue(func() bool { return hosturl.Loopback(hosturl.FirstHost(s.PeerURLs)) || s.onOneHost(ctx) })
 	return func(addrs []netip.Addr) []netip.Addr {
-		return slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return peerset.IsHostnameAlias(addr) && !intended() })
+		return slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return addr.IsLoopback() && !intended() })
 	}
 }
 
@@ -184,7 +184,7 @@ func (s AddrSearch) absent(candidates, local []netip.Addr) *exit.Error {
 		Hints: []string{"bring the address up, or correct its DNS record", "behind NAT, remove --listen-self"},
 	}
 	if len(candidates) == 0 {
-		e.Msg = "--listen-self needs this member's address, but the host of its peer URL does not resolve"
+		e.Msg = "--listen-self needs this member's address, but its peer URL does not resolve, or only to loopback"
 		e.Hints[0] = "repair DNS, set --self-ip, or add the name to /etc/hosts with an address that is not loopback"
 	}
 	return e

@@ -76,7 +76,7 @@ func TestAddrSearch(t *testing.T) {
 		{name: "an alias from discovery", change: inCluster(absent, seen(alias)), lookups: 1},
 		{name: "an alias while DNS is down", change: inCluster("", seen(alias)), lookups: 2},
 		{name: "an alias that has matched", change: inCluster(absent, matched), lookups: 1},
-		{name: "other aliases", change: inCluster(absent, seen("127.0.0.1 ::1")), lookups: 1},
+		{name: "other aliases", change: inCluster(absent, seen("127.0.0.1 127.0.0.2 ::1")), lookups: 1},
 		{name: "an alias and an address", change: inCluster(absent, seen(alias+" "+private)), want: private},
 		{name: "an alias and an interface", change: inCluster(absent, seen(alias), within("wg0")), want: private, lookups: 1},
 		{name: "an alias as --self-ip", change: inCluster(absent, matched, selfIP(alias)), want: alias},
