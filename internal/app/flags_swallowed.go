@@ -33,7 +33,7 @@ func checkSwallowedFlag(cmd command, flags []cli.Flag, args []string) error {
 			continue
 		}
 		// Stock etcd starts with such a command line, so its copy must not stop the member.
-		if cmd.takesEtcdArguments && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) {
+		if cmd.takesEtcdArguments && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
 			continue
 		}
 		return usageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),
