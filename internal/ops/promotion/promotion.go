@@ -143,6 +143,11 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 		return false, p.id, err
 	}
 	defer p.conn.Close()
+	defer func() {
+		if err != nil && p.differs {
+			err = afterDifferenceError{err}
+		}
+	}()
 	pause := minPause
 	start := time.Now()
 	for step := p.firstStep; ; step = p.Step {
@@ -173,6 +178,11 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 		}
 	}
 }
+
+// afterDifferenceError is any error of a run whose comparison has found a difference.
+type afterDifferenceError struct{ error }
+
+func (e afterDifferenceError) Unwrap() error { return e.error }
 
 // firstStep is Step, and shows a wait if that takes long. An unreachable cluster would otherwise
 // leave the command without any output until the first request times out.

@@ -2,6 +2,7 @@ package promotion
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"go.uber.org/zap"
@@ -18,8 +19,8 @@ const (
 )
 
 // Stay runs the promotion of a sidecar, and returns only when ctx ends. The kubelet does not start etcd
-// while the sidecar is down, so errors are logged and retried. The statuses 42 and 45 are not retried,
-// because a second comparison could pass a member that has failed the first.
+// while the sidecar is down, so errors are logged and retried. The statuses 42 and 45 are not retried, nor is
+// any error after a failed comparison, because a second one could pass that member.
 //
 // The error is that of a promotion which ctx has interrupted.
 func Stay(ctx context.Context, log *zap.Logger, promote func() error) error {
@@ -33,7 +34,7 @@ func Stay(ctx context.Context, log *zap.Logger, promote func() error) error {
 			break
 		}
 		status := exit.Of(err)
-		final := status == exit.Unsafe || status == exit.Differs
+		final := status == exit.Unsafe || status == exit.Differs || errors.As(err, new(afterDifferenceError))
 		if m := exit.Describe(err); m.String() != logged {
 			logged = m.String()
 			m.Warn(log, zap.Int("status", int(status)), zap.String("reason", string(exit.ReasonOf(err))), zap.Bool("retry", !final))

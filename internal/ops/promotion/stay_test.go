@@ -10,7 +10,9 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 )
 
 func TestStay(t *testing.T) {
@@ -46,4 +48,27 @@ func TestStay(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestStayRemembersADifference: the cluster stops answering between the comparison and the learner's removal.
+func TestStayRemembersADifference(t *testing.T) {
+	t.Parallel()
+	f := clustertest.New()
+	f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 8, CompactRevision: -1}
+	_, timedOut := run(t.Context(), t, f, time.Second, func(o *Options) { o.Connect = (&hanging{f, 1}).connect })
+	if exit.Of(timedOut) != exit.Disagree {
+		t.Fatalf("the first promotion ends with %v", timedOut)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		calls := 0
+		err := Stay(ctx, zap.NewNop(), func() error {
+			calls++
+			return timedOut
+		})
+		if err != nil || calls != 1 {
+			t.Errorf("%d promotions, %v", calls, err)
+		}
+	})
 }
