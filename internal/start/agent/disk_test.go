@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -206,6 +207,28 @@ func TestReleasedThenOther(t *testing.T) {
 	}
 	if out := decision.Decide(a.input(false)); a.disk != decision.DiskOurs || out.Step != decision.StepFind {
 		t.Errorf("the other data are %s, and the next step is %s", a.disk, out.Step)
+	}
+}
+
+// TestTimeoutAfterTheRelease: the time limit ends just before the round that would find a copy of this disk.
+func TestTimeoutAfterTheRelease(t *testing.T) {
+	t.Parallel()
+	_, nodes, _ := pendingTrio(t, 3)
+	n := nodes[0]
+	a := newAgent(n.config(t))
+	defer func() { must(t, a.close(nil)) }()
+	for range 2 { // It asks discovery, and opens the barrier.
+		must(t, a.observe(t.Context()))
+		_, err := a.perform(t.Context(), decision.Decide(a.input(false)))
+		must(t, err)
+	}
+	must(t, a.release(decision.Outcome{}))
+	n.othersRun(t, n.allStarted(t, n.state(t).ClusterID.String()))
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	must(t, a.observe(expired))
+	if out := decision.Decide(a.input(true)); out.Rule != decision.RuleContradicted {
+		t.Errorf("the rule is %q", out.Rule)
 	}
 }
 

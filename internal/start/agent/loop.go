@@ -186,7 +186,7 @@ func (a *agent) refuse(ctx context.Context, out decision.Outcome) error {
 }
 
 // outlastsTimeout reports whether a step is performed after --timeout. That limit alone never stops a
-// restart: its lookups then get no answer, and its waits end at once.
+// restart: its lookups have their own limit, and its waits end at once.
 func (a *agent) outlastsTimeout(step decision.Step) bool {
 	ends := step == decision.StepRefuse || step == decision.StepKeep || step == decision.StepRevoke
 	return ends || step == decision.StepAskPeers || (a.restarts() && step != decision.StepSetAside)

@@ -45,6 +45,9 @@ func (a *agent) observe(ctx context.Context) error {
 		a.own.askCallers(ctx, a.barrier, a.plan)
 		a.restoreList.omitted.ask(ctx, a.barrier, a.plan)
 	}
+	if a.disk == decision.DiskReleased { // Without this round, a copy of the disk would go unnoticed.
+		ctx = a.limit.unlimited
+	}
 	view := a.round(ctx)
 	switch {
 	case sleep.Canceled(ctx):

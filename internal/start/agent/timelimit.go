@@ -12,7 +12,7 @@ import (
 // timeLimit exempts downloads, the wait for a late volume and a restart's requests from --timeout.
 type timeLimit struct {
 	unlimited context.Context // the run's context without --timeout
-	credit    time.Duration   // the time of downloads and of that wait by which the deadline was not moved yet
+	credit    time.Duration   // exempt time that is still to be added to the deadline
 }
 
 // whileProgressing returns a context for reading a snapshot or a member's database. When ctx ends
