@@ -82,6 +82,8 @@ func TestPackagedLocationIsTheHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	runWith(t, unreadable, nil, exit.Config, "cannot tell whether this host's encryption applies", args...)
+	args[2] = t.TempDir()
+	runWith(t, unreadable, nil, exit.Config, "the snapshot is not encrypted", args...)
 }
 
 func environOf(server *s3test.Server) (environ []string) {

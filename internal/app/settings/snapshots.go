@@ -103,8 +103,15 @@ func (r *resolver) readSnapshotSettings(ctx context.Context) error {
 // refusePackagedLocation keeps a plain snapshot out of the packaged location while etcdinit.env cannot be read.
 func (r *resolver) refusePackagedLocation(ctx context.Context, at snapstore.Location, unreadable error) error {
 	same, err := r.linksToAny(ctx, at, PackagedLocation)
-	if !same {
+	if err != nil {
 		return err
+	}
+	if !same {
+		r.warn(exit.Message{
+			Msg:     "the snapshot is not encrypted, and this host's settings for encryption cannot be read",
+			Details: []string{exit.Detail("error", unreadable.Error())},
+		})
+		return nil
 	}
 	return &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonUsage, Msg: unknownEncryption, Note: nothingSaved,
