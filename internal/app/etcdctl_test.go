@@ -67,8 +67,13 @@ func TestRequiredTLSNeverFallsBack(t *testing.T) {
 		{"ETCDINIT_CERT=" + files.CertFile, "ETCDINIT_KEY=" + files.KeyFile, "ETCDINIT_PASSWORD_FILE=" + filepath.Join(dir, "password")},
 	} {
 		for _, command := range [][]string{
-			{"members"}, {"members", "remove", "other"}, {"defrag"}, {"auth", "enable"}, {"snapshot", "save", t.TempDir()},
-			{"promote", "--data-dir=" + m.Dir}, {"promote", "--wait", "--timeout=1m", "--data-dir=" + m.Dir},
+			{"members"},
+			{"members", "remove", "other"},
+			{"defrag"},
+			{"auth", "enable"},
+			{"snapshot", "save", t.TempDir()},
+			{"promote", "--data-dir=" + m.Dir},
+			{"promote", "--wait", "--timeout=1m", "--data-dir=" + m.Dir},
 		} {
 			runWith(t, "", append(demand, bare), exit.Config, hint, command...)
 		}
