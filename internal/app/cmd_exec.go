@@ -48,6 +48,7 @@ it is enough to put exec in front of an etcd that already runs.
 }
 
 func (a *app) runExec(c *cli.Context, o *startOptions) error {
+	a.progress.LogLongWaits()
 	command := c.Args().Slice()
 	if len(command) == 0 {
 		return usageWithHints("exec needs the command to run", "usage: etcdinit exec [flags] -- etcd [etcd flags]")

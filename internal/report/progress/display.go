@@ -21,6 +21,8 @@ const (
 	// countAfter is the same while only numbers change: reading a snapshot has new ones twice a
 	// second.
 	countAfter = 10 * time.Second
+	// longWait is the time after which LogLongWaits logs a wait at every level.
+	longWait = 10 * time.Second
 	// tick is how often the table is redrawn, and how often a reminder may become due.
 	tick = time.Second
 )
@@ -38,6 +40,8 @@ type Display struct {
 	redact func(string) string
 	// logOnly keeps the waits from systemd.
 	logOnly bool
+	// logsLongWaits is set by LogLongWaits.
+	logsLongWaits bool
 
 	// mu guards the fields below and writes to out. It is never held while logging, because the
 	// logger calls Write.
@@ -66,11 +70,16 @@ func NewLog(log *zap.Logger) *Display {
 	p := NewDisplay(io.Discard, false)
 	p.log = log
 	p.logOnly = true
+	p.LogLongWaits()
 	return p
 }
 
 // SetLogger sets the logger for waits, before the first Show. It may itself write to the display.
 func (p *Display) SetLogger(log *zap.Logger) { p.log = log }
+
+// LogLongWaits makes the display log a long wait even if the logger drops the level info. Call it before the
+// first Show. It is for a start, which may wait without a limit and would otherwise leave an empty log.
+func (p *Display) LogLongWaits() { p.logsLongWaits = true }
 
 // SetRedactor sets the function that removes secrets from a wait, before the first Show.
 func (p *Display) SetRedactor(redact func(string) string) { p.redact = redact }
@@ -149,13 +158,17 @@ func (p *Display) refresh() {
 	now := time.Now()
 	w := p.advice.due(p.wait.after(now.Sub(p.shownAt)), now)
 	waited := now.Sub(p.began).Round(time.Second)
+	level := zapcore.InfoLevel
+	if p.logsLongWaits && waited >= longWait {
+		level = min(max(p.log.Level(), level), zapcore.ErrorLevel)
+	}
 	due := false
 	switch {
 	case p.stop == nil: // Clear came first
 	case p.live:
 		p.measure()
 		p.draw(p.screen.table(w, waited, now))
-	case now.Sub(p.loggedAt) >= quietTime(p.logged, w):
+	case p.log.Core().Enabled(level) && now.Sub(p.loggedAt) >= quietTime(p.logged, w):
 		p.logged = w
 		p.loggedAt = now
 		due = true
@@ -174,7 +187,7 @@ func (p *Display) refresh() {
 	if w.Why.Body() != "" {
 		fields = append(fields, zap.Field{Type: zapcore.SkipType, Interface: w.Why}) // only the console's encoder reads it
 	}
-	p.log.Info("waiting: "+w.For+timeLeft(w), fields...)
+	p.log.Log(level, "waiting: "+w.For+timeLeft(w), fields...)
 }
 
 // quietTime is how long after the line for last a line for w is due.

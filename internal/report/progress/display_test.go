@@ -207,3 +207,27 @@ func TestTableHasTheFormOfAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestLongWaitIsLoggedAtEveryLevel(t *testing.T) {
+	for _, level := range []zapcore.Level{zapcore.WarnLevel, zapcore.ErrorLevel} {
+		for _, isStart := range []bool{true, false} {
+			withDisplay(t, false, func(t *testing.T, p *Display, out *output) {
+				t.Helper()
+				p.SetLogger(p.log.WithOptions(zap.IncreaseLevel(level)))
+				if isStart {
+					p.LogLongWaits()
+				}
+				p.Show(Wait{For: "2 of 3 peers"})
+				for _, step := range []struct {
+					after time.Duration
+					logs  bool
+				}{{longWait - tick, false}, {tick, isStart}, {remindAfter - tick, false}, {tick, isStart}} {
+					time.Sleep(step.after)
+					if got := out.take(); strings.Contains(got, "waiting: 2 of 3 peers") != step.logs {
+						t.Errorf("level %s, a start: %t, step %v: got %q", level, isStart, step, got)
+					}
+				}
+			})
+		}
+	}
+}
