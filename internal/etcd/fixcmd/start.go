@@ -94,10 +94,26 @@ func (c Commands) WithVersion() Commands {
 func (s Start) withVersion() Start {
 	if len(s.Run) > 0 && s.of.Unit == "" {
 		s.statesVersion = true
-		s.Run = slices.Clone(s.Run)
+		s.Run = s.of.withoutVersion().Rerun(s.settings...)
 		s.Run[0] = `ETCDINIT_ETCD_VERSION="$(etcd --version | sed -n 's/^etcd Version: //p')" ` + s.Run[0]
 	}
 	return s
+}
+
+// withoutVersion removes a version that could not be read. It would override the one that the command states.
+func (i Invocation) withoutVersion() Invocation {
+	i.Environ = slices.DeleteFunc(slices.Clone(i.Environ), func(kv string) bool { return strings.HasPrefix(kv, "ETCDINIT_ETCD_VERSION=") })
+	var args []string
+	for n := 0; n < len(i.Args); n++ {
+		switch {
+		case flagname.In(i.Args[n]) != "etcd-version":
+			args = append(args, i.Args[n])
+		case !strings.Contains(i.Args[n], "="):
+			n++ // The next word is the value.
+		}
+	}
+	i.Args = args
+	return i
 }
 
 // Enter makes this node a voter of its running cluster, with Join or Replace. It returns nil for

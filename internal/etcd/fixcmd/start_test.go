@@ -55,3 +55,14 @@ func TestWithVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestStatedVersionReplacesAnUnreadableOne(t *testing.T) {
+	run := Invocation{
+		Args:    []string{"etcdinit", "init", "--etcd-version", "latest", "--size=3", "--etcd-version=latest"},
+		Environ: []string{"ETCDINIT_ETCD_VERSION=latest"},
+	}
+	got := Commands{Join: run.Start(Setting{"if-running", "join"})}.WithVersion().Join.Run[0]
+	if !strings.HasSuffix(got, `')" etcdinit init --size=3 --if-running=join`) {
+		t.Errorf("got %s", got)
+	}
+}
