@@ -31,7 +31,7 @@ func podPermissionHints(err error, dataDir string) []string {
 	if path == "" {
 		return nil
 	}
-	owner, known := fsaccess.OwnerOf(path)
+	owner, _, known := fsaccess.OwnerOf(path)
 	if known && owner != 0 && owner != os.Geteuid() {
 		return []string{fmt.Sprintf("run this container as the owner of %s: set runAsUser: %d in its securityContext", path, owner)}
 	}

@@ -14,4 +14,4 @@ func trusted(fs.FileInfo, fs.FileInfo) bool { return true }
 func ClosedTo(string, int) error { return nil }
 
 // OwnerOf is not known here.
-func OwnerOf(string) (uid int, known bool) { return 0, false }
+func OwnerOf(string) (uid, gid int, known bool) { return 0, 0, false }

@@ -58,11 +58,11 @@ func trusted(link, dir fs.FileInfo) bool {
 	return ok && also && (int(l.Uid) == os.Geteuid() || l.Uid == d.Uid)
 }
 
-// OwnerOf returns the user that owns the file at path.
-func OwnerOf(path string) (uid int, known bool) {
+// OwnerOf returns the user and the group that own the file at path.
+func OwnerOf(path string) (uid, gid int, known bool) {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
-		return 0, false
+		return 0, 0, false
 	}
-	return int(st.Uid), true
+	return int(st.Uid), int(st.Gid), true
 }

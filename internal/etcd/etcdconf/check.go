@@ -115,7 +115,7 @@ func (c *Config) Quota() (bytes int64, set bool) {
 func (c *Config) checkTiming() error {
 	ms := map[string]int64{heartbeat: 100, election: 1000}
 	for _, flag := range []string{heartbeat, election} {
-		if s, given := c.settings[flag]; given {
+		if s := c.settings[flag]; s.value != "" {
 			n, err := strconv.ParseInt(s.value, 0, 64)
 			if err != nil || n == 0 {
 				return invalidf("%s is %s, etcd reads milliseconds here", s.place, s.value)
@@ -260,12 +260,16 @@ func (c *Config) exampleListen() string { return c.PeerTLS.Scheme() + "://0.0.0.
 
 // CheckAdvertise refuses configured advertise URLs that differ from discovery. Missing ones
 // are filled in at the handoff. Client URLs are not part of the identity, so the configuration
-// decides; only localhost is refused, because no client on another host can use it.
+// decides. Only loopback is refused, because no client on another host can use it, unless etcd serves its
+// clients nowhere else.
 func (c *Config) CheckAdvertise(size int, peerURLs, clientURLs []string) error {
 	if err := c.checkAdvertise("initial-advertise-peer-urls", size, c.AdvertisePeerURLs, peerURLs); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(peerURLs, onLocalhost) { // the whole cluster is on this host
+		return nil
+	}
+	if c.ServesOnlyLoopback() {
 		return nil
 	}
 	return c.checkAdvertise("advertise-client-urls", size, c.AdvertiseClients, clientURLs)

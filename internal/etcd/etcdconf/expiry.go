@@ -45,19 +45,34 @@ func (c *Config) Certificates() []Certificate {
 	return all
 }
 
+// ServerCertificateLacks reports whether the certificate of the client port can be read, and is not valid
+// for a host.
+func (c *Config) ServerCertificateLacks(host string) bool {
+	chain := readCertificates(c.ClientTLS.CertFile)
+	return len(chain) > 0 && chain[0].VerifyHostname(host) != nil
+}
+
 // notAfter returns the end of each certificate in a PEM file.
-func notAfter(file string) []time.Time {
+func notAfter(file string) (ends []time.Time) {
+	for _, cert := range readCertificates(file) {
+		ends = append(ends, cert.NotAfter)
+	}
+	return ends
+}
+
+// readCertificates returns the certificates in a PEM file that can be read.
+func readCertificates(file string) []*x509.Certificate {
 	data, err := smallfile.Read(file)
 	if err != nil {
 		return nil
 	}
-	var ends []time.Time
+	var all []*x509.Certificate
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			ends = append(ends, cert.NotAfter)
+			all = append(all, cert)
 		}
 	}
-	return ends
+	return all
 }
 
 // ExpiryWarning returns a warning if the certificate has expired or expires within 14 days.

@@ -82,6 +82,12 @@ func (c *Config) PublicListeners() []Listener {
 	return all
 }
 
+// ServesOnlyLoopback reports whether etcd listens for clients on loopback, and on no other address.
+func (c *Config) ServesOnlyLoopback() bool {
+	public := c.PublicListeners()
+	return len(public) > 0 && hosturl.Loopback(public[0].Host)
+}
+
 func listeners(raw []string, fallback string) []Listener {
 	if len(raw) == 0 {
 		raw = []string{fallback}

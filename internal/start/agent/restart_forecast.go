@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
 	"github.com/etcdinit/etcdinit/internal/start/join"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
@@ -111,6 +112,10 @@ func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.
 	if found != nil {
 		n.Entry = n.Configured[found.Self]
 		n.NoPeerURL = c.Discovery.FromInitialCluster() && c.lacksPeerURL(n.Entry.PeerURLs)
+		builder := handoff.Builder{Etcd: c.Etcd, Discovery: c.Discovery, Found: found}
+		if warning, ok := builder.ClientURLWarning(builder.For(&n.Self)); ok {
+			n.WrongClientURL = warning.Msg
+		}
 	}
 	err := seedingErr
 	if err == nil {

@@ -45,6 +45,9 @@ type Node struct {
 	Obstacle Obstacle
 	// Cause explains Early or Obstacle.
 	Cause string
+	// WrongClientURL is why the client URLs that are filled in cannot work without a proxy, or "". A join needs
+	// those of the other members, which have the same settings.
+	WrongClientURL string
 	// RefusesEmpty means that the configuration has a mistake with which no empty cluster is started.
 	RefusesEmpty bool
 }
@@ -95,7 +98,7 @@ const (
 	Restore   Action = "restore"   // it starts a new cluster with the snapshot's data
 	Bootstrap Action = "bootstrap" // it starts a new cluster without data
 	Unchecked Action = "unchecked" // it starts empty under its computed ID, and asks no other member
-	Unknown   Action = "unknown"   // discovery has not answered
+	Unknown   Action = "unknown"   // discovery has not answered, or a client URL may not work
 )
 
 // For returns the forecast for a node.
@@ -103,7 +106,11 @@ func For(n Node) *Forecast {
 	one := n.lose(thisDisk)
 	all := n.lose(allDisks)
 	f := &Forecast{DiskLost: one.Outcome, AllDisksLost: all.Outcome}
-	f.Message = "if this disk is lost: " + n.describe(one.Outcome) + "; if all disks are lost: " + n.describe(all.Outcome)
+	if n.WrongClientURL != "" && (one.Action == Replace || one.Action == Join) {
+		f.DiskLost = Outcome{Action: Unknown}
+		f.Cause = n.WrongClientURL
+	}
+	f.Message = "if this disk is lost: " + n.describe(f.DiskLost) + "; if all disks are lost: " + n.describe(all.Outcome)
 	if n.RequireMark != "" {
 		f.Message += "; an empty volume first needs the file " + n.RequireMark
 	}

@@ -27,6 +27,7 @@ func TestForecast(t *testing.T) {
 		replaces      = func(n *Node) { n.Policy.IfRunning = decision.Replace }
 		source        = func(n *Node) { n.Policy.FromInitialCluster = false }
 		mistake       = func(n *Node) { n.RefusesEmpty = true }
+		wrongURL      = func(n *Node) { n.WrongClientURL = "the certificate lacks the name" }
 		noBarrier     = func(n *Node) { n.Policy.AskNobody = true }
 		size          = func(size int) func(*Node) { return func(n *Node) { n.Size = size } }
 		removed       = func(count int) func(*Node) { return func(n *Node) { n.Snapshot.Removed = count } }
@@ -57,6 +58,8 @@ func TestForecast(t *testing.T) {
 	}{
 		"complete list":       {"abc", "abc", nil, stop, empty3, "", ""},
 		"replace and restore": {"abc", "abc", changes{replaces, restores}, replace, restored3, "", ""},
+		"wrong client URL":    {"abc", "abc", changes{replaces, wrongURL}, "not known", empty3, "", ""},
+		"wrong URL, no join":  {"abc", "abc", changes{wrongURL}, stop, empty3, "", ""},
 		"existing":            {"abc", "abc", changes{existing}, stop, wait, "", ""},
 		"existing, restore":   {"abc", "abc", changes{existing, restores}, stop, restored3, "", ""},
 		"list of one": {
@@ -109,7 +112,11 @@ func TestForecast(t *testing.T) {
 			change(&n)
 		}
 		f := For(n)
-		if want := "if this disk is lost: " + tt.one + "; if all disks are lost: " + tt.all; f.Message != want {
+		want := "if this disk is lost: " + tt.one + "; if all disks are lost: " + tt.all
+		if f.DiskLost.Action == Unknown {
+			want += "; cause: " + n.WrongClientURL
+		}
+		if f.Message != want {
 			t.Errorf("%s:\ngot  %s\nwant %s", name, f.Message, want)
 		}
 		switch {

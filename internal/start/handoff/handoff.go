@@ -6,7 +6,6 @@ package handoff
 import (
 	"cmp"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,6 +86,9 @@ func (b *Builder) Write(h etcdconf.Handoff) error {
 	if err := b.checkDelivery(h); err != nil {
 		return err
 	}
+	if m, ok := b.ClientURLWarning(h); ok {
+		b.Warn(m)
+	}
 	if b.EnvFile != "" {
 		kept := h
 		if b.Exec() { // this run's etcd does not read the file, and a later one must not get the overrides
@@ -111,26 +113,10 @@ func (b *Builder) Write(h etcdconf.Handoff) error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.WriteOwned(b.ConfigOut, data, b.configMode(), b.configOwner()); err != nil {
+	if err := b.writeConfig(data); err != nil {
 		return &exit.Error{Status: exit.Write, Reason: exit.ReasonHandoff, Msg: "--config-out " + b.ConfigOut + " cannot be written", Err: err}
 	}
 	return nil
-}
-
-// configOwner returns nil unless this process is root, because no other user can give a file away.
-func (b *Builder) configOwner() *atomicfile.Owner {
-	if os.Geteuid() != 0 {
-		return nil
-	}
-	return (*atomicfile.Owner)(b.Owner)
-}
-
-// configMode keeps the permissions of the static configuration file.
-func (b *Builder) configMode() os.FileMode {
-	if info, err := os.Stat(b.Etcd.File); b.Etcd.File != "" && err == nil {
-		return info.Mode().Perm()
-	}
-	return 0o644
 }
 
 // advertised are the client URLs for etcd's start. They are not part of the member's identity.
@@ -155,8 +141,7 @@ func (b *Builder) advertised(host string, stored []string) []string {
 
 // unreachable reports whether client URLs name another host than loopback, although etcd listens only there.
 func (b *Builder) unreachable(urls []string) bool {
-	listeners := b.Etcd.PublicListeners()
-	return len(listeners) > 0 && hosturl.Loopback(listeners[0].Host) && !hosturl.Loopback(hosturl.FirstHost(urls))
+	return b.Etcd.ServesOnlyLoopback() && !hosturl.Loopback(hosturl.FirstHost(urls))
 }
 
 // fits reports whether the stored client URLs match what etcd listens on now: the scheme, and,

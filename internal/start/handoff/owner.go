@@ -1,0 +1,42 @@
+package handoff
+
+import (
+	"os"
+
+	"github.com/etcdinit/etcdinit/internal/base/atomicfile"
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
+)
+
+// writeConfig writes the file of --config-out so that etcd can read it. The file has the mode of the static
+// configuration file.
+func (b *Builder) writeConfig(data []byte) error {
+	mode := os.FileMode(0o644)
+	if info, err := os.Stat(b.Etcd.File); b.Etcd.File != "" && err == nil {
+		mode = info.Mode().Perm()
+	}
+	switch {
+	case os.Geteuid() != 0: // No other user can give a file away.
+	case b.Owner != nil:
+		return atomicfile.WriteOwned(b.ConfigOut, data, mode, (*atomicfile.Owner)(b.Owner))
+	case mode&0o004 == 0:
+		// In a container, root may be unable to give a file away. etcd then runs as root, too.
+		if atomicfile.WriteOwned(b.ConfigOut, data, mode, b.readerOf(mode)) == nil {
+			return nil
+		}
+	}
+	return atomicfile.Write(b.ConfigOut, data, mode)
+}
+
+// readerOf returns the owner for a copy of a static configuration file that not everybody may read. That
+// is the file's own, unless only root may read it. The copy then belongs to the owner of the data.
+func (b *Builder) readerOf(mode os.FileMode) *atomicfile.Owner {
+	uid, gid, known := fsaccess.OwnerOf(b.Etcd.File)
+	if !known {
+		return nil
+	}
+	onlyRoot := uid == 0 && (gid == 0 || mode&0o040 == 0)
+	if etcd, _, exists := fsaccess.OwnerOf(b.Etcd.DataDir); onlyRoot && exists {
+		uid = etcd
+	}
+	return &atomicfile.Owner{UID: uid, GID: gid}
+}
